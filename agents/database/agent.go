@@ -35,6 +35,7 @@ type Agent struct {
 	Unit func(name string) (Unit, error)
 
 	host    Host
+	writer  testWriter // nil except in tests
 	cluster atomic.Pointer[config.Cluster]
 
 	mu          sync.Mutex

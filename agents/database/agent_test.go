@@ -200,7 +200,7 @@ func TestBusyIsNotDead(t *testing.T) {
 		"dead disk": {"exec sleep 600", "S", func(f *fake) {
 			f.deadDisk = make(chan struct{})
 			f.t.Cleanup(func() { close(f.deadDisk) })
-		}, leadInSync, agents.Failed},
+		}, leadInSync, agents.Soft}, // the cluster decides, after storage_timeout
 		"ended": {"exec sleep 600", "S", func(f *fake) { f.role = stopped }, leadAlone, agents.Stopped},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -24,6 +24,7 @@ import (
 	"haven/internal/atomicfile"
 	"haven/internal/blocking"
 	"haven/internal/diag"
+	"haven/internal/disk"
 	"haven/internal/process"
 )
 
@@ -104,6 +105,7 @@ func (a *Agent) newDatabase(def definition, r config.Resource) *database {
 		wake:       make(chan struct{}, 1),
 		assigned:   assignment{resource: r},
 	}
+	d.disk.writer = cmp.Or[testWriter](a.writer, &disk.Writer{})
 	d.unpromotedFile = unpromotedFile(filepath.Join(a.host.StateDir, def.unit+".unpromoted"))
 	// parseDefinition has validated the name.
 	d.unit, _ = a.Unit(def.unit)

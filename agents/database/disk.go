@@ -14,7 +14,6 @@ import (
 	"haven/agents/database/datadir"
 	"haven/internal/blocking"
 	"haven/internal/diag"
-	"haven/internal/disk"
 )
 
 // storage probes the server's directories. Any access may block forever, so it runs in a goroutine of its own, with at
@@ -23,6 +22,13 @@ type storage struct {
 	reading, writing blocking.Gate
 	archiving        blocking.Gate // for Housekeeper.TrackArchive
 	cache            atomic.Pointer[cachedDirectories]
+	writer           testWriter
+}
+
+// testWriter is a disk.Writer.
+type testWriter interface {
+	TryWrite(dir string) error
+	Close()
 }
 
 type cachedDirectories struct {
@@ -82,7 +88,7 @@ func (k *storage) probe(ctx context.Context, s Server, write bool) error {
 			if !write {
 				continue
 			}
-			err = disk.TryWrite(dir)
+			err = k.writer.TryWrite(dir)
 			if errors.Is(err, unix.EIO) || errors.Is(err, unix.EROFS) {
 				return nil, diag.Errorf("the server's disk is failing: %s: %w", dir, errors.Unwrap(err))
 			}
@@ -92,11 +98,21 @@ func (k *storage) probe(ctx context.Context, s Server, write bool) error {
 	return err
 }
 
-// Disks returns the directories to which the server writes.
+// blocksWrites reports whether a test write takes longer than queryTimeout.
+func (k *storage) blocksWrites(ctx context.Context, s Server) bool {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	return k.probe(ctx, s, true) != nil && ctx.Err() != nil
+}
+
+// Disks returns the directories to which the server writes. They are cached, so a call usually reads nothing from them.
 func (a *Agent) Disks(ctx context.Context, c *agents.Call) ([]string, error) {
 	d, err := a.database(c.Resource)
 	if err != nil {
 		return nil, err
+	}
+	if !d.isIdentified() {
+		return nil, nil // Haven leaves that server alone, and each attempt to locate it may run a program
 	}
 	if d.jobLaunched() {
 		return nil, nil // a probe must not write to a directory that a copy needs empty

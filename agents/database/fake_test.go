@@ -43,6 +43,7 @@ type fake struct {
 	copySize uint64       // of each directory
 	fill     func() error // is the work of Copy and Rewind
 
+	disk        fakeDisk
 	inspection  Inspection
 	commits     *Commits // nil: they wait as the last WaitFor has said
 	synchronous bool
@@ -74,7 +75,7 @@ func newFake(t *testing.T, role replication.Role) *fake {
 func (f *fake) newAgent(dir string) *Agent {
 	open := func(Instance) Server { return f }
 	return &Agent{
-		Node: "n1", Dir: dir, Runner: f,
+		Node: "n1", Dir: dir, Runner: f, writer: &f.disk,
 		Dialects: map[string]Dialect{"fake": {Units: []string{"fake*"}, Open: open}},
 		Unit: func(name string) (Unit, error) {
 			return fakeUnit{f, strings.HasPrefix(name, "haven-")}, nil

@@ -131,7 +131,8 @@ func (d *database) detectHang(ctx context.Context, s observation) (last observat
 	timedOut := unresponsive && time.Since(began) >= limit
 	mostlyAsleep := threads.working*4 < threads.samples
 	wroteNothing := d.lastAdvance.Load() < began.UnixNano()
-	if timedOut && mostlyAsleep && wroteNothing {
+	// Threads also sleep while they wait for asynchronous I/O, or for a network file system.
+	if timedOut && mostlyAsleep && wroteNothing && !d.disk.blocksWrites(ctx, d.server()) {
 		return s, diag.New("the server is hung: it is not responding, writes nothing, and all its threads are sleeping")
 	}
 	return s, nil

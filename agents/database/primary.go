@@ -32,6 +32,7 @@ type primaryState struct {
 	targetPending bool // the position has not been read since that task was applied
 	replicas      replicaTracker
 	last          replication.Report
+	writeTest     *writeTest // nil unless the loss of a replica is being withheld
 }
 
 // lead applies the task's WaitFor and polls the replicas. It returns the time until the next step.
@@ -90,7 +91,7 @@ func (rc *reconciler) lead(ctx context.Context) time.Duration {
 			return pollInterval
 		}
 	}
-	return rc.reportReplicas(server, position, connected)
+	return rc.reportReplicas(ctx, server, position, connected)
 }
 
 // confirmPrimary probes the server, resets the report, and reports whether the server is the primary. A primary that is
@@ -112,7 +113,7 @@ func (rc *reconciler) confirmPrimary(ctx context.Context) bool {
 }
 
 // reportReplicas adds the replicas to the report, and returns the time until the next poll.
-func (rc *reconciler) reportReplicas(server serverHandle, position uint64, connected []Replica) time.Duration {
+func (rc *reconciler) reportReplicas(ctx context.Context, server serverHandle, position uint64, connected []Replica) time.Duration {
 	state := &rc.asPrimary
 	now := time.Now()
 	advanced := state.replicas.advance(now, position)
@@ -149,10 +150,61 @@ func (rc *reconciler) reportReplicas(server serverHandle, position uint64, conne
 	}
 	var pollSoon bool
 	rc.report.Replicas, pollSoon = state.replicas.evaluate(now, others, connected, rc.task.WaitFor)
+	// A primary whose disk blocks may send no heartbeats, so that its replicas disconnect. They still have every
+	// acknowledged write. Reporting their loss would release no commit, and would prevent the failover.
+	if !advanced && rc.losesReplica() && !rc.awaitWriteTest(ctx, server) {
+		rc.report = state.last
+		return fastPollInterval
+	}
+	state.endWriteTest()
 	rc.report.Index = state.index
 	state.last = rc.report
 	if pollSoon {
 		return fastPollInterval
 	}
 	return pollInterval
+}
+
+// losesReplica reports whether the current report is the first to say that a replica in sync does not keep up.
+func (rc *reconciler) losesReplica() bool {
+	last := rc.asPrimary.last
+	return slices.ContainsFunc(rc.task.InSync, func(node string) bool {
+		keepsUp := func(r replication.Replica) bool { return r.Node == node && r.KeepsUp }
+		keptUp := last.Index == 0 || slices.ContainsFunc(last.Replicas, keepsUp)
+		return keptUp && !slices.ContainsFunc(rc.report.Replicas, keepsUp)
+	})
+}
+
+// writeTest is a test write to the primary's disks. It outlasts the reconciler's steps, so that it ends on any disk that
+// is only slow. Otherwise commits on such a disk would wait for a dead replica forever.
+type writeTest struct {
+	ended  <-chan struct{}
+	cancel context.CancelFunc
+}
+
+// awaitWriteTest begins a writeTest unless there is one, and reports whether it ends within pollInterval.
+func (rc *reconciler) awaitWriteTest(ctx context.Context, server Server) bool {
+	state := &rc.asPrimary
+	if state.writeTest == nil {
+		running, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		state.writeTest = &writeTest{ended: running.Done(), cancel: cancel}
+		go func() {
+			defer cancel()
+			_ = rc.disk.probe(running, server, true) // the monitor reports a disk that is full or fails
+		}()
+	}
+	select {
+	case <-state.writeTest.ended:
+		return true
+	case <-time.After(pollInterval):
+	case <-ctx.Done():
+	}
+	return false
+}
+
+func (s *primaryState) endWriteTest() {
+	if s.writeTest != nil {
+		s.writeTest.cancel()
+		s.writeTest = nil
+	}
 }

@@ -181,6 +181,7 @@ func (rc *reconciler) run(ctx context.Context) {
 	}
 
 	inspecting.Wait()
+	rc.disk.writer.Close()
 	if errors.Is(context.Cause(ctx), errRemoved) && rc.assignment().group == "" {
 		rc.dropServer()
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)

@@ -98,23 +98,32 @@ func (p *childProber) begin(path string) {
 	_ = json.NewEncoder(p.requests).Encode(path) // followChild notices a child that has exited
 }
 
-func (p *childProber) startChild() error {
+// startSelf starts this program with another command line, and returns the child's standard input and output.
+func startSelf(args ...string) (*exec.Cmd, io.WriteCloser, io.Reader, error) {
 	cmd := &exec.Cmd{
 		Path: "/proc/self/exe", // the same version, even after an upgrade
-		Args: []string{proberName},
+		Args: args,
 		Env:  []string{"GODEBUG=asyncpreemptoff=1"}, // the runtime's signals would interrupt I/O on CIFS and FUSE
 		Dir:  "/",
 	}
 	requests, err := cmd.StdinPipe()
 	if err != nil {
-		return err
+		return nil, nil, nil, err
 	}
-	updates, err := cmd.StdoutPipe()
+	answers, err := cmd.StdoutPipe()
 	if err != nil {
 		requests.Close()
-		return err
+		return nil, nil, nil, err
 	}
 	if err := cmd.Start(); err != nil {
+		return nil, nil, nil, err
+	}
+	return cmd, requests, answers, nil
+}
+
+func (p *childProber) startChild() error {
+	cmd, requests, updates, err := startSelf(proberName)
+	if err != nil {
 		return err
 	}
 	p.requests = requests
