@@ -7,7 +7,7 @@ import (
 
 // DiskFaults is implemented by hosts whose extra disks can hang or be slow. The fault lies below the host's driver, so
 // the kernel counts the requests as in flight. It also affects a SharedDisk that the host exports, but never the root
-// disk. It ends when the host goes off, and a pause completes the requests that are waiting.
+// disk. It ends when the host goes off, and in the kernel lab a pause completes the requests that are waiting.
 //
 // The methods fail if the host has no extra disk, and wrap ErrOff if it is off.
 type DiskFaults interface {

@@ -85,8 +85,8 @@
 //	pause HOSTS, resume HOSTS all processes freeze, and thaw
 //	cut HOSTS [LINK]          unplugs one link, or all; join plugs it back in
 //	join HOSTS [LINK]
-//	hang-disks HOSTS          their extra disks stop answering; only in the kernel lab, see [DiskFaults]
-//	throttle-disks HOSTS N    each of those disks completes N requests per second
+//	hang-disks HOSTS          their extra disks stop answering; see [DiskFaults]
+//	throttle-disks HOSTS N    each of those disks completes N requests per second; only in the kernel lab
 //	restore-disks HOSTS       ends either fault
 //	background HOST NAME: COMMAND   runs during the following steps
 //	end NAME                  kills it

@@ -6,7 +6,7 @@
 // an overlay over a cached tree (package image): /etc, /usr and /var survive a
 // power cut; /run does not. Each boot has a new boot id, as on a machine. All
 // share the kernel of the machine that the lab runs on, so they have no
-// modules, block devices or clocks of their own. Units that packages enable on
+// modules or clocks of their own. Units that packages enable on
 // installation are disabled.
 //
 // The faults, and how they are injected:
@@ -17,6 +17,7 @@
 //     goes on: it answers ARP, as the one of a suspended machine does not.
 //   - A cable is cut: the port on the bridge goes down, the host sees that its
 //     carrier is gone.
+//   - An extra disk hangs: the FUSE server below its loop device is stopped.
 //
 // It needs root, cgroup v2 (hybrid mode works) and Debian's systemd-container.
 // However the program exits, a guard process kills the hosts and removes their

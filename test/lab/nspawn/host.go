@@ -38,6 +38,7 @@ type Host struct {
 	number  int // from 1
 	dir     string
 	volumes []Volume
+	disks   []*disk
 
 	mu        sync.Mutex
 	cut       []bool     // links whose cable is out
@@ -273,6 +274,7 @@ func (h *Host) nspawnCommand(p *container, notifySocket string) *exec.Cmd {
 	for i, v := range h.volumes {
 		cmd.Args = append(cmd.Args, "--bind="+h.volumeDir(i)+":"+v.Path)
 	}
+	cmd.Args = append(cmd.Args, h.diskOptions()...)
 	cmd.Env = []string{
 		"PATH=" + lab.HostPath, "TERM=dumb",
 		"NOTIFY_SOCKET=" + notifySocket,
@@ -381,6 +383,7 @@ func (h *Host) PowerCut() error {
 	if err := p.cgroup.kill(); err != nil {
 		return fmt.Errorf("cut the power of %s: %w", h.name, err)
 	}
+	_ = h.signalDiskServers(syscall.SIGCONT) // a process that waits for a disk cannot exit
 	<-p.exited
 	return nil
 }

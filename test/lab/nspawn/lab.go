@@ -53,8 +53,8 @@ func Open(ctx context.Context, t scenario.Topology, volumes ...Volume) (_ *Lab, 
 	if err := machine.Probe(machine.Root); err != nil {
 		return nil, fmt.Errorf("a lab of systemd containers needs root (%w): use sudo, or docker run --privileged", err)
 	}
-	if len(t.Disks) > 0 || t.SharedDisk.Target != "" {
-		return nil, errors.New("hosts of the systemd lab have no disks of their own: play it in the kernel lab")
+	if t.SharedDisk.Target != "" {
+		return nil, errors.New("hosts of the systemd lab have no shared disk: play it in the kernel lab")
 	}
 	err = image.Install(ctx, os.Stderr,
 		image.Program{Name: "systemd-nspawn", Package: "systemd-container"},
@@ -103,6 +103,9 @@ func Open(ctx context.Context, t scenario.Topology, volumes ...Volume) (_ *Lab, 
 			return nil, fmt.Errorf("prepare the disk of %s: %w", name, err)
 		}
 		l.hosts = append(l.hosts, h)
+		if err := h.addDisks(ctx); err != nil {
+			return nil, err
+		}
 	}
 	return l, l.bootAll(ctx)
 }
@@ -164,6 +167,9 @@ func (l *Lab) Close() error {
 			all.Go(func() { _ = h.PowerCut() })
 		}
 		all.Wait()
+		for _, h := range l.hosts {
+			h.removeDisks()
+		}
 		for _, link := range l.links {
 			link.Close()
 		}
