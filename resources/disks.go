@@ -170,6 +170,8 @@ func diskPhase(s disk.Sample, c *config.Cluster) protocol.DiskPhase {
 		return protocol.DiskHung
 	case s.Waiting >= c.StorageStallTime():
 		return protocol.DiskStalled
+	case s.Works && s.Waiting >= protocol.DiskSlowTime:
+		return protocol.DiskSlow
 	case s.Works:
 		return protocol.DiskAnswers
 	}

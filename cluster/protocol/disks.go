@@ -1,5 +1,7 @@
 package protocol
 
+import "time"
+
 // DisksReported is the condition of the disks that hold the resources' data on this node, whether or not those resources
 // run here. It comes when that has changed. The disk of the cluster state is in DiskState instead.
 type DisksReported struct {
@@ -29,11 +31,19 @@ type DiskPhase int
 // The phases of a disk. Of several disks, the one with the latest phase counts.
 const (
 	DiskNone    DiskPhase = iota // no disk is known, as for a logical volume that is not active
-	DiskAnswers                  // it completes requests, however slowly
+	DiskAnswers                  // it completes requests
+	DiskSlow                     // it did so until DiskSlowTime ago: it is saturated, or a hang has begun
 	DiskInDoubt                  // it returns errors, or could not be tested
 	DiskStalled                  // requests have waited for config.Cluster.StorageStallTime, and none has completed
 	DiskHung                     // the same for storage_timeout
 )
+
+// DiskSlowTime is how long requests have waited, without any completing, when a disk becomes DiskSlow. It is shorter
+// than the time after which a health check fails by default.
+const DiskSlowTime = 2 * time.Second
+
+// Works reports whether the disk has completed requests lately.
+func (p DiskPhase) Works() bool { return p == DiskAnswers || p == DiskSlow }
 
 // IsStuck reports whether the disk is stalled or hung.
 func (p DiskPhase) IsStuck() bool { return p >= DiskStalled }

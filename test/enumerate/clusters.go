@@ -70,9 +70,11 @@ type cluster struct {
 }
 
 // validClusters returns the combinations that the validation of a configuration accepts.
-func validClusters() []cluster {
+func validClusters() []cluster { return onlyValid(combinations()) }
+
+func onlyValid(clusters []cluster) []cluster {
 	var valid []cluster
-	for _, c := range combinations() {
+	for _, c := range clusters {
 		errs, warnings := play(options, c.configuration()).Verify()
 		if len(errs) == 0 {
 			c.warned = len(warnings) > 0

@@ -5,6 +5,8 @@
 // simulator's invariants, run its group while healthy members may decide, and settle after the repair. A case that
 // fails is printed as a script, which can be put into cluster/testdata as it is.
 //
+// Clusters with storage also get data disks that hang, on one node or on all, at each of those steps (hangs.go).
+//
 // Its test generates the tables of "Failover behavior" in docs/reference/configuration.md from the same clusters.
 package main
 
@@ -62,6 +64,9 @@ func allCases(short bool) []testCase {
 		all = append(all, c.singleFaults()...)
 		all = append(all, c.faultPairs()...)
 		all = append(all, c.faultPairsInTransitions()...)
+	}
+	for _, c := range storageClusters() {
+		all = append(all, c.hungDisks()...)
 	}
 	for i, t := range all {
 		if !short || t.essential || i%shortStride == 0 {

@@ -6,4 +6,4 @@ import "slices"
 // attack-NUMBER-….txt in cluster/testdata.
 var mutants = slices.Concat(ownerMutants, logMutants, electionMutants, lineageMutants, nodesMutants, votesMutants,
 	fencingMutants, operationsMutants, placementMutants, ordersMutants, dataMutants, storageMutants, selfFencingMutants, pastMutants,
-	regroupMutants)
+	regroupMutants, hungStorageMutants)

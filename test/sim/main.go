@@ -21,6 +21,7 @@ func main() {
 	leases := flag.Bool("leases", false, "run only seeds that draw the faults for leases, votes and grants")
 	directed := flag.Bool("directed", false, "run only seeds that draw one rare sequence of faults")
 	edits := flag.Bool("edits", false, "run only seeds that draw edits of running groups")
+	hangs := flag.Bool("hangs", false, "run only seeds that draw data disks that hang")
 	one := flag.Uint64("seed", 0, "run only this seed and print its script")
 	trace := flag.Bool("trace", false, "with -seed: print everything that happens")
 	scripts := flag.String("scripts", "", "instead of seeds, play the scripts that match this pattern, and name those that fail")
@@ -55,6 +56,8 @@ func main() {
 		c.Only = simulation.IsLeaseSeed
 	case *edits:
 		c.Only = simulation.IsEditSeed
+	case *hangs:
+		c.Only = simulation.IsHangSeed
 	case *directed:
 		c.Only = simulation.IsDirectedSeed
 	}

@@ -413,6 +413,10 @@ func (o *operation) finish() {
 	if o.ended || o.n.boots != o.boot || !o.n.powered || !o.begun {
 		return
 	}
+	if o.needsHungDisk() {
+		o.waitForDisk()
+		return
+	}
 	if o.waitsForVolume() {
 		return
 	}

@@ -63,6 +63,9 @@ import (
 //	replay P                                each packet is followed by a replayed one with probability P
 //	slowdisk NODE D
 //	full NODE…        freespace NODE…       the disk is full, and has space again
+//	hangdisk NODE [GROUP…] [state] [lasting]   its data disks hang until a reboot, or only those of these groups; state: the
+//	                                        disk of the cluster state too; lasting: the data disks also after a reboot
+//	freedisk NODE…                          they answer again
 //	replace NODE                            an empty disk, in a machine that is off
 //	clone NODE [exact]                      makes NODE-twin, a copy that is off; exact: with the same hardware identity
 //	arp NODE                                of a node and its twin, this one gets the packets
@@ -107,6 +110,7 @@ import (
 //	                                        groups must run elsewhere
 //	isolateowner                            isolates the node that runs all groups while a voter is absent: it must keep them
 //	await GROUP                             while the faults last: if healthy members may decide, the group must come to run
+//	awaitdisk GROUP                         if the cluster has the means, the group must run on a working disk within 60 s
 //	endfaults                               all faults end
 //	settle                                  endfaults, and check that the cluster comes to rest
 //	finishedit                              ends all faults and all maintenance; the newest file must then come in force
@@ -198,6 +202,9 @@ func init() {
 		},
 		"full":       forEachNode(func(n *node) error { n.disk.fill(n.w.now); return nil }),
 		"freespace":  forEachNode(func(n *node) error { n.freeSpace(); return nil }),
+		"hangdisk":   (*command).hangDisk,
+		"freedisk":   forEachNode(func(n *node) error { n.endHang(); return nil }),
+		"awaitdisk":  (*command).awaitDisk,
 		"replace":    forEachNode((*node).replace),
 		"clone":      (*command).clone,
 		"arp":        (*command).arp,

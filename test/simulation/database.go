@@ -164,7 +164,7 @@ func hasDatabase(def *config.Group) bool {
 }
 
 // responsive reports whether the server runs and answers.
-func (s *server) responsive() bool { return s.running && !s.hung && !s.n.suspended }
+func (s *server) responsive() bool { return s.running && !s.hangs() && !s.n.suspended }
 
 // isActivePrimary reports whether it is a primary that works.
 func (s *server) isActivePrimary() bool { return s.promotion > 0 && s.responsive() }

@@ -139,7 +139,7 @@ func (s *server) execute(task replication.Task, mode config.Replication) {
 	case operationPending || wrongRole:
 		return
 	case task.Duty == replication.Lead:
-		if s.hung {
+		if s.hangs() {
 			return
 		}
 		s.rolledBack = s.rolledBack && !task.MayBeRestored
@@ -152,10 +152,10 @@ func (s *server) execute(task replication.Task, mode config.Replication) {
 			a.preparing = s.db.w.now
 		}
 		s.acknowledge()
-	case s.hung && task.Duty == replication.Detach && s.source != nil:
+	case s.hangs() && task.Duty == replication.Detach && s.source != nil:
 		s.terminate() // nothing else keeps it from acknowledging more
 		return
-	case s.hung || s.job != nil || s.damaged:
+	case s.hangs() || s.job != nil || s.damaged:
 	case task.Duty == replication.Detach:
 		s.running = true
 		s.source = nil
@@ -240,7 +240,7 @@ func (s *server) role() replication.Role {
 		return s.job.role
 	case !s.running:
 		return replication.RoleStopped
-	case s.hung:
+	case s.hangs():
 		return replication.RoleUnknown
 	case s.promotion > 0:
 		return replication.RolePrimary

@@ -143,7 +143,9 @@ func (n *node) completeWrite(e *event) {
 	}
 	if n.disk.full {
 		n.w.push(storeRetryInterval, event{kind: evStored, node: n, generation: n.disk.generation})
-		n.reportDiskFault("no space left on device")
+		if !n.stateDiskHangs() {
+			n.reportDiskFault("no space left on device")
+		}
 		return
 	}
 	if n.w.atWrite(n) {

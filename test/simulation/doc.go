@@ -14,6 +14,7 @@
 //	network.go        packets: delay, loss, duplicates, partitions, relaying
 //	replays.go        replay attacks
 //	disk.go           a node's store: transactions, latency, power cuts, backups
+//	data_disk.go      the disks that hold the data of groups, and their hangs
 //	snapshot.go       memory snapshots of virtual machines
 //	agent.go          the actual state of resources, and the operations on them
 //	address*.go       the kernel lifetime and the monitoring of virtual IPs

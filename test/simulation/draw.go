@@ -22,6 +22,8 @@ func Draw(seed uint64) *Script {
 		d.drawEdits(seed)
 	case seed%failingCheckSeedInterval == failingCheckSeed:
 		d.drawFailingChecks(seed)
+	case IsHangSeed(seed):
+		d.drawHangs(seed)
 	case IsDirectedSeed(seed):
 		d.drawDirected(seed)
 	default:

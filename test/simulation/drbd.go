@@ -130,10 +130,10 @@ func (c *volumeCopy) needsHandler() bool { return c.v.handlers && c.peerDisk == 
 
 func (c *volumeCopy) frozen() bool { return c.primary && c.needsHandler() && c.upToDate() }
 
-// blocked reports whether a Primary's writes wait, for the handler or for a peer that is not given up yet.
+// blocked reports whether a Primary's writes wait, for a disk, for the handler or for a peer that is not given up yet.
 func (c *volumeCopy) blocked() bool {
-	waitsForPeer := c.primary && c.connected && !c.v.replicating()
-	return waitsForPeer || c.frozen()
+	waitsForPeer := c.primary && c.connected && (!c.v.replicating() || c.peer.diskHangs())
+	return waitsForPeer || c.frozen() || c.primary && c.diskHangs()
 }
 
 // reachable reports whether packets pass between the two kernels.
@@ -154,7 +154,7 @@ func (v *volume) inSync() bool {
 func (v *volume) tick() {
 	v.w.after(volumeTick, v.tick)
 	v.updateConnection()
-	if v.replicating() {
+	if v.replicating() && !v.copies[0].diskHangs() && !v.copies[1].diskHangs() {
 		v.synchronize()
 	}
 	v.observe()
@@ -176,7 +176,7 @@ func (v *volume) updateConnection() {
 		silent := c.running() && c.connected && !v.replicating()
 		timedOut := v.w.trueFor(&c.silentSince, silent) >= v.timeout
 		resetByPeer := silent && v.reachable()
-		if timedOut || resetByPeer {
+		if timedOut || resetByPeer || c.dropsHungPeer() {
 			c.disconnect()
 		}
 	}
@@ -196,6 +196,9 @@ func (c *volumeCopy) behind() bool { return c.data.countMissing(&c.peer.data) > 
 // refuses reports whether the node drops a new connection: a resync overwrites neither a Primary's data, nor writes
 // that the peer lacks.
 func (c *volumeCopy) refuses() bool {
+	if c.diskHangs() {
+		return true // it cannot write its metadata
+	}
 	if c.primary && (c.peer.primary || !c.upToDate()) {
 		return true
 	}

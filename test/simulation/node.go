@@ -53,6 +53,9 @@ type node struct {
 	copies   []*volumeCopy
 	snapshot *memorySnapshot
 
+	hang        *diskHang // nil: its data disks answer
+	hangEndedAt time.Duration
+
 	watchdog         watchdog
 	falselyFailed    bool            // the gossip says that it has failed, whatever it does
 	pingFails        bool            // it reaches none of the ping hosts
@@ -115,6 +118,8 @@ type daemon struct {
 
 	copies map[string]storageCopy // by resource.id
 	sample int64                  // of the newest SampleCopies
+
+	disks map[string]protocol.DiskReport // as last delivered
 
 	ops            []*operation // in progress, by ID
 	networkChanged bool         // a check of its addresses is pending
@@ -211,6 +216,7 @@ func (n *node) powerOff() error {
 	n.watchdog.generation++
 	n.endDaemon()
 	n.endServers()
+	n.resetController()
 	for _, c := range n.copies {
 		c.powerOff()
 	}

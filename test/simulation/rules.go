@@ -73,6 +73,9 @@ import (
 //	I50 a resource that an edit of the groups leaves valid is neither stopped nor moved; edit_plan.go says which those are
 //	I51 what stops for an edit does so in the reverse of its old start order, also across groups that after has joined
 //	I52 when the faults have ended, an edit comes in force, nothing is left pending, and every group is managed
+//	I60 a group whose disk hangs on its owner runs elsewhere within 60 s, if the cluster has the means. A hang that is
+//	    short, on a standby or on all nodes is no cause for I8, I12 and I14
+//	I61 the status does not say that a node can take over a group whose disk hangs there
 //
 // and "contract", "codec", "store", "start", "spin", "panic" for a core that
 // does not keep to its interface.

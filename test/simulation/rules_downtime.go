@@ -31,6 +31,7 @@ func (r *rules) watchDown() {
 	for _, n := range w.nodes {
 		r.watchLease(n)
 		r.watchAbsent(n)
+		r.watchHangs(n)
 	}
 	r.watchMajority()
 	reaction := 2*w.timing.Deadtime + 2*r.graceWithDrift() + recoveryTimeout // time to detect a silent node and react
@@ -199,6 +200,9 @@ func (n *node) keepsAddressOf(def *config.Group) bool {
 
 // hasFault reports whether a resource of the group has a fault on the node.
 func (n *node) hasFault(def *config.Group) bool {
+	if n.diskHangs(def.Resources...) {
+		return true
+	}
 	if c := n.copyOf(def.Resources...); c != nil && c.mayBeRefused() {
 		return true
 	}

@@ -11,7 +11,7 @@ import (
 var Invariants = []string{
 	"I1", "I2", "I3", "I4", "I5", "I6", "I7", "I8", "I9", "I10", "I11", "I12", "I13", "I14", "I15", "I16", "I17", "I18",
 	"I19", "I20", "I21", "I22", "I23", "I24", "I25", "I26", "I27", "I28", "I29", "I30", "I31", "I32", "I33", "I34",
-	"I35", "I40", "I41", "I42", "I43", "I50", "I51", "I52",
+	"I35", "I40", "I41", "I42", "I43", "I50", "I51", "I52", "I60", "I61",
 }
 
 // exemption is the reason why an invariant does not apply to a case. It is empty if the invariant applies.

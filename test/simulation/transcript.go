@@ -21,6 +21,7 @@ import (
 //
 //	status NODE         what `haven status` would say there
 //	verdict NODE…       the level of that status, and its problems
+//	advice NODE         the same with the impact and the fix of each problem
 //	why GROUP [NODE]    the reasons for its placement
 //	owners              where everything actually runs
 //	log [WORD…]         what the cores noted since the last log, with these words in it
@@ -97,6 +98,7 @@ func (p *player) command(line string) {
 	query := map[string]func([]string) error{
 		"status":   p.status,
 		"verdict":  p.verdict,
+		"advice":   p.advice,
 		"why":      p.why,
 		"owners":   p.owners,
 		"log":      p.log,
@@ -238,6 +240,23 @@ func (p *player) verdict(nodes []string) error {
 		}
 		for _, found := range problems {
 			p.printf("%s: %s %s", node, found.Level, found.Headline)
+		}
+	}
+	return nil
+}
+
+func (p *player) advice(words []string) error {
+	s, err := p.state(words)
+	if err != nil {
+		return err
+	}
+	for _, found := range health.Assess(*s, nil).Problems {
+		p.printf("%s %s", found.Level, found.Headline)
+		for line := range strings.Lines(found.Impact) {
+			p.printf("  impact: %s", strings.TrimSpace(line))
+		}
+		for line := range strings.Lines(found.Fix) {
+			p.printf("  fix: %s", strings.TrimSpace(line))
 		}
 	}
 	return nil

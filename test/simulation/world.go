@@ -92,6 +92,7 @@ type World struct {
 	databases     []*database
 	databaseOf    map[string]*database // by each group that has had one
 	volumes       []*volume
+	watchesDisks  bool // see watchDisks
 	tally         Tally
 	offline       []*node // nodes that stay off during SettleWithout
 	ops           operators

@@ -185,7 +185,11 @@ func (c *Coordinator) decideOwned(name string, g *state.Group, p placement.Decis
 		if c.peers.report(g.Owner, name).State == api.GroupRunning {
 			c.released.Set(name, c.Now)
 		}
-		c.proposeOnce(&state.ReleaseRecord{Group: name, Prev: g.Index, Reason: reason})
+		release := &state.ReleaseRecord{Group: name, Prev: g.Index, Reason: reason}
+		if c.isResetting(g.Owner) {
+			release.Destination = p.Node // the owner may be back from its reset before the grant
+		}
+		c.proposeOnce(release)
 	} else if p.Node != "" && p.Node != g.Owner && len(g.Blocks) == 0 {
 		c.tryGrant(name, g, p) // the owner is away: fail over as soon as that is safe
 	} else if p.Node == g.Owner && len(g.Blocks) == 0 && !c.decideStalledFailover(name, g, p) {

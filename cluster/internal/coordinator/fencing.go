@@ -32,14 +32,14 @@ const fenceRetryInterval = 10 * time.Second
 // fenced for failures. After that the cause is assumed to be gone.
 const fencedNodeExpiry = time.Hour
 
-// expireFencedNode clears FencedNode once the group has been unblocked for fencedNodeExpiry.
+// expireFencedNode clears FencedNode once the group has had neither a block nor a stuck disk for fencedNodeExpiry.
 func (f *fencer) expireFencedNode(name string, g *state.Group) {
 	c := f.coordinator
 	if g.FencedNode == "" {
 		delete(f.fenced, name)
 		return
 	}
-	if len(g.Blocks) > 0 {
+	if len(g.Blocks) > 0 || c.stuckHolder(g) != "" {
 		f.fenced.Set(name, c.Now)
 	}
 	since := f.fenced.Start(name, c.Now)

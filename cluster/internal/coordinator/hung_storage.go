@@ -39,11 +39,19 @@ type hangPlan struct {
 // pendingHang is a plan, and the time since which it has been the same.
 type pendingHang struct {
 	hangPlan
-	since clock.Instant
+	since   clock.Instant
+	checked clock.Instant // when the plan was last made
 }
 
 // hangRecheckInterval is how often a plan is made again. It also depends on other groups, and on the delays of placement.
 const hangRecheckInterval = time.Second
+
+// maxHangCheckGap is the longest pause between two checks of a plan. After a longer one, as while the cluster state could
+// not be written, the standby's disk may have hung unnoticed.
+const maxHangCheckGap = 3 * hangRecheckInterval
+
+// maxResetsInTurn is how many nodes in a row are reset or fenced for a group whose disk hangs wherever the group runs.
+const maxResetsInTurn = 4
 
 // decideHungStorage carries out the plan for a group whose disk hangs.
 func (c *Coordinator) decideHungStorage(name string, g *state.Group) {
@@ -55,18 +63,24 @@ func (c *Coordinator) decideHungStorage(name string, g *state.Group) {
 	c.PendingTimers++
 	c.WakeIn(hangRecheckInterval)
 	plan := c.planForHang(g, node)
-	if c.hangs[name].hangPlan != plan {
-		c.hangs[name] = pendingHang{hangPlan: plan, since: c.Now}
+	pending := c.hangs[name]
+	if pending.hangPlan != plan || c.Now.Longest(pending.checked) > maxHangCheckGap {
+		pending = pendingHang{hangPlan: plan, since: c.Now}
 		c.InvalidateGroup(name)
 	}
+	pending.checked = c.Now
+	c.hangs[name] = pending
 
 	// A hang of all nodes does not end on each of them in the same moment. So the standby's disk must have answered for
 	// as long as a disk takes from stalled to hung.
 	cfg := c.consensus.Config()
-	standbyIsProven := c.SurelyElapsed(c.hangs[name].since, cfg.EffectiveStorageTimeout()-cfg.StorageStallTime())
+	standbyIsProven := c.SurelyElapsed(pending.since, cfg.EffectiveStorageTimeout()-cfg.StorageStallTime())
 	disk := c.diskOn(g, node)
 	if disk.Phase != protocol.DiskHung || !standbyIsProven {
 		return
+	}
+	if c.diskOn(g, plan.standby).Phase == protocol.DiskSlow {
+		return // the hang may have reached the standby just now
 	}
 
 	reason := fmt.Sprintf("the disk %s has completed no I/O for %s, while the disk on %s answers",
@@ -123,10 +137,12 @@ func (c *Coordinator) planForHang(g *state.Group, node string) hangPlan {
 	// If the group has not come up after the last reset, the fault may follow it, as with storage that still reads and
 	// no longer writes. The nodes must not be reset in turn for that.
 	s := c.log.State
-	hasWorked := c.peers.report(node, g.Spec.Name).Since != 0
 	switch {
-	case !hasWorked && s.WhyNotFenced(g, node) != "":
+	case c.hangsInStart(g, node) && s.WhyNotFenced(g, node) != "":
 		plan.obstacle = s.WhyNotFenced(g, node)
+	case g.FencedBefore(s.Node(node).Boot) >= maxResetsInTurn:
+		plan.obstacle = fmt.Sprintf("its disk has hung again after each failover: no further node is reset or fenced "+
+			"until `haven resource cleanup %s`", g.Spec.Name)
 	case s.Node(node).Watchdog > 0 && c.requiredProof(g) != config.RequiresFencing:
 		plan.remedy = remedyReset
 	case c.fencer.fenceable(node):
@@ -135,6 +151,16 @@ func (c *Coordinator) planForHang(g *state.Group, node string) hangPlan {
 		plan.obstacle = node + " cannot stop the group, and has neither a watchdog nor a fence device"
 	}
 	return plan
+}
+
+// hangsInStart reports whether a node with a stuck disk is still starting a group, or has failed to start it.
+func (c *Coordinator) hangsInStart(g *state.Group, node string) bool {
+	if failure := g.FailedOn(node); failure != nil && failure.Action == api.Start {
+		return true
+	}
+	report := c.peers.report(node, g.Spec.Name)
+	isStarting := func(r api.ResourceStatus) bool { return r.State == api.ResourceStarting }
+	return report.Since == 0 && slices.ContainsFunc(report.Resources, isStarting)
 }
 
 // standbyForHang returns the node that would run a group if a node were lost, provided that its disk answers. Otherwise
@@ -146,12 +172,12 @@ func (c *Coordinator) standbyForHang(g *state.Group, node string) (standby, obst
 	if slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node != node || !b.IsFailedStop() }) {
 		return "", "the group is blocked"
 	}
-	p := c.copyWithout(node).placer.place(g)
+	p := c.copyWithout(node).placer.place(withoutKilledServers(g))
 	report := c.peers.report(p.Node, g.Spec.Name)
 	switch {
 	case p.Node == "":
 		return "", whyNoStandby(p, node)
-	case report.Disk.Phase != protocol.DiskAnswers:
+	case !report.Disk.Phase.Works():
 		return "", "Haven cannot confirm that the group's disk answers on " + p.Node
 	case report.State != api.GroupStopped:
 		return "", "the group is not known to be stopped on " + p.Node
@@ -159,6 +185,20 @@ func (c *Coordinator) standbyForHang(g *state.Group, node string) (standby, obst
 		return "", "the group's virtual IP has no link on " + p.Node
 	}
 	return p.Node, ""
+}
+
+// withoutKilledServers returns a group without the failures that remedyKill leaves. Otherwise a database could not return
+// to a node whose disk has recovered. decideRetry forgets such a failure when no other node is left.
+func withoutKilledServers(g *state.Group) *state.Group {
+	database, ok := g.Spec.Database()
+	if !ok || state.HasStorage(g.Spec) {
+		return g
+	}
+	copied := *g
+	copied.Failures = slices.DeleteFunc(slices.Clone(g.Failures), func(f api.Failure) bool {
+		return f.Resource == database.Name && f.Action == api.Monitor && f.Check == ""
+	})
+	return &copied
 }
 
 // whyNoStandby returns the first reason against another node than the lost one. It omits the advice of a forced move,
@@ -212,11 +252,38 @@ func (c *Coordinator) isRemovingOther(node string) bool {
 // whyDiskStuck returns a Reason if a node must not get a group because its start would hang.
 func (c *Coordinator) whyDiskStuck(g *state.Group, node string) api.Reason {
 	disk := c.peers.report(node, g.Spec.Name).Disk
+	if c.awaitsDiskTest(g, node) {
+		return api.Reason{Node: node, Code: placement.ReasonStorageHung, Text: "the disk on " + node + " has not responded since its reset"}
+	}
 	if !disk.Phase.IsStuck() {
 		return api.Reason{}
 	}
 	text := fmt.Sprintf("the disk %s on %s is not responding", disk.Disk, node)
 	return api.Reason{Node: node, Code: placement.ReasonStorageHung, Text: text}
+}
+
+// awaitsDiskTest reports whether a node has just returned from a reset or fencing, and cannot know yet whether the
+// group's disk still hangs. The wait is limited, because some disks cannot be tested on a standby.
+func (c *Coordinator) awaitsDiskTest(g *state.Group, node string) bool {
+	works := func(n string) bool { return c.diskOn(g, n).Phase.Works() }
+	if works(node) || !slices.ContainsFunc(g.Spec.Nodes, works) {
+		return false
+	}
+	causedReset := func(other *state.Group) bool { return other.FencedNode == node }
+	if !slices.ContainsFunc(c.log.State.OrderedGroups(), causedReset) {
+		return false
+	}
+	returned := c.placer.ready.Start(node, c.Now)
+	return !c.SurelyElapsed(returned, 2*c.consensus.Config().StorageStallTime())
+}
+
+// whyFencingStalls returns an obstacle if an attempt to fence a node has failed, or "".
+func (c *Coordinator) whyFencingStalls(node string) string {
+	job := c.log.State.Node(node).Fencing
+	if job == nil || job.Tries == 0 {
+		return ""
+	}
+	return "the fencing of " + node + " has failed, and is being retried"
 }
 
 // stuckDisks returns GroupStatus.StuckDisks.
@@ -238,7 +305,7 @@ func (c *Coordinator) stuckDisks(g *state.Group) (disks []api.StuckDisk) {
 			plan := c.planForHang(g, node)
 			d.InUse = true
 			d.Standby = plan.standby
-			d.Obstacle = cmp.Or(plan.obstacle, c.logUnwritable())
+			d.Obstacle = cmp.Or(plan.obstacle, c.logUnwritable(), c.whyFencingStalls(node))
 		}
 		disks = append(disks, d)
 	}

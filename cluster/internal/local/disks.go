@@ -47,8 +47,10 @@ func (ln *Node) updateDisk(lg *localGroup) {
 // diskExplainsFailure reports whether a stuck disk explains a failed monitor or stop of a group. Such a failure is not
 // reported. A restart could not help, and its failed stop would get this node reset or fenced even if the disks of all
 // nodes hang. The coordinator compares the disks of the nodes, and decides whether a failover helps.
+//
+// A slow disk counts too, because a health check fails before the disk counts as stuck.
 func (ln *Node) diskExplainsFailure(lg *localGroup) bool {
-	return lg.disk.Phase.IsStuck() || !ln.Now.Reached(lg.disk.settlesAt)
+	return lg.disk.Phase == protocol.DiskSlow || lg.disk.Phase.IsStuck() || !ln.Now.Reached(lg.disk.settlesAt)
 }
 
 // ignoresMonitor reports whether a stuck disk explains the outcome of a monitor. It does not explain a service that has

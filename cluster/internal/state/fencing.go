@@ -141,11 +141,25 @@ func (r *CancelFenceRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	return n, true
 }
 
-// recordFencedNode remembers the group for which an online node is fenced.
+// recordFencedNode remembers the group for which an online node is fenced or reset.
 func (s *State) recordFencedNode(group, node string) {
 	if g := s.Groups[group]; g != nil {
+		boot := s.Node(node).Boot
+		g.FencedCount = g.FencedBefore(boot) + 1
+		g.FencedBoot = boot
 		g.FencedNode = node
 	}
+}
+
+// FencedBefore returns how many resets and fencings in a row the group has caused, apart from one that ends this boot.
+func (g *Group) FencedBefore(boot string) int {
+	switch {
+	case g.FencedNode == "":
+		return 0
+	case g.FencedBoot == boot:
+		return g.FencedCount - 1
+	}
+	return g.FencedCount
 }
 
 // MustFence returns a group that requires a node to be fenced although it is online, or "". The group

@@ -20,7 +20,7 @@ type Group struct {
 	Owner   string `json:"owner,omitempty"`
 	Last    string `json:"last,omitempty"` // the previous owner, which placement prefers
 	// Destination is the target of a move that was cleared while the group had no owner, or the node to which it returns
-	// from a stalled failover. Placement prefers it to Last, until the group has an owner again.
+	// from a stalled failover, or goes from an owner that is reset. Placement prefers it to Last, until the next grant.
 	Destination string `json:"destination,omitempty"`
 	// Ran lists the nodes that may still run the group: the owner, and previous owners that
 	// have not reported a stop.
@@ -81,9 +81,13 @@ type Group struct {
 	FailedStarts []api.Failure `json:"failed_starts,omitempty"`
 	// FencedNode was fenced because the group could not be stopped there. No other node is
 	// fenced for a failure until this is cleared (MustFence).
-	FencedNode string           `json:"fenced_node,omitempty"`
-	Reported   map[string]int64 `json:"reported,omitempty"` // newest failure number applied, by node and daemon start
-	Cleaned    uint64           `json:"cleaned,omitempty"`  // entry of the newest cleanup
+	FencedNode string `json:"fenced_node,omitempty"`
+	// FencedBoot is that node's boot, and FencedCount the number of such boots in a row. They count only with FencedNode.
+	FencedBoot  string `json:"fenced_boot,omitempty"`
+	FencedCount int    `json:"fenced_count,omitempty"`
+
+	Reported map[string]int64 `json:"reported,omitempty"` // newest failure number applied, by node and daemon start
+	Cleaned  uint64           `json:"cleaned,omitempty"`  // entry of the newest cleanup
 
 	// ForcedMove is nil unless the move to Moved was forced, and still overrides something.
 	ForcedMove *ForcedMove `json:"forced_move,omitempty"`

@@ -28,7 +28,7 @@ func (r *HungStorageRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	}
 
 	ns.ResetBoot = r.Boot
-	g.FencedNode = r.Node
+	s.recordFencedNode(r.Group, r.Node)
 	n := api.Notice{Level: api.LevelError, Kind: api.NoticeFencing, Fence: api.FenceDecided, Group: r.Group, Node: r.Node}
 	n.Text = r.Node + " will be reset by its watchdog: " + r.Group + ": " + r.Reason
 	return n, true

@@ -39,7 +39,7 @@ func WatchdogFenced(cfg *config.Cluster, node string) bool {
 func (s *State) applyReset(n api.Notice, g *Group, r *FailureRecord) api.Notice {
 	s.ensureNode(r.Node).ResetBoot = r.Boot
 	if g.Owner == "" {
-		g.FencedNode = r.Node
+		s.recordFencedNode(r.Group, r.Node)
 	} else {
 		g.Unproven = true
 	}

@@ -1,0 +1,133 @@
+package simulation
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// A hung data disk does not count as a fault that exempts a case. So I8, I12 and I14 forbid to stop a group, to fence a
+// node and to reset it, until watchHangs finds that a failover helps. I60 demands that failover, and I61 a true status.
+
+const (
+	// hangFailoverTime is how long after storage_timeout a group must run again, with a watchdog of usualWatchdogTimeout.
+	hangFailoverTime     = 30 * time.Second
+	usualWatchdogTimeout = 5 * time.Second
+	// hangReportDelay is how long the condition of a disk may take to reach the coordinator.
+	hangReportDelay = 2 * diskSampleInterval
+)
+
+// watchHangs records the hangs that justify a failover, and checks I61.
+func (r *rules) watchHangs(n *node) {
+	if n.hang == nil || !n.responsive() {
+		return
+	}
+	for _, def := range n.activeConfig().Groups {
+		if !n.diskHangs(def.Resources...) {
+			continue
+		}
+		r.checkHungStandby(n, def.Name)
+		if !n.hasPartOf(def.Name) || !n.daemon.leaving && !r.failoverHelps(n, &def) {
+			continue
+		}
+		r.group(def.Name).failedAt[n.name] = r.w.now
+		if r.group(def.Name).hasStorage() {
+			r.fencing.justified[n] = true
+			for _, other := range r.groups {
+				other.failedAt[n.name] = r.w.now
+			}
+		}
+	}
+}
+
+// failoverHelps reports whether a group's disk has hung on a node for storage_timeout, and has been answering on another.
+func (r *rules) failoverHelps(n *node, def *config.Group) bool {
+	w := r.w
+	timeout := w.file.EffectiveStorageTimeout()
+	answers := func(other *node) bool {
+		if other == n || !other.powered || !slices.Contains(def.Nodes, other.name) {
+			return false
+		}
+		if other.diskHangs(def.Resources...) {
+			return w.now-other.hang.since < 2*hangReportDelay // nobody can know yet
+		}
+		hasJustReturned := w.recent(other.hangEndedAt, timeout-w.file.StorageStallTime()-time.Second)
+		return !hasJustReturned
+	}
+	return w.now-n.hang.since >= timeout-time.Second && slices.ContainsFunc(w.nodes, answers)
+}
+
+// onHungOperation records an operation that has failed for a hung disk. It justifies no fencing and no reset.
+func (r *rules) onHungOperation(o *operation) {
+	if o.op.Action == api.Monitor {
+		return
+	}
+	g := r.group(o.op.Group)
+	g.failedAt[o.n.name] = r.w.now
+	if o.op.Action == api.Stop {
+		g.stopFailedAt[o.n] = r.w.now
+		g.failedStops[o.n] = &failedStop{at: r.w.now}
+	}
+}
+
+// checkHungStandby checks I61 for a node on which the group's disk hangs.
+func (r *rules) checkHungStandby(n *node, group string) {
+	w := r.w
+	known := w.file.StorageStallTime() + hangReportDelay
+	s := w.quorateStatus()
+	if s == nil || w.now-n.hang.since < known {
+		return
+	}
+	if !w.applies("I61", exemptIf(!r.steady(n, known) || !r.faultFreeFor(known) || r.recentMaintenance(), exemptFault)) {
+		return
+	}
+	if slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == group && g.Takeover == n.name }) {
+		w.violate("I61", "the status says that %s can take over %s, but its disk hangs", n.name, group)
+	}
+}
+
+// awaitDisk waits until a group runs on a disk that answers, if the cluster has the means for that (I60).
+func (c *command) awaitDisk() error {
+	w := c.w
+	def, ok := w.file.Group(c.next())
+	if !ok {
+		return errors.New("there is no such group")
+	}
+	if !w.applies("I60", w.whyMayWaitForDisk(&def)) {
+		return nil
+	}
+	// A watchdog's timeout passes twice: until the reset, and until the other nodes can be sure of it.
+	limit := w.file.EffectiveStorageTimeout() + hangFailoverTime + 2*max(w.file.Watchdog.Timeout-usualWatchdogTimeout, 0)
+	works := func(n *node) bool { return n.runs(&def) && !n.diskHangs(def.Resources...) }
+	for end := w.now + limit; w.violation == nil && !slices.ContainsFunc(w.nodes, works); w.Run(time.Second) {
+		if w.now >= end {
+			w.violate("I60", "%s has waited %s for a hung disk, though another node could run it", def.Name, limit)
+			break
+		}
+	}
+	return nil
+}
+
+// whyMayWaitForDisk returns why the cluster cannot take a group from a node whose disk hangs.
+func (w *World) whyMayWaitForDisk(def *config.Group) exemption {
+	isAway := func(n *node) bool { return !n.responsive() }
+	canRun := func(n *node) bool {
+		c := n.copyOf(def.Resources...)
+		hasData := c == nil || c.upToDate() && !c.behind()
+		return slices.Contains(def.Nodes, n.name) && hasData && !n.diskHangs(def.Resources...) && n.mayDecide(def)
+	}
+	canReset := w.file.Watchdog.Enabled() && def.Requires != config.RequiresFencing
+	isAutomatic := func(d config.FenceDevice) bool { return d.Agent != config.FenceManual }
+	switch {
+	case slices.ContainsFunc(w.nodes, isAway):
+		return "a member is away"
+	case !slices.ContainsFunc(w.nodes, canRun):
+		return "no node has a working disk, all data and a majority"
+	case !hasDatabase(def) && !canReset && !slices.ContainsFunc(w.file.Fencing, isAutomatic):
+		return "there is neither a watchdog nor fencing"
+	}
+	return ""
+}
