@@ -115,7 +115,12 @@ func (d *database) kill(ctx context.Context, reason error) error {
 	if unidentified, err := d.awaitIdentification(ctx); unidentified || err != nil {
 		return err
 	}
-	d.log.Warn("killing the database server", "reason", reason)
+	d.stateMu.Lock()
+	lingers := d.lastStop == stopKilled && errors.Is(reason, errMainExited)
+	d.stateMu.Unlock()
+	if !lingers { // that kill is repeated for as long as the disk hangs
+		d.log.Warn("killing the database server", "reason", reason)
+	}
 	for {
 		limited, cancel := context.WithTimeout(ctx, killTimeout)
 		err := d.unit.Kill(limited)

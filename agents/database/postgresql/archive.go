@@ -98,6 +98,9 @@ func (l *layout) forgetArchive() error {
 }
 
 func (l *layout) removeBacklog() error {
+	if !exists(l.dataPath("pg_wal", backlogDir)) {
+		return nil // even then the removal would block on a frozen file system
+	}
 	return l.owner.RunAs(func() error { return os.RemoveAll(l.dataPath("pg_wal", backlogDir)) })
 }
 

@@ -167,6 +167,9 @@ func (o User) Write(file, text string) error {
 
 // Remove removes a file if it exists.
 func (o User) Remove(file string) error {
+	if _, err := os.Lstat(file); os.IsNotExist(err) {
+		return nil // on a frozen file system, unlink(2) blocks even for a missing file
+	}
 	if err := o.RunAs(func() error { return os.Remove(file) }); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
