@@ -17,7 +17,9 @@ func TestDiskPhase(t *testing.T) {
 		want    protocol.DiskPhase
 	}{
 		{0, disk.Sample{}, protocol.DiskInDoubt},
-		{0, disk.Sample{Works: true, Waiting: 9 * s}, protocol.DiskAnswers},
+		{0, disk.Sample{Works: true, Waiting: s}, protocol.DiskAnswers},
+		{0, disk.Sample{Works: true, Waiting: 2 * s}, protocol.DiskSlow},
+		{0, disk.Sample{Works: true, Waiting: 9 * s}, protocol.DiskSlow},
 		{0, disk.Sample{Works: true, Waiting: 10 * s}, protocol.DiskStalled},
 		{0, disk.Sample{Waiting: 29 * s}, protocol.DiskStalled},
 		{0, disk.Sample{Waiting: 30 * s}, protocol.DiskHung},

@@ -53,7 +53,7 @@ var hungStorageMutants = []mutant{
 	},
 	{
 		rule:   "hung disk: a time without decisions proves nothing about the standby",
-		script: "attack-hung-disk-unwritable-log", breaks: "I14", file: hungStorageRules,
+		script: "attack-hung-disk-unwritable-log", breaks: "I12", file: hungStorageRules,
 		old: "c.Now.Longest(pending.checked) > maxHangCheckGap",
 		new: "false",
 	},
@@ -71,7 +71,7 @@ var hungStorageMutants = []mutant{
 	},
 	{
 		rule:   "hung disk: a node that boots quickly does not get the group back",
-		script: "story-hung-disk-watchdog", file: "internal/coordinator/decide.go",
+		script: "attack-hung-disk-quick-boot", file: "internal/coordinator/decide.go",
 		old: "if c.isResetting(g.Owner) {",
 		new: "if false {",
 	},
@@ -149,7 +149,7 @@ var hungStorageMutants = []mutant{
 	},
 	{
 		rule:   "hung disk: a node that shuts down reports its failed stop",
-		script: "attack-hung-disk-operator", file: localDiskRules,
+		script: "story-hung-disk-fencing", file: localDiskRules,
 		old: " && !ln.Leaving",
 		new: "",
 	},
