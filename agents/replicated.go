@@ -21,6 +21,8 @@ type CopyState struct {
 	Unfit string `json:"unfit,omitempty"`
 	// Sole is the reason why no other node could take over now; empty if one could.
 	Sole string `json:"sole,omitempty"`
+	// NeedsPeer is the reason why the resource could start here only while its peer is up; empty if it needs no peer.
+	NeedsPeer string `json:"needs_peer,omitempty"`
 	// ServesPeer is true if another node runs the resource without a usable disk, and writes to this copy alone.
 	ServesPeer bool `json:"serves_peer,omitempty"`
 	// PeerUpToDate is true if another node was just seen to have all of this node's data. False means unknown.

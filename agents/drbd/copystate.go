@@ -1,6 +1,7 @@
 package drbd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -27,9 +28,9 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 	all, err := k.Status(ctx, d.names...)
 	comingUp := wasComingUp || a.comingUp.Load() > 0
 	if err != nil {
-		a.watchObstacle(ctx, k, Resource(c.Resource))
+		obstacle := a.watchObstacle(ctx, k, Resource(c.Resource))
 		// An unknown status does not make the node unfit. A start would report the same error.
-		return agents.CopyState{Rank: agents.RankUnknown, Detail: err.Error()}
+		return agents.CopyState{Rank: agents.RankUnknown, NeedsPeer: obstacle, Detail: err.Error()}
 	}
 
 	a.rememberDevices(c, all)
@@ -41,7 +42,7 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 		if comingUp && all[i].diskState() == Diskless && !all[i].Primary() {
 			all[i].Configured = false // drbdadm up attaches the disk only in a later step
 		}
-		a.watchObstacle(ctx, k, all[i].Resource)
+		out.NeedsPeer = cmp.Or(out.NeedsPeer, a.watchObstacle(ctx, k, all[i].Resource))
 		contacted := a.contacts.observe(&all[i])
 		s := all[i].CopyState(contacted)
 		out.Rank = max(out.Rank, s.Rank)

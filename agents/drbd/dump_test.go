@@ -71,7 +71,7 @@ func TestHandlerObstacles(t *testing.T) {
 		a.CopyState(t.Context(), h.call())
 		damage(h)
 		a.CopyState(t.Context(), h.call())
-		if state := a.CopyState(t.Context(), h.call()); changes != 1 || state.Unfit != "" {
+		if state := a.CopyState(t.Context(), h.call()); changes != 1 || state.Unfit != "" || state.NeedsPeer == "" {
 			t.Errorf("%s: %d changes were signalled, and the state is %+v", want, changes, state)
 		}
 

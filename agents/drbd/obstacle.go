@@ -100,15 +100,14 @@ func (k *Kernel) whyNotCallable(program string) string {
 	return program + " is not executable"
 }
 
-// watchObstacle calls RisksChanged when a resource's obstacle appears, changes or ends.
-func (a *Agent) watchObstacle(ctx context.Context, k *Kernel, resource string) {
-	if a.RisksChanged == nil {
-		return
-	}
+// watchObstacle returns the headline of a resource's obstacle, or "". It calls RisksChanged when the obstacle appears,
+// changes or ends.
+func (a *Agent) watchObstacle(ctx context.Context, k *Kernel, resource string) string {
 	p, _ := k.handlerObstacle(ctx, resource)
 	stored, _ := a.obstacles.Swap(resource, p.Headline)
 	previous, _ := stored.(string)
-	if previous != p.Headline {
+	if previous != p.Headline && a.RisksChanged != nil {
 		a.RisksChanged()
 	}
+	return p.Headline
 }

@@ -77,6 +77,9 @@ type CopyState struct {
 	// Sole says why no other node could take over now, or is empty. While it is set, an order
 	// needs --force to move the group.
 	Sole string `json:"s,omitempty"`
+	// NeedsPeer says why the resource could start here only while its peer is up, or is empty. It excludes no node, but
+	// the peer is not reset for a hung disk.
+	NeedsPeer string `json:"n,omitempty"`
 	// ServesPeer means that another node runs the resource without a usable disk, and writes to this copy alone.
 	ServesPeer bool `json:"p,omitempty"`
 	// PeerUpToDate means that another node is known to have a complete copy.

@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 
@@ -133,6 +134,7 @@ func (rep *GroupReport) MergeCopyState(name string, s CopyState) {
 	if rep.CopyState.Unfit == "" && s.Unfit != "" {
 		rep.CopyState.Unfit = name + ": " + s.Unfit
 	}
+	rep.CopyState.NeedsPeer = cmp.Or(rep.CopyState.NeedsPeer, s.NeedsPeer)
 	if rep.CopyState.Sole == "" && s.Sole != "" {
 		rep.CopyState.Sole = name + ": " + s.Sole
 	}

@@ -32,6 +32,12 @@ var hungStorageMutants = []mutant{
 		new: "place(g)",
 	},
 	{
+		rule:   "hung disk: the standby must be able to start without the owner",
+		script: "attack-hung-disk-standby-needs-its-peer", breaks: "I14", file: hungStorageRules,
+		old: `case report.CopyState.NeedsPeer != "":`,
+		new: "case false:",
+	},
+	{
 		rule:   "hung disk: a hang of all nodes resets nobody",
 		script: "attack-hung-disk-everywhere", breaks: "I14", file: hungStorageRules,
 		old:        "case !report.Disk.Phase.Works():",

@@ -90,7 +90,7 @@ import (
 //	drbd NODE VOLUME cut|heal|slow-status=D   the replication link alone; the age of the agent's reports
 //	drbd NODE VOLUME no-handlers            an operator takes the fencing policy from the running resource
 //	drbd NODE VOLUME disk-error|new-disk|resync   detached until a reboot; blank; `haven drbd resync`
-//	copystate NODE GROUP/RESOURCE [rank=N] [unfit] [sole] [peer-uptodate]   of storage that is no volume;
+//	copystate NODE GROUP/RESOURCE [rank=N] [unfit] [sole] [needs-peer] [peer-uptodate]   of storage that is no volume;
 //	        [unreported: until the node is asked] [mute: even then]
 //	database NODE GROUP kill|hang|cut|lag=D|slow-apply|slow-boot=D|ok   its server, or the replication alone; ok ends these faults
 //	database NODE GROUP wipe|copy           its data is lost, and an empty database made; `haven database copy`

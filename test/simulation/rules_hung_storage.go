@@ -48,7 +48,7 @@ func (r *rules) failoverHelps(n *node, def *config.Group) bool {
 	w := r.w
 	timeout := w.file.EffectiveStorageTimeout()
 	answers := func(other *node) bool {
-		if other == n || !other.powered || !slices.Contains(def.Nodes, other.name) {
+		if other == n || !other.powered || !slices.Contains(def.Nodes, other.name) || other.needsPeer(def) {
 			return false
 		}
 		if other.diskHangs(def.Resources...) {
@@ -58,6 +58,13 @@ func (r *rules) failoverHelps(n *node, def *config.Group) bool {
 		return !hasJustReturned
 	}
 	return w.now-n.hang.since >= timeout-time.Second && slices.ContainsFunc(w.nodes, answers)
+}
+
+// needsPeer reports whether the node has storage of a group that starts only while its peer is up.
+func (n *node) needsPeer(def *config.Group) bool {
+	return n.daemon != nil && slices.ContainsFunc(def.Resources, func(r config.Resource) bool {
+		return n.daemon.copies[n.w.identityOf(def.Name+"/"+r.Name)].NeedsPeer != ""
+	})
 }
 
 // onHungOperation records an operation that has failed for a hung disk. It justifies no fencing and no reset.

@@ -30,6 +30,8 @@ func (c *command) copyState() error {
 			s.Rank, err = strconv.Atoi(value)
 		case "unfit":
 			s.Unfit = "it is outdated"
+		case "needs-peer":
+			s.NeedsPeer = "it cannot call its handler"
 		case "sole":
 			s.Sole = "the other copy is not whole"
 		case "peer-uptodate":

@@ -181,6 +181,8 @@ func (c *Coordinator) standbyForHang(g *state.Group, node string) (standby, obst
 		return "", "Haven cannot confirm that the group's disk answers on " + p.Node
 	case report.State != api.GroupStopped:
 		return "", "the group is not known to be stopped on " + p.Node
+	case report.CopyState.NeedsPeer != "":
+		return "", fmt.Sprintf("%s could not start it without %s: %s", p.Node, node, report.CopyState.NeedsPeer)
 	case report.NoLink:
 		return "", "the group's virtual IP has no link on " + p.Node
 	}
