@@ -189,6 +189,15 @@ func (sys Sysfs) completions(name string) string {
 	return strings.Join(times, " ")
 }
 
+// completionsBelow is completions for all devices that one is built on.
+func (sys Sysfs) completionsBelow(name string) string {
+	var all []string
+	for _, lower := range sys.stack(name)[1:] {
+		all = append(all, sys.completions(lower))
+	}
+	return strings.Join(all, ",")
+}
+
 // isWriting reports whether a block device is known to have writes in flight. Only the request queues and the device
 // mapper are believed. Other drivers, such as md, count for themselves, and some versions lose count.
 func (sys Sysfs) isWriting(name string) bool {
@@ -197,6 +206,9 @@ func (sys Sysfs) isWriting(name string) bool {
 		return false
 	}
 	whole := sys.wholeDisk(name)
+	if sys.read(whole, "queue/iostats") == "0" {
+		return false // their completion would not be counted
+	}
 	return sys.has(whole, "mq") || sys.has(whole, "dm")
 }
 

@@ -82,6 +82,8 @@ type childProber struct {
 	phases   map[string]probePhase // by path
 }
 
+func newChildProber() *childProber { return &childProber{phases: map[string]probePhase{}} }
+
 func (p *childProber) begin(path string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

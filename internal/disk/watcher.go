@@ -37,6 +37,7 @@ type Watcher struct {
 // history is what the previous samples have shown about a disk.
 type history struct {
 	completions string
+	below       string     // the completions of the devices that it is built on
 	lastResult  probePhase // of the newest probe that has ended
 	sinceResult time.Duration
 	sinceAnswer time.Duration // since the disk has completed any request
@@ -45,11 +46,14 @@ type history struct {
 
 // NewWatcher returns a Watcher for this machine. The first probe starts a child process, which Close ends.
 func NewWatcher() *Watcher {
-	return &Watcher{sys: Sys, prober: &childProber{phases: map[string]probePhase{}}}
+	return &Watcher{sys: Sys, prober: newChildProber()}
 }
 
 // Close tells the child process to exit, without waiting for that. The Watcher may be used again afterwards.
-func (w *Watcher) Close() { w.prober.close() }
+func (w *Watcher) Close() {
+	w.prober.close()
+	w.prober = newChildProber() // the old child cannot exit while a disk hangs
+}
 
 // Sample returns the condition of each of the disks, and forgets all other disks. It never waits for a disk.
 func (w *Watcher) Sample(disks []Disk) map[Disk]Sample {
@@ -95,12 +99,16 @@ func (w *Watcher) advance(d Disk, h *history) *history {
 	}
 	answered := completions != h.completions || phase == probeAnswered
 	h.completions = completions
+	// One large write or discard of a volume may consist of many requests to the disks below it.
+	below := w.sys.completionsBelow(d.Name)
+	worksBelow := below != h.below
+	h.below = below
 
 	switch {
 	case answered:
 		h.sinceAnswer = 0
 		h.waiting = 0
-	case phase == probeWaiting, w.sys.isWriting(d.Name):
+	case phase == probeWaiting, !worksBelow && w.sys.isWriting(d.Name):
 		// A probe is not needed, and would hide a disk that still reads while its writes hang.
 		h.waiting += Interval
 		return h

@@ -137,6 +137,27 @@ func TestOnlyWritesHang(t *testing.T) {
 	}
 }
 
+func TestWritesWithoutStatistics(t *testing.T) {
+	m := newFakeMachine(t)
+	m.set("sda", "mq", "")
+	m.set("sda", "queue/iostats", "0")
+	m.set("sda", "inflight", "0 3")
+	m.want("after a minute", m.after(60, "sda"), Sample{Works: true})
+}
+
+func TestOneLongRequestOfAVolume(t *testing.T) {
+	m := newFakeMachine(t)
+	m.set("dm-0", "dm/name", "vg0-r0")
+	m.set("dm-0", "slaves/sda", "")
+	m.after(2, "dm-0")
+	m.set("dm-0", "inflight", "0 1")
+	for range 60 {
+		m.completeWrite("sda")
+		m.want("while its disk works", m.after(1, "dm-0"), Sample{Works: true})
+	}
+	m.want("after its disk has stopped", m.after(30, "dm-0"), Sample{Waiting: 30 * time.Second})
+}
+
 func TestFailingDiskNeitherWorksNorHangs(t *testing.T) {
 	m := newFakeMachine(t)
 	m.response["/dev/sda"] = probeFailed
