@@ -2,6 +2,7 @@ package ocf
 
 import (
 	"context"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -26,8 +27,9 @@ type physicalVolumes struct {
 
 var _ agents.DiskUser = (*Agent)(nil)
 
-// Disks returns the physical volumes of an LVM agent. A standby has no logical volume, so only they can show that it
-// reaches the storage. The disks of other agents are not known.
+// Disks returns the active logical volumes of an LVM agent. A standby has none, so there it returns the physical volumes.
+// On the owner those do not count, because one may be unused, or a failed part of a mirror. The disks of other agents
+// are not known.
 func (a *Agent) Disks(ctx context.Context, c *agents.Call) ([]string, error) {
 	param, isLVM := volumeGroupParams[a.key()]
 	if !isLVM {
@@ -41,6 +43,9 @@ func (a *Agent) Disks(ctx context.Context, c *agents.Call) ([]string, error) {
 		return nil, err
 	}
 	group := params[param]
+	if active, _ := filepath.Glob(filepath.Join("/dev", group, "*")); group != "" && len(active) > 0 {
+		return active, nil
+	}
 	cached, _ := a.tree.physicalVolumes.Load(group)
 	known, _ := cached.(physicalVolumes)
 	if time.Now().Before(known.until) {
@@ -49,7 +54,7 @@ func (a *Agent) Disks(ctx context.Context, c *agents.Call) ([]string, error) {
 
 	paths, err := listPhysicalVolumes(ctx, c.Runner, group)
 	if len(paths) > 0 {
-		known.paths = paths // LVM omits a disk that does not answer, and that one must stay watched
+		known.paths = paths // LVM finds nothing while the storage is away, and the disks must stay watched
 	}
 	known.until = time.Now().Add(physicalVolumesLifetime)
 	if len(known.paths) == 0 {
