@@ -27,11 +27,7 @@ const (
 // code for DRBD. If nothing is known within limit, it is drbd.PeerUnknown; but while a Primary's
 // writes are frozen, FencePeer waits until ctx ends.
 func (h Handler) FencePeer(ctx context.Context, call Call, limit time.Duration) drbd.Answer {
-	limited, cancel := context.WithTimeout(ctx, statusTimeout)
-	conf, _ := h.Kernel.Conf(limited) // without it the handler requests no fencing, and knows the peer only by name
-	cancel()
-	r, _ := conf.Resource(call.Resource)
-	f := fencePeer{Handler: h, Call: call, conf: r, stonith: r.Fencing() == "resource-and-stonith"}
+	f := fencePeer{Handler: h, Call: call, mayFence: true}
 	a := f.run(ctx, limit)
 	h.Log(fmt.Sprintf("%s: fence-peer %s returns %d: %s", call.Resource, call.Peer, a.Code, a.Text))
 	return a
@@ -41,9 +37,20 @@ func (h Handler) FencePeer(ctx context.Context, call Call, limit time.Duration) 
 type fencePeer struct {
 	Handler
 	Call
-	conf    drbd.ConfResource
-	stonith bool // drbd.conf wants the peer fenced, not just outdated
-	ordered bool // fencing has been ordered
+	conf     drbd.ConfResource // empty until drbdadm has answered
+	mayFence bool              // fencing has not been ordered yet, and it is not too late for that
+}
+
+// loadConf asks drbdadm for the resource, unless that has succeeded before. Without its answer the handler requests no
+// fencing, and knows the peer only by name.
+func (f *fencePeer) loadConf(ctx context.Context) {
+	if f.conf.Name != "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	conf, _ := f.Kernel.Conf(ctx) // the next poll tries again
+	f.conf, _ = conf.Resource(f.Resource)
 }
 
 // run polls until there is an answer. Any doubt gives exit code 1: DRBD then keeps writes frozen
@@ -58,7 +65,7 @@ func (f *fencePeer) run(ctx context.Context, limit time.Duration) drbd.Answer {
 		}
 		// A peer that is silent long after it was lost is booting: do not fence it now.
 		frozen = true
-		f.stonith = false
+		f.mayFence = false
 		if process.Pause(ctx, frozenPollInterval) != nil {
 			break
 		}
@@ -118,6 +125,7 @@ func (f *fencePeer) wait(ctx context.Context, limit time.Duration) drbd.Answer {
 func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
 	defer cancel()
+	f.loadConf(ctx)
 	if f.reconnected(ctx) {
 		// Continuing would outdate or fence a peer that has all writes.
 		return "", drbd.Answer{Code: drbd.PeerUnknown, Text: "DRBD has reconnected, and needs no answer"}, true
@@ -132,7 +140,7 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 		return "this node's havend: " + err.Error(), a, false
 	}
 	f.Peer = f.conf.NodeOf(&configuration.Active, f.Peer)
-	d := Decide(report, &configuration.Active, f.Call, f.stonith && !f.ordered)
+	d := Decide(report, &configuration.Active, f.Call, f.mayFence && f.conf.Fencing() == "resource-and-stonith")
 	switch d.Next {
 	case StepAnswer:
 		if d.Answer.Code == drbd.PeerUnknown {
@@ -143,7 +151,7 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 		}
 		return f.recordNewest(ctx, report.Node, &configuration.Active, d.Answer)
 	case StepFence:
-		f.ordered = true
+		f.mayFence = false
 		f.Log(fmt.Sprintf("%s: %s is unresponsive and drbd.conf has resource-and-stonith: fencing it", f.Resource, f.Peer))
 		result, err := f.Client.Order(ctx, api.Order{Verb: api.OrderFence, Node: f.Peer})
 		var e *control.Error
