@@ -1,10 +1,12 @@
 package drbd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"haven/agents"
@@ -304,15 +306,19 @@ func (v *verifier) checkFencing(r *ConfResource) {
 	v.checkHandlers(r)
 }
 
-// checkPeerTimeout warns if the wait for a peer whose disk hangs is unlimited, or left to DRBD's defaults.
+// checkPeerTimeout warns if the wait for a peer whose disk hangs is unlimited or long. The defaults are those of
+// drbd.conf(5), and the unit of timeout is a tenth of a second.
 func (v *verifier) checkPeerTimeout(r *ConfResource) {
 	const advice = "set timeout 50; ko-count 3; in net { } on both nodes, and run drbdadm adjust"
-	count := r.option("net", "ko-count")
+	const maxSeconds = 25
+	count, _ := strconv.Atoi(cmp.Or(r.option("net", "ko-count"), "7")) // drbdadm has accepted both numbers
+	timeout, _ := strconv.Atoi(cmp.Or(r.option("net", "timeout"), "60"))
+	seconds := count * timeout / 10
 	switch {
-	case count == "0":
+	case count == 0:
 		v.warn("ko-count", "%s: ko-count 0: if the standby's disk hangs, all writes wait without a limit; %s %s", r.position(), advice, r.Name)
-	case count == "" && r.option("net", "timeout") == "":
-		v.warn("ko-count", "%s: no ko-count: if the standby's disk hangs, all writes wait for 42 s; %s %s", r.position(), advice, r.Name)
+	case seconds > maxSeconds:
+		v.warn("ko-count", "%s: if the standby's disk hangs, all writes wait for %d s; %s %s", r.position(), seconds, advice, r.Name)
 	}
 }
 

@@ -114,6 +114,7 @@ func TestVerify(t *testing.T) {
 		{name: "pass_on", old: "on-io-error detach", new: "on-io-error pass_on", want: "on-io-error pass_on: a disk error reaches the file system"},
 		{name: "usage", old: "usage-count no", new: "usage-count yes", want: "usage-count yes: drbdadm reports to a server"},
 		{name: "the default timeouts", old: "ko-count 3;", want: "all writes wait for 42 s"},
+		{name: "a long timeout", old: "ko-count 3;", new: "timeout 90;", want: "all writes wait for 63 s"},
 		{name: "no timeout", old: "ko-count 3;", new: "ko-count 0;", want: "all writes wait without a limit"},
 	} {
 		h := newHost(t, "")
