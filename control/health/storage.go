@@ -42,8 +42,11 @@ func stuckDiskImpact(g api.GroupStatus, d api.StuckDisk) string {
 	if d.Obstacle != "" {
 		return lines(waiting, g.Name+" does not fail over: "+d.Obstacle)
 	}
-	return lines(waiting, fmt.Sprintf("%s fails over to %s if the disk hangs for %s (storage_timeout)",
-		g.Name, d.Standby, milliseconds(d.Timeout)))
+	failover := fmt.Sprintf("%s fails over to %s if the disk hangs for %s (storage_timeout)", g.Name, d.Standby, milliseconds(d.Timeout))
+	if g.Database != nil {
+		return lines(waiting, failover)
+	}
+	return lines(waiting, failover, d.Node+" is then reset or fenced, because it cannot stop the group")
 }
 
 // stuckDiskFix advises to power the node off only if another node has all data, and would take over.

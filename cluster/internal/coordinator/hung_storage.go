@@ -139,10 +139,11 @@ func (c *Coordinator) planForHang(g *state.Group, node string) hangPlan {
 	s := c.log.State
 	switch {
 	case c.hangsInStart(g, node) && s.WhyNotFenced(g, node) != "":
-		plan.obstacle = s.WhyNotFenced(g, node)
+		return hangPlan{node: node, obstacle: s.WhyNotFenced(g, node)}
 	case g.FencedBefore(s.Node(node).Boot) >= maxResetsInTurn:
-		plan.obstacle = fmt.Sprintf("its disk has hung again after each failover: no further node is reset or fenced "+
+		obstacle := fmt.Sprintf("its disk has hung again after each failover: no further node is reset or fenced "+
 			"until `haven resource cleanup %s`", g.Spec.Name)
+		return hangPlan{node: node, obstacle: obstacle}
 	case s.Node(node).Watchdog > 0 && c.requiredProof(g) != config.RequiresFencing:
 		plan.remedy = remedyReset
 	case c.fencer.fenceable(node):
