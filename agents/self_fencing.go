@@ -2,11 +2,12 @@ package agents
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"haven/config"
 	"haven/internal/diag"
-	"haven/internal/disk"
 )
 
 // ErrUnconfined says that a resource may act on more than its agent can name.
@@ -70,7 +71,12 @@ func isFenced(sys, device string, fenced []string) bool {
 	if slices.Contains(fenced, device) {
 		return true
 	}
-	below := disk.Sysfs(sys).Below(device)
-	unfenced := func(name string) bool { return !isFenced(sys, name, fenced) }
+	dir := filepath.Join(sys, "class/block", device)
+	if _, err := os.Stat(filepath.Join(dir, "partition")); err == nil {
+		link, err := os.Readlink(dir)
+		return err == nil && isFenced(sys, filepath.Base(filepath.Dir(link)), fenced)
+	}
+	below, _ := os.ReadDir(filepath.Join(dir, "slaves"))
+	unfenced := func(e os.DirEntry) bool { return !isFenced(sys, e.Name(), fenced) }
 	return len(below) > 0 && !slices.ContainsFunc(below, unfenced)
 }

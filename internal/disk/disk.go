@@ -114,14 +114,14 @@ func (sys Sysfs) localDevices(name string) (local []string) {
 	if !slices.ContainsFunc(sys.stack(name), isDRBD) {
 		return []string{name}
 	}
-	for _, lower := range sys.Below(name) {
+	for _, lower := range sys.below(name) {
 		local = append(local, sys.localDevices(lower)...)
 	}
 	return local
 }
 
-// Below returns the block devices that one is built on directly. For a partition, that is the whole disk.
-func (sys Sysfs) Below(name string) (names []string) {
+// below returns the block devices that one is built on directly. For a partition, that is the whole disk.
+func (sys Sysfs) below(name string) (names []string) {
 	if whole := sys.wholeDisk(name); whole != name {
 		return []string{whole}
 	}
@@ -147,7 +147,7 @@ func (sys Sysfs) wholeDisk(name string) string {
 // stack returns a block device and all that it is built on.
 func (sys Sysfs) stack(name string) []string {
 	names := []string{name}
-	for _, lower := range sys.Below(name) {
+	for _, lower := range sys.below(name) {
 		names = append(names, sys.stack(lower)...)
 	}
 	return names
@@ -159,7 +159,7 @@ func (sys Sysfs) paths(d Disk) (paths []Disk) {
 		if !strings.HasPrefix(sys.read(name, "dm/uuid"), "mpath-") {
 			continue
 		}
-		for _, path := range sys.Below(name) {
+		for _, path := range sys.below(name) {
 			paths = append(paths, blockDevice(path))
 		}
 	}
