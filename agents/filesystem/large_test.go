@@ -41,7 +41,7 @@ func TestLongCheckOfLargeVolume(t *testing.T) {
 	machine.Slow(t)
 	machine.Need(t, "debugfs")
 	device, _ := diskOf(t, 4<<40, "mkfs.ext4", "-q", "-O", "bigalloc", "-C", "64K", "-T", "largefile4", "-J", "size=16") // quick to check
-	run(t, "debugfs", "-w", "-R", "ssv state 2", device) // it has errors
+	run(t, "debugfs", "-w", "-R", "ssv state 2", device)                                                                 // it has errors
 	b := newFixture(t, withPrelude(t, "e2fsck", readEverySecond(device, "1M", 5)))
 	b.wantLongStart(device, "checking the file system")
 	if state := run(t, "debugfs", "-R", "stats -h", device); strings.Contains(state, "with errors") {
