@@ -172,6 +172,8 @@ func diskPhase(s disk.Sample, c *config.Cluster) protocol.DiskPhase {
 		return protocol.DiskStalled
 	case s.Works && s.Waiting >= protocol.DiskSlowTime:
 		return protocol.DiskSlow
+	case s.Waiting >= protocol.DiskSlowTime:
+		return protocol.DiskSilent
 	case s.Works:
 		return protocol.DiskAnswers
 	}

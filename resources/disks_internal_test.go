@@ -21,6 +21,7 @@ func TestDiskPhase(t *testing.T) {
 		{0, disk.Sample{Works: true, Waiting: 2 * s}, protocol.DiskSlow},
 		{0, disk.Sample{Works: true, Waiting: 9 * s}, protocol.DiskSlow},
 		{0, disk.Sample{Works: true, Waiting: 10 * s}, protocol.DiskStalled},
+		{0, disk.Sample{Waiting: 2 * s}, protocol.DiskSilent},
 		{0, disk.Sample{Waiting: 29 * s}, protocol.DiskStalled},
 		{0, disk.Sample{Waiting: 30 * s}, protocol.DiskHung},
 		{0, disk.Sample{Waiting: 209 * s, PathWorks: true}, protocol.DiskStalled},

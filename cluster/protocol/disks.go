@@ -34,6 +34,7 @@ const (
 	DiskAnswers                  // it completes requests
 	DiskSlow                     // it did so until DiskSlowTime ago: it is saturated, or a hang has begun
 	DiskInDoubt                  // it returns errors, or could not be tested
+	DiskSilent                   // like DiskSlow, but it was not known to work before, as when the daemon starts during a hang
 	DiskStalled                  // requests have waited for config.Cluster.StorageStallTime, and none has completed
 	DiskHung                     // the same for storage_timeout
 )
@@ -44,6 +45,9 @@ const DiskSlowTime = 2 * time.Second
 
 // Works reports whether the disk has completed requests lately.
 func (p DiskPhase) Works() bool { return p == DiskAnswers || p == DiskSlow }
+
+// LeavesRequestsWaiting reports whether requests have waited for at least DiskSlowTime, and none has completed.
+func (p DiskPhase) LeavesRequestsWaiting() bool { return p == DiskSlow || p >= DiskSilent }
 
 // IsStuck reports whether the disk is stalled or hung.
 func (p DiskPhase) IsStuck() bool { return p >= DiskStalled }

@@ -138,8 +138,20 @@ var hungStorageMutants = []mutant{
 	{
 		rule:   "hung disk: a check that fails before the disk is stuck is ignored",
 		script: "attack-hung-disk-everywhere", breaks: "I8", file: localDiskRules,
-		old: "lg.disk.Phase == protocol.DiskSlow || ",
-		new: "",
+		old: "return lg.disk.Phase.LeavesRequestsWaiting()",
+		new: "return lg.disk.Phase.IsStuck()",
+	},
+	{
+		rule:   "hung disk: a failed probe stops nothing",
+		script: "attack-hung-disk-daemon-restart", file: localDiskRules,
+		old: "&& lr.probedInHang",
+		new: "&& false",
+	},
+	{
+		rule:   "hung disk: a failed probe is repeated when the disk returns",
+		script: "attack-hung-disk-restart-in-start", breaks: "I16", file: localDiskRules,
+		old: "lr.reprobe()",
+		new: "continue",
 	},
 	{
 		rule:   "hung disk: a failed stop resets nobody",

@@ -163,6 +163,8 @@ func (n *node) diskReport(r config.Resource, cfg *config.Cluster) protocol.DiskR
 		return protocol.DiskReport{Phase: protocol.DiskHung, Disk: path}
 	case waited >= cfg.StorageStallTime():
 		return protocol.DiskReport{Phase: protocol.DiskStalled, Disk: path}
+	case n.startedAt > n.hang.since && waited >= protocol.DiskSlowTime:
+		return protocol.DiskReport{Phase: protocol.DiskSilent}
 	case n.startedAt > n.hang.since:
 		return protocol.DiskReport{Phase: protocol.DiskInDoubt}
 	case waited >= protocol.DiskSlowTime:

@@ -50,7 +50,7 @@ func (ln *Node) updateDisk(lg *localGroup) {
 //
 // A slow disk counts too, because a health check fails before the disk counts as stuck.
 func (ln *Node) diskExplainsFailure(lg *localGroup) bool {
-	return lg.disk.Phase == protocol.DiskSlow || lg.disk.Phase.IsStuck() || !ln.Now.Reached(lg.disk.settlesAt)
+	return lg.disk.Phase.LeavesRequestsWaiting() || !ln.Now.Reached(lg.disk.settlesAt)
 }
 
 // ignoresMonitor reports whether a stuck disk explains the outcome of a monitor. It does not explain a service that has
@@ -58,6 +58,23 @@ func (ln *Node) diskExplainsFailure(lg *localGroup) bool {
 func (ln *Node) ignoresMonitor(lg *localGroup, lr *localResource, outcome api.Outcome) bool {
 	unresponsive := outcome == api.Failed || outcome == api.Unhealthy || outcome == api.Unfinished
 	return unresponsive && !lr.def.PlainAddress() && ln.diskExplainsFailure(lg)
+}
+
+// awaitsDisk reports whether a stuck disk explains the failed probe of a resource, as after a restart of the daemon. The
+// resource may be healthy, so the owner does not restart it. It may also be half started, so it does not count as running.
+func (lr *localResource) awaitsDisk() bool { return lr.state == api.ResourceFailed && lr.probedInHang }
+
+// reprobeAfterHang lets the resources that await their disk be probed again, once the disk answers.
+func (ln *Node) reprobeAfterHang(lg *localGroup) {
+	if lg.disk.Phase.LeavesRequestsWaiting() {
+		return
+	}
+	for _, lr := range lg.resources {
+		if lr.awaitsDisk() {
+			lr.reprobe()
+			ln.InvalidateGroup(lg.name)
+		}
+	}
 }
 
 // withholdsFailedStop reports whether a failed stop is only retried, because a stuck disk explains it. The group still

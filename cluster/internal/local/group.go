@@ -109,6 +109,7 @@ type localResource struct {
 	suspect        bool               // a Suspect came: monitor at once
 	inconclusive   bool               // its probe failed while an earlier resource was stopped
 	unprobed       bool               // it was started here, and the probe could not check its status
+	probedInHang   bool               // its probe failed while its disk was stuck; see awaitsDisk
 
 	failing         bool // its last monitor failed, or its check did not pass after its start; it has not been stopped since
 	failedUnmanaged bool // its monitor failed while it was unmanaged

@@ -150,6 +150,7 @@ func (ln *Node) advance(lg *localGroup) {
 
 	frozen, inMaintenance := ln.freezeState(lg)
 	ln.thaw(lg, inMaintenance)
+	ln.reprobeAfterHang(lg)
 	probing := ln.probe(lg)
 	if probing {
 		return
@@ -330,6 +331,9 @@ func (ln *Node) completeStage(lg *localGroup, i int) {
 	from, to := lg.stage(i)
 	stage := lg.resources[from:to]
 	if slices.ContainsFunc(stage, ln.awaitsRetry) || slices.ContainsFunc(stage, inState(api.ResourceBlocked)) {
+		return
+	}
+	if slices.ContainsFunc(stage, (*localResource).awaitsDisk) {
 		return
 	}
 

@@ -113,6 +113,7 @@ func (lr *localResource) recordResult(ev protocol.Result) {
 	lr.cleaned = false
 	lr.failedUnmanaged = false
 	lr.unprobed = false
+	lr.probedInHang = false
 	lr.inconclusive = false
 	lr.failing = false
 	lr.watched = false
@@ -159,6 +160,7 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		// Its state is unknown, so stop it first.
 		lr.state = api.ResourceFailed
 		lr.inconclusive = len(lg.stoppedBefore(lr)) > 0
+		lr.probedInHang = lg.disk.Phase.LeavesRequestsWaiting() && !lr.def.PlainAddress()
 		ln.noteResource(api.LevelWarn, api.NoticeProbeFailed, lg, lr, ": probe failed: "+ev.Reason)
 	}
 }
