@@ -86,6 +86,7 @@ run n1:
 	[resources.nfs]
 	params = { lease_time = "%[7]v" }
 	EOF
+	sync /etc/haven/haven.toml # as an editor would, since a power cut follows soon
 	haven configure reload
 `
 
