@@ -3,8 +3,10 @@ package database
 import (
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 
 	"haven/agents"
 	"haven/agents/database/datadir"
+	"haven/internal/atomicfile"
 	"haven/internal/blocking"
 	"haven/internal/diag"
 )
@@ -117,5 +120,19 @@ func (a *Agent) Disks(ctx context.Context, c *agents.Call) ([]string, error) {
 	if d.jobLaunched() {
 		return nil, nil // a probe must not write to a directory that a copy needs empty
 	}
-	return d.disk.directories(ctx, d.server(), anyAge), nil
+	return d.disk.recordedDirectories(ctx, d.server(), d.runtimeFile("directories")), nil
+}
+
+// recordedDirectories is like directories, but also records the result in a file for the next daemon. Finding the
+// directories reads the data directory, so a daemon that starts during a hang could not learn which disks to watch.
+func (k *storage) recordedDirectories(ctx context.Context, s Server, file string) []string {
+	recorded, _ := os.ReadFile(file) // there is none after a boot
+	if k.cache.Load() == nil && len(recorded) > 0 {
+		return strings.Split(string(recorded), "\n")
+	}
+	paths := k.directories(ctx, s, anyAge)
+	if text := strings.Join(paths, "\n"); text != string(recorded) {
+		_ = atomicfile.Write(file, []byte(text), 0o600) // the next call tries again
+	}
+	return paths
 }
