@@ -2,8 +2,10 @@ package sandbox
 
 import (
 	"encoding/binary"
+	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,7 +21,6 @@ const (
 
 // fileWatcher records which files the sandbox opens; see fanotify(7). If the kernel does not allow that, it records nothing.
 type fileWatcher struct {
-	fd      int
 	events  *os.File        // nil if there is no fanotify
 	written map[string]bool // by each path that was opened
 	done    chan struct{}
@@ -31,16 +32,21 @@ func newFileWatcher() *fileWatcher {
 	if err != nil {
 		return &fileWatcher{}
 	}
-	w := &fileWatcher{fd: fd, events: os.NewFile(uintptr(fd), "fanotify"), written: map[string]bool{}, done: make(chan struct{})}
+	w := &fileWatcher{events: os.NewFile(uintptr(fd), "fanotify"), written: map[string]bool{}, done: make(chan struct{})}
 	go w.read()
 	return w
 }
 
-// watch adds the file system of a directory.
-func (w *fileWatcher) watch(dir string) {
-	if w.events != nil {
-		const events = unix.FAN_OPEN | unix.FAN_CLOSE_WRITE | unix.FAN_ONDIR
-		_ = unix.FanotifyMark(w.fd, unix.FAN_MARK_ADD|unix.FAN_MARK_FILESYSTEM, events, unix.AT_FDCWD, dir)
+// watcherFD is the descriptor of the supervisor's fileWatcher in init.
+const watcherFD = 3
+
+// startWatching makes the supervisor's fileWatcher record. Init calls it once it has prepared the sandbox, so that only
+// the files of the services are recorded.
+func startWatching(overlays []overlay) {
+	defer unix.Close(watcherFD)
+	const events = unix.FAN_OPEN | unix.FAN_CLOSE_WRITE | unix.FAN_ONDIR
+	for _, o := range overlays {
+		_ = unix.FanotifyMark(watcherFD, unix.FAN_MARK_ADD|unix.FAN_MARK_FILESYSTEM, events, unix.AT_FDCWD, o.Point)
 	}
 }
 
@@ -88,4 +94,46 @@ func (w *fileWatcher) finish() (opened, written []string) {
 		}
 	}
 	return opened, written
+}
+
+// newPaths returns what the services have left in the upper layers of the overlays. A rename or a new directory opens no
+// file, so a fileWatcher misses it.
+func newPaths(s spec) (paths []string) {
+	for _, o := range s.Overlays {
+		_ = filepath.WalkDir(o.Upper, func(upper string, entry fs.DirEntry, err error) error {
+			if len(paths) >= maxPaths {
+				return fs.SkipAll
+			}
+			path := filepath.Join(o.Point, strings.TrimPrefix(upper, o.Upper))
+			if err == nil && path != o.Point && !s.isOwnPath(path) && isNew(upper, entry.Type()) {
+				paths = append(paths, path)
+			}
+			return nil
+		})
+	}
+	return paths
+}
+
+// isOwnPath reports whether the sandbox creates a path for itself, whatever runs in it.
+func (s spec) isOwnPath(path string) bool {
+	isBelowPath := func(point string) bool { return isWithin(point, path) }
+	return isWithin(path, systemdStateDirs...) || slices.ContainsFunc(s.HiddenMounts, isBelowPath)
+}
+
+// isNew reports whether an entry of an upper layer has a new name or new content. The kernel also copies an entry there
+// when its owner or mode changes, or something below it, and tells these cases apart by extended attributes.
+func isNew(upper string, kind fs.FileMode) bool {
+	has := func(attribute string) bool {
+		_, err := unix.Lgetxattr(upper, "trusted.overlay."+attribute, nil)
+		return err == nil
+	}
+	switch {
+	case has("redirect"): // it was renamed
+		return true
+	case kind.IsRegular():
+		return !has("metacopy")
+	case kind == fs.ModeDir, kind == fs.ModeSymlink:
+		return !has("origin")
+	}
+	return false // a socket, a FIFO, or the mark of a removed file
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -20,15 +21,11 @@ func runInit(s spec) error {
 	if err := enterRoot(); err != nil {
 		return fmt.Errorf("enter the root of a sandbox: %w", err)
 	}
-	if s.Scope != "" {
-		if err := prepareSystemd(); err != nil {
-			return fmt.Errorf("prepare systemd in a sandbox: %w", err)
-		}
+	if err := prepareFiles(s); err != nil {
+		return err
 	}
-	for _, point := range s.ReadOnly {
-		if err := remountReadOnly(point); err != nil {
-			return err
-		}
+	if s.HasWatcher {
+		startWatching(s.Overlays)
 	}
 
 	payload, err := startPayload(s)
@@ -44,6 +41,46 @@ func runInit(s spec) error {
 			return nil
 		}
 	}
+}
+
+// prepareFiles changes the sandbox's copy of the machine's files.
+func prepareFiles(s spec) error {
+	for _, point := range slices.Compact(slices.Sorted(slices.Values(s.HiddenMounts))) { // parents first
+		if err := mountEmpty(point); err != nil {
+			return fmt.Errorf("replace the storage at %s by an empty directory in a sandbox: %w", point, err)
+		}
+	}
+	if s.Scope != "" {
+		if err := prepareSystemd(); err != nil {
+			return fmt.Errorf("prepare systemd in a sandbox: %w", err)
+		}
+	}
+	for _, o := range s.Overlays {
+		if !o.ReadOnly {
+			continue
+		}
+		if err := remountReadOnly(o.Point); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mountEmpty mounts an empty directory, whether the machine lacks the mount point or has files below it. Every user may
+// write there, because only the real storage knows its owner.
+func mountEmpty(point string) error {
+	if os.MkdirAll(point, 0o755) != nil {
+		return nil // such as the mount of a single file, which must not prevent every rehearsal
+	}
+	// The sandbox's /dev counts towards the limit on writes, and its files are not recorded.
+	empty, err := os.MkdirTemp("/dev", ".storage-")
+	if err != nil {
+		return err
+	}
+	if err := unix.Chmod(empty, 0o1777); err != nil {
+		return err
+	}
+	return mount(empty, point, "", unix.MS_BIND, "")
 }
 
 // enterRoot makes newRoot the root, and lets go of the machine's mounts.

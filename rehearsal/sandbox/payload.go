@@ -26,6 +26,11 @@ func runPayload(s spec, f Func) (json.RawMessage, error) {
 		if err := mount("cgroup2", "/sys/fs/cgroup", "cgroup2", restricted, ""); err != nil {
 			return nil, err
 		}
+		// systemd mounts a unit's credentials in another mount namespace, and needs that to propagate back. In a container
+		// it does not arrange that itself. These mounts have no peers outside the sandbox.
+		if err := mount("", "/", "", unix.MS_REC|unix.MS_SHARED, ""); err != nil {
+			return nil, err
+		}
 	}
 	if err := unix.Close(readyFD); err != nil {
 		return nil, err

@@ -28,6 +28,11 @@ var localTypes = []string{"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs",
 // devices are those in the sandbox's /dev.
 var devices = []string{"null", "zero", "full", "random", "urandom", "tty"}
 
+// isWithin reports whether a path is one of the directories, or below one.
+func isWithin(path string, dirs ...string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return path == dir || dir == "/" || strings.HasPrefix(path, dir+"/") })
+}
+
 // visibleMounts returns the mounts that the sandbox shows, parents first.
 func visibleMounts(all []mountinfo.Mount, hidden []string) (visible []mountinfo.Mount) {
 	topmost := map[string]mountinfo.Mount{}
@@ -35,14 +40,13 @@ func visibleMounts(all []mountinfo.Mount, hidden []string) (visible []mountinfo.
 		topmost[m.Point] = m
 	}
 
-	hidden = append([]string{"/proc", "/sys", "/dev"}, hidden...)
+	hidden = append([]string{"/proc", "/sys", "/dev", credentialsDir}, hidden...)
 	for _, point := range slices.Sorted(maps.Keys(topmost)) {
 		m := topmost[point]
-		isAbove := func(dir string) bool { return point == dir || strings.HasPrefix(point, dir+"/") }
 		switch {
 		case point == "/":
 			visible = append(visible, m)
-		case slices.ContainsFunc(hidden, isAbove):
+		case isWithin(point, hidden...):
 		case slices.Contains(localTypes, m.FSType), m.Dev == topmost["/"].Dev: // the latter is a bind mount
 			visible = append(visible, m)
 		default:
@@ -52,12 +56,18 @@ func visibleMounts(all []mountinfo.Mount, hidden []string) (visible []mountinfo.
 	return visible
 }
 
-// buildRoot mounts the sandbox's file systems below newRoot, and calls overlaid for each overlay. It returns the mount
-// points that are read-only on the machine.
+// overlay is a file system of the machine that the sandbox shows.
+type overlay struct {
+	Point    string
+	Upper    string // the directory that takes the writes, as the supervisor sees it
+	ReadOnly bool   // on the machine
+}
+
+// buildRoot mounts the sandbox's file systems below newRoot.
 //
 // It must not write below newRoot by a path from the machine: until init has made that its root, an absolute symbolic
 // link there leads to the machine's files.
-func buildRoot(mounts []mountinfo.Mount, writeLimit uint64, overlaid func(dir string)) (readOnly []string, err error) {
+func buildRoot(mounts []mountinfo.Mount, writeLimit uint64) (overlays []overlay, err error) {
 	if err := mount("tmpfs", staging, "tmpfs", 0, fmt.Sprintf("mode=755,size=%d", writeLimit)); err != nil {
 		return nil, err
 	}
@@ -66,19 +76,18 @@ func buildRoot(mounts []mountinfo.Mount, writeLimit uint64, overlaid func(dir st
 	}
 
 	for i, m := range mounts {
-		isDir, err := copyMount(m, filepath.Join(staging, strconv.Itoa(i)))
+		layers := filepath.Join(staging, strconv.Itoa(i))
+		isDir, err := copyMount(m, layers)
 		if err != nil && m.Point == "/" {
 			return nil, fmt.Errorf("a sandbox needs an overlay of the root file system: %w", err)
 		}
 		if err != nil || !isDir {
 			continue // such as a mount that has just gone; a service that misses it fails on every node
 		}
-		overlaid(newRoot + m.Point)
-		if mountinfo.HasOption(m.Options, "ro") || mountinfo.HasOption(m.SuperOptions, "ro") {
-			readOnly = append(readOnly, m.Point)
-		}
+		readOnly := mountinfo.HasOption(m.Options, "ro") || mountinfo.HasOption(m.SuperOptions, "ro")
+		overlays = append(overlays, overlay{Point: m.Point, Upper: layers + "/upper", ReadOnly: readOnly})
 	}
-	return readOnly, buildDev()
+	return overlays, buildDev()
 }
 
 // copyMount shows a mount in the sandbox. layers is a new directory for what is written to it.

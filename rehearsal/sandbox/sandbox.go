@@ -45,17 +45,17 @@ const (
 // Options describes one run.
 type Options struct {
 	Input           json.RawMessage // for the function
-	HiddenMounts    []string        // mount points that the sandbox shows as if nothing were mounted there
+	HiddenMounts    []string        // mount points, without symbolic links, that get an empty file system; they need not exist
 	HiddenAddresses []netip.Addr    // addresses of the machine that the sandbox does not get
 	Timeout         time.Duration   // of the whole run; required
 }
 
-// Outcome is what a run has produced. The paths are sorted. They are incomplete if there are thousands, and empty
-// if the kernel does not allow fanotify(7).
+// Outcome is what a run has produced. The paths are sorted. They are incomplete if there are thousands, and none
+// is on one of the HiddenMounts. Opened is empty if the kernel does not allow fanotify(7).
 type Outcome struct {
 	Output  json.RawMessage // of the function
 	Opened  []string        // files and directories
-	Written []string        // files that were open for writing
+	Written []string        // files that were open for writing, and files, links and directories that were created or renamed
 }
 
 // Func runs inside the sandbox. Its output is encoded as JSON.
@@ -68,8 +68,9 @@ type spec struct {
 	WriteLimit uint64 // bytes
 
 	// The supervisor adds these.
-	ReadOnly []string // mount points
-	Network  networkCopy
+	Overlays   []overlay
+	HasWatcher bool // init inherits watcherFD
+	Network    networkCopy
 }
 
 // reply is what a stage writes to its standard output.

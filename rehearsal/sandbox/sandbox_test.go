@@ -78,6 +78,14 @@ func needLab(t *testing.T) {
 	}
 }
 
+func needSystemd(t *testing.T) {
+	t.Helper()
+	needLab(t)
+	if _, err := os.Stat("/run/systemd/system"); err != nil {
+		t.Skip("this host has no systemd")
+	}
+}
+
 // inside runs a script that must succeed. "refused COMMAND" in it succeeds if the command fails.
 func inside(t *testing.T, o Options, script string) scriptResult {
 	t.Helper()
@@ -288,10 +296,7 @@ func awaitSleeper(t *testing.T, want bool) {
 
 // Units start with their hardening, and nothing starts that a boot would start.
 func TestRealSystemd(t *testing.T) {
-	needLab(t)
-	if _, err := os.Stat("/run/systemd/system"); err != nil {
-		t.Skip("this host has no systemd")
-	}
+	needSystemd(t)
 	outside(t, "systemd-run --unit bystander sleep infinity; mkdir -p /etc/sysusers.d; echo 'u newcomer' >/etc/sysusers.d/newcomer.conf")
 	t.Cleanup(func() { outside(t, "systemctl stop bystander; rm /etc/sysusers.d/newcomer.conf") })
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -38,12 +39,12 @@ func supervise(s spec) (Outcome, error) {
 		return Outcome{}, fmt.Errorf("read the machine's network: %w", err)
 	}
 	files := newFileWatcher()
-	s.ReadOnly, err = buildRoot(visibleMounts(mounts, s.HiddenMounts), s.WriteLimit, files.watch)
+	s.Overlays, err = buildRoot(visibleMounts(mounts, s.HiddenMounts), s.WriteLimit)
 	if err != nil {
 		return Outcome{}, err
 	}
 
-	r, err := runUntilReply(s, mounts)
+	r, err := runUntilReply(s, mounts, files)
 	switch {
 	case isFull(staging):
 		return Outcome{}, fmt.Errorf("the sandbox has reached its limit of %d MiB of written files", s.WriteLimit>>20)
@@ -53,13 +54,20 @@ func supervise(s spec) (Outcome, error) {
 		return Outcome{}, errors.New(r.Error)
 	}
 	r.Opened, r.Written = files.finish()
+	r.Written = append(r.Written, newPaths(s)...)
+	slices.Sort(r.Written)
+	r.Written = slices.Compact(r.Written)
 	return r.Outcome, nil
 }
 
 // runUntilReply starts init, and kills it when there is a reply.
-func runUntilReply(s spec, mounts []mountinfo.Mount) (reply, error) {
+func runUntilReply(s spec, mounts []mountinfo.Mount, files *fileWatcher) (reply, error) {
 	cmd := stageCommand(context.Background(), stageInit)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: unix.CLONE_NEWPID | unix.CLONE_NEWNS}
+	if files.events != nil {
+		cmd.ExtraFiles = []*os.File{files.events}
+		s.HasWatcher = true
+	}
 	if s.Scope != "" {
 		cgroup, err := newCgroup(s.Scope, mounts)
 		if err != nil {

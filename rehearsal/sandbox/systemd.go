@@ -38,12 +38,19 @@ var unitDirs = []string{
 	"/etc/systemd/system", "/run/systemd/*", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system",
 }
 
+// credentialsDir has a read-only mount for each running unit with credentials, such as journald on Debian 13. The same
+// unit could not start in a sandbox that showed this mount.
+const credentialsDir = "/run/credentials"
+
+// systemdStateDirs are those that the sandbox's systemd and journald fill.
+var systemdStateDirs = []string{"/run/systemd", "/run/log", credentialsDir}
+
 // keptInRun are the entries of /run/systemd that are configuration, not the state of the machine's systemd.
 var keptInRun = []string{"system", "system.control", "generator", "generator.early", "generator.late", "resolve"}
 
 // prepareSystemd changes the sandbox's files so that its systemd starts only the journal and what it is asked for.
 func prepareSystemd() error {
-	obsolete := []string{"/run/log/journal", "/var/log/journal", "/run/dbus/system_bus_socket"}
+	obsolete := []string{"/run/log/journal", "/var/log/journal", "/run/dbus/system_bus_socket", credentialsDir}
 	entries, err := os.ReadDir("/run/systemd")
 	if err != nil {
 		return err
