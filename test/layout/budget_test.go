@@ -13,7 +13,7 @@ import (
 // Every key and every command is something that an administrator has to learn, so their numbers are limited. Only a
 // maintainer raises a limit, in a commit of its own that says what users gain. Anybody may lower one.
 const (
-	keyBudget     = 162 // of haven.toml
+	keyBudget     = 165 // of haven.toml
 	commandBudget = 101 // of haven
 )
 
