@@ -26,7 +26,7 @@ func TestProbeWithoutDescriptors(t *testing.T) {
 	}
 	v, _ := runAttempt(t.Context(), p)
 	s := state{health: Health{Known: true, Up: true}}
-	if changed, _ := s.record(v, c, time.Now(), 0); changed || !s.health.Up || s.health.Unable == "" {
+	if changed, _ := s.record(v, fullProbe, c, time.Now(), 0); changed || !s.health.Up || s.health.Unable == "" {
 		t.Errorf("%+v after %+v", s.health, v)
 	}
 }

@@ -93,19 +93,3 @@ func (l *limitedConn) Read(b []byte) (int, error) {
 	l.remaining -= n
 	return n, err
 }
-
-// dialogueProbe returns a probe that connects over TCP, calls talk and closes.
-func dialogueProbe(t Target, talk func(net.Conn) error) (Probe, error) {
-	to, err := endpoint(t)
-	if err != nil {
-		return nil, err
-	}
-	return ProbeFunc(func(ctx context.Context) Result {
-		conn, err := dialTo(ctx, "tcp", to, t.Check.Source)
-		if err != nil {
-			return resultOf(err)
-		}
-		defer conn.Close()
-		return resultOf(talk(conn))
-	}), nil
-}

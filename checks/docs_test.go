@@ -46,7 +46,7 @@ func TestDocumentation(t *testing.T) {
 	for _, m := range regexp.MustCompile("`(check = [^`]*)` \\|").FindAllSubmatch(text, -1) {
 		files = append(files, director+string(m[1])+"\n")
 	}
-	if len(files) < 13 {
+	if len(files) < 20 {
 		t.Errorf("%d examples", len(files))
 	}
 	for _, f := range files {

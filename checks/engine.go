@@ -39,12 +39,12 @@ type Engine struct {
 }
 
 // target is the state of one Target. The engine's lock guards it, except for
-// the probe, which belongs to the probing goroutine.
+// the probes, which belong to the probing goroutine.
 type target struct {
 	Target
-	key   string
-	state state
-	probe Probe // nil: not prepared yet
+	key    string
+	state  state
+	probes [connectOnly + 1]Probe // by depth; each is prepared at its first use
 
 	ctx    context.Context // ends when the target is removed
 	cancel context.CancelFunc
@@ -272,6 +272,7 @@ func (e *Engine) probe(t *target) (changed bool) {
 		return false
 	}
 	e.stats.Probes++
+	d := t.state.nextDepth(t.Check)
 	began := time.Now()
 	if e.options.Began != nil {
 		e.options.Began(max(began.Sub(t.due), 0))
@@ -280,11 +281,11 @@ func (e *Engine) probe(t *target) (changed bool) {
 
 	ctx, cancel := context.WithTimeout(t.ctx, t.timeout())
 	defer cancel()
-	return e.record(t, e.runProbe(ctx, t), began)
+	return e.record(t, e.runProbe(ctx, t, d), d, began)
 }
 
 // record applies the result of a probe, and sets when the next is due. It reports whether the health has changed.
-func (e *Engine) record(t *target, result Result, began time.Time) bool {
+func (e *Engine) record(t *target, result Result, d depth, began time.Time) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if t.ctx.Err() != nil {
@@ -300,7 +301,7 @@ func (e *Engine) record(t *target, result Result, began time.Time) bool {
 	if undecided {
 		check.Rise = 1
 	}
-	changed, retry := t.state.record(result, check, now, now.Sub(began))
+	changed, retry := t.state.record(result, d, check, now, now.Sub(began))
 
 	for !t.nextSlot.After(now) {
 		t.nextSlot = t.nextSlot.Add((now.Sub(t.nextSlot)/t.interval() + 1) * t.interval())
@@ -325,7 +326,7 @@ func (e *Engine) record(t *target, result Result, began time.Time) bool {
 
 // runProbe runs one probe. A library may panic on a malformed answer; that fails
 // the probe instead of crashing the daemon.
-func (e *Engine) runProbe(ctx context.Context, t *target) (result Result) {
+func (e *Engine) runProbe(ctx context.Context, t *target, d depth) (result Result) {
 	defer func() {
 		if r := recover(); r != nil {
 			e.options.Log.Error("a check panicked on the server's answer; the probe counts as failed",
@@ -333,14 +334,18 @@ func (e *Engine) runProbe(ctx context.Context, t *target) (result Result) {
 			result = failed("the check itself crashed: %v", r)
 		}
 	}()
-	if t.probe == nil {
-		prepared, err := prepareTarget(t.Target, e.options, e.prepare)
+	if t.probes[d] == nil {
+		prepare := e.prepare
+		if d == connectOnly {
+			prepare = prepareTCP
+		}
+		prepared, err := prepareTarget(t.Target, e.options, prepare)
 		if err != nil {
 			return failed("the check cannot be set up: %v", err) // retried next time: a missing file may appear
 		}
-		t.probe = prepared
+		t.probes[d] = prepared
 	}
-	result, _ = runAttempt(ctx, t.probe)
+	result, _ = runAttempt(ctx, t.probes[d])
 	return result
 }
 
@@ -389,5 +394,6 @@ func (t Target) keyWithoutTiming() string {
 	c.Rise = 0
 	c.Retry = 0
 	c.RetryDelay = 0
+	c.Connects = 0
 	return t.Key()
 }

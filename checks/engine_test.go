@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -276,6 +277,76 @@ func TestSpread(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestConnects(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var st state
+		c := aCheck(func(c *config.HealthCheck) { c.Connects, c.Fall = 3, 2 })
+		now := time.Now()
+		var word []byte
+		for _, ok := range "++++++---+++++" {
+			d := st.nextDepth(c)
+			kind := byte('W')
+			if d == connectOnly {
+				kind = 'c'
+			}
+			word = append(word, kind)
+			v := passed()
+			if ok == '-' {
+				v = failed("no")
+			}
+			st.record(v, d, c, now, 0)
+		}
+		// One full probe (W), then three connect-only probes (c). After a failure, all
+		// probes are full until one passes.
+		if want := "WcccWccWWWcccW"; string(word) != want {
+			t.Errorf("%s, want %s", word, want)
+		}
+	})
+}
+
+// A probe only connects where the full probe would make the same connection.
+func TestConnectsNeedAConnectionToTheServer(t *testing.T) {
+	for _, c := range []struct {
+		check config.HealthCheck
+		want  depth
+	}{
+		{config.HealthCheck{Type: config.CheckLDAPS}, connectOnly},
+		{config.HealthCheck{Type: config.CheckSIP, Send: "tcp"}, connectOnly},
+		{config.HealthCheck{Type: config.CheckSIP}, fullProbe},
+		{config.HealthCheck{Type: config.CheckDNS}, fullProbe},
+		{config.HealthCheck{Type: config.CheckRadius}, fullProbe},
+		{config.HealthCheck{Type: config.CheckHTTP, Proxy: "10.0.0.8:3128"}, fullProbe},
+	} {
+		c.check.Connects = 3
+		var st state
+		st.record(passed(), fullProbe, c.check, time.Now(), 0)
+		if got := st.nextDepth(c.check); got != c.want {
+			t.Errorf("%+v: the depth is %d, want %d", c.check, got, c.want)
+		}
+	}
+}
+
+func TestConnectsUseTheSimpleProbe(t *testing.T) {
+	l := listen(t, func(net.Conn) {})
+	whole := 0
+	third := make(chan struct{})
+	e := newEngine(Options{}, func(Target, Options) (Probe, error) {
+		return ProbeFunc(func(ctx context.Context) Result {
+			if whole++; whole == 3 {
+				close(third)
+				<-ctx.Done() // so that the counters stand still
+			}
+			return passed()
+		}), nil
+	})
+	defer e.Close()
+	e.Set([]Target{{Server: l, Check: aCheck(func(c *config.HealthCheck) { c.Interval, c.Timeout, c.Connects = 10*time.Millisecond, time.Hour, 4 })}})
+	<-third
+	if s := e.Stats(); s.Probes != 11 || s.Failed != 0 {
+		t.Errorf("the third full probe is probe %d (%d failed), want 11", s.Probes, s.Failed)
+	}
 }
 
 func TestSetKeepsWhatStays(t *testing.T) {

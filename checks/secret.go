@@ -8,10 +8,15 @@ import (
 // password returns the check's password. It is read for each probe, so a
 // change needs no reload.
 func password(c config.HealthCheck) (string, error) {
-	if c.PasswordFile == "" {
-		return c.Password, nil
+	return secretOf(c.Password, c.PasswordFile)
+}
+
+// secretOf returns the content of file if that is set, and text otherwise.
+func secretOf(text, file string) (string, error) {
+	if file == "" {
+		return text, nil
 	}
-	s, err := config.ReadSecret(c.PasswordFile)
+	s, err := config.ReadSecret(file)
 	if err != nil {
 		return "", diag.Errorf("request not sent: cannot read the secret: %w", err)
 	}

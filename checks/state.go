@@ -12,11 +12,32 @@ type state struct {
 	successes int // consecutive successful probes
 	failures  int // consecutive failed probes, not counting retries
 	retries   int // retries of the current failed probe
+	connects  int // connect-only probes since the last full one
+}
+
+// depth is how much of a check one probe performs.
+type depth int
+
+const (
+	fullProbe   depth = iota
+	connectOnly       // see config.HealthCheck.Connects
+)
+
+// nextDepth returns the depth of the next probe. That only connects if the server is up and has passed its last probe:
+// a connection alone must not bring a server back or clear a failure.
+func (s *state) nextDepth(c config.HealthCheck) depth {
+	// A ping in place of a connection would pass for a dead daemon, and fail for a healthy one behind a firewall.
+	canConnect := c.Protocol() == "tcp" && c.Proxy == ""
+	lastProbePassed := s.failures == 0 && s.retries == 0 && s.successes > 0
+	if canConnect && s.health.Up && lastProbePassed && s.connects < c.Connects {
+		return connectOnly
+	}
+	return fullProbe
 }
 
 // record records a result. It reports whether the health has changed, and whether a
 // failed probe must be retried before it counts.
-func (s *state) record(result Result, c config.HealthCheck, now time.Time, took time.Duration) (changed, retry bool) {
+func (s *state) record(result Result, d depth, c config.HealthCheck, now time.Time, took time.Duration) (changed, retry bool) {
 	h := &s.health
 	if result.Unable {
 		h.Unable = result.Reason
@@ -24,6 +45,11 @@ func (s *state) record(result Result, c config.HealthCheck, now time.Time, took 
 	}
 	h.Unable = ""
 	h.Probes++
+	if d == connectOnly {
+		s.connects++
+	} else {
+		s.connects = 0
+	}
 
 	if !result.OK {
 		h.Reason = result.Reason
@@ -50,8 +76,10 @@ func (s *state) record(result Result, c config.HealthCheck, now time.Time, took 
 	s.successes++
 	h.Passed = now.Add(-took)
 	weight := h.Weight
-	h.Weight = result.Weight
-	h.Detail = result.Reason
+	if d == fullProbe {
+		h.Weight = result.Weight
+		h.Detail = result.Reason
+	}
 	if h.Up {
 		h.Reason = ""
 		h.Cause = ""

@@ -114,6 +114,14 @@ func TestPing(t *testing.T) {
 	}
 }
 
+// A connect-only probe of a server without a port uses the port of the check's type.
+func TestConnectToDefaultPort(t *testing.T) {
+	p, err := prepareTCP(Target{Server: netip.MustParseAddrPort("10.0.0.1:0"), Check: config.HealthCheck{Type: config.CheckPgSQL}}, Options{})
+	if err != nil || p.(*tcpProbe).to.Port() != 5432 {
+		t.Errorf("%+v, %v", p, err)
+	}
+}
+
 func TestExplain(t *testing.T) {
 	for want, err := range map[string]error{
 		"":                                nil,

@@ -51,3 +51,17 @@ func startTLS(ctx context.Context, conn net.Conn, c *tls.Config) (net.Conn, erro
 	}
 	return secured, nil
 }
+
+// dialTLS is dial and startTLS.
+func dialTLS(ctx context.Context, t Target, c *tls.Config) (net.Conn, error) {
+	conn, err := dial(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	secured, err := startTLS(ctx, conn, c)
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return secured, nil
+}

@@ -18,6 +18,9 @@ type HealthCheck struct {
 	// counts as one failure.
 	Retry      int           `json:"retry,omitempty"`
 	RetryDelay time.Duration `json:"retry_delay,omitempty"`
+	// Connects is the number of connect-only probes between two full probes. It has no effect over UDP or
+	// through a proxy.
+	Connects int `json:"connects,omitempty"`
 
 	Address netip.Addr `json:"address,omitzero"` // where the probe goes; empty: the server
 	Port    int        `json:"port,omitempty"`   // zero: the server's
@@ -41,8 +44,8 @@ type HealthCheck struct {
 	Also []Page `json:"also,omitempty"`
 
 	// Expect and Match apply to the body of http and https, the reply of simpletcp and udp, the rows
-	// of mysql and pgsql, and the addresses of dns.
-	Send   string `json:"send,omitempty"`   // also the query, or the name to look up
+	// of mysql and pgsql, the addresses of dns, and the DN of ldap.
+	Send   string `json:"send,omitempty"`   // also the query, the name to look up, the file to fetch
 	Expect string `json:"expect,omitempty"` // must occur literally
 	Match  string `json:"match,omitempty"`  // a regular expression (RE2) that has to match
 
@@ -50,6 +53,8 @@ type HealthCheck struct {
 	Password     string `json:"password,omitempty"`
 	PasswordFile string `json:"password_file,omitempty"` // read at every probe; a trailing newline is removed
 	Database     string `json:"database,omitempty"`
+	Secret       string `json:"secret,omitempty"` // of radius
+	SecretFile   string `json:"secret_file,omitempty"`
 	Record       string `json:"record,omitempty"` // of dns: A, AAAA, SOA, …
 
 	// Behind is the maximum replication lag of a mysql server, 1 s to a day. Replication must also be
@@ -77,43 +82,24 @@ const (
 	CheckHTTPS     CheckType = "https"
 	CheckDNS       CheckType = "dns"
 	CheckSMTP      CheckType = "smtp"
+	CheckFTP       CheckType = "ftp"
+	CheckIMAP      CheckType = "imap"
+	CheckIMAPS     CheckType = "imaps"
+	CheckPOP       CheckType = "pop"
+	CheckPOPS      CheckType = "pops"
+	CheckNNTP      CheckType = "nntp"
+	CheckLDAP      CheckType = "ldap"
+	CheckLDAPS     CheckType = "ldaps"
 	CheckMySQL     CheckType = "mysql"
 	CheckPgSQL     CheckType = "pgsql"
 	CheckRedis     CheckType = "redis"
+	CheckRadius    CheckType = "radius"
+	CheckSIP       CheckType = "sip"
 	CheckSimpleTCP CheckType = "simpletcp"
 	CheckExec      CheckType = "exec"
 	CheckOn        CheckType = "on"  // always up
 	CheckOff       CheckType = "off" // always down
 )
-
-// The types that version 0.2.0 also had. Their names stay reserved, because its files may hold them.
-const (
-	CheckFTP    CheckType = "ftp"
-	CheckPOP    CheckType = "pop"
-	CheckPOPS   CheckType = "pops"
-	CheckNNTP   CheckType = "nntp"
-	CheckIMAP   CheckType = "imap"
-	CheckIMAPS  CheckType = "imaps"
-	CheckLDAP   CheckType = "ldap"
-	CheckLDAPS  CheckType = "ldaps"
-	CheckRadius CheckType = "radius"
-	CheckSIP    CheckType = "sip"
-)
-
-// RemovedChecks has the replacement of each type that no longer exists. It waits for the greeting, where there is one
-// without TLS. Protocols over UDP get a ping, because a udp check without a reply passes for a dead machine.
-var RemovedChecks = map[CheckType]HealthCheck{
-	CheckFTP:    {Type: CheckSimpleTCP, Port: 21, Send: "QUIT\r\n", Match: "^220"},
-	CheckPOP:    {Type: CheckSimpleTCP, Port: 110, Send: "QUIT\r\n", Match: "^[+]OK"},
-	CheckPOPS:   {Type: CheckTCP, Port: 995},
-	CheckNNTP:   {Type: CheckSimpleTCP, Port: 119, Send: "QUIT\r\n", Match: "^20[01]"},
-	CheckIMAP:   {Type: CheckSimpleTCP, Port: 143, Send: "a LOGOUT\r\n", Match: "^[*] OK"},
-	CheckIMAPS:  {Type: CheckTCP, Port: 993},
-	CheckLDAP:   {Type: CheckTCP, Port: 389},
-	CheckLDAPS:  {Type: CheckTCP, Port: 636},
-	CheckRadius: {Type: CheckPing},
-	CheckSIP:    {Type: CheckPing},
-}
 
 // Calling conventions of an exec check. In each, exit codes 126 and 127 mean that the program
 // could not run.
@@ -128,14 +114,31 @@ var Conventions = []string{ConventionPlain, ConventionLdirectord, ConventionKeep
 
 // CheckTypes lists the types that a director's check may have.
 var CheckTypes = []CheckType{
-	CheckTCP, CheckUDP, CheckPing, CheckHTTP, CheckHTTPS, CheckDNS, CheckSMTP,
-	CheckMySQL, CheckPgSQL, CheckRedis, CheckSimpleTCP, CheckExec, CheckOn, CheckOff,
+	CheckTCP, CheckUDP, CheckPing, CheckHTTP, CheckHTTPS, CheckDNS, CheckSMTP, CheckFTP, CheckIMAP, CheckIMAPS,
+	CheckPOP, CheckPOPS, CheckNNTP,
+	CheckLDAP, CheckLDAPS, CheckMySQL, CheckPgSQL, CheckRedis, CheckRadius, CheckSIP, CheckSimpleTCP, CheckExec,
+	CheckOn, CheckOff,
+}
+
+// Protocol returns "udp" or "tcp": the transport protocol of the check's port, if the check has one.
+func (c HealthCheck) Protocol() string {
+	switch c.Type {
+	case CheckUDP, CheckDNS, CheckRadius:
+		return "udp"
+	case CheckSIP:
+		if c.Send != "tcp" {
+			return "udp"
+		}
+	}
+	return "tcp"
 }
 
 // wellKnownPorts are the protocols' well-known ports.
 var wellKnownPorts = map[CheckType]uint16{
-	CheckHTTP: 80, CheckHTTPS: 443, CheckDNS: 53, CheckSMTP: 25,
-	CheckMySQL: 3306, CheckPgSQL: 5432, CheckRedis: 6379,
+	CheckHTTP: 80, CheckHTTPS: 443, CheckDNS: 53, CheckSMTP: 25, CheckFTP: 21, CheckIMAP: 143, CheckIMAPS: 993,
+	CheckPOP: 110, CheckPOPS: 995,
+	CheckNNTP: 119, CheckLDAP: 389, CheckLDAPS: 636, CheckMySQL: 3306, CheckPgSQL: 5432, CheckRedis: 6379,
+	CheckRadius: 1812, CheckSIP: 5060,
 }
 
 // Port returns the type's well-known port, or 0. It is probed if neither the server nor its check

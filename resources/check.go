@@ -318,7 +318,7 @@ func missingCheckFile(r config.Resource, providers []config.Resource) string {
 			return "its check cannot run: " + reason
 		}
 	}
-	for _, path := range []string{r.Check.CA, r.Check.PasswordFile} {
+	for _, path := range []string{r.Check.CA, r.Check.PasswordFile, r.Check.SecretFile} {
 		if path == "" {
 			continue
 		}

@@ -70,6 +70,7 @@ func (m *missingFiles) addCheck(c *config.HealthCheck) {
 		m.addFile(agents.FailoverRisk, c.Command[1], "the check") // external-perl of an ldirectord.cf
 	}
 	m.addFile(agents.FailoverRisk, c.PasswordFile, "password_file")
+	m.addFile(agents.FailoverRisk, c.SecretFile, "secret_file")
 	m.addFile(agents.FailoverRisk, c.CA, "ca")
 	if c.Type == config.CheckExec && c.User != "" {
 		if _, err := user.Lookup(c.User); errors.As(err, new(user.UnknownUserError)) {

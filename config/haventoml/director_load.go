@@ -91,7 +91,7 @@ func (d *directorReader) read(name, cluster string) config.Director {
 		t.fail(t.at(),
 			fmt.Sprintf("director %q has no check, and the default TCP check cannot test a %s server", name,
 				v.Virtual[0].Protocol),
-			`use check = "dns", "udp", "ping" or another type; "on" treats servers as always up`)
+			`use check = "dns", "radius", "sip", "udp", "ping" or another type; "on" treats servers as always up`)
 	}
 	return v
 }

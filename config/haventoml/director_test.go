@@ -85,7 +85,7 @@ servers = [
   { address = "10.0.0.41", check = "ping" },
 ]
 fallback = "local"
-check = { type = "https", interval = "5s", timeout = "1500ms", fall = 3, retry = 2, retry_delay = "1s", `+
+check = { type = "https", interval = "5s", timeout = "1500ms", fall = 3, retry = 2, retry_delay = "1s", connects = 4, `+
 		`address = "10.0.0.99", port = 8443, source = "10.0.0.11", host = "www.example.com", method = "get", status = [200, "301-302"], `+
 		`digest = "MD5:0123456789abcdef0123456789ABCDEF", redirects = true, `+
 		`proxy = "proxy.example.com:3128", verify = true, server_name = "x", ca = "/etc/ca.pem", expect = "a", match = "b+" }
@@ -115,7 +115,7 @@ sync = { interface = "eth1" }
 `)).Cluster
 	port := netip.MustParseAddrPort
 	check := config.HealthCheck{Type: "https", Interval: 5 * time.Second, Timeout: 1500 * time.Millisecond,
-		Fall: 3, Rise: 1, Retry: 2, RetryDelay: time.Second,
+		Fall: 3, Rise: 1, Retry: 2, RetryDelay: time.Second, Connects: 4,
 		Address: netip.MustParseAddr("10.0.0.99"), Port: 8443, Source: netip.MustParseAddr("10.0.0.11"),
 		Path: "/", Host: "www.example.com", Method: "GET", Status: []string{"200", "301-302"},
 		Digest: "md5:0123456789abcdef0123456789abcdef", Redirects: true, Proxy: "proxy.example.com:3128",

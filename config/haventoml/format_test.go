@@ -265,7 +265,7 @@ func directorsText(t *rapid.T) []string {
 				"match = "+tomltext.Quote(pick("match", "", "^a+$", "\\d")), "expect = "+tomltext.Quote(rapid.String().Draw(t, "expect")))
 		case "redis":
 			fields = append(fields, "send = "+tomltext.Quote("GET "+rapid.StringN(1, 5, 10).Draw(t, "redis send")),
-				"password = "+tomltext.Quote(rapid.String().Draw(t, "redis password")))
+				"password = "+tomltext.Quote(rapid.String().Draw(t, "redis password")), "connects = 3")
 		case "exec":
 			fields = append(fields, "command = "+quoteList([]string{"/bin/check", pick("check argument", "", "a b", "\"", "\n")}),
 				"convention = "+tomltext.Quote(pick("convention", config.Conventions...)))

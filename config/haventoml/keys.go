@@ -3,6 +3,7 @@ package haventoml
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -291,6 +292,7 @@ var checkKeys = section[config.HealthCheck]{
 	onlyFor(durationKey("retry_delay", func(c *config.HealthCheck) *time.Duration { return &c.RetryDelay }, 0,
 		config.MaxCheckTimeout).readBy(table.durationOrZero),
 		retryTypes...),
+	onlyFor(rangeKey("connects", func(c *config.HealthCheck) *int { return &c.Connects }, 0, maxCheckCount), tcpTypes...),
 	onlyFor(addressKey("address", func(c *config.HealthCheck) *netip.Addr { return &c.Address }),
 		typesExcept(config.CheckOn, config.CheckOff)...),
 	onlyFor(valueKey("addresses", func(c *config.HealthCheck) *[]netip.Addr { return &c.Addresses }, table.addressList,
@@ -302,7 +304,7 @@ var checkKeys = section[config.HealthCheck]{
 	onlyFor(textKey("path", func(c *config.HealthCheck) *string { return &c.Path }, "/alive"), config.CheckHTTP,
 		config.CheckHTTPS),
 	onlyFor(textKey("host", func(c *config.HealthCheck) *string { return &c.Host }, "www.example.com"),
-		config.CheckHTTP, config.CheckHTTPS, config.CheckSMTP),
+		config.CheckHTTP, config.CheckHTTPS, config.CheckSMTP, config.CheckSIP),
 	onlyFor(textKey("method", func(c *config.HealthCheck) *string { return &c.Method }, "GET").normalized(strings.ToUpper),
 		config.CheckHTTP, config.CheckHTTPS),
 	onlyFor(textKey("digest", func(c *config.HealthCheck) *string { return &c.Digest },
@@ -316,12 +318,16 @@ var checkKeys = section[config.HealthCheck]{
 	onlyFor(textKey("send", func(c *config.HealthCheck) *string { return &c.Send }, "PING"), sendTypes...),
 	onlyFor(textKey("expect", func(c *config.HealthCheck) *string { return &c.Expect }, "PONG"), replyTypes...),
 	onlyFor(textKey("match", func(c *config.HealthCheck) *string { return &c.Match }, "^[0-9]+$"), replyTypes...),
-	onlyFor(textKey("login", func(c *config.HealthCheck) *string { return &c.Login }, "haven"), queryTypes...),
-	onlyFor(textKey("password", func(c *config.HealthCheck) *string { return &c.Password }, "…"), queryTypes...),
+	onlyFor(textKey("login", func(c *config.HealthCheck) *string { return &c.Login }, "haven"),
+		append(slices.Clone(loginTypes), config.CheckSIP)...),
+	onlyFor(textKey("password", func(c *config.HealthCheck) *string { return &c.Password }, "…"), loginTypes...),
 	onlyFor(textKey("password_file", func(c *config.HealthCheck) *string { return &c.PasswordFile }, "/etc/haven/check.pass"),
-		queryTypes...),
+		loginTypes...),
 	onlyFor(textKey("database", func(c *config.HealthCheck) *string { return &c.Database }, "shop"), config.CheckMySQL,
 		config.CheckPgSQL),
+	onlyFor(textKey("secret", func(c *config.HealthCheck) *string { return &c.Secret }, "…"), config.CheckRadius),
+	onlyFor(textKey("secret_file", func(c *config.HealthCheck) *string { return &c.SecretFile }, "/etc/haven/radius.secret"),
+		config.CheckRadius),
 	onlyFor(textKey("record", func(c *config.HealthCheck) *string { return &c.Record }, "A").normalized(strings.ToUpper),
 		config.CheckDNS),
 	onlyFor(textKey("convention", func(c *config.HealthCheck) *string { return &c.Convention }, config.ConventionPlain),

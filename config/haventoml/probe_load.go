@@ -64,10 +64,6 @@ func (t table) checkType(where problem.Place, text string, fallback config.Check
 	if slices.Contains(known, config.CheckType(text)) {
 		return config.CheckType(text)
 	}
-	if replacement, removed := config.RemovedChecks[config.CheckType(text)]; removed {
-		t.fail(where, fmt.Sprintf("the check type %s has been removed", text), suggestReplacement(replacement))
-		return replacement.Type
-	}
 	names := make([]string, len(known))
 	for i, c := range known {
 		names[i] = string(c)
@@ -83,23 +79,12 @@ func (t table) checkType(where problem.Place, text string, fallback config.Check
 		fallback)
 }
 
-// suggestReplacement says what to write instead of a removed type.
-func suggestReplacement(replacement config.HealthCheck) string {
-	if replacement.Type == config.CheckPing {
-		return `use type = "exec" with a client such as radclient or sipsak; type = "ping" does not notice a dead daemon`
-	}
-	keys := fmt.Sprintf("type = %q, port = %d", replacement.Type, replacement.Port)
-	if replacement.Send != "" {
-		keys += fmt.Sprintf(", send = %q, match = %q", replacement.Send, replacement.Match)
-	}
-	return "use " + keys + `; or type = "exec" to test a login`
-}
-
 // foreignChecks maps check types of ldirectord and keepalived to Haven's.
 var foreignChecks = map[string]string{
 	"connect": "tcp", "tcp_check": "tcp", "http_get": "http", "ssl_get": "https", "dns_check": "dns",
 	"smtp_check": "smtp", "misc_check": "exec",
 	"external": "exec", "external-perl": "exec", "udp_check": "udp", "ping_check": "ping", "icmp": "ping",
+	"pop3": "pop", "pop3s": "pops", "imap4": "imap",
 	"postgres": "pgsql", "postgresql": "pgsql", "mariadb": "mysql", "none": "on", "script": "exec", "ssl": "https",
 }
 

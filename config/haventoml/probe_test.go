@@ -14,16 +14,17 @@ import (
 // Parse accepts. Otherwise a valid file would fail only at run time.
 func TestChecksHaveProbes(t *testing.T) {
 	needs := map[config.CheckType]string{
-		config.CheckExec: `, command = ["/bin/true"]`,
+		config.CheckRadius: `, login = "x", password = "x", secret = "x"`,
+		config.CheckExec:   `, command = ["/bin/true"]`,
 	}
-	keys := []string{"", `, interval = "1s"`, `, retry = 1`, `, address = "10.0.0.9"`,
+	keys := []string{"", `, interval = "1s"`, `, retry = 1`, `, connects = 2`, `, address = "10.0.0.9"`,
 		`, port = 8080`, `, source = "10.0.0.11"`, `, path = "/x?y=%20"`, `, host = "www.example.com"`,
 		`, method = "HEAD"`, `, method = "OPTIONS"`, `, status = [200, "300-399"]`, `, digest = "md5:0123456789abcdef0123456789abcdef"`,
 		`, redirects = true`, `, proxy = "10.0.0.8:3128"`, `, proxy = "[2001:db8::1]:3128"`,
 		`, verify = true`, `, server_name = "x"`, `, send = "x"`, `, send = "tcp"`, `, expect = "x"`,
 		`, match = "^x$"`, `, send = "cn=x", expect = "x"`, `, send = "x", login = "x"`,
 		`, login = "x"`, `, password = "x"`, `, login = "x", password = "x"`, `, login = "x", password_file = "/etc/p"`, `, database = "x"`,
-		`, record = "SOA"`, `, record = "ANY"`, `, record = "NAPTR"`, `, login = "x", behind = "30s"`,
+		`, secret = "y"`, `, record = "SOA"`, `, record = "ANY"`, `, record = "NAPTR"`, `, login = "x", behind = "30s"`,
 		`, convention = "keepalived"`, `, user = "nobody"`}
 	allowed := 0
 	for _, kind := range config.CheckTypes {
@@ -44,7 +45,7 @@ func TestChecksHaveProbes(t *testing.T) {
 			}
 		}
 	}
-	if allowed < 130 {
+	if allowed < 150 {
 		t.Errorf("%d of %d combinations are allowed", allowed, len(config.CheckTypes)*len(keys))
 	}
 }

@@ -40,19 +40,26 @@ func onlyFor(r row[config.HealthCheck], types ...config.CheckType) typedKey {
 // Sets of check types that share keys.
 var (
 	tlsTypes = []config.CheckType{
-		config.CheckHTTPS, config.CheckMySQL, config.CheckPgSQL,
+		config.CheckHTTPS, config.CheckIMAPS, config.CheckPOPS, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL,
 	}
-	// queryTypes have a login, and need send for expect to work
+	// queryTypes need send for expect to work
 	queryTypes = []config.CheckType{
-		config.CheckMySQL, config.CheckPgSQL, config.CheckRedis,
+		config.CheckFTP, config.CheckLDAP, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL, config.CheckRedis,
 	}
 	replyTypes = slices.Concat(queryTypes, []config.CheckType{
-		config.CheckHTTP, config.CheckHTTPS, config.CheckDNS,
+		config.CheckHTTP, config.CheckHTTPS, config.CheckDNS, config.CheckRadius, config.CheckSIP,
 		config.CheckSimpleTCP, config.CheckUDP,
 	})
+	loginTypes = []config.CheckType{
+		config.CheckFTP, config.CheckIMAP, config.CheckIMAPS, config.CheckPOP, config.CheckPOPS, config.CheckNNTP,
+		config.CheckLDAP, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL,
+		config.CheckRedis, config.CheckRadius,
+	}
 	sendTypes = slices.Concat(queryTypes,
-		[]config.CheckType{config.CheckDNS, config.CheckSimpleTCP, config.CheckUDP})
-	portTypes  = typesExcept(config.CheckPing, config.CheckOn, config.CheckOff)
+		[]config.CheckType{config.CheckDNS, config.CheckSIP, config.CheckSimpleTCP, config.CheckUDP})
+	portTypes = typesExcept(config.CheckPing, config.CheckOn, config.CheckOff)
+	tcpTypes  = typesExcept(config.CheckTCP, config.CheckUDP, config.CheckPing, config.CheckRadius, config.CheckExec,
+		config.CheckOn, config.CheckOff)
 	retryTypes = slices.Concat(typesExcept(config.CheckOn, config.CheckOff), config.NodeCheckTypes)
 )
 
@@ -113,6 +120,7 @@ func (v *probeValidator) validateCheck(c *config.HealthCheck, types []config.Che
 		pageValidator := probeValidator{validator: v.validator, description: v.description, place: place}
 		pageValidator.validateRequest(new(c.ForPage(p)))
 	}
+	v.validateSecrets(c)
 	v.validateLogin(c)
 	if c.Type == config.CheckExec {
 		v.validateExec(c)
@@ -237,11 +245,27 @@ func (v *probeValidator) validateRequest(c *config.HealthCheck) {
 }
 
 func (v *probeValidator) validateSend(c *config.HealthCheck) {
+	if c.Type == config.CheckSIP && c.Send != "" && c.Send != "udp" && c.Send != "tcp" {
+		v.fail(v.place("send"), fmt.Sprintf("send = %q of %s is not a valid choice", c.Send, v.description),
+			`use send = "udp" or "tcp": the transport for OPTIONS`)
+	}
+	isLDAP := c.Type == config.CheckLDAP || c.Type == config.CheckLDAPS
+	if isLDAP && c.Send != "" && !strings.Contains(c.Send, "=") {
+		v.fail(v.place("send"), fmt.Sprintf("send = %q of %s is not the DN of an entry", c.Send, v.description),
+			`use send = "dc=example,dc=com"`)
+	}
 	expectsReply := c.Expect != "" || c.Match != ""
 	if expectsReply && c.Send == "" && slices.Contains(queryTypes, c.Type) {
-		what := "the query"
-		if c.Type == config.CheckRedis {
+		var what string
+		switch c.Type {
+		case config.CheckFTP:
+			what = "the file to fetch"
+		case config.CheckRedis:
 			what = "the command"
+		case config.CheckMySQL, config.CheckPgSQL:
+			what = "the query"
+		default:
+			what = "the DN of an entry"
 		}
 		v.fail(v.place("expect"), v.description+" expects a reply but sends no request", fmt.Sprintf(`add send = "…" with %s`, what))
 	}
@@ -287,6 +311,7 @@ func (v *probeValidator) validateReferences(c *config.HealthCheck) {
 	files := []struct{ key, path string }{
 		{"ca", c.CA},
 		{"password_file", c.PasswordFile},
+		{"secret_file", c.SecretFile},
 	}
 	for _, f := range files {
 		if f.path != "" && !filepath.IsAbs(f.path) {
@@ -321,16 +346,47 @@ func cutPort(text string) (host, port string, ok bool) {
 	return host, port, !strings.Contains(host, ":")
 }
 
-// validateLogin checks that the probe has the credentials its protocol needs. No message shows a password.
-func (v *probeValidator) validateLogin(c *config.HealthCheck) {
+// validateSecrets checks that each secret has only one source. No message shows a password.
+func (v *probeValidator) validateSecrets(c *config.HealthCheck) {
 	if c.Password != "" && c.PasswordFile != "" {
 		v.fail(v.place("password_file"), v.description+" has both password and password_file",
 			"remove one of them; a file with mode 0600 is safer")
 	}
-	isSQL := c.Type == config.CheckMySQL || c.Type == config.CheckPgSQL // for Redis a password alone is enough
-	needsLogin := c.Send != "" || c.Behind != 0 || c.Password != "" || c.PasswordFile != ""
-	if isSQL && needsLogin && c.Login == "" {
-		v.fail(v.place("login"), v.description+" has a query or a password but no login",
-			`add login = "haven", and password_file = "/etc/haven/check.pass" where it needs a password`)
+	if c.Secret != "" && c.SecretFile != "" {
+		v.fail(v.place("secret_file"), v.description+" has both secret and secret_file",
+			"remove one of them; a file with mode 0600 is safer")
+	}
+}
+
+// validateLogin checks that the probe has the credentials its protocol needs.
+func (v *probeValidator) validateLogin(c *config.HealthCheck) {
+	password := c.Password != "" || c.PasswordFile != ""
+	secret := c.Secret != "" || c.SecretFile != ""
+	switch c.Type {
+	case config.CheckMySQL, config.CheckPgSQL:
+		needsLogin := c.Send != "" || c.Behind != 0 || password
+		if needsLogin && c.Login == "" {
+			v.fail(v.place("login"), v.description+" has a query or a password but no login",
+				`add login = "haven", and password_file = "/etc/haven/check.pass" where it needs a password`)
+		}
+	case config.CheckRadius:
+		if !secret {
+			v.fail(v.place("secret"), v.description+" needs the server's shared secret",
+				`add secret_file = "/etc/haven/radius.secret"`)
+		}
+		if (c.Login != "") != password {
+			v.fail(v.place("login"), v.description+" needs both a login and a password, or neither",
+				`add login = "haven", password_file = "/etc/haven/check.pass"; or omit both to send a Status-Server request`)
+		}
+	case config.CheckRedis: // a password alone is enough
+	default:
+		if password && c.Login == "" && slices.Contains(loginTypes, c.Type) {
+			v.fail(v.place("login"), v.description+" has a password but no login", `add login = "…", or remove the password`)
+		}
+	}
+	isLDAP := c.Type == config.CheckLDAP || c.Type == config.CheckLDAPS
+	if isLDAP && c.Login != "" && !password {
+		v.fail(v.place("login"), v.description+" has a login but no password",
+			`add password_file = "/etc/haven/check.pass", or remove login to bind anonymously`)
 	}
 }

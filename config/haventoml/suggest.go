@@ -10,13 +10,6 @@ import (
 	"haven/config"
 )
 
-// removedKeys says what to do about each key of a check that an earlier version had.
-var removedKeys = map[string]string{
-	"connects":    "remove it: since version 0.3.0 every probe is a full one",
-	"secret":      "remove it: version 0.3.0 has no radius check",
-	"secret_file": "remove it: version 0.3.0 has no radius check",
-}
-
 // foreignKeys maps keys of ldirectord and keepalived to their equivalents in Haven.
 var foreignKeys = map[string]string{
 	"lb_algo": "scheduler", "lvs_sched": "scheduler",
@@ -89,10 +82,6 @@ func foreignKey(path []string, key string) string {
 func (t table) suggestPlace(key string) string {
 	if len(t.path) == 0 {
 		return t.suggestTable(key)
-	}
-	inCheck := t.path[0] == "checks" || slices.Contains(t.path, "check")
-	if fix := removedKeys[key]; fix != "" && inCheck {
-		return fix
 	}
 	if fix := foreignKey(t.path, key); fix != "" {
 		return fix

@@ -25,6 +25,7 @@ type service struct {
 
 var (
 	httpDirectives     = []string{"request", "receive", "httpmethod", "virtualhost"}
+	mailboxDirectives  = []string{"login", "passwd"}
 	databaseDirectives = []string{"request", "login", "passwd", "database"}
 )
 
@@ -32,21 +33,21 @@ var services = map[string]service{
 	"http":       {config.CheckHTTP, 80, httpDirectives},
 	"https":      {config.CheckHTTPS, 443, httpDirectives},
 	"http_proxy": {config.CheckHTTP, 3128, httpDirectives},
-	"ftp":        {config.CheckFTP, 21, nil},
+	"ftp":        {config.CheckFTP, 21, []string{"request", "receive", "login", "passwd"}},
 	"smtp":       {config.CheckSMTP, 25, nil},
 	"submission": {config.CheckSMTP, 587, nil},
 	"dns":        {config.CheckDNS, 53, []string{"request", "receive"}},
-	"pop":        {config.CheckPOP, 110, nil},
-	"pops":       {config.CheckPOPS, 995, nil},
+	"pop":        {config.CheckPOP, 110, mailboxDirectives},
+	"pops":       {config.CheckPOPS, 995, mailboxDirectives},
 	"nntp":       {config.CheckNNTP, 119, nil},
-	"imap":       {config.CheckIMAP, 143, nil},
-	"imaps":      {config.CheckIMAPS, 993, nil},
-	"ldap":       {config.CheckLDAP, 389, nil},
-	"ldaps":      {config.CheckLDAPS, 636, nil},
+	"imap":       {config.CheckIMAP, 143, mailboxDirectives},
+	"imaps":      {config.CheckIMAPS, 993, mailboxDirectives},
+	"ldap":       {config.CheckLDAP, 389, []string{"request", "receive", "login", "passwd"}},
+	"ldaps":      {config.CheckLDAPS, 636, []string{"request", "receive", "login", "passwd"}},
 	"mysql":      {config.CheckMySQL, 3306, databaseDirectives},
 	"pgsql":      {config.CheckPgSQL, 5432, databaseDirectives},
-	"radius":     {config.CheckRadius, 1812, nil},
-	"sip":        {config.CheckSIP, 5060, nil},
+	"radius":     {config.CheckRadius, 1812, []string{"login", "passwd", "secret"}},
+	"sip":        {config.CheckSIP, 5060, []string{"login"}},
 	"oracle":     {config.CheckTCP, 1521, nil},
 	"simpletcp":  {config.CheckSimpleTCP, 0, []string{"request", "receive"}},
 	"none":       {config.CheckOn, 0, nil},
@@ -215,16 +216,25 @@ func (c *checkBuilder) useNegotiate(connect time.Duration) []string {
 				b.connects, b.connects+1), "use checktype = connect")
 		return nil
 	}
-	if replacement, removed := config.RemovedChecks[s.check]; removed {
-		c.useReplacement(replacement, connect)
-		return nil
-	}
-	if b.connects > 0 {
-		c.warn(b.placeOf("checktype"), fmt.Sprintf("every probe negotiates; in ldirectord one in %d did, and the others only connected", b.connects+1),
-			"use checktype = negotiate")
-	}
 	c.setParameters()
+	if b.connects > 0 {
+		c.setConnects(connect)
+	}
 	return s.uses
+}
+
+// setConnects applies a number as checktype. connect is the timeout that ldirectord gave to a probe that only connects.
+func (c *checkBuilder) setConnects(connect time.Duration) {
+	place := c.b.placeOf("checktype")
+	if c.pool.Protocol() == "udp" {
+		c.warn(place, fmt.Sprintf("a %s server cannot be checked by connecting: every probe negotiates", c.service), "use checktype = negotiate")
+		return
+	}
+	c.pool.Connects = c.b.connects
+	if connect != c.pool.Timeout {
+		c.warn(place, fmt.Sprintf("all probes use the negotiate timeout, %s; ldirectord used %s for connect probes",
+			config.FormatDuration(c.pool.Timeout), config.FormatDuration(connect)), "")
+	}
 }
 
 // setParameters fills in the protocol-specific settings of the check.
@@ -241,6 +251,8 @@ func (c *checkBuilder) setParameters() {
 				"httpmethod = HEAD returns no body for receive to match: no server would ever be up",
 				"use httpmethod = GET, or remove receive")
 		}
+	case config.CheckFTP:
+		k.Login, k.Password = cmp.Or(b.login, "anonymous"), cmp.Or(b.password, "ldirectord@localhost")
 	case config.CheckDNS:
 		if c.v.Protocol == "tcp" {
 			c.warnOnce(b.place, "a dns check uses UDP, and TCP only for truncated answers; ldirectord used TCP for the servers of a tcp service",
@@ -248,30 +260,47 @@ func (c *checkBuilder) setParameters() {
 		}
 	case config.CheckMySQL, config.CheckPgSQL:
 		c.setSQLParameters()
+	case config.CheckRadius:
+		c.setRadiusParameters()
+	case config.CheckLDAP, config.CheckLDAPS:
+		k.Login = b.login
+		k.Password = b.password
+		if b.login != "" && b.password == "" {
+			k.Login = ""
+			c.warn(b.placeOf("login"), "login has no effect without passwd: the check is anonymous, as with ldirectord", `add passwd = "…"`)
+		}
+	case config.CheckPOP, config.CheckPOPS, config.CheckIMAP, config.CheckIMAPS:
+		k.Login = b.login
+		k.Password = b.password
+	case config.CheckSIP:
+		k.Login = cmp.Or(b.login, "ldirectord@localhost")
+		k.Send = "tcp"
+		if c.v.Protocol == "udp" {
+			k.Send = "udp"
+		}
+	}
+	if slices.Contains([]config.CheckType{config.CheckLDAP, config.CheckLDAPS, config.CheckRadius}, k.Type) {
+		// ldirectord also applied checktimeout to the whole of these checks.
+		k.Timeout = min(k.Timeout, cmp.Or(b.checkTimeout, b.negotiateTimeout, c.global.checkTimeout,
+			c.global.negotiateTimeout, 5*time.Second))
+	}
+	if k.Login == "" && k.Password != "" {
+		k.Password = ""
+		c.warn(b.placeOf("passwd"), "passwd has no effect without login", `add login = "…"`)
 	}
 	c.setRequestAndReceive()
 }
 
-// useReplacement sets up the simpler check for a protocol that Haven does not speak.
-func (c *checkBuilder) useReplacement(replacement config.HealthCheck, connect time.Duration) {
-	c.pool.Type = replacement.Type
-	c.pool.Send = replacement.Send
-	c.pool.Match = replacement.Match
-	if replacement.Send == "" {
-		c.pool.Timeout = connect // nothing is negotiated
+func (c *checkBuilder) setRadiusParameters() {
+	b, k := c.b, &c.pool
+	k.Login = b.login
+	k.Password = b.password
+	k.Secret = b.secret
+	for _, need := range []struct{ key, value string }{{"login", b.login}, {"passwd", b.password}, {"secret", b.secret}} {
+		if need.value == "" {
+			c.fail(b.place, fmt.Sprintf("service radius needs %s", need.key), need.key+` = "…", indented below virtual=`)
+		}
 	}
-	if c.service == "sip" && c.v.Protocol != "udp" {
-		c.pool.Type = config.CheckTCP
-	}
-	if c.pool.Type == config.CheckPing {
-		c.usePing()
-		c.warnOnce(c.b.placeOf("service"),
-			fmt.Sprintf("service %s is only pinged: a server stays in the pool if its daemon dies, and is removed if it blocks pings", c.service),
-			"use checktype = external, with a checkcommand that runs a client such as radclient or sipsak")
-		return
-	}
-	c.warnOnce(c.b.placeOf("service"), fmt.Sprintf("service %s is checked with %s, without a login or a request", c.service, c.pool.Type),
-		"for more, use checktype = external with a checkcommand")
 }
 
 func (c *checkBuilder) setSQLParameters() {
@@ -301,13 +330,15 @@ func (c *checkBuilder) setRequestAndReceive() {
 	}
 }
 
-// setRequest sets the page, name, query or text to send.
+// setRequest sets the page, file, name, query or text to send.
 func (c *checkBuilder) setRequest(k *config.HealthCheck, l *line, request string) {
 	// ldirectord adds a missing leading slash, and removes it again if the request is not a path.
 	name := strings.TrimPrefix(request, "/")
 	switch k.Type {
 	case config.CheckHTTP, config.CheckHTTPS:
 		c.setURL(k, l, request)
+	case config.CheckFTP:
+		k.Send = "/" + name
 	case config.CheckDNS:
 		k.Send = name
 		k.Record = "A"
@@ -385,6 +416,12 @@ func (c *checkBuilder) setURL(k *config.HealthCheck, l *line, request string) {
 
 // setReceive sets the expected reply.
 func (c *checkBuilder) setReceive(k *config.HealthCheck, l *line, receive string) {
+	needsRequest := k.Type == config.CheckFTP || k.Type == config.CheckLDAP || k.Type == config.CheckLDAPS
+	if needsRequest && k.Send == "" && receive != "" {
+		c.warnOnce(l.place, fmt.Sprintf("receive has no effect on an %s check without request; ldirectord always marked such a server down", c.service),
+			"add a request")
+		receive = ""
+	}
 	var err error
 	k.Expect, k.Match, err = translatePattern(receive, k.Type == config.CheckSimpleTCP)
 	if k.Type == config.CheckDNS && err == nil && receive != "" {
@@ -420,7 +457,7 @@ func (c *checkBuilder) warnUnused(uses []string) {
 	} else {
 		kind = "checktype " + kind
 	}
-	for _, key := range []string{"request", "receive", "httpmethod", "virtualhost", "login", "passwd", "database", "checkport", "checkcommand"} {
+	for _, key := range []string{"request", "receive", "httpmethod", "virtualhost", "login", "passwd", "database", "secret", "checkport", "checkcommand"} {
 		if c.b.at[key] != nil && !slices.Contains(uses, key) {
 			c.warnIgnored(c.b.placeOf(key), fmt.Sprintf("%s has no effect with %s", key, kind))
 		}

@@ -68,6 +68,7 @@ type options struct {
 	login      string
 	password   string
 	database   string
+	secret     string
 	scheduler  string
 	flags      []string
 	persistent time.Duration
@@ -197,7 +198,11 @@ var directives = map[string]directive{
 		scope:  scopeVirtual,
 		set:    func(v *value) { v.o.database = v.text },
 	},
-	"secret":     ignored(scopeVirtual, "a radius server is only pinged"),
+	"secret": {
+		advice: config.Supported,
+		scope:  scopeVirtual,
+		set:    func(v *value) { v.o.secret = v.text },
+	},
 	"load":       ignored(scopeVirtual, "ldirectord reads it and never uses it"),
 	"scheduler":  {advice: config.Supported, scope: scopeVirtual, set: setScheduler},
 	"schedflags": {advice: config.Supported, scope: scopeVirtual, set: setFlags},

@@ -66,16 +66,8 @@ const dnsPort = 53
 func protocolOf(r *config.Resource, port int) string {
 	switch {
 	case r.Check != nil && LocalPort(&r.Check.HealthCheck) == port:
-		return checkProtocol(r.Check.Type)
+		return r.Check.Protocol()
 	case port == dnsPort:
-		return "udp"
-	}
-	return "tcp"
-}
-
-func checkProtocol(t config.CheckType) string {
-	switch t {
-	case config.CheckUDP, config.CheckDNS:
 		return "udp"
 	}
 	return "tcp"
@@ -103,11 +95,11 @@ func (f *endpointFinder) addPort(protocol string, port int) {
 // addCheck adds the port of a check that probes this node, or one of the group's virtual IPs.
 func (f *endpointFinder) addCheck(c *config.HealthCheck) {
 	if !slices.Contains(f.group.Addresses(), c.Address) {
-		f.addPort(checkProtocol(c.Type), LocalPort(c))
+		f.addPort(c.Protocol(), LocalPort(c))
 		return
 	}
 	port := cmp.Or(uint16(c.Port), c.Type.Port())
-	f.add(Endpoint{checkProtocol(c.Type), netip.AddrPortFrom(c.Address, port)})
+	f.add(Endpoint{c.Protocol(), netip.AddrPortFrom(c.Address, port)})
 }
 
 // addDirector adds a director's virtual services. IPVS gets their packets only after the input filter.

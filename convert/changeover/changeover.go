@@ -203,6 +203,6 @@ func (c *Conversion) RedactPasswords(output string) {
 	}
 	if censor(output) != output {
 		c.Warn(problem.Place{}, "the output contains the old files' passwords in clear text",
-			"run chmod 600 on every copy; fence devices and checks can use password_file instead")
+			"run chmod 600 on every copy; fence devices and checks can use password_file or secret_file instead")
 	}
 }

@@ -67,7 +67,7 @@ func (r *reader) convertServerCheck(in scope, server netip.AddrPort) config.Heal
 	}
 
 	if found == nil {
-		fix := `use check = "dns", a check of type "exec", or "udp", which detects only ICMP port unreachable`
+		fix := `use check = "dns", "radius" or "sip", or "udp", which detects only ICMP port unreachable`
 		if strings.EqualFold(in.last("protocol").word(1), "tcp") {
 			fix = `use check = "tcp"`
 		}

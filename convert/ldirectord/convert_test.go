@@ -76,8 +76,8 @@ virtual=10.0.0.102:5060
 		return haventoml.FormatFragment(&c.Cluster) +
 			strings.Join(c.Unsupported, "\n"), f.Warnings
 	},
-		"/alive:,",                                      // the comma is optional
-		"service=http", "service=mysql", "protocol=tcp", // implied by the port
+		"/alive:,",                                                     // the comma is optional
+		"service=http", "service=mysql", "service=sip", "protocol=tcp", // implied by the port
 		"protocol=fwm", // implied by the mark
 	)
 }
@@ -97,5 +97,16 @@ func TestLocalUser(t *testing.T) {
 	}
 	if got := strings.Join(f.Alerts("")[0].Email, " "); got != "root ops@example.org" {
 		t.Errorf("in place: %s", got)
+	}
+}
+
+// A number as checktype becomes the key connects.
+func TestPOPSWithNumericChecktype(t *testing.T) {
+	f, err := ldirectord.Parse("ldirectord.cf", []byte("virtual=10.0.0.100:995\n real=10.0.0.21:995 gate\n checktype=3\n"), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if text := haventoml.FormatFragment(&Convert(f).Cluster); !strings.Contains(text, "connects = 3") {
+		t.Error(text)
 	}
 }

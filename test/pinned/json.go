@@ -57,10 +57,9 @@ func JSON(t *testing.T, values map[string]any) {
 	pinConstants(t, f.named)
 }
 
-// removedField matches the fields whose settings were removed: those of a health check in version 0.3.0, and no_quorum,
-// the split brain of a database, the NFS agent's list of connections and the scan of a DRBD disk in 0.4.0. A reader
-// ignores them.
-var removedField = regexp.MustCompile(`(\.(check|checks\[0\])\.(secret|secret_file|connects)|\.no_quorum|database\.split_brain|` +
+// removedField matches the fields whose settings were removed in version 0.4.0: no_quorum, the split brain of a
+// database, the NFS agent's list of connections and the scan of a DRBD disk. A reader ignores them.
+var removedField = regexp.MustCompile(`(\.no_quorum|database\.split_brain|` +
 	`clients\.connections\[0\]\.(local|remote)|\.scan\.(next|end|found)) = `)
 
 func marshal(t testing.TB, v any) []byte {
