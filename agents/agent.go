@@ -264,8 +264,12 @@ type Metadata struct {
 	// ReportsProgress is true for a native agent whose Start calls process.NoteProgress while it works. The start timeout
 	// then limits the time without progress, and the context has no deadline.
 	ReportsProgress bool
-	// Rehearsable is true if the resource can be started in a sandbox, which has the node's files and addresses, but no
-	// network, no devices and no privileges in the kernel. It is ignored for storage.
+	// NoRehearsal is true if the resource cannot be started in a sandbox, which has the node's files and addresses, but no
+	// network, no devices and no privileges in the kernel. Storage is never rehearsed.
+	NoRehearsal bool
+	// Rehearsable has no effect. It remains so that agents which were written for version 0.3.0 still compile.
+	//
+	// Deprecated: A resource is rehearsed unless NoRehearsal is set.
 	Rehearsable bool
 	// Details is the command that explains a degraded resource, if there is one.
 	Details string

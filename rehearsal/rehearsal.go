@@ -94,7 +94,7 @@ const reasonData = "its data is not on the standby"
 // isRehearsable returns what the resource's agent declares. An agent that is missing makes the rehearsal fail, as it would a start.
 func isRehearsable(r config.Resource, reg *agents.Registry) bool {
 	found, err := reg.Find(r.Agent)
-	return err != nil || found.Agent.Metadata(r).Rehearsable
+	return err != nil || !found.Agent.Metadata(r).NoRehearsal
 }
 
 // Result is the verdict of a rehearsal. It can be encoded as JSON.

@@ -52,12 +52,11 @@ var (
 // Metadata describes the agent.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:        "IPaddr2",
-		Aliases:     []string{"IPaddr", "IPv6addr"},
-		Summary:     "a virtual IP (IPv4 or IPv6) that moves with its group",
-		Usage:       "addr[/bits[/iface[:label]][/broadcast]]",
-		Rehearsable: true,
-		Provides:    config.ProvidesNothing,
+		Name:     "IPaddr2",
+		Aliases:  []string{"IPaddr", "IPv6addr"},
+		Summary:  "a virtual IP (IPv4 or IPv6) that moves with its group",
+		Usage:    "addr[/bits[/iface[:label]][/broadcast]]",
+		Provides: config.ProvidesNothing,
 		Params: []agents.Param{
 			{Name: "ip", Required: true, Doc: "the IP address; alias: ipv6addr"},
 			{Name: "cidr_netmask", Doc: "prefix length or IPv4 netmask; default: that of the most specific connected route, or a host address if nic is set"},

@@ -35,13 +35,12 @@ var (
 // Metadata describes the agent.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:        "answer",
-		Summary:     "answers a load balancer's TCP and HTTP health checks on the node that runs the group",
-		Usage:       "answer::port",
-		Rehearsable: true,
-		Provides:    config.ProvidesNothing,
-		Params:      []agents.Param{{Name: "port", Required: true, Doc: "the TCP port that the load balancer probes"}},
-		Timing:      agents.Timing{Start: 5 * time.Second, Stop: 5 * time.Second, Monitor: 5 * time.Second, Interval: 5 * time.Second},
+		Name:     "answer",
+		Summary:  "answers a load balancer's TCP and HTTP health checks on the node that runs the group",
+		Usage:    "answer::port",
+		Provides: config.ProvidesNothing,
+		Params:   []agents.Param{{Name: "port", Required: true, Doc: "the TCP port that the load balancer probes"}},
+		Timing:   agents.Timing{Start: 5 * time.Second, Stop: 5 * time.Second, Monitor: 5 * time.Second, Interval: 5 * time.Second},
 	}
 }
 

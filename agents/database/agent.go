@@ -105,6 +105,7 @@ func (a *Agent) Metadata(r config.Resource) agents.Metadata {
 			Monitor:  30 * time.Second,
 			Interval: 2 * time.Second,
 		},
+		NoRehearsal: true,
 	}
 	if r.Agent != "" {
 		def, _ := a.parseDefinition(r) // Check reports mistakes

@@ -25,11 +25,10 @@ type Agent struct {
 // Metadata describes the agent.
 func (*Agent) Metadata(r config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:        "Delay",
-		Summary:     "adds a delay to start and stop",
-		Usage:       "Delay[::start[::stop[::status]]]",
-		Rehearsable: true,
-		Provides:    config.ProvidesNothing,
+		Name:     "Delay",
+		Summary:  "adds a delay to start and stop",
+		Usage:    "Delay[::start[::stop[::status]]]",
+		Provides: config.ProvidesNothing,
 		Params: []agents.Param{
 			{Name: "startdelay", Default: "10", Doc: "start delay in seconds; fractions are allowed"},
 			{Name: "stopdelay", Default: "startdelay", Doc: "stop delay in seconds"},

@@ -21,12 +21,11 @@ var noDelay = config.Resource{Args: []string{"0"}}
 // Metadata describes the agent.
 func (*Dummy) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:        DummyName,
-		Summary:     "does nothing, for a group that has only hooks",
-		Usage:       DummyName,
-		Rehearsable: true,
-		Provides:    config.ProvidesNothing,
-		Timing:      timing(noDelay),
+		Name:     DummyName,
+		Summary:  "does nothing, for a group that has only hooks",
+		Usage:    DummyName,
+		Provides: config.ProvidesNothing,
+		Timing:   timing(noDelay),
 	}
 }
 

@@ -66,6 +66,7 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 		Replicated:   true,
 		FaultsFollow: true, // the other copy may be unusable
 		Details:      "haven drbd status",
+		NoRehearsal:  true,
 	}
 }
 

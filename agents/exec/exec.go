@@ -44,11 +44,10 @@ var (
 // Metadata describes the agent.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:        "exec",
-		Summary:     "runs and monitors one foreground command",
-		Usage:       "exec::/path/of/program[::argument…]",
-		Rehearsable: true,
-		Provides:    config.ProvidesInterfaces,
+		Name:     "exec",
+		Summary:  "runs and monitors one foreground command",
+		Usage:    "exec::/path/of/program[::argument…]",
+		Provides: config.ProvidesInterfaces,
 		Params: []agents.Param{
 			{Name: "command", Required: true, Doc: "shell command that stays in the foreground (alternative to the executable and arguments in the line)"},
 			{Name: "user", Doc: "user to run the command as; default: the daemon's user"},

@@ -6,7 +6,7 @@
 // Each operation is a new process, so the agent can keep nothing in memory. Its Call has the parameters that its
 // Metadata declares, the name of the instance, Probe, Depth, Runner and Log; it knows nothing of the group. Of the
 // optional interfaces, [agents.Diagnoser] and [agents.Replicated] are used, and of the traits Metadata.Exclusive and
-// Metadata.Rehearsable.
+// Metadata.NoRehearsal.
 package executable
 
 import (

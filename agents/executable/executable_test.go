@@ -21,13 +21,14 @@ import (
 
 // puppet answers as its parameters say.
 type puppet struct {
-	storage bool
-	observe func(context.Context, *agents.Call)
+	storage     bool
+	noRehearsal bool
+	observe     func(context.Context, *agents.Call)
 }
 
 func (p puppet) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name: "puppet", Summary: "<a> & \"b\"\x00", Exclusive: p.storage,
+		Name: "puppet", Summary: "<a> & \"b\"\x00", Exclusive: p.storage, NoRehearsal: p.noRehearsal,
 		Params: []agents.Param{{Name: "outcome", Required: true}, {Name: "missing", Default: "<"}},
 		Timing: agents.Timing{Start: time.Minute, Stop: 1500 * time.Millisecond},
 	}
@@ -114,6 +115,8 @@ func TestExitCodes(t *testing.T) {
 		{puppet{}, "copy-state outcome=running", 3, ""},
 		{replica{}, "copy-state outcome=running", 0, "3 unfit in-sync\n"},
 		{replica{puppet{storage: true}}, "meta-data", 0, "<?haven diagnose storage copy-state?>"},
+		{puppet{}, "meta-data", 0, "<?haven diagnose?>"},
+		{puppet{noRehearsal: true}, "meta-data", 0, "<?haven diagnose no-rehearsal?>"},
 		{puppet{}, "meta-data", 0, `<action name="stop" timeout="2s"/>`},
 	} {
 		if code, output := invoke(t, c.agent, c.line); code != c.code || !strings.Contains(output, c.output) {

@@ -18,15 +18,15 @@ import (
 // ocf-tester validates it against that.
 func metadata(a agents.Agent) string {
 	m := a.Metadata(config.Resource{})
-	extensions := "diagnose"
+	extensions := []string{agents.ExtensionDiagnose}
 	if m.Exclusive {
-		extensions += " storage"
+		extensions = append(extensions, agents.ExtensionStorage)
 	}
-	if !m.Rehearsable && !m.Exclusive {
-		extensions += " no-rehearsal"
+	if m.NoRehearsal {
+		extensions = append(extensions, agents.ExtensionNoRehearsal)
 	}
 	if _, ok := a.(agents.Replicated); ok {
-		extensions += " copy-state"
+		extensions = append(extensions, agents.ExtensionCopyState)
 	}
 
 	var b strings.Builder
@@ -34,7 +34,7 @@ func metadata(a agents.Agent) string {
 		fmt.Fprintf(&b, "%s<longdesc lang=\"en\">%s</longdesc>\n", indent, escape(text))
 		fmt.Fprintf(&b, "%s<shortdesc lang=\"en\">%s</shortdesc>\n", indent, escape(text))
 	}
-	fmt.Fprintf(&b, "<?xml version=\"1.0\"?>\n<!DOCTYPE resource-agent SYSTEM \"ra-api-1.dtd\">\n<?haven %s?>\n", extensions)
+	fmt.Fprintf(&b, "<?xml version=\"1.0\"?>\n<!DOCTYPE resource-agent SYSTEM \"ra-api-1.dtd\">\n<?haven %s?>\n", strings.Join(extensions, " "))
 	fmt.Fprintf(&b, "<resource-agent name=\"%s\">\n  <version>1.1</version>\n", escape(m.Name))
 	describe("  ", m.Summary)
 

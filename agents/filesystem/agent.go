@@ -78,6 +78,7 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 		Timing:          agents.Timing{Start: 60 * time.Second, Stop: 60 * time.Second, Monitor: 40 * time.Second, Interval: 20 * time.Second},
 		Exclusive:       true,
 		ReportsProgress: true,
+		NoRehearsal:     true,
 	}
 	d, err := parseDefinition(r)
 	switch {

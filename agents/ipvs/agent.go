@@ -34,12 +34,13 @@ var (
 // Metadata describes the agent.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:     "ipvs",
-		Summary:  "an IPVS director: load-balances virtual services across health-checked real servers",
-		Usage:    "ipvs::NAME",
-		Provides: config.ProvidesNothing,
-		Params:   []agents.Param{{Name: "name", Required: true, Doc: "the NAME of [ipvs.NAME]; as an argument: ipvs::NAME"}},
-		Timing:   defaultTiming,
+		Name:        "ipvs",
+		Summary:     "an IPVS director: load-balances virtual services across health-checked real servers",
+		Usage:       "ipvs::NAME",
+		Provides:    config.ProvidesNothing,
+		Params:      []agents.Param{{Name: "name", Required: true, Doc: "the NAME of [ipvs.NAME]; as an argument: ipvs::NAME"}},
+		Timing:      defaultTiming,
+		NoRehearsal: true,
 	}
 }
 

@@ -47,7 +47,8 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 		Provides: config.ProvidesNothing,
 		Params: []agents.Param{{Name: "file", Default: "ldirectord.cf", Doc: "a file in /etc/ha.d or /etc/ha.d/conf, " +
 			"or a path; as an argument: ldirectord::FILE"}},
-		Timing: agents.ScriptTiming,
+		Timing:      agents.ScriptTiming,
+		NoRehearsal: true,
 	}
 }
 

@@ -45,7 +45,8 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 			{Name: "email", Required: true, Doc: "comma-separated recipients"},
 			{Name: "subject", Doc: "the subject prefix; default: the group's name"},
 		},
-		Timing: agents.Timing{Start: 2 * mailTimeout, Stop: 2 * mailTimeout, Monitor: mailTimeout, Interval: time.Minute},
+		Timing:      agents.Timing{Start: 2 * mailTimeout, Stop: 2 * mailTimeout, Monitor: mailTimeout, Interval: time.Minute},
+		NoRehearsal: true,
 	}
 }
 

@@ -71,6 +71,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 		// It is silent on a frozen file system, and its faulty exports would move with it.
 		FaultsFollow: true,
 		Timing:       agents.Timing{Start: time.Minute, Stop: time.Minute, Monitor: 20 * time.Second, Interval: 10 * time.Second},
+		NoRehearsal:  true,
 	}
 }
 

@@ -49,9 +49,9 @@ func (a *Agent) Metadata(config.Resource) agents.Metadata {
 		Exclusive: agents.IsStorage(a.Type),
 	}
 	known, err := a.tree.Metadata(context.Background(), a.Provider, a.Type)
-	m.Exclusive = m.Exclusive || known.declares(extStorage)
-	m.Replicated = known.declares(extCopyState)
-	m.Rehearsable = !known.declares(extNoRehearsal) && !agents.IsNFSServer(a.Type)
+	m.Exclusive = m.Exclusive || known.declares(agents.ExtensionStorage)
+	m.Replicated = known.declares(agents.ExtensionCopyState)
+	m.NoRehearsal = known.declares(agents.ExtensionNoRehearsal) || agents.IsNFSServer(a.Type)
 	if err == nil {
 		if known.Summary != "" {
 			m.Summary = known.Summary
@@ -380,7 +380,7 @@ func (a *Agent) command(ctx context.Context, c *agents.Call, action string) (pro
 	if level == "" || action != "monitor" || probe {
 		level = "0"
 	}
-	if action == extDiagnose {
+	if action == agents.ExtensionDiagnose {
 		level = cmp.Or(checkLevels[c.Depth], "0")
 	}
 	env = append(env, "OCF_CHECK_LEVEL="+level)

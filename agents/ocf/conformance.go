@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"haven/agents"
@@ -48,17 +49,17 @@ const promptAnswer = time.Second
 
 // checkExtensions checks the declaration of the extensions, and the answers to their actions.
 func (a *Agent) checkExtensions(ctx context.Context, c *agents.Call, m *Metadata) (violations []string) {
+	if word := m.unknownExtension(); word != "" {
+		violations = append(violations, fmt.Sprintf("the extension %q is unknown: Haven has %s", word, strings.Join(agents.Extensions, ", ")))
+	}
 	for _, extension := range m.Extensions {
 		ctx, cancel := context.WithTimeoutCause(ctx, promptAnswer, diag.New("it must answer within a second"))
 		var err error
 		switch extension {
-		case extStorage:
-		case extDiagnose:
+		case agents.ExtensionDiagnose:
 			_, err = a.askProblems(ctx, c)
-		case extCopyState:
+		case agents.ExtensionCopyState:
 			_, err = a.askCopyState(ctx, c)
-		default:
-			err = diag.New("Haven does not know it")
 		}
 		cancel()
 		if err != nil {

@@ -17,16 +17,6 @@ import (
 
 var _ agents.Replicated = (*Agent)(nil)
 
-// The extensions that an agent can declare in its meta-data. The last two are actions.
-const (
-	extStorage     = "storage"
-	extNoRehearsal = "no-rehearsal"
-	extDiagnose    = "diagnose"
-	extCopyState   = "copy-state"
-)
-
-var extensions = []string{extStorage, extNoRehearsal, extDiagnose, extCopyState}
-
 const (
 	queryTimeout = 5 * time.Second // of the actions diagnose and copy-state
 	maxProblems  = 20              // in one answer; further ones are ignored
@@ -60,7 +50,7 @@ func (m *Metadata) unknownExtension() string {
 		return ""
 	}
 	for _, word := range m.Extensions {
-		if !slices.Contains(extensions, word) {
+		if !slices.Contains(agents.Extensions, word) {
 			return word
 		}
 	}
@@ -75,14 +65,14 @@ func (a *Agent) diagnoseExtensions(ctx context.Context, c *agents.Call) []proble
 
 	if word := m.unknownExtension(); word != "" { // it may be a misspelt "storage"
 		p := agents.Rejection(fmt.Errorf("%s declares the unknown extension %.40q", a.name(), word))
-		p.Fix = "correct <?haven …?> in its meta-data: the extensions are " + strings.Join(extensions, ", ")
+		p.Fix = "correct <?haven …?> in its meta-data: the extensions are " + strings.Join(agents.Extensions, ", ")
 		return []problem.Problem{p}
 	}
 
 	// The node that has applied the configuration lacked this agent, or had an older one. The cluster would then
 	// start the resource without fencing, or on an old copy.
-	unknownStorage := m.declares(extStorage) && !c.Resource.Exclusive
-	unknownCopy := m.declares(extCopyState) && !c.Resource.Replicated
+	unknownStorage := m.declares(agents.ExtensionStorage) && !c.Resource.Exclusive
+	unknownCopy := m.declares(agents.ExtensionCopyState) && !c.Resource.Replicated
 	if unknownStorage || unknownCopy {
 		return []problem.Problem{{
 			Code:     agents.MissingPrerequisite,
@@ -93,23 +83,23 @@ func (a *Agent) diagnoseExtensions(ctx context.Context, c *agents.Call) []proble
 	}
 
 	var found []problem.Problem
-	if m.declares(extCopyState) && c.Depth == agents.Survey {
+	if m.declares(agents.ExtensionCopyState) && c.Depth == agents.Survey {
 		if _, err := a.askCopyState(ctx, c); err != nil {
 			found = append(found, problem.Problem{
 				Code:     agents.FailoverRisk,
-				Subject:  problem.Subject{Part: extCopyState},
+				Subject:  problem.Subject{Part: agents.ExtensionCopyState},
 				Headline: a.name() + " has not answered the action copy-state properly, so its replica may be stale",
 				Output:   diag.Output(err.Error()),
 			})
 		}
 	}
-	if !m.declares(extDiagnose) {
+	if !m.declares(agents.ExtensionDiagnose) {
 		return found
 	}
 
 	reported, err := a.askProblems(ctx, c)
 	if err != nil { // doubt, which must not keep the resource from running
-		p := agents.Warningf(extDiagnose, "%s has not answered the action diagnose properly", a.name())
+		p := agents.Warningf(agents.ExtensionDiagnose, "%s has not answered the action diagnose properly", a.name())
 		p.Output = diag.Output(err.Error())
 		return append(found, p)
 	}
@@ -144,7 +134,7 @@ func (a *Agent) query(ctx context.Context, c *agents.Call, action string) (strin
 }
 
 func (a *Agent) askProblems(ctx context.Context, c *agents.Call) ([]problem.Problem, error) {
-	text, err := a.query(ctx, c, extDiagnose)
+	text, err := a.query(ctx, c, agents.ExtensionDiagnose)
 	if err != nil {
 		return nil, err
 	}
@@ -209,7 +199,7 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 }
 
 func (a *Agent) askCopyState(ctx context.Context, c *agents.Call) (agents.CopyState, error) {
-	text, err := a.query(ctx, c, extCopyState)
+	text, err := a.query(ctx, c, agents.ExtensionCopyState)
 	if err != nil {
 		return agents.CopyState{}, err
 	}

@@ -133,6 +133,15 @@ func TestParseCopyState(t *testing.T) {
 	}
 }
 
+func TestEveryExtensionConforms(t *testing.T) {
+	for _, extension := range agents.Extensions {
+		a, c := extended(t, "<?haven "+extension+"?>", map[string]string{"diagnose": "", "copy-state": "0"})
+		if got := a.checkExtensions(t.Context(), c, &Metadata{Extensions: []string{extension}}); len(got) > 0 {
+			t.Errorf("%s: %q", extension, got)
+		}
+	}
+}
+
 func TestConformanceOfExtensions(t *testing.T) {
 	answers := map[string]string{"validate-all": "", "no-such-action": "", "stop": "", "diagnose": "fine", "copy-state": "fine"}
 	a, c := extended(t, "<?haven diagnose copy-state storgae?>", answers)

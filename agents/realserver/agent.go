@@ -40,7 +40,8 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 		Params: []agents.Param{
 			{Name: "ip", Required: true, Doc: "the addresses, separated by commas or spaces; can also be given in the line"},
 		},
-		Timing: agents.Timing{Start: 10 * time.Second, Stop: 10 * time.Second, Monitor: 10 * time.Second, Interval: 10 * time.Second},
+		Timing:      agents.Timing{Start: 10 * time.Second, Stop: 10 * time.Second, Monitor: 10 * time.Second, Interval: 10 * time.Second},
+		NoRehearsal: true,
 	}
 }
 

@@ -59,6 +59,7 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 		Exclusive:   true,
 		SelfFencing: true,
 		Claims:      r.Args,
+		NoRehearsal: true,
 	}
 }
 

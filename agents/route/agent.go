@@ -37,13 +37,12 @@ func New() (route, source *Agent) {
 	h := &activeRoutes{byDefinition: map[string]map[string]*activeRoute{}, users: map[network.Route]int{}}
 	timing := agents.Timing{Start: 5 * time.Second, Stop: 5 * time.Second, Monitor: 5 * time.Second, Interval: 5 * time.Second}
 	route = &Agent{activeRoutes: h, metadata: agents.Metadata{
-		Name:        Name,
-		Summary:     "an IPv4 or IPv6 route that moves with its group",
-		Usage:       "route::to::via[::key=value…]",
-		Rehearsable: true,
-		Replaces:    []string{"Route"},
-		Provides:    config.ProvidesNothing,
-		Timing:      timing,
+		Name:     Name,
+		Summary:  "an IPv4 or IPv6 route that moves with its group",
+		Usage:    "route::to::via[::key=value…]",
+		Replaces: []string{"Route"},
+		Provides: config.ProvidesNothing,
+		Timing:   timing,
 		Params: []agents.Param{
 			{Name: "to", Required: true, Doc: "a network, or default"},
 			{Name: "via", Doc: "the gateway, or an interface"},
@@ -55,13 +54,12 @@ func New() (route, source *Agent) {
 		},
 	}}
 	source = &Agent{activeRoutes: h, metadata: agents.Metadata{
-		Name:        sourceName,
-		Aliases:     []string{ocfSourceName},
-		Summary:     "makes a virtual IP the source address of the node's outgoing connections",
-		Usage:       "IPsrcaddr::address",
-		Rehearsable: true,
-		Provides:    config.ProvidesNothing,
-		Timing:      timing,
+		Name:     sourceName,
+		Aliases:  []string{ocfSourceName},
+		Summary:  "makes a virtual IP the source address of the node's outgoing connections",
+		Usage:    "IPsrcaddr::address",
+		Provides: config.ProvidesNothing,
+		Timing:   timing,
 		Params: []agents.Param{
 			{Name: "ipaddress", Required: true, Doc: "the address"},
 			{Name: "destination", Doc: "only for this network; default: for the address's subnet and the default route"},

@@ -48,7 +48,7 @@ func (a *Agent) Metadata(config.Resource) agents.Metadata {
 		Name:        name,
 		Summary:     "heartbeat script " + a.Path,
 		Usage:       name + "[::argument…]",
-		Rehearsable: !agents.IsNFSServer(name),
+		NoRehearsal: agents.IsNFSServer(name),
 		Params:      []agents.Param{{Name: "argument", Doc: "passed to the script in order, before start, stop or status"}},
 		Timing:      agents.ScriptTiming,
 		Exclusive:   agents.IsStorage(name),

@@ -45,7 +45,7 @@ func (a *Agent) Metadata(config.Resource) agents.Metadata {
 		Name:        a.unit,
 		Summary:     "systemd unit " + a.unit,
 		Usage:       "systemd:" + a.unit,
-		Rehearsable: !agents.IsNFSServer(a.unit),
+		NoRehearsal: agents.IsNFSServer(a.unit),
 		Timing:      agents.ScriptTiming,
 		Exclusive:   agents.IsStorage(a.unit),
 	}

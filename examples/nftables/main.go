@@ -34,8 +34,7 @@ func (agent) Metadata(config.Resource) agents.Metadata {
 			{Name: "file", Required: true, Doc: "the file with the table's chains and sets"},
 			{Name: "family", Default: "inet", Doc: "the table's address family"},
 		},
-		Timing:      agents.Timing{Start: 20 * time.Second, Stop: 20 * time.Second, Monitor: 20 * time.Second, Interval: 10 * time.Second},
-		Rehearsable: true,
+		Timing: agents.Timing{Start: 20 * time.Second, Stop: 20 * time.Second, Monitor: 20 * time.Second, Interval: 10 * time.Second},
 	}
 }
 
