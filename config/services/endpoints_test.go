@@ -16,6 +16,8 @@ func TestEndpoints(t *testing.T) {
 	c := &config.Cluster{Directors: []config.Director{{Name: "www", Virtual: []config.Virtual{
 		{Protocol: "udp", Address: netip.MustParseAddrPort("10.0.0.101:123")}, {Mark: 1},
 	}}}}
+	sipOverTCP := check(config.CheckSIP, "", 0)
+	sipOverTCP.Send = "tcp"
 	for want, r := range map[string]config.Resource{
 		"[]": {Agent: "app", Check: check(config.CheckHTTP, "10.0.0.9", 0)},
 		"[{tcp 10.0.0.100:80} {tcp 10.0.0.100:443}]": {Agent: "nginx"},
@@ -23,7 +25,7 @@ func TestEndpoints(t *testing.T) {
 		"[{tcp 10.0.0.100:443}]":                     {Agent: "app", Check: check(config.CheckHTTPS, "10.0.0.100", 0)},
 		"[{udp 10.0.0.100:1812}]":                    {Agent: "app", Check: check(config.CheckRadius, "", 0)},
 		"[{udp 10.0.0.100:5060}]":                    {Agent: "app", Check: check(config.CheckSIP, "", 0)},
-		"[{tcp 10.0.0.100:5060}]":                    {Agent: "app", Check: &config.ResourceCheck{HealthCheck: config.HealthCheck{Type: config.CheckSIP, Send: "tcp"}}},
+		"[{tcp 10.0.0.100:5060}]":                    {Agent: "app", Check: sipOverTCP},
 		"[{udp 10.0.0.100:53}]":                      {Agent: "named"},
 		"[{tcp 10.0.0.100:2049}]":                    {Agent: "native:nfs"},
 		"[{tcp 10.0.0.100:5432}]":                    {Agent: "primary", Args: []string{"postgresql@15-main"}, Replication: config.Synchronous},
