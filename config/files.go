@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// NoDefaultFiles is the entry of Group.Files that turns off the files of well-known services.
+// NoDefaultFiles is the entry of Group.Files that leaves out the files that Haven finds by itself.
 const NoDefaultFiles = "!defaults"
 
 // unlistableFiles are the directories that Group.Files may not list, contain or reach into: the kernel's, and Haven's own.

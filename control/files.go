@@ -22,7 +22,9 @@ type FilesCopy struct {
 	Diff   string `json:"diff,omitempty"`   // before a copy; empty if nothing differs
 	Plan   string `json:"plan,omitempty"`   // identifies the state of the differing files on both nodes
 	Backup string `json:"backup,omitempty"` // after a copy: the tar archive on Node that has its previous files
-	Error  string `json:"error,omitempty"`
+	// Steps are what the operator has to do on Node after the copy, such as rebuilding a derived file.
+	Steps []string `json:"steps,omitempty"`
+	Error string   `json:"error,omitempty"`
 }
 
 // CopyFiles returns the result for each node concerned.

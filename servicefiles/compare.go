@@ -2,6 +2,7 @@ package servicefiles
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -24,6 +25,8 @@ const maxCopied = 4 << 20
 type Difference struct {
 	Path        string
 	Here, There Entry
+	// ByHand is true if a copy cannot end the difference; see [Difference.Step].
+	ByHand bool
 }
 
 // Compare returns the differences, each directory before what is in it.
@@ -32,21 +35,85 @@ func Compare(here, there Manifest) (found []Difference) {
 	maps.Copy(all, here)
 	maps.Copy(all, there)
 	isDoubtful := func(name string) bool { return here[name].Kind == Unknown || there[name].Kind == Unknown }
+	equivalent := equivalentLinks(here, there)
+	byHand := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		d := Difference{Path: name, Here: here[name], There: there[name]}
-		if len(d.Aspects()) > 0 && !slices.ContainsFunc(lineage(name), isDoubtful) {
-			found = append(found, d)
+		if len(d.Aspects()) == 0 || equivalent[name] || slices.ContainsFunc(lineage(name), isDoubtful) {
+			continue
 		}
+		d.ByHand = d.There.Rule != MustBeEqual && !d.isConfigurationDir() || byHand[path.Dir(name)]
+		byHand[name] = d.ByHand
+		found = append(found, d)
 	}
 	return found
 }
 
-// Aspects returns what differs: the type, or any of content, owner and mode.
+// isConfigurationDir reports whether the path is a directory in /etc on the other node. A copy creates such a directory
+// for the files in it. Elsewhere that would make an application or a site seem installed of which only a part is known.
+func (d Difference) isConfigurationDir() bool {
+	return d.There.Kind == Directory && placeOf(d.Path) == placeConfiguration
+}
+
+// equivalentLinks returns the paths that are a link on one node, and a copy of its destination on the other, as scp makes
+// of a certificate. It also returns those destinations, and the directories above them, where the other node has none.
+func equivalentLinks(here, there Manifest) map[string]bool {
+	equivalent := map[string]bool{}
+	for _, sides := range [][2]Manifest{{here, there}, {there, here}} {
+		linked, copied := sides[0], sides[1]
+		for name, link := range linked {
+			if link.Kind != Link || link.Neutral == "" || copied[name].Kind != File {
+				continue
+			}
+			destination := destinationOf(name, link)
+			if linked[destination].Content != copied[name].Content {
+				continue
+			}
+			equivalent[name] = true
+			for _, above := range lineage(destination) {
+				equivalent[above] = copied[above].Kind == Missing
+			}
+		}
+	}
+	return equivalent
+}
+
+// destinationOf returns the absolute path that a link points to.
+func destinationOf(name string, link Entry) string {
+	if path.IsAbs(link.Content) {
+		return link.Content
+	}
+	return path.Join(path.Dir(name), link.Content)
+}
+
+// hasSameContent reports whether the contents are equal, or differ only as they should between nodes.
+func (d Difference) hasSameContent() bool {
+	return d.Here.Content == d.There.Content || d.Here.Neutral != "" && d.Here.Neutral == d.There.Neutral
+}
+
+// Step tells an operator how to end a difference that has ByHand.
+func (d Difference) Step(thisNode, otherNode string) string {
+	switch {
+	case d.There.Rule == MustBeCurrent:
+		return rebuildStep(d.Path, thisNode)
+	case placeOf(d.Path) == placePackages:
+		return fmt.Sprintf("on %s, install or reinstall the package that has %s", thisNode, d.Path)
+	}
+	return fmt.Sprintf("create %s on %s, or copy it from %s with rsync -a", d.Path, thisNode, otherNode)
+}
+
+// Aspects returns what differs: the type, the age of a derived file, or any of content, owner and mode.
 func (d Difference) Aspects() (aspects []string) {
+	if cmp.Or(d.There.Rule, d.Here.Rule) != MustBeEqual && d.Here.Kind != Missing {
+		if d.Here.Outdated && d.There.Rule == MustBeCurrent && !d.There.Outdated {
+			return []string{"age"}
+		}
+		return nil
+	}
 	if d.Here.Kind != d.There.Kind {
 		return []string{"type"}
 	}
-	if d.Here.Content != d.There.Content {
+	if !d.hasSameContent() {
 		aspects = append(aspects, "content")
 	}
 	if d.Here.User != d.There.User || d.Here.Group != d.There.Group {
@@ -75,7 +142,7 @@ func (s Set) Read(m Manifest, names []string) (map[string][]byte, error) {
 	contents := map[string][]byte{}
 	room := maxCopied
 	for _, name := range names {
-		if m[name].Kind != File {
+		if m[name].Kind != File || m[name].Rule != MustBeEqual {
 			continue
 		}
 		dir, _, err := openDir(path.Dir(name), maxLinks)
@@ -100,16 +167,23 @@ func (s Set) Read(m Manifest, names []string) (map[string][]byte, error) {
 
 // Plan is what a copy from another node would do on this one.
 type Plan struct {
-	Differences []Difference
+	Differences []Difference      // what it changes
+	Remaining   []Difference      // what the operator has to do afterwards; each has ByHand
 	here, there map[string][]byte // the contents of their files, before and after
 }
 
 // Plan prepares a copy, and changes nothing. read has the other node Read some of its files. The error says why the
 // copy is impossible.
 func (s Set) Plan(here, there Manifest, read func(names []string) (map[string][]byte, error)) (*Plan, error) {
-	p := &Plan{Differences: Compare(here, there)}
+	p := &Plan{}
+	p.Differences, p.Remaining = divide(Compare(here, there), there)
+	roots := s.roots()
 	var names []string
 	for _, d := range p.Differences {
+		isInSet := s.reaches(roots, there, d.Path) || d.isConfigurationDir() && slices.Contains(s.required(), d.Path)
+		if !isInSet && d.There.Kind != Missing {
+			return nil, fmt.Errorf("cannot copy %s: it is not among the group's files", d.Path)
+		}
 		if err := s.checkCopy(d, there); err != nil {
 			return nil, fmt.Errorf("cannot copy %s: %w", d.Path, err)
 		}
@@ -132,28 +206,57 @@ func (s Set) Plan(here, there Manifest, read func(names []string) (map[string][]
 		if !wasRead || s.digest(d.Path, content) != d.There.Content {
 			return nil, fmt.Errorf("cannot copy %s: %w", d.Path, errChanged)
 		}
-		p.there[d.Path] = s.withLocalLines(d.Path, content, p.here[d.Path])
+		p.there[d.Path] = s.merge(d, content, p.here[d.Path])
 	}
 	return p, nil
 }
 
+// divide returns the differences that a copy ends, and those that remain or arise. Of a missing directory, only the
+// directory itself remains.
+func divide(all []Difference, there Manifest) (copied, remaining []Difference) {
+	for _, d := range all {
+		isCovered := slices.ContainsFunc(remaining, func(r Difference) bool { return isWithinAny(d.Path, r.Path) })
+		if d.ByHand {
+			if !isCovered {
+				remaining = append(remaining, d)
+			}
+			continue
+		}
+		copied = append(copied, d)
+		for _, name := range relativesOf(d.Path) {
+			if there[name].Rule == MustBeCurrent {
+				remaining = append(remaining, Difference{Path: name, There: there[name], ByHand: true})
+			}
+		}
+	}
+	return copied, remaining
+}
+
+// merge returns the other node's content of a file, with what is specific to this node from own.
+func (s Set) merge(d Difference, content, own []byte) []byte {
+	if d.Here.Kind == File && d.hasSameContent() {
+		return own
+	}
+	if !s.isListed(d.Path) {
+		content = s.withOwnNames(content, own)
+	}
+	return s.withLocalLines(d.Path, content, own)
+}
+
 // reaches reports whether a walk from a root of the set through the directories of m comes to a path. So another node
 // cannot have anything written elsewhere, or through a link.
-func (s Set) reaches(m Manifest, name string) bool {
-	if slices.Contains(s.roots(), name) {
+func (s Set) reaches(roots []string, m Manifest, name string) bool {
+	if slices.Contains(roots, name) {
 		return true
 	}
 	dir := path.Dir(name)
-	return path.Clean(name) == name && dir != name && m[dir].Kind == Directory && !s.excludes(name) && s.reaches(m, dir)
+	return path.Clean(name) == name && dir != name && m[dir].Kind == Directory && !s.excludes(name) && s.reaches(roots, m, dir)
 }
 
 // checkCopy returns why a difference must not be copied to this node.
 func (s Set) checkCopy(d Difference, there Manifest) error {
 	if d.There.Kind == Missing {
 		return nil
-	}
-	if !s.reaches(there, d.Path) {
-		return errors.New("it is not among the group's files")
 	}
 	if d.Here.Kind != Missing && (d.Here.Kind == Directory) != (d.There.Kind == Directory) {
 		return fmt.Errorf("it is a %s here, and a %s there: move one of them away", d.Here.Kind, d.There.Kind)
@@ -170,10 +273,7 @@ func (s Set) checkCopy(d Difference, there Manifest) error {
 
 // checkLink refuses a link that works on the other node, and would lead nowhere on this one.
 func (s Set) checkLink(d Difference, there Manifest) error {
-	destination := d.There.Content
-	if !path.IsAbs(destination) {
-		destination = path.Join(path.Dir(d.Path), destination)
-	}
+	destination := destinationOf(d.Path, d.There)
 	_, err := os.Stat(destination)
 	if err != nil && d.There.Leads && there[destination].Kind == Missing && !s.isOnStorage(destination) {
 		return fmt.Errorf("it links to %s, which is missing here: install that, or add it to the group's files", destination)

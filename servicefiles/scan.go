@@ -1,7 +1,6 @@
 package servicefiles
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +8,8 @@ import (
 	"os"
 	"os/user"
 	"path"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"syscall"
@@ -16,8 +17,6 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
-
-	"haven/config/services"
 )
 
 const (
@@ -42,6 +41,16 @@ const (
 	Unknown Kind = "unknown"
 )
 
+// Rule says what two nodes must have in common at a path.
+type Rule string
+
+// The rules of entries.
+const (
+	MustBeEqual   Rule = ""
+	MustExist     Rule = "exist"   // its content is a package's or the node's own
+	MustBeCurrent Rule = "current" // it is derived from another file, and must not be older than that
+)
+
 // Entry describes a path on one node.
 type Entry struct {
 	Kind    Kind        `json:"kind"`
@@ -53,7 +62,21 @@ type Entry struct {
 	Leads   bool        `json:"leads,omitempty"`   // a link's destination exists
 	HasACL  bool        `json:"has_acl,omitempty"` // then Mode has the ACL's mask in place of the group's permissions
 
+	Rule     Rule `json:"rule,omitempty"`
+	Outdated bool `json:"outdated,omitempty"` // with MustBeCurrent: its source is newer
+	// Neutral is like Content, but the same for files that differ only in the names and addresses of nodes. It is empty for
+	// a listed path, which has to be exactly equal.
+	Neutral string `json:"neutral,omitempty"`
+
 	version string // what stat said when the file was hashed; empty if that proves nothing
+	summary summary
+}
+
+// summary is what a scan keeps of a file's content beside its digest.
+type summary struct {
+	neutral           string
+	publicKey         string // of a certificate or a private key
+	isNodeCertificate bool
 }
 
 // Manifest has a node's entries by path. Whoever has it can test guesses at the contents, so it is as secret as those.
@@ -63,36 +86,91 @@ type Manifest map[string]Entry
 type scan struct {
 	set             Set
 	previous, found Manifest
+	limit           int                     // of found
 	owners          map[[2]uint32][2]string // the names of a user and a group, by their numbers
 }
 
 // Scan describes the set on this node. It reads only the files that have changed since previous, which may be nil. It
 // fails only if the set is too large, and may hang on an unresponsive file system.
 func (s Set) Scan(previous Manifest) (Manifest, error) {
-	w := scan{set: s, previous: previous, found: Manifest{}, owners: map[[2]uint32][2]string{}}
+	w := scan{set: s, previous: previous, found: Manifest{}, limit: maxEntries, owners: map[[2]uint32][2]string{}}
+	if len(s.Services) > 0 {
+		w.limit += maxSelected
+	}
+	byDir := map[string][]string{}
 	for _, name := range s.roots() {
-		dir, resolved, err := openDir(path.Dir(name), maxLinks)
-		if err == nil {
-			defer dir.Close()
-		}
+		byDir[path.Dir(name)] = append(byDir[path.Dir(name)], name)
+	}
+	for dir, names := range byDir {
+		w.visitRoots(dir, names)
+	}
+	if len(w.found) > w.limit {
+		return nil, fmt.Errorf("there are more than %d files", maxEntries)
+	}
+	for _, name := range s.required() {
+		w.visitRequired(name)
+	}
+	w.found.markNodeCredentials()
+	return w.found, nil
+}
+
+// required returns the paths that only have to exist. Those include the directories above what the services use.
+func (s Set) required() []string {
+	names := slices.Clone(s.used.Required)
+	for _, name := range s.used.Compared {
+		names = append(names, lineage(path.Dir(name))...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// visitRoots adds paths that are in one directory.
+func (w *scan) visitRoots(parent string, names []string) {
+	dir, resolved, err := openDir(parent, maxLinks)
+	if err == nil {
+		defer dir.Close()
+	}
+	for _, name := range names {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-		case err != nil, s.isOnStorage(path.Join(resolved, path.Base(name))):
+		case err != nil, w.set.isOnStorage(path.Join(resolved, path.Base(name))):
 			w.found[name] = Entry{Kind: Unknown}
 		default:
 			w.visit(dir, name)
 		}
 	}
-	if len(w.found) > maxEntries {
-		return nil, fmt.Errorf("there are more than %d files", maxEntries)
+}
+
+// versionNumber matches the part of a packaged file's path that changes with an upgrade.
+var versionNumber = regexp.MustCompile(`\d+([.-]\d+)+`)
+
+// visitRequired adds a path that only has to exist, unless it is compared anyway.
+func (w *scan) visitRequired(name string) {
+	if w.found[name].Kind != Missing {
+		return
 	}
-	return w.found, nil
+	info, err := os.Stat(name)
+	if err != nil && placeOf(name) == placePackages {
+		if others, _ := filepath.Glob(versionNumber.ReplaceAllString(name, "[0-9]*[0-9]")); len(others) > 0 {
+			info, err = os.Stat(others[0])
+		}
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	e := Entry{Kind: File, Rule: MustExist}
+	if err == nil && info.IsDir() { // a copy may have to create it
+		e.Kind = Directory
+		e.Mode = info.Mode() &^ fs.ModeType
+		e.User, e.Group = w.ownerOf(info.Sys().(*syscall.Stat_t))
+	}
+	w.found[name] = e
 }
 
 // visit adds a path, which is in dir, and all below it.
 func (w *scan) visit(dir *os.Root, name string) {
 	info, err := dir.Lstat(path.Base(name))
-	if errors.Is(err, fs.ErrNotExist) || len(w.found) > maxEntries {
+	if errors.Is(err, fs.ErrNotExist) || len(w.found) > w.limit {
 		return
 	}
 	var e Entry
@@ -120,6 +198,9 @@ func (w *scan) describe(dir *os.Root, name string, info fs.FileInfo) (e Entry, e
 		_, err = os.Stat(name)
 		e = Entry{Kind: Link, Changed: e.Changed, Leads: err == nil}
 		e.Content, err = dir.Readlink(path.Base(name))
+		if !w.set.isListed(name) {
+			e.Neutral = string(w.set.neutral([]byte(e.Content)))
+		}
 		return e, err
 	case 0:
 		e.Kind = File
@@ -127,19 +208,31 @@ func (w *scan) describe(dir *os.Root, name string, info fs.FileInfo) (e Entry, e
 		return Entry{Kind: Unknown}, nil
 	}
 
+	if source := sourceOf(name); source != "" && !slices.Contains(w.set.Listed, name) {
+		if sourceInfo, err := dir.Lstat(path.Base(source)); err == nil && !sourceInfo.IsDir() {
+			return Entry{Kind: File, Rule: MustBeCurrent, Outdated: sourceInfo.ModTime().Unix() > info.ModTime().Unix()}, nil
+		}
+	}
 	if time.Since(changed).Abs() > settleTime {
-		e.version = fmt.Sprint(st.Ino, st.Size, st.Ctim)
+		e.version = fmt.Sprint(st.Ino, st.Size, st.Ctim, w.set.used.NodeWords, slices.Contains(w.set.Listed, name))
 	}
 	switch known := w.previous[name]; {
 	case e.version != "" && e.version == known.version:
 		e.Content = known.Content
+		e.summary = known.summary
 	case info.Size() > maxHashed:
 		e.Content = fmt.Sprint(info.Size(), " bytes")
 	default:
-		var content []byte
-		content, err = readFile(dir, path.Base(name), maxHashed)
+		content, err := readFile(dir, path.Base(name), maxHashed)
+		if err != nil {
+			return e, err
+		}
 		e.Content = w.set.digest(name, content)
-		return e, err
+		e.summary.neutral = w.set.digest(name, w.set.neutral(content))
+		e.summary.publicKey, e.summary.isNodeCertificate = w.set.credentialIn(content)
+	}
+	if !w.set.isListed(name) {
+		e.Neutral = e.summary.neutral
 	}
 	return e, nil
 }
@@ -178,28 +271,6 @@ func (w *scan) ownerOf(st *syscall.Stat_t) (userName, groupName string) {
 		w.owners[ids] = names
 	}
 	return names[0], names[1]
-}
-
-// digest hashes a file without its lines that are specific to a node.
-func (s Set) digest(name string, content []byte) string {
-	return fmt.Sprintf("%x", sha256.Sum256(s.withLocalLines(name, content, nil)))
-}
-
-// withLocalLines returns content with the node-specific lines of own in place of its own. A file that the group lists
-// by name has none.
-func (s Set) withLocalLines(name string, content, own []byte) []byte {
-	pattern := services.LocalLines[path.Base(name)]
-	if pattern == nil || slices.Contains(s.Listed, name) {
-		return content
-	}
-	lines := pattern.FindAll(own, -1)
-	content = pattern.ReplaceAllFunc(content, func([]byte) (line []byte) {
-		if len(lines) > 0 {
-			line, lines = lines[0], lines[1:]
-		}
-		return line
-	})
-	return append(slices.Concat(lines...), content...) // the end may lack a newline
 }
 
 // maxLinks limits the symbolic links on the way to a directory.

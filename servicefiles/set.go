@@ -1,13 +1,18 @@
 // Package servicefiles finds the files that must be the same on all nodes of a group, compares them, and replaces them
 // with those of another node. No decision to start or stop a group reads any of this.
+//
+// A group's files are those that it lists, and those that its services use. [Set.Select] finds the latter;
+// docs/internals/service-files.md has its rules.
 package servicefiles
 
 import (
 	"crypto/sha256"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -26,35 +31,65 @@ var leftovers = []string{
 	"*~", "#*#", ".#*", ".*.sw?", "*.bak", "*.dpkg-*", "*.ucf-*", "*.rpmnew", "*.rpmsave", "*.rpmorig", ".git", ".haven-*",
 }
 
-// Set says which files belong to a group. It depends on the configuration alone, and so is the same on all nodes.
+// Set says which files belong to a group. Its exported fields depend on the configuration alone, and so are the same on
+// all nodes.
 type Set struct {
 	Listed   []string // the paths in the group's key files
-	Defaults []string // the paths of its well-known services
+	Defaults []string // the paths that follow from the definitions of its resources
 	// Local has the patterns of what is specific to a node. One without a slash matches a name in any directory.
 	Local []string
 	// Storage has the mount points of all groups. Their files move with a group, and are absent on its standbys.
 	Storage []string
+
+	Services  []Service `json:",omitempty"` // those whose files are found by Select
+	Nodes     []string  `json:",omitempty"` // on which the services may run
+	NodeWords []string  `json:",omitempty"` // their names and addresses
+
+	// With sets these.
+	used      Selection
+	self      string
+	nodeWords *regexp.Regexp
+}
+
+// With returns the set together with what its services use, for the node self. The selection may come from another node,
+// so With drops the paths that Select never returns, such as /etc/shadow.
+func (s Set) With(used Selection, self string) Set {
+	if len(s.Services) == 0 {
+		return s
+	}
+	used.Compared = slices.DeleteFunc(slices.Clone(used.Compared), func(name string) bool {
+		where := placeOf(name)
+		return where == placeNode || where == placePackages || path.Dir(name) == "/"
+	})
+	used.Required = slices.DeleteFunc(slices.Clone(used.Required), func(name string) bool { return !MayBeCompared(name) })
+	s.used = used
+	s.self = self
+	s.nodeWords = wordPattern(used.NodeWords)
+	return s
 }
 
 // Of returns the sets of the groups of c, by name. It leaves out the groups without files.
 func Of(c *config.Cluster) map[string]Set {
 	sets := map[string]Set{}
-	storage := mountPoints(c)
+	storage := MountPoints(c)
 	for i := range c.Groups {
-		if s := ofGroup(&c.Groups[i], storage); len(s.Paths()) > 0 {
+		if s := ofGroup(c, &c.Groups[i], storage); len(s.Paths()) > 0 || len(s.Services) > 0 {
 			sets[c.Groups[i].Name] = s
 		}
 	}
 	return sets
 }
 
-func ofGroup(g *config.Group, storage []string) Set {
+func ofGroup(c *config.Cluster, g *config.Group, storage []string) Set {
 	s := Set{Storage: storage}
 	if !slices.Contains(g.Files, config.NoDefaultFiles) {
-		for i := range g.Resources {
-			files := services.FilesOf(&g.Resources[i])
-			s.Defaults = append(s.Defaults, files.Paths...)
-			s.Local = append(s.Local, files.Local...)
+		s.addResources(g)
+	}
+	for _, n := range c.Nodes {
+		if len(s.Services) > 0 && slices.Contains(g.Nodes, n.Name) {
+			s.Nodes = append(s.Nodes, n.Name)
+			s.NodeWords = append(s.NodeWords, n.Name, shortName(n.Name), strings.ToUpper(shortName(n.Name)))
+			s.NodeWords = append(s.NodeWords, n.Addresses...)
 		}
 	}
 	for _, entry := range g.Files {
@@ -67,7 +102,28 @@ func ofGroup(g *config.Group, storage []string) Set {
 	return s
 }
 
-func mountPoints(c *config.Cluster) (dirs []string) {
+func (s *Set) addResources(g *config.Group) {
+	for i := range g.Resources {
+		r := &g.Resources[i]
+		s.Defaults = append(s.Defaults, services.FilesOf(r)...)
+		if service, ok := serviceOf(g.Name, r); ok {
+			s.Services = append(s.Services, service)
+			s.Defaults = append(s.Defaults, service.localUnitFiles()...)
+		}
+		if r.MountPoint() == "" {
+			continue
+		}
+		// The source of a bind mount has the group's data under another name.
+		for _, word := range slices.Concat(r.Args, slices.Sorted(maps.Values(r.Params))) {
+			if source := path.Clean(word); MayBeCompared(source) && source != r.MountPoint() {
+				s.Local = append(s.Local, source)
+			}
+		}
+	}
+}
+
+// MountPoints returns the directories on which the groups of c mount their storage.
+func MountPoints(c *config.Cluster) (dirs []string) {
 	for _, g := range c.Groups {
 		for i := range g.Resources {
 			if dir := g.Resources[i].MountPoint(); dir != "" {
@@ -80,7 +136,7 @@ func mountPoints(c *config.Cluster) (dirs []string) {
 
 // Paths returns the files and directories of the set, sorted. They need not exist.
 func (s Set) Paths() []string {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Listed, s.Defaults))))
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Listed, s.Defaults, s.used.Compared))))
 }
 
 // roots returns the Paths that are compared. A default yields to the exclusion of any directory above it.
@@ -89,7 +145,7 @@ func (s Set) roots() []string {
 		if slices.Contains(s.Listed, name) {
 			return s.isOnStorage(name)
 		}
-		return slices.ContainsFunc(lineage(name), s.excludes)
+		return s.isOnStorage(name) || matchesLineage(s.Local, name)
 	})
 }
 
@@ -102,7 +158,22 @@ func (s Set) Absent(here, there Manifest) []string {
 
 // excludes reports whether a path is left out of its directory.
 func (s Set) excludes(name string) bool {
-	return matches(s.Local, name) || matches(leftovers, name) || s.isOnStorage(name) || !utf8.ValidString(name)
+	if matches(s.Local, name) || matches(leftovers, name) || s.isOnStorage(name) || !utf8.ValidString(name) {
+		return true
+	}
+	if len(s.Services)+len(s.Defaults) > 0 && matches(generated, name) {
+		return true
+	}
+	_, isSkipped := slices.BinarySearch(s.used.Skipped, name)
+	return !s.isListed(name) && (isSkipped || s.isByproduct(name))
+}
+
+// isListed reports whether the administrator has listed a path, or a directory above it.
+func (s Set) isListed(name string) bool { return isWithinAny(name, s.Listed...) }
+
+// isByproduct reports whether the last part of a path shows that each node has its own.
+func (s Set) isByproduct(name string) bool {
+	return matches(byproducts, name) || s.namesNode([]byte(path.Base(name)))
 }
 
 // lineage returns a path and the directories above it.
@@ -115,10 +186,11 @@ func lineage(name string) (all []string) {
 
 // matches reports whether a path matches one of the patterns.
 func matches(patterns []string, name string) bool {
+	base := path.Base(name)
 	return slices.ContainsFunc(patterns, func(pattern string) bool {
 		subject := name
 		if !strings.Contains(pattern, "/") {
-			subject = path.Base(name)
+			subject = base
 		}
 		ok, _ := path.Match(pattern, subject) // the configuration has valid patterns
 		return ok
@@ -126,7 +198,7 @@ func matches(patterns []string, name string) bool {
 }
 
 func (s Set) isOnStorage(name string) bool {
-	return slices.ContainsFunc(s.Storage, func(dir string) bool { return config.IsWithin(name, dir) })
+	return isWithinAny(name, s.Storage...)
 }
 
 // Stamp returns a value that changes when a file of the set changes on this node, also one that is specific to the

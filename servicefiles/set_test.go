@@ -30,11 +30,11 @@ func TestPaths(t *testing.T) {
 		files    []string
 		want     []string
 	}{
-		{config.Resource{Agent: "shop"}, nil, nil},
+		{config.Resource{Agent: "exec", Params: map[string]string{"command": "httpd"}}, nil, nil},
 		{config.Resource{Agent: "nginx"}, []string{"!defaults", "/srv/a"}, []string{"/srv/a"}},
 		{
 			config.Resource{Agent: "systemd:nginx.service"}, []string{"/srv/a", "!*.x"},
-			[]string{"/etc/default/nginx", "/etc/nginx", "/etc/sysconfig/nginx", "/etc/systemd/system/nginx.service.d", "/srv/a"},
+			[]string{"/etc/systemd/system/nginx.service", "/etc/systemd/system/nginx.service.d", "/srv/a"},
 		},
 		{
 			config.Resource{Agent: "primary", Args: []string{"postgresql@15-main"}}, nil,

@@ -35,7 +35,7 @@ func (u *Units) Scope(ctx context.Context, group, resource string, pid int) erro
 	if err := u.activateTarget(ctx, t); err != nil {
 		return err
 	}
-	name := scopeName(group, resource)
+	name := ScopeName(group, resource)
 	result, err := t.runJob(ctx, name, func(b bus, ctx context.Context, name string, done chan<- string) (uint32, error) {
 		return b.Scope(ctx, name, "Haven: "+resource+" of group "+group, pid, done)
 	})
@@ -53,8 +53,8 @@ func (u *Units) Scope(ctx context.Context, group, resource string, pid int) erro
 	return nil
 }
 
-// scopeName returns haven-GROUP:RESOURCE.scope, escaped as by systemd-escape(1).
-func scopeName(group, resource string) string {
+// ScopeName returns haven-GROUP:RESOURCE.scope, escaped as by systemd-escape(1).
+func ScopeName(group, resource string) string {
 	escape := func(s string) string {
 		var b strings.Builder
 		for _, c := range []byte(s) {

@@ -39,7 +39,7 @@ type script struct {
 const holderTimeout = 2 * time.Second
 
 func holderName(c *agents.Call) string {
-	return strings.TrimSuffix(scopeName(c.ID().Group, c.ID().Name), ".scope") + ":order.service"
+	return strings.TrimSuffix(ScopeName(c.ID().Group, c.ID().Name), ".scope") + ":order.service"
 }
 
 // Diagnose asks the script's agent.

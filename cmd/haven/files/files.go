@@ -25,10 +25,10 @@ func Command(env *cli.Env) *cobra.Command {
 files which NODE does not have. Each node is changed completely or not at all, and keeps its previous
 files in an archive. No service is reloaded.
 
-A group's files are the configuration of its well-known services, such as /etc/nginx, and what you
-list in haven.toml. An entry with "!" is specific to a node, and neither compared nor copied:
+A group's files are the configuration, certificates and directories that its services use, and what
+you list in haven.toml. An entry with "!" is specific to a node, and neither compared nor copied:
 
-  web = { line = "n1 10.0.0.100/24 nginx", files = ["/etc/ssl/shop.pem", "!*.local"] }`,
+  web = { line = "n1 10.0.0.100/24 nginx", files = ["/etc/cron.d/shop", "!*.local"] }`,
 		Example:           "  haven files copy web --from n1 --dry-run\n  haven files copy web --from n1",
 		Args:              cli.RangeArgs(1, 1, "which group?"),
 		ValidArgsFunction: env.CompleteGroup,
@@ -66,7 +66,7 @@ func (c *copier) run(ctx context.Context, status api.Status, word string) error 
 		if planned.Diff != "" {
 			request.Plans[planned.Node] = planned.Plan
 			c.env.PrintText("%s", planned.Diff)
-		} else if planned.Error == "" {
+		} else if planned.Error == "" && len(planned.Steps) == 0 {
 			c.env.PrintText("%s has the same files as %s\n", planned.Node, c.from)
 		}
 	}
@@ -80,6 +80,9 @@ func (c *copier) run(ctx context.Context, status api.Status, word string) error 
 	}
 	var failures []string
 	for _, result := range copies {
+		for _, step := range result.Steps {
+			c.env.PrintText("still to do: %s\n", step)
+		}
 		if result.Error != "" {
 			failures = append(failures, "cannot copy to "+result.Node+": "+result.Error)
 		}

@@ -173,13 +173,14 @@ func (d *daemon) makeServices() {
 		Report:       d.problems.setter("rehearsals"),
 	})
 	d.files = files.New(files.Options{
-		Node:     d.self.node,
-		StateDir: d.settings.StateDir,
-		Log:      d.log,
-		View:     d.view,
-		Call:     d.peers.Call,
-		Report:   d.problems.setter("files"),
-		Record:   d.reporter.journal.Append,
+		Node:      d.self.node,
+		StateDir:  d.settings.StateDir,
+		Log:       d.log,
+		View:      d.view,
+		Call:      d.peers.Call,
+		Report:    d.problems.setter("files"),
+		Record:    d.reporter.journal.Append,
+		Rehearsed: d.evidence.Usage,
 	})
 	d.vetter = &vet.Vetter{
 		Node:    d.self.node,

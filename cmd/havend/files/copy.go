@@ -85,6 +85,9 @@ func (s *Service) copyHere(ctx context.Context, r control.FilesRequest) (control
 		return result, err
 	}
 	result.Plan = fingerprint(plan.Differences)
+	for _, d := range plan.Remaining {
+		result.Steps = append(result.Steps, process.Printable(d.Step(s.opts.Node, r.From)))
+	}
 	if r.Plans == nil {
 		result.Diff = plan.Diff(s.opts.Node, r.From)
 		return result, nil
@@ -123,8 +126,10 @@ func (s *Service) plan(ctx context.Context, group, from string) (*servicefiles.P
 	if !hasFiles {
 		return nil, fmt.Errorf(`group %s has no files: list them in its table, as files = ["/etc/shop"]`, group)
 	}
+	usage := s.usageOf(group, set, s.observer.machine()).ForPeer()
 	ask := func(q query) (answer, error) {
 		q.Set = fingerprint(set)
+		q.Usage = usage
 		var answers map[string]answer
 		err := s.call(ctx, from, peers.MethodFiles, map[string]query{group: q}, &answers)
 		a, ok := answers[group]
@@ -137,12 +142,13 @@ func (s *Service) plan(ctx context.Context, group, from string) (*servicefiles.P
 	if err != nil {
 		return nil, err
 	}
+	set = set.With(there.Used, s.opts.Node)
 	here, err := s.scan(ctx, group, set)
 	if err != nil {
 		return nil, err
 	}
 	return set.Plan(here, there.Manifest, func(names []string) (map[string][]byte, error) {
-		a, err := ask(query{Known: fingerprint(there.Manifest), Read: names})
+		a, err := ask(query{Known: fingerprint(there.inventory), Read: names})
 		return a.Contents, err
 	})
 }

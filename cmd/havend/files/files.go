@@ -9,8 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"haven/cluster/api"
 	"haven/cmd/havend/peers"
@@ -31,25 +33,31 @@ type Options struct {
 	Call     func(ctx context.Context, to, method, arg string) (rpc.Reply, error)
 	Report   func(...problem.Problem)
 	Record   func(api.Notice) // adds to this node's history
+	// Rehearsed returns what a group has used in its newest rehearsal on this node.
+	Rehearsed func(group string) servicefiles.Usage
 }
 
 // Service is the part of a daemon that handles the groups' files. It is safe for concurrent use.
 type Service struct {
-	opts    Options
-	copying sync.Mutex
-	copied  chan struct{} // wakes Watch
+	opts     Options
+	observer *observer
+	copying  sync.Mutex
+	copied   chan struct{} // wakes Watch
 
 	isInstalling func() bool // tests replace it
 
-	// scanning guards manifests. Unlike with a mutex, calls do not pile up behind a file system that hangs.
+	// scanning guards the fields below. Unlike with a mutex, calls do not pile up behind a file system that hangs.
 	scanning  chan struct{}
 	manifests map[string]servicefiles.Manifest // this node's newest, by group
+	answered  map[pairing]answered
 }
 
 // New returns a Service, which compares nothing until Watch runs.
 func New(o Options) *Service {
 	return &Service{
 		opts:         o,
+		observer:     newObserver(o),
+		answered:     map[pairing]answered{},
 		copied:       make(chan struct{}, 1),
 		isInstalling: servicefiles.IsInstalling,
 		scanning:     make(chan struct{}, 1),
@@ -60,16 +68,37 @@ func New(o Options) *Service {
 // query asks a node about the files of a group.
 type query struct {
 	Set   string   `json:"set"`             // the fingerprint of the caller's servicefiles.Set
-	Known string   `json:"known,omitempty"` // that of the manifest which the caller has already
+	Known string   `json:"known,omitempty"` // that of the inventory which the caller has already
 	Read  []string `json:"read,omitempty"`  // the files whose contents it wants
+
+	Usage servicefiles.Usage `json:"usage,omitzero"` // the caller's
 }
+
+// inventory has a group's files on one node.
+type inventory struct {
+	Used     servicefiles.Selection `json:"used,omitzero"`
+	Manifest servicefiles.Manifest  `json:"manifest"`
+}
+
+// pairing is a group, and a node that compares its files with those on this node.
+type pairing struct{ group, node string }
+
+// answered is the newest inventory of a pairing.
+type answered struct {
+	inventory
+	inputs   string // the fingerprint of what Used was selected from
+	selected time.Time
+}
+
+// selectInterval is how long a selection lasts while no selected file changes. A path that it has skipped may appear.
+const selectInterval = time.Minute
 
 // answer is the reply to a query.
 type answer struct {
-	Manifest   servicefiles.Manifest `json:"manifest"` // nil if it is the known one
-	Contents   map[string][]byte     `json:"contents,omitempty"`
-	Error      string                `json:"error,omitempty"`
-	Installing bool                  `json:"installing,omitempty"` // a package manager is at work there
+	inventory                    // its Manifest is nil if it is the known one
+	Contents   map[string][]byte `json:"contents,omitempty"`
+	Error      string            `json:"error,omitempty"`
+	Installing bool              `json:"installing,omitempty"` // a package manager is at work there
 }
 
 func fingerprint(v any) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(peers.JSON(v)))) }
@@ -89,17 +118,66 @@ func (s *Service) find(c *config.Cluster, name string, nodes ...string) (*config
 	return g, nil
 }
 
-// scan returns this node's present manifest, which must not be modified.
-func (s *Service) scan(ctx context.Context, group string, set servicefiles.Set) (servicefiles.Manifest, error) {
+// usageOf returns what this node has observed of a group's services.
+func (s *Service) usageOf(group string, set servicefiles.Set, machine servicefiles.Machine) servicefiles.Usage {
+	if len(set.Services) == 0 {
+		return servicefiles.Usage{}
+	}
+	u := s.opts.Rehearsed(group)
+	read, written := s.observer.usedBy(set.Services)
+	u.Read = slices.Concat(read, u.Read)
+	u.Written = slices.Concat(written, u.Written)
+	u.Machine = machine
+	return u
+}
+
+// lockScanning waits for its turn to read files.
+func (s *Service) lockScanning(ctx context.Context) (unlock func(), err error) {
 	select {
 	case s.scanning <- struct{}{}:
-		defer func() { <-s.scanning }()
+		return func() { <-s.scanning }, nil
 	case <-ctx.Done():
 		return nil, errors.New("reading them takes too long")
 	}
+}
+
+// scan returns this node's present manifest, which must not be modified.
+func (s *Service) scan(ctx context.Context, group string, set servicefiles.Set) (servicefiles.Manifest, error) {
+	unlock, err := s.lockScanning(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
 	m, err := set.Scan(s.manifests[group])
 	s.manifests[group] = m
 	return m, err
+}
+
+// takeInventory selects and scans a group's files for another node. A selection reads the configuration, so it is repeated
+// only if something has changed, if it is old, or if the other node begins anew, as for a copy.
+func (s *Service) takeInventory(ctx context.Context, p pairing, set servicefiles.Set, q query, machine servicefiles.Machine) (inventory, error) {
+	unlock, err := s.lockScanning(ctx)
+	if err != nil {
+		return inventory{}, err
+	}
+	defer unlock()
+	maps.DeleteFunc(s.answered, func(_ pairing, a answered) bool { return time.Since(a.selected) > 10*selectInterval })
+
+	usage := s.usageOf(p.group, set, machine)
+	inputs := fingerprint([]any{set, usage, q.Usage})
+	last := s.answered[p]
+	if q.Known != "" && inputs == last.inputs && time.Since(last.selected) < selectInterval {
+		m, err := set.With(last.Used, s.opts.Node).Scan(last.Manifest)
+		if err == nil && maps.Equal(m, last.Manifest) {
+			return last.inventory, nil
+		}
+	}
+
+	next := answered{inputs: inputs, selected: time.Now()}
+	next.Used = set.Select(usage, q.Usage)
+	next.Manifest, err = set.With(next.Used, s.opts.Node).Scan(last.Manifest)
+	s.answered[p] = next
+	return next.inventory, err
 }
 
 // HandleQuery handles peers.MethodFiles. It does not answer for a group that the two nodes define differently, as for
@@ -112,6 +190,7 @@ func (s *Service) HandleQuery(ctx context.Context, r rpc.Request) rpc.Reply {
 	cluster, _ := s.opts.View.Config()
 	sets := servicefiles.Of(cluster)
 	isInstalling := s.isInstalling()
+	machine := s.observer.machine()
 	answers := map[string]answer{}
 	for group, q := range queries {
 		set := sets[group]
@@ -120,14 +199,14 @@ func (s *Service) HandleQuery(ctx context.Context, r rpc.Request) rpc.Reply {
 			continue
 		}
 		a := answer{Installing: isInstalling}
-		a.Manifest, err = s.scan(ctx, group, set)
+		a.inventory, err = s.takeInventory(ctx, pairing{group, r.From}, set, q, machine)
 		if err == nil {
 			a.Contents, err = set.Read(a.Manifest, q.Read)
 		}
 		if err != nil {
 			a = answer{Installing: isInstalling, Error: "on " + s.opts.Node + ", " + err.Error()}
-		} else if fingerprint(a.Manifest) == q.Known {
-			a.Manifest = nil
+		} else if fingerprint(a.inventory) == q.Known {
+			a.inventory = inventory{}
 		}
 		answers[group] = a
 	}

@@ -2,16 +2,14 @@ package files
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
+	"sync"
 	"time"
 
 	"haven/cluster/api"
 	"haven/cmd/havend/peers"
 	"haven/config"
-	"haven/internal/process"
 	"haven/problem"
 	"haven/servicefiles"
 )
@@ -20,32 +18,21 @@ const (
 	idleInterval = 8 * time.Second
 	// alertInterval applies while something differs. A difference is reported when it is seen for the second time.
 	alertInterval = 3 * time.Second
-	maxNamed      = 4 // files in one problem
-)
-
-var (
-	// Differ is the code of a difference between a standby and the owner.
-	Differ = problem.Declare("files-differ", problem.Kind{
-		Meaning:           "The content, owner or mode of a group's files is not the same on a standby as on the group's owner.",
-		Delay:             5 * time.Minute, // an operator edits one node, and then the next
-		EndangersFailover: true,
-	})
-	notCompared = problem.Declare("files-not-compared", problem.Kind{
-		Meaning: "A group has too many files to compare them, or lists a path that neither a standby nor the owner has.",
-	})
 )
 
 // comparison is what a round knows about a group.
 type comparison struct {
-	reference string                // the node to compare with
-	set       servicefiles.Set      // at the time of there
-	there     servicefiles.Manifest // the reference's; nil if it has not answered yet
-	found     problem.Problem       // zero if nothing is wrong
-	reported  problem.Problem       // found, if it has lasted
+	reference string           // the node to compare with
+	set       servicefiles.Set // at the time of there
+	there     inventory        // the reference's; zero if it has not answered yet
+	known     string           // the fingerprint of there, or empty
+	found     []problem.Problem
+	reported  []problem.Problem // found, if something was wrong in the round before too
 }
 
 // Watch reports the files that differ between this node and the owners of its groups, until ctx ends.
 func (s *Service) Watch(ctx context.Context) {
+	go s.observer.run(ctx)
 	var known map[string]*comparison
 	interval := alertInterval
 	for {
@@ -58,7 +45,7 @@ func (s *Service) Watch(ctx context.Context) {
 		known = s.compareAll(ctx, known)
 		interval = idleInterval
 		for _, c := range known {
-			if c.found.Code == Differ {
+			if len(c.found) > 0 && c.found[0].Code == Differ {
 				interval = alertInterval
 			}
 		}
@@ -83,6 +70,7 @@ func referenceOf(status *api.Status, g *config.Group) string {
 func (s *Service) compareAll(ctx context.Context, previous map[string]*comparison) map[string]*comparison {
 	cluster, _ := s.opts.View.Config()
 	sets := servicefiles.Of(cluster)
+	machine := sync.OnceValue(s.observer.machine)
 	next := map[string]*comparison{}
 	queries := map[string]map[string]query{} // by node and group
 	for i := range cluster.Groups {
@@ -102,7 +90,7 @@ func (s *Service) compareAll(ctx context.Context, previous map[string]*compariso
 		if queries[c.reference] == nil {
 			queries[c.reference] = map[string]query{}
 		}
-		queries[c.reference][g.Name] = query{Set: fingerprint(c.set), Known: fingerprint(c.there)}
+		queries[c.reference][g.Name] = query{Set: fingerprint(c.set), Known: c.known, Usage: s.usageOf(g.Name, set, machine()).ForPeer()}
 	}
 
 	for node, asked := range queries {
@@ -119,78 +107,37 @@ func (s *Service) compareAll(ctx context.Context, previous map[string]*compariso
 	var lasting []problem.Problem
 	for _, group := range slices.Sorted(maps.Keys(next)) {
 		c := next[group]
-		c.reported = problem.Problem{}
-		if old := previous[group]; old != nil && old.found.Code != "" && c.found.Code != "" {
+		c.reported = nil
+		if old := previous[group]; old != nil && len(old.found) > 0 {
 			c.reported = c.found
-			lasting = append(lasting, c.reported)
+			lasting = append(lasting, c.reported...)
 		}
 	}
 	s.opts.Report(lasting...)
 	return next
 }
 
-// compare takes the reference's answer, and returns the group's problem, if any. While a package manager is at work on
+// compare takes the reference's answer, and returns the group's problems. While a package manager is at work on
 // either node, files come and go, so only what has been reported before stands.
-func (s *Service) compare(ctx context.Context, group string, c *comparison, a answer, isInstalling bool) problem.Problem {
+func (s *Service) compare(ctx context.Context, group string, c *comparison, a answer, isInstalling bool) []problem.Problem {
 	if a.Manifest != nil {
-		c.there = a.Manifest
+		c.there = a.inventory
+		c.known = fingerprint(c.there)
 	}
 	if isInstalling || a.Installing {
 		return c.reported
 	}
-	here, err := s.scan(ctx, group, c.set)
+	here, err := s.scan(ctx, group, c.set.With(c.there.Used, s.opts.Node))
 	if err != nil {
 		a.Error = "on " + s.opts.Node + ", " + err.Error()
 	}
-	p := problem.Problem{Subject: problem.Subject{Group: group}, Level: problem.Warn}
+	r := reporter{group: group, node: s.opts.Node, reference: c.reference}
 	if a.Error != "" {
-		p.Code = notCompared
-		p.Headline = "the files of " + group + " cannot be compared"
-		p.Cause = a.Error
-		p.Fix = `list fewer in the group's files, or exclude some with "!PATH"`
-		return p
+		return []problem.Problem{r.failure(a.Error)}
 	}
-	differences := servicefiles.Compare(here, c.there)
-	if absent := c.set.Absent(here, c.there); len(absent) > 0 && len(differences) == 0 {
-		p.Code = notCompared
-		p.Headline = fmt.Sprintf("%s lists files that neither %s nor %s has", group, c.reference, s.opts.Node)
-		p.Cause = process.Printable(strings.Join(absent, ", "))
-		p.Fix = "correct the group's files in haven.toml, or create them"
-		return p
+	found := r.differences(servicefiles.Compare(here, c.there.Manifest), s.opts.View.Status().Acknowledgements)
+	for _, name := range c.set.Absent(here, c.there.Manifest) {
+		found = append(found, r.absence(name))
 	}
-	if len(differences) == 0 {
-		return problem.Problem{}
-	}
-
-	p.Code = Differ
-	p.Headline = fmt.Sprintf("the files of %s differ between %s and %s", group, c.reference, s.opts.Node)
-	var causes []string
-	for _, d := range differences[:min(len(differences), maxNamed)] {
-		causes = append(causes, describe(d, s.opts.Node, c.reference))
-	}
-	if len(differences) > maxNamed {
-		causes = append(causes, fmt.Sprintf("and %d more", len(differences)-maxNamed))
-	}
-	p.Cause = strings.Join(causes, "\n")
-	p.Impact = "after a failover, the service may fail or behave differently"
-	// Either side may be the right one. The command shows the diff and asks.
-	p.Fix = fmt.Sprintf("if those on %[2]s are right: haven files copy %[1]s --from %[2]s\n"+
-		"if those on %[3]s are right: haven files copy %[1]s --from %[3]s\n"+
-		"if they should differ, exclude them: haven configure set 'groups.%[1]s.files+=!PATH'", group, c.reference, s.opts.Node)
-	return p
-}
-
-// describe says how a path differs, and when each side has changed. Read-only users and witnesses see that.
-func describe(d servicefiles.Difference, thisNode, otherNode string) string {
-	side := func(e servicefiles.Entry, node string) string {
-		if e.Kind == servicefiles.Missing {
-			return "missing on " + node
-		}
-		return "changed on " + node + " " + time.Unix(e.Changed, 0).UTC().Format("2006-01-02 15:04 UTC")
-	}
-	name := process.Printable(d.Path)
-	if d.Here.Kind != servicefiles.Missing && d.There.Kind != servicefiles.Missing {
-		name += " (" + strings.Join(d.Aspects(), ", ") + ")"
-	}
-	return name + ": " + side(d.There, otherNode) + ", " + side(d.Here, thisNode)
+	return found
 }

@@ -1,0 +1,50 @@
+package servicefiles
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"haven/internal/process"
+)
+
+// derivedSuffixes end the names of lookup tables that are built from a text file, as by postmap(1). Their bytes differ
+// on each node, and their format may too, so only their sources are compared and copied.
+var derivedSuffixes = []string{".db", ".lmdb", ".cdb"}
+
+// sourceOf returns the file from which a file of this name would be derived, or "".
+func sourceOf(name string) string {
+	suffix := path.Ext(name)
+	if !slices.Contains(derivedSuffixes, suffix) {
+		return ""
+	}
+	return strings.TrimSuffix(name, suffix)
+}
+
+// relativesOf returns the possible source of a file, or the files that may be derived from it.
+func relativesOf(name string) (paths []string) {
+	if source := sourceOf(name); source != "" {
+		return []string{source}
+	}
+	for _, suffix := range derivedSuffixes {
+		paths = append(paths, name+suffix)
+	}
+	return paths
+}
+
+// rebuildStep tells an operator to rebuild a derived file on a node.
+func rebuildStep(name, node string) string {
+	source := sourceOf(name)
+	step := "rebuild " + name + " on " + node
+	switch {
+	case source == "/etc/aliases":
+		return step + "; run there: newaliases"
+	case strings.HasPrefix(source, "/etc/postfix") && path.Base(source) == "aliases":
+		return step + "; run there: postalias " + process.Quote(source)
+	case strings.HasPrefix(source, "/etc/postfix") && path.Ext(name) == ".db":
+		return step + "; run there: postmap " + process.Quote(source)
+	case strings.HasPrefix(source, "/etc/postfix"):
+		return step + "; run there: postmap " + process.Quote(path.Ext(name)[1:]+":"+source)
+	}
+	return step + " from " + source
+}

@@ -1,0 +1,105 @@
+package servicefiles
+
+import (
+	"path"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"haven/config"
+)
+
+// place says what the location of a file tells about it; see hier(7).
+type place int
+
+const (
+	placeNode          place = iota // it describes the machine, or is temporary: it is never compared
+	placeConfiguration              // /etc
+	placePackages                   // /usr, whose versions differ during an upgrade
+	placeState                      // /var, where services keep what they have written
+	placeSite                       // /opt, /srv, /usr/local, /var/www and all others: an administrator has put it there
+)
+
+// WatchedDirs are the directories in which it is worth observing a running service, the most important first.
+var WatchedDirs = []string{"/etc", "/srv", "/var/www", "/opt", "/usr/local"}
+
+// nodeDirs matches the directories and files outside /etc that have placeNode.
+var nodeDirs = strings.Fields(`
+	/boot /dev /proc /run /sys /tmp /root/.* /home/*/.*
+	/var/backups /var/lock /var/log /var/mail /var/run /var/spool /var/tmp /var/lib/haven* /var/lib/systemd
+	/lib/systemd /usr/lib/systemd /usr/lib/*/systemd /usr/lib/locale /usr/lib/*/gconv /lib/lsb /usr/lib/lsb
+	/usr/share/ca-certificates /usr/share/dbus-1 /usr/share/fonts /usr/share/locale /usr/share/zoneinfo
+	/usr/bin/haven /usr/sbin/havend /usr/local/bin/haven /usr/local/sbin/havend`)
+
+// nodeConfiguration matches what configures the machine and not a service. Almost every program reads some of it.
+var nodeConfiguration = belowEtc(`
+	passwd group shadow gshadow subuid subgid shells login.defs security sudo* pam.d/common-* authselect sssd userdb
+	hostname hostid machine-* mailname adjtime localtime timezone locale.* default/locale *-release debian_version issue* motd
+	hosts host.conf resolv* nsswitch.conf gai.conf networks protocols services network netplan NetworkManager iproute2
+	fstab mtab crypttab lvm iscsi multipath* udev modprobe.d sysctl.* selinux apparmor*
+	systemd dbus-1 tmpfiles.d rc?.d ld.so.* alternatives apt dpkg environment profile* bash* fonts
+	ssl/certs/ca-certificates.crt ssl/certs/java ssl/certs/*.[0-9] pki/ca-trust haven* ha.d heartbeat`)
+
+// sharedConfiguration matches the directories that have the files of several services, or of a server and its clients.
+var sharedConfiguration = belowEtc(`
+	default sysconfig init.d pam.d logrotate.d cron* credstore* opt xdg
+	ssl pki certs letsencrypt dehydrated ssh ldap openldap mysql openvpn wireguard containers`)
+
+// belowEtc returns the patterns in a text, which are relative to /etc, as absolute ones.
+func belowEtc(text string) (patterns []string) {
+	for name := range strings.FieldsSeq(text) {
+		patterns = append(patterns, "/etc/"+name)
+	}
+	return patterns
+}
+
+// byproducts matches the usual names of what programs write while they run. A write may have preceded Haven.
+var byproducts = strings.Fields(`
+	log logs tmp temp cache .cache lost+found __pycache__ *.pyc *.log *.log.* *.pid *.lock *.sock *.tdb *.jnl *.jbk *.signed`)
+
+// incidental matches what a program opens in /usr only because it is installed. It also matches shared libraries: their
+// names change with upgrades, and a program that lacks one cannot be executed in a rehearsal.
+var incidental = []string{"*.pth", "*.dist-info", "*.egg-info", "_distutils_hack", "*.so.*"}
+
+// placeOf returns the place of a path. What is not a clean, absolute path has placeNode.
+func placeOf(name string) place {
+	switch {
+	case !path.IsAbs(name), path.Clean(name) != name, name == "/", !utf8.ValidString(name):
+		return placeNode
+	case config.IsWithin(name, "/etc"):
+		if matchesLineage(nodeConfiguration, name) {
+			return placeNode
+		}
+		return placeConfiguration
+	case matchesLineage(nodeDirs, name):
+		return placeNode
+	case isWithinAny(name, "/usr/local", "/var/www"):
+		return placeSite
+	case isWithinAny(name, "/usr", "/bin", "/sbin", "/lib", "/lib64", "/snap", "/nix"):
+		return placePackages
+	case config.IsWithin(name, "/var"):
+		return placeState
+	}
+	return placeSite
+}
+
+// MayBeCompared reports whether the use of a path by a service is worth recording. It does no I/O.
+func MayBeCompared(name string) bool { return placeOf(name) != placeNode }
+
+// isShared reports whether a directory has the files of unrelated services, so that using one says nothing about the others.
+func isShared(dir string) bool {
+	switch path.Dir(dir) {
+	case "/", "/home", "/usr/local":
+		return true
+	}
+	return dir == "/usr/local" || dir == "/var/www" || matchesLineage(sharedConfiguration, dir) && !strings.HasSuffix(dir, "conf.d")
+}
+
+func isWithinAny(name string, dirs ...string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return config.IsWithin(name, dir) })
+}
+
+// matchesLineage reports whether a path, or a directory above it, matches one of the patterns.
+func matchesLineage(patterns []string, name string) bool {
+	return slices.ContainsFunc(lineage(name), func(name string) bool { return matches(patterns, name) })
+}
