@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/agents/systemd"
 	"haven/cluster/api"
 	"haven/config"
 	"haven/rehearsal/sandbox"
@@ -124,9 +125,14 @@ func Run(ctx context.Context, p Plan) (Result, error) {
 		}
 	}
 
+	runtimeFiles, err := systemd.RuntimeFiles(ctx)
+	if err != nil {
+		return Result{}, err
+	}
 	outcome, err := sandbox.Run(ctx, sandbox.Options{
 		Input:           input,
 		HiddenMounts:    p.MountPoints,
+		HiddenFiles:     runtimeFiles,
 		HiddenAddresses: p.VirtualIPs,
 		Timeout:         min(timeout, maxTime),
 	})

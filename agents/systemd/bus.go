@@ -96,6 +96,7 @@ type state struct {
 	SendSIGKILL     bool      // its processes may be killed with SIGKILL
 	ControlGroup    string    // its control group, kept while it has processes
 	Start           execStart // how a service is started
+	RuntimeFiles    []string  // the paths that systemd removes when it stops
 
 	StartTimeout, StopTimeout time.Duration // the unit's own, or noTimeout
 }
@@ -321,6 +322,7 @@ func parseState(p map[string]any) state {
 		SendSIGKILL:     flag("SendSIGKILL"),
 		ControlGroup:    text("ControlGroup"),
 		Start:           parseExecStart(p),
+		RuntimeFiles:    parseRuntimeFiles(p),
 		StartTimeout:    timeout("TimeoutStartUSec", "TimeoutUSec"),
 		StopTimeout:     timeout("TimeoutStopUSec", "TimeoutUSec"),
 	}

@@ -116,6 +116,9 @@ func newPaths(s spec) (paths []string) {
 
 // isOwnPath reports whether the sandbox creates a path for itself, whatever runs in it.
 func (s spec) isOwnPath(path string) bool {
+	if slices.Contains(s.Deferred, strings.TrimSuffix(path, coveredSuffix)) {
+		return true
+	}
 	isBelowPath := func(point string) bool { return isWithin(point, path) }
 	return isWithin(path, systemdStateDirs...) || slices.ContainsFunc(s.HiddenMounts, isBelowPath)
 }

@@ -45,13 +45,25 @@ func runInit(s spec) error {
 
 // prepareFiles changes the sandbox's copy of the machine's files.
 func prepareFiles(s spec) error {
+	s.Running.removeFiles()
+	for _, path := range s.HiddenFiles {
+		_ = os.RemoveAll(path) // a mount point stays, but is now empty
+	}
+	for i, point := range s.Deferred {
+		if err := placeLinks(i, point); err != nil {
+			return fmt.Errorf("defer the mount %s in a sandbox: %w", point, err)
+		}
+	}
 	for _, point := range slices.Compact(slices.Sorted(slices.Values(s.HiddenMounts))) { // parents first
+		if isWithin(point, s.Deferred...) {
+			continue
+		}
 		if err := mountEmpty(point); err != nil {
 			return fmt.Errorf("replace the storage at %s by an empty directory in a sandbox: %w", point, err)
 		}
 	}
 	if s.Scope != "" {
-		if err := prepareSystemd(); err != nil {
+		if err := prepareSystemd(s.Deferred); err != nil {
 			return fmt.Errorf("prepare systemd in a sandbox: %w", err)
 		}
 	}

@@ -25,6 +25,9 @@ const (
 // reach into the kernel.
 var localTypes = []string{"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "bcachefs", "tmpfs", "squashfs", "erofs"}
 
+// kernelDirs are those for which the sandbox has its own file systems.
+var kernelDirs = []string{"/proc", "/sys", "/dev"}
+
 // devices are those in the sandbox's /dev.
 var devices = []string{"null", "zero", "full", "random", "urandom", "tty"}
 
@@ -33,14 +36,14 @@ func isWithin(path string, dirs ...string) bool {
 	return slices.ContainsFunc(dirs, func(dir string) bool { return path == dir || dir == "/" || strings.HasPrefix(path, dir+"/") })
 }
 
-// visibleMounts returns the mounts that the sandbox shows, parents first.
+// visibleMounts returns the mounts that the sandbox may show, parents first.
 func visibleMounts(all []mountinfo.Mount, hidden []string) (visible []mountinfo.Mount) {
 	topmost := map[string]mountinfo.Mount{}
 	for _, m := range all {
 		topmost[m.Point] = m
 	}
 
-	hidden = append([]string{"/proc", "/sys", "/dev", credentialsDir}, hidden...)
+	hidden = slices.Concat(kernelDirs, []string{credentialsDir}, hidden, bindMountsOf(all, hidden))
 	for _, point := range slices.Sorted(maps.Keys(topmost)) {
 		m := topmost[point]
 		switch {
@@ -54,6 +57,22 @@ func visibleMounts(all []mountinfo.Mount, hidden []string) (visible []mountinfo.
 		}
 	}
 	return visible
+}
+
+// bindMountsOf returns the mount points at which parts of the given mounts were mounted again. A second mount of the whole
+// is not among them: it may be the source of a bind mount, which every node has.
+func bindMountsOf(all []mountinfo.Mount, points []string) (found []string) {
+	for _, original := range all {
+		if !slices.Contains(points, original.Point) {
+			continue
+		}
+		for _, m := range all {
+			if m.Dev == original.Dev && m.Root != original.Root && isWithin(m.Root, original.Root) {
+				found = append(found, m.Point)
+			}
+		}
+	}
+	return found
 }
 
 // overlay is a file system of the machine that the sandbox shows.
@@ -144,6 +163,10 @@ func buildDev() error {
 		}
 	}
 	if err := unix.Chmod(dev+"/shm", 0o1777); err != nil {
+		return err
+	}
+	// systemd would cover a plain directory with a tmpfs of its own.
+	if err := mount(dev+"/shm", dev+"/shm", "", unix.MS_BIND, ""); err != nil {
 		return err
 	}
 	for name, target := range map[string]string{

@@ -1,8 +1,8 @@
 // Package sandbox runs a function in a throw-away copy of this machine. The copy has the machine's files, users, units,
 // host name and addresses, and its own systemd if the machine has one. Nothing in it reaches the machine:
 //
-//   - Each local file system is the lower layer of an overlay whose upper layer is in memory. Sockets and FIFOs do not
-//     work through an overlay. Network file systems and devices are absent.
+//   - Each local file system that is used is the lower layer of an overlay whose upper layer is in memory. Sockets and
+//     FIFOs do not work through an overlay. Network file systems and devices are absent.
 //   - Its network interfaces lead nowhere.
 //   - Its root has privileges only in a user namespace, and the kernel's settings are mounted read-only.
 //   - It has its own process IDs, and limits on memory, writes and time.
@@ -46,6 +46,7 @@ const (
 type Options struct {
 	Input           json.RawMessage // for the function
 	HiddenMounts    []string        // mount points, without symbolic links, that get an empty file system; they need not exist
+	HiddenFiles     []string        // files and directories that the sandbox does not have
 	HiddenAddresses []netip.Addr    // addresses of the machine that the sandbox does not get
 	Timeout         time.Duration   // of the whole run; required
 }
@@ -64,11 +65,14 @@ type Func func(input json.RawMessage) (output any, err error)
 // spec is what each stage reads from its standard input.
 type spec struct {
 	Options
-	Scope      string // the systemd scope of the supervisor; empty if the machine has no systemd
-	WriteLimit uint64 // bytes
+	Scope      string   // the systemd scope of the supervisor; empty if the machine has no systemd
+	WriteLimit uint64   // bytes
+	Needed     []string // mount points that are no longer deferred
 
 	// The supervisor adds these.
 	Overlays   []overlay
+	Deferred   []string // mount points
+	Running    running
 	HasWatcher bool // init inherits watcherFD
 	Network    networkCopy
 }
@@ -76,10 +80,12 @@ type spec struct {
 // reply is what a stage writes to its standard output.
 type reply struct {
 	Outcome
-	Error string
+	Error  string
+	Needed []string // deferred mount points that the sandbox has tried to use; then there is no outcome
 }
 
 // Run makes a sandbox, runs the function that the program passes to [Main] in it, and removes it. It needs root.
+// The function is interrupted, and begins again in a new sandbox, when it first uses a file system on a further device.
 //
 // When ctx ends, the sandbox is killed at once. It also ends with the calling process. An error means that the function
 // has no result: the sandbox could not be made, has exceeded a limit, or was shut down from within. Run is safe for
@@ -99,26 +105,32 @@ func Run(ctx context.Context, o Options) (Outcome, error) {
 	defer abort(nil)
 	go func() { abort(memory.watch(ctx)) }()
 
-	outcome, err := runSupervisor(ctx, spec{Options: o, WriteLimit: memory.limit / 2}, memory.limit)
-	if err != nil && ctx.Err() != nil {
-		return Outcome{}, context.Cause(ctx)
+	s := spec{Options: o, WriteLimit: memory.limit / 2}
+	for {
+		r, err := runSupervisor(ctx, s, memory.limit)
+		if err != nil {
+			return Outcome{}, cmp.Or(context.Cause(ctx), err)
+		}
+		if len(r.Needed) == 0 {
+			return r.Outcome, nil
+		}
+		s.Needed = append(s.Needed, r.Needed...)
 	}
-	return outcome, err
 }
 
 // runSupervisor starts the supervisor as process 1 of a PID namespace, so that the kernel ends all others with it. Its mounts
 // go with its mount namespace.
-func runSupervisor(ctx context.Context, s spec, memoryLimit uint64) (Outcome, error) {
+func runSupervisor(ctx context.Context, s spec, memoryLimit uint64) (reply, error) {
 	var stdout bytes.Buffer
 	cmd := stageCommand(ctx, stageSupervisor)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: unix.CLONE_NEWPID | unix.CLONE_NEWNS}
 	cmd.Stdout = &stdout
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
-		return Outcome{}, err
+		return reply{}, err
 	}
 	if err := cmd.Start(); err != nil {
-		return Outcome{}, fmt.Errorf("create the namespaces of a sandbox: %w", err)
+		return reply{}, fmt.Errorf("create the namespaces of a sandbox: %w", err)
 	}
 
 	// The supervisor does nothing until it has its spec. It exits when its input is closed, as by the death of this process.
@@ -129,18 +141,18 @@ func runSupervisor(ctx context.Context, s spec, memoryLimit uint64) (Outcome, er
 	if err != nil {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
-		return Outcome{}, err
+		return reply{}, err
 	}
 	ended := cmd.Wait()
 
 	var r reply
 	if err := json.Unmarshal(stdout.Bytes(), &r); err != nil {
-		return Outcome{}, fmt.Errorf("the sandbox has ended without a result: %w", cmp.Or(ended, err))
+		return reply{}, fmt.Errorf("the sandbox has ended without a result: %w", cmp.Or(ended, err))
 	}
 	if r.Error != "" {
-		return Outcome{}, errors.New(r.Error)
+		return reply{}, errors.New(r.Error)
 	}
-	return r.Outcome, nil
+	return r, nil
 }
 
 // stageCommand returns the command of a stage. /proc/self/exe is this very program, even after an upgrade.
@@ -156,22 +168,21 @@ func stageCommand(ctx context.Context, stage string) *exec.Cmd {
 // argument is [Command], with the second.
 func Main(stage string, f Func) int {
 	var s spec
-	var outcome Outcome
+	var r reply
 	err := json.NewDecoder(os.Stdin).Decode(&s)
 	switch {
 	case err != nil:
 	case stage == stagePayload:
-		outcome.Output, err = runPayload(s, f)
+		r.Output, err = runPayload(s, f)
 	case os.Getpid() != 1:
 		// The other stages would change the mounts and files of whatever namespace they are in.
 		err = errors.New("this command is only for havend's own use")
 	case stage == stageSupervisor:
-		outcome, err = supervise(s)
+		r, err = supervise(s)
 	case stage == stageInit:
 		err = runInit(s)
 	}
 
-	r := reply{Outcome: outcome}
 	if err != nil {
 		r.Error = err.Error()
 	}

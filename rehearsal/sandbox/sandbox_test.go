@@ -28,6 +28,7 @@ import (
 const labVariable = "HAVEN_TEST_SANDBOX"
 
 func TestMain(m *testing.M) {
+	localTypes = append(localTypes, "ramfs") // it stands for a disk, which a host of the lab may not have
 	if len(os.Args) == 3 && os.Args[1] == Command {
 		os.Exit(Main(os.Args[2], runScript))
 	}
@@ -44,6 +45,7 @@ type scriptResult struct {
 	Text         string
 	Failed       bool
 	TriedNetwork bool
+	LastMessages []string
 	Outcome      Outcome
 }
 
@@ -52,8 +54,9 @@ func runScript(input json.RawMessage) (any, error) {
 	if err := json.Unmarshal(input, &script); err != nil {
 		return nil, err
 	}
+	began := time.Now()
 	out, err := exec.Command("bash", "-ec", script).CombinedOutput()
-	return scriptResult{Text: string(out), Failed: err != nil, TriedNetwork: TriedNetwork()}, nil
+	return scriptResult{Text: string(out), Failed: err != nil, TriedNetwork: TriedNetwork(), LastMessages: LastMessages(began)}, nil
 }
 
 // shell runs a script in a sandbox.
@@ -184,7 +187,7 @@ func readlink(t *testing.T, path string) string {
 	return target
 }
 
-// Sockets and FIFOs of the machine are visible, but lead nowhere.
+// Sockets and FIFOs of the machine lead nowhere.
 func TestRealSockets(t *testing.T) {
 	needLab(t)
 	dir := t.TempDir()
@@ -195,7 +198,8 @@ func TestRealSockets(t *testing.T) {
 		}
 		defer l.Close()
 	}
-	outside(t, "mkfifo "+dir+"/fifo")
+	// The sandbox removes a socket only under the name that it was bound to.
+	outside(t, "cd "+dir+"; mkfifo fifo; ln socket alias")
 	reader, err := os.OpenFile(dir+"/fifo", os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -205,7 +209,8 @@ func TestRealSockets(t *testing.T) {
 	inside(t, Options{}, `
 		connect() { perl -MIO::Socket::UNIX -e '$_ = shift; s/^@/\0/; IO::Socket::UNIX->new($_) or exit 1' $1; }
 		perl -MIO::Socket::UNIX -e 1
-		for address in `+dir+`/socket /run/sandbox-test @sandbox-test; do refused "connect $address"; done
+		test -S `+dir+`/alias
+		for address in `+dir+`/{socket,alias} /run/sandbox-test @sandbox-test; do refused "connect $address"; done
 		test -p `+dir+`/fifo
 		refused 'dd if=/dev/null of=`+dir+`/fifo oflag=nonblock'`)
 }

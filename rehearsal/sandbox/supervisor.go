@@ -16,7 +16,7 @@ import (
 )
 
 // supervise builds the sandbox's file systems, starts its init, and waits for the reply of the payload.
-func supervise(s spec) (Outcome, error) {
+func supervise(s spec) (reply, error) {
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		os.Exit(1)
@@ -26,43 +26,61 @@ func supervise(s spec) (Outcome, error) {
 	_ = unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{Cur: 1, Max: 1})
 	unix.Umask(0o022)
 
-	// No mount from here reaches the machine, and what the machine unmounts is not kept busy.
+	// No mount from here reaches the machine.
 	if err := mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
-		return Outcome{}, err
+		return reply{}, err
 	}
 	mounts, err := mountinfo.Read(mountinfo.Self)
 	if err != nil {
-		return Outcome{}, err
+		return reply{}, err
+	}
+	shown, deferred := deferMounts(visibleMounts(mounts, s.HiddenMounts), s.Needed)
+	s.Deferred = deferred
+	releaseMounts(mounts, shown)
+
+	s.Running, err = findRunning()
+	if err != nil {
+		return reply{}, fmt.Errorf("list the machine's processes and sockets: %w", err)
 	}
 	s.Network, err = copyNetwork(s.HiddenAddresses)
 	if err != nil {
-		return Outcome{}, fmt.Errorf("read the machine's network: %w", err)
+		return reply{}, fmt.Errorf("read the machine's network: %w", err)
 	}
 	files := newFileWatcher()
-	s.Overlays, err = buildRoot(visibleMounts(mounts, s.HiddenMounts), s.WriteLimit)
+	s.Overlays, err = buildRoot(shown, s.WriteLimit)
 	if err != nil {
-		return Outcome{}, err
+		return reply{}, err
 	}
 
 	r, err := runUntilReply(s, mounts, files)
+	used := usedMounts(s.Deferred)
 	switch {
+	case len(used) > 0:
+		return reply{Needed: used}, nil
 	case isFull(staging):
-		return Outcome{}, fmt.Errorf("the sandbox has reached its limit of %d MiB of written files", s.WriteLimit>>20)
+		return reply{}, fmt.Errorf("the sandbox has reached its limit of %d MiB of written files", s.WriteLimit>>20)
 	case err != nil:
-		return Outcome{}, err
+		return reply{}, err
 	case r.Error != "":
-		return Outcome{}, errors.New(r.Error)
+		return reply{}, errors.New(r.Error)
 	}
 	r.Opened, r.Written = files.finish()
 	r.Written = append(r.Written, newPaths(s)...)
 	slices.Sort(r.Written)
 	r.Written = slices.Compact(r.Written)
-	return r.Outcome, nil
+	return reply{Outcome: r.Outcome}, nil
 }
 
-// runUntilReply starts init, and kills it when there is a reply.
+// runUntilReply starts init, and kills it when there is a reply, or when the sandbox needs a deferred mount.
 func runUntilReply(s spec, mounts []mountinfo.Mount, files *fileWatcher) (reply, error) {
-	cmd := stageCommand(context.Background(), stageInit)
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go func() {
+		awaitUse(ctx, s.Deferred)
+		cancel()
+	}()
+
+	cmd := stageCommand(ctx, stageInit)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: unix.CLONE_NEWPID | unix.CLONE_NEWNS}
 	if files.events != nil {
 		cmd.ExtraFiles = []*os.File{files.events}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coreos/go-systemd/v22/unit"
 	"golang.org/x/sys/unix"
 
 	"haven/internal/process"
@@ -49,7 +50,7 @@ var systemdStateDirs = []string{"/run/systemd", "/run/log", credentialsDir}
 var keptInRun = []string{"system", "system.control", "generator", "generator.early", "generator.late", "resolve"}
 
 // prepareSystemd changes the sandbox's files so that its systemd starts only the journal and what it is asked for.
-func prepareSystemd() error {
+func prepareSystemd(deferred []string) error {
 	obsolete := []string{"/run/log/journal", "/var/log/journal", "/run/dbus/system_bus_socket", credentialsDir}
 	entries, err := os.ReadDir("/run/systemd")
 	if err != nil {
@@ -71,7 +72,36 @@ func prepareSystemd() error {
 			return err
 		}
 	}
+	// A daemon-reload would delete the generated units, and the sandbox runs no generators.
+	generated, _ := filepath.Glob("/run/systemd/generator*") // the pattern is valid
+	for _, dir := range generated {
+		if err := bindReadOnly(dir, dir); err != nil {
+			return err
+		}
+	}
+	if err := replaceMountUnits(deferred); err != nil {
+		return err
+	}
 	return os.WriteFile("/run/systemd/system/"+target, []byte(targetUnit), 0o644)
+}
+
+// replaceMountUnits gives each deferred mount a unit whose start only follows its link. So a service that requires the mount
+// counts as using it.
+func replaceMountUnits(deferred []string) error {
+	const (
+		dir  = "/run/systemd/system.control" // it takes precedence over /etc/systemd/system
+		text = "[Unit]\nDefaultDependencies=no\nConditionPathExists=%f\n[Mount]\nWhat=none\n"
+	)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	for _, point := range deferred {
+		err := os.WriteFile(filepath.Join(dir, unit.UnitNamePathEscape(point)+".mount"), []byte(text), 0o644)
+		if err != nil && !errors.Is(err, unix.ENAMETOOLONG) { // such a mount has no unit on the machine either
+			return err
+		}
+	}
+	return nil
 }
 
 // execSystemd replaces init by systemd, in the payload's namespaces. A program with several threads cannot enter a user

@@ -1,0 +1,50 @@
+package systemd
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// RuntimeFiles returns the PID files and runtime directories of the services that are running as resources on this node.
+// systemd removes these paths when the services stop, so a standby does not have them. Without systemd there are none.
+func RuntimeFiles(ctx context.Context) (paths []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	var u Units
+	dropIns, err := filepath.Glob(u.dropIn("*.service"))
+	if err != nil {
+		return nil, err
+	}
+	t := u.session()
+	defer t.dropConnection() // no later session could reuse it
+	for _, dropIn := range dropIns {
+		if text, err := os.ReadFile(dropIn); err != nil || string(text) == keptText {
+			continue // a unit that is kept running runs on the standbys too
+		}
+		s, err := t.inspect(ctx, strings.TrimSuffix(filepath.Base(filepath.Dir(dropIn)), ".d"))
+		if err != nil {
+			return nil, err
+		}
+		if !s.isDown() {
+			paths = append(paths, s.RuntimeFiles...)
+		}
+	}
+	return paths, nil
+}
+
+// parseRuntimeFiles returns the paths that systemd removes when a service with these properties stops.
+func parseRuntimeFiles(properties map[string]any) (paths []string) {
+	if file, _ := properties["PIDFile"].(string); file != "" {
+		paths = append(paths, file)
+	}
+	if properties["RuntimeDirectoryPreserve"] == "yes" {
+		return paths
+	}
+	dirs, _ := properties["RuntimeDirectory"].([]string)
+	for _, dir := range dirs {
+		paths = append(paths, filepath.Join("/run", dir))
+	}
+	return paths
+}
