@@ -6,7 +6,7 @@
 // agents/standard builds the one with the agents that Haven ships.
 //
 // An agent may also implement Diagnoser, Waiter, Recoverer, Restartable, Preparer, Standby, Replicated, Confined,
-// DiskUser, Expiring or ClaimWatcher.
+// DiskUser, Expiring, ClaimWatcher or ProgramLister.
 package agents
 
 import (
@@ -190,6 +190,8 @@ type Report struct {
 	// Shortage is the underlying error if the node ran out of system resources (process.IsShortage). The
 	// operation is then retried. Fail and Missing set it from an error that is formatted with %w.
 	Shortage error
+	// Failure qualifies a failed start, and a monitor that finds that a started service has ended. It is optional.
+	Failure FailureKind
 }
 
 // Fail returns a Failed report with a formatted reason. It trims a trailing ": ", so the

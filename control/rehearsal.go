@@ -24,7 +24,7 @@ type RehearsalVerdict string
 const (
 	RehearsalPassed RehearsalVerdict = "passed"
 	RehearsalFailed RehearsalVerdict = "failed"
-	// RehearsalUnproven says nothing about the node: the group cannot be rehearsed there.
+	// RehearsalUnproven means that the group cannot be rehearsed there, or only in part; see Rehearsal.Partial.
 	RehearsalUnproven RehearsalVerdict = "unproven"
 	// RehearsalPostponed says nothing either, but a later attempt may: a node was busy or unreachable.
 	RehearsalPostponed RehearsalVerdict = "postponed"
@@ -42,8 +42,22 @@ type Rehearsal struct {
 	Omitted []api.Omission   `json:"omitted,omitempty"`
 	// Failure is what has failed in the sandbox. It counts against the node only if the verdict says so.
 	Failure *api.RehearsalFailure `json:"failure,omitempty"`
+	// Failures has Failure and those of the other resources, in start order: a rehearsal continues after a failure.
+	Failures []api.RehearsalFailure `json:"failures,omitempty"`
+	// Partial qualifies RehearsalUnproven: the node has come as far as the owner, and Reason says how far that is.
+	Partial bool `json:"partial,omitempty"`
+	// Control is true if the node has rehearsed as the group's owner, for comparison. Version 0.3.0 never sets it.
+	Control bool `json:"control,omitempty"`
 	// Problems are those of a failed rehearsal, and the obstacles outside the sandbox.
 	Problems []problem.Problem `json:"problems,omitempty"`
+}
+
+// AllFailures returns Failures, or the one failure that a node with version 0.3.0 reports.
+func (r Rehearsal) AllFailures() []api.RehearsalFailure {
+	if len(r.Failures) == 0 && r.Failure != nil {
+		return []api.RehearsalFailure{*r.Failure}
+	}
+	return r.Failures
 }
 
 // Rehearse has a node rehearse a group, and waits until that or ctx ends.

@@ -1,10 +1,6 @@
 package rehearsal
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
-	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,6 +19,11 @@ type Footprint struct {
 	Written []string `json:"written,omitempty"` // files, and directories in which files or sockets were created
 	Created []string `json:"created,omitempty"` // files that the node does not have
 	Ports   []Port   `json:"ports,omitempty"`
+
+	// Watched are further paths whose creation, change or removal matters, although the group has not opened them.
+	Watched []string `json:"watched,omitempty"`
+	// Accounts are the users and groups that the group may use, sorted.
+	Accounts []string `json:"accounts,omitempty"`
 }
 
 // volatileDirs have the state of running programs, which says nothing about the next start.
@@ -81,49 +82,6 @@ func socketDirs(table string) (dirs []string) {
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
-}
-
-// Stamp returns a digest that changes when a file that was read is changed or removed, when a directory of configuration gains
-// or loses an entry, or when any of the paths or the directories above them gets another owner, mode or mount options.
-// It also changes when a file that the group would create is there as another user's. It reads no content.
-func (f Footprint) Stamp() string {
-	read := map[string]bool{}
-	for _, path := range slices.Concat(f.Written, f.Read) {
-		for dir := path; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-			read[dir] = false
-		}
-	}
-	for _, path := range f.Read {
-		read[path] = true
-	}
-
-	digest := sha256.New()
-	for _, path := range slices.Sorted(maps.Keys(read)) {
-		var stat unix.Stat_t
-		if unix.Lstat(path, &stat) != nil {
-			continue
-		}
-		isDir := stat.Mode&unix.S_IFMT == unix.S_IFDIR
-		isRuntimeDir := isDir && isBelow(path, runtimeDirs)
-		if isBelow(path, volatileDirs) && !isRuntimeDir {
-			continue
-		}
-		fmt.Fprintln(digest, path, stat.Mode, stat.Uid, stat.Gid)
-		contentMatters := read[path]
-		if isDir {
-			fmt.Fprintln(digest, restrictionsOf(path))
-			contentMatters = isBelow(path, configurationDirs)
-		}
-		if contentMatters {
-			fmt.Fprintln(digest, stat.Size, stat.Mtim.Nano(), stat.Ctim.Nano())
-		}
-	}
-	for _, path := range f.Created {
-		if isForeign(path) {
-			fmt.Fprintln(digest, path)
-		}
-	}
-	return hex.EncodeToString(digest.Sum(nil)[:16])
 }
 
 // restrictionsOf returns what the mount of a directory forbids, as flags of statfs(2).

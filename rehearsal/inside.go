@@ -1,13 +1,10 @@
 package rehearsal
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
-	"iter"
 	"os"
 	"slices"
-	"time"
 
 	"haven/agents"
 	"haven/checks"
@@ -22,9 +19,11 @@ import (
 // Command is the first argument with which a program that calls [Run] executes itself.
 const Command = sandbox.Command
 
-// settleTime is how long a group runs before it is monitored. Many services report success before they read their
-// configuration.
-const settleTime = 2 * time.Second
+// task is what enters the sandbox.
+type task struct {
+	Plan
+	HostsLines string // see missingHostsLines
+}
 
 // Node has what the daemon runs resources with.
 type Node struct {
@@ -38,7 +37,7 @@ type Node struct {
 // is [Command], with the second.
 func Main(stage string, n Node) int {
 	return sandbox.Main(stage, func(input json.RawMessage) (any, error) {
-		var p Plan
+		var p task
 		if err := json.Unmarshal(input, &p); err != nil {
 			return nil, err
 		}
@@ -47,31 +46,40 @@ func Main(stage string, n Node) int {
 			return nil, err
 		}
 
+		addHostsLines(p.HostsLines)
+
 		// The manager is not closed: everything ends with the sandbox.
-		run := &groupRun{plan: p, results: make(chan protocol.Result, 1)}
+		run := &groupRun{plan: p.Plan, registry: n.Agents(p.Plan, runDir), results: make(chan protocol.Result, 1)}
 		run.manager = resources.New(resources.Options{
-			Node:       p.Node,
-			Boot:       "rehearsal",
-			Registry:   n.Agents(p, runDir),
-			Dir:        runDir,
-			Deliver:    run.deliver,
-			Now:        sysclock.Now,
-			CheckTypes: n.CheckTypes,
+			Node:        p.Node,
+			Boot:        "rehearsal",
+			Registry:    run.registry,
+			Dir:         runDir,
+			Deliver:     run.deliver,
+			Now:         sysclock.Now,
+			CheckTypes:  n.CheckTypes,
+			NoteFailure: func(kind agents.FailureKind) { run.lastFailure = kind },
 		})
 		run.manager.SetNodeLease(resources.Forever)
 		go run.manager.BoundLogs(context.Background())
+		go run.idle.run()
 		return run.rehearse(), nil
 	})
 }
 
 // groupRun takes a group through its operations, one at a time. It stands in for the core, and so runs no hooks.
 type groupRun struct {
-	plan    Plan
-	manager *resources.Manager
-	results chan protocol.Result
-	lastID  uint64
+	plan     Plan
+	registry *agents.Registry
+	idle     idleClock
+	manager  *resources.Manager
+	results  chan protocol.Result
+	lastID   uint64
 
-	unmonitored []string // resources without a usable status
+	lastFailure agents.FailureKind // of the newest operation; valid once its result has arrived
+	// isNetworkBusy is true if a service has tried the network and still runs, so that further attempts may be its own.
+	isNetworkBusy bool
+	report        report
 }
 
 func (g *groupRun) deliver(event protocol.Event) {
@@ -84,67 +92,39 @@ func (g *groupRun) deliver(event protocol.Event) {
 type report struct {
 	Result
 	SocketDirs []string // as the sandbox has them; the node may not
+	Programs   []string // that the failed resources need
 }
 
+// rehearse starts all resources, even after a failure: one that fails in every sandbox must not hide the later ones.
 func (g *groupRun) rehearse() report {
-	var r report
-	began := time.Now()
-	r.Failure = g.forAll(api.Start, slices.All(g.plan.Resources))
-	r.Took = time.Since(began)
-
-	if r.Failure == nil {
-		time.Sleep(settleTime)
-		r.Failure = g.forAll(api.Monitor, slices.All(g.plan.Resources))
+	var attempts []*attempt
+	for i := range g.plan.Resources {
+		a := g.newAttempt(i)
+		attempts = append(attempts, a)
+		g.note(a.run())
 	}
-	if r.Failure == nil {
-		r.Footprint.Ports = servicePorts()
-		sockets, _ := os.ReadFile("/proc/net/unix") // without them the footprint is only smaller
-		r.SocketDirs = socketDirs(string(sockets))
-		r.Failure = g.forAll(api.Stop, slices.Backward(g.plan.Resources))
-	}
-	r.TriedNetwork = sandbox.TriedNetwork()
-	return r
-}
+	g.report.Footprint.Ports = servicePorts()
+	sockets, _ := os.ReadFile("/proc/net/unix") // without them the footprint is only smaller
+	g.report.SocketDirs = socketDirs(string(sockets))
 
-// forAll runs an action on the resources, until it fails.
-func (g *groupRun) forAll(action api.Action, order iter.Seq2[int, config.Resource]) *api.RehearsalFailure {
-	for i, r := range order {
-		result := g.operate(action, i)
-		if result.Outcome == api.Unmonitored {
-			g.unmonitored = append(g.unmonitored, r.Name)
+	for _, a := range attempts {
+		if !g.hasFailed() {
+			g.note(a.verify())
 		}
-		if succeeded(action, result.Outcome) {
-			continue
+	}
+	for _, a := range slices.Backward(attempts) {
+		if !g.hasFailed() {
+			g.note(a.stop())
 		}
-		cause := cmp.Or(result.Reason, "it is "+string(result.Outcome))
-		return &api.RehearsalFailure{Resource: r.Name, Action: action, Cause: cause, Output: result.Output}
 	}
-	return nil
+	return g.report
 }
 
-// operate runs an action on the i-th resource. The manager answers within the action's timeout.
-func (g *groupRun) operate(action api.Action, i int) protocol.Result {
-	all := g.plan.Resources
-	r := all[i]
-	timeouts := map[api.Action]time.Duration{api.Start: r.StartTimeout, api.Monitor: r.MonitorTimeout, api.Stop: r.StopTimeout}
-	g.lastID++
-	g.manager.Run(protocol.Operation{
-		ID:          g.lastID,
-		Action:      action,
-		Group:       g.plan.Group,
-		Resource:    r,
-		Earlier:     all[:i],
-		Later:       all[i+1:],
-		Timeout:     timeouts[action],
-		Uncontested: true,
-		NoStatus:    action == api.Monitor && slices.Contains(g.unmonitored, r.Name),
-	})
-	return <-g.results
+// note adds a failure to the report, unless it is nil.
+func (g *groupRun) note(failure *api.RehearsalFailure) {
+	if failure != nil {
+		g.report.Failures = append(g.report.Failures, *failure)
+	}
 }
 
-func succeeded(action api.Action, outcome api.Outcome) bool {
-	if action == api.Stop {
-		return outcome == api.Stopped
-	}
-	return outcome == api.Running || outcome == api.Soft || outcome == api.Unmonitored
-}
+func (g *groupRun) hasFailed() bool { return len(g.report.Failures) > 0 }

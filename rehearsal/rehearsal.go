@@ -30,6 +30,10 @@ type Plan struct {
 	Group        string
 	Resources    []config.Resource // those that can be rehearsed, in start order
 	Omitted      []api.Omission
+	// Control is true on the owner, whose rehearsal is only for comparison with a standby's.
+	Control bool
+	// Monitored names the resources whose status is known to work. If that says "stopped" after a start, they have exited.
+	Monitored []string
 
 	// The sandbox hides what any group may have started, so that it looks the same on a standby and on the owner.
 	MountPoints []string // as the kernel lists them
@@ -100,26 +104,29 @@ func isRehearsable(r config.Resource, reg *agents.Registry) bool {
 
 // Result is the verdict of a rehearsal. It can be encoded as JSON.
 type Result struct {
-	Failure *api.RehearsalFailure `json:"failure,omitempty"` // nil if all resources of the plan have started, passed their checks, and stopped
-	Took    time.Duration         `json:"took"`              // the start, until the last check had passed or the failure
-	// TriedNetwork is true if something has tried to reach another machine or a name server. A failure may be due to that.
-	TriedNetwork bool      `json:"tried_network,omitempty"`
-	Footprint    Footprint `json:"footprint,omitzero"`
+	// Failures is empty if all resources of the plan have started, passed their checks, and stopped.
+	Failures  []api.RehearsalFailure `json:"failures,omitempty"`
+	Took      time.Duration          `json:"took"` // the starts, each until its check had passed
+	Footprint Footprint              `json:"footprint,omitzero"`
+	// Outdated is true if a file that the group has read was changed on the node during the rehearsal.
+	Outdated bool `json:"outdated,omitempty"`
 }
 
 // Run rehearses the plan. It needs root, and a program that calls [Main]. It takes a few seconds, and at most ten minutes.
-// When ctx ends, the sandbox is killed at once.
+// When ctx ends, the sandbox is killed at once. onIdle is as in [sandbox.Options].
 //
 // An error is no verdict on the node: there is no sandbox here, the group has exceeded its limits, or ctx has ended. It is
 // safe for concurrent use.
-func Run(ctx context.Context, p Plan) (Result, error) {
-	input, err := json.Marshal(p)
+func Run(ctx context.Context, p Plan, onIdle func()) (Result, error) {
+	began := time.Now()
+	hosts := missingHostsLines(ctx, p.Control)
+	input, err := json.Marshal(task{Plan: p, HostsLines: hosts})
 	if err != nil {
 		return Result{}, err
 	}
 	timeout := setupTime
 	for _, r := range p.Resources {
-		timeout += r.StartTimeout + r.MonitorTimeout + r.StopTimeout
+		timeout += r.StartTimeout + maxSettleTime + r.MonitorTimeout + r.StopTimeout
 		if r.OwnStartTimeout || r.OwnStopTimeout {
 			timeout += maxTime // only systemd knows how long the unit may take
 		}
@@ -135,6 +142,7 @@ func Run(ctx context.Context, p Plan) (Result, error) {
 		HiddenFiles:     runtimeFiles,
 		HiddenAddresses: p.VirtualIPs,
 		Timeout:         min(timeout, maxTime),
+		OnIdle:          onIdle,
 	})
 	if err != nil {
 		return Result{}, err
@@ -145,6 +153,11 @@ func Run(ctx context.Context, p Plan) (Result, error) {
 	}
 	// A directory that the service makes for itself comes and goes with it.
 	needed := slices.DeleteFunc(r.SocketDirs, func(dir string) bool { return !exists(dir) })
+	if hosts != "" {
+		outcome.Written = slices.DeleteFunc(outcome.Written, func(path string) bool { return path == hostsFile })
+	}
 	r.Footprint.setPaths(outcome.Opened, append(outcome.Written, needed...))
+	r.Footprint.setWatched(outcome.Opened, r.Programs)
+	r.Outdated = changedSince(began, outcome.Opened, outcome.Written)
 	return r.Result, nil
 }

@@ -394,7 +394,8 @@ func (m *Manager) TestCheck(ctx context.Context, op protocol.Operation) error {
 	}
 	h := c.probeNow(ctx)
 	if h.Passed.IsZero() {
-		return diag.Errorf("%s fails: %s", c.name, cmp.Or(h.Unable, h.Reason, "no result"))
+		reason := cmp.Or(diag.Split(h.Unable, ""), diag.Split(h.Reason, h.Cause), diag.Message{Cause: "no result"})
+		return diag.Errorf("%s fails: %s", diag.Own(c.name), reason)
 	}
 	return nil
 }

@@ -29,8 +29,8 @@ import (
 	"haven/problem"
 )
 
-// Options configures a Manager. Log, ReportShortage, Grace, BeforeAddress, Detach, Script and CheckTypes are
-// optional.
+// Options configures a Manager. Log, ReportShortage, Grace, BeforeAddress, Detach, Script, CheckTypes and
+// NoteFailure are optional.
 type Options struct {
 	Node     string
 	Boot     string // boot ID; records of other boots are obsolete
@@ -58,6 +58,9 @@ type Options struct {
 	Script func(a agents.Agent, path string) agents.Agent
 	// CheckTypes are the types of checks that inspect the node itself.
 	CheckTypes map[config.CheckType]checks.Constructor
+	// NoteFailure gets the kind of failure that an agent has reported, before the operation's Result is delivered. The
+	// kind means nothing if the operation has succeeded.
+	NoteFailure func(agents.FailureKind)
 }
 
 // Manager runs operations. All methods are safe for concurrent use. Only Follow, WatchShortages

@@ -242,6 +242,7 @@ func (m *Manager) execute(
 		}
 	}
 
+	m.noteFailure(ctx, report)
 	if _, isAddress := a.(agents.Expiring); isAddress { // the agents of addresses and routes run no program
 		report.Cause = report.Reason
 	}
@@ -266,6 +267,17 @@ func (m *Manager) execute(
 		}
 	}
 	return outcome, reason
+}
+
+// noteFailure calls Options.NoteFailure. ctx is that of the operation.
+func (m *Manager) noteFailure(ctx context.Context, report agents.Report) {
+	if m.options.NoteFailure == nil {
+		return
+	}
+	if ctx.Err() != nil {
+		report.Failure = agents.TimedOut
+	}
+	m.options.NoteFailure(report.Failure)
 }
 
 // track begins or ends the renewal and watching of a resource, according to the outcome.

@@ -370,6 +370,9 @@ func (s *scope) Spawn(ctx context.Context, c process.Command) (int, error) {
 		// cmd.Wait alone would hold one of the threads that the daemon keeps for a shortage of processes.
 		_ = id.Wait(context.Background())
 		_ = cmd.Wait()
+		if c.OnExit != nil {
+			c.OnExit(exitCode(cmd))
+		}
 	}()
 
 	// The shell closes its end when it execs or exits.

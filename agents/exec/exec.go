@@ -33,6 +33,8 @@ import (
 // after a boot.
 type Agent struct {
 	Dir string
+
+	exits exits
 }
 
 var (
@@ -280,6 +282,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	s := service{Token: hex.EncodeToString(random)}
 	run := d.command
 	run.Log = d.log
+	run.OnExit = a.exits.expect(c.Key())
 	run.Env = append(run.Env, tokenPrefix+s.Token, "HAVEN_GROUP="+c.ID().Group, "HAVEN_RESOURCE="+c.ID().Name)
 	if info, err := os.Stat(d.log); err == nil {
 		s.LogOffset = info.Size()
@@ -287,11 +290,11 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	began := time.Now()
 	s.PID, err = c.Runner.Spawn(ctx, run)
 	if err != nil {
-		return agents.Fail("start: %w", err)
+		return agents.Fail("start: %w", err).Because(agents.NotExecuted)
 	}
 	p, err := process.Read(s.PID)
 	if err != nil || p.State == 'Z' {
-		return agents.Fail("start: the command exited immediately: %s", s.tail(d.log))
+		return agents.Fail("start: the command exited immediately: %s", s.tail(d.log)).Because(a.exits.take(ctx, c.Key()))
 	}
 	s.ID = p.ID
 	if err := a.save(c, s); err != nil {
@@ -311,7 +314,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		if lasted := time.Since(began).Round(time.Second); lasted > 0 {
 			ended = "after " + lasted.String()
 		}
-		return agents.Fail("start: the command exited %s: %s", diag.Own(ended), s.tail(d.log))
+		return agents.Fail("start: the command exited %s: %s", diag.Own(ended), s.tail(d.log)).Because(a.exits.take(ctx, c.Key()))
 	case !errors.Is(err, context.DeadlineExceeded):
 		return agents.Fail("start: %w", err)
 	}
@@ -325,6 +328,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
+	a.exits.forget(c.Key())
 	s, found, err := a.load(c)
 	if err != nil {
 		return agents.Fail("stop: %w", err)
@@ -365,7 +369,7 @@ func (a *Agent) terminate(ctx context.Context, c *agents.Call, s service, wait t
 }
 
 // Monitor checks that the command is alive.
-func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
+func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	d, err := a.parseDefinition(c.Group, c.Resource)
 	if err != nil {
 		return agents.Fail("%w", err)
@@ -388,7 +392,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 		case len(members) > 0:
 			return agents.Fail("the command has exited, but its child processes are still running, including %s", diag.Own(members[0].String()))
 		}
-		return agents.Reportf(agents.Stopped, "the command has exited: %s", s.tail(d.log))
+		return agents.Reportf(agents.Stopped, "the command has exited: %s", s.tail(d.log)).Because(a.exits.take(ctx, c.Key()))
 	}
 	return agents.Report{Outcome: agents.Running}
 }

@@ -424,7 +424,7 @@ func makeStateDir(dir string) error {
 	return nil
 }
 
-// run calls the agent. An exit code that the API does not define counts as 1.
+// run calls the agent. Its callers treat an exit code that the API does not define like 1.
 func (a *Agent) run(ctx context.Context, c *agents.Call, action string) (exitCode, diag.Message, error) {
 	if _, reason := process.WhyNotRunnable(a.path()); reason != "" {
 		return exitNotInstalled, diag.Message{Cause: reason}, nil
@@ -447,7 +447,6 @@ func (a *Agent) run(ctx context.Context, c *agents.Call, action string) (exitCod
 	a.tree.noteResult(c.Key(), action, result)
 	what := result.String()
 	if what == "" {
-		result = exitGeneric
 		what = "not an OCF exit code, treated as failed"
 	}
 	cause := fmt.Sprintf("%s %s: exit code %d (%s)", a.name(), action, out.Exit, what)
@@ -486,13 +485,13 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		idle.Idle = true
 		r := a.Monitor(ctx, &idle)
 		if r.Outcome == agents.Unable {
-			return agents.Reportf(agents.Unable, "%s", text)
+			return agents.Reportf(agents.Unable, "%s", text).Because(result.failure())
 		}
 	}
 	if result.isHardError() && result != exitNotConfigured {
 		text.Cause += "; a retry on this node would not help"
 	}
-	return agents.Reportf(agents.Failed, "%s", text)
+	return agents.Reportf(agents.Failed, "%s", text).Because(result.failure())
 }
 
 // Stop runs the stop action. Only exit code 0 is success: an agent that lacks a program, for

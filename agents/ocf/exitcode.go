@@ -1,5 +1,7 @@
 package ocf
 
+import "haven/agents"
+
 // exitCode is an exit code of the resource agent API.
 type exitCode int
 
@@ -54,3 +56,14 @@ func (c exitCode) isHardError() bool { return c >= exitArgs && c <= exitNotConfi
 
 // isMissingPrerequisite reports whether the code indicates a missing program, file or permission.
 func (c exitCode) isMissingPrerequisite() bool { return c.isHardError() && c != exitUnimplemented }
+
+// failure interprets the code of a failed start.
+func (c exitCode) failure() agents.FailureKind {
+	switch {
+	case c == exitNotInstalled:
+		return agents.NotInstalled
+	case c.isHardError():
+		return agents.NotExecuted
+	}
+	return agents.FailureOfExit(int(c))
+}

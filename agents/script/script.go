@@ -232,7 +232,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Reportf(agents.Unmonitored, "%s has no status action, and is assumed to be running with the rest of its group", a.Path)
 	}
 	if reason := a.unusableReason(); reason != "" { // though the earlier resources run
-		return agents.Fail("%s start: %s", a.Path, diag.Own(reason))
+		return agents.Fail("%s start: %s", a.Path, diag.Own(reason)).Because(agents.NotInstalled)
 	}
 
 	out, err := c.Runner.Run(ctx, a.command(c, "start"))
@@ -240,7 +240,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("%s start: %w", a.Path, err)
 	}
 	if out.Exit != 0 {
-		return agents.Fail("%s start: exit code %d: %s", a.Path, out.Exit, out.Tail())
+		return agents.Fail("%s start: exit code %d: %s", a.Path, out.Exit, out.Tail()).Because(a.failureOfExit(out.Exit))
 	}
 
 	deadline := time.Now().Add(statusLag)
@@ -265,6 +265,14 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 			"script", a.Path, "group", c.Group, "resource", c.Resource.Name)
 	}
 	return agents.Reportf(agents.Unmonitored, "%s", diag.Own(reason))
+}
+
+// failureOfExit interprets the exit code of a failed start.
+func (a *Agent) failureOfExit(code int) agents.FailureKind {
+	if a.Kind == agents.LSB && code == exitNotInstalled {
+		return agents.NotInstalled
+	}
+	return agents.FailureOfExit(code)
 }
 
 // CheckConformance runs the start action of a running service, which Start never does.

@@ -97,6 +97,8 @@ type state struct {
 	ControlGroup    string    // its control group, kept while it has processes
 	Start           execStart // how a service is started
 	RuntimeFiles    []string  // the paths that systemd removes when it stops
+	Steps           []step    // the commands of a start that must succeed
+	HasOwnRoot      bool      // its programs may be at other paths than on the node
 
 	StartTimeout, StopTimeout time.Duration // the unit's own, or noTimeout
 }
@@ -323,6 +325,8 @@ func parseState(p map[string]any) state {
 		ControlGroup:    text("ControlGroup"),
 		Start:           parseExecStart(p),
 		RuntimeFiles:    parseRuntimeFiles(p),
+		Steps:           parseSteps(p),
+		HasOwnRoot:      text("RootDirectory") != "" || text("RootImage") != "",
 		StartTimeout:    timeout("TimeoutStartUSec", "TimeoutUSec"),
 		StopTimeout:     timeout("TimeoutStopUSec", "TimeoutUSec"),
 	}

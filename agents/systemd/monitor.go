@@ -41,7 +41,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		if reason := a.abandonedReason(s); reason != "" {
 			return agents.Fail("%s", diag.Own(reason))
 		}
-		return agents.Reportf(agents.Stopped, "%s", a.describeFailure(ctx, c.Runner, a.unit+" has failed", s, time.Time{}))
+		return agents.Reportf(agents.Stopped, "%s", a.describeFailure(ctx, c.Runner, a.unit+" has failed", s, time.Time{})).Because(s.failure())
 	}
 	if reason := a.unusableReason(s); reason != "" {
 		return agents.Reportf(agents.Stopped, "%s", diag.Own(reason))
@@ -67,7 +67,7 @@ func (a *Agent) monitorRunning(ctx context.Context, t *session, c *agents.Call, 
 		return agents.Report{Outcome: agents.Running}
 	}
 	if reason := a.deadMemberReason(ctx, c.Runner, members, time.Time{}); reason.Cause != "" && !c.Idle {
-		return agents.Fail("%s: %s", a.unit, reason)
+		return agents.Fail("%s: %s", a.unit, reason).Because(failureOfMembers(members))
 	}
 	if !s.isUp() && !c.Idle {
 		detailed, err := t.inspect(ctx, a.unit)

@@ -70,9 +70,9 @@ func (a *Agent) startAdopted(ctx context.Context, t *session, c *agents.Call, be
 		// A stop has replaced the start, as at a shutdown of the machine. The Stop that follows waits for it.
 		return agents.Fail("start %s: %s", a.unit, diag.Own(a.notRunningReason(s, result)))
 	case s.isDown() && s.ConditionFailed && len(members) == 0:
-		return agents.Fail("start %s: %s", a.unit, diag.Own(a.notRunningReason(s, result)))
+		return agents.Fail("start %s: %s", a.unit, diag.Own(a.notRunningReason(s, result))).Because(agents.NotExecuted)
 	case !s.isUp() && !oneshotSucceeded:
-		return undo(diag.Own(a.notRunningReason(s, result)))
+		return undo(diag.Own(a.notRunningReason(s, result))).Because(failureOfJob(s, result))
 	}
 
 	started, err := a.awaitMembers(ctx, t, before, c)
@@ -80,7 +80,7 @@ func (a *Agent) startAdopted(ctx context.Context, t *session, c *agents.Call, be
 		return undo(err)
 	}
 	if reason := a.deadMemberReason(ctx, c.Runner, started, began); reason.Cause != "" {
-		return undo(reason)
+		return undo(reason).Because(failureOfMembers(started))
 	}
 	return a.startedReport(s, started)
 }

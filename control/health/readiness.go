@@ -50,8 +50,13 @@ func describeEvidence(e api.Evidence, now int64) string {
 	switch e.Kind {
 	case api.EvidenceRan:
 		text = "ran there " + ago
+		if e.Partial != "" {
+			text += "; partly rehearsed: " + e.Partial
+		}
 	case api.EvidenceRehearsed:
 		text = "rehearsed " + ago + ", started in " + phrase.Duration(time.Duration(e.Took)*time.Millisecond)
+	case api.EvidencePartial:
+		text = "partly rehearsed " + ago + ": " + e.Partial
 	case api.EvidenceFailed: // and somebody has acknowledged that
 		text = "a rehearsal failed " + ago
 	}

@@ -32,6 +32,8 @@ type Command struct {
 	SeparateStdout bool
 	// Log is the file that Spawn appends the output to.
 	Log string
+	// OnExit, if not nil, gets the exit code of a program that Spawn has started. It must not block.
+	OnExit func(code int)
 }
 
 // Output is the result of a finished program.

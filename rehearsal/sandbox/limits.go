@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/internal/mountinfo"
-	"haven/internal/process"
 )
 
 const (
@@ -25,31 +24,6 @@ const (
 	memoryInterval = 20 * time.Millisecond
 	scopeTimeout   = 10 * time.Second
 )
-
-// memoryLimit lets a sandbox take half of the memory that is available when it begins.
-type memoryLimit struct {
-	available, limit uint64 // bytes
-}
-
-func newMemoryLimit() (memoryLimit, error) {
-	available, err := availableMemory()
-	return memoryLimit{available: available, limit: min(available/2, maxMemory)}, err
-}
-
-// watch returns an error when the machine has lost that much memory, or nil when ctx ends. The limit of a control group
-// is not enough: a machine may lack systemd or the memory controller, and its own services may want the memory back.
-func (m memoryLimit) watch(ctx context.Context) error {
-	for process.Pause(ctx, memoryInterval) == nil {
-		available, err := availableMemory()
-		if err != nil {
-			return err
-		}
-		if available+m.limit < m.available {
-			return fmt.Errorf("the sandbox has reached its memory limit of %d MiB", m.limit>>20)
-		}
-	}
-	return nil
-}
 
 // availableMemory returns MemAvailable of proc_meminfo(5), in bytes.
 func availableMemory() (uint64, error) {

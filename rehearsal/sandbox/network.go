@@ -161,9 +161,9 @@ func newDeadEnd(h *netlink.Handle, name, otherEnd string) (netlink.Link, error) 
 // unreachableCounters count packets without a route, and the ICMP errors for those that nobody has taken (RFC 4293).
 var unreachableCounters = []string{"IpOutNoRoutes", "IcmpOutDestUnreachs", "Ip6OutNoRoutes", "Icmp6OutDestUnreachs"}
 
-// TriedNetwork reports whether something in the sandbox has tried to reach another machine or a local name server. It
+// NetworkAttempts returns how often something in the sandbox has tried to reach another machine or a local name server. It
 // is for the function that runs inside.
-func TriedNetwork() bool {
+func NetworkAttempts() (attempts uint64) {
 	counters := map[string]string{}
 	v4, _ := os.ReadFile("/proc/net/snmp")
 	for pair := range slices.Chunk(strings.Split(strings.TrimSpace(string(v4)), "\n"), 2) { // a line of names, one of values
@@ -176,5 +176,9 @@ func TriedNetwork() bool {
 	for pair := range slices.Chunk(strings.Fields(string(v6)), 2) {
 		counters[pair[0]] = pair[len(pair)-1]
 	}
-	return slices.ContainsFunc(unreachableCounters, func(name string) bool { return counters[name] != "" && counters[name] != "0" })
+	for _, name := range unreachableCounters {
+		count, _ := strconv.ParseUint(counters[name], 10, 64) // a kernel without IPv6 lacks some
+		attempts += count
+	}
+	return attempts
 }

@@ -49,6 +49,9 @@ type Options struct {
 	HiddenFiles     []string        // files and directories that the sandbox does not have
 	HiddenAddresses []netip.Addr    // addresses of the machine that the sandbox does not get
 	Timeout         time.Duration   // of the whole run; required
+
+	// OnIdle, if not nil, is called when the processes in the sandbox have begun to wait instead of working.
+	OnIdle func() `json:"-"`
 }
 
 // Outcome is what a run has produced. The paths are sorted. They are incomplete if there are thousands, and none
@@ -89,15 +92,16 @@ type reply struct {
 //
 // When ctx ends, the sandbox is killed at once. It also ends with the calling process. An error means that the function
 // has no result: the sandbox could not be made, has exceeded a limit, or was shut down from within. Run is safe for
-// concurrent use, but each sandbox has its own limits.
+// concurrent use, and concurrent sandboxes share one limit on memory; see [ErrCrowded].
 func Run(ctx context.Context, o Options) (Outcome, error) {
 	if os.Geteuid() != 0 {
 		return Outcome{}, errors.New("a sandbox needs root")
 	}
-	memory, err := newMemoryLimit()
+	memory, err := machineMemory.join(ctx)
 	if err != nil {
 		return Outcome{}, err
 	}
+	defer memory.release()
 
 	ctx, cancel := context.WithTimeoutCause(ctx, o.Timeout, fmt.Errorf("the sandbox has reached its time limit of %v", o.Timeout))
 	defer cancel()
@@ -142,6 +146,11 @@ func runSupervisor(ctx context.Context, s spec, memoryLimit uint64) (reply, erro
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 		return reply{}, err
+	}
+	if s.OnIdle != nil {
+		running, end := context.WithCancel(ctx)
+		defer end()
+		go notifyIdle(running, cmd.Process.Pid, s.OnIdle)
 	}
 	ended := cmd.Wait()
 

@@ -56,7 +56,7 @@ func runScript(input json.RawMessage) (any, error) {
 	}
 	began := time.Now()
 	out, err := exec.Command("bash", "-ec", script).CombinedOutput()
-	return scriptResult{Text: string(out), Failed: err != nil, TriedNetwork: TriedNetwork(), LastMessages: LastMessages(began)}, nil
+	return scriptResult{Text: string(out), Failed: err != nil, TriedNetwork: NetworkAttempts() > 0, LastMessages: LastMessages(began)}, nil
 }
 
 // shell runs a script in a sandbox.

@@ -27,13 +27,13 @@ stops it again. It uses the node's real units, programs and files. No packet and
 the sandbox, and the running service is not affected. Without a name, it rehearses all groups
 that have services. The status shows the result.
 
-If a rehearsal fails, the owner rehearses too. What fails in a sandbox there as well, such as a
-service that needs the network, cannot be rehearsed.
+If a rehearsal fails, the owner rehearses too. A service that needs another machine or its data
+fails in both sandboxes. The standby has then failed only if the service comes less far there.
 
 With rehearse = true in haven.toml, the standbys do this by themselves.
 
 Exit codes: 1 a rehearsal has failed, or there is an obstacle outside the sandbox, such as a port
-that is taken; 113 none has failed, but one has proven nothing.`,
+that is taken; 113 none has failed, but one was partial or has proven nothing.`,
 		Example:           "  haven rehearse web",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: env.CompleteGroups(false),
@@ -122,16 +122,25 @@ func describe(env *cli.Env, r control.Rehearsal) (text string) {
 	case control.RehearsalPostponed:
 		text = fmt.Sprintf("%s: %s has no verdict: %s; try again later\n", r.Node, r.Group, r.Reason)
 	default:
-		text = fmt.Sprintf("%s: %s cannot be rehearsed: %s\n", r.Node, r.Group, r.Reason)
-		if f := r.Failure; f != nil {
-			text += fmt.Sprintf("  %s: %s\n", f.Resource, diag.Join(f.Cause, f.Output))
-		}
+		text = describeUnproven(r)
 	}
 	for _, p := range r.Problems {
 		text += env.FormatProblem(p)
 	}
 	for _, o := range r.Omitted {
 		text += fmt.Sprintf("  not rehearsed: %s: %s\n", o.Resource, o.Reason)
+	}
+	return text
+}
+
+// describeUnproven lays out a rehearsal that has neither passed nor failed.
+func describeUnproven(r control.Rehearsal) string {
+	text := fmt.Sprintf("%s: %s cannot be rehearsed: %s\n", r.Node, r.Group, r.Reason)
+	if r.Partial {
+		text = fmt.Sprintf("%s: %s cannot be rehearsed completely: %s\n", r.Node, r.Group, r.Reason)
+	}
+	for _, f := range r.AllFailures() {
+		text += fmt.Sprintf("  %s: %s\n", f.Resource, diag.Join(f.Cause, f.Output))
 	}
 	return text
 }

@@ -30,8 +30,7 @@ type Gate struct {
 	started  map[string]bool  // the groups whose start has begun, until takeStart
 	probes   map[uint64]probe // those in progress, by ID
 
-	rehearsed *config.Group           // the group that has a sandbox now, or nil
-	cancel    context.CancelCauseFunc // ends that sandbox
+	rehearsed map[*config.Group]context.CancelCauseFunc // the groups that have a sandbox now, and what ends it
 }
 
 // probe is a probe, or the monitor of a stopped resource. Addresses need none: the sandbox has its own network.
@@ -41,17 +40,14 @@ type probe struct {
 	overlapped bool // with a rehearsal of the resource that has ended
 }
 
-// maySee reports whether the probe may find the processes of a rehearsal of g, which may be nil. The probed resource
+// maySee reports whether the probe may find the processes of a rehearsal of g. The probed resource
 // may have moved to another group since that rehearsal began.
 func (p probe) maySee(g *config.Group) bool {
-	if g == nil {
-		return false
-	}
 	isProbed := func(r config.Resource) bool { return r.IDIn(g.Name) == p.resource }
 	return p.group == g.Name || slices.ContainsFunc(g.Resources, isProbed)
 }
 
-// OperationStarted cancels the running rehearsal if op is a start or a stop. It does not wait for its end.
+// OperationStarted cancels the running rehearsals if op is a start or a stop. It does not wait for their end.
 func (g *Gate) OperationStarted(op protocol.Operation) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -70,8 +66,8 @@ func (g *Gate) OperationStarted(op protocol.Operation) {
 	if startsAllServices(op) {
 		g.started[op.Group] = true
 	}
-	if g.rehearsed != nil {
-		g.cancel(errBusy)
+	for _, cancel := range g.rehearsed {
+		cancel(errBusy)
 	}
 }
 
@@ -100,10 +96,16 @@ func (g *Gate) OperationFinished(r protocol.Result) protocol.Result {
 	p, isProbe := g.probes[r.ID]
 	delete(g.probes, r.ID)
 	hasFound := isProbe && (r.Outcome == api.Running || r.Outcome == api.Failed)
-	switch {
-	case hasFound && p.maySee(g.rehearsed):
-		g.cancel(errSeen)
-	case !hasFound || !p.overlapped:
+	if !hasFound {
+		return r
+	}
+	for group, cancel := range g.rehearsed {
+		if p.maySee(group) {
+			cancel(errSeen)
+			p.overlapped = true
+		}
+	}
+	if !p.overlapped {
 		return r
 	}
 	return protocol.Result{ID: r.ID, Action: r.Action, Outcome: api.NoResult}
@@ -119,7 +121,7 @@ func (g *Gate) takeStart(group string) bool {
 }
 
 // enter waits until there has been no start or stop for quietTime. The next one then calls cancel. Only one
-// rehearsal may be inside at a time.
+// rehearsal of a group may be inside at a time.
 func (g *Gate) enter(ctx context.Context, group *config.Group, cancel context.CancelCauseFunc) error {
 	entered, err := process.Await(ctx, busyTimeout, func() (bool, error) {
 		g.mu.Lock()
@@ -127,8 +129,10 @@ func (g *Gate) enter(ctx context.Context, group *config.Group, cancel context.Ca
 		if len(g.inFlight) > 0 || time.Since(g.lastEnd) < quietTime {
 			return false, nil
 		}
-		g.rehearsed = group
-		g.cancel = cancel
+		if g.rehearsed == nil {
+			g.rehearsed = map[*config.Group]context.CancelCauseFunc{}
+		}
+		g.rehearsed[group] = cancel
 		return true, nil
 	})
 	if err == nil && !entered {
@@ -138,14 +142,14 @@ func (g *Gate) enter(ctx context.Context, group *config.Group, cancel context.Ca
 }
 
 // leave follows a successful enter, when the sandbox is gone.
-func (g *Gate) leave() {
+func (g *Gate) leave(group *config.Group) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for id, p := range g.probes {
-		if p.maySee(g.rehearsed) {
+		if p.maySee(group) {
 			p.overlapped = true
 			g.probes[id] = p
 		}
 	}
-	g.rehearsed = nil
+	delete(g.rehearsed, group)
 }

@@ -17,6 +17,7 @@ import (
 	"haven/internal/phrase"
 	"haven/membership/rpc"
 	"haven/rehearsal"
+	"haven/rehearsal/sandbox"
 )
 
 const (
@@ -30,13 +31,15 @@ const (
 // request is the argument of peers.MethodRehearse.
 type request struct {
 	control.RehearsalRequest
-	// Line makes it a control: the node must have this definition, and need not repeat a rehearsal that it has passed.
+	// Line makes it a control: the node must have this definition, and need not repeat a control that still holds.
 	Line string `json:"line,omitempty"`
 }
 
 // job is one rehearsal of a group, with its control.
 type job struct {
 	id      string // of the request; empty for an automatic one
+	stamp   string // of the files when it began
+	cancel  context.CancelCauseFunc
 	done    chan struct{}
 	outcome control.Rehearsal // valid after done
 }
@@ -109,10 +112,8 @@ func (k *Keeper) answer(ctx context.Context, r request) control.Rehearsal {
 		outcome := withoutResult(r.RehearsalRequest, control.RehearsalUnproven, "it has no service that can be rehearsed")
 		outcome.Omitted = was.omitted
 		return outcome
-	case isControl && was.Trial.Outcome.Verdict == control.RehearsalPassed:
-		if !was.isOutdated(time.Now(), was.stamp(k.systemStamp, was.Footprint), k.options.Boot) {
-			return was.Trial.Outcome
-		}
+	case isControl && k.reuseControl(e, was):
+		return was.Trial.Outcome
 	}
 
 	for {
@@ -133,13 +134,35 @@ func (k *Keeper) answer(ctx context.Context, r request) control.Rehearsal {
 	}
 }
 
+// reuseControl reports whether the newest rehearsal can serve as a control again. A failed one may take a whole start
+// timeout, so it does even if it is old, and is then repeated for the next request.
+func (k *Keeper) reuseControl(e *entry, was entry) bool {
+	t := was.Trial
+	if !t.Outcome.Control || t.Boot != k.options.Boot || !t.holdsFor(was.stamp(k.systemStamp, was.Footprint)) {
+		return false
+	}
+	isOld := was.isOld(time.Now())
+	if t.Outcome.Failure == nil {
+		return t.Outcome.Verdict == control.RehearsalPassed && !isOld
+	}
+	k.locked(func() {
+		if isOld && !e.job.isRunning() {
+			k.begin(e, "")
+		}
+	})
+	return true
+}
+
 // begin starts a job for a group that has none running. The caller holds mu.
 func (k *Keeper) begin(e *entry, id string) *job {
-	j := &job{id: id, done: make(chan struct{})}
+	ctx, abort := context.WithCancelCause(k.ctx)
+	j := &job{id: id, stamp: e.current, cancel: abort, done: make(chan struct{})}
+	k.starting++
 	e.job = j
 	was := *e
 	go func() {
-		ctx, cancel := context.WithTimeout(k.ctx, jobTimeout)
+		defer abort(nil)
+		ctx, cancel := context.WithTimeout(ctx, jobTimeout)
 		defer cancel()
 		t, footprint, err := k.try(ctx, was)
 		if err == nil {
@@ -149,10 +172,7 @@ func (k *Keeper) begin(e *entry, id string) *job {
 			k.locked(func() { e.postpone(err) })
 		}
 		close(j.done)
-		select {
-		case k.wake <- struct{}{}:
-		default:
-		}
+		k.wakeUp()
 	}()
 	return j
 }
@@ -172,20 +192,28 @@ func (k *Keeper) try(ctx context.Context, was entry) (trial, rehearsal.Footprint
 		return t, result.Footprint, err
 	}
 
-	f := failedTrial{group: was.group, own: t.Outcome, triedNetwork: result.TriedNetwork}
-	f.hasPassed = slices.Contains(was.Passed, needsOf(was.group)[f.indexOf(t.Outcome.Failure.Resource)])
-	switch owner := k.ownerOf(was.group.Name); owner {
-	case k.options.Node:
-		t.Unjudged = true
+	c := comparison{group: was.group, own: t.Outcome}
+	switch owner := k.ownerOf(was.group.Name); {
+	case t.Outcome.Control:
 		t.Outcome.Verdict = control.RehearsalUnproven
 		t.Outcome.Reason = "it runs on this node"
 		return t, result.Footprint, nil
-	case "":
-	default:
-		f.owner, err = k.askOwner(ctx, was.definition, owner)
+	case owner == k.options.Node:
+		err = errBusy
+	case owner != "":
+		c.owner, err = k.askOwner(ctx, was.definition, owner)
 	}
-	t.Outcome.Verdict, t.Outcome.Reason = f.judge()
-	return t, result.Footprint, err
+	t.Outcome = c.judge()
+	if err != nil || t.Outcome.Verdict != control.RehearsalFailed {
+		return t, result.Footprint, err
+	}
+
+	footprint := result.Footprint.AwaitingRepair(was.Footprint)
+	system := sync.OnceValue(k.systemStamp)
+	if t.holdsFor(was.stamp(system, result.Footprint)) {
+		t.Stamp = was.stamp(system, footprint)
+	}
+	return t, footprint, nil
 }
 
 func (k *Keeper) ownerOf(group string) string {
@@ -200,6 +228,8 @@ func (k *Keeper) askOwner(ctx context.Context, d *definition, owner string) (con
 	for {
 		outcome := k.ask(ctx, r)
 		switch {
+		case ctx.Err() != nil:
+			return outcome, context.Cause(ctx)
 		case k.ownerOf(r.Group) != owner:
 			return outcome, fmt.Errorf("%s has left %s meanwhile", r.Group, owner)
 		case outcome.Verdict == control.RehearsalPostponed:
@@ -215,22 +245,24 @@ func (k *Keeper) runSandbox(ctx context.Context, was entry) (t trial, result reh
 	o := &k.options
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	select {
-	case k.slot <- struct{}{}:
-		defer func() { <-k.slot }()
-	case <-ctx.Done():
-		return t, result, errors.New("havend is stopping, or busy with other rehearsals")
+	yield, leave, err := k.awaitTurn(ctx)
+	if err != nil {
+		return t, result, err
 	}
+	defer leave()
 	if err := o.Gate.enter(ctx, was.group, cancel); err != nil {
 		return t, result, err
 	}
-	defer o.Gate.leave()
+	defer o.Gate.leave(was.group)
 
 	before := was.stamp(k.systemStamp, was.Footprint)
-	plan := rehearsal.NewPlan(was.cluster, was.group, o.Registry, o.Node, o.HeartbeatDir)
-	result, err = o.Sandbox(ctx, plan)
+	plan := k.planOf(was.definition)
+	result, err = o.Sandbox(ctx, plan, yield)
 	if ctx.Err() != nil {
 		return t, result, context.Cause(ctx)
+	}
+	if errors.Is(err, sandbox.ErrCrowded) {
+		return t, result, err
 	}
 	if err == nil {
 		err = checkReport(plan, result)
@@ -243,20 +275,33 @@ func (k *Keeper) runSandbox(ctx context.Context, was entry) (t trial, result reh
 		result.Footprint = was.Footprint
 	}
 	system := sync.OnceValue(k.systemStamp)
-	if was.stamp(system, was.Footprint) == before { // otherwise it has expired already
+	if was.stamp(system, was.Footprint) == before && !result.Outdated { // otherwise it has expired already
 		t.Stamp = was.stamp(system, result.Footprint)
 	}
 	return t, result, nil
 }
 
+// planOf returns the plan for a rehearsal that begins now.
+func (k *Keeper) planOf(d *definition) rehearsal.Plan {
+	o := &k.options
+	plan := rehearsal.NewPlan(d.cluster, d.group, o.Registry, o.Node, o.HeartbeatDir)
+	g, _ := o.View.Status().FindGroup(d.group.Name)
+	plan.Control = g.Owner == o.Node
+	for _, r := range g.Resources {
+		if g.State == api.GroupRunning && r.Check == "" && !r.Unmonitored { // with a check, Unmonitored is never set
+			plan.Monitored = append(plan.Monitored, r.Name)
+		}
+	}
+	return plan
+}
+
 // checkReport rejects a result that does not fit the plan. The services in a sandbox can forge its report.
 func checkReport(plan rehearsal.Plan, result rehearsal.Result) error {
-	if result.Failure == nil {
-		return nil
-	}
-	isFailed := func(r config.Resource) bool { return r.Name == result.Failure.Resource }
-	if !slices.ContainsFunc(plan.Resources, isFailed) {
-		return errors.New("the sandbox reports a failure of a resource that it was not given")
+	for _, failure := range result.Failures {
+		isFailed := func(r config.Resource) bool { return r.Name == failure.Resource }
+		if !slices.ContainsFunc(plan.Resources, isFailed) {
+			return errors.New("the sandbox reports a failure of a resource that it was not given")
+		}
 	}
 	return nil
 }
@@ -264,15 +309,18 @@ func checkReport(plan rehearsal.Plan, result rehearsal.Result) error {
 // outcomeOf converts what the sandbox has returned, and removes passwords from it.
 func (k *Keeper) outcomeOf(plan rehearsal.Plan, result rehearsal.Result, err error) control.Rehearsal {
 	censor := k.options.Censor
-	outcome := control.Rehearsal{Group: plan.Group, Node: plan.Node, Omitted: plan.Omitted}
-	switch f := result.Failure; {
+	outcome := control.Rehearsal{Group: plan.Group, Node: plan.Node, Omitted: plan.Omitted, Control: plan.Control}
+	switch {
 	case err != nil:
 		outcome.Verdict = control.RehearsalUnproven
 		outcome.Reason = censor.Clean(err.Error())
-	case f != nil:
-		outcome.Failure = &api.RehearsalFailure{
-			Resource: f.Resource, Action: f.Action, Cause: censor.Clean(f.Cause), Output: censor.CleanOutput(f.Output),
+	case len(result.Failures) > 0:
+		for _, f := range result.Failures {
+			f.Cause = censor.Clean(f.Cause)
+			f.Output = censor.CleanOutput(f.Output)
+			outcome.Failures = append(outcome.Failures, f)
 		}
+		outcome.Failure = &outcome.Failures[0]
 	default:
 		outcome.Verdict = control.RehearsalPassed
 		outcome.Took = result.Took.Milliseconds()
@@ -297,7 +345,7 @@ func (k *Keeper) conclude(e *entry, t trial, footprint rehearsal.Footprint) cont
 
 	outcome := t.Outcome
 	k.locked(func() {
-		e.add(t, was.group)
+		e.add(t)
 		e.Footprint = footprint
 		if ranHolds { // a new footprint is no change of the files
 			e.Ran.Stamp = stamp

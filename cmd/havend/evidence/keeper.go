@@ -8,6 +8,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -57,7 +58,7 @@ type Options struct {
 	View         *view.View
 	Gate         *Gate
 
-	Sandbox func(context.Context, rehearsal.Plan) (rehearsal.Result, error) // rehearsal.Run
+	Sandbox func(context.Context, rehearsal.Plan, func()) (rehearsal.Result, error) // rehearsal.Run
 	Call    func(ctx context.Context, to, method, arg string) (rpc.Reply, error)
 	Deliver func(protocol.Event)     // must not block
 	Report  func(...problem.Problem) // likewise
@@ -68,16 +69,17 @@ type Keeper struct {
 	options Options
 	ctx     context.Context // of all rehearsals
 	stop    context.CancelFunc
-	slot    chan struct{} // held while there is a sandbox
+	slots   chan struct{} // has an element for each sandbox
+	turns   chan struct{} // and for each that is not yet idle
 	wake    chan struct{}
 
 	// Tests replace these.
-	systemStamp  func() string
+	systemStamp  func() systemState
 	isInstalling func() bool
 
-	mu        sync.Mutex // never held during I/O
-	groups    map[string]*entry
-	automatic *job // the newest rehearsal that nobody has asked for
+	mu       sync.Mutex // never held during I/O
+	groups   map[string]*entry
+	starting int // the number of jobs that have a turn, or wait for one
 }
 
 // definition is what follows from the configuration for one group. It is never modified.
@@ -92,11 +94,21 @@ type definition struct {
 }
 
 // stamp returns a value that changes with anything on this node that the group is known to depend on.
-func (d *definition) stamp(system func() string, footprint rehearsal.Footprint) string {
+func (d *definition) stamp(system func() systemState, footprint rehearsal.Footprint) string {
 	if d.group.AddressesOnly() {
 		return d.line
 	}
-	return digest(system(), d.files.Stamp(), footprint.Stamp())
+	used := footprint.Stamp()
+	if len(footprint.Read) == 0 {
+		used += system().common
+	}
+	return digest(d.files.Stamp(), used) + " " + system().platform
+}
+
+// ownPartOf returns the part of a stamp that is about the group's own files.
+func ownPartOf(stamp string) string {
+	own, _, _ := strings.Cut(stamp, " ")
+	return own
 }
 
 // entry is the state of a group that may run on this node. A new line gets a new entry. Keeper.mu guards it.
@@ -122,7 +134,7 @@ type entry struct {
 // New returns a Keeper, which knows no group until Run is called.
 func New(o Options) *Keeper {
 	k := &Keeper{
-		options: o, slot: make(chan struct{}, 1), wake: make(chan struct{}, 1),
+		options: o, slots: make(chan struct{}, maxSandboxes), turns: make(chan struct{}, maxTurns), wake: make(chan struct{}, 1),
 		systemStamp: systemStamp, isInstalling: servicefiles.IsInstalling,
 	}
 	k.ctx, k.stop = context.WithCancel(context.Background())
@@ -159,7 +171,9 @@ func (k *Keeper) Run(ctx context.Context) {
 	}
 	k.noteRuns()
 	k.save()
-	k.slot <- struct{}{} // wait until the sandbox is gone
+	for range maxSandboxes { // wait until the sandboxes are gone
+		k.slots <- struct{}{}
+	}
 }
 
 // snapshot returns a copy of a group's entry, for work outside the lock, and the entry itself, which may be nil.
@@ -186,10 +200,6 @@ func (k *Keeper) configure(c *config.Cluster) {
 	sets := servicefiles.Of(c)
 	groups := map[string]*entry{}
 	lines := map[string]bool{}
-	passed := sync.OnceValue(func() map[string]bool {
-		k.save()
-		return store(o.Dir).passed(machine)
-	})
 	for i := range c.Groups {
 		g := &c.Groups[i]
 		if !slices.Contains(g.Nodes, o.Node) {
@@ -202,8 +212,6 @@ func (k *Keeper) configure(c *config.Cluster) {
 		old, e := k.snapshot(g.Name)
 		if e == nil || old.line != d.line {
 			e = &entry{record: store(o.Dir).load(machine, d.line), published: old.published}
-			e.Passed = slices.DeleteFunc(needsOf(g), func(need string) bool { return !passed()[need] })
-			e.unsaved = len(e.Passed) > 0
 		}
 		k.locked(func() { e.definition = d })
 		groups[g.Name] = e
@@ -277,6 +285,7 @@ func (k *Keeper) inspect() time.Duration {
 		k.mu.Lock()
 		if e.Trial.At.Equal(was.Trial.At) { // otherwise a rehearsal has just inspected it, with a newer footprint
 			e.observe(stamp)
+			e.cancelObsoleteJob()
 			e.suspected = found
 			e.obstacles = lasting
 		}
@@ -327,47 +336,6 @@ func isCandidate(g api.GroupStatus, node string) bool {
 	return g.ShouldRun() && g.Owner != node && !isBanned && !isUnable
 }
 
-// schedule begins the automatic rehearsal that has waited longest, unless one is in progress.
-func (k *Keeper) schedule() {
-	status := k.options.View.Status()
-	now := time.Now()
-	var next *entry
-	k.locked(func() {
-		if k.automatic.isRunning() || !status.Quorum {
-			return
-		}
-		for _, g := range status.Groups {
-			e := k.groups[g.Name]
-			isDue := e != nil && e.isDue(now, k.options.Boot) && standsBy(status, g, k.options.Node)
-			if isDue && (next == nil || e.notBefore.Before(next.notBefore)) {
-				next = e
-			}
-		}
-	})
-	if next == nil || k.isInstalling() {
-		return
-	}
-
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if next.job.isRunning() {
-		return // somebody has just asked for one
-	}
-	if next.spent.Before(now) {
-		next.spent = now
-	}
-	next.spent = next.spent.Add(refillTime)
-	k.automatic = k.begin(next, "")
-}
-
-// isDue reports whether the group wants an automatic rehearsal.
-func (e *entry) isDue(now time.Time, boot string) bool {
-	isSettled := e.current != "" && (e.unsettled == 0 || e.unsettled >= maxUnsettled)
-	isAllowed := !now.Before(e.notBefore) && e.spent.Sub(now) < burst*refillTime
-	isPossible := e.cluster.Rehearse && e.canRehearse && !e.job.isRunning()
-	return isPossible && isSettled && isAllowed && e.isOutdated(now, e.current, boot)
-}
-
 // publish passes the evidence to the core, and reports the problems.
 func (k *Keeper) publish() {
 	k.mu.Lock()
@@ -398,7 +366,7 @@ func (e *entry) toPublish() api.Evidence {
 	if e.cluster.Rehearse && !e.canRehearse {
 		evidence.NotRehearsed = namesOf(e.omitted)
 	}
-	hasVerdict := evidence.Kind == api.EvidenceRehearsed || evidence.Kind == api.EvidenceFailed
+	hasVerdict := evidence.Kind == api.EvidenceRehearsed || evidence.Kind == api.EvidenceFailed || evidence.Partial != ""
 	if e.postponed != "" && !hasVerdict {
 		evidence.NotRehearsed = e.postponed
 	}

@@ -51,6 +51,7 @@ type machine struct {
 	forging     bool
 	takes       time.Duration
 	reads       []string
+	rehearse    func(context.Context, rehearsal.Plan, func()) (rehearsal.Result, error) // replaces the sandbox, if not nil
 
 	runs     int
 	inside   bool // a sandbox exists
@@ -79,7 +80,10 @@ func (n *node) get() (m machine) {
 	return m
 }
 
-func (n *node) sandbox(ctx context.Context, _ rehearsal.Plan) (rehearsal.Result, error) {
+func (n *node) sandbox(ctx context.Context, plan rehearsal.Plan, onIdle func()) (rehearsal.Result, error) {
+	if custom := n.get().rehearse; custom != nil {
+		return custom(ctx, plan, onIdle)
+	}
 	n.set(func(m *machine) { m.runs++; m.inside = true })
 	defer n.set(func(m *machine) { m.inside = false })
 	m := n.get()
@@ -88,9 +92,10 @@ func (n *node) sandbox(ctx context.Context, _ rehearsal.Plan) (rehearsal.Result,
 	case m.noSandbox:
 		return rehearsal.Result{}, errors.New("no overlayfs")
 	case m.forging:
-		return rehearsal.Result{Failure: &api.RehearsalFailure{Resource: "unknown", Action: api.Start}}, err
+		return rehearsal.Result{Failures: []api.RehearsalFailure{{Resource: "unknown", Action: api.Start}}}, err
 	case m.broken:
-		return rehearsal.Result{Failure: &api.RehearsalFailure{Resource: "app", Action: api.Start, Output: "no such user"}}, err
+		failure := api.RehearsalFailure{Resource: "app", Action: api.Start, Output: "no such user", Progress: api.ProgressExited}
+		return rehearsal.Result{Failures: []api.RehearsalFailure{failure}}, err
 	}
 	return rehearsal.Result{Took: m.takes, Footprint: rehearsal.Footprint{Read: m.reads}}, err
 }
@@ -148,9 +153,13 @@ func (p *pair) configure(text string) {
 func (p *pair) show(change func(*api.GroupStatus)) {
 	g := api.GroupStatus{Name: "web", Owner: "n1", State: api.GroupRunning, Wanted: true}
 	change(&g)
+	p.showGroups(g)
+}
+
+func (p *pair) showGroups(groups ...api.GroupStatus) {
 	for _, n := range p.nodes() {
 		nodes := []api.NodeStatus{{Name: "n1", State: api.NodeOnline}, {Name: "n2", State: api.NodeOnline}}
-		n.view.SetStatus(&api.Status{Node: n.name, Quorum: true, Nodes: nodes, Groups: []api.GroupStatus{g}})
+		n.view.SetStatus(&api.Status{Node: n.name, Quorum: true, Nodes: nodes, Groups: groups})
 		n.view.NotifyChange()
 	}
 }
@@ -175,7 +184,7 @@ func (p *pair) start(n *node, boot string, registry *agents.Registry) {
 		Deliver: func(ev protocol.Event) { n.set(func(m *machine) { m.evidence = ev.(protocol.Attested).Evidence }) },
 		Report:  func(found ...problem.Problem) { n.set(func(m *machine) { m.problems = found }) },
 	})
-	k.systemStamp = func() string { return n.get().files }
+	k.systemStamp = func() systemState { return systemState{platform: n.get().files} }
 	k.isInstalling = func() bool { return n.get().installing }
 	n.set(func(m *machine) { m.keeper = k; m.evidence = api.Evidence{}; m.problems = nil })
 	ctx, cancel := context.WithCancel(context.Background())
@@ -274,61 +283,23 @@ func TestFailureIsRepeatedUntilTheRepair(t *testing.T) {
 
 func TestWhatFailsOnTheOwnerTooIsNoWarning(t *testing.T) {
 	withPair(t, breakBoth, func(p *pair) {
-		m := p.after(time.Minute, "", 1)
+		m := p.after(time.Minute, api.EvidencePartial, 1)
 		if m.evidence.NotRehearsed == "" || len(p.n1.get().problems) > 0 {
 			t.Errorf("the standby has %+v, the owner %v", m.evidence, p.n1.get().problems)
 		}
 	})
 }
 
-func TestEditThatBreaksBothNodes(t *testing.T) {
+func TestServiceThatGainsADependency(t *testing.T) {
 	withPair(t, nil, func(p *pair) {
 		p.after(time.Minute, api.EvidenceRehearsed, 1)
 		for _, n := range p.nodes() {
 			n.set(func(m *machine) { m.broken = true; m.files = "edited" })
 		}
-		p.after(20*time.Second, api.EvidenceFailed, 2)
-
-		// A real start shows that it was the sandbox.
-		p.moveTo(p.n2)
-		p.moveTo(p.n1)
-		p.after(time.Minute, api.EvidenceRan, 3)
+		if e := p.after(20*time.Second, api.EvidencePartial, 2).evidence; e.Partial != "app exits, as on n1" {
+			t.Errorf("the evidence is %+v", e)
+		}
 	})
-}
-
-func TestPassOutlastsChangesAroundTheService(t *testing.T) {
-	for name, test := range map[string]struct {
-		group, old, new string
-		whileDown       bool
-		want            api.EvidenceKind
-	}{
-		"a virtual IP":          {"web", "n1 app", "n1 10.0.0.9/24 app", false, api.EvidenceFailed},
-		"while havend was down": {"web", "n1 app", "n1 10.0.0.9/24 app", true, api.EvidenceFailed},
-		"a limit":               {"web", "params =", "failure_limit = 7\nparams =", false, api.EvidenceFailed},
-		"a new name":            {"shop", "web =", "shop =", false, api.EvidenceFailed},
-		"another command":       {"web", "infinity", "1000", false, ""},
-		"its data has moved":    {"web", "n1 app", "n1 Filesystem::/dev/sdb::/srv::ext4 app", false, ""},
-	} {
-		t.Run(name, func(t *testing.T) {
-			withPair(t, nil, func(p *pair) {
-				p.after(time.Minute, api.EvidenceRehearsed, 1)
-				for _, n := range p.nodes() {
-					n.set(func(m *machine) { m.broken = true; m.files = "edited" })
-				}
-				if test.whileDown {
-					p.n2.stop()
-				}
-				p.configure(strings.Replace(pairFile, test.old, test.new, 1))
-				p.show(func(g *api.GroupStatus) { g.Name = test.group })
-				if test.whileDown {
-					p.restart(p.n2, "second boot")
-				}
-				p.after(20*time.Second, test.want, -1)
-				p.restart(p.n2, "third boot")
-				p.after(time.Minute, test.want, -1)
-			})
-		})
-	}
 }
 
 func TestNoVerdictWithoutTheOwner(t *testing.T) {

@@ -16,16 +16,28 @@ import (
 	"haven/servicefiles"
 )
 
-// systemFiles are what any service may depend on: the package databases, the local units and scripts, and the users.
-var systemFiles = []string{
-	"/var/lib/dpkg/status", "/var/lib/rpm/rpmdb.sqlite", "/var/lib/rpm/Packages", "/var/lib/rpm/Packages.db",
-	"/lib/apk/db/installed", "/etc/systemd/system", "/etc/init.d", "/etc/passwd", "/etc/group",
+// packageDatabases change with each installation.
+var packageDatabases = []string{
+	"/var/lib/dpkg/status", "/var/lib/rpm/rpmdb.sqlite", "/var/lib/rpm/Packages", "/var/lib/rpm/Packages.db", "/lib/apk/db/installed",
 }
 
-// systemStamp changes with systemFiles, with the sysctls that decide what a service may bind, and with Haven's version,
-// since the agents are part of it.
-func systemStamp() string {
-	return digest(servicefiles.Set{}.Stamp(systemFiles...), sandbox.Sysctls(), version.Number())
+// commonFiles are what any service may depend on: the local units and scripts, and the users.
+var commonFiles = []string{"/etc/systemd/system", "/etc/init.d", "/etc/passwd", "/etc/group"}
+
+// systemState has the stamps of what does not belong to one group.
+type systemState struct {
+	// platform changes with the packages, with the sysctls that decide what a service may bind, and with Haven's version,
+	// since the agents are part of it.
+	platform string
+	// common changes with commonFiles. It stands in for the footprint of a group that has none.
+	common string
+}
+
+func systemStamp() systemState {
+	return systemState{
+		platform: digest(servicefiles.Set{}.Stamp(packageDatabases...), sandbox.Sysctls(), version.Number()),
+		common:   servicefiles.Set{}.Stamp(commonFiles...),
+	}
 }
 
 // machineID tells this machine from one with a copy of its disk, on which nothing has been tried.
@@ -49,18 +61,6 @@ func (dir store) load(machine, line string) record {
 		return record{Machine: machine, Line: line}
 	}
 	return r
-}
-
-// passed returns what is in record.Passed of any definition.
-func (dir store) passed(machine string) map[string]bool {
-	all := map[string]bool{}
-	files, _ := os.ReadDir(string(dir)) // it may not exist yet
-	for _, f := range files {
-		for _, need := range dir.load(machine, f.Name()).Passed {
-			all[need] = true
-		}
-	}
-	return all
 }
 
 // save writes a record. If it cannot, it removes the previous one, which may no longer be true.

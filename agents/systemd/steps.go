@@ -1,0 +1,116 @@
+package systemd
+
+import (
+	"context"
+	"path/filepath"
+
+	"haven/agents"
+)
+
+// step is a command of a service's start.
+type step struct {
+	Path       string
+	BeforeMain bool // it is an ExecCondition or an ExecStartPre
+	Status     int  // its exit code or signal; 0 if it has succeeded, or has not ended
+}
+
+// parseSteps returns the commands of a start in their order, except for those whose failure systemd ignores.
+func parseSteps(properties map[string]any) (steps []step) {
+	for _, name := range []string{"ExecCondition", "ExecStartPre", "ExecStart", "ExecStartPost"} {
+		commands, _ := properties[name].([][]any) // a(sasbttttuii)
+		for _, c := range commands {
+			if len(c) < 10 {
+				continue
+			}
+			path, _ := c[0].(string)
+			isOptional, _ := c[2].(bool)
+			status, _ := c[9].(int32)
+			if !isOptional {
+				steps = append(steps, step{Path: path, BeforeMain: name == "ExecCondition" || name == "ExecStartPre", Status: int(status)})
+			}
+		}
+	}
+	return steps
+}
+
+// The exit codes of a process that systemd could not set up; see "Process Exit Codes" in systemd.exec(5).
+const (
+	firstSetupExit = 200
+	exitExec       = 203
+	exitGroup      = 216
+	exitUser       = 217
+	lastSetupExit  = 245
+)
+
+func failureOfExit(code int) agents.FailureKind {
+	switch {
+	case code == exitExec, code == exitGroup, code == exitUser:
+		return agents.NotInstalled
+	case firstSetupExit <= code && code <= lastSetupExit:
+		return agents.NotExecuted
+	}
+	return agents.FailureOfExit(code)
+}
+
+// failure says why a unit does not run. It needs Inspect.
+func (s state) failure() agents.FailureKind {
+	switch {
+	case s.Result == "timeout":
+		return agents.TimedOut
+	case s.Result == "resources", s.ConditionFailed:
+		return agents.NotExecuted
+	}
+	for _, step := range s.Steps {
+		if step.Status == 0 {
+			continue
+		}
+		kind := failureOfExit(step.Status)
+		if kind == agents.Exited && step.BeforeMain {
+			return agents.NotExecuted
+		}
+		return kind
+	}
+	return failureOfExit(s.ExecMainStatus)
+}
+
+// failureOfJob says why a unit does not run after a start job with the given result.
+func failureOfJob(s state, result string) agents.FailureKind {
+	if result == "dependency" || result == "assert" {
+		return agents.NotExecuted
+	}
+	return s.failure()
+}
+
+// failureOfMembers says why the first dead member does not run.
+func failureOfMembers(members []member) agents.FailureKind {
+	dead, _ := findDeadMember(members)
+	return dead.failure()
+}
+
+// Programs implements agents.ProgramLister for the unit and the members that must run. It returns nothing if systemd
+// does not answer.
+func (a *Agent) Programs(ctx context.Context) (paths []string) {
+	t := a.units.session()
+	defer t.close()
+	s, err := t.inspect(ctx, a.unit)
+	if err != nil {
+		return nil
+	}
+	paths = s.programs()
+	members, _ := t.members(ctx, s, nil) // the unit's own programs are still known
+	for _, m := range members {
+		if m.role == roleRequired {
+			paths = append(paths, m.programs()...)
+		}
+	}
+	return paths
+}
+
+func (s state) programs() (paths []string) {
+	for _, step := range s.Steps {
+		if filepath.IsAbs(step.Path) && !s.HasOwnRoot {
+			paths = append(paths, step.Path)
+		}
+	}
+	return paths
+}
