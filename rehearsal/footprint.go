@@ -112,14 +112,16 @@ var unwritableCode = problem.Declare("standby-disk-unwritable", problem.Kind{
 // minFreeSpace is what a service is assumed to need for its PID file, lock files and first log lines.
 const minFreeSpace = 256 << 10
 
-// unwritable returns a problem for the first path whose file system takes no writes.
-func unwritable(group string, paths []string) []problem.Problem {
+// unwritable returns a problem for the first path on each file system that takes no writes.
+func unwritable(group string, paths []string) (found []problem.Problem) {
+	reported := map[uint64]bool{} // by device
 	for _, path := range paths {
 		var fs unix.Statfs_t
-		if unix.Statfs(path, &fs) != nil {
+		var stat unix.Stat_t
+		if unix.Statfs(path, &fs) != nil || unix.Stat(path, &stat) != nil || reported[stat.Dev] {
 			continue
 		}
-		p := problem.Problem{Code: unwritableCode, Subject: problem.Subject{Group: group}, Level: problem.Warn}
+		p := problem.Problem{Code: unwritableCode, Subject: problem.Subject{Group: group, Part: path}, Level: problem.Warn}
 		switch {
 		case fs.Flags&unix.ST_RDONLY != 0:
 			p.Headline = "a file system that group " + group + " writes to is read-only"
@@ -131,7 +133,8 @@ func unwritable(group string, paths []string) []problem.Problem {
 			continue
 		}
 		p.Cause = "in its rehearsal it has written to " + path
-		return []problem.Problem{p}
+		reported[stat.Dev] = true
+		found = append(found, p)
 	}
-	return nil
+	return found
 }

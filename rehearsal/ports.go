@@ -60,14 +60,15 @@ var portTakenCode = problem.Declare("standby-port-taken", problem.Kind{
 	EndangersFailover: true,
 })
 
-// takenPorts returns a problem for the first of the ports that another program has on this node.
-func takenPorts(group string, wanted []Port) []problem.Problem {
+// takenPorts returns a problem for each of the ports that another program has on this node.
+func takenPorts(group string, wanted []Port) (found []problem.Problem) {
 	if len(wanted) == 0 {
 		return nil
 	}
 	for _, open := range openPorts() {
 		i := slices.IndexFunc(wanted, open.overlaps)
-		if i < 0 {
+		name := fmt.Sprintf("%d/%s", open.Address.Port(), open.Protocol)
+		if i < 0 || slices.ContainsFunc(found, func(p problem.Problem) bool { return p.Part == name }) {
 			continue
 		}
 		h := findHolder(open)
@@ -75,16 +76,16 @@ func takenPorts(group string, wanted []Port) []problem.Problem {
 			continue // a unit that the group requires, and that runs already
 		}
 		port := open.Address.Port()
-		return []problem.Problem{{
+		found = append(found, problem.Problem{
 			Code:     portTakenCode,
-			Subject:  problem.Subject{Group: group},
+			Subject:  problem.Subject{Group: group, Part: name},
 			Level:    problem.Warn,
-			Headline: fmt.Sprintf("port %d/%s of group %s is taken", port, open.Protocol, group),
+			Headline: fmt.Sprintf("port %s of group %s is taken", name, group),
 			Cause:    fmt.Sprintf("%s listens on %s", cmp.Or(h.unit, h.program, "the kernel or a container"), open.Address),
 			Fix:      fmt.Sprintf("stop that program, or give it another address; to see it, run there: ss -lnp --%s sport = %d", open.Protocol, port),
-		}}
+		})
 	}
-	return nil
+	return found
 }
 
 // openPorts returns the listening TCP sockets and the unconnected UDP sockets of this network namespace.

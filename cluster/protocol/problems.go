@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -41,7 +42,7 @@ func LimitProblems(node string, found []problem.Problem) []problem.Problem {
 		if isFull || size > maxProblemBytes {
 			return append(kept, problem.Problem{
 				Code:     moreProblems,
-				Subject:  problem.Subject{Node: node},
+				Subject:  problem.Subject{Node: node, Part: fingerprintOf(found[i:])},
 				Level:    p.Level,
 				Headline: fmt.Sprintf("node %s has more problems than the status can show", node),
 				Fix:      "to see all of them: haven doctor",
@@ -50,6 +51,16 @@ func LimitProblems(node string, found []problem.Problem) []problem.Problem {
 		kept = append(kept, p)
 	}
 	return kept
+}
+
+// fingerprintOf identifies the problems that are left out, so that an acknowledgement does not cover further ones.
+func fingerprintOf(omitted []problem.Problem) string {
+	var keys []string
+	for _, p := range omitted {
+		keys = append(keys, fmt.Sprint(p.Key(), p.Faults()))
+	}
+	slices.Sort(keys)
+	return fmt.Sprintf("%.3x", sha256.Sum256([]byte(strings.Join(keys, "\n"))))
 }
 
 // textsOf returns the fields of a problem whose length nothing else limits.

@@ -16,6 +16,7 @@ var checkFailing = problem.Declare(api.ProblemCheckFailing, problem.Kind{
 	Delay:             problem.AtOnce,
 	Hold:              time.Minute,
 	EndangersFailover: true,
+	Identity:          problem.ByCause,
 })
 
 // assessChecks reports the failing checks. A failure that affects no group is not reported.

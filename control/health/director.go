@@ -12,19 +12,22 @@ import (
 
 var (
 	serverDown = problem.Declare("server-down", problem.Kind{
-		Meaning: "A real server of a director fails its check.",
-		Delay:   problem.AtOnce,
-		Hold:    shortHold,
+		Meaning:  "A real server of a director fails its check.",
+		Delay:    problem.AtOnce,
+		Hold:     shortHold,
+		Identity: problem.BySubject,
 	})
 	directorNoServer = problem.Declare("director-no-server", problem.Kind{
-		Meaning: "A virtual service is below its quorum of real servers.",
-		Delay:   problem.AtOnce,
-		Hold:    shortHold,
+		Meaning:  "A virtual service is below its quorum of real servers.",
+		Delay:    problem.AtOnce,
+		Hold:     shortHold,
+		Identity: problem.BySubject,
 	})
 	directorFallback = problem.Declare("director-fallback", problem.Kind{
-		Meaning: "A virtual service is using its fallback server.",
-		Delay:   problem.AtOnce,
-		Hold:    shortHold,
+		Meaning:  "A virtual service is using its fallback server.",
+		Delay:    problem.AtOnce,
+		Hold:     shortHold,
+		Identity: problem.BySubject,
 	})
 	directorError = problem.Declare("director-error", problem.Kind{
 		Meaning: "A node cannot update its IPVS table, or has refused an ldirectord.cf.",

@@ -16,23 +16,26 @@ import (
 
 var (
 	groupDown = problem.Declare("group-down", problem.Kind{
-		Meaning: "A group should be running, and is down or not known to run.",
-		Hold:    5 * time.Second,
+		Meaning:  "A group should be running, and is down or not known to run.",
+		Hold:     5 * time.Second,
+		Identity: problem.BySubject,
 	})
 	groupBlocked = problem.Declare("group-blocked", problem.Kind{
 		Meaning: "A resource may still be active after a failure, so no node may start its group.",
 		Hold:    5 * time.Second,
 	})
 	groupChanging = problem.Declare("group-changing", problem.Kind{
-		Meaning: "A group is being started, stopped or moved, and not because of a fault.",
-		Delay:   plannedDelay,
-		Hold:    shortHold,
+		Meaning:  "A group is being started, stopped or moved, and not because of a fault.",
+		Delay:    plannedDelay,
+		Hold:     shortHold,
+		Identity: problem.BySubject,
 	})
 	resourceFailed = problem.Declare(api.ProblemResourceFailed, problem.Kind{
 		Meaning:           "A resource has failed. Its fail count lasts until a cleanup, or until `failure_timeout`.",
 		Delay:             3 * time.Second,
 		Hold:              shortHold,
 		EndangersFailover: true,
+		Identity:          problem.ByCause,
 	})
 	resourceDegraded = declare("resource-degraded",
 		"A resource is running, but has a fault that no restart or move would cure.")
@@ -44,8 +47,8 @@ var (
 	notRecovering = declare("group-not-recovering",
 		"A group has a fault, and Haven does not act because of maintenance or `unmanage`.")
 	activeElsewhere = declare("group-active-elsewhere", "Resources of a group are active on a node that does not own it.")
-	mayStillRun     = declare("group-may-still-run", "A former owner does not respond, and may still be running a group.")
-	dataDiverged    = declare("data-diverged", "After a split brain, a node has writes that the surviving copy lacks.")
+	mayStillRun     = declareState("group-may-still-run", "A former owner does not respond, and may still be running a group.")
+	dataDiverged    = declareState("data-diverged", "After a split brain, a node has writes that the surviving copy lacks.")
 	changePending   = declare("group-change-pending",
 		"A group is still running with its previous resource list, because the change waits for a node.")
 	cannotRun = problem.Declare("group-cannot-run", problem.Kind{
@@ -55,6 +58,7 @@ var (
 	noCarrier = problem.Declare(api.ProblemNoLink, problem.Kind{
 		Meaning:           "The virtual IPs of a group would not work on a node, as without a carrier.",
 		EndangersFailover: true,
+		Identity:          problem.BySubject,
 	})
 	noFailover = problem.Declare("group-no-failover", problem.Kind{
 		Meaning:           "A running group would not fail over, or only with the help of an operator.",

@@ -13,34 +13,40 @@ import (
 
 var (
 	nodeOffline = problem.Declare("node-offline", problem.Kind{
-		Meaning: "A node does not answer heartbeats.",
-		Delay:   problem.AtOnce,
-		Hold:    shortHold,
+		Meaning:  "A node does not answer heartbeats.",
+		Delay:    problem.AtOnce,
+		Hold:     shortHold,
+		Identity: problem.BySubject,
 	})
 	nodeFenced = problem.Declare("node-fenced", problem.Kind{
-		Meaning: "A node was fenced or declared lost, and has not rejoined.",
-		Delay:   problem.AtOnce,
-		Hold:    shortHold,
+		Meaning:  "A node was fenced or declared lost, and has not rejoined.",
+		Delay:    problem.AtOnce,
+		Hold:     shortHold,
+		Identity: problem.BySubject,
 	})
 	nodeRestarting = problem.Declare("node-restarting", problem.Kind{
-		Meaning: "The daemon of a node keeps restarting.",
-		Delay:   problem.AtOnce,
+		Meaning:  "The daemon of a node keeps restarting.",
+		Delay:    problem.AtOnce,
+		Identity: problem.BySubject,
 	})
 	nodeShutDown = problem.Declare("node-shut-down", problem.Kind{
-		Meaning: "A node has shut down cleanly, or is doing so.",
-		Hold:    shortHold,
+		Meaning:  "A node has shut down cleanly, or is doing so.",
+		Hold:     shortHold,
+		Identity: problem.BySubject,
 	})
 	nodeJoining = problem.Declare("node-joining", problem.Kind{
-		Meaning: "A node has not joined the cluster yet, or does not vote yet.",
-		Hold:    shortHold,
+		Meaning:  "A node has not joined the cluster yet, or does not vote yet.",
+		Hold:     shortHold,
+		Identity: problem.BySubject,
 	})
 	nodeRejected = problem.Declare("node-rejected", problem.Kind{
-		Meaning: "A node is up, but its packets are rejected, as after a change of the key.",
-		Hold:    shortHold,
+		Meaning:  "A node is up, but its packets are rejected, as after a change of the key.",
+		Hold:     shortHold,
+		Identity: problem.BySubject,
 	})
 	nodeUnarmed     = declare("node-unarmed", "A node has not armed the watchdog that the configuration requires.")
 	noPing          = declare("node-no-ping", "A node reaches none of the ping hosts, so no group fails over to it.")
-	clockOffset     = declare("node-clock", "The clock of a node differs from that of the coordinator.")
+	clockOffset     = declareState("node-clock", "The clock of a node differs from that of the coordinator.")
 	standbyByScript = declare("standby-by-script", "A script has put a node in standby because of a failure.")
 	orphansRunning  = declare("orphans-running", "Resources of a group that is no longer configured could not be stopped.")
 )

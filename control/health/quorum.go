@@ -14,17 +14,20 @@ import (
 
 var (
 	noQuorum = problem.Declare("quorum-lost", problem.Kind{
-		Meaning: "A node is without quorum, so it starts no group.",
-		Hold:    shortHold,
+		Meaning:  "A node is without quorum, so it starts no group.",
+		Hold:     shortHold,
+		Identity: problem.BySubject,
 	})
 	notFormed = problem.Declare("cluster-not-formed", problem.Kind{
-		Meaning: "A new cluster is waiting for its nodes.",
-		Delay:   problem.WarnDelay,
-		Hold:    shortHold,
+		Meaning:  "A new cluster is waiting for its nodes.",
+		Delay:    problem.WarnDelay,
+		Hold:     shortHold,
+		Identity: problem.BySubject,
 	})
 	runningAlone = problem.Declare("running-alone", problem.Kind{
-		Meaning: "One node of a pair is running without its peer.",
-		Hold:    shortHold,
+		Meaning:  "One node of a pair is running without its peer.",
+		Hold:     shortHold,
+		Identity: problem.BySubject,
 	})
 )
 

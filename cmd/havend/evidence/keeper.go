@@ -385,7 +385,7 @@ func (e *entry) problems(s *api.Status, owner string) []problem.Problem {
 	if !differs {
 		owner = ""
 	}
-	return append([]problem.Problem{problemOf(e.Trial.Outcome, owner)}, e.obstacles...)
+	return append([]problem.Problem{problemOf(e.Trial, owner)}, e.obstacles...)
 }
 
 // save writes the records that have changed.

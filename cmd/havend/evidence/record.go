@@ -13,6 +13,7 @@ import (
 var rehearsalFailed = problem.Declare("rehearsal-failed", problem.Kind{
 	Meaning:           "A group has failed to start, to pass its checks or to stop in a rehearsal on a standby.",
 	EndangersFailover: true,
+	Identity:          problem.BySubject,
 })
 
 // When a rehearsal is repeated although nothing is known to have changed. A repair may create a file that no stamp
@@ -51,7 +52,8 @@ type trial struct {
 	mark
 	Boot    string            `json:"boot"`
 	Outcome control.Rehearsal `json:"outcome"`
-	Repeats int               `json:"repeats"` // how many before it had the same verdict and stamp
+	Repeats int               `json:"repeats"`         // how many before it had the same verdict and stamp
+	Fault   string            `json:"fault,omitempty"` // tells a failed one from those with other faults
 }
 
 // isUnjudged reports whether the group has failed on the owner, as a control. That says nothing about the node as a standby.
@@ -67,7 +69,35 @@ func (r *record) add(t trial) {
 	if t.Outcome.Verdict == r.Trial.Outcome.Verdict && t.Stamp == r.Trial.Stamp {
 		t.Repeats = r.Trial.Repeats + 1
 	}
+	if t.Outcome.Verdict == control.RehearsalFailed {
+		t.Fault = faultOf(t.Outcome)
+		if t.Repeats > 0 && t.Stamp != "" && extentOf(t.Outcome) == extentOf(r.Trial.Outcome) {
+			t.Fault = r.Trial.Fault // no file has changed, so other words are a matter of timing, or random
+		}
+	}
 	r.Trial = t
+}
+
+// extentOf says which resources have failed, and how far each has come.
+func extentOf(r control.Rehearsal) (text string) {
+	for _, f := range r.Failures {
+		text += f.Resource + " " + string(f.Progress) + " "
+	}
+	return text
+}
+
+// faultOf returns the fingerprint of a failed rehearsal.
+func faultOf(r control.Rehearsal) string {
+	text := extentOf(r)
+	switch f := r.Failure; {
+	case f.Program != "":
+		text += f.Cause
+	case f.Output != "" && !f.Progress.IsAlive():
+		text += string(f.Output) // the cause depends on whether the start or a monitor has noticed the exit
+	default:
+		text += f.Cause + " " + string(f.Output)
+	}
+	return problem.Fingerprint(text)
 }
 
 // started records a real start. That refutes a failed rehearsal.
@@ -153,10 +183,11 @@ func namesOf(omitted []api.Omission) string {
 }
 
 // problemOf returns the problem of a failed rehearsal. differsFrom is the owner if the group's files differ from its.
-func problemOf(r control.Rehearsal, differsFrom string) problem.Problem {
+func problemOf(t trial, differsFrom string) problem.Problem {
+	r := t.Outcome
 	p := problem.Problem{
 		Code:     rehearsalFailed,
-		Subject:  problem.Subject{Group: r.Group, Resource: r.Failure.Resource, Node: r.Node},
+		Subject:  problem.Subject{Group: r.Group, Resource: r.Failure.Resource, Node: r.Node, Part: t.Fault},
 		Level:    problem.Warn,
 		Headline: r.Failure.Resource + " failed in a rehearsal on " + r.Node,
 		Cause:    r.Failure.Cause,

@@ -8,6 +8,8 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/control"
+	"haven/problem"
 )
 
 func TestStartsAllServices(t *testing.T) {
@@ -46,5 +48,32 @@ func TestStoreTrustsOnlyItsOwnRecords(t *testing.T) {
 		if r := dir.load("n1", "a"); r.Ran.Stamp != "" || r.Line != "a" {
 			t.Errorf("%q is loaded as %+v", text, r)
 		}
+	}
+}
+
+func TestKeyOfAFailureFollowsItsFault(t *testing.T) {
+	var r record
+	var previous problem.Key
+	for _, step := range []struct {
+		stamp, failures string
+		output          api.Output
+		isNew           bool
+	}{
+		{"a", "app exited", "06:00:01 [41] cannot open /etc/key", true},
+		{"b", "app exited monitor", "07:12:59 [97] cannot open /etc/key", false},
+		{"c", "app exited", "cannot write /tmp/xKqz", true},
+		{"c", "app exited", "cannot write /tmp/bRwe", false},
+		{"c", "app not-installed", "", true},
+		{"d", "app not-installed, last exited", "", true},
+	} {
+		outcome := parseOutcome(step.failures)
+		outcome.Verdict = control.RehearsalFailed
+		outcome.Failure.Output = step.output
+		r.add(trial{mark: mark{Stamp: step.stamp}, Outcome: outcome})
+		key := problemOf(r.Trial, "").Key()
+		if isNew := key != previous; isNew != step.isNew {
+			t.Errorf("%+v: the key is %v after %v", step, key, previous)
+		}
+		previous = key
 	}
 }
