@@ -30,7 +30,7 @@ type Difference struct {
 }
 
 // Compare returns the differences, each directory before what is in it.
-func Compare(here, there Manifest) (found []Difference) {
+func (s Set) Compare(here, there Manifest) (found []Difference) {
 	all := Manifest{}
 	maps.Copy(all, here)
 	maps.Copy(all, there)
@@ -39,14 +39,30 @@ func Compare(here, there Manifest) (found []Difference) {
 	byHand := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		d := Difference{Path: name, Here: here[name], There: there[name]}
-		if len(d.Aspects()) == 0 || equivalent[name] || slices.ContainsFunc(lineage(name), isDoubtful) {
+		if len(d.Aspects()) == 0 || equivalent[name] || s.mayBeData(d) || slices.ContainsFunc(lineage(name), isDoubtful) {
 			continue
 		}
-		d.ByHand = d.There.Rule != MustBeEqual && !d.isConfigurationDir() || byHand[path.Dir(name)]
+		d.ByHand = !d.canBeCopied() || byHand[path.Dir(name)]
 		byHand[name] = d.ByHand
 		found = append(found, d)
 	}
 	return found
+}
+
+// mayBeData reports whether only this node has a path among programs and documents. Clients may have uploaded the file
+// while the group ran here, and a copy would remove it.
+func (s Set) mayBeData(d Difference) bool {
+	where := placeOf(d.Path)
+	isConfiguration := where != placeSite && where != placeState || matches(includedDirs, path.Dir(d.Path))
+	return d.There.Kind == Missing && !isConfiguration && !s.isListed(d.Path)
+}
+
+// canBeCopied reports whether the other node's version of a path is right for this node too.
+func (d Difference) canBeCopied() bool {
+	if d.There.Neutral == nodeCredential {
+		return d.hasSameContent()
+	}
+	return d.There.Rule == MustBeEqual || d.isConfigurationDir()
 }
 
 // isConfigurationDir reports whether the path is a directory in /etc on the other node. A copy creates such a directory
@@ -96,6 +112,8 @@ func (d Difference) Step(thisNode, otherNode string) string {
 	switch {
 	case d.There.Rule == MustBeCurrent:
 		return rebuildStep(d.Path, thisNode)
+	case d.There.Neutral == nodeCredential:
+		return fmt.Sprintf("give %[1]s its own %[2]s, or copy it by hand: the one on %[3]s was issued for %[3]s", thisNode, d.Path, otherNode)
 	case placeOf(d.Path) == placePackages:
 		return fmt.Sprintf("on %s, install or reinstall the package that has %s", thisNode, d.Path)
 	}
@@ -167,8 +185,10 @@ func (s Set) Read(m Manifest, names []string) (map[string][]byte, error) {
 
 // Plan is what a copy from another node would do on this one.
 type Plan struct {
-	Differences []Difference      // what it changes
-	Remaining   []Difference      // what the operator has to do afterwards; each has ByHand
+	Differences []Difference // what it changes
+	Remaining   []Difference // what the operator has to do afterwards; each has ByHand
+	// ToReview are the files that get a new line with a node's name, address or number, which may be the wrong node's.
+	ToReview    []string
 	here, there map[string][]byte // the contents of their files, before and after
 }
 
@@ -176,7 +196,7 @@ type Plan struct {
 // copy is impossible.
 func (s Set) Plan(here, there Manifest, read func(names []string) (map[string][]byte, error)) (*Plan, error) {
 	p := &Plan{}
-	p.Differences, p.Remaining = divide(Compare(here, there), there)
+	p.Differences, p.Remaining = divide(s.Compare(here, there), there)
 	roots := s.roots()
 	var names []string
 	for _, d := range p.Differences {
@@ -207,6 +227,9 @@ func (s Set) Plan(here, there Manifest, read func(names []string) (map[string][]
 			return nil, fmt.Errorf("cannot copy %s: %w", d.Path, errChanged)
 		}
 		p.there[d.Path] = s.merge(d, content, p.here[d.Path])
+		if !s.isListed(d.Path) && s.gainsNodeLine(p.here[d.Path], p.there[d.Path]) {
+			p.ToReview = append(p.ToReview, d.Path)
+		}
 	}
 	return p, nil
 }

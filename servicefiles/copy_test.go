@@ -70,7 +70,7 @@ func (p *pair) plan() (*Plan, error) {
 
 func (p *pair) differences() string {
 	var all []string
-	for _, d := range Compare(p.scan(), p.there) {
+	for _, d := range p.set.Compare(p.scan(), p.there) {
 		all = append(all, fmt.Sprint(strings.TrimPrefix(d.Path, p.dir+"/"), d.Aspects()))
 	}
 	return strings.Join(all, " ")

@@ -114,6 +114,19 @@ func (s Set) withOwnNames(content, own []byte) []byte {
 	return merged
 }
 
+// gainsNodeLine reports whether a text gets a line with the name, address or number of a node.
+func (s Set) gainsNodeLine(before, after []byte) bool {
+	if bytes.Equal(s.neutral(after), after) {
+		return false
+	}
+	for line := range bytes.Lines(after) {
+		if !bytes.Equal(s.neutral(line), line) && !bytes.Contains(before, line) {
+			return true
+		}
+	}
+	return false
+}
+
 // nodeCredential is the Entry.Neutral of a certificate that was issued for the node that has it, and of its key.
 const nodeCredential = "the node's own certificate or key"
 
@@ -133,7 +146,8 @@ func (s Set) credentialIn(content []byte) (publicKey string, isNodes bool) {
 }
 
 func isIssuedFor(certificate *x509.Certificate, node string) bool {
-	return slices.ContainsFunc(append(certificate.DNSNames, certificate.Subject.CommonName), func(name string) bool {
+	names := slices.Concat(certificate.DNSNames, certificate.Subject.OrganizationalUnit, []string{certificate.Subject.CommonName})
+	return slices.ContainsFunc(names, func(name string) bool {
 		return strings.EqualFold(shortName(name), shortName(node))
 	})
 }

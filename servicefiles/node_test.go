@@ -64,6 +64,19 @@ func TestOnlyCertificatesOfNodesMayDiffer(t *testing.T) {
 	}
 }
 
+func TestCopyDoesNotPassOnAnIdentitySilently(t *testing.T) {
+	p := usingPair(t)
+	p.issue("etc/host", "n1")
+	p.create("etc/a=listen 10.0.0.1:8080\n")
+	p.handOver()
+	p.create("etc/a=listen 10.0.0.2:80\n")
+	plan, err := p.plan()
+	must(t, err)
+	if len(plan.Differences) != 1 || len(plan.ToReview) != 1 || len(plan.Remaining) != 2 {
+		t.Errorf("would copy %v, and leave %v and %v", plan.Differences, plan.ToReview, plan.Remaining)
+	}
+}
+
 func TestCopyOfTheDestinationEqualsALink(t *testing.T) {
 	p := usingPair(t)
 	p.create("etc/archive/2=new", "etc/live->archive/2")

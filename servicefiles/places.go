@@ -38,6 +38,7 @@ var nodeConfiguration = belowEtc(`
 	hosts host.conf resolv* nsswitch.conf gai.conf networks protocols services network netplan NetworkManager iproute2
 	fstab mtab crypttab lvm iscsi multipath* udev modprobe.d sysctl.* selinux apparmor*
 	systemd dbus-1 tmpfiles.d rc?.d ld.so.* alternatives apt dpkg environment profile* bash* fonts
+	mime.types python[23]* perl java java-* crypto-policies ssl/openssl.cnf pki/tls/openssl.cnf
 	ssl/certs/ca-certificates.crt ssl/certs/java ssl/certs/*.[0-9] pki/ca-trust haven* ha.d heartbeat`)
 
 // sharedConfiguration matches the directories that have the files of several services, or of a server and its clients.

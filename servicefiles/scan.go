@@ -141,8 +141,18 @@ func (w *scan) visitRoots(parent string, names []string) {
 	}
 }
 
-// versionNumber matches the part of a packaged file's path that changes with an upgrade.
-var versionNumber = regexp.MustCompile(`\d+([.-]\d+)+`)
+// These match the parts of a packaged file's path that change with an upgrade. In a file's own name a single number is
+// no version, as in 404.html.
+var (
+	versionOfDir  = regexp.MustCompile(`\d+([.-]\d+)*`)
+	versionOfFile = regexp.MustCompile(`\d+([.-]\d+)+`)
+)
+
+// anyVersionOf returns a pattern for the paths that a packaged file has in other versions.
+func anyVersionOf(name string) string {
+	dir, file := path.Split(name)
+	return versionOfDir.ReplaceAllString(dir, "[0-9]*") + versionOfFile.ReplaceAllString(file, "[0-9]*[0-9]")
+}
 
 // visitRequired adds a path that only has to exist, unless it is compared anyway.
 func (w *scan) visitRequired(name string) {
@@ -151,7 +161,7 @@ func (w *scan) visitRequired(name string) {
 	}
 	info, err := os.Stat(name)
 	if err != nil && placeOf(name) == placePackages {
-		if others, _ := filepath.Glob(versionNumber.ReplaceAllString(name, "[0-9]*[0-9]")); len(others) > 0 {
+		if others, _ := filepath.Glob(anyVersionOf(name)); len(others) > 0 {
 			info, err = os.Stat(others[0])
 		}
 	}
@@ -195,8 +205,11 @@ func (w *scan) describe(dir *os.Root, name string, info fs.FileInfo) (e Entry, e
 		e.Kind = Directory
 		return e, w.visitChildren(dir, name, info)
 	case fs.ModeSymlink: // its owner and mode mean nothing
-		_, err = os.Stat(name)
-		e = Entry{Kind: Link, Changed: e.Changed, Leads: err == nil}
+		e = Entry{Kind: Link, Changed: e.Changed}
+		if w.set.isListed(name) || placeOf(name) == placeConfiguration { // a link among documents may lead to a dead NFS server
+			_, err = os.Stat(name)
+			e.Leads = err == nil
+		}
 		e.Content, err = dir.Readlink(path.Base(name))
 		if !w.set.isListed(name) {
 			e.Neutral = string(w.set.neutral([]byte(e.Content)))

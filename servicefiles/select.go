@@ -17,6 +17,8 @@ const (
 	// A directory that exceeds one of these has data rather than configuration. Only what was read in it is compared.
 	maxTreeEntries = 1000
 	maxTreeBytes   = 256 << 20
+	// maxOwnConfiguration is the number of entries of /etc beyond which a service is not reading its own configuration.
+	maxOwnConfiguration = 30
 )
 
 // Selection has the paths that a group's services use. The node that is compared with makes it, and both nodes scan it.
@@ -82,7 +84,7 @@ func (s Set) selectIn(root string, here, there Usage) Selection {
 	}
 
 	// Configuration comes first, so that it has room however much else was read.
-	opened := slices.Concat(here.Read, there.Read)
+	opened := slices.Concat(unlessBackup(here.Read), unlessBackup(there.Read))
 	configuration := slices.DeleteFunc(slices.Clone(opened), func(name string) bool { return placeOf(name) != placeConfiguration })
 	for _, service := range s.Services {
 		x.addService(service)
@@ -97,6 +99,21 @@ func (s Set) selectIn(root string, here, there Usage) Selection {
 
 	compared := slices.DeleteFunc(slices.Sorted(maps.Keys(x.compared)), func(name string) bool { return x.isCompared(path.Dir(name)) })
 	return Selection{Compared: compared, Required: slices.Sorted(maps.Keys(x.required)), Skipped: slices.Sorted(maps.Keys(x.skipped)), NodeWords: words}
+}
+
+// unlessBackup returns the paths that services have read, or none if they have read all over /etc, as a backup does.
+func unlessBackup(read []string) []string {
+	entries := map[string]bool{}
+	for _, name := range read {
+		if placeOf(name) == placeConfiguration {
+			entry, _, _ := strings.Cut(strings.TrimPrefix(name, "/etc/"), "/")
+			entries[entry] = true
+		}
+	}
+	if len(entries) > maxOwnConfiguration {
+		return nil
+	}
+	return read
 }
 
 // addService adds the paths in a service's definition.
@@ -256,10 +273,7 @@ func (x *selector) addDeployed(dir string) {
 // considerSite selects a path in /opt, /srv and the like, where programs, documents and data lie side by side.
 func (x *selector) considerSite(name string, info fs.FileInfo, u use) {
 	if !info.IsDir() {
-		isData := isServices(info) && x.dataDirs[path.Dir(name)]
-		isProgram := info.Mode()&0o111 != 0
-		isInput := u == useOpened || u == useConfigured || isProgram || matches(configurationNames, name) || matches(certificateNames, name)
-		if isInput && !isData {
+		if x.isInput(name, info, u) {
 			x.compareFile(name, info, u)
 		}
 		return
@@ -272,6 +286,21 @@ func (x *selector) considerSite(name string, info fs.FileInfo, u use) {
 	if hasInputs && !isShared(name) && !x.hasData(name, info) {
 		x.compareTree(name)
 	}
+}
+
+// isInput reports whether a file in /opt, /srv and the like is a service's program, configuration or document, and not its data.
+func (x *selector) isInput(name string, info fs.FileInfo, u use) bool {
+	switch {
+	case isServices(info) && x.dataDirs[path.Dir(name)]:
+		return false
+	case u == useConfigured:
+		return true
+	case slices.ContainsFunc(lineage(name), func(dir string) bool { return x.skipped[dir] }):
+		return false
+	case info.Mode()&0o111 != 0, matches(configurationNames, name), matches(certificateNames, name):
+		return true
+	}
+	return u == useOpened && !isWithinAny(name, "/home")
 }
 
 // hasData reports whether services write to a directory outside /etc, or are meant to.
@@ -391,8 +420,10 @@ func (x *selector) addIncluded(files []string) {
 }
 
 // resolve follows the symbolic links in a path. It returns the path without links, the links on the way, and the file.
-// That is nil if the path leads nowhere, or onto a file system that is off limits.
+// That is nil if the path leads nowhere, or onto a file system that is off limits. It is also nil if a user's link leads to
+// the file of another: a service must not be able to have any file of the node compared and copied.
 func (x *selector) resolve(name string) (resolved string, links []string, info fs.FileInfo) {
+	var linkOwners []uint32
 	resolved = "/"
 	rest := strings.Split(name, "/")
 	for len(rest) > 0 {
@@ -418,7 +449,12 @@ func (x *selector) resolve(name string) (resolved string, links []string, info f
 			resolved = "/"
 		}
 		links = append(links, next)
+		linkOwners = append(linkOwners, info.Sys().(*syscall.Stat_t).Uid)
 		rest = append(strings.Split(destination, "/"), rest...)
+	}
+	owner := info.Sys().(*syscall.Stat_t).Uid
+	if slices.ContainsFunc(linkOwners, func(id uint32) bool { return id != 0 && id != owner }) {
+		return "", nil, nil
 	}
 	return resolved, links, info
 }

@@ -108,11 +108,32 @@ func TestSelect(t *testing.T) {
 func TestAdministratorsFileInTheDirectoryOfAService(t *testing.T) {
 	machine.Require(t, machine.Chown)
 	got := selection(t, []string{"var/lib/apps/shop.war=", "var/lib/apps/sessions="}, Usage{}, Usage{Read: []string{"/var/lib/apps"}}, func() {
+		write(t, "etc/vpn.key", "")
+		must(t, os.Symlink("/etc/vpn.key", "var/lib/apps/trap"))
+		must(t, os.Lchown("var/lib/apps/trap", 123, 123))
 		must(t, os.Chown("var/lib/apps", 123, 123))
 		must(t, os.Chown("var/lib/apps/sessions", 123, 123))
 	})
 	if got != "/var/lib/apps/shop.war" {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestBackupSelectsNothing(t *testing.T) {
+	var here Usage
+	for i := range maxOwnConfiguration + 1 {
+		here.Read = append(here.Read, fmt.Sprint("/etc/", i, "/a"))
+	}
+	if got := selection(t, []string{"etc/1/a="}, here, Usage{}, func() {}); got != "" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestUploadsOfAFormerOwnerAreNoDifference(t *testing.T) {
+	here := Manifest{"/srv/www/upload": {Kind: File}, "/etc/app/old": {Kind: File}, "/srv/listed/old": {Kind: File}}
+	got := Set{Listed: []string{"/srv/listed"}}.Compare(here, Manifest{})
+	if len(got) != 2 || got[0].Path != "/etc/app/old" || got[1].Path != "/srv/listed/old" {
+		t.Errorf("got %v", got)
 	}
 }
 

@@ -1,6 +1,7 @@
 package servicefiles
 
 import (
+	"cmp"
 	"maps"
 	"os"
 	"path"
@@ -81,6 +82,9 @@ func (s Service) RealUnit() string {
 	return path.Base(destination)
 }
 
+// productNames has the usual exceptions to the custom of conventionalFiles.
+var productNames = map[string]string{"named": "bind", "bind9": "bind", "smbd": "samba", "smb": "samba"}
+
 // conventionalFiles returns where a service with this unit's name would by custom have its configuration.
 func (s Service) conventionalFiles() []string {
 	name, isService := strings.CutSuffix(s.Unit, ".service")
@@ -88,5 +92,6 @@ func (s Service) conventionalFiles() []string {
 		return nil
 	}
 	name, _, _ = strings.Cut(name, "@")
-	return []string{"/etc/" + name, "/etc/" + name + ".conf", "/etc/" + name + ".d", "/etc/default/" + name, "/etc/sysconfig/" + name}
+	dir := "/etc/" + cmp.Or(productNames[name], name)
+	return []string{dir, "/etc/" + name, "/etc/" + name + ".conf", "/etc/" + name + ".d", "/etc/default/" + name, "/etc/sysconfig/" + name}
 }

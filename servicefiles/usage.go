@@ -32,7 +32,7 @@ type Machine struct {
 }
 
 // diskTypes are the types of the file systems in Machine.LocalMounts.
-var diskTypes = []string{"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "bcachefs", "tmpfs", "squashfs", "erofs", "overlay"}
+var diskTypes = []string{"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "bcachefs", "tmpfs", "squashfs", "erofs"}
 
 // systemMounts belong to the operating system, however a node is partitioned.
 var systemMounts = []string{"/", "/etc", "/usr", "/usr/local", "/var", "/opt"}
@@ -41,6 +41,7 @@ var systemMounts = []string{"/", "/etc", "/usr", "/usr/local", "/var", "/opt"}
 func MachineWith(mounts []mountinfo.Mount) (m Machine) {
 	for _, mount := range mounts {
 		switch {
+		case mount.FSType == "overlay": // a host of containers has hundreds
 		case !slices.Contains(diskTypes, mount.FSType):
 			if mount.Point != "/" && !isWithinAny(mount.Point, "/proc", "/sys", "/dev", "/run") {
 				m.OtherMounts = append(m.OtherMounts, mount.Point)

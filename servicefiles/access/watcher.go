@@ -9,6 +9,7 @@ import (
 	"errors"
 	"os"
 	"path"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -40,6 +41,8 @@ const (
 
 // openedByAll are files that nearly every process opens. The kernel is asked not to report them.
 var openedByAll = []string{"/etc/ld.so.cache", "/etc/nsswitch.conf", "/etc/passwd", "/etc/group", "/etc/hosts", "/etc/locale.alias"}
+
+var self = os.Getpid()
 
 // Event says that a process has opened a file or a directory.
 type Event struct {
@@ -192,14 +195,16 @@ func (w *Watcher) Run(ctx context.Context, report func([]Event)) {
 	reads := 0
 	for ctx.Err() == nil {
 		n, err := w.file.Read(buffer)
-		events, newDirs := w.resolve(decode(buffer[:n]))
+		records := decode(buffer[:n])
+		events, newDirs := w.resolve(records)
 		if len(events) > 0 {
 			report(events)
-			reads += len(events) / 10 // a full buffer costs far more than one event
 		}
 		w.addNew(newDirs)
 
-		reads++
+		if slices.ContainsFunc(records, func(r record) bool { return r.pid != self }) {
+			reads += 1 + len(records)/10 // a full buffer costs far more than one event
+		}
 		if time.Since(periodBegan) > promptPeriod {
 			periodBegan = time.Now()
 			reads = 0
@@ -212,7 +217,6 @@ func (w *Watcher) Run(ctx context.Context, report func([]Event)) {
 
 // resolve returns the events of other processes, and the directories that have appeared.
 func (w *Watcher) resolve(records []record) (events []Event, newDirs []string) {
-	self := os.Getpid()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, r := range records {

@@ -88,6 +88,10 @@ func (s *Service) copyHere(ctx context.Context, r control.FilesRequest) (control
 	for _, d := range plan.Remaining {
 		result.Steps = append(result.Steps, process.Printable(d.Step(s.opts.Node, r.From)))
 	}
+	for _, name := range plan.ToReview {
+		step := fmt.Sprintf("check %s on %s: a line from %s has the name, address or number of a node", name, s.opts.Node, r.From)
+		result.Steps = append(result.Steps, process.Printable(step))
+	}
 	if r.Plans == nil {
 		result.Diff = plan.Diff(s.opts.Node, r.From)
 		return result, nil

@@ -26,7 +26,8 @@ import (
 )
 
 const (
-	// maxObserved limits the paths that are kept for one service. Those in /etc may exceed it by as many.
+	// maxObserved limits the paths that are kept for one service. Written ones may exceed it by as many, and those in
+	// /etc by as many again, so that served documents crowd out neither.
 	maxObserved = 2000
 	// maxInspected limits the processes of one service whose open files are looked at. The others are mostly alike.
 	maxInspected    = 8
@@ -79,6 +80,7 @@ func (o *observer) run(ctx context.Context) {
 		}
 		if time.Since(inspected) >= inspectInterval {
 			o.forget(owned)
+			o.prune()
 			o.inspect(owned)
 			o.save()
 			inspected = time.Now()
@@ -237,7 +239,10 @@ func (o *observer) add(key string, e access.Event) {
 	}
 	paths := o.used[key]
 	limit := maxObserved
-	if config.IsWithin(e.Path, "/etc") {
+	switch {
+	case config.IsWithin(e.Path, "/etc"):
+		limit *= 3
+	case e.Written:
 		limit *= 2
 	}
 	wasWritten, isKnown := paths[e.Path]
@@ -254,7 +259,7 @@ func (o *observer) inspect(owned map[string]string) {
 		return
 	}
 	c, _ := o.opts.View.Config()
-	storage := servicefiles.MountPoints(c)
+	storage := slices.Concat(servicefiles.MountPoints(c), o.machine().OtherMounts)
 	isData := func(e access.Event) bool {
 		return slices.ContainsFunc(storage, func(dir string) bool { return config.IsWithin(e.Path, dir) })
 	}
@@ -290,6 +295,27 @@ func (o *observer) forget(owned map[string]string) {
 		o.unsaved = o.unsaved || len(paths) != before
 		if len(paths) == 0 {
 			delete(o.used, key)
+		}
+	}
+}
+
+// prune makes room for the services that have reached maxObserved, by dropping the paths that no longer exist.
+func (o *observer) prune() {
+	full := map[string][]string{}
+	o.mu.Lock()
+	for key, paths := range o.used {
+		if len(paths) >= maxObserved {
+			full[key] = slices.Collect(maps.Keys(paths))
+		}
+	}
+	o.mu.Unlock()
+	for key, names := range full {
+		for _, name := range names {
+			if _, err := os.Lstat(name); err != nil {
+				o.mu.Lock()
+				delete(o.used[key], name)
+				o.mu.Unlock()
+			}
 		}
 	}
 }

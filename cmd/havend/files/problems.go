@@ -73,7 +73,7 @@ func (r reporter) differences(all []servicefiles.Difference, acknowledged []api.
 	var merged []servicefiles.Difference
 	for _, f := range faultsOf(all) {
 		p := r.difference(f.part(), f)
-		if slices.ContainsFunc(acknowledged, func(a api.Acknowledgement) bool { return a.Key == p.Key() }) {
+		if isAcknowledged(p, acknowledged) {
 			found = append(found, p)
 			continue
 		}
@@ -85,6 +85,10 @@ func (r reporter) differences(all []servicefiles.Difference, acknowledged []api.
 		return append(found, r.difference(fmt.Sprintf("%d-files-%.8s", len(merged), fingerprint(parts)), merged))
 	}
 	return append(found, others...)
+}
+
+func isAcknowledged(p problem.Problem, all []api.Acknowledgement) bool {
+	return slices.ContainsFunc(all, func(a api.Acknowledgement) bool { return a.Key == p.Key() })
 }
 
 func (r reporter) difference(part string, differences []servicefiles.Difference) problem.Problem {
@@ -112,14 +116,17 @@ func (r reporter) fix(differences []servicefiles.Difference) string {
 	if first.ByHand {
 		steps = append(steps, process.Printable(first.Step(r.node, r.reference)))
 	}
-	if slices.ContainsFunc(differences, func(d servicefiles.Difference) bool { return !d.ByHand }) {
-		// Either side may be the right one. The command shows the diff and asks.
-		for _, node := range []string{r.reference, r.node} {
-			steps = append(steps, fmt.Sprintf("if those on %[2]s are right: haven files copy %[1]s --from %[2]s", r.group, node))
-		}
+	// Either side may be the right one. The command shows the diff and asks.
+	const copyFrom = "if those on %[2]s are right: haven files copy %[1]s --from %[2]s"
+	copied := slices.DeleteFunc(slices.Clone(differences), func(d servicefiles.Difference) bool { return d.ByHand })
+	if len(copied) > 0 {
+		steps = append(steps, fmt.Sprintf(copyFrom, r.group, r.reference))
+	}
+	if slices.ContainsFunc(copied, func(d servicefiles.Difference) bool { return d.Here.Kind != servicefiles.Missing }) {
+		steps = append(steps, fmt.Sprintf(copyFrom, r.group, r.node))
 	}
 	excluded := "PATH"
-	if len(differences) == 1 {
+	if config.IsWithin(differences[len(differences)-1].Path, first.Path) {
 		excluded = process.Printable(first.Path)
 	}
 	setting := process.Quote("groups." + r.group + ".files+=!" + excluded)
@@ -150,7 +157,7 @@ func (r reporter) describe(d servicefiles.Difference) string {
 func (r reporter) failure(cause string) problem.Problem {
 	return problem.Problem{
 		Code:     notCompared,
-		Subject:  problem.Subject{Group: r.group},
+		Subject:  problem.Subject{Group: r.group, Node: r.node},
 		Level:    problem.Warn,
 		Headline: "the files of " + r.group + " cannot be compared",
 		Cause:    cause,
@@ -162,7 +169,7 @@ func (r reporter) failure(cause string) problem.Problem {
 func (r reporter) absence(name string) problem.Problem {
 	return problem.Problem{
 		Code:     notCompared,
-		Subject:  problem.Subject{Group: r.group, Part: process.Printable(name)},
+		Subject:  problem.Subject{Group: r.group, Node: r.node, Part: process.Printable(name)},
 		Level:    problem.Warn,
 		Headline: fmt.Sprintf("%s lists files that neither %s nor %s has", r.group, r.reference, r.node),
 		Cause:    process.Printable(name),

@@ -18,6 +18,8 @@ const (
 	idleInterval = 8 * time.Second
 	// alertInterval applies while something differs. A difference is reported when it is seen for the second time.
 	alertInterval = 3 * time.Second
+	// groupsPerCall keeps each message and its answer far below their limits of size and time.
+	groupsPerCall = 50
 )
 
 // comparison is what a round knows about a group.
@@ -45,7 +47,7 @@ func (s *Service) Watch(ctx context.Context) {
 		known = s.compareAll(ctx, known)
 		interval = idleInterval
 		for _, c := range known {
-			if len(c.found) > 0 && c.found[0].Code == Differ {
+			if slices.ContainsFunc(c.found, s.isOpen) && c.found[0].Code == Differ {
 				interval = alertInterval
 			}
 		}
@@ -66,7 +68,7 @@ func referenceOf(status *api.Status, g *config.Group) string {
 	return ""
 }
 
-// compareAll is one round. It calls each node once, however many groups that has.
+// compareAll is one round.
 func (s *Service) compareAll(ctx context.Context, previous map[string]*comparison) map[string]*comparison {
 	cluster, _ := s.opts.View.Config()
 	sets := servicefiles.Of(cluster)
@@ -94,8 +96,7 @@ func (s *Service) compareAll(ctx context.Context, previous map[string]*compariso
 	}
 
 	for node, asked := range queries {
-		var answers map[string]answer
-		_ = s.call(ctx, node, peers.MethodFiles, asked, &answers) // without an answer, the previous result stands
+		answers := s.askAll(ctx, node, asked) // without an answer, the previous result stands
 		isInstalling := s.isInstalling()
 		for group := range asked {
 			if a, ok := answers[group]; ok {
@@ -107,14 +108,34 @@ func (s *Service) compareAll(ctx context.Context, previous map[string]*compariso
 	var lasting []problem.Problem
 	for _, group := range slices.Sorted(maps.Keys(next)) {
 		c := next[group]
-		c.reported = nil
-		if old := previous[group]; old != nil && len(old.found) > 0 {
-			c.reported = c.found
-			lasting = append(lasting, c.reported...)
+		c.reported = c.found
+		if old := previous[group]; old == nil || !slices.ContainsFunc(old.found, s.isOpen) {
+			c.reported = slices.DeleteFunc(slices.Clone(c.found), s.isOpen)
 		}
+		lasting = append(lasting, c.reported...)
 	}
 	s.opts.Report(lasting...)
 	return next
+}
+
+// isOpen reports whether nobody has acknowledged a problem.
+func (s *Service) isOpen(p problem.Problem) bool {
+	return !isAcknowledged(p, s.opts.View.Status().Acknowledgements)
+}
+
+// askAll returns a node's answers by group, until a call fails.
+func (s *Service) askAll(ctx context.Context, node string, queries map[string]query) map[string]answer {
+	answers := map[string]answer{}
+	for groups := range slices.Chunk(slices.Collect(maps.Keys(queries)), groupsPerCall) {
+		some := map[string]query{}
+		for _, group := range groups {
+			some[group] = queries[group]
+		}
+		if s.call(ctx, node, peers.MethodFiles, some, &answers) != nil {
+			break
+		}
+	}
+	return answers
 }
 
 // compare takes the reference's answer, and returns the group's problems. While a package manager is at work on
@@ -135,7 +156,7 @@ func (s *Service) compare(ctx context.Context, group string, c *comparison, a an
 	if a.Error != "" {
 		return []problem.Problem{r.failure(a.Error)}
 	}
-	found := r.differences(servicefiles.Compare(here, c.there.Manifest), s.opts.View.Status().Acknowledgements)
+	found := r.differences(c.set.Compare(here, c.there.Manifest), s.opts.View.Status().Acknowledgements)
 	for _, name := range c.set.Absent(here, c.there.Manifest) {
 		found = append(found, r.absence(name))
 	}
