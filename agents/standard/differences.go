@@ -117,7 +117,11 @@ func checksFilesystem(_ *config.Group, r *config.Resource) bool {
 	return r.Agent == "Filesystem" && isExt && r.Params["run_fsck"] == ""
 }
 
-func usesForeignNFSServer(_ *config.Group, r *config.Resource) bool {
-	isNative := r.Agent == "nfs" && len(r.Args) > 0
-	return !isNative && agents.IsNFSServer(r.Agent) || r.Agent == "ocf:heartbeat:exportfs"
+func usesForeignNFSServer(g *config.Group, r *config.Resource) bool {
+	isNative := func(r config.Resource) bool { return r.Agent == "nfs" && len(r.Args) > 0 }
+	// Many guides for Heartbeat restart the server from a script such as killnfsd, and leave its unit out of the line.
+	if strings.Contains(strings.ToLower(r.Agent), "nfsd") && !slices.ContainsFunc(g.Resources, isNative) {
+		return true
+	}
+	return !isNative(*r) && agents.IsNFSServer(r.Agent) || r.Agent == "ocf:heartbeat:exportfs"
 }

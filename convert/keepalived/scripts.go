@@ -28,11 +28,29 @@ func (r *reader) readScript(s *statement, t *tracker) bool {
 	t.Fall = r.readInt(s.last("fall"), 1, 1, 1000)
 	t.Rise = r.readInt(s.last("rise"), 1, 1, 1000)
 	t.native = p.native()
+	if test := keepalivedTest.FindString(p.bareCommand()); test != "" {
+		if test == p.bareCommand() {
+			r.warnTracksKeepalived(t)
+			return false
+		}
+		r.warn(p.place, fmt.Sprintf("vrrp_script %s also tests whether keepalived is running, which it is not after the migration", t.Name),
+			"remove that test from the command, and convert again")
+	}
 	// Without a weight, the operator would have noticed: no node would have the addresses.
 	if t.weight != 0 && strings.HasPrefix(p.bareCommand(), "pidof ") {
 		r.warn(p.place, "Debian 12's keepalived follows the link from pidof to killall5, so this check always fails there. In Haven it works", "")
 	}
 	return true
+}
+
+// keepalivedTest matches a command that succeeds only while keepalived is running.
+var keepalivedTest = regexp.MustCompile(`\b(?:(?:(?:killall|pkill)(?: -\w+)* (?:-0|-s ?0)|pidof|pgrep|ps|systemctl(?: -[\w-]+)* (?:is-active|status))` +
+	`(?: -[\w-]+)* keepalived(?:\.service)?(?: -[\w-]+)*|service keepalived status)(?:$|[\s;|&)])`)
+
+// warnTracksKeepalived reports the omission of a tracker that always passed under keepalived, and never would under Haven.
+func (r *reader) warnTracksKeepalived(t *tracker) {
+	r.warn(t.place, fmt.Sprintf("%s %s tests whether keepalived itself is running, so it would always fail after the migration: "+
+		"it is omitted, with any weight", t.keyword, t.Name), "if the virtual IPs should follow a service, check that service instead")
 }
 
 // restartAllowance is added to the timeout of a script that sleeps, which it usually does after restarting a service.

@@ -3,6 +3,7 @@ package keepalived
 import (
 	"fmt"
 	"math"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -103,6 +104,10 @@ func (r *reader) readTrackProcess(s *statement, t *tracker) bool {
 	words := strings.Fields(unquote(command.script()))
 	if len(words) == 0 {
 		r.warn(s.place, fmt.Sprintf("%s %s names no process: it is omitted", s.words[0], s.word(1)), "use process haproxy")
+		return false
+	}
+	if filepath.Base(words[0]) == "keepalived" {
+		r.warnTracksKeepalived(t)
 		return false
 	}
 	if len(words) > 1 {

@@ -338,6 +338,12 @@ func TestAdvice(t *testing.T) {
 		{"a check without a counterpart", both(server("protocol TCP", "BFD_CHECK {\nname x\n}")),
 			[]string{"BFD_CHECK name x has no equivalent", `type = "exec"`}, ""},
 
+		{"a check of keepalived", both(script("/usr/bin/killall -0 keepalived")), []string{"keepalived itself", "omitted"}, ""},
+		{"a check of keepalived's unit", both(script("systemctl is-active --quiet keepalived.service")), []string{"keepalived itself"}, ""},
+		{"a check of keepalived and more", both(script("pgrep keepalived && pgrep nginx")), []string{"also tests whether keepalived"}, "nginx"},
+		{"a check of a similar name", both(script("killall -0 keepalived-exp")), nil, `process = "keepalived-exp"`},
+		{"keepalived as a process", both("vrrp_track_process p {\nprocess keepalived\n}\n" + alone("track_process {\np\n}")),
+			[]string{"keepalived itself"}, ""},
 		{"a missing script", both(script("/opt/chk_haproxy.sh -v")), nil, `["/opt/chk_haproxy.sh", "-v"]`},
 		{"no quotes", both(strings.Replace(script("killall -0 haproxy"), `"killall -0 haproxy"`, "killall -0 haproxy", 1)),
 			[]string{"keepalived runs only killall"}, `process = "haproxy"`},
