@@ -137,7 +137,8 @@ func (rc *reconciler) checkCandidateHistory(ctx context.Context) error {
 // handleDivergence handles a server that has writes which its primary has not.
 func (rc *reconciler) handleDivergence(ctx context.Context, primary Peer, s observation, reason error) {
 	if rc.task.KeepData {
-		rc.reportNeedsCopy("%v; it is not rewound, because it may have acknowledged writes from before a restore, or from before Haven", reason)
+		rc.reportCannotFollow(diag.Errorf("%w; it is not rewound, because it may have acknowledged writes "+
+			"from before a restore or a forced move, or from before Haven", reason))
 		return
 	}
 	rc.rewind(ctx, primary, s.Port, reason)

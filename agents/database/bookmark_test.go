@@ -3,6 +3,7 @@ package database
 import (
 	"context"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -75,7 +76,7 @@ func TestAReplicaOfARestoredPrimaryIsNotRewound(t *testing.T) {
 		f.set(func() { f.errs["Follow"] = ErrDiverged })
 		f.assign(replication.Task{Duty: replication.Follow, Primary: replication.On("n2"), KeepData: true})
 		f.did("follow 10.0.0.2")
-		if r := f.report(); r.Fix != "haven database copy db" {
+		if r := f.report(); !strings.HasPrefix(r.Fix, "dump the rows") || !strings.Contains(r.Fix, "haven database copy db") {
 			t.Errorf("the report is %+v", r)
 		}
 	})

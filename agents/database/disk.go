@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -53,16 +52,22 @@ func (k *storage) directories(ctx context.Context, s Server, maxAge time.Duratio
 
 const anyAge = time.Duration(1<<63 - 1)
 
-// listAside lists the data that has been moved aside.
-func (k *storage) listAside(ctx context.Context, s Server) ([]string, error) {
-	return blocking.CallGated(ctx, &k.reading, func(ctx context.Context) ([]string, error) {
-		var aside []string
+// listAside lists the data that has been moved aside, as in Report.BackupTimes.
+func (k *storage) listAside(ctx context.Context, s Server) (changedAt map[string]int64, _ error) {
+	return blocking.CallGated(ctx, &k.reading, func(ctx context.Context) (map[string]int64, error) {
+		aside := map[string]int64{}
 		for _, dir := range k.directories(ctx, s, time.Minute) {
 			found, _ := filepath.Glob(datadir.RealPath(dir) + datadir.AsideSuffix + "*") // a path that is no valid pattern has no matches
-			aside = append(aside, found...)
+			for _, path := range found {
+				if info, err := os.Lstat(path); err == nil {
+					aside[path] = info.ModTime().UnixMilli()
+				}
+			}
 		}
-		slices.Sort(aside)
-		return slices.Compact(aside), nil
+		if len(aside) == 0 {
+			return nil, nil // an empty map would count as a change of the report
+		}
+		return aside, nil
 	})
 }
 

@@ -40,6 +40,7 @@ type inspected struct {
 	findings    []problem.Problem
 	settings    []replication.Setting
 	commitsHang bool
+	received    replication.Position
 }
 
 // addInspected completes a report. The caller holds stateMu.
@@ -51,6 +52,10 @@ func (d *database) addInspected(r *replication.Report) {
 	r.Version = d.inspected.version
 	if r.Role != replication.RoleStopped { // else they say why it does not start
 		r.Findings = d.inspected.findings
+	}
+	r.Received = replication.Position{}
+	if r.Role == replication.RoleReplica || r.Role == replication.RoleDetached {
+		r.Received = d.inspected.received
 	}
 	r.Settings = d.inspected.settings
 	r.CommitsHang = d.inspected.commitsHang && r.Role == replication.RolePrimary
@@ -64,8 +69,9 @@ type inspector struct {
 	validatedKey string               // Validation.Key of invalid
 	invalid      []problem.Problem
 	volatile     volatileWatch
-	failingSince time.Time // zero if the last inspection was complete
-	failure      error     // the first since then: a finding must not change with every attempt
+	position     replication.Position // the last Inspection.Received
+	failingSince time.Time            // zero if the last inspection was complete
+	failure      error                // the first since then: a finding must not change with every attempt
 }
 
 func (in *inspector) run(ctx context.Context) {
@@ -115,12 +121,14 @@ func (in *inspector) inspect(ctx context.Context) (result inspected, changed boo
 	err = cmp.Or(err, commitsErr)
 	in.validate(ctx, found.Validation)
 	task := in.assignment()
+	result.received = in.watchReceived(found.Received, task)
 	if task.Primary.IsZero() { // another manager may still run it
 		found.Unfit = nil
 	}
 	findings := slices.Concat(unprotected, in.invalid, found.Findings, unfitFindings(task.group, found.Unfit), in.watchFailure(err))
-	if in.lastReport().Role == replication.RolePrimary { // the replicas have the same tables
-		findings = append(findings, in.volatile.findings(ctx, server)...)
+	if in.lastReport().Role == replication.RolePrimary {
+		in.recordOrigin(ctx, in.Node)
+		findings = append(findings, in.volatile.findings(ctx, server)...) // the replicas have the same tables
 	}
 	if err != nil {
 		findings = append(findings, published.findings...)

@@ -40,6 +40,7 @@ type jobStatus struct {
 	Primary   string
 	Progress  string
 	Ended     bool
+	EndedAt   time.Time `json:",omitzero"` // zero if it was interrupted
 	Error     string
 	NeedsCopy bool
 }
@@ -51,6 +52,7 @@ type unfinishedMarker struct {
 	Aside   string           // where a copy moves the data directory's contents; the other directories get the same suffix
 	Plan    datadir.CopyPlan // of a copy
 	Filling time.Time        // since when the directory has only new data; zero: the old data is still being moved
+	Emptied bool             `json:",omitempty"` // a failed copy has removed its files, so any others are the operator's
 }
 
 func readJSON[T any](path string) (value T, err error) {
@@ -123,7 +125,8 @@ func (d *database) launchJob(ctx context.Context, role replication.Role, primary
 		return err
 	}
 	d.log.Info("fetching the primary's data for the database server", "how", role, "primary", primary.Node)
-	d.publish(task, replication.Report{Role: role, DivergedBackups: d.lastReport().DivergedBackups})
+	last := d.lastReport()
+	d.publish(task, replication.Report{Role: role, DivergedBackups: last.DivergedBackups, BackupTimes: last.BackupTimes})
 	return nil
 }
 
@@ -140,7 +143,7 @@ func (rc *reconciler) superviseJob(ctx context.Context) bool {
 			rc.killStalledJob(limited, o)
 			return true
 		}
-		rc.reapJob(o)
+		rc.reapJob(ctx, o)
 	}
 
 	u := rc.readUnfinished()
@@ -156,6 +159,8 @@ func (rc *reconciler) superviseJob(ctx context.Context) bool {
 	switch {
 	case u.Role == replication.RoleRewind:
 		rc.reportNeedsCopy("a rewind left the data unusable: %s", cmp.Or(o.Error, "interrupted"))
+	case o.Error != "" && !o.EndedAt.IsZero():
+		rc.reportFailedCopy("copying the data failed: %s", o.Error)
 	case o.Error != "":
 		rc.reportNeedsCopy("copying the data failed: %s", o.Error)
 	case rc.task.Duty != replication.Follow || err != nil:
@@ -171,7 +176,7 @@ func (rc *reconciler) superviseJob(ctx context.Context) bool {
 }
 
 // reapJob cleans up after a job that has exited, and discards what is known about the old data.
-func (rc *reconciler) reapJob(o jobStatus) {
+func (rc *reconciler) reapJob(ctx context.Context, o jobStatus) {
 	rc.jobProgress = jobProgress{}
 	if !o.Ended {
 		o.Ended = true
@@ -180,6 +185,9 @@ func (rc *reconciler) reapJob(o jobStatus) {
 	}
 	_ = os.Remove(rc.runtimeFile("job")) // on failure the next step retries
 
+	if o.Error == "" {
+		rc.recordOrigin(ctx, o.Primary)
+	}
 	rc.identity = ""
 	rc.disk.cache.Store(nil)
 	rc.asideListedAt = time.Time{}

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,12 +24,12 @@ type reconciler struct {
 	taskStart time.Time          // when the task arrived
 	backoff   time.Duration      // the last backoff after an error
 
-	engine, identity string // as last seen
-	source           string // as last seen
-	empty            bool   // as last seen
-	standalone       bool   // as last seen
-	aside            []string
-	asideListedAt    time.Time // when aside was last refreshed
+	engine, identity string           // as last seen
+	source           string           // as last seen
+	empty            bool             // as last seen
+	standalone       bool             // as last seen
+	aside            map[string]int64 // see Report.BackupTimes
+	asideListedAt    time.Time        // when aside was last refreshed
 
 	nextBoot     time.Time
 	bootBackoff  time.Duration
@@ -302,7 +304,8 @@ func (rc *reconciler) publishReport() {
 	r.Source = rc.source
 	r.Empty = rc.empty
 	r.Standalone = rc.standalone
-	r.DivergedBackups = rc.aside
+	r.DivergedBackups = slices.Sorted(maps.Keys(rc.aside))
+	r.BackupTimes = rc.aside
 	r.Switchover = rc.switchoverReport()
 	r.Error = redactPassword(rc.password(), r.Error)
 	r.Output = diag.Output(redactPassword(rc.password(), string(r.Output)))
@@ -348,10 +351,4 @@ func (rc *reconciler) backOffAfter(what string, err error) time.Duration {
 		rc.setError("%s: %v", diag.Own(what), err)
 	}
 	return rc.backoff
-}
-
-// reportNeedsCopy reports a problem that only a new copy of the data can fix.
-func (rc *reconciler) reportNeedsCopy(format string, args ...any) {
-	rc.setError(format, args...)
-	rc.report.Fix = replication.CopyCommand(rc.task.group)
 }

@@ -194,6 +194,8 @@ type State struct {
 type Inspection struct {
 	Version  string // see replication.Report
 	Findings []problem.Problem
+	// Received is the position that a read-only server would have after a forced promotion. It is unknown for a primary.
+	Received replication.Position
 	// Unfit is the result of Server.Settings, without those that an operator may well have chosen.
 	Unfit []Setting
 	// Settings are those that must agree between the servers.
@@ -250,6 +252,11 @@ var (
 	ErrRolledBack  = diag.New("the server has lost a part of its history, as after a restore")
 	ErrOverwritten = diag.Errorf("%w, and has other data in its place", ErrRolledBack)
 	ErrUnchanged   = diag.New("the data is unchanged")
+
+	// ErrOwnWrites means that a copy would displace committed writes which the primary does not have.
+	ErrOwnWrites = diag.Errorf("%w, but has writes that the primary lacks", ErrNeedsCopy)
+	// ErrUnreadable is Copy's error for data that has arrived, but that this node's server cannot use.
+	ErrUnreadable = diag.New("this node's server cannot read all tables of the copy")
 
 	ErrUnidentified = diag.New("Haven cannot identify the server")
 	// ErrWiped is Observe's error for a server process whose files have been deleted.

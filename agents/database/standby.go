@@ -276,7 +276,7 @@ func (rc *reconciler) follow(ctx context.Context) time.Duration {
 	case errors.Is(err, ErrDiverged):
 		rc.handleDivergence(limited, primary, s, err)
 	case errors.Is(err, ErrForeign), errors.Is(err, ErrNeedsCopy):
-		rc.reportNeedsCopy("%v", err)
+		rc.reportCannotFollow(err)
 	case err != nil && rc.isOverwritten(ctx):
 		rc.reportNeedsCopy("it has reconnected by itself to a primary with another history, and cannot apply what it received")
 	case err != nil:
@@ -300,6 +300,8 @@ func (rc *reconciler) confirmFollowing(ctx context.Context, s observation) time.
 		return rc.backOffAfter("not replicating from "+rc.task.Primary.String(), diag.New("no data received"))
 	}
 	rc.backoff = 0
+	rc.recordOrigin(ctx, rc.task.Primary.Node)
+	rc.forgetOldCopy()
 	limited, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	if err := rc.disk.probe(limited, rc.server(), false); err != nil && limited.Err() == nil {

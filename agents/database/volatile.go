@@ -18,8 +18,8 @@ import (
 type Volatile struct {
 	// Emptied lose all their rows when Haven restarts the server, or promotes another.
 	Emptied []string
-	// Impact is any further harm that the Emptied tables do.
-	Impact string
+	// Memory tables are emptied by a restart too. But their changes are replicated, and stop a replica that lacks the rows.
+	Memory []string
 	// NonTransactional tables are replicated, but a crash can leave them with other rows than the replicas have.
 	NonTransactional []string
 	// Fix says how to make such a table an ordinary one.
@@ -40,7 +40,7 @@ func NameTables(tables []string) string {
 // findings returns one finding for each kind of table. The names are not in its Cause, so that an acknowledgement lasts
 // while such tables come and go.
 func (v Volatile) findings() (found []problem.Problem) {
-	add := func(tables []string, headline, cause, impact string) {
+	add := func(tables []string, headline, cause string) {
 		if len(tables) == 0 {
 			return
 		}
@@ -48,15 +48,23 @@ func (v Volatile) findings() (found []problem.Problem) {
 			Code:     replication.VolatileTables,
 			Headline: headline,
 			Cause:    cause,
-			Impact:   impact,
 			Output:   diag.Output(NameTables(tables)),
 			Fix:      v.Fix,
 		})
 	}
 	add(v.Emptied, "a failover can empty some tables",
-		"these tables can lose all their rows at a failover, a move or a restart", v.Impact)
+		"these tables can lose all their rows at a failover, a move or a restart")
 	add(v.NonTransactional, "a crash can damage some tables",
-		"these tables have no transactions, so after a crash their rows can differ between the servers", "")
+		"these tables have no transactions, so after a crash their rows can differ between the servers")
+	if len(v.Memory) > 0 {
+		found = append(found, problem.Problem{
+			Code:     replication.MemoryTables,
+			Headline: "MEMORY tables endanger the replication",
+			Cause:    "a restart empties these tables, and their next change then stops the replica; a copy is refused while they exist",
+			Output:   diag.Output(NameTables(v.Memory)),
+			Fix:      v.Fix + " for " + NameTables(v.Memory),
+		})
+	}
 	return found
 }
 
@@ -102,7 +110,7 @@ func (a *Agent) EmptiedByRestart(ctx context.Context, r config.Resource) (tables
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	found, _ := blocking.Call(ctx, d.server().Volatile) // the restart is announced anyway
-	return found.Emptied, true
+	return append(found.Emptied, found.Memory...), true
 }
 
 // diagnoseServing returns the problem agents.Serving if the server is in use before Haven manages it.

@@ -62,6 +62,7 @@ func (a *Agent) RunJob(ctx context.Context, file string, log *slog.Logger) error
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.status.Ended = true
+	w.status.EndedAt = time.Now()
 	if err != nil {
 		w.status.Error = redactPassword(j.Password, err.Error())
 		w.status.NeedsCopy = errors.Is(err, ErrNeedsCopy)
@@ -236,9 +237,37 @@ func (w *worker) copy(ctx context.Context) error {
 		return nil
 	})
 	if err != nil {
+		w.markEmptied()
 		return u.explain(err)
 	}
 	return w.finish(ctx)
+}
+
+// markEmptied notes in the marker that a failed copy has left no files.
+func (w *worker) markEmptied() {
+	if u := w.readUnfinished(); u != nil && !u.Filling.IsZero() && u.Plan.RemoveContents() == nil {
+		u.Emptied = true
+		_ = w.setUnfinished(*u) // otherwise the next copy keeps the same files as this one
+	}
+}
+
+// keepCorrectedFiles takes over the kept files that an operator has replaced since a copy failed. Otherwise every further
+// copy would restore a wrong key in the data directory, and fail again.
+func (w *worker) keepCorrectedFiles(u *unfinishedMarker) error {
+	if !u.Emptied {
+		return nil
+	}
+	data := u.Plan.Directories[0].Path
+	for i, old := range u.Plan.Keep {
+		found, err := u.Plan.ReadKept(data, []string{filepath.Join(data, old.Name)})
+		if err != nil {
+			return err
+		}
+		if at := slices.IndexFunc(found, func(f datadir.KeptFile) bool { return f.Name == old.Name }); at >= 0 {
+			u.Plan.Keep[i] = found[at]
+		}
+	}
+	return w.setUnfinished(*u)
 }
 
 // retry repeats a step of a copy that fails at once, each time with the primary's next address.
@@ -246,7 +275,7 @@ func (w *worker) retry(ctx context.Context, step func() error) error {
 	for attempt := 1; ; attempt++ {
 		began := time.Now()
 		err := step()
-		if err == nil || attempt == maxCopyAttempts || time.Since(began) > connectTimeout {
+		if err == nil || errors.Is(err, ErrUnreadable) || attempt == maxCopyAttempts || time.Since(began) > connectTimeout {
 			return err
 		}
 		if process.Pause(ctx, queryTimeout) != nil {
@@ -277,6 +306,9 @@ func (w *worker) discardInterruptedCopy(ctx context.Context) (*unfinishedMarker,
 		return nil, nil
 	}
 	if err := w.stopServer(ctx); err != nil {
+		return nil, err
+	}
+	if err := w.keepCorrectedFiles(u); err != nil {
 		return nil, err
 	}
 	return u, w.clearDirectories(ctx, *u)

@@ -43,16 +43,21 @@ type DatabaseServer struct {
 	// that it has not applied, in milliseconds, rounded down to seconds.
 	Connected bool  `json:"connected,omitempty"`
 	Lag       int64 `json:"lag_ms,omitempty"`
+	// Position is how much of the last primary's history the server has, counted in PositionUnit. Both are set only while
+	// there is no primary, and PositionUnit is empty if the position is unknown.
+	Position     uint64           `json:"position,omitempty"`
+	PositionUnit replication.Unit `json:"position_unit,omitempty"`
 	// Foreign means that it holds another database than the one that the primary had last.
 	Foreign bool `json:"foreign,omitempty"`
 	// These are as in replication.Report.
-	Empty           bool     `json:"empty,omitempty"`
-	Error           string   `json:"error,omitempty"`
-	Output          Output   `json:"output,omitempty"`
-	Fix             string   `json:"fix,omitempty"`
-	Progress        string   `json:"progress,omitempty"`
-	DivergedBackups []string `json:"diverged_backups,omitempty"`
-	Version         string   `json:"version,omitempty"`
+	Empty           bool             `json:"empty,omitempty"`
+	Error           string           `json:"error,omitempty"`
+	Output          Output           `json:"output,omitempty"`
+	Fix             string           `json:"fix,omitempty"`
+	Progress        string           `json:"progress,omitempty"`
+	DivergedBackups []string         `json:"diverged_backups,omitempty"`
+	BackupTimes     map[string]int64 `json:"backup_times,omitempty"`
+	Version         string           `json:"version,omitempty"`
 	// Findings include those of the comparison with the primary. The most serious comes first.
 	Findings []problem.Problem `json:"findings,omitempty"`
 }

@@ -43,6 +43,11 @@ var VolatileTables = problem.Declare("database-volatile-tables", problem.Kind{
 	Hold:    time.Hour,
 })
 
+// MemoryTables is a finding of the primary. Unlike VolatileTables, it does harm even if the rows are expendable.
+var MemoryTables = problem.Declare("database-memory-tables", problem.Kind{
+	Meaning: "A database has MEMORY tables, which stop a restarted replica and prevent a copy.",
+})
+
 // ConfigurationError is the Headline of an error in a server's configuration files.
 const ConfigurationError = "the server's configuration has an error"
 

@@ -40,6 +40,8 @@ type Task struct {
 	Primary Machine
 	// Identity is the Report.Identity of the primary; empty if it is not known yet.
 	Identity string
+	// PromotedAt is the position of Primary at its promotion. A server that has never followed Primary has no more of its history.
+	PromotedAt Position
 	// WaitFor names the replicas whose acknowledgement releases a commit: any one of them. Empty: commits do not wait.
 	WaitFor []string
 	// InSync names the replicas that together have every acknowledged write. Empty: only Primary has.
@@ -99,12 +101,15 @@ type Report struct {
 	RolledBack bool `json:"rb,omitempty"`
 	// Position is set only under Detach, and only if the server could be promoted.
 	Position Position `json:"p,omitzero"`
+	// Received is how much of the last primary's history a read-only server has, under any duty. It is set only while
+	// it does not grow, and may be a few seconds old. It ranks the servers for a forced move, and no election uses it.
+	Received Position `json:"rc,omitzero"`
 	// Replicas is set only under Lead. It has the replicas that are connected, in the order of the group's nodes.
 	Replicas []Replica `json:"s,omitempty"`
 	// Switchover is set only under Lead, and only if the task has a Successor.
 	Switchover Switchover `json:"w,omitzero"`
-	// Error says why the server cannot do its duty, or could not be promoted. Fix is a command
-	// that fixes it on this node; empty if none is known, or if the problem is transient.
+	// Error says why the server cannot do its duty, or could not be promoted. Fix says what
+	// to run or do on this node; empty if none is known, or if the problem is transient.
 	Error  string      `json:"t,omitempty"`
 	Fix    string      `json:"m,omitempty"`
 	Output diag.Output `json:"o,omitempty"` // what the server has said about Error
@@ -112,6 +117,8 @@ type Report struct {
 	Progress string `json:"g,omitempty"`
 	// DivergedBackups lists files and directories with data that this node had and the primary has not.
 	DivergedBackups []string `json:"k,omitempty"`
+	// BackupTimes has, for each of DivergedBackups, when it was last changed, in Unix milliseconds.
+	BackupTimes map[string]int64 `json:"kt,omitempty"`
 	// Findings has at most MaxFindings entries, the most serious first.
 	Findings []problem.Problem `json:"n,omitempty"`
 	// Version is the product and its full version, such as "MariaDB 10.11.6". See Findings for it and for Settings.

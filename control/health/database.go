@@ -226,6 +226,9 @@ func replicaError(g api.GroupStatus, x api.DatabaseServer) serverFault {
 	if x.Fix == "" && x.Role == replication.RoleDetached && primaryIsUnprepared(g) {
 		f.fix = lines(runOn(g.Owner, replication.PrepareCommand(g.Name)), f.fix)
 	}
+	if first := memoryTablesFix(g); first != "" && needsCopy(g, x) {
+		f.fix = lines(first, f.fix)
+	}
 	return f
 }
 
@@ -290,7 +293,7 @@ func electionFix(s api.Status, g api.GroupStatus) string {
 	if g.Database == nil || len(g.Database.Servers) == 0 || !slices.ContainsFunc(g.Why, isDataReason) {
 		return ""
 	}
-	return cmp.Or(replacedPrimaryFix(g), stalePrimaryFix(s, g), candidateFix(s, g), anyCopyFix(g))
+	return cmp.Or(replacedPrimaryFix(s, g), stalePrimaryFix(s, g), candidateFix(s, g), anyCopyFix(s, g))
 }
 
 // lacksWrites reports whether a node's server may be missing acknowledged writes.
@@ -308,33 +311,32 @@ func holdsDatabase(x api.DatabaseServer) bool { return !x.Empty && !x.Foreign }
 
 // replacedPrimaryFix returns the fix if the last primary now has an empty or another database, or else "". The latter
 // is what a major upgrade leaves, or a dump that was loaded into a new server.
-func replacedPrimaryFix(g api.GroupStatus) string {
+func replacedPrimaryFix(s api.Status, g api.GroupStatus) string {
 	i := slices.IndexFunc(g.Database.Servers, func(x api.DatabaseServer) bool { return x.Node == g.Database.Primary })
 	if i < 0 || !refusedForData(g, g.Database.Primary) {
 		return ""
 	}
 	primary := g.Database.Servers[i]
-	other := lastResort(g)
+	hint := lastResort(s, g)
 	switch {
-	case primary.Empty && other != "":
-		return lines("restore the data on "+primary.Node, forceMoveHint(g, other))
+	case primary.Empty && hint != "":
+		return lines("restore the data on "+primary.Node, hint)
 	case primary.Empty || !primary.Foreign:
 		return ""
 	}
 	fix := fmt.Sprintf("if the new database on %[2]s is the right one, as after an upgrade: haven resource move %[1]s %[2]s --force",
 		g.Name, primary.Node)
-	if other != "" {
-		fix = lines(fix, fmt.Sprintf("or, to return to the previous database: haven resource move %s %s --force", g.Name, other))
-	}
-	return fix
+	return lines(fix, forceBestReplica(s, g, "or, to return to the previous database"))
 }
 
 // anyCopyFix returns the fix if nothing is known to be wrong with any one server.
-func anyCopyFix(g api.GroupStatus) string {
-	for _, x := range g.Database.Servers {
-		if refusedForData(g, x.Node) && holdsDatabase(x) {
-			return lines("bring the node with the newest data back online", forceMoveHint(g, x.Node))
-		}
+func anyCopyFix(s api.Status, g api.GroupStatus) string {
+	hint := lastResort(s, g)
+	if primary := g.Database.Primary; refusedForData(g, primary) && !lacksWrites(g, primary) {
+		hint = forceMoveHint(g, primary)
+	}
+	if hint != "" {
+		return lines("bring the node with the newest data back online", hint)
 	}
 	return "bring a node that has the data back online, or restore a backup"
 }
@@ -361,26 +363,10 @@ func candidateFix(s api.Status, g api.GroupStatus) string {
 		fix = "bring " + phrase.And(offline) + " back online"
 	}
 	// Before the first promotion, the configuration decides whose data counts.
-	if other := lastResort(g); fix != "" && other != "" && g.Database.Primary != "" {
-		fix = lines(fix, forceMoveHint(g, other))
+	if fix != "" && g.Database.Primary != "" {
+		fix = lines(fix, lastResort(s, g))
 	}
 	return fix
-}
-
-// lastResort returns the refused replica that probably misses the fewest writes, or "". It prefers those
-// in sync, and among them a healthy one. It never returns an empty or foreign copy.
-func lastResort(g api.GroupStatus) string {
-	var best api.DatabaseServer
-	for _, x := range g.Database.Servers {
-		if x.Node == g.Database.Primary || !refusedForData(g, x.Node) || !holdsDatabase(x) {
-			continue
-		}
-		better := x.InSync && (!best.InSync || x.Error == "")
-		if best.Node == "" || better {
-			best = x
-		}
-	}
-	return best.Node
 }
 
 // stalePrimaryFix returns the fix if the last primary is healthy but refused, while all other nodes are
@@ -408,7 +394,7 @@ func stalePrimaryFix(s api.Status, g api.GroupStatus) string {
 
 // forceMoveHint returns the last resort after a remedy: to accept the data of node.
 func forceMoveHint(g api.GroupStatus, node string) string {
-	return fmt.Sprintf("last resort, only if you accept losing the newest writes: haven resource move %s %s --force", g.Name, node)
+	return lastResortCondition + ": " + forceCommand(g, node)
 }
 
 func refusedForData(g api.GroupStatus, node string) bool {

@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"haven/cluster/api"
 	"haven/cluster/replication"
@@ -38,9 +39,21 @@ func findingProblems(g api.GroupStatus, x api.DatabaseServer) (problems []proble
 	return problems
 }
 
-// needsCopy reports whether the remedy for a server is a new copy of the data.
+// needsCopy reports whether the remedy for a server includes a new copy of the data.
 func needsCopy(g api.GroupStatus, x api.DatabaseServer) bool {
-	return x.Fix == replication.CopyCommand(g.Name)
+	return strings.Contains(x.Fix, replication.CopyCommand(g.Name))
+}
+
+// memoryTablesFix returns the fix for the tables because of which a copy would be refused, or "".
+func memoryTablesFix(g api.GroupStatus) string {
+	for _, x := range g.Database.Servers {
+		for _, f := range x.Findings {
+			if f.Code == replication.MemoryTables {
+				return runOn(x.Node, f.Fix)
+			}
+		}
+	}
+	return ""
 }
 
 // primaryIsUnprepared reports whether the primary lacks settings without which a replica may be unable to follow it.
@@ -81,7 +94,9 @@ func findingFix(g api.GroupStatus) string {
 // hasVolatileTables reports whether some tables are outside the promise of a failover.
 func (d Database) hasVolatileTables() bool {
 	return slices.ContainsFunc(d.Servers, func(x Server) bool {
-		return slices.ContainsFunc(x.Findings, func(f problem.Problem) bool { return f.Code == replication.VolatileTables })
+		return slices.ContainsFunc(x.Findings, func(f problem.Problem) bool {
+			return f.Code == replication.VolatileTables || f.Code == replication.MemoryTables
+		})
 	})
 }
 

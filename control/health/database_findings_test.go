@@ -119,6 +119,7 @@ func TestTheFixThatLosesNothingComesFirst(t *testing.T) {
 				x.Nodes[0].State = api.NodeLeft
 				x.drop(x.n2)
 				x.n3.InSync = inSync
+				x.n2.PositionUnit, x.n3.PositionUnit = replication.Bytes, replication.Bytes
 				x.against("n3", code)
 			})
 			first, rest, _ := strings.Cut(health.Assess(x.Status, nil).Problems[0].Fix, "\n")

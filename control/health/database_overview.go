@@ -50,6 +50,11 @@ func DatabaseOf(s api.Status, g api.GroupStatus) Database {
 		if isReplica || x.Progress != "" {
 			row.Sync = d.sync(x)
 		}
+		if isReplica && holdsDatabase(x) {
+			if distance := describeDistance(x, rankReplicas(g)[0]); distance != "" {
+				row.Sync += ", " + distance
+			}
+		}
 		if x.Node != g.Owner {
 			row.WhyNot = promotionObstacle(s, g, x)
 			row.CanTakeOver = row.WhyNot == ""

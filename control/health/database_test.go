@@ -61,6 +61,8 @@ func replacedN1(x *trio) {
 
 func withoutPrimary(x *trio) {
 	x.g.State, x.g.Owner, x.g.Database.Exposure = api.GroupWaiting, "", ""
+	x.n2.Position, x.n2.PositionUnit = 10, replication.Transactions
+	x.n3.Position, x.n3.PositionUnit = 10, replication.Transactions
 	x.drop(x.n2)
 	x.drop(x.n3)
 }
@@ -131,7 +133,9 @@ func TestDatabase(t *testing.T) {
 			down + "restore the data on n1" + force + "n3 --force", "failed"},
 		"only empty replicas are left": {newTrio(withoutPrimary, func(x *trio) { x.n2.Empty, x.n3.Empty, x.Nodes[0].State = true, true, api.NodeLeft }),
 			"CRIT db is DOWN: n2 is older; n3 is older | bring n1 back online", "failed"},
-		"the primary's machine is replaced": {newTrio(withoutPrimary, func(x *trio) { x.n2.Empty, x.g.Database.Primary = true, "the old n1" }),
+		"the primary's machine is replaced": {newTrio(withoutPrimary, func(x *trio) {
+			x.n1.Empty, x.n2.Empty, x.g.Database.Primary = true, true, "the old n1"
+		}),
 			"CRIT db is DOWN: n2 is older; n3 is older | bring the node with the newest data back online" + force + "n3 --force", "failed"},
 		"never started": {newTrio(withoutPrimary, func(x *trio) { x.g.Database.Primary = ""; x.against("n1", placement.ReasonOlder) }),
 			"CRIT db is DOWN: n2 is older; n3 is older; n1 is older | on n1: " + log + "n1", "failed"},
@@ -150,6 +154,29 @@ func TestDatabase(t *testing.T) {
 		v := goal.New(api.Order{Verb: api.OrderMove, Group: "db", Node: "n1"}, api.OrderResult{Index: 50}).Evaluate(c.status.Status)
 		if (c.wait == "pending") == v.Final || (c.wait == "failed") == (v.Code == api.CodeOK) {
 			t.Errorf("%s: the wait is not %s: %+v", name, c.wait, v)
+		}
+	}
+}
+
+func TestTheLastResortNamesTheMostAdvancedReplica(t *testing.T) {
+	const toN3 = "haven resource move db n3 --force; n2 is 5 transactions behind n3"
+	unknown := func(x *trio) { x.n3.Position, x.n3.PositionUnit = 0, "" }
+	for name, c := range map[string]struct {
+		change func(*trio)
+		want   string
+	}{
+		"ahead":         {func(*trio) {}, "writes: " + toN3},
+		"banned":        {func(x *trio) { x.g.Why[1].Code = placement.ReasonBanned }, "haven resource clear db n3, then " + toN3},
+		"in standby":    {func(x *trio) { x.g.Why[1].Code = placement.ReasonStandby }, "haven node online n3, then " + toN3},
+		"failed":        {func(x *trio) { x.g.Failures = []api.Failure{{Node: "n3", Fatal: true}} }, "the failed start on n3, then " + toN3},
+		"foreign":       {func(x *trio) { x.n3.Foreign = true }, "move db n2 --force"},
+		"not known yet": {unknown, "as soon as it knows the position of n3"},
+		"stopped": {func(x *trio) { unknown(x); x.n3.Role = replication.RoleStopped },
+			"n2 --force; the position of n3 is unknown, so it may have more than n2"},
+	} {
+		x := newTrio(withoutPrimary, func(x *trio) { x.Nodes[0].State, x.n3.Position = api.NodeLeft, 15 }, c.change)
+		if fix := oneLine(health.Assess(x.Status, nil).Problems[0].Fix); !strings.HasSuffix(fix, c.want) {
+			t.Errorf("%s: the fix is %q, want it to end with %q", name, fix, c.want)
 		}
 	}
 }
@@ -199,6 +226,10 @@ func TestDatabaseEvents(t *testing.T) {
 		{60, newTrio(moved, aside), "kept-aside n3"},
 		{70, newTrio(moved), ""},
 		{80, newTrio(moved, aside), ""},
+		{90, newTrio(moved, func(x *trio) {
+			x.n1.DivergedBackups = []string{"/before-the-boot", "/new"}
+			x.n1.BackupTimes = map[string]int64{"/before-the-boot": -1000, "/new": 85_000}
+		}), "kept-aside n1"},
 	} {
 		var got []string
 		for _, n := range events.Observe(&c.status.Status, time.Unix(c.second, 0), time.Minute) {

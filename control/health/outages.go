@@ -35,7 +35,8 @@ type availability struct {
 	// served has the resources that it had when it last ran completely.
 	served []api.ResourceStatus
 
-	primary string // of its database
+	firstSeen int64  // in Unix milliseconds
+	primary   string // of its database
 	// keptAside has what was reported, by node and path; nil: no database has been seen. An offline node lists
 	// nothing, so entries are never removed.
 	keptAside map[string]bool
@@ -54,7 +55,7 @@ func (o *Outages) Observe(s *api.Status, now time.Time, tolerated time.Duration)
 		g := &s.Groups[i]
 		x := o.groups[g.Name]
 		if x == nil {
-			x = new(availability)
+			x = &availability{firstSeen: now.UnixMilli()}
 			o.groups[g.Name] = x
 		}
 		x.round = o.round
@@ -158,6 +159,9 @@ func (x *availability) observeDatabase(g *api.GroupStatus, now int64) (notices [
 				continue
 			}
 			x.keptAside[key] = true
+			if changed, known := server.BackupTimes[path]; known && changed < x.firstSeen {
+				continue // it was reported before this daemon started, and the status still lists it
+			}
 			notices = append(notices, api.Notice{Timestamp: now, Level: api.LevelWarn, Kind: api.NoticeKeptAside, Group: g.Name, Node: server.Node,
 				Text: fmt.Sprintf("%s has moved its old data of %s aside to %s; it may contain writes that the primary is missing, "+
 					"so check it before you delete it", server.Node, g.Name, path)})

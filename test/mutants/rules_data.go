@@ -455,6 +455,18 @@ var dataMutants = []mutant{
 		new: "unrelated := false",
 	},
 	{
+		rule:   "a forced move without a node chooses the most advanced replica",
+		script: "story-database-last-resort", file: "internal/coordinator/orders.go",
+		old: "c.databases().MostAdvancedFirst(g)",
+		new: "g.Spec.Nodes",
+	},
+	{
+		rule:   "a replica that a forced move has passed over is not rewound",
+		script: "story-database-forced-past-a-replica", file: "internal/state/promotion.go",
+		old: "return slices.DeleteFunc(g.OtherNodes(node), d.Primary.Is)",
+		new: "return nil",
+	},
+	{
 		rule:   "a server that has never followed is not rewound",
 		script: "story-database-clones", file: "internal/state/promotion.go",
 		old: "return g.OtherNodes(node) // a clone has",

@@ -110,7 +110,7 @@ func (s *server) reconcile() {
 func sameReport(a, b replication.Report) bool {
 	sameState := a.Index == b.Index && a.Role == b.Role && a.Error == b.Error && a.Empty == b.Empty && a.RolledBack == b.RolledBack
 	sameData := a.Identity == b.Identity && a.Position == b.Position && len(a.DivergedBackups) == len(b.DivergedBackups)
-	samePast := a.Unpromoted == b.Unpromoted && a.Standalone == b.Standalone
+	samePast := a.Unpromoted == b.Unpromoted && a.Standalone == b.Standalone && a.Received == b.Received
 	return sameState && sameData && samePast && a.Switchover == b.Switchover && slices.Equal(a.Replicas, b.Replicas)
 }
 
@@ -269,6 +269,7 @@ func (s *server) report() replication.Report {
 	if s.keptAside > 0 {
 		r.DivergedBackups = []string{"/var/lib/aside"}
 	}
+	r.Received = s.received()
 	r.Error, r.Fix = s.trouble(lostData)
 	detached := r.Role == replication.RoleDetached || r.Role == replication.RoleStarting
 	if r.Error == "" && a.done.Duty == replication.Detach && detached {
@@ -281,6 +282,14 @@ func (s *server) report() replication.Report {
 		r.Index = 0
 	}
 	return r
+}
+
+// received returns Report.Received.
+func (s *server) received() replication.Position {
+	if s.role() != replication.RoleDetached {
+		return replication.Position{}
+	}
+	return replication.Position{Known: true, Offset: s.history.position(), Unit: replication.Transactions}
 }
 
 // trouble returns Report.Error and Report.Fix.

@@ -53,7 +53,8 @@ func (o *issuedOrder) succeeded() bool { return o.answered && o.result.Code == a
 // out may still have been stored.
 func (o *issuedOrder) mayForceMoveTo(n *node) bool {
 	refused := o.answered && o.result.Code != api.CodeOK && o.result.Code != api.CodeNoQuorum
-	return o.order.IsForcedMove() && o.order.Node == n.name && !refused
+	isTarget := o.order.Node == n.name || o.order.Node == "" // without a node, the cluster chooses
+	return o.order.IsForcedMove() && isTarget && !refused
 }
 
 // durable reports whether the order is durable: stored by a majority, or by a lone

@@ -1,10 +1,12 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"haven/agents/database"
@@ -76,9 +78,13 @@ func (s *server) start(ctx context.Context, o *options, as login, flags ...strin
 	return connectErr
 }
 
-// startTruncating starts the server in the replica role. It keeps a copy of each binary log that the recovery
-// truncates.
+// startTruncating starts the server in the replica role. On a former primary it keeps a copy of each binary log that the
+// recovery truncates. A replica loses only what it was applying, and fetches that again.
 func (s *server) startTruncating(ctx context.Context, o *options, logs, flags []string) error {
+	flags = append(flags, "--init-rpl-role=SLAVE", "--rpl-semi-sync-slave-enabled=1")
+	if o.wasReplica() {
+		return s.start(ctx, o, o.login, flags...)
+	}
 	return datadir.WithAside(o.dataDir(), func(aside string) error {
 		for _, log := range logs {
 			saved := filepath.Join(aside, filepath.Base(log))
@@ -94,8 +100,14 @@ func (s *server) startTruncating(ctx context.Context, o *options, logs, flags []
 				return err
 			}
 		}
-		return s.start(ctx, o, o.login, append(flags, "--init-rpl-role=SLAVE", "--rpl-semi-sync-slave-enabled=1")...)
+		return s.start(ctx, o, o.login, flags...)
 	})
+}
+
+// wasReplica reports whether Haven has made a stopped MariaDB server replicate. A promotion removes the file that says so.
+func (o *options) wasReplica() bool {
+	info, _ := datadir.ReadFile(o.inDataDir(cmp.Or(o.get("master_info_file"), "master.info"))) // in doubt, the logs are kept
+	return slices.ContainsFunc(strings.Fields(string(info)), isHavenAccount)
 }
 
 func copyFile(to, from string) (int64, error) {

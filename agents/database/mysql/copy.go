@@ -44,7 +44,11 @@ func (s *server) Copy(ctx context.Context, primary database.Peer, plan datadir.C
 	if o.maria {
 		fill = c.restoreBackup
 	}
-	if err := fill(ctx); err != nil {
+	err = fill(ctx)
+	if err == nil {
+		err = c.openTables(ctx)
+	}
+	if err != nil {
 		return errors.Join(err, s.Service.Kill(context.WithoutCancel(ctx)))
 	}
 	progress("stopping the server", 0, 0)

@@ -161,13 +161,41 @@ func TestACopyHasTheFormatOfThePrimarysFiles(t *testing.T) {
 	n2.ExpectRows(1)
 }
 
-func TestAnEmptyMemoryTableDoesNotBreakACopy(t *testing.T) {
+func TestAMemoryTablePreventsACopy(t *testing.T) {
 	n1, n2 := newPrimary(t, mariaDB(t))
 	sqlOn(n1, "create table app.cache (n int) engine = MEMORY")
+	refused(t, n2, n1, "app.cache (MEMORY)")
+}
+
+func TestATableThatThePrimaryCannotOpenDoesNotPreventACopy(t *testing.T) {
+	both(t, func(t *testing.T, f databasetest.Fixture) {
+		n1, n2 := newPrimary(t, f)
+		sqlOn(n1, "create table app.`odd``name?` (n int)", "create table app.gone (n int)", "alter table app.gone discard tablespace")
+		n2.Clone(n1)
+		n2.ExpectRows(1)
+
+		n1.Write(2)
+		n2.ExpectRows(1, 2)
+		found, err := n2.Inspect(t.Context())
+		if want := n2.Position(false); err != nil || found.Received != want {
+			t.Errorf("the replica has received %+v, want %+v: %v", found.Received, want, err)
+		}
+	})
+}
+
+func TestTheFilesShowWhetherAServerWasAReplica(t *testing.T) {
+	n1, n2 := newPrimary(t, mariaDB(t))
 	n2.Clone(n1)
-	sqlOn(n1, "insert into app.cache values (1)")
-	joins(t, n1, n2)
-	says(n2, "select n from app.cache", "1")
+	o, err := (&server{Instance: n2.Instance}).readOptions()
+	check(t, err)
+	n2.Position(false)
+	if !o.wasReplica() {
+		t.Error("after a crash, the replica's binary log would be reported as diverged data")
+	}
+	n2.MakePrimary()
+	if o.wasReplica() {
+		t.Error("after a crash, the primary's unacknowledged commits would not be saved")
+	}
 }
 
 func refused(t *testing.T, n, primary *node, want string) {

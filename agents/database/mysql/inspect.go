@@ -30,6 +30,10 @@ func (s *server) Inspect(ctx context.Context) (result database.Inspection, err e
 		if err := c.run(ctx, "set lock_wait_timeout = 1"); err != nil {
 			return err
 		}
+		result.Received, err = s.received(ctx, c, st)
+		if err != nil {
+			return err
+		}
 		running, err := c.runningOptions(ctx, st)
 		if err != nil {
 			return err
@@ -54,6 +58,34 @@ func (s *server) Inspect(ctx context.Context) (result database.Inspection, err e
 		return err
 	})
 	return result, err
+}
+
+// received returns Inspection.Received. Writes on the replica itself do not count, because they are not the primary's.
+func (s *server) received(ctx context.Context, c *session, st status) (p replication.Position, err error) {
+	if st.role() == replication.RolePrimary {
+		return p, nil
+	}
+	h, err := c.transactions(ctx, st)
+	if err != nil {
+		return p, err
+	}
+	if !st.isApplying() && st.slave["last_sql_errno"] != "0" {
+		h.retrieved = nil // a forced promotion discards what the server cannot apply
+	}
+
+	var errant uint64
+	if c.maria && isHavenAccount(st.slave["master_user"]) {
+		replicated, err := c.column(ctx, "select @@global.gtid_slave_pos")
+		if err != nil {
+			return p, err
+		}
+		if h.executed, err = parseGTIDSet(replicated...); err != nil {
+			return p, err
+		}
+	} else if m, ok := s.readLastConnect(); ok && !c.maria && st.slave != nil {
+		errant = max(h.executed.countFrom(h.self), m.OwnTransactions) - m.OwnTransactions
+	}
+	return replication.Position{Known: true, Offset: h.received() - errant, Unit: replication.Transactions}, nil
 }
 
 // runningOptions returns the options in effect. Some filters are not variables, and appear only in a status.
@@ -269,8 +301,7 @@ func (s *server) Volatile(ctx context.Context) (database.Volatile, error) {
 			" and engine in ('MEMORY', 'MyISAM', 'Aria', 'CSV', 'ARCHIVE') order by 1")
 		for _, t := range tables {
 			if t["engine"] == "MEMORY" {
-				found.Impact = "using or converting a MEMORY table can stop a replica, which then needs a new copy"
-				found.Emptied = append(found.Emptied, t["name"])
+				found.Memory = append(found.Memory, t["name"])
 			} else {
 				found.NonTransactional = append(found.NonTransactional, t["name"])
 			}

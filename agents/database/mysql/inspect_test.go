@@ -41,7 +41,7 @@ func TestInspect(t *testing.T) {
 	sqlOn(n, "create table app.text (n int not null) engine = CSV")
 	n.Until("the volatile tables", func(ctx context.Context) error {
 		found, err := n.Volatile(ctx)
-		if err == nil && fmt.Sprint(found.Emptied, found.NonTransactional) != "[app.cache] [app.old app.text]" {
+		if err == nil && fmt.Sprint(found.Memory, found.NonTransactional) != "[app.cache] [app.old app.text]" {
 			return fmt.Errorf("%v", found)
 		}
 		return err

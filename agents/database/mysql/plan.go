@@ -212,10 +212,13 @@ func (s *server) checkSource(ctx context.Context, o *options, remote *session, f
 			return err
 		}
 	}
-	if o.maria {
-		return s.fetch(ctx, from, backupstream.Check, io.Discard)
+	if !o.maria {
+		return checkDonor(ctx, remote, from)
 	}
-	return checkDonor(ctx, remote, from)
+	if err := remote.refuseMemoryTables(ctx); err != nil {
+		return err
+	}
+	return s.fetch(ctx, from, backupstream.Check, io.Discard)
 }
 
 // releaseOf returns the numbers of a version, such as 10.11.6.

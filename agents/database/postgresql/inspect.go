@@ -26,8 +26,11 @@ func (s *server) Inspect(ctx context.Context) (result database.Inspection, err e
 	}
 	defer c.close()
 	result, err = s.inspectSettings(ctx, c)
+	if st, err := c.standbyStatus(ctx); err == nil { // inspectReplay reports the error
+		result.Received = st.position()
+	}
 	checks := []check{
-		s.inspectCommitOverrides, s.inspectStandbyNames, inspectLibraries, inspectTLSFiles,
+		s.inspectCommitOverrides, s.inspectStandbyNames, inspectLibraries, s.extensions.inspect, inspectTLSFiles,
 		inspectArchiver, s.inspectArchiveGap, s.inspectSlots, s.inspectFailoverSlots, inspectReplay,
 	}
 	for _, inspect := range checks {

@@ -25,6 +25,7 @@ var Dialect = database.Dialect{
 
 type server struct {
 	database.Instance
+	extensions extensionWatch
 	// port is that of the running server, or else the last configured one. It is remembered because a copy removes
 	// settings that are in the data directory.
 	port  atomic.Uint32

@@ -32,6 +32,11 @@ type standbyStatus struct {
 	hasTarget bool // it was started with a recovery target
 }
 
+// position returns the end of the standby's WAL, as far as the standby has found it.
+func (st standbyStatus) position() replication.Position {
+	return replication.Position{Known: true, Offset: max(st.received, st.replayed), Unit: replication.Bytes}
+}
+
 var errPrimary = diag.New("PostgreSQL is a primary, or is becoming one")
 
 func (c *session) standbyStatus(ctx context.Context) (standbyStatus, error) {
@@ -83,7 +88,7 @@ func (s *server) Detach(ctx context.Context, wasPrimary bool) (replication.Posit
 	if err != nil {
 		return replication.Position{}, err
 	}
-	return replication.Position{Known: true, Offset: max(st.received, st.replayed), Unit: replication.Bytes}, nil
+	return st.position(), nil
 }
 
 // detach stops the replication of a standby, and then waits up to stepTimeout until replayedEnough returns true.

@@ -287,7 +287,7 @@ func (c *Coordinator) checkMove(o *api.Order) *api.OrderResult {
 	}
 
 	var reasons []api.Reason
-	for _, node := range g.Spec.Nodes {
+	for _, node := range c.databases().MostAdvancedFirst(g) {
 		isTarget := node == o.Node || o.Node == "" && node != g.Owner
 		if !isTarget {
 			continue

@@ -302,6 +302,15 @@ func (db Rules) DataLossOfMove(g *state.Group, node string) string {
 	if !g.HasDatabase() || node == "" || node == g.Owner {
 		return ""
 	}
+	loss := db.describeLoss(g, node)
+	if distance := db.describeDistance(g, node); loss != "" && distance != "" {
+		loss += "; " + distance + ", which would lose less"
+	}
+	return loss
+}
+
+// describeLoss returns what a node's server lacks of the last primary's data, or "".
+func (db Rules) describeLoss(g *state.Group, node string) string {
 	d := db.State.DatabaseOf(g)
 	b := db.ballot(g)
 	r := db.Nodes.Report(g, node)

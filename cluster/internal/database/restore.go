@@ -73,7 +73,7 @@ func (db Rules) stillUnverified(g *state.Group) []string {
 }
 
 // forceHint returns the command that accepts a node's data, for the end of a reason. It is empty for a copy that an
-// operator cannot want.
+// operator cannot want. If another replica has more, it says that instead.
 func (db Rules) forceHint(g *state.Group, node string) string {
 	d := db.State.DatabaseOf(g)
 	r := db.Nodes.Report(g, node)
@@ -85,6 +85,9 @@ func (db Rules) forceHint(g *state.Group, node string) string {
 		return " (" + command + " accepts the new database)"
 	case r.IsForeign(d.Identity):
 		return ""
+	}
+	if distance := db.describeDistance(g, node); distance != "" {
+		return " (" + distance + ")"
 	}
 	return " (" + command + ", only if the newer data is permanently lost)"
 }

@@ -105,6 +105,7 @@ func (ln *Node) taskOf(lg *localGroup, g *state.Group, res config.Resource) (t r
 
 	t = replication.Task{Primary: d.Primary, Identity: d.Identity, WaitFor: d.WaitFor, InSync: d.InSync}
 	t.MayBeRestored = d.MayBeRestored
+	t.PromotedAt = d.Position
 	t.Unconfirmed = d.Unconfirmed
 	t.Forced = d.Forced
 	// A replica may see a restore before the log does. No failover has made it diverge while it is in sync, or while the

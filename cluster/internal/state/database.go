@@ -43,7 +43,7 @@ type Database struct {
 	// It lasts until the primary accepts writes again.
 	MayBeRestored bool `json:"may_be_restored,omitempty"`
 	// Unverified lists the nodes that have not followed a primary since then, or ever. They may have acknowledged writes
-	// that the restore has undone, or that they took before Haven, so they are not rewound.
+	// that the restore or a forced move has undone, or that they took before Haven, so they are not rewound.
 	Unverified []string `json:"unverified,omitempty"`
 	// MayHaveDiverged lists the nodes that may have written in another lineage, unknown to this log.
 	MayHaveDiverged []replication.Machine `json:"doubted,omitempty"`

@@ -46,7 +46,10 @@ func databaseStatus(st *state.State, g *state.Group, reports map[string]protocol
 		server := api.DatabaseServer{
 			Node: n, Role: r.Role, InSync: inSync && !d.MayBeRestored, Empty: r.Empty, Foreign: r.IsForeign(d.Identity),
 			Error: r.Error, Output: r.Output, Fix: r.Fix, Progress: r.Progress, DivergedBackups: r.DivergedBackups,
-			Version: r.Version, Findings: findings[n],
+			BackupTimes: r.BackupTimes, Version: r.Version, Findings: findings[n],
+		}
+		if !leads {
+			server.Position, server.PositionUnit = r.Received.Offset, r.Received.Unit
 		}
 		i := slices.IndexFunc(primary.Replicas, func(x replication.Replica) bool { return x.Node == n })
 		if leads && i >= 0 {

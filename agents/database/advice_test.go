@@ -1,0 +1,83 @@
+package database
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"haven/cluster/replication"
+)
+
+// advises lets Follow return an error, and checks how the fix then begins.
+func (f *fake) advises(follow error, want string) {
+	f.t.Helper()
+	f.set(func() { f.errs["Follow"] = follow })
+	f.pass(time.Minute)
+	if r := f.report(); !strings.HasPrefix(r.Fix, want) {
+		f.t.Errorf("the fix for %q is %q, want %q", r.Error, r.Fix, want)
+	}
+}
+
+func TestACopyThatHasNotHelpedIsNotSimplyAdvisedAgain(t *testing.T) {
+	play(t, replication.RoleReplica, func(f *fake) {
+		f.assign(followN2)
+		f.advises(ErrOwnWrites, "dump the rows")
+		f.advises(ErrNeedsCopy, "haven database copy db")
+
+		f.set(func() { f.errs["PlanCopy"] = errors.New("another version") })
+		f.beginCopy()
+		f.work(nil)
+		f.advises(ErrNeedsCopy, "correct what made the last copy fail")
+		if r := f.report(); !strings.Contains(r.Error+string(r.Output), "another version") {
+			f.t.Errorf("the report lacks the refusal: %+v", r)
+		}
+
+		f.set(func() { f.errs["PlanCopy"] = nil })
+		f.beginCopy()
+		f.work(func() error { return nil })
+		f.advises(ErrNeedsCopy, "find and correct the cause")
+
+		f.advises(nil, "")
+		f.pass(copyProbation)
+		f.advises(ErrNeedsCopy, "haven database copy db")
+	})
+}
+
+func TestTheNextCopyKeepsACorrectedKey(t *testing.T) {
+	play(t, replication.RoleReplica, func(f *fake) {
+		key := filepath.Join(f.dirs[0], "tls", "key")
+		copyWith := func(content string, result error) {
+			if err := errors.Join(os.Mkdir(filepath.Dir(key), 0o700), os.WriteFile(key, []byte(content), 0o600)); err != nil {
+				f.t.Fatal(err)
+			}
+			f.beginCopy()
+			f.work(func() error { return result })
+		}
+		f.assign(followN2)
+		copyWith("wrong", ErrUnreadable)
+		f.advises(nil, "correct what made the last copy fail")
+		copyWith("right", nil)
+		if got, err := os.ReadFile(key); string(got) != "right" {
+			f.t.Errorf("the key is %q: %v", got, err)
+		}
+	})
+}
+
+func TestOnlyTheLastPrimarysHistoryCountsAsReceived(t *testing.T) {
+	play(t, replication.RoleReplica, func(f *fake) {
+		f.set(func() { f.inspection.Received = replication.Position{Known: true, Offset: 90} })
+		task := followN2
+		task.PromotedAt = replication.Position{Known: true, Offset: 50}
+		for _, want := range []uint64{90, 50} {
+			f.assign(task)
+			f.pass(time.Minute)
+			if got := f.report().Received.Offset; got != want {
+				f.t.Errorf("with the primary on %s it reports %d, want %d", task.Primary, got, want)
+			}
+			task.Primary = replication.On("n3") // which it cannot follow
+		}
+	})
+}
