@@ -16,6 +16,7 @@ var promotionFaults = []fault{
 	{"standby-replica", unplanned, func(t *faultRun) {
 		t.failWithExcludedReplica("haven node standby "+t.replicas[0], "haven node online "+t.replicas[0])
 	}},
+	{"last-resort", unplanned, (*faultRun).failWhileAlone},
 }
 
 // adviceDuration is how long the operator follows the status before the old primary returns.
@@ -73,6 +74,7 @@ func (t *faultRun) failWithExcludedReplica(exclude, include string) {
 	t.wait(time.Second)
 	t.powerOffUntilRepair(t.oldPrimary)
 	t.allowFailover(adviceDuration)
+	t.followLastResort()
 }
 
 // groupStatus returns the database's group as a node sees it, or false if its daemon does not answer.

@@ -122,7 +122,7 @@ func (h *haven) healthyPrimary(ctx context.Context) (p primary, err error) {
 }
 
 // applyFixes follows the first line after each "fix:", even with --force. No fault destroys the last copy of a row, so a
-// lossless way always exists, and the audit finds advice that does not put it first.
+// lossless way always exists, and the audit finds advice that does not put it first. See followLastResort for the last line.
 func (h *haven) applyFixes(ctx context.Context) {
 	for _, c := range h.operator.Due(h.recommendedFixes(ctx)) {
 		h.remedies = append(h.remedies, c.Kind())

@@ -38,6 +38,13 @@ func (l *ledger) add(w write) time.Time {
 	return w.acknowledged
 }
 
+// forget removes the writes whose loss the operator has accepted.
+func (l *ledger) forget(lost []write) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.writes = slices.DeleteFunc(slices.Clone(l.writes), func(w write) bool { return slices.Contains(lost, w) })
+}
+
 // since returns the writes that were acknowledged after a time. The caller must not change them.
 func (l *ledger) since(t time.Time) []write {
 	l.mu.Lock()
