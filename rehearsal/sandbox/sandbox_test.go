@@ -364,7 +364,7 @@ func TestMemoryLimit(t *testing.T) {
 	if err != nil || available == 0 {
 		t.Fatal(available, err)
 	}
-	exceeded := memoryLimit{available: 1 << 60, limit: 1 << 20}
+	exceeded := memoryShare{budget: &machineMemory, available: 1 << 60, limit: 1 << 20}
 	if err := exceeded.watch(t.Context()); err == nil {
 		t.Error("the loss of memory was not noticed")
 	}
