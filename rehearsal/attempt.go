@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"haven/agents"
@@ -44,6 +45,7 @@ type attempt struct {
 	waits    waits
 
 	// These describe the sandbox before the start.
+	began         time.Time
 	idleBefore    time.Duration
 	networkBefore uint64
 	portsBefore   int
@@ -54,7 +56,7 @@ type attempt struct {
 func (g *groupRun) newAttempt(index int) *attempt {
 	a := &attempt{
 		group: g, index: index, resource: g.plan.Resources[index], waits: standbyWaits,
-		idleBefore: g.idle.now(), networkBefore: sandbox.NetworkAttempts(), portsBefore: len(openPorts()),
+		began: time.Now(), idleBefore: g.idle.now(), networkBefore: sandbox.NetworkAttempts(), portsBefore: len(openPorts()),
 	}
 	if g.plan.Control {
 		a.waits = controlWaits
@@ -77,16 +79,15 @@ func (a *attempt) waitsInVain() bool {
 
 // run starts the resource, and watches it until it has passed its check and has settled.
 func (a *attempt) run() *api.RehearsalFailure {
-	began := time.Now()
 	failure := a.start()
 	if failure == nil {
 		timeout := a.resource.StartTimeout
 		if !a.resource.OwnStartTimeout {
-			timeout -= time.Since(began)
+			timeout -= time.Since(a.began)
 		}
 		failure = a.awaitCheck(timeout)
 	}
-	a.group.report.Took += time.Since(began)
+	a.group.report.Took += time.Since(a.began)
 	if a.resource.Provides == config.ProvidesNothing {
 		return failure
 	}
@@ -256,7 +257,23 @@ func (a *attempt) fail(action api.Action, progress api.Progress, m diag.Message)
 	default:
 		failure.Network = api.NetworkTried
 	}
+	if progress == api.ProgressExited || progress == api.ProgressNotExecuted {
+		failure.Output = withJournal(failure.Output, sandbox.LastMessages(a.began))
+	}
 	return failure
+}
+
+// withJournal adds the last lines of the journal to an agent's output, unless the agent has quoted them. An agent does not
+// wait for journald, which would delay a failover, and does not read the messages of a unit's dependencies.
+func withJournal(output diag.Output, lines []string) diag.Output {
+	isQuoted := func(line string) bool {
+		return strings.Contains(string(output), string(process.Output{All: line}.Tail()))
+	}
+	if len(lines) == 0 || isQuoted(lines[len(lines)-1]) {
+		return output
+	}
+	tail := process.Output{All: strings.Join(lines, "\n")}.Tail()
+	return diag.Combine("journal: "+tail, output)
 }
 
 // checkTriesNetwork reports whether the check of a service that has exited counts as an attempt to reach the network, as
