@@ -20,8 +20,8 @@ func RuntimeFiles(ctx context.Context) (paths []string, err error) {
 	t := u.session()
 	defer t.dropConnection() // no later session could reuse it
 	for _, dropIn := range dropIns {
-		if text, err := os.ReadFile(dropIn); err != nil || string(text) == keptText {
-			continue // a unit that is kept running runs on the standbys too
+		if text, err := os.ReadFile(dropIn); err != nil || !strings.Contains(string(text), serviceText) {
+			continue // a unit that retains its Restart= setting is kept running on the standbys too
 		}
 		s, err := t.inspect(ctx, strings.TrimSuffix(filepath.Base(filepath.Dir(dropIn)), ".d"))
 		if err != nil {
