@@ -20,7 +20,7 @@ import (
 var generated = strings.Fields(`
 	ssl-cert-snakeoil.* localhost.crt localhost.key ssh_host_* dropbear_*_host_key* krb5.keytab dh dh.pem dh[0-9]*.pem *dhparam*
 	rndc.key unbound_server.* unbound_control.* nsd_server.* nsd_control.* root.key kea-api-password debian.cnf slapd.d
-	/etc/varnish/secret /etc/postfix/*.proto* makedefs.out haven.exports`)
+	/etc/varnish/secret /etc/postfix/*.proto* makedefs.out haven.exports /etc/credstore.encrypted/* *.cred`)
 
 // localLines matches, by the name of a file, its lines that may differ between healthy nodes.
 var localLines = map[string]*regexp.Regexp{
@@ -128,7 +128,7 @@ func (s Set) gainsNodeLine(before, after []byte) bool {
 }
 
 // nodeCredential is the Entry.Neutral of a certificate that was issued for the node that has it, and of its key.
-const nodeCredential = "the node's own certificate or key"
+const nodeCredential = "node-credential"
 
 // credentialIn returns the public key of the first certificate or private key in a PEM file (RFC 7468), or "".
 // isNodes is true for a certificate that names this node and no other node of the group.

@@ -34,6 +34,7 @@ var readsWords = map[string]string{
 	"control/doctor/ufw.go":           "ufw",
 	"director/ipvs/module.go":         "modprobe",
 	"fencing/call.go":                 "fence agents",
+	"servicefiles/node.go":            "the labels of PEM",
 }
 
 var (

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"haven/agents/systemd"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/cmd/havend/configfile"
@@ -181,6 +182,8 @@ func (d *daemon) makeServices() {
 		Report:    d.problems.setter("files"),
 		Record:    d.reporter.journal.Append,
 		Rehearsed: d.evidence.Usage,
+		ScopeName: systemd.ScopeName,
+		HasScopes: systemd.Supervised("havend.service"),
 	})
 	d.vetter = &vet.Vetter{
 		Node:    d.self.node,

@@ -35,6 +35,9 @@ type Options struct {
 	Record   func(api.Notice) // adds to this node's history
 	// Rehearsed returns what a group has used in its newest rehearsal on this node.
 	Rehearsed func(group string) servicefiles.Usage
+	// ScopeName returns the systemd scope of a resource that is no unit. HasScopes is false if systemd does not run the daemon.
+	ScopeName func(group, resource string) string
+	HasScopes bool
 }
 
 // Service is the part of a daemon that handles the groups' files. It is safe for concurrent use.

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/agents/systemd"
 	"haven/cmd/havend/peers"
 	"haven/config"
 	"haven/internal/atomicfile"
@@ -38,9 +37,8 @@ const (
 
 // observer records which files the services that run on this node open. It is safe for concurrent use.
 type observer struct {
-	opts       Options
-	hasSystemd bool
-	watcher    *access.Watcher // only run uses it; nil until there is a service, or if the kernel refuses
+	opts    Options
+	watcher *access.Watcher // only run uses it; nil until there is a service, or if the kernel refuses
 
 	mu        sync.Mutex                 // never held during I/O
 	services  map[string]observedService // by unit, without the suffix; never modified
@@ -58,7 +56,7 @@ type observedService struct {
 func keyOf(s servicefiles.Service) string { return agents.Key(s.ID) }
 
 func newObserver(o Options) *observer {
-	return &observer{opts: o, hasSystemd: systemd.Supervised("havend.service"), used: map[string]map[string]bool{}}
+	return &observer{opts: o, used: map[string]map[string]bool{}}
 }
 
 // run observes until ctx ends. It may hang on a file system.
@@ -117,7 +115,7 @@ func (o *observer) configure(ctx context.Context, c *config.Cluster) {
 		storage = set.Storage
 		for _, s := range set.Services {
 			observed := observedService{key: keyOf(s), group: group}
-			services[withoutSuffix(systemd.ScopeName(s.ID.Group, s.ID.Name))] = observed
+			services[withoutSuffix(o.opts.ScopeName(s.ID.Group, s.ID.Name))] = observed
 			if s.Unit != "" {
 				services[withoutSuffix(s.RealUnit())] = observed
 			}
@@ -185,7 +183,7 @@ func (o *observer) machine() servicefiles.Machine {
 // unitOf returns the unit of a process, without its suffix. Without systemd, it returns the scope that the process would
 // have. It returns "" if the process has exited.
 func (o *observer) unitOf(pid int) string {
-	if o.hasSystemd {
+	if o.opts.HasScopes {
 		// The first unit counts: below it may be those of a container or of a rehearsal.
 		for name := range strings.SplitSeq(process.Cgroup(pid), "/") {
 			if suffix := path.Ext(name); suffix == ".service" || suffix == ".scope" {
@@ -200,7 +198,7 @@ func (o *observer) unitOf(pid int) string {
 		name, value, _ := strings.Cut(entry, "=")
 		variables[name] = value
 	}
-	return withoutSuffix(systemd.ScopeName(variables["HAVEN_GROUP"], variables["HAVEN_RESOURCE"]))
+	return withoutSuffix(o.opts.ScopeName(variables["HAVEN_GROUP"], variables["HAVEN_RESOURCE"]))
 }
 
 // serviceOf returns the key of the service that a process belongs to, or "". An instance such as postfix@- belongs to postfix.
