@@ -208,6 +208,12 @@ func (c *checkBuilder) useNegotiate(connect time.Duration) []string {
 		c.warn(b.placeOf("service"), fmt.Sprintf("%s=%s: Oracle is checked by connecting only: there is no free client for it", b.key, b.value),
 			"use checktype = external with a checkcommand that runs sqlplus and exits 0 if the database is healthy")
 		return nil
+	case c.service == "radius" && (b.login == "" || b.password == "" || b.secret == ""):
+		c.pool.Timeout = connect
+		c.usePing()
+		c.warn(b.place, "service radius needs login, passwd and secret; without them a server is only pinged, and stays in the pool if its daemon dies",
+			`set login = "…", passwd = "…" and secret = "…", indented below virtual=`)
+		return s.uses
 	case c.service == "none":
 		c.pool.Type = config.CheckTCP
 		c.pool.Timeout = connect
@@ -261,7 +267,9 @@ func (c *checkBuilder) setParameters() {
 	case config.CheckMySQL, config.CheckPgSQL:
 		c.setSQLParameters()
 	case config.CheckRadius:
-		c.setRadiusParameters()
+		k.Login = b.login
+		k.Password = b.password
+		k.Secret = b.secret
 	case config.CheckLDAP, config.CheckLDAPS:
 		k.Login = b.login
 		k.Password = b.password
@@ -289,18 +297,6 @@ func (c *checkBuilder) setParameters() {
 		c.warn(b.placeOf("passwd"), "passwd has no effect without login", `add login = "…"`)
 	}
 	c.setRequestAndReceive()
-}
-
-func (c *checkBuilder) setRadiusParameters() {
-	b, k := c.b, &c.pool
-	k.Login = b.login
-	k.Password = b.password
-	k.Secret = b.secret
-	for _, need := range []struct{ key, value string }{{"login", b.login}, {"passwd", b.password}, {"secret", b.secret}} {
-		if need.value == "" {
-			c.fail(b.place, fmt.Sprintf("service radius needs %s", need.key), need.key+` = "…", indented below virtual=`)
-		}
-	}
 }
 
 func (c *checkBuilder) setSQLParameters() {
@@ -339,6 +335,12 @@ func (c *checkBuilder) setRequest(k *config.HealthCheck, l *line, request string
 		c.setURL(k, l, request)
 	case config.CheckFTP:
 		k.Send = "/" + name
+	case config.CheckLDAP, config.CheckLDAPS:
+		if name != "" && !strings.Contains(name, "=") {
+			c.warnOnce(l.place, "request has no effect, because it is not the DN of an LDAP entry", `use request = "dc=example,dc=com"`)
+			name = ""
+		}
+		k.Send = name
 	case config.CheckDNS:
 		k.Send = name
 		k.Record = "A"
@@ -428,9 +430,13 @@ func (c *checkBuilder) setReceive(k *config.HealthCheck, l *line, receive string
 		c.setDNSAnswer(k, l, receive)
 		return
 	}
-	if err != nil {
-		c.fail(l.place, fmt.Sprintf("receive is a Perl regular expression that RE2 does not support: %v", err),
-			"use a simpler expression; it may match anywhere in the response, so one keyword is usually enough")
+	const fix = "use a simpler expression; it may match anywhere in the response, so one keyword is usually enough"
+	switch {
+	case err != nil && needsRequest: // version 0.3.0 loaded such a file, because it ignored receive for these services
+		k.Expect, k.Match = "", ""
+		c.warnOnce(l.place, fmt.Sprintf("receive has no effect, because RE2 does not support this Perl regular expression: %v", err), fix)
+	case err != nil:
+		c.fail(l.place, fmt.Sprintf("receive is a Perl regular expression that RE2 does not support: %v", err), fix)
 	}
 }
 
