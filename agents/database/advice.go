@@ -31,6 +31,7 @@ func (rc *reconciler) forgetOldCopy() {
 // adviseCopyAfter sets a fix that ends with a copy. first is what the operator must do before, and why is the reason.
 func (rc *reconciler) adviseCopyAfter(first, why string) {
 	rc.report.Fix = fmt.Sprintf("%s; then on %s: %s (%s)", first, rc.Node, replication.CopyCommand(rc.task.group), why)
+	rc.report.NeedsCopy = true
 }
 
 // reportNeedsCopy reports a problem that only a new copy of the data can fix, and why the last one has failed, if it has.
@@ -41,6 +42,7 @@ func (rc *reconciler) reportNeedsCopy(format string, args ...any) {
 	}
 	rc.setError(format, args...)
 	rc.report.Fix = replication.CopyCommand(rc.task.group)
+	rc.report.NeedsCopy = true
 }
 
 // reportFailedCopy reports an error that names the cause of a failed copy.
@@ -61,7 +63,7 @@ func (rc *reconciler) reportCannotFollow(err error) {
 			rc.report.Fix = dump + "; " + rc.report.Fix
 		}
 	case hasOwnWrites:
-		rc.adviseCopyAfter(dump, "it moves them aside")
+		rc.adviseCopyAfter(dump, "the copy moves those rows aside")
 	case copied && !errors.Is(err, ErrForeign):
 		rc.adviseCopyAfter("find and correct the cause of this error", "the last copy alone has not kept the replica working")
 	}

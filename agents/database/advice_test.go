@@ -19,6 +19,9 @@ func (f *fake) advises(follow error, want string) {
 	if r := f.report(); !strings.HasPrefix(r.Fix, want) {
 		f.t.Errorf("the fix for %q is %q, want %q", r.Error, r.Fix, want)
 	}
+	if r := f.report(); r.NeedsCopy != (want != "") {
+		f.t.Errorf("NeedsCopy is %v with the fix %q", r.NeedsCopy, r.Fix)
+	}
 }
 
 func TestACopyThatHasNotHelpedIsNotSimplyAdvisedAgain(t *testing.T) {
@@ -80,4 +83,31 @@ func TestOnlyTheLastPrimarysHistoryCountsAsReceived(t *testing.T) {
 			task.Primary = replication.On("n3") // which it cannot follow
 		}
 	})
+}
+
+func TestAnEarlierTermOfThePrimaryDoesNotCountAsReceived(t *testing.T) {
+	play(t, replication.RoleReplica, func(f *fake) {
+		f.set(func() { f.inspection.Received = replication.Position{Known: true, Offset: 90} })
+		task := followN2
+		task.PromotedAt = replication.Position{Known: true, Offset: 50}
+		f.assign(task)
+		f.pass(time.Minute)
+
+		task.Duty = replication.Detach
+		task.PromotedAt.Offset = 70
+		f.assign(task)
+		f.pass(time.Minute)
+		if got := f.report().Received.Offset; got != 70 {
+			f.t.Errorf("the server reports %d, want 70", got)
+		}
+	})
+}
+
+func TestOnlyTheOutputNamesVolatileTables(t *testing.T) {
+	tables := []string{"app.cards"}
+	for _, p := range (Volatile{Emptied: tables, Memory: tables, NonTransactional: tables}).findings() {
+		if strings.Contains(p.Headline+p.Cause+p.Fix, "app.cards") || p.Output != "app.cards" {
+			t.Errorf("%+v", p)
+		}
+	}
 }

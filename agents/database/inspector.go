@@ -127,7 +127,7 @@ func (in *inspector) inspect(ctx context.Context) (result inspected, changed boo
 	}
 	findings := slices.Concat(unprotected, in.invalid, found.Findings, unfitFindings(task.group, found.Unfit), in.watchFailure(err))
 	if in.lastReport().Role == replication.RolePrimary {
-		in.recordOrigin(ctx, in.Node)
+		in.recordOrigin(ctx, primaryTerm(in.Node, task.PromotedAt))
 		findings = append(findings, in.volatile.findings(ctx, server)...) // the replicas have the same tables
 	}
 	if err != nil {

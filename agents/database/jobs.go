@@ -186,7 +186,7 @@ func (rc *reconciler) reapJob(ctx context.Context, o jobStatus) {
 	_ = os.Remove(rc.runtimeFile("job")) // on failure the next step retries
 
 	if o.Error == "" {
-		rc.recordOrigin(ctx, o.Primary)
+		rc.recordOrigin(ctx, primaryTerm(o.Primary, rc.task.PromotedAt))
 	}
 	rc.identity = ""
 	rc.disk.cache.Store(nil)

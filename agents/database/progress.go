@@ -224,5 +224,6 @@ func (d *database) publishProgress(role replication.Role, text string) {
 	r.Error = ""
 	r.Output = ""
 	r.Fix = ""
+	r.NeedsCopy = false
 	d.publishLocked(d.assigned, r)
 }

@@ -2,6 +2,7 @@ package database
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 
@@ -15,22 +16,27 @@ import (
 
 func (d *database) originFile() string { return filepath.Join(d.host.StateDir, d.name+".origin") }
 
-// origin returns the node whose history the server was last known to have, or "".
-func (d *database) origin() string {
-	node, _ := os.ReadFile(d.originFile()) // without the file it is unknown
-	return string(node)
+// primaryTerm names one period in which a node was the primary. A node that is promoted again may lack writes of its earlier term.
+func primaryTerm(node string, promotedAt replication.Position) string {
+	return fmt.Sprintf("%s %d", node, promotedAt.Offset)
 }
 
-// recordOrigin notes that the server has the history of the primary on a node, which may be this one.
-func (d *database) recordOrigin(ctx context.Context, node string) {
+// origin returns the primaryTerm whose history the server was last known to have, or "".
+func (d *database) origin() string {
+	term, _ := os.ReadFile(d.originFile()) // without the file it is unknown
+	return string(term)
+}
+
+// recordOrigin notes that the server has the history of a primaryTerm, which may be its own.
+func (d *database) recordOrigin(ctx context.Context, term string) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	// After an error, the next step or inspection tries again.
 	_, _ = blocking.Call(ctx, func(context.Context) (any, error) {
-		if d.origin() == node {
+		if d.origin() == term {
 			return nil, nil
 		}
-		return nil, atomicfile.Write(d.originFile(), []byte(node), 0o600)
+		return nil, atomicfile.Write(d.originFile(), []byte(term), 0o600)
 	})
 }
 
@@ -42,7 +48,7 @@ func (in *inspector) watchReceived(p replication.Position, task assignment) repl
 	if !p.Known || p != previous {
 		return replication.Position{}
 	}
-	if origin := in.origin(); origin != "" && origin != task.Primary.Node && task.PromotedAt.Known {
+	if origin := in.origin(); origin != "" && origin != primaryTerm(task.Primary.Node, task.PromotedAt) && task.PromotedAt.Known {
 		p.Offset = min(p.Offset, task.PromotedAt.Offset)
 	}
 	return p

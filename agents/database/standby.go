@@ -300,7 +300,7 @@ func (rc *reconciler) confirmFollowing(ctx context.Context, s observation) time.
 		return rc.backOffAfter("not replicating from "+rc.task.Primary.String(), diag.New("no data received"))
 	}
 	rc.backoff = 0
-	rc.recordOrigin(ctx, rc.task.Primary.Node)
+	rc.recordOrigin(ctx, primaryTerm(rc.task.Primary.Node, rc.task.PromotedAt))
 	rc.forgetOldCopy()
 	limited, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()

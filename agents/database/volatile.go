@@ -62,7 +62,7 @@ func (v Volatile) findings() (found []problem.Problem) {
 			Headline: "MEMORY tables endanger the replication",
 			Cause:    "a restart empties these tables, and their next change then stops the replica; a copy is refused while they exist",
 			Output:   diag.Output(NameTables(v.Memory)),
-			Fix:      v.Fix + " for " + NameTables(v.Memory),
+			Fix:      v.Fix + " for every MEMORY table",
 		})
 	}
 	return found

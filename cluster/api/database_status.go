@@ -54,6 +54,7 @@ type DatabaseServer struct {
 	Error           string           `json:"error,omitempty"`
 	Output          Output           `json:"output,omitempty"`
 	Fix             string           `json:"fix,omitempty"`
+	NeedsCopy       bool             `json:"needs_copy,omitempty"`
 	Progress        string           `json:"progress,omitempty"`
 	DivergedBackups []string         `json:"diverged_backups,omitempty"`
 	BackupTimes     map[string]int64 `json:"backup_times,omitempty"`

@@ -113,6 +113,8 @@ type Report struct {
 	Error  string      `json:"t,omitempty"`
 	Fix    string      `json:"m,omitempty"`
 	Output diag.Output `json:"o,omitempty"` // what the server has said about Error
+	// NeedsCopy means that Fix ends with a new copy of the data.
+	NeedsCopy bool `json:"nc,omitempty"`
 	// Progress is one line about a copy, a rewind, a recovery or a long promotion that is running.
 	Progress string `json:"g,omitempty"`
 	// DivergedBackups lists files and directories with data that this node had and the primary has not.

@@ -350,7 +350,12 @@ func (g *Goal) checkCleared(x api.GroupStatus) Progress {
 			return pending("the ban of %s on %s has not been cleared yet", x.Name, b.Node)
 		}
 	}
-	return g.checkSettled(x)
+	progress := g.checkSettled(x)
+	if progress.Code == api.CodeUnsatisfied && x.IsExcludedEverywhere() && x.HasReason(placement.ReasonOlder) {
+		// The status advises this order as the step before a forced move, so it is not expected to start the group.
+		return done("%s has no move or ban%s any more, but is still DOWN%s", x.Name, phrase.On(node), health.ReasonSuffix(x))
+	}
+	return progress
 }
 
 func (g *Goal) checkCleanup(x api.GroupStatus) Progress {

@@ -141,6 +141,8 @@ func TestGoal(t *testing.T) {
 		{"clear", api.Order{Verb: api.OrderClear, Group: "web"}, "",
 			[]api.Status{on(web("running", "n2", moved)), on(web("running", "n2", banned)),
 				on(web("stopping", "n2")), on(web("running", "n1"))}, 0, "web is running on n1"},
+		{"clear before a forced move", api.Order{Verb: api.OrderClear, Group: "web", Node: "n1"}, "",
+			[]api.Status{on(web("waiting", "", why("n1", "older", "n2", "silent")))}, 0, "web has no move or ban on n1 any more, but is still DOWN"},
 		{"cleanup", api.Order{Verb: api.OrderCleanup, Group: "web"}, "",
 			[]api.Status{on(web("blocked", "n1", failing)), on(web("blocked", "n1")), on(web("unknown", "n1")), on(web("running", "n1"))},
 			0, "web is running on n1"},

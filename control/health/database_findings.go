@@ -3,7 +3,6 @@ package health
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"haven/cluster/api"
 	"haven/cluster/replication"
@@ -41,7 +40,7 @@ func findingProblems(g api.GroupStatus, x api.DatabaseServer) (problems []proble
 
 // needsCopy reports whether the remedy for a server includes a new copy of the data.
 func needsCopy(g api.GroupStatus, x api.DatabaseServer) bool {
-	return strings.Contains(x.Fix, replication.CopyCommand(g.Name))
+	return x.NeedsCopy || x.Fix == replication.CopyCommand(g.Name) // version 0.3.0 reports only the command
 }
 
 // memoryTablesFix returns the fix for the tables because of which a copy would be refused, or "".

@@ -160,3 +160,12 @@ func TestTheFirstPrimaryIsBroughtOutOfStandby(t *testing.T) {
 		t.Error(fix)
 	}
 }
+
+func TestTheNeedForACopyDoesNotDependOnWording(t *testing.T) {
+	for fix, want := range map[string]bool{"fetch the data again": true, "do not run haven database copy db": false} {
+		x := newTrio(func(x *trio) { x.n2.Error, x.n2.Fix, x.n2.NeedsCopy = "it has diverged", fix, want })
+		if why := health.Databases(x.Status)[0].Servers[1].WhyNot; (why == "it needs a new copy") != want {
+			t.Errorf("with the fix %q, the obstacle is %q", fix, why)
+		}
+	}
+}

@@ -24,7 +24,7 @@ func lastResort(s api.Status, g api.GroupStatus) string {
 }
 
 // forceBestReplica returns the commands that promote the most advanced replica, after this condition, and a line on each
-// replica that differs from it. It names no replica while that would be a guess.
+// replica that differs from it.
 func forceBestReplica(s api.Status, g api.GroupStatus, condition string) string {
 	replicas := rankReplicas(g)
 	candidates := slices.DeleteFunc(slices.Clone(replicas), func(x api.DatabaseServer) bool { return !mayBeForced(s, g, x) })
@@ -32,23 +32,39 @@ func forceBestReplica(s api.Status, g api.GroupStatus, condition string) string 
 		return ""
 	}
 	best := candidates[0]
-	var awaited []string
-	for _, x := range candidates {
-		if !hasPosition(x) && (isUp(x) || !hasPosition(best)) {
-			awaited = append(awaited, x.Node)
-		}
-	}
-	if len(candidates) > 1 && len(awaited) > 0 {
-		return "Haven names the most advanced replica as soon as it knows the position of " + phrase.And(awaited)
-	}
-
 	advice := condition + ": " + strings.Join(append(stepsBeforeForce(g, best.Node), forceCommand(g, best.Node)), ", then ")
+	if len(candidates) > 1 {
+		advice = afterUnknownPositions(candidates, advice)
+	}
 	for _, x := range replicas {
 		if distance := describeDistance(x, replicas[0]); distance != "" {
 			advice = lines(advice, x.Node+" is "+distance)
 		} else if x.Node != best.Node && !hasPosition(x) {
 			advice = lines(advice, "the position of "+x.Node+" is unknown, so it may have more than "+best.Node)
 		}
+	}
+	return advice
+}
+
+// afterUnknownPositions puts the advice to force a move after the step that shows whether another candidate would lose less.
+func afterUnknownPositions(candidates []api.DatabaseServer, advice string) string {
+	var running, down []string
+	for _, x := range candidates {
+		switch {
+		case hasPosition(x):
+		case x.Role == replication.RoleReplica || x.Role == replication.RoleDetached:
+			running = append(running, x.Node)
+		default:
+			down = append(down, x.Node)
+		}
+	}
+	switch {
+	case len(down) > 0:
+		return lines("get the database server on "+phrase.And(down)+" running, so that Haven can compare the replicas",
+			"if that is impossible, "+advice)
+	case len(running) > 0: // this normally takes seconds, so a command that is ready to paste would do harm
+		return "Haven names the most advanced replica as soon as it knows the position of " + phrase.And(running) +
+			"; if that takes more than a minute, compare the replicas yourself, and force a move to the one that has most"
 	}
 	return advice
 }
@@ -105,11 +121,6 @@ func stepsBeforeForce(g api.GroupStatus, node string) (steps []string) {
 }
 
 func hasPosition(x api.DatabaseServer) bool { return x.PositionUnit != "" }
-
-// isUp reports whether a server runs, so that its position can be expected.
-func isUp(x api.DatabaseServer) bool {
-	return x.Role == replication.RoleReplica || x.Role == replication.RoleDetached || x.Role == replication.RoleStarting
-}
 
 // describeDistance returns a text such as "5 transactions behind n3", or "" unless x is known to be behind the other server.
 func describeDistance(x, other api.DatabaseServer) string {

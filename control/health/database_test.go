@@ -160,17 +160,27 @@ func TestDatabase(t *testing.T) {
 
 func TestTheLastResortNamesTheMostAdvancedReplica(t *testing.T) {
 	const toN3 = "haven resource move db n3 --force; n2 is 5 transactions behind n3"
+	const mayHaveMore = "; the position of n3 is unknown, so it may have more than n2"
+	const orElseN2 = " running, so that Haven can compare the replicas; if that is impossible, last resort, " +
+		"only if you accept losing the newest writes: haven resource move db n2 --force" + mayHaveMore
 	unknown := func(x *trio) { x.n3.Position, x.n3.PositionUnit = 0, "" }
 	for name, c := range map[string]struct {
 		change func(*trio)
 		want   string
 	}{
-		"ahead":         {func(*trio) {}, "writes: " + toN3},
-		"banned":        {func(x *trio) { x.g.Why[1].Code = placement.ReasonBanned }, "haven resource clear db n3, then " + toN3},
-		"in standby":    {func(x *trio) { x.g.Why[1].Code = placement.ReasonStandby }, "haven node online n3, then " + toN3},
-		"failed":        {func(x *trio) { x.g.Failures = []api.Failure{{Node: "n3", Fatal: true}} }, "the failed start on n3, then " + toN3},
-		"foreign":       {func(x *trio) { x.n3.Foreign = true }, "move db n2 --force"},
-		"not known yet": {unknown, "as soon as it knows the position of n3"},
+		"ahead":      {func(*trio) {}, "writes: " + toN3},
+		"banned":     {func(x *trio) { x.g.Why[1].Code = placement.ReasonBanned }, "haven resource clear db n3, then " + toN3},
+		"in standby": {func(x *trio) { x.g.Why[1].Code = placement.ReasonStandby }, "haven node online n3, then " + toN3},
+		"failed":     {func(x *trio) { x.g.Failures = []api.Failure{{Node: "n3", Fatal: true}} }, "the failed start on n3, then " + toN3},
+		"foreign":    {func(x *trio) { x.n3.Foreign = true }, "move db n2 --force"},
+		"not known yet": {unknown, "as soon as it knows the position of n3; if that takes more than a minute, compare the replicas yourself, " +
+			"and force a move to the one that has most" + mayHaveMore},
+		"stuck in its start": {func(x *trio) { unknown(x); x.n3.Role = replication.RoleStarting }, "server on n3" + orElseN2},
+		"both stopped": {func(x *trio) {
+			unknown(x)
+			x.n2.Position, x.n2.PositionUnit = 0, ""
+			x.n2.Role, x.n3.Role = replication.RoleStopped, replication.RoleStopped
+		}, "server on n2 and n3" + orElseN2},
 		"stopped": {func(x *trio) { unknown(x); x.n3.Role = replication.RoleStopped },
 			"n2 --force; the position of n3 is unknown, so it may have more than n2"},
 	} {

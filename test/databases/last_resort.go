@@ -53,7 +53,7 @@ func (t *faultRun) followLastResort() {
 	}
 	preparations, force := commands[:len(commands)-1], commands[len(commands)-1]
 	for _, c := range preparations {
-		t.sh(c.Node, c.Line+" || true") // it lifts the exclusion, and then reports that the group still cannot run
+		t.sh(c.Node, c.Line)
 	}
 	// A forced move is refused until the old primary's lease has expired.
 	t.step(func() error { return t.await(t.ctx, func() error { return t.run(t.ctx, force.Node, force.Line) }) })

@@ -461,6 +461,12 @@ var dataMutants = []mutant{
 		new: "g.Spec.Nodes",
 	},
 	{
+		rule:   "a forced move without a node does not pass over a replica whose position is unknown",
+		script: "story-database-last-resort-unknown", file: "internal/database/last_resort.go",
+		old: "if len(awaited) == 0 {",
+		new: "if true {",
+	},
+	{
 		rule:   "a replica that a forced move has passed over is not rewound",
 		script: "story-database-forced-past-a-replica", file: "internal/state/promotion.go",
 		old: "return slices.DeleteFunc(g.OtherNodes(node), d.Primary.Is)",

@@ -301,6 +301,8 @@ func (c *Coordinator) checkMove(o *api.Order) *api.OrderResult {
 			reasons = append(reasons, c.explainRefusedMove(g, p.On(node), heldUp)...)
 		} else if harm := c.sideEffectOfMove(trial, o); harm != "" {
 			reasons = append(reasons, api.Reason{Text: harm + " (use --force to do it anyway)"})
+		} else if res := c.databases().CheckChosenReplica(g, o, node); res != nil {
+			return res
 		} else {
 			o.Node = node
 			return c.checkForcedMove(g, o)

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"slices"
 
+	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/replication"
+	"haven/internal/phrase"
 )
 
 // If no replica is in sync, no election takes place. An operator who forces a promotion must still be able to choose the
@@ -14,12 +16,40 @@ import (
 
 // received returns how much of the last primary's history a node's server has. It is unknown while a primary runs.
 func (db Rules) received(g *state.Group, node string) replication.Position {
-	d := db.State.DatabaseOf(g)
-	r := db.Nodes.Report(g, node)
-	if d.Primary.IsZero() || r.Empty || r.IsForeign(d.Identity) || db.primaryReport(g).Role == replication.RolePrimary {
+	if !db.isComparable(g, node) {
 		return replication.Position{}
 	}
-	return r.Received
+	return db.Nodes.Report(g, node).Received
+}
+
+// isComparable reports whether the last primary is gone, and a node's server may have a part of its history.
+func (db Rules) isComparable(g *state.Group, node string) bool {
+	d := db.State.DatabaseOf(g)
+	r := db.Nodes.Report(g, node)
+	return !d.Primary.IsZero() && !r.Empty && !r.IsForeign(d.Identity) && db.primaryReport(g).Role != replication.RolePrimary
+}
+
+// unknownPositions returns the other replicas that may have more than a node's server, because their positions are unknown.
+func (db Rules) unknownPositions(g *state.Group, node string) []string {
+	return slices.DeleteFunc(g.OtherNodes(node), func(other string) bool {
+		r := db.Nodes.Report(g, other)
+		return !db.isComparable(g, other) || db.State.DatabaseOf(g).Primary.Is(other) || r.Received.Known || r.Role == replication.RoleCopying
+	})
+}
+
+// CheckChosenReplica refuses the node that the cluster has chosen for a forced move, if a replica on another node that
+// is present may lose less. Only the operator can decide not to wait for that replica.
+func (db Rules) CheckChosenReplica(g *state.Group, o *api.Order, node string) *api.OrderResult {
+	if !o.Force || o.Node != "" || db.DataLossOfMove(g, node) == "" {
+		return nil
+	}
+	awaited := slices.DeleteFunc(db.unknownPositions(g, node), func(other string) bool { return !db.Nodes.Present(other) })
+	if len(awaited) == 0 {
+		return nil
+	}
+	return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved to the most advanced replica, because the position of %s is unknown: "+
+		"try again when the server there is running, or name the node: `haven resource move %[1]s %[3]s --force`",
+		g.Spec.Name, phrase.And(awaited), node)
 }
 
 // MostAdvancedFirst returns the group's nodes, ordered by what their servers have received. Without a database, or while

@@ -303,8 +303,14 @@ func (db Rules) DataLossOfMove(g *state.Group, node string) string {
 		return ""
 	}
 	loss := db.describeLoss(g, node)
-	if distance := db.describeDistance(g, node); loss != "" && distance != "" {
+	if loss == "" {
+		return ""
+	}
+	if distance := db.describeDistance(g, node); distance != "" {
 		loss += "; " + distance + ", which would lose less"
+	}
+	for _, other := range db.unknownPositions(g, node) {
+		loss += "; the position of " + other + " is unknown, so it may have more than " + node
 	}
 	return loss
 }

@@ -46,7 +46,7 @@ func databaseStatus(st *state.State, g *state.Group, reports map[string]protocol
 		server := api.DatabaseServer{
 			Node: n, Role: r.Role, InSync: inSync && !d.MayBeRestored, Empty: r.Empty, Foreign: r.IsForeign(d.Identity),
 			Error: r.Error, Output: r.Output, Fix: r.Fix, Progress: r.Progress, DivergedBackups: r.DivergedBackups,
-			BackupTimes: r.BackupTimes, Version: r.Version, Findings: findings[n],
+			NeedsCopy: r.NeedsCopy, BackupTimes: r.BackupTimes, Version: r.Version, Findings: findings[n],
 		}
 		if !leads {
 			server.Position, server.PositionUnit = r.Received.Offset, r.Received.Unit
