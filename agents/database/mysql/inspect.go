@@ -50,6 +50,9 @@ func (s *server) Inspect(ctx context.Context) (result database.Inspection, err e
 		product, _, _ := strings.Cut(c.engine(), " ")
 		result.Version = product + " " + releaseOf(c.version)
 		result.Findings = slices.Concat(activeFilters(o, running), outsiders, s.changedAtRunTime(o, running), eventFindings(o, st, events))
+		if c.maria && st.role() != replication.RolePrimary {
+			result.Findings = append(result.Findings, s.tables.inspect(ctx, s, c)...)
+		}
 		result.Settings = sharedSettings(running)
 		result.Validation = database.Validation{
 			Key: fmt.Sprint(result.Version, plugins, datadir.FilesKey(o.filesRead)),

@@ -30,6 +30,7 @@ type server struct {
 	database.Instance
 	// plugins are the libraries that the server had loaded when it was last asked. Validate needs them while it is stopped.
 	plugins atomic.Value // []string
+	tables  tableWatch
 }
 
 // self returns the local node, or the zero value if it is not one of the group's.
