@@ -33,11 +33,12 @@ func findSet(sets [][]problem.Problem, p problem.Problem) int {
 	if p.Plural == "" {
 		return -1
 	}
+	hasSameName := func(other problem.Problem) bool { return nameOf(other) == nameOf(p) }
 	var similar []int
 	for i, set := range sets {
 		last := set[len(set)-1]
 		sameKind := last.Plural == p.Plural && last.Level == p.Level && (last.Group == "") == (p.Group == "")
-		if !sameKind || nameOf(last) == nameOf(p) {
+		if !sameKind || slices.ContainsFunc(set, hasSameName) {
 			continue
 		}
 		sameCause := set[0].Cause == p.Cause && set[0].Output == p.Output

@@ -60,6 +60,27 @@ func TestManyDifferentCausesAreFolded(t *testing.T) {
 	}
 }
 
+func TestAGroupWithTwoProblemsIsNamedOnceInAHeadline(t *testing.T) {
+	var problems []problem.Problem
+	add := func(code problem.Code, groups ...string) {
+		for _, group := range groups {
+			problems = append(problems, problem.Problem{
+				Code: code, Subject: problem.Subject{Group: group}, Headline: group + " is at risk", Plural: "are at risk", Cause: group + string(code),
+			})
+		}
+	}
+	add("files-differ", "a", "b", "c", "d", "e")
+	add("rehearsal-failed", "d", "e")
+	var got []string
+	for _, p := range Merge(problems) {
+		got = append(got, p.Headline)
+	}
+	want := []string{"a is at risk", "b is at risk", "c is at risk", "d and e are at risk", "d and e are at risk"}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
 func TestAProblemIsSaidOnceForAllNodes(t *testing.T) {
 	for want, change := range map[string]func(*api.Status){
 		"nodes n1 and n2 cannot write the cluster state: full": func(s *api.Status) { s.Nodes[0].DiskFault, s.Nodes[1].DiskFault = "full", "full" },
