@@ -51,6 +51,7 @@ type attempt struct {
 	portsBefore   int
 
 	hasNoStatus bool // the agent cannot tell whether the resource runs
+	probes      int  // how often its check has run
 }
 
 func (g *groupRun) newAttempt(index int) *attempt {
@@ -155,6 +156,7 @@ func (a *attempt) probe() error {
 	if a.resource.Check == nil {
 		return nil
 	}
+	a.probes++
 	return a.group.manager.TestCheck(context.Background(), a.operation(api.Monitor)) // the check has its own timeout
 }
 
@@ -252,7 +254,7 @@ func (a *attempt) fail(action api.Action, progress api.Progress, m diag.Message)
 	switch {
 	case !a.hasTriedNetwork():
 		failure.Network = api.NetworkUntried
-	case a.group.isNetworkBusy, progress == api.ProgressExited && a.checkTriesNetwork():
+	case a.group.isNetworkBusy, progress == api.ProgressExited && a.probes > 0 && a.checkTriesNetwork():
 		failure.Network = api.NetworkUnclear
 	default:
 		failure.Network = api.NetworkTried
