@@ -23,17 +23,33 @@ func WhatIsMissing(ctx context.Context, a Agent, c *Call) string {
 // MissingPrerequisite is like WhatIsMissing, but first checks that the agent is installed on this node and accepts
 // the definition.
 func (r *Registry) MissingPrerequisite(ctx context.Context, c *Call) string {
+	_, reason := r.FirstMissing(ctx, c)
+	return reason
+}
+
+// FirstMissing is like MissingPrerequisite, and also returns the Subject.Part that names what is missing.
+func (r *Registry) FirstMissing(ctx context.Context, c *Call) (part, reason string) {
 	f, err := r.Find(c.Resource.Agent)
 	if errors.Is(err, ErrNotFound) && slices.ContainsFunc(r.scriptPaths(c.Resource.Agent), c.MayProvide) {
-		return ""
+		return "", ""
 	}
 	if err != nil {
-		return err.Error()
+		return "agent", err.Error()
 	}
 	if err := f.Agent.Check(c.Resource); err != nil { // another version may have accepted it
-		return describeInvalid(err)
+		return "definition", describeInvalid(err)
 	}
-	return WhatIsMissing(ctx, f.Agent, c)
+	p, _ := First(Diagnose(ctx, f.Agent, c), MissingPrerequisite)
+	return p.Part, Describe(p)
+}
+
+// Lacking returns a MissingPrerequisite, or none if the headline is empty. part tells it from the resource's other ones.
+func Lacking(part, headline string) []problem.Problem {
+	found := Finding(MissingPrerequisite, headline)
+	for i := range found {
+		found[i].Part = part
+	}
+	return found
 }
 
 // Lack returns the MissingPrerequisite of a group on a node. text is "RESOURCE: what is missing".

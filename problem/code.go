@@ -23,8 +23,6 @@ type Kind struct {
 	// EndangersFailover means that a group may not work on the problem's node. Until the problem is resolved or
 	// acknowledged, a failover to that node does not count as ready.
 	EndangersFailover bool
-	// Identity says when a problem with the same subject is another fault.
-	Identity Identity
 }
 
 // The usual values of Kind.Delay and Kind.Hold. An ordinary failover is over within CritDelay, and a quick reboot

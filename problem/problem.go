@@ -11,6 +11,8 @@
 package problem
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -50,7 +52,8 @@ type Subject struct {
 	Resource string `json:"resource,omitempty"`
 	Node     string `json:"node,omitempty"`
 	Peer     string `json:"peer,omitempty"` // the node at the other end of a link or path from Node
-	// Part tells apart the problems of one code that have the same other fields: a check, a hook, a port.
+	// Part tells apart the problems of one code that have the same other fields: a check, a hook, a port. An
+	// acknowledgement covers a whole Key, so different faults need different parts. It is never derived from a message.
 	Part string `json:"part,omitempty"`
 }
 
@@ -58,6 +61,12 @@ type Subject struct {
 func (s Subject) Names() []string {
 	all := []string{s.Group, s.Resource, s.Node, s.Peer, s.Part}
 	return slices.DeleteFunc(all, func(name string) bool { return name == "" })
+}
+
+// PartOf returns a short Subject.Part for a set of names or facts that is too large or too private to show.
+func PartOf(facts ...string) string {
+	sorted := slices.Sorted(slices.Values(facts))
+	return fmt.Sprintf("%.3x", sha256.Sum256([]byte(strings.Join(sorted, "\x00"))))
 }
 
 // Key identifies a problem over time, although its level and its texts change.

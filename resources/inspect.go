@@ -1,9 +1,9 @@
 package resources
 
 import (
-	"cmp"
 	"context"
 	"net/netip"
+	"path"
 	"slices"
 	"sync"
 	"time"
@@ -37,6 +37,7 @@ type inspection struct {
 	due      time.Time
 	reported bool
 	resource string // the resource with a missing prerequisite, if any
+	part     string // which of its prerequisites
 	reason   string
 	pending  chan inspection // result of an inspection that is still running
 	began    time.Time       // of that one
@@ -155,6 +156,7 @@ func (m *Manager) inspect(ctx context.Context, x *inspection, digest string, rou
 	previous := x.resource
 	x.reported = true
 	x.resource = result.resource
+	x.part = result.part
 	x.reason = result.reason
 	x.overdue = false
 	m.options.Deliver(x.event(digest))
@@ -168,6 +170,7 @@ func (x *inspection) event(digest string) protocol.Inspected {
 	ev := protocol.Inspected{Digest: digest, Group: x.group.Name, Overdue: x.overdue}
 	if x.resource != "" {
 		ev.Missing = x.resource + ": " + x.reason
+		ev.Part = path.Join(x.resource, x.part)
 	}
 	return ev
 }
@@ -228,8 +231,11 @@ func (m *Manager) findMissing(ctx context.Context, g config.Group) (x inspection
 	runner := transientRunner{Programs{Purpose: "inspection"}}
 	for i, r := range g.Resources {
 		call := &agents.Call{Group: g.Name, Resource: r, Earlier: g.Resources[:i], Runner: runner, Log: m.options.Log}
-		if reason := cmp.Or(m.options.Registry.MissingPrerequisite(ctx, call), missingCheckFile(r, g.Resources[:i+1])); reason != "" {
-			return inspection{resource: r.Name, reason: reason}
+		if part, reason := m.options.Registry.FirstMissing(ctx, call); reason != "" {
+			return inspection{resource: r.Name, part: part, reason: reason}
+		}
+		if reason := missingCheckFile(r, g.Resources[:i+1]); reason != "" {
+			return inspection{resource: r.Name, part: "check", reason: reason}
 		}
 	}
 	return x

@@ -107,9 +107,10 @@ func (m *Manager) recordShortageTest(err error) bool {
 }
 
 func (m *Manager) shortageProblem(err error) problem.Problem {
-	text, fix := m.describeShortage(err)
+	part, text, fix := m.describeShortage(err)
 	return problem.Problem{
 		Code:     api.ProblemShortage,
+		Subject:  problem.Subject{Part: part},
 		Level:    problem.Warn,
 		Headline: "node " + m.options.Node + " " + text,
 		Impact:   "it may be unable to start, stop and monitor resources",
@@ -117,8 +118,8 @@ func (m *Manager) shortageProblem(err error) problem.Problem {
 	}
 }
 
-// describeShortage returns a text that follows the node's name, and what to do on that node.
-func (m *Manager) describeShortage(err error) (text, fix string) {
+// describeShortage returns what is short, a text that follows the node's name, and what to do on that node.
+func (m *Manager) describeShortage(err error) (part, text, fix string) {
 	switch {
 	case errors.Is(err, unix.EMFILE):
 		var limit unix.Rlimit
@@ -127,17 +128,17 @@ func (m *Manager) describeShortage(err error) (text, fix string) {
 		if limit.Cur >= more {
 			more *= 2
 		}
-		return fmt.Sprintf("has run out of file descriptors in havend (limit %d)", limit.Cur),
+		return "descriptors", fmt.Sprintf("has run out of file descriptors in havend (limit %d)", limit.Cur),
 			fmt.Sprintf("prlimit --pid %d --nofile=%d", os.Getpid(), more)
 	case errors.Is(err, unix.ENFILE):
-		return "has run out of file descriptors", "sysctl -w fs.file-max=9223372036854775807"
+		return "descriptors", "has run out of file descriptors", "sysctl -w fs.file-max=9223372036854775807"
 	case errors.Is(err, unix.ENOSPC):
-		return "has no space left in " + m.options.Dir,
+		return "space", "has no space left in " + m.options.Dir,
 			"free up space on that file system; df " + m.options.Dir + " identifies it, and du -x shows what is large"
 	case errors.Is(err, unix.ENOMEM):
-		return "is out of memory", "stop the process that uses the most memory: the last line of ps -eo pid,rss,comm --sort=rss"
+		return "memory", "is out of memory", "stop the process that uses the most memory: the last line of ps -eo pid,rss,comm --sort=rss"
 	}
-	return "cannot start another process",
+	return "processes", "cannot start another process",
 		"stop the program that creates too many processes (ps -eLf), or raise the limit: kernel.pid_max, or pids.max of havend's control group"
 }
 

@@ -240,7 +240,7 @@ func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem 
 	if c.Depth == agents.Survey {
 		return nil
 	}
-	found := agents.Finding(agents.MissingPrerequisite, a.missingPrerequisite(ctx, c))
+	found := agents.Lacking(a.missingPrerequisite(ctx, c))
 	switch {
 	case c.Depth == agents.Review && len(found) == 0:
 		return a.review(ctx, c)
@@ -259,16 +259,16 @@ func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem 
 }
 
 // missingPrerequisite reports a unit that is not installed, or a server that Haven cannot identify.
-func (a *Agent) missingPrerequisite(ctx context.Context, c *agents.Call) string {
+func (a *Agent) missingPrerequisite(ctx context.Context, c *agents.Call) (part, reason string) {
 	def, err := a.parseDefinition(c.Resource)
 	if err != nil {
-		return err.Error()
+		return "definition", err.Error()
 	}
 	unit, _ := a.Unit(def.unit) // parseDefinition has validated the name
 	if reason := unit.MissingPrerequisite(ctx); reason != "" {
-		return reason
+		return "unit", reason
 	}
-	return a.WhyUnidentified(ctx, c.Resource)
+	return "server", a.WhyUnidentified(ctx, c.Resource)
 }
 
 // Attach gives the agent its daemon. Call it once, before any operation.

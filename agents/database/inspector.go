@@ -158,6 +158,7 @@ func (in *inspector) watchFailure(err error) []problem.Problem {
 	}
 	return []problem.Problem{{
 		Code:     replication.Degrades,
+		Subject:  problem.Subject{Part: "inspection"},
 		Headline: "Haven cannot inspect the server",
 		Cause:    "Haven cannot inspect the server, so it may miss settings that endanger a failover",
 		Output:   diag.Output(in.failure.Error()),
@@ -195,9 +196,10 @@ func (in *inspector) watchCommits(ctx context.Context, server serverHandle) ([]p
 		return nil, nil
 	}
 	return []problem.Problem{{
-		Code:  replication.LosesWrites,
-		Cause: "synchronous replication has been switched off in the server, so commits do not wait for a replica",
-		Fix:   "find out what switches it off; Haven switches it on again within " + phrase.Duration(enforceInterval),
+		Code:    replication.LosesWrites,
+		Subject: problem.Subject{Part: "synchronous"},
+		Cause:   "synchronous replication has been switched off in the server, so commits do not wait for a replica",
+		Fix:     "find out what switches it off; Haven switches it on again within " + phrase.Duration(enforceInterval),
 	}}, nil
 }
 
@@ -232,6 +234,7 @@ func (d *database) bound(findings []problem.Problem) (bounded []problem.Problem)
 	replication.SortFindings(findings)
 	clean := func(text string) string { return phrase.Shorten(redactPassword(d.password(), text), maxFindingText) }
 	for _, f := range findings {
+		f.Part = clean(f.Part)
 		f.Cause = clean(f.Cause)
 		f.Output = diag.Output(clean(string(f.Output)))
 		f.Fix = clean(f.Fix)
@@ -246,8 +249,14 @@ func (d *database) bound(findings []problem.Problem) (bounded []problem.Problem)
 // unfitFindings turns settings into findings. All that haven database prepare fixes make one.
 func unfitFindings(group string, settings []Setting) (findings []problem.Problem) {
 	var fixable []problem.Problem
+	var lines []string
 	for _, s := range settings {
-		f := problem.Problem{Code: cmp.Or(s.Code, replication.Degrades), Headline: "a setting is unsafe for failover", Cause: s.Reason}
+		f := problem.Problem{
+			Code:     cmp.Or(s.Code, replication.Degrades),
+			Subject:  problem.Subject{Part: s.Name},
+			Headline: "a setting is unsafe for failover",
+			Cause:    s.Reason,
+		}
 		switch {
 		case s.Line == "":
 			f.Fix = cmp.Or(s.Fix, "correct "+cmp.Or(s.File, "the server's configuration"))
@@ -257,6 +266,7 @@ func unfitFindings(group string, settings []Setting) (findings []problem.Problem
 			f.Fix = replication.PrepareCommand(group)
 			f.Headline = "the server is not prepared for failover"
 			fixable = append(fixable, f)
+			lines = append(lines, s.Line)
 		}
 	}
 	if len(fixable) == 0 {
@@ -264,6 +274,7 @@ func unfitFindings(group string, settings []Setting) (findings []problem.Problem
 	}
 	replication.SortFindings(fixable)
 	worst := fixable[0]
+	worst.Part = "unprepared/" + problem.PartOf(lines...)
 	if more := len(fixable) - 1; more > 0 {
 		worst.Cause += fmt.Sprintf(", and %s", phrase.Count(more, "more unsafe setting"))
 	}

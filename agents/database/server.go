@@ -226,6 +226,7 @@ type Replica struct {
 
 // Setting is a server setting that is unsuitable for failover, with its fix.
 type Setting struct {
+	Name    string // identifies the finding, if Line is empty
 	Reason  string // what is wrong, and what follows from it
 	File    string // Line is to be appended to this file, which may not exist yet
 	Line    string // empty if the operator must decide

@@ -37,28 +37,36 @@ func NameTables(tables []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(tables[:maxTableNames], ", "), len(tables)-maxTableNames)
 }
 
-// findings returns one finding for each kind of table. The names are not in its Cause, so that an acknowledgement lasts
-// while such tables come and go.
+// These are the parts that version 0.3.0 gives the findings, so that their acknowledgements outlast an upgrade.
+const (
+	partEmptied          = "51562c4b"
+	partNonTransactional = "849ee621"
+)
+
+// findings returns one finding for each kind of table. The key of VolatileTables has no names, so that an acknowledgement
+// lasts while such tables come and go.
 func (v Volatile) findings() (found []problem.Problem) {
-	add := func(tables []string, headline, cause string) {
+	add := func(tables []string, part, headline, cause string) {
 		if len(tables) == 0 {
 			return
 		}
 		found = append(found, problem.Problem{
 			Code:     replication.VolatileTables,
+			Subject:  problem.Subject{Part: part},
 			Headline: headline,
 			Cause:    cause,
 			Output:   diag.Output(NameTables(tables)),
 			Fix:      v.Fix,
 		})
 	}
-	add(v.Emptied, "a failover can empty some tables",
+	add(v.Emptied, partEmptied, "a failover can empty some tables",
 		"these tables can lose all their rows at a failover, a move or a restart")
-	add(v.NonTransactional, "a crash can damage some tables",
+	add(v.NonTransactional, partNonTransactional, "a crash can damage some tables",
 		"these tables have no transactions, so after a crash their rows can differ between the servers")
 	if len(v.Memory) > 0 {
 		found = append(found, problem.Problem{
 			Code:     replication.MemoryTables,
+			Subject:  problem.Subject{Part: problem.PartOf(v.Memory...)},
 			Headline: "MEMORY tables endanger the replication",
 			Cause:    "a restart empties these tables, and their next change then stops the replica; a copy is refused while they exist",
 			Output:   diag.Output(NameTables(v.Memory)),

@@ -151,26 +151,26 @@ func (a *Agent) Check(r config.Resource) error {
 }
 
 // missingPrerequisite reports that DRBD is not installed, or that drbd.conf does not define the resource.
-func (a *Agent) missingPrerequisite(ctx context.Context, c *agents.Call) string {
+func (a *Agent) missingPrerequisite(ctx context.Context, c *agents.Call) (part, reason string) {
 	k := a.kernel(c)
 	if _, err := k.findProgram("drbdadm"); err != nil {
-		return "drbddisk: " + err.Error()
+		return "drbdadm", "drbddisk: " + err.Error()
 	}
 	if version, _, err := k.version(); err == nil && version == "" && !agents.KernelModuleAvailable(k.path("/"), "drbd") {
-		return "drbddisk: this kernel has no module drbd: install the matching module (drbd-dkms rebuilds it for each kernel)"
+		return "module", "drbddisk: this kernel has no module drbd: install the matching module (drbd-dkms rebuilds it for each kernel)"
 	}
 
 	conf, err := k.Conf(ctx)
 	if errors.Is(err, os.ErrNotExist) {
-		return "drbddisk: there is no /etc/drbd.conf on this node"
+		return "drbd.conf", "drbddisk: there is no /etc/drbd.conf on this node"
 	}
 	if err != nil {
-		return "" // a start may still succeed; see handlerObstacle
+		return "", "" // a start may still succeed; see handlerObstacle
 	}
 	name := Resource(c.Resource)
 	_, defined := conf.Resource(name)
 	if defined || name == "" && len(conf.Resources) > 0 {
-		return ""
+		return "", ""
 	}
 
 	var known []string
@@ -183,7 +183,7 @@ func (a *Agent) missingPrerequisite(ctx context.Context, c *agents.Call) string 
 	fault := strings.TrimSpace("drbd.conf has no resource " + name)
 	fix := fmt.Sprintf("if it exists on the peer, run haven drbd resync %s %s; if it is new, run haven drbd create %[1]s DEVICE",
 		cmp.Or(name, "RESOURCE"), k.hostname())
-	return fmt.Sprintf("drbddisk: %s; defined resources: %s; %s", fault, strings.Join(known, ", "), fix)
+	return "resource", fmt.Sprintf("drbddisk: %s; defined resources: %s; %s", fault, strings.Join(known, ", "), fix)
 }
 
 func (a *Agent) kernel(c *agents.Call) *Kernel {

@@ -29,7 +29,7 @@ func (a *Agent) Standby(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
-	if a.missingPrerequisite(ctx, c) != "" {
+	if _, reason := a.missingPrerequisite(ctx, c); reason != "" {
 		return nil // the status reports it
 	}
 	k := a.kernel(c)

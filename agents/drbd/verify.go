@@ -16,7 +16,7 @@ import (
 
 // Diagnose reports what is missing, and checks drbd.conf against the cluster's configuration where that is known.
 func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem {
-	found := agents.Finding(agents.MissingPrerequisite, a.missingPrerequisite(ctx, c))
+	found := agents.Lacking(a.missingPrerequisite(ctx, c))
 	if c.Cluster == nil {
 		return found
 	}

@@ -169,7 +169,7 @@ func (a *Agent) Check(r config.Resource) error {
 
 // Diagnose implements agents.Diagnoser.
 func (a *Agent) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
-	found := agents.Finding(agents.MissingPrerequisite, a.missingPrerequisite(c))
+	found := agents.Lacking(a.missingPrerequisite(c))
 	if c.Depth == agents.Review {
 		found = append(found, agents.Finding(agents.Doubtful, containerWarning(c.Resource))...)
 	}
@@ -177,33 +177,33 @@ func (a *Agent) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
 }
 
 // missingPrerequisite reports a missing user, directory or program.
-func (a *Agent) missingPrerequisite(c *agents.Call) string {
+func (a *Agent) missingPrerequisite(c *agents.Call) (part, reason string) {
 	d, err := a.parseDefinition(c.Group, c.Resource)
 	if err != nil {
-		return ""
+		return "", ""
 	}
 	if name := d.command.User; name != "" {
 		if _, err := user.Lookup(name); errors.As(err, new(user.UnknownUserError)) {
-			return fmt.Sprintf("exec: user %s was not found on this node", name)
+			return "user", fmt.Sprintf("exec: user %s was not found on this node", name)
 		}
 	}
 	if dir := d.command.Dir; dir != "" && !c.MayProvide(dir) {
 		if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
-			return fmt.Sprintf("exec: directory %s was not found on this node", dir)
+			return "directory", fmt.Sprintf("exec: directory %s was not found on this node", dir)
 		}
 	}
 	switch program := d.command.Program(); {
 	case program == "":
 	case !filepath.IsAbs(program):
 		if process.Find(program) == "" && !c.MayProvide("/usr/local/bin/"+program) {
-			return fmt.Sprintf("exec: program %s was not found on this node; looked in %s", program, process.Path)
+			return "program", fmt.Sprintf("exec: program %s was not found on this node; looked in %s", program, process.Path)
 		}
 	default:
 		if reason := c.CheckProgramAs(program, d.command.User); reason != "" {
-			return "exec: " + reason
+			return "program", "exec: " + reason
 		}
 	}
-	return ""
+	return "", ""
 }
 
 // service is the record of a started command. It survives a daemon restart.

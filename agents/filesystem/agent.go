@@ -144,7 +144,7 @@ var mountHelpers = map[string]struct{ program, debianPackage string }{
 
 // Diagnose implements agents.Diagnoser.
 func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem {
-	found := agents.Finding(agents.MissingPrerequisite, a.missingPrerequisite(ctx, c))
+	found := agents.Lacking(a.missingPrerequisite(ctx, c))
 	if c.Depth == agents.Review {
 		found = append(found, a.review(c.Resource)...)
 	}
@@ -154,30 +154,30 @@ func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem 
 // missingPrerequisite reports a missing program, kernel driver or device, or the server or path that the
 // last start found missing. It accesses no other directories, because their file system may
 // hang.
-func (a *Agent) missingPrerequisite(ctx context.Context, c *agents.Call) string {
+func (a *Agent) missingPrerequisite(ctx context.Context, c *agents.Call) (part, reason string) {
 	d, err := parseDefinition(c.Resource)
 	if err != nil {
-		return ""
+		return "", ""
 	}
 	if _, err := a.findProgram("mount"); err != nil {
-		return "Filesystem: " + err.Error()
+		return "mount", "Filesystem: " + err.Error()
 	}
 	if helper, ok := mountHelpers[d.fstype]; ok {
 		if _, err := a.findProgram(helper.program); err != nil {
-			return fmt.Sprintf("Filesystem: %s cannot be mounted here: %v (Debian's package %s)",
+			return helper.program, fmt.Sprintf("Filesystem: %s cannot be mounted here: %v (Debian's package %s)",
 				d.fstype, err, helper.debianPackage)
 		}
 	}
 	if !a.supportsType(d.fstype) {
-		return fmt.Sprintf("Filesystem: %s cannot be mounted here: the kernel does not support this file system, and has no module for it", d.fstype)
+		return "module", fmt.Sprintf("Filesystem: %s cannot be mounted here: the kernel does not support this file system, and has no module for it", d.fstype)
 	}
 	if _, err := a.findProgram("e2fsck", "fsck.ext4"); err != nil && d.fsck == "force" {
-		return "Filesystem: fsck = force: " + err.Error()
+		return "e2fsck", "Filesystem: fsck = force: " + err.Error()
 	}
 	if reason := a.recheckMissing(ctx, d); reason != "" {
-		return reason
+		return "source", reason
 	}
-	return a.missingDevice(ctx, c, d)
+	return "device", a.missingDevice(ctx, c, d)
 }
 
 // missingDevice reports a device in /dev that is missing and that no earlier resource may provide.

@@ -40,7 +40,7 @@ const runtimeUnitDir = "/run/systemd/system"
 
 // Diagnose implements agents.Diagnoser.
 func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem {
-	found := agents.Finding(agents.MissingPrerequisite, a.missingPrerequisite(ctx, c))
+	found := agents.Lacking(a.missingPrerequisite(ctx, c))
 	if c.Depth == agents.Review {
 		found = append(found, a.review(c)...)
 	}
@@ -70,28 +70,28 @@ func surveyNames(ctx context.Context, c *agents.Call, dir string) []problem.Prob
 }
 
 // missingPrerequisite reports a missing package or kernel module, or another NFS server that is in use.
-func (a *Agent) missingPrerequisite(ctx context.Context, c *agents.Call) string {
+func (a *Agent) missingPrerequisite(ctx context.Context, c *agents.Call) (part, reason string) {
 	const nfsPackage = "nfs-kernel-server (nfs-utils on Red Hat)"
 	for _, need := range []struct{ program, in string }{
 		{"rpc.nfsd", nfsPackage}, {"exportfs", nfsPackage}, {clientTracker, nfsPackage}, {mountDaemon, nfsPackage},
 		{idMapper, nfsPackage}, {statusMonitor, nfsPackage}, {"mkfs.ext4", "e2fsprogs"}, {"unshare", "util-linux"},
 	} {
 		if process.Find(need.program) == "" {
-			return fmt.Sprintf("%s was not found on this node: install %s", need.program, need.in)
+			return need.program, fmt.Sprintf("%s was not found on this node: install %s", need.program, need.in)
 		}
 	}
 	for _, module := range a.kernel().unloadedModules() {
 		if !agents.KernelModuleAvailable(a.root, module) {
-			return fmt.Sprintf("this node's kernel has no module %s", module)
+			return module, fmt.Sprintf("this node's kernel has no module %s", module)
 		}
 	}
 	if a.isRPCBindMasked() && wantsVersion3(ctx, c) {
-		return "rpcbind is masked, and NFS 3 needs it: systemctl unmask rpcbind.socket rpcbind, or nfsconf --set nfsd vers3 n"
+		return "rpcbind", "rpcbind is masked, and NFS 3 needs it: systemctl unmask rpcbind.socket rpcbind, or nfsconf --set nfsd vers3 n"
 	}
 	if err := a.checkForeignServer(); err != nil {
-		return err.Error()
+		return "other-server", err.Error()
 	}
-	return ""
+	return "", ""
 }
 
 // checkForeignServer returns an error if a server that Haven has not started exports something. It may have
@@ -113,7 +113,7 @@ func (*Agent) HasStandby(config.Resource) bool { return true }
 
 // Standby does all of a start that needs no storage, to shorten the failover.
 func (a *Agent) Standby(ctx context.Context, c *agents.Call) error {
-	if a.missingPrerequisite(ctx, c) != "" {
+	if _, reason := a.missingPrerequisite(ctx, c); reason != "" {
 		return nil // it is in the status already
 	}
 	if err := a.prepareHost(ctx, c); err != nil {

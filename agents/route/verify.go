@@ -14,7 +14,7 @@ import (
 
 // Diagnose implements agents.Diagnoser.
 func (a *Agent) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
-	found := agents.Finding(agents.MissingPrerequisite, a.missingPrerequisite(c))
+	found := agents.Lacking(a.missingPrerequisite(c))
 	if c.Depth == agents.Review {
 		found = append(found, agents.Finding(agents.Doubtful, warning(c.Definition, len(c.Earlier)))...)
 	}
@@ -23,32 +23,32 @@ func (a *Agent) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
 
 // missingPrerequisite reports what would make a start fail: a missing interface or source, or a gateway in no
 // subnet. So a typo is found before the group is stopped for it. An earlier script may provide any of these.
-func (a *Agent) missingPrerequisite(c *agents.Call) string {
+func (a *Agent) missingPrerequisite(c *agents.Call) (part, reason string) {
 	x, v, err := parseCall(c)
 	if err != nil || len(c.InterfaceCreators()) > 0 {
-		return ""
+		return "", ""
 	}
 	if x.Interface != "" && v.InterfaceByName(x.Interface) == nil {
-		return "interface " + x.Interface + " does not exist"
+		return "interface", "interface " + x.Interface + " does not exist"
 	}
 	a.mu.Lock()
 	running := a.lookup(c) != nil
 	a.mu.Unlock()
 	if running || x.Inherited {
-		return "" // a lost route must not cause a failover
+		return "", "" // a lost route must not cause a failover
 	}
 
 	switch {
 	case x.Source.IsValid() && len(v.Find(x.Source)) == 0 && !slices.ContainsFunc(c.Earlier, isAddress(x.Source)):
-		return fmt.Sprintf("its source %s is neither an address of this node nor a virtual IP before it in the line: correct src, or the order", x.Source)
+		return "source", fmt.Sprintf("its source %s is neither an address of this node nor a virtual IP before it in the line: correct src, or the order", x.Source)
 	case x.Via.IsValid() && !x.Via.IsLinkLocalUnicast() && !mayReachGateway(v, x, c.Earlier):
 		where := "this node"
 		if x.Interface != "" {
 			where = x.Interface
 		}
-		return fmt.Sprintf("its gateway %s is in no subnet of %s: correct it, or put a virtual IP in that subnet before the route", x.Via, where)
+		return "gateway", fmt.Sprintf("its gateway %s is in no subnet of %s: correct it, or put a virtual IP in that subnet before the route", x.Via, where)
 	}
-	return ""
+	return "", ""
 }
 
 func isAddress(want netip.Addr) func(config.Resource) bool {

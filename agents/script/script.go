@@ -74,19 +74,19 @@ func (a *Agent) Check(r config.Resource) error {
 
 // Diagnose implements agents.Diagnoser.
 func (a *Agent) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
-	return agents.Finding(agents.MissingPrerequisite, a.missingPrerequisite(c))
+	return agents.Lacking(a.missingPrerequisite(c))
 }
 
 // missingPrerequisite reports a script that cannot run on this node, or that exits early.
-func (a *Agent) missingPrerequisite(c *agents.Call) string {
+func (a *Agent) missingPrerequisite(c *agents.Call) (part, reason string) {
 	if reason := c.CheckProgram(a.Path); reason != "" {
-		return reason
+		return "script", reason
 	}
 	missing, reason := findEarlyExit(a.Path)
 	if missing != "" && c.MayProvide(missing) {
-		return ""
+		return "", ""
 	}
-	return reason
+	return missing, reason
 }
 
 // unusableReason explains why the script's results cannot be trusted now; empty if they can.
@@ -119,7 +119,7 @@ func (a *Agent) command(c *agents.Call, action string) process.Command {
 // is in its standard output alone, that of an LSB script in its exit code.
 func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, process.Output) {
 	if reason := a.unusableReason(); reason != "" {
-		if a.missingPrerequisite(c) == "" {
+		if _, missing := a.missingPrerequisite(c); missing == "" {
 			// An earlier resource provides what is missing, so the service cannot be running now.
 			return agents.Reportf(agents.Stopped, "%s", diag.Own(reason)), process.Output{}
 		}

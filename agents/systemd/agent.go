@@ -76,7 +76,7 @@ func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem 
 		return nil
 	}
 	if reason := a.unusableReason(s); reason != "" || c.Depth != agents.Review {
-		return agents.Finding(agents.MissingPrerequisite, reason)
+		return agents.Lacking(s.Load, reason)
 	}
 	return a.review(ctx, t, c.Resource)
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"slices"
-	"strings"
 
 	"haven/problem"
 )
@@ -17,8 +16,6 @@ type Acknowledgement struct {
 	// Level and Since are those of the problem when it was acknowledged.
 	Level problem.Level `json:"level"`
 	Since int64         `json:"since,omitempty"`
-	// Faults has the problem.Problem.Faults that were acknowledged, with spaces between them. If it is empty, all are.
-	Faults string `json:"faults,omitempty"`
 	// Until is when it ends, in Unix milliseconds. With 0 it ends when the problem changes: when that clears, recurs
 	// or becomes more severe.
 	Until  int64  `json:"until,omitempty"`
@@ -30,7 +27,7 @@ type Acknowledgement struct {
 }
 
 // AcknowledgementOf returns the acknowledgement that covers a problem now. None covers a problem that has become more
-// severe, or that has a fault which was not acknowledged.
+// severe.
 func (s *Status) AcknowledgementOf(p problem.Problem) (Acknowledgement, bool) {
 	i := slices.IndexFunc(s.Acknowledgements, func(a Acknowledgement) bool { return a.Key == p.Key() })
 	if i < 0 {
@@ -38,18 +35,5 @@ func (s *Status) AcknowledgementOf(p problem.Problem) (Acknowledgement, bool) {
 	}
 	a := s.Acknowledgements[i]
 	lasts := a.Until > s.Timestamp || a.Until == 0 && p.Since <= a.Since
-	return a, lasts && p.Level <= a.Level && a.coversFaults(p)
-}
-
-// Include extends the acknowledgement to a problem with its key.
-func (a *Acknowledgement) Include(p problem.Problem) {
-	a.Level = max(a.Level, p.Level)
-	a.Since = max(a.Since, p.Since)
-	a.Faults = strings.Join(append(strings.Fields(a.Faults), p.Faults()...), " ")
-}
-
-func (a Acknowledgement) coversFaults(p problem.Problem) bool {
-	known := strings.Fields(a.Faults)
-	isNew := func(fault string) bool { return !slices.Contains(known, fault) }
-	return len(known) == 0 || !slices.ContainsFunc(p.Faults(), isNew)
+	return a, lasts && p.Level <= a.Level
 }

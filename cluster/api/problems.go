@@ -10,8 +10,7 @@ var (
 		Delay:   problem.AtOnce,
 	})
 	ProblemDiskLow = problem.Declare("disk-low", problem.Kind{
-		Meaning:  "The disk with a node's cluster state has less than 5 % and less than 1 GiB free.",
-		Identity: problem.BySubject,
+		Meaning: "The disk with a node's cluster state has less than 5 % and less than 1 GiB free.",
 	})
 	ProblemStartFailed = problem.Declare("start-failed", problem.Kind{
 		Meaning:           "The last start of a resource on a group's standby has failed, and nobody has cleaned that up.",

@@ -17,6 +17,8 @@ type Reason struct {
 	// same on several nodes.
 	What  string `json:"what,omitempty"`
 	Cause string `json:"cause,omitempty"`
+	// Part identifies what is missing, for ReasonMissingDependency.
+	Part string `json:"part,omitempty"`
 	// Output is what the program that failed has printed. Text never contains it.
 	Output diag.Output `json:"output,omitempty"`
 	// Command removes the reason. If it is set, Text ends with it, in brackets.

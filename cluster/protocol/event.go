@@ -103,6 +103,7 @@ type (
 		Digest  string
 		Group   string
 		Missing string // what is missing, and what to do; empty: nothing
+		Part    string // identifies what is missing, as RESOURCE/PREREQUISITE
 		// Overdue means that the inspection hangs. Missing is the last result, if there is one.
 		Overdue bool
 	}

@@ -2,7 +2,6 @@ package protocol
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -42,7 +41,7 @@ func LimitProblems(node string, found []problem.Problem) []problem.Problem {
 		if isFull || size > maxProblemBytes {
 			return append(kept, problem.Problem{
 				Code:     moreProblems,
-				Subject:  problem.Subject{Node: node, Part: fingerprintOf(found[i:])},
+				Subject:  problem.Subject{Node: node, Part: partOf(found[i:])},
 				Level:    p.Level,
 				Headline: fmt.Sprintf("node %s has more problems than the status can show", node),
 				Fix:      "to see all of them: haven doctor",
@@ -53,14 +52,13 @@ func LimitProblems(node string, found []problem.Problem) []problem.Problem {
 	return kept
 }
 
-// fingerprintOf identifies the problems that are left out, so that an acknowledgement does not cover further ones.
-func fingerprintOf(omitted []problem.Problem) string {
+// partOf identifies the problems that are left out, so that an acknowledgement does not cover further ones.
+func partOf(omitted []problem.Problem) string {
 	var keys []string
 	for _, p := range omitted {
-		keys = append(keys, fmt.Sprint(p.Key(), p.Faults()))
+		keys = append(keys, p.Key().String())
 	}
-	slices.Sort(keys)
-	return fmt.Sprintf("%.3x", sha256.Sum256([]byte(strings.Join(keys, "\n"))))
+	return problem.PartOf(keys...)
 }
 
 // textsOf returns the fields of a problem whose length nothing else limits.

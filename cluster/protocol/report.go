@@ -56,6 +56,8 @@ type GroupReport struct {
 	// "ok", what is missing, or empty if there is no result yet.
 	Inspection      string `json:"k,omitempty"`
 	InspectedDigest string `json:"kd,omitempty"`
+	// MissingPart is Inspected.Part, or else the resource that Missing is about. Version 0.3.0 does not set it.
+	MissingPart string `json:"kp,omitempty"`
 	// InspectionOverdue is Inspected.Overdue.
 	InspectionOverdue bool `json:"ko,omitempty"`
 	// Evidence is that of the newest Attested.
@@ -105,7 +107,7 @@ func SameReport(x, y *GroupReport) bool {
 		return false
 	case x.Trimmed != y.Trimmed, x.Foreign != y.Foreign, x.Soft != y.Soft, x.NoLink != y.NoLink, x.Permanent != y.Permanent:
 		return false
-	case x.Missing != y.Missing, x.Inspection != y.Inspection, x.InspectedDigest != y.InspectedDigest:
+	case x.Missing != y.Missing, x.MissingPart != y.MissingPart, x.Inspection != y.Inspection, x.InspectedDigest != y.InspectedDigest:
 		return false
 	case x.CopyState != y.CopyState, x.Sampled != y.Sampled, !slices.Equal(x.Copies, y.Copies), x.Disk != y.Disk:
 		return false

@@ -16,7 +16,7 @@ const MaxFindings = 8
 // of the cluster depends on it. Its code says what it means for a failover.
 //
 // In a Report, its Headline is a short clause that can be followed by "on NODE", and may be empty. Its Cause says what
-// is wrong and what follows from it, and identifies the finding, so it has no figure that changes with every write. Its
+// is wrong and what follows from it, and has no figure that changes with every write. Its Part identifies the finding. Its
 // Fix is for the server's node, and does not name it.
 var (
 	Advisory = problem.Declare("database-advisory", problem.Kind{
@@ -65,7 +65,10 @@ func SortFindings(findings []problem.Problem) {
 // complete gives a finding of a Report its subject, its level and a headline that names the node. A threat to the
 // failover matters more than its cause.
 func complete(f problem.Problem, group, node string) problem.Problem {
-	f.Subject = problem.Subject{Group: group, Node: node, Part: fmt.Sprintf("%.4x", sha256.Sum256([]byte(f.Cause)))}
+	if f.Part == "" { // from version 0.3.0, which derives this key on its own nodes too
+		f.Part = fmt.Sprintf("%.4x", sha256.Sum256([]byte(f.Cause)))
+	}
+	f.Subject = problem.Subject{Group: group, Node: node, Part: f.Part}
 	f.Level = problem.Warn
 	switch {
 	case f.Code == VolatileTables:

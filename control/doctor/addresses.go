@@ -120,6 +120,7 @@ func checkCloud(_ context.Context, m *Machine) []problem.Problem {
 		}
 		if len(groups) > 0 {
 			return []problem.Problem{{
+				Subject:  problem.Subject{Part: strings.Join(groups, ",")},
 				Headline: fmt.Sprintf("no resource moves the virtual IP of %s in the cloud", strings.Join(groups, ", ")),
 				Cause:    "this node runs in " + c.name,
 				Fix:      fix,

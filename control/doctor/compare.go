@@ -107,7 +107,7 @@ func (c comparison) run(key string, own, other control.Diagnosis) (problem.Probl
 	}
 	name, group, _ := strings.Cut(key, groupSeparator)
 	p := c.compare(fact{name, own.Node, here}, fact{name, other.Node, there})
-	p.Subject = problem.Subject{Group: group, Part: name}
+	p.Subject = problem.Subject{Group: group, Part: cmp.Or(p.Part, name)}
 	p.Fix = cmp.Or(p.Fix, c.fix)
 	return c.complete(own.Node, p), p.Headline != ""
 }

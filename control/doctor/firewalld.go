@@ -151,6 +151,7 @@ func explainFirewalld(dropped []packet, name func(packet) string, format string)
 		return fix
 	})
 	return []problem.Problem{{
+		Subject:  problem.Subject{Part: name(dropped[0])},
 		Headline: fmt.Sprintf(format, dropped[0]),
 		Cause:    dropped[0].droppingRule() + " in zone " + name(dropped[0]),
 		Fix:      fix + " && firewall-cmd --reload",

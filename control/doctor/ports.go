@@ -110,20 +110,26 @@ func addPortFacts(ctx context.Context, m *Machine, known map[string]string) {
 func comparePorts(own, other fact) problem.Problem {
 	rank := []string{portClosed, portRestricted, portOpen}
 	theirs := decodePorts(other.value)
-	var blocked, fixes []string
+	var names, blocked, fixes []string
 	for _, port := range decodePorts(own.value) {
 		moreOpen := func(s portState) bool {
 			return s.Name == port.Name && slices.Index(rank, s.Value) > slices.Index(rank, port.Value)
 		}
 		if slices.ContainsFunc(theirs, moreOpen) && !slices.Contains(fixes, port.Open) {
 			blocked = append(blocked, port.Blocked+", which is open on "+other.node)
+			names = append(names, port.Name)
 			fixes = append(fixes, port.Open)
 		}
 	}
 	if len(blocked) == 0 {
 		return problem.Problem{}
 	}
-	return problem.Problem{Headline: blocked[0], Cause: strings.Join(blocked[1:], "\n"), Fix: strings.Join(fixes, "\n")}
+	return problem.Problem{
+		Subject:  problem.Subject{Part: strings.Join(names, ",")},
+		Headline: blocked[0],
+		Cause:    strings.Join(blocked[1:], "\n"),
+		Fix:      strings.Join(fixes, "\n"),
+	}
 }
 
 // decodePorts returns nothing for a text that is not valid.

@@ -31,7 +31,7 @@ func checkReplicationPort(ctx context.Context, m *Machine) (found []problem.Prob
 			f, dropped, blocked := m.blocksAll(ctx, m.packetsFrom(peer, ports))
 			if blocked {
 				found = append(found, problem.Problem{
-					Subject:  problem.Subject{Group: g.Name},
+					Subject:  problem.Subject{Group: g.Name, Part: fmt.Sprintf("%d/tcp", dropped.port)},
 					Headline: fmt.Sprintf("%s blocks port %d/tcp, which %s needs for replication", f.name, dropped.port, g.Name),
 					Cause:    fmt.Sprintf("%s cannot connect from %s: %s", peer.Name, dropped.from, dropped.droppingRule()),
 					Fix:      f.open(dropped),

@@ -142,6 +142,7 @@ func (s *Surveyor) Problems(node string, ownerOf func(group string) control.Diag
 	}
 	if s.timeouts >= surveyAttempts { // missing evidence must warn
 		found = append(found, timedOut.complete(node, problem.Problem{
+			Subject:  problem.Subject{Part: s.hanging},
 			Headline: fmt.Sprintf("%s cannot be checked: %s did not respond within %s", node, s.hanging, surveyTimeout),
 			Fix:      "find out why " + s.hanging + " hangs",
 		}))

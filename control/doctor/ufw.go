@@ -40,6 +40,7 @@ func explainUfw(status string, dropped []packet) []problem.Problem {
 		return "ufw " + allow
 	})
 	return []problem.Problem{{
+		Subject:  problem.Subject{Part: "ufw"},
 		Headline: "ufw blocks " + dropped[0].String(),
 		Cause:    dropped[0].droppingRule(),
 		Fix:      fix,

@@ -16,7 +16,6 @@ var checkFailing = problem.Declare(api.ProblemCheckFailing, problem.Kind{
 	Delay:             problem.AtOnce,
 	Hold:              time.Minute,
 	EndangersFailover: true,
-	Identity:          problem.ByCause,
 })
 
 // assessChecks reports the failing checks. A failure that affects no group is not reported.
@@ -102,7 +101,7 @@ func (a *assessment) reportCheck(f checkFailure, nodes []string) {
 func (a *assessment) reportUnhealthy(g api.GroupStatus, r api.ResourceStatus) {
 	p := problem.Problem{
 		Code:     resourceDegraded,
-		Subject:  problem.Subject{Resource: r.Name},
+		Subject:  problem.Subject{Resource: r.Name, Part: "check"},
 		Level:    problem.Crit,
 		Headline: headline("the check of %s/%s is failing on %s", g.Name, r.Name, r.Node),
 		Cause:    r.Reason,

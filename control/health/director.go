@@ -12,22 +12,19 @@ import (
 
 var (
 	serverDown = problem.Declare("server-down", problem.Kind{
-		Meaning:  "A real server of a director fails its check.",
-		Delay:    problem.AtOnce,
-		Hold:     shortHold,
-		Identity: problem.BySubject,
+		Meaning: "A real server of a director fails its check.",
+		Delay:   problem.AtOnce,
+		Hold:    shortHold,
 	})
 	directorNoServer = problem.Declare("director-no-server", problem.Kind{
-		Meaning:  "A virtual service is below its quorum of real servers.",
-		Delay:    problem.AtOnce,
-		Hold:     shortHold,
-		Identity: problem.BySubject,
+		Meaning: "A virtual service is below its quorum of real servers.",
+		Delay:   problem.AtOnce,
+		Hold:    shortHold,
 	})
 	directorFallback = problem.Declare("director-fallback", problem.Kind{
-		Meaning:  "A virtual service is using its fallback server.",
-		Delay:    problem.AtOnce,
-		Hold:     shortHold,
-		Identity: problem.BySubject,
+		Meaning: "A virtual service is using its fallback server.",
+		Delay:   problem.AtOnce,
+		Hold:    shortHold,
 	})
 	directorError = problem.Declare("director-error", problem.Kind{
 		Meaning: "A node cannot update its IPVS table, or has refused an ldirectord.cf.",

@@ -14,7 +14,6 @@ var (
 	diskSlow = problem.Declare(api.ProblemDiskSlow, problem.Kind{
 		Meaning:           "The disk with a node's cluster state is too slow for a timely failover.",
 		EndangersFailover: true,
-		Identity:          problem.BySubject,
 	})
 )
 

@@ -12,21 +12,18 @@ import (
 
 var (
 	nodeFencing = problem.Declare("node-fencing", problem.Kind{
-		Meaning:  "A node has to be fenced, or is being fenced.",
-		Delay:    problem.AtOnce,
-		Hold:     shortHold,
-		Identity: problem.BySubject,
+		Meaning: "A node has to be fenced, or is being fenced.",
+		Delay:   problem.AtOnce,
+		Hold:    shortHold,
 	})
 	fencingFailed = problem.Declare("fencing-failed", problem.Kind{
-		Meaning:  "A node could not be fenced. The groups that require fencing wait for it.",
-		Hold:     shortHold,
-		Identity: problem.BySubject,
+		Meaning: "A node could not be fenced. The groups that require fencing wait for it.",
+		Hold:    shortHold,
 	})
 	deviceFailing = problem.Declare(api.ProblemDeviceFailing, problem.Kind{
 		Meaning:           "A fence device fails its check on a node.",
 		Delay:             problem.CritDelay,
 		EndangersFailover: true,
-		Identity:          problem.BySubject,
 	})
 )
 

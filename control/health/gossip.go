@@ -10,10 +10,10 @@ import (
 )
 
 var (
-	packetLoss    = declareState("packet-loss", "A link or a path between two nodes loses packets.")
-	pathDown      = declareState("path-down", "Two nodes reach each other only through a third.")
-	nodeSuspected = declareState("node-suspected", "A node is not reliably reachable, so no planned move goes there.")
-	pathUnknown   = declareState("path-unknown", "The voters are not known to reach each other after the loss of one node.")
+	packetLoss    = declare("packet-loss", "A link or a path between two nodes loses packets.")
+	pathDown      = declare("path-down", "Two nodes reach each other only through a third.")
+	nodeSuspected = declare("node-suspected", "A node is not reliably reachable, so no planned move goes there.")
+	pathUnknown   = declare("path-unknown", "The voters are not known to reach each other after the loss of one node.")
 )
 
 // lossFix lists where to look: the probes cannot tell where they are lost.

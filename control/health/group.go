@@ -16,26 +16,23 @@ import (
 
 var (
 	groupDown = problem.Declare("group-down", problem.Kind{
-		Meaning:  "A group should be running, and is down or not known to run.",
-		Hold:     5 * time.Second,
-		Identity: problem.BySubject,
+		Meaning: "A group should be running, and is down or not known to run.",
+		Hold:    5 * time.Second,
 	})
 	groupBlocked = problem.Declare("group-blocked", problem.Kind{
 		Meaning: "A resource may still be active after a failure, so no node may start its group.",
 		Hold:    5 * time.Second,
 	})
 	groupChanging = problem.Declare("group-changing", problem.Kind{
-		Meaning:  "A group is being started, stopped or moved, and not because of a fault.",
-		Delay:    plannedDelay,
-		Hold:     shortHold,
-		Identity: problem.BySubject,
+		Meaning: "A group is being started, stopped or moved, and not because of a fault.",
+		Delay:   plannedDelay,
+		Hold:    shortHold,
 	})
 	resourceFailed = problem.Declare(api.ProblemResourceFailed, problem.Kind{
 		Meaning:           "A resource has failed. Its fail count lasts until a cleanup, or until `failure_timeout`.",
 		Delay:             3 * time.Second,
 		Hold:              shortHold,
 		EndangersFailover: true,
-		Identity:          problem.ByCause,
 	})
 	resourceDegraded = declare("resource-degraded",
 		"A resource is running, but has a fault that no restart or move would cure.")
@@ -47,8 +44,8 @@ var (
 	notRecovering = declare("group-not-recovering",
 		"A group has a fault, and Haven does not act because of maintenance or `unmanage`.")
 	activeElsewhere = declare("group-active-elsewhere", "Resources of a group are active on a node that does not own it.")
-	mayStillRun     = declareState("group-may-still-run", "A former owner does not respond, and may still be running a group.")
-	dataDiverged    = declareState("data-diverged", "After a split brain, a node has writes that the surviving copy lacks.")
+	mayStillRun     = declare("group-may-still-run", "A former owner does not respond, and may still be running a group.")
+	dataDiverged    = declare("data-diverged", "After a split brain, a node has writes that the surviving copy lacks.")
 	changePending   = declare("group-change-pending",
 		"A group is still running with its previous resource list, because the change waits for a node.")
 	cannotRun = problem.Declare("group-cannot-run", problem.Kind{
@@ -58,7 +55,6 @@ var (
 	noCarrier = problem.Declare(api.ProblemNoLink, problem.Kind{
 		Meaning:           "The virtual IPs of a group would not work on a node, as without a carrier.",
 		EndangersFailover: true,
-		Identity:          problem.BySubject,
 	})
 	noFailover = problem.Declare("group-no-failover", problem.Kind{
 		Meaning:           "A running group would not fail over, or only with the help of an operator.",
@@ -273,9 +269,13 @@ func (a *assessment) assessDegraded(g api.GroupStatus) {
 		if r.State == api.ResourceFailed {
 			state = "has FAILED"
 		}
+		subject := problem.Subject{Resource: r.Name}
+		if r.Unchecked {
+			subject.Part = "unchecked"
+		}
 		a.report(problem.Problem{
 			Code:     resourceDegraded,
-			Subject:  problem.Subject{Resource: r.Name},
+			Subject:  subject,
 			Level:    problem.Warn,
 			Headline: headline("%s/%s "+state+"%s", g.Name, r.Name, phrase.On(r.Node)),
 			Plural:   "are degraded" + phrase.On(r.Node),
@@ -366,10 +366,10 @@ func detailsCommand(g api.GroupStatus) string {
 
 // assessMissingRequirements reports nodes that lack something that a running group needs.
 func (a *assessment) assessMissingRequirements(g api.GroupStatus) {
-	warn := func(code problem.Code, node, singular, plural, cause, fix string) {
+	warn := func(code problem.Code, subject problem.Subject, singular, plural, cause, fix string) {
 		a.report(problem.Problem{
 			Code:     code,
-			Subject:  problem.Subject{Node: node},
+			Subject:  subject,
 			Level:    problem.Warn,
 			Headline: headline("%s %s", g.Name, singular),
 			Plural:   plural,
@@ -379,21 +379,31 @@ func (a *assessment) assessMissingRequirements(g api.GroupStatus) {
 	}
 	if g.HasReason(placement.ReasonOldLine) && a.status.Preparing == "" { // otherwise assessPending names the cause
 		state := "still running with the previous resource list" + phrase.On(g.Owner)
-		warn(changePending, "", "is "+state, "are "+state, "", "if this persists, see which node it is waiting for: haven status --why")
+		warn(changePending, problem.Subject{}, "is "+state, "are "+state, "", "if this persists, see which node it is waiting for: haven status --why")
 	}
 	for _, p := range mergeReasons(g.Why, placement.ReasonMissingDependency) {
 		state := "cannot run" + phrase.On(abbreviate(p.nodes))
 		for _, node := range p.nodes {
-			warn(cannotRun, node, state, state, cmp.Or(p.cause, p.what), detectedAutomatically)
+			warn(cannotRun, problem.Subject{Node: node, Part: missingPart(g, node)}, state, state, cmp.Or(p.cause, p.what), detectedAutomatically)
 		}
 	}
 	for _, p := range mergeReasons(g.Why, placement.ReasonNoLink) {
 		state := "would not work" + phrase.On(abbreviate(p.nodes))
 		fix := "check the cable and the switch port" + phrase.On(phrase.And(p.nodes)) + ": ip link"
 		for _, node := range p.nodes {
-			warn(noCarrier, node, state, state, cmp.Or(p.cause, p.what), fix)
+			warn(noCarrier, problem.Subject{Node: node}, state, state, cmp.Or(p.cause, p.what), fix)
 		}
 	}
+}
+
+// missingPart identifies the prerequisite that a node lacks for a group.
+func missingPart(g api.GroupStatus, node string) string {
+	for _, w := range g.Why {
+		if w.Node == node && w.Code == placement.ReasonMissingDependency {
+			return w.Part
+		}
+	}
+	return ""
 }
 
 const detectedAutomatically = "correct the cause; Haven detects that automatically"
@@ -417,6 +427,7 @@ func (a *assessment) assessFailover(g api.GroupStatus) {
 	}
 	switch {
 	case i < 0 && g.ManualFailover:
+		p.Part = "manual"
 		p.Headline = headline("%s would not fail over automatically", g.Name)
 		p.Plural = "would not fail over automatically"
 		p.Cause = fmt.Sprintf("if %s fails, nothing can prove that its resources have stopped", g.Owner)
@@ -424,6 +435,7 @@ func (a *assessment) assessFailover(g api.GroupStatus) {
 	case i < 0:
 		return
 	case g.Why[i].Code == placement.ReasonNoWatchdog:
+		p.Part = "watchdog"
 		p.Fix = runOn(g.Why[i].Node, "haven doctor")
 	case g.Database == nil:
 		p.Fix = runOn(g.Why[i].Node, detailsCommand(g))
@@ -498,7 +510,10 @@ func (a *assessment) assessStrayResources(g api.GroupStatus, unmanaged, undo str
 		p.Cause = lines(p.Cause, "Haven does not stop it there, because "+unmanaged)
 		p.Fix = undo
 	}
-	a.report(p)
+	for _, r := range g.Elsewhere {
+		p.Subject = problem.Subject{Node: r.Node, Part: r.Name}
+		a.report(p)
+	}
 }
 
 // unmanagedReason returns why Haven leaves a group alone and the command that ends this, or empty strings.
@@ -522,6 +537,7 @@ func (a *assessment) assessUnmanagedFailures(g api.GroupStatus, reason, undo str
 	if owner, ok := a.status.FindNode(g.Owner); ok && !owner.IsPresent() && a.status.Quorum {
 		a.report(problem.Problem{
 			Code:     notRecovering,
+			Subject:  problem.Subject{Part: "failover"},
 			Level:    problem.Warn,
 			Headline: headline("%s is not failing over from %s, which is %s", g.Name, g.Owner, owner.State),
 			Plural:   fmt.Sprintf("are not failing over from %s, which is %s", g.Owner, owner.State),

@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"haven/cluster/api"
+	"haven/cluster/placement"
 	"haven/problem"
 )
 
@@ -78,5 +79,46 @@ func TestLongCheckShowsProgressAndAdvisesNoMove(t *testing.T) {
 	p := Assess(s, nil).Problems[0]
 	if !strings.Contains(p.Cause, "checking the file system") || strings.Contains(p.Fix, "haven resource move") {
 		t.Errorf("the cause is %q, and the fix %q", p.Cause, p.Fix)
+	}
+}
+
+func TestAcknowledgementCoversOnlyItsFault(t *testing.T) {
+	type fault func(*api.GroupStatus)
+	lacks := func(part, cause string) fault {
+		return func(g *api.GroupStatus) {
+			reason := placement.ReasonOn("n2", placement.ReasonMissingDependency, "it cannot run", cause)
+			reason.Part = part
+			g.Why = []api.Reason{reason}
+		}
+	}
+	strays := func(nodes ...string) fault {
+		return func(g *api.GroupStatus) {
+			for _, node := range nodes {
+				g.Elsewhere = append(g.Elsewhere, api.ResourceStatus{Name: "nginx", Node: node})
+			}
+		}
+	}
+	unhealthy := func(g *api.GroupStatus) { g.Resources[0].Check = api.CheckFailed }
+	degraded := func(g *api.GroupStatus) { g.Resources[0].Reason = "slow" }
+	for name, test := range map[string]struct {
+		first, second fault
+		covered       bool
+	}{
+		"other words":          {lacks("app/user", "no user"), lacks("app/user", "unknown user"), true},
+		"another prerequisite": {lacks("app/user", "not found"), lacks("app/program", "not found"), false},
+		"one node is repaired": {strays("n2", "n3"), strays("n2"), true},
+		"another node":         {strays("n2"), strays("n2", "n3"), false},
+		"not the check":        {unhealthy, degraded, false},
+	} {
+		before := pair(webIs("running", "n1"))
+		after := pair(webIs("running", "n1"))
+		test.first(&before.Groups[0])
+		test.second(&after.Groups[0])
+		for _, p := range Assess(before, nil).Problems {
+			after.Acknowledgements = append(after.Acknowledgements, api.Acknowledgement{Key: p.Key(), Level: p.Level})
+		}
+		if left := Assess(after, nil).Problems; (len(left) == 0) != test.covered {
+			t.Errorf("%s: the problems that count are %v", name, left)
+		}
 	}
 }

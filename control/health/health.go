@@ -13,9 +13,9 @@ import (
 )
 
 var (
-	nodeRemoved   = declareState("node-removed", "A node has been removed from the cluster, but its daemon is still running.")
+	nodeRemoved   = declare("node-removed", "A node has been removed from the cluster, but its daemon is still running.")
 	nodeDuplicate = declare("node-duplicate", "Two machines have the same node name.")
-	daemonStuck   = declareState("daemon-stuck", "The event loop of a daemon does not run.")
+	daemonStuck   = declare("daemon-stuck", "The event loop of a daemon does not run.")
 	configPending = declare("config-pending", "A configuration is stored, and waits for nodes before it becomes active.")
 )
 
@@ -119,11 +119,6 @@ func (h Verdict) About(s api.Status, groups []string) Verdict {
 // declare declares a code with the usual delays.
 func declare(code problem.Code, meaning string) problem.Code {
 	return problem.Declare(code, problem.Kind{Meaning: meaning})
-}
-
-// declareState is declare for a state of the subject, which stays one fault whatever the texts say about it.
-func declareState(code problem.Code, meaning string) problem.Code {
-	return problem.Declare(code, problem.Kind{Meaning: meaning, Identity: problem.BySubject})
 }
 
 const (

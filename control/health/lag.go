@@ -11,9 +11,8 @@ var (
 	stateStalled = declare("state-stalled",
 		"A majority does not store updates of the cluster state, so nothing can be decided.")
 	nodeLagging = problem.Declare("node-lagging", problem.Kind{
-		Meaning:  "A node answers heartbeats, but does not keep up with the cluster state.",
-		Delay:    problem.CritDelay,
-		Identity: problem.BySubject,
+		Meaning: "A node answers heartbeats, but does not keep up with the cluster state.",
+		Delay:   problem.CritDelay,
 	})
 )
 

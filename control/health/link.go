@@ -13,8 +13,8 @@ import (
 )
 
 var (
-	linkDown    = declareState("link-down", "A link between two nodes is down.")
-	mtuMismatch = declareState("link-mtu", "A link loses packets that are within the MTU.")
+	linkDown    = declare("link-down", "A link between two nodes is down.")
+	mtuMismatch = declare("link-mtu", "A link loses packets that are within the MTU.")
 )
 
 // Link is one path to one other node.

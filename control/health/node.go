@@ -13,40 +13,34 @@ import (
 
 var (
 	nodeOffline = problem.Declare("node-offline", problem.Kind{
-		Meaning:  "A node does not answer heartbeats.",
-		Delay:    problem.AtOnce,
-		Hold:     shortHold,
-		Identity: problem.BySubject,
+		Meaning: "A node does not answer heartbeats.",
+		Delay:   problem.AtOnce,
+		Hold:    shortHold,
 	})
 	nodeFenced = problem.Declare("node-fenced", problem.Kind{
-		Meaning:  "A node was fenced or declared lost, and has not rejoined.",
-		Delay:    problem.AtOnce,
-		Hold:     shortHold,
-		Identity: problem.BySubject,
+		Meaning: "A node was fenced or declared lost, and has not rejoined.",
+		Delay:   problem.AtOnce,
+		Hold:    shortHold,
 	})
 	nodeRestarting = problem.Declare("node-restarting", problem.Kind{
-		Meaning:  "The daemon of a node keeps restarting.",
-		Delay:    problem.AtOnce,
-		Identity: problem.BySubject,
+		Meaning: "The daemon of a node keeps restarting.",
+		Delay:   problem.AtOnce,
 	})
 	nodeShutDown = problem.Declare("node-shut-down", problem.Kind{
-		Meaning:  "A node has shut down cleanly, or is doing so.",
-		Hold:     shortHold,
-		Identity: problem.BySubject,
+		Meaning: "A node has shut down cleanly, or is doing so.",
+		Hold:    shortHold,
 	})
 	nodeJoining = problem.Declare("node-joining", problem.Kind{
-		Meaning:  "A node has not joined the cluster yet, or does not vote yet.",
-		Hold:     shortHold,
-		Identity: problem.BySubject,
+		Meaning: "A node has not joined the cluster yet, or does not vote yet.",
+		Hold:    shortHold,
 	})
 	nodeRejected = problem.Declare("node-rejected", problem.Kind{
-		Meaning:  "A node is up, but its packets are rejected, as after a change of the key.",
-		Hold:     shortHold,
-		Identity: problem.BySubject,
+		Meaning: "A node is up, but its packets are rejected, as after a change of the key.",
+		Hold:    shortHold,
 	})
 	nodeUnarmed     = declare("node-unarmed", "A node has not armed the watchdog that the configuration requires.")
 	noPing          = declare("node-no-ping", "A node reaches none of the ping hosts, so no group fails over to it.")
-	clockOffset     = declareState("node-clock", "The clock of a node differs from that of the coordinator.")
+	clockOffset     = declare("node-clock", "The clock of a node differs from that of the coordinator.")
 	standbyByScript = declare("standby-by-script", "A script has put a node in standby because of a failure.")
 	orphansRunning  = declare("orphans-running", "Resources of a group that is no longer configured could not be stopped.")
 )
@@ -162,9 +156,10 @@ func MissingVoters(s api.Status) []string {
 
 // assessOrphans reports resources that no longer belong to a group, so that nothing prevents a second start.
 func (a *assessment) assessOrphans(n api.NodeStatus) {
-	if len(n.Leftovers) > 0 {
+	for _, name := range n.Leftovers {
 		a.report(problem.Problem{
 			Code:     orphansRunning,
+			Subject:  problem.Subject{Part: name},
 			Level:    problem.Crit,
 			Headline: headline("failed to stop %s on %s", abbreviate(n.Leftovers), n.Name),
 			Impact:   "the active configuration has no such group, so nothing prevents a second start; do not start it elsewhere",

@@ -117,8 +117,8 @@ func PastParticiple(v api.Verb) string {
 const forgottenAfter = 4 * time.Hour
 
 var (
-	standbyForgotten     = declareState("standby-forgotten", "A node has been in standby for four hours.")
-	maintenanceForgotten = declareState("maintenance-forgotten",
+	standbyForgotten     = declare("standby-forgotten", "A node has been in standby for four hours.")
+	maintenanceForgotten = declare("maintenance-forgotten",
 		"The cluster, a node or a group has been in maintenance, or a group unmanaged, for four hours.")
 )
 

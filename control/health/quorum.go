@@ -14,20 +14,17 @@ import (
 
 var (
 	noQuorum = problem.Declare("quorum-lost", problem.Kind{
-		Meaning:  "A node is without quorum, so it starts no group.",
-		Hold:     shortHold,
-		Identity: problem.BySubject,
+		Meaning: "A node is without quorum, so it starts no group.",
+		Hold:    shortHold,
 	})
 	notFormed = problem.Declare("cluster-not-formed", problem.Kind{
-		Meaning:  "A new cluster is waiting for its nodes.",
-		Delay:    problem.WarnDelay,
-		Hold:     shortHold,
-		Identity: problem.BySubject,
+		Meaning: "A new cluster is waiting for its nodes.",
+		Delay:   problem.WarnDelay,
+		Hold:    shortHold,
 	})
 	runningAlone = problem.Declare("running-alone", problem.Kind{
-		Meaning:  "One node of a pair is running without its peer.",
-		Hold:     shortHold,
-		Identity: problem.BySubject,
+		Meaning: "One node of a pair is running without its peer.",
+		Hold:    shortHold,
 	})
 )
 

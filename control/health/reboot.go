@@ -10,7 +10,7 @@ import (
 // rebootTimeout is how long haven node reboot may take from its turn to the next join before that is a warning.
 const rebootTimeout = 15 * time.Minute
 
-var rebootOverdue = declareState("reboot-overdue", "A node has begun `haven node reboot` 15 minutes ago, and has not finished it.")
+var rebootOverdue = declare("reboot-overdue", "A node has begun `haven node reboot` 15 minutes ago, and has not finished it.")
 
 // overdueReboots returns a problem for each reboot that keeps the other nodes waiting for too long.
 func overdueReboots(s api.Status) (problems []problem.Problem) {

@@ -10,8 +10,7 @@ import (
 )
 
 var storageHung = problem.Declare("storage-hung", problem.Kind{
-	Meaning:  "A disk with the data of a group completes no I/O, although requests are waiting.",
-	Identity: problem.BySubject,
+	Meaning: "A disk with the data of a group completes no I/O, although requests are waiting.",
 })
 
 // assessStuckDisks reports the disks of a group that do not respond. It returns whether the group is waiting for one of

@@ -142,6 +142,7 @@ func checkAnonymous(ctx context.Context, o *options) []database.Setting {
 		return nil
 	}
 	return []database.Setting{{
+		Name:   "anonymous",
 		Reason: "an anonymous account can keep the nodes from logging in to each other",
 		Fix:    "on the primary, run DROP USER " + strings.Join(accounts, ", "),
 	}}

@@ -139,17 +139,23 @@ func (c *session) alterEvent(ctx context.Context, e event, action string) error 
 
 // eventFindings reports the events that do not run on a primary, or would not if this server became the primary.
 func eventFindings(o *options, st status, events []event) (findings []problem.Problem) {
-	add := func(text, fix string) {
-		findings = append(findings, problem.Problem{Code: replication.Degrades, Headline: "scheduled events may not run", Cause: text, Fix: fix})
+	add := func(part, text, fix string) {
+		findings = append(findings, problem.Problem{
+			Code:     replication.Degrades,
+			Subject:  problem.Subject{Part: part},
+			Headline: "scheduled events may not run",
+			Cause:    text,
+			Fix:      fix,
+		})
 	}
 	primary := st.role() == replication.RolePrimary
 	enabled := slices.ContainsFunc(events, func(e event) bool { return e.status == eventEnabled })
 	switch {
 	case enabled && !o.wantsEvents():
-		add("events are enabled, but no option file starts the event scheduler, so they stop when this server is promoted",
+		add("event_scheduler", "events are enabled, but no option file starts the event scheduler, so they stop when this server is promoted",
 			"disable the events, or add event_scheduler = ON to "+o.lastFile+", then: haven database prepare")
 	case enabled && primary && !st.on("event_scheduler"):
-		add("events are enabled, but the event scheduler is off, so they do not run", "run this SQL: SET GLOBAL event_scheduler = ON")
+		add("running/event_scheduler", "events are enabled, but the event scheduler is off, so they do not run", "run this SQL: SET GLOBAL event_scheduler = ON")
 	}
 
 	stopped := slices.DeleteFunc(slices.Clone(events), func(e event) bool { return !e.replicaSide() })
@@ -158,7 +164,11 @@ func eventFindings(o *options, st status, events []event) (findings []problem.Pr
 		if more := len(stopped) - 1; more > 0 {
 			text += " (and " + phrase.Count(more, "more event") + ")"
 		}
-		add(text, "run this SQL, or the same with DISABLE: "+stopped[0].alter("ENABLE"))
+		var names []string
+		for _, e := range stopped {
+			names = append(names, e.name)
+		}
+		add("events/"+problem.PartOf(names...), text, "run this SQL, or the same with DISABLE: "+stopped[0].alter("ENABLE"))
 	}
 	return findings
 }

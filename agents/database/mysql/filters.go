@@ -105,7 +105,12 @@ func (c *session) refuseBinlogFilters(ctx context.Context) error {
 func activeFilters(files, running *options) (findings []problem.Problem) {
 	add := func(name, fix string) {
 		text := name + " in the running server" + filterReason
-		findings = append(findings, problem.Problem{Code: replication.LosesWrites, Cause: text, Fix: fix + recopy})
+		findings = append(findings, problem.Problem{
+			Code:    replication.LosesWrites,
+			Subject: problem.Subject{Part: "running/" + name},
+			Cause:   text,
+			Fix:     fix + recopy,
+		})
 	}
 	for _, name := range filters {
 		if isFilter(name, running.get(name)) && !isFilter(name, files.get(name)) {

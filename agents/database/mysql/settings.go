@@ -31,12 +31,12 @@ func (s *server) Settings(ctx context.Context) ([]database.Setting, error) {
 	problems := s.unfitOptions(o)
 	if o.lacksBackupProgram() {
 		const reason = "without mariadb-backup, this server can neither get nor give a copy of the data"
-		problems = append(problems, database.Setting{Reason: reason, Fix: installBackup, Code: replication.Advisory})
+		problems = append(problems, database.Setting{Name: "mariadb-backup", Reason: reason, Fix: installBackup, Code: replication.Advisory})
 	}
 	// Most installations have a remote administrator, so this is not worth a lasting warning in the status.
 	if users := privilegedAccounts(ctx, o); len(users) > 0 {
 		reason := strings.Join(users, ", ") + " can write to a replica from remote hosts, after which it needs a new copy of the data"
-		problems = append(problems, database.Setting{Reason: reason, Fix: "revoke READ_ONLY ADMIN"})
+		problems = append(problems, database.Setting{Name: "privileges", Reason: reason, Fix: "revoke READ_ONLY ADMIN"})
 	}
 	return append(problems, checkAnonymous(ctx, o)...), nil
 }
@@ -58,7 +58,7 @@ func (s *server) unfitOptions(o *options) (problems []database.Setting) {
 		}
 		if name, _, _ := strings.Cut(r.line, " "); o.isOnCommandLine(name) {
 			reason := fmt.Sprintf("the unit %s sets %s on the command line, and %s", s.Unit, name, r.reason)
-			problems = append(problems, database.Setting{Reason: reason, Fix: "remove that option", Code: r.code})
+			problems = append(problems, database.Setting{Name: name, Reason: reason, Fix: "remove that option", Code: r.code})
 			continue
 		}
 		problems = append(problems, database.Setting{Reason: r.reason, File: o.lastFile, Line: r.line, Restart: !r.atBoot, Code: r.code})
@@ -71,7 +71,7 @@ func (s *server) unfitOptions(o *options) (problems []database.Setting) {
 	for _, filter := range filters {
 		if isFilter(filter, o.get(filter)) {
 			fix := "remove it from the option files, and run haven database restart" + recopy
-			problems = append(problems, database.Setting{Reason: filter + filterReason, Fix: fix, Code: replication.LosesWrites})
+			problems = append(problems, database.Setting{Name: filter, Reason: filter + filterReason, Fix: fix, Code: replication.LosesWrites})
 		}
 	}
 	return problems

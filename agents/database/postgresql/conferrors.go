@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -74,12 +75,16 @@ func (c *session) checkReload(ctx context.Context) error {
 	return diag.Errorf("PostgreSQL cannot reload its settings because of an error in %s: %v", diag.Own(e.place()), errors.New(string(e.message())))
 }
 
+// part identifies an error in the entry: by its setting if the line could be parsed, since lines move.
+func (e fileEntry) part() string { return e.file + ":" + cmp.Or(e.name, strconv.Itoa(e.line)) }
+
 // findings reports the errors in postgresql.conf and the files that belong to it.
 func (entries fileEntries) findings(running runningSettings) (findings []problem.Problem) {
 	blockers := entries.blockers()
 	for _, e := range blockers {
 		findings = append(findings, problem.Problem{
 			Code:     replication.BreaksFailover,
+			Subject:  problem.Subject{Part: e.part()},
 			Headline: replication.ConfigurationError,
 			Cause:    e.place() + " has an error, so PostgreSQL cannot start, reload its settings or change its role",
 			Output:   e.message(),
@@ -94,6 +99,7 @@ func (entries fileEntries) findings(running runningSettings) (findings []problem
 		if invalidValue {
 			findings = append(findings, problem.Problem{
 				Code:     replication.Degrades,
+				Subject:  problem.Subject{Part: "invalid/" + e.name},
 				Headline: replication.ConfigurationError,
 				Cause:    fmt.Sprintf("%s has an invalid value for %s, so PostgreSQL cannot start", e.place(), e.name),
 				Fix:      e.fix(),
@@ -130,6 +136,7 @@ func (c *session) inspectAuthentication(ctx context.Context, running runningSett
 		case refused && (refusal.Code == undefinedFile || refusal.Code == insufficientPrivilege):
 			findings = append(findings, problem.Problem{
 				Code:     replication.Degrades,
+				Subject:  problem.Subject{Part: file.setting},
 				Headline: replication.ConfigurationError,
 				Cause:    fmt.Sprintf("%s cannot be read, so %s", path, file.consequence),
 				Output:   diag.Output(refusal.Message),
@@ -141,6 +148,7 @@ func (c *session) inspectAuthentication(ctx context.Context, running runningSett
 			e := fileEntry{file: cmp.Or(rows[0][0], path), line: int(rows[0].number(1)), err: rows[0][2]}
 			findings = append(findings, problem.Problem{
 				Code:     replication.Degrades,
+				Subject:  problem.Subject{Part: e.part()},
 				Headline: replication.ConfigurationError,
 				Cause:    fmt.Sprintf("%s has an error, so %s", e.place(), file.consequence),
 				Output:   e.message(),
@@ -174,8 +182,9 @@ func inspectTLSFiles(ctx context.Context, c *session) (findings []problem.Proble
 		if !found {
 			path = datadir.AbsPath(c.data, path)
 			findings = append(findings, problem.Problem{
-				Code:  replication.Degrades,
-				Cause: fmt.Sprintf("the %s %s is missing or unreadable, so PostgreSQL cannot start", file.name, path),
+				Code:    replication.Degrades,
+				Subject: problem.Subject{Part: file.name},
+				Cause:   fmt.Sprintf("the %s %s is missing or unreadable, so PostgreSQL cannot start", file.name, path),
 				Fix: fmt.Sprintf("make %s readable for %s, or correct %s in %s",
 					path, c.owner.Name, file.name, cmp.Or(c.settings[file.name].File, c.config)),
 			})
@@ -200,9 +209,10 @@ func inspectLibraries(ctx context.Context, c *session) (findings []problem.Probl
 			}
 			if !found {
 				findings = append(findings, problem.Problem{
-					Code:  replication.Degrades,
-					Cause: fmt.Sprintf("the library %q in %s is not installed, so %s", library, list.name, list.consequence),
-					Fix:   fmt.Sprintf("install it, or correct %s in %s", list.name, c.settings[list.name].File),
+					Code:    replication.Degrades,
+					Subject: problem.Subject{Part: list.name + "/" + library},
+					Cause:   fmt.Sprintf("the library %q in %s is not installed, so %s", library, list.name, list.consequence),
+					Fix:     fmt.Sprintf("install it, or correct %s in %s", list.name, c.settings[list.name].File),
 				})
 			}
 		}

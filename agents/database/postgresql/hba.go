@@ -10,6 +10,7 @@ import (
 	"haven/agents/database"
 	"haven/agents/database/datadir"
 	"haven/internal/diag"
+	"haven/problem"
 )
 
 // hbaRule is a line of pg_hba.conf (PostgreSQL, "The pg_hba.conf File").
@@ -130,7 +131,7 @@ func (s *server) checkHBA(l *layout) (problems []database.Setting, err error) {
 		} else {
 			reason := fmt.Sprintf("line %d of pg_hba.conf does not let %s log in; insert this line before it: %s",
 				refusal, who, line)
-			problems = append(problems, database.Setting{Reason: reason, File: file})
+			problems = append(problems, database.Setting{Name: "hba/" + problem.PartOf(line), Reason: reason, File: file})
 		}
 	}
 

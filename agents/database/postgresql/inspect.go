@@ -57,6 +57,7 @@ func inspectReplay(ctx context.Context, c *session) ([]problem.Problem, error) {
 	}
 	return []problem.Problem{{
 		Code:     replication.Advisory,
+		Subject:  problem.Subject{Part: "replay"},
 		Headline: "WAL replay is paused",
 		Cause:    "WAL replay is paused, so the replica falls behind, a move waits for it, and a failover takes longer",
 		Fix:      fmt.Sprintf(`runuser -u %s -- psql -p %s -c "select pg_wal_replay_resume()"`, c.owner.Name, port[0]),
@@ -80,7 +81,8 @@ func (s *server) inspectStandbyNames(ctx context.Context, c *session) (findings 
 			continue
 		}
 		findings = append(findings, problem.Problem{
-			Code: replication.LosesWrites,
+			Code:    replication.LosesWrites,
+			Subject: problem.Subject{Part: r[1] + "@" + r[2]},
 			Cause: fmt.Sprintf("the replication client %s@%s has the application_name %s, so its acknowledgements count as that node's",
 				r[1], r[2], r[0]),
 			Fix: "give that standby or subscription another application_name",

@@ -42,7 +42,7 @@ func (s *server) Settings(ctx context.Context) ([]database.Setting, error) {
 		}
 		if _, isOption := l.options[rule.name]; isOption {
 			reason := fmt.Sprintf("the unit %s sets %s to %s, so %s", s.Unit, rule.name, current, rule.reason)
-			problems = append(problems, database.Setting{Reason: reason, Fix: "remove that option", Code: rule.code})
+			problems = append(problems, database.Setting{Name: rule.name, Reason: reason, Fix: "remove that option", Code: rule.code})
 			continue
 		}
 		problems = append(problems, database.Setting{

@@ -117,7 +117,13 @@ func (s *server) inspectSlots(ctx context.Context, c *session) ([]problem.Proble
 		if !one.standby || one.active {
 			fix = "get its consumer to catch up, or, if none needs the slot, run " + fix
 		}
-		findings = append(findings, problem.Problem{Code: replication.Advisory, Headline: "a replication slot is retaining WAL", Cause: text, Fix: fix})
+		findings = append(findings, problem.Problem{
+			Code:     replication.Advisory,
+			Subject:  problem.Subject{Part: "slot/" + one.name},
+			Headline: "a replication slot is retaining WAL",
+			Cause:    text,
+			Fix:      fix,
+		})
 	}
 	return findings, nil
 }

@@ -61,12 +61,14 @@ func logMessages(output string) (messages []string) {
 
 // startFinding describes the error for which the server has rejected its files.
 func (l *layout) startFinding(messages []string) problem.Problem {
+	part := "configuration"
 	place := "a configuration file"
 	for _, m := range namedFile().FindAllStringSubmatch(strings.Join(messages, "\n"), -1) {
 		if !slices.Contains(l.included, m[1]) && m[1] != l.autoFile() {
 			continue
 		}
 		place = m[1]
+		part = m[1] + ":" + m[2]
 		if line, err := strconv.Atoi(m[2]); err == nil {
 			place = fileEntry{file: m[1], line: line}.place()
 		}
@@ -74,6 +76,7 @@ func (l *layout) startFinding(messages []string) problem.Problem {
 	}
 	return problem.Problem{
 		Code:     replication.Degrades,
+		Subject:  problem.Subject{Part: part},
 		Headline: replication.ConfigurationError,
 		Cause:    place + " has an error",
 		Output:   diag.Output(messages[0]),

@@ -95,7 +95,9 @@ func (pl *placer) whyUnfit(g *state.Group, node string) api.Reason {
 	state := p.report[g.Spec.Name].State // lags one step behind a probe
 	missing := pl.missingOn(g, node, p)
 	if missing != "" && (node != g.Owner || state != api.GroupRunning) {
-		return placement.ReasonOn(node, placement.ReasonMissingDependency, "it cannot run", missing)
+		reason := placement.ReasonOn(node, placement.ReasonMissingDependency, "it cannot run", missing)
+		reason.Part = p.report[g.Spec.Name].MissingPart
+		return reason
 	}
 	notKnownStopped := !p.Probed || state == api.GroupRunning || state == api.GroupUnknown || state == ""
 	runs := node == g.Owner && notKnownStopped

@@ -77,6 +77,7 @@ func (r Rules) WithState(s *state.State, missing problem.List) Sandbox {
 			}
 			rep := q.report[name]
 			rep.Missing = ""
+			rep.MissingPart = ""
 			rep.Inspection = protocol.InspectionOK
 			rep.InspectedDigest = s.Digest
 			applies := func(x problem.Problem) bool { return x.Group == name && x.Node == node }

@@ -94,6 +94,7 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 		rep.Inspection = cmp.Or(inspection.Missing, protocol.InspectionOK)
 		rep.InspectedDigest = inspection.Digest
 		rep.InspectionOverdue = inspection.Overdue
+		rep.MissingPart = inspection.Part
 	}
 
 	ln.reportHooks(lg, &rep)
@@ -109,6 +110,7 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 	for _, lr := range lg.resources {
 		if lr.missing != "" && rep.Missing == "" {
 			rep.Missing = lr.def.Name + ": " + lr.missing
+			rep.MissingPart = cmp.Or(rep.MissingPart, lr.def.Name)
 		}
 		if lr.softFailure != "" && lr.def.Address && !lg.inMaintenance { // no monitor would notice its end
 			rep.Soft = true

@@ -76,7 +76,7 @@ cluster. haven problem list shows both. They no longer count for the status, for
 failover, or for alerts. Where groups run does not change.
 
 The acknowledgement lasts until the problem clears or recurs, or else for the time of --for. It never
-covers a problem that has become more severe, or that has another cause.
+covers a problem that has become more severe.
 
 Exit codes: 0 acknowledged, 105 no such problem.`,
 		Args:              cli.MinArgs(1, "which problem? haven problem list shows the codes"),
@@ -91,31 +91,21 @@ Exit codes: 0 acknowledged, 105 no such problem.`,
 			case cmd.Flags().Changed("for") && duration <= 0:
 				return cli.Usagef("--for %v: expected a duration above 0, such as 2h", duration)
 			}
-			return send(cmd.Context(), env, api.OrderAcknowledge, args, func(r control.Report) []api.Acknowledgement {
-				return acknowledgeAll(r, reason, duration)
+			return send(cmd.Context(), env, api.OrderAcknowledge, args, func(r control.Report) (all []api.Acknowledgement) {
+				for _, p := range r.Health.All() {
+					a := api.Acknowledgement{Key: p.Key(), Level: p.Level, Since: p.Since, Reason: reason, GivenOn: r.Node}
+					if duration > 0 {
+						a.Until = r.Timestamp + duration.Milliseconds()
+					}
+					all = append(all, a)
+				}
+				return all
 			})
 		},
 	}
 	cmd.Flags().StringVarP(&reason, "reason", "m", "", "why the problem can wait; everybody who may read the status sees it")
 	cmd.Flags().DurationVar(&duration, "for", 0, "how long it lasts, as 48h, even if the problem clears and recurs (default: until it changes)")
 	return cmd
-}
-
-// acknowledgeAll returns an acknowledgement for each key among the present problems. A duration of 0 means until they change.
-func acknowledgeAll(r control.Report, reason string, duration time.Duration) (all []api.Acknowledgement) {
-	var until int64
-	if duration > 0 {
-		until = r.Timestamp + duration.Milliseconds()
-	}
-	for _, p := range r.Health.All() {
-		i := slices.IndexFunc(all, func(a api.Acknowledgement) bool { return a.Key == p.Key() })
-		if i < 0 {
-			i = len(all)
-			all = append(all, api.Acknowledgement{Key: p.Key(), Until: until, Reason: reason, GivenOn: r.Node})
-		}
-		all[i].Include(p)
-	}
-	return all
 }
 
 func unackCommand(env *cli.Env) *cobra.Command {
@@ -141,7 +131,8 @@ func send(ctx context.Context, env *cli.Env, verb api.Verb, args []string, candi
 	}
 	o := api.Order{Verb: verb}
 	for _, a := range candidates(r) {
-		if matches(a.Key, args) {
+		isRepeated := slices.ContainsFunc(o.Acknowledgements, func(b api.Acknowledgement) bool { return b.Key == a.Key })
+		if matches(a.Key, args) && !isRepeated {
 			o.Acknowledgements = append(o.Acknowledgements, a)
 		}
 	}

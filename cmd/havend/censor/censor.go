@@ -88,6 +88,7 @@ func (c *Censor) CleanEvent(ev protocol.Event) protocol.Event {
 		return e
 	case protocol.Inspected:
 		e.Missing = c.Clean(e.Missing)
+		e.Part = c.Clean(e.Part)
 		return e
 	case protocol.DatabaseReported:
 		e.Report.Error = c.Clean(e.Report.Error)

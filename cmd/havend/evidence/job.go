@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -210,7 +211,9 @@ func (k *Keeper) try(ctx context.Context, was entry) (trial, rehearsal.Footprint
 
 	footprint := result.Footprint.AwaitingRepair(was.Footprint)
 	system := sync.OnceValue(k.systemStamp)
-	if t.holdsFor(was.stamp(system, result.Footprint)) {
+	stamp := was.stamp(system, result.Footprint)
+	t.Fault = faultOf(t.Outcome, cmp.Or(result.Footprint.Settings(), stamp))
+	if t.holdsFor(stamp) {
 		t.Stamp = was.stamp(system, footprint)
 	}
 	return t, footprint, nil

@@ -1,6 +1,8 @@
 package evidence
 
 import (
+	"fmt"
+	"slices"
 	"time"
 
 	"haven/cluster/api"
@@ -13,7 +15,6 @@ import (
 var rehearsalFailed = problem.Declare("rehearsal-failed", problem.Kind{
 	Meaning:           "A group has failed to start, to pass its checks or to stop in a rehearsal on a standby.",
 	EndangersFailover: true,
-	Identity:          problem.BySubject,
 })
 
 // When a rehearsal is repeated although nothing is known to have changed. A repair may create a file that no stamp
@@ -69,35 +70,29 @@ func (r *record) add(t trial) {
 	if t.Outcome.Verdict == r.Trial.Outcome.Verdict && t.Stamp == r.Trial.Stamp {
 		t.Repeats = r.Trial.Repeats + 1
 	}
-	if t.Outcome.Verdict == control.RehearsalFailed {
-		t.Fault = faultOf(t.Outcome)
-		if t.Repeats > 0 && t.Stamp != "" && extentOf(t.Outcome) == extentOf(r.Trial.Outcome) {
-			t.Fault = r.Trial.Fault // no file has changed, so other words are a matter of timing, or random
-		}
+	if t.Repeats > 0 && t.Stamp != "" && extentOf(t.Outcome) == extentOf(r.Trial.Outcome) {
+		t.Fault = r.Trial.Fault // no file has changed, so which ones were read is a matter of timing
 	}
 	r.Trial = t
 }
 
-// extentOf says which resources have failed, and how far each has come.
+// extentOf says which resources have failed, and how far each has come. It leaves out what is a matter of timing: whether
+// the start or a monitor has noticed an exit, and whether a packet was sent before that.
 func extentOf(r control.Rehearsal) (text string) {
 	for _, f := range r.Failures {
-		text += f.Resource + " " + string(f.Progress) + " "
+		text += fmt.Sprintln(f.Resource, f.Progress, f.Program)
 	}
 	return text
 }
 
-// faultOf returns the fingerprint of a failed rehearsal.
-func faultOf(r control.Rehearsal) string {
-	text := extentOf(r)
-	switch f := r.Failure; {
-	case f.Program != "":
-		text += f.Cause
-	case f.Output != "" && !f.Progress.IsAlive():
-		text += string(f.Output) // the cause depends on whether the start or a monitor has noticed the exit
-	default:
-		text += f.Cause + " " + string(f.Output)
+// faultOf returns the Subject.Part of a failed rehearsal. Most errors in a configuration end in the same exit, so only
+// settings, a digest of the group's files, tells them apart.
+func faultOf(r control.Rehearsal, settings string) string {
+	isUnexplained := func(f api.RehearsalFailure) bool { return f.Program == "" }
+	if slices.ContainsFunc(r.Failures, isUnexplained) {
+		return problem.PartOf(extentOf(r), settings)
 	}
-	return problem.Fingerprint(text)
+	return problem.PartOf(extentOf(r))
 }
 
 // started records a real start. That refutes a failed rehearsal.

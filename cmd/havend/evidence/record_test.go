@@ -56,20 +56,20 @@ func TestKeyOfAFailureFollowsItsFault(t *testing.T) {
 	var previous problem.Key
 	for _, step := range []struct {
 		stamp, failures string
-		output          api.Output
+		settings        string
 		isNew           bool
 	}{
-		{"a", "app exited", "06:00:01 [41] cannot open /etc/key", true},
-		{"b", "app exited monitor", "07:12:59 [97] cannot open /etc/key", false},
-		{"c", "app exited", "cannot write /tmp/xKqz", true},
-		{"c", "app exited", "cannot write /tmp/bRwe", false},
+		{"a", "app exited", "one error", true},
+		{"b", "app exited monitor", "one error", false},
+		{"c", "app exited", "another error", true},
+		{"c", "app exited", "one more file read by chance", false},
 		{"c", "app not-installed", "", true},
 		{"d", "app not-installed, last exited", "", true},
 	} {
 		outcome := parseOutcome(step.failures)
 		outcome.Verdict = control.RehearsalFailed
-		outcome.Failure.Output = step.output
-		r.add(trial{mark: mark{Stamp: step.stamp}, Outcome: outcome})
+		outcome.Failure.Output = api.Output("cannot write /tmp/" + step.stamp)
+		r.add(trial{mark: mark{Stamp: step.stamp}, Outcome: outcome, Fault: faultOf(outcome, step.settings)})
 		key := problemOf(r.Trial, "").Key()
 		if isNew := key != previous; isNew != step.isNew {
 			t.Errorf("%+v: the key is %v after %v", step, key, previous)

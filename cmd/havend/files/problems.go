@@ -25,7 +25,6 @@ var (
 		Meaning:           "A file that a group uses or lists is missing on a standby, or has another content, owner or mode than on the group's owner.",
 		Delay:             5 * time.Minute, // an operator edits one node, and then the next
 		EndangersFailover: true,
-		Identity:          problem.BySubject,
 	})
 	notCompared = problem.Declare("files-not-compared", problem.Kind{
 		Meaning: "A group has too many files to compare them, or lists a path that neither a standby nor the owner has.",
