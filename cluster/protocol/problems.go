@@ -11,9 +11,9 @@ import (
 
 // Limits of a node's list of problems. It goes to the coordinator when it has changed, and to all nodes in each view.
 const (
-	maxProblems     = 16
-	maxProblemBytes = 6000 // of all texts together
-	maxProblemText  = 600  // bytes of one text
+	maxProblems     = 32
+	maxProblemBytes = 24000 // of all texts together; enough for fifteen groups with a long cause and output each
+	maxProblemText  = 600   // bytes of one text
 )
 
 var moreProblems = problem.Declare("more-problems", problem.Kind{
@@ -24,7 +24,7 @@ var moreProblems = problem.Declare("more-problems", problem.Kind{
 // LimitProblems returns the list that a node reports: the worst problems first, all about that node, and within the
 // limits. If some do not fit, the last one says so. It does not modify found.
 func LimitProblems(node string, found []problem.Problem) []problem.Problem {
-	found = slices.Clone(found)
+	found = interleaveGroups(found)
 	slices.SortStableFunc(found, func(a, b problem.Problem) int { return cmp.Compare(b.Level, a.Level) })
 
 	var kept []problem.Problem
@@ -76,4 +76,17 @@ func shorten(text string) string {
 		return text[:end]
 	}
 	return strings.ToValidUTF8(text[:maxProblemText-len("…")], "") + "…"
+}
+
+// interleaveGroups returns the first problem of each group, then the second of each, and so on. So the problems of one
+// group cannot displace the only problem of another.
+func interleaveGroups(found []problem.Problem) []problem.Problem {
+	rounds := make([][]problem.Problem, len(found))
+	counts := map[string]int{}
+	for _, p := range found {
+		round := counts[p.Group]
+		rounds[round] = append(rounds[round], p)
+		counts[p.Group]++
+	}
+	return slices.Concat(rounds...)
 }

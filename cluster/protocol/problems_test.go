@@ -18,7 +18,7 @@ func TestProblemsAreBounded(t *testing.T) {
 		worst := problem.Problem{Code: api.ProblemShortage, Level: problem.Crit, Headline: "the worst"}
 		got := LimitProblems("n1", append(slices.Repeat([]problem.Problem{p}, 100), worst))
 		encoded, _ := json.Marshal(got)
-		if len(got) > maxProblems || len(encoded) > 8000 {
+		if len(got) > maxProblems || len(encoded) > 28000 {
 			t.Errorf("%s: %d problems in %d bytes", name, len(got), len(encoded))
 		}
 		if got[0].Code != worst.Code || got[0].Node != "n1" || got[len(got)-1].Code != moreProblems {
@@ -26,6 +26,25 @@ func TestProblemsAreBounded(t *testing.T) {
 		}
 		if again := LimitProblems("n1", got); !slices.Equal(again, got) {
 			t.Errorf("%s: a list within the limits has changed", name)
+		}
+	}
+}
+
+func TestFifteenBrokenGroupsKeepTheirCauses(t *testing.T) {
+	long := strings.Repeat("x", maxProblemText)
+	groups := strings.Split("abcdefghijklmno", "")
+	var found []problem.Problem
+	for _, group := range groups {
+		p := problem.Problem{
+			Code: api.ProblemDiskLow, Subject: problem.Subject{Group: group}, Level: problem.Warn,
+			Headline: long[:60], Cause: long, Output: api.Output(long), Fix: long[:250],
+		}
+		found = append(found, p, p, p)
+	}
+	got := LimitProblems("n1", found)
+	for _, group := range groups {
+		if !slices.ContainsFunc(got, func(p problem.Problem) bool { return p.Group == group && p.Cause == long }) {
+			t.Errorf("the list has no cause for group %s", group)
 		}
 	}
 }
