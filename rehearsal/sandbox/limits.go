@@ -25,6 +25,10 @@ const (
 	scopeTimeout   = 10 * time.Second
 )
 
+// slice contains the scopes of all sandboxes, so that the kernel limits their sum. It remains when it is empty, because
+// stopping it would race with the start of the next sandbox. A further dash in its name would add a level of slices.
+const slice = "system-haven_sandboxes.slice"
+
 // availableMemory returns MemAvailable of proc_meminfo(5), in bytes.
 func availableMemory() (uint64, error) {
 	text, err := os.ReadFile("/proc/meminfo")
@@ -51,18 +55,14 @@ func confine(ctx context.Context, pid int, memory uint64, timeout time.Duration)
 	}
 
 	scope = "haven-rehearsal-" + strconv.Itoa(pid) + ".scope"
-	property := func(name string, value any) sd.Property {
-		return sd.Property{Name: name, Value: dbus.MakeVariant(value)}
-	}
-	err = startScope(ctx, scope, []sd.Property{
+	err = startScope(ctx, scope, memory, []sd.Property{
+		sd.PropSlice(slice),
 		sd.PropDescription("Haven: rehearsal"),
 		sd.PropPids(uint32(pid)),
 		property("Delegate", true),
 		property("MemoryMax", memory),
 		property("MemorySwapMax", uint64(0)),
 		property("TasksMax", uint64(maxTasks)),
-		property("CPUWeight", uint64(weight)),
-		property("IOWeight", uint64(weight)),
 		property("RuntimeMaxUSec", uint64((timeout + scopeTimeout).Microseconds())),
 		property("KillSignal", int32(unix.SIGKILL)),
 		property("CollectMode", "inactive-or-failed"),
@@ -73,7 +73,23 @@ func confine(ctx context.Context, pid int, memory uint64, timeout time.Duration)
 	return scope, nil
 }
 
-func startScope(ctx context.Context, name string, properties []sd.Property) error {
+func property(name string, value any) sd.Property {
+	return sd.Property{Name: name, Value: dbus.MakeVariant(value)}
+}
+
+// limitSlice creates the slice, or updates its limits if it exists.
+func limitSlice(ctx context.Context, conn *sd.Conn, memory uint64) error {
+	limits := []sd.Property{property("MemoryMax", memory), property("CPUWeight", uint64(weight)), property("IOWeight", uint64(weight))}
+	_, err := conn.StartTransientUnitContext(ctx, slice, "fail", limits, nil)
+	var refusal dbus.Error
+	if errors.As(err, &refusal) && refusal.Name == "org.freedesktop.systemd1.UnitExists" {
+		return conn.SetUnitPropertiesContext(ctx, slice, true, limits...)
+	}
+	return err
+}
+
+// startScope starts a scope, after it has limited the memory of the slice.
+func startScope(ctx context.Context, name string, memory uint64, properties []sd.Property) error {
 	ctx, cancel := context.WithTimeout(ctx, scopeTimeout)
 	defer cancel()
 	conn, err := sd.NewWithContext(ctx)
@@ -82,6 +98,9 @@ func startScope(ctx context.Context, name string, properties []sd.Property) erro
 	}
 	defer conn.Close()
 
+	if err := limitSlice(ctx, conn, memory); err != nil {
+		return fmt.Errorf("set the limits of %s: %w", slice, err)
+	}
 	done := make(chan string, 1)
 	if _, err := conn.StartTransientUnitContext(ctx, name, "fail", properties, done); err != nil {
 		return err

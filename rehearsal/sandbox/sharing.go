@@ -11,7 +11,7 @@ import (
 	"haven/internal/process"
 )
 
-// ErrCrowded ends a sandbox whose memory an older one may need. A later attempt may succeed.
+// ErrCrowded ends a sandbox when several of them together use too much memory. A later attempt may succeed.
 var ErrCrowded = errors.New("other rehearsals are using the memory")
 
 // machineMemory is the budget of all sandboxes of this process.
@@ -91,6 +91,8 @@ func (m *memoryShare) check(available uint64) error {
 	switch {
 	case isYounger && available+m.limit/4*3 < m.available:
 		return ErrCrowded
+	case available+m.limit < m.available && len(m.budget.shares) > 1:
+		return ErrCrowded // a younger sandbox may have taken the memory
 	case available+m.limit < m.available:
 		return fmt.Errorf("the sandbox has reached its memory limit of %d MiB", m.limit>>20)
 	}

@@ -15,6 +15,9 @@ func TestSandboxesShareOneBudget(t *testing.T) {
 	if oldest.check(450) != nil || !errors.Is(younger.check(450), ErrCrowded) {
 		t.Error("the younger sandbox must end first")
 	}
+	if !errors.Is(oldest.check(390), ErrCrowded) {
+		t.Error("the oldest sandbox is blamed for memory that the younger one may have taken")
+	}
 	oldest.release()
 	if younger.check(450) != nil || younger.check(390) == nil {
 		t.Error("the remaining sandbox must have the whole budget, and no more")
