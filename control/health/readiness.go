@@ -43,6 +43,9 @@ func (h Verdict) Failover(g api.GroupStatus, now int64) (texts []string) {
 	return texts
 }
 
+// inSandbox introduces the result of a partial rehearsal, which would otherwise read like a failure of the real service.
+const inSandbox = "in a sandbox without network or shared storage, "
+
 // describeEvidence says why a standby without risks is believed to be ready.
 func describeEvidence(e api.Evidence, now int64) string {
 	ago := phrase.Ago(time.Duration(now-e.Timestamp) * time.Millisecond)
@@ -51,12 +54,12 @@ func describeEvidence(e api.Evidence, now int64) string {
 	case api.EvidenceRan:
 		text = "ran there " + ago
 		if e.Partial != "" {
-			text += "; partly rehearsed: " + e.Partial
+			text += "; partly rehearsed: " + inSandbox + e.Partial
 		}
 	case api.EvidenceRehearsed:
 		text = "rehearsed " + ago + ", started in " + phrase.Duration(time.Duration(e.Took)*time.Millisecond)
 	case api.EvidencePartial:
-		text = "partly rehearsed " + ago + ": " + e.Partial
+		text = "partly rehearsed " + ago + ": " + inSandbox + e.Partial
 	case api.EvidenceFailed: // and somebody has acknowledged that
 		text = "a rehearsal failed " + ago
 	}

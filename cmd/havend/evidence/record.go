@@ -162,7 +162,7 @@ func remainderOf(r control.Rehearsal) string {
 	for _, f := range r.Failures {
 		names = append(names, f.Resource)
 	}
-	text := phrase.And(names) + " beyond that"
+	text := "the remaining steps of " + phrase.And(names)
 	if len(r.Omitted) > 0 {
 		text = namesOf(r.Omitted) + ", and " + text
 	}
