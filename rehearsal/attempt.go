@@ -3,6 +3,7 @@ package rehearsal
 import (
 	"cmp"
 	"context"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -35,6 +36,8 @@ const (
 	// maxSettleTime limits the settling of a service that never stops working, in real time.
 	maxSettleTime = 45 * time.Second
 	pollInterval  = time.Second
+	// startupTime is the part of the settling that still counts as the start, on the idleClock.
+	startupTime = 1500 * time.Millisecond
 )
 
 // attempt is the rehearsal of one resource. Its steps return nil if they succeed.
@@ -50,6 +53,8 @@ type attempt struct {
 	networkBefore uint64
 	portsBefore   int
 
+	startupAttempts uint64 // to reach the network, until the service first came to rest
+
 	hasNoStatus bool // the agent cannot tell whether the resource runs
 	probes      int  // how often its check has run
 }
@@ -57,7 +62,7 @@ type attempt struct {
 func (g *groupRun) newAttempt(index int) *attempt {
 	a := &attempt{
 		group: g, index: index, resource: g.plan.Resources[index], waits: standbyWaits,
-		began: time.Now(), idleBefore: g.idle.now(), networkBefore: sandbox.NetworkAttempts(), portsBefore: len(openPorts()),
+		began: time.Now(), idleBefore: g.idle.now(), networkBefore: g.networkAttempts(), portsBefore: len(openPorts()),
 	}
 	if g.plan.Control {
 		a.waits = controlWaits
@@ -67,7 +72,13 @@ func (g *groupRun) newAttempt(index int) *attempt {
 
 func (a *attempt) waited() time.Duration { return a.group.idle.now() - a.idleBefore }
 
-func (a *attempt) hasTriedNetwork() bool { return sandbox.NetworkAttempts() > a.networkBefore }
+func (a *attempt) hasTriedNetwork() bool { return a.group.networkAttempts() > a.networkBefore }
+
+// keepsTryingNetwork reports whether the service has tried the network other than during a successful start, when many
+// services look up a name once.
+func (a *attempt) keepsTryingNetwork() bool {
+	return a.group.networkAttempts() > a.networkBefore+a.startupAttempts
+}
 
 // waitsInVain reports whether a service that is not ready has been idle for long, and there is a sign that it does not
 // merely pause: it has tried the network, it listens already, or it follows a resource that has failed.
@@ -98,7 +109,7 @@ func (a *attempt) run() *api.RehearsalFailure {
 	}
 	if failure != nil && failure.Progress != api.ProgressRunning {
 		a.inspectPrograms(failure)
-	} else if a.hasTriedNetwork() {
+	} else if a.keepsTryingNetwork() {
 		a.group.isNetworkBusy = true
 	}
 	return failure
@@ -167,8 +178,12 @@ func (a *attempt) settle() *api.RehearsalFailure {
 		until = a.waited() + a.waits.settleChecked
 	}
 	deadline := time.Now().Add(maxSettleTime)
+	atRest := a.waited() + startupTime
 	time.Sleep(pollInterval) // the status of a script may lag behind its start
 	for a.waited() < until && time.Now().Before(deadline) {
+		if a.waited() < atRest {
+			a.startupAttempts = a.group.networkAttempts() - a.networkBefore
+		}
 		time.Sleep(pollInterval)
 		if failure := a.monitor(); failure != nil {
 			return failure
@@ -281,9 +296,9 @@ func withJournal(output diag.Output, lines []string) diag.Output {
 // checkTriesNetwork reports whether the check of a service that has exited counts as an attempt to reach the network, as
 // one over UDP does. Whether the check ran before that exit is a matter of chance.
 func (a *attempt) checkTriesNetwork() bool {
-	before := sandbox.NetworkAttempts()
+	before := a.group.networkAttempts()
 	_ = a.probe() // only its packets matter
-	return sandbox.NetworkAttempts() > before
+	return a.group.networkAttempts() > before
 }
 
 // inspectPrograms looks at the programs that a failed start may not have come to, as behind a command that waits for a
@@ -301,7 +316,7 @@ func (a *attempt) inspectPrograms(failure *api.RehearsalFailure) {
 			continue
 		}
 		a.group.report.Programs = append(a.group.report.Programs, path)
-		file, reason := process.WhyNotRunnable(path)
+		file, reason := whyNotExecutable(path)
 		if reason == "" {
 			continue
 		}
@@ -312,5 +327,22 @@ func (a *attempt) inspectPrograms(failure *api.RehearsalFailure) {
 		failure.Program = file
 		failure.Cause = reason
 		return
+	}
+}
+
+// whyNotExecutable is process.WhyNotRunnable without Haven's rule on who may own a program, which systemd does not have.
+func whyNotExecutable(path string) (file, reason string) {
+	return process.WhyNotRunnableAs(path, "nobody")
+}
+
+// confirmPrograms runs outside the sandbox. It clears each Program that the node can execute, such as one on a network
+// file system, because only the sandbox lacks that program.
+func confirmPrograms(failures []api.RehearsalFailure) {
+	for i, failure := range failures {
+		if !filepath.IsAbs(failure.Program) {
+			failures[i].Program = "" // the unit may have its own PATH
+		} else if _, reason := whyNotExecutable(failure.Program); reason == "" {
+			failures[i].Program = ""
+		}
 	}
 }

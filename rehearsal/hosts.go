@@ -17,18 +17,23 @@ const (
 	lookupTimeout = 2 * time.Second
 )
 
-// missingHostsLines returns the lines that let a sandbox resolve the node's host name, or "". A standby that cannot
-// resolve its name gets none, because that may be its fault. On the owner the service is known to work nevertheless.
-func missingHostsLines(ctx context.Context, isOwner bool) (lines string) {
+// missingHostsLines returns the lines that let a sandbox resolve the node's host name, or "".
+func missingHostsLines(ctx context.Context) string {
 	name, err := os.Hostname()
 	hosts, _ := os.ReadFile(hostsFile) // a missing file lists no name
 	if err != nil || listsHost(string(hosts), name) {
 		return ""
 	}
+	return hostsLinesFor(ctx, name)
+}
+
+// hostsLinesFor returns a line for each address of a name. A name that cannot be resolved gets a loopback address,
+// because a failing lookup takes much longer in a sandbox than on the node.
+func hostsLinesFor(ctx context.Context, name string) (lines string) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	addresses, err := net.DefaultResolver.LookupHost(ctx, name)
-	if err != nil && isOwner {
+	if err != nil {
 		addresses = []string{"127.0.1.1"}
 	}
 	for _, address := range addresses {

@@ -50,6 +50,7 @@ func Main(stage string, n Node) int {
 
 		// The manager is not closed: everything ends with the sandbox.
 		run := &groupRun{plan: p.Plan, registry: n.Agents(p.Plan, runDir), results: make(chan protocol.Result, 1)}
+		run.networkAttempts = sandbox.NetworkAttempts
 		run.manager = resources.New(resources.Options{
 			Node:        p.Node,
 			Boot:        "rehearsal",
@@ -76,8 +77,10 @@ type groupRun struct {
 	results  chan protocol.Result
 	lastID   uint64
 
+	networkAttempts func() uint64 // see sandbox.NetworkAttempts
+
 	lastFailure agents.FailureKind // of the newest operation; valid once its result has arrived
-	// isNetworkBusy is true if a service has tried the network and still runs, so that further attempts may be its own.
+	// isNetworkBusy is true if a running service keeps trying the network, so that further attempts may be its own.
 	isNetworkBusy bool
 	report        report
 }

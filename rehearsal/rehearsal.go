@@ -119,7 +119,7 @@ type Result struct {
 // safe for concurrent use.
 func Run(ctx context.Context, p Plan, onIdle func()) (Result, error) {
 	began := time.Now()
-	hosts := missingHostsLines(ctx, p.Control)
+	hosts := missingHostsLines(ctx)
 	input, err := json.Marshal(task{Plan: p, HostsLines: hosts})
 	if err != nil {
 		return Result{}, err
@@ -132,14 +132,10 @@ func Run(ctx context.Context, p Plan, onIdle func()) (Result, error) {
 		}
 	}
 
-	runtimeFiles, err := systemd.RuntimeFiles(ctx)
-	if err != nil {
-		return Result{}, err
-	}
 	outcome, err := sandbox.Run(ctx, sandbox.Options{
 		Input:           input,
 		HiddenMounts:    p.MountPoints,
-		HiddenFiles:     runtimeFiles,
+		HiddenFiles:     new(systemd.Units).RuntimeFiles(ctx),
 		HiddenAddresses: p.VirtualIPs,
 		Timeout:         min(timeout, maxTime),
 		OnIdle:          onIdle,
@@ -151,6 +147,7 @@ func Run(ctx context.Context, p Plan, onIdle func()) (Result, error) {
 	if err := json.Unmarshal(outcome.Output, &r); err != nil {
 		return Result{}, err
 	}
+	confirmPrograms(r.Failures)
 	// A directory that the service makes for itself comes and goes with it.
 	needed := slices.DeleteFunc(r.SocketDirs, func(dir string) bool { return !exists(dir) })
 	if hosts != "" {

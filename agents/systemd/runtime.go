@@ -9,14 +9,11 @@ import (
 
 // RuntimeFiles returns the PID files and runtime directories of the services that are running as resources on this node.
 // systemd removes these paths when the services stop, so a standby does not have them. Without systemd there are none.
-func RuntimeFiles(ctx context.Context) (paths []string, err error) {
+// A unit that cannot be inspected is skipped, so that it does not prevent the rehearsals of other groups.
+func (u *Units) RuntimeFiles(ctx context.Context) (paths []string) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	var u Units
-	dropIns, err := filepath.Glob(u.dropIn("*.service"))
-	if err != nil {
-		return nil, err
-	}
+	dropIns, _ := filepath.Glob(u.dropIn("*.service")) // the pattern is well-formed
 	t := u.session()
 	defer t.dropConnection() // no later session could reuse it
 	for _, dropIn := range dropIns {
@@ -24,14 +21,11 @@ func RuntimeFiles(ctx context.Context) (paths []string, err error) {
 			continue // a unit that retains its Restart= setting is kept running on the standbys too
 		}
 		s, err := t.inspect(ctx, strings.TrimSuffix(filepath.Base(filepath.Dir(dropIn)), ".d"))
-		if err != nil {
-			return nil, err
-		}
-		if !s.isDown() {
+		if err == nil && !s.isDown() {
 			paths = append(paths, s.RuntimeFiles...)
 		}
 	}
-	return paths, nil
+	return paths
 }
 
 // parseRuntimeFiles returns the paths that systemd removes when a service with these properties stops.

@@ -10,9 +10,6 @@ import (
 	"haven/control"
 )
 
-// oldSettleTime is how long an owner with version 0.3.0 watches a service, in milliseconds.
-const oldSettleTime = 2000
-
 // comparison decides whether a failure in the sandbox is the standby's fault. The group works on its owner, so what stops
 // a service at the same point in the owner's sandbox is missing from the sandbox, not from the standby.
 type comparison struct {
@@ -57,31 +54,32 @@ func (c comparison) judge() control.Rehearsal {
 
 // compare judges the failure of one resource. The reason may be empty if the standby is behind.
 func (c comparison) compare(own api.RehearsalFailure) (found standing, reason string) {
-	failures := c.owner.AllFailures()
+	failures := c.owner.Failures
 	i := slices.IndexFunc(failures, func(f api.RehearsalFailure) bool { return c.stepOf(f) == c.stepOf(own) })
 	switch {
+	case own.Program != "" && c.lacksProgram(own):
+		return behind, "" // even if the owner lacks it too, since a process outlives the removal of its program
 	case i < 0 && c.ownerHasPassed(own):
 		return behind, ""
-	case i < 0:
-		return c.withoutControl(own)
-	case own.Action == api.Stop, own.Progress.Known() && failures[i].Progress.Known():
+	case i >= 0 && (own.Action == api.Stop || own.Progress.Known() && failures[i].Progress.Known()):
 		return c.compareProgress(own, failures[i])
 	case c.lacksProgram(own):
 		return behind, ""
+	case c.owner.Node == "", own.Action == api.Stop && len(failures) > 0:
+		return c.withoutControl(own)
 	}
-	return undecided, own.Resource + " fails in a sandbox on " + c.owner.Node + " too"
+	return undecided, own.Resource + " fails in a sandbox, and " + c.owner.Node + " has no result to compare that with"
 }
 
-// ownerHasPassed reports whether the owner has tried a step for which it reports no failure.
+// ownerHasPassed reports whether a control has tried a step for which it reports no failure.
 func (c comparison) ownerHasPassed(own api.RehearsalFailure) bool {
-	if !c.owner.Control && own.Progress == api.ProgressExited && own.Waited > oldSettleTime {
+	switch {
+	case !c.owner.Control:
 		return false
-	}
-	if c.owner.Failure == nil {
+	case c.owner.Failure == nil:
 		return c.owner.Verdict == control.RehearsalPassed
 	}
-	hasContinued := c.owner.Control && own.Action != api.Stop
-	return hasContinued || c.stepOf(*c.owner.Failure) > c.stepOf(own)
+	return own.Action != api.Stop || c.stepOf(*c.owner.Failure) > c.stepOf(own)
 }
 
 // compareProgress judges a step that has failed on both nodes.
@@ -93,7 +91,7 @@ func (c comparison) compareProgress(own, owner api.RehearsalFailure) (found stan
 	reason = own.Resource + " " + describe(own) + ", while in a sandbox on " + c.owner.Node + " it " + describe(owner)
 	missesNetwork := own.Network == api.NetworkUntried && owner.Network == api.NetworkTried
 	switch {
-	case !own.Progress.Before(owner.Progress) && !missesNetwork:
+	case owner.Progress.Before(own.Progress), own.Progress == owner.Progress && !missesNetwork:
 		return level, reason
 	case own.Progress.IsAlive() && 2*own.Waited < owner.Waited:
 		return undecided, reason // the standby is slower, and was still working when its time was up
@@ -111,11 +109,9 @@ func mightEndAlike(own, owner api.RehearsalFailure) bool {
 	return mayBeAhead && 3*own.Waited >= 2*owner.Waited
 }
 
-// withoutControl judges a step that the owner has not tried.
+// withoutControl judges a step that no control can try: the group has no owner, or fails there before the stop.
 func (c comparison) withoutControl(own api.RehearsalFailure) (found standing, reason string) {
 	switch {
-	case c.lacksProgram(own):
-		return behind, ""
 	case own.Network == api.NetworkTried, own.Network == api.NetworkUnclear:
 		return undecided, own.Resource + " may need the network"
 	case len(c.omittedBefore(own.Resource)) > 0:

@@ -32,12 +32,15 @@ func parseFailure(text string) api.RehearsalFailure {
 	return f
 }
 
-// parseOutcome reads "passed", "none", or failures with commas between them. The prefix "old" stands for version 0.3.0.
+// parseOutcome reads "passed", "none", "error", or failures with commas between them.
+// The prefix "old" stands for version 0.3.0.
 func parseOutcome(text string) control.Rehearsal {
 	text, isOld := strings.CutPrefix(text, "old ")
-	r := control.Rehearsal{Verdict: control.RehearsalUnproven, Control: !isOld, Omitted: []api.Omission{{Resource: "fs"}}}
+	r := control.Rehearsal{Node: "n1", Verdict: control.RehearsalUnproven, Control: !isOld, Omitted: []api.Omission{{Resource: "fs"}}}
 	switch text {
 	case "none":
+		return control.Rehearsal{}
+	case "error":
 	case "passed":
 		r.Verdict = control.RehearsalPassed
 	default:
@@ -90,7 +93,16 @@ func TestJudge(t *testing.T) {
 		{"first exited 25s, app exited", "first running 20s", "unproven"},
 		{"first exited 25s, app not-installed", "first running 20s", "app"},
 
-		{"app exited", "old passed", "app"},
+		{"app not-installed /opt/app", "app not-installed /opt/app", "app"},
+		{"last not-installed /srv/app", "last not-installed /srv/app", "partial"},
+		{"app not-installed", "app not-installed", "partial"},
+		{"app running 30s", "app exited tried", "partial"},
+		{"app stop", "app exited", "app"},
+
+		// The owner has no progress to compare with.
+		{"app exited", "error", "unproven"},
+		{"app not-installed", "error", "app"},
+		{"app exited", "old passed", "unproven"},
 		{"app exited tried 5s", "old passed", "unproven"},
 		{"app exited", "old app", "unproven"},
 		{"app not-installed", "old app", "app"},

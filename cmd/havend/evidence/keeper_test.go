@@ -416,6 +416,24 @@ func TestNoSandboxDoesNotEndAWarning(t *testing.T) {
 	})
 }
 
+func TestControlWithoutAResultDoesNotEndAWarning(t *testing.T) {
+	prepare := func(n1, n2 *machine) {
+		began := time.Now()
+		n2.broken = true
+		n1.rehearse = func(context.Context, rehearsal.Plan, func()) (rehearsal.Result, error) {
+			if time.Since(began) > time.Minute {
+				return rehearsal.Result{}, context.DeadlineExceeded
+			}
+			return rehearsal.Result{}, nil
+		}
+	}
+	withPair(t, prepare, func(p *pair) {
+		p.after(time.Minute, api.EvidenceFailed, -1)
+		p.n1.set(func(m *machine) { m.files = "edited" })
+		p.after(10*time.Minute, api.EvidenceFailed, -1)
+	})
+}
+
 func TestFilesThatKeepChanging(t *testing.T) {
 	for _, interval := range []time.Duration{time.Second, 25 * time.Second} {
 		withPair(t, nil, func(p *pair) {
