@@ -39,11 +39,11 @@ func (s Set) Compare(here, there Manifest) (found []Difference) {
 	byHand := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		d := Difference{Path: name, Here: here[name], There: there[name]}
-		if len(d.Aspects()) == 0 || equivalent[name] || s.mayBeData(d) || slices.ContainsFunc(lineage(name), isDoubtful) {
+		if len(d.Aspects()) == 0 || equivalent[name] || s.mayBeData(d) || s.isDisabled(d) || slices.ContainsFunc(lineage(name), isDoubtful) {
 			continue
 		}
 		d.ByHand = !d.canBeCopied() || byHand[path.Dir(name)]
-		byHand[name] = d.ByHand
+		byHand[name] = d.ByHand && !d.isClosed()
 		found = append(found, d)
 	}
 	return found
@@ -57,12 +57,26 @@ func (s Set) mayBeData(d Difference) bool {
 	return d.There.Kind == Missing && !isConfiguration && !s.isListed(d.Path)
 }
 
+// isDisabled reports whether only this node has a file in a directory such as sites-available. If the file is enabled, the
+// link that enables it is a difference.
+func (s Set) isDisabled(d Difference) bool {
+	return d.There.Kind == Missing && strings.HasSuffix(path.Dir(d.Path), "-available") && !s.isListed(d.Path)
+}
+
+// isClosed reports whether only root may enter a required directory on this node, while others may on the other node.
+func (d Difference) isClosed() bool {
+	isRootsAlone := func(e Entry) bool {
+		return e.User == "root" && (e.Group == "root" || e.Mode&0o010 == 0) && e.Mode&0o001 == 0 && !e.HasACL
+	}
+	return d.There.Rule == MustExist && d.Here.Kind == Directory && d.There.Kind == Directory && isRootsAlone(d.Here) && !isRootsAlone(d.There)
+}
+
 // canBeCopied reports whether the other node's version of a path is right for this node too.
 func (d Difference) canBeCopied() bool {
 	if d.There.Neutral == nodeCredential {
 		return d.hasSameContent()
 	}
-	return d.There.Rule == MustBeEqual || d.isConfigurationDir()
+	return d.There.Rule == MustBeEqual || d.isConfigurationDir() && !d.isClosed()
 }
 
 // isConfigurationDir reports whether the path is a directory in /etc on the other node. A copy creates such a directory
@@ -110,6 +124,11 @@ func (d Difference) hasSameContent() bool {
 // Step tells an operator how to end a difference that has ByHand.
 func (d Difference) Step(thisNode, otherNode string) string {
 	switch {
+	case d.There.Record != Record{}:
+		return d.There.Record.step(thisNode, otherNode)
+	case d.isClosed():
+		return fmt.Sprintf("only root may enter the directory on %[1]s; run there: chown %[2]s:%[3]s %[4]s && chmod %[5]o %[4]s",
+			thisNode, d.There.User, d.There.Group, process.Quote(d.Path), d.There.Mode.Perm())
 	case d.There.Rule == MustBeCurrent:
 		return rebuildStep(d.Path, thisNode)
 	case d.There.Neutral == nodeCredential:
@@ -122,7 +141,7 @@ func (d Difference) Step(thisNode, otherNode string) string {
 
 // Aspects returns what differs: the type, the age of a derived file, or any of content, owner and mode.
 func (d Difference) Aspects() (aspects []string) {
-	if cmp.Or(d.There.Rule, d.Here.Rule) != MustBeEqual && d.Here.Kind != Missing {
+	if cmp.Or(d.There.Rule, d.Here.Rule) != MustBeEqual && d.Here.Kind != Missing && !d.isClosed() {
 		if d.Here.Outdated && d.There.Rule == MustBeCurrent && !d.There.Outdated {
 			return []string{"age"}
 		}
@@ -238,7 +257,7 @@ func (s Set) Plan(here, there Manifest, read func(names []string) (map[string][]
 // directory itself remains.
 func divide(all []Difference, there Manifest) (copied, remaining []Difference) {
 	for _, d := range all {
-		isCovered := slices.ContainsFunc(remaining, func(r Difference) bool { return isWithinAny(d.Path, r.Path) })
+		isCovered := slices.ContainsFunc(remaining, func(r Difference) bool { return isWithinAny(d.Path, r.Path) && !r.isClosed() })
 		if d.ByHand {
 			if !isCovered {
 				remaining = append(remaining, d)

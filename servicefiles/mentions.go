@@ -50,3 +50,28 @@ var configurationNames = []string{"*.conf", "*.cfg", "*.cf", "*.cnf", "*.ini", "
 
 // certificateNames matches certificates and keys. Programs that renew them often keep them in /var.
 var certificateNames = []string{"*.pem", "*.crt", "*.cer", "*.key"}
+
+// programNames matches the files that an interpreter or a virtual machine runs.
+var programNames = []string{"*.pl", "*.pm", "*.py", "*.rb", "*.js", "*.php", "*.lua", "*.jar", "*.war"}
+
+// loginNames matches the files in a home directory from which client libraries take passwords.
+var loginNames = []string{".pgpass", ".pg_service.conf", ".my.cnf", ".netrc", ".env"}
+
+// interpreterLine matches the first line of a script, with or without env(1).
+var interpreterLine = regexp.MustCompile(`^#![ \t]*(?:\S*/env[ \t]+(?:-S[ \t]*)?)?(\S+)`)
+
+// interpreterPaths returns where the interpreter of a script may be, in the order of the PATH that systemd sets.
+func interpreterPaths(script []byte) (paths []string) {
+	match := interpreterLine.FindSubmatch(script)
+	if match == nil {
+		return nil
+	}
+	name := string(match[1])
+	if path.IsAbs(name) {
+		return []string{name}
+	}
+	for _, dir := range []string{"/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin"} {
+		paths = append(paths, path.Join(dir, name))
+	}
+	return paths
+}

@@ -86,6 +86,17 @@ func (s Set) neutral(text []byte) []byte {
 	return nodeNumber.ReplaceAll(text, []byte("${1}\x00"))
 }
 
+// timestampComment matches a comment line with a time of day, as Ansible and Puppet write when they generate a file.
+var timestampComment = regexp.MustCompile(`(?m)^(?:#+|;+|//) .*\d\d:\d\d:\d\d.*\n`)
+
+// withoutTimestamps returns a text with a placeholder for each timestampComment.
+func withoutTimestamps(text []byte) []byte {
+	if len(text) > maxSearched || bytes.IndexByte(text, 0) >= 0 {
+		return text
+	}
+	return timestampComment.ReplaceAll(text, []byte("#\n"))
+}
+
 // withOwnNames returns another node's version of a file, but keeps each line of own that differs from one of its lines
 // only in a node's name or address. Otherwise a copy would make this node listen on the other's address.
 func (s Set) withOwnNames(content, own []byte) []byte {

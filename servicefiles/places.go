@@ -2,6 +2,7 @@ package servicefiles
 
 import (
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -57,6 +58,15 @@ func belowEtc(text string) (patterns []string) {
 // byproducts matches the usual names of what programs write while they run. A write may have preceded Haven.
 var byproducts = strings.Fields(`
 	log logs tmp temp cache .cache lost+found __pycache__ *.pyc *.log *.log.* *.pid *.lock *.sock *.tdb *.jnl *.jbk *.signed`)
+
+// spareSuffix matches what administrators append to the name of a copy that they make before an edit.
+var spareSuffix = regexp.MustCompile(`(?i)[._-](?:(?:backup|bak|bkp|old|orig|save)[\d._-]*|20\d\d-?\d\d-?\d\d[\d._:-]*)$`)
+
+// isSpare reports whether a path in /etc looks like such a copy. A spare counts only if a service is known to use it. In a
+// directory such as sites-enabled, a copy may be as effective as the original.
+func isSpare(name string) bool {
+	return config.IsWithin(name, "/etc") && spareSuffix.MatchString(path.Base(name)) && !matches(includedDirs, path.Dir(name))
+}
 
 // incidental matches what a program opens in /usr only because it is installed. It also matches shared libraries: their
 // names change with upgrades, and a program that lacks one cannot be executed in a rehearsal.

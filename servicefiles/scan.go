@@ -67,6 +67,7 @@ type Entry struct {
 	// Neutral is like Content, but the same for files that differ only in the names and addresses of nodes. It is empty for
 	// a listed path, which has to be exactly equal.
 	Neutral string `json:"neutral,omitempty"`
+	Record  Record `json:"record,omitzero"` // set if the entry stands for a record instead of a path
 
 	version string // what stat said when the file was hashed; empty if that proves nothing
 	summary summary
@@ -110,6 +111,7 @@ func (s Set) Scan(previous Manifest) (Manifest, error) {
 	for _, name := range s.required() {
 		w.visitRequired(name)
 	}
+	w.visitRecords()
 	w.found.markNodeCredentials()
 	return w.found, nil
 }
@@ -171,6 +173,8 @@ func (w *scan) visitRequired(name string) {
 	e := Entry{Kind: File, Rule: MustExist}
 	if err == nil && info.IsDir() { // a copy may have to create it
 		e.Kind = Directory
+		_, err = unix.Getxattr(name, accessACL, nil)
+		e.HasACL = err == nil
 		e.Mode = info.Mode() &^ fs.ModeType
 		e.User, e.Group = w.ownerOf(info.Sys().(*syscall.Stat_t))
 	}
@@ -241,7 +245,7 @@ func (w *scan) describe(dir *os.Root, name string, info fs.FileInfo) (e Entry, e
 			return e, err
 		}
 		e.Content = w.set.digest(name, content)
-		e.summary.neutral = w.set.digest(name, w.set.neutral(content))
+		e.summary.neutral = w.set.digest(name, w.set.neutral(withoutTimestamps(content)))
 		e.summary.publicKey, e.summary.isNodeCertificate = w.set.credentialIn(content)
 	}
 	if !w.set.isListed(name) {

@@ -5,8 +5,10 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"os/user"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 )
@@ -22,11 +24,12 @@ const (
 )
 
 // Selection has the paths that a group's services use. The node that is compared with makes it, and both nodes scan it.
-// All its lists are sorted.
+// Its lists of paths are sorted.
 type Selection struct {
 	Compared []string `json:"compared,omitempty"` // files, links, and directories with all below them
 	Required []string `json:"required,omitempty"` // what only has to exist, such as a program or a node's own key
 	Skipped  []string `json:"skipped,omitempty"`  // what the services write below Compared, and mount points there
+	Records  []Record `json:"records,omitempty"`  // what the services need from the machine's own tables
 	// NodeWords are the names and addresses of the group's nodes. Files may differ in them.
 	NodeWords []string `json:"node_words,omitempty"`
 }
@@ -60,6 +63,11 @@ type selector struct {
 	compared, required map[string]bool
 	skipped            map[string]bool
 	room               int // for further entries
+
+	hosts          map[string]bool   // see otherHosts
+	users          map[string]string // the users that the units run as, by unit
+	grantingGroups map[string]bool   // the IDs of the groups that may do more with a used file than everybody may
+	records        []Record
 }
 
 // Select returns what the group's services use on this node, by what this node and another one have observed, and by the
@@ -77,7 +85,9 @@ func (s Set) selectIn(root string, here, there Usage) Selection {
 		offLimits: slices.Concat(s.Storage, unequalMounts(here, there)),
 		written:   map[string]bool{}, dataDirs: map[string]bool{}, seen: map[usedPath]bool{},
 		compared: map[string]bool{}, required: map[string]bool{}, skipped: map[string]bool{},
+		users: map[string]string{}, grantingGroups: map[string]bool{},
 	}
+	x.hosts = x.otherHosts()
 	for _, name := range slices.Concat(here.Written, there.Written) {
 		x.written[name] = true
 		x.dataDirs[path.Dir(name)] = true
@@ -96,9 +106,15 @@ func (s Set) selectIn(root string, here, there Usage) Selection {
 	x.drain()
 	x.add(useOpened, opened...)
 	x.drain()
+	for _, service := range s.Services {
+		x.addAccount(service)
+	}
 
-	compared := slices.DeleteFunc(slices.Sorted(maps.Keys(x.compared)), func(name string) bool { return x.isCompared(path.Dir(name)) })
-	return Selection{Compared: compared, Required: slices.Sorted(maps.Keys(x.required)), Skipped: slices.Sorted(maps.Keys(x.skipped)), NodeWords: words}
+	compared := slices.DeleteFunc(slices.Sorted(maps.Keys(x.compared)), func(name string) bool { return x.isCompared(path.Dir(name)) && !isSpare(name) })
+	return Selection{
+		Compared: compared, Required: slices.Sorted(maps.Keys(x.required)), Skipped: slices.Sorted(maps.Keys(x.skipped)),
+		Records: x.records, NodeWords: words,
+	}
 }
 
 // unlessBackup returns the paths that services have read, or none if they have read all over /etc, as a backup does.
@@ -119,13 +135,21 @@ func unlessBackup(read []string) []string {
 // addService adds the paths in a service's definition.
 func (x *selector) addService(s Service) {
 	x.add(useCommand, mentionsIn([]byte(s.Parameters))...)
+	x.addHostsIn([]byte(s.Parameters))
 	files := []string{s.unitFile(x.root)}
 	for _, unit := range s.unitNames() {
 		files = append(files, x.children(path.Join(localUnitDir, unit+".d"))...)
 	}
 	for _, name := range files {
 		if resolved, _, info := x.resolve(name); info != nil {
-			x.add(useCommand, mentionsInUnit(s.Unit, x.text(resolved, info))...)
+			text := x.text(resolved, info)
+			x.add(useCommand, mentionsInUnit(s.Unit, text)...)
+			for _, setting := range unitInput.FindAll(text, -1) {
+				x.addHostsIn(setting)
+			}
+			for _, match := range unitUser.FindAllSubmatch(text, -1) {
+				x.users[s.Unit] = string(match[1])
+			}
 		}
 	}
 }
@@ -156,6 +180,9 @@ func (x *selector) consider(p usedPath) {
 	name, links, info := x.resolve(p.name)
 	if info == nil || x.isLeftOut(name) || !info.IsDir() && !info.Mode().IsRegular() {
 		return
+	}
+	if group, others := info.Mode()>>3&0o7, info.Mode()&0o7; group&^others != 0 {
+		x.grantingGroups[strconv.Itoa(int(info.Sys().(*syscall.Stat_t).Gid))] = true
 	}
 	switch where := placeOf(name); {
 	case matchesLineage(generated, name):
@@ -241,9 +268,16 @@ func (x *selector) isAlternative(name string) bool {
 // considerState selects a path in /var, if there is a sign that no service has made it: it is a certificate, or it is the
 // administrator's in a directory of a service, like a web application or a zone file.
 func (x *selector) considerState(name string, info fs.FileInfo, u use) {
+	if x.isInstalled(name, info, u) {
+		x.compareFile(name, info, u)
+		return
+	}
 	if isServices(info) {
 		if info.IsDir() && u == useOpened {
 			x.addDeployed(name)
+		}
+		if x.isPrepared(name, info, u) {
+			x.require(name)
 		}
 		return
 	}
@@ -259,6 +293,32 @@ func (x *selector) considerState(name string, info fs.FileInfo, u use) {
 	case isDeployed, u == useConfigured && matches(certificateNames, name):
 		x.compareFile(name, info, u)
 	}
+}
+
+// isInstalled reports whether a file in /var is a service's program, or has the password with which the service logs in
+// elsewhere. The home directory of a service's user is usually in /var/lib.
+func (x *selector) isInstalled(name string, info fs.FileInfo, u use) bool {
+	if info.IsDir() || u == useScript || isWithinAny(name, "/var/cache") {
+		return false
+	}
+	isProgram := matches(programNames, name)
+	if u == useCommand && (isProgram || info.Mode()&0o111 != 0) {
+		return true
+	}
+	return matches(loginNames, name) || isProgram && !isServices(info) && !x.dataDirs[path.Dir(name)]
+}
+
+// isPrepared reports whether an administrator has made a directory in /var for a service, as for uploads. The service names
+// the directory, but has not created it in a rehearsal, and its user could not do so later.
+func (x *selector) isPrepared(name string, info fs.FileInfo, u use) bool {
+	if !info.IsDir() || u == useOpened || x.rehearsal != RehearsalPassed {
+		return false
+	}
+	if parent, err := os.Lstat(path.Join(x.root, path.Dir(name))); err != nil || isServices(parent) {
+		return false
+	}
+	owner, err := user.LookupId(strconv.Itoa(int(info.Sys().(*syscall.Stat_t).Uid)))
+	return err == nil && slices.Contains(slices.Collect(maps.Values(x.users)), owner.Username)
 }
 
 // addDeployed adds what the administrator has put into a directory that a service has listed.
@@ -331,7 +391,7 @@ func (x *selector) require(name string) {
 
 func (x *selector) isCompared(name string) bool {
 	for _, above := range lineage(name) {
-		if x.compared[above] || x.skipped[above] {
+		if x.compared[above] || x.skipped[above] || isSpare(above) {
 			return x.compared[above]
 		}
 	}
@@ -351,8 +411,22 @@ func (x *selector) compareFile(name string, info fs.FileInfo, u use) {
 	text := x.text(name, info)
 	if isConfiguration && !isScript(text) {
 		x.add(useConfigured, mentionsIn(text)...)
+		x.addHostsIn(text)
 	} else {
+		x.requireInterpreter(text)
 		x.add(useScript, mentionsIn(text)...)
+	}
+}
+
+// requireInterpreter selects the program that runs a script. A rehearsal does not run a hook or a CGI script.
+func (x *selector) requireInterpreter(script []byte) {
+	for _, name := range interpreterPaths(script) {
+		if _, _, info := x.resolve(name); info != nil {
+			if !x.isLeftOut(name) {
+				x.require(name)
+			}
+			return
+		}
 	}
 }
 

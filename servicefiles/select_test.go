@@ -29,6 +29,9 @@ func selection(t *testing.T, specs []string, here, there Usage, adjust func()) s
 	for _, name := range used.Skipped {
 		all = append(all, "!"+name)
 	}
+	for _, r := range used.Records {
+		all = append(all, r.String())
+	}
 	return strings.Join(all, " ")
 }
 
@@ -95,6 +98,16 @@ func TestSelect(t *testing.T) {
 			Usage{}, Usage{}, "/etc/a /etc/shop /usr/bin/shop?",
 		},
 		{"a name alone means nothing after a pass", []string{"etc/shop/a="}, Usage{}, passed, ""},
+		{"a spare copy in use", []string{"etc/app/a=/etc/app/b.old", "etc/app/b.old="}, read("/etc/app/a"), passed, "/etc/app /etc/app/b.old"},
+		{"the interpreter of a hook", []string{"etc/hook=#!/usr/bin/env ruby", "usr/bin/ruby="}, read("/etc/hook"), passed, "/etc/hook /usr/bin/ruby?"},
+		{
+			"programs and passwords in /var", []string{"var/lib/a/.pgpass=", "var/lib/a/main.py=", "var/cache/a/page.php="},
+			read("/var/lib/a/.pgpass /var/lib/a/main.py /var/cache/a/page.php"), passed, "/var/lib/a/.pgpass /var/lib/a/main.py",
+		},
+		{
+			"the names of other machines", []string{"etc/a=pg://db:5432 me self # old", "etc/hosts=10.0.0.5 db old\n127.0.1.1 me\n10.0.0.1 n1 self"},
+			read("/etc/a"), passed, "/etc/a /etc/hosts (host db)",
+		},
 		{"a large directory", large, read("/etc/a.conf /srv/www/7"), passed, "/etc/a.conf /srv/www/7 /srv/www?"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -141,6 +154,18 @@ func TestAnotherNodeCannotSelectTheMachinesFiles(t *testing.T) {
 	used := Selection{Compared: []string{"/", "/etc", "/root", "/etc/shadow", "/etc/a/../shadow", "/etc/haven/key", "/usr/bin/sh", "a"}}
 	if got := (Set{Services: []Service{{}}}).With(used, "n2").Paths(); len(got) > 0 {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestRequiredDirectoryDiffersOnlyIfClosed(t *testing.T) {
+	dir := func(group string, mode os.FileMode) Manifest {
+		return Manifest{"/srv/site": {Kind: Directory, Rule: MustExist, User: "root", Group: group, Mode: mode}}
+	}
+	if got := (Set{}).Compare(dir("root", 0o750), dir("root", 0o755)); len(got) != 1 || !got[0].ByHand {
+		t.Errorf("closed: got %v", got)
+	}
+	if got := (Set{}).Compare(dir("www-data", 0o750), dir("root", 0o755)); len(got) != 0 {
+		t.Errorf("open to a group: got %v", got)
 	}
 }
 

@@ -18,6 +18,7 @@ type Service struct {
 	ID         config.ResourceID
 	Unit       string // the name that it has if it is a systemd unit, with its suffix; empty for a command
 	Parameters string // its command line, arguments and parameters, one on each line
+	HasStorage bool   // its group mounts a file system before it starts
 }
 
 // serviceOf returns the service of a resource, if it has one. Storage and replicated databases have none: their

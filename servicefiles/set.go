@@ -107,6 +107,7 @@ func (s *Set) addResources(g *config.Group) {
 		r := &g.Resources[i]
 		s.Defaults = append(s.Defaults, services.FilesOf(r)...)
 		if service, ok := serviceOf(g.Name, r); ok {
+			service.HasStorage = slices.ContainsFunc(g.Resources[:i], func(r config.Resource) bool { return r.MountPoint() != "" })
 			s.Services = append(s.Services, service)
 			s.Defaults = append(s.Defaults, service.localUnitFiles()...)
 		}
@@ -165,7 +166,7 @@ func (s Set) excludes(name string) bool {
 		return true
 	}
 	_, isSkipped := slices.BinarySearch(s.used.Skipped, name)
-	return !s.isListed(name) && (isSkipped || s.isByproduct(name))
+	return !s.isListed(name) && (isSkipped || s.isByproduct(name) || isSpare(name))
 }
 
 // isListed reports whether the administrator has listed a path, or a directory above it.

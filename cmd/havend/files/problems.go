@@ -139,6 +139,8 @@ func (r reporter) describe(d servicefiles.Difference) string {
 	switch {
 	case d.Here.Outdated:
 		return name + ": older than its source on " + r.node
+	case d.There.Rule == servicefiles.MustExist && d.Here.Kind == servicefiles.Directory:
+		return fmt.Sprintf("%s: %s on %s, but %s on %s", name, d.There, r.reference, d.Here, r.node)
 	case d.There.Rule != servicefiles.MustBeEqual:
 		return name + ": missing on " + r.node
 	case d.Here.Kind != servicefiles.Missing && d.There.Kind != servicefiles.Missing:
