@@ -83,6 +83,10 @@ func joinParts(problems []problem.Problem) []problem.Problem {
 			p.Fix = lines(p.Fix, x.Fix)
 		}
 		p.Cause = attribute(names, causes)
+		isOneNode := !slices.ContainsFunc(names, func(name string) bool { return name != p.Node })
+		if isOneNode && p.Code.Kind().EndangersFailover { // the headline names the standby
+			p.Cause = lines(causes...)
+		}
 		p.Output = attribute(names, outputs)
 		joined[i] = p
 	}
