@@ -80,7 +80,8 @@ func TestSelect(t *testing.T) {
 		{"a mount of one node", []string{"mnt/x/a="}, Usage{Read: []string{"/mnt/x/a"}, Machine: Machine{LocalMounts: []string{"/mnt/x"}}}, passed, ""},
 		{
 			"what the service writes", []string{"etc/app/a=/srv/www /opt/state", "etc/app/leases=", "srv/www/up/old=", "opt/state=", "opt/app/logs/a="},
-			Usage{Read: []string{"/etc/app/a", "/opt/app/logs/a"}, Written: []string{"/srv/www/up/new", "/opt/state"}}, Usage{Written: []string{"/etc/app/leases"}},
+			Usage{Read: []string{"/etc/app/a", "/opt/app/logs/a"}, Written: []string{"/srv/www/up/new", "/opt/state"}},
+			Usage{Written: []string{"/etc/app/leases"}},
 			"/etc/app /srv/www !/etc/app/leases !/srv/www/up !/srv/www/up/new",
 		},
 		{
@@ -93,7 +94,8 @@ func TestSelect(t *testing.T) {
 		{
 			"nobody has seen the start",
 			[]string{
-				"usr/lib/systemd/system/shop.service=ExecStart=-/usr/bin/shop \\\n -c /etc/a\nReadWritePaths=/etc/b", "usr/bin/shop=", "etc/a=", "etc/b=", "etc/shop/a=",
+				"usr/lib/systemd/system/shop.service=ExecStart=-/usr/bin/shop \\\n -c /etc/a\nReadWritePaths=/etc/b",
+				"usr/bin/shop=", "etc/a=", "etc/b=", "etc/shop/a=",
 			},
 			Usage{}, Usage{}, "/etc/a /etc/shop /usr/bin/shop?",
 		},

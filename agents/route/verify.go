@@ -40,7 +40,8 @@ func (a *Agent) missingPrerequisite(c *agents.Call) (part, reason string) {
 
 	switch {
 	case x.Source.IsValid() && len(v.Find(x.Source)) == 0 && !slices.ContainsFunc(c.Earlier, isAddress(x.Source)):
-		return "source", fmt.Sprintf("its source %s is neither an address of this node nor a virtual IP before it in the line: correct src, or the order", x.Source)
+		return "source", fmt.Sprintf("its source %s is neither an address of this node nor a virtual IP before it in the line: correct src, or the order",
+			x.Source)
 	case x.Via.IsValid() && !x.Via.IsLinkLocalUnicast() && !mayReachGateway(v, x, c.Earlier):
 		where := "this node"
 		if x.Interface != "" {

@@ -155,7 +155,8 @@ func eventFindings(o *options, st status, events []event) (findings []problem.Pr
 		add("event_scheduler", "events are enabled, but no option file starts the event scheduler, so they stop when this server is promoted",
 			"disable the events, or add event_scheduler = ON to "+o.lastFile+", then: haven database prepare")
 	case enabled && primary && !st.on("event_scheduler"):
-		add("running/event_scheduler", "events are enabled, but the event scheduler is off, so they do not run", "run this SQL: SET GLOBAL event_scheduler = ON")
+		add("running/event_scheduler", "events are enabled, but the event scheduler is off, so they do not run",
+			"run this SQL: SET GLOBAL event_scheduler = ON")
 	}
 
 	stopped := slices.DeleteFunc(slices.Clone(events), func(e event) bool { return !e.replicaSide() })
