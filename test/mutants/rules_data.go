@@ -78,8 +78,8 @@ var dataMutants = []mutant{
 	{
 		rule:   "promotion: a server that was found, and has stopped since, answers the election",
 		script: "story-database-found-and-gone", file: "internal/local/database.go",
-		old: "lg.foreign && !lg.allStopped()",
-		new: "lg.foreign",
+		old: "lg.foreign() && !lg.allStopped()",
+		new: "lg.foreign()",
 	},
 	{
 		rule:   "promotion: a primary that has a replica is adopted without its virtual IP",

@@ -345,8 +345,8 @@ var fencingMutants = []mutant{
 		rule:   "the next daemon knows that a group has never run on its node",
 		breaks: "I12",
 		script: "story-not-fenced-after-a-restart", file: "internal/local/holdings.go",
-		old: "lg.ranBefore && !held[name].NeverRan",
-		new: "ln.inheritedLease()",
+		old: "if held[name].NeverRan {",
+		new: "if false {",
 	},
 	{
 		rule:   "a boot clears only the blocks of earlier boots",

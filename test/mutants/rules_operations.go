@@ -582,7 +582,7 @@ var operationsMutants = []mutant{
 	{
 		rule:   "an adoption runs no standby hook",
 		script: "story-hooks-adoption", file: "internal/local/hook_roles.go",
-		old: "!lg.ranAsOwner && ln.inheritsRole(g)",
+		old: "!lg.ranAsOwner() && ln.inheritsRole(g)",
 		new: "false",
 	},
 	{

@@ -28,7 +28,7 @@ var ownerMutants = []mutant{
 		rule:   "adoption: a node leaves alone what it finds",
 		breaks: "I22",
 		script: "story-adoption-waits", file: "internal/local/maintenance.go",
-		old: " || lg.foreign, inMaintenance",
+		old: " || lg.foreign(), inMaintenance",
 		new: ", inMaintenance",
 	},
 	{
@@ -76,21 +76,21 @@ var ownerMutants = []mutant{
 		breaks: "I28",
 		seed:   189,
 		script: "attack-adoption-old-store", file: "internal/local/adoption.go",
-		old: "lg.foreign || !ln.inheritedLease() ||",
-		new: "lg.foreign || true ||",
+		old: "lg.foreign() || !ln.inheritedLease() ||",
+		new: "lg.foreign() || true ||",
 	},
 	{
 		rule:   "adoption: what is found between two logs is left alone",
 		breaks: "I22",
 		script: "story-adoption-during-heal", file: "internal/local/adoption.go",
-		old: "return lg.wasAdoptable",
-		new: "return lg.foreign",
+		old: "return lg.wasAdoptable()",
+		new: "return lg.foreign()",
 	},
 	{
 		rule:   "adoption: what is found between two logs is not stopped",
 		breaks: "I22",
 		script: "story-adoption-during-heal", file: "internal/local/maintenance.go",
-		old: "lg.policy.Frozen || lg.foreign,",
+		old: "lg.policy.Frozen || lg.foreign(),",
 		new: "lg.policy.Frozen,",
 	},
 	{
@@ -230,7 +230,7 @@ var ownerMutants = []mutant{
 		new: "\tif ln.SurvivedFencing()",
 		also: []edit{
 			{"internal/local/lease.go", "if lg.policy.Frozen || lg.policy.SurvivesLeaseExpiry &&", "if lg.policy.SurvivesLeaseExpiry &&"},
-			{"internal/local/operate.go", "\tif frozen {\n\t\tlg.awaitsPermit = false", "\tif frozen && !lg.leaseExpired {\n\t\tlg.awaitsPermit = false"},
+			{"internal/local/operate.go", "\tif frozen {\n\t\tlg.on(", "\tif frozen && !lg.leaseExpired {\n\t\tlg.on("},
 		},
 	},
 	{
@@ -401,7 +401,7 @@ var ownerMutants = []mutant{
 		rule:   "a found group has no state between two logs",
 		breaks: "I22",
 		script: "story-adoption-between-logs", file: "internal/local/report.go",
-		old: "case g == nil && lg.foreign:",
+		old: "case g == nil && lg.foreign():",
 		new: "case false:",
 	},
 	{

@@ -12,7 +12,7 @@ var pastMutants = []mutant{
 		also: []edit{{
 			"internal/local/sync.go",
 			"concerned && ln.catchUp.trusts(g.Spec) {\n\t\t\t\tln.addGroup(g.Spec)\n",
-			"concerned {\n\t\t\t\tln.addGroup(g.Spec).held = ln.Now == ln.Started\n",
+			"concerned {\n\t\t\t\tif lg := ln.addGroup(g.Spec); ln.Now == ln.Started {\nlg.on(groupInherited)\n}\n",
 		}},
 	},
 	{

@@ -96,7 +96,7 @@ var selfFencingMutants = []mutant{
 	{
 		rule:   "self-fencing: a displaced node stops in time, or is reset",
 		script: "story-self-fencing-return", file: "internal/local/watchdog.go",
-		old: "!since.IsZero() && limit",
+		old: "d.phase == displacementStopping && limit",
 		new: "false && limit",
 	},
 }

@@ -7,20 +7,20 @@ import (
 	"haven/cluster/protocol"
 )
 
-// adoptable reports whether this node must leave the group alone if it finds it running. The stored log may be
+// adoptable reports whether this node must leave the group alone if a probe finds it running. The stored log may be
 // out of date, so the node must be sure that no daemon has run the group here under a grant.
 func (ln *Node) adoptable(lg *localGroup) bool {
 	if !ln.consensus.Log.HasState() {
-		return lg.wasAdoptable // a probe may end between giving up one log and receiving another
+		return lg.wasAdoptable() // a probe may end between giving up one log and receiving another
 	}
 	g := ln.consensus.Log.State.Groups[lg.name]
-	if g == nil || !g.Adoption.OpenTo(ln.Self) || lg.ranAsOwner {
+	if g == nil || !g.Adoption.OpenTo(ln.Self) || lg.ranAsOwner() {
 		return false
 	}
 	if ln.SurvivedFencing() || ln.consensus.Displaced() || ln.consensus.Removed() {
 		return false
 	}
-	if lg.foreign || !ln.inheritedLease() || g.Adoption.FoundOn(ln.Self) {
+	if lg.foreign() || !ln.inheritedLease() || g.Adoption.FoundOn(ln.Self) {
 		return true
 	}
 
@@ -30,31 +30,29 @@ func (ln *Node) adoptable(lg *localGroup) bool {
 
 // updateAdoption marks a group as foreign when it is found running, and clears the mark when the log has decided.
 func (ln *Node) updateAdoption(lg *localGroup) {
-	adoptable := ln.adoptable(lg)
-	lg.wasAdoptable = adoptable
-	if lg.foreign == adoptable {
-		return
-	}
-	if !adoptable {
-		ln.endAdoption(lg)
+	if !ln.adoptable(lg) {
+		wasForeign := lg.foreign()
+		lg.adoption.on(adoptionRuledOut)
+		if wasForeign {
+			ln.endAdoption(lg)
+		}
 		return
 	}
 
+	lg.adoption.on(adoptionAllowed)
 	log := ln.consensus.Log
 	recorded := log.HasState() && log.State.Groups[lg.name].Adoption.FoundOn(ln.Self)
-	lg.foreign = recorded || slices.ContainsFunc(lg.resources, func(lr *localResource) bool {
-		return lr.state != api.ResourceStopped && lr.state != api.ResourceUnknown
-	})
+	if recorded || lg.anyFound() {
+		lg.adoption.on(adoptionFound)
+	}
 }
 
-// endAdoption takes control of a foreign group: as its owner, or in order to stop it.
+// endAdoption takes control of a group that was foreign: as its owner, or in order to stop the group.
 func (ln *Node) endAdoption(lg *localGroup) {
-	lg.foreign = false
-	lg.lifetimePending = true
 	lg.leaseExpired = false // a lease that expired before the group was found does not count
 	ln.InvalidateGroup(lg.name)
 	if ln.leaseExpired && !ln.survivesLeaseExpiry(lg) {
-		lg.expire() // CheckLease has spared it
+		lg.expire() // CheckLease has spared the group
 	}
 
 	g := ln.consensus.Log.State.Groups[lg.name]

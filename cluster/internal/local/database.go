@@ -113,7 +113,7 @@ func (ln *Node) taskOf(lg *localGroup, g *state.Group, res config.Resource) (t r
 	t.KeepData = slices.Contains(d.Unverified, ln.Self) || slices.Contains(d.InSync, ln.Self) || !g.Wanted
 	_, inMaintenance := ln.freezeState(lg)
 	// Once the other manager has stopped all that was found, the election needs this server's position.
-	foreignRunning := lg.foreign && !lg.allStopped()
+	foreignRunning := lg.foreign() && !lg.allStopped()
 	frozen := inMaintenance || g.Unmanaged || foreignRunning
 	switch {
 	case d.Primary.Is(ln.Self) && !d.Electing:

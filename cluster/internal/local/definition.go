@@ -44,7 +44,7 @@ func (lg *localGroup) replaceResources(def config.Group) {
 	keep := state.UnchangedResources(lg.def.Resources, def.Resources)
 	before := map[string]*localResource{}
 	for _, lr := range lg.resources {
-		gone := lr.fullyStopped() || !lg.held && lg.idle()
+		gone := lr.fullyStopped() || !lg.held() && lg.idle()
 		if !keep[lr.def.Name] && !gone {
 			return
 		}

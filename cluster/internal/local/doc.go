@@ -9,7 +9,7 @@
 // The core calls CheckLease, then passes the event to Handle, Answer or HandleEcho. If anything has changed or a timer
 // has fired, Reconcile emits the next probes, starts, stops and monitors, and UpdateReport collects the new states.
 // UpdateWatchdog and AdvanceLeave come last. Only the groups that an event concerns are visited (groupIndex). To follow
-// one group, begin with Node.advance.
+// one group, begin with groupTransitions and Node.advance.
 //
 // # Safety rules
 //

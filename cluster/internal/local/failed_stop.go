@@ -79,16 +79,16 @@ func (ln *Node) retryProbes(lg *localGroup) bool {
 }
 
 // retryEnded handles the result of a retry.
-func (ln *Node) retryEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
+func (ln *Node) retryEnded(b *batch, lr *localResource, ev protocol.Result) {
 	lr.retry.running = false
 	if lr.state != api.ResourceStopFailed {
 		return // an operator has cleaned up meanwhile, and a probe follows
 	}
 	if endsDoubt(lr, ev) {
-		ln.operationEnded(lg, lr, ev)
+		ln.operationEnded(b, lr, ev)
 		return
 	}
-	lr.retry.diskWasStuck = ln.diskExplainsFailure(lg)
+	lr.retry.diskWasStuck = ln.diskExplainsFailure(b.group)
 	lr.retry.pause = min(2*lr.retry.pause, maxStopRetryPause)
 	lr.retry.due = ln.Now.Add(lr.retry.pause)
 }

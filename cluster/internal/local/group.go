@@ -20,42 +20,35 @@ type localGroup struct {
 	resources []*localResource
 
 	op             uint64 // first ID of the running batch of starts, stops or probes, or 0
-	cancelled      bool   // the last such batch was cancelled
 	addressMonitor uint64 // first ID of the running batch of monitors of plain addresses, or 0
 
 	awaitedBatches []uint64 // operations that began before a regrouping; see awaitsAbandoned
 
-	// held means that a part of it may run here under def: this node has started it, is about to, or has found it running.
-	held       bool
-	recorded   protocol.Holding // as in the last KeepHolding
-	released   bool             // it is not held, and no longer configured for this node
-	superseded bool             // it is not held, and gets new resources as soon as its operations have ended
+	phase    groupPhase
+	recorded protocol.Holding // as in the last KeepHolding
+	adoption adoptionPhase
 
-	ranAsOwner bool // this daemon has run it as its owner
-	ranBefore  bool // a previous daemon of this boot may have
-	operated   bool // this daemon has started or stopped one of its resources
+	ownerHistory ownerHistory
+	operated     bool // this daemon has started or stopped one of the resources, as the owner or not
 
-	wasAdoptable    bool // the last result of adoptable
-	foreign         bool // it was found running, and is left alone until the log decides on its adoption
-	lifetimePending bool // it is no longer foreign, but its addresses may still have no kernel lifetime
+	probingSince clock.Instant // when the group began to wait for probes; zero if no probe is pending
 
-	probingSince clock.Instant // since when it waits for probes; zero: it does not
+	// leaseExpired means that the node lease has ended, and the group has not fully stopped since. It is independent of the
+	// phase, because a lease can end before the probes have shown whether the node holds the group.
+	leaseExpired bool
 
-	leaseExpired bool // the node lease ended, and the group has not fully stopped since
-
-	// Permission to start: the newest grant that a coordinator has confirmed, and the send
-	// time of that request. It counts only if sent at or after askedAt.
-	permitIndex  uint64
-	permitSent   clock.Instant
-	awaitsPermit bool
-	askedAt      clock.Instant // when this node decided to start
+	// The start permit is the newest grant that a coordinator has confirmed, with the send time of the request.
+	// The permit counts only if the request was sent at or after askedAt.
+	permitIndex uint64
+	permitSent  clock.Instant
+	askedAt     clock.Instant // when the group last entered groupAwaitingPermit
 
 	retryAt clock.Instant // when a start that was contested or late is retried
 
 	policy        state.KeepPolicy
-	inMaintenance bool              // it was in maintenance at the last advance
-	lifetime      protocol.Lifetime // of its addresses, as wanted
-	lifetimeSet   bool              // the kernel has it
+	inMaintenance bool              // the group was in maintenance at the last advance
+	lifetime      protocol.Lifetime // the lifetime that was last requested for the addresses
+	lifetimeSet   bool              // the kernel has that lifetime
 
 	failures     []api.FailureReport // not yet in the log
 	cleaned      uint64              // newest cleanup carried out
@@ -69,16 +62,16 @@ type localGroup struct {
 
 	link     linkState
 	disk     groupDisk
-	database *localDatabase // nil if it has none
+	database *localDatabase // nil if the group has no database
 
-	hooks           *hookQueue // nil if it has none
-	ranWithoutHooks bool       // this daemon has been in the cluster while the group had none
+	hooks           *hookQueue // nil if the group has no hooks
+	ranWithoutHooks bool       // this daemon has been in the cluster while the group had no hooks
 
-	queued     bool                 // it is in groupIndex.queue
-	due        time.Duration        // when it must be advanced again, on CLOCK_BOOTTIME; 0: never
-	timerIndex int                  // then its place in groupIndex.timers
+	queued     bool                 // the group is in groupIndex.queue
+	due        time.Duration        // when the group must be advanced again, on CLOCK_BOOTTIME; 0: never
+	timerIndex int                  // the group's place in groupIndex.timers, unless due is 0
 	reported   protocol.GroupReport // as last reported
-	version    uint64               // of the report in which it changed last
+	version    uint64               // of the report in which the group changed last
 }
 
 // localResource is the state of one resource on this node.
@@ -181,6 +174,13 @@ func (lg *localGroup) anyIn(state api.ResourceState) bool {
 	return slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.state == state })
 }
 
+// anyFound reports whether any resource has a known state other than stopped.
+func (lg *localGroup) anyFound() bool {
+	return slices.ContainsFunc(lg.resources, func(lr *localResource) bool {
+		return lr.state != api.ResourceStopped && lr.state != api.ResourceUnknown
+	})
+}
+
 // active reports whether the group is not known to be stopped.
 func (lg *localGroup) active() bool { return lg.op != 0 || !lg.allStopped() }
 
@@ -195,5 +195,5 @@ func (lg *localGroup) expire() {
 // dropPermit discards the permission to start, and any request for one.
 func (lg *localGroup) dropPermit() {
 	lg.permitIndex = 0
-	lg.awaitsPermit = false
+	lg.on(groupStartWithdrawn)
 }

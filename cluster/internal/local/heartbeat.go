@@ -155,9 +155,9 @@ func (ln *Node) LastAnswer() clock.Instant { return ln.currentAnswers().lastSent
 // acquireStartPermit requests permission to start the next stage, and reports whether it has arrived. Permission is an
 // echo that names the current grant and answers a request sent after the decision to start. It is good for one stage.
 func (ln *Node) acquireStartPermit(lg *localGroup) bool {
-	if !lg.awaitsPermit {
-		ln.index.awaitingPermit.set(lg, false) // it goes to the end
-		lg.awaitsPermit = true
+	if lg.phase != groupAwaitingPermit {
+		ln.index.awaitingPermit.set(lg, false) // reindex adds the group again, at the end
+		lg.on(groupPermitRequested)
 		lg.askedAt = ln.Now
 		ln.newPermitRequest = true
 	}
@@ -166,7 +166,7 @@ func (ln *Node) acquireStartPermit(lg *localGroup) bool {
 		return false
 	}
 	if lg.permitIndex == g.Index && lg.permitSent.Boot >= lg.askedAt.Boot {
-		lg.awaitsPermit = false
+		lg.on(groupPermitArrived)
 		return true
 	}
 	return false
@@ -181,7 +181,7 @@ func (ln *Node) wantedPermits() []protocol.Permission {
 		}
 	}
 	for lg := range ln.index.awaitingPermit.all() {
-		if lg.awaitsPermit {
+		if lg.phase == groupAwaitingPermit {
 			ask = append(ask, protocol.Permission{Start: lg.name})
 		}
 	}

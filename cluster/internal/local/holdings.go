@@ -10,10 +10,11 @@ import (
 	"haven/cluster/protocol"
 )
 
-// A node holds the groups that may still run on it, across the daemons of one boot. The log cannot tell which: it may
-// be outdated, or have been discarded after a partition.
+// A node holds the groups that it may still be running, across the daemons of one boot. The log cannot tell which groups
+// those are, because the log may be outdated, or have been discarded after a partition.
 
-// inheritHoldings adds the groups that the previous daemon has held. Where that has left no record, a grant in s counts.
+// inheritHoldings adds the groups that the previous daemon has held. If that daemon has left no record of a
+// group, a grant in s counts as one.
 func (ln *Node) inheritHoldings(s *state.State) {
 	held := map[string]protocol.Holding{}
 	for name, g := range s.Groups {
@@ -29,31 +30,46 @@ func (ln *Node) inheritHoldings(s *state.State) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(held)) {
 		lg := ln.addGroup(*held[name].Definition)
-		lg.held = true
-		lg.ranBefore = lg.ranBefore && !held[name].NeverRan
+		lg.on(groupInherited)
+		if held[name].NeverRan {
+			lg.ownerHistory = neverRanAsOwner
+		}
 	}
 }
 
-// neverRan reports whether no daemon of this boot has run the group as its owner. Its failures then get no node fenced.
-func (lg *localGroup) neverRan() bool { return !lg.ranAsOwner && !lg.ranBefore }
+// ownerHistory says which daemon of this boot was the last to run a group as its owner.
+type ownerHistory int
 
-// recordHolding has the driver record whether the group may run here, and under which definition.
+const (
+	neverRanAsOwner         ownerHistory = iota // no daemon has run the group
+	earlierDaemonMayHaveRun                     // this daemon has not run the group, but an earlier one had a lease
+	thisDaemonRanAsOwner                        // this daemon has run the group
+)
+
+// ranAsOwner reports whether this daemon has run the group as its owner.
+func (lg *localGroup) ranAsOwner() bool { return lg.ownerHistory == thisDaemonRanAsOwner }
+
+// neverRan reports whether no daemon of this boot has run the group as its owner. Its failures then get no node fenced.
+func (lg *localGroup) neverRan() bool { return lg.ownerHistory == neverRanAsOwner }
+
+// recordHolding updates the group's phase from the states of its resources. The driver then records whether the group
+// may run on this node, and under which definition.
 func (ln *Node) recordHolding(lg *localGroup) {
-	found := slices.ContainsFunc(lg.resources, func(lr *localResource) bool {
-		return lr.state != api.ResourceStopped && lr.state != api.ResourceUnknown
-	})
-	configured := !lg.released && !lg.superseded // otherwise a late monitor has found what is no longer Haven's
-	lg.held = configured && (found || lg.awaitsPermit || lg.held && lg.active())
+	if lg.anyFound() {
+		lg.on(groupFound)
+	} else if !lg.active() {
+		lg.on(groupStopped)
+	}
 
 	unchanged := lg.recorded.Definition == nil
-	if lg.held {
+	if lg.held() {
 		unchanged = reflect.DeepEqual(&lg.def, lg.recorded.Definition) && lg.recorded.NeverRan == lg.neverRan()
 	}
 	if unchanged {
 		return
 	}
 	lg.recorded = protocol.Holding{Group: lg.name}
-	if lg.held {
+	if lg.held() {
 		lg.recorded.Definition = new(lg.def)
 		lg.recorded.NeverRan = lg.neverRan()
 	}
@@ -62,10 +78,10 @@ func (ln *Node) recordHolding(lg *localGroup) {
 
 // release ends all operations on a group that is no longer configured for this node, once it has stopped.
 func (lg *localGroup) release() {
-	if lg.held {
+	lg.on(groupUnconfigured)
+	if !lg.released() {
 		return
 	}
-	lg.released = true
 	for _, lr := range lg.resources {
 		lr.state = api.ResourceStopped
 	}
@@ -73,7 +89,7 @@ func (lg *localGroup) release() {
 
 // reclaim has a released group probed, because it is configured again.
 func (lg *localGroup) reclaim() {
-	lg.released = false
+	lg.on(groupConfiguredAgain)
 	for _, lr := range lg.resources {
 		lr.reprobe()
 	}

@@ -67,7 +67,7 @@ func (ln *Node) updateRunningRole(lg *localGroup, g *state.Group) {
 func (ln *Node) updateStoppedRole(lg *localGroup, g *state.Group) {
 	h := lg.hooks
 	fault, known := ln.fault(lg, g)
-	gaveUp := h.started && lg.ranAsOwner
+	gaveUp := h.started && lg.ranAsOwner()
 	if h.started {
 		h.enqueue(config.HookStop, ln.stopReason(g, fault))
 		h.handingOver = fault == "" && !ln.leaseExpired
@@ -87,7 +87,7 @@ func (ln *Node) updateStoppedRole(lg *localGroup, g *state.Group) {
 	if !h.hasRole && ln.mayBeAdopted(g) {
 		return // the other cluster manager is still in charge
 	}
-	if !h.hasRole && !lg.ranAsOwner && ln.inheritsRole(g) {
+	if !h.hasRole && !lg.ranAsOwner() && ln.inheritsRole(g) {
 		if known {
 			h.skipTo(stoppedHook(fault))
 		}

@@ -41,7 +41,7 @@ func (ln *Node) presumedStopped(lg *localGroup, lr *localResource, ev protocol.R
 		return true // an operator has verified it
 	}
 
-	couldStart := lg.ranAsOwner || ln.inheritedLease() // an owner keeps its grant over a reboot
+	couldStart := lg.ranAsOwner() || ln.inheritedLease() // an owner keeps its grant over a reboot
 	if couldStart && (ln.startRecorded(lg, lr) || ln.mayHaveStarted(lg, lr)) {
 		return false
 	}

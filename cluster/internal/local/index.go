@@ -32,7 +32,7 @@ type groupIndex struct {
 func (ln *Node) reindex(lg *localGroup) {
 	x := &ln.index
 	active := lg.active()
-	x.awaitingPermit.set(lg, lg.awaitsPermit)
+	x.awaitingPermit.set(lg, lg.phase == groupAwaitingPermit)
 	x.unprobed.set(lg, lg.anyIn(api.ResourceUnknown))
 	x.active.set(lg, active)
 	x.services.set(lg, active && !lg.def.AddressesOnly())
@@ -40,7 +40,7 @@ func (ln *Node) reindex(lg *localGroup) {
 
 // forget drops a group that is stopped and no longer configured.
 func (ln *Node) forget(lg *localGroup) {
-	lg.awaitsPermit = false
+	lg.on(groupStartWithdrawn)
 	ln.dropDatabase(lg)
 	ln.reindex(lg)
 	ln.index.permanent.set(lg, false)

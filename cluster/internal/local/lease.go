@@ -134,7 +134,9 @@ func (ln *Node) updateLifetimes() {
 			ln.Emit(protocol.SetLifetime{Group: lg.name, Kind: want})
 			ln.InvalidateGroup(lg.name)
 		}
-		lg.lifetimePending = lg.lifetimePending && !lg.lifetimeSet
+		if lg.lifetimeSet {
+			lg.adoption.on(adoptionLifetimeSet)
+		}
 	}
 }
 

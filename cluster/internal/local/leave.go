@@ -112,7 +112,7 @@ func (ln *Node) exitWithFrozenGroup(name string) {
 	}
 	ln.watchdog.disarm()
 	reason := "is in maintenance or unmanaged"
-	if ln.groups[name].foreign {
+	if ln.groups[name].foreign() {
 		reason = "is not adopted yet"
 	}
 	ln.exit("unclean shutdown: " + name + " " + reason + ", and keeps running")

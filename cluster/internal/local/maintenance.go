@@ -13,7 +13,7 @@ func (ln *Node) isFrozen(lg *localGroup) bool {
 func (ln *Node) freezeState(lg *localGroup) (frozen, inMaintenance bool) {
 	if !ln.consensus.Log.HasState() {
 		// Between two lineages, the last known policy applies.
-		return lg.policy.Frozen || lg.foreign, lg.policy.InMaintenance
+		return lg.policy.Frozen || lg.foreign(), lg.policy.InMaintenance
 	}
 	s := ln.consensus.Log.State
 	g := s.Groups[lg.name]
@@ -23,7 +23,7 @@ func (ln *Node) freezeState(lg *localGroup) (frozen, inMaintenance bool) {
 	ns := s.Nodes[ln.Self]
 	nodeMaintenance := ns != nil && ns.Maintenance
 	inMaintenance = s.Maintenance || g.Maintenance || nodeMaintenance
-	return inMaintenance || g.Unmanaged || lg.foreign, inMaintenance
+	return inMaintenance || g.Unmanaged || lg.foreign(), inMaintenance
 }
 
 // thaw has a group probed again when its maintenance ends.

@@ -65,7 +65,7 @@ func (ln *Node) wantsMonitor(lg *localGroup, lr *localResource) bool {
 	}
 	affectsPlacement := !lr.trimmed && (lr.def.Address || lr.missing != "")
 	wanted := affectsPlacement || ln.watchesStopped(lg, lr)
-	return wanted && lg.op == 0 && !lg.awaitsPermit
+	return wanted && lg.op == 0 && lg.phase != groupAwaitingPermit
 }
 
 // watchesStopped reports whether a stopped resource is monitored because something else may start it here: a package
@@ -76,7 +76,7 @@ func (ln *Node) watchesStopped(lg *localGroup, lr *localResource) bool {
 	if g == nil || !ln.hasJoined() || ln.leaseExpired || ln.Leaving {
 		return false
 	}
-	configured := !lg.released && state.SameResources(lg.def.Resources, g.Spec.Resources)
+	configured := !lg.released() && state.SameResources(lg.def.Resources, g.Spec.Resources)
 	return g.Owner != ln.Self && configured && lr.def.MonitorInterval > 0 && lr.def.Replication == ""
 }
 

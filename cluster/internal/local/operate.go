@@ -142,9 +142,9 @@ func (ln *Node) advance(lg *localGroup) {
 	}
 
 	outdated := lg.allStopped() && !ln.catchUp.trusts(lg.def)
-	if outdated || lg.released || lg.superseded {
+	if outdated || lg.released() || lg.phase == groupSuperseded {
 		lg.leaseExpired = false
-		lg.awaitsPermit = false
+		lg.on(groupStartWithdrawn)
 		return
 	}
 
@@ -160,7 +160,7 @@ func (ln *Node) advance(lg *localGroup) {
 	}
 
 	if frozen {
-		lg.awaitsPermit = false
+		lg.on(groupStartWithdrawn)
 		if !inMaintenance {
 			ln.monitor(lg)
 			return
@@ -183,7 +183,7 @@ func (ln *Node) advance(lg *localGroup) {
 			ln.advanceUp(lg)
 		}
 	} else {
-		lg.awaitsPermit = false
+		lg.on(groupStartWithdrawn)
 		lg.retryAt = clock.Instant{}
 		for _, lr := range lg.resources {
 			lr.contestedSince = clock.Instant{}
@@ -247,7 +247,7 @@ func (ln *Node) isDue(t clock.Instant) bool {
 // cancelStarts cancels running and planned starts, whose permission is stale.
 func (ln *Node) cancelStarts() {
 	for _, lg := range ln.sortedGroups() {
-		lg.awaitsPermit = false
+		lg.on(groupStartWithdrawn)
 		ln.cancelStart(lg)
 	}
 }
@@ -299,12 +299,14 @@ func (ln *Node) stop(lg *localGroup, members []int) {
 
 // advanceUp stops the trimmed resources, and starts the others in order.
 func (ln *Node) advanceUp(lg *localGroup) {
-	lg.ranAsOwner = lg.ranAsOwner || ln.hasJoined()
+	if ln.hasJoined() {
+		lg.ownerHistory = thisDaemonRanAsOwner
+	}
 	trimmed := ln.stopWhere(lg, 0, func(lr *localResource) bool {
 		return lr.trimmed && lr.state != api.ResourceStopped
 	})
 	if !trimmed {
-		lg.awaitsPermit = false
+		lg.on(groupStartWithdrawn)
 		return
 	}
 	if i := slices.IndexFunc(lg.resources, (*localResource).needsStart); i >= 0 {
@@ -312,7 +314,7 @@ func (ln *Node) advanceUp(lg *localGroup) {
 		return
 	}
 
-	lg.awaitsPermit = false
+	lg.on(groupStartWithdrawn)
 	lg.lastStart.complete(ln.Now)
 	if lg.runningSince == 0 {
 		lg.runningSince = consensus.BeforeThisDaemon
@@ -358,12 +360,12 @@ func (ln *Node) completeStage(lg *localGroup, i int) {
 	}
 
 	if ln.startForbidden(lg) || slices.ContainsFunc(stage, func(lr *localResource) bool { return lr.missing != "" }) {
-		lg.awaitsPermit = false
+		lg.on(groupStartWithdrawn)
 		return // the coordinator takes the group away
 	}
-	held := awaitsVacated(ln.loggedGroup(lg), stage[0])
-	if held || ln.conflictingGroupActive(lg) || ln.strictCheckUnmet(lg) || lg.needsElection() {
-		lg.awaitsPermit = false
+	addressesInUse := awaitsVacated(ln.loggedGroup(lg), stage[0])
+	if addressesInUse || ln.conflictingGroupActive(lg) || ln.strictCheckUnmet(lg) || lg.needsElection() {
+		lg.on(groupStartWithdrawn)
 		return
 	}
 

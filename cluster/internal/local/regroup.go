@@ -48,7 +48,7 @@ func (ln *Node) followRegrouping(s *state.State) {
 		if origins[g] != nil {
 			continue
 		}
-		lg.held = false
+		lg.on(groupHandedOver)
 		if g != nil {
 			ln.probeAnew(lg, g)
 			continue
@@ -65,7 +65,7 @@ func (ln *Node) followRegrouping(s *state.State) {
 // successorsOf returns the groups to which the log has handed the resources that a group holds here. It is empty
 // unless one of those resources has a new group or name.
 func (ln *Node) successorsOf(s *state.State, lg *localGroup) (successors []*state.Group) {
-	if !lg.held {
+	if !lg.held() {
 		return nil
 	}
 	regrouped := false
@@ -110,11 +110,13 @@ func (ln *Node) abandonOperations(lg *localGroup) {
 // continueFrom makes a group hold the resources of its origins. It inherits their unfinished operations, their history on
 // this node, and an expired lease.
 func (lg *localGroup) continueFrom(origins []localGroup) {
-	lg.held = true
+	lg.on(groupInherited)
 	for _, origin := range origins {
 		lg.awaitedBatches = slices.Concat(lg.awaitedBatches, origin.awaitedBatches)
 		lg.leaseExpired = lg.leaseExpired || origin.leaseExpired
-		lg.ranAsOwner = lg.ranAsOwner || origin.ranAsOwner
+		if origin.ranAsOwner() {
+			lg.ownerHistory = thisDaemonRanAsOwner
+		}
 		lg.operated = lg.operated || origin.operated
 		lg.policy.SurvivesLeaseExpiry = lg.policy.SurvivesLeaseExpiry || origin.policy.SurvivesLeaseExpiry
 		if lg.runningSince == 0 {
@@ -131,7 +133,6 @@ func (ln *Node) probeAnew(lg *localGroup, g *state.Group) {
 	for _, r := range lg.def.Resources {
 		lg.resources = append(lg.resources, &localResource{def: r, state: api.ResourceUnknown})
 	}
-	lg.released = false
 	lg.failures = nil // they name the old resources; what has failed is found again
 	lg.dropPermit()
 	ln.recordHolding(lg)

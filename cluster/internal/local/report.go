@@ -77,7 +77,7 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 		StartTook: lg.lastStart.took.Milliseconds(),
 		Evidence:  ln.evidence[lg.name],
 		Failures:  slices.Clone(lg.failures),
-		Foreign:   lg.foreign || lg.lifetimePending,
+		Foreign:   lg.reportedAsForeign(),
 		Permanent: lg.lifetime == protocol.LifetimeForever && lg.lifetimeSet && !ln.consensus.DiskBusy(),
 	}
 	if g := s.Groups[lg.name]; g != nil {
@@ -174,16 +174,16 @@ func (lr *localResource) checkState(inMaintenance bool) api.CheckState {
 // stateOf returns the state to report. A stopped group with an old definition is unknown,
 // because its new resources are not probed yet.
 func (ln *Node) stateOf(lg *localGroup) api.GroupState {
-	result := lg.state(!lg.foreign && ln.mayKeep(lg))
+	result := lg.state(!lg.foreign() && ln.mayKeep(lg))
 	g := ln.consensus.Log.State.Groups[lg.name]
 	switch {
-	case g == nil && lg.foreign:
+	case g == nil && lg.foreign():
 		return api.GroupUnknown // between two logs: whether all of it runs depends on the next one's definition
 	case g == nil:
 		return result
 	case result == api.GroupStopped && !state.SameResources(lg.def.Resources, g.Spec.Resources):
 		return api.GroupUnknown
-	case lg.foreign && lg.fullyRunning() && state.SameResources(lg.def.Resources, g.Spec.Resources):
+	case lg.foreign() && lg.fullyRunning() && state.SameResources(lg.def.Resources, g.Spec.Resources):
 		return api.GroupRunning
 	}
 	return result

@@ -34,26 +34,26 @@ func (ln *Node) handleResult(ev protocol.Result) {
 func (ln *Node) batchEnded(b *batch) {
 	lg := b.group
 	lg.op = 0
-	lg.cancelled = b.cancelled
 	ln.InvalidateGroup(lg.name)
 
 	for k, ev := range b.results {
 		lr := b.members[k]
 		if lr.retry.running {
-			ln.retryEnded(lg, lr, ev)
+			ln.retryEnded(b, lr, ev)
 			continue
 		}
 		if ev.Outcome == api.NoResult && !ln.cannotWait(lg, ev.Action) {
 			ln.retryLater(lr, ev)
 			continue
 		}
-		ln.operationEnded(lg, lr, ev)
+		ln.operationEnded(b, lr, ev)
 		lr.ran = lr.ran || lr.state == api.ResourceRunning
 	}
 }
 
 // operationEnded handles the result of a probe, start or stop.
-func (ln *Node) operationEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
+func (ln *Node) operationEnded(b *batch, lr *localResource, ev protocol.Result) {
+	lg := b.group
 	// A stop that follows from a usable status proves that the resource was there, whoever started it.
 	seen := ev.Action == api.Stop && !lr.unprobed && !lr.noStatus
 	if ln.presumedStopped(lg, lr, ev) {
@@ -80,7 +80,7 @@ func (ln *Node) operationEnded(lg *localGroup, lr *localResource, ev protocol.Re
 	ln.setMissing(lg, lr, "")
 	if ev.Outcome == api.Unfinished {
 		if ev.Action == api.Start {
-			ln.startEnded(lg, lr, ev) // it has failed too, or it would be repeated here as soon as the block ends
+			ln.startEnded(b, lr, ev) // it has failed too, or it would be repeated here as soon as the block ends
 		}
 		ln.stopFailed(lg, lr, ev)
 		return
@@ -91,7 +91,7 @@ func (ln *Node) operationEnded(lg *localGroup, lr *localResource, ev protocol.Re
 		ln.probeEnded(lg, lr, ev)
 		return
 	case api.Start:
-		ln.startEnded(lg, lr, ev)
+		ln.startEnded(b, lr, ev)
 	case api.Stop:
 		ln.stopEnded(lg, lr, ev)
 	}
@@ -171,7 +171,8 @@ const addressExpiryMargin = 5 * time.Second
 
 // startEnded handles the result of a start. A failure excludes this node, unless the start was
 // early, late or cancelled. A contested address is retried first.
-func (ln *Node) startEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
+func (ln *Node) startEnded(b *batch, lr *localResource, ev protocol.Result) {
+	lg := b.group
 	switch ev.Outcome {
 	case api.Contested:
 		lr.state = api.ResourceStopped
@@ -203,7 +204,7 @@ func (ln *Node) startEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		ln.noteResource(api.LevelInfo, api.NoticeStarted, lg, lr, " started")
 	default:
 		lr.state = api.ResourceFailed
-		if lg.cancelled || lg.leaseExpired || ln.Leaving {
+		if b.cancelled || lg.leaseExpired || ln.Leaving {
 			return // cancelled, so not a failure
 		}
 		if lr.early { // the storage may refuse until the previous owner has let go

@@ -67,21 +67,3 @@ func (p *predecessor) update(ln *Node, lg *localGroup) {
 func (p *predecessor) mayHoldStorage(g *state.Group, now clock.Instant) bool {
 	return g.AddressesHeld || now.Boot < p.resetBy.Boot
 }
-
-// displacement notices that a group has been granted to another node while this one still runs it as its owner.
-type displacement struct {
-	owned bool          // what runs was started, or kept, under a grant
-	since clock.Instant // when this node learned of it; zero: it is not displaced
-}
-
-func (d *displacement) update(ln *Node, lg *localGroup) {
-	g := ln.loggedGroup(lg)
-	switch {
-	case g == nil || !lg.active() || ln.isFrozen(lg):
-		*d = displacement{}
-	case g.Owner == ln.Self:
-		*d = displacement{owned: lg.ranAsOwner}
-	case g.Displaced == ln.Self && d.owned && d.since.IsZero():
-		d.since = ln.Now
-	}
-}

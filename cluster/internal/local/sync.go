@@ -40,7 +40,10 @@ func (ln *Node) syncGroups() {
 func (ln *Node) addGroup(def config.Group) *localGroup {
 	// What runs after a boot was started without a lease, so it does not wait for the join to be stopped.
 	afterBoot := !ln.inheritedLease() && !ln.hasJoined() && !ln.consensus.Rejoining()
-	lg := &localGroup{name: def.Name, ranBefore: ln.inheritedLease(), leaseExpired: ln.leaseExpired || afterBoot}
+	lg := &localGroup{name: def.Name, leaseExpired: ln.leaseExpired || afterBoot}
+	if ln.inheritedLease() {
+		lg.ownerHistory = earlierDaemonMayHaveRun
+	}
 	lg.replaceResources(def)
 	ln.groups[def.Name] = lg
 	ln.sortedCache = nil
@@ -57,13 +60,13 @@ func (ln *Node) addGroup(def config.Group) *localGroup {
 // syncGroup updates one group from the log. g is nil if the log no longer has it.
 func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 	if g == nil || g.Removed || g.Owner != ln.Self {
-		// The start that it waits for will not come, and must not hold the group past its release.
-		lg.awaitsPermit = false
+		// No permit will come, and the request must not keep the group from being released.
+		lg.on(groupStartWithdrawn)
 	}
 	ln.recordHolding(lg)
 	if g == nil {
 		lg.release()
-		if lg.released && lg.idle() && !lg.hooks.unfinished() {
+		if lg.released() && lg.idle() && !lg.hooks.unfinished() {
 			ln.forget(lg)
 		}
 		return
@@ -76,12 +79,13 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 		if ln.consensus.Log.State.Node(ln.Self).Boot == ln.Options.Boot {
 			def = g.Definition(ln.Self) // nothing of an earlier resource list outlasts a reboot
 		}
-		lg.updateDefinition(def, g.GrantedTo(ln.Self))
+		outcome := lg.updateDefinition(def, g.GrantedTo(ln.Self))
 		if g.Removed || !slices.Contains(g.Spec.Nodes, ln.Self) {
 			lg.release()
-		} else if lg.released {
+		} else if lg.released() {
 			lg.reclaim()
 		}
+		lg.on(outcome) // this comes last, because a group that was just reclaimed may be superseded too
 		ln.recordHolding(lg)
 	}
 	lg.markChanges(g, ln.Self)
@@ -97,20 +101,22 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 }
 
 // updateDefinition applies the log's definition of the group. Changed resources take effect only after the old ones
-// have stopped: all of them, unless the new ones are granted.
-func (lg *localGroup) updateDefinition(def config.Group, granted bool) {
+// have stopped: all of them, unless the new ones are granted. The result says whether the definition was applied.
+func (lg *localGroup) updateDefinition(def config.Group, granted bool) groupEvent {
 	if state.SameResources(lg.def.Resources, def.Resources) {
 		lg.def = def
-		lg.superseded = false
 		for i, lr := range lg.resources {
 			lr.define(def.Resources[i])
 		}
-		return
+		return groupDefinitionApplied
 	}
-	if granted || !lg.held {
+	if granted || !lg.held() {
 		lg.replaceResources(def)
 	}
-	lg.superseded = !lg.held && !state.SameResources(lg.def.Resources, def.Resources)
+	if !state.SameResources(lg.def.Resources, def.Resources) {
+		return groupDefinitionDeferred
+	}
+	return groupDefinitionApplied
 }
 
 // applyCleanup carries out an operator's cleanup: the failed resources are probed again. Those that are no longer

@@ -107,11 +107,11 @@ func (w *watchdog) feedUntil() clock.Instant {
 }
 
 // limitForDisplaced ends the feeding stop_time after this node has learned that it was displaced from a group which it
-// still runs. It has a lease again, but its frozen storage would hold up the new owner until the stop times out.
+// still runs. The node has a lease again, but its frozen storage would hold up the new owner until the stop times out.
 func (w *watchdog) limitForDisplaced(until clock.Instant) clock.Instant {
 	for lg := range w.local.index.services.all() {
-		since := lg.displacement.since
-		if limit := since.Add(w.stopTime()); !since.IsZero() && limit.Boot < until.Boot {
+		d := lg.displacement
+		if limit := d.since.Add(w.stopTime()); d.phase == displacementStopping && limit.Boot < until.Boot {
 			until = limit
 		}
 	}
