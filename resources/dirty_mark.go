@@ -89,7 +89,7 @@ func (m *Manager) applyDirtyMark(op protocol.Operation, outcome api.Outcome, rea
 			return api.Failed, diag.Sprintf("its status is stopped, but its last %s on this node did not succeed", d.Action)
 		}
 	case outcome == api.Running, outcome == api.Soft, outcome == api.Stopped,
-		outcome == api.Contested, outcome == api.Unable && op.Action == api.Start:
+		outcome == api.AddressInUse, outcome == api.Unable && op.Action == api.Start:
 		if err := unix.Unlink(m.dirtyMarkFile(op)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			m.options.Log.Warn("cannot save the resource's state: after a restart, havend may treat it as running",
 				"group", op.Group, "resource", op.Resource.Name, "error", err)

@@ -246,7 +246,7 @@ func resultLevel(op protocol.Operation, outcome api.Outcome, cancelled bool) slo
 	switch {
 	case outcome == api.Unfinished, (outcome == api.Failed || outcome == api.Unhealthy) && !obsolete && !op.CheckFailing:
 		return slog.LevelWarn
-	case outcome == api.Contested, outcome == api.NoResult:
+	case outcome == api.AddressInUse, outcome == api.NoResult:
 		return slog.LevelDebug // these are retried often, and their cause is logged once
 	case op.Action == api.Start, op.Action == api.Stop:
 		return slog.LevelInfo

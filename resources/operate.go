@@ -403,7 +403,7 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 		s.close()
 		return outcome, reason
 	case op.Action == api.Start || failed:
-		if !failed && outcome != api.Contested && outcome != api.Unable {
+		if !failed && outcome != api.AddressInUse && outcome != api.Unable {
 			outcome = api.Failed
 			reason = diag.Sprintf("the start completed too late: %v", context.Cause(ctx))
 		}

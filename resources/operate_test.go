@@ -256,7 +256,7 @@ func TestDoneAtOnce(t *testing.T) {
 func TestOutcomesMatch(t *testing.T) {
 	for from, to := range map[agents.Outcome]api.Outcome{
 		agents.Running: api.Running, agents.Stopped: api.Stopped, agents.Failed: api.Failed,
-		agents.Soft: api.Soft, agents.Unmonitored: api.Unmonitored, agents.Contested: api.Contested,
+		agents.Soft: api.Soft, agents.Unmonitored: api.Unmonitored, agents.Contested: api.AddressInUse,
 		agents.Unfinished: api.Unfinished, agents.Unable: api.Unable,
 	} {
 		if !from.Valid() || api.Outcome(from) != to {

@@ -170,7 +170,7 @@ func (m *Manager) adjustForShortage(
 	op protocol.Operation, s *scope, cause error, outcome api.Outcome, reason diag.Message,
 ) (api.Outcome, diag.Message) {
 	var nodeShortage error
-	if outcome == api.Running || outcome == api.Soft || outcome == api.Contested {
+	if outcome == api.Running || outcome == api.Soft || outcome == api.AddressInUse {
 		cause = nil // a shortage cannot cause these outcomes
 	} else {
 		nodeShortage = m.spareDescriptors(op)

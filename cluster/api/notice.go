@@ -83,7 +83,7 @@ const (
 	NoticeFailed            NoticeKind = "failed"    // found by a monitor
 	NoticeSoft              NoticeKind = "soft"      // a failure that causes no restart
 	NoticeFound             NoticeKind = "found"     // it runs, and this daemon has not started it
-	NoticeContested         NoticeKind = "contested" // another machine answers for the address
+	NoticeAddressInUse      NoticeKind = "contested" // another machine answers for the address
 	NoticeMissingDependency NoticeKind = "lacks"     // a program, interface or device is missing, or back
 	NoticePinned            NoticeKind = "pinned"    // it has the only complete copy of the data, or no longer has
 	NoticeUnfit             NoticeKind = "unfit"     // its copy of the data is unusable, or no longer

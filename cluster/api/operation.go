@@ -32,9 +32,9 @@ const (
 	// Soft is a problem that causes no restart and counts as no failure, such as an interface
 	// without carrier. The status shows it.
 	Soft Outcome = "soft"
-	// Contested is a start that found its address in use by another machine. It is retried
-	// until the previous owner must have released it.
-	Contested Outcome = "contested"
+	// AddressInUse is a start that found its address in use by another machine. It is retried
+	// until the previous owner must have released the address. Agents report this outcome as agents.Contested.
+	AddressInUse Outcome = "contested"
 	// Late is a start that could not begin before the node lease expired, or that a Shortage has aborted. It
 	// is not a failure: the resource is stopped, and retried with a new permission.
 	Late Outcome = "late"

@@ -18,9 +18,9 @@ type Heartbeat struct {
 	RaftID   uint64        `json:"i"`           // the id this node has in the log
 	Announce []string      `json:"g,omitempty"` // groups the node should announce again
 	Sample   int64         `json:"c,omitempty"` // the newest request for the state of the copies; see SampleCopies
-	// Deaf means that the coordinator hears no majority. The heartbeat asks for an answer but does
+	// NoMajority means that the coordinator hears no majority. The heartbeat asks for an answer but does
 	// not delay an election.
-	Deaf bool `json:"d,omitempty"`
+	NoMajority bool `json:"d,omitempty"`
 	// Timing says when the node misses the coordinator, and how long its answer promises not to vote. It is zero if that
 	// is Message.Timing, as it is except during a change.
 	Timing config.Timing `json:"tm,omitzero"`
@@ -29,12 +29,12 @@ type Heartbeat struct {
 
 // Answer is a node's reply to a Heartbeat. A node also sends one on its own when it needs an Echo.
 type Answer struct {
-	Term      uint64        `json:"t"`
-	Heartbeat clock.Instant `json:"b"`          // Sent of the newest heartbeat of this term, as received
-	Deaf      clock.Instant `json:"e,omitzero"` // the same for heartbeats marked Deaf
-	Sent      clock.Instant `json:"s"`          // on this node's clocks; comes back in the Echo
-	Applied   uint64        `json:"a"`          // newest log entry applied here
-	View      uint64        `json:"v"`          // newest View received
+	Term       uint64        `json:"t"`
+	Heartbeat  clock.Instant `json:"b"`          // Sent of the newest heartbeat of this term, as received
+	NoMajority clock.Instant `json:"e,omitzero"` // the same for heartbeats marked NoMajority
+	Sent       clock.Instant `json:"s"`          // on this node's clocks; comes back in the Echo
+	Applied    uint64        `json:"a"`          // newest log entry applied here
+	View       uint64        `json:"v"`          // newest View received
 	// AppliedInMemory is the newest applied entry if that is beyond what is on disk; otherwise 0.
 	AppliedInMemory uint64 `json:"i,omitempty"`
 	// Busy means that raft's own response may be waiting for a slow disk.

@@ -69,7 +69,7 @@ type Message struct {
 func (m *Message) Replaces(old *Message) bool {
 	switch {
 	case m.Heartbeat != nil && old.Heartbeat != nil:
-		return m.Heartbeat.Deaf == old.Heartbeat.Deaf && len(old.Heartbeat.Announce) == 0
+		return m.Heartbeat.NoMajority == old.Heartbeat.NoMajority && len(old.Heartbeat.Announce) == 0
 	case m.Answer != nil:
 		return old.Answer != nil
 	}

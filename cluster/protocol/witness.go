@@ -44,7 +44,7 @@ func (a *Answer) SanitizeWitness(witness string) *Answer {
 	return &Answer{
 		Term:            a.Term,
 		Heartbeat:       a.Heartbeat,
-		Deaf:            a.Deaf,
+		NoMajority:      a.NoMajority,
 		Sent:            a.Sent,
 		Applied:         a.Applied,
 		View:            a.View,

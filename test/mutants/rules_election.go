@@ -31,7 +31,7 @@ var electionMutants = []mutant{
 	{
 		rule:   "election: a fork stores that of its sole voter",
 		script: "story-fork-stores-its-election", file: "internal/consensus/lineage.go",
-		old: "if !m.duplicates.mayBeDisplaced() {",
+		old: "if !m.duplicates.nameMayBeTaken() {",
 		new: "if false {",
 	},
 	{
@@ -278,7 +278,7 @@ var electionMutants = []mutant{
 	{
 		rule:   "a coordinator that hears again sends a heartbeat at once",
 		script: "attack-extension-coordinator-returns", file: "internal/coordinator/peers.go",
-		old: "\t\tc.lease.endDeafness()\n",
+		old: "\t\tc.lease.majorityRegained()\n",
 		new: "",
 	},
 	{

@@ -361,7 +361,7 @@ var logMutants = []mutant{
 		script: "story-bye-overtakes-a-beat", file: "internal/consensus/messages.go",
 		old:  "return msg.Count <= seq.count",
 		new:  "return false",
-		also: []edit{{"internal/consensus/following.go", "if hb.Sent.Boot <= max(f.Heartbeat.Boot, f.Deaf.Boot) {", "if false {"}},
+		also: []edit{{"internal/consensus/following.go", "if hb.Sent.Boot <= max(f.Heartbeat.Boot, f.NoMajority.Boot) {", "if false {"}},
 	},
 	{
 		rule:   "a daemon that is gone does not shut out one with a reverted clock",

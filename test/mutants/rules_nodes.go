@@ -115,11 +115,11 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a snapshot that a deaf coordinator could not send is sent later",
 		script: "story-deaf-and-behind", file: "internal/coordinator/peers.go",
-		old: "if c.lead.Deaf && !c.lead.Resigned && !c.lease.isDeaf() {",
-		new: "if c.lead.Deaf {",
+		old: "if c.lead.NoMajority && !c.lead.Resigned && !c.lease.hearsNoMajority() {",
+		new: "if c.lead.NoMajority {",
 		also: []edit{
-			{"internal/coordinator/heartbeat.go", "\tc.consensus.SetDeaf(false)\n\tc.SendHeartbeats()",
-				"\tc.consensus.SetDeaf(ls.isDeaf())\n\tc.SendHeartbeats()"},
+			{"internal/coordinator/heartbeat.go", "\tc.consensus.SetNoMajority(false)\n\tc.SendHeartbeats()",
+				"\tc.consensus.SetNoMajority(ls.hearsNoMajority())\n\tc.SendHeartbeats()"},
 			{"internal/consensus/raft_ready.go", "m.Log.raw.ReportSnapshot(msg.GetTo(), raft.SnapshotFailure)", ""},
 		},
 	},
@@ -192,7 +192,7 @@ var nodesMutants = []mutant{
 		breaks: "I4",
 		seed:   157,
 		script: "attack-twin-of-a-last-voter", file: "internal/consensus/elections.go",
-		old: "if m.duplicates.mayBeDisplaced() {",
+		old: "if m.duplicates.nameMayBeTaken() {",
 		new: "if false {",
 	},
 	{
@@ -222,7 +222,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "twins: a machine that was replaced stops its groups",
 		script: "attack-twin-has-replaced-the-owner", file: "internal/local/operate.go",
-		old: " || ln.consensus.Displaced()",
+		old: " || ln.consensus.NameTaken()",
 		new: "",
 	},
 	{
@@ -258,7 +258,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a witness cannot answer a beat of the future",
 		script: "attack-witness-lies-about-the-future", file: "internal/consensus/witness.go",
-		old: "if max(msg.Answer.Heartbeat.Boot, msg.Answer.Deaf.Boot) > m.Now.Boot {",
+		old: "if max(msg.Answer.Heartbeat.Boot, msg.Answer.NoMajority.Boot) > m.Now.Boot {",
 		new: "if false {",
 	},
 	{

@@ -181,7 +181,7 @@ var ownerMutants = []mutant{
 		old: "if c.consensus.Config().UsesTwoNodeFencing() {\n\t\treturn config.RequiresFencing",
 		new: "if false {\n\t\treturn config.RequiresFencing",
 		also: []edit{
-			{"internal/coordinator/decide.go", "|| c.lease.isDeaf() || c.lead.Resigned {", "|| c.lead.Resigned {"},
+			{"internal/coordinator/decide.go", "|| c.lease.hearsNoMajority() || c.lead.Resigned {", "|| c.lead.Resigned {"},
 			{"internal/coordinator/grant.go", "return c.noRecentExtension(node), false", "return true, false"},
 		},
 	},
@@ -257,8 +257,8 @@ var ownerMutants = []mutant{
 	{
 		rule:   "after its Bye a coordinator decides nothing (16)",
 		script: "attack-16-decides-after-its-bye", file: "internal/coordinator/decide.go",
-		old: "c.lease.isDeaf() || c.lead.Resigned {",
-		new: "c.lease.isDeaf() {",
+		old: "c.lease.hearsNoMajority() || c.lead.Resigned {",
+		new: "c.lease.hearsNoMajority() {",
 	},
 	{
 		rule:   "requires: an owner keeps a group beyond its lease only if the pending value allows that too (11)",

@@ -120,7 +120,7 @@ func (r *resource) present() bool {
 	if r.state == stateRunning {
 		return true
 	}
-	starting := r.op != nil && r.op.op.Action == api.Start && r.op.outcome != api.Contested
+	starting := r.op != nil && r.op.op.Action == api.Start && r.op.outcome != api.AddressInUse
 	mayStartLate := r.stuck != nil && r.stuck.op.Action == api.Start
 	return starting || mayStartLate
 }
@@ -282,7 +282,7 @@ func (o *operation) beginStart(r *resource, t *resourceFaults) {
 		}
 		took = o.op.Timeout
 	case n.hasAddressConflict(o):
-		o.outcome = api.Contested
+		o.outcome = api.AddressInUse
 		o.effect = r.state
 		o.reason = "another machine answers for it"
 	case t.failStart:
@@ -659,7 +659,7 @@ func (r *resource) recordDistrust(o *operation) {
 	case o.op.Action == api.Monitor:
 	case o.outcome == api.Unmonitored:
 		r.distrust = o.outcome
-	case o.outcome == api.Running, o.outcome == api.Soft, o.outcome == api.Unhealthy, o.outcome == api.Stopped, o.outcome == api.Contested:
+	case o.outcome == api.Running, o.outcome == api.Soft, o.outcome == api.Unhealthy, o.outcome == api.Stopped, o.outcome == api.AddressInUse:
 		r.distrust = ""
 	case o.outcome == api.Failed && o.op.Action == api.Stop, o.outcome == api.Unfinished && o.op.Action != api.Probe:
 		r.distrust = api.Unfinished

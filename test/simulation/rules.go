@@ -703,7 +703,7 @@ func (r *rules) coordinatorLost(n *node, d time.Duration) bool {
 // onOperationEnd is called when an operation has ended, before its Result is delivered.
 func (r *rules) onOperationEnd(o *operation) {
 	g := r.group(o.op.Group)
-	if o.op.Action == api.Start && o.outcome != api.Contested && g.indexOf(o.op.Resource.Name) == 0 {
+	if o.op.Action == api.Start && o.outcome != api.AddressInUse && g.indexOf(o.op.Resource.Name) == 0 {
 		r.checkStartRate(g)
 	}
 	if o.outcome == api.Unable && o.op.Action == api.Stop && r.mayHaveRun(o) && !o.r.def.Address {

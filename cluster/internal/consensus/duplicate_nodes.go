@@ -115,7 +115,7 @@ func (t *duplicateNodes) isForThisBoot(msg *protocol.Message, late bool) bool {
 	mine := msg.ToBoot == "" || msg.ToBoot == m.Options.Boot
 	switch {
 	case late, msg.ToBoot == "": // a replayed message says nothing about the present
-	case !mine && m.Displaced():
+	case !mine && m.NameTaken():
 		t.misaddressed.last = m.Now
 		t.lastSender = msg.From
 	case !mine:
@@ -127,13 +127,13 @@ func (t *duplicateNodes) isForThisBoot(msg *protocol.Message, late bool) bool {
 	return mine
 }
 
-// Displaced reports whether the other nodes listen to another machine of this node's name. This
+// NameTaken reports whether the other nodes listen to another machine of this node's name. This
 // node then runs nothing, until they address it again.
-func (m *Member) Displaced() bool { return m.duplicates.outlastsReboot(&m.duplicates.misaddressed) }
+func (m *Member) NameTaken() bool { return m.duplicates.outlastsReboot(&m.duplicates.misaddressed) }
 
-// mayBeDisplaced reports whether this node is Displaced, or suspects it. It then decides nothing alone.
-func (t *duplicateNodes) mayBeDisplaced() bool {
-	if t.member.Displaced() {
+// nameMayBeTaken reports whether this node is NameTaken, or suspects it. It then decides nothing alone.
+func (t *duplicateNodes) nameMayBeTaken() bool {
+	if t.member.NameTaken() {
 		return true
 	}
 	return !t.misaddressed.first.IsZero() && !t.member.SurelyElapsed(t.misaddressed.last, t.holdTime())
@@ -150,7 +150,7 @@ func (t *duplicateNodes) has(node string) bool { return slices.Contains(t.known,
 func (t *duplicateNodes) update() {
 	m := t.member
 	var now []string
-	if m.Displaced() {
+	if m.NameTaken() {
 		now = append(now, m.Self)
 	}
 	maps.DeleteFunc(t.refused, func(_ string, s *series) bool { return m.Now.Longest(s.last) > t.retention() })

@@ -214,7 +214,7 @@ func (e *election) run() {
 // campaignAlone elects the only voter. After a boot that does not let it start every group (BootedAlone).
 func (e *election) campaignAlone() {
 	m := e.member
-	if m.duplicates.mayBeDisplaced() {
+	if m.duplicates.nameMayBeTaken() {
 		return
 	}
 	// A sole voter listens for deadtime after its start. The other nodes may have continued without it

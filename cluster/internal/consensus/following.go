@@ -14,7 +14,7 @@ type Following struct {
 	Term          uint64        // of the newest heartbeat
 	From          string        // the coordinator
 	Heartbeat     clock.Instant // send time of the newest heartbeat, on the coordinator's clocks
-	Deaf          clock.Instant // the same for heartbeats marked Deaf
+	NoMajority    clock.Instant // the same for heartbeats marked NoMajority
 	receivedAt    clock.Instant // when the newest heartbeat was received
 	View          uint64        // newest View received
 	LeaderApplied uint64        // newest entry that the coordinator has applied, by its heartbeats and echoes
@@ -58,7 +58,7 @@ func (m *Member) handleHeartbeat(msg *protocol.Message, late bool) bool {
 		m.Follow = f
 		m.Invalidate()
 	}
-	if hb.Sent.Boot <= max(f.Heartbeat.Boot, f.Deaf.Boot) {
+	if hb.Sent.Boot <= max(f.Heartbeat.Boot, f.NoMajority.Boot) {
 		return false // a duplicate or late heartbeat does not prove that the coordinator is alive
 	}
 	if late && f.resigned {
@@ -71,8 +71,8 @@ func (m *Member) handleHeartbeat(msg *protocol.Message, late bool) bool {
 		m.Invalidate()
 	}
 	m.election.checkCaughtUp()
-	if hb.Deaf {
-		f.Deaf = hb.Sent
+	if hb.NoMajority {
+		f.NoMajority = hb.Sent
 		return true // answer, but promise nothing, and let the election timer run
 	}
 

@@ -9,13 +9,13 @@ import (
 
 // Leadership is the state of a Member while it leads. The coordinator reads it.
 type Leadership struct {
-	Term      uint64
-	ElectedAt clock.Instant    // time of the election; not shifted by pauses
-	Active    bool             // the first entry of its term is applied
-	ActiveAt  clock.Instant    // when it became Active
-	Deaf      bool             // no majority was heard at the newest heartbeat
-	Resigned  bool             // it leaves or hands over, and echoes no more
-	met       map[string]int64 // other lineages: how long this node had led at the first meeting
+	Term       uint64
+	ElectedAt  clock.Instant    // time of the election; not shifted by pauses
+	Active     bool             // the first entry of its term is applied
+	ActiveAt   clock.Instant    // when it became Active
+	NoMajority bool             // no majority was heard at the newest heartbeat
+	Resigned   bool             // it leaves or hands over, and echoes no more
+	met        map[string]int64 // other lineages: how long this node had led at the first meeting
 	// unstored has, for each node whose disk has failed, the newest entry that it has applied
 	// in memory. raft does not know that: the node acknowledges nothing.
 	unstored map[string]uint64
@@ -39,9 +39,9 @@ func (m *Member) TryActivate() bool {
 	return true
 }
 
-// SetDeaf records whether this leader fails to hear a majority. While it does, raft's messages are dropped, so
+// SetNoMajority records whether this leader fails to hear a majority. While it does, raft's messages are dropped, so
 // that the nodes that still hear it can elect another.
-func (m *Member) SetDeaf(deaf bool) { m.Lead.Deaf = deaf }
+func (m *Member) SetNoMajority(noMajority bool) { m.Lead.NoMajority = noMajority }
 
 // NoteFollowerDisk tells this leader the state of a follower's disk, and the newest entry that the follower has
 // applied in memory. A follower whose disk has failed gets the decisions that it is missing: it acknowledges
@@ -85,7 +85,7 @@ func (m *Member) SendLeave() {
 	if m.Lead != nil {
 		term = m.Lead.Term
 		m.Lead.Resigned = true
-		m.Lead.Deaf = false
+		m.Lead.NoMajority = false
 	}
 	for _, n := range m.OtherNodes() {
 		m.Send(n, protocol.Message{Leave: &protocol.LeaveMessage{Term: term}})

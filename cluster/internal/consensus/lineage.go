@@ -177,7 +177,7 @@ func (m *Member) beginAlone(s *state.State, then func()) {
 	if l == nil {
 		return
 	}
-	if !m.duplicates.mayBeDisplaced() {
+	if !m.duplicates.nameMayBeTaken() {
 		store.Entries = l.electAlone()
 		store.HardState = l.hardStateToStore()
 	}

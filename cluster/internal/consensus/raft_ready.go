@@ -160,15 +160,15 @@ func (m *Member) sendAll(rd *raft.Ready) {
 	rd.Messages = nil
 }
 
-// sendRaft sends one of raft's messages. It drops those that a deaf coordinator, a Leave or a
-// failed disk forbids or makes useless.
+// sendRaft sends one of raft's messages. A message is dropped if it is forbidden or useless, because this
+// coordinator hears no majority or has resigned, or because a disk has failed.
 func (m *Member) sendRaft(msg *pb.Message) {
 	to := m.Log.State.NodeByID(msg.GetTo())
 	if to == "" {
 		to = m.Log.routes[msg.GetTo()]
 	}
-	deaf := m.Lead != nil && m.Lead.Deaf
-	if to == "" || to == m.Self || deaf {
+	noMajority := m.Lead != nil && m.Lead.NoMajority
+	if to == "" || to == m.Self || noMajority {
 		if msg.GetType() == pb.MsgSnap {
 			m.Log.raw.ReportSnapshot(msg.GetTo(), raft.SnapshotFailure) // raft would wait for it for ever
 		}

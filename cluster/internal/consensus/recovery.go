@@ -97,7 +97,7 @@ func (rc *recovery) isDue() bool {
 	if !m.SurelyElapsed(m.Started, m.Deadtime()) {
 		return false
 	}
-	if len(rc.lostVoters()) == 0 || m.duplicates.mayBeDisplaced() {
+	if len(rc.lostVoters()) == 0 || m.duplicates.nameMayBeTaken() {
 		return false
 	}
 	for _, n := range m.OtherNodes() {

@@ -54,7 +54,7 @@ func (m *Member) localObstacle() string {
 	switch {
 	case m.Removed():
 		return m.Self + " has been removed from the cluster"
-	case m.Displaced():
+	case m.NameTaken():
 		return "the other nodes accept a different host as node " + m.Self
 	case m.disk.Fault != "":
 		return fmt.Sprintf("%s cannot write the cluster state: %s", m.Self, m.disk.Fault)

@@ -31,7 +31,7 @@ func (m *Member) continueWithoutPeer() {
 	if len(voters) != 2 || !slices.Contains(voters, m.Self) {
 		return
 	}
-	if m.Leaving || m.DiskBusy() || m.IsWitness(m.Self) || m.duplicates.mayBeDisplaced() {
+	if m.Leaving || m.DiskBusy() || m.IsWitness(m.Self) || m.duplicates.nameMayBeTaken() {
 		return
 	}
 

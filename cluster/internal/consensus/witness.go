@@ -67,9 +67,9 @@ func (m *Member) filterWitnessMessage(msg *protocol.Message) *protocol.Message {
 	case msg.Answer != nil:
 		out.Answer = msg.Answer.SanitizeWitness(msg.From)
 		// The answer to a heartbeat of the future would be a vote for the leader lease, and a sign of life, for ever.
-		if max(msg.Answer.Heartbeat.Boot, msg.Answer.Deaf.Boot) > m.Now.Boot {
+		if max(msg.Answer.Heartbeat.Boot, msg.Answer.NoMajority.Boot) > m.Now.Boot {
 			out.Answer.Heartbeat = clock.Instant{}
-			out.Answer.Deaf = clock.Instant{}
+			out.Answer.NoMajority = clock.Instant{}
 		}
 	case msg.Hello != nil:
 		// Nothing that makes a node give up its log.

@@ -78,7 +78,7 @@ func (c *Coordinator) ownerReceives(g *state.Group, asked clock.Instant) bool {
 	}
 	c.losingReplicas.Set(g.Spec.Name, asked)
 	c.PendingTimers++
-	if g.Owner == c.Self { // the others store its entries before it notices that it is deaf
+	if g.Owner == c.Self { // the others store this node's entries even if their answers do not arrive
 		return c.lease.heardMajority().Boot >= asked.Boot
 	}
 	return c.peers[g.Owner].answered.Boot >= asked.Boot

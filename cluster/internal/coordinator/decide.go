@@ -19,7 +19,7 @@ func (c *Coordinator) Decide() {
 	}
 	// An entry proposed without quorum might commit when it is no longer true. After a resignation, a
 	// new entry would count as a heartbeat.
-	if c.logUnwritable() != "" || c.lease.isDeaf() || c.lead.Resigned {
+	if c.logUnwritable() != "" || c.lease.hearsNoMajority() || c.lead.Resigned {
 		return
 	}
 

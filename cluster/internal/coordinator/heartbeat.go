@@ -162,15 +162,15 @@ func (ls *leaderLease) isOverdue(node string) bool {
 func (ls *leaderLease) sendHeartbeats(nodes []string, announced []*state.Group) {
 	c := ls.coordinator
 	ls.repeated = c.Now
-	if deaf := ls.isDeaf(); deaf != c.lead.Deaf {
-		c.consensus.SetDeaf(deaf)
+	if noMajority := ls.hearsNoMajority(); noMajority != c.lead.NoMajority {
+		c.consensus.SetNoMajority(noMajority)
 		c.Invalidate()
 	}
 	lag := c.lagStatus()
 	for _, node := range nodes {
 		b := &protocol.Heartbeat{
 			Term: c.lead.Term, Sent: c.Now, Applied: c.log.Applied,
-			Deaf: c.lead.Deaf, Lag: lag, Sample: c.placer.sample,
+			NoMajority: c.lead.NoMajority, Lag: lag, Sample: c.placer.sample,
 		}
 		if t := c.consensus.HeartbeatTiming(); t != c.log.State.LeaseTiming() {
 			b.Timing = t
@@ -222,10 +222,10 @@ func (ls *leaderLease) heardMajority() clock.Instant {
 	return clock.ReachedByMajority(times)
 }
 
-// isDeaf reports whether no majority has answered for two keepalives. A coordinator that
+// hearsNoMajority reports whether no majority has answered for two keepalives. A coordinator that
 // sends but cannot receive renews no node leases, so its heartbeats must not delay an election. Until
 // it hears a majority again, its heartbeats only ask for answers, and raft sends nothing.
-func (ls *leaderLease) isDeaf() bool {
+func (ls *leaderLease) hearsNoMajority() bool {
 	c := ls.coordinator
 	return !c.consensus.IsMajority(func(node string) bool { return node == c.Self || ls.hears(node) })
 }
@@ -241,16 +241,17 @@ func (ls *leaderLease) hears(node string) bool {
 	return c.Now.Longest(last) <= 2*c.consensus.Keepalive()+c.consensus.Keepalive()/8
 }
 
-// endDeafness ends deafness. A heartbeat goes out at once, because only its answers renew node leases.
-func (ls *leaderLease) endDeafness() {
+// majorityRegained is called when a majority answers again. A heartbeat goes out at once, because only its answers
+// renew node leases.
+func (ls *leaderLease) majorityRegained() {
 	c := ls.coordinator
-	c.consensus.SetDeaf(false)
+	c.consensus.SetNoMajority(false)
 	c.SendHeartbeats()
 	c.Invalidate()
 }
 
 // markVotersActive tells raft's quorum check which voters have answered within deadtime. Its own heartbeats do not
-// show that: they wait for slow disks, are dropped during deafness, and are not repeated if they are lost.
+// show that: they wait for slow disks, are dropped without a majority, and are not repeated if they are lost.
 func (ls *leaderLease) markVotersActive() {
 	c := ls.coordinator
 	if c.lead.Resigned {

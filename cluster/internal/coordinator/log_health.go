@@ -146,7 +146,7 @@ func (c *Coordinator) watchLag(node string, p *peer, a *protocol.Answer) {
 // voters and failed disks are reported separately.
 func (c *Coordinator) watchCommit() {
 	committed := c.log.Committed()
-	if c.lead.Deaf || c.logUnwritable() != "" {
+	if c.lead.NoMajority || c.logUnwritable() != "" {
 		c.commitLag.observed = c.Now
 	}
 	if !c.commitLag.observe(committed, c.log.Last(), c.Now, c.consensus.Keepalive()) {

@@ -143,7 +143,7 @@ func (c *Coordinator) sender(m *protocol.Message) *peer {
 // isOutlivedBy reports whether an answer is to a heartbeat that was sent after the peer's last answer. No previous
 // daemon can give that. One that seems to be previous has a clock that was reverted to a memory snapshot.
 func (p *peer) isOutlivedBy(a *protocol.Answer) bool {
-	return max(a.Heartbeat.Boot, a.Deaf.Boot) > p.contact.Boot
+	return max(a.Heartbeat.Boot, a.NoMajority.Boot) > p.contact.Boot
 }
 
 // recordContact records an answer as a heartbeat of its sender.
@@ -157,8 +157,8 @@ func (c *Coordinator) recordContact(p *peer, m *protocol.Message) {
 	p.missedEcho = a.MissedEcho
 	p.isLate = false
 	c.compareClocks(p, a)
-	if c.lead.Deaf && !c.lead.Resigned && !c.lease.isDeaf() {
-		c.lease.endDeafness()
+	if c.lead.NoMajority && !c.lead.Resigned && !c.lease.hearsNoMajority() {
+		c.lease.majorityRegained()
 	}
 
 	ns := c.log.State.Nodes[m.From]
@@ -176,7 +176,7 @@ func (c *Coordinator) recordContact(p *peer, m *protocol.Message) {
 		p.promised = c.Now
 		c.Stale = c.Stale || len(c.losingReplicas) > 0 // see ownerReceives
 	}
-	for _, heard := range []clock.Instant{a.Heartbeat, a.Deaf} {
+	for _, heard := range []clock.Instant{a.Heartbeat, a.NoMajority} {
 		if heard.Boot > p.silentSince.Boot {
 			p.silentSince = heard
 		}

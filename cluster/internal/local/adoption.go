@@ -17,7 +17,7 @@ func (ln *Node) adoptable(lg *localGroup) bool {
 	if g == nil || !g.Adoption.OpenTo(ln.Self) || lg.ranAsOwner() {
 		return false
 	}
-	if ln.SurvivedFencing() || ln.consensus.Displaced() || ln.consensus.Removed() {
+	if ln.SurvivedFencing() || ln.consensus.NameTaken() || ln.consensus.Removed() {
 		return false
 	}
 	if lg.foreign() || !ln.inheritedLease() || g.Adoption.FoundOn(ln.Self) {

@@ -41,7 +41,7 @@ func (ln *Node) Answer() {
 	a := &protocol.Answer{
 		Term:            f.Term,
 		Heartbeat:       f.Heartbeat,
-		Deaf:            f.Deaf,
+		NoMajority:      f.NoMajority,
 		Sent:            ln.Now,
 		Applied:         last.durableIndex,
 		View:            f.View,

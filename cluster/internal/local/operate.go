@@ -18,7 +18,7 @@ func (ln *Node) mayKeep(lg *localGroup) bool {
 	if lg.leaseExpired || ln.Leaving && !ln.keepsWhileLeaving(lg) {
 		return false
 	}
-	if ln.SurvivedFencing() || ln.consensus.Displaced() {
+	if ln.SurvivedFencing() || ln.consensus.NameTaken() {
 		return false
 	}
 

@@ -174,11 +174,11 @@ const addressExpiryMargin = 5 * time.Second
 func (ln *Node) startEnded(b *batch, lr *localResource, ev protocol.Result) {
 	lg := b.group
 	switch ev.Outcome {
-	case api.Contested:
+	case api.AddressInUse:
 		lr.state = api.ResourceStopped
 		if lr.contestedSince.IsZero() {
 			lr.contestedSince = ln.Now
-			ln.noteResource(api.LevelInfo, api.NoticeContested, lg, lr,
+			ln.noteResource(api.LevelInfo, api.NoticeAddressInUse, lg, lr,
 				": another host is using this address; retrying until the previous owner must have released it")
 		}
 		lg.retryAt = ln.Now.Add(ln.consensus.Keepalive() / 4)
