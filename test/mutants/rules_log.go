@@ -90,9 +90,9 @@ var logMutants = []mutant{
 		rule:   "timing: a node whose log is behind has it from the others (29)",
 		seed:   253,
 		breaks: "I5",
-		script: "attack-29-promise-from-an-old-store", file: "internal/consensus/messages.go",
-		old: "\t\tm.learnTiming(msg)\n",
-		new: "",
+		script: "attack-29-promise-from-an-old-store", file: "internal/consensus/timing.go",
+		old: "if late || m.Log == nil",
+		new: "if true || m.Log == nil",
 	},
 	{
 		rule:   "timing: during a change the turns of a fence race go by rank (29)",
@@ -216,7 +216,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a coordinator that has said its Bye gives its vote (11)",
-		script: "attack-11-retired-leads-again", file: "internal/consensus/elections.go",
+		script: "attack-11-retired-leads-again", file: "internal/consensus/raft_receive.go",
 		old: "if m.Lead != nil && m.Lead.Resigned {",
 		new: "if false {",
 	},
@@ -389,13 +389,13 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a coordinator sends again what a node has lost (27)",
-		script: "attack-27-coordinator-stays", file: "internal/consensus/elections.go",
+		script: "attack-27-coordinator-stays", file: "internal/consensus/raft_receive.go",
 		old: "if !late && m.Log.followerLostEntries(in) {",
 		new: "if false {",
 	},
 	{
 		rule:   "what was decided without a node that knew better is noticed (27)",
-		script: "attack-27-nobody-knows", file: "internal/consensus/elections.go",
+		script: "attack-27-nobody-knows", file: "internal/consensus/raft_receive.go",
 		old: "if m.Log.contradicts(in) {",
 		new: "if false {",
 	},

@@ -53,7 +53,7 @@ func (m *Member) forkOnConfirmation(o *api.Order, reply func(api.OrderResult)) b
 
 // formWithout lets a cluster be formed without a node that is off.
 func (m *Member) formWithout(node string) api.OrderResult {
-	m.formation.confirmOff(node)
+	m.formation.confirmedOff[node] = m.Now
 	voters := m.formation.founders()
 	m.formation.tryCreate()
 	switch {

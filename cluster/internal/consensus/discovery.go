@@ -129,7 +129,7 @@ func (d *discovery) handleHello(msg *protocol.Message) {
 	old, known := d.hellos[msg.From]
 	d.hellos[msg.From] = LastHello{Hello: *h, Lineage: msg.Lineage, Boot: msg.Boot, Start: msg.Start, at: m.Now}
 	m.extension.handleHello(msg)
-	m.recovery.noteHello(msg.From, d.hellos[msg.From])
+	m.recovery.hellos[msg.From] = d.hellos[msg.From]
 	if m.DiskBusy() || m.Leaving {
 		return
 	}
@@ -187,5 +187,10 @@ func (d *discovery) handleWelcome(msg *protocol.Message) {
 	}
 	m.setIdentity(msg.Lineage, w.RaftID)
 	// The store keeps its old log until the first snapshot arrives (ProcessReady).
-	m.openLog(&protocol.Stored{Identity: m.identity})
+	l, err := openRaftLog(&protocol.Stored{Identity: m.identity})
+	if err != nil {
+		m.Fatal(err.Error())
+		return
+	}
+	m.useLog(l)
 }

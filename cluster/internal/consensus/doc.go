@@ -20,7 +20,8 @@
 //   - Without a coordinator, a lease is extended only by a majority whose promises have ended (leaseExtension).
 //   - A node acknowledges no entry and grants no vote that it could not store (sendRaft).
 //   - A log that was rolled back is not elected while a node with the missing entries is heard (election.unelectable).
-//   - Every fork starts a new lineage (beginAlone), and messages of another lineage never reach raft (Receive).
+//   - Every fork starts a new lineage (beginAlone), and messages of another lineage never reach raft
+//     (receiveInLineage).
 //   - Under two_node = "fence", a node continues without a silent peer only once that is off (fenceRace).
 //   - A late or duplicate message is no sign of life (admit).
 //   - Of two machines with one name, only one is listened to (duplicateNodes).

@@ -14,8 +14,8 @@ import (
 // A duplicate is a second machine with a node's name, key and store: a clone of a virtual machine, or
 // a test of a backup. To the other nodes it looks like a reboot. Three rules tell the two apart:
 //
-//   - A node listens to one boot of each name, for as long as it hears that boot (listensTo).
-//   - A message names the boot that it is for, and no other boot takes it (isForThisBoot).
+//   - A node listens to one boot of each name, for as long as it hears that boot (admitSender).
+//   - A message names the boot that it is for, and no other boot takes it (admitRecipient).
 //   - A boot on other hardware does not prove that the previous one has ended (see package coordinator).
 //
 // The uptime is not used. Containers have that of their host, and a copy can boot at any time.
@@ -85,9 +85,9 @@ func (t *duplicateNodes) nodeState(node string) *state.Node {
 	return t.member.Log.State.Nodes[node]
 }
 
-// listensTo reports whether a message comes from the boot that stands for its sender's name. The
+// admitSender reports whether a message comes from the boot that stands for its sender's name. The
 // boot that the log has admitted comes first, so that all nodes choose the same one.
-func (t *duplicateNodes) listensTo(msg *protocol.Message) bool {
+func (t *duplicateNodes) admitSender(msg *protocol.Message) bool {
 	m := t.member
 	current := t.currentBoot(msg.From)
 	ns := t.nodeState(msg.From)
@@ -108,9 +108,9 @@ func (t *duplicateNodes) listensTo(msg *protocol.Message) bool {
 	return false
 }
 
-// isForThisBoot reports whether a message is meant for this boot. A duplicate that took its original's
+// admitRecipient reports whether a message is meant for this boot. A duplicate that took its original's
 // messages would count their sender as heard, and continue alone when they stop.
-func (t *duplicateNodes) isForThisBoot(msg *protocol.Message, late bool) bool {
+func (t *duplicateNodes) admitRecipient(msg *protocol.Message, late bool) bool {
 	m := t.member
 	mine := msg.ToBoot == "" || msg.ToBoot == m.Options.Boot
 	switch {

@@ -41,9 +41,6 @@ func (m *Member) PreviousLeader() string { return m.election.leader }
 // resetTimer counts the leader's silence from now.
 func (e *election) resetTimer() { e.heard = e.member.Now }
 
-// discountPause keeps a pause of this node from counting as the leader's silence.
-func (e *election) discountPause(later func(clock.Instant) clock.Instant) { e.heard = later(e.heard) }
-
 // logResumed is called when this node returns to a log that it had abandoned.
 func (e *election) logResumed() {
 	e.resetTimer()
@@ -58,18 +55,6 @@ func (e *election) logOpened() {
 	e.caughtUp = false
 	e.candidacy = candidacy{}
 }
-
-// lineageBegins is called before this daemon stores the first state of a lineage.
-func (e *election) lineageBegins() { e.fresh = true }
-
-// handoverTaken is called when a witness has passed on its log. It will now vote for this node, which asks at once.
-func (e *election) handoverTaken() { e.lastCampaign = clock.Instant{} }
-
-// markForked is called when this daemon makes itself the only voter.
-func (e *election) markForked() { e.forked = true }
-
-// setPreviousLeader records the leader whose silence causes the next election.
-func (e *election) setPreviousLeader(leader string) { e.leader = leader }
 
 // promise restarts the election timer at a coordinator's Heartbeat, and promises its sender not to vote for a
 // while (mayVote).
@@ -117,51 +102,6 @@ func (e *election) promiseIsOver() bool {
 		return false
 	}
 	return e.answered.IsZero() || m.Now.Shortest(e.answered) >= promise
-}
-
-// stepRaft passes a message to raft, unless it is about a vote that must be refused.
-func (e *election) stepRaft(msg *protocol.Message, late bool) {
-	m := e.member
-	in, ok := m.Log.decode(msg)
-	if !ok {
-		return
-	}
-	if in.raisesTerm(m.Log) && m.IsWitness(msg.From) && !e.acceptWitnessTerm() {
-		return
-	}
-	switch in.GetType() {
-	case pb.MsgAppResp:
-		m.Stale = true // a learner may have caught up
-		if !late && m.Log.followerLostEntries(in) {
-			m.Log.resetProgress(in.GetFrom())
-		}
-	case pb.MsgVote, pb.MsgPreVote, pb.MsgPreVoteResp: // the last makes this node vote for itself
-		m.handOverLog(msg, in.candidate(m.Log))
-		if !e.mayVote() || e.unelectable(in.candidate(m.Log)) {
-			return
-		}
-		if m.Lead != nil && m.Lead.Resigned {
-			in.handOver()
-		}
-	case pb.MsgApp, pb.MsgHeartbeat, pb.MsgSnap:
-		if in.GetTerm() >= m.Log.Term() && !late && !m.Follow.hasResigned(msg.From, in.GetTerm()) {
-			e.heard = m.Now
-			e.leader = msg.From
-		}
-	}
-
-	if m.DiskBehind() {
-		m.Log.skipCommitted(in)
-	}
-	if m.Log.contradicts(in) {
-		m.healer.logDiverged(msg.From, in.GetIndex())
-		return
-	}
-	m.Log.probeIfEntriesLost(in)
-	if err := m.Log.step(in); err != nil {
-		m.Fatal(err.Error())
-	}
-	e.noteVote(in)
 }
 
 // run does this node's part in electing a coordinator. The first matching row

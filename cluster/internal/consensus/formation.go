@@ -44,9 +44,6 @@ func (fm *formation) tryCreate() {
 	fm.create(delay)
 }
 
-// confirmOff lets the cluster be formed without a node that an operator has confirmed to be off.
-func (fm *formation) confirmOff(node string) { fm.confirmedOff[node] = fm.member.Now }
-
 func (fm *formation) isConfirmedOff(node string) bool {
 	_, confirmed := fm.confirmedOff[node]
 	return confirmed
@@ -91,7 +88,7 @@ func (fm *formation) createAlone(peer string) {
 	s := fm.firstState()
 	s.FormWithout(peer, false)
 	s.StoreDelay = time.Duration(m.Options.StoreDelay)
-	m.election.markForked()
+	m.election.forked = true
 	m.beginLineage(s, nil)
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
+	"haven/internal/clock"
 )
 
 // A witness may have entries that no surviving node has. It cannot lead, and raft would not let it vote for a node
@@ -89,7 +90,7 @@ func (m *Member) handleHandover(msg *protocol.Message) {
 	}
 	m.ProcessReady()
 	if l.end() == end {
-		m.election.handoverTaken()
+		m.election.lastCampaign = clock.Instant{} // the witness will now vote for this node, so ask at once
 	}
 }
 

@@ -159,7 +159,7 @@ func (l *Leadership) ledAtMeeting(lineage string, now clock.Instant) int64 {
 // store or came back with an old disk. Promises made under that id no longer count.
 func (hl *healer) raftIDRevoked(by string) {
 	m := hl.member
-	if !hl.mayRejoin(by) {
+	if !hl.countRejoin(by) {
 		return
 	}
 	m.Note(api.LevelWarn, api.NoticeRejoin, "", "",
@@ -174,8 +174,8 @@ const (
 	rejoinWindow = 10 * time.Minute
 )
 
-// mayRejoin counts a restart with an empty store, and reports whether the limit allows it.
-func (hl *healer) mayRejoin(by string) bool {
+// countRejoin counts a restart with an empty store, and reports whether the limit allows it.
+func (hl *healer) countRejoin(by string) bool {
 	m := hl.member
 	hl.rejoins = slices.DeleteFunc(hl.rejoins, func(at clock.Instant) bool { return m.Now.Longest(at) > rejoinWindow })
 	if len(hl.rejoins) >= maxRejoins {
@@ -194,7 +194,7 @@ func (hl *healer) logDiverged(by string, after uint64) {
 	if m.writePending() {
 		return // the leader will repeat the message
 	}
-	if !hl.mayRejoin(by) {
+	if !hl.countRejoin(by) {
 		return
 	}
 	m.Note(api.LevelError, api.NoticeRejoin, "", "",
@@ -266,12 +266,6 @@ func (hl *healer) abandon(to string) {
 	m.discovery.sendHello(to)
 }
 
-// overruledBy gives up this node's lineage for one that has recovered from a lost majority.
-func (hl *healer) overruledBy(survivor string) {
-	hl.abandon(survivor)
-	hl.Overruled = hl.member.Log == nil
-}
-
 // abandonedLog is a lineage that this node has given up but still has stored.
 type abandonedLog struct {
 	log   *Log
@@ -281,9 +275,6 @@ type abandonedLog struct {
 	heard map[string]clock.Instant // member.heardInLineage
 	led   bool                     // this node was its coordinator
 }
-
-// forgetAbandoned is called when the store has the winner's log. From then on resumeAbandoned is impossible.
-func (hl *healer) forgetAbandoned() { hl.abandoned = nil }
 
 // resumeAbandoned returns to the lineage that was abandoned, if the winner falls silent before this
 // node has joined.

@@ -90,7 +90,7 @@ func (m *Member) prepareLineage(s *state.State, id, index, term uint64) (*Log, p
 	m.Log = nil
 	m.Invalidate()
 	m.unfollow()
-	m.election.lineageBegins()
+	m.election.fresh = true
 
 	first := firstStored(m.identity, s, index, term)
 	l, err := openRaftLog(&first)
@@ -111,16 +111,6 @@ func (m *Member) storeLineage(l *Log, store protocol.Store, then func()) {
 			then()
 		}
 	})
-}
-
-// openLog switches to another log. An unreadable one is fatal.
-func (m *Member) openLog(st *protocol.Stored) {
-	l, err := openRaftLog(st)
-	if err != nil {
-		m.Fatal(err.Error())
-		return
-	}
-	m.useLog(l)
 }
 
 // useLog makes l this node's log.
@@ -182,7 +172,7 @@ func (m *Member) beginAlone(s *state.State, then func()) {
 		store.HardState = l.hardStateToStore()
 	}
 	m.storeLineage(l, store, func() {
-		m.election.markForked()
+		m.election.forked = true
 		then()
 	})
 }

@@ -234,7 +234,7 @@ func (m *Member) DiscountPause(later func(clock.Instant) clock.Instant) {
 	for n := range m.heardInLineage {
 		m.heardInLineage[n] = later(m.heardInLineage[n])
 	}
-	m.election.discountPause(later)
+	m.election.heard = later(m.election.heard)
 	m.fenceRace.discountPause()
 	m.disk.waitingSince = m.Now // the Saved event may already be queued
 }

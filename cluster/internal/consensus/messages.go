@@ -7,12 +7,16 @@ import (
 	"haven/internal/clock"
 )
 
-// Receive checks a message from another node, and handles it if it concerns consensus. It returns the
-// message if the caller has to act on it, and otherwise nil. That is a Heartbeat that must be answered, an
-// Answer, an Echo, a Forward, a Refusal or a View. late means that it is a duplicate, or was overtaken.
+// Receive takes a message from another node through four stages, each of which may be the last:
 //
-// Messages of another lineage never reach raft or the coordinator: two lineages can agree in term and
-// index and still say different things.
+//  1. trustedPart drops what the sender is not entitled to say.
+//  2. admit drops the messages of unknown or duplicate nodes, and records the sign of life.
+//  3. The kinds of messages by which nodes find, join or leave a cluster are handled, whatever their lineage.
+//  4. receiveInLineage handles the other kinds.
+//
+// Receive returns the message if the caller has to act, and otherwise nil. The caller gets a Heartbeat that must be
+// answered, an Answer, an Echo, a Forward, a Refusal or a View. late means that the message is a duplicate, or was
+// overtaken.
 func (m *Member) Receive(msg *protocol.Message) (forCaller *protocol.Message, late bool) {
 	msg = m.trustedPart(msg)
 	if msg == nil {
@@ -23,36 +27,26 @@ func (m *Member) Receive(msg *protocol.Message) (forCaller *protocol.Message, la
 		return nil, false
 	}
 
-	handled := m.receiveFromAnyLineage(msg)
-	if !late {
-		m.learnTiming(msg)
+	switch {
+	case msg.Hello != nil:
+		m.discovery.handleHello(msg)
+	case msg.Form != nil:
+		m.formation.handleForm(msg)
+	case msg.Welcome != nil:
+		m.discovery.handleWelcome(msg)
+	case msg.Introduction != nil:
+		m.roster.handleIntroduction(msg)
+	case msg.Removal != nil:
+		m.removal.handleRemoval(msg)
+	default:
+		return m.receiveInLineage(msg, late), late
 	}
-	if handled {
-		return nil, late
-	}
-	if msg.Refusal != nil && (msg.Lineage == m.identity.Lineage || msg.Refusal.Result.Recovered) {
-		return msg, late
-	}
-
-	if m.Log == nil || msg.Lineage != m.identity.Lineage {
-		if !late { // a replayed message would make a dead node seem about to join
-			m.discovery.answerOtherLineage(msg)
-		}
-		return nil, late
-	}
-	if !late {
-		m.heardInLineage[msg.From] = m.Now
-		m.servingTimes.noteTogether(msg)
-		m.discovery.forget(msg.From)
-	}
-	handled = m.receiveInLineage(msg, late)
-	if handled {
-		return nil, late
-	}
-	return msg, late
+	m.learnTiming(msg, late) // after the handler, which may have changed this node's lineage
+	return nil, late
 }
 
-// trustedPart returns as much of a message as its sender is entitled to say to this node, or nil.
+// trustedPart returns as much of a message as its sender is entitled to say to this node, or nil. A sender that was
+// replaced or removed is told so.
 func (m *Member) trustedPart(msg *protocol.Message) *protocol.Message {
 	if msg.To != "" && msg.To != m.Self {
 		return nil
@@ -68,52 +62,76 @@ func (m *Member) trustedPart(msg *protocol.Message) *protocol.Message {
 		return m.filterWitnessMessage(msg)
 	}
 	if msg.Untrusted {
-		return nil // a node has had that witness's name since the message arrived
+		return nil // the sender was a witness, whose name has been given to a node since the message arrived
 	}
 	return msg
 }
 
-// receiveFromAnyLineage handles the kinds of messages that cross lineages, and reports whether msg is one.
-func (m *Member) receiveFromAnyLineage(msg *protocol.Message) bool {
-	switch {
-	case msg.Hello != nil:
-		m.discovery.handleHello(msg)
-	case msg.Form != nil:
-		m.formation.handleForm(msg)
-	case msg.Welcome != nil:
-		m.discovery.handleWelcome(msg)
-	case msg.Introduction != nil:
-		m.roster.handleIntroduction(msg)
-	case msg.Removal != nil:
-		removed := m.removal.accept(msg)
-		if removed {
-			m.observer.Removed()
-		}
-	default:
-		return false
+// admit records a message as a sign of life, and reports whether the message is to be handled. The sender must be
+// known, and some kinds must not be late. A late or duplicate message may be a replay, so it is no sign of life.
+func (m *Member) admit(msg *protocol.Message) (ok, late bool) {
+	if msg.From == m.Self || !m.roster.accepts(msg.From) {
+		return false, false
 	}
-	return true
+	late = m.isLate(msg)
+	if !m.duplicates.admitSender(msg) || !m.duplicates.admitRecipient(msg, late) {
+		return false, false
+	}
+	if late {
+		// These kinds describe a state, such as an empty store, that may have changed since.
+		describesState := msg.Hello != nil || msg.Form != nil || msg.Welcome != nil || msg.Leave != nil
+		stillValid := !describesState || m.formation.stillOffered(msg) || m.election.endsPromise(msg)
+		return stillValid, true
+	}
+
+	m.heard[msg.From] = m.Now
+	m.election.observeApplied(msg)
+	m.lastMessage[msg.From] = messageSeq{msg.Boot, msg.Start, msg.Count}
+	if m.Log != nil {
+		m.election.releaseIfRestarted(msg)
+	}
+	return true, false
 }
 
-// receiveInLineage handles the kinds of messages that count only within a lineage. It reports whether
-// nothing is left to do for msg.
-func (m *Member) receiveInLineage(msg *protocol.Message, late bool) bool {
+// receiveInLineage handles the kinds of messages that count only within a lineage. It returns the message if the
+// caller of Receive has to act, and otherwise nil.
+//
+// Messages of another lineage never reach raft or the coordinator: two lineages can agree in term and
+// index and still say different things.
+func (m *Member) receiveInLineage(msg *protocol.Message, late bool) *protocol.Message {
+	m.learnTiming(msg, late)
+	if msg.Refusal != nil && (msg.Lineage == m.identity.Lineage || msg.Refusal.Result.Recovered) {
+		return msg // the reply to an order that has forced quorum comes from the new lineage
+	}
+	if m.Log == nil || msg.Lineage != m.identity.Lineage {
+		if !late { // a replayed message would make a dead node seem about to join
+			m.discovery.answerOtherLineage(msg)
+		}
+		return nil
+	}
+	if !late {
+		m.heardInLineage[msg.From] = m.Now
+		m.servingTimes.noteTogether(msg)
+		m.discovery.forget(msg.From)
+	}
+
 	switch {
 	case msg.Handover != nil:
 		m.handleHandover(msg)
 	case msg.PublicState != nil:
 		m.handlePublicState(msg, late)
 	case msg.Raft != nil:
-		m.election.stepRaft(msg, late)
+		m.handleRaft(msg, late)
 	case msg.Heartbeat != nil:
-		needsAnswer := m.handleHeartbeat(msg, late)
-		return !needsAnswer
+		if needsAnswer := m.handleHeartbeat(msg, late); needsAnswer {
+			return msg
+		}
 	case msg.Leave != nil:
 		m.election.handleLeave(msg)
 	default:
-		return false
+		return msg
 	}
-	return true
+	return nil
 }
 
 // LastHeard returns when this daemon last heard a node, in any lineage, and whether it ever has.
@@ -175,37 +193,6 @@ func (m *Member) isLate(msg *protocol.Message) bool {
 		return false
 	}
 	return last.covers(msg)
-}
-
-// admit records a message and reports whether to handle it: the sender must be known, and
-// some kinds must not be late. A late or duplicate message is no sign of life, because it may
-// be a replay.
-func (m *Member) admit(msg *protocol.Message) (ok, late bool) {
-	if msg.From == m.Self || !m.roster.accepts(msg.From) {
-		return false, false
-	}
-	late = m.isLate(msg)
-	if !m.duplicates.listensTo(msg) || !m.duplicates.isForThisBoot(msg, late) {
-		return false, false
-	}
-	if late {
-		return m.validWhenLate(msg), true
-	}
-
-	m.heard[msg.From] = m.Now
-	m.election.observeApplied(msg)
-	m.lastMessage[msg.From] = messageSeq{msg.Boot, msg.Start, msg.Count}
-	if m.Log != nil {
-		m.election.releaseIfRestarted(msg)
-	}
-	return true, false
-}
-
-// validWhenLate reports whether a message still counts after a newer one.
-func (m *Member) validWhenLate(msg *protocol.Message) bool {
-	// These kinds describe a state, such as an empty store, that may have changed since.
-	describesState := msg.Hello != nil || msg.Form != nil || msg.Welcome != nil || msg.Leave != nil
-	return !describesState || m.formation.stillOffered(msg) || m.election.endsPromise(msg)
 }
 
 // StartedBefore reports whether a is the earlier of two daemon starts in the same boot. Both are decimal numbers.

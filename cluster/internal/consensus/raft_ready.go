@@ -96,7 +96,7 @@ func (m *Member) finishReady(rd *raft.Ready) {
 			return
 		}
 		l.snapshotIndex = l.Applied
-		m.healer.forgetAbandoned()
+		m.healer.abandoned = nil // the snapshot has replaced the abandoned log in the store
 		m.Invalidate()
 		m.appliedIndexMoved()
 	}

@@ -12,7 +12,53 @@ import (
 	"haven/cluster/protocol"
 )
 
-// What happens to another node's message before raft sees it.
+// handleRaft passes another node's message to raft. A message is dropped if it concerns a vote that must be refused,
+// or contradicts a committed entry.
+func (m *Member) handleRaft(msg *protocol.Message, late bool) {
+	e := &m.election
+	in, ok := m.Log.decode(msg)
+	if !ok {
+		return
+	}
+	if in.raisesTerm(m.Log) && m.IsWitness(msg.From) && !e.acceptWitnessTerm() {
+		return
+	}
+	switch in.GetType() {
+	case pb.MsgAppResp:
+		m.Stale = true // a learner may have caught up
+		if !late && m.Log.followerLostEntries(in) {
+			m.Log.resetProgress(in.GetFrom())
+		}
+	case pb.MsgVote, pb.MsgPreVote, pb.MsgPreVoteResp: // the last makes this node vote for itself
+		m.handOverLog(msg, in.candidate(m.Log))
+		if !e.mayVote() || e.unelectable(in.candidate(m.Log)) {
+			return
+		}
+		if m.Lead != nil && m.Lead.Resigned {
+			// Marked as a leadership transfer, the request is granted despite raft's leader lease. That lease ended
+			// with the Leave, and with two voters the peer needs this vote.
+			in.Context = []byte("CampaignTransfer")
+		}
+	case pb.MsgApp, pb.MsgHeartbeat, pb.MsgSnap:
+		if in.GetTerm() >= m.Log.Term() && !late && !m.Follow.hasResigned(msg.From, in.GetTerm()) {
+			e.heard = m.Now
+			e.leader = msg.From
+		}
+	}
+
+	if m.DiskBehind() {
+		m.Log.skipCommitted(in)
+	}
+	if m.Log.contradicts(in) {
+		m.healer.logDiverged(msg.From, in.GetIndex())
+		return
+	}
+	m.Log.probeIfEntriesLost(in)
+	if err := m.Log.step(in); err != nil {
+		m.Fatal(err.Error())
+	}
+	e.noteVote(in)
+}
 
 // incoming is a raft message from another node.
 type incoming struct{ *pb.Message }
@@ -48,11 +94,6 @@ func (in incoming) raisesTerm(l *Log) bool {
 	grantedPreVote := in.GetType() == pb.MsgPreVoteResp && !in.GetReject()
 	return in.GetTerm() > l.Term() && !grantedPreVote
 }
-
-// handOver marks a vote request as a leadership transfer, so that raft grants it despite the
-// leader's lease. That lease ended with the Leave, and with two voters the peer needs this
-// vote.
-func (in incoming) handOver() { in.Context = []byte("CampaignTransfer") }
 
 // skipCommitted removes committed entries from an append. Otherwise raft would ignore the
 // rest and only acknowledge; that acknowledgement is withheld, so the leader would send

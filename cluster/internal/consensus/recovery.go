@@ -36,8 +36,6 @@ const confirmationTimeout = 10 * time.Minute
 // unseenIDs is more raft ids than a lost majority can have given out. None may be given twice (rejectPredecessor).
 const unseenIDs = 10000
 
-func (rc *recovery) noteHello(node string, h LastHello) { rc.hellos[node] = h }
-
 // leaderlessHello returns the Hello of a node that has no coordinator either.
 func (rc *recovery) leaderlessHello(node string) (LastHello, bool) {
 	h, ok := rc.hellos[node]
@@ -134,12 +132,6 @@ func (rc *recovery) bestSurvivor() (best string) {
 	return best
 }
 
-// confirm records the confirmation for a node, and returns the lost voters that still need one.
-func (rc *recovery) confirm(node string) (missing []string) {
-	rc.confirmed[node] = confirmation{at: rc.member.Now, empty: rc.isEmpty(node)}
-	return slices.DeleteFunc(rc.lostVoters(), rc.isConfirmed)
-}
-
 // isConfirmed reports whether the confirmation for a node still holds. It ends when a node that was off is heard.
 func (rc *recovery) isConfirmed(node string) bool {
 	m := rc.member
@@ -203,7 +195,8 @@ func (rc *recovery) resolveMeeting(msg *protocol.Message) bool {
 	}
 	order := m.Log.State.CompareRecovery(msg.Hello.Origin, msg.Hello.Recovered)
 	if order > 0 { // a witness cannot cause this: filterWitnessMessage drops both fields
-		m.healer.overruledBy(msg.From)
+		m.healer.abandon(msg.From)
+		m.healer.Overruled = m.Log == nil // abandon does nothing while a write is pending
 	} else if order < 0 {
 		m.discovery.sendHello(msg.From)
 	}
@@ -227,7 +220,8 @@ func (m *Member) ConfirmLost(o *api.Order, reply func(api.OrderResult)) (forward
 	case best != m.Self:
 		return best
 	default:
-		missing := rc.confirm(o.Node)
+		rc.confirmed[o.Node] = confirmation{at: m.Now, empty: rc.isEmpty(o.Node)}
+		missing := slices.DeleteFunc(rc.lostVoters(), rc.isConfirmed)
 		if len(missing) > 0 {
 			reply(api.OrderResult{Code: api.CodeAgain, Missing: missing, Text: fmt.Sprintf(
 				"%s is marked as lost, but that is not enough for quorum; if these nodes are lost too, "+

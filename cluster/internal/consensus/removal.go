@@ -109,9 +109,9 @@ func (rm *removal) update() {
 	}
 }
 
-// accept takes a Removal, and reports whether it holds. The sender's log may be out of date, and a
-// doubt must not stop a healthy node.
-func (rm *removal) accept(msg *protocol.Message) bool {
+// handleRemoval makes this node leave the cluster, unless the Removal is in doubt. The sender's log may be out of
+// date, and a doubt must not stop a healthy node.
+func (rm *removal) handleRemoval(msg *protocol.Message) {
 	m := rm.member
 	s := m.KnownState()
 	own, removedBefore := s.LastRemoval(m.Self)
@@ -119,21 +119,21 @@ func (rm *removal) accept(msg *protocol.Message) bool {
 	case s == nil: // it may be a new machine that is about to be added
 		m.setWaitReason("%s reports that %s has been removed from the cluster: apply a configuration there that includes this node",
 			msg.From, m.Self)
-		return false
+		return
 	case msg.Removal.Origin != s.Origin():
-		return false // another cluster with the same key
+		return // another cluster with the same key
 	case msg.Removal.Recovered < s.Recovered:
-		return false // it comes from a majority that was confirmed to be lost
+		return // it comes from a majority that was confirmed to be lost
 	case msg.Removal.Recovered > s.Recovered && (msg.Removal.Below == 0 || m.ownID() != 0):
 		// This node is part of such a majority.
 	case msg.Removal.Below > 0:
 		if m.ownID() == 0 || m.ownID() >= msg.Removal.Below {
-			return false // this is the new machine
+			return // this is the new machine
 		}
 	case removedBefore && own.Index >= msg.Removal.Index && m.HasNode(m.Self):
-		return false // it has been added again since
+		return // it has been added again since
 	case m.Lead == nil && m.InContact() && msg.From != m.Follow.From:
-		return false // its coordinator knows better
+		return // its coordinator knows better
 	}
 
 	rm.reportedBy = msg.From
@@ -144,7 +144,7 @@ func (rm *removal) accept(msg *protocol.Message) bool {
 		m.SendLeave()
 		m.StepDown()
 	}
-	return true
+	m.observer.Removed()
 }
 
 // ownID is this node's raft id or, between two logs, the one that it had last. It is 0 on a new machine.

@@ -68,9 +68,9 @@ func (m *Member) attachTiming(msg *protocol.Message) {
 	}
 }
 
-// learnTiming takes note of the timing in a message of this lineage.
-func (m *Member) learnTiming(msg *protocol.Message) {
-	if m.Log == nil || msg.Lineage != m.identity.Lineage || msg.Timing.Keepalive < config.MinKeepalive {
+// learnTiming takes note of the timing in a message of this lineage, unless the message is late.
+func (m *Member) learnTiming(msg *protocol.Message, late bool) {
+	if late || m.Log == nil || msg.Lineage != m.identity.Lineage || msg.Timing.Keepalive < config.MinKeepalive {
 		return
 	}
 	fromCoordinator := msg.Heartbeat != nil && msg.Heartbeat.Term >= m.Log.Term()

@@ -179,7 +179,7 @@ func (m *Member) fork(peer string, since clock.Instant, reason string, off bool)
 	m.Note(api.LevelWarn, api.NoticeAlone, "", "", "%s", reason)
 	s.AppendHistory(m.forkNotice(m.Self + " continued without " + peer + ": " + reason))
 	m.beginAlone(s, func() {
-		m.election.setPreviousLeader(peer)
+		m.election.leader = peer
 		m.heard[peer] = since // its silence has lasted deadtime already
 	})
 	return true
