@@ -297,7 +297,7 @@ var dataMutants = []mutant{
 	{
 		rule:   "ranks: they are sampled after the owner is out",
 		script: "story-ranks-after-the-owner", file: "internal/coordinator/grant.go",
-		old: "if c.placer.awaitsRanks(g, p) {",
+		old: "if c.placer.waitForRanks(g, p) {",
 		new: "if false {",
 	},
 	{

@@ -25,8 +25,8 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a leaving node stops everything before its goodbye",
 		script: "story-lacks-and-leaving", file: "internal/coordinator/admission.go",
-		old: "if !ad.runsNothing(node) || ad.voterChangePending() {",
-		new: "if ad.voterChangePending() {",
+		old: "if !ad.runsNothing(node) || ad.waitForVoterChange() {",
+		new: "if ad.waitForVoterChange() {",
 	},
 	{
 		rule:   "a coordinator that was fenced and lives is taken in again",

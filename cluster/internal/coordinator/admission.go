@@ -136,7 +136,7 @@ func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 // pending.
 func (ad *admission) promote(node string, id uint64) {
 	c := ad.coordinator
-	if ad.voterChangePending() || len(c.proposed) > 0 {
+	if ad.waitForVoterChange() || len(c.proposed) > 0 {
 		return
 	}
 	if c.log.Match(id) == c.log.Last() {
@@ -153,7 +153,7 @@ func (ad *admission) decideLeave(node string, ns *state.Node, p *peer) {
 	if p.leavingSince.IsZero() {
 		p.leavingSince = c.Now
 	}
-	if !ad.runsNothing(node) || ad.voterChangePending() {
+	if !ad.runsNothing(node) || ad.waitForVoterChange() {
 		return
 	}
 	if c.VoteNeeded(node) {
@@ -258,7 +258,7 @@ func (ad *admission) assignRaftID(node string) {
 	c := ad.coordinator
 	hello, known := c.consensus.RecentHello(node)
 	emptyStore := known && hello.Lineage == ""
-	if !c.lead.Active || c.lead.Resigned || !emptyStore || ad.voterChangePending() {
+	if !c.lead.Active || c.lead.Resigned || !emptyStore || ad.waitForVoterChange() {
 		return
 	}
 	s := c.log.State
@@ -326,9 +326,9 @@ func (c *Coordinator) AppliedByPeers(index uint64) bool {
 
 const aboutVoters = "voters"
 
-// voterChangePending reports whether a change of voters is pending. It times out, because raft
-// silently drops a change that comes too early in its term.
-func (ad *admission) voterChangePending() bool {
+// waitForVoterChange reports whether a change of voters is pending, and gives up a change that has timed out.
+// Raft silently drops a change that comes too early in its term.
+func (ad *admission) waitForVoterChange() bool {
 	c := ad.coordinator
 	since, ok := c.proposed[aboutVoters]
 	if ok && c.SurelyElapsed(since, 2*c.consensus.Keepalive()) {

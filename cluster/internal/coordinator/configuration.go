@@ -73,7 +73,7 @@ func (ad *admission) decideRemoval(name string) {
 	s := c.log.State
 	ns := s.Nodes[name]
 	unwanted := ns.Retired != nil || ns.Forgotten
-	if !unwanted || ad.voterChangePending() || c.pending(aboutNode(name)) || name == c.Self {
+	if !unwanted || ad.waitForVoterChange() || c.pending(aboutNode(name)) || name == c.Self {
 		return
 	}
 	// Without a raft id a node gets no more entries, so its reports cannot catch up. The log decides then.

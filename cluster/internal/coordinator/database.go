@@ -63,21 +63,24 @@ func (c *Coordinator) decideDatabase(name string, g *state.Group) {
 	}
 	asked := c.losingReplicas[name]
 	delete(c.losingReplicas, name)
-	if r := c.databases().NextSynchronous(g, func() bool { return c.ownerReceives(g, asked) }); r != nil {
+	askOwner := func() bool {
+		if asked.IsZero() {
+			asked = c.Now
+			c.SendHeartbeats()
+		}
+		c.losingReplicas.Set(name, asked)
+		c.PendingTimers++
+		return c.ownerReceives(g, asked)
+	}
+	if r := c.databases().NextSynchronous(g, askOwner); r != nil {
 		c.proposeOnce(r)
 	}
 }
 
-// ownerReceives reports whether the owner has answered a heartbeat since asked; if that is zero, it asks now.
+// ownerReceives reports whether the owner has answered a heartbeat since asked.
 // A primary that can send and not receive loses its replicas too. It would never learn that it is alone, and
 // no replica could take over.
 func (c *Coordinator) ownerReceives(g *state.Group, asked clock.Instant) bool {
-	if asked.IsZero() {
-		asked = c.Now
-		c.SendHeartbeats()
-	}
-	c.losingReplicas.Set(g.Spec.Name, asked)
-	c.PendingTimers++
 	if g.Owner == c.Self { // the others store this node's entries even if their answers do not arrive
 		return c.lease.heardMajority().Boot >= asked.Boot
 	}

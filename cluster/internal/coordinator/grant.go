@@ -18,7 +18,7 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 	if grant == nil {
 		return
 	}
-	if c.placer.awaitsRanks(g, p) {
+	if c.placer.waitForRanks(g, p) {
 		return
 	}
 	if !g.HasDatabase() || c.elect(g, p, grant) {
@@ -45,14 +45,14 @@ func (c *Coordinator) prepareGrant(name string, g *state.Group, p placement.Deci
 	if len(c.log.State.AwaitedAfterBoot(g)) > 0 {
 		return nil
 	}
-	safe, uncontested := c.stoppedOnOthers(name, g, p.Node, c.requiredProof(g))
+	safe, uncontested := c.ensureStoppedOnOthers(name, g, p.Node, c.requiredProof(g))
 	if !safe || c.conflictingGroup(name, p.Node) != "" {
 		return nil
 	}
 	if c.nodeRunningHooks(g) != "" {
 		return nil
 	}
-	// This comes after stoppedOnOthers, so that a silent node is fenced meanwhile. An adoption starts nothing.
+	// This comes after ensureStoppedOnOthers, so that a silent node is fenced meanwhile. An adoption starts nothing.
 	if !adopted && c.awaitedPrerequisite(g) != nil {
 		return nil
 	}
@@ -76,9 +76,9 @@ func (c *Coordinator) grantReason(g *state.Group, p placement.Decision, adopted 
 	return fmt.Sprintf("starting %s on %s: %s", name, p.Node, p.MainReason(g.Last))
 }
 
-// stoppedOnOthers applies knownStopped to every node but the target. uncontested means that no answer rests on silence.
-// Silent nodes that block the grant are marked for fencing.
-func (c *Coordinator) stoppedOnOthers(name string, g *state.Group, target string, requires config.Requires) (safe, uncontested bool) {
+// ensureStoppedOnOthers applies knownStopped to every node but the target. uncontested means that no answer rests on
+// silence. Silent nodes that block the grant are marked for fencing.
+func (c *Coordinator) ensureStoppedOnOthers(name string, g *state.Group, target string, requires config.Requires) (safe, uncontested bool) {
 	safe = true
 	uncontested = true
 	for _, node := range c.possibleHosts(name, g) {

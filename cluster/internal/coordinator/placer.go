@@ -26,7 +26,7 @@ type placer struct {
 	described   placement.Group // reused by placeAlone
 	heldUp      bool            // a suspicion has held up a move since the gossip last changed
 
-	samplings map[string]sampling // by group; see awaitsRanks
+	samplings map[string]sampling // by group; see waitForRanks
 	sample    int64               // the number of the newest one,
 	sampledAt clock.Instant       // and its time
 
@@ -310,12 +310,10 @@ func (pl *placer) failbackReady(g *state.Group, node string) bool {
 	if at := pl.recoveredAt(g, node); at.Boot > since.Boot {
 		since = at
 	}
-	group := g.Spec.Name
-	recent := pl.failovers[group]
+	recent := pl.failovers[g.Spec.Name]
 	for len(recent) > 0 && c.Now.Shortest(recent[0]) > time.Hour {
 		recent = recent[1:]
 	}
-	pl.failovers[group] = recent
 
 	delay := failbackDelay(c.consensus.Config().FailbackDelay, len(recent))
 	if delay != 0 && !c.SurelyElapsed(since, delay) {

@@ -117,7 +117,7 @@ func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decisi
 	if !c.hasTrimmed(g) {
 		return
 	}
-	safe, uncontested := c.stoppedOnOthers(name, g, g.Owner, c.requiredInPlace(g))
+	safe, uncontested := c.ensureStoppedOnOthers(name, g, g.Owner, c.requiredInPlace(g))
 	if !safe {
 		return
 	}

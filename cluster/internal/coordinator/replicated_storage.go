@@ -57,8 +57,8 @@ func (pl *placer) hasSampled(g *state.Group, node string) bool {
 	return number >= pl.samplings[g.Spec.Name].number && number <= pl.sample // a higher one is another coordinator's
 }
 
-// awaitsRanks reports whether the grant of a group that runs nowhere waits for new ranks, and asks for them.
-func (pl *placer) awaitsRanks(g *state.Group, p placement.Decision) bool {
+// waitForRanks asks for new ranks before a group that runs nowhere is granted, and reports whether the grant must wait.
+func (pl *placer) waitForRanks(g *state.Group, p placement.Decision) bool {
 	c, name := pl.coordinator, g.Spec.Name
 	if !slices.ContainsFunc(g.Spec.Resources, state.ReportsCopies) || p.Node == g.Moved {
 		return false

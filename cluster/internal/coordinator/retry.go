@@ -103,11 +103,12 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 		retry = &retryState{home: node, homeSince: c.Now, stay: firstStay}
 		pl.retries[name] = retry
 	}
-	if !pl.retryIsDue(name, retry) {
+	pl.scheduleRetry(name, retry)
+	if !c.SurelyElapsed(retry.since, retryBackoff(retry.tries)) {
 		return
 	}
 
-	if partlyWorks && pl.staysAtHome(g, retry, node) {
+	if partlyWorks && pl.keepAtHome(g, retry, node) {
 		node = g.Owner
 		why = "it has failed on all nodes, and a part of it is running there"
 	}
@@ -124,8 +125,9 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 	}
 }
 
-// staysAtHome reports whether a group with a part that works is retried on its owner, although it is the turn of next.
-func (pl *placer) staysAtHome(g *state.Group, retry *retryState, next string) bool {
+// keepAtHome decides whether a group with a part that works is retried on its owner, although it is the turn of next.
+// It restarts the group's stay while the group is away from home, and doubles the stay when the group leaves home.
+func (pl *placer) keepAtHome(g *state.Group, retry *retryState, next string) bool {
 	c := pl.coordinator
 	switch {
 	case g.Owner != retry.home:
@@ -138,18 +140,16 @@ func (pl *placer) staysAtHome(g *state.Group, retry *retryState, next string) bo
 	return false
 }
 
-// retryIsDue begins the pause before a retry if necessary, and reports whether it is over.
-func (pl *placer) retryIsDue(name string, retry *retryState) bool {
+// scheduleRetry begins the pause before a retry if necessary, and keeps the time that the status shows up to date.
+func (pl *placer) scheduleRetry(name string, retry *retryState) {
 	c := pl.coordinator
 	if retry.due == 0 {
 		retry.since = c.Now
 	}
-	pause := retryBackoff(retry.tries)
-	if due := retry.since.Add(pause).Wall; retry.due != due {
+	if due := retry.since.Add(retryBackoff(retry.tries)).Wall; retry.due != due {
 		retry.due = due
 		c.InvalidateGroup(name)
 	}
-	return c.SurelyElapsed(retry.since, pause)
 }
 
 // noteRetryInProgress follows a group that has an owner again, and ends its backoff when it has become stable.
