@@ -133,8 +133,8 @@ var lineageMutants = []mutant{
 	{
 		rule:   "a log is abandoned until another is stored (14)",
 		script: "attack-14-winner-dies", file: "internal/consensus/discovery.go",
-		old: "m.openLog(&protocol.Stored{Identity: m.identity})",
-		new: "m.healer.abandoned = nil\n\tm.openLog(&protocol.Stored{Identity: m.identity})",
+		old: "l, err := openRaftLog(&protocol.Stored{Identity: m.identity})",
+		new: "m.healer.abandoned = nil\n\tl, err := openRaftLog(&protocol.Stored{Identity: m.identity})",
 	},
 	{
 		rule:   "a node that came back without a vote may miss decisions (22)",
