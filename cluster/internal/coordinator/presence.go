@@ -73,34 +73,47 @@ func (c *Coordinator) silentSince(node string) clock.Instant {
 	return c.since
 }
 
-// isSilent reports whether a node has not answered for deadtime, on any link or relayed by
-// another node. A node that this daemon has never heard gets initdead.
+// isSilent reports whether a node has not answered for deadtime, on any link or relayed by another node.
+//
+// Like every question about a deadline, it asks for a Step when the answer may change. It leaves the cache alone,
+// because UpdatePresence reports that change.
 func (c *Coordinator) isSilent(node string) bool {
-	// These timers need not disable caching: UpdatePresence reports the change.
-	defer func(timers int) { c.PendingTimers = timers }(c.PendingTimers)
-
 	if c.actual != nil {
 		return c.silences(node) || c.actual.isSilent(node)
 	}
-	if node == c.Self || !c.SurelyElapsed(c.silentSince(node), c.consensus.LongestDeadtime()) {
+	if node == c.Self {
 		return false
 	}
+	left := c.timeUntilSilent(node)
+	if left > 0 {
+		c.WakeSurelyAfter(left)
+	}
+	return left <= 0
+}
+
+// timeUntilSilent returns how much longer another node has to stay unheard, at least, before it is silent. The result
+// is not positive for a silent node. A node that this daemon has never heard gets initdead.
+func (c *Coordinator) timeUntilSilent(node string) time.Duration {
+	deadtime := c.consensus.LongestDeadtime()
+	if left := deadtime - c.Now.Shortest(c.silentSince(node)); left > 0 {
+		return left
+	}
 	if _, ever := c.consensus.LastHeard(node); !ever {
-		return c.SurelyElapsed(c.Started, c.consensus.Initdead())
+		return c.consensus.Initdead() - c.Now.Shortest(c.Started)
 	}
 
 	hello, ok := c.consensus.RecentHello(node)
 	if !ok {
-		return true
+		return 0
 	}
 	formerLeader := node == c.previousLeader && hello.Lineage == c.consensus.Lineage()
 	if formerLeader && c.log.State.Nodes[node].HasJoined(hello.Boot, hello.Start) {
-		// It is up, so it gets the same time to answer as all others.
-		return c.SurelyElapsed(c.since, c.consensus.LongestDeadtime())
+		// The former leader is up, so it gets the same time to answer as all others.
+		return deadtime - c.Now.Shortest(c.since)
 	}
 	// A node of another lineage, or of none, is about to join. It is up, and may still have a
 	// node lease from that lineage.
-	return c.SurelyElapsed(c.since, c.consensus.LongestGrace()+c.consensus.LongestDeadtime())
+	return c.consensus.LongestGrace() + deadtime - c.Now.Shortest(c.since)
 }
 
 // isOut reports whether a node is known to run nothing. Either it has left or was

@@ -96,7 +96,7 @@ func (s *Context) SurelyElapsed(since clock.Instant, d time.Duration) bool {
 		return true
 	}
 	s.PendingTimers++
-	s.WakeIn(left + left/50 + time.Microsecond)
+	s.WakeSurelyAfter(left)
 	return false
 }
 
@@ -111,6 +111,9 @@ func (s *Context) MaybeElapsed(since clock.Instant, d time.Duration) bool {
 	s.WakeIn(left)
 	return false
 }
+
+// WakeSurelyAfter asks for a Step when d has passed on both clocks, allowing for their drift.
+func (s *Context) WakeSurelyAfter(d time.Duration) { s.WakeIn(d + d/50 + time.Microsecond) }
 
 // WakeIn asks for the next Step after d at the latest.
 func (s *Context) WakeIn(d time.Duration) { s.Wake = min(s.Wake, d) }
