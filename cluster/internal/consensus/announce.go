@@ -54,10 +54,10 @@ func (m *Member) Endpoints() []config.Node {
 	return nodes
 }
 
-// tryFileAddresses helps a node whose addresses, or whose peers' addresses, have changed while it was
-// off. Its store has the old ones, so it could never get the new configuration. It announces the file's
-// addresses once, and AnnounceMembers then announces the stored ones again. The driver keeps using
-// former addresses until the current ones work, so a wrong file does no harm.
+// tryFileAddresses helps a node whose addresses, or whose peers' addresses, have changed while it was off. The node's
+// store has the old addresses, so the node could never get the new configuration. The file's addresses are announced
+// once, and AnnounceMembers then announces the stored ones again. The driver keeps using former addresses until the
+// current ones work, so a wrong file does no harm.
 func (m *Member) tryFileAddresses(quorate func() bool) {
 	nodes := m.Endpoints()
 	differ := false

@@ -108,7 +108,7 @@ func (m *Member) changesAdoptionHere(record state.Record) bool {
 		return true
 	}
 	if order, ok := record.(*state.OrderRecord); ok && order.Order.Config == nil {
-		return false // it may end a maintenance, which storeCommitFor handles
+		return false // the order may end a maintenance, which storeCommitFor handles
 	}
 	l := m.Log
 	self := l.State.Nodes[m.Self]
@@ -124,7 +124,7 @@ func (m *Member) storeCommitFor(o *api.Order) {
 	}
 }
 
-// storeCommitAndConfirm stores the commit index, and then tells the coordinator, which waits for that.
+// storeCommitAndConfirm stores the commit index, and then tells the coordinator, which waits for the confirmation.
 func (m *Member) storeCommitAndConfirm() {
 	m.disk.storeThen(protocol.Store{HardState: m.Log.hardStateToStore()}, func() { m.observer.ContactNow(true) })
 }
@@ -142,7 +142,8 @@ func (l *Log) recordFailureTime(now clock.Instant) {
 	l.failureTimes = known
 }
 
-// FailureTime returns when the failure in an entry was applied here. That is unknown if it came with a snapshot.
+// FailureTime returns when the failure in an entry was applied on this node. The time is unknown if the failure came
+// with a snapshot.
 func (l *Log) FailureTime(index uint64) (at clock.Instant, known bool) {
 	at, known = l.failureTimes[index]
 	return at, known
@@ -151,8 +152,8 @@ func (l *Log) FailureTime(index uint64) (at clock.Instant, known bool) {
 // AssumeFailureTime sets the time of a failure whose FailureTime is unknown.
 func (l *Log) AssumeFailureTime(index uint64, at clock.Instant) { l.failureTimes[index] = at }
 
-// StoreCommitIndex stores the commit index if it has moved. Safety does not depend on it, but a daemon
-// that restarts without contact needs it to know its grants, and which voters are absent.
+// StoreCommitIndex stores the commit index if it has moved. Safety does not depend on this write, but a daemon that
+// restarts without contact needs the index to know its grants, and which voters are absent.
 func (m *Member) StoreCommitIndex() {
 	l := m.Log
 	if l.ready == nil && l.Committed() > l.commit {

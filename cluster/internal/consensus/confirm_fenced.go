@@ -30,7 +30,7 @@ func (m *Member) ConfirmFenced(o *api.Order, reply func(api.OrderResult)) bool {
 	return true
 }
 
-// forkOnConfirmation continues without the peer if this is one of two nodes, and reports whether it does.
+// forkOnConfirmation continues without the peer if this is one of two nodes, and reports whether this node has forked.
 func (m *Member) forkOnConfirmation(o *api.Order, reply func(api.OrderResult)) bool {
 	peer := o.Node
 	ofTwo := m.Log.isRetiring(m.Self, peer) || m.isOneOfTwoVoters()

@@ -60,7 +60,7 @@ func (d *discovery) sendHellos() {
 }
 
 // sendHello describes this node's lineage to another node. Once that node's lineage is known,
-// it adds the values that healer.meet compares.
+// the Hello includes the values that healer.meet compares.
 func (d *discovery) sendHello(node string) {
 	m := d.member
 	h := &protocol.Hello{
@@ -153,7 +153,7 @@ func (d *discovery) handleHello(msg *protocol.Message) {
 		}
 	case msg.Lineage == "":
 		m.formation.resendForms()
-		m.Stale = true // the coordinator assigns it a raft id
+		m.Stale = true // the coordinator assigns the sender a raft id
 	default:
 		d.compareLogs(msg)
 	}

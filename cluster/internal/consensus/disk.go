@@ -31,7 +31,8 @@ type disk struct {
 // writeTimeout is how long a write may take before the disk counts as failed.
 const writeTimeout = 3 * time.Second
 
-// StartWriteTimer is called when the driver gets the Stores of the replay. They have not waited for the disk so far.
+// StartWriteTimer is called when the driver gets the Stores of the replay. Until then, those Stores were not waiting
+// for the disk.
 func (m *Member) StartWriteTimer(now clock.Instant) { m.disk.waitingSince = now }
 
 // DiskState returns the health of the store's disk. A write that hangs counts as a fault.
@@ -123,7 +124,7 @@ func (m *Member) StoreSaved(seq uint64) {
 	if f := m.disk.callbacks[seq]; f != nil {
 		delete(m.disk.callbacks, seq)
 		f()
-		m.Stale = true // decisions and reports have waited for it
+		m.Stale = true // decisions and reports have waited for this write
 	}
 	if l := m.Log; l != nil && l.ready != nil && l.seq == seq {
 		rd := l.ready

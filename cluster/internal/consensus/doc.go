@@ -22,7 +22,7 @@
 //   - A log that was rolled back is not elected while a node with the missing entries is heard (election.unelectable).
 //   - Every fork starts a new lineage (beginAlone), and messages of another lineage never reach raft
 //     (receiveInLineage).
-//   - Under two_node = "fence", a node continues without a silent peer only once that is off (fenceRace).
+//   - Under two_node = "fence", a node continues without a silent peer only once the peer is off (fenceRace).
 //   - A late or duplicate message is no sign of life (admit).
 //   - Of two machines with one name, only one is listened to (duplicateNodes).
 //   - A witness gets the log only sealed (sealRaft), and only listed parts of its messages count

@@ -12,13 +12,13 @@ import (
 )
 
 // A duplicate is a second machine with a node's name, key and store: a clone of a virtual machine, or
-// a test of a backup. To the other nodes it looks like a reboot. Three rules tell the two apart:
+// a test of a backup. To the other nodes a duplicate looks like a reboot. Three rules tell the two apart:
 //
 //   - A node listens to one boot of each name, for as long as it hears that boot (admitSender).
-//   - A message names the boot that it is for, and no other boot takes it (admitRecipient).
+//   - A message names the boot that it is for, and no other boot accepts the message (admitRecipient).
 //   - A boot on other hardware does not prove that the previous one has ended (see package coordinator).
 //
-// The uptime is not used. Containers have that of their host, and a copy can boot at any time.
+// The uptime is not used. Containers have the uptime of their host, and a copy can boot at any time.
 
 // duplicateNodes is what this node knows of the boots of each name, its own included.
 type duplicateNodes struct {
@@ -28,7 +28,7 @@ type duplicateNodes struct {
 	known   []string             // nodes that have a duplicate, sorted
 
 	misaddressed series // messages for another boot of this node's name
-	lastSender   string // sender of the newest of those
+	lastSender   string // sender of the newest misaddressed message
 }
 
 // heardBoot is a boot of another node, and when it was last heard.
@@ -85,8 +85,8 @@ func (t *duplicateNodes) nodeState(node string) *state.Node {
 	return t.member.Log.State.Nodes[node]
 }
 
-// admitSender reports whether a message comes from the boot that stands for its sender's name. The
-// boot that the log has admitted comes first, so that all nodes choose the same one.
+// admitSender reports whether a message comes from the boot that stands for its sender's name, and records the message
+// as heard or refused. The boot that the log has admitted comes first, so that all nodes choose the same one.
 func (t *duplicateNodes) admitSender(msg *protocol.Message) bool {
 	m := t.member
 	current := t.currentBoot(msg.From)
@@ -108,8 +108,8 @@ func (t *duplicateNodes) admitSender(msg *protocol.Message) bool {
 	return false
 }
 
-// admitRecipient reports whether a message is meant for this boot. A duplicate that took its original's
-// messages would count their sender as heard, and continue alone when they stop.
+// admitRecipient reports whether a message is meant for this boot, and keeps track of the messages for another boot. A
+// duplicate that took its original's messages would count their sender as heard, and continue alone when they stop.
 func (t *duplicateNodes) admitRecipient(msg *protocol.Message, late bool) bool {
 	m := t.member
 	mine := msg.ToBoot == "" || msg.ToBoot == m.Options.Boot
@@ -128,10 +128,11 @@ func (t *duplicateNodes) admitRecipient(msg *protocol.Message, late bool) bool {
 }
 
 // NameTaken reports whether the other nodes listen to another machine of this node's name. This
-// node then runs nothing, until they address it again.
+// node then runs nothing, until the other nodes address this boot again.
 func (m *Member) NameTaken() bool { return m.duplicates.outlastsReboot(&m.duplicates.misaddressed) }
 
-// nameMayBeTaken reports whether this node is NameTaken, or suspects it. It then decides nothing alone.
+// nameMayBeTaken reports whether this node knows or suspects that another machine has its name. This node then decides
+// nothing alone.
 func (t *duplicateNodes) nameMayBeTaken() bool {
 	if t.member.NameTaken() {
 		return true

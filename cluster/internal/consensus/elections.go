@@ -10,7 +10,7 @@ import (
 )
 
 // election is this node's state in elections. Elections use no random timeouts: a follower's raft
-// is never ticked. Instead it is made to forget a silent leader, and to campaign after a
+// is never ticked. Instead raft is made to forget a silent leader, and to campaign after a
 // delay that depends on its rank.
 type election struct {
 	member *Member
@@ -19,9 +19,9 @@ type election struct {
 	leader       string        // sender of that heartbeat
 	answered     clock.Instant // newest heartbeat this node answered: its promise not to vote
 	promisedTo   string        // the coordinator that has the promise
-	promiseSeq   messageSeq    // its boot and daemon start, and the number of that heartbeat
+	promiseSeq   messageSeq    // that coordinator's boot and daemon start, and the number of its heartbeat
 	lastCampaign clock.Instant // newest request for votes: this node's own, or one that it has granted
-	start        clock.Instant // of this daemon, which does not know the previous daemon's promises
+	start        clock.Instant // when this daemon started, without knowing the previous daemon's promises
 
 	candidacy candidacy
 
@@ -31,7 +31,7 @@ type election struct {
 	sharedVote bool // this daemon has been one of several voters
 
 	knownApplied   appliedMark   // newest entry that any node of this lineage has applied
-	witnessApplied appliedMark   // the same, as a witness claims
+	witnessApplied appliedMark   // newest entry that a witness claims to have applied
 	witnessTerm    clock.Instant // when a term was last accepted from a witness that was not needed
 }
 
@@ -151,7 +151,8 @@ func (e *election) run() {
 	}
 }
 
-// campaignAlone elects the only voter. After a boot that does not let it start every group (BootedAlone).
+// campaignAlone elects the only voter. After a boot, this election does not entitle the node to start every group
+// (BootedAlone).
 func (e *election) campaignAlone() {
 	m := e.member
 	if m.duplicates.nameMayBeTaken() {
@@ -178,7 +179,7 @@ func (e *election) campaignByRank() {
 	keepalive := m.Keepalive()
 	pace := m.Pace()
 	rank := time.Duration(m.Config().Rank(m.Self))
-	if rank < 0 { // it is no longer configured
+	if rank < 0 { // this node is no longer configured
 		rank = time.Duration(len(m.Config().Nodes))
 	}
 	if l.isCandidate() && e.awaitsVotes(rank, pace) {
@@ -213,7 +214,7 @@ func (e *election) campaignByRank() {
 	m.ProcessReady()
 }
 
-// firstTurn returns this node's rank, not counting a silent leader: to wait for its turn would only add to the
+// firstTurn returns this node's rank, not counting a silent leader: to wait for the leader's turn would only add to the
 // downtime. Nodes that disagree about the leader may get the same turn, so later campaigns use the rank itself.
 func (e *election) firstTurn(rank time.Duration) time.Duration {
 	m := e.member
@@ -227,17 +228,17 @@ func (e *election) firstTurn(rank time.Duration) time.Duration {
 
 // candidacy is this node's progress as a candidate, after the pre-vote.
 type candidacy struct {
-	term      uint64        // in which it is a candidate
-	began     clock.Instant // when it became that
-	hopeful   clock.Instant // when it was last seen to have a chance in that term
-	asked     clock.Instant // when it last asked for votes
+	term      uint64        // the term in which this node is a candidate
+	began     clock.Instant // when this node became a candidate
+	hopeful   clock.Instant // when this node was last seen to have a chance in that term
+	asked     clock.Instant // when this node last asked for votes
 	refusedIn uint64        // newest term in which a voter has refused its vote
 	failures  int           // candidacies given up since there was a coordinator
 }
 
 const (
-	// electionTimeout is how long a first candidacy lasts if no voter refuses. It ends one that the voters ignore,
-	// as they do when they are in a later term.
+	// electionTimeout is how long a first candidacy lasts if no voter refuses. The timeout ends a candidacy that the
+	// voters ignore, as they do when they are in a later term.
 	electionTimeout = 10 * time.Second
 	// maxBackoff is how often the times of a candidacy double after failures.
 	maxBackoff = 6
@@ -245,9 +246,9 @@ const (
 
 // awaitsVotes reports whether this candidate stays in its term, and repeats its request for votes.
 //
-// A voter must store its vote first, and a new term voids that vote. So a candidate is patient while it may win. If
-// it cannot, the rank decides which node retries first. The ranks move apart with each failure, until one request
-// outruns the next even between distant voters.
+// A voter must store its vote first, and a new term voids that vote. So a candidate is patient while it may win. If the
+// candidate cannot win, the rank decides which node retries first. The ranks move apart with each failure, until one
+// request outruns the next even between distant voters.
 func (e *election) awaitsVotes(rank, pace time.Duration) bool {
 	m := e.member
 	c := &e.candidacy
@@ -273,8 +274,8 @@ func (e *election) awaitsVotes(rank, pace time.Duration) bool {
 	return true
 }
 
-// noteVote is called for each message that raft has handled. It notes a refused vote. After a granted one it
-// postpones this node's own campaign, which would void that vote.
+// noteVote is called for each message that raft has handled. It notes a refused vote. After a granted vote it postpones
+// this node's own campaign, which would void that vote.
 func (e *election) noteVote(in incoming) {
 	l := e.member.Log
 	if in.GetTerm() != l.Term() {
@@ -316,7 +317,7 @@ func (e *election) handleLeave(msg *protocol.Message) {
 }
 
 // endsPromise reports whether msg is a Leave that was sent after the heartbeat that has this node's promise.
-// That is true of it even if another message has overtaken it.
+// Such a Leave counts even if another message has overtaken it.
 func (e *election) endsPromise(msg *protocol.Message) bool {
 	if msg.Leave == nil || e.promisedTo != msg.From {
 		return false

@@ -11,9 +11,9 @@ import (
 	"haven/internal/clock"
 )
 
-// fenceRace implements two_node = "fence": when two nodes lose contact, one fences the other
-// and continues alone. Neither has quorum, so this decision cannot be a log entry. It is safe
-// because a node continues only after its fencing has succeeded.
+// fenceRace implements two_node = "fence": when two nodes lose contact, one fences the other and continues alone.
+// Neither has quorum, so this decision cannot be a log entry. The race is safe because a node continues only after its
+// fencing has succeeded.
 type fenceRace struct {
 	member *Member
 	intent protocol.FenceIntent     // as stored
@@ -72,7 +72,8 @@ func (m *Member) HandleFenceResult(ev protocol.FenceResult) bool {
 // FenceIntent returns the stored intent to fence the peer, or the zero value.
 func (m *Member) FenceIntent() protocol.FenceIntent { return m.fenceRace.intent }
 
-// StoreFenceIntent stores the intent to fence the peer, so that a restarted daemon can finish that without quorum.
+// StoreFenceIntent stores the intent to fence the peer, so that a restarted daemon can finish the fencing without
+// quorum.
 func (m *Member) StoreFenceIntent(intent protocol.FenceIntent) {
 	m.fenceRace.storeIntent(intent, func() {})
 }
@@ -196,7 +197,7 @@ func (fr *fenceRace) fenceAfterDelay(peer string, silentAt clock.Instant) {
 		m.Invalidate()
 	}
 
-	// A node that cannot write misses its turn. To make up for that at once could meet the peer's turn.
+	// A node that cannot write misses its turn. An immediate attempt afterwards could coincide with the peer's turn.
 	for m.disk.recoveredAt.Boot > fr.since.Add(fr.nextTurn(delay)).Boot {
 		fr.missed++
 	}
@@ -227,8 +228,9 @@ func (fr *fenceRace) nextTurn(delay time.Duration) time.Duration {
 	return delay + time.Duration(fr.tries+fr.missed)*4*fr.member.Log.State.RaceUnit()
 }
 
-// cancelIfInContact cancels the running Fence once the two nodes have quorum again. It is not enough to hear the
-// peer: if that does not hear this node, its own delay runs on, and a new attempt from here could meet its turn.
+// cancelIfInContact cancels the running Fence once the two nodes have quorum again. It is not enough to hear the peer:
+// if the peer does not hear this node, the peer's delay runs on, and a new attempt by this node could coincide with the
+// peer's turn.
 //
 // A device may act all the same. That is safe: the peer counts as off only if the devices have confirmed it.
 func (fr *fenceRace) cancelIfInContact() {
@@ -288,7 +290,7 @@ func (fr *fenceRace) handleResult(ev protocol.FenceResult) {
 }
 
 // bootedSince reports whether the peer has been heard in another boot than the one that was
-// to be fenced. If so, it is not off.
+// to be fenced. If so, the peer is not off.
 func (fr *fenceRace) bootedSince(peer string) bool {
 	target := fr.intent.TargetBoot
 	heard := fr.member.lastMessage[peer].boot

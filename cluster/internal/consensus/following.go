@@ -14,14 +14,14 @@ type Following struct {
 	Term          uint64        // of the newest heartbeat
 	From          string        // the coordinator
 	Heartbeat     clock.Instant // send time of the newest heartbeat, on the coordinator's clocks
-	NoMajority    clock.Instant // the same for heartbeats marked NoMajority
+	NoMajority    clock.Instant // send time of the newest heartbeat marked NoMajority
 	receivedAt    clock.Instant // when the newest heartbeat was received
 	View          uint64        // newest View received
 	LeaderApplied uint64        // newest entry that the coordinator has applied, by its heartbeats and echoes
 	resigned      bool          // the coordinator has sent its Leave
 	Lag           api.Lag       // of the newest heartbeat
 
-	sample int64 // its newest request for the state of the copies
+	sample int64 // the coordinator's newest request for the state of the copies
 
 	Contact clock.Instant // newest own send time that any coordinator has echoed
 }

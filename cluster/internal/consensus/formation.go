@@ -12,7 +12,7 @@ import (
 )
 
 // formation creates the first log of a cluster. The first voter makes the first state and
-// sends it to the others in a Form. When all have stored it, it calls an election.
+// sends it to the others in a Form. When all have stored that state, the first voter calls an election.
 type formation struct {
 	member       *Member
 	confirmedOff map[string]clock.Instant // when an operator has confirmed that a node is off
@@ -20,7 +20,7 @@ type formation struct {
 }
 
 // tryCreate creates a cluster if this node is the first founder, and all founders are up,
-// have empty stores and have the same configuration. It needs all of them, because one may
+// have empty stores and have the same configuration. All founders are needed, because one of them may
 // still have a log that this node has lost.
 func (fm *formation) tryCreate() {
 	m := fm.member
@@ -163,7 +163,7 @@ func (fm *formation) resendForms() {
 }
 
 // stillOffered reports whether a late message is a first state that its sender still has, by its
-// newest Hello. A first state is long, so on a slow link Hellos always overtake it.
+// newest Hello. A first state is long, so on a slow link Hellos always overtake the Form.
 func (fm *formation) stillOffered(msg *protocol.Message) bool {
 	if msg.Form == nil || msg.Form.Stored {
 		return false
@@ -178,7 +178,7 @@ func (fm *formation) handleForm(msg *protocol.Message) {
 	m := fm.member
 	f := msg.Form
 	if f.Stored {
-		m.discovery.forget(msg.From) // its store is no longer empty
+		m.discovery.forget(msg.From) // the sender's store is no longer empty
 		if f.Lineage == m.identity.Lineage && m.Log != nil && m.Lead == nil && m.Log.Pristine() {
 			fm.markStored(msg.From)
 		}

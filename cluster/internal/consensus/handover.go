@@ -26,7 +26,7 @@ func (m *Member) handOverLog(msg *protocol.Message, end api.Position) {
 		h.Snapshot = l.State.Witness.Snapshot
 	}
 	if h.After.Index < l.Last() {
-		entries, _ := l.mem.Entries(h.After.Index+1, l.Last()+1, math.MaxUint64) // it has all after its snapshot
+		entries, _ := l.mem.Entries(h.After.Index+1, l.Last()+1, math.MaxUint64) // the log has all entries after its snapshot
 		for _, e := range entries {
 			h.Entries = append(h.Entries, e.GetData())
 		}
@@ -34,7 +34,8 @@ func (m *Member) handOverLog(msg *protocol.Message, end api.Position) {
 	m.Send(msg.From, protocol.Message{Handover: h})
 }
 
-// openHandover returns a Handover as one append of raft, with the snapshot in it if there is one, and where it ends.
+// openHandover returns a Handover as one append of raft, including the snapshot if there is one, and the position at
+// which the witness's log ends.
 func (m *Member) openHandover(h *protocol.Handover) (msg *pb.Message, end api.Position, err error) {
 	msg = &pb.Message{Type: pb.MsgApp.Enum()}
 	end = h.After
@@ -63,7 +64,7 @@ func (m *Member) openHandover(h *protocol.Handover) (msg *pb.Message, end api.Po
 	return msg, end, nil
 }
 
-// handleHandover takes a witness's log if that is newer by raft's rule for votes. It then has every
+// handleHandover takes a witness's log if that log is newer by raft's rule for votes. A newer log has every
 // entry that this node has helped to commit.
 func (m *Member) handleHandover(msg *protocol.Message) {
 	l := m.Log
@@ -72,7 +73,7 @@ func (m *Member) handleHandover(msg *protocol.Message) {
 		return
 	}
 	if m.writePending() {
-		return // the witness repeats it
+		return // the witness repeats the Handover
 	}
 
 	log, end, err := m.openHandover(msg.Handover)

@@ -11,8 +11,8 @@ import (
 	"haven/internal/clock"
 )
 
-// healer decides which of two lineages wins when they meet. If this node's loses, the healer
-// gives it up.
+// healer decides which of two lineages wins when they meet. If this node's lineage loses, the healer gives that lineage
+// up.
 type healer struct {
 	member    *Member
 	abandoned *abandonedLog   // a log that was given up, until the winner's snapshot is stored
@@ -28,7 +28,7 @@ const (
 	meetAnswer                 // keep this lineage, and send a Hello so that the other node can judge
 	meetYield                  // give this lineage up
 	meetAnswerAndYield         // answer first, because the winner needs this side's values; then yield
-	meetStayApart              // leave it to an operator
+	meetStayApart              // leave the decision to an operator
 )
 
 // meet handles a Hello from another lineage. Both sides apply the same table to the same
@@ -49,9 +49,9 @@ const (
 //	any                               is no coordinator                  yield
 //	any                               is coordinator                     see losesTo
 //
-// A descendant's lineage was forked from this node's; a sibling's has the same origin. "One of
-// many" means that three or more voters are configured and at least two still vote. A cluster is formed without
-// a node only at an operator's confirmation. Like a recovery, that overrules the log that the node may have had.
+// A descendant's lineage was forked from this node's; a sibling's has the same origin. "One of many" means that three
+// or more voters are configured and at least two still vote. A cluster is formed without a node only at an operator's
+// confirmation. Like a recovery, the confirmation overrules the log that the node may have had.
 //
 // The loser sets its log aside and joins as a learner. No group is stopped before the
 // winner commits the JoinRecord that admits the loser.
@@ -93,7 +93,7 @@ func (hl *healer) meetCoordinator(msg *protocol.Message) verdict {
 	case h.Meet != m.identity.Lineage || h.MeetStart != m.Options.Start:
 		return meetAnswer
 	case ofMany && h.Alone && hl.isSibling(msg):
-		return meetAnswer // it forked when there were two voters, and will yield
+		return meetAnswer // the other node forked when there were two voters, and will yield
 	case ofMany && hl.hasNoDecisions():
 		return meetAnswerAndYield
 	case otherCluster && h.FormedWithout != formedWithoutOther:
@@ -167,14 +167,14 @@ func (hl *healer) raftIDRevoked(by string) {
 	m.restartEmpty(by)
 }
 
-// A node sets its store aside at most maxRejoins times within rejoinWindow. More would not help, and
+// A node sets its store aside at most maxRejoins times within rejoinWindow. More rejoins would not help, and
 // would push the backups that matter out of the state directory.
 const (
 	maxRejoins   = 3
 	rejoinWindow = 10 * time.Minute
 )
 
-// countRejoin counts a restart with an empty store, and reports whether the limit allows it.
+// countRejoin reports whether the limit allows another restart with an empty store, and if so counts that restart.
 func (hl *healer) countRejoin(by string) bool {
 	m := hl.member
 	hl.rejoins = slices.DeleteFunc(hl.rejoins, func(at clock.Instant) bool { return m.Now.Longest(at) > rejoinWindow })
@@ -213,9 +213,9 @@ type Rejoin struct {
 	pending       bool            // the winner has not decided yet about the groups that run here
 	Overruled     bool            // the winner has recovered from a lost majority, and keeps none of those groups
 	Dropped       []api.Notice    // orders that were lost with the lineage
-	OwnedAlone    map[string]bool // the groups that this node owned there, if it was alone
+	OwnedAlone    map[string]bool // the groups that this node owned in the abandoned lineage, if this node was alone
 	Lineage       string          // the lineage that was given up, if this node was a voter in it
-	abandonedAt   time.Duration   // when it was given up, on the Awake clock
+	abandonedAt   time.Duration   // when the lineage was given up, on the Awake clock
 	abandonedWall int64           // the same, in Unix milliseconds
 }
 
@@ -241,7 +241,7 @@ func (h *Rejoin) begin(at *step.Context, s *state.State, lost func(api.Notice) b
 // finishRejoin is called when the log has admitted this daemon.
 func (hl *healer) finishRejoin() { hl.Rejoin = Rejoin{} }
 
-// abandon gives up this node's lineage for that of another node. Its groups keep running.
+// abandon gives up this node's lineage for that of another node. This node's groups keep running.
 func (hl *healer) abandon(to string) {
 	m := hl.member
 	if m.writePending() {

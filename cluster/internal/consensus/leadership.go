@@ -12,12 +12,12 @@ type Leadership struct {
 	Term       uint64
 	ElectedAt  clock.Instant    // time of the election; not shifted by pauses
 	Active     bool             // the first entry of its term is applied
-	ActiveAt   clock.Instant    // when it became Active
+	ActiveAt   clock.Instant    // when the leadership became Active
 	NoMajority bool             // no majority was heard at the newest heartbeat
-	Resigned   bool             // it leaves or hands over, and echoes no more
+	Resigned   bool             // this node leaves or hands over, and echoes no more
 	met        map[string]int64 // other lineages: how long this node had led at the first meeting
 	// unstored has, for each node whose disk has failed, the newest entry that it has applied
-	// in memory. raft does not know that: the node acknowledges nothing.
+	// in memory. Raft does not know that index, because the node acknowledges nothing.
 	unstored map[string]uint64
 }
 
@@ -39,8 +39,8 @@ func (m *Member) TryActivate() bool {
 	return true
 }
 
-// SetNoMajority records whether this leader fails to hear a majority. While it does, raft's messages are dropped, so
-// that the nodes that still hear it can elect another.
+// SetNoMajority records whether this leader fails to hear a majority. Without a majority, raft's messages are dropped,
+// so that the nodes that still hear this leader can elect another.
 func (m *Member) SetNoMajority(noMajority bool) { m.Lead.NoMajority = noMajority }
 
 // NoteFollowerDisk tells this leader the state of a follower's disk, and the newest entry that the follower has

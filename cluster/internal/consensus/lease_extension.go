@@ -9,12 +9,12 @@ import (
 // leaseExtension keeps leases valid during an election, however long slow disks or packet loss make it last.
 //
 // A lease exists so that a coordinator can take groups from a node that it does not hear. While a majority of the
-// voters follows no coordinator, none can decide that. So those voters return the send time of a node's Hello, as a
-// coordinator echoes that of an answer, and the node's lease lasts for one grace from then. That needs no disk. It
-// permits no start.
+// voters follows no coordinator, no coordinator can take a group. So those voters return the send time of a node's
+// Hello, as a coordinator echoes the send time of an answer, and the node's lease lasts for one grace from then. An
+// extension needs no disk, and permits no start.
 //
-// Every later majority includes one of those voters. Its answers tell the coordinator that it has extended a
-// lease, and the coordinator then waits for that lease to end (coordinator.leaderLease.lastExtension).
+// Every later majority includes one of those voters. That voter tells the coordinator in its answers that it has
+// extended a lease, and the coordinator then waits for that lease to end (coordinator.leaderLease.lastExtension).
 type leaseExtension struct {
 	member  *Member
 	hellos  map[string]extensionHello // the newest, by node
@@ -24,15 +24,15 @@ type leaseExtension struct {
 // extensionHello is what leaseExtension keeps of another node's Hello.
 type extensionHello struct {
 	lineage  string
-	applied  api.Position        // by its sender
+	applied  api.Position        // the newest entry that the sender has applied
 	stamp    protocol.HelloStamp // to return to its sender
-	returned clock.Instant       // this daemon's send time that it has returned, or zero
+	returned clock.Instant       // this daemon's send time that the sender has returned, or zero
 }
 
 // Extensions returns how often this daemon has returned a node's Hello to extend its lease.
 func (m *Member) Extensions() uint64 { return m.extension.granted }
 
-// mayGrant reports whether this node follows no coordinator, and none relies on its promise.
+// mayGrant reports whether this node follows no coordinator, and no coordinator relies on this node's promise.
 func (x *leaseExtension) mayGrant() bool {
 	m := x.member
 	return m.Log.HasState() && m.Lead == nil && m.election.promiseIsOver()
@@ -49,7 +49,7 @@ func (x *leaseExtension) grant(node string) protocol.HelloStamp {
 	return last.stamp
 }
 
-// handleHello records a Hello, and extends this node's lease if it completes a majority.
+// handleHello records a Hello, and extends this node's lease if the Hello completes a majority.
 func (x *leaseExtension) handleHello(msg *protocol.Message) {
 	m := x.member
 	last := extensionHello{
@@ -89,7 +89,7 @@ func (x *leaseExtension) returnedBy(voter string) clock.Instant {
 	}
 	last := x.hellos[voter]
 	if last.lineage != m.identity.Lineage {
-		return clock.Instant{} // its position, and whether it has a coordinator, say nothing about this lineage
+		return clock.Instant{} // the voter's position and coordinator say nothing about this lineage
 	}
 	if m.Log.appliedPosition().Before(last.applied) {
 		return clock.Instant{} // the missing entries may change the voters, or take a group from this node

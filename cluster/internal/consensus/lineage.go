@@ -15,7 +15,7 @@ import (
 // Lineage returns the id of this node's lineage, or "" if it has none.
 func (m *Member) Lineage() string { return m.identity.Lineage }
 
-// setIdentity sets this node's lineage and its raft id there, in memory only.
+// setIdentity sets this node's lineage and its raft id in that lineage, in memory only.
 func (m *Member) setIdentity(lineage string, raftID uint64) {
 	m.identity = protocol.Identity{
 		Format:  protocol.StoreFormat,
@@ -152,7 +152,8 @@ func (m *Member) rememberFormer() {
 	}
 }
 
-// beginAlone begins a new lineage with s, in which this node is the only voter, and calls then once that is stored.
+// beginAlone begins a new lineage with s, in which this node is the only voter, and calls then once the lineage is
+// stored.
 //
 // The election of a sole voter decides nothing, so its vote and its first entry go to the disk with the fork. A
 // takeover then waits for two commits: this one, and the grant.

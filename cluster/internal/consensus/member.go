@@ -24,18 +24,18 @@ type Member struct {
 	observer Observer
 
 	file       config.Cluster // this node's configuration file
-	fileDigest string         // of file; empty if it has not been read
-	fileSource string         // its text
+	fileDigest string         // the digest of file; empty if the file has not been read
+	fileSource string         // the text of file
 
-	former   *state.State // of the log that this daemon has given up last, or nil
+	former   *state.State // the state of the log that this daemon has given up last, or nil
 	formerID uint64       // this node's raft id in former
 
 	identity protocol.Identity
 	disk     disk
 
-	sentCount      uint64                   // of messages sent
+	sentCount      uint64                   // the number of messages sent
 	heard          map[string]clock.Instant // when each node was last heard, in any lineage
-	heardInLineage map[string]clock.Instant // the same, of this node's own lineage only
+	heardInLineage map[string]clock.Instant // when each node was last heard in this node's own lineage
 	lastMessage    map[string]messageSeq    // sequence number of each node's newest message
 
 	waitReason waitReason
@@ -101,7 +101,7 @@ func New(s *step.Context, obs Observer) (*Member, error) {
 			return nil, err
 		}
 	}
-	s.Options.Stored = protocol.Stored{} // it may be large
+	s.Options.Stored = protocol.Stored{} // the stored log may be large
 	m.servingTimes = newServingTimes(m)
 	return m, nil
 }
@@ -132,7 +132,7 @@ func (m *Member) ContactNow(urgent bool) { m.observer.ContactNow(urgent) }
 // Observer receives the events of a Member, synchronously. Its methods may call the Member.
 type Observer interface {
 	Won()         // this node leads now
-	Lost()        // it leads no longer
+	Lost()        // this node leads no longer
 	SteppedDown() // follows Lost if raft has ended the leadership
 
 	Applied()                                   // the applied index has moved
@@ -169,7 +169,7 @@ func (m *Member) KnownState() *state.State {
 }
 
 // Config returns the active configuration. The node's own file counts only until there is a cluster:
-// later it may be old, broken or another cluster's.
+// later the file may be old, broken or another cluster's.
 func (m *Member) Config() *config.Cluster {
 	if s := m.KnownState(); s != nil {
 		return &s.Config
@@ -202,7 +202,7 @@ func (m *Member) digestFor(node string) string {
 }
 
 // FileRead records the content of this node's configuration file. If the file has other addresses than the store,
-// and quorate returns false, the driver is told to try those too.
+// and quorate returns false, the driver is told to try the file's addresses too.
 func (m *Member) FileRead(ev protocol.FileRead, quorate func() bool) {
 	m.file = ev.Config
 	m.fileDigest = ev.Digest
@@ -214,7 +214,8 @@ func (m *Member) FileRead(ev protocol.FileRead, quorate func() bool) {
 // if the files change.
 func (m *Member) Formed() bool { return m.Log.HasState() && !m.Log.Pristine() }
 
-// Reload takes the configuration in o as the one with which to form a cluster. It does nothing once that is Formed.
+// Reload takes the configuration in o as the one with which to form a cluster. It does nothing once the cluster is
+// Formed.
 func (m *Member) Reload(o *api.Order) {
 	if m.Formed() {
 		return

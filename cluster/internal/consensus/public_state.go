@@ -38,7 +38,7 @@ func (m *Member) handlePublicState(msg *protocol.Message, late bool) {
 	}
 	old := l.State
 	s, err := DecodePublicState(msg.PublicState)
-	if err != nil { // its vote still helps, so it continues
+	if err != nil { // the witness continues, because its vote still helps
 		m.setWaitReason("this witness cannot read the cluster state sent by %s: install the same version of Haven as on the nodes",
 			msg.From)
 		return
@@ -81,7 +81,7 @@ func (m *Member) handlePublicState(msg *protocol.Message, late bool) {
 }
 
 // PublicState returns the encoded public part of the state for a witness, with the history after an entry.
-// If whole is set, all of the state goes with it, sealed.
+// If whole is set, a sealed copy of the whole state is included.
 func (m *Member) PublicState(whole bool, after uint64) []byte {
 	return MustMarshal(m.witnessSnapshot(whole, after))
 }
@@ -99,7 +99,7 @@ func (m *Member) storePublicState(compact uint64) {
 }
 
 // witnessSnapshot returns the public part of the state, with the history after an entry. If whole is set,
-// all of the state goes with it, sealed.
+// a sealed copy of the whole state is included.
 func (m *Member) witnessSnapshot(whole bool, after uint64) *pb.Snapshot {
 	l := m.Log
 	at := l.appliedPosition()

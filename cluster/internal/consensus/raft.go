@@ -40,7 +40,7 @@ type Log struct {
 	routes map[uint64]string // senders by raft id, for a learner that has no state yet
 
 	ready         *raft.Ready // being stored
-	seq           uint64      // the Store that carries it
+	seq           uint64      // the number of the Store that writes ready
 	snapshotIndex uint64      // index of the stored snapshot
 	sinceSnapshot uint64      // entries, and records in batches, applied since then
 	commit        uint64      // newest commit index that is stored
@@ -148,9 +148,9 @@ func (l *Log) StateAtEnd(fits func(*state.State) bool) (*state.State, error) {
 // isRaftID reports whether a node can have this id. raft panics on any other.
 func isRaftID(id uint64) bool { return id != raft.None && !raft.IsLocalMsgTarget(id) }
 
-// open creates the RawNode. Only the leader's is ticked, at most once per keepalive, so raft never
+// open creates the RawNode. Only the leader's RawNode is ticked, at most once per keepalive, so raft never
 // starts an election by itself (see election). raft's election timeout cannot be changed
-// later, so it never ends, and CheckQuorum does its work.
+// later, so the timeout is made endless, and CheckQuorum takes its place.
 func (l *Log) open() error {
 	raw, err := raft.NewRawNode(&raft.Config{
 		ID:                        l.ID,
@@ -218,7 +218,7 @@ func (l *Log) Leader() string { return l.State.NodeByID(l.raw.BasicStatus().Lead
 // Committed returns the newest entry that raft knows to be stored by a majority.
 func (l *Log) Committed() uint64 { return l.raw.BasicStatus().HardState.GetCommit() }
 
-// propose offers an entry. It is lost together with the leadership.
+// propose offers an entry. An uncommitted entry may be lost together with the leadership.
 func (l *Log) propose(data []byte) bool { return l.raw.Propose(data) == nil }
 
 // Tick makes a leader send its heartbeats.

@@ -19,7 +19,7 @@ func (m *Member) ProcessReady() {
 		hasData := len(rd.Entries) > 0 || !raft.IsEmptySnap(rd.Snapshot)
 		needsWrite := hasData || rd.MustSync && l.Applied > 0
 		if !needsWrite {
-			m.finishReady(&rd) // at most the commit index moved: it may be forgotten in a crash
+			m.finishReady(&rd) // at most the commit index moved, which a crash may safely lose
 			continue
 		}
 
@@ -109,7 +109,7 @@ func (m *Member) finishReady(rd *raft.Ready) {
 }
 
 // ResendEntries sends the voters the entries that they are missing, or a snapshot. raft does that itself, but not
-// while the leader's own write is pending. Only voters that can store them get them: the
+// while the leader's own write is pending. Only voters with a working disk get the entries: the
 // others acknowledge nothing, and would get the same entries with every heartbeat.
 func (m *Member) ResendEntries(stores func(node string) bool) {
 	l := m.Log
@@ -118,7 +118,7 @@ func (m *Member) ResendEntries(stores func(node string) bool) {
 		if id == l.ID || !stores(l.State.NodeByID(id)) {
 			continue
 		}
-		if l.Match(id) < first-1 { // what it is missing may have been compacted
+		if l.Match(id) < first-1 { // the entries that the voter is missing may have been compacted
 			snap := MakeSnapshot(l.Applied, l.appliedPosition().Term, l.State)
 			m.sendRaft(&pb.Message{Type: pb.MsgSnap.Enum(), From: new(l.ID), To: new(id), Term: new(l.Term()), Snapshot: snap})
 			continue
@@ -170,7 +170,7 @@ func (m *Member) sendRaft(msg *pb.Message) {
 	noMajority := m.Lead != nil && m.Lead.NoMajority
 	if to == "" || to == m.Self || noMajority {
 		if msg.GetType() == pb.MsgSnap {
-			m.Log.raw.ReportSnapshot(msg.GetTo(), raft.SnapshotFailure) // raft would wait for it for ever
+			m.Log.raw.ReportSnapshot(msg.GetTo(), raft.SnapshotFailure) // raft would wait for the outcome for ever
 		}
 		return
 	}
@@ -192,7 +192,7 @@ func (m *Member) sendRaft(msg *pb.Message) {
 	}
 	m.Send(to, protocol.Message{Raft: MustMarshal(msg)})
 	if msg.GetType() == pb.MsgSnap {
-		// Assume that it arrives; the next append shows whether it did.
+		// Assume that the snapshot arrives; the next append shows whether it did.
 		m.Log.raw.ReportSnapshot(msg.GetTo(), raft.SnapshotFinish)
 	}
 }

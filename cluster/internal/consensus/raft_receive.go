@@ -29,7 +29,7 @@ func (m *Member) handleRaft(msg *protocol.Message, late bool) {
 		if !late && m.Log.followerLostEntries(in) {
 			m.Log.resetProgress(in.GetFrom())
 		}
-	case pb.MsgVote, pb.MsgPreVote, pb.MsgPreVoteResp: // the last makes this node vote for itself
+	case pb.MsgVote, pb.MsgPreVote, pb.MsgPreVoteResp: // a granted pre-vote makes this node vote for itself
 		m.handOverLog(msg, in.candidate(m.Log))
 		if !e.mayVote() || e.unelectable(in.candidate(m.Log)) {
 			return
@@ -76,7 +76,7 @@ func (l *Log) decode(msg *protocol.Message) (in incoming, ok bool) {
 	if known := l.State.NodeByID(in.GetFrom()); known != "" && known != msg.From {
 		return in, false
 	}
-	if l.routes[in.GetFrom()] != msg.From { // one for each sender, however many ids it makes up
+	if l.routes[in.GetFrom()] != msg.From { // keep one route per sender, however many ids the sender makes up
 		maps.DeleteFunc(l.routes, func(_ uint64, node string) bool { return node == msg.From })
 		l.routes[in.GetFrom()] = msg.From
 	}
@@ -89,7 +89,7 @@ func (l *Log) decode(msg *protocol.Message) (in incoming, ok bool) {
 	return in, false // local to a node, or never used
 }
 
-// raisesTerm reports whether raft would move to the term of a response. A granted pre-vote names a future one.
+// raisesTerm reports whether raft would move to the term of a response. A granted pre-vote names a future term.
 func (in incoming) raisesTerm(l *Log) bool {
 	grantedPreVote := in.GetType() == pb.MsgPreVoteResp && !in.GetReject()
 	return in.GetTerm() > l.Term() && !grantedPreVote

@@ -27,7 +27,7 @@ type raftStorage struct {
 func (s raftStorage) Snapshot() (*pb.Snapshot, error) {
 	l := s.l
 	term, err := l.mem.Term(l.Applied)
-	if err != nil || l.Applied == 0 { // a received one is on its way to the disk, or there is none
+	if err != nil || l.Applied == 0 { // a received snapshot is on its way to the disk, or there is none
 		return s.MemoryStorage.Snapshot()
 	}
 	return MakeSnapshot(l.Applied, term, l.State), nil
@@ -93,7 +93,7 @@ func (m *Member) compactLog() {
 	l := m.Log
 	every := m.SnapshotEvery()
 	if l.OfWitness() {
-		return // it gets its snapshots with the public state
+		return // a witness gets its snapshots with the public state
 	}
 	// A snapshot costs as much as a few records for each group, and must not follow every takeover.
 	if l.Applied-l.snapshotIndex < every && l.sinceSnapshot < max(every, 8*uint64(len(l.State.Groups))) {

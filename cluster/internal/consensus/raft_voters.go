@@ -20,7 +20,7 @@ const (
 	ToRemoved = pb.ConfChangeRemoveNode
 )
 
-// ProposeChange offers a change of one voter. raft refuses a second one while
+// ProposeChange offers a change of one voter. Raft refuses a second change while
 // the first is not applied.
 func (m *Member) ProposeChange(to RoleChange, id uint64, node string) bool {
 	ctx, err := json.Marshal(ChangeContext{Node: node})

@@ -12,9 +12,9 @@ import (
 	"haven/internal/clock"
 )
 
-// When a majority is lost permanently, no node can decide, and none can tell that from being cut off.
+// When a majority is lost permanently, no node can decide, and no node can tell the loss from a partition.
 // Only an operator knows. Once every lost voter is confirmed, the best survivor makes itself the only
-// voter of a new lineage. That lineage overrules all that come from before, whatever majority they have.
+// voter of a new lineage. That lineage overrules all earlier lineages, whatever majority they have.
 
 // recovery collects an operator's confirmations while there is no coordinator.
 type recovery struct {
@@ -29,11 +29,11 @@ type confirmation struct {
 	empty bool // the node was heard, with an empty store
 }
 
-// confirmationTimeout is how long a confirmation waits for the others. The machine may be switched on
-// where this node cannot hear it.
+// confirmationTimeout is how long a confirmation waits for those of the other lost voters. The machine may be switched
+// on where this node cannot hear it.
 const confirmationTimeout = 10 * time.Minute
 
-// unseenIDs is more raft ids than a lost majority can have given out. None may be given twice (rejectPredecessor).
+// unseenIDs is more raft ids than a lost majority can have given out. No id may be given twice (rejectPredecessor).
 const unseenIDs = 10000
 
 // leaderlessHello returns the Hello of a node that has no coordinator either.
@@ -42,8 +42,8 @@ func (rc *recovery) leaderlessHello(node string) (LastHello, bool) {
 	return h, ok && !h.Hello.Lead && rc.member.Now.Longest(h.at) <= rc.member.Deadtime()
 }
 
-// isEmpty reports whether a node is up, and has no store. A witness of another lineage counts as empty too: it has no
-// vote here, and cannot make this node give up its log.
+// isEmpty reports whether a node is up, and has no store. A witness of another lineage counts as empty too: that
+// witness has no vote in this lineage, and cannot make this node give up its log.
 func (rc *recovery) isEmpty(node string) bool {
 	m := rc.member
 	h, ok := rc.leaderlessHello(node)
@@ -132,7 +132,8 @@ func (rc *recovery) bestSurvivor() (best string) {
 	return best
 }
 
-// isConfirmed reports whether the confirmation for a node still holds. It ends when a node that was off is heard.
+// isConfirmed reports whether the confirmation for a node still holds. A confirmation ends when a node that was off is
+// heard.
 func (rc *recovery) isConfirmed(node string) bool {
 	m := rc.member
 	c, ok := rc.confirmed[node]
@@ -186,8 +187,8 @@ func (rc *recovery) currentBoot(node string) string {
 	return m.lastMessage[node].boot
 }
 
-// resolveMeeting handles a Hello of another lineage if only one of the two comes from the newest recovery, and
-// reports whether it does. Neither votes nor the length of a log count then.
+// resolveMeeting handles a Hello of another lineage if only one of the two lineages comes from the newest recovery, and
+// reports whether it has handled the Hello. Neither votes nor the length of a log count then.
 func (rc *recovery) resolveMeeting(msg *protocol.Message) bool {
 	m := rc.member
 	if !m.Log.HasState() || msg.Lineage == "" || msg.Lineage == m.identity.Lineage {

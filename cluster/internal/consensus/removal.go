@@ -15,7 +15,7 @@ import (
 type removal struct {
 	member     *Member
 	reportedBy string             // the node from which this one knows that it was removed, or ""
-	replaced   bool               // that was because another machine has its name
+	replaced   bool               // this node was removed because another machine has its name
 	heard      map[string]*series // by removed node: its packets
 	contacts   []config.Node      // the removed nodes that have been heard recently
 	loggedBoot string             // the boot of a replaced machine that was logged last
@@ -41,7 +41,7 @@ func (rm *removal) lookup(node string) (state.RemovedNode, bool) {
 // exitTimeout returns how long a removed node is talked to after its last packet, and how long it may take to end.
 func (rm *removal) exitTimeout() time.Duration { return 2 * rm.member.Deadtime() }
 
-// retention returns how long a removed node counts as running after its last packet. One that does not know
+// retention returns how long a removed node counts as running after its last packet. A removed node that does not know
 // this node is noticed only after each exitTimeout, by its next probe.
 func (rm *removal) retention() time.Duration { return rm.exitTimeout() + 2*time.Second }
 
@@ -59,15 +59,15 @@ func (m *Member) NoteNonMember(node string) {
 	rm.heard[node].extend(m.Now, rm.retention())
 }
 
-// rejectRemoved answers a message from a removed node, and reports whether it is one. If two nodes have
-// removed each other, neither believes the other.
+// rejectRemoved answers a message from a removed node, and reports whether the message must be dropped. If two nodes
+// have removed each other, neither believes the other.
 func (rm *removal) rejectRemoved(msg *protocol.Message) bool {
 	m := rm.member
 	if rm.rejectPredecessor(msg) {
 		return true
 	}
 	if msg.Removal != nil && msg.Removal.Below > 0 && msg.ToBoot != m.Options.Boot {
-		return true // it is for this node's predecessor, and no sign of a duplicate
+		return true // the Removal is for this node's predecessor, and no sign of a duplicate
 	}
 	old, ok := rm.lookup(msg.From)
 	if ok && msg.Removal == nil {
@@ -116,24 +116,24 @@ func (rm *removal) handleRemoval(msg *protocol.Message) {
 	s := m.KnownState()
 	own, removedBefore := s.LastRemoval(m.Self)
 	switch {
-	case s == nil: // it may be a new machine that is about to be added
+	case s == nil: // this node may be a new machine that is about to be added
 		m.setWaitReason("%s reports that %s has been removed from the cluster: apply a configuration there that includes this node",
 			msg.From, m.Self)
 		return
 	case msg.Removal.Origin != s.Origin():
 		return // another cluster with the same key
 	case msg.Removal.Recovered < s.Recovered:
-		return // it comes from a majority that was confirmed to be lost
+		return // the Removal comes from a majority that was confirmed to be lost
 	case msg.Removal.Recovered > s.Recovered && (msg.Removal.Below == 0 || m.ownID() != 0):
-		// This node is part of such a majority.
+		// This node is part of a majority that was confirmed to be lost.
 	case msg.Removal.Below > 0:
 		if m.ownID() == 0 || m.ownID() >= msg.Removal.Below {
 			return // this is the new machine
 		}
 	case removedBefore && own.Index >= msg.Removal.Index && m.HasNode(m.Self):
-		return // it has been added again since
+		return // this node has been added again since
 	case m.Lead == nil && m.InContact() && msg.From != m.Follow.From:
-		return // its coordinator knows better
+		return // this node's coordinator knows better than the sender
 	}
 
 	rm.reportedBy = msg.From
@@ -164,7 +164,8 @@ func isRelated(s *state.State, msg *protocol.Message) bool {
 	return msg.Hello != nil && msg.Hello.Origin == s.Origin()
 }
 
-// rejectPredecessor answers a message from a machine that has been replaced, and reports whether it is one.
+// rejectPredecessor answers a message from a machine that has been replaced, and reports whether the message must be
+// dropped.
 func (rm *removal) rejectPredecessor(msg *protocol.Message) bool {
 	m := rm.member
 	s := m.KnownState()

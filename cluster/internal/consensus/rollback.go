@@ -8,22 +8,23 @@ import (
 	"haven/internal/clock"
 )
 
-// raft assumes that a store never loses what it has acknowledged, but a restored backup or snapshot of a machine
-// does. So every message names the newest entry that its sender has applied, and a log without it is not elected.
+// raft assumes that a store never loses what it has acknowledged, but a restored backup or snapshot of a machine does.
+// So every message names the newest entry that its sender has applied, and a log without that entry is not elected.
 
 // appliedMark is the newest entry that any node is known to have applied, and when that was
 // last heard.
 type appliedMark struct {
 	api.Position
 	heard clock.Instant
-	node  string // who has said so
+	node  string // the node that has reported the position
 }
 
-// observeApplied records the applied position of a message's sender. A witness's is kept apart, since it may be a lie.
+// observeApplied records the applied position of a message's sender. A witness's position is kept apart, since a
+// witness may lie.
 func (e *election) observeApplied(msg *protocol.Message) {
 	m := e.member
 	if w := e.witnessApplied.node; w != "" && !m.HasNode(w) {
-		// A false claim must end with the witness's removal, which is a newer decision than any that it knew.
+		// A false claim must end with the witness's removal, which is a newer decision than any that the witness knew.
 		e.witnessApplied = appliedMark{}
 	}
 	mark := &e.knownApplied
@@ -42,7 +43,7 @@ func (e *election) observeApplied(msg *protocol.Message) {
 }
 
 // marksAfter returns the known decisions that lie beyond a position. A witness's claim counts only while the
-// witness is needed. If it is true, the witness hands its log over anyway.
+// witness is needed. If the claim is true, the witness hands its log over anyway.
 func (e *election) marksAfter(position api.Position) []appliedMark {
 	var marks []appliedMark
 	if position.Before(e.knownApplied.Position) {
@@ -63,7 +64,7 @@ func (m *Member) AppliedAllKnown() bool {
 func (e *election) missesDecisions() bool { return len(e.marksAfter(e.member.Log.end())) > 0 }
 
 // unelectable reports whether a log that ends at end is missing a known decision. If the nodes
-// that have it and can be elected stay away for initdead, the others continue without it.
+// that have the decision and can be elected stay away for initdead, the others continue without that decision.
 func (e *election) unelectable(end api.Position) bool {
 	m := e.member
 	isAwaited := func(mark appliedMark) bool { return !m.SurelyElapsed(mark.heard, m.Initdead()) }

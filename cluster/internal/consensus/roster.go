@@ -135,7 +135,7 @@ func (ro *roster) openIntroduction(sealed *protocol.Introduction) *protocol.Intr
 		return nil
 	}
 	var opened *protocol.Introduction
-	_ = json.Unmarshal(plain, &opened) // a node has written it
+	_ = json.Unmarshal(plain, &opened) // the seal proves that a node has written this JSON
 	return opened
 }
 
@@ -152,7 +152,7 @@ func (ro *roster) handleIntroduction(msg *protocol.Message) {
 }
 
 // introducedNodes returns the nodes known only from an Introduction. This node accepts their
-// messages until it has that configuration itself. They count for neither votes nor placement,
+// messages until it has that configuration itself. The introduced nodes count for neither votes nor placement,
 // and are forgotten when this node becomes coordinator.
 func (ro *roster) introducedNodes() []config.Node {
 	m := ro.member

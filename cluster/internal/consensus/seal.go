@@ -7,7 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// seal encrypts and authenticates data for a witness to keep. It opens only for the same place in this lineage.
+// seal encrypts and authenticates data for a witness to keep. The result can be unsealed only for the same place in
+// this lineage.
 func (m *Member) seal(plain []byte, place string) []byte {
 	sealed, err := m.Options.Sealer.Seal(plain, []byte(m.identity.Lineage+" "+place))
 	if err != nil {
@@ -47,8 +48,8 @@ func (m *Member) sealRaft(msg *pb.Message) *pb.Message {
 	}
 	after := msg.GetLogTerm()
 	for i, e := range msg.GetEntries() {
-		// The commit index goes with it, as in raft: no node may have two changes of voters without knowing that
-		// the first is committed.
+		// The commit index is sealed with the entry, as in raft: no node may have two changes of voters without knowing
+		// that the first is committed.
 		one := &pb.Message{Entries: []*pb.Entry{e}, Commit: new(min(msg.GetCommit(), e.GetIndex()))}
 		sealed := m.seal(MustMarshal(one), entryPlace(e.GetIndex(), after))
 		msg.Entries[i] = &pb.Entry{Term: e.Term, Index: e.Index, Data: sealed}

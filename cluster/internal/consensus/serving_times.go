@@ -106,7 +106,7 @@ func (st *servingTimes) noteTogether(msg *protocol.Message) {
 func (m *Member) ServedSinceSplit(on, other string, group *config.Group, report protocol.GroupReport) (s ServingTime) {
 	st := &m.servingTimes
 	splitAt, known := st.lastTogether[other]
-	if !known { // they were split before this daemon started
+	if !known { // the two nodes were split before this daemon started
 		splitAt = st.splitAt
 	}
 	until := m.Awake

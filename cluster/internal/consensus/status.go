@@ -91,7 +91,7 @@ func (m *Member) FenceRaceStatus(node string) *api.FencingStatus {
 // waitReason is the reason why this node has no cluster.
 type waitReason struct {
 	text   string          // the newest reason
-	at     clock.Instant   // when it last applied
+	at     clock.Instant   // when that reason last applied
 	logged map[string]bool // reasons that were logged
 }
 

@@ -21,8 +21,8 @@ type learnedTiming struct {
 	index   uint64 // the entry that the node had applied
 }
 
-// LeaseTiming returns the timing by which this node takes its leases. A node whose log is behind has it from the other
-// nodes: it may have been offline during a change, or its store may have been rolled back.
+// LeaseTiming returns the timing by which this node takes its leases. A node whose log is behind learns the timing from
+// the other nodes. Such a node may have been offline during a change, or its store may have been rolled back.
 func (m *Member) LeaseTiming() config.Timing {
 	if m.hasLearnedTiming() {
 		return m.learned.Timing
@@ -38,8 +38,8 @@ func (m *Member) hasLearnedTiming() bool {
 	return logIsBehind && m.learned.lineage == m.identity.Lineage && !m.Active()
 }
 
-// HeartbeatTiming returns the timing of the newest heartbeat that this daemon has sent or answered. Before the first one
-// it returns a timing that covers whatever the previous daemon has promised.
+// HeartbeatTiming returns the timing of the newest heartbeat that this daemon has sent or answered. Before the first
+// heartbeat it returns a timing that covers whatever the previous daemon has promised.
 func (m *Member) HeartbeatTiming() config.Timing {
 	if m.heartbeatTiming != (config.Timing{}) {
 		return m.heartbeatTiming
@@ -60,7 +60,7 @@ func (m *Member) SetHeartbeatTiming(t config.Timing) {
 }
 
 // attachTiming adds the timing of the leases to a message. Of the messages that are exchanged at rest, only the
-// heartbeat needs it, and only in a cluster whose timing has ever changed.
+// heartbeat needs the timing, and only in a cluster whose timing has ever changed.
 func (m *Member) attachTiming(msg *protocol.Message) {
 	needsTiming := msg.Heartbeat != nil || msg.Hello != nil || msg.Raft != nil && !m.Log.HasLeader()
 	if needsTiming && m.Log.State.Retimed {
@@ -116,8 +116,8 @@ func (m *Member) Grace() time.Duration { return m.LeaseTiming().Grace(m.Slack())
 // LongestGrace returns the longest grace that any node may be using.
 func (m *Member) LongestGrace() time.Duration { return m.Config().Timing().Grace(m.Slack()) }
 
-// LongestDeadtime returns the longest deadtime that any node may be using. After it, a coordinator counts a node as
-// silent.
+// LongestDeadtime returns the longest deadtime that any node may be using. After that time, a coordinator counts a node
+// as silent.
 func (m *Member) LongestDeadtime() time.Duration { return m.Config().Deadtime }
 
 // Initdead returns the deadtime of a node that this daemon has never heard.

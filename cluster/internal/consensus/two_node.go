@@ -53,7 +53,7 @@ func (m *Member) continueWithoutPeer() {
 }
 
 // forkForEmptyPeer continues alone if the peer is up but has lost its store, and so its vote.
-// It reports whether that is the case. The peer reports its running groups when it joins.
+// It reports whether the peer has lost its store. The peer reports its running groups when it joins.
 func (m *Member) forkForEmptyPeer(peer string) bool {
 	last, recent := m.RecentHello(peer)
 	if !recent || !last.Hello.Empty || !m.SurelyElapsed(m.Started, m.Deadtime()) {
@@ -63,7 +63,7 @@ func (m *Member) forkForEmptyPeer(peer string) bool {
 		return false
 	}
 	if m.Log.Pristine() {
-		return true // it is about to get its first state
+		return true // the peer is about to get its first state
 	}
 	reason := fmt.Sprintf("%s has no stored state: this node continues alone and lets it rejoin", peer)
 	m.fork(peer, m.Now.Add(-m.LongestDeadtime()), reason, false)
@@ -100,7 +100,7 @@ func (m *Member) takeoverIsDue(peer string) bool {
 		return m.SurelyElapsed(since, m.Deadtime())
 	}
 	if last, recent := m.RecentHello(peer); recent && m.Log != nil && last.Hello.Empty {
-		// The peer has lost its store, so this one is the only copy. The exception is a
+		// The peer has lost its store, so this node's store is the only copy. The exception is a
 		// cluster that is being formed: the peer is about to get its first state.
 		return m.SurelyElapsed(m.Started, m.Deadtime()) && !m.Log.Pristine()
 	}
@@ -132,11 +132,12 @@ func (l *Log) MayBeAloneToo(self string) string {
 
 // fork makes this node the only voter of a new lineage, in one transaction, and reports
 // whether it did. It treats its whole log as committed, because the peer may have committed
-// any of it. The log must then have no voters but this node and the peer; a learner also
+// any entry. The log must then have no voters but this node and the peer; a learner also
 // needs a complete copy. The snapshot is one entry and one term beyond the log, so a peer
 // with the same log cannot mistake the fork for its own lineage.
 //
-// since is when the peer fell silent. off means that it was fenced, or that an operator confirmed that it is off.
+// since is when the peer fell silent. off means that the peer was fenced, or that an operator has confirmed the peer to
+// be off.
 func (m *Member) fork(peer string, since clock.Instant, reason string, off bool) bool {
 	l := m.Log
 	if !l.HasState() {
@@ -158,7 +159,7 @@ func (m *Member) fork(peer string, since clock.Instant, reason string, off bool)
 		return false
 	}
 	if s.PairIndex >= l.Applied && !off {
-		return false // only a commit after that change proves that the peer knows of it
+		return false // only a commit after the change to two voters proves that the peer knows of the change
 	}
 
 	// A node that has caught up since its boot has missed nothing, even if its probes still delay its join.
@@ -180,7 +181,7 @@ func (m *Member) fork(peer string, since clock.Instant, reason string, off bool)
 	s.AppendHistory(m.forkNotice(m.Self + " continued without " + peer + ": " + reason))
 	m.beginAlone(s, func() {
 		m.election.leader = peer
-		m.heard[peer] = since // its silence has lasted deadtime already
+		m.heard[peer] = since // the peer's silence has lasted deadtime already
 	})
 	return true
 }
@@ -198,15 +199,16 @@ func (l *Log) Alone() bool {
 	return l != nil && len(l.State.Voters) == 1 && len(l.State.Config.Voters()) == 2
 }
 
-// BootedAlone reports whether this node is the sole voter from an earlier boot. Another node may have continued
-// without it meanwhile (state.AwaitedAfterBoot). To hear that node proves nothing: it may still run its groups.
+// BootedAlone reports whether this node is the sole voter from an earlier boot. Another node may have continued without
+// this one meanwhile (state.AwaitedAfterBoot). Hearing the other node proves nothing, because that node may still run
+// its groups.
 func (m *Member) BootedAlone() bool {
 	rebooted := m.Log.State.Node(m.Self).Boot != m.Options.Boot && !m.election.fresh
 	return m.Log.SoleVoter() && rebooted && !m.election.sharedVote
 }
 
-// continuesWithout reports whether this node is the sole voter already, and has no reason to fence its peer. It has
-// one under boot_alone = "fence", if it has booted alone and the peer is still silent.
+// continuesWithout reports whether this node is the sole voter already, and has no reason to fence its peer. There is
+// such a reason under boot_alone = "fence", if this node has booted alone and the peer is still silent.
 func (m *Member) continuesWithout(peer string) bool {
 	if m.Log == nil || !m.Log.SoleVoter() {
 		return false
@@ -238,9 +240,8 @@ func (m *Member) isOneOfTwoVoters() bool {
 // HasForked reports whether this daemon has ever made itself the only voter.
 func (m *Member) HasForked() bool { return m.election.forked }
 
-// bootAlone returns the policy for booting without hearing the peer. An operator can change it
-// without quorum, in this node's file. A file that is merely old, or another cluster's, does not
-// count.
+// bootAlone returns the policy for booting without hearing the peer. An operator can change the policy without quorum,
+// in this node's file. A file that is merely old, or another cluster's, does not count.
 func (m *Member) bootAlone() config.BootAlone {
 	s := m.KnownState()
 	if s == nil {

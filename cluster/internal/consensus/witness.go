@@ -16,7 +16,8 @@ import (
 // heartbeats, and keeps a sealed copy of the log (sealRaft). It never leads, continues alone, fences or takes an
 // order.
 
-// IsWitness reports whether a name belongs to a witness. An unknown one is trusted no more than that.
+// IsWitness reports whether a name belongs to a witness. An unknown name counts as a witness, so that it gets no more
+// trust.
 func (m *Member) IsWitness(name string) bool {
 	if name == m.Self && m.Log.HasState() {
 		return m.Log.OfWitness()
@@ -39,15 +40,15 @@ func (m *Member) HasOtherNodeVoter(node string) bool {
 	})
 }
 
-// filterWitnessMessage returns the part of a witness's message that counts, or nil. It names what it copies, so a new
-// kind or field is dropped until somebody adds it.
+// filterWitnessMessage returns the part of a witness's message that counts, or nil. Only the listed kinds and fields
+// are copied, so new ones are dropped by default.
 func (m *Member) filterWitnessMessage(msg *protocol.Message) *protocol.Message {
 	ids := msg.Boot + msg.Start + msg.Lineage + msg.Parent
 	if ids != protocol.SanitizeWord(ids) {
-		return nil // they get into the log and the status
+		return nil // these ids get into the log and the status
 	}
 	if msg.ToBoot != "" && msg.ToBoot != m.Options.Boot {
-		return nil // it must not make this node take itself for a duplicate
+		return nil // a witness must not make this node take itself for a duplicate
 	}
 
 	// The Timing is left out: it would let a witness lengthen a node's lease.
@@ -72,7 +73,7 @@ func (m *Member) filterWitnessMessage(msg *protocol.Message) *protocol.Message {
 			out.Answer.NoMajority = clock.Instant{}
 		}
 	case msg.Hello != nil:
-		// Nothing that makes a node give up its log.
+		// The fields that can make a node give up its log are left out.
 		h := msg.Hello
 		out.Hello = &protocol.Hello{
 			Digest:     h.Digest,
@@ -97,8 +98,8 @@ func (m *Member) filterWitnessMessage(msg *protocol.Message) *protocol.Message {
 	return out
 }
 
-// ChangesRole returns a member that the next configuration turns into a witness or back, or "". Its store and
-// its key would not fit.
+// ChangesRole returns a member that the next configuration turns into a witness or back, or "". That member's store and
+// key would not fit the new role.
 func (m *Member) ChangesRole(next *config.Cluster) string {
 	for _, n := range next.Nodes {
 		if m.HasNode(n.Name) && m.IsWitness(n.Name) != n.Witness {
@@ -108,8 +109,8 @@ func (m *Member) ChangesRole(next *config.Cluster) string {
 	return ""
 }
 
-// needsWitness reports whether this node depends on a witness for a coordinator: it has none, and the other voters
-// that it hears are no majority. Otherwise nothing that a witness says may hold up a decision.
+// needsWitness reports whether this node depends on a witness for a coordinator: this node has no coordinator, and the
+// other voters that it hears are no majority. Otherwise nothing that a witness says may hold up a decision.
 func (m *Member) needsWitness() bool {
 	heardNode := func(voter string) bool { return m.Hears(voter) && !m.IsWitness(voter) }
 	return !m.hasRecentHeartbeat() && !m.IsMajority(heardNode)
@@ -118,9 +119,10 @@ func (m *Member) needsWitness() bool {
 // witnessTermInterval is the shortest time between two elections that a witness causes without being needed.
 const witnessTermInterval = time.Minute
 
-// acceptWitnessTerm reports whether a witness may raise this node's term now. That deposes the coordinator, so a stolen
-// witness could prevent every decision. It cannot be ignored for good: an honest one that has voted for a candidate
-// which then died follows no coordinator of an earlier term. A single election stops no group (leaseExtension).
+// acceptWitnessTerm reports whether a witness may raise this node's term now. A higher term deposes the coordinator, so
+// a stolen witness could prevent every decision. But the term cannot be ignored for good: an honest witness that has
+// voted for a candidate which then died follows no coordinator of an earlier term. A single election stops no group
+// (leaseExtension).
 func (e *election) acceptWitnessTerm() bool {
 	m := e.member
 	if m.needsWitness() {
