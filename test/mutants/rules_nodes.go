@@ -13,14 +13,14 @@ var nodesMutants = []mutant{
 		breaks: "I32",
 		seed:   23,
 		script: "attack-grant-while-it-runs", file: "internal/coordinator/presence.go",
-		old: "if node == c.Self || !c.SurelyElapsed(c.silentSince(node), c.consensus.LongestDeadtime()) {",
-		new: "if node == c.Self || !c.SurelyElapsed(c.silentSince(node), c.consensus.Keepalive()) {",
+		old: "if left := deadtime - ",
+		new: "if left := c.consensus.Keepalive() - ",
 	},
 	{
 		rule:   "... and no longer: an address is on another node a second after it",
 		script: "story-daemon-paused", file: "internal/coordinator/presence.go",
-		old: "if node == c.Self || !c.SurelyElapsed(c.silentSince(node), c.consensus.LongestDeadtime()) {",
-		new: "if node == c.Self || !c.SurelyElapsed(c.silentSince(node), 3*c.consensus.Deadtime()) {",
+		old: "if left := deadtime - ",
+		new: "if left := 3*c.consensus.Deadtime() - ",
 	},
 	{
 		rule:   "a leaving node stops everything before its goodbye",
