@@ -470,9 +470,9 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a witness passes its log on",
-		script: "story-witness-hands-over", file: "internal/consensus/messages.go",
-		old: "m.handleHandover(msg)",
-		new: "_ = msg",
+		script: "story-witness-hands-over", file: "internal/consensus/handover.go",
+		old: "if !l.HasState() || l.OfWitness() || l.IsLeader() {",
+		new: "if true {",
 	},
 	{
 		rule:   "after a heal a dependent starts again if its prerequisite is kept on the other side",
