@@ -45,7 +45,7 @@ func TestNewerFormatsAreNamed(t *testing.T) {
 
 // A node that is upgraded alone stores the older coordinator's snapshot, and does not start until that is gone.
 func TestOlderSnapshotSaysToMoveTheStore(t *testing.T) {
-	older, err := json.Marshal(&state.State{Format: 3})
+	older, err := json.Marshal(&state.State{Format: 4})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func TestOlderSnapshotSaysToMoveTheStore(t *testing.T) {
 
 // A newer Haven may add fields without a new format.
 func TestUnknownFieldsAreSkipped(t *testing.T) {
-	if _, err := state.Unmarshal([]byte(`{"format":4,"nodes":{},"groups":{},"later":[1]}`)); err != nil {
+	if _, err := state.Unmarshal([]byte(`{"format":5,"nodes":{},"groups":{},"later":[1]}`)); err != nil {
 		t.Errorf("a state: %v", err)
 	}
 	if r, err := state.UnmarshalEntry(1, []byte(`{"v":4,"later":[1],"rs":[{"k":"fence","p":{"later":1}}]}`)); err != nil || len(r.Records) != 1 {

@@ -279,7 +279,7 @@ var dataMutants = []mutant{
 		rule:   "restore: ... nor before the log knows of the restore",
 		breaks: "I26",
 		script: "story-database-restored-stopped", file: "internal/local/database.go",
-		old: " || slices.Contains(d.InSync, ln.Self) || !g.Wanted",
+		old: " || slices.Contains(d.InSync, ln.Self) || !g.Wanted()",
 		new: "",
 	},
 	{
@@ -364,7 +364,7 @@ var dataMutants = []mutant{
 		rule:   "a node also brings the record of a database that it has removed",
 		script: "story-database-removed-by-the-loser", file: "internal/local/database.go",
 		old: "if !record.IsDatabase() {",
-		new: "if user, _ := s.UserOf(record.StorageID); user == nil || user.Removed || !record.IsDatabase() {",
+		new: "if user, _ := s.UserOf(record.StorageID); user == nil || user.Removed() || !record.IsDatabase() {",
 	},
 	{
 		rule:   "an uncommitted entry does not make the record of a database the newer one",

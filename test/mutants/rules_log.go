@@ -211,7 +211,7 @@ var logMutants = []mutant{
 	{
 		rule:   "a node that has left the configuration is asked for nothing (11)",
 		script: "story-removed-after-a-previous-owner", file: "internal/state/removal.go",
-		old: "g.Ran = slices.DeleteFunc(g.Ran, gone)\n",
+		old: "g.MayRunOnNodes = slices.DeleteFunc(g.MayRunOnNodes, gone)\n",
 		new: "",
 	},
 	{

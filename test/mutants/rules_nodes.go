@@ -91,7 +91,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a new machine does not inherit a grant",
 		script: "attack-replaced-with-the-newest-data", file: "internal/state/replacement.go",
-		old: "\t\tg.Owner = \"\"\n\t\tg.Index = index\n",
+		old: "\t\tg.advanceOwnership(ownerForgotten)\n\t\tg.Index = index\n",
 		new: "",
 	},
 	{

@@ -528,8 +528,8 @@ var operationsMutants = []mutant{
 	{
 		rule:   "... and when it is started again",
 		script: "story-address-taken-during-a-pause", file: "internal/local/operate.go",
-		old: "g.HandedOver && lr.grant != g.Index",
-		new: "g.HandedOver",
+		old: "g.WasHandedOver() && lr.grant != g.Index",
+		new: "g.WasHandedOver()",
 	},
 	{
 		rule:   "nothing runs from before a reboot",

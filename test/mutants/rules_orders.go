@@ -35,13 +35,13 @@ var ordersMutants = []mutant{
 	{
 		rule:   "a start of the whole cluster leaves a group stopped that was stopped by name",
 		script: "story-cluster-stop", file: "internal/state/cluster_stop.go",
-		old: "if g.Suspended {",
-		new: "if true {",
+		old: "g.advanceTarget(clusterResumed)",
+		new: "g.advanceTarget(clusterResumed)\ng.advanceTarget(startOrdered)",
 	},
 	{
 		rule:   "a group that is added to a stopped cluster does not start",
 		script: "story-cluster-stop-and-orders", file: "internal/state/configuration.go",
-		old: "g = newGroup(def)\n\t\t\ts.want(g)",
+		old: "g = newGroup(def)\n\t\t\ts.followClusterStop(g)",
 		new: "g = newGroup(def)",
 	},
 	{
@@ -234,7 +234,7 @@ var ordersMutants = []mutant{
 	{
 		rule:   "... and after an address was added to a group that has just moved",
 		script: "story-address-taken-and-added", file: "internal/state/line_change.go",
-		old: "\tg.HandedOver = false\n",
+		old: "\tg.advanceOwnership(handoverOutdated)\n",
 		new: "",
 	},
 	{

@@ -245,7 +245,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "requires: a change is refused while a node of the group is silent (11)",
 		script: "attack-11-requires-lowered", file: "internal/state/settings.go",
-		old: "scope.Nodes = slices.Concat(scope.Nodes, s.Groups[name].Spec.Nodes, s.Groups[name].Ran)",
+		old: "scope.Nodes = slices.Concat(scope.Nodes, s.Groups[name].Spec.Nodes, s.Groups[name].MayRunOnNodes)",
 		new: "_ = name",
 	},
 	{
@@ -311,8 +311,8 @@ var ownerMutants = []mutant{
 		rule:   "a restart by order stops all of a changed group",
 		breaks: "I18",
 		script: "story-line-twice", file: "internal/coordinator/decide.go",
-		old: "g.Restart || g.Changed && !c.changesInPlace(g)",
-		new: "g.Restart && !g.Changed || g.Changed && !g.Restart && !c.changesInPlace(g)",
+		old: "g.Restart || g.LineChanged() && !c.changesInPlace(g)",
+		new: "g.Restart && !g.LineChanged() || g.LineChanged() && !g.Restart && !c.changesInPlace(g)",
 	},
 	{
 		rule:   "a takeover waits for all that the owner was granted (11)",

@@ -26,14 +26,14 @@ var pastMutants = []mutant{
 		rule:   "past: a removed group that has stopped is not probed",
 		breaks: "I40",
 		script: "story-past-while-a-node-is-away", file: "internal/local/sync.go",
-		old: "if g.Removed || !slices.Contains(g.Spec.Nodes, ln.Self) {",
+		old: "if g.Removed() || !slices.Contains(g.Spec.Nodes, ln.Self) {",
 		new: "if false {",
 	},
 	{
 		rule:   "past: a rebooted owner does not start its old resource list",
 		breaks: "I40",
 		script: "story-past-owner-is-away", file: "internal/state/newest_copy.go",
-		old: "(g.Changed || s.NewerCopyThan(g, node) != nil)",
+		old: "(g.LineChanged() || s.NewerCopyThan(g, node) != nil)",
 		new: "(s.NewerCopyThan(g, node) != nil)",
 	},
 	{

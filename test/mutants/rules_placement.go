@@ -323,7 +323,7 @@ var placementMutants = []mutant{
 	{
 		rule:   "a prerequisite that may be adopted stops no dependent",
 		script: "story-after-adoption", file: "internal/coordinator/ordering.go",
-		old: "case g.Adoption.Open && c.mayBeAdopted(g):",
+		old: "case g.Adoption.Possible() && c.mayBeAdopted(g):",
 		new: "case false:",
 	},
 	{

@@ -42,7 +42,7 @@ var selfFencingMutants = []mutant{
 	{
 		rule:   "self-fencing: a displaced node gets no other group",
 		script: "story-self-fencing-no-failback", file: "internal/coordinator/placer.go",
-		old: "if g.Displaced != node ||",
+		old: "if g.UnfencedOwner != node ||",
 		new: "if true ||",
 	},
 	{

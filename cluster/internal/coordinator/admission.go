@@ -110,7 +110,7 @@ func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 		r.Reason = node + " has rejoined after a partition"
 		r.Kept = join.KeptGroups()
 		r.Blocks = append(r.Blocks, blocksOf(node, p)...)
-		r.Contested = c.contestedGroups(node, p)
+		r.RanTwice = c.groupsThatRanTwice(node, p)
 	case ns.Joined && ns.Boot == p.boot && ns.Start != p.start:
 		r.Reason = node + ": havend was restarted"
 	}

@@ -24,7 +24,7 @@ func (c *Coordinator) stillReportsForeign(node string, p *peer) bool {
 
 // noteFound records the nodes on which another manager has started the group.
 func (c *Coordinator) noteFound(name string, g *state.Group) {
-	if !g.Adoption.Open {
+	if !g.Adoption.Possible() {
 		return
 	}
 	for _, n := range c.possibleHosts(name, g) {

@@ -125,7 +125,7 @@ func (c *Coordinator) runGroupRules(cached *CachedGroup) bool {
 // can alter it. timers is the number of pending timers from before the conclusion.
 func (c *Coordinator) SettledAt(g *state.Group, changed uint64, timers int) uint64 {
 	retrying := c.placer.retries[g.Spec.Name] != nil
-	if c.PendingTimers > timers || g.Removed || len(g.Blocks) > 0 || retrying {
+	if c.PendingTimers > timers || g.Removed() || len(g.Blocks) > 0 || retrying {
 		return 0
 	}
 	return changed
@@ -160,7 +160,7 @@ func (c *Coordinator) decideGroup(name string, g *state.Group) {
 
 	if g.Owner == "" {
 		switch {
-		case g.Removed && len(g.Blocks) == 0 && c.stoppedEverywhere(g):
+		case g.Removed() && len(g.Blocks) == 0 && c.stoppedEverywhere(g):
 			c.proposeOnce(&state.DeleteGroupRecord{
 				Group: name, Prev: g.Index,
 				Reason: name + " is no longer configured, and has stopped on all nodes",
@@ -202,7 +202,7 @@ func (c *Coordinator) decideOwned(name string, g *state.Group, p placement.Decis
 func (c *Coordinator) whyReleased(name string, g *state.Group, p placement.Decision) string {
 	_, regroupsAll := c.log.State.PendingScope().Stops(g)
 	switch {
-	case !g.Wanted || g.Halted != "":
+	case !g.Wanted() || g.Halted != "":
 		return fmt.Sprintf("stopping %s on %s", name, g.Owner)
 	case c.IsLeaving(g.Owner):
 		return fmt.Sprintf("%s is shutting down and stopping %s", g.Owner, name)
@@ -229,15 +229,15 @@ func (c *Coordinator) whyReleased(name string, g *state.Group, p placement.Decis
 
 // needsRestart reports whether a restart is ordered, or the group's new definition cannot be applied in place.
 func (c *Coordinator) needsRestart(g *state.Group) bool {
-	if g.Changed && c.log.State.GainsOldCopy(g) {
+	if g.LineChanged() && c.log.State.GainsOldCopy(g) {
 		return true
 	}
-	return g.Restart || g.Changed && !c.changesInPlace(g)
+	return g.Restart || g.LineChanged() && !c.changesInPlace(g)
 }
 
 // needsElection reports whether the owner of a database must not run its server as the primary without an election.
 func (c *Coordinator) needsElection(g *state.Group) bool {
-	return c.ownersReport(g).Database.NeedsElection() || !c.log.State.DatabaseOf(g).Primary.Is(g.Owner) && !g.Changed
+	return c.ownersReport(g).Database.NeedsElection() || !c.log.State.DatabaseOf(g).Primary.Is(g.Owner) && !g.LineChanged()
 }
 
 // decideStopped records which nodes have stopped a group that gets no new owner. Otherwise a
@@ -246,7 +246,7 @@ func (c *Coordinator) decideStopped(name string, g *state.Group) {
 	if c.pending(aboutGroup(name)) {
 		return
 	}
-	for _, n := range g.Ran {
+	for _, n := range g.MayRunOnNodes {
 		if ok, confirmed := c.knownStopped(name, g, n, config.RequiresFencing); ok && confirmed {
 			c.proposeOnce(&state.StoppedRecord{Group: name, Node: n, Prev: g.Index})
 		}

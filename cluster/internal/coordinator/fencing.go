@@ -283,7 +283,7 @@ func (f *fencer) stillNeeded(node string, job *state.FenceJob) bool {
 		return true
 	}
 	for name, g := range c.log.State.Groups {
-		if c.log.State.Frozen(g) || !g.Wanted {
+		if c.log.State.Frozen(g) || !g.Wanted() {
 			continue
 		}
 		if c.requiredProof(g) == config.RequiresFencing && slices.Contains(c.possibleHosts(name, g), node) {
@@ -376,7 +376,7 @@ func (c *Coordinator) resetsForStop(g *state.Group, node string, p *peer, f *api
 	if s.Node(node).FencedBoot == p.boot || g.Owner != "" && g.MayRunOn(node) {
 		return true
 	}
-	shouldRun := g.Wanted && !g.Removed && g.Halted == ""
+	shouldRun := g.Wanted() && g.Halted == ""
 	if !shouldRun || c.requiredProof(g) == config.RequiresFencing {
 		return false
 	}

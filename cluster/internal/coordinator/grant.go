@@ -60,7 +60,7 @@ func (c *Coordinator) prepareGrant(name string, g *state.Group, p placement.Deci
 	return &state.GrantRecord{
 		Group: name, Node: p.Node, Prev: g.Index, Adopted: adopted,
 		Uncontested: uncontested, HandedOver: uncontested && c.releasedRecently(name, g),
-		Displaced: selfFencing{c, g}.displacedOwner(), Reason: c.grantReason(g, p, adopted),
+		UnfencedOwner: selfFencing{c, g}.unfencedOwner(), Reason: c.grantReason(g, p, adopted),
 	}
 }
 
@@ -139,7 +139,7 @@ func (c *Coordinator) takeoverReason(node string) string {
 // previous owners that have not reported a stop, and any that report it.
 func (c *Coordinator) possibleHosts(name string, g *state.Group) []string {
 	nodes := slices.Clone(g.Spec.Nodes)
-	for _, n := range g.Ran {
+	for _, n := range g.MayRunOnNodes {
 		if !slices.Contains(nodes, n) {
 			nodes = append(nodes, n)
 		}

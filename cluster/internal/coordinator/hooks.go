@@ -18,13 +18,13 @@ func (c *Coordinator) nodeRunningHooks(g *state.Group) string {
 	return g.Last
 }
 
-// contestedGroups returns the groups with a start hook that a rejoining node has run while the log had given
+// groupsThatRanTwice returns the groups with a start hook that a rejoining node has run while the log had given
 // them to another.
 //
 // A hook may acquire something that no probe sees, such as a cloud address. If both sides of a partition have
 // run the group, the side that gives it up may have acquired that last, and its stop hook may release it. So
 // the owner runs its start hook again, after the other node's stop hook.
-func (c *Coordinator) contestedGroups(node string, p *peer) (names []string) {
+func (c *Coordinator) groupsThatRanTwice(node string, p *peer) (names []string) {
 	for _, g := range c.log.State.OrderedGroups() {
 		r, known := p.report[g.Spec.Name]
 		hasRun := r.OwnedAlone || r.State != api.GroupStopped && !r.Foreign
@@ -35,9 +35,9 @@ func (c *Coordinator) contestedGroups(node string, p *peer) (names []string) {
 	return names
 }
 
-// decideRegained has the owner of a contested group run start, once no other node is busy with the group.
+// decideRegained has the owner of a group that ran twice run the start hook, once no other node is busy with the group.
 func (c *Coordinator) decideRegained(name string, g *state.Group) {
-	if !g.Contested || c.ownersReport(g).State != api.GroupRunning {
+	if !g.RanTwice || c.ownersReport(g).State != api.GroupRunning {
 		return
 	}
 	for _, n := range c.possibleHosts(name, g) {

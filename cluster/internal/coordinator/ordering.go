@@ -81,7 +81,7 @@ func (c *Coordinator) ownersReport(g *state.Group) protocol.GroupReport {
 func (c *Coordinator) whyDown(g *state.Group) string {
 	s, name := c.log.State, g.Spec.Name
 	switch {
-	case g.Adoption.Open && c.mayBeAdopted(g):
+	case g.Adoption.Possible() && c.mayBeAdopted(g):
 		return ""
 	case g.Owner == "":
 		return name + " is not running"

@@ -119,7 +119,7 @@ func (c *Coordinator) whatIf(o *api.Order) *api.OrderResult {
 func (c *Coordinator) checkNames(v api.VerbRules, o *api.Order) *api.OrderResult {
 	n, configured := c.consensus.Config().Node(o.Node)
 	g := c.log.State.Groups[o.Group]
-	groupExists := g != nil && (!g.Removed || v.Removed)
+	groupExists := g != nil && (!g.Removed() || v.Removed)
 	switch {
 	case o.Node == "" && v.Scope == api.ScopeNode:
 		return state.Refuse(api.CodeUsage, "%s requires a node name", o.Verb)
@@ -201,7 +201,7 @@ func (c *Coordinator) checkUnblocked(o *api.Order) *api.OrderResult {
 }
 
 func (c *Coordinator) checkRestart(o *api.Order) *api.OrderResult {
-	if !c.log.State.Groups[o.Group].Wanted {
+	if !c.log.State.Groups[o.Group].Wanted() {
 		return state.Refuse(api.CodeUnsatisfied, "%s was stopped by an operator: run `haven resource start %s`", o.Group, o.Group)
 	}
 	return c.checkUnblocked(o)
@@ -278,7 +278,7 @@ func (c *Coordinator) checkMove(o *api.Order) *api.OrderResult {
 	g := c.log.State.Groups[o.Group]
 	// A move that loses data is refused while the group runs, so it must be able to start a stopped one.
 	discardsWrites := o.Force && c.dataLossOfMove(g, o.Node) != ""
-	if !g.Wanted && !discardsWrites {
+	if !g.Wanted() && !discardsWrites {
 		return state.Refuse(api.CodeUnsatisfied,
 			"%s was stopped by an operator: run `haven resource start %s` first", o.Group, o.Group)
 	}
@@ -314,8 +314,7 @@ func (c *Coordinator) checkMove(o *api.Order) *api.OrderResult {
 // afterMove returns a copy of a group as a move to the node would leave it, and its placement.
 func (c *Coordinator) afterMove(g *state.Group, node string, force bool) (*state.Group, placement.Decision) {
 	trial := *g
-	trial.Wanted = true
-	trial.Halted = ""
+	trial.Want()
 	trial.Moved = node
 	trial.ForcedMove = nil
 	if force {

@@ -140,7 +140,7 @@ func (c *Coordinator) preparationWaitsFor(p *state.PendingConfig) string {
 // The new groups do not know the old ones, so this is what keeps a regrouped resource from running twice. It also
 // keeps a stricter requires from becoming active while a former owner still runs the group.
 func (c *Coordinator) nodeStillStopping(scope state.Scope, g *state.Group) string {
-	for _, node := range g.Ran {
+	for _, node := range g.MayRunOnNodes {
 		if !c.log.State.Node(node).Joined {
 			continue
 		}
@@ -209,7 +209,7 @@ func (c *Coordinator) decideRegrouped(name string, g *state.Group, pending *stat
 	}
 	stops, _ := pending.Scope.Stops(g)
 	names := api.NamesOf(stops)
-	trimmed := g.TrimmedForLine && slices.Equal(g.Trimmed, names)
+	trimmed := g.Line == state.LineTrimming && slices.Equal(g.Trimmed, names)
 	if len(stops) == 0 || trimmed || c.presenceOf(g.Owner) != Present || c.stopDependentsFirst(g, p) {
 		return
 	}

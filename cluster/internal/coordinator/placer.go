@@ -119,7 +119,7 @@ func (pl *placer) whyUnfit(g *state.Group, node string) api.Reason {
 	if reason := c.whyDiskStuck(g, node); reason.Code != "" {
 		return reason
 	}
-	restarting := g.Restart || g.Changed || g.Interrupted != ""
+	restarting := g.Restart || g.LineChanged() || g.Interrupted != ""
 	if restarting && node == g.Last {
 		return api.Reason{}
 	}
@@ -156,7 +156,7 @@ func (pl *placer) whyMayBeReset(node string) api.Reason {
 	}
 	for _, g := range c.log.State.OrderedGroups() {
 		// This mirrors the node's own rule, limitForDisplaced.
-		if g.Displaced != node || !g.MayRunOn(node) || c.log.State.Frozen(g) {
+		if g.UnfencedOwner != node || !g.MayRunOn(node) || c.log.State.Frozen(g) {
 			continue
 		}
 		if c.peers.report(node, g.Spec.Name).State != api.GroupStopped {

@@ -102,7 +102,7 @@ func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decisi
 	}
 
 	ch := g.Change()
-	if !g.TrimmedForLine {
+	if g.Line != state.LineTrimming {
 		if ch.Disturbs() && c.stopDependentsFirst(g, p) {
 			return
 		}
@@ -133,7 +133,7 @@ func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decisi
 
 // hasTrimmed reports whether the owner is known to run nothing that the resource list in force does not keep.
 func (c *Coordinator) hasTrimmed(g *state.Group) bool {
-	if !g.TrimmedForLine || c.presenceOf(g.Owner) != Present {
+	if g.Line != state.LineTrimming || c.presenceOf(g.Owner) != Present {
 		return false
 	}
 	r := c.peers[g.Owner].report[g.Spec.Name]

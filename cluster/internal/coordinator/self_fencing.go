@@ -50,8 +50,8 @@ func (f selfFencing) silenceCounts(node string) bool {
 	return stopped && !confirmed
 }
 
-// displacedOwner returns the owner of a group that is being granted, unless it is known to have stopped.
-func (f selfFencing) displacedOwner() string {
+// unfencedOwner returns the owner of a group that is being granted, unless it is known to have stopped.
+func (f selfFencing) unfencedOwner() string {
 	g := f.g
 	if !f.skipsWatchdog(g.Owner) {
 		return ""
@@ -87,14 +87,14 @@ func (f selfFencing) isVacated(node string) bool {
 // decideVacated lets the owner start the addresses that its grant has held back.
 func (f selfFencing) decideVacated() {
 	g := f.g
-	if !g.AddressesHeld || g.Owner == "" {
+	if g.Ownership != state.Displacing {
 		return
 	}
 	f.c.PendingTimers++ // it waits for more than a report about this group
-	if f.isVacated(g.Displaced) {
+	if f.isVacated(g.UnfencedOwner) {
 		f.c.proposeOnce(&state.VacatedRecord{Group: g.Spec.Name, Prev: g.Index})
-	} else if f.c.needsFencing(g.Displaced, config.RequiresQuorum) {
-		f.c.fencer.markForFencing(g.Displaced, g.Spec.Name)
+	} else if f.c.needsFencing(g.UnfencedOwner, config.RequiresQuorum) {
+		f.c.fencer.markForFencing(g.UnfencedOwner, g.Spec.Name)
 	}
 }
 
@@ -122,8 +122,8 @@ func (f selfFencing) explain(out *api.GroupStatus) {
 	g := f.g
 	out.SelfFencing = f.skipsWatchdog(g.Owner)
 	out.WhyNotSelfFencing = f.c.peers.report(g.Owner, out.Name).SelfFencing.WhyNot
-	if g.AddressesHeld && g.Owner != "" && len(g.Spec.Addresses()) > 0 {
-		text := g.Displaced + " may still have the virtual IPs"
-		out.Why = append(out.Why, api.Reason{Node: g.Displaced, Code: placement.ReasonWaitingStop, Text: text})
+	if g.Ownership == state.Displacing && len(g.Spec.Addresses()) > 0 {
+		text := g.UnfencedOwner + " may still have the virtual IPs"
+		out.Why = append(out.Why, api.Reason{Node: g.UnfencedOwner, Code: placement.ReasonWaitingStop, Text: text})
 	}
 }

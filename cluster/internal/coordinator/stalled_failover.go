@@ -24,12 +24,12 @@ const stalledStartMargin = 2 * time.Second
 func (c *Coordinator) decideStalledFailover(name string, g *state.Group, p placement.Decision) bool {
 	report := c.ownersReport(g)
 	isFirstStart := report.State == api.GroupStarting && report.Since == 0
-	if !isFirstStart || len(g.Ran) < 2 || g.Moved != "" || g.HasData() {
+	if !isFirstStart || len(g.MayRunOnNodes) < 2 || g.Moved != "" || g.HasData() {
 		delete(c.placer.starting, name)
 		return false
 	}
 	since := c.placer.starting.Start(name, c.Now)
-	for _, node := range g.Ran {
+	for _, node := range g.MayRunOnNodes {
 		previous := c.peers.report(node, name)
 		isReady := p.On(node).Code == placement.ReasonReady && previous.State == api.GroupStopped && !previous.Soft
 		took := time.Duration(previous.StartTook) * time.Millisecond

@@ -64,7 +64,7 @@ func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 // unconfirmedHosts returns GroupStatus.MayRunOn. A silent former owner is not listed if the group's requires lets it
 // count as stopped, unless it is known to keep the group without quorum.
 func (c *Coordinator) unconfirmedHosts(g *state.Group) (nodes []string) {
-	for _, node := range g.Ran {
+	for _, node := range g.MayRunOnNodes {
 		if node == g.Owner || !c.isSilent(node) || c.isOut(node) {
 			continue
 		}
@@ -72,7 +72,7 @@ func (c *Coordinator) unconfirmedHosts(g *state.Group) (nodes []string) {
 			nodes = append(nodes, node)
 			continue
 		}
-		if g.Owner != "" || g.Wanted {
+		if g.Owner != "" || g.Wanted() {
 			continue // it has failed over, or the status shows what its start waits for
 		}
 		unclaimed := node == g.Last && g.MayKeepUnclaimed(c.log.State, node) // no other node has started it since

@@ -21,7 +21,7 @@ import (
 // no preparation. p is the group's placement. recovering means that the group has failed, or leaves its owner because
 // something has failed there: a failover waits for nothing.
 func (db Rules) Successor(g *state.Group, p placement.Decision, recovering bool) string {
-	mustStop := !g.Wanted || g.Interrupted != "" || len(g.Blocks) > 0
+	mustStop := !g.Wanted() || g.Interrupted != "" || len(g.Blocks) > 0
 	forced := g.IsForcedTo(p.Node)
 	holdsUpAnother := p.YieldsTo != "" // that group may be down until this one has left
 	switch {

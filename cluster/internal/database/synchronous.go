@@ -34,7 +34,7 @@ func (db Rules) inSyncNow(g *state.Group, node string) bool {
 func (db Rules) NextSynchronous(g *state.Group, ownerReceives func() bool) *state.SynchronousRecord {
 	res, ok := g.Spec.Database()
 	d, name := db.State.DatabaseOf(g), g.Spec.Name
-	if !ok || d.Primary.IsZero() || g.Removed {
+	if !ok || d.Primary.IsZero() || g.Removed() {
 		return nil
 	}
 	id := state.StorageOf(&g.Spec, res)

@@ -99,7 +99,7 @@ func (ln *Node) taskOf(lg *localGroup, g *state.Group, res config.Resource) (t r
 		return t, 0
 	}
 	d := ln.consensus.Log.State.DatabaseOf(g)
-	if logged, _ := g.Spec.Database(); g.Removed || !state.SameDatabase(logged, res) {
+	if logged, _ := g.Spec.Database(); g.Removed() || !state.SameDatabase(logged, res) {
 		return t, 0
 	}
 
@@ -110,7 +110,7 @@ func (ln *Node) taskOf(lg *localGroup, g *state.Group, res config.Resource) (t r
 	t.Forced = d.Forced
 	// A replica may see a restore before the log does. No failover has made it diverge while it is in sync, or while the
 	// group should have no primary.
-	t.KeepData = slices.Contains(d.Unverified, ln.Self) || slices.Contains(d.InSync, ln.Self) || !g.Wanted
+	t.KeepData = slices.Contains(d.Unverified, ln.Self) || slices.Contains(d.InSync, ln.Self) || !g.Wanted()
 	_, inMaintenance := ln.freezeState(lg)
 	// Once the other manager has stopped all that was found, the election needs this server's position.
 	foreignRunning := lg.foreign() && !lg.allStopped()

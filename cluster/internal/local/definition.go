@@ -32,7 +32,7 @@ func (lr *localResource) fullyStopped() bool {
 
 // trimDone reports whether all resources that the log has trimmed for a new definition are stopped.
 func (lg *localGroup) trimDone(g *state.Group, node string) bool {
-	if g.Owner != node || !g.TrimmedForLine || !state.SameResources(lg.def.Resources, g.Granted) {
+	if g.Owner != node || g.Line != state.LineTrimming || !state.SameResources(lg.def.Resources, g.Granted) {
 		return false
 	}
 	return !slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.trimmed && !lr.fullyStopped() })

@@ -62,7 +62,7 @@ func (d *displacement) update(ln *Node, lg *localGroup) {
 		if lg.ranAsOwner() {
 			d.on(displacementOwned, ln.Now)
 		}
-	case g.Displaced == ln.Self:
+	case g.UnfencedOwner == ln.Self:
 		d.on(displacementLearned, ln.Now)
 	}
 }

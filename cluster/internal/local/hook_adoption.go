@@ -13,7 +13,7 @@ import (
 // mayBeAdopted reports whether the group has been found running under another manager, or may still be found on a node
 // that has yet to join.
 func (ln *Node) mayBeAdopted(g *state.Group) bool {
-	if !g.Adoption.Open {
+	if !g.Adoption.Possible() {
 		return false
 	}
 	neverJoined := func(node string) bool { return !ln.consensus.Log.State.Node(node).EverJoined }

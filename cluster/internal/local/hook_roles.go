@@ -73,7 +73,7 @@ func (ln *Node) updateStoppedRole(lg *localGroup, g *state.Group) {
 		h.handingOver = fault == "" && !ln.leaseExpired
 	}
 
-	if g != nil && (g.Removed || !slices.Contains(g.Spec.Nodes, ln.Self)) {
+	if g != nil && (g.Removed() || !slices.Contains(g.Spec.Nodes, ln.Self)) {
 		h.skipTo(config.HookStop) // it has no role any more
 		return
 	}
@@ -106,7 +106,7 @@ func (ln *Node) queueStandbyOrFailed(h *hookQueue, g *state.Group, fault string,
 	}
 
 	// A node that has just given the group up does not get it back, except in a restart.
-	restarting := !ln.leaseExpired && (g.Restart || g.Changed)
+	restarting := !ln.leaseExpired && (g.Restart || g.LineChanged())
 	settled := h.lastQueued == config.HookStandby || gaveUp && !restarting
 	if !settled {
 		if h.idleSince.IsZero() {
@@ -133,7 +133,7 @@ func (ln *Node) mayGetSoon(g *state.Group) bool {
 	switch {
 	case !ln.hasJoined():
 		return true
-	case !g.Wanted, g.Halted != "":
+	case !g.Wanted(), g.Halted != "":
 		return false
 	case g.Banned(ln.Self), g.FailedOn(ln.Self) != nil, ln.consensus.Log.State.Nodes[ln.Self].Evacuated():
 		return false

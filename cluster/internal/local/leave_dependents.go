@@ -38,7 +38,7 @@ func (ln *Node) mayOverrunStop(g *state.Group) bool {
 	if !g.Spec.MayOverrun() || len(g.Blocks) > 0 || s.Frozen(g) {
 		return false
 	}
-	return slices.ContainsFunc(g.Ran, func(node string) bool { return node != g.Owner && !s.Node(node).Offline })
+	return slices.ContainsFunc(g.MayRunOnNodes, func(node string) bool { return node != g.Owner && !s.Node(node).Offline })
 }
 
 // isStopping reports whether this node, which is leaving, has yet to stop a group, and can.

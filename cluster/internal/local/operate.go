@@ -51,7 +51,7 @@ func (ln *Node) expectedRestarts(lg *localGroup) map[string]bool {
 	}
 	again := lg.def.Resources
 	if g := ln.consensus.Log.State.Groups[lg.name]; !ln.mayKeep(lg) || len(g.Trimmed) > 0 {
-		if !g.Restart && !g.Changed {
+		if !g.Restart && !g.LineChanged() {
 			return nil
 		}
 		again = g.Spec.Resources
@@ -393,7 +393,7 @@ func (ln *Node) start(lg *localGroup, members []int) {
 // startForbidden reports whether failures or an order forbid another start on this node.
 func (ln *Node) startForbidden(lg *localGroup) bool {
 	g := ln.loggedGroup(lg)
-	if g == nil || !g.Wanted || g.Halted != "" {
+	if g == nil || !g.Wanted() || g.Halted != "" {
 		return true
 	}
 	return g.FailedOn(ln.Self) != nil || !state.OwnerMayStart(g) || ln.pendingFailuresExclude(lg, g)
@@ -479,7 +479,7 @@ func (ln *Node) prepareStart(lg *localGroup, lr *localResource, op *protocol.Ope
 
 	g := ln.loggedGroup(lg)
 	// Only the first start under a grant is uncontested. Later, another machine may have the address.
-	op.Uncontested = g.HandedOver && lr.grant != g.Index
+	op.Uncontested = g.WasHandedOver() && lr.grant != g.Index
 	lr.grant = g.Index
 	lr.early = lr.def.SelfFencing && lr.def.Replicated && lg.predecessor.mayHoldStorage(g, ln.Now)
 	op.Grant = g.Index

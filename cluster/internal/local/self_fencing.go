@@ -45,7 +45,7 @@ func (lg *localGroup) runsAsGranted(g *state.Group, node string) bool {
 // that is a shared disk: it would fail that node's writes, whose clients would get the errors. A replica freezes them.
 func awaitsVacated(g *state.Group, lr *localResource) bool {
 	rejectsWrites := lr.def.SelfFencing && !lr.def.Replicated
-	return g.AddressesHeld && (lr.def.Address || rejectsWrites)
+	return g.AddressesHeld() && (lr.def.Address || rejectsWrites)
 }
 
 // predecessor is the node that the newest grant has displaced. It may keep hold of the storage until its reset.
@@ -56,14 +56,14 @@ type predecessor struct {
 func (p *predecessor) update(ln *Node, lg *localGroup) {
 	g := ln.loggedGroup(lg)
 	switch {
-	case g == nil || g.Displaced == "" || g.AddressesHeld:
+	case g == nil || g.UnfencedOwner == "" || g.AddressesHeld():
 		p.resetBy = clock.Instant{}
 	case p.resetBy.IsZero(): // its lease has ended by now, or it knows of the grant
-		p.resetBy = ln.Now.Add(ln.watchdog.stopTime() + ln.consensus.Log.State.Node(g.Displaced).Watchdog)
+		p.resetBy = ln.Now.Add(ln.watchdog.stopTime() + ln.consensus.Log.State.Node(g.UnfencedOwner).Watchdog)
 	}
 }
 
 // mayHoldStorage reports whether a refusal by the storage may be due to that node.
 func (p *predecessor) mayHoldStorage(g *state.Group, now clock.Instant) bool {
-	return g.AddressesHeld || now.Boot < p.resetBy.Boot
+	return g.AddressesHeld() || now.Boot < p.resetBy.Boot
 }

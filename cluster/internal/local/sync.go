@@ -59,7 +59,7 @@ func (ln *Node) addGroup(def config.Group) *localGroup {
 
 // syncGroup updates one group from the log. g is nil if the log no longer has it.
 func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
-	if g == nil || g.Removed || g.Owner != ln.Self {
+	if g == nil || g.Removed() || g.Owner != ln.Self {
 		// No permit will come, and the request must not keep the group from being released.
 		lg.on(groupStartWithdrawn)
 	}
@@ -80,7 +80,7 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 			def = g.Definition(ln.Self) // nothing of an earlier resource list outlasts a reboot
 		}
 		outcome := lg.updateDefinition(def, g.GrantedTo(ln.Self))
-		if g.Removed || !slices.Contains(g.Spec.Nodes, ln.Self) {
+		if g.Removed() || !slices.Contains(g.Spec.Nodes, ln.Self) {
 			lg.release()
 		} else if lg.released() {
 			lg.reclaim()
@@ -123,7 +123,7 @@ func (lg *localGroup) updateDefinition(def config.Group, granted bool) groupEven
 // configured get one more attempt to stop. Storage and databases are never given up: a renamed or changed group would
 // then start them a second time.
 func (lg *localGroup) applyCleanup(g *state.Group) {
-	configured := func(lr *localResource) bool { return !g.Removed && state.ContainsSame(g.Spec.Resources, lr.def) }
+	configured := func(lr *localResource) bool { return !g.Removed() && state.ContainsSame(g.Spec.Resources, lr.def) }
 	for _, lr := range lg.resources {
 		lr.lastAttempt = lr.lastAttempt && !configured(lr)
 	}

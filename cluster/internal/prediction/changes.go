@@ -90,7 +90,7 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 		return c.predictStart(g, p)
 	}
 	released := c.WouldRelease(g, p)
-	if released && (g.Restart || g.Changed) { // it is placed anew when it has stopped
+	if released && (g.Restart || g.LineChanged()) { // it is placed anew when it has stopped
 		stopped := *g
 		stopped.Last = from
 		stopped.Owner = ""
@@ -102,9 +102,9 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 	switch {
 	case c.IsOut(from) && c.State.Frozen(g):
 		return transition(api.TransitionStop, "", "%s will not fail over from %s while %s", name, from, c.State.FrozenBy(g))
-	case g.Removed:
+	case g.Removed():
 		return transition(api.TransitionStop, "", "%s will be stopped on %s and removed", name, from)
-	case released && to == "" && !g.Wanted && !g.Suspended: // the usual reason says "was stopped", which is untrue in a preview
+	case released && to == "" && g.Target == state.TargetStopped: // the usual reason says "was stopped", which is untrue in a preview
 		return transition(api.TransitionStop, "", "%s will stop on %s, as requested", name, from)
 	case released && to == "":
 		return transition(api.TransitionStop, "", "%s will stop on %s: %s", name, from, placement.Summary(p.Reasons))
@@ -112,7 +112,7 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 		reason := cmp.Or(p.MainReason(from), placement.Summary(p.Reasons))
 		wait := c.DescribeSwitchover(g, p)
 		return transition(api.TransitionMove, to, "%s will move from %s to %s: %s%s", name, from, to, reason, wait)
-	case released && !g.Changed:
+	case released && !g.LineChanged():
 		return transition(api.TransitionRestart, to, "%s will restart on %s", name, from)
 	case released:
 		return transition(api.TransitionRestart, to,
@@ -137,16 +137,16 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 // predictStart is predictGroup for a group without an owner.
 func (c prediction) predictStart(g *state.Group, p placement.Decision) api.Transition {
 	switch name := g.Spec.Name; {
-	case g.Removed && len(g.Blocks) > 0:
+	case g.Removed() && len(g.Blocks) > 0:
 		return transition(api.TransitionStop, "", "%s may still be active, and will be removed after `haven resource cleanup %[1]s`: %s",
 			name, g.DescribeBlock(g.Blocks[0]))
-	case g.Removed && slices.ContainsFunc(g.Ran, func(node string) bool { return !c.IsOut(node) }):
-		return transition(api.TransitionStop, "", "%s will be removed when its stop is confirmed on %s", name, strings.Join(g.Ran, " and "))
-	case g.Removed:
+	case g.Removed() && slices.ContainsFunc(g.MayRunOnNodes, func(node string) bool { return !c.IsOut(node) }):
+		return transition(api.TransitionStop, "", "%s will be removed when its stop is confirmed on %s", name, strings.Join(g.MayRunOnNodes, " and "))
+	case g.Removed():
 		return transition(api.TransitionRemove, "", "%s will be removed; it is not running", name)
 	case len(g.Blocks) > 0:
 		return transition(api.TransitionNowhere, "", "%s cannot start: %s", name, g.DescribeBlock(g.Blocks[0]))
-	case p.Node != "" && g.Adoption.Open: // a dry run probes nothing
+	case p.Node != "" && g.Adoption.Possible(): // a dry run probes nothing
 		return transition(api.TransitionStart, p.Node,
 			"%s will start on %s, or be adopted where it is already running", name, p.Node)
 	case p.Node != "":

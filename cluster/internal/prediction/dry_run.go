@@ -59,11 +59,11 @@ func (p Predictor) DryRun(c coordinator.Rules, orders []api.Order) *api.OrderRes
 func concerns(o *api.Order, g *state.Group) bool {
 	switch {
 	case o.Group != "":
-		return g.Wanted && o.Group == g.Spec.Name
+		return g.Wanted() && o.Group == g.Spec.Name
 	case o.Verb == api.OrderOnline:
-		return g.Wanted && slices.Contains(g.Preferred(), o.Node)
+		return g.Wanted() && slices.Contains(g.Preferred(), o.Node)
 	case g.Owner == "":
-		return g.Wanted && o.Verb.PowersOff()
+		return g.Wanted() && o.Verb.PowersOff()
 	}
 	return g.Owner == o.Node
 }

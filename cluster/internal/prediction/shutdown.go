@@ -32,7 +32,7 @@ func (f Forecast) NeededNodes(g *state.Group) (needed map[string]string) {
 	if !c.State.Frozen(g) {
 		host = cmp.Or(c.Place(g).Node, g.Owner)
 	}
-	if host == "" || !g.Wanted || g.Removed {
+	if host == "" || !g.Wanted() {
 		return nil
 	}
 

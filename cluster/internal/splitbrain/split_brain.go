@@ -48,7 +48,7 @@ func isKept(kept []state.KeptGroup, group string) bool {
 func (j Join) keptCopy(g *state.Group, kept []state.KeptGroup) (winner string, diverged api.DivergedCopy) {
 	joinerTime, ownerTime := j.compareServingTimes(g)
 	ours := cmp.Or(g.Owner, j.Member.Self)
-	idle := g.Owner == "" || !g.Wanted
+	idle := g.Owner == "" || !g.Wanted()
 	switch {
 	case joinerTime == 0 || ownerTime == 0:
 		return "", diverged
@@ -65,7 +65,7 @@ func (j Join) NewestCopies(kept []state.KeptGroup) (records []*state.NewestCopyR
 		name := g.Spec.Name
 		joinerTime, ownerTime := j.compareServingTimes(g)
 		moves := isKept(kept, name)
-		idle := !moves && (g.Owner == "" || !g.Wanted)
+		idle := !moves && (g.Owner == "" || !g.Wanted())
 		if idle && joinerTime > 0 && ownerTime == 0 {
 			records = append(records, j.soleWriter(g)...)
 		}
@@ -148,7 +148,7 @@ func isStray(g *state.Group, node string, r *protocol.GroupReport) bool {
 
 // mayKeep reports whether the log allows a group to pass to a joining node.
 func (j Join) mayKeep(g *state.Group) bool {
-	if g.Owner == j.Node || !g.Wanted || g.Removed {
+	if g.Owner == j.Node || !g.Wanted() {
 		return false
 	}
 	return !j.Deciding(g.Spec.Name) && !j.Member.Log.State.Node(j.Node).Evacuated() && !g.Banned(j.Node)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"haven/cluster/api"
+	"haven/cluster/internal/lifecycle"
 )
 
 // A group that has never had an owner may already be running, because another cluster manager has started it. If all
@@ -12,11 +13,49 @@ import (
 // Until the log has decided that, a node treats what it finds as unmanaged. No lease, address lifetime or watchdog
 // would stop it there. So the silence of such a node proves nothing, as in maintenance.
 
-// Adoption is the state of a group that may still be adopted.
+// AdoptionPhase says which nodes may still adopt a group.
+type AdoptionPhase string
+
+const (
+	// AdoptionOpen means that the group has never had an owner. A node that finds resources of the group running leaves
+	// them unmanaged.
+	AdoptionOpen AdoptionPhase = ""
+	// AdoptionRestricted means that only one node may still adopt the group. The other nodes stop what they have found.
+	AdoptionRestricted AdoptionPhase = "restricted"
+	// AdoptionClosed means that the normal rules apply: every node but the owner stops what it finds running.
+	AdoptionClosed AdoptionPhase = "closed"
+)
+
+type adoptionEvent int
+
+const (
+	// ownerChosen means that the group has got an owner, which either adopts the running resources or starts them.
+	ownerChosen adoptionEvent = iota
+	// refusedOnOthers means that the coordinator has refused the adoption on all nodes but one.
+	refusedOnOthers
+	// refusedEverywhere means that the coordinator has refused the adoption, so the group is stopped before its first start.
+	refusedEverywhere
+	// managedResourcesGained means that a rename, a merge or a split has made the group from one whose adoption is closed.
+	managedResourcesGained
+)
+
+var adoptable = []AdoptionPhase{AdoptionOpen, AdoptionRestricted}
+
+// adoptionTransitions says how the cluster takes charge of a new group, which another cluster manager or an operator may
+// have started. A group that runs completely on exactly one node is granted to that node without a restart. A closed
+// adoption never opens again.
+var adoptionTransitions = lifecycle.Table[AdoptionPhase, adoptionEvent]{
+	{From: adoptable, On: ownerChosen, To: AdoptionClosed},
+	{From: adoptable, On: refusedOnOthers, To: AdoptionRestricted},
+	{From: adoptable, On: refusedEverywhere, To: AdoptionClosed},
+	{From: []AdoptionPhase{AdoptionOpen}, On: managedResourcesGained, To: AdoptionClosed},
+}
+
+// Adoption is the state of a group's adoption.
 type Adoption struct {
-	Open  bool     `json:"open,omitempty"`  // it has never had an owner, and its adoption was not refused
-	Found []string `json:"found,omitempty"` // the nodes that have found a part of it running, and leave it unmanaged
-	Only  string   `json:"only,omitempty"`  // if set, the other nodes stop their parts
+	Phase AdoptionPhase `json:"phase,omitempty"`
+	Found []string      `json:"found,omitempty"` // the nodes that have found resources running, and leave them unmanaged
+	Only  string        `json:"only,omitempty"`  // in AdoptionRestricted, the node that may still adopt the group
 }
 
 // FoundRunningRecord says that Node has found a part of Group running, and leaves it unmanaged.
@@ -46,13 +85,17 @@ type RefuseAdoptionRecord struct {
 
 func (r *RefuseAdoptionRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	g := s.Groups[r.Group]
-	if g == nil || !g.Adoption.Open {
+	if g == nil || !g.Adoption.Possible() {
 		return api.Notice{}, false
 	}
 	for _, node := range r.MayHaveDiverged {
 		s.markMayHaveDiverged(g, node)
 	}
-	s.closeAdoption(at.index, g, r.Node)
+	event := refusedEverywhere
+	if r.Node != "" {
+		event = refusedOnOthers
+	}
+	s.advanceAdoption(at.index, g, event, r.Node)
 
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeUnadopted, Group: r.Group, Node: r.Node, Text: r.Reason}
 	if !s.HasNewDatabase(g) {
@@ -61,8 +104,13 @@ func (r *RefuseAdoptionRecord) apply(s *State, at entryInfo) (api.Notice, bool) 
 	return n, true
 }
 
+// Possible reports whether some node may still adopt the group.
+func (a *Adoption) Possible() bool { return a.Phase != AdoptionClosed }
+
 // OpenTo reports whether the node may still adopt the group, and so must not stop what it finds running.
-func (a *Adoption) OpenTo(node string) bool { return a.Open && (a.Only == "" || a.Only == node) }
+func (a *Adoption) OpenTo(node string) bool {
+	return a.Phase == AdoptionOpen || a.Phase == AdoptionRestricted && a.Only == node
+}
 
 // FoundOn reports whether the node has found a part of the group running.
 func (a *Adoption) FoundOn(node string) bool { return slices.Contains(a.Found, node) }
@@ -72,11 +120,12 @@ func (a *Adoption) forget(node string) {
 	a.Found = slices.DeleteFunc(a.Found, func(n string) bool { return n == node })
 }
 
-// closeAdoption puts the group under the normal rules on all nodes except only, which may be "". The silence of a
-// node that has left the group unmanaged counts again once that node has applied this entry.
-func (s *State) closeAdoption(index uint64, g *Group, only string) {
+// advanceAdoption is the only writer of the adoption's phase. Each event puts the group under the normal rules on all
+// nodes except only, which is empty unless the event is refusedOnOthers. The silence of a node that has left the group
+// unmanaged counts again once that node has applied the entry index.
+func (s *State) advanceAdoption(index uint64, g *Group, event adoptionEvent, only string) {
 	was := g.Adoption
-	g.Adoption = Adoption{Open: only != "", Only: only}
+	g.Adoption = Adoption{Phase: adoptionTransitions.Next(was.Phase, event), Only: only}
 	for _, node := range was.Found {
 		if node == only {
 			g.Adoption.Found = []string{node}

@@ -34,10 +34,11 @@ func (s *State) RejectForClusterStop(o *api.Order) *api.OrderResult {
 	return nil
 }
 
-// want lets a group run: now, or when the stop of the whole cluster ends.
-func (s *State) want(g *Group) {
-	g.Wanted = s.Stop == nil
-	g.Suspended = s.Stop != nil
+// followClusterStop suspends a wanted group if the whole cluster is stopped.
+func (s *State) followClusterStop(g *Group) {
+	if s.Stop != nil {
+		g.advanceTarget(clusterSuspended)
+	}
 }
 
 func (s *State) stopCluster(o *appliedOrder) {
@@ -48,9 +49,7 @@ func (s *State) stopCluster(o *appliedOrder) {
 		}
 	}
 	for _, g := range s.Groups {
-		if g.Wanted {
-			s.want(g)
-		}
+		g.advanceTarget(clusterSuspended)
 	}
 	o.notice.Text = "stop the whole cluster"
 }
@@ -64,9 +63,7 @@ func (s *State) startCluster(o *appliedOrder) {
 func (s *State) resumeGroups() {
 	s.Stop = nil
 	for _, g := range s.Groups {
-		if g.Suspended {
-			s.want(g)
-		}
+		g.advanceTarget(clusterResumed)
 	}
 }
 

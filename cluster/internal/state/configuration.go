@@ -109,7 +109,7 @@ func (s *State) cancelPending(index uint64, next *config.Cluster) {
 	}
 	for name := range s.Pending.Scope.Groups {
 		if g := s.Groups[name]; g != nil {
-			g.TrimmedForLine = false // an ordinary change of its line starts what was stopped
+			g.advanceLine(trimOutdated) // an ordinary change of its line starts what was stopped
 		}
 	}
 	s.Pending = nil
@@ -152,8 +152,7 @@ func (s *State) activate(index uint64) {
 func (s *State) stopNewGroups(before *config.Cluster) {
 	for name, g := range s.Groups {
 		if _, existed := before.Group(name); !existed {
-			g.Wanted = false
-			g.Suspended = false
+			g.advanceTarget(stopOrdered)
 		}
 	}
 }
@@ -178,22 +177,20 @@ func (s *State) configure(index uint64, c *config.Cluster, digest string) {
 
 	for _, g := range s.Groups {
 		if _, ok := s.Configured(g.Spec.Name); !ok {
-			g.Removed = true
-			g.Wanted = false
-			g.Suspended = false
+			g.advanceTarget(definitionRemoved)
 		}
 	}
 	for _, def := range c.Groups {
 		g := s.Groups[def.Name]
 		if g == nil {
 			g = newGroup(def)
-			s.want(g)
+			s.followClusterStop(g)
 			s.Groups[def.Name] = g
 			continue
 		}
-		if g.Removed {
-			g.Removed = false
-			s.want(g)
+		if g.Removed() {
+			g.advanceTarget(definitionRestored)
+			s.followClusterStop(g)
 		}
 		before := g.Spec.Resources
 		g.redefine(index, def)
@@ -208,12 +205,13 @@ func (g *Group) redefine(index uint64, def config.Group) {
 	if !SameResources(g.Spec.Resources, def.Resources) {
 		g.keepOldResources(def.Resources)
 		g.FencedNode = ""
-		if g.Owner != "" {
-			// Reverting a change before it took effect restarts nothing.
-			g.Changed = len(g.Trimmed) > 0 || !SameResources(g.Granted, def.Resources)
-			g.TrimmedForLine = false
-		} else {
+		switch {
+		case g.Owner == "":
 			g.Index = index // invalidates the reports about the old resources
+		case len(g.Trimmed) > 0 || !SameResources(g.Granted, def.Resources):
+			g.advanceLine(lineEdited)
+		default:
+			g.advanceLine(lineReverted) // the change has not taken effect, so nothing restarts
 		}
 	}
 	if g.Owner != "" && !slices.Equal(g.Spec.After, def.After) {

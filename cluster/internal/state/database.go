@@ -82,7 +82,7 @@ func laterVersion(a, b Version) Version {
 // DatabaseOf returns the record of the group's database. It is a blank one, which is not part of the state, if the group
 // has no database or is no longer configured.
 func (s *State) DatabaseOf(g *Group) *Database {
-	if id, ok := g.DatabaseID(); ok && !g.Removed {
+	if id, ok := g.DatabaseID(); ok && !g.Removed() {
 		if st := FindStorage(s.Storage, id); st != nil {
 			return &st.Database
 		}
@@ -102,7 +102,7 @@ func (g *Group) DatabaseID() (StorageID, bool) {
 // groupWithDatabase returns the configured group that has a database, or nil.
 func (s *State) groupWithDatabase(id StorageID) *Group {
 	for _, g := range s.OrderedGroups() {
-		if own, ok := g.DatabaseID(); ok && !g.Removed && own.Is(id) {
+		if own, ok := g.DatabaseID(); ok && !g.Removed() && own.Is(id) {
 			return g
 		}
 	}
@@ -289,7 +289,7 @@ func (s *State) mergeDatabases(index uint64, r *JoinRecord) {
 		}
 
 		kept := g.Owner == r.Node && g.Index == index
-		noOtherPrimary := g.Owner == "" || !g.Wanted || former.Primary.Is(g.Owner)
+		noOtherPrimary := g.Owner == "" || !g.Wanted() || former.Primary.Is(g.Owner)
 		mergeDatabase(d, index, r.Node, former, kept || former.Version.After(d.Version) && noOtherPrimary)
 	}
 }

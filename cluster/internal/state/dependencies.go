@@ -49,7 +49,7 @@ func (s *State) Dependents(g *Group) []*Group { return s.index().dependents[g.Sp
 // StoppedWith returns a direct or indirect prerequisite of g that an operator has stopped, or "".
 func (s *State) StoppedWith(g *Group) string {
 	for _, prerequisite := range config.Reachable(s.Prerequisites, g) {
-		if !prerequisite.Wanted && !prerequisite.Removed && !prerequisite.Suspended {
+		if prerequisite.Target == TargetStopped {
 			return prerequisite.Spec.Name
 		}
 	}

@@ -48,7 +48,7 @@ func Itemize(t *api.Transition, old, g *Group) {
 	var ch LineChange
 	if old != nil && old.Owner != "" {
 		ch.Stops = old.Definition(old.Owner).Resources
-		if !g.Changed {
+		if !g.LineChanged() {
 			ch.Stops = g.Spec.Resources // the same ones, with their new timeouts
 		}
 	}

@@ -97,7 +97,7 @@ func (s *State) recoverGroup(g *Group, r Recovery) {
 			return // it has kept running there
 		}
 		g.Last = g.Owner
-		g.Owner = ""
+		g.advanceOwnership(ownerForgotten)
 		g.Index = r.Index
 	}
 
@@ -125,7 +125,7 @@ func (s *State) AssumeStale(node, peer string) {
 		case "":
 		case node:
 			g.Last = node
-			g.Owner = ""
+			g.advanceOwnership(ownerForgotten)
 		default:
 			g.Unproven = true
 		}

@@ -10,16 +10,16 @@ import (
 
 // GrantRecord makes Node the owner of Group.
 type GrantRecord struct {
-	Group       string     `json:"g,omitempty"`
-	Node        string     `json:"n,omitempty"`
-	Prev        uint64     `json:"p,omitempty"`  // the Index of the group
-	Uncontested bool       `json:"u,omitempty"`  // all other nodes are known to have stopped the group
-	HandedOver  bool       `json:"h,omitempty"`  // see Group.HandedOver
-	Displaced   string     `json:"d,omitempty"`  // see Group.Displaced
-	Adopted     bool       `json:"ad,omitempty"` // the group already runs on Node
-	Forced      bool       `json:"f,omitempty"`  // the order in the same entry gives up the writes that Node lacks
-	Promotion   *Promotion `json:"db,omitempty"` // nil unless the group has a database
-	Reason      string     `json:"y,omitempty"`
+	Group         string     `json:"g,omitempty"`
+	Node          string     `json:"n,omitempty"`
+	Prev          uint64     `json:"p,omitempty"`  // the Index of the group
+	Uncontested   bool       `json:"u,omitempty"`  // all other nodes are known to have stopped the group
+	HandedOver    bool       `json:"h,omitempty"`  // see the phase HandedOver
+	UnfencedOwner string     `json:"d,omitempty"`  // see Group.UnfencedOwner
+	Adopted       bool       `json:"ad,omitempty"` // the group already runs on Node
+	Forced        bool       `json:"f,omitempty"`  // the order in the same entry gives up the writes that Node lacks
+	Promotion     *Promotion `json:"db,omitempty"` // nil unless the group has a database
+	Reason        string     `json:"y,omitempty"`
 }
 
 func (r *GrantRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
@@ -41,12 +41,9 @@ func (r *GrantRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if r.Adopted && g.Spec.Hooks.Any() {
 		g.Inherited = slices.Clone(g.Spec.Nodes)
 	}
-	s.closeAdoption(at.index, g, "")
+	s.advanceAdoption(at.index, g, ownerChosen, "")
 	s.promote(at, g, r)
-	g.grant(at.index, r.Node, r.Uncontested)
-	g.HandedOver = r.HandedOver
-	g.Displaced = r.Displaced
-	g.AddressesHeld = r.Displaced != ""
+	g.grant(at.index, r)
 	if !r.Adopted {
 		g.Started = at.index
 	}
@@ -110,7 +107,7 @@ func (r *DeleteGroupRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	if g == nil || g.Index != r.Prev {
 		return api.Notice{}, false
 	}
-	if !g.Removed || g.Owner != "" {
+	if !g.Removed() || g.Owner != "" {
 		return api.Notice{}, false
 	}
 	delete(s.Groups, r.Group)
@@ -128,10 +125,10 @@ type RegainedRecord struct {
 
 func (r *RegainedRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	g := s.Groups[r.Group]
-	if g == nil || !g.Contested {
+	if g == nil || !g.RanTwice {
 		return api.Notice{}, false
 	}
-	g.Contested = false
+	g.RanTwice = false
 	g.Regained = at.index
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeRegained, Group: r.Group, Node: r.Node, Text: r.Reason}
 	return n, true

@@ -16,55 +16,49 @@ type Group struct {
 	// heal, or a step towards a new resource list. It is the id of the grant.
 	Index uint64 `json:"index"`
 	// Started is the newest grant that has told a node to start the group.
-	Started uint64 `json:"started,omitempty"`
-	Owner   string `json:"owner,omitempty"`
-	Last    string `json:"last,omitempty"` // the previous owner, which placement prefers
+	Started   uint64         `json:"started,omitempty"`
+	Ownership OwnershipPhase `json:"ownership,omitempty"`
+	Owner     string         `json:"owner,omitempty"` // empty in the phases without an owner
+	Last      string         `json:"last,omitempty"`  // the previous owner, which placement prefers
 	// Destination is the target of a move that was cleared while the group had no owner, or the node to which it returns
 	// from a stalled failover, or goes from an owner that is reset. Placement prefers it to Last, until the next grant.
 	Destination string `json:"destination,omitempty"`
-	// Ran lists the nodes that may still run the group: the owner, and previous owners that
+	// MayRunOnNodes lists the nodes that may still run the group: the owner, and previous owners that
 	// have not reported a stop.
-	Ran []string `json:"ran,omitempty"`
-	// HandedOver means that the previous owner stopped the group just before this grant, so no
-	// other machine can have its addresses.
-	HandedOver bool `json:"handed_over,omitempty"`
-	// Unproven means that the owner got the group without proof that it is stopped elsewhere.
-	// The owner keeps running resources, but the coordinator confirms no start until that is proven.
+	MayRunOnNodes []string `json:"may_run_on,omitempty"`
+	// Unproven means that proof is missing that the group is stopped on the other nodes, which can happen in every phase
+	// of Ownership. The owner keeps running resources, but the coordinator confirms no start without that proof.
 	Unproven bool `json:"unproven,omitempty"`
-	// Contested means that a heal has found the group on two nodes, and the owner has yet to run its start hook
-	// again. Regained is the entry of the newest RegainedRecord, which tells it to.
-	Contested bool   `json:"contested,omitempty"`
-	Regained  uint64 `json:"regained,omitempty"`
+	// RanTwice means that a heal has found the group on two nodes, and the owner has yet to run its start hook
+	// again. Regained is the entry of the newest RegainedRecord, which tells the owner to do so.
+	RanTwice bool   `json:"ran_twice,omitempty"`
+	Regained uint64 `json:"regained,omitempty"`
 	// SelfFencing is the Revision for which the owner has found that the group fences itself; see FencesItself.
 	SelfFencing Revision `json:"self_fencing,omitzero"`
-	// Displaced is the node that has lost the group by the newest grant, without proof that it has stopped. While
-	// AddressesHeld it may still have the addresses, so the owner starts none.
-	Displaced     string `json:"displaced,omitempty"`
-	AddressesHeld bool   `json:"addresses_held,omitempty"`
-	// Adoption is zero from the first grant on.
+	// UnfencedOwner is the node that the newest grant has displaced, without proof that the node has stopped the group.
+	// The name outlasts the phase Displacing, because that node's watchdog may still have to reset it.
+	UnfencedOwner string `json:"unfenced_owner,omitempty"`
+	// Adoption is closed from the first grant on.
 	Adoption Adoption `json:"adoption,omitzero"`
 	// Inherited lists the nodes of an adopted group with hooks that have not rebooted since the adoption. The other
 	// cluster manager has already run the scripts for their first role.
 	Inherited []string `json:"inherited,omitempty"`
 
-	Wanted  bool   `json:"wanted"`            // false after OrderStop, while it is Suspended, and once it is Removed
-	Halted  string `json:"halted,omitempty"`  // the failure that stopped it (on_failure = "stop")
-	Restart bool   `json:"restart,omitempty"` // all of it is to be stopped and started again
-	Changed bool   `json:"changed,omitempty"` // its resource list has changed since the grant
-	// Suspended means that it would be Wanted, but the whole cluster is stopped.
-	Suspended bool `json:"suspended,omitempty"`
+	Target  TargetPhase `json:"target,omitempty"`
+	Halted  string      `json:"halted,omitempty"`  // the failure that stopped the group (on_failure = "stop")
+	Restart bool        `json:"restart,omitempty"` // all resources are to be stopped and started again
 	// Interrupted says which prerequisite has stopped since the grant, or is about to. The group must stop too.
 	Interrupted string `json:"interrupted,omitempty"`
 	// Granted lists the resources as of the grant. The owner runs these until the release.
 	Granted []config.Resource `json:"granted,omitempty"`
-	Removed bool              `json:"removed,omitempty"` // no longer configured; deleted once stopped
 	// GrantedAsDefined stands for Granted in a snapshot; see forSnapshot.
 	GrantedAsDefined bool `json:"granted_as_defined,omitempty"`
 
+	// Line says how far the owner has come with a change of the resource list.
+	Line LinePhase `json:"line,omitempty"`
 	// Trimmed names the resources of Granted that the owner has to stop for a new resource list (TrimRecord).
-	// TrimmedForLine means that the resource list has not changed again since.
-	Trimmed        []string `json:"trimmed,omitempty"`
-	TrimmedForLine bool     `json:"trimmed_for_line,omitempty"`
+	// The list is empty in the phase LineAsGranted.
+	Trimmed []string `json:"trimmed,omitempty"`
 	// Added names the addresses that were granted to the owner while the group was running.
 	Added []string `json:"added,omitempty"`
 
@@ -99,20 +93,21 @@ type Group struct {
 
 // newGroup returns the state of a group that has just been configured.
 func newGroup(def config.Group) *Group {
-	return &Group{Wanted: true, Spec: def, Adoption: Adoption{Open: true}}
+	return &Group{Spec: def}
 }
 
-// grant makes a node the owner. uncontested means that every other node is known to have
-// stopped the group.
-func (g *Group) grant(index uint64, node string, uncontested bool) {
-	if before := cmp.Or(g.Owner, g.Last); uncontested && before != "" && before != g.FencedNode {
+// grant makes the node of the record the owner.
+func (g *Group) grant(index uint64, r *GrantRecord) {
+	if before := cmp.Or(g.Owner, g.Last); r.Uncontested && before != "" && before != g.FencedNode {
 		g.FencedNode = "" // the group has stopped cleanly since
 	}
-	g.grantLine(index, node, uncontested)
+	g.setOwner(r.Node, r.eventFor(g))
+	g.UnfencedOwner = r.UnfencedOwner
+	g.grantLine(index, r.Uncontested)
 	g.Interrupted = ""
 	g.Destination = ""
-	g.Contested = false
-	if g.Moved != node {
+	g.RanTwice = false
+	if g.Moved != r.Node {
 		g.Moved = "" // the target could not keep the group; leave no hidden constraint
 	}
 }
@@ -123,28 +118,26 @@ func (g *Group) Kept() bool { return g.Owner != "" && g.Index != g.Started }
 // release takes the group from its owner.
 func (g *Group) release(index uint64) {
 	g.Last = g.Owner
-	g.Owner = ""
+	g.advanceOwnership(groupReleased)
 	g.Index = index
-	g.TrimmedForLine = false
+	g.advanceLine(trimOutdated)
 }
 
-// grantLine lets a node run the resource list in force.
-func (g *Group) grantLine(index uint64, node string, uncontested bool) {
+// grantLine lets the owner run the resource list in force. uncontested means that every other node is known to have
+// stopped the group.
+func (g *Group) grantLine(index uint64, uncontested bool) {
 	g.Index = index
-	g.Owner = node
 	g.Restart = false
 	g.Unproven = false
 
 	g.Granted = g.Spec.Resources
-	g.Changed = false
-	g.Trimmed = nil
-	g.TrimmedForLine = false
+	g.advanceLine(lineGranted)
 	g.Added = nil
 	if uncontested {
-		g.Ran = nil
+		g.MayRunOnNodes = nil
 		g.Old = nil
 	}
-	g.markMayRunOn(node)
+	g.markMayRunOn(g.Owner)
 }
 
 // keepOn makes a node the owner of a group that it has run in another lineage. The log does not know under which
@@ -152,26 +145,23 @@ func (g *Group) grantLine(index uint64, node string, uncontested bool) {
 // is due.
 func (g *Group) keepOn(index uint64, node string) {
 	g.Index = index
-	g.Owner = node
-	g.HandedOver = false
+	g.setOwner(node, groupKept)
 	g.Unproven = true
-	g.Displaced = ""
-	g.AddressesHeld = false
-	g.TrimmedForLine = false
+	g.UnfencedOwner = ""
+	g.advanceLine(trimOutdated)
 	g.Added = nil
 	g.Interrupted = ""
 	g.Destination = ""
-	if g.Changed {
+	if g.LineChanged() {
 		g.Restart = true
 	} else {
 		g.Granted = g.Spec.Resources
 	}
-	g.markMayRunOn(node)
 }
 
 // Redefined reports whether the owner has a grant for another resource list than the one in force.
 func (g *Group) Redefined() bool {
-	return g.Changed && g.Owner != "" && g.Granted != nil
+	return g.LineChanged() && g.Owner != "" && g.Granted != nil
 }
 
 // GrantedTo reports whether the node owns the group by a grant for the resources that
@@ -193,14 +183,14 @@ func (g *Group) Definition(node string) config.Group {
 
 // markMayRunOn records that the node may be running the group.
 func (g *Group) markMayRunOn(node string) {
-	if !slices.Contains(g.Ran, node) {
-		g.Ran = append(g.Ran, node)
+	if !slices.Contains(g.MayRunOnNodes, node) {
+		g.MayRunOnNodes = append(g.MayRunOnNodes, node)
 	}
 }
 
 // markStoppedOn records that a previous owner no longer runs the group.
 func (g *Group) markStoppedOn(node string) {
-	g.Ran = slices.DeleteFunc(g.Ran, func(n string) bool { return n == node && n != g.Owner })
+	g.MayRunOnNodes = slices.DeleteFunc(g.MayRunOnNodes, func(n string) bool { return n == node && n != g.Owner })
 	g.Adoption.forget(node)
 }
 
@@ -259,7 +249,7 @@ func ContainsSame(list []config.Resource, r config.Resource) bool {
 // MayRunOn reports whether the node is the owner, or a previous owner that has not reported a
 // stop.
 func (g *Group) MayRunOn(node string) bool {
-	return g.Owner == node || slices.Contains(g.Ran, node)
+	return g.Owner == node || slices.Contains(g.MayRunOnNodes, node)
 }
 
 // PossibleOn returns the definition with every resource that may be active on a node. An owner starts
@@ -319,11 +309,11 @@ func (g *Group) MayKeepUnclaimed(s *State, node string) bool {
 // DownReason returns why a group must not run anywhere, or a zero Reason.
 func (g *Group) DownReason() api.Reason {
 	switch {
-	case g.Removed:
+	case g.Target == TargetRemoved:
 		return api.Reason{Code: placement.ReasonRemoved, Text: "it is no longer in the configuration"}
-	case g.Suspended:
+	case g.Target == TargetSuspended:
 		return api.Reason{Code: placement.ReasonStopped, Text: clusterStopped}.Until("haven cluster start --all")
-	case !g.Wanted:
+	case g.Target == TargetStopped:
 		reason := api.Reason{Code: placement.ReasonStopped, Text: "it was stopped by an operator"}
 		return reason.Until("haven resource start %s", g.Spec.Name)
 	case g.Halted != "":

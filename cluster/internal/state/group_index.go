@@ -44,7 +44,7 @@ func (s *State) buildIndex() *groupIndex {
 
 	configured := len(idx.order)
 	for _, g := range s.Groups {
-		if g.Removed {
+		if g.Removed() {
 			idx.order = append(idx.order, g)
 		}
 	}

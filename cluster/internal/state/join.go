@@ -21,7 +21,7 @@ type JoinRecord struct {
 	BootedAlone      bool          `json:"ba,omitempty"` // it has booted as the sole voter
 	AbandonedLineage string        `json:"z,omitempty"`  // this and the following are set after a partition
 	Kept             []KeptGroup   `json:"a,omitempty"`
-	Contested        []string      `json:"ct,omitempty"` // groups that have run on both sides
+	RanTwice         []string      `json:"ct,omitempty"` // groups that have run on both sides
 	Former           []Storage     `json:"db,omitempty"` // its databases in that lineage
 	Dropped          []api.Notice  `json:"d,omitempty"`  // orders that are lost with that lineage
 }
@@ -97,7 +97,7 @@ func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 
 	s.updateUnconfirmed(r)
 	s.keepGroups(index, r.Kept)
-	s.markContested(r.Contested)
+	s.markRanTwice(r.RanTwice)
 	s.mergeBlocks(r.Blocks)
 	s.recordHardware(ns, r)
 	if joined {
@@ -113,7 +113,7 @@ func (s *State) keepGroups(index uint64, kept []KeptGroup) {
 		if g == nil || g.Index != k.Prev {
 			continue
 		}
-		s.closeAdoption(index, g, "")
+		s.advanceAdoption(index, g, ownerChosen, "")
 		g.keepOn(index, k.Node)
 		s.clearNewest(g) // it continues with its own copy
 		if g.HasData() && g.Moved != k.Node {
@@ -188,11 +188,11 @@ func (s *State) recordHardware(ns *Node, r *JoinRecord) {
 	}
 }
 
-// markContested marks the named groups that have an owner. The next owner of any other runs the start hook anyway.
-func (s *State) markContested(names []string) {
+// markRanTwice marks the named groups that have an owner. The next owner of any other runs the start hook anyway.
+func (s *State) markRanTwice(names []string) {
 	for _, name := range names {
 		if g := s.Groups[name]; g != nil && g.Owner != "" {
-			g.Contested = true
+			g.RanTwice = true
 		}
 	}
 }

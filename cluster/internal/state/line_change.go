@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"haven/cluster/api"
+	"haven/cluster/internal/lifecycle"
 	"haven/config"
 )
 
@@ -11,6 +12,62 @@ import (
 // its owner. That takes the three steps of a move, but only for the affected resources. A TrimRecord releases them.
 // The owner stops them under their old definition, and reports that. Then an AmendRecord grants the new line.
 // Before that, the owner may start nothing of the new line.
+
+// LinePhase says how far the owner of a group has come with a change of the group's resource list.
+type LinePhase string
+
+const (
+	// LineAsGranted means that no change of the resource list is due.
+	LineAsGranted LinePhase = ""
+	// LineOutdated means that the owner needs a grant for the configured resource list. Until then the owner acts on
+	// the old list.
+	LineOutdated LinePhase = "outdated"
+	// LineTrimming means that the owner has been told to stop the resources that the new list does not keep. The other
+	// resources keep running.
+	LineTrimming LinePhase = "trimming"
+)
+
+type lineEvent int
+
+const (
+	// lineEdited means that a new configuration has changed the resource list of a group that has an owner.
+	lineEdited lineEvent = iota
+	// lineReverted means that a new configuration has restored the granted list before the owner had to stop a resource.
+	lineReverted
+	// trimOrdered means that the coordinator has named the resources that the owner must stop, which may be none.
+	trimOrdered
+	// trimOutdated means that the group was released, that a healed partition has given the group a new owner, or that
+	// the pending configuration was canceled.
+	trimOutdated
+	// lineGranted means that the owner may start the configured list: the owner has reported the stops, or the whole
+	// group has been granted anew.
+	lineGranted
+)
+
+// lineTransitions says how a running group gets a new resource list. The owner first stops the affected resources under
+// their old definition, and may start the new ones only after a further entry of the log. If no resource can keep
+// running, the coordinator releases the group and grants it anew instead.
+var lineTransitions = lifecycle.Table[LinePhase, lineEvent]{
+	{From: []LinePhase{LineAsGranted, LineTrimming}, On: lineEdited, To: LineOutdated},
+	{From: []LinePhase{LineOutdated, LineTrimming}, On: lineReverted, To: LineAsGranted},
+	{From: []LinePhase{LineOutdated}, On: trimOrdered, To: LineTrimming},
+	// When groups are renamed, merged or split, the stops come before the new configuration is active.
+	{From: []LinePhase{LineAsGranted}, On: trimOrdered, To: LineTrimming},
+	// The resources that were stopped need a new grant.
+	{From: []LinePhase{LineTrimming}, On: trimOutdated, To: LineOutdated},
+	{From: []LinePhase{LineOutdated, LineTrimming}, On: lineGranted, To: LineAsGranted},
+}
+
+// advanceLine is the only writer of Line.
+func (g *Group) advanceLine(event lineEvent) {
+	g.Line = lineTransitions.Next(g.Line, event)
+	if g.Line == LineAsGranted {
+		g.Trimmed = nil
+	}
+}
+
+// LineChanged reports whether the group's resource list has been edited or trimmed since the grant.
+func (g *Group) LineChanged() bool { return g.Line != LineAsGranted }
 
 // TrimRecord makes Node stop the resources of Group that a new configuration does not keep. It is a no-op if that
 // configuration is neither active nor pending any more.
@@ -30,10 +87,9 @@ func (r *TrimRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		return api.Notice{}, false
 	}
 	g.Index = at.index
-	g.Changed = true
+	g.advanceLine(trimOrdered)
 	g.Trimmed = r.Stops
-	g.TrimmedForLine = true
-	g.HandedOver = false
+	g.advanceOwnership(handoverOutdated)
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeTrim, Group: r.Group, Node: r.Node, Text: r.Reason}
 	return n, true
 }
@@ -54,14 +110,14 @@ func (r *AmendRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if g == nil || g.Index != r.Prev {
 		return api.Notice{}, false
 	}
-	if !g.TrimmedForLine || g.Restart || len(g.Blocks) > 0 {
+	if g.Line != LineTrimming || g.Restart || len(g.Blocks) > 0 {
 		return api.Notice{}, false
 	}
 
 	ch := g.Change()
 	added := slices.DeleteFunc(ch.Starts, func(r config.Resource) bool { return !r.Address })
 	earlier := slices.DeleteFunc(ch.Keeps, func(r config.Resource) bool { return !slices.Contains(g.Added, r.Name) })
-	g.grantLine(at.index, r.Node, r.Uncontested)
+	g.grantLine(at.index, r.Uncontested)
 	g.Added = api.NamesOf(append(earlier, added...))
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeAmend, Group: r.Group, Node: r.Node, Text: r.Reason}
 	return n, true

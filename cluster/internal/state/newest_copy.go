@@ -148,7 +148,7 @@ func (s *State) clearNewest(g *Group) {
 // It also takes those whose resource list has changed: the node would otherwise start the old one first.
 func (s *State) releaseOutdated(index uint64, node string) {
 	for _, g := range s.Groups {
-		if g.Owner == node && (g.Changed || s.NewerCopyThan(g, node) != nil) {
+		if g.Owner == node && (g.LineChanged() || s.NewerCopyThan(g, node) != nil) {
 			g.release(index)
 		}
 	}

@@ -96,13 +96,12 @@ var orderAppliers = map[api.Verb]func(*State, *appliedOrder){
 }
 
 func (s *State) startGroup(o *appliedOrder) {
-	s.want(o.group)
-	o.group.Halted = ""
+	o.group.Want()
+	s.followClusterStop(o.group)
 }
 
 func (s *State) stopGroup(o *appliedOrder) {
-	o.group.Wanted = false
-	o.group.Suspended = false
+	o.group.advanceTarget(stopOrdered)
 	o.group.TimedMove = nil
 }
 
@@ -146,7 +145,7 @@ func (s *State) clearGroup(o *appliedOrder) {
 	g := o.group
 	g.TimedMove = nil
 	if g.Moved != "" && matches(o.Node, g.Moved) {
-		if g.Owner == "" && g.Wanted {
+		if g.Owner == "" && g.Wanted() {
 			// It is already being stopped for the move. Starting it on the same node would be downtime for nothing.
 			g.Destination = g.Moved
 		}
@@ -271,7 +270,7 @@ func (s *State) isInForce(verb api.Verb, name string) bool {
 		}
 		return s.Node(name).Maintenance || g != nil && g.Maintenance
 	case api.OrderStop:
-		return g != nil && !g.Wanted && !g.Suspended && !g.Removed
+		return g != nil && g.Target == TargetStopped
 	case api.OrderMove:
 		return g != nil && g.Moved != ""
 	case api.OrderUnmanage:

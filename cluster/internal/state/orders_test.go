@@ -14,10 +14,10 @@ func TestLastOrdersAreRecognised(t *testing.T) {
 	index := uint64(0)
 	runs := func(id int) bool {
 		index++
-		s.Groups["web"].Wanted = true
+		s.Groups["web"].Want()
 		record := &OrderRecord{Order: api.Order{ID: strconv.Itoa(id), Verb: api.OrderStop, Group: "web"}}
 		record.apply(s, entryInfo{index: index})
-		return !s.Groups["web"].Wanted
+		return !s.Groups["web"].Wanted()
 	}
 	for id := range 257 {
 		if !runs(id) {
@@ -60,7 +60,7 @@ func TestOriginEndsWithItsOrder(t *testing.T) {
 		"deleted group":          {order(api.OrderUnmanage, "old", ""), &DeleteGroupRecord{Group: "old"}},
 	} {
 		s := New(config.Cluster{Groups: []config.Group{{Name: "web"}, {Name: "old"}}}, "", "")
-		s.Groups["old"].Removed = true
+		s.Groups["old"].advanceTarget(definitionRemoved)
 		s.Apply(1, Entry{Records: []Record{c.order}}, func(Record, bool) {})
 		if len(s.OrderedBy) != 1 {
 			t.Errorf("%s: in force: %v", name, s.OrderedBy)
@@ -69,5 +69,16 @@ func TestOriginEndsWithItsOrder(t *testing.T) {
 		if len(s.OrderedBy) != 0 {
 			t.Errorf("%s: left: %v", name, s.OrderedBy)
 		}
+	}
+}
+
+// The coordinator may accept a start while the configuration that removes the group is not committed yet.
+func TestLateStartLeavesGroupRemoved(t *testing.T) {
+	s := New(*clusterOf(pairGroup("web")), "", "")
+	s.configure(1, clusterOf(), "next")
+	record := &OrderRecord{Order: api.Order{ID: "1", Verb: api.OrderStart, Group: "web"}}
+	record.apply(s, entryInfo{index: 2})
+	if got := s.Groups["web"].Target; got != TargetRemoved {
+		t.Errorf("the target is %q, want %q", got, TargetRemoved)
 	}
 }

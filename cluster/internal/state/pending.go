@@ -38,7 +38,7 @@ func (s *State) scopeOf(c *comparison) Scope {
 	scope := Scope{Groups: s.planRegrouping(c)}
 	for name := range scope.Groups {
 		if g := s.Groups[name]; g != nil {
-			scope.Nodes = slices.Concat(scope.Nodes, g.Spec.Nodes, g.Ran)
+			scope.Nodes = slices.Concat(scope.Nodes, g.Spec.Nodes, g.MayRunOnNodes)
 		}
 	}
 	s.addSettings(&scope, &c.next)

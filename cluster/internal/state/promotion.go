@@ -26,7 +26,7 @@ type DetachRecord struct {
 
 func (r *DetachRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	g := s.Groups[r.Group]
-	if g == nil || g.Index != r.Prev || !g.HasDatabase() || g.Removed {
+	if g == nil || g.Index != r.Prev || !g.HasDatabase() || g.Removed() {
 		return api.Notice{}, false
 	}
 	d := s.DatabaseOf(g)
@@ -90,7 +90,7 @@ func (s *State) mayPromote(g *Group, r *GrantRecord) bool {
 	switch {
 	case !g.HasDatabase():
 		return true
-	case r.Promotion == nil || r.Promotion.Index != d.Index || g.Removed:
+	case r.Promotion == nil || r.Promotion.Index != d.Index || g.Removed():
 		return false
 	}
 	if r.Adopted {

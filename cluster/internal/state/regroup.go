@@ -206,7 +206,7 @@ func (p *planner) place(name string, others []string) {
 	}
 	p.plans[name] = plan
 
-	if first := p.state.Groups[plan.Origins[0]]; !first.Removed && first.DownReason().Code != "" {
+	if first := p.state.Groups[plan.Origins[0]]; !first.Removed() && first.DownReason().Code != "" {
 		return // the new group takes over the order to stay stopped, so nothing keeps running
 	}
 	for _, m := range p.lines[name] {
@@ -284,7 +284,7 @@ func (s *State) regroup(index uint64, scope Scope, next *config.Cluster) {
 func (s *State) successor(index uint64, scope Scope, def config.Group) *Group {
 	plan := scope.Groups[def.Name]
 	g := newGroup(def)
-	s.want(g)
+	s.followClusterStop(g)
 	g.Index = index
 	origins := make([]*Group, 0, len(plan.Origins))
 	for _, name := range plan.Origins {
@@ -292,7 +292,7 @@ func (s *State) successor(index uint64, scope Scope, def config.Group) *Group {
 			origins = append(origins, origin)
 		}
 	}
-	if len(origins) > 0 && !origins[0].Removed {
+	if len(origins) > 0 && !origins[0].Removed() {
 		g.takeOrders(origins[0])
 	}
 	g.Last = cmp.Or(plan.Node, g.Last)
@@ -307,7 +307,9 @@ func (s *State) successor(index uint64, scope Scope, def config.Group) *Group {
 
 	kept := map[string]bool{}
 	for _, origin := range origins {
-		g.Adoption.Open = g.Adoption.Open && origin.Adoption.Open
+		if !origin.Adoption.Possible() {
+			s.advanceAdoption(index, g, managedResourcesGained, "")
+		}
 		g.Maintenance = g.Maintenance || origin.Maintenance
 		g.Unmanaged = g.Unmanaged || origin.Unmanaged
 		g.addBans(origin, plan.Node)
@@ -316,7 +318,7 @@ func (s *State) successor(index uint64, scope Scope, def config.Group) *Group {
 			kept[name] = true
 		}
 		if len(running) > 0 {
-			g.Owner = plan.Node
+			g.setOwner(plan.Node, groupKept)
 			g.Unproven = g.Unproven || origin.Unproven
 			g.Interrupted = cmp.Or(g.Interrupted, origin.Interrupted)
 		}
@@ -324,9 +326,10 @@ func (s *State) successor(index uint64, scope Scope, def config.Group) *Group {
 	}
 
 	if g.Owner != "" {
-		g.Ran = []string{g.Owner}
 		g.Granted = slices.DeleteFunc(slices.Clone(def.Resources), func(r config.Resource) bool { return !kept[r.Name] })
-		g.Changed = len(g.Granted) < len(def.Resources)
+		if len(g.Granted) < len(def.Resources) {
+			g.advanceLine(lineEdited)
+		}
 	}
 	g.Restart = g.Restart && g.Owner != ""
 	return g
@@ -347,8 +350,9 @@ func (s *State) handedOver(scope Scope, origin *Group, def config.Group) (names 
 
 // takeOrders gives a new group the operators' orders for an old one, and makes it prefer the node of the old one.
 func (g *Group) takeOrders(from *Group) {
-	g.Wanted = from.Wanted
-	g.Suspended = from.Suspended
+	if from.Target == TargetStopped {
+		g.advanceTarget(stopOrdered)
+	}
 	g.Halted = from.Halted
 	g.Restart = from.Restart
 	g.Last = cmp.Or(from.Owner, from.Last)

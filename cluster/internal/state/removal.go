@@ -37,7 +37,7 @@ func (r *RemoveNodeRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	// for it, not even a removed one.
 	gone := func(n string) bool { return n == r.Node }
 	for _, g := range s.Groups {
-		g.Ran = slices.DeleteFunc(g.Ran, gone)
+		g.MayRunOnNodes = slices.DeleteFunc(g.MayRunOnNodes, gone)
 		g.Adoption.forget(r.Node)
 		g.Spec.Nodes = slices.DeleteFunc(slices.Clone(g.Spec.Nodes), gone)
 	}

@@ -44,7 +44,7 @@ func (s *State) replaceNode(o *appliedOrder) {
 // forgetMachine drops what a group knows of the machine that had a node's name.
 func (g *Group) forgetMachine(index uint64, node string) {
 	if g.Owner == node { // the new machine must count neither as the owner nor as the previous one
-		g.Owner = ""
+		g.advanceOwnership(ownerForgotten)
 		g.Index = index
 	}
 	if g.Last == node {

@@ -47,7 +47,7 @@ func (r *SelfFencingRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	return api.Notice{}, true
 }
 
-// VacatedRecord says that the Displaced node of Group no longer has its addresses.
+// VacatedRecord says that the UnfencedOwner of Group no longer has its addresses.
 type VacatedRecord struct {
 	Group string `json:"g,omitempty"`
 	Prev  uint64 `json:"p,omitempty"` // the Index of the group
@@ -58,6 +58,6 @@ func (r *VacatedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	if g == nil || g.Index != r.Prev {
 		return api.Notice{}, false
 	}
-	g.AddressesHeld = false
+	g.advanceOwnership(addressesVacated)
 	return api.Notice{}, true
 }

@@ -20,7 +20,7 @@ import (
 func (s *State) addSettings(scope *Scope, next *config.Cluster) {
 	scope.Requires = s.changedRequires(*scope, next)
 	for name := range scope.Requires {
-		scope.Nodes = slices.Concat(scope.Nodes, s.Groups[name].Spec.Nodes, s.Groups[name].Ran)
+		scope.Nodes = slices.Concat(scope.Nodes, s.Groups[name].Spec.Nodes, s.Groups[name].MayRunOnNodes)
 	}
 
 	active := &s.Config

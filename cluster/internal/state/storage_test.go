@@ -37,7 +37,7 @@ func clusterOf(groups ...config.Group) *config.Cluster {
 func reconfigure(s *State, groups ...config.Group) *State {
 	s.configure(s.ConfigIndex+10, clusterOf(groups...), "digest")
 	for name, g := range s.Groups {
-		if g.Removed {
+		if g.Removed() {
 			delete(s.Groups, name)
 		}
 	}
@@ -161,7 +161,7 @@ func TestRecordsOutlastRename(t *testing.T) {
 	s := New(*clusterOf(old), "a", "lineage")
 	s.DatabaseOf(s.Groups["old"]).Primary = replication.On("n1")
 	s = reconfigure(s, pairGroup("new", r0, pg))
-	s.Groups["new"].grant(11, "n1", true)
+	s.Groups["new"].grant(11, &GrantRecord{Node: "n1", Uncontested: true})
 
 	for _, record := range []Record{
 		&NewestCopyRecord{Storage: StorageOf(&old, r0), Node: "n1"},
@@ -176,7 +176,7 @@ func TestRecordsOutlastRename(t *testing.T) {
 func TestWhoMayWriteAlone(t *testing.T) {
 	r0 := volume("r0")
 	grant := func(s *State, index uint64, group, node string) {
-		s.Groups[group].grant(index, node, true)
+		s.Groups[group].grant(index, &GrantRecord{Node: node, Uncontested: true})
 	}
 	moveStorage := func(s *State) {
 		s.configure(3, clusterOf(pairGroup("nfs", serviceAddress)), "b")

@@ -35,11 +35,11 @@ func (rep *Reporter) groupStatus(g *state.Group, unknown []api.Reason) api.Group
 	st := rep.consensus.Log.State
 	out := api.GroupStatus{
 		Name: name, Line: api.Output(g.Spec.Text), Owner: g.Owner, Grant: g.Index, Kept: g.Kept(),
-		Wanted: g.Wanted && !g.Removed, Requires: string(g.Spec.Requires), Moved: g.Moved,
+		Wanted: g.Wanted(), Requires: string(g.Spec.Requires), Moved: g.Moved,
 		Bans: slices.Clone(g.Bans), Failures: slices.Clone(g.Failures), Maintenance: g.Maintenance,
 		Unmanaged: g.Unmanaged, Needs: slices.Clone(g.Spec.Needs),
 		HasServices: !g.Spec.AddressesOnly(), Apart: st.ApartFrom(name), After: g.Spec.After,
-		StoppedWith: st.StoppedWith(g), Suspended: g.Suspended, Removed: g.Removed,
+		StoppedWith: st.StoppedWith(g), Suspended: g.Target == state.TargetSuspended, Removed: g.Removed(),
 	}
 	if g.TimedMove != nil {
 		out.Home = g.TimedMove.Home

@@ -54,7 +54,7 @@ func (rep *Reporter) stoppedUnplanned(g *api.GroupStatus, logged *state.Group, b
 	}
 	isChanging := func(r api.ResourceStatus) bool { return r.Changing }
 	resized := ran && len(before.Resources) != len(g.Resources)
-	reconfigured := logged.Changed || resized || slices.ContainsFunc(g.Resources, isChanging)
+	reconfigured := logged.LineChanged() || resized || slices.ContainsFunc(g.Resources, isChanging)
 	ordered := logged.Restart || rep.consensus.Log.State.Frozen(logged) || rep.coordinator.IsLeaving(g.Owner)
 	return !reconfigured && !ordered
 }
