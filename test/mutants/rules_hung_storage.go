@@ -144,7 +144,7 @@ var hungStorageMutants = []mutant{
 	{
 		rule:   "hung disk: a failed probe stops nothing",
 		script: "attack-hung-disk-daemon-restart", file: localDiskRules,
-		old: "&& lr.probedInHang",
+		old: "&& lr.probe.failedInHang()",
 		new: "&& false",
 	},
 	{

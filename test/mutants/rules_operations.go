@@ -6,8 +6,8 @@ var operationsMutants = []mutant{
 		rule:   "a failed stop is not a stop",
 		breaks: "I32",
 		script: "story-failed-stop-fences", file: "internal/local/results.go",
-		old: "if ev.Outcome == api.Stopped {\n\t\tlr.state = api.ResourceStopped",
-		new: "if true {\n\t\tlr.state = api.ResourceStopped",
+		old: "if ev.Outcome == api.Stopped {\n\t\tlr.on(stopSucceeded)",
+		new: "if true {\n\t\tlr.on(stopSucceeded)",
 	},
 	{
 		rule:   "what cannot be killed is not stopped (3)",
@@ -30,8 +30,8 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a stuck probe is no reason to stop a service",
 		script: "story-stop-ends-later", file: "internal/local/failed_stop.go",
-		old: "lr.retry.action = api.Probe",
-		new: "",
+		old: "lr.retry.on(probeRetryNeeded)",
+		new: "lr.retry.on(stopRetryNeeded)",
 	},
 	{
 		rule:   "a start that cannot be killed counts as failed (3)",
@@ -120,8 +120,8 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a restarted daemon knows that a check is failing",
 		script: "story-check-fails-everywhere", file: "internal/local/results.go",
-		old: "lr.failing = ln.isUncured(lg, lr)",
-		new: "lr.failing = false",
+		old: "if ln.isUncured(lg, lr) {",
+		new: "if false {",
 	},
 	{
 		rule:   "a group leaves a node where a restart has not cured the check",
@@ -174,7 +174,7 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a daemon that has not joined stops no service for a missing address",
 		script: "story-line-address-fails", file: "internal/local/operate.go",
-		old: "lr.state == api.ResourceStopped && !ln.hasJoined() {",
+		old: "lr.phase == resourceStopped && !ln.hasJoined() {",
 		new: "false {",
 	},
 	{
@@ -216,7 +216,7 @@ var operationsMutants = []mutant{
 	{
 		rule:   "after an inconclusive probe an owner starts the earlier resources first",
 		script: "story-inconclusive-probe", file: "internal/local/operate.go",
-		old: " && !lr.inconclusive",
+		old: " && !lr.probe.isInconclusive()",
 		new: "",
 	},
 	{
@@ -348,7 +348,7 @@ var operationsMutants = []mutant{
 	{
 		rule:   "an address is monitored after each probe, start and stop",
 		script: "story-addresses-without-monitors", file: "internal/local/results.go",
-		old: "lr.watched = false",
+		old: "lr.onMonitor(monitorOutdated)",
 		new: "",
 	},
 	{
@@ -384,14 +384,14 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a restarted daemon probes addresses first",
 		script: "story-slow-probe", file: "internal/local/operate.go",
-		old: "lr.state == api.ResourceUnknown && lr.def.Address",
+		old: "lr.phase == resourceUnknown && lr.def.Address",
 		new: "false",
 	},
 	{
 		rule:   "a stop without a result is no stop",
 		script: "story-shortage", file: "internal/local/results.go",
-		old: "lr.state = api.ResourceFailed // it may still run",
-		new: "lr.state = api.ResourceStopped // it may still run",
+		old: "lr.on(stopPostponed)",
+		new: "lr.on(stopSucceeded)",
 	},
 	{
 		rule:   "a stop without a result blocks nothing",
@@ -426,14 +426,14 @@ var operationsMutants = []mutant{
 	{
 		rule:   "... and is not monitored there either",
 		script: "story-no-status", file: "internal/local/results.go",
-		old: "lr.noStatus = ev.Outcome == api.Unmonitored",
-		new: "lr.noStatus = ev.Outcome == api.Unmonitored && ev.Action == api.Start",
+		old: "lr.probe.on(agentHasNoStatus)",
+		new: "if ev.Action == api.Start { lr.probe.on(agentHasNoStatus) }",
 	},
 	{
 		rule:   "what has no usable status is monitored by its check",
 		script: "story-check-without-status", file: "internal/local/monitor.go",
-		old: "lr.noStatus && lr.def.Check == nil",
-		new: "lr.noStatus",
+		old: "lr.probe.lacksStatus() && lr.def.Check == nil",
+		new: "lr.probe.lacksStatus()",
 	},
 	{
 		rule:   "a changed check is in force at once",
@@ -450,7 +450,7 @@ var operationsMutants = []mutant{
 	{
 		rule:   "an operator who has cleaned up is believed",
 		script: "story-no-status", file: "internal/local/operate.go",
-		old: "op.Cleaned = lr.cleaned",
+		old: "op.Cleaned = lr.probe == probeAfterCleanup",
 		new: "op.Cleaned = false",
 	},
 	{
@@ -504,7 +504,7 @@ var operationsMutants = []mutant{
 	{
 		rule:   "what could not be probed is probed when it can be",
 		script: "story-lacks-and-no-status", file: "internal/local/monitor.go",
-		old: "if lr.unprobed && ev.Outcome != api.Unable {",
+		old: "if lr.probe == probeUnanswered && ev.Outcome != api.Unable {",
 		new: "if false {",
 	},
 	{
@@ -540,13 +540,13 @@ var operationsMutants = []mutant{
 	{
 		rule:   "what was started and cannot be asked runs on",
 		script: "story-lacks-while-running", file: "internal/local/results.go",
-		old: "stops nothing\n\t\tlr.state = api.ResourceRunning",
-		new: "stops nothing\n\t\tlr.state = api.ResourceFailed",
+		old: "stops nothing\n\t\tlr.on(assumedRunning)",
+		new: "stops nothing\n\t\tlr.on(probeFailed)",
 	},
 	{
 		rule:   "a start that comes too late is no failure",
 		script: "story-late-starts", file: "internal/local/results.go",
-		old: "\tcase api.Late:\n\t\tlr.state = api.ResourceFailed\n\t\tlg.retryAt = ln.Now.Add(ln.consensus.Keepalive() / 4)\n",
+		old: "\tcase api.Late:\n\t\tlr.on(startFailed)\n\t\tlg.retryAt = ln.Now.Add(ln.consensus.Keepalive() / 4)\n",
 		new: "",
 	},
 	{

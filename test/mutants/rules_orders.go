@@ -198,8 +198,8 @@ var ordersMutants = []mutant{
 	{
 		rule:   "... but once it has run, its failure restarts what follows",
 		script: "story-line", file: "internal/local/definition.go",
-		old: "lr.added && !lr.ran",
-		new: "lr.added",
+		old: "lr.firstRun.on(listedAsAdded)",
+		new: "lr.firstRun = firstRunAdded",
 	},
 	{
 		rule:   "a service may be bound to an address that is removed",

@@ -103,8 +103,8 @@ var ownerMutants = []mutant{
 		rule:   "adoption: a part is not adopted",
 		breaks: "I22",
 		script: "story-adoption", file: "internal/local/adoption.go",
-		old: "(lr.state != api.ResourceStopped || !lr.undetectable)",
-		new: "lr.state != api.ResourceStopped",
+		old: "(lr.phase != resourceStopped || !lr.probe.isUndetectable())",
+		new: "lr.phase != resourceStopped",
 	},
 	{
 		rule:   "adoption: only a node that may run the group adopts it",

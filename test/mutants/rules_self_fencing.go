@@ -84,8 +84,8 @@ var selfFencingMutants = []mutant{
 	{
 		rule:   "self-fencing: an early start may fail",
 		script: "story-self-fencing-connected", file: "internal/local/results.go",
-		old: "if lr.early {",
-		new: "if false {",
+		old: "if early {",
+		new: "if false && early {",
 	},
 	{
 		rule:   "self-fencing: a start is early until the displaced node must have been reset",

@@ -31,7 +31,7 @@ var storageMutants = []mutant{
 	{
 		rule:   "storage: the owner reports that it writes alone",
 		script: "story-drbd-without-handlers", breaks: lostWrite, file: "internal/local/copy_state.go",
-		old: `lr.copyState.Sole != "" && lr.state == api.ResourceRunning`,
+		old: `lr.copyState.Sole != "" && lr.phase == resourceRunning`,
 		new: "false",
 	},
 	{

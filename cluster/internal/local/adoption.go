@@ -65,7 +65,11 @@ func (ln *Node) endAdoption(lg *localGroup) {
 	if lg.fullyRunning() && ln.mayKeep(lg) {
 		ln.Emit(protocol.Announce{Group: lg.name})
 		for _, lr := range lg.resources {
-			lr.adopted = lr.state == api.ResourceStopped
+			if lr.phase == resourceStopped {
+				lr.probe.on(restAdopted)
+			} else {
+				lr.probe.on(takeoverDropped)
+			}
 		}
 	}
 }
@@ -73,7 +77,7 @@ func (ln *Node) endAdoption(lg *localGroup) {
 // fullyRunning reports whether all of the group runs here, as far as probes can tell.
 func (lg *localGroup) fullyRunning() bool {
 	return lg.anyIn(api.ResourceRunning) && !slices.ContainsFunc(lg.resources, func(lr *localResource) bool {
-		return lr.state != api.ResourceRunning && (lr.state != api.ResourceStopped || !lr.undetectable)
+		return lr.phase != resourceRunning && (lr.phase != resourceStopped || !lr.probe.isUndetectable())
 	})
 }
 
@@ -84,21 +88,21 @@ func (lg *localGroup) presumeFullyRunning() {
 		return
 	}
 	for _, lr := range lg.resources {
-		if lr.state == api.ResourceStopped {
-			lr.state = api.ResourceRunning
-			lr.noStatus = true
+		if lr.phase == resourceStopped {
+			lr.on(assumedRunning)
+			lr.probe.on(restRejected)
 		}
 	}
 }
 
-// foreignMonitorEnded handles a monitor that began while the group was adoptable and that found a change. It reports
-// whether this is such a monitor. What the other manager does is not a failure. But it may have moved the whole group,
+// foreignMonitorEnded handles a monitor that began while the group was adoptable, and reports whether the monitor
+// has found a change. What the other manager does is not a failure. But that manager may have moved the whole group,
 // so all resources are probed again.
 func (ln *Node) foreignMonitorEnded(lg *localGroup, lr *localResource, ev protocol.Result) bool {
 	runs := ev.Outcome == api.Running || ev.Outcome == api.Soft || ev.Outcome == api.Unmonitored
-	unchanged := runs == (lr.state == api.ResourceRunning)
+	unchanged := runs == (lr.phase == resourceRunning)
 	inconclusive := ev.Outcome == api.Unable && !lr.def.Address
-	if !lr.foreign || unchanged || inconclusive {
+	if unchanged || inconclusive {
 		return false
 	}
 	if !ln.adoptable(lg) {
@@ -107,13 +111,13 @@ func (ln *Node) foreignMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 	}
 
 	for _, other := range lg.resources {
-		if other.state == api.ResourceRunning || other.state == api.ResourceStopped {
-			other.state = api.ResourceUnknown
+		if other.phase == resourceRunning || other.phase == resourceStopped {
+			other.on(probeNeeded)
 			other.next = ln.Now.Add(minRecheckInterval)
 		}
 	}
 	if ev.Outcome == api.Failed {
-		lr.state = api.ResourceFailed // a probe runs no check, and would pass again
+		lr.on(probeFailed) // the monitor stands in for the probe, which runs no check and would pass again
 		lr.reason = ev.Reason
 		lr.output = ev.Output
 	}

@@ -41,7 +41,7 @@ func (lg *localGroup) indexesWhere(from, to int, matches func(*localResource) bo
 
 // inState returns a predicate that matches the resources in any of the given states.
 func inState(states ...api.ResourceState) func(*localResource) bool {
-	return func(lr *localResource) bool { return slices.Contains(states, lr.state) }
+	return func(lr *localResource) bool { return slices.Contains(states, lr.state()) }
 }
 
 // batch is a set of operations with one action that begin together. Their results are handled when the last arrives.
@@ -58,6 +58,7 @@ type batch struct {
 	pending   int // results still to come
 	cancelled bool
 	abandoned bool // its resources are in another group now; see abandonOperations
+	adoptable bool // these monitors began while the group could be adopted
 }
 
 // beginBatch emits an operation for each member, and returns the ID of the first. prepare fills in each operation.

@@ -54,7 +54,7 @@ func (ln *Node) logCopyChange(lg *localGroup, lr *localResource, next protocol.C
 			ln.noteResource(api.LevelInfo, kind, lg, lr, " "+ends)
 		}
 	}
-	if lr.state == api.ResourceRunning {
+	if lr.phase == resourceRunning {
 		if next.Sole == "" && !next.PeerUpToDate {
 			return // it is being stopped, or its state is unknown: no other node has caught up
 		}
@@ -80,7 +80,7 @@ func (ln *Node) dateCopyState(lg *localGroup, lr *localResource) {
 // copyReport returns the resource's CopyReport; ok is false if it could change no record.
 func (lr *localResource) copyReport() (r protocol.CopyReport, ok bool) {
 	r = protocol.CopyReport{
-		Sole:       lr.copyState.Sole != "" && lr.state == api.ResourceRunning,
+		Sole:       lr.copyState.Sole != "" && lr.phase == resourceRunning,
 		ServesPeer: lr.copyState.ServesPeer,
 		After:      lr.copyStateAfter,
 	}
@@ -99,7 +99,7 @@ func (lr *localResource) copyReport() (r protocol.CopyReport, ok bool) {
 func (lg *localGroup) serves() bool {
 	var storage, addressed, carrier bool
 	for _, lr := range lg.resources {
-		running := lr.state == api.ResourceRunning
+		running := lr.phase == resourceRunning
 		switch {
 		case lr.def.Address:
 			addressed = true

@@ -4,7 +4,6 @@ import (
 	"reflect"
 	"slices"
 
-	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/cluster/replication"
@@ -121,7 +120,7 @@ func (ln *Node) taskOf(lg *localGroup, g *state.Group, res config.Resource) (t r
 		if ln.consensus.Log.State.PreparesSwitchover(g) && !frozen {
 			t.Successor = d.Successor
 		}
-	case frozen, lg.databaseResource().state != api.ResourceStopped:
+	case frozen, lg.databaseResource().phase != resourceStopped:
 		// Only watch. A primary is demoted by its stop, after the later resources have stopped.
 	case d.Electing && !ln.Leaving:
 		t.Duty = replication.Detach
@@ -141,7 +140,7 @@ func (lg *localGroup) databaseResource() *localResource {
 
 func (lg *localGroup) databaseRuns() bool {
 	lr := lg.databaseResource()
-	return lr != nil && lr.state == api.ResourceRunning
+	return lr != nil && lr.phase == resourceRunning
 }
 
 // needsElection reports whether the group's database does not run, and needs a new election to start.
@@ -150,7 +149,7 @@ func (lg *localGroup) needsElection() bool {
 	if lr == nil || lg.database != nil && lg.database.elected {
 		return false
 	}
-	return lr.state == api.ResourceFailed || lr.state == api.ResourceStopping || lr.state == api.ResourceStopped
+	return lr.phase == resourceFailed || lr.phase == resourceStopping || lr.phase == resourceStopped
 }
 
 // handleDatabaseReport records the state of this node's server.

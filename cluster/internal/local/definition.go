@@ -3,7 +3,7 @@ package local
 import (
 	"slices"
 
-	"haven/cluster/api"
+	"haven/cluster/internal/lifecycle"
 	"haven/cluster/internal/state"
 	"haven/config"
 )
@@ -11,23 +11,57 @@ import (
 // The resources of a running group can change. The log first trims those that have to go, and the owner stops them.
 // The log then amends the grant, and the owner starts those that were added.
 
+// firstRunPhase says whether a resource has run under this daemon, and if not, whether it is new in a running group.
+type firstRunPhase int
+
+const (
+	firstRunPending firstRunPhase = iota // This daemon has neither started the resource nor found it running.
+	firstRunAdded                        // The resource is new in a running group, and starts while the later resources keep running.
+	firstRunDone                         // The resource has run, so the later resources may depend on it.
+)
+
+// firstRunEvent is a step towards the first run of a resource.
+type firstRunEvent int
+
+const (
+	listedAsAdded    firstRunEvent = iota // The log has added the resource to the group that this node runs.
+	notListedAsAdded                      // The log no longer lists the resource as added on this node.
+	seenRunning                           // A probe or start has left the resource running.
+)
+
+// firstRunTransitions lets a new configuration add an address to a running group without a restart of the later
+// resources. That exception ends with the first run: from then on, the later resources restart with the address.
+var firstRunTransitions = lifecycle.Table[firstRunPhase, firstRunEvent]{
+	{From: []firstRunPhase{firstRunPending}, On: listedAsAdded, To: firstRunAdded},
+	{From: []firstRunPhase{firstRunAdded}, On: notListedAsAdded, To: firstRunPending},
+	{From: []firstRunPhase{firstRunPending, firstRunAdded}, On: seenRunning, To: firstRunDone},
+}
+
+func (p *firstRunPhase) on(event firstRunEvent) { *p = firstRunTransitions.Next(*p, event) }
+
 // markChanges notes which resources the log has trimmed or added on this node.
 func (lg *localGroup) markChanges(g *state.Group, node string) {
 	granted := g.Owner == node && len(g.Trimmed)+len(g.Added) > 0 && state.SameResources(lg.def.Resources, g.Granted)
 	for _, lr := range lg.resources {
 		lr.trimmed = granted && slices.Contains(g.Trimmed, lr.def.Name)
-		lr.added = granted && slices.Contains(g.Added, lr.def.Name)
+		if granted && slices.Contains(g.Added, lr.def.Name) {
+			lr.firstRun.on(listedAsAdded)
+		} else {
+			lr.firstRun.on(notListedAsAdded)
+		}
 	}
 }
 
 // startsLate reports whether the resource has yet to start in a group that already runs: it is an address that a new
 // definition has added or that has expired, or a script that an adoption could not probe. The later resources keep
 // running while it starts.
-func (lr *localResource) startsLate() bool { return lr.added && !lr.ran || lr.expired || lr.adopted }
+func (lr *localResource) startsLate() bool {
+	return lr.firstRun == firstRunAdded || lr.expired || lr.probe == probeAdopted
+}
 
 // fullyStopped reports whether the resource is stopped, and none of its monitors is in progress.
 func (lr *localResource) fullyStopped() bool {
-	return lr.state == api.ResourceStopped && lr.monitor == 0
+	return lr.phase == resourceStopped && lr.monitor == 0
 }
 
 // trimDone reports whether all resources that the log has trimmed for a new definition are stopped.
@@ -54,11 +88,11 @@ func (lg *localGroup) replaceResources(def config.Group) {
 	lg.def = def
 	lg.resources = nil
 	for _, r := range def.Resources {
-		lr := &localResource{def: r, state: api.ResourceUnknown}
+		lr := &localResource{def: r}
 		if old := before[r.Name]; keep[r.Name] {
 			lr = old
 		} else if old != nil && state.SameResource(old.def, r) {
-			lr.state = old.state
+			lr = &localResource{def: r, phase: old.phase}
 		}
 		lr.define(r)
 		lg.resources = append(lg.resources, lr)

@@ -62,7 +62,9 @@ func (ln *Node) ignoresMonitor(lg *localGroup, lr *localResource, outcome api.Ou
 
 // awaitsDisk reports whether a stuck disk explains the failed probe of a resource, as after a restart of the daemon. The
 // resource may be healthy, so the owner does not restart it. It may also be half started, so it does not count as running.
-func (lr *localResource) awaitsDisk() bool { return lr.state == api.ResourceFailed && lr.probedInHang }
+func (lr *localResource) awaitsDisk() bool {
+	return lr.phase == resourceFailed && lr.probe.failedInHang()
+}
 
 // reprobeAfterHang lets the resources that await their disk be probed again, once the disk answers.
 func (ln *Node) reprobeAfterHang(lg *localGroup) {

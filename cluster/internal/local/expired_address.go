@@ -16,7 +16,7 @@ import (
 // addressExpired handles a monitor that has found that the kernel has removed an address.
 func (ln *Node) addressExpired(lg *localGroup, lr *localResource, cause string) {
 	lr.expired = true
-	lr.state = api.ResourceFailed // its stop removes what is left, such as the route to its subnet
+	lr.on(monitorFoundFault) // its stop removes what is left, such as the route to its subnet
 	lr.reason = "its kernel lifetime has expired, because " + cause
 	ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": "+lr.reason)
 	ln.InvalidateGroup(lg.name)
@@ -37,12 +37,12 @@ func (ln *Node) markExpiredBetweenDaemons(lg *localGroup) {
 	}
 	laterRuns := false
 	for _, lr := range slices.Backward(lg.resources) {
-		neverSeen := lr.def.Address && lr.state == api.ResourceStopped && !lr.ran && lr.missing == ""
-		if neverSeen && laterRuns && !lr.added && ln.startRecorded(lg, lr) {
+		neverSeen := lr.def.Address && lr.phase == resourceStopped && lr.firstRun == firstRunPending && lr.missing == ""
+		if neverSeen && laterRuns && ln.startRecorded(lg, lr) {
 			lr.expired = true
 			ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": it expired or was removed while havend was not running")
 		}
-		laterRuns = laterRuns || lr.state == api.ResourceRunning
+		laterRuns = laterRuns || lr.phase == resourceRunning
 	}
 }
 
@@ -50,7 +50,7 @@ func (ln *Node) markExpiredBetweenDaemons(lg *localGroup) {
 // has to give the group up.
 func (lg *localGroup) clearExpired(keeps bool) {
 	for _, lr := range lg.resources {
-		if !keeps || lr.state == api.ResourceRunning || lr.missing != "" {
+		if !keeps || lr.phase == resourceRunning || lr.missing != "" {
 			lr.expired = false
 		}
 	}

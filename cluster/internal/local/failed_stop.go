@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/internal/lifecycle"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
@@ -22,31 +23,100 @@ const (
 	maxStopRetryPause = 30 * time.Second
 )
 
+// retryPhase is the phase of the retries after a failed stop.
+type retryPhase int
+
+const (
+	retryNone        retryPhase = iota // The resource has no failed stop.
+	retryAwaitsStop                    // The stop is repeated after a pause.
+	retryStopping                      // The repeated stop is in progress.
+	retryAwaitsProbe                   // The probe is repeated after a pause.
+	retryProbing                       // The repeated probe is in progress.
+	retryObsolete                      // A cleanup has overtaken the retry in progress, whose result will be ignored.
+)
+
+// retryEvent is a step in the retries after a failed stop.
+type retryEvent int
+
+const (
+	stopRetryNeeded  retryEvent = iota // A stop has failed, or a start or stop could not be killed.
+	probeRetryNeeded                   // A probe could not be killed.
+	retryBegan                         // The pause is over, and the node is not shutting down.
+	retryReturned                      // The repeated operation has ended, with any result.
+	retryNeedless                      // The result has shown the state of the resource, or an operator has cleaned up.
+)
+
+// retryTransitions is the life cycle of the retries after a failed stop. The node repeats the stop until it succeeds, with
+// a pause that doubles from 5 to 30 seconds. All that time the resource is reported as stop-failed.
+var retryTransitions = lifecycle.Table[retryPhase, retryEvent]{
+	{From: []retryPhase{retryNone}, On: stopRetryNeeded, To: retryAwaitsStop},
+	{From: []retryPhase{retryAwaitsStop}, On: retryBegan, To: retryStopping},
+	{From: []retryPhase{retryStopping}, On: retryReturned, To: retryAwaitsStop},
+
+	// A stuck probe is no reason to stop a service that may be healthy.
+	{From: []retryPhase{retryNone}, On: probeRetryNeeded, To: retryAwaitsProbe},
+	{From: []retryPhase{retryAwaitsProbe}, On: retryBegan, To: retryProbing},
+	{From: []retryPhase{retryProbing}, On: retryReturned, To: retryAwaitsProbe},
+
+	{From: []retryPhase{retryAwaitsStop, retryAwaitsProbe}, On: retryNeedless, To: retryNone},
+	{From: []retryPhase{retryStopping, retryProbing}, On: retryNeedless, To: retryObsolete},
+	{From: []retryPhase{retryObsolete}, On: retryReturned, To: retryNone},
+}
+
 // stopRetry is the progress of the retries of one resource.
 type stopRetry struct {
-	// action is api.Stop, or api.Probe if only a probe was stuck: that is no reason to stop a healthy service.
-	action  api.Action
-	pause   time.Duration // before the next retry
-	due     clock.Instant
-	running bool
+	phase retryPhase
+	pause time.Duration // before the next retry
+	due   clock.Instant
 	// diskWasStuck means that a stuck disk explains the last attempt; see withholdsFailedStop.
 	diskWasStuck bool
+}
+
+// on moves the retries to the phase that follows an event, and forgets their progress when they end.
+func (r *stopRetry) on(event retryEvent) {
+	r.phase = retryTransitions.Next(r.phase, event)
+	if r.phase == retryNone {
+		*r = stopRetry{}
+	}
+}
+
+// action returns the operation that is being retried, or "".
+func (r *stopRetry) action() api.Action {
+	switch r.phase {
+	case retryAwaitsStop, retryStopping:
+		return api.Stop
+	case retryAwaitsProbe, retryProbing:
+		return api.Probe
+	}
+	return ""
+}
+
+// inProgress reports whether the running operation of the resource is a retry.
+func (r *stopRetry) inProgress() bool {
+	return r.phase == retryStopping || r.phase == retryProbing || r.phase == retryObsolete
 }
 
 // stopFailed blocks the group for a resource that may still run, and schedules the first retry.
 func (ln *Node) stopFailed(lg *localGroup, lr *localResource, ev protocol.Result) {
 	if lr.lastAttempt {
 		lr.lastAttempt = false
-		lr.state = api.ResourceStopped
+		lr.on(resourceGivenUp)
 		ln.noteResource(api.LevelWarn, api.NoticeStopFailed, lg, lr,
 			" is no longer configured and cannot be stopped: Haven has given it up; if it still runs, stop it manually")
 		return
 	}
-	lr.state = api.ResourceStopFailed
-	lr.retry = stopRetry{action: api.Stop, pause: minStopRetryPause, diskWasStuck: ln.diskExplainsFailure(lg)}
-	if ev.Action == api.Probe {
-		lr.retry.action = api.Probe
+	if ev.Outcome == api.Unfinished {
+		lr.on(agentStuck)
+	} else {
+		lr.on(stopFailed)
 	}
+	if ev.Action == api.Probe {
+		lr.retry.on(probeRetryNeeded)
+	} else {
+		lr.retry.on(stopRetryNeeded)
+	}
+	lr.retry.diskWasStuck = ln.diskExplainsFailure(lg)
+	lr.retry.pause = minStopRetryPause
 	lr.retry.due = ln.Now.Add(lr.retry.pause)
 	if ln.withholdsFailedStop(lg, lr) {
 		return
@@ -57,13 +127,13 @@ func (ln *Node) stopFailed(lg *localGroup, lr *localResource, ev protocol.Result
 // retryDue reports whether it is time to retry that action after a failed stop. If not yet, it schedules a wake-up.
 // A node that shuts down begins no retry, so that it can exit.
 func (ln *Node) retryDue(lr *localResource, action api.Action) bool {
-	waits := lr.state == api.ResourceStopFailed && lr.retry.action == action
+	waits := lr.retry.action() == action
 	return waits && !ln.Leaving && ln.isDue(lr.retry.due)
 }
 
 // awaitsRetry reports whether a resource has a failed stop, and must not be stopped again now.
 func (ln *Node) awaitsRetry(lr *localResource) bool {
-	return lr.state == api.ResourceStopFailed && !ln.retryDue(lr, api.Stop)
+	return lr.phase == resourceStopFailed && !ln.retryDue(lr, api.Stop)
 }
 
 // retryProbes repeats the probes of one stage that were stuck, and reports whether there are any.
@@ -80,8 +150,8 @@ func (ln *Node) retryProbes(lg *localGroup) bool {
 
 // retryEnded handles the result of a retry.
 func (ln *Node) retryEnded(b *batch, lr *localResource, ev protocol.Result) {
-	lr.retry.running = false
-	if lr.state != api.ResourceStopFailed {
+	lr.retry.on(retryReturned)
+	if lr.phase != resourceStopFailed {
 		return // an operator has cleaned up meanwhile, and a probe follows
 	}
 	if endsDoubt(lr, ev) {
@@ -103,7 +173,7 @@ func endsDoubt(lr *localResource, ev protocol.Result) bool {
 }
 
 // renewBlocks reports the failed stops again for which the log has no block. The coordinator ends a block when this
-// node has been silent for long enough, so one that returns must say that the resource is still there.
+// node has been silent for long enough, so one that returns must say that the resource may still run.
 func (ln *Node) renewBlocks(lg *localGroup, g *state.Group) {
 	if !lg.anyIn(api.ResourceStopFailed) || !ln.hasJoined() {
 		return
@@ -118,8 +188,8 @@ func (ln *Node) renewBlocks(lg *localGroup, g *state.Group) {
 		queued := slices.ContainsFunc(lg.failures, func(f api.FailureReport) bool {
 			return f.Block && f.Resource == lr.def.Name
 		})
-		if lr.state == api.ResourceStopFailed && !queued && !g.HasFailedStop(ln.Self, lr.def.Name) {
-			ln.queueFailure(lg, lr, api.FailureReport{Action: lr.retry.action, Block: true, Reason: lr.reason, Output: lr.output})
+		if lr.phase == resourceStopFailed && !queued && !g.HasFailedStop(ln.Self, lr.def.Name) {
+			ln.queueFailure(lg, lr, api.FailureReport{Action: lr.retry.action(), Block: true, Reason: lr.reason, Output: lr.output})
 		}
 	}
 }

@@ -76,53 +76,43 @@ type localGroup struct {
 
 // localResource is the state of one resource on this node.
 type localResource struct {
-	def            config.Resource
-	state          api.ResourceState
-	reason         string
-	softFailure    string             // a soft failure, which causes no restart
-	recovering     string             // see api.ResourceStatus
-	output         api.Output         // of the newest operation
-	unchecked      bool               // the soft failure is that the status cannot be checked
-	started        bool               // started by this daemon or in an abandoned lineage, and not stopped since
-	grant          uint64             // the grant of its last start
-	early          bool               // that start began while the previous owner could still run the group
-	missing        string             // the missing program, interface or device, or ""
-	missingCount   int                // how often that has been seen in a row
-	copyState      protocol.CopyState // of this node's copy of its data
+	def config.Resource
+
+	// Each of these life cycles has a table of transitions.
+	phase      resourcePhase
+	probe      probePhase
+	monitoring monitorPhase
+	health     healthPhase
+	firstRun   firstRunPhase
+	retry      stopRetry
+
+	reason       string
+	softFailure  string     // a soft failure, which causes no restart
+	unchecked    bool       // the soft failure is that the status cannot be checked
+	recovering   string     // see api.ResourceStatus
+	output       api.Output // of the newest operation
+	missing      string     // the missing program, interface or device, or ""
+	missingCount int        // how many operations in a row have found something missing
+
+	started        bool          // started by this daemon or in an abandoned lineage, and not stopped since
+	grant          uint64        // the grant of the last start
+	contestedSince clock.Instant // when a start first found the address on another machine
+
+	copyState      protocol.CopyState // of this node's copy of the data
 	sampled        int64              // see GroupReport.Sampled
 	copyStateAfter uint64             // see CopyReport.After
 	newestAtReport uint64             // index of the record of the newest copy when copyState arrived
-	monitor        uint64             // ID of the running monitor, or 0
-	strayWatch     bool               // that monitor is a protocol.Operation.Watch
-	next           clock.Instant      // when the next monitor or probe is due
-	contestedSince clock.Instant      // when a start first found it on another machine
-	noStatus       bool               // it has no usable status
-	cleaned        bool               // it has not been probed since an operator's cleanup
-	watched        bool               // its last monitor had a clear answer, which for an address holds until a Suspect
-	suspect        bool               // a Suspect came: monitor at once
-	inconclusive   bool               // its probe failed while an earlier resource was stopped
-	unprobed       bool               // it was started here, and the probe could not check its status
-	probedInHang   bool               // its probe failed while its disk was stuck; see awaitsDisk
 
-	failing         bool // its last monitor failed, or its check did not pass after its start; it has not been stopped since
-	failedUnmanaged bool // its monitor failed while it was unmanaged
+	monitor      uint64        // ID of the running monitor, or 0
+	next         clock.Instant // when the next monitor or probe is due
+	suspect      bool          // something may have changed since the last monitor began, so the next one is due at once
+	check        checkHistory
+	interference interference // how often another manager has undone a start or stop
 
-	check checkHistory
-
-	retry       stopRetry // after a failed stop
-	lastAttempt bool      // it is no longer configured, and was cleaned up: if its stop fails again, it is given up
-
-	interference interference // how often another manager has undone its start or stop
-
-	undetectable bool // its probe could not tell whether it runs (api.Undetectable)
-	foreign      bool // its monitor began while the group could be adopted
-	adopted      bool // it is blind, the rest of the group was adopted, and it has not been started since
-
-	expired bool // the kernel has removed this address, and it is to be restored; see addressExpired
-
-	trimmed bool // it is in state.Group.Trimmed
-	added   bool // it is in state.Group.Added
-	ran     bool // this daemon has started it or found it running
+	// These conditions last through several phases, and are independent of each other.
+	trimmed     bool // the resource is in state.Group.Trimmed
+	expired     bool // the kernel has removed this address, which is to be restored; see addressExpired
+	lastAttempt bool // the resource is no longer configured and was cleaned up, so one more failed stop gives it up
 }
 
 // define gives the resource its newest options. A monitor puts a changed check or changed items into force.
@@ -134,7 +124,7 @@ func (lr *localResource) define(def config.Resource) {
 
 // reprobe discards the resource's state, so that it is probed at once.
 func (lr *localResource) reprobe() {
-	lr.state = api.ResourceUnknown
+	lr.on(probeNeeded)
 	lr.reason = ""
 	lr.softFailure = ""
 	lr.output = ""
@@ -160,7 +150,7 @@ func (lg *localGroup) resource(name string) *localResource {
 }
 
 func (lg *localGroup) allIn(state api.ResourceState) bool {
-	return !slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.state != state })
+	return !slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.state() != state })
 }
 
 // idle reports whether no operation of the group is in progress.
@@ -171,13 +161,13 @@ func (lg *localGroup) idle() bool {
 func (lg *localGroup) allStopped() bool { return lg.allIn(api.ResourceStopped) }
 
 func (lg *localGroup) anyIn(state api.ResourceState) bool {
-	return slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.state == state })
+	return slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.state() == state })
 }
 
 // anyFound reports whether any resource has a known state other than stopped.
 func (lg *localGroup) anyFound() bool {
 	return slices.ContainsFunc(lg.resources, func(lr *localResource) bool {
-		return lr.state != api.ResourceStopped && lr.state != api.ResourceUnknown
+		return lr.phase != resourceStopped && lr.phase != resourceUnknown
 	})
 }
 

@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"slices"
 
-	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 )
@@ -83,7 +82,7 @@ func (lg *localGroup) release() {
 		return
 	}
 	for _, lr := range lg.resources {
-		lr.state = api.ResourceStopped
+		lr.on(resourceGivenUp)
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 // stoppedBefore returns the stopped resources that come before lr in its group.
 func (lg *localGroup) stoppedBefore(lr *localResource) (stopped []*localResource) {
 	for _, earlier := range lg.resources[:max(slices.Index(lg.resources, lr), 0)] {
-		if earlier.state == api.ResourceStopped {
+		if earlier.phase == resourceStopped {
 			stopped = append(stopped, earlier)
 		}
 	}
@@ -33,11 +33,11 @@ func (ln *Node) presumedStopped(lg *localGroup, lr *localResource, ev protocol.R
 	// Few agents need a virtual IP, and a service may be half dead. So if only addresses are down, a stop is tried.
 	isService := func(earlier *localResource) bool { return !earlier.def.Address }
 	inconclusiveProbe := ev.Action == api.Probe && slices.ContainsFunc(lg.stoppedBefore(lr), isService)
-	inconclusiveStop := ev.Action == api.Stop && lr.inconclusive
+	inconclusiveStop := ev.Action == api.Stop && lr.probe.isInconclusive()
 	if !inconclusiveProbe && !inconclusiveStop {
 		return false
 	}
-	if lr.cleaned {
+	if lr.probe == probeAfterCleanup {
 		return true // an operator has verified it
 	}
 

@@ -1,7 +1,5 @@
 package local
 
-import "haven/cluster/api"
-
 // isFrozen reports whether this node must neither start nor stop a group, because it is in maintenance, unmanaged, or
 // not adopted yet.
 func (ln *Node) isFrozen(lg *localGroup) bool {
@@ -33,7 +31,7 @@ func (ln *Node) thaw(lg *localGroup, inMaintenance bool) {
 			lg.database.thawed = true
 		}
 		for _, lr := range lg.resources {
-			if lr.state != api.ResourceStopFailed {
+			if lr.phase != resourceStopFailed {
 				lr.reprobe()
 			}
 		}
@@ -48,7 +46,7 @@ func (ln *Node) thaw(lg *localGroup, inMaintenance bool) {
 func (ln *Node) recheckFailed(lg *localGroup) bool {
 	waits := false
 	for _, lr := range lg.resources {
-		if lr.failedUnmanaged && lr.state == api.ResourceRunning {
+		if lr.health == healthFailingUnmanaged && lr.phase == resourceRunning {
 			lr.suspect = lr.suspect || lr.monitor == 0
 			waits = true
 		}

@@ -49,19 +49,19 @@ func (ln *Node) monitorDue(lg *localGroup, lr *localResource) bool {
 	if lr.suspect {
 		return true
 	}
-	if lr.noStatus && lr.def.Check == nil {
+	if lr.probe.lacksStatus() && lr.def.Check == nil {
 		return false
 	}
 
-	unsettledAddress := lr.def.Address && !lr.watched
+	unsettledAddress := lr.def.Address && lr.monitoring != monitorSettled
 	periodic := lr.def.MonitorInterval > 0 || lr.missing != "" || unsettledAddress
 	return periodic && ln.isDue(lr.next)
 }
 
 // wantsMonitor reports whether a resource is monitored in its current state.
 func (ln *Node) wantsMonitor(lg *localGroup, lr *localResource) bool {
-	if lr.state != api.ResourceStopped {
-		return lr.state == api.ResourceRunning
+	if lr.phase != resourceStopped {
+		return lr.phase == resourceRunning
 	}
 	affectsPlacement := !lr.trimmed && (lr.def.Address || lr.missing != "")
 	wanted := affectsPlacement || ln.watchesStopped(lg, lr)
@@ -81,15 +81,18 @@ func (ln *Node) watchesStopped(lg *localGroup, lr *localResource) bool {
 }
 
 func (ln *Node) beginMonitors(lg *localGroup, members []int) uint64 {
-	return ln.beginBatch(lg, api.Monitor, members, func(lr *localResource, op *protocol.Operation) {
+	first := ln.beginBatch(lg, api.Monitor, members, func(lr *localResource, op *protocol.Operation) {
 		lr.monitor = op.ID
 		lr.suspect = false
 		lr.next = ln.Now.Add(lr.interval())
-		lr.foreign = ln.adoptable(lg)
-		op.Idle = lr.state == api.ResourceStopped
+		op.Idle = lr.phase == resourceStopped
 		op.Watch = op.Idle && !lr.def.Address && lr.missing == ""
-		lr.strayWatch = op.Watch
-		op.NoStatus = lr.noStatus
+		if op.Watch {
+			lr.onMonitor(strayMonitorBegan)
+		} else {
+			lr.onMonitor(monitorBegan)
+		}
+		op.NoStatus = lr.probe.lacksStatus()
 		op.CheckFailing = lr.def.Check != nil && ln.isUncured(lg, lr)
 		if lr == lg.selfFencing.monitor {
 			op.CheckSelfFencing = true
@@ -102,6 +105,8 @@ func (ln *Node) beginMonitors(lg *localGroup, members []int) uint64 {
 			})
 		}
 	})
+	ln.batches[first].adoptable = ln.adoptable(lg)
+	return first
 }
 
 // cancelMonitor cancels a running monitor of the resource.
@@ -132,7 +137,7 @@ func (lr *localResource) interval() time.Duration {
 	if lr.missing != "" {
 		return min(minRecheckInterval<<min(lr.missingCount, 5), maxRecheckInterval)
 	}
-	if lr.recovering != "" { // the downtime ends with it
+	if lr.recovering != "" { // the downtime ends with the recovery
 		return minRecheckInterval
 	}
 	return cmp.Or(lr.def.MonitorInterval, maxRecheckInterval)
@@ -191,16 +196,14 @@ func (ln *Node) monitorsEnded(b *batch) {
 
 	for k, ev := range b.results {
 		lr := b.members[k]
-		lr.monitor = 0
-		lr.watched = false
-		strayWatch := lr.strayWatch
-		lr.strayWatch = false
+		strayWatch := lr.monitoring == monitorSeekingStray
+		lr.onMonitor(monitorReturned)
 		if b.cancelled {
 			lr.suspect = lr.suspect || lr.def.Address // no second Suspect comes for the same change
 			continue
 		}
 		if strayWatch && ev.Outcome != api.Running && ev.Outcome != api.Soft {
-			continue // it was known to be stopped, and doubt alone must not block the owner
+			continue // the resource was known to be stopped, and doubt alone must not block the owner
 		}
 		if ln.ignoresMonitor(lg, lr, ev.Outcome) {
 			continue
@@ -209,15 +212,18 @@ func (ln *Node) monitorsEnded(b *batch) {
 			lg.selfFencing.finding = ev.SelfFencing
 			ln.InvalidateGroup(lg.name)
 		}
-		before := lr.state
-		ln.monitorEnded(lg, lr, ev)
+		before := lr.phase
+		ln.monitorEnded(b, lr, ev)
 		conclusive := ev.Outcome == api.Running || ev.Outcome == api.Soft || ev.Outcome == api.Stopped
-		lr.watched = conclusive && lr.state == before && !lr.failing
+		if conclusive && lr.phase == before && !lr.isFailing() {
+			lr.onMonitor(monitorConfirmed)
+		}
 	}
 }
 
-// monitorEnded handles the result of a monitor.
-func (ln *Node) monitorEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
+// monitorEnded handles the result of one monitor of a batch.
+func (ln *Node) monitorEnded(b *batch, lr *localResource, ev protocol.Result) {
+	lg := b.group
 	if ev.Outcome == api.NoResult {
 		lr.suspect = true
 		return
@@ -227,27 +233,27 @@ func (ln *Node) monitorEnded(lg *localGroup, lr *localResource, ev protocol.Resu
 		ev.Reason = "the monitor reported it as " + string(ev.Outcome)
 	}
 
-	if lr.unprobed && ev.Outcome != api.Unable {
+	if lr.probe == probeUnanswered && ev.Outcome != api.Unable {
 		// Probe again: only a probe uses the record of the start, such as that the status is
 		// unusable.
-		lr.unprobed = false
+		lr.probe.on(agentAnswered)
 		lr.reprobe()
 		ln.InvalidateGroup(lg.name)
 		return
 	}
-	if lr.state == api.ResourceUnknown {
+	if lr.phase == resourceUnknown {
 		return
 	}
-	handled := ln.foreignMonitorEnded(lg, lr, ev)
+	handled := b.adoptable && ln.foreignMonitorEnded(lg, lr, ev)
 	if handled {
 		return
 	}
 
-	lr.failedUnmanaged = false
-	switch lr.state {
-	case api.ResourceStopped:
+	lr.health.on(faultRechecked)
+	switch lr.phase {
+	case resourceStopped:
 		ln.stoppedMonitorEnded(lg, lr, ev)
-	case api.ResourceRunning:
+	case resourceRunning:
 		ln.runningMonitorEnded(lg, lr, ev)
 	}
 }
@@ -267,7 +273,7 @@ func (ln *Node) stoppedMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 	soft := ""
 	switch ev.Outcome {
 	case api.Running, api.Soft:
-		lr.state = api.ResourceRunning
+		lr.on(foundRunning)
 		if lr.def.Address {
 			lr.suspect = true // its link may be down
 		}
@@ -288,15 +294,15 @@ func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 		ln.InvalidateGroup(lg.name)
 	}
 	soft := ""
-	if lr.failing {
-		lr.failing = false
+	if lr.isFailing() {
+		lr.health.on(faultSuperseded)
 		ln.InvalidateGroup(lg.name)
 	}
 	switch {
 	case ev.Outcome == api.Unable && lr.def.Address:
 		// The kernel confirms that the address is gone and cannot be here now. That is not a
 		// failure.
-		lr.state = api.ResourceStopped
+		lr.on(dependencyMissing)
 		ln.setMissing(lg, lr, ev.Reason)
 		lr.next = ln.Now.Add(lr.interval())
 		return
@@ -313,7 +319,7 @@ func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 	case ev.Outcome == api.Expired:
 		ln.addressExpired(lg, lr, ev.Reason)
 	case ln.ownedElsewhere(lg):
-		// It should not run here, so this is no failure: on_failure would act against the owner.
+		// The resource should not run on this node, so this is no failure: on_failure would act against the owner.
 		if ev.Outcome == api.Stopped && ln.isFrozen(lg) {
 			lr.reprobe() // no stop follows that would show it as stopped
 			ln.InvalidateGroup(lg.name)
@@ -333,10 +339,12 @@ func (ln *Node) monitorFailed(lg *localGroup, lr *localResource, ev protocol.Res
 		ln.NoteFailure(api.NoticeFailed, lg.name, lr.def.Name, "%s/%s: %s", ev.Reason, ev.Output)
 	}
 	lr.reason = ev.Reason
-	lr.failing = true
+	lr.health.on(faultSeen)
 	ln.InvalidateGroup(lg.name)
 	if ln.isFrozen(lg) || lr.def.OnFailure == config.FailIgnore {
-		lr.failedUnmanaged = lr.def.OnFailure != config.FailIgnore
+		if lr.def.OnFailure != config.FailIgnore {
+			lr.health.on(faultLeftAlone)
+		}
 		return // only shown in the status
 	}
 	onlyCheck := ev.Outcome == api.Unhealthy
@@ -349,9 +357,10 @@ func (ln *Node) monitorFailed(lg *localGroup, lr *localResource, ev protocol.Res
 		Action: api.Monitor, OnlyCheck: onlyCheck, Reason: ev.Reason, Output: ev.Output,
 		Warmup: ev.Warmup.Milliseconds(), GroupWarmup: lg.longestWarmup().Milliseconds(),
 	})
-	lr.state = api.ResourceFailed
 	if lr.def.OnFailure == config.FailBlock || lr.def.OnFailure == config.FailFence {
-		lr.state = api.ResourceBlocked
+		lr.on(monitorFoundBlock)
+	} else {
+		lr.on(monitorFoundFault)
 	}
 }
 

@@ -188,7 +188,7 @@ func (ln *Node) advance(lg *localGroup) {
 		for _, lr := range lg.resources {
 			lr.contestedSince = clock.Instant{}
 		}
-		ln.stopWhere(lg, 0, func(lr *localResource) bool { return lr.state != api.ResourceStopped })
+		ln.stopWhere(lg, 0, func(lr *localResource) bool { return lr.phase != resourceStopped })
 	}
 	ln.monitor(lg)
 }
@@ -197,7 +197,7 @@ func (ln *Node) advance(lg *localGroup) {
 // a start, a new definition or a shutdown.
 func (ln *Node) cancelObsoleteWatches(lg *localGroup) {
 	for _, lr := range lg.resources {
-		if lr.strayWatch && !ln.watchesStopped(lg, lr) {
+		if lr.monitoring == monitorSeekingStray && !ln.watchesStopped(lg, lr) {
 			ln.cancelMonitor(lr)
 		}
 	}
@@ -210,11 +210,11 @@ func (ln *Node) probe(lg *localGroup) bool {
 	i := -1
 	if ln.inheritedLease() {
 		i = slices.IndexFunc(lg.resources, func(lr *localResource) bool {
-			return lr.state == api.ResourceUnknown && lr.def.Address
+			return lr.phase == resourceUnknown && lr.def.Address
 		})
 	}
 	if i < 0 {
-		i = slices.IndexFunc(lg.resources, func(lr *localResource) bool { return lr.state == api.ResourceUnknown })
+		i = slices.IndexFunc(lg.resources, func(lr *localResource) bool { return lr.phase == resourceUnknown })
 	}
 	if i < 0 {
 		if !lg.probingSince.IsZero() {
@@ -229,7 +229,7 @@ func (ln *Node) probe(lg *localGroup) bool {
 	}
 	from, to := lg.stage(i)
 	due := lg.indexesWhere(from, to, func(lr *localResource) bool {
-		return lr.state == api.ResourceUnknown && ln.isDue(lr.next) && lr.monitor == 0
+		return lr.phase == resourceUnknown && ln.isDue(lr.next) && lr.monitor == 0
 	})
 	ln.run(lg, api.Probe, due)
 	return true
@@ -282,7 +282,7 @@ func (ln *Node) stopWhere(lg *localGroup, first int, mustStop func(*localResourc
 	lost := ln.hasLost(lg)
 	members = slices.DeleteFunc(members, func(i int) bool {
 		lr := lg.resources[i]
-		return ln.awaitsRetry(lr) || lr.state == api.ResourceBlocked && !lost
+		return ln.awaitsRetry(lr) || lr.phase == resourceBlocked && !lost
 	})
 	ln.stop(lg, members)
 	return false
@@ -303,7 +303,7 @@ func (ln *Node) advanceUp(lg *localGroup) {
 		lg.ownerHistory = thisDaemonRanAsOwner
 	}
 	trimmed := ln.stopWhere(lg, 0, func(lr *localResource) bool {
-		return lr.trimmed && lr.state != api.ResourceStopped
+		return lr.trimmed && lr.phase != resourceStopped
 	})
 	if !trimmed {
 		lg.on(groupStartWithdrawn)
@@ -325,7 +325,7 @@ func (ln *Node) advanceUp(lg *localGroup) {
 }
 
 // needsStart reports whether the resource should run on the owner, and does not.
-func (lr *localResource) needsStart() bool { return lr.state != api.ResourceRunning && !lr.trimmed }
+func (lr *localResource) needsStart() bool { return lr.phase != resourceRunning && !lr.trimmed }
 
 // completeStage brings up the stage that contains the i-th resource. A failed resource is restarted together with the
 // later stages; the earlier ones keep running.
@@ -339,7 +339,7 @@ func (ln *Node) completeStage(lg *localGroup, i int) {
 		return
 	}
 
-	if lr := lg.resources[i]; lr.def.Address && lr.state == api.ResourceStopped && !ln.hasJoined() {
+	if lr := lg.resources[i]; lr.def.Address && lr.phase == resourceStopped && !ln.hasJoined() {
 		// A restarted daemon may not have applied the entry that has added the address to the running group. It could not
 		// start the address yet anyway, so it must not stop the later resources for that.
 		return
@@ -348,7 +348,7 @@ func (ln *Node) completeStage(lg *localGroup, i int) {
 	if needed {
 		// The later stages depend on this one. After an inconclusive probe, so does their stop.
 		laterStopped := ln.stopWhere(lg, to, func(lr *localResource) bool {
-			return lr.state != api.ResourceStopped && !lr.inconclusive
+			return lr.phase != resourceStopped && !lr.probe.isInconclusive()
 		})
 		if !laterStopped {
 			return
@@ -370,7 +370,7 @@ func (ln *Node) completeStage(lg *localGroup, i int) {
 	}
 
 	stopped := lg.indexesWhere(from, to, func(lr *localResource) bool {
-		return lr.state == api.ResourceStopped && !lr.trimmed
+		return lr.phase == resourceStopped && !lr.trimmed
 	})
 	ln.start(lg, stopped)
 }
@@ -442,22 +442,20 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 			lg.runningSince = 0
 		}
 		for _, lr := range lg.resources {
-			lr.adopted = false // it counted as running only because the rest ran
+			lr.probe.on(takeoverDropped) // the resource counted as running only because the rest ran
 		}
 	}
 
 	lg.op = ln.beginBatch(lg, a, members, func(lr *localResource, op *protocol.Operation) {
-		lr.retry.running = lr.state == api.ResourceStopFailed
+		lr.retry.on(retryBegan)
 		switch a {
 		case api.Probe:
-			op.Cleaned = lr.cleaned
+			op.Cleaned = lr.probe == probeAfterCleanup
 			op.Foreign = ln.adoptable(lg)
 		case api.Start:
 			ln.prepareStart(lg, lr, op)
 		case api.Stop:
-			if !lr.retry.running {
-				lr.state = api.ResourceStopping
-			}
+			lr.on(stopBegan)
 			op.Restart = lr.def.Address && restarts[lr.def.Name]
 			op.Urgent = urgent
 			op.Resumes = ln.shouldRunSomewhere(lg, lr)
@@ -471,17 +469,20 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 
 // prepareStart marks a resource as starting, and fills in its operation.
 func (ln *Node) prepareStart(lg *localGroup, lr *localResource, op *protocol.Operation) {
-	lr.state = api.ResourceStarting
 	lr.started = true
 	op.Before = ln.nodeLease
-	op.Adopt = lr.adopted
+	op.Adopt = lr.probe == probeAdopted
 	op.CheckWait = ln.checkWait(lg, lr)
 
 	g := ln.loggedGroup(lg)
 	// Only the first start under a grant is uncontested. Later, another machine may have the address.
 	op.Uncontested = g.WasHandedOver() && lr.grant != g.Index
 	lr.grant = g.Index
-	lr.early = lr.def.SelfFencing && lr.def.Replicated && lg.predecessor.mayHoldStorage(g, ln.Now)
+	if lr.def.SelfFencing && lr.def.Replicated && lg.predecessor.mayHoldStorage(g, ln.Now) {
+		lr.on(earlyStartBegan)
+	} else {
+		lr.on(startBegan)
+	}
 	op.Grant = g.Index
 	op.Origin = ln.consensus.Log.State.Origin()
 	if lr.def.Replication != "" {

@@ -71,7 +71,7 @@ func (ln *Node) successorsOf(s *state.State, lg *localGroup) (successors []*stat
 	regrouped := false
 	for _, lr := range lg.resources {
 		g := s.GroupOf(lr.def.IDIn(lg.name))
-		if g == nil || !g.MayRunOn(ln.Self) || lr.state == api.ResourceStopped {
+		if g == nil || !g.MayRunOn(ln.Self) || lr.phase == resourceStopped {
 			continue
 		}
 		now, found := state.FindResource(g.Definition(ln.Self), lg.name, lr.def)
@@ -131,7 +131,7 @@ func (ln *Node) probeAnew(lg *localGroup, g *state.Group) {
 	lg.def = g.Definition(ln.Self)
 	lg.resources = nil
 	for _, r := range lg.def.Resources {
-		lg.resources = append(lg.resources, &localResource{def: r, state: api.ResourceUnknown})
+		lg.resources = append(lg.resources, &localResource{def: r})
 	}
 	lg.failures = nil // they name the old resources; what has failed is found again
 	lg.dropPermit()

@@ -131,7 +131,7 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 
 // status returns the resource's part of its group's report.
 func (lr *localResource) status(node string, inMaintenance bool) api.ResourceStatus {
-	running := lr.state == api.ResourceRunning
+	running := lr.phase == resourceRunning
 	addedOrRemoved := lr.startsLate() || lr.trimmed && lr.def.Address
 	recovering := lr.recovering
 	if inMaintenance {
@@ -141,14 +141,14 @@ func (lr *localResource) status(node string, inMaintenance bool) api.ResourceSta
 		Name:        lr.def.Name,
 		Agent:       lr.def.Agent,
 		Node:        node,
-		State:       lr.state,
+		State:       lr.state(),
 		Reason:      cmp.Or(lr.softFailure, lr.missing, lr.reason),
 		Output:      lr.output,
 		Recovering:  recovering,
 		Unchecked:   lr.softFailure != "" && lr.unchecked,
 		Detail:      lr.copyState.Detail,
 		Check:       lr.checkState(inMaintenance),
-		Unmonitored: running && lr.noStatus && lr.def.Check == nil,
+		Unmonitored: running && lr.probe.lacksStatus() && lr.def.Check == nil,
 		Changing:    !running && addedOrRemoved,
 
 		FaultsFollow:   lr.def.FaultsFollow,
@@ -163,9 +163,9 @@ func (lr *localResource) checkState(inMaintenance bool) api.CheckState {
 		return ""
 	case inMaintenance:
 		return api.CheckUnknown
-	case lr.failing:
+	case lr.isFailing():
 		return api.CheckFailed
-	case lr.state == api.ResourceRunning && lr.softFailure == "":
+	case lr.phase == resourceRunning && lr.softFailure == "":
 		return api.CheckOK
 	}
 	return api.CheckUnknown

@@ -1,14 +1,10 @@
 package local
 
-import (
-	"testing"
-
-	"haven/cluster/api"
-)
+import "testing"
 
 // Nothing is monitored in maintenance, so the status would show a grace period for as long as that lasts.
 func TestMaintenanceReportsNoRecovery(t *testing.T) {
-	lr := localResource{state: api.ResourceRunning, recovering: "new opens wait"}
+	lr := localResource{phase: resourceRunning, recovering: "new opens wait"}
 	for inMaintenance, want := range map[bool]string{false: "new opens wait", true: ""} {
 		if got := lr.status("n1", inMaintenance).Recovering; got != want {
 			t.Errorf("in maintenance: %v: recovering is %q, want %q", inMaintenance, got, want)

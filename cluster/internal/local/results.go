@@ -38,7 +38,7 @@ func (ln *Node) batchEnded(b *batch) {
 
 	for k, ev := range b.results {
 		lr := b.members[k]
-		if lr.retry.running {
+		if lr.retry.inProgress() {
 			ln.retryEnded(b, lr, ev)
 			continue
 		}
@@ -47,15 +47,17 @@ func (ln *Node) batchEnded(b *batch) {
 			continue
 		}
 		ln.operationEnded(b, lr, ev)
-		lr.ran = lr.ran || lr.state == api.ResourceRunning
+		if lr.phase == resourceRunning {
+			lr.firstRun.on(seenRunning)
+		}
 	}
 }
 
 // operationEnded handles the result of a probe, start or stop.
 func (ln *Node) operationEnded(b *batch, lr *localResource, ev protocol.Result) {
 	lg := b.group
-	// A stop that follows from a usable status proves that the resource was there, whoever started it.
-	seen := ev.Action == api.Stop && !lr.unprobed && !lr.noStatus
+	// A stop that follows from a usable status proves that the resource was running, whoever started it.
+	seen := ev.Action == api.Stop && lr.probe != probeUnanswered && !lr.probe.lacksStatus()
 	if ln.presumedStopped(lg, lr, ev) {
 		ev.Outcome = api.Stopped
 	}
@@ -63,14 +65,14 @@ func (ln *Node) operationEnded(b *batch, lr *localResource, ev protocol.Result) 
 
 	inconclusiveProbe := ev.Action == api.Probe && ev.Outcome == api.Unable && !lr.def.Address
 	if inconclusiveProbe && ln.inheritedLease() && ln.mayHaveStarted(lg, lr) {
-		// The previous daemon may have started it, under an entry that this one has not
+		// The previous daemon may have started the resource, under an entry that this daemon has not
 		// applied yet. Probe again later.
-		lr.state = api.ResourceUnknown
+		lr.on(probeNeeded)
 		lr.next = ln.Now.Add(ln.consensus.Keepalive())
 		return
 	}
 	if ev.Outcome == api.Unable && ln.cannotBeRunning(lg, lr, ev.Action, seen) {
-		lr.state = api.ResourceStopped
+		lr.on(dependencyMissing)
 		lr.reason = ""
 		ln.setMissing(lg, lr, ev.Reason)
 		lr.next = ln.Now.Add(lr.interval())
@@ -80,7 +82,7 @@ func (ln *Node) operationEnded(b *batch, lr *localResource, ev protocol.Result) 
 	ln.setMissing(lg, lr, "")
 	if ev.Outcome == api.Unfinished {
 		if ev.Action == api.Start {
-			ln.startEnded(b, lr, ev) // it has failed too, or it would be repeated here as soon as the block ends
+			ln.startEnded(b, lr, ev) // the start counts as failed too, or this node would repeat it as soon as the block ends
 		}
 		ln.stopFailed(lg, lr, ev)
 		return
@@ -108,16 +110,15 @@ func (lr *localResource) recordResult(ev protocol.Result) {
 	lr.reason = ev.Reason
 	lr.output = ev.Output
 	lr.recovering = ev.Recovering
-	lr.noStatus = ev.Outcome == api.Unmonitored
-	lr.undetectable = ev.Outcome == api.Undetectable
-	lr.cleaned = false
-	lr.failedUnmanaged = false
-	lr.unprobed = false
-	lr.probedInHang = false
-	lr.inconclusive = false
-	lr.failing = false
-	lr.watched = false
-	lr.adopted = false
+	lr.health.on(faultSuperseded)
+	lr.onMonitor(monitorOutdated)
+	lr.probe.on(agentAnswered)
+	switch ev.Outcome {
+	case api.Unmonitored:
+		lr.probe.on(agentHasNoStatus)
+	case api.Undetectable:
+		lr.probe.on(agentCannotDetect)
+	}
 }
 
 // cannotBeRunning reports whether a resource is known to be stopped although its agent was unable to run.
@@ -132,35 +133,41 @@ func (ln *Node) cannotBeRunning(lg *localGroup, lr *localResource, action api.Ac
 func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
 	switch ev.Outcome {
 	case api.Running, api.Soft, api.Unmonitored:
-		lr.state = api.ResourceRunning
+		lr.on(foundRunning)
 		lr.reason = ""
 		lr.next = ln.Now
 		ln.recallUncured(lg, lr)
-		lr.failing = ln.isUncured(lg, lr) // a probe does not ask the check
-		if lr.noStatus {
+		if ln.isUncured(lg, lr) { // a probe does not ask the check
+			lr.health.on(faultSeen)
+		}
+		if lr.probe.lacksStatus() {
 			ln.noteResource(api.LevelInfo, api.NoticeFound, lg, lr, " is assumed to be running on this node: "+ev.Reason)
 			return
 		}
 		ln.noteResource(api.LevelInfo, api.NoticeFound, lg, lr, " is already running on this node")
 	case api.Stopped, api.Undetectable:
-		lr.state = api.ResourceStopped
+		lr.on(foundStopped)
 		lr.reason = ""
 		if !lr.def.Address {
 			lr.next = ln.Now.Add(lr.interval())
 		}
-	case api.Unable: // it was started here, and an unknown state stops nothing
-		lr.state = api.ResourceRunning
+	case api.Unable: // the resource was started on this node, and an unknown state stops nothing
+		lr.on(assumedRunning)
 		lr.reason = ""
 		lr.softFailure = protocol.CannotCheck + ev.Reason
-		lr.unprobed = true
+		lr.probe.on(agentCannotRun)
 		lr.unchecked = true
 		lr.next = ln.Now.Add(minRecheckInterval)
 		ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": "+lr.softFailure)
 	default:
-		// Its state is unknown, so stop it first.
-		lr.state = api.ResourceFailed
-		lr.inconclusive = len(lg.stoppedBefore(lr)) > 0
-		lr.probedInHang = lg.disk.Phase.LeavesRequestsWaiting() && !lr.def.PlainAddress()
+		// The state of the resource is unknown, so a stop comes first.
+		lr.on(probeFailed)
+		if len(lg.stoppedBefore(lr)) > 0 {
+			lr.probe.on(failedWithoutEarlier)
+		}
+		if lg.disk.Phase.LeavesRequestsWaiting() && !lr.def.PlainAddress() {
+			lr.probe.on(failedOnStuckDisk)
+		}
 		ln.noteResource(api.LevelWarn, api.NoticeProbeFailed, lg, lr, ": probe failed: "+ev.Reason)
 	}
 }
@@ -175,7 +182,6 @@ func (ln *Node) startEnded(b *batch, lr *localResource, ev protocol.Result) {
 	lg := b.group
 	switch ev.Outcome {
 	case api.AddressInUse:
-		lr.state = api.ResourceStopped
 		if lr.contestedSince.IsZero() {
 			lr.contestedSince = ln.Now
 			ln.noteResource(api.LevelInfo, api.NoticeAddressInUse, lg, lr,
@@ -183,17 +189,19 @@ func (ln *Node) startEnded(b *batch, lr *localResource, ev protocol.Result) {
 		}
 		lg.retryAt = ln.Now.Add(ln.consensus.Keepalive() / 4)
 		if ln.MaybeElapsed(lr.contestedSince, ln.consensus.LongestGrace()+addressExpiryMargin) {
-			lr.state = api.ResourceFailed
+			lr.on(startFailed)
 			lr.contestedSince = clock.Instant{}
 			ln.failStart(lg, lr, ev)
+			return
 		}
+		lr.on(startPostponed)
 	case api.Late:
-		lr.state = api.ResourceFailed
+		lr.on(startFailed)
 		lg.retryAt = ln.Now.Add(ln.consensus.Keepalive() / 4)
 	case api.Unhealthy:
 		ln.startedUnhealthy(lg, lr, ev)
 	case api.Running, api.Unmonitored, api.Soft:
-		lr.state = api.ResourceRunning
+		lr.on(startSucceeded)
 		lr.reason = ""
 		lr.check = checkHistory{warmup: ev.Warmup}
 		lr.contestedSince = clock.Instant{}
@@ -203,11 +211,12 @@ func (ln *Node) startEnded(b *batch, lr *localResource, ev protocol.Result) {
 		}
 		ln.noteResource(api.LevelInfo, api.NoticeStarted, lg, lr, " started")
 	default:
-		lr.state = api.ResourceFailed
+		early := lr.phase == resourceStartingEarly
+		lr.on(startFailed)
 		if b.cancelled || lg.leaseExpired || ln.Leaving {
 			return // cancelled, so not a failure
 		}
-		if lr.early { // the storage may refuse until the previous owner has let go
+		if early { // the storage may refuse until the previous owner has let go
 			lg.retryAt = ln.Now.Add(ln.consensus.Keepalive())
 			return
 		}
@@ -227,7 +236,7 @@ func (ln *Node) failStart(lg *localGroup, lr *localResource, ev protocol.Result)
 // stopEnded handles the result of a stop. Any outcome but Stopped blocks the group.
 func (ln *Node) stopEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
 	if ev.Outcome == api.Stopped {
-		lr.state = api.ResourceStopped
+		lr.on(stopSucceeded)
 		lr.reason = ""
 		lr.started = false
 		ln.noteResource(api.LevelInfo, api.NoticeStopped, lg, lr, " stopped")
@@ -298,9 +307,9 @@ func (ln *Node) retryLater(lr *localResource, ev protocol.Result) {
 	lr.output = ev.Output
 	switch ev.Action {
 	case api.Start:
-		lr.state = api.ResourceStopped
+		lr.on(startPostponed)
 	case api.Stop:
-		lr.state = api.ResourceFailed // it may still run, or be half stopped
+		lr.on(stopPostponed) // the resource may still run, or be half stopped
 	}
 }
 

@@ -43,7 +43,7 @@ func (ln *Node) startIsUnwanted(lg *localGroup, b *batch) bool {
 // stopIsUrgent reports whether the group stops because of a fault, rather than by an order or for a shutdown.
 func (ln *Node) stopIsUrgent(lg *localGroup) bool {
 	isFaulty := func(lr *localResource) bool {
-		return lr.failing || lr.state == api.ResourceFailed || lr.state == api.ResourceStopFailed
+		return lr.isFailing() || lr.phase == resourceFailed || lr.phase == resourceStopFailed
 	}
 	if lg.leaseExpired || ln.ownedElsewhere(lg) || slices.ContainsFunc(lg.resources, isFaulty) {
 		return true
@@ -65,7 +65,7 @@ func (ln *Node) handleProgress(ev protocol.Progressed) {
 // slowSince returns ResourceStatus.Since.
 func (ln *Node) slowSince(lg *localGroup, lr *localResource) int64 {
 	b := ln.batches[lg.op]
-	inProgress := lr.state == api.ResourceStarting || lr.state == api.ResourceStopping
+	inProgress := slices.Contains(startingPhases, lr.phase) || lr.phase == resourceStopping
 	if b == nil || !b.slow || !inProgress || !slices.Contains(b.members, lr) {
 		return 0
 	}

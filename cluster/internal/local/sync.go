@@ -133,10 +133,10 @@ func (lg *localGroup) applyCleanup(g *state.Group) {
 	lg.cleaned = g.Cleaned
 	for _, lr := range lg.resources {
 		lr.check = checkHistory{}
-		lr.suspect = lr.suspect || lr.failing // if it keeps running with a failing check, it gets another restart
-		if lr.state == api.ResourceStopFailed || lr.state == api.ResourceBlocked || lr.state == api.ResourceFailed {
+		lr.suspect = lr.suspect || lr.isFailing() // if it keeps running with a failing check, it gets another restart
+		if lr.phase == resourceStopFailed || lr.phase == resourceBlocked || lr.phase == resourceFailed {
 			lr.reprobe()
-			lr.cleaned = true
+			lr.probe.on(operatorCleanedUp)
 			lr.lastAttempt = !configured(lr) && !holdsData(lr.def)
 		}
 	}

@@ -90,8 +90,8 @@ func (ln *Node) delaysRestart(lr *localResource) bool {
 // startedUnhealthy handles a start that has left the resource running with a failing check. The later resources start
 // all the same.
 func (ln *Node) startedUnhealthy(lg *localGroup, lr *localResource, ev protocol.Result) {
-	lr.state = api.ResourceRunning
-	lr.failing = true
+	lr.on(startSucceeded)
+	lr.health.on(faultSeen)
 	lr.next = ln.Now.Add(lr.def.MonitorInterval)
 	lr.check.futileStarts++
 	ln.noteResource(api.LevelWarn, api.NoticeStarted, lg, lr, " started with a failing check")
@@ -119,7 +119,7 @@ func (ln *Node) checkWait(lg *localGroup, lr *localResource) time.Duration {
 		return 0
 	}
 	known := ln.knownWarmups(lg, lr)
-	isUnhealthy := func(r *localResource) bool { return r.state == api.ResourceRunning && ln.isUncured(lg, r) }
+	isUnhealthy := func(r *localResource) bool { return r.phase == resourceRunning && ln.isUncured(lg, r) }
 	switch {
 	case known.hasFailed:
 		return shortCheckWait(known.own)
