@@ -16,8 +16,6 @@ const (
 	groupSuperseded
 	// The group is not held, and is no longer configured for the node. Its resources are not even probed.
 	groupReleased
-	// The group is released, and a new resource list also waits for the old operations to end.
-	groupReleasedAndSuperseded
 )
 
 // groupEvent is something that changes a groupPhase.
@@ -60,7 +58,7 @@ var groupTransitions = lifecycle.Table[groupPhase, groupEvent]{
 	{From: []groupPhase{groupAwaitingPermit}, On: groupStartWithdrawn, To: groupHeld},
 	// What a late monitor finds of a superseded or released group is no longer Haven's to manage.
 	{From: []groupPhase{groupNotHeld}, On: groupFound, To: groupHeld},
-	{From: []groupPhase{groupNotHeld, groupReleased}, On: groupInherited, To: groupHeld},
+	{From: []groupPhase{groupNotHeld, groupSuperseded, groupReleased}, On: groupInherited, To: groupHeld},
 	// After a failed stop, the group remains held.
 	{From: []groupPhase{groupHeld}, On: groupStopped, To: groupNotHeld},
 	{From: []groupPhase{groupAwaitingPermit, groupHeld}, On: groupHandedOver, To: groupNotHeld},
@@ -68,13 +66,8 @@ var groupTransitions = lifecycle.Table[groupPhase, groupEvent]{
 	{From: []groupPhase{groupNotHeld}, On: groupDefinitionDeferred, To: groupSuperseded},
 	{From: []groupPhase{groupSuperseded}, On: groupDefinitionApplied, To: groupNotHeld},
 	// A held group is released only after it has stopped.
-	{From: []groupPhase{groupNotHeld}, On: groupUnconfigured, To: groupReleased},
+	{From: []groupPhase{groupNotHeld, groupSuperseded}, On: groupUnconfigured, To: groupReleased},
 	{From: []groupPhase{groupReleased}, On: groupConfiguredAgain, To: groupNotHeld},
-	{From: []groupPhase{groupSuperseded}, On: groupUnconfigured, To: groupReleasedAndSuperseded},
-	{From: []groupPhase{groupReleased}, On: groupDefinitionDeferred, To: groupReleasedAndSuperseded},
-	{From: []groupPhase{groupReleasedAndSuperseded}, On: groupDefinitionApplied, To: groupReleased},
-	{From: []groupPhase{groupReleasedAndSuperseded}, On: groupConfiguredAgain, To: groupSuperseded},
-	{From: []groupPhase{groupReleasedAndSuperseded}, On: groupInherited, To: groupSuperseded},
 }
 
 // on moves the group to the phase that follows an event.
@@ -84,6 +77,4 @@ func (lg *localGroup) on(event groupEvent) { lg.phase = groupTransitions.Next(lg
 func (lg *localGroup) held() bool { return lg.phase == groupHeld || lg.phase == groupAwaitingPermit }
 
 // released reports whether the group is not held, and is no longer configured for this node.
-func (lg *localGroup) released() bool {
-	return lg.phase == groupReleased || lg.phase == groupReleasedAndSuperseded
-}
+func (lg *localGroup) released() bool { return lg.phase == groupReleased }
