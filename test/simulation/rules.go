@@ -153,7 +153,8 @@ type groupState struct {
 	starts   []time.Duration          // of the first resource, lately
 
 	operatedAt time.Duration            // when a start or stop was last ordered
-	startedAt  map[string]time.Duration // "NODE RESOURCE": its last start
+	startedAt  map[string]time.Duration // "NODE RESOURCE": its last start, unless a new definition may only have added an address
+	anyStartAt map[string]time.Duration // the same keys: its last start, without that exception
 	restored   map[string]bool          // the same keys: that start may have restored an expired address, which restarts nothing
 
 	written        map[*node]time.Duration // how long clients have written to each since the newest start
@@ -199,6 +200,7 @@ func (r *rules) group(name string) *groupState {
 		g = &groupState{
 			name: name, ran: map[*node]bool{}, written: map[*node]time.Duration{}, failedAt: map[string]time.Duration{},
 			failedStops: map[*node]*failedStop{}, startedAt: map[string]time.Duration{}, restored: map[string]bool{},
+			anyStartAt:   map[string]time.Duration{},
 			stopFailedAt: map[*node]time.Duration{},
 		}
 		r.groups[name] = g

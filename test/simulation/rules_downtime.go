@@ -243,7 +243,8 @@ func (r *rules) expectFailover(dead *node) {
 			excludes := func(reason api.Reason) bool { return reason.Node == n.name && reason.Excludes() }
 			return n != dead && !slices.ContainsFunc(g.Why, excludes)
 		}
-		if !slices.ContainsFunc(r.candidates(def, window), eligible) {
+		successors := slices.DeleteFunc(slices.Clone(r.candidates(def, window)), func(n *node) bool { return !eligible(n) })
+		if len(successors) == 0 {
 			continue
 		}
 		// A change to "fencing" counts at once, any other with the next grant: an
@@ -256,6 +257,9 @@ func (r *rules) expectFailover(dead *node) {
 			return !res.Address
 		})
 		w.after(limit, func() {
+			if !slices.ContainsFunc(successors, func(n *node) bool { return n.hasCarrierFor(&addresses) }) {
+				return // they have all lost their links since the power cut
+			}
 			startedOrFailed := func(n *node) bool {
 				return n.runs(&addresses) || n != dead && r.group(def.Name).failedAt[n.name] > since
 			}
@@ -264,6 +268,13 @@ func (r *rules) expectFailover(dead *node) {
 			}
 		})
 	}
+}
+
+// hasCarrierFor reports whether the interfaces of all addresses of a group have a carrier on the node.
+func (n *node) hasCarrierFor(def *config.Group) bool {
+	return !slices.ContainsFunc(def.Resources, func(res config.Resource) bool {
+		return res.Address && n.faultsOf(def.Name+"/"+res.Name).soft
+	})
 }
 
 // othersSteady reports whether there was no order for the time calm, and no

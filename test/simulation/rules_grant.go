@@ -35,7 +35,7 @@ type proposal struct {
 // checkProposals checks the grants that a coordinator appends to its own log, and records the fencings.
 func (r *rules) checkProposals(n *node, s *protocol.Store) {
 	t := n.daemon.term
-	if t == nil || t.lineage != n.lineage() {
+	if t == nil || t.lineage != n.lineageOfWrite(s) {
 		return
 	}
 	for _, stored := range s.Entries {
@@ -58,6 +58,20 @@ func (r *rules) checkProposals(n *node, s *protocol.Store) {
 			}
 		}
 	}
+}
+
+// lineageOfWrite returns the lineage to which the entries of a new write belong. A node that has joined another lineage
+// still has the old one on its disk, and both lineages may have a term with the same number.
+func (n *node) lineageOfWrite(s *protocol.Store) string {
+	if s.Identity != nil {
+		return s.Identity.Lineage
+	}
+	for _, queued := range slices.Backward(n.disk.queue) {
+		if queued.Identity != nil {
+			return queued.Identity.Lineage
+		}
+	}
+	return n.lineage()
 }
 
 func (r *rules) checkGrant(coordinator *node, g *groupState, target string) {

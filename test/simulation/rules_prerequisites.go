@@ -30,9 +30,12 @@ func (r *rules) checkAfter(o *operation) {
 		return
 	}
 	g.operatedAt = r.w.now
+	key := o.n.name + " " + o.op.Resource.Name
+	if o.op.Action == api.Start {
+		g.anyStartAt[key] = r.w.now
+	}
 	// A changed definition may add an address without a restart of the dependents.
 	if o.op.Action == api.Start && (!o.op.Resource.Address || !r.isRedefining(g)) {
-		key := o.n.name + " " + o.op.Resource.Name
 		_, ranBefore := g.startedAt[key]
 		known := o.n.byKey[o.op.Group+"/"+o.op.Resource.Name]
 		g.restored[key] = ranBefore && known != nil && known.expired
@@ -233,7 +236,7 @@ func (w *World) prerequisitesRun(def *config.Group) bool {
 // checkStartOrder checks that a group at rest was started after its prerequisites.
 func (w *World) checkStartOrder(s *api.Status, gs *api.GroupStatus, def *config.Group) *Violation {
 	g := w.rules.group(gs.Name)
-	began, started := g.startedAt[w.byName[gs.Owner].name+" "+def.Resources[0].Name]
+	began, started := g.anyStartAt[w.byName[gs.Owner].name+" "+def.Resources[0].Name]
 	if !started || g.redefinedAt > began || w.rules.maintenanceSince(began) {
 		return nil
 	}
