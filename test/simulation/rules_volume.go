@@ -90,7 +90,7 @@ func (c *volumeCopy) whyMayLackWrites() exemption {
 	switch {
 	case c.forced():
 		return exemptForced
-	case c.audit.overruled:
+	case c.audit.overruled && c.mayStartUninformed():
 		return exemptOverruled
 	case c.v.audit.accepted != "":
 		return c.v.audit.accepted
@@ -102,6 +102,19 @@ func (c *volumeCopy) whyMayLackWrites() exemption {
 		return exemptNoDisk
 	}
 	return ""
+}
+
+// mayStartUninformed reports whether the node is one of a pair, and may start after a boot without hearing or fencing its
+// peer: by a takeover, or because an operator has confirmed to the node that the peer is off. Any other node learns of a
+// forced move from the majority, or presumes that the peer which it fences has newer data.
+func (c *volumeCopy) mayStartUninformed() bool {
+	confirmed := slices.ContainsFunc(c.v.w.ops.orders, func(o *issuedOrder) bool {
+		confirmsPeer := o.order.Verb == api.OrderConfirm && o.order.Node == c.peer.n.name
+		return confirmsPeer && o.node == c.n.name && o.at >= c.peer.audit.servedAt
+	})
+	return c.v.w.anyConfig(func(f *config.Cluster) bool {
+		return len(f.Voters()) == 2 && (f.TwoNode == config.Takeover || f.BootAlone == config.BootTakeover || confirmed)
+	})
 }
 
 // forced reports whether an operator has given up the writes that this copy lacks: a move to it was forced, and no
