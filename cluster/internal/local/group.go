@@ -94,9 +94,9 @@ type localResource struct {
 	missing      string     // the missing program, interface or device, or ""
 	missingCount int        // how many operations in a row have found something missing
 
-	started        bool          // started by this daemon or in an abandoned lineage, and not stopped since
-	grant          uint64        // the grant of the last start
-	contestedSince clock.Instant // when a start first found the address on another machine
+	started    bool          // started by this daemon or in an abandoned lineage, and not stopped since
+	grant      uint64        // the grant of the last start
+	inUseSince clock.Instant // when a start first found the address on another machine
 
 	copyState      protocol.CopyState // of this node's copy of the data
 	sampled        int64              // see GroupReport.Sampled

@@ -186,7 +186,7 @@ func (ln *Node) advance(lg *localGroup) {
 		lg.on(groupStartWithdrawn)
 		lg.retryAt = clock.Instant{}
 		for _, lr := range lg.resources {
-			lr.contestedSince = clock.Instant{}
+			lr.inUseSince = clock.Instant{}
 		}
 		ln.stopWhere(lg, 0, func(lr *localResource) bool { return lr.phase != resourceStopped })
 	}

@@ -182,15 +182,15 @@ func (ln *Node) startEnded(b *batch, lr *localResource, ev protocol.Result) {
 	lg := b.group
 	switch ev.Outcome {
 	case api.AddressInUse:
-		if lr.contestedSince.IsZero() {
-			lr.contestedSince = ln.Now
+		if lr.inUseSince.IsZero() {
+			lr.inUseSince = ln.Now
 			ln.noteResource(api.LevelInfo, api.NoticeAddressInUse, lg, lr,
 				": another host is using this address; retrying until the previous owner must have released it")
 		}
 		lg.retryAt = ln.Now.Add(ln.consensus.Keepalive() / 4)
-		if ln.MaybeElapsed(lr.contestedSince, ln.consensus.LongestGrace()+addressExpiryMargin) {
+		if ln.MaybeElapsed(lr.inUseSince, ln.consensus.LongestGrace()+addressExpiryMargin) {
 			lr.on(startFailed)
-			lr.contestedSince = clock.Instant{}
+			lr.inUseSince = clock.Instant{}
 			ln.failStart(lg, lr, ev)
 			return
 		}
@@ -204,7 +204,7 @@ func (ln *Node) startEnded(b *batch, lr *localResource, ev protocol.Result) {
 		lr.on(startSucceeded)
 		lr.reason = ""
 		lr.check = checkHistory{warmup: ev.Warmup}
-		lr.contestedSince = clock.Instant{}
+		lr.inUseSince = clock.Instant{}
 		lr.next = ln.Now.Add(lr.def.MonitorInterval)
 		if lr.recovering != "" {
 			lr.next = ln.Now.Add(lr.interval())
