@@ -131,7 +131,7 @@ func diagram(arrows []arrow) string {
 	var b strings.Builder
 	for _, phase := range phases {
 		fmt.Fprintf(&b, "[%s]\n", phase)
-		leaving := slices.DeleteFunc(slices.Clone(arrows), func(a arrow) bool { return a.from != phase || a.to == phase })
+		leaving := slices.DeleteFunc(slices.Clone(arrows), func(a arrow) bool { return a.from != phase })
 		for i, a := range leaving {
 			branch := "├"
 			if i == len(leaving)-1 {

@@ -48,6 +48,10 @@ const (
 
 // retryTransitions is the life cycle of the retries after a failed stop. The node repeats the stop until it succeeds, with
 // a pause that doubles from 5 to 30 seconds. All that time the resource is reported as stop-failed.
+// The earlier resources keep running, and the log blocks the group. If the group requires fencing, the node may be
+// fenced. An armed watchdog may instead reset a node that cannot stop a group with storage that it no longer owns. The
+// block ends without a cleanup when a retry succeeds, or when the node is lost and counts as stopped, as in a failover.
+// For a group with storage and requires = "nothing", silence does not end the block.
 var retryTransitions = lifecycle.Table[retryPhase, retryEvent]{
 	{From: []retryPhase{retryNone}, On: stopRetryNeeded, To: retryAwaitsStop},
 	{From: []retryPhase{retryAwaitsStop}, On: retryBegan, To: retryStopping},

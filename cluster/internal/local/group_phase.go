@@ -25,6 +25,7 @@ const (
 	// The node owns the group and has a lease, and the next resource is ready to start. Adjacent addresses start together.
 	groupPermitRequested groupEvent = iota
 	// The coordinator has answered the request and named the current grant, which is the log entry that makes the node the owner.
+	// The permit itself is part of a heartbeat, and is not written to the log.
 	groupPermitArrived
 	// The start is no longer wanted or allowed, for example because the lease has expired or the group has another owner.
 	groupStartWithdrawn
@@ -50,6 +51,7 @@ const (
 // resource until all resources are known to be stopped, and records the holding for its next daemon. Resources start in
 // order, and each start needs a new permit from the coordinator. A stop needs no permit: the node stops the resources
 // in reverse order when the log takes the group away, or when the node's lease expires and the group needs a lease.
+// A group that requires quorum always needs a lease, whereas a group that requires fencing normally keeps running.
 var groupTransitions = lifecycle.Table[groupPhase, groupEvent]{
 	{From: []groupPhase{groupNotHeld, groupHeld}, On: groupPermitRequested, To: groupAwaitingPermit},
 	// The resource starts now.

@@ -38,6 +38,7 @@ const (
 	// counts as stopped. A node that is fenced or has shut down always counts as stopped. With requires = "quorum" it is
 	// enough that the node's lease has expired and its time to stop has passed, and with requires = "nothing" that the
 	// node has been silent for deadtime.
+	// With requires = "fencing" or two_node = "fence", the coordinator has the silent node fenced first.
 	groupFailedOver
 	// ownerDisplaced is a failover that does not wait for the watchdog of the silent owner. Only a group whose storage
 	// fences itself allows that: starting the storage on the new owner ends the writes of the previous owner.
@@ -67,6 +68,8 @@ var (
 // DC, proposes each grant and release as an entry of the replicated log. A move from a reachable owner takes two entries:
 // a release, and a grant after the owner has reported the stop. A failover from a lost owner is a single grant, which
 // waits until that owner counts as stopped. While a failed stop blocks the group, the log accepts no grant.
+// After a power cut, the other nodes first elect a new coordinator if they have lost theirs. The event groupFailedOver
+// then leads from Owned to Owned: only the owner changes, so the diagram has no arrow for that step.
 var ownershipTransitions = lifecycle.Table[OwnershipPhase, ownershipEvent]{
 	{From: withoutOwner, On: groupGranted, To: Owned},
 	{From: withoutOwner, On: groupHandedOver, To: HandedOver},
