@@ -59,7 +59,10 @@ func newObserver(o Options) *observer {
 	return &observer{opts: o, used: map[string]map[string]bool{}}
 }
 
-// run observes until ctx ends. It may hang on a file system.
+// Observe records which files the services on this node open, until ctx ends. It then saves them for the next daemon. It
+// may hang on a file system.
+func (s *Service) Observe(ctx context.Context) { s.observer.run(ctx) }
+
 func (o *observer) run(ctx context.Context) {
 	o.load()
 	var configured *config.Cluster

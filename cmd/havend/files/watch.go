@@ -34,7 +34,6 @@ type comparison struct {
 
 // Watch reports the files that differ between this node and the owners of its groups, until ctx ends.
 func (s *Service) Watch(ctx context.Context) {
-	go s.observer.run(ctx)
 	var known map[string]*comparison
 	interval := alertInterval
 	for {
