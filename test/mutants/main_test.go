@@ -34,12 +34,9 @@ func TestMutantsFit(t *testing.T) {
 // withoutInvariant has the exceptions, by place or by mutant. Their scripts break no invariant yet, or they share a
 // function with a safety rule and are none themselves.
 var withoutInvariant = map[string]bool{
-	"consensus/witness.go:filterWitnessMessage":                                               true,
-	"another lineage's messages are dropped (22)":                                             true,
-	"a move does not go to a suspected node":                                                  true,
-	"a failback does not go to a suspected node":                                              true,
-	"a block ends when the resource has stopped":                                              true,
-	"a resource that was stopped does not count as started when its program is missing later": true,
+	"consensus/witness.go:filterWitnessMessage":   true,
+	"another lineage's messages are dropped (22)": true,
+	"a move does not go to a suspected node":      true,
 }
 
 // A safety rule is one that the table of invariants in ARCHITECTURE.md locates. -update accepts any transcript, so a

@@ -1,9 +1,369 @@
 package main
 
-import "slices"
+// mutants remove the rules in the table of invariants in ARCHITECTURE.md, in the order of its rows. A number in
+// brackets is that of an attack: see attack-NUMBER-….txt in cluster/testdata.
+var mutants = []mutant{
+	// A group is granted only when it is known to be stopped elsewhere, as far as its `requires` asks.
+	{
+		rule:   "fencing: a silent owner has to be off",
+		breaks: "I32",
+		seed:   7,
+		script: "attack-grant-while-it-runs", file: "internal/coordinator/grant.go",
+		old: "return false, false\n}",
+		new: "return true, false\n}",
+	},
+	{
+		rule:   "extension: a silent node gets a deadtime after one",
+		script: "attack-extension-and-silence", file: "internal/coordinator/grant.go",
+		old:    "return c.noRecentExtension(node), false",
+		new:    "return true, false",
+		breaks: "I32",
+		seed:   13,
+	},
+	{
+		rule:   "adoption: the silence of a node that leaves a group alone proves nothing",
+		breaks: "I22",
+		seed:   93,
+		script: "attack-adoption-silent-finder", file: "internal/coordinator/grant.go",
+		old: "if g.Adoption.FoundOn(node) {",
+		new: "if false {",
+	},
+	{
+		rule:   "\"stopped\" counts only for the newest entry (4)",
+		breaks: "I29",
+		seed:   45,
+		script: "attack-grant-overtaken", file: "internal/coordinator/grant.go",
+		old:  "return p.Probed && r.State == api.GroupStopped && r.Index >= g.Index && node != g.Owner, true",
+		new:  "return p.Probed && r.State == api.GroupStopped, true",
+		also: []edit{{"internal/local/heartbeat.go", "lg.permitIndex == g.Index && ", "g != nil && "}},
+	},
+	{
+		rule:   "surely lapsed counts from the own election (2)",
+		breaks: "I32",
+		seed:   55,
+		script: "attack-02-counting-from-the-wrong-moment", file: "internal/coordinator/grant.go",
+		old: "{c.lead.ElectedAt, c.lease.lastExtension(), c.lease.votersChanged}",
+		new: "{{}}",
+	},
+	{
+		rule:   "silence never counts in maintenance (9)",
+		seed:   55,
+		breaks: "I11",
+		script: "attack-09-maintenance", file: "internal/coordinator/grant.go",
+		old:  "ns := c.log.State.Node(node); c.log.State.Frozen(g) || ns.Maintenance || ns.ThawIndex > 0 {",
+		new:  "c.log.State.Nodes[node] == nil {",
+		also: []edit{{"internal/coordinator/decide.go", "if c.pending(aboutGroup(name)) || c.log.State.Frozen(g) {", "if c.pending(aboutGroup(name)) {"}},
+	},
+	{
+		rule:   "... until the node knows that it is over (9)",
+		seed:   55,
+		breaks: "I32",
+		script: "attack-grant-after-maintenance", file: "internal/coordinator/grant.go",
+		old: "ns.Maintenance || ns.ThawIndex > 0 {",
+		new: "ns.Maintenance {",
+	},
 
-// Each mutant disables one rule. A number in brackets is that of an attack: see
-// attack-NUMBER-….txt in cluster/testdata.
-var mutants = slices.Concat(ownerMutants, logMutants, electionMutants, lineageMutants, nodesMutants, votesMutants,
-	fencingMutants, operationsMutants, placementMutants, ordersMutants, dataMutants, storageMutants, selfFencingMutants, pastMutants,
-	regroupMutants, hungStorageMutants)
+	// The exception is storage that fences itself. Its addresses still wait for that proof.
+	{
+		rule:   "self-fencing: a finding does not outlast its configuration",
+		script: "attack-self-fencing-service-added", breaks: "I42", file: "internal/state/self_fencing.go",
+		old: "g.SelfFencing != s.RevisionOf(g)",
+		new: "g.SelfFencing == (Revision{})",
+	},
+	{
+		rule:   "self-fencing: a copy that is written alone does not fence itself",
+		script: "attack-self-fencing-forced", breaks: "I42", file: "internal/state/self_fencing.go",
+		old:  "if s.HasNewestCopy(g) {",
+		new:  "if false {",
+		also: []edit{{"internal/coordinator/forced_move.go", "if !c.mayStillWrite(g, node) {", "if true {"}},
+	},
+	{
+		rule:   "self-fencing: the silence of a displaced node proves nothing after a maintenance",
+		script: "attack-self-fencing-vacated-after-maintenance", breaks: "I1", file: "internal/coordinator/self_fencing.go",
+		old: "return f.silenceCounts(node) && c.addressesExpired(node)",
+		new: "return c.addressesExpired(node)",
+	},
+	{
+		rule:   "self-fencing: the addresses are held back until they have expired",
+		script: "attack-self-fencing-address", breaks: "I1", file: "internal/coordinator/self_fencing.go",
+		old: "f.silenceCounts(node) && c.addressesExpired(node)",
+		new: "f.silenceCounts(node)",
+	},
+	{
+		rule:   "self-fencing: the addresses are held back while a node that has returned has them",
+		script: "attack-self-fencing-return", breaks: "I1", file: "internal/coordinator/self_fencing.go",
+		old: "r.State != api.ResourceStopped && slices",
+		new: "false && slices",
+	},
+
+	// A resource gets another group only when it keeps running on its node, or is known to have stopped.
+	{
+		rule:   "regroup: a group gets a resource only when its former group has stopped it (11)",
+		script: "attack-11-line-swapped", breaks: "I1", file: "internal/coordinator/pending.go",
+		old: "if !stopped || ",
+		new: "if !stopped && false || ",
+	},
+
+	// A start needs a fresh echo that names the current grant.
+	{
+		rule:   "a start needs an echo that names the newest grant (23)",
+		breaks: "I29",
+		seed:   24,
+		script: "attack-23-term-change-in-mid-start", file: "internal/local/heartbeat.go",
+		old: "if lg.permitIndex == g.Index && lg.permitSent.Boot >= lg.askedAt.Boot {",
+		new: "if g != nil {",
+	},
+	{
+		rule:   "that echo names the grant acted on (23)",
+		breaks: "I2",
+		seed:   45,
+		script: "attack-23-stopped-before-the-grant-is-stored", file: "internal/local/heartbeat.go",
+		old: "lg.permitIndex == g.Index && ",
+		new: "g != nil && ",
+	},
+
+	// A node's lease expires by its own clock, before the others count on that.
+	{
+		rule:   "a cut-off owner lapses",
+		breaks: "I28",
+		seed:   177,
+		script: "story-watchdog-fencing-cut-off", file: "internal/local/lease.go",
+		old: "\tif !ln.Now.Reached(ln.nodeLease) {\n\t\tln.WakeIn(",
+		new: "\tif true {\n\t\tln.WakeIn(",
+	},
+
+	// Without a lease, a group that requires nothing stays only while a voter is absent, or ARP shows no takeover.
+	{
+		rule:   "unclaimed: a group with storage stops all the same",
+		breaks: "I28",
+		script: "story-unclaimed-with-data", file: "internal/state/group.go",
+		old: "!requiresNothing || g.HasData() ||",
+		new: "!requiresNothing ||",
+	},
+	{
+		rule:   "unclaimed: a group that requires quorum stops all the same",
+		breaks: "I28",
+		script: "story-unclaimed-address", file: "internal/state/group.go",
+		old: "if !requiresNothing || g.HasData",
+		new: "if !requiresNothing && false || g.HasData",
+	},
+
+	// While a coordinator renews leases, no other can have been elected.
+	{
+		rule:   "a coordinator that may have been deposed does not echo (16)",
+		breaks: "I31",
+		seed:   15,
+		script: "attack-16-deposed-coordinator", file: "internal/coordinator/heartbeat.go",
+		old: "return c.Now.Longest(heard) <= limit-limit/100",
+		new: "return c.Now.Longest(heard) <= 100*limit",
+	},
+	{
+		rule:   "promise: two voters keep it if more are configured",
+		script: "attack-vote-of-two-while-one-is-replaced", file: "internal/consensus/elections.go",
+		old:    "len(m.Config().Voters()) == 2 && len(m.Log.State.Voters) == 2",
+		new:    "len(m.Log.State.Voters) == 2",
+		breaks: "I30",
+	},
+	{
+		rule:   "a node that cannot store votes for nobody",
+		breaks: "I30",
+		seed:   23,
+		script: "attack-vote-with-a-full-disk", file: "internal/consensus/elections.go",
+		old:  "if m.DiskBehind() {\n\t\treturn false",
+		new:  "if false {\n\t\treturn false",
+		also: []edit{{"internal/consensus/raft_ready.go", "m.DiskBehind() && needsDisk(msg)", "false"}},
+	},
+
+	// A failed stop is not a stop: it blocks the group while the doubt lasts.
+	{
+		rule:   "a failed stop is not a stop",
+		breaks: "I32",
+		script: "story-failed-stop-fences", file: "internal/local/results.go",
+		old: "if ev.Outcome == api.Stopped {\n\t\tlr.on(stopSucceeded)",
+		new: "if true {\n\t\tlr.on(stopSucceeded)",
+	},
+
+	// Without a coordinator, only a majority extends a lease, and the next coordinator waits for that.
+	{
+		rule:   "extension: it takes a majority",
+		script: "attack-extension-by-a-minority", file: "internal/consensus/lease_extension.go",
+		old:    "return clock.ReachedByMajority(times)",
+		new:    "return clock.ReachedByMajority(append(times, x.member.Now, x.member.Now))",
+		breaks: "I28",
+		seed:   15,
+	},
+	{
+		rule:   "extension: a voter keeps its promise",
+		script: "story-standby-lost-slow-witness", file: "internal/consensus/lease_extension.go",
+		old:    " && m.election.promiseIsOver()",
+		new:    "",
+		breaks: "I30",
+		seed:   7,
+	},
+	{
+		rule:   "extension: a node that is behind gets none",
+		script: "attack-extension-while-behind", file: "internal/consensus/lease_extension.go",
+		old:    "if m.Log.appliedPosition().Before(last.applied) {",
+		new:    "if false {",
+		breaks: "I28",
+		seed:   13,
+	},
+	{
+		rule:   "extension: a voter reports its part in one",
+		script: "attack-extension-coordinator-returns", file: "internal/consensus/lease_extension.go",
+		old:    "\tx.granted++\n",
+		new:    "",
+		breaks: "I32",
+		seed:   263,
+	},
+	{
+		rule:   "extension: a voter whose promise has ended may be granting one",
+		script: "attack-extension-and-silence", file: "internal/coordinator/heartbeat.go",
+		old:    "case p != nil && ls.promiseHolds(p.answered):",
+		new:    "case p != nil:",
+		breaks: "I32",
+	},
+	{
+		rule:   "extension: it counts from the send time",
+		script: "story-standby-lost-slow-witness", file: "internal/consensus/lease_extension.go",
+		old:    "last.returned = own.Sent",
+		new:    "last.returned = m.Now",
+		breaks: "I28",
+	},
+	{
+		rule:   "extension: a voter of another lineage does not count",
+		script: "attack-extension-other-lineage", file: "internal/consensus/lease_extension.go",
+		old:    "if last.lineage != m.identity.Lineage {",
+		new:    "if false {",
+		breaks: "I28",
+	},
+	{
+		rule:   "extension: a coordinator grants none",
+		script: "attack-14-heal", file: "internal/consensus/lease_extension.go",
+		old:    " && m.Lead == nil",
+		new:    "",
+		breaks: "I30",
+	},
+
+	// A node acts only on the present configuration, and on what it may still run.
+	{
+		rule:       "past: a replay causes no operation",
+		enumerated: "^pair requires=nothing boot_alone=wait: at rest",
+		breaks:     "I40",
+		script:     "story-past-renamed-and-deleted", file: "observer.go",
+		old: "\tc.step.Stale = true\n",
+		new: "\tc.step.Stale = true\n\tif !c.stepped {\n\t\tc.local.Reconcile()\n\t}\n",
+		also: []edit{{
+			"internal/local/sync.go",
+			"concerned && ln.catchUp.trusts(g.Spec) {\n\t\t\t\tln.addGroup(g.Spec)\n",
+			"concerned {\n\t\t\t\tif lg := ln.addGroup(g.Spec); ln.Now == ln.Started {\nlg.on(groupInherited)\n}\n",
+		}},
+	},
+	{
+		rule:   "past: a node that was away catches up first",
+		breaks: "I40",
+		script: "story-past-while-a-node-is-away", file: "internal/local/present.go",
+		old: "return !c.behind ||",
+		new: "return true ||",
+	},
+	{
+		rule:   "the next daemon knows that a group has never run on its node",
+		breaks: "I12",
+		script: "story-not-fenced-after-a-restart", file: "internal/local/holdings.go",
+		old: "if held[name].NeverRan {",
+		new: "if false {",
+	},
+	{
+		rule:   "past: the next daemon stops what a discarded configuration has started",
+		breaks: "I7",
+		script: "story-resource-of-a-discarded-configuration", file: "internal/local/holdings.go",
+		old: "range ln.Options.Holdings {",
+		new: "range ln.Options.Holdings[:0] {",
+	},
+
+	// Stale data is not started, and no replica is promoted that may lack a synchronous write.
+	{
+		rule:   "storage: a former owner may not write alone",
+		script: "story-drbd-paused-owner", breaks: lostWrite, file: "internal/state/newest_copy.go",
+		old:  "case cmp.Or(g.Owner, g.Last) != o.Node:",
+		new:  "case cmp.Or(g.Owner, g.Last) == \"?\":",
+		also: []edit{{"internal/state/newest_copy.go", "st.Newest.Exists() && !st.Newest.Holder.Is(o.Node)", "false"}},
+	},
+	{
+		rule:   "storage: the record makes every other copy old",
+		script: "story-drbd-without-handlers", breaks: lostWrite, file: "internal/state/newest_copy.go",
+		old: "return n.Exists() && (!n.Holder.Is(node) || n.Disputed)",
+		new: "return false",
+	},
+	{
+		rule:   "storage: a presumption does not make an old copy the newest",
+		script: "story-drbd-newest-boots-alone", breaks: lostWrite, file: "internal/state/newest_copy.go",
+		old: "n.Disputed = disputed",
+		new: "_ = disputed",
+	},
+	{
+		rule:   "a forced move of a database loses no write that is made after the order",
+		script: "attack-forced-move-database", breaks: "I26", file: "internal/database/promotion.go",
+		old: "\tcase len(d.MayHaveDiverged) > 0:\n\t\treturn d.DescribeDivergence()",
+		new: "\tcase g.IsForcedTo(node):\n\t\treturn \"\"\n\tcase len(d.MayHaveDiverged) > 0:\n\t\treturn d.DescribeDivergence()",
+		also: []edit{
+			{"internal/state/promotion.go", "(r.Forced || hasAllWrites)", "(g.IsForcedTo(r.Node) || hasAllWrites)"},
+			{"internal/coordinator/decide.go", "\tc.decideForcedMove(g)\n", ""},
+		},
+	},
+
+	// Messages of another lineage never reach raft, and a witness only votes.
+	{
+		rule:   "another lineage's messages are dropped (22)",
+		script: "attack-22-forks", file: "internal/consensus/messages.go",
+		old: "if m.Log == nil || msg.Lineage != m.identity.Lineage {",
+		new: "if m.Log == nil {",
+	},
+	{
+		rule:   "a recording from another lineage delays no failover (26)",
+		breaks: "I16",
+		script: "attack-26-replayed-to-a-restarted-daemon", file: "internal/consensus/messages.go",
+		old: "if !late { // a replayed",
+		new: "if true { // a replayed",
+	},
+	{
+		rule:   "a witness sends only raft's responses",
+		script: "attack-witness-stolen", file: "internal/consensus/witness.go",
+		old: "msg.Raft != nil && m.isResponse(msg.Raft)",
+		new: "msg.Raft != nil",
+	},
+
+	// Gossip neither causes nor prevents a failover, and a witness gains no power through it.
+	{
+		rule:   "a move does not go to a suspected node",
+		script: "story-suspected", file: "internal/coordinator/placer.go",
+		old: "if pl.moveIsHeldUp(g) {",
+		new: "if false {",
+	},
+
+	// A running service is not restarted again and again for a failing check.
+	{
+		rule:   "a service is not restarted again for a check that its last start has not cured",
+		script: "story-check-fails-everywhere", breaks: "I43", file: "internal/local/unhealthy.go",
+		old: "if ln.isUncured(lg, lr) {",
+		new: "if false {",
+	},
+
+	// A hung disk takes a group from its owner only while a standby's disk answers.
+	{
+		rule:   "hung disk: a hang of all nodes resets nobody",
+		script: "attack-hung-disk-everywhere", breaks: "I14", file: "internal/coordinator/hung_storage.go",
+		old:        "case !report.Disk.Phase.Works():",
+		new:        "case false:",
+		enumerated: "at rest.*hung data disks of all nodes",
+		also:       []edit{{"internal/coordinator/hung_storage.go", "if !disk.Phase.IsStuck() {", "if true {"}},
+	},
+
+	// Doubt, such as a pause of the observer, never causes an action against a healthy node.
+	{
+		rule:   "what was queued while not scheduled is dropped (6)",
+		script: "attack-12-pause-before-fencing", file: "core.go",
+		old: "if now.Longest(c.lastStep) > c.consensus.PauseThreshold() {",
+		new: "if false {",
+	},
+}
