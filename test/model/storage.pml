@@ -7,7 +7,7 @@
 
 // The rules, each with the property that fails without it, and its function.
 mtype = {
-	Inspected,   // OneWriter  coordinator/self_fencing.go:recordFinding
+	Inspected,   // OneWriter  coordinator/self_fencing.go:decideSelfFencing
 	SameLine,    // OneWriter  state/self_fencing.go:FencesItself
 	NotAlone,    // OneWriter  state/self_fencing.go:FencesItself
 	LatestOwner, // OneWriter  state/newest_copy.go:RejectNewest

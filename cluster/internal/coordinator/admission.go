@@ -16,9 +16,9 @@ import (
 
 // admission decides which nodes have joined the cluster, and which of them vote.
 type admission struct {
-	coordinator *Coordinator
-	welcomed    map[string]welcome // raft ids given to nodes with empty stores in this term
-	resigned    uint64             // entry that took this node's vote
+	coordinator   *Coordinator
+	welcomed      map[string]welcome // raft ids given to nodes with empty stores in this term
+	demotionIndex uint64             // entry that took this node's vote
 
 	coldStarted   []string // nodes admitted in this term with nothing running; see decideOutage
 	outageDecided bool
@@ -55,7 +55,7 @@ func (ad *admission) decideNode(n config.Node) {
 	shouldVote := configured && spec.Votes > 0 && !p.Leaving
 	joinedAsLearner := ns.RaftID != 0 && !s.IsVoter(ns.RaftID) && ns.HasJoined(p.boot, p.start)
 	if shouldVote && joinedAsLearner {
-		ad.promote(n.Name, ns.RaftID)
+		ad.promoteLearner(n.Name, ns.RaftID)
 	}
 }
 
@@ -74,15 +74,15 @@ func (ad *admission) decideMembership(node string, ns *state.Node, p *peer) {
 	case ns.HasJoined(p.boot, p.start) && !p.Rejoining && !endsWait:
 		thawing := ad.decideThaw(node, ns, p)
 		if !thawing && p.Probed && p.Watchdog != ns.Watchdog {
-			ad.proposeArmed(node, p)
+			ad.proposeWatchdog(node, p)
 		}
 	case p.Probed:
 		ad.proposeJoin(node, ns, p)
 	}
 }
 
-// proposeArmed records the watchdog timeout that a node has reported.
-func (ad *admission) proposeArmed(node string, p *peer) {
+// proposeWatchdog records the watchdog timeout that a node has reported.
+func (ad *admission) proposeWatchdog(node string, p *peer) {
 	reason := ""
 	if p.Watchdog > 0 {
 		reason = fmt.Sprintf("%s has armed its watchdog (%v)", node, p.Watchdog)
@@ -132,9 +132,9 @@ func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 	}
 }
 
-// promote makes a learner a voter, once it has stored the whole log and no proposal is
+// promoteLearner makes a learner a voter, once it has stored the whole log and no proposal is
 // pending.
-func (ad *admission) promote(node string, id uint64) {
+func (ad *admission) promoteLearner(node string, id uint64) {
 	c := ad.coordinator
 	if ad.waitForVoterChange() || len(c.proposed) > 0 {
 		return
@@ -236,16 +236,16 @@ func isActive(s api.GroupState) bool {
 	return s == api.GroupStarting || s == api.GroupRunning || s == api.GroupStopping
 }
 
-// successorKnows reports whether a coordinator that gives up its vote may append entries. A
+// mayAppendEntries reports whether a coordinator that gives up its vote may append entries. A
 // remaining voter must have applied that change first. Otherwise that voter still needs this
 // node's vote, which raft refuses to a shorter log.
-func (ad *admission) successorKnows() bool {
+func (ad *admission) mayAppendEntries() bool {
 	c := ad.coordinator
-	if ad.resigned == 0 {
+	if ad.demotionIndex == 0 {
 		return !c.Leaving || !c.pending(aboutVoters) || len(c.log.State.Voters) != 2
 	}
 	for _, id := range c.log.State.Voters {
-		if p := c.peers[c.log.State.NodeByID(id)]; p != nil && p.applied >= ad.resigned {
+		if p := c.peers[c.log.State.NodeByID(id)]; p != nil && p.applied >= ad.demotionIndex {
 			return true
 		}
 	}
@@ -287,7 +287,7 @@ func (ad *admission) assignRaftID(node string) {
 // sendWelcome sends a node its new raft id, at most twice per keepalive.
 func (ad *admission) sendWelcome(node string, w welcome, from consensus.LastHello) {
 	c := ad.coordinator
-	if w.sent.IsZero() && ad.groupsWaitFor(node, from) {
+	if w.sent.IsZero() && ad.isJoinUrgent(node, from) {
 		c.ScheduleHeartbeat()
 		c.WakeIn(0)
 	}
@@ -299,9 +299,9 @@ func (ad *admission) sendWelcome(node string, w welcome, from consensus.LastHell
 	}
 }
 
-// groupsWaitFor reports whether the first answer of a joining node is urgent. The groups of a silent node
+// isJoinUrgent reports whether the first answer of a joining node is urgent. The groups of a silent node
 // cannot start before it, and those that run on both sides of a partition cannot stop.
-func (ad *admission) groupsWaitFor(node string, from consensus.LastHello) bool {
+func (ad *admission) isJoinUrgent(node string, from consensus.LastHello) bool {
 	c := ad.coordinator
 	return c.consensus.HasForked() && c.presenceOf(node) == Awaited || from.Hello.Led
 }
@@ -351,9 +351,9 @@ func (c *Coordinator) VotersChanged() {
 	ad := &c.admission
 	delete(c.proposed, aboutVoters)
 	c.lease.votersChanged = c.Now
-	ad.resigned = 0
+	ad.demotionIndex = 0
 	if !c.log.State.IsVoter(c.log.ID) {
-		ad.resigned = c.log.Applied
+		ad.demotionIndex = c.log.Applied
 		c.ScheduleHeartbeat() // the answers to a heartbeat show which nodes have applied it
 	}
 }
@@ -366,7 +366,7 @@ func (ad *admission) decideThaw(node string, ns *state.Node, p *peer) bool {
 	if index == 0 || p.applied < index && node != c.Self {
 		return false
 	}
-	if c.stillReportsForeign(node, p) {
+	if c.stillReportsUnadopted(node, p) {
 		return false
 	}
 	c.proposeOnce(&state.ThawedRecord{Node: node, Prev: index})

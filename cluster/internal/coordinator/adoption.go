@@ -11,9 +11,9 @@ import (
 	"haven/cluster/protocol"
 )
 
-// stillReportsForeign reports whether a node still reports a group as foreign, and so outside its lease, after
+// stillReportsUnadopted reports whether a node still reports a group as foreign, and so outside its lease, after
 // the adoption has ended.
-func (c *Coordinator) stillReportsForeign(node string, p *peer) bool {
+func (c *Coordinator) stillReportsUnadopted(node string, p *peer) bool {
 	for name, r := range p.report {
 		if g := c.log.State.Groups[name]; r.Foreign && g != nil && !g.Adoption.OpenTo(node) {
 			return true
@@ -22,13 +22,13 @@ func (c *Coordinator) stillReportsForeign(node string, p *peer) bool {
 	return false
 }
 
-// noteFound records the nodes on which another manager has started the group.
-func (c *Coordinator) noteFound(name string, g *state.Group) {
+// decideFoundRunning records the nodes on which another manager has started the group.
+func (c *Coordinator) decideFoundRunning(name string, g *state.Group) {
 	if !g.Adoption.Possible() {
 		return
 	}
 	for _, n := range c.possibleHosts(name, g) {
-		if c.runsForeign(n, g) && !g.Adoption.FoundOn(n) {
+		if c.runsUnadopted(n, g) && !g.Adoption.FoundOn(n) {
 			c.proposeOnce(&state.FoundRunningRecord{
 				Group: name, Node: n,
 				Reason: fmt.Sprintf("%s was found running on %s; it is left untouched until all its nodes have reported", name, n),
@@ -37,8 +37,8 @@ func (c *Coordinator) noteFound(name string, g *state.Group) {
 	}
 }
 
-// runsForeign reports whether a node has said that it runs a part of the group for another manager.
-func (c *Coordinator) runsForeign(node string, g *state.Group) bool {
+// runsUnadopted reports whether a node has said that it runs a part of the group for another manager.
+func (c *Coordinator) runsUnadopted(node string, g *state.Group) bool {
 	p := c.peers[node]
 	if p == nil || !g.Adoption.OpenTo(node) {
 		return false
@@ -49,17 +49,17 @@ func (c *Coordinator) runsForeign(node string, g *state.Group) bool {
 
 // decideAdoption adopts a group, or has it stopped where it was found. It reports whether it was found at all.
 func (c *Coordinator) decideAdoption(name string, g *state.Group) bool {
-	finders := slices.DeleteFunc(slices.Clone(g.Adoption.Found), func(n string) bool { return !c.runsForeign(n, g) })
-	if len(finders) == 0 {
+	foundOn := slices.DeleteFunc(slices.Clone(g.Adoption.Found), func(n string) bool { return !c.runsUnadopted(n, g) })
+	if len(foundOn) == 0 {
 		return false
 	}
 	awaitsRoles := func(n string) bool { return c.databases().AwaitsRoles(g, c.peers[n].report[name]) }
-	if len(c.awaitedProbes(name, g)) > 0 || slices.ContainsFunc(finders, awaitsRoles) {
+	if len(c.awaitedProbes(name, g)) > 0 || slices.ContainsFunc(foundOn, awaitsRoles) {
 		return true
 	}
-	slices.Sort(finders)
+	slices.Sort(foundOn)
 	unadopted := &state.RefuseAdoptionRecord{Group: name}
-	node, reason := c.chooseAdopter(g, finders)
+	node, reason := c.chooseAdopter(g, foundOn)
 	runsCompletely := node != ""
 	if reason != "" && runsCompletely && c.stopDependentsFirst(g, placement.Decision{}) {
 		return true // this is a planned stop, so the dependents stop first
@@ -67,10 +67,10 @@ func (c *Coordinator) decideAdoption(name string, g *state.Group) bool {
 	switch {
 	case reason != "":
 		unadopted.Reason = fmt.Sprintf("%s cannot be adopted, and is being stopped where it was found: %s", name, reason)
-		unadopted.MayHaveDiverged = c.otherPrimaries(g, finders)
+		unadopted.MayHaveDiverged = c.otherPrimaries(g, foundOn)
 		c.proposeOnce(unadopted)
-	case len(finders) > 1:
-		others := slices.DeleteFunc(finders, func(n string) bool { return n == node })
+	case len(foundOn) > 1:
+		others := slices.DeleteFunc(foundOn, func(n string) bool { return n == node })
 		unadopted.Node = node
 		unadopted.Reason = fmt.Sprintf("%s is fully running on %s: stopping its resources on %s", name, node, strings.Join(others, " and "))
 		c.proposeOnce(unadopted)
@@ -99,22 +99,22 @@ func (c *Coordinator) awaitedProbes(name string, g *state.Group) (nodes []string
 
 // chooseAdopter returns the node that may keep the group, or why there is none. Services may run on the other nodes
 // too, as they often do beside an address that moves.
-func (c *Coordinator) chooseAdopter(g *state.Group, finders []string) (node, obstacle string) {
+func (c *Coordinator) chooseAdopter(g *state.Group, foundOn []string) (node, obstacle string) {
 	report := func(n string) protocol.GroupReport { return c.peers[n].report[g.Spec.Name] }
 	runsEnough := func(n string) bool { return c.databases().RunsForAdoption(g, n, report(n)) }
 	runsAll := func(n string) bool { return runsEnough(n) && report(n).State == api.GroupRunning }
-	i := slices.IndexFunc(finders, runsAll)
+	i := slices.IndexFunc(foundOn, runsAll)
 	if i < 0 {
-		i = slices.IndexFunc(finders, runsEnough)
+		i = slices.IndexFunc(foundOn, runsEnough)
 	}
-	if i < 0 && c.log.State.HasNewDatabase(g) && report(finders[0]).State == api.GroupRunning {
-		return "", "the server on " + finders[0] + " is not known to have the data"
+	if i < 0 && c.log.State.HasNewDatabase(g) && report(foundOn[0]).State == api.GroupRunning {
+		return "", "the server on " + foundOn[0] + " is not known to have the data"
 	}
 	if i < 0 {
-		return "", "it is only partially running on " + finders[0] + missingPart(report(finders[0]))
+		return "", "it is only partially running on " + foundOn[0] + missingPart(report(foundOn[0]))
 	}
-	node = finders[i]
-	for _, other := range finders {
+	node = foundOn[i]
+	for _, other := range foundOn {
 		r := report(other)
 		twice := slices.ContainsFunc(r.Resources, func(res api.ResourceStatus) bool {
 			def, _ := g.Resource(res.Name)
@@ -178,7 +178,7 @@ func (c *Coordinator) mustYield(g, other *state.Group, node string) bool {
 func (c *Coordinator) foundBeside(g *state.Group, node string) string {
 	for _, other := range c.log.State.ApartFrom(g.Spec.Name) {
 		o := c.log.State.Groups[other]
-		if o != nil && c.runsForeign(node, o) && c.peers[node].report[other].State == api.GroupRunning {
+		if o != nil && c.runsUnadopted(node, o) && c.peers[node].report[other].State == api.GroupRunning {
 			return other
 		}
 	}

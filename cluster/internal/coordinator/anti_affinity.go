@@ -74,7 +74,7 @@ func (pl *placer) describeApart(g *state.Group, out *placement.Group) {
 	out.Follows = c.consensus.Config().FollowedDatabases(&def)
 	out.Fixed = c.log.State.Frozen(g) || len(g.Blocks) > 0
 	out.Running = pl.mayBeRunning(g, g.Owner)
-	i := slices.IndexFunc(g.Adoption.Found, func(n string) bool { return c.runsForeign(n, g) })
+	i := slices.IndexFunc(g.Adoption.Found, func(n string) bool { return c.runsUnadopted(n, g) })
 	if i >= 0 && g.Owner == "" {
 		out.Owner = g.Adoption.Found[i] // it is about to be adopted there
 	}
@@ -90,8 +90,8 @@ func (pl *placer) describeApart(g *state.Group, out *placement.Group) {
 	out.Fixed = out.Fixed || out.Owner == "" && slices.ContainsFunc(prerequisites, pl.staysDown)
 	if c.actual == nil && out.Down.Code == "" { // a prediction looks past this wait
 		// Whether its prerequisites run must not count here: they stop when one of them makes room for it.
-		out.Held = c.mayRunOnSilentNode(g) || slices.ContainsFunc(prerequisites, func(first *state.Group) bool {
-			return c.whyDown(first) != "" && c.mayRunOnSilentNode(first)
+		out.Held = c.mayRunOnSilentNode(g) || slices.ContainsFunc(prerequisites, func(prerequisite *state.Group) bool {
+			return c.whyDown(prerequisite) != "" && c.mayRunOnSilentNode(prerequisite)
 		})
 	}
 }

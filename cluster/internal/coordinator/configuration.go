@@ -86,7 +86,7 @@ func (ad *admission) decideRemoval(name string) {
 
 	switch {
 	case ns.RaftID != 0:
-		if !s.IsVoter(ns.RaftID) || len(s.Voters) > 1 && ad.leavesTwoInContact(ns.RaftID) {
+		if !s.IsVoter(ns.RaftID) || len(s.Voters) > 1 && ad.mayRemoveVoter(ns.RaftID) {
 			ad.proposeVoters(consensus.ToRemoved, ns.RaftID, name)
 		}
 	case ns.Retired != nil:
@@ -94,9 +94,9 @@ func (ad *admission) decideRemoval(name string) {
 	}
 }
 
-// leavesTwoInContact reports whether a voter can be removed safely. If two remain, either
+// mayRemoveVoter reports whether a voter can be removed safely. If two remain, either
 // may later continue without the other, so both must be present to learn that they are two.
-func (ad *admission) leavesTwoInContact(leaver uint64) bool {
+func (ad *admission) mayRemoveVoter(leaver uint64) bool {
 	c := ad.coordinator
 	s := c.log.State
 	if len(s.Voters) != 3 {

@@ -74,7 +74,7 @@ func New(member *consensus.Member, local LocalNode, views ViewSource, predictor 
 	c.timing = newHeartbeatTiming(c)
 	c.admission = admission{coordinator: c, welcomed: map[string]welcome{}}
 	c.placer = placer{
-		coordinator: c, failovers: map[string][]clock.Instant{}, retries: map[string]*retryState{},
+		coordinator: c, grantTimes: map[string][]clock.Instant{}, retries: map[string]*retryState{},
 		samplings: map[string]sampling{},
 	}
 	c.fencer = fencer{coordinator: c}

@@ -87,9 +87,9 @@ func (c *Coordinator) ownerReceives(g *state.Group, asked clock.Instant) bool {
 	return c.peers[g.Owner].answered.Boot >= asked.Boot
 }
 
-// elect is the last condition of tryGrant for a group with a database. It begins the election, and
+// electPrimary is the last condition of tryGrant for a group with a database. It begins the election, and
 // completes the grant r when that is over. It reports whether r may be proposed.
-func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.GrantRecord) bool {
+func (c *Coordinator) electPrimary(g *state.Group, p placement.Decision, r *state.GrantRecord) bool {
 	if c.log.State.DatabaseOf(g).Electing || r.Adopted {
 		return c.databases().CompleteGrant(g, p, r)
 	}
@@ -98,7 +98,7 @@ func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.Grant
 	detach := &state.DetachRecord{Group: name, Resource: res.Name, Node: g.Owner, Prev: g.Index}
 	if g.Owner != "" {
 		detach.Reason = fmt.Sprintf("%s is released from %s, and its replicas are electing a new primary: %s", name,
-			g.Owner, c.takeoverReason(g.Owner))
+			g.Owner, c.failoverReason(g.Owner))
 	}
 	c.proposeOnce(detach)
 	return false
@@ -124,17 +124,14 @@ func (c *Coordinator) decideSwitchover(g *state.Group, p placement.Decision) (wa
 	return successor != "" && (successor != p.Node || !c.databases().ReadyFor(g, successor))
 }
 
-// ownerChanged restarts the wait for answers.
-func (pl *placer) ownerChanged(group string) { delete(pl.elections, group) }
-
 // otherPrimaries returns the nodes on which a database is found as a primary although its record names
 // another. A person has promoted them while it was in no group, and the record's primary would undo their writes.
-func (c *Coordinator) otherPrimaries(g *state.Group, finders []string) []string {
+func (c *Coordinator) otherPrimaries(g *state.Group, foundOn []string) []string {
 	res, ok := g.Spec.Database()
 	if !ok || c.log.State.DatabaseOf(g).Primary.IsZero() {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(finders), func(n string) bool {
+	return slices.DeleteFunc(slices.Clone(foundOn), func(n string) bool {
 		runs := func(x api.ResourceStatus) bool { return x.Name == res.Name && x.State == api.ResourceRunning }
 		return c.log.State.DatabaseOf(g).Primary.Is(n) || !slices.ContainsFunc(c.peers[n].report[g.Spec.Name].Resources, runs)
 	})

@@ -108,13 +108,13 @@ func (c *Coordinator) runGroupRules(cached *CachedGroup) bool {
 	c.fencer.expireFencedNode(name, g)
 	c.decideFailures(name, g)
 	c.decideBlocks(name, g)
-	c.decideNewest(name, g)
+	c.decideNewestCopy(name, g)
 	c.decideHungStorage(name, g)
-	selfFencing{c, g}.recordFinding()
+	selfFencing{c, g}.decideSelfFencing()
 	selfFencing{c, g}.decideVacated()
 	c.decideDatabase(name, g)
 	c.decideForcedMove(g)
-	c.decideReturn(name, g)
+	c.decideTimedMove(name, g)
 	c.decideDependents(g)
 	c.decideGroup(name, g)
 	cached.settledAt = c.SettledAt(g, changed, timers)
@@ -133,7 +133,7 @@ func (c *Coordinator) SettledAt(g *state.Group, changed uint64, timers int) uint
 
 // decideGroup moves one group one step: release it, or grant it.
 func (c *Coordinator) decideGroup(name string, g *state.Group) {
-	c.noteFound(name, g)
+	c.decideFoundRunning(name, g)
 	if c.pending(aboutGroup(name)) || c.log.State.Frozen(g) {
 		return
 	}
@@ -193,8 +193,8 @@ func (c *Coordinator) decideOwned(name string, g *state.Group, p placement.Decis
 	} else if p.Node != "" && p.Node != g.Owner && len(g.Blocks) == 0 {
 		c.tryGrant(name, g, p) // the owner is away: fail over as soon as that is safe
 	} else if p.Node == g.Owner && len(g.Blocks) == 0 && !c.decideStalledFailover(name, g, p) {
-		c.decideLine(name, g, p)
-		c.decideRegained(name, g)
+		c.decideResourceChange(name, g, p)
+		c.decideStartHookRerun(name, g)
 	}
 }
 
@@ -252,5 +252,3 @@ func (c *Coordinator) decideStopped(name string, g *state.Group) {
 		}
 	}
 }
-
-func aboutStopped(group, node string) string { return "stopped " + group + " " + node }

@@ -58,10 +58,10 @@ func (c *Coordinator) decideExpiry(name string, g *state.Group, f api.Failure) {
 		r.Reason = fmt.Sprintf("%s/%s: fail count on %s reset because the resource was removed", name, f.Resource, f.Node)
 	case f.Check != "" && res.Check == nil:
 		r.Reason = fmt.Sprintf("%s/%s: fail count on %s reset because the check was removed", name, f.Resource, f.Node)
-	case c.awaitsCheck(g, f):
+	case c.awaitsPassingCheck(g, f):
 		c.decideFailingCheck(name, g, f)
 		return
-	case res.FailureTimeout > 0 && c.hasLasted(f, res.FailureTimeout):
+	case res.FailureTimeout > 0 && c.isFailureOlderThan(f, res.FailureTimeout):
 		r.Reason = fmt.Sprintf("%s/%s: fail count on %s reset after %v", name, f.Resource, f.Node, res.FailureTimeout)
 	default:
 		return
@@ -69,29 +69,29 @@ func (c *Coordinator) decideExpiry(name string, g *state.Group, f api.Failure) {
 	c.proposeOnce(r)
 }
 
-// hasLasted reports whether the newest failure in a fail count is at least d old.
-func (c *Coordinator) hasLasted(f api.Failure, d time.Duration) bool {
+// isFailureOlderThan reports whether the newest failure in a fail count is at least d old.
+func (c *Coordinator) isFailureOlderThan(f api.Failure, d time.Duration) bool {
 	since, known := c.log.FailureTime(f.Index)
 	return known && c.SurelyElapsed(since, d)
 }
 
-// awaitsCheck reports whether a failure is that of a health check, and the group is not known to run with passing checks.
+// awaitsPassingCheck reports whether a failure is that of a health check, and the group is not known to run with passing checks.
 // Such a failure does not expire. Otherwise the service would be restarted and moved once per failure_timeout, although
 // neither has helped. The group moves as a whole, so the check of any of its resources counts. The failure also outlasts
 // a move or a failover, because the next start relies on it to keep its wait for the check short.
 //
 // Any other failure waits too if it has happened on another node since the owner's check began to fail: the move has
 // been tried, and each further try would stop the service again.
-func (c *Coordinator) awaitsCheck(g *state.Group, f api.Failure) bool {
+func (c *Coordinator) awaitsPassingCheck(g *state.Group, f api.Failure) bool {
 	if f.Check == "" {
-		owners := g.UncuredOn(g.Owner)
-		return owners != nil && f.Node != g.Owner && f.Index > owners.FirstIndex
+		ownerFailure := g.UncuredOn(g.Owner)
+		return ownerFailure != nil && f.Node != g.Owner && f.Index > ownerFailure.FirstIndex
 	}
 	report := c.ownersReport(g)
 	return g.UncuredOn(g.Owner) != nil || report.State != api.GroupRunning || len(report.Failures) > 0
 }
 
-// decideFailingCheck ends a failure for which awaitsCheck holds.
+// decideFailingCheck ends a failure for which awaitsPassingCheck holds.
 //
 // The owner's failure ends when its check passes. If that does not happen within the start timeout, a node where the
 // check did pass gets the group back, once. The fault there may have been short, and the present owner may be broken
@@ -107,11 +107,11 @@ func (c *Coordinator) decideFailingCheck(name string, g *state.Group, f api.Fail
 		}
 		return
 	}
-	owners := g.UncuredOn(g.Owner)
-	if owners == nil || f.Check != api.CheckStoppedPassing || c.ownersReport(g).State == api.GroupStarting {
+	ownerFailure := g.UncuredOn(g.Owner)
+	if ownerFailure == nil || f.Check != api.CheckStoppedPassing || c.ownersReport(g).State == api.GroupStarting {
 		return
 	}
-	if res, _ := g.Resource(owners.Resource); c.hasLasted(*owners, res.StartTimeout) {
+	if res, _ := g.Resource(ownerFailure.Resource); c.isFailureOlderThan(*ownerFailure, res.StartTimeout) {
 		c.proposeOnce(&state.ExpireFailuresRecord{
 			Group: name, Node: f.Node, Resource: f.Resource,
 			Reason: fmt.Sprintf("%s is being retried on %s: the check of %s last passed there", name, f.Node, f.Resource),
@@ -172,7 +172,7 @@ func (c *Coordinator) silenceEndsBlock(g *state.Group, b api.BlockingFailure) bo
 // known yet.
 func (c *Coordinator) failureExpiry(g *state.Group, f api.Failure) int64 {
 	res, _ := g.Resource(f.Resource)
-	if since, known := c.log.FailureTime(f.Index); known && res.FailureTimeout > 0 && !c.awaitsCheck(g, f) {
+	if since, known := c.log.FailureTime(f.Index); known && res.FailureTimeout > 0 && !c.awaitsPassingCheck(g, f) {
 		return since.Add(res.FailureTimeout).Wall
 	}
 	return 0

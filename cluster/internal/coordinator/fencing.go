@@ -39,7 +39,7 @@ func (f *fencer) expireFencedNode(name string, g *state.Group) {
 		delete(f.fenced, name)
 		return
 	}
-	if len(g.Blocks) > 0 || c.stuckHolder(g) != "" {
+	if len(g.Blocks) > 0 || c.hostWithStuckDisk(g) != "" {
 		f.fenced.Set(name, c.Now)
 	}
 	since := f.fenced.Start(name, c.Now)
@@ -178,7 +178,7 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 	}
 	c.proposeOnce(&state.FenceRecord{
 		Node: node, Boot: ns.Boot, Prev: job.Index, Executor: executor, Reason: job.Cause,
-		EvenIfOnline: job.EvenIfOnline, Group: f.causingGroup(node, job),
+		EvenIfOnline: job.EvenIfOnline, Group: f.groupCausingFencing(node, job),
 	})
 }
 
@@ -215,8 +215,8 @@ func (f *fencer) resetsItself(node string, job *state.FenceJob) bool {
 	return job.EvenIfOnline && c.log.State.Node(node).Watchdog > 0 && state.WatchdogFenced(c.consensus.Config(), node)
 }
 
-// causingGroup returns the group whose failure causes the fencing, or "".
-func (f *fencer) causingGroup(node string, job *state.FenceJob) string {
+// groupCausingFencing returns the group whose failure causes the fencing, or "".
+func (f *fencer) groupCausingFencing(node string, job *state.FenceJob) string {
 	if !job.EvenIfOnline || job.By != "" {
 		return ""
 	}

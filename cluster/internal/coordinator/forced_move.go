@@ -51,9 +51,9 @@ func (c *Coordinator) checkForcedMove(g *state.Group, o *api.Order) *api.OrderRe
 		return res
 	}
 
-	if first := c.awaitedPrerequisite(g); first != nil {
+	if prerequisite := c.awaitedPrerequisite(g); prerequisite != nil {
 		return state.Refuse(api.CodeUnsatisfied,
-			"%s cannot start before %s is running, and a forced move does not wait: run the command again then", o.Group, first.Spec.Name)
+			"%s cannot start before %s is running, and a forced move does not wait: run the command again then", o.Group, prerequisite.Spec.Name)
 	}
 	if other := c.conflictingGroup(o.Group, o.Node); other != "" {
 		return state.Refuse(api.CodeUnsatisfied,
@@ -114,7 +114,7 @@ func (c *Coordinator) proposeForcedMove(o api.Order) *api.OrderResult {
 		return state.Refuse(api.CodeAgain, "%s was not moved, because %s: run the command again", o.Group, reason)
 	}
 	// With nothing else in flight, the entry is applied to the very state that was checked.
-	if len(c.proposed) > 0 || !c.admission.successorKnows() || c.log.State.PendingScope().Regroups(o.Group) {
+	if len(c.proposed) > 0 || !c.admission.mayAppendEntries() || c.log.State.PendingScope().Regroups(o.Group) {
 		return again("the cluster is busy with another change")
 	}
 	g := c.log.State.Groups[o.Group]
@@ -125,7 +125,7 @@ func (c *Coordinator) proposeForcedMove(o api.Order) *api.OrderResult {
 	}
 	grant.Forced = true
 	grant.Reason = fmt.Sprintf("starting %s on %s: moved there with --force", o.Group, o.Node)
-	if g.HasDatabase() && !c.elect(g, moved, grant) {
+	if g.HasDatabase() && !c.electPrimary(g, moved, grant) {
 		return again("its database servers have not all reported their replication positions yet")
 	}
 

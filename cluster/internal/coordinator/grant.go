@@ -21,7 +21,7 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 	if c.placer.waitForRanks(g, p) {
 		return
 	}
-	if !g.HasDatabase() || c.elect(g, p, grant) {
+	if !g.HasDatabase() || c.electPrimary(g, p, grant) {
 		c.proposeOnce(grant)
 	}
 }
@@ -69,7 +69,7 @@ func (c *Coordinator) grantReason(g *state.Group, p placement.Decision, adopted 
 	name := g.Spec.Name
 	switch {
 	case g.Owner != "":
-		return fmt.Sprintf("%s is failing over from %s to %s: %s", name, g.Owner, p.Node, c.takeoverReason(g.Owner))
+		return fmt.Sprintf("%s is failing over from %s to %s: %s", name, g.Owner, p.Node, c.failoverReason(g.Owner))
 	case adopted:
 		return fmt.Sprintf("adopted %s on %s: it is already running there, and nowhere else", name, p.Node)
 	}
@@ -125,8 +125,8 @@ func (c *Coordinator) requiredProof(g *state.Group) config.Requires {
 	return g.Spec.Requires
 }
 
-// takeoverReason explains why a group is taken over from a node.
-func (c *Coordinator) takeoverReason(node string) string {
+// failoverReason explains why a group is taken over from a node.
+func (c *Coordinator) failoverReason(node string) string {
 	ns := c.log.State.Nodes[node]
 	fenced := ns != nil && ns.FencedBoot != "" && !ns.Joined
 	if c.presenceOf(node) != Silent || fenced {
@@ -197,8 +197,8 @@ func (c *Coordinator) knownStopped(name string, g *state.Group, node string, req
 // had lost its majority, and both would then run the group for a whole grace. The failover from the previous
 // coordinator does not wait: that had no majority either.
 func (c *Coordinator) noRecentExtension(node string) bool {
-	replaced := node == c.previousLeader && !c.peers[node].hasAnswered()
-	return replaced || node == c.lost || c.SurelyElapsed(c.lease.lastExtension(), c.consensus.LongestDeadtime())
+	isLostLeader := node == c.previousLeader && !c.peers[node].hasAnswered()
+	return isLostLeader || node == c.lost || c.SurelyElapsed(c.lease.lastExtension(), c.consensus.LongestDeadtime())
 }
 
 // surelyExpired is rule (c) of knownStopped: since lastRenewal the lease has ended, and then the time in which the

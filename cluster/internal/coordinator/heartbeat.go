@@ -241,15 +241,6 @@ func (ls *leaderLease) hears(node string) bool {
 	return c.Now.Longest(last) <= 2*c.consensus.Keepalive()+c.consensus.Keepalive()/8
 }
 
-// majorityRegained is called when a majority answers again. A heartbeat goes out at once, because only its answers
-// renew node leases.
-func (ls *leaderLease) majorityRegained() {
-	c := ls.coordinator
-	c.consensus.SetNoMajority(false)
-	c.SendHeartbeats()
-	c.Invalidate()
-}
-
 // markVotersActive tells raft's quorum check which voters have answered within deadtime. Its own heartbeats do not
 // show that: they wait for slow disks, are dropped without a majority, and are not repeated if they are lost.
 func (ls *leaderLease) markVotersActive() {

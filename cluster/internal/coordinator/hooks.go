@@ -35,8 +35,8 @@ func (c *Coordinator) groupsThatRanTwice(node string, p *peer) (names []string) 
 	return names
 }
 
-// decideRegained has the owner of a group that ran twice run the start hook, once no other node is busy with the group.
-func (c *Coordinator) decideRegained(name string, g *state.Group) {
+// decideStartHookRerun has the owner of a group that ran twice run the start hook, once no other node is busy with the group.
+func (c *Coordinator) decideStartHookRerun(name string, g *state.Group) {
 	if !g.RanTwice || c.ownersReport(g).State != api.GroupRunning {
 		return
 	}

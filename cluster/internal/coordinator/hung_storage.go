@@ -50,12 +50,12 @@ const hangRecheckInterval = time.Second
 // not be written, the standby's disk may have hung unnoticed.
 const maxHangCheckGap = 3 * hangRecheckInterval
 
-// maxResetsInTurn is how many nodes in a row are reset or fenced for a group whose disk hangs wherever the group runs.
-const maxResetsInTurn = 4
+// maxConsecutiveResets is how many nodes in a row are reset or fenced for a group whose disk hangs wherever the group runs.
+const maxConsecutiveResets = 4
 
 // decideHungStorage carries out the plan for a group whose disk hangs.
 func (c *Coordinator) decideHungStorage(name string, g *state.Group) {
-	node := c.stuckHolder(g)
+	node := c.hostWithStuckDisk(g)
 	if node == "" {
 		delete(c.hangs, name)
 		return
@@ -89,10 +89,10 @@ func (c *Coordinator) decideHungStorage(name string, g *state.Group) {
 	switch {
 	case plan.remedy == remedyKill && g.FailedOn(node) == nil:
 		c.proposeOnce(record)
-	case plan.remedy == remedyReset && !c.isResetting(node) && !c.isRemovingOther(node):
+	case plan.remedy == remedyReset && !c.isResetting(node) && !c.mayFenceOtherNode(node):
 		record.Reset = true
 		c.proposeOnce(record)
-	case plan.remedy == remedyFence && !c.isRemovingOther(node):
+	case plan.remedy == remedyFence && !c.mayFenceOtherNode(node):
 		c.fencer.hung[node] = fenceCause{group: name, reason: name + ": " + reason}
 	}
 }
@@ -106,9 +106,9 @@ func (c *Coordinator) diskOn(g *state.Group, node string) protocol.DiskReport {
 	return disk
 }
 
-// stuckHolder returns the owner of a group, or the last owner that is still stopping the group, if a disk of the group
+// hostWithStuckDisk returns the owner of a group, or the last owner that is still stopping the group, if a disk of the group
 // is stuck there. Otherwise it returns "".
-func (c *Coordinator) stuckHolder(g *state.Group) string {
+func (c *Coordinator) hostWithStuckDisk(g *state.Group) string {
 	node := cmp.Or(g.Owner, g.Last)
 	if !c.diskOn(g, node).Phase.IsStuck() || !g.MayRunOn(node) {
 		return ""
@@ -140,7 +140,7 @@ func (c *Coordinator) planForHang(g *state.Group, node string) hangPlan {
 	switch {
 	case c.hangsInStart(g, node) && s.WhyNotFenced(g, node) != "":
 		return hangPlan{node: node, obstacle: s.WhyNotFenced(g, node)}
-	case g.FencedBefore(s.Node(node).Boot) >= maxResetsInTurn:
+	case g.FencedBefore(s.Node(node).Boot) >= maxConsecutiveResets:
 		obstacle := fmt.Sprintf("its disk has hung again after each failover: no further node is reset or fenced "+
 			"until `haven resource cleanup %s`", g.Spec.Name)
 		return hangPlan{node: node, obstacle: obstacle}
@@ -243,9 +243,9 @@ func (c *Coordinator) whyIndispensable(node string) string {
 	return ""
 }
 
-// isRemovingOther reports whether another node is about to be reset or fenced although it answers, or a pending entry
+// mayFenceOtherNode reports whether another node is about to be reset or fenced although it answers, or a pending entry
 // may decide that. Two nodes with one hung disk each must not both rely on the other.
-func (c *Coordinator) isRemovingOther(node string) bool {
+func (c *Coordinator) mayFenceOtherNode(node string) bool {
 	return slices.ContainsFunc(c.consensus.NodeNames(), func(other string) bool {
 		_, marked := c.fencer.hung[other]
 		return other != node && (marked || c.pending(aboutNode(other)))
@@ -304,7 +304,7 @@ func (c *Coordinator) stuckDisks(g *state.Group) (disks []api.StuckDisk) {
 		if report.Phase == protocol.DiskHung {
 			d.For = d.Timeout
 		}
-		if node == c.stuckHolder(g) {
+		if node == c.hostWithStuckDisk(g) {
 			plan := c.planForHang(g, node)
 			d.InUse = true
 			d.Standby = plan.standby

@@ -24,22 +24,22 @@ func (pl *placer) downWithPrerequisite(g *state.Group) api.Reason {
 	if g.Owner != "" && !c.isSilent(g.Owner) && !c.isOut(g.Owner) {
 		return api.Reason{}
 	}
-	if first := c.log.State.StoppedWith(g); first != "" {
+	if prerequisite := c.log.State.StoppedWith(g); prerequisite != "" {
 		reason := api.Reason{
 			Code: placement.ReasonAfterStopped,
-			Text: "it depends on " + first + ", which was stopped by an operator",
+			Text: "it depends on " + prerequisite + ", which was stopped by an operator",
 		}
-		return reason.Until("haven resource start %s", first)
+		return reason.Until("haven resource start %s", prerequisite)
 	}
-	for _, first := range config.Reachable(c.log.State.Prerequisites, g) {
+	for _, prerequisite := range config.Reachable(c.log.State.Prerequisites, g) {
 		usable := func(node string) bool {
-			r := pl.whyExcluded(first, node)
+			r := pl.whyExcluded(prerequisite, node)
 			return !r.Excludes() || r.Code == placement.ReasonFailed
 		}
-		if c.whyDown(first) != "" && (first.Halted != "" || !slices.ContainsFunc(first.Spec.Nodes, usable)) {
+		if c.whyDown(prerequisite) != "" && (prerequisite.Halted != "" || !slices.ContainsFunc(prerequisite.Spec.Nodes, usable)) {
 			return api.Reason{
 				Code: placement.ReasonWaitingAfter,
-				Text: "it depends on " + first.Spec.Name + ", which no node can run",
+				Text: "it depends on " + prerequisite.Spec.Name + ", which no node can run",
 			}
 		}
 	}
@@ -101,7 +101,7 @@ func (c *Coordinator) whyDown(g *state.Group) string {
 func (c *Coordinator) mayBeAdopted(g *state.Group) bool {
 	name := g.Spec.Name
 	return len(c.awaitedProbes(name, g)) > 0 || slices.ContainsFunc(c.possibleHosts(name, g), func(n string) bool {
-		return c.runsForeign(n, g)
+		return c.runsUnadopted(n, g)
 	})
 }
 
@@ -112,21 +112,21 @@ func (c *Coordinator) reportedRunning(g *state.Group) bool {
 
 // prerequisitesRun reports whether the owner of a group may start a resource of it.
 func (c *Coordinator) prerequisitesRun(g *state.Group) bool {
-	return !slices.ContainsFunc(c.log.State.Prerequisites(g), func(first *state.Group) bool {
-		return !c.reportedRunning(first)
+	return !slices.ContainsFunc(c.log.State.Prerequisites(g), func(prerequisite *state.Group) bool {
+		return !c.reportedRunning(prerequisite)
 	})
 }
 
 // awaitedPrerequisite returns the prerequisite that a grant of g has to wait for, or nil. Running is not enough if the
 // grant would be interrupted at once, or before the hook start has ended: people promote a database in it.
 func (c *Coordinator) awaitedPrerequisite(g *state.Group) *state.Group {
-	for _, first := range c.log.State.Prerequisites(g) {
-		r := c.ownersReport(first)
-		if !c.reportedRunning(first) || r.AwaitHooks || len(r.Failures) > 0 {
-			return first
+	for _, prerequisite := range c.log.State.Prerequisites(g) {
+		r := c.ownersReport(prerequisite)
+		if !c.reportedRunning(prerequisite) || r.AwaitHooks || len(r.Failures) > 0 {
+			return prerequisite
 		}
-		if c.pending(aboutDependents(first.Spec.Name)) || c.aboutToStop(first) {
-			return first
+		if c.pending(aboutDependents(prerequisite.Spec.Name)) || c.aboutToStop(prerequisite) {
+			return prerequisite
 		}
 	}
 	return nil
@@ -145,7 +145,7 @@ func (c *Coordinator) aboutToStop(g *state.Group) bool {
 	at := stoppingAt{c.Now, c.Changes.Topic(name).Changed()}
 	if c.stopping[name] != at {
 		p := c.placer.place(g)
-		if c.whyStopped(g, p) == "" || c.stopIsBlocked(g, c.pendingStops(g, p)) || c.databases().SwitchoverOverdue(g) {
+		if c.whyStopping(g, p) == "" || c.stopIsBlocked(g, c.pendingStops(g, p)) || c.databases().SwitchoverOverdue(g) {
 			return false
 		}
 		c.stopping[name] = at
@@ -154,8 +154,8 @@ func (c *Coordinator) aboutToStop(g *state.Group) bool {
 	return true
 }
 
-// whyStopped returns why the owner is about to stop the group, or a part of it that its dependents come after; or "".
-func (c *Coordinator) whyStopped(g *state.Group, p placement.Decision) string {
+// whyStopping returns why the owner is about to stop the group, or a part of it that its dependents come after; or "".
+func (c *Coordinator) whyStopping(g *state.Group, p placement.Decision) string {
 	name := g.Spec.Name
 	if g.Owner == "" || c.log.State.Frozen(g) {
 		return ""
@@ -189,7 +189,7 @@ func (c *Coordinator) stopDependentsFirst(g *state.Group, p placement.Decision) 
 		}
 	}
 	if !c.stopIsBlocked(g, stops) {
-		c.proposeInterrupt(g, cmp.Or(c.whyStopped(g, p), g.Spec.Name+" is about to stop"))
+		c.proposeInterrupt(g, cmp.Or(c.whyStopping(g, p), g.Spec.Name+" is about to stop"))
 	}
 	return true
 }

@@ -8,8 +8,8 @@ import (
 	"haven/cluster/placement"
 )
 
-// explainAfter returns the prerequisite that a group waits for, or the dependents. p is its placement.
-func (c *Coordinator) explainAfter(g *state.Group, p placement.Decision) (reasons []api.Reason) {
+// explainOrdering returns the prerequisite that a group waits for, or the dependents. p is its placement.
+func (c *Coordinator) explainOrdering(g *state.Group, p placement.Decision) (reasons []api.Reason) {
 	switch {
 	case g.Interrupted != "" && c.ownersReport(g).State != "":
 		reasons = append(reasons, api.Reason{
@@ -18,14 +18,14 @@ func (c *Coordinator) explainAfter(g *state.Group, p placement.Decision) (reason
 		})
 	case p.Node == "" || c.ownersReport(g).State == api.GroupRunning:
 	default:
-		if first := c.awaitedPrerequisite(g); first != nil {
+		if prerequisite := c.awaitedPrerequisite(g); prerequisite != nil {
 			reasons = append(reasons, api.Reason{
 				Code: placement.ReasonWaitingAfter,
-				Text: "it depends on " + first.Spec.Name + ", which " + c.whyAwaited(first),
+				Text: "it depends on " + prerequisite.Spec.Name + ", which " + c.whyPrerequisiteAwaited(prerequisite),
 			})
 		}
 	}
-	if len(c.log.State.Dependents(g)) == 0 || c.whyStopped(g, p) == "" {
+	if len(c.log.State.Dependents(g)) == 0 || c.whyStopping(g, p) == "" {
 		return reasons
 	}
 	for _, stop := range c.pendingStops(g, p) {
@@ -36,13 +36,13 @@ func (c *Coordinator) explainAfter(g *state.Group, p placement.Decision) (reason
 	return reasons
 }
 
-func (c *Coordinator) whyAwaited(first *state.Group) string {
+func (c *Coordinator) whyPrerequisiteAwaited(prerequisite *state.Group) string {
 	switch {
-	case c.whyDown(first) != "":
+	case c.whyDown(prerequisite) != "":
 		return "is not running"
-	case !c.reportedRunning(first):
+	case !c.reportedRunning(prerequisite):
 		return "is not confirmed to be running"
-	case c.ownersReport(first).AwaitHooks:
+	case c.ownersReport(prerequisite).AwaitHooks:
 		return "is still running its hooks"
 	}
 	return "is about to stop"

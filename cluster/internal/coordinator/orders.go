@@ -26,8 +26,8 @@ var orderChecks = map[api.Verb]func(*Coordinator, *api.Order) *api.OrderResult{
 	api.OrderCleanup: (*Coordinator).checkCleanup,
 	api.OrderNewest:  (*Coordinator).checkNewest,
 	api.OrderFence:   (*Coordinator).checkFence,
-	api.OrderConfirm: (*Coordinator).checkConfirm,
-	api.OrderForget:  (*Coordinator).checkConfirm,
+	api.OrderConfirm: (*Coordinator).checkPoweredOff,
+	api.OrderForget:  (*Coordinator).checkPoweredOff,
 	api.OrderReplace: (*Coordinator).checkReplace,
 	api.OrderReboot:  (*Coordinator).checkReboot,
 	api.OrderWhatIf:  (*Coordinator).whatIf,
@@ -87,7 +87,7 @@ func (c *Coordinator) check(o *api.Order) *api.OrderResult {
 	if res := c.log.State.RejectForClusterStop(o); res != nil {
 		return res
 	}
-	if reason := c.whyPinned(o); reason != "" && !o.Force {
+	if reason := c.whyEvictionRefused(o); reason != "" && !o.Force {
 		return state.Refuse(api.CodeUnsatisfied, "%s", reason)
 	}
 	if check := orderChecks[o.Verb]; check != nil {
@@ -169,12 +169,12 @@ func (c *Coordinator) checkConfig(o *api.Order) *api.OrderResult {
 	if o.DryRun {
 		return &api.OrderResult{Text: "this is what would change", Changes: c.predictor.Preview(c.Rules(), o)}
 	}
-	return c.checkStranding(o)
+	return c.checkGroupsKeepNodes(o)
 }
 
-// checkStranding refuses a configuration that would leave a running group without a node, unless the
+// checkGroupsKeepNodes refuses a configuration that would leave a running group without a node, unless the
 // operator has seen a preview, or forces it.
-func (c *Coordinator) checkStranding(o *api.Order) *api.OrderResult {
+func (c *Coordinator) checkGroupsKeepNodes(o *api.Order) *api.OrderResult {
 	if o.Force {
 		return nil
 	}
@@ -236,9 +236,9 @@ func evicts(o *api.Order, g *state.Group) bool {
 	return false
 }
 
-// whyPinned returns a refusal if the order would take a group from the only node with a
+// whyEvictionRefused returns a refusal if the order would take a group from the only node with a
 // complete copy of its data, or "".
-func (c *Coordinator) whyPinned(o *api.Order) string {
+func (c *Coordinator) whyEvictionRefused(o *api.Order) string {
 	if !o.Verb.Forceable() {
 		return ""
 	}
@@ -382,13 +382,13 @@ func (c *Coordinator) checkReboot(o *api.Order) *api.OrderResult {
 	return nil
 }
 
-// checkConfirm refuses to count a node as off while it answers.
-func (c *Coordinator) checkConfirm(o *api.Order) *api.OrderResult {
+// checkPoweredOff refuses to count a node as off while it answers.
+func (c *Coordinator) checkPoweredOff(o *api.Order) *api.OrderResult {
 	if o.Node == c.Self {
 		return state.Refuse(api.CodeUnsafe, "%s is the coordinator, so it is not powered off", o.Node)
 	}
 	out := c.isOut(o.Node)
-	if c.stillAnswers(o.Node, out) {
+	if c.answeredRecently(o.Node, out) {
 		if c.isSilent(o.Node) {
 			// Silence counts from when a heartbeat was sent, so the status says "offline" up to a keepalive earlier.
 			return state.Refuse(api.CodeAgain, "%s is offline, but was heard less than deadtime ago: if it is powered off, try again in %v",
@@ -404,8 +404,8 @@ func (c *Coordinator) checkConfirm(o *api.Order) *api.OrderResult {
 	return nil
 }
 
-// stillAnswers reports whether a node has answered too recently to be declared off. out is the result of isOut.
-func (c *Coordinator) stillAnswers(node string, out bool) bool {
+// answeredRecently reports whether a node has answered too recently to be declared off. out is the result of isOut.
+func (c *Coordinator) answeredRecently(node string, out bool) bool {
 	p := c.peers[node]
 	if !p.hasAnswered() {
 		return false
@@ -420,7 +420,7 @@ func (c *Coordinator) stillAnswers(node string, out bool) bool {
 func (c *Coordinator) checkReplace(o *api.Order) *api.OrderResult {
 	heard, ever := c.consensus.LastHeard(o.Node)
 	recently := ever && !c.SurelyElapsed(heard, c.consensus.Deadtime())
-	if c.checkConfirm(o) != nil || recently && !c.isOut(o.Node) {
+	if c.checkPoweredOff(o) != nil || recently && !c.isOut(o.Node) {
 		return state.Refuse(api.CodeUnsafe,
 			"the cluster already has a reachable node %s: give this host another name, or power off that node and join again",
 			o.Node)
@@ -434,7 +434,7 @@ func (c *Coordinator) checkReplace(o *api.Order) *api.OrderResult {
 		if c.pending(aboutGroup(g.Spec.Name)) {
 			return retryLater // it may be a grant to that node
 		}
-		if c.mayStillRun(o.Node, g) {
+		if c.mayRunOnOldMachine(o.Node, g) {
 			unconfirmed = append(unconfirmed, g.Spec.Name)
 		}
 	}
@@ -446,9 +446,9 @@ func (c *Coordinator) checkReplace(o *api.Order) *api.OrderResult {
 	return nil
 }
 
-// mayStillRun reports whether a group must not count as stopped on a node that is not heard. A node
+// mayRunOnOldMachine reports whether a group must not count as stopped on a node that is not heard. A node
 // cannot have started a group that it was never granted, except by hand in maintenance.
-func (c *Coordinator) mayStillRun(node string, g *state.Group) bool {
+func (c *Coordinator) mayRunOnOldMachine(node string, g *state.Group) bool {
 	s, name := c.log.State, g.Spec.Name
 	if c.isOut(node) || !slices.Contains(c.possibleHosts(name, g), node) {
 		return false

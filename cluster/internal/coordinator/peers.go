@@ -88,7 +88,7 @@ func (c *Coordinator) HandleAnswer(m *protocol.Message) {
 	}
 	p.applied = a.Applied
 	p.appliedInMemory = max(a.Applied, a.AppliedInMemory)
-	c.Stale = c.Stale || c.admission.resigned > 0        // see successorKnows
+	c.Stale = c.Stale || c.admission.demotionIndex > 0   // see mayAppendEntries
 	c.Stale = c.Stale || c.log.State.PreparedIndex() > 0 // see unconfirmedNodes
 	if p.Differs(&a.Condition) || len(a.Fencings) > 0 || p.witness.Key != a.WitnessProgress.Key {
 		c.Invalidate()
@@ -122,7 +122,7 @@ func (c *Coordinator) sender(m *protocol.Message) *peer {
 	if sameBoot && p.start == m.Start {
 		return p
 	}
-	if sameBoot && consensus.StartedBefore(m.Start, p.start) && !p.isOutlivedBy(m.Answer) {
+	if sameBoot && consensus.StartedBefore(m.Start, p.start) && !p.lastAnsweredBefore(m.Answer) {
 		return nil
 	}
 
@@ -140,9 +140,9 @@ func (c *Coordinator) sender(m *protocol.Message) *peer {
 	return fresh
 }
 
-// isOutlivedBy reports whether an answer is to a heartbeat that was sent after the peer's last answer. No previous
+// lastAnsweredBefore reports whether an answer is to a heartbeat that was sent after the peer's last answer. No previous
 // daemon can give that. One that seems to be previous has a clock that was reverted to a memory snapshot.
-func (p *peer) isOutlivedBy(a *protocol.Answer) bool {
+func (p *peer) lastAnsweredBefore(a *protocol.Answer) bool {
 	return max(a.Heartbeat.Boot, a.NoMajority.Boot) > p.contact.Boot
 }
 
@@ -158,7 +158,10 @@ func (c *Coordinator) recordContact(p *peer, m *protocol.Message) {
 	p.isLate = false
 	c.compareClocks(p, a)
 	if c.lead.NoMajority && !c.lead.Resigned && !c.lease.hearsNoMajority() {
-		c.lease.majorityRegained()
+		// A majority answers again. Send a heartbeat at once, because only the answers to a new heartbeat renew leases.
+		c.consensus.SetNoMajority(false)
+		c.SendHeartbeats()
+		c.Invalidate()
 	}
 
 	ns := c.log.State.Nodes[m.From]

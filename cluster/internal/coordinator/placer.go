@@ -19,7 +19,7 @@ import (
 // placer collects the inputs of placement that are not in the log, and times its delays.
 type placer struct {
 	coordinator *Coordinator
-	failovers   map[string][]clock.Instant // by group: its newest grants
+	grantTimes  map[string][]clock.Instant // by group: its newest grants
 	retries     map[string]*retryState     // groups that were down only because of failures
 	planned     *plan                      // see planWith
 	planner     placement.Planner
@@ -45,12 +45,12 @@ type placer struct {
 // noteGrant counts a grant for failbackReady. It keeps only as many as can lengthen the delay.
 func (pl *placer) noteGrant(group string) {
 	delete(pl.starting, group)
-	earlier := pl.failovers[group]
-	pl.failovers[group] = append(earlier[max(len(earlier)+1-maxCountedStarts, 0):], pl.coordinator.Now)
+	earlier := pl.grantTimes[group]
+	pl.grantTimes[group] = append(earlier[max(len(earlier)+1-maxCountedStarts, 0):], pl.coordinator.Now)
 }
 
 func (pl *placer) forgetGroup(name string) {
-	delete(pl.failovers, name)
+	delete(pl.grantTimes, name)
 	delete(pl.retries, name)
 	delete(pl.samplings, name)
 	delete(pl.firstSeen, name)
@@ -68,7 +68,7 @@ func (pl *placer) noteSilent(node string) {
 func (pl *placer) copyFor(c *Coordinator) placer {
 	p := *pl
 	p.coordinator = c
-	p.failovers = maps.Clone(p.failovers)
+	p.grantTimes = maps.Clone(p.grantTimes)
 	p.ready = maps.Clone(p.ready)
 	p.soft = maps.Clone(p.soft)
 	p.noResult = maps.Clone(p.noResult)
@@ -310,7 +310,7 @@ func (pl *placer) failbackReady(g *state.Group, node string) bool {
 	if at := pl.recoveredAt(g, node); at.Boot > since.Boot {
 		since = at
 	}
-	recent := pl.failovers[g.Spec.Name]
+	recent := pl.grantTimes[g.Spec.Name]
 	for len(recent) > 0 && c.Now.Shortest(recent[0]) > time.Hour {
 		recent = recent[1:]
 	}
@@ -363,7 +363,7 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 	for _, node := range g.Spec.Nodes {
 		out.Candidates = append(out.Candidates, placement.Candidate{
 			Node: node, Excluded: pl.whyExcluded(g, node), Copy: pl.rankedCopy(g, node), OldData: pl.coordinator.log.State.WhyOutdated(g, node),
-			Checks: pl.fitness(g, node), Shortage: pl.isShort(g, node), Disk: c.diskFault(node),
+			Checks: pl.fitness(g, node), Shortage: pl.hasShortage(g, node), Disk: c.diskFault(node),
 			LinkDown: pl.hasSoftFailure(g, node), Suspected: c.Gossip.Suspicion(c.Self, node),
 		})
 	}
@@ -431,9 +431,9 @@ func (pl *placer) whyExcluded(g *state.Group, node string) api.Reason {
 	return pl.whyUnfit(g, node)
 }
 
-// isShort reports whether a shortage keeps a node from starting the group. An owner on which it
+// hasShortage reports whether a shortage keeps a node from starting the group. An owner on which it
 // may be running has nothing to start.
-func (pl *placer) isShort(g *state.Group, node string) bool {
+func (pl *placer) hasShortage(g *state.Group, node string) bool {
 	return pl.coordinator.peers.condition(node).Shortage && !pl.mayBeRunning(g, node)
 }
 

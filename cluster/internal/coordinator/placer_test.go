@@ -13,7 +13,7 @@ func TestGrantsDoNotAccumulate(t *testing.T) {
 	for range 100 {
 		pl.noteGrant("web")
 	}
-	if kept := len(pl.failovers["web"]); kept != maxCountedStarts {
+	if kept := len(pl.grantTimes["web"]); kept != maxCountedStarts {
 		t.Errorf("%d grants are kept", kept)
 	}
 }

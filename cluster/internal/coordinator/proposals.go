@@ -25,7 +25,7 @@ func (c *Coordinator) pending(subject string) bool {
 func (c *Coordinator) proposeOnce(r state.Record) {
 	subject := subjectOf(r)
 	c.PendingTimers++
-	if c.pending(subject) || !c.admission.successorKnows() || c.logUnwritable() != "" {
+	if c.pending(subject) || !c.admission.mayAppendEntries() || c.logUnwritable() != "" {
 		return // a proposal that waits for a disk may be wrong by the time it commits
 	}
 	if c.batch != nil && state.Batchable(r) {
@@ -62,7 +62,7 @@ const maxBatch = 2000
 //
 //nolint:gocyclo // one case for each kind of record
 func subjectOf(record state.Record) string {
-	if group, ok := ownershipOf(record); ok {
+	if group, ok := groupOfOwnershipRecord(record); ok {
 		return aboutGroup(group)
 	}
 	switch r := record.(type) {
@@ -93,7 +93,7 @@ func subjectOf(record state.Record) string {
 	case *state.InterruptRecord:
 		return aboutDependents(r.Group)
 	case *state.StoppedRecord:
-		return aboutStopped(r.Group, r.Node)
+		return "stopped " + r.Group + " " + r.Node
 	case *state.FailureRecord:
 		return fmt.Sprintf("failure %s %s %s %d", r.Group, r.Node, r.Start, r.Failure.Number)
 	case *state.ExpireFailuresRecord:
@@ -116,8 +116,8 @@ func subjectOf(record state.Record) string {
 	return ""
 }
 
-// ownershipOf returns the group of a record that decides who owns it, or under which resource list.
-func ownershipOf(record state.Record) (group string, ok bool) {
+// groupOfOwnershipRecord returns the group of a record that decides who owns it, or under which resource list.
+func groupOfOwnershipRecord(record state.Record) (group string, ok bool) {
 	switch r := record.(type) {
 	case *state.GrantRecord:
 		return r.Group, true
@@ -145,8 +145,8 @@ func ownershipOf(record state.Record) (group string, ok bool) {
 // if the record was stale and changed nothing.
 func (c *Coordinator) RecordApplied(record state.Record, ok bool) {
 	delete(c.proposed, subjectOf(record))
-	if group, changesOwner := ownershipOf(record); changesOwner {
-		c.placer.ownerChanged(group)
+	if group, changesOwner := groupOfOwnershipRecord(record); changesOwner {
+		delete(c.placer.elections, group) // restart the wait for the database servers
 	}
 	switch r := record.(type) {
 	case *state.GrantRecord:

@@ -96,7 +96,7 @@ func (ad *admission) decideBorrowedVote() {
 	for _, id := range s.Voters {
 		node := s.NodeByID(id)
 		borrowed := node != c.Self && s.HasBorrowedVote(node)
-		if borrowed && len(c.proposed) == 0 && ad.leavesTwoInContact(id) {
+		if borrowed && len(c.proposed) == 0 && ad.mayRemoveVoter(id) {
 			ad.proposeVoters(consensus.ToLearner, id, node)
 		}
 	}

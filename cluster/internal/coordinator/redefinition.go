@@ -92,8 +92,8 @@ func (c *Coordinator) changesInPlace(g *state.Group) bool {
 	return c.presenceOf(g.Owner) != Present || c.placer.whyUnfit(&stopped, g.Owner).Code == ""
 }
 
-// decideLine takes the next step towards the new resource list of a group that stays on its owner.
-func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decision) {
+// decideResourceChange takes the next step towards the new resource list of a group that stays on its owner.
+func (c *Coordinator) decideResourceChange(name string, g *state.Group, p placement.Decision) {
 	if !c.changesInPlace(g) || c.presenceOf(g.Owner) != Present {
 		return
 	}
@@ -117,7 +117,7 @@ func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decisi
 	if !c.hasTrimmed(g) {
 		return
 	}
-	safe, uncontested := c.ensureStoppedOnOthers(name, g, g.Owner, c.requiredInPlace(g))
+	safe, uncontested := c.ensureStoppedOnOthers(name, g, g.Owner, c.requiredProofInPlace(g))
 	if !safe {
 		return
 	}
@@ -140,10 +140,10 @@ func (c *Coordinator) hasTrimmed(g *state.Group) bool {
 	return r.Trimmed && r.Index >= g.Index
 }
 
-// requiredInPlace returns what must hold of a silent node before the owner gets a new resource list. The grant has
+// requiredProofInPlace returns what must hold of a silent node before the owner gets a new resource list. The grant has
 // shown already that the group does not run there, and no node starts anything without one. So silence is
 // enough, unless that proof is missing, or does not cover new storage.
-func (c *Coordinator) requiredInPlace(g *state.Group) config.Requires {
+func (c *Coordinator) requiredProofInPlace(g *state.Group) config.Requires {
 	if g.Unproven || state.HasStorage(config.Group{Resources: g.Change().Starts}) {
 		return c.requiredProof(g)
 	}

@@ -113,24 +113,24 @@ func aboutStorage(id state.StorageID) string {
 	return fmt.Sprintf("storage %s on %v", id.Name, id.Nodes)
 }
 
-// decideNewest records in the log when a copy becomes the only complete one, and when a second
+// decideNewestCopy records in the log when a copy becomes the only complete one, and when a second
 // one is complete again.
-func (c *Coordinator) decideNewest(name string, g *state.Group) {
+func (c *Coordinator) decideNewestCopy(name string, g *state.Group) {
 	for _, n := range c.consensus.NodeNames() {
 		if c.isSilent(n) {
 			continue
 		}
 		for _, r := range c.peers.report(n, name).Copies {
-			if record := newestRecord(c.log.State, g, n, r); record != nil {
+			if record := newestCopyRecord(c.log.State, g, n, r); record != nil {
 				c.proposeOnce(record)
 			}
 		}
 	}
 }
 
-// newestRecord returns the record that follows from a node's report about the group g, or nil. That need not be the
+// newestCopyRecord returns the record that follows from a node's report about the group g, or nil. That need not be the
 // group under which the node writes: after a change of the configuration, two can have the same storage.
-func newestRecord(s *state.State, g *state.Group, node string, r protocol.CopyReport) *state.NewestCopyRecord {
+func newestCopyRecord(s *state.State, g *state.Group, node string, r protocol.CopyReport) *state.NewestCopyRecord {
 	storage := state.FindStorage(s.Storage, state.StorageID{Name: r.Storage, Nodes: g.Spec.Nodes})
 	if storage == nil {
 		return nil

@@ -119,7 +119,7 @@ func (r Rules) DescribeBlockedStop(g *state.Group) string {
 	if len(r.State.Dependents(g)) == 0 {
 		return ""
 	}
-	if p := r.Place(g); r.c.whyStopped(g, p) != "" {
+	if p := r.Place(g); r.c.whyStopping(g, p) != "" {
 		for _, stop := range r.c.pendingStops(g, p) {
 			if stop.stuck() {
 				return "; but " + r.c.explainPendingStop(stop).Text

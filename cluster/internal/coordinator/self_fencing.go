@@ -98,9 +98,9 @@ func (f selfFencing) decideVacated() {
 	}
 }
 
-// recordFinding puts what the owner has found into the log, so that it outlasts this coordinator, which may be
+// decideSelfFencing puts what the owner has found into the log, so that it outlasts this coordinator, which may be
 // that owner.
-func (f selfFencing) recordFinding() {
+func (f selfFencing) decideSelfFencing() {
 	g := f.g
 	report := f.c.peers.report(g.Owner, g.Spec.Name)
 	if report.Index != g.Index || g.Owner == "" || f.c.isSilent(g.Owner) {

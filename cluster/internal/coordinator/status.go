@@ -19,7 +19,7 @@ func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 	p := c.placer.place(g)
 	out.Why = c.withLinkProblems(g, p.Reasons)
 	out.Why = append(out.Why, c.placer.explainResets(g, p)...)
-	out.StopPending = c.whyStopped(g, p) != ""
+	out.StopPending = c.whyStopping(g, p) != ""
 	out.MayRunOn = c.unconfirmedHosts(g)
 	out.StuckDisks = c.stuckDisks(g)
 	out.Pinned = cmp.Or(out.Pinned, c.databases().WhyPinned(g))
@@ -119,7 +119,7 @@ func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p place
 	if n := c.nodeRunningHooks(g); n != "" && p.Node != "" {
 		add(n, placement.ReasonWaitingStop, n+" has stopped the group, and is still running its hooks")
 	}
-	out.Why = append(out.Why, c.explainAfter(g, p)...)
+	out.Why = append(out.Why, c.explainOrdering(g, p)...)
 	if other := c.conflictingGroup(name, p.Node); other != "" && p.Node != g.Owner {
 		add(p.Node, placement.ReasonWaitingApart, other+" must not share a node with it, and has not yet stopped on "+p.Node)
 	}
@@ -128,7 +128,7 @@ func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p place
 // awaitedByGrant returns the nodes whose stop of the group a grant to target has to wait for.
 func (c *Coordinator) awaitedByGrant(g *state.Group, target string) []string {
 	if target == g.Owner {
-		return c.awaitedStops(g, target, c.requiredInPlace(g))
+		return c.awaitedStops(g, target, c.requiredProofInPlace(g))
 	}
 	return c.awaitedStops(g, target, c.requiredProof(g))
 }

@@ -12,9 +12,9 @@ import (
 // returnTimeout is how long the move back is retried before the group is left where it is.
 const returnTimeout = 10 * time.Minute
 
-// decideReturn ends a timed move. The move back has the same time limit, so no constraint is
+// decideTimedMove ends a timed move. The move back has the same time limit, so no constraint is
 // left behind.
-func (c *Coordinator) decideReturn(name string, g *state.Group) {
+func (c *Coordinator) decideTimedMove(name string, g *state.Group) {
 	move := g.TimedMove
 	if move == nil {
 		return
@@ -40,7 +40,7 @@ func (c *Coordinator) decideReturn(name string, g *state.Group) {
 		back.Verb = api.OrderMove
 		back.Node = move.Home
 		back.For = move.For
-		if c.whyPinned(&back) == "" && c.checkMove(&back) == nil {
+		if c.whyEvictionRefused(&back) == "" && c.checkMove(&back) == nil {
 			o = back
 		} else if !c.SurelyElapsed(since, move.For+returnTimeout) {
 			return

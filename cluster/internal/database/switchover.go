@@ -25,7 +25,7 @@ func (db Rules) Successor(g *state.Group, p placement.Decision, recovering bool)
 	forced := g.IsForcedTo(p.Node)
 	holdsUpAnother := p.YieldsTo != "" // that group may be down until this one has left
 	switch {
-	case !db.ownerLeads(g), recovering, mustStop, forced, holdsUpAnother, p.Node == g.Owner:
+	case !db.ownerHasPrimary(g), recovering, mustStop, forced, holdsUpAnother, p.Node == g.Owner:
 		return ""
 	case p.Node != "":
 		return p.Node
@@ -35,8 +35,8 @@ func (db Rules) Successor(g *state.Group, p placement.Decision, recovering bool)
 	return ""
 }
 
-// ownerLeads reports whether the owner has the primary of the database that the group has now.
-func (db Rules) ownerLeads(g *state.Group) bool {
+// ownerHasPrimary reports whether the owner has the primary of the database that the group has now.
+func (db Rules) ownerHasPrimary(g *state.Group) bool {
 	granted := g.Definition(g.Owner)
 	old, had := granted.Database()
 	current, has := g.Spec.Database()

@@ -30,8 +30,8 @@ func (db Rules) dependsOnRoles(g *state.Group, r protocol.GroupReport) bool {
 	if r.State != api.GroupRunning {
 		return runsUpToPrimary(g, r)
 	}
-	runsOnce := func(res config.Resource) bool { return res.Address || res.Exclusive }
-	return db.State.HasNewDatabase(g) && !slices.ContainsFunc(g.Spec.Resources, runsOnce)
+	isExclusive := func(res config.Resource) bool { return res.Address || res.Exclusive }
+	return db.State.HasNewDatabase(g) && !slices.ContainsFunc(g.Spec.Resources, isExclusive)
 }
 
 // runningPrimary returns the node whose writable server is to stay the primary of a group without an owner, or "".
