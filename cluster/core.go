@@ -41,7 +41,7 @@ type Core struct {
 	pauseLogged   clock.Instant // when a pause was last logged
 	gossipHistory gossip.History
 
-	pending map[string]*pendingOrder // orders given here, not answered yet
+	pending map[string]*pendingRequest // requests given here, not answered yet
 }
 
 // New creates the Core of a starting daemon, and replays the stored log: Status, Config, Members
@@ -49,7 +49,7 @@ type Core struct {
 // unreadable, or with ErrNeedsFile. The first effects come with the first Step.
 func New(o protocol.Options, now clock.Instant) (*Core, error) {
 	s := &step.Context{Options: o, Self: o.Node, Now: now, Started: now, Awake: now.Boot, Changes: step.NewChanges()}
-	c := &Core{step: s, lastStep: now, pending: map[string]*pendingOrder{}}
+	c := &Core{step: s, lastStep: now, pending: map[string]*pendingRequest{}}
 	var err error
 	c.consensus, err = consensus.New(s, observer{c})
 	if err != nil {
@@ -155,10 +155,10 @@ func (c *Core) dispatch(ev protocol.Event) {
 // dispatchChange handles the events after which the core has to reconcile.
 func (c *Core) dispatchChange(ev protocol.Event) {
 	switch ev := ev.(type) {
-	case protocol.Ordered:
-		c.handleOrder(ev.Order)
+	case protocol.Requested:
+		c.handleRequest(ev.Request)
 	case protocol.Reload:
-		c.reload(ev.Order)
+		c.reload(ev.Request)
 	case protocol.FileRead:
 		c.consensus.FileRead(ev, c.status.Quorate)
 	case protocol.FenceResult:
@@ -183,7 +183,7 @@ func (c *Core) runMachines() {
 	c.local.StopIfFenced()
 	c.consensus.AnnounceMembers()
 	c.reconcile()
-	c.advanceOrders()
+	c.advanceRequests()
 	c.consensus.SeekQuorum()
 	c.local.UpdateWatchdog()
 	c.advanceLeave()

@@ -67,7 +67,7 @@ func TestUnknownFieldsAreSkipped(t *testing.T) {
 	}
 }
 
-// A newer Haven may add kinds of entries and orders that an older one can do without.
+// A newer Haven may add kinds of entries and requests that an older one can do without.
 func TestUnknownKindsAreVoid(t *testing.T) {
 	s := state.New(config.Cluster{Nodes: []config.Node{{Name: "n1", Votes: 1}}}, "digest", "l")
 	entry, err := state.UnmarshalEntry(2, []byte(`{"v":4,"rs":[{"k":"later","p":{}},{"k":"order","p":{"o":{"id":"1","verb":"later"}}}]}`))
@@ -137,8 +137,8 @@ func TestNewReplaysTheLog(t *testing.T) {
 			Entries:   []protocol.Entry{{Index: 2, Data: consensus.MustMarshal(&pb.Entry{Term: proto.Uint64(1), Index: proto.Uint64(2), Data: []byte(data)})}},
 		}}, clock.Instant{Boot: time.Minute, Raw: time.Minute})
 	}
-	order := &state.OrderRecord{Order: api.Order{ID: "1", Verb: api.OrderMaintenance}}
-	entry := state.Entry{Records: []state.Record{order}}.Marshal()
+	request := &state.RequestRecord{Request: api.Request{ID: "1", Verb: api.RequestMaintenance}}
+	entry := state.Entry{Records: []state.Record{request}}.Marshal()
 	core, err := start(string(entry))
 	if err != nil {
 		t.Fatal(err)

@@ -87,8 +87,8 @@ func FuzzReceived(f *testing.F) {
 		for _, id := range []uint64{7, 0, 1<<64 - 1} {
 			add(protocol.Message{Lineage: lineage, Welcome: &protocol.Welcome{RaftID: id, Boot: "b1", Start: "s1"}})
 		}
-		add(protocol.Message{Lineage: lineage, Forward: &api.Order{ID: "1", Verb: api.OrderMove, Group: "web"}})
-		add(protocol.Message{Lineage: lineage, Forward: &api.Order{ID: "2", Verb: api.OrderConfig, Config: &config.Cluster{}}})
+		add(protocol.Message{Lineage: lineage, Forward: &api.Request{ID: "1", Verb: api.RequestMove, Group: "web"}})
+		add(protocol.Message{Lineage: lineage, Forward: &api.Request{ID: "2", Verb: api.RequestConfig, Config: &config.Cluster{}}})
 		add(protocol.Message{Lineage: lineage, Refusal: &api.Refusal{ID: "1"}})
 		add(protocol.Message{Lineage: lineage, Leave: &protocol.LeaveMessage{Term: 1 << 60}})
 		add(protocol.Message{Lineage: lineage, View: &protocol.View{Status: api.Status{Version: 1 << 60}}})

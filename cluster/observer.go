@@ -111,7 +111,7 @@ func (c observer) Opened() {
 }
 
 // LineageAbandoned is called when this node abandons its lineage. Permissions to start expire,
-// and waiting orders must be sent again.
+// and waiting requests must be sent again.
 func (c observer) LineageAbandoned() {
 	c.status.DropView()
 	c.local.LineageAbandoned()

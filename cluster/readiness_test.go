@@ -394,16 +394,16 @@ func TestEvidenceOfTheTargetReachesEveryNode(t *testing.T) {
 	}
 }
 
-// A command announces the reset by this reason, whichever order has made the storage stop.
+// A command announces the reset by this reason, whichever request has made the storage stop.
 func TestStatusShowsAnImminentReset(t *testing.T) {
-	for _, order := range []string{"move nfs n2", "standby n1", "ban nfs n1"} {
+	for _, request := range []string{"move nfs n2", "standby n1", "ban nfs n1"} {
 		w := simulation.NewWorld(simulation.Options{})
 		play(t, w, `cluster nodes=n1,n2 witness=w1 watchdog=required,30s; group nfs "n1 Filesystem" requires=quorum stop=4s`)
-		play(t, w, "boot all; run 10s; fail n1 nfs/Filesystem stop; order n2 "+order+"; run 5s")
+		play(t, w, "boot all; run 10s; fail n1 nfs/Filesystem stop; order n2 "+request+"; run 5s")
 		why := w.Status("n2").Groups[0].Why
 		resets := slices.DeleteFunc(slices.Clone(why), func(r api.Reason) bool { return r.Code != placement.ReasonResetting })
 		if len(resets) != 1 {
-			t.Errorf("after %s: %+v", order, why)
+			t.Errorf("after %s: %+v", request, why)
 		}
 	}
 }

@@ -51,7 +51,7 @@ func TestTakeoverIsOneEntry(t *testing.T) {
 	}
 }
 
-// Nothing about groups is sent at rest. After an order only its group is, also if views get lost.
+// Nothing about groups is sent at rest. After a request only its group is, also if views get lost.
 func TestOnlyChangesAreSent(t *testing.T) {
 	r := newRig(t, manyGroups)
 	r.pass(10 * time.Second)
@@ -71,7 +71,7 @@ func TestOnlyChangesAreSent(t *testing.T) {
 	}
 	r.pass(10 * time.Second)
 	for _, group := range []string{"g7", "g290"} {
-		r.give("n2", protocol.Ordered{Order: api.Order{ID: group, Verb: api.OrderBan, Group: group, Node: "n2"}})
+		r.give("n2", protocol.Requested{Request: api.Request{ID: group, Verb: api.RequestBan, Group: group, Node: "n2"}})
 		r.pass(time.Second)
 	}
 	index := r.cores["n1"].Status().Index
@@ -93,7 +93,7 @@ func TestOnlyChangesAreSent(t *testing.T) {
 func TestGrantIsNotShownAsRunning(t *testing.T) {
 	r := newRig(t, manyGroups)
 	r.pass(5 * time.Second)
-	r.give("n1", protocol.Ordered{Order: api.Order{ID: "move", Verb: api.OrderMove, Group: "g7", Node: "n2"}})
+	r.give("n1", protocol.Requested{Request: api.Request{ID: "move", Verb: api.RequestMove, Group: "g7", Node: "n2"}})
 	r.sent = func(_ string, m *protocol.Message) bool { return m.View == nil }
 	r.until(t, func() bool {
 		for node, core := range r.cores {

@@ -12,7 +12,7 @@ import (
 func (c *Core) Status() *api.Status { return c.status.Status() }
 
 // Shows reports whether Status shows what an entry of the log has changed. With many groups that
-// takes a moment longer than the Reply to an order.
+// takes a moment longer than the Reply to a request.
 func (c *Core) Shows(index uint64) bool { return c.status.Shows(index) }
 
 // History returns the retained decisions, oldest first. Callers must not modify them.

@@ -56,12 +56,12 @@ const (
 	AlertServer        AlertKind = "server"        // real servers of a director: up, down
 	AlertDirector      AlertKind = "director"      // a director's pool, fallback and table
 	AlertConfiguration AlertKind = "configuration" // a new configuration takes effect
-	AlertOrder         AlertKind = "order"         // operators' orders
+	AlertRequest       AlertKind = "order"         // operators' requests
 )
 
 // AlertKinds lists every AlertKind.
 var AlertKinds = []AlertKind{AlertGroup, AlertNode, AlertQuorum, AlertFencing, AlertCheck, AlertServer, AlertDirector,
-	AlertConfiguration, AlertOrder}
+	AlertConfiguration, AlertRequest}
 
 // AlertLevel is the severity of an event.
 type AlertLevel string

@@ -33,7 +33,7 @@ type ApplyRequest struct {
 // Applied is the answer to an ApplyRequest. If the file has Errors, Code is
 // api.CodeBadConfig and the cluster has not seen the file.
 type Applied struct {
-	api.OrderResult
+	api.RequestResult
 	Changed  bool            `json:"changed"` // something is, or would be, different
 	DryRun   bool            `json:"dry_run,omitempty"`
 	Digest   string          `json:"digest,omitempty"`  // of the file
@@ -66,7 +66,7 @@ func (a Applied) Name() string {
 
 // Reloaded is the answer to a reload.
 type Reloaded struct {
-	api.OrderResult
+	api.RequestResult
 	Warnings problem.List `json:"warnings,omitempty"` // about the file
 }
 
@@ -74,18 +74,18 @@ type Reloaded struct {
 // it is a dry run, applies it on every node. It is in force once the status
 // has the file's Digest and nothing is Pending.
 func (c *Client) Apply(ctx context.Context, a ApplyRequest) (Applied, error) {
-	return call[Applied](ctx, c, wire.OrderTimeout, http.MethodPost, "/v1/config", a)
+	return call[Applied](ctx, c, wire.RequestTimeout, http.MethodPost, "/v1/config", a)
 }
 
 // Reload has the daemon put its own file in force. force allows a file that undoes a newer change, or withdraws
 // something from clients.
 func (c *Client) Reload(ctx context.Context, force bool) (Reloaded, error) {
-	return call[Reloaded](ctx, c, wire.OrderTimeout, http.MethodPost, "/v1/reload?force="+strconv.FormatBool(force), nil)
+	return call[Reloaded](ctx, c, wire.RequestTimeout, http.MethodPost, "/v1/reload?force="+strconv.FormatBool(force), nil)
 }
 
 // DiscardEdits replaces the file of the daemon's node by the active configuration.
-func (c *Client) DiscardEdits(ctx context.Context) (api.OrderResult, error) {
-	return call[api.OrderResult](ctx, c, wire.OrderTimeout, http.MethodDelete, "/v1/config/edits", nil)
+func (c *Client) DiscardEdits(ctx context.Context) (api.RequestResult, error) {
+	return call[api.RequestResult](ctx, c, wire.RequestTimeout, http.MethodDelete, "/v1/config/edits", nil)
 }
 
 // ConfigVersions returns the stored versions of the configuration, oldest first. The last is the active one.

@@ -67,13 +67,13 @@ func (c *Client) Status(ctx context.Context) (Report, error) {
 	return call[Report](ctx, c, wire.QueryTimeout, http.MethodGet, "/v1/status", nil)
 }
 
-// Order gives an order; an empty ID is filled in. An order that the cluster
-// refuses is an OrderResult with that Code, not an error.
-func (c *Client) Order(ctx context.Context, o api.Order) (api.OrderResult, error) {
-	if o.ID == "" {
-		o.ID = rand.Text()
+// Request gives a request; an empty ID is filled in. A request that the cluster
+// refuses is a RequestResult with that Code, not an error.
+func (c *Client) Request(ctx context.Context, req api.Request) (api.RequestResult, error) {
+	if req.ID == "" {
+		req.ID = rand.Text()
 	}
-	return call[api.OrderResult](ctx, c, wire.OrderTimeout, http.MethodPost, "/v1/orders", o)
+	return call[api.RequestResult](ctx, c, wire.RequestTimeout, http.MethodPost, "/v1/orders", req)
 }
 
 // History returns the stored records, oldest first. A non-empty group selects that group's
@@ -132,14 +132,14 @@ func (c *Client) download(ctx context.Context, timeout time.Duration, path strin
 	return b, nil
 }
 
-// call sends a request and decodes its JSON response. It retries once if the daemon is busy and that is safe.
+// call sends an HTTP request and decodes its JSON response. It retries once if the daemon is busy and that is safe.
 func call[T any](ctx context.Context, c *Client, timeout time.Duration, method, path string, body any) (T, error) {
 	// Let the server's deadline expire first: its error is more specific.
 	ctx, cancel := context.WithTimeout(ctx, timeout+wire.ReadTimeout)
 	defer cancel()
 	v, err := callOnce[T](ctx, c, method, path, body)
-	// Retrying an order is safe: the cluster executes each ID once.
-	if _, order := body.(api.Order); isBusy(err) && (order || method == http.MethodGet) {
+	// Retrying a request is safe: the cluster executes each ID once.
+	if _, hasID := body.(api.Request); isBusy(err) && (hasID || method == http.MethodGet) {
 		return callOnce[T](ctx, c, method, path, body)
 	}
 	return v, err
@@ -159,7 +159,7 @@ func callOnce[T any](ctx context.Context, c *Client, method, path string, body a
 	return v, nil
 }
 
-// do sends a request. Any status but 200 is returned as an *Error.
+// do sends an HTTP request. Any status but 200 is returned as an *Error.
 func (c *Client) do(ctx context.Context, method, path string, body any) (*http.Response, error) {
 	var reader io.Reader
 	if body != nil {

@@ -5,14 +5,14 @@
 //
 //	GET  /v1/status           Report
 //	GET  /v1/status/watch     a stream of Report: the present one, then one after each change
-//	POST /v1/orders           api.Order in, api.OrderResult out
-//	POST /v1/reload           api.OrderResult: the daemon applies its own file; ?force=true
+//	POST /v1/orders           api.Request in, api.RequestResult out
+//	POST /v1/reload           api.RequestResult: the daemon applies its own file; ?force=true
 //	GET  /v1/config/versions  []api.ConfigVersion, oldest first
-//	DELETE /v1/config/edits   api.OrderResult: this node's file gets the active configuration
+//	DELETE /v1/config/edits   api.RequestResult: this node's file gets the active configuration
 //	GET  /v1/history          []Record, oldest first; ?group=NAME, ?limit=N
 //	GET  /v1/events           a stream of Record; ?after=SEQ
 //	GET  /v1/checks           []api.CheckStatus
-//	GET  /v1/what-if          api.OrderResult; ?node=NAME
+//	GET  /v1/what-if          api.RequestResult; ?node=NAME
 //	GET  /v1/links            []health.Link
 //	GET  /v1/directors        DirectorReport
 //	GET  /v1/diagnosis        []Diagnosis, of every node; ?files=yes for a bug report

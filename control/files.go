@@ -29,5 +29,5 @@ type FilesCopy struct {
 
 // CopyFiles returns the result for each node concerned.
 func (c *Client) CopyFiles(ctx context.Context, r FilesRequest) ([]FilesCopy, error) {
-	return call[[]FilesCopy](ctx, c, wire.OrderTimeout, http.MethodPost, "/v1/files/copy", r)
+	return call[[]FilesCopy](ctx, c, wire.RequestTimeout, http.MethodPost, "/v1/files/copy", r)
 }

@@ -51,6 +51,6 @@ func (c *Client) Invite(ctx context.Context, witness bool) (Invitation, error) {
 }
 
 // Leave asks another node to remove this one from the configuration. The caller must then stop the daemon.
-func (c *Client) Leave(ctx context.Context) (api.OrderResult, error) {
-	return call[api.OrderResult](ctx, c, wire.OrderTimeout, http.MethodPost, "/v1/leave", nil)
+func (c *Client) Leave(ctx context.Context) (api.RequestResult, error) {
+	return call[api.RequestResult](ctx, c, wire.RequestTimeout, http.MethodPost, "/v1/leave", nil)
 }

@@ -10,7 +10,7 @@ import (
 
 // Describe formats the record with its group, node, operator and output.
 func (r Record) Describe() string {
-	text := r.subject() + r.Text + r.location() + r.orderedBy()
+	text := r.subject() + r.Text + r.location() + r.requestedBy()
 	if r.Output != "" {
 		text += "; output: " + string(r.Output)
 	}
@@ -43,7 +43,7 @@ func (r Record) location() string {
 	return " (on " + r.Node + ")"
 }
 
-func (r Record) orderedBy() string {
+func (r Record) requestedBy() string {
 	if r.By == "" || strings.Contains(r.Text, r.By) {
 		return ""
 	}

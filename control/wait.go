@@ -25,11 +25,11 @@ const (
 	MaxWait = time.Hour
 )
 
-// Waiter follows the effect of orders. It is not safe for concurrent use.
+// Waiter follows the effect of requests. It is not safe for concurrent use.
 type Waiter struct {
 	updates <-chan update
 	stop    context.CancelFunc
-	before  Report // the status from before the orders
+	before  Report // the status from before the requests
 }
 
 // update is one element of the stream of statuses.
@@ -38,7 +38,7 @@ type update struct {
 	err    error
 }
 
-// NewWaiter begins to watch the status. Call it before the orders are given, so that it sees all of their
+// NewWaiter begins to watch the status. Call it before the requests are given, so that it sees all of their
 // steps and downtime, and Close it afterwards.
 func (c *Client) NewWaiter(ctx context.Context) (*Waiter, error) {
 	w := c.newWaiter(ctx)
@@ -74,15 +74,15 @@ func (c *Client) newWaiter(ctx context.Context) *Waiter {
 // Close ends the watch.
 func (w *Waiter) Close() { w.stop() }
 
-// Wait returns when each order has taken effect, or cannot. accepted has the cluster's answers; a refusal is
+// Wait returns when each request has taken effect, or cannot. accepted has the cluster's answers; a refusal is
 // returned as it is. The other results have Code 0 and the new state, or the reason for the failure. The last one
 // lists the groups that have changed. A newly started service must stay up for two seconds.
 //
 // If the deadline of ctx passes, Code is api.CodeTimeout and Text names what was still pending. Without
 // a deadline, IdleTimeout and MaxWait apply. show is called with a line for each step. Call Wait once.
-func (w *Waiter) Wait(ctx context.Context, orders []api.Order, accepted []api.OrderResult,
-	show func(string)) ([]api.OrderResult, error) {
-	run := newWaitRun(orders, accepted, show)
+func (w *Waiter) Wait(ctx context.Context, requests []api.Request, accepted []api.RequestResult,
+	show func(string)) ([]api.RequestResult, error) {
+	run := newWaitRun(requests, accepted, show)
 	defer run.stopTimers()
 	limit := time.NewTicker(MaxWait)
 	defer limit.Stop()
@@ -120,7 +120,7 @@ func (w *Waiter) Wait(ctx context.Context, orders []api.Order, accepted []api.Or
 	return run.results(), nil
 }
 
-// stillInEffect adds to an error that has ended a wait that the orders are not undone.
+// stillInEffect adds to an error that has ended a wait that the requests are not undone.
 func stillInEffect(err error) error {
 	code := api.CodeError
 	if e, ok := errors.AsType[*Error](err); ok {
@@ -129,19 +129,19 @@ func stillInEffect(err error) error {
 	return Errorf(code, "%v\nthe command remains in effect; follow it with: haven status --watch", err)
 }
 
-// awaited is one order of a wait.
+// awaited is one request of a wait.
 type awaited struct {
-	order    api.Order
-	accepted api.OrderResult
+	request  api.Request
+	accepted api.RequestResult
 	goal     *goal.Goal // nil if there is nothing to wait for
 	progress goal.Progress
 }
 
-// finished reports whether the order gives no reason to wait any longer.
+// finished reports whether the request gives no reason to wait any longer.
 func (a *awaited) finished() bool { return a.goal == nil || a.progress.Final && !a.progress.Fresh }
 
 // needsEvaluation reports whether a new status can change the result. A failure stands. A success does not, because
-// the group may stop while the wait goes on for another order.
+// the group may stop while the wait goes on for another request.
 func (a *awaited) needsEvaluation() bool {
 	failed := a.finished() && a.progress.Code != api.CodeOK
 	return a.goal != nil && !failed
@@ -149,7 +149,7 @@ func (a *awaited) needsEvaluation() bool {
 
 // waitRun is one call of Waiter.Wait.
 type waitRun struct {
-	orders   []*awaited
+	requests []*awaited
 	activity goal.Activity
 	show     func(string)
 	shown    string // the newest line about what is pending
@@ -159,18 +159,18 @@ type waitRun struct {
 	settle, quiet, idle *time.Timer
 }
 
-func newWaitRun(orders []api.Order, accepted []api.OrderResult, show func(string)) *waitRun {
+func newWaitRun(requests []api.Request, accepted []api.RequestResult, show func(string)) *waitRun {
 	run := &waitRun{
 		show: show, idleTimeout: IdleTimeout,
 		settle: time.NewTimer(settleTime), quiet: time.NewTimer(quietTime), idle: time.NewTimer(IdleTimeout),
 	}
 	run.settle.Stop()
-	for i, o := range orders {
-		a := &awaited{order: o, accepted: accepted[i]}
-		if a.accepted.Code == api.CodeOK && (!a.accepted.Unchanged || o.Verb == api.OrderConfig) {
-			a.goal = goal.New(o, a.accepted)
+	for i, req := range requests {
+		a := &awaited{request: req, accepted: accepted[i]}
+		if a.accepted.Code == api.CodeOK && (!a.accepted.Unchanged || req.Verb == api.RequestConfig) {
+			a.goal = goal.New(req, a.accepted)
 		}
-		run.orders = append(run.orders, a)
+		run.requests = append(run.requests, a)
 	}
 	return run
 }
@@ -182,7 +182,7 @@ func (r *waitRun) stopTimers() {
 }
 
 func (r *waitRun) finished() bool {
-	return !slices.ContainsFunc(r.orders, func(a *awaited) bool { return !a.finished() })
+	return !slices.ContainsFunc(r.requests, func(a *awaited) bool { return !a.finished() })
 }
 
 // observe shows the steps in a new status, evaluates the goals, and sets the timers.
@@ -195,7 +195,7 @@ func (r *waitRun) observe(report Report) {
 
 	reached := true
 	var busy, wasBusy bool
-	for _, a := range r.orders {
+	for _, a := range r.requests {
 		if !a.needsEvaluation() {
 			continue
 		}
@@ -222,20 +222,20 @@ func (r *waitRun) observe(report Report) {
 	}
 }
 
-// showPending says what the first order that has not taken effect waits for, if that is news.
+// showPending says what the first request that has not taken effect waits for, if that is news.
 func (r *waitRun) showPending() {
 	r.quiet.Reset(quietTime)
-	i := slices.IndexFunc(r.orders, func(a *awaited) bool { return a.goal != nil && !a.progress.Final })
-	if i >= 0 && r.orders[i].progress.Text != r.shown {
-		r.shown = r.orders[i].progress.Text
+	i := slices.IndexFunc(r.requests, func(a *awaited) bool { return a.goal != nil && !a.progress.Final })
+	if i >= 0 && r.requests[i].progress.Text != r.shown {
+		r.shown = r.requests[i].progress.Text
 		r.show("waiting: " + r.shown)
 	}
 }
 
-// results returns the results as they stand. An order that has not taken effect has timed out.
-func (r *waitRun) results() []api.OrderResult {
-	var results []api.OrderResult
-	for _, a := range r.orders {
+// results returns the results as they stand. A request that has not taken effect has timed out.
+func (r *waitRun) results() []api.RequestResult {
+	var results []api.RequestResult
+	for _, a := range r.requests {
 		results = append(results, r.resultOf(a))
 	}
 	if len(results) > 0 {
@@ -244,7 +244,7 @@ func (r *waitRun) results() []api.OrderResult {
 	return results
 }
 
-func (r *waitRun) resultOf(a *awaited) api.OrderResult {
+func (r *waitRun) resultOf(a *awaited) api.RequestResult {
 	switch {
 	case a.goal == nil:
 		return a.accepted
@@ -253,7 +253,7 @@ func (r *waitRun) resultOf(a *awaited) api.OrderResult {
 	case a.progress.Code != api.CodeOK:
 		return a.accepted.WithOutcome(a.progress.Code, a.progress.Text)
 	}
-	result := a.accepted.WithOutcome(api.CodeOK, a.progress.Text+r.activity.Remarks(a.order.Group))
+	result := a.accepted.WithOutcome(api.CodeOK, a.progress.Text+r.activity.Remarks(a.request.Group))
 	if !a.accepted.NotPermanent && result.Caveat == "" { // the goal says whether the addresses are permanent by now
 		result.Warn(a.accepted.Caveat)
 	}

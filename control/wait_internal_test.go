@@ -7,8 +7,8 @@ import (
 )
 
 func TestReachedGoalIsEvaluatedAgain(t *testing.T) {
-	orders := []api.Order{{Verb: api.OrderConfig, Group: "web"}, {Verb: api.OrderConfig, Group: "mail"}}
-	run := newWaitRun(orders, make([]api.OrderResult, len(orders)), func(string) {})
+	requests := []api.Request{{Verb: api.RequestConfig, Group: "web"}, {Verb: api.RequestConfig, Group: "mail"}}
+	run := newWaitRun(requests, make([]api.RequestResult, len(requests)), func(string) {})
 	defer run.stopTimers()
 	for _, web := range []api.GroupState{api.GroupRunning, api.GroupStopping} {
 		run.observe(Report{Status: api.Status{Quorum: true, Groups: []api.GroupStatus{

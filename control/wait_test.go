@@ -22,8 +22,8 @@ func TestWaitLastsWhileAStartShowsProgress(t *testing.T) {
 
 		var shown string
 		began := time.Now()
-		orders := []api.Order{{Verb: api.OrderStart, Group: "nfs"}}
-		results, err := w.Wait(t.Context(), orders, []api.OrderResult{{}}, func(line string) { shown += line })
+		requests := []api.Request{{Verb: api.RequestStart, Group: "nfs"}}
+		results, err := w.Wait(t.Context(), requests, []api.RequestResult{{}}, func(line string) { shown += line })
 		if err != nil || time.Since(began) != 3*MaxWait || !strings.Contains(shown, "checking") {
 			t.Errorf("got %+v, %v after %v, and the lines %q", results, err, time.Since(began), shown)
 		}

@@ -1,5 +1,5 @@
 // Package director makes the virtual services of [ipvs.NAME] follow the
-// health of their real servers and the orders of operators. Directors is the
+// health of their real servers and the overrides of operators. Directors is the
 // entry point. It combines which groups run here with the server health from
 // checks.Engine, and updates the kernel's IPVS table to match.
 package director
@@ -123,7 +123,7 @@ type Directors struct {
 	hasConfig     bool          // Configure has been called
 	tuned         bool          // Options.Tune has been called
 	targetsStale  bool          // the check targets may have changed
-	orders        api.ServerOrders
+	overrides     api.ServerOverrides
 	frozen        func(group string) bool         // groups in maintenance; nil: none
 	observed      map[config.Virtual]ipvs.Service // as last seen in the kernel
 	applied       map[config.Virtual]ipvs.Service // last applied to the kernel
@@ -271,11 +271,11 @@ func (u *unit) rebuildPools(now time.Time) {
 	u.pools = pools
 }
 
-// SetOrders sets the operators' drain and disable orders.
-func (d *Directors) SetOrders(orders api.ServerOrders) {
+// SetOverrides sets the operators' drain and disable overrides.
+func (d *Directors) SetOverrides(overrides api.ServerOverrides) {
 	d.mu.Lock()
-	same := slices.Equal(d.orders, orders)
-	d.orders = slices.Clone(orders)
+	same := slices.Equal(d.overrides, overrides)
+	d.overrides = slices.Clone(overrides)
 	d.mu.Unlock()
 	if !same {
 		d.wake()
@@ -283,7 +283,7 @@ func (d *Directors) SetOrders(orders api.ServerOrders) {
 }
 
 // SetFrozen sets which groups are in maintenance or unmanaged. Manual changes
-// to their services are kept. Check results and orders are still applied to
+// to their services are kept. Check results and overrides are still applied to
 // each server, so clients are not sent to a dead server during maintenance.
 func (d *Directors) SetFrozen(frozen func(group string) bool) {
 	d.mu.Lock()

@@ -62,7 +62,7 @@ func TestMaintenanceKeepsManualChanges(t *testing.T) {
 		s.want("tcp 10.0.0.100:80 21:7 22:1 23:1")
 		s.is(false, b) // a dead server is removed even in maintenance
 		s.want("tcp 10.0.0.100:80 21:7 23:1")
-		s.SetOrders(api.ServerOrders{{Server: "10.0.0.23:80", Want: api.OrderDrain}})
+		s.SetOverrides(api.ServerOverrides{{Server: "10.0.0.23:80", Want: api.RequestDrain}})
 		synctest.Wait()
 		s.want("tcp 10.0.0.100:80 21:7 23:0")
 		s.kernel.Set() // ipvsadm --clear
@@ -240,20 +240,20 @@ func TestFailedStartLeavesTheTableUntilTheAddressHasGone(t *testing.T) {
 	})
 }
 
-func TestOrdersHoldForAServerThatIsTheFallbackToo(t *testing.T) {
+func TestRequestsHoldForAServerThatIsTheFallbackToo(t *testing.T) {
 	play(t, func(t *testing.T, s *fixture) {
 		d := pair("10.0.0.100:80", "10.0.0.21", "10.0.0.77")
 		d.Fallback = fallback()
 		s.Configure(web(d))
 		s.is(true, a, sorry)
 		s.start()
-		s.SetOrders(api.ServerOrders{{Server: sorry, Want: api.OrderDrain}})
+		s.SetOverrides(api.ServerOverrides{{Server: sorry, Want: api.RequestDrain}})
 		s.is(false, a)
 		s.want("tcp 10.0.0.100:80 77:0")
-		s.SetOrders(api.ServerOrders{{Server: sorry, Want: api.OrderDisable}})
+		s.SetOverrides(api.ServerOverrides{{Server: sorry, Want: api.RequestDisable}})
 		synctest.Wait()
 		s.want("tcp 10.0.0.100:80")
-		s.SetOrders(nil)
+		s.SetOverrides(nil)
 		synctest.Wait()
 		s.want("tcp 10.0.0.100:80 77:1")
 	})
@@ -533,7 +533,7 @@ func TestRestartedDaemonKeepsDrainsAndWeights(t *testing.T) {
 		s.mu.Lock()
 		s.health["10.0.0.23:80"] = checks.Health{Known: true, Up: true, Weight: 42}
 		s.mu.Unlock()
-		s.SetOrders(api.ServerOrders{{Server: b, Want: api.OrderDrain}})
+		s.SetOverrides(api.ServerOverrides{{Server: b, Want: api.RequestDrain}})
 		s.start()
 		s.want("tcp 10.0.0.100:80 21:1 22:0 23:42")
 		s.stop()
@@ -541,13 +541,13 @@ func TestRestartedDaemonKeepsDrainsAndWeights(t *testing.T) {
 		s.kinds()
 		s.kernel.Calls()
 		s.boot()
-		s.Configure(web(d)) // the orders come when the node has joined
+		s.Configure(web(d)) // the overrides come when the node has joined
 		if running, _, err := s.Monitor(t.Context(), idOf("web", "ipvs"), true); err != nil || !running {
 			t.Fatal(running, err)
 		}
 		pass()
 		s.want("tcp 10.0.0.100:80 21:1 22:0 23:42")
-		s.SetOrders(api.ServerOrders{{Server: b, Want: api.OrderDrain}})
+		s.SetOverrides(api.ServerOverrides{{Server: b, Want: api.RequestDrain}})
 		pass()
 		s.is(true, a)
 		if calls := s.kernel.Calls(); len(calls) > 0 {

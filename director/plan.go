@@ -163,15 +163,15 @@ func (k unitKey) compare(o unitKey) int {
 	return cmp.Or(strings.Compare(k.Group, o.Group), strings.Compare(k.Resource, o.Resource))
 }
 
-// updateServers updates the health and the orders of a pool's servers.
+// updateServers updates the health and the overrides of a pool's servers.
 func (d *Directors) updateServers(u *unit, def config.Director, p *pool) {
 	for i := range p.members {
 		m := &p.members[i]
 		m.health, _ = d.options.Checker.Health(m.target)
 		m.inMaintenance = u.file != nil && u.file.inMaintenance(def, m.def)
-		m.order = api.ServerOrder{}
-		if o, ok := d.orders.Of(def.Name, m.address); ok {
-			m.order = o
+		m.override = api.ServerOverride{}
+		if o, ok := d.overrides.Of(def.Name, m.address); ok {
+			m.override = o
 		}
 	}
 }

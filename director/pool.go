@@ -14,7 +14,7 @@ import (
 )
 
 // pool computes the kernel's table entry for one virtual service,
-// from the health of its servers and the orders of operators. It has no side
+// from the health of its servers and the overrides of operators. It has no side
 // effects.
 type pool struct {
 	def     config.Director
@@ -33,11 +33,11 @@ type pool struct {
 
 // member is one server of a pool.
 type member struct {
-	def     config.RealServer
-	address netip.AddrPort // with its real port
-	target  string         // the key of its check
-	health  checks.Health
-	order   api.ServerOrder // Want is empty where there is none
+	def      config.RealServer
+	address  netip.AddrPort // with its real port
+	target   string         // the key of its check
+	health   checks.Health
+	override api.ServerOverride // Want is empty where there is none
 	// inMaintenance is set if a file in ldirectord's maintenance directory names it.
 	inMaintenance bool
 	// adopted is set if the server is in the table with unknown health: the
@@ -210,7 +210,7 @@ func (p *pool) decide(now time.Time) decision {
 	for i := range p.members {
 		m := &p.members[i]
 		p.recordHealth(m, now, &d)
-		if m.up() && m.order.Want == "" {
+		if m.up() && m.override.Want == "" {
 			live += m.fullWeight()
 		}
 		pending = pending || !m.health.Known && !m.inMaintenance
@@ -249,9 +249,9 @@ func (p *pool) service(now time.Time, w *wakeup) ipvs.Service {
 		weight, next := m.weight(p.def.SlowStart, now)
 		w.wakeBy(next)
 		switch {
-		case m.order.Want == api.OrderDisable:
+		case m.override.Want == api.RequestDisable:
 			continue
-		case m.order.Want == api.OrderDrain:
+		case m.override.Want == api.RequestDrain:
 			weight = 0
 		case m.up() && !yield:
 		case m.adopted && m.adoptedWeight == 0 && !m.health.Known && !m.inMaintenance:
@@ -276,7 +276,7 @@ func (p *pool) service(now time.Time, w *wakeup) ipvs.Service {
 
 // drainedOrDisabled reports whether the server at an address is drained or disabled.
 func (p *pool) drainedOrDisabled(address netip.AddrPort) bool {
-	return slices.ContainsFunc(p.members, func(m member) bool { return m.address == address && m.order.Want != "" })
+	return slices.ContainsFunc(p.members, func(m member) bool { return m.address == address && m.override.Want != "" })
 }
 
 // recordHealth records a change in a server's health and adds its event.

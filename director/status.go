@@ -100,9 +100,9 @@ func (d *Directors) serviceStatus(p *pool, installed bool) status.Service {
 			Configured: m.fullWeight(),
 			Reason:     m.health.Failure().Cause,
 			Output:     m.health.Failure().Output,
-			Ordered:    string(m.order.Want),
-			OrderedBy:  m.order.By,
-			OrderedAt:  m.order.Timestamp,
+			Override:   string(m.override.Want),
+			OverrideBy: m.override.By,
+			OverrideAt: m.override.Timestamp,
 		}
 		switch {
 		case m.inMaintenance:
@@ -117,7 +117,7 @@ func (d *Directors) serviceStatus(p *pool, installed bool) status.Service {
 		if x.State != status.ServerUnproven && !m.health.Since.IsZero() {
 			x.Since = m.health.Since.UnixMilli()
 		}
-		if m.up() && m.order.Want == "" {
+		if m.up() && m.override.Want == "" {
 			s.Weight += m.fullWeight()
 		}
 		if listed {

@@ -29,7 +29,7 @@ type GroupStatus struct {
 	// Removed means that it is no longer configured, and is listed only until every node has confirmed its stop.
 	Removed bool `json:"removed,omitempty"`
 	// After names the groups that it runs after, as configured. StoppedWith is one of those, or of theirs,
-	// that is stopped by order.
+	// that is stopped by request.
 	After       []string `json:"after,omitempty"`
 	StoppedWith string   `json:"stopped_with,omitempty"`
 	// HasServices means that the group has resources other than addresses, which may fail right
@@ -52,7 +52,7 @@ type GroupStatus struct {
 	// Database is nil unless the group has a replicated database.
 	Database *DatabaseStatus `json:"database,omitempty"`
 	// Outage is set from a failure, the loss of the owner or any other unplanned stop, until the group runs again or is
-	// stopped by order. While State is unknown, it may turn out to have run all the time.
+	// stopped by request. While State is unknown, it may turn out to have run all the time.
 	Outage *Outage `json:"outage,omitempty"`
 	// Takeover is the node that would take the running group over if its owner were lost now. If none would, it is
 	// empty and Stranded says why. Risks are those of that takeover; see Transition.
@@ -84,11 +84,11 @@ type GroupStatus struct {
 
 	Resources []ResourceStatus `json:"resources"`
 	// Elsewhere lists its resources that are active on other nodes: briefly after a
-	// partition, or while an order prevents their stop. It needs contact with a coordinator.
+	// partition, or while a request prevents their stop. It needs contact with a coordinator.
 	Elsewhere []ResourceStatus `json:"elsewhere,omitempty"`
 	Failures  []Failure        `json:"failures,omitempty"`
 	// MayRunOn names the former owners that do not respond and may still run the group, whatever State says. Such a node
-	// keeps the group without quorum, or has not confirmed a stop that an operator has ordered.
+	// keeps the group without quorum, or has not confirmed a stop that an operator has requested.
 	MayRunOn []string `json:"may_run_on,omitempty"`
 	// AwaitHooks means that a node has yet to finish the start hook, or the stop hook after a planned stop.
 	AwaitHooks bool `json:"await_hooks,omitempty"`
@@ -106,7 +106,7 @@ type GroupStatus struct {
 	Why []Reason `json:"why"`
 }
 
-// ShouldRun reports whether no order keeps the group stopped: neither its own, nor one for a group that it runs after.
+// ShouldRun reports whether no request keeps the group stopped: neither its own, nor one for a group that it runs after.
 func (g GroupStatus) ShouldRun() bool { return g.Wanted && g.StoppedWith == "" }
 
 // Movable reports whether a node other than the owner could run the group.
@@ -255,7 +255,7 @@ type DivergedCopy struct {
 	Kept   int64  `json:"kept_ms"`   // the same for the copy that was kept
 }
 
-// Ban is an operator's order that keeps a group off a node.
+// Ban is an operator's request that keeps a group off a node.
 type Ban struct {
 	Node      string `json:"node"`
 	By        string `json:"by"`

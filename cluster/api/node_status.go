@@ -13,7 +13,7 @@ type NodeStatus struct {
 	Witness bool      `json:"witness,omitempty"`
 	Voter   bool      `json:"voter"`
 	Learner bool      `json:"learner,omitempty"`
-	Standby bool      `json:"standby,omitempty"` // by order, also while it is away
+	Standby bool      `json:"standby,omitempty"` // by request, also while it is away
 	Boot    string    `json:"boot,omitempty"`
 	// AwaitsVote means that the configuration gives the node a vote, but that it does not count for quorum yet. A node
 	// gets its vote after it has joined and caught up, which takes several commits.
@@ -112,7 +112,7 @@ type FencingStatus struct {
 	Tries    int          `json:"attempts,omitempty"` // failed attempts
 	Reason   string       `json:"reason,omitempty"`   // of the newest failure, and what to do
 	Output   Output       `json:"output,omitempty"`
-	By       string       `json:"by,omitempty"` // who ordered it
+	By       string       `json:"by,omitempty"` // who requested it
 }
 
 // Hardware distinguishes machines with the same disk contents, such as clones. An empty field is unknown.

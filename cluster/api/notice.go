@@ -17,9 +17,9 @@ type Notice struct {
 	Others string     `json:"others,omitempty"`
 	Fence  FenceStage `json:"fence,omitempty"`  // of a NoticeFencing from the log
 	Cause  string     `json:"cause,omitempty"`  // why Resource has failed
-	Verb   Verb       `json:"order,omitempty"`  // of a NoticeOrder
-	By     string     `json:"by,omitempty"`     // who ordered it
-	Digest string     `json:"digest,omitempty"` // of the configuration that was ordered
+	Verb   Verb       `json:"order,omitempty"`  // of a NoticeRequest
+	By     string     `json:"by,omitempty"`     // who requested it
+	Digest string     `json:"digest,omitempty"` // of the configuration that was requested
 	Since  int64      `json:"since,omitempty"`  // start of the outage that has ended, in Unix milliseconds
 	Text   string     `json:"text"`             // a sentence
 	Output Output     `json:"output,omitempty"`
@@ -42,7 +42,7 @@ type NoticeKind string
 
 // Entries of the cluster's log. Most have the kind of their record.
 const (
-	NoticeOrder        NoticeKind = "order"
+	NoticeRequest      NoticeKind = "order"
 	NoticeAcknowledged NoticeKind = "acknowledged"  // an acknowledgement of a problem was given, or has ended
 	NoticeGrant        NoticeKind = "grant"         // Node owns Group
 	NoticeRelease      NoticeKind = "release"       // Node no longer owns Group
@@ -69,7 +69,7 @@ const (
 	NoticeOutage       NoticeKind = "outage"        // the whole cluster was down
 	NoticeBlocked      NoticeKind = "blocked"       // Resource cannot be stopped on Node
 	NoticeUnblocked    NoticeKind = "unblocked"     // that no longer blocks Group
-	NoticeDropped      NoticeKind = "dropped"       // an order was lost when a partition healed
+	NoticeDropped      NoticeKind = "dropped"       // a request was lost when a partition healed
 	NoticeForked       NoticeKind = "forked"        // Node has continued without its peer
 )
 

@@ -6,35 +6,35 @@ import (
 	"slices"
 )
 
-// ServerOrder is an operator's order about real servers. It applies until another one
+// ServerOverride is an operator's request about real servers. It applies until another one
 // replaces it.
-type ServerOrder struct {
+type ServerOverride struct {
 	Director string `json:"director,omitempty"` // empty: every director that has the server
 	Server   string `json:"server"`             // ADDRESS:PORT, or ADDRESS: every port there
-	// Want is OrderDrain, OrderDisable, or OrderEnable as an exception to an older, broader
-	// order.
+	// Want is RequestDrain, RequestDisable, or RequestEnable as an exception to an older, broader
+	// request.
 	Want      Verb   `json:"want"`
 	By        string `json:"by"`
 	Timestamp int64  `json:"timestamp"`
 }
 
-// ServerOrders lists the orders in force, oldest first. The newest order about a server
+// ServerOverrides lists the requests in force, oldest first. The newest request about a server
 // wins.
-type ServerOrders []ServerOrder
+type ServerOverrides []ServerOverride
 
-// Of returns the order in force for a director's real server; ok is false if the server is
+// Of returns the request in force for a director's real server; ok is false if the server is
 // enabled. For a server without its own port, pass the port it serves on, or 0 under a
 // firewall mark.
-func (l ServerOrders) Of(director string, server netip.AddrPort) (o ServerOrder, ok bool) {
+func (l ServerOverrides) Of(director string, server netip.AddrPort) (o ServerOverride, ok bool) {
 	for _, o := range slices.Backward(l) {
-		if o.covers(ServerOrder{Director: director, Server: ServerName(server)}) {
-			return o, o.Want != OrderEnable
+		if o.covers(ServerOverride{Director: director, Server: ServerName(server)}) {
+			return o, o.Want != RequestEnable
 		}
 	}
-	return ServerOrder{}, false
+	return ServerOverride{}, false
 }
 
-// ParseServer parses ADDRESS or ADDRESS:PORT and returns the canonical form that orders use.
+// ParseServer parses ADDRESS or ADDRESS:PORT and returns the canonical form that requests use.
 // Zones and port 0 are errors.
 func ParseServer(text string) (string, error) {
 	if a, err := netip.ParseAddr(text); err == nil && a.Zone() == "" {
@@ -47,7 +47,7 @@ func ParseServer(text string) (string, error) {
 	return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port()).String(), nil
 }
 
-// ServerName returns how orders name a server.
+// ServerName returns how requests name a server.
 func ServerName(s netip.AddrPort) string {
 	if s.Port() == 0 {
 		return s.Addr().Unmap().String()
@@ -64,36 +64,36 @@ func addressOf(server string) string {
 }
 
 // covers reports whether o applies to every server that x applies to.
-func (o ServerOrder) covers(x ServerOrder) bool {
+func (o ServerOverride) covers(x ServerOverride) bool {
 	return (o.Director == "" || o.Director == x.Director) && o.Matches(x.Server)
 }
 
-// overlaps reports whether both orders may apply to the same server.
-func (o ServerOrder) overlaps(x ServerOrder) bool {
+// overlaps reports whether both requests may apply to the same server.
+func (o ServerOverride) overlaps(x ServerOverride) bool {
 	sharesDirector := o.Director == "" || x.Director == "" || o.Director == x.Director
 	return sharesDirector && (o.Matches(x.Server) || x.Matches(o.Server))
 }
 
-// With returns the list with o added, and without the orders that o replaces.
-func (l ServerOrders) With(o ServerOrder) ServerOrders {
+// With returns the list with o added, and without the requests that o replaces.
+func (l ServerOverrides) With(o ServerOverride) ServerOverrides {
 	next := slices.DeleteFunc(slices.Clone(l), o.covers)
 	return slices.Clip(append(next, o)).Prune()
 }
 
-// Prune drops exceptions to orders that no longer exist.
-func (l ServerOrders) Prune() ServerOrders {
-	var next ServerOrders
+// Prune drops exceptions to requests that no longer exist.
+func (l ServerOverrides) Prune() ServerOverrides {
+	var next ServerOverrides
 	for _, o := range l {
-		isOverridden := func(old ServerOrder) bool { return old.Want != OrderEnable && old.overlaps(o) }
-		if o.Want != OrderEnable || slices.ContainsFunc(next, isOverridden) {
+		isOverridden := func(old ServerOverride) bool { return old.Want != RequestEnable && old.overlaps(o) }
+		if o.Want != RequestEnable || slices.ContainsFunc(next, isOverridden) {
 			next = append(next, o)
 		}
 	}
 	return next
 }
 
-// Changes reports whether an order would make any difference.
-func (l ServerOrders) Changes(o ServerOrder) bool {
+// Changes reports whether a request would make any difference.
+func (l ServerOverrides) Changes(o ServerOverride) bool {
 	for _, old := range slices.Backward(l) {
 		switch {
 		case old.covers(o):
@@ -102,18 +102,18 @@ func (l ServerOrders) Changes(o ServerOrder) bool {
 			return true // it differs for some of the servers
 		}
 	}
-	return o.Want != OrderEnable
+	return o.Want != RequestEnable
 }
 
-// Matches reports whether the order names the server, or its address without a port.
-func (o ServerOrder) Matches(server string) bool {
+// Matches reports whether the request names the server, or its address without a port.
+func (o ServerOverride) Matches(server string) bool {
 	return o.Server == server || o.Server == addressOf(server)
 }
 
-// UndoServer returns the command line that undoes an OrderDrain or OrderDisable.
-func UndoServer(o *Order) string {
-	if o.Director != "" {
-		return fmt.Sprintf("haven ipvs enable %s --director %s", o.Server, o.Director)
+// UndoServer returns the command line that undoes a RequestDrain or RequestDisable.
+func UndoServer(req *Request) string {
+	if req.Director != "" {
+		return fmt.Sprintf("haven ipvs enable %s --director %s", req.Server, req.Director)
 	}
-	return "haven ipvs enable " + o.Server
+	return "haven ipvs enable " + req.Server
 }

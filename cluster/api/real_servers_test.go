@@ -19,7 +19,7 @@ func TestParseServer(t *testing.T) {
 	}
 }
 
-// FuzzParseServer: ParseServer is idempotent, and an order for the parsed name applies to
+// FuzzParseServer: ParseServer is idempotent, and a request for the parsed name applies to
 // that server.
 func FuzzParseServer(f *testing.F) {
 	for _, s := range []string{"10.0.0.1", "10.0.0.1:80", "[fd00::1]:443", "::ffff:1.2.3.4", "fe80::1%eth0", "1.2.3.4:0"} {
@@ -33,13 +33,13 @@ func FuzzParseServer(f *testing.F) {
 		if again, err := ParseServer(name); err != nil || again != name {
 			t.Errorf("%q parses to %q, which parses to %q, %v", text, name, again, err)
 		}
-		var l ServerOrders
-		l = l.With(ServerOrder{Server: name, Want: OrderDrain})
+		var l ServerOverrides
+		l = l.With(ServerOverride{Server: name, Want: RequestDrain})
 		server, err := netip.ParseAddrPort(name)
 		if err != nil {
 			server = netip.AddrPortFrom(netip.MustParseAddr(name), 8080)
 		}
-		if o, ok := l.Of("www", server); !ok || o.Want != OrderDrain {
+		if o, ok := l.Of("www", server); !ok || o.Want != RequestDrain {
 			t.Errorf("an order for %q does not apply to %s", name, server)
 		}
 	})

@@ -6,7 +6,7 @@ type NodeState string
 // The states of a node.
 const (
 	NodeOnline      NodeState = "online"
-	NodeStandby     NodeState = "standby"     // online, and runs nothing by order
+	NodeStandby     NodeState = "standby"     // online, and runs nothing by request
 	NodeMaintenance NodeState = "maintenance" // online, and its groups are not touched
 	NodePending     NodeState = "pending"     // has not joined yet, and is not silent
 	NodeRestarting  NodeState = "restarting"  // its daemon is in a crash loop

@@ -58,10 +58,10 @@ type Status struct {
 	Maintenance bool `json:"maintenance,omitempty"`
 	// Stopped means that an operator has stopped the whole cluster.
 	Stopped bool `json:"stopped,omitempty"`
-	// OrderedBy says who gave the orders in force, and when. The key is OrderKey.
-	OrderedBy map[string]OrderOrigin `json:"overrides,omitempty"`
-	// ServerOrders lists the orders in force about real servers.
-	ServerOrders ServerOrders `json:"server_overrides,omitempty"`
+	// Overrides says who gave the requests in force, and when. The key is RequestKey.
+	Overrides map[string]OverrideOrigin `json:"overrides,omitempty"`
+	// ServerOverrides lists the requests in force about real servers.
+	ServerOverrides ServerOverrides `json:"server_overrides,omitempty"`
 	// Acknowledgements lists the acknowledgements of problems, oldest first.
 	Acknowledgements []Acknowledgement `json:"acknowledgements,omitempty"`
 	// LastChange is the active version of the configuration, without its Changes and Text. A witness does not know it.
@@ -131,7 +131,7 @@ func (s *Status) AllChecks() []CheckStatus {
 	return all
 }
 
-// OnWitness reports whether this is the status of a witness, which takes no orders.
+// OnWitness reports whether this is the status of a witness, which takes no requests.
 func (s *Status) OnWitness() bool {
 	self, _ := s.FindNode(s.Node)
 	return self.Witness
@@ -167,16 +167,16 @@ type DeviceStatus struct {
 	Output  Output     `json:"output,omitempty"`
 }
 
-// OrderOrigin is who ordered something, and when in Unix milliseconds.
-type OrderOrigin struct {
+// OverrideOrigin is who requested something, and when in Unix milliseconds.
+type OverrideOrigin struct {
 	By        string `json:"by"`
 	Timestamp int64  `json:"timestamp"`
-	Automatic bool   `json:"automatic,omitempty"` // see Order.Automatic
+	Automatic bool   `json:"automatic,omitempty"` // see Request.Automatic
 }
 
-// OrderKey returns the key of an order in Status.OrderedBy: the verb and the group, or the node if there
+// RequestKey returns the key of a request in Status.Overrides: the verb and the group, or the node if there
 // is no group.
-func OrderKey(v Verb, group, node string) string {
+func RequestKey(v Verb, group, node string) string {
 	return strings.TrimSpace(string(v) + " " + cmp.Or(group, node))
 }
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// VerbRules defines one kind of order.
+// VerbRules defines one kind of request.
 type VerbRules struct {
 	Scope Scope
 
@@ -14,13 +14,13 @@ type VerbRules struct {
 	Removed     bool // it may name a group that is no longer configured and has not stopped yet
 	ShowsOrigin bool // the status shows who gave it, and when
 
-	// forceable means that the order can take a group from its owner, which may need Order.Force.
+	// forceable means that the request can take a group from its owner, which may need Request.Force.
 	forceable bool
-	// undo is the command that takes the order back.
-	undo func(*Order) string
+	// undo is the command that takes the request back.
+	undo func(*Request) string
 }
 
-// Scope is what an order has to name.
+// Scope is what a request has to name.
 type Scope int
 
 // The scopes. A verb without one names neither a group nor a node.
@@ -31,44 +31,44 @@ const (
 )
 
 var verbs = map[Verb]VerbRules{
-	OrderStart:    {Scope: ScopeGroup},
-	OrderStop:     {Scope: ScopeGroup, Removed: true, ShowsOrigin: true, undo: command("resource start {group}")},
-	OrderRestart:  {Scope: ScopeGroup},
-	OrderMove:     {Scope: ScopeGroup, ShowsOrigin: true, undo: command("resource clear {group}"), forceable: true},
-	OrderBan:      {Scope: ScopeGroup, undo: command("resource clear {group} {node}"), forceable: true},
-	OrderClear:    {Scope: ScopeGroup},
-	OrderCleanup:  {Scope: ScopeGroup, Removed: true},
-	OrderUnmanage: {Scope: ScopeGroup, ShowsOrigin: true, undo: command("resource manage {group}")},
-	OrderManage:   {Scope: ScopeGroup, Removed: true},
+	RequestStart:    {Scope: ScopeGroup},
+	RequestStop:     {Scope: ScopeGroup, Removed: true, ShowsOrigin: true, undo: command("resource start {group}")},
+	RequestRestart:  {Scope: ScopeGroup},
+	RequestMove:     {Scope: ScopeGroup, ShowsOrigin: true, undo: command("resource clear {group}"), forceable: true},
+	RequestBan:      {Scope: ScopeGroup, undo: command("resource clear {group} {node}"), forceable: true},
+	RequestClear:    {Scope: ScopeGroup},
+	RequestCleanup:  {Scope: ScopeGroup, Removed: true},
+	RequestUnmanage: {Scope: ScopeGroup, ShowsOrigin: true, undo: command("resource manage {group}")},
+	RequestManage:   {Scope: ScopeGroup, Removed: true},
 
-	OrderStandby: {Scope: ScopeNode, ShowsOrigin: true, undo: command("node online {node}"), forceable: true},
-	OrderOnline:  {Scope: ScopeNode},
-	OrderFence:   {Scope: ScopeNode, Witness: true, Retired: true},
-	OrderConfirm: {Scope: ScopeNode, Witness: true, Retired: true},
-	OrderForget:  {Scope: ScopeNode, Witness: true, Retired: true},
-	OrderReplace: {Scope: ScopeNode, Witness: true},
-	OrderWhatIf:  {Scope: ScopeNode, Witness: true},
+	RequestStandby: {Scope: ScopeNode, ShowsOrigin: true, undo: command("node online {node}"), forceable: true},
+	RequestOnline:  {Scope: ScopeNode},
+	RequestFence:   {Scope: ScopeNode, Witness: true, Retired: true},
+	RequestConfirm: {Scope: ScopeNode, Witness: true, Retired: true},
+	RequestForget:  {Scope: ScopeNode, Witness: true, Retired: true},
+	RequestReplace: {Scope: ScopeNode, Witness: true},
+	RequestWhatIf:  {Scope: ScopeNode, Witness: true},
 
-	OrderReboot:       {Scope: ScopeNode, ShowsOrigin: true, undo: command("node reboot --cancel {node}")},
-	OrderCancelReboot: {Scope: ScopeNode},
+	RequestReboot:       {Scope: ScopeNode, ShowsOrigin: true, undo: command("node reboot --cancel {node}")},
+	RequestCancelReboot: {Scope: ScopeNode},
 
-	OrderMaintenance: {Scope: ScopeAny, Witness: true, Removed: true, ShowsOrigin: true, undo: undoMaintenance},
-	OrderReady:       {Scope: ScopeAny, Witness: true, Removed: true, Retired: true},
+	RequestMaintenance: {Scope: ScopeAny, Witness: true, Removed: true, ShowsOrigin: true, undo: undoMaintenance},
+	RequestReady:       {Scope: ScopeAny, Witness: true, Removed: true, Retired: true},
 
-	OrderStopAll:  {ShowsOrigin: true, undo: command("cluster start --all")},
-	OrderStartAll: {},
+	RequestStopAll:  {ShowsOrigin: true, undo: command("cluster start --all")},
+	RequestStartAll: {},
 
-	OrderNewest: {Scope: ScopeNode, Retired: true},
+	RequestNewest: {Scope: ScopeNode, Retired: true},
 
-	OrderConfig: {},
-	OrderDryRun: {},
+	RequestConfig: {},
+	RequestDryRun: {},
 
-	OrderDrain:   {undo: UndoServer},
-	OrderDisable: {undo: UndoServer},
-	OrderEnable:  {},
+	RequestDrain:   {undo: UndoServer},
+	RequestDisable: {undo: UndoServer},
+	RequestEnable:  {},
 
-	OrderAcknowledge:   {},
-	OrderUnacknowledge: {},
+	RequestAcknowledge:   {},
+	RequestUnacknowledge: {},
 }
 
 // Rules returns the rules of the verb, or the zero value if it is not Known.
@@ -80,35 +80,35 @@ func (v Verb) Known() bool {
 	return ok
 }
 
-// Forceable reports whether Order.Force has a meaning for the verb.
+// Forceable reports whether Request.Force has a meaning for the verb.
 func (v Verb) Forceable() bool { return verbs[v].forceable }
 
-// PowersOff reports whether the node of such an order counts as off afterwards.
-func (v Verb) PowersOff() bool { return v == OrderFence || v == OrderConfirm || v == OrderForget }
+// PowersOff reports whether the node of such a request counts as off afterwards.
+func (v Verb) PowersOff() bool { return v == RequestFence || v == RequestConfirm || v == RequestForget }
 
-// Undo returns the command line that takes the order back, or "" if there is none.
-func (o Order) Undo() string {
-	if undo := verbs[o.Verb].undo; undo != nil {
-		return undo(&o)
+// Undo returns the command line that takes the request back, or "" if there is none.
+func (req Request) Undo() string {
+	if undo := verbs[req.Verb].undo; undo != nil {
+		return undo(&req)
 	}
 	return ""
 }
 
-// command returns a function that fills an order's group and node into a command line.
-func command(pattern string) func(*Order) string {
-	return func(o *Order) string {
-		return "haven " + strings.NewReplacer("{group}", o.Group, "{node}", o.Node).Replace(pattern)
+// command returns a function that fills a request's group and node into a command line.
+func command(pattern string) func(*Request) string {
+	return func(req *Request) string {
+		return "haven " + strings.NewReplacer("{group}", req.Group, "{node}", req.Node).Replace(pattern)
 	}
 }
 
-// NeedsGroup reports whether the order is a no-op if its group does not exist.
-func (v VerbRules) NeedsGroup(o *Order) bool {
-	return v.Scope == ScopeGroup || v.Scope == ScopeAny && o.Group != ""
+// NeedsGroup reports whether the request is a no-op if its group does not exist.
+func (v VerbRules) NeedsGroup(req *Request) bool {
+	return v.Scope == ScopeGroup || v.Scope == ScopeAny && req.Group != ""
 }
 
-func undoMaintenance(o *Order) string {
-	if o.Group != "" {
-		return "haven resource maintenance " + o.Group + " off"
+func undoMaintenance(req *Request) string {
+	if req.Group != "" {
+		return "haven resource maintenance " + req.Group + " off"
 	}
-	return "haven node ready " + cmp.Or(o.Node, "--all")
+	return "haven node ready " + cmp.Or(req.Node, "--all")
 }

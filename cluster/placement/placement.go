@@ -74,7 +74,7 @@ type CopyState struct {
 	Rank int `json:"r,omitempty"`
 	// Unfit says why the resource must not be started here now; empty: it may be.
 	Unfit string `json:"u,omitempty"`
-	// Sole says why no other node could take over now, or is empty. While it is set, an order
+	// Sole says why no other node could take over now, or is empty. While it is set, a request
 	// needs --force to move the group.
 	Sole string `json:"s,omitempty"`
 	// NeedsPeer says why the resource could start here only while its peer is up, or is empty. It excludes no node, but

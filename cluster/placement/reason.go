@@ -133,13 +133,13 @@ const (
 
 // Reasons that are about the whole group.
 const (
-	ReasonStopped          ReasonCode = "stopped"           // by order
+	ReasonStopped          ReasonCode = "stopped"           // by request
 	ReasonHalted           ReasonCode = "halted"            // by on_failure = "stop"
 	ReasonRemoved          ReasonCode = "removed"           // from the configuration
 	ReasonFrozen           ReasonCode = "frozen"            // in maintenance, or unmanaged
 	ReasonOldLine          ReasonCode = "old-line"          // its owner is about to get its new list of resources
 	ReasonOldRequires      ReasonCode = "old-requires"      // only up to 0.3.0: a stricter requires is not in force yet
-	ReasonAfterStopped     ReasonCode = "after-stopped"     // it runs after a group that is stopped by order
+	ReasonAfterStopped     ReasonCode = "after-stopped"     // it runs after a group that is stopped by request
 	ReasonWaitingAfter     ReasonCode = "waiting-after"     // it starts when a group that it runs after runs
 	ReasonInterrupted      ReasonCode = "interrupted"       // it is to stop, because a group that it runs after stops or has failed
 	ReasonWaitingDependent ReasonCode = "waiting-dependent" // it stops when a group that runs after it has stopped

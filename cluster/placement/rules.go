@@ -178,7 +178,7 @@ func (c *choice) avoidShortages() {
 }
 
 // avoidFailedDisks lets a node that cannot write the cluster's log keep the group, and get it only by
-// order or as a last resort.
+// request or as a last resort.
 func (c *choice) avoidFailedDisks() {
 	if !c.anyEligible(func(o *option) bool { return o.Disk == "" }) {
 		return

@@ -121,10 +121,10 @@ type (
 	// SampleCopies asks for a CopyReported of each replicated resource, now. Each request has another Number, above 1.
 	SampleCopies struct{ Number int64 }
 
-	// Reply answers an order or a reload given on this node.
+	// Reply answers a request or a reload given on this node.
 	Reply struct {
 		ID     string
-		Result api.OrderResult
+		Result api.RequestResult
 	}
 
 	// Note is a line for the log and the history.
@@ -137,7 +137,7 @@ type (
 	Wake struct{ After time.Duration }
 
 	// DropInput asks the driver to drop queued messages, which are stale after a pause.
-	// Results and orders are kept.
+	// Results and requests are kept.
 	DropInput struct{}
 
 	// Exit ends the daemon, after it has left the cluster or has given up trying. Failed means a fatal

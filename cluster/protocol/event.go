@@ -120,12 +120,12 @@ type (
 	// address no other machine has probed for or used since the watch began.
 	Unclaimed struct{ Groups []string }
 
-	// Ordered is an order an operator gave on this node.
-	Ordered struct{ Order api.Order }
+	// Requested is a request an operator gave on this node.
+	Requested struct{ Request api.Request }
 
-	// Reload is like Ordered with an OrderConfig, for this node's own file. While there is no
+	// Reload is like Requested with a RequestConfig, for this node's own file. While there is no
 	// cluster, the node takes the file as the one to form it with.
-	Reload struct{ Order api.Order }
+	Reload struct{ Request api.Request }
 
 	// FenceResult is the end of a Fence. Off means that the target has been seen off since the
 	// Fence, or that its device guarantees it. A timeout is not Off.
@@ -221,7 +221,7 @@ func (Result) event()           {}
 func (Suspect) event()          {}
 func (Checked) event()          {}
 func (Inspected) event()        {}
-func (Ordered) event()          {}
+func (Requested) event()        {}
 func (Reload) event()           {}
 func (Progressed) event()       {}
 func (Attested) event()         {}

@@ -78,7 +78,7 @@ type Condition struct {
 	Rejoining bool `json:"h,omitempty"`
 	// Overruled means that it has done so for a recovery, and has no claim to those groups.
 	Overruled bool `json:"ov,omitempty"`
-	// Dropped lists the orders that were lost with that lineage. They go into the winner's
+	// Dropped lists the requests that were lost with that lineage. They go into the winner's
 	// history.
 	Dropped          []api.Notice `json:"d,omitempty"`
 	AbandonedLineage string       `json:"f,omitempty"` // that lineage

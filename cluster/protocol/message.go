@@ -49,7 +49,7 @@ type Message struct {
 	Hello     *Hello        `json:"hello,omitempty"`
 	Form      *Form         `json:"form,omitempty"`
 	Welcome   *Welcome      `json:"welcome,omitempty"`
-	Forward   *api.Order    `json:"forward,omitempty"`
+	Forward   *api.Request  `json:"forward,omitempty"`
 	Refusal   *api.Refusal  `json:"refusal,omitempty"`
 	Leave     *LeaveMessage `json:"bye,omitempty"`
 	View      *View         `json:"view,omitempty"`

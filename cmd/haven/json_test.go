@@ -49,15 +49,15 @@ func TestJSON(t *testing.T) {
 	}
 	x := clitest.DrillFixture(t)
 	clitest.FillJournal(x.Journal)
-	x.Obey(func(_ *api.Status, o api.Order) api.OrderResult {
-		return api.OrderResult{Text: string(o.Verb) + ": accepted", Index: 215, Unchanged: true} // so that nothing waits
+	x.Obey(func(_ *api.Status, req api.Request) api.RequestResult {
+		return api.RequestResult{Text: string(req.Verb) + ": accepted", Index: 215, Unchanged: true} // so that nothing waits
 	})
 	x.Restart = func(context.Context) error { return nil }
-	x.Daemon.DiscardEditsFunc = func(context.Context) (api.OrderResult, error) {
-		return api.OrderResult{Text: "the configuration file on n1 matches the active configuration"}, nil
+	x.Daemon.DiscardEditsFunc = func(context.Context) (api.RequestResult, error) {
+		return api.RequestResult{Text: "the configuration file on n1 matches the active configuration"}, nil
 	}
 	x.Daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
-		return control.Reloaded{OrderResult: api.OrderResult{Text: "nothing has changed", Unchanged: true}}, nil
+		return control.Reloaded{RequestResult: api.RequestResult{Text: "nothing has changed", Unchanged: true}}, nil
 	}
 	x.Daemon.TestAlertsFunc = func(context.Context, string, string) ([]control.AlertTested, error) {
 		return []control.AlertTested{{Alert: "ops", Via: "mail", To: "ops@example.org"}}, nil
@@ -92,7 +92,7 @@ func TestJSON(t *testing.T) {
 	dead.Nodes[1].Boot = "b"
 	dead.Acknowledgements = []api.Acknowledgement{{Key: problem.Key{Code: "node-offline", Subject: problem.Subject{Node: "w1"}}}}
 	lost := clitest.NewFixture(t, dead)
-	lost.Daemon.OrderFunc = x.Daemon.OrderFunc
+	lost.Daemon.RequestFunc = x.Daemon.RequestFunc
 	text += lost.Show(t, "--json problem list", "--json problem ack node-offline n2 --reason known", "--json problem unack node-offline")
 	text += lost.Show(t, "--json node reboot --cancel n2")
 	text += lost.Show(t, "--json node confirm-fenced n2 --force", "--json node forget n2 --force")
@@ -106,7 +106,7 @@ undefined NaN
 	x.Socket = controltest.Serve(t, clitest.InvitingDaemon{Daemon: x.Daemon}, x.Journal)
 	text += x.Show(t, "--json invite")
 	balancer := clitest.DirectorFixture(t, clitest.Balanced(), clitest.Pool())
-	balancer.Daemon.OrderFunc = x.Daemon.OrderFunc
+	balancer.Daemon.RequestFunc = x.Daemon.RequestFunc
 	text += balancer.Show(t, "--json ipvs disable 10.0.0.21:80 --no-wait", "--json ipvs enable 10.0.0.21:80 --no-wait")
 	text = strings.NewReplacer(dir+"/", "", dir, "/etc/ha.d", at, "10.0.0.100:80").Replace(text)
 	clitest.Golden(t, "json", regexp.MustCompile(`"size":\d+`).ReplaceAllString(text, `"size":1000`))

@@ -24,7 +24,7 @@ func TestPromisedJSON(t *testing.T) {
 	}
 	printed := map[string]any{"haven status": control.Report{}, "haven history": control.Record{},
 		"haven database": health.Database{}, "haven check": api.CheckStatus{}, "haven link": health.Link{}, "Errors": control.Error{},
-		"haven doctor": control.Diagnosis{}, "haven what-if": api.OrderResult{},
+		"haven doctor": control.Diagnosis{}, "haven what-if": api.RequestResult{},
 		"haven metrics": monitoring.Sample{}, "haven drill": drill.Result{}, "haven init, haven invite": control.Invitation{},
 		"haven rehearse": control.Rehearsal{}, "haven join": setup.JoinResult{}, "haven leave": setup.LeaveResult{}}
 	for _, part := range strings.Split(string(text), "\n## ")[1:] {
@@ -54,7 +54,7 @@ func TestPromisedJSON(t *testing.T) {
 func TestNoInternalNames(t *testing.T) {
 	inner := regexp.MustCompile(`"\w*(wall|shot|hands|lineage)\w*":`)
 	for _, of := range []any{control.Report{}, control.Record{}, control.Diagnosis{}, control.DirectorReport{},
-		control.Applied{}, control.Configuration{}, api.OrderResult{}} {
+		control.Applied{}, control.Configuration{}, api.RequestResult{}} {
 		if word := inner.Find(everyField(t, of)); word != nil {
 			t.Errorf("%T has %s", of, word)
 		}

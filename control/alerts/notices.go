@@ -133,7 +133,7 @@ func isCondition(n api.Notice) bool {
 }
 
 // alarming lists the events that keep the level of their notice, because they leave no problem behind that would be
-// alerted. All others are info: an operator has ordered them, or they are steps of an incident.
+// alerted. All others are info: an operator has requested them, or they are steps of an incident.
 var alarming = []api.NoticeKind{
 	api.NoticeOutage, api.NoticeNoNodeLeft, api.NoticeFatal, api.NoticeEnded, api.NoticePaused, api.NoticeWatchdog,
 	api.NoticeRejoin, api.NoticeDropped, api.NoticeKeptAside, api.NoticeNewest, api.NoticeUnadopted, api.NoticeIn,
@@ -164,9 +164,9 @@ var eventNames = map[api.NoticeKind]name{
 	api.NoticeConfiguration: {kind: config.AlertConfiguration},
 	api.NoticeActivate:      {kind: config.AlertConfiguration},
 	api.NoticeCanceled:      {kind: config.AlertConfiguration},
-	api.NoticeOrder:         {kind: config.AlertOrder},
-	api.NoticeDropped:       {kind: config.AlertOrder},
-	api.NoticeAcknowledged:  {kind: config.AlertOrder},
+	api.NoticeRequest:       {kind: config.AlertRequest},
+	api.NoticeDropped:       {kind: config.AlertRequest},
+	api.NoticeAcknowledged:  {kind: config.AlertRequest},
 }
 
 // defaultKind returns the kind of an event that has none of its own.

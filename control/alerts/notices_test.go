@@ -58,7 +58,7 @@ func short(events []Event) string {
 	return strings.Join(words, ", ")
 }
 
-// What an operator has ordered, and the steps of an incident, are info. Conditions are left to the tracker.
+// What an operator has requested, and the steps of an incident, are info. Conditions are left to the tracker.
 func TestNotices(t *testing.T) {
 	outage := log(api.NoticeOutage, "", "", "any words")
 	outage.Level = api.LevelError
@@ -69,7 +69,7 @@ func TestNotices(t *testing.T) {
 		want   string
 	}{
 		{log(api.NoticeGrant, "web", "n1", "any words"), "group/starts/info n1"},
-		{log(api.NoticeOrder, "", "n1", "any words"), "order/order/info n1"},
+		{log(api.NoticeRequest, "", "n1", "any words"), "order/order/info n1"},
 		{log(api.NoticeAcknowledged, "", "", "any words"), "order/acknowledged/info "},
 		{log(api.NoticeIn, "", "n1", "any words"), "node/joined/info n1"},
 		{failure, "group/failed/info n1"},

@@ -22,10 +22,10 @@ type Named struct {
 // ID identifies a resource by the group that it has before the command. A name is unique only within a group.
 func ID(group, resource string) string { return group + "/" + resource }
 
-// NodesOf returns what orders about nodes name.
-func NodesOf(orders []api.Order) (named Named) {
-	for _, o := range orders {
-		named.Nodes = append(named.Nodes, o.Node)
+// NodesOf returns what requests about nodes name.
+func NodesOf(requests []api.Request) (named Named) {
+	for _, req := range requests {
+		named.Nodes = append(named.Nodes, req.Node)
 	}
 	return named
 }

@@ -25,10 +25,10 @@ import (
 
 // Daemon is a server.Daemon made of functions. If a function is nil, its method returns nothing or an error.
 type Daemon struct {
-	OrderFunc         func(ctx context.Context, o api.Order) (api.OrderResult, error)
-	DryRunFunc        func(commands []api.Command) api.OrderResult // nil: no group would change
+	RequestFunc       func(ctx context.Context, req api.Request) (api.RequestResult, error)
+	DryRunFunc        func(commands []api.Command) api.RequestResult // nil: no group would change
 	ReloadFunc        func(ctx context.Context, by string, force bool) (control.Reloaded, error)
-	DiscardEditsFunc  func(ctx context.Context) (api.OrderResult, error)
+	DiscardEditsFunc  func(ctx context.Context) (api.RequestResult, error)
 	ApplyFunc         func(ctx context.Context, by string, a control.ApplyRequest) (control.Applied, error)
 	RehearseFunc      func(r control.RehearsalRequest) control.Rehearsal
 	LinksFunc         func() []health.Link
@@ -113,18 +113,18 @@ func (d *Daemon) Changed() <-chan struct{} {
 	return d.changed
 }
 
-// Order calls OrderFunc or DryRunFunc.
-func (d *Daemon) Order(ctx context.Context, o api.Order) (api.OrderResult, error) {
-	if o.Verb == api.OrderDryRun && d.DryRunFunc == nil {
-		return api.OrderResult{}, nil
+// Request calls RequestFunc or DryRunFunc.
+func (d *Daemon) Request(ctx context.Context, req api.Request) (api.RequestResult, error) {
+	if req.Verb == api.RequestDryRun && d.DryRunFunc == nil {
+		return api.RequestResult{}, nil
 	}
-	if o.Verb == api.OrderDryRun {
-		return d.DryRunFunc(o.Commands), nil
+	if req.Verb == api.RequestDryRun {
+		return d.DryRunFunc(req.Commands), nil
 	}
-	if d.OrderFunc == nil {
-		return api.OrderResult{}, missing("Order")
+	if d.RequestFunc == nil {
+		return api.RequestResult{}, missing("Request")
 	}
-	return d.OrderFunc(ctx, o)
+	return d.RequestFunc(ctx, req)
 }
 
 // Reload calls ReloadFunc.
@@ -136,9 +136,9 @@ func (d *Daemon) Reload(ctx context.Context, by string, force bool) (control.Rel
 }
 
 // DiscardEdits calls DiscardEditsFunc.
-func (d *Daemon) DiscardEdits(ctx context.Context) (api.OrderResult, error) {
+func (d *Daemon) DiscardEdits(ctx context.Context) (api.RequestResult, error) {
 	if d.DiscardEditsFunc == nil {
-		return api.OrderResult{}, missing("DiscardEdits")
+		return api.RequestResult{}, missing("DiscardEdits")
 	}
 	return d.DiscardEditsFunc(ctx)
 }
@@ -241,8 +241,8 @@ func (d *Daemon) Invite(context.Context, string, bool) (control.Invitation, erro
 }
 
 // Leave fails. A test that needs it embeds the Daemon in a type that has its own.
-func (d *Daemon) Leave(context.Context, string) (api.OrderResult, error) {
-	return api.OrderResult{}, missing("Leave")
+func (d *Daemon) Leave(context.Context, string) (api.RequestResult, error) {
+	return api.RequestResult{}, missing("Leave")
 }
 
 // Volume fails. A test that needs it embeds the Daemon in a type that has its own.

@@ -71,7 +71,7 @@ func TestActivity(t *testing.T) {
 
 // A wait does not give up while an agent is at work, however long that takes.
 func TestGoalIsBusyDuringAnOperation(t *testing.T) {
-	goal := New(api.Order{Verb: api.OrderMove, Group: "web", Node: "n2"}, api.OrderResult{Index: 11})
+	goal := New(api.Request{Verb: api.RequestMove, Group: "web", Node: "n2"}, api.RequestResult{Index: 11})
 	if p := goal.Evaluate(webAt("n2", 12, api.GroupStarting, "n2")); p.Final || !p.Busy {
 		t.Errorf("during the start: %+v", p)
 	}
@@ -99,7 +99,7 @@ func TestActivityReportsNoStartThatDoesNotHappen(t *testing.T) {
 }
 
 func TestMoveIsFollowedThroughAReset(t *testing.T) {
-	goal := New(api.Order{Verb: api.OrderMove, Group: "web", Node: "n2"}, api.OrderResult{Index: 11})
+	goal := New(api.Request{Verb: api.RequestMove, Group: "web", Node: "n2"}, api.RequestResult{Index: 11})
 	undecided := webAt("", 11, api.GroupBlocked, "n1")
 	resetting := webAt("", 11, api.GroupBlocked, "n1")
 	resetting.Groups[0].Why = []api.Reason{{Node: "n1", Code: placement.ReasonResetting, Text: "n1 is reset"}}
@@ -126,7 +126,7 @@ func TestRecoveryIsDowntime(t *testing.T) {
 	recovering.Groups[0].Resources[0].Recovering = "new opens wait"
 	recovered := webAt("n2", 12, api.GroupRunning, "n2")
 
-	goal := New(api.Order{Verb: api.OrderMove, Group: "web", Node: "n2"}, api.OrderResult{Index: 11})
+	goal := New(api.Request{Verb: api.RequestMove, Group: "web", Node: "n2"}, api.RequestResult{Index: 11})
 	if p := goal.Evaluate(recovering); p.Final || !p.Busy || p.Text != "web is running on n2; new opens wait" {
 		t.Errorf("during the recovery: %+v", p)
 	}

@@ -8,7 +8,7 @@ import (
 	"haven/internal/phrase"
 )
 
-// checkClusterStopped is the goal of OrderStopAll.
+// checkClusterStopped is the goal of RequestStopAll.
 func (g *Goal) checkClusterStopped(s api.Status) Progress {
 	if !s.Stopped {
 		return pending("the cluster is not stopped")
@@ -20,7 +20,7 @@ func (g *Goal) checkClusterStopped(s api.Status) Progress {
 	}
 	for _, x := range s.Groups {
 		x.MayRunOn = nil // the result names those nodes already
-		progress := g.about(api.OrderStop, x).checkGroup(s)
+		progress := g.about(api.RequestStop, x).checkGroup(s)
 		if progress.Code != api.CodeOK {
 			return progress
 		}
@@ -48,7 +48,7 @@ func CanPowerOff(s api.Status) bool {
 	return s.Stopped && !slices.ContainsFunc(s.Groups, active) && len(nodesInUnknownState(s)) == 0
 }
 
-// checkClusterStarted is the goal of OrderStartAll. A group that cannot start does not end the wait for the others.
+// checkClusterStarted is the goal of RequestStartAll. A group that cannot start does not end the wait for the others.
 func (g *Goal) checkClusterStarted(s api.Status) Progress {
 	if s.Stopped {
 		return pending("the cluster is still stopped")
@@ -61,7 +61,7 @@ func (g *Goal) checkClusterStarted(s api.Status) Progress {
 		if !x.ShouldRun() || unmonitored {
 			continue
 		}
-		progress := g.about(api.OrderStart, x).checkGroup(s)
+		progress := g.about(api.RequestStart, x).checkGroup(s)
 		switch {
 		case !progress.Final:
 			return progress
@@ -82,5 +82,5 @@ func (g *Goal) checkClusterStarted(s api.Status) Progress {
 
 // about returns the part of a goal of the whole cluster that concerns one group.
 func (g *Goal) about(verb api.Verb, x api.GroupStatus) *Goal {
-	return New(api.Order{Verb: verb, Group: x.Name}, g.accepted)
+	return New(api.Request{Verb: verb, Group: x.Name}, g.accepted)
 }

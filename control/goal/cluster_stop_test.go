@@ -26,17 +26,17 @@ func TestGoalsOfTheWholeCluster(t *testing.T) {
 		final  bool
 		code   api.Code
 	}{
-		{"all have stopped", api.OrderStopAll, []api.GroupStatus{stopped}, true, api.CodeOK},
-		{"one is stopping", api.OrderStopAll, []api.GroupStatus{stopping, stopped}, false, api.CodeOK},
-		{"one cannot be stopped", api.OrderStopAll, []api.GroupStatus{stopping, blocked}, true, api.CodeError},
-		{"one is stopped by name", api.OrderStartAll, []api.GroupStatus{stopped, running}, true, api.CodeOK},
-		{"one has no node, and one is starting", api.OrderStartAll, []api.GroupStatus{banned, starting}, false, api.CodeOK},
-		{"maintenance prevents a start", api.OrderStartAll, []api.GroupStatus{stoppedInMaintenance, running}, true, api.CodeUnsatisfied},
-		{"one is running in maintenance", api.OrderStartAll, []api.GroupStatus{runningInMaintenance}, true, api.CodeOK},
-		{"one has no node", api.OrderStartAll, []api.GroupStatus{banned, running}, true, api.CodeUnsatisfied},
+		{"all have stopped", api.RequestStopAll, []api.GroupStatus{stopped}, true, api.CodeOK},
+		{"one is stopping", api.RequestStopAll, []api.GroupStatus{stopping, stopped}, false, api.CodeOK},
+		{"one cannot be stopped", api.RequestStopAll, []api.GroupStatus{stopping, blocked}, true, api.CodeError},
+		{"one is stopped by name", api.RequestStartAll, []api.GroupStatus{stopped, running}, true, api.CodeOK},
+		{"one has no node, and one is starting", api.RequestStartAll, []api.GroupStatus{banned, starting}, false, api.CodeOK},
+		{"maintenance prevents a start", api.RequestStartAll, []api.GroupStatus{stoppedInMaintenance, running}, true, api.CodeUnsatisfied},
+		{"one is running in maintenance", api.RequestStartAll, []api.GroupStatus{runningInMaintenance}, true, api.CodeOK},
+		{"one has no node", api.RequestStartAll, []api.GroupStatus{banned, running}, true, api.CodeUnsatisfied},
 	} {
-		s := api.Status{Node: "n1", Coordinator: "n1", Quorum: true, Stopped: c.verb == api.OrderStopAll, Groups: c.groups}
-		if got := New(api.Order{Verb: c.verb}, api.OrderResult{}).Evaluate(s); got.Final != c.final || got.Code != c.code {
+		s := api.Status{Node: "n1", Coordinator: "n1", Quorum: true, Stopped: c.verb == api.RequestStopAll, Groups: c.groups}
+		if got := New(api.Request{Verb: c.verb}, api.RequestResult{}).Evaluate(s); got.Final != c.final || got.Code != c.code {
 			t.Errorf("%s: %+v", c.name, got)
 		}
 	}
@@ -54,7 +54,7 @@ func TestClusterStopWithAnOfflineNode(t *testing.T) {
 		{api.NodeStatus{Name: "n2", State: api.NodeFenced}, false},
 	} {
 		s := api.Status{Quorum: true, Stopped: true, Nodes: []api.NodeStatus{c.node}}
-		text := New(api.Order{Verb: api.OrderStopAll}, api.OrderResult{}).Evaluate(s).Text
+		text := New(api.Request{Verb: api.RequestStopAll}, api.RequestResult{}).Evaluate(s).Text
 		if strings.Contains(text, "the state of n2 is unknown") != c.unknown || CanPowerOff(s) == c.unknown {
 			t.Errorf("%+v: %q, CanPowerOff is %v", c.node, text, CanPowerOff(s))
 		}

@@ -29,17 +29,17 @@ func TestStoppedWithItsPrerequisite(t *testing.T) {
 	if v := health.Assess(s, nil); v.Level != problem.OK {
 		t.Errorf("a stop by order is a problem: %+v", v)
 	}
-	if p := New(api.Order{Verb: api.OrderStop, Group: "nfs"}, api.OrderResult{}).Evaluate(s); !p.Final || p.Code != api.CodeOK {
+	if p := New(api.Request{Verb: api.RequestStop, Group: "nfs"}, api.RequestResult{}).Evaluate(s); !p.Final || p.Code != api.CodeOK {
 		t.Errorf("stop nfs: %+v", p)
 	}
-	if p := New(api.Order{Verb: api.OrderStart, Group: "web"}, api.OrderResult{}).Evaluate(s); !p.Final || p.Code != api.CodeUnsatisfied {
+	if p := New(api.Request{Verb: api.RequestStart, Group: "web"}, api.RequestResult{}).Evaluate(s); !p.Final || p.Code != api.CodeUnsatisfied {
 		t.Errorf("start web: %+v", p)
 	}
 }
 
 func TestGoalIncludesDependents(t *testing.T) {
 	const running, waiting = api.GroupRunning, api.GroupWaiting
-	goal := New(api.Order{Verb: api.OrderRestart, Group: "nfs"}, api.OrderResult{Index: 50})
+	goal := New(api.Request{Verb: api.RequestRestart, Group: "nfs"}, api.RequestResult{Index: 50})
 	if p := goal.Evaluate(chain(running, running, waiting)); p.Final {
 		t.Errorf("done before web runs again: %+v", p)
 	}

@@ -16,18 +16,18 @@ import (
 	"haven/internal/phrase"
 )
 
-// Goal tracks the state that an order should reach. It is not safe for concurrent use.
+// Goal tracks the state that a request should reach. It is not safe for concurrent use.
 type Goal struct {
-	order    api.Order
-	accepted api.OrderResult
+	request  api.Request
+	accepted api.RequestResult
 	moved    bool // a move has been seen in force
 	fencing  bool // fencing has been seen in progress
 	boot     string
 }
 
-// New returns the goal of an order that the cluster has accepted with that result.
-func New(o api.Order, accepted api.OrderResult) *Goal {
-	return &Goal{order: o, accepted: accepted}
+// New returns the goal of a request that the cluster has accepted with that result.
+func New(req api.Request, accepted api.RequestResult) *Goal {
+	return &Goal{request: req, accepted: accepted}
 }
 
 // Progress is the result of comparing one status with a Goal.
@@ -51,7 +51,7 @@ func pending(format string, a ...any) Progress {
 	return Progress{Text: fmt.Sprintf(format, a...)}
 }
 
-// runningProgress returns the progress of a running group. The grant shows whether it started after the order.
+// runningProgress returns the progress of a running group. The grant shows whether it started after the request.
 func (g *Goal) runningProgress(x api.GroupStatus) Progress {
 	if _, recovering := x.Recovery(); recovering && g.changed(x) {
 		return pending("%s%s", describeGroup(x), recoveryRemark(x))
@@ -61,7 +61,7 @@ func (g *Goal) runningProgress(x api.GroupStatus) Progress {
 	return v
 }
 
-// changed reports whether a group has been released or granted since the order. That is not known of
+// changed reports whether a group has been released or granted since the request. That is not known of
 // a confirmation that was accepted without quorum, because it has no log entry.
 func (g *Goal) changed(x api.GroupStatus) bool {
 	return g.accepted.Index > 0 && x.Grant > g.accepted.Index
@@ -82,7 +82,7 @@ func (g *Goal) failedFrozen(x api.GroupStatus) Progress {
 		}
 	}
 	cancel := ""
-	if undo := Undo(g.order, g.accepted); undo != "" {
+	if undo := Undo(g.request, g.accepted); undo != "" {
 		cancel = "\nto cancel the command: " + undo
 	}
 	return failed(api.CodeUnsatisfied, "%s is still %s%s; the command takes effect when Haven manages it again\ncause: %s%s",
@@ -101,7 +101,7 @@ func (g *Goal) Evaluate(s api.Status) Progress {
 	if s.Index-s.ViewLag < g.accepted.Index {
 		return pending("the coordinator has not reported the command's effect yet")
 	}
-	if g.order.Verb == api.OrderConfig && g.order.Base != "" && s.Digest == g.order.Base {
+	if g.request.Verb == api.RequestConfig && g.request.Base != "" && s.Digest == g.request.Base {
 		// A configuration can become active with a later entry than the one that was accepted.
 		return pending("the coordinator has not reported the new configuration yet")
 	}
@@ -113,53 +113,53 @@ func (g *Goal) Evaluate(s api.Status) Progress {
 	return progress
 }
 
-// checkSubject is the goal for the group or node that the order names.
+// checkSubject is the goal for the group or node that the request names.
 func (g *Goal) checkSubject(s api.Status) Progress {
-	switch g.order.Verb {
-	case api.OrderStandby, api.OrderOnline, api.OrderReboot:
+	switch g.request.Verb {
+	case api.RequestStandby, api.RequestOnline, api.RequestReboot:
 		return g.checkNode(s)
-	case api.OrderFence, api.OrderConfirm:
+	case api.RequestFence, api.RequestConfirm:
 		return g.checkFenced(s)
-	case api.OrderStopAll:
+	case api.RequestStopAll:
 		return g.checkClusterStopped(s)
-	case api.OrderStartAll:
+	case api.RequestStartAll:
 		return g.checkClusterStarted(s)
-	case api.OrderForget:
+	case api.RequestForget:
 		return g.checkForgotten(s)
-	case api.OrderDrain, api.OrderDisable, api.OrderEnable:
+	case api.RequestDrain, api.RequestDisable, api.RequestEnable:
 		// The cluster does not track connections; Client.Directors shows them.
 		return done("%s", g.accepted.Text)
-	case api.OrderCancelReboot:
-		return done("the reboot of %s is canceled", g.order.Node)
-	case api.OrderMaintenance, api.OrderReady:
-		if g.order.Group == "" {
+	case api.RequestCancelReboot:
+		return done("the reboot of %s is canceled", g.request.Node)
+	case api.RequestMaintenance, api.RequestReady:
+		if g.request.Group == "" {
 			return g.checkMaintenance(s)
 		}
 	}
 	return g.checkGroup(s)
 }
 
-// checkGroup is the goal of the orders that name a group.
+// checkGroup is the goal of the requests that name a group.
 func (g *Goal) checkGroup(s api.Status) Progress {
-	group, exists := s.FindGroup(g.order.Group)
-	if !exists && g.order.Verb == api.OrderConfig {
-		return done("group %s is stopped and removed", g.order.Group)
+	group, exists := s.FindGroup(g.request.Group)
+	if !exists && g.request.Verb == api.RequestConfig {
+		return done("group %s is stopped and removed", g.request.Group)
 	}
 	if !exists {
-		return failed(api.CodeNoSuch, "group %s no longer exists", g.order.Group)
+		return failed(api.CodeNoSuch, "group %s no longer exists", g.request.Group)
 	}
-	switch g.order.Verb {
-	case api.OrderMaintenance, api.OrderReady, api.OrderUnmanage, api.OrderManage:
+	switch g.request.Verb {
+	case api.RequestMaintenance, api.RequestReady, api.RequestUnmanage, api.RequestManage:
 		return g.checkManaged(s, group)
 	}
-	if group.State == api.GroupBlocked && g.order.Verb != api.OrderCleanup && !group.AwaitsFencing() {
+	if group.State == api.GroupBlocked && g.request.Verb != api.RequestCleanup && !group.AwaitsFencing() {
 		if !needsCleanup(group) {
 			return pendingGroup(group)
 		}
 		return failedBlocked(group, group.BlockedOn())
 	}
 	progress := g.checkPlacement(s, group)
-	if g.order.Verb != api.OrderConfig { // a new database gets its replicas by later commands
+	if g.request.Verb != api.RequestConfig { // a new database gets its replicas by later commands
 		progress = g.checkPromotion(s, group, progress)
 	}
 	if progress.Final {
@@ -171,8 +171,8 @@ func (g *Goal) checkGroup(s api.Status) Progress {
 // checkObstacles ends the wait for a group that only an operator can start or stop. Otherwise it returns waiting.
 func (g *Goal) checkObstacles(s api.Status, x api.GroupStatus, waiting Progress) Progress {
 	if x.HasReason(placement.ReasonFrozen) {
-		bannedElsewhere := g.order.Verb == api.OrderBan && x.Owner != g.node()
-		if bannedElsewhere || g.order.Verb == api.OrderClear || g.order.Verb == api.OrderCleanup {
+		bannedElsewhere := g.request.Verb == api.RequestBan && x.Owner != g.node()
+		if bannedElsewhere || g.request.Verb == api.RequestClear || g.request.Verb == api.RequestCleanup {
 			return done("%s is %s%s, and is not managed", x.Name, x.State, phrase.On(x.Owner))
 		}
 		return g.failedFrozen(x)
@@ -187,8 +187,8 @@ func (g *Goal) checkObstacles(s api.Status, x api.GroupStatus, waiting Progress)
 	return waiting
 }
 
-// node returns the node that the order names, or that the cluster has chosen for it.
-func (g *Goal) node() string { return cmp.Or(g.accepted.Node, g.order.Node) }
+// node returns the node that the request names, or that the cluster has chosen for it.
+func (g *Goal) node() string { return cmp.Or(g.accepted.Node, g.request.Node) }
 
 // checkPromotion returns v, unless the group has a new primary that is not ready yet.
 func (g *Goal) checkPromotion(s api.Status, x api.GroupStatus, v Progress) Progress {
@@ -199,26 +199,26 @@ func (g *Goal) checkPromotion(s api.Status, x api.GroupStatus, v Progress) Progr
 	return v
 }
 
-// checkPlacement is the goal of the orders that start, stop or move a group.
+// checkPlacement is the goal of the requests that start, stop or move a group.
 func (g *Goal) checkPlacement(s api.Status, group api.GroupStatus) Progress {
-	switch g.order.Verb {
-	case api.OrderStop:
+	switch g.request.Verb {
+	case api.RequestStop:
 		return g.checkStopped(group)
-	case api.OrderMove:
+	case api.RequestMove:
 		return g.checkMoved(group)
-	case api.OrderBan:
+	case api.RequestBan:
 		return g.checkBanned(group)
-	case api.OrderClear:
+	case api.RequestClear:
 		return g.checkCleared(group)
-	case api.OrderCleanup:
+	case api.RequestCleanup:
 		return g.checkCleanup(group)
-	case api.OrderConfig:
+	case api.RequestConfig:
 		return g.checkConfigured(s, group)
 	}
 	return g.checkRunning(group)
 }
 
-// checkConfigured is the goal of a configuration for one group: it runs with its new line, unless an order
+// checkConfigured is the goal of a configuration for one group: it runs with its new line, unless a request
 // prevents that. A removed group is no longer wanted, and leaves the status once it has stopped.
 func (g *Goal) checkConfigured(s api.Status, x api.GroupStatus) Progress {
 	switch {
@@ -247,7 +247,7 @@ func (g *Goal) checkRunning(x api.GroupStatus) Progress {
 	switch {
 	case !x.Wanted:
 		return pending("the start of %s has not been applied yet", x.Name)
-	case staysRunning(x) && (g.order.Verb == api.OrderStart || x.Grant > g.accepted.Index):
+	case staysRunning(x) && (g.request.Verb == api.RequestStart || x.Grant > g.accepted.Index):
 		return g.runningProgress(x)
 	}
 	return g.notRunningProgress(x)
@@ -335,13 +335,13 @@ func (g *Goal) checkBanned(x api.GroupStatus) Progress {
 	}
 	if x.IsExcludedEverywhere() {
 		return done("%s is banned%s, and DOWN because no other node can run it; undo: %s",
-			x.Name, phrase.On(from), Undo(g.order, g.accepted))
+			x.Name, phrase.On(from), Undo(g.request, g.accepted))
 	}
 	return g.notRunningProgress(x)
 }
 
 func (g *Goal) checkCleared(x api.GroupStatus) Progress {
-	node := g.order.Node
+	node := g.request.Node
 	if x.Moved != "" && (node == "" || x.Moved == node) {
 		return pending("the move of %s to %s has not been cleared yet", x.Name, x.Moved)
 	}
@@ -352,7 +352,7 @@ func (g *Goal) checkCleared(x api.GroupStatus) Progress {
 	}
 	progress := g.checkSettled(x)
 	if progress.Code == api.CodeUnsatisfied && x.IsExcludedEverywhere() && x.HasReason(placement.ReasonOlder) {
-		// The status advises this order as the step before a forced move, so it is not expected to start the group.
+		// The status advises this request as the step before a forced move, so it is not expected to start the group.
 		return done("%s has no move or ban%s any more, but is still DOWN%s", x.Name, phrase.On(node), health.ReasonSuffix(x))
 	}
 	return progress
@@ -362,8 +362,8 @@ func (g *Goal) checkCleanup(x api.GroupStatus) Progress {
 	again := ""
 	for _, f := range x.Failures {
 		switch {
-		case g.order.Resource != "" && f.Resource != g.order.Resource:
-		case g.order.Node != "" && f.Node != g.order.Node:
+		case g.request.Resource != "" && f.Resource != g.request.Resource:
+		case g.request.Node != "" && f.Node != g.request.Node:
 		case f.Index <= g.accepted.Index:
 			return pending("%s/%s still has failures on %s: %s", x.Name, f.Resource, f.Node, diag.Join(f.Reason, f.Output))
 		default:
@@ -400,11 +400,11 @@ func (g *Goal) checkSettled(x api.GroupStatus) Progress {
 
 // checkNode is the goal of standby, online and reboot.
 func (g *Goal) checkNode(s api.Status) Progress {
-	n, ok := s.FindNode(g.order.Node)
+	n, ok := s.FindNode(g.request.Node)
 	if !ok {
-		return failed(api.CodeNoSuch, "node %s no longer exists", g.order.Node)
+		return failed(api.CodeNoSuch, "node %s no longer exists", g.request.Node)
 	}
-	if g.order.Verb == api.OrderOnline {
+	if g.request.Verb == api.RequestOnline {
 		switch n.State {
 		case api.NodeOnline:
 			return done("node %s is online", n.Name)
@@ -447,7 +447,7 @@ func (g *Goal) checkEvacuated(s api.Status, n api.NodeStatus) Progress {
 			stranded = append(stranded, x.Name)
 		}
 	}
-	undo := Undo(g.order, g.accepted)
+	undo := Undo(g.request, g.accepted)
 	if len(stranded) == 0 {
 		return done("node %s is in standby; undo: %s", n.Name, undo)
 	}
@@ -463,21 +463,21 @@ func (g *Goal) checkEvacuated(s api.Status, n api.NodeStatus) Progress {
 
 // checkFenced is the goal of fence and confirm-fenced.
 func (g *Goal) checkFenced(s api.Status) Progress {
-	n, ok := s.FindNode(g.order.Node)
+	n, ok := s.FindNode(g.request.Node)
 	if !ok {
-		return failed(api.CodeNoSuch, "node %s no longer exists", g.order.Node)
+		return failed(api.CodeNoSuch, "node %s no longer exists", g.request.Node)
 	}
 	if g.boot == "" {
 		g.boot = n.Boot
 	}
 	switch x := n.Fencing; {
-	case g.order.Verb == api.OrderConfirm && g.accepted.Index == 0 && !g.accepted.Bare:
+	case g.request.Verb == api.RequestConfirm && g.accepted.Index == 0 && !g.accepted.Bare:
 		return done("%s", g.accepted.Text) // it was accepted without quorum, and says what follows
 	case n.Fenced:
 		return done("node %s is fenced", n.Name)
 	case x == nil && n.Boot != g.boot:
 		return done("node %s was fenced, and has booted again", n.Name)
-	case x == nil && g.order.Verb == api.OrderConfirm && !n.IsPresent():
+	case x == nil && g.request.Verb == api.RequestConfirm && !n.IsPresent():
 		return done("node %s is confirmed to be powered off", n.Name)
 	case x == nil && g.fencing && n.IsPresent():
 		return failed(api.CodeError, "node %s was not fenced: it is %s, and no fencing is in progress", n.Name, n.State)
@@ -499,22 +499,22 @@ func (g *Goal) checkFenced(s api.Status) Progress {
 const maxFencingAttempts = 2
 
 func (g *Goal) checkForgotten(s api.Status) Progress {
-	n, ok := s.FindNode(g.order.Node)
+	n, ok := s.FindNode(g.request.Node)
 	if ok && n.Voter {
 		return pending("node %s still has its vote", n.Name)
 	}
-	return done("node %s is forgotten: it has no vote, and joins as a new node if it returns", g.order.Node)
+	return done("node %s is forgotten: it has no vote, and joins as a new node if it returns", g.request.Node)
 }
 
 // checkMaintenance is the goal for a node or the whole cluster.
 func (g *Goal) checkMaintenance(s api.Status) Progress {
 	what := "the whole cluster"
 	is := s.Maintenance
-	on := g.order.Verb == api.OrderMaintenance
-	if g.order.Node != "" {
-		n, ok := s.FindNode(g.order.Node)
+	on := g.request.Verb == api.RequestMaintenance
+	if g.request.Node != "" {
+		n, ok := s.FindNode(g.request.Node)
 		if !ok {
-			return failed(api.CodeNoSuch, "node %s no longer exists", g.order.Node)
+			return failed(api.CodeNoSuch, "node %s no longer exists", g.request.Node)
 		}
 		what = "node " + n.Name
 		is = n.Maintenance
@@ -524,7 +524,7 @@ func (g *Goal) checkMaintenance(s api.Status) Progress {
 	}
 	offline := ""
 	for _, x := range s.Groups {
-		concerned := x.Owner != "" && (g.order.Node == "" || x.Owner == g.order.Node)
+		concerned := x.Owner != "" && (g.request.Node == "" || x.Owner == g.request.Node)
 		switch {
 		case !concerned:
 		case !s.IsPresent(x.Owner):
@@ -536,7 +536,7 @@ func (g *Goal) checkMaintenance(s api.Status) Progress {
 		}
 	}
 	if on {
-		return done("%s is in maintenance%s; undo: %s", what, offline, Undo(g.order, g.accepted))
+		return done("%s is in maintenance%s; undo: %s", what, offline, Undo(g.request, g.accepted))
 	}
 	return done("%s is out of maintenance", what)
 }
@@ -554,20 +554,20 @@ func offlineOwnerNote(x api.GroupStatus) string {
 func (g *Goal) checkManaged(s api.Status, x api.GroupStatus) Progress {
 	word := "in maintenance"
 	is := x.Maintenance
-	if g.order.Verb == api.OrderUnmanage || g.order.Verb == api.OrderManage {
+	if g.request.Verb == api.RequestUnmanage || g.request.Verb == api.RequestManage {
 		word = "unmanaged"
 		is = x.Unmanaged
 	}
-	on := g.order.Verb == api.OrderMaintenance || g.order.Verb == api.OrderUnmanage
+	on := g.request.Verb == api.RequestMaintenance || g.request.Verb == api.RequestUnmanage
 	switch {
 	case is != on:
 		return pending("the command for %s has not been applied yet", x.Name)
 	case on && x.Owner != "" && !s.IsPresent(x.Owner):
-		return done("%s is %s%s; undo: %s", x.Name, word, offlineOwnerNote(x), Undo(g.order, g.accepted))
+		return done("%s is %s%s; undo: %s", x.Name, word, offlineOwnerNote(x), Undo(g.request, g.accepted))
 	case on && x.Owner != "" && !x.Permanent:
 		return pendingPermanent(x)
 	case on:
-		return done("%s is %s; undo: %s", x.Name, word, Undo(g.order, g.accepted))
+		return done("%s is %s; undo: %s", x.Name, word, Undo(g.request, g.accepted))
 	case x.State == api.GroupUnknown && s.IsPresent(x.Owner):
 		return pending("probing %s", x.Name)
 	}
@@ -578,8 +578,8 @@ func (g *Goal) checkManaged(s api.Status, x api.GroupStatus) Progress {
 	return done("%s is no longer %s; it is %s%s", x.Name, word, x.State, where)
 }
 
-// Undo returns the command that takes back an order with that result, or "" if there is none.
-func Undo(o api.Order, r api.OrderResult) string {
-	o.Node = cmp.Or(r.Node, o.Node)
-	return o.Undo()
+// Undo returns the command that takes back a request with that result, or "" if there is none.
+func Undo(req api.Request, r api.RequestResult) string {
+	req.Node = cmp.Or(r.Node, req.Node)
+	return req.Undo()
 }

@@ -8,7 +8,7 @@ import (
 	"haven/cluster/placement"
 )
 
-// Each case gives an order at log index 50, followed by a series of statuses. The goal must
+// Each case gives a request at log index 50, followed by a series of statuses. The goal must
 // be judged reached or unreachable at the last status, and not before.
 func TestGoal(t *testing.T) {
 	type G = api.GroupStatus
@@ -68,169 +68,169 @@ func TestGoal(t *testing.T) {
 
 	for _, c := range []struct {
 		name     string
-		order    api.Order
+		request  api.Request
 		node     string // resolved by the cluster
 		statuses []api.Status
 		code     api.Code
 		text     string
 	}{
-		{"start", api.Order{Verb: api.OrderStart, Group: "web"}, "",
+		{"start", api.Request{Verb: api.RequestStart, Group: "web"}, "",
 			[]api.Status{on(web("stopped", "", unwanted)), on(web("stopped", "")), on(web("starting", "n1")), on(web("running", "n1"))},
 			0, "web is running on n1"},
-		{"start waits for the hooks, and names one that has failed", api.Order{Verb: api.OrderStart, Group: "web"}, "",
+		{"start waits for the hooks, and names one that has failed", api.Request{Verb: api.RequestStart, Group: "web"}, "",
 			[]api.Status{on(web("running", "n1", hooking)), on(web("running", "n1", func(g *G) {
 				g.HookFailures = []api.HookFailure{{Hook: "start", Node: "n1", Reason: "exit code 1"}}
 			}))}, 0, "web is running on n1; its hook start has failed on n1: exit code 1"},
-		{"stop waits for the hooks", api.Order{Verb: api.OrderStop, Group: "web"}, "",
+		{"stop waits for the hooks", api.Request{Verb: api.RequestStop, Group: "web"}, "",
 			[]api.Status{on(web("stopped", "", unwanted, hooking)), on(web("stopped", "", unwanted))}, 0, "web is stopped"},
-		{"stop fails while a silent node may run the group", api.Order{Verb: api.OrderStop, Group: "web"}, "",
+		{"stop fails while a silent node may run the group", api.Request{Verb: api.RequestStop, Group: "web"}, "",
 			[]api.Status{on(web("stopped", "", unwanted, func(g *G) { g.MayRunOn = []string{"n2"} }))},
 			113, "web may still run on n2, which the cluster cannot reach; it stops there when contact returns\n" +
 				"fix: restore the contact, or power off n2 and run: haven node confirm-fenced n2"},
-		{"start ignores an older status", api.Order{Verb: api.OrderStart, Group: "web"}, "",
+		{"start ignores an older status", api.Request{Verb: api.RequestStart, Group: "web"}, "",
 			[]api.Status{status(49, "online", web("running", "n2")), on(web("running", "n1"))}, 0, "web is running on n1"},
-		{"start with no node for it", api.Order{Verb: api.OrderStart, Group: "web"}, "",
+		{"start with no node for it", api.Request{Verb: api.RequestStart, Group: "web"}, "",
 			[]api.Status{on(web("waiting", "", why("n1", "awaited", "n2", "standby"))), on(web("waiting", "", why("n1", "failed", "n2", "standby")))},
 			113, "no node can run web: n1: failed it is; n2: standby it is"},
-		{"start waits for a database server that is slow to start", api.Order{Verb: api.OrderStart, Group: "web"}, "",
+		{"start waits for a database server that is slow to start", api.Request{Verb: api.RequestStart, Group: "web"}, "",
 			[]api.Status{on(web("waiting", "", why("n1", "older", "n2", "older"), func(g *G) {
 				g.Database = &api.DatabaseStatus{Servers: []api.DatabaseServer{{Node: "n1", Role: "starting"}}}
 			})), on(web("running", "n1"))}, 0, "web is running on n1"},
-		{"start where every copy is old", api.Order{Verb: api.OrderStart, Group: "web"}, "",
+		{"start where every copy is old", api.Request{Verb: api.RequestStart, Group: "web"}, "",
 			[]api.Status{
 				on(web("waiting", "", why("n1", "awaited", "n2", "unfit"))),
 				on(web("waiting", "", why("n1", "check-pending", "n2", "needs"))),
 				on(web("waiting", "", why("n1", "older", "n2", "unfit"))),
 			},
 			113, "no node can run web: n1: older it is; n2: unfit it is"},
-		{"restart", api.Order{Verb: api.OrderRestart, Group: "web"}, "",
+		{"restart", api.Request{Verb: api.RequestRestart, Group: "web"}, "",
 			[]api.Status{on(web("running", "n1")), on(web("stopping", "n1")),
 				on(web("starting", "n1", granted)), on(web("running", "n1", granted))}, 0, "web is running on n1"},
-		{"stop", api.Order{Verb: api.OrderStop, Group: "web"}, "",
+		{"stop", api.Request{Verb: api.RequestStop, Group: "web"}, "",
 			[]api.Status{on(web("running", "n1")), on(web("stopping", "n1", unwanted)), on(web("stopped", "", unwanted))}, 0, "web is stopped"},
-		{"stop that fails", api.Order{Verb: api.OrderStop, Group: "web"}, "",
+		{"stop that fails", api.Request{Verb: api.RequestStop, Group: "web"}, "",
 			[]api.Status{on(web("stopping", "n1", unwanted)), on(web("blocked", "n1", unwanted, func(g *G) {
 				g.Resources = []api.ResourceStatus{{Name: "db", State: "stop-failed", Reason: "it does not end"}}
 			}))}, 1, "web is blocked on n1: db: it does not end\nfix: resolve the cause, then run: haven resource cleanup web"},
-		{"stop that fails on a former owner", api.Order{Verb: api.OrderStop, Group: "web"}, "",
+		{"stop that fails on a former owner", api.Request{Verb: api.RequestStop, Group: "web"}, "",
 			[]api.Status{on(web("blocked", "n1", unwanted, func(g *G) {
 				g.Resources = []api.ResourceStatus{{Name: "db", State: "stop-failed", Reason: "it does not end"}}
 				g.Why = []api.Reason{{Node: "n2", Code: placement.ReasonBlocked}}
 			}))}, 1, "web is blocked on n2: db: it does not end\nfix: resolve the cause, then run: haven resource cleanup web"},
-		{"move", api.Order{Verb: api.OrderMove, Group: "web"}, "n2",
+		{"move", api.Request{Verb: api.RequestMove, Group: "web"}, "n2",
 			[]api.Status{on(web("running", "n1", moved)), on(web("stopping", "n1", moved)),
 				on(web("starting", "n2", moved)), on(web("running", "n2", moved))}, 0, "web is running on n2"},
-		{"move to where it cannot run", api.Order{Verb: api.OrderMove, Group: "web", Node: "n2"}, "n2",
+		{"move to where it cannot run", api.Request{Verb: api.RequestMove, Group: "web", Node: "n2"}, "n2",
 			[]api.Status{on(web("stopping", "n1", moved)), on(web("starting", "n1", moved, why("n2", "failed")))},
 			113, "web cannot run on n2: failed it is\nweb is failing back"},
-		{"move to where a check fails", api.Order{Verb: api.OrderMove, Group: "web", Node: "n2"}, "n2",
+		{"move to where a check fails", api.Request{Verb: api.RequestMove, Group: "web", Node: "n2"}, "n2",
 			[]api.Status{on(web("running", "n1", moved, why("n2", "needs")))}, 113,
 			"web cannot run on n2: needs it is\nweb is still running on n1, and the move remains in effect"},
-		{"move that is undone", api.Order{Verb: api.OrderMove, Group: "web", Node: "n2"}, "n2",
+		{"move that is undone", api.Request{Verb: api.RequestMove, Group: "web", Node: "n2"}, "n2",
 			[]api.Status{on(web("running", "n1")), on(web("stopping", "n1", moved)), on(web("running", "n1"))}, 113,
 			"failed to move web to n2\nweb is running on n1, and the move was cleared"},
-		{"configuration with a new prerequisite that is not running", api.Order{Verb: api.OrderConfig, Group: "web"}, "",
+		{"configuration with a new prerequisite that is not running", api.Request{Verb: api.RequestConfig, Group: "web"}, "",
 			[]api.Status{on(G{Name: "db", State: api.GroupStopped}, web("running", "n1", afterDB)),
 				on(G{Name: "db", State: api.GroupStopped}, web("waiting", "", afterDB))}, 113, "web is not running because it depends on db"},
-		{"ban", api.Order{Verb: api.OrderBan, Group: "web"}, "n1",
+		{"ban", api.Request{Verb: api.RequestBan, Group: "web"}, "n1",
 			[]api.Status{on(web("running", "n1")), on(web("running", "n1", banned)),
 				on(web("starting", "n2", banned)), on(web("running", "n2", banned))}, 0, "web is running on n2"},
-		{"ban from the last node", api.Order{Verb: api.OrderBan, Group: "web"}, "n1",
+		{"ban from the last node", api.Request{Verb: api.RequestBan, Group: "web"}, "n1",
 			[]api.Status{on(web("stopping", "n1", banned)), on(web("waiting", "", banned, why("n1", "banned", "n2", "silent")))},
 			0, "web is banned on n1, and DOWN because no other node can run it; undo: haven resource clear web n1"},
-		{"clear", api.Order{Verb: api.OrderClear, Group: "web"}, "",
+		{"clear", api.Request{Verb: api.RequestClear, Group: "web"}, "",
 			[]api.Status{on(web("running", "n2", moved)), on(web("running", "n2", banned)),
 				on(web("stopping", "n2")), on(web("running", "n1"))}, 0, "web is running on n1"},
-		{"clear before a forced move", api.Order{Verb: api.OrderClear, Group: "web", Node: "n1"}, "",
+		{"clear before a forced move", api.Request{Verb: api.RequestClear, Group: "web", Node: "n1"}, "",
 			[]api.Status{on(web("waiting", "", why("n1", "older", "n2", "silent")))}, 0, "web has no move or ban on n1 any more, but is still DOWN"},
-		{"cleanup", api.Order{Verb: api.OrderCleanup, Group: "web"}, "",
+		{"cleanup", api.Request{Verb: api.RequestCleanup, Group: "web"}, "",
 			[]api.Status{on(web("blocked", "n1", failing)), on(web("blocked", "n1")), on(web("unknown", "n1")), on(web("running", "n1"))},
 			0, "web is running on n1"},
-		{"cleanup that fails again", api.Order{Verb: api.OrderCleanup, Group: "web"}, "",
+		{"cleanup that fails again", api.Request{Verb: api.RequestCleanup, Group: "web"}, "",
 			[]api.Status{
 				on(web("failed", "", failing)), on(web("starting", "n1")), on(web("stopping", "n1", failing, again)),
 				on(web("failed", "", failing, again)),
 			},
 			1, "web is DOWN; start of db failed again on n1: broken"},
-		{"cleanup that fails again there", api.Order{Verb: api.OrderCleanup, Group: "web"}, "",
+		{"cleanup that fails again there", api.Request{Verb: api.RequestCleanup, Group: "web"}, "",
 			[]api.Status{on(web("failed", "", failing)), on(web("starting", "n2", failing, again)), on(web("running", "n2", failing, again))},
 			0, "web is running on n2; start of db failed again on n1: broken"},
-		{"cleanup of a stopped group", api.Order{Verb: api.OrderCleanup, Group: "web", Resource: "db"}, "",
+		{"cleanup of a stopped group", api.Request{Verb: api.RequestCleanup, Group: "web", Resource: "db"}, "",
 			[]api.Status{on(web("blocked", "n1", unwanted, failing)), on(web("stopped", "", unwanted))}, 0, "web is stopped"},
-		{"standby", api.Order{Verb: api.OrderStandby, Node: "n2"}, "",
+		{"standby", api.Request{Verb: api.RequestStandby, Node: "n2"}, "",
 			[]api.Status{on(web("running", "n2")), status(50, "standby", web("running", "n2")), status(50, "standby", web("stopping", "n2")),
 				status(50, "standby", web("starting", "n1")), status(50, "standby", web("running", "n1"))}, 0, "node n2 is in standby; undo"},
-		{"standby of the last node", api.Order{Verb: api.OrderStandby, Node: "n2"}, "",
+		{"standby of the last node", api.Request{Verb: api.RequestStandby, Node: "n2"}, "",
 			[]api.Status{
 				status(50, "standby", web("stopping", "n2", why("n1", "failed", "n2", "standby"))),
 				status(50, "standby", web("waiting", "", granted, why("n1", "failed", "n2", "standby"))),
 			},
 			0, "node n2 is in standby; no other node can run web"},
-		{"online", api.Order{Verb: api.OrderOnline, Node: "n2"}, "",
+		{"online", api.Request{Verb: api.RequestOnline, Node: "n2"}, "",
 			[]api.Status{status(50, "standby"), status(50, "pending"), status(50, "online")}, 0, "node n2 is online"},
-		{"fence", api.Order{Verb: api.OrderFence, Node: "n2"}, "",
+		{"fence", api.Request{Verb: api.RequestFence, Node: "n2"}, "",
 			[]api.Status{n2("online", nil), n2("online", fencing("wanted", 0)),
 				n2("offline", fencing("in-progress", 0)), n2("offline", fencing("failed", 1)),
 				n2("fenced", func(n *api.NodeStatus) { n.Fenced = true })}, 0, "node n2 is fenced"},
-		{"fence of a node that comes back", api.Order{Verb: api.OrderFence, Node: "n2"}, "",
+		{"fence of a node that comes back", api.Request{Verb: api.RequestFence, Node: "n2"}, "",
 			[]api.Status{n2("online", fencing("in-progress", 0)), n2("online", func(n *api.NodeStatus) { n.Boot = "b2" })},
 			0, "node n2 was fenced, and has booted again"},
-		{"fence that fails", api.Order{Verb: api.OrderFence, Node: "n2"}, "",
+		{"fence that fails", api.Request{Verb: api.RequestFence, Node: "n2"}, "",
 			[]api.Status{n2("online", fencing("in-progress", 1)), n2("online", fencing("failed", 2))},
 			1, "failed to fence n2 in 2 attempts"},
-		{"fence that is given up", api.Order{Verb: api.OrderFence, Node: "n2"}, "",
+		{"fence that is given up", api.Request{Verb: api.RequestFence, Node: "n2"}, "",
 			[]api.Status{n2("online", fencing("in-progress", 0)), n2("online", nil)}, 1, "node n2 was not fenced"},
-		{"confirm", api.Order{Verb: api.OrderConfirm, Node: "n2"}, "",
+		{"confirm", api.Request{Verb: api.RequestConfirm, Node: "n2"}, "",
 			[]api.Status{n2("offline", fencing("failed", 1)), n2("fenced", func(n *api.NodeStatus) { n.Fenced = true })}, 0, "node n2 is fenced"},
-		{"forget", api.Order{Verb: api.OrderForget, Node: "n2"}, "",
+		{"forget", api.Request{Verb: api.RequestForget, Node: "n2"}, "",
 			[]api.Status{n2("offline", nil), n2("offline", func(n *api.NodeStatus) { n.Voter = false })}, 0, "node n2 is forgotten"},
-		{"maintenance of a group", api.Order{Verb: api.OrderMaintenance, Group: "web"}, "",
+		{"maintenance of a group", api.Request{Verb: api.RequestMaintenance, Group: "web"}, "",
 			[]api.Status{on(web("running", "n1")), on(web("running", "n1", left)), on(web("running", "n1", left, kept))},
 			0, "web is in maintenance; undo: haven resource maintenance web off"},
-		{"maintenance of a group that runs nowhere", api.Order{Verb: api.OrderMaintenance, Group: "web"}, "",
+		{"maintenance of a group that runs nowhere", api.Request{Verb: api.RequestMaintenance, Group: "web"}, "",
 			[]api.Status{on(web("waiting", "", left))}, 0, "web is in maintenance"},
-		{"ready for a group", api.Order{Verb: api.OrderReady, Group: "web"}, "",
+		{"ready for a group", api.Request{Verb: api.RequestReady, Group: "web"}, "",
 			[]api.Status{on(web("running", "n1", left)), on(web("unknown", "n1")), on(web("running", "n1"))},
 			0, "web is no longer in maintenance; it is running on n1"},
-		{"unmanage", api.Order{Verb: api.OrderUnmanage, Group: "web"}, "",
+		{"unmanage", api.Request{Verb: api.RequestUnmanage, Group: "web"}, "",
 			[]api.Status{on(web("running", "n1", left, kept)), on(web("running", "n1", unmanaged)), on(web("running", "n1", unmanaged, kept))},
 			0, "web is unmanaged; undo: haven resource manage web"},
-		{"manage a group that is blocked", api.Order{Verb: api.OrderManage, Group: "web"}, "",
+		{"manage a group that is blocked", api.Request{Verb: api.RequestManage, Group: "web"}, "",
 			[]api.Status{on(web("blocked", "n1", unmanaged)), on(web("blocked", "n1"))}, 0, "web is no longer unmanaged; it is blocked"},
-		{"maintenance of a node", api.Order{Verb: api.OrderMaintenance, Node: "n2"}, "",
+		{"maintenance of a node", api.Request{Verb: api.RequestMaintenance, Node: "n2"}, "",
 			[]api.Status{n2("online", nil, web("running", "n2")),
 				n2("maintenance", func(n *api.NodeStatus) { n.Maintenance = true }, web("running", "n2")),
 				n2("maintenance", func(n *api.NodeStatus) { n.Maintenance = true }, web("running", "n2", kept))},
 			0, "node n2 is in maintenance; undo: haven node ready n2"},
-		{"maintenance of everything", api.Order{Verb: api.OrderMaintenance}, "",
+		{"maintenance of everything", api.Request{Verb: api.RequestMaintenance}, "",
 			[]api.Status{on(web("running", "n1")), all(web("running", "n1")), all(web("running", "n1", kept))},
 			0, "the whole cluster is in maintenance; undo: haven node ready --all"},
-		{"ready for everything", api.Order{Verb: api.OrderReady}, "",
+		{"ready for everything", api.Request{Verb: api.RequestReady}, "",
 			[]api.Status{all(web("running", "n1")), on(web("unknown", "n1")), on(web("running", "n1"))}, 0, "the whole cluster is out of maintenance"},
-		{"clear waits for the failback", api.Order{Verb: api.OrderClear, Group: "web"}, "",
+		{"clear waits for the failback", api.Request{Verb: api.RequestClear, Group: "web"}, "",
 			[]api.Status{on(web("running", "n2", stopPending)), on(web("running", "", granted)), on(web("running", "n1", granted))},
 			0, "web is running on n1"},
-		{"online waits for the failback", api.Order{Verb: api.OrderOnline, Node: "n2"}, "",
+		{"online waits for the failback", api.Request{Verb: api.RequestOnline, Node: "n2"}, "",
 			[]api.Status{on(web("running", "n1", stopPending)), on(web("waiting", "", granted)), on(web("running", "n2", granted))},
 			0, "node n2 is online"},
-		{"online does not wait for the fencing of another node", api.Order{Verb: api.OrderOnline, Node: "n1"}, "",
+		{"online does not wait for the fencing of another node", api.Request{Verb: api.RequestOnline, Node: "n1"}, "",
 			[]api.Status{status(50, "offline", web("unknown", "n2", why("n1", "first", "n2", "waiting-fencing")))}, 0, "node n1 is online"},
-		{"fence waits for the failover", api.Order{Verb: api.OrderFence, Node: "n2"}, "",
+		{"fence waits for the failover", api.Request{Verb: api.RequestFence, Node: "n2"}, "",
 			[]api.Status{n2("fenced", fenced, web("unknown", "n2")), n2("fenced", fenced, web("starting", "n1", granted)),
 				n2("fenced", fenced, web("running", "n1", granted))}, 0, "node n2 is fenced"},
-		{"stop of an unmanaged group", api.Order{Verb: api.OrderStop, Group: "web"}, "",
+		{"stop of an unmanaged group", api.Request{Verb: api.RequestStop, Group: "web"}, "",
 			[]api.Status{on(web("running", "n1", unwanted, why("", "frozen")))}, 113, "to cancel the command: haven resource start web"},
-		{"standby with an unmanaged group", api.Order{Verb: api.OrderStandby, Node: "n2"}, "",
+		{"standby with an unmanaged group", api.Request{Verb: api.RequestStandby, Node: "n2"}, "",
 			[]api.Status{status(50, "standby", web("running", "n2", why("", "frozen")))}, 113, "web is still running on n2"},
-		{"standby after which the start fails", api.Order{Verb: api.OrderStandby, Node: "n2"}, "",
+		{"standby after which the start fails", api.Request{Verb: api.RequestStandby, Node: "n2"}, "",
 			[]api.Status{status(50, "standby", web("failed", "", granted, failing, again))}, 113, "web failed to start elsewhere"},
-		{"maintenance while the owner is offline", api.Order{Verb: api.OrderMaintenance, Group: "web"}, "",
+		{"maintenance while the owner is offline", api.Request{Verb: api.RequestMaintenance, Group: "web"}, "",
 			[]api.Status{status(50, "offline", web("unknown", "n2", left))}, 0, "is offline and has not confirmed it"},
-		{"group that is taken away", api.Order{Verb: api.OrderStart, Group: "web"}, "",
+		{"group that is taken away", api.Request{Verb: api.RequestStart, Group: "web"}, "",
 			[]api.Status{on(web("starting", "n1")), on()}, 105, "group web no longer exists"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			g := Goal{order: c.order, accepted: api.OrderResult{Index: 50, Node: c.node}}
+			g := Goal{request: c.request, accepted: api.RequestResult{Index: 50, Node: c.node}}
 			last := len(c.statuses) - 1
 			for i, s := range c.statuses[:last] {
 				if v := g.Evaluate(s); v.Final || v.Text == "" {
@@ -246,7 +246,7 @@ func TestGoal(t *testing.T) {
 }
 
 func TestGoalIgnoresAViewFromBeforeTheCommand(t *testing.T) {
-	goal := New(api.Order{Verb: api.OrderClear, Group: "web"}, api.OrderResult{Index: 10})
+	goal := New(api.Request{Verb: api.RequestClear, Group: "web"}, api.RequestResult{Index: 10})
 	s := api.Status{
 		Index: 10, ViewLag: 1, Quorum: true,
 		Groups: []api.GroupStatus{{Name: "web", Wanted: true, State: api.GroupRunning, Owner: "n1"}},
@@ -262,7 +262,7 @@ func TestGoalIgnoresAViewFromBeforeTheCommand(t *testing.T) {
 
 // While a node stores the state with which it continues alone, its status says nothing about the cluster.
 func TestGoalOfForcedQuorumWaitsForQuorum(t *testing.T) {
-	goal := New(api.Order{Verb: api.OrderConfirm, Node: "w1"}, api.OrderResult{Recovered: true})
+	goal := New(api.Request{Verb: api.RequestConfirm, Node: "w1"}, api.RequestResult{Recovered: true})
 	if progress := goal.Evaluate(api.Status{Node: "n2"}); progress.Final {
 		t.Errorf("got %+v", progress)
 	}
@@ -271,7 +271,7 @@ func TestGoalOfForcedQuorumWaitsForQuorum(t *testing.T) {
 func TestStartOfARunningGroupNamesItsFailingCheck(t *testing.T) {
 	web := api.GroupStatus{Name: "web", State: api.GroupRunning, Owner: "n1", Wanted: true}
 	web.Resources = []api.ResourceStatus{{Name: "nginx", State: api.ResourceRunning, Check: api.CheckFailed}}
-	goal := New(api.Order{Verb: api.OrderStart, Group: "web"}, api.OrderResult{})
+	goal := New(api.Request{Verb: api.RequestStart, Group: "web"}, api.RequestResult{})
 	progress := goal.Evaluate(api.Status{Node: "n1", Quorum: true, Groups: []api.GroupStatus{web}})
 	if want := "web is running on n1; the check of nginx is failing on n1"; !progress.Final || progress.Text != want {
 		t.Errorf("got %+v, want the text %q", progress, want)
@@ -280,7 +280,7 @@ func TestStartOfARunningGroupNamesItsFailingCheck(t *testing.T) {
 
 // The status advises a second move when a start hangs. The first command must not blame a node for that.
 func TestMoveThatAnotherMoveReplaces(t *testing.T) {
-	g := New(api.Order{Verb: api.OrderMove, Group: "web", Node: "n2"}, api.OrderResult{Index: 5})
+	g := New(api.Request{Verb: api.RequestMove, Group: "web", Node: "n2"}, api.RequestResult{Index: 5})
 	web := api.GroupStatus{Name: "web", Wanted: true, State: api.GroupStarting, Owner: "n2", Moved: "n2"}
 	if p := g.checkMoved(web); p.Final {
 		t.Fatalf("during the start: %+v", p)

@@ -11,7 +11,7 @@ import (
 	"haven/problem"
 )
 
-// An order affects more than its subject: dependents restart, groups make room for each other, fail over and fail
+// A request affects more than its subject: dependents restart, groups make room for each other, fail over and fail
 // back. A goal is reached only when those have come to rest too.
 
 // staysRunning reports whether a group runs, and is neither released nor about to be.
@@ -36,22 +36,22 @@ func pendingGroup(x api.GroupStatus) Progress {
 	return pending("%s", describeGroup(x))
 }
 
-// movesGroups reports whether the order can start or stop a group.
+// movesGroups reports whether the request can start or stop a group.
 func (g *Goal) movesGroups() bool {
-	switch g.order.Verb {
-	case api.OrderMaintenance, api.OrderUnmanage, api.OrderDrain, api.OrderDisable, api.OrderEnable:
+	switch g.request.Verb {
+	case api.RequestMaintenance, api.RequestUnmanage, api.RequestDrain, api.RequestDisable, api.RequestEnable:
 		return false
-	case api.OrderConfirm: // while a cluster is being formed, it may wait for further nodes
+	case api.RequestConfirm: // while a cluster is being formed, it may wait for further nodes
 		return g.accepted.Index > 0 || g.accepted.Alone || g.accepted.Recovered
 	}
 	return true
 }
 
-// affected returns the groups that the order may start or stop: all, unless it names one.
+// affected returns the groups that the request may start or stop: all, unless it names one.
 func (g *Goal) affected(s api.Status) []api.GroupStatus {
-	i := slices.IndexFunc(s.Groups, func(x api.GroupStatus) bool { return x.Name == g.order.Group })
+	i := slices.IndexFunc(s.Groups, func(x api.GroupStatus) bool { return x.Name == g.request.Group })
 	switch {
-	case g.order.Group == "":
+	case g.request.Group == "":
 		return s.Groups
 	case i < 0:
 		return nil
@@ -63,7 +63,7 @@ func (g *Goal) affected(s api.Status) []api.GroupStatus {
 	return slices.Concat(named, reachable(s, named, affects))
 }
 
-// awaitOthers returns reached, the result for the order's subject, once no affected group is in transit.
+// awaitOthers returns reached, the result for the request's subject, once no affected group is in transit.
 func (g *Goal) awaitOthers(s api.Status, reached Progress) Progress {
 	if !s.Quorum {
 		return pending("%s has no quorum", s.Node)
@@ -76,7 +76,7 @@ func (g *Goal) awaitOthers(s api.Status, reached Progress) Progress {
 			continue
 		}
 		reached.Fresh = reached.Fresh || x.HasServices
-		if x.Name == g.order.Group || g.order.Verb == api.OrderConfig {
+		if x.Name == g.request.Group || g.request.Verb == api.RequestConfig {
 			continue
 		}
 		if v := afterPromotion(s, x, reached); !v.Final {
@@ -102,7 +102,7 @@ func (g *Goal) inTransit(s api.Status, x api.GroupStatus) bool {
 	case x.State == api.GroupFailed:
 		return x.Owner != ""
 	}
-	return g.changed(x) || !waitsForOthers(s, x) // a wait from before the order is not its business
+	return g.changed(x) || !waitsForOthers(s, x) // a wait from before the request is not its business
 }
 
 // waitsForOthers reports whether a group, or one that it runs after, waits for an offline node or for another
@@ -127,7 +127,7 @@ func (g *Goal) busy(s api.Status) bool {
 		}
 	}
 	groups := g.affected(s)
-	if g.order.Group != "" {
+	if g.request.Group != "" {
 		groups = append(groups, reachable(s, groups, runsAfter)...)
 	}
 	return slices.ContainsFunc(groups, func(x api.GroupStatus) bool {

@@ -20,7 +20,7 @@ func (a *assessment) assessClusterStop() {
 			Level:    problem.Warn,
 			Headline: "the whole cluster is stopped",
 			Impact:   "no group runs until the cluster is started, or all nodes have rebooted",
-			Fix:      api.Order{Verb: api.OrderStopAll}.Undo(),
+			Fix:      api.Request{Verb: api.RequestStopAll}.Undo(),
 		})
 	}
 }

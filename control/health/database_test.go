@@ -151,7 +151,7 @@ func TestDatabase(t *testing.T) {
 		if got := strings.Join(got, "\n"); got != c.want {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, c.want)
 		}
-		v := goal.New(api.Order{Verb: api.OrderMove, Group: "db", Node: "n1"}, api.OrderResult{Index: 50}).Evaluate(c.status.Status)
+		v := goal.New(api.Request{Verb: api.RequestMove, Group: "db", Node: "n1"}, api.RequestResult{Index: 50}).Evaluate(c.status.Status)
 		if (c.wait == "pending") == v.Final || (c.wait == "failed") == (v.Code == api.CodeOK) {
 			t.Errorf("%s: the wait is not %s: %+v", name, c.wait, v)
 		}

@@ -101,7 +101,7 @@ func downServers(d status.Director) (down []status.Server) {
 	listed := map[netip.AddrPort]bool{}
 	for _, v := range d.Services {
 		for _, r := range v.Servers {
-			if r.State == status.ServerDown && r.Ordered == "" && !listed[r.Address] {
+			if r.State == status.ServerDown && r.Override == "" && !listed[r.Address] {
 				listed[r.Address] = true
 				down = append(down, r)
 			}

@@ -30,8 +30,8 @@ func served(role status.Role, states ...status.ServerState) status.Director {
 // with the IPVS table reports that a service has no server.
 func TestAssessDirectors(t *testing.T) {
 	up, down, unproven := status.ServerUp, status.ServerDown, status.ServerUnproven
-	ordered := func(d status.Director, which int, verb string) status.Director {
-		d.Services[0].Servers[which].Ordered = verb
+	overridden := func(d status.Director, which int, verb string) status.Director {
+		d.Services[0].Servers[which].Override = verb
 		return d
 	}
 	lost := func(d status.Director) status.Director {
@@ -57,11 +57,11 @@ func TestAssessDirectors(t *testing.T) {
 		{"in two services", twice(served(status.RoleActive, up, down)), problem.Warn, "director www has 1 of 2 servers down: 10.0.0.22:80: refused"},
 		{"many down", served(status.RoleActive, down, down, down, down, down, up), problem.Warn,
 			"director www has 5 of 6 servers down: 10.0.0.21:80: refused; 10.0.0.22:80: refused; 10.0.0.23:80: refused; and 2 more"},
-		{"drained", ordered(served(status.RoleActive, up, down), 1, "drain"), problem.OK, ""},
+		{"drained", overridden(served(status.RoleActive, up, down), 1, "drain"), problem.OK, ""},
 		{"no server available", lost(served(status.RoleActive, down)), problem.Crit,
 			"director www has no server available for tcp 10.0.0.100:80: " +
 				"0 of 1 servers up, 1 down | director www has 1 of 1 servers down: 10.0.0.21:80: refused"},
-		{"all drained, and a quorum of two", lost(ordered(served(status.RoleActive, up, up), 0, "drain")), problem.Crit,
+		{"all drained, and a quorum of two", lost(overridden(served(status.RoleActive, up, up), 0, "drain")), problem.Crit,
 			"director www has no server available for tcp 10.0.0.100:80: 1 of 2 servers up, 1 drained; their weight is 1, below the quorum of 2"},
 		{"on a standby node", lost(served(status.RoleStandby, down)), problem.Warn,
 			"director www has 1 of 1 servers down, as seen from n1: 10.0.0.21:80: refused"},

@@ -409,7 +409,7 @@ func missingPart(g api.GroupStatus, node string) string {
 const detectedAutomatically = "correct the cause; Haven detects that automatically"
 
 // assessFailover reports a running group that would not fail over because of a fault that is not reported
-// elsewhere, or only with an operator's help. If an order or the choice of nodes leaves it no standby, only the
+// elsewhere, or only with an operator's help. If a request or the choice of nodes leaves it no standby, only the
 // summary mentions that.
 func (a *assessment) assessFailover(g api.GroupStatus) {
 	if g.Stranded == "" {
@@ -483,7 +483,7 @@ func (a *assessment) assessUnconfirmedHosts(g api.GroupStatus) {
 }
 
 // assessStrayResources reports resources found on nodes other than the owner. Those nodes stop them
-// automatically, unless an order forbids it.
+// automatically, unless a request forbids it.
 func (a *assessment) assessStrayResources(g api.GroupStatus, unmanaged, undo string) {
 	if len(g.Elsewhere) == 0 || g.State == api.GroupBlocked { // a blocked group reports its failed stop
 		return

@@ -103,7 +103,7 @@ func TestOutages(t *testing.T) {
 	}
 }
 
-// OK does not hide a group that would not fail over. A fault as the cause is a problem; an order is not.
+// OK does not hide a group that would not fail over. A fault as the cause is a problem; a request is not.
 func TestStranded(t *testing.T) {
 	for code, want := range map[placement.ReasonCode]problem.Level{
 		placement.ReasonBanned: problem.OK, placement.ReasonNoWatchdog: problem.Warn, placement.ReasonOlder: problem.Warn,

@@ -15,7 +15,7 @@ var rebootOverdue = declare("reboot-overdue", "A node has begun `haven node rebo
 // overdueReboots returns a problem for each reboot that keeps the other nodes waiting for too long.
 func overdueReboots(s api.Status) (problems []problem.Problem) {
 	for _, n := range s.Nodes {
-		began := s.OrderedBy[api.OrderKey(api.OrderReboot, "", n.Name)].Timestamp
+		began := s.Overrides[api.RequestKey(api.RequestReboot, "", n.Name)].Timestamp
 		lasted := time.Duration(s.Timestamp-began) * time.Millisecond
 		if !n.Rebooting || began == 0 || lasted < rebootTimeout {
 			continue
@@ -31,7 +31,7 @@ func overdueReboots(s api.Status) (problems []problem.Problem) {
 			Headline: headline("node %s has not finished its reboot", n.Name),
 			Cause:    cause,
 			Impact:   "no group fails over to it, and no other member may reboot",
-			Fix:      api.Order{Verb: api.OrderReboot, Node: n.Name}.Undo(),
+			Fix:      api.Request{Verb: api.RequestReboot, Node: n.Name}.Undo(),
 			Since:    began,
 		})
 	}

@@ -12,11 +12,11 @@ func TestUnfinishedRebootIsShown(t *testing.T) {
 	s := api.Status{
 		Quorum:    true,
 		Nodes:     []api.NodeStatus{{Name: "n1", State: api.NodeStandby, Rebooting: true}},
-		OrderedBy: map[string]api.OrderOrigin{api.OrderKey(api.OrderReboot, "", "n1"): {Timestamp: began}},
+		Overrides: map[string]api.OverrideOrigin{api.RequestKey(api.RequestReboot, "", "n1"): {Timestamp: began}},
 	}
 	const cancel = "haven node reboot --cancel n1"
-	if orders := ActiveOrders(s); len(orders) != 1 || orders[0].Undo != cancel {
-		t.Errorf("overrides: %+v", orders)
+	if requests := ActiveOverrides(s); len(requests) != 1 || requests[0].Undo != cancel {
+		t.Errorf("overrides: %+v", requests)
 	}
 	for lasted, want := range map[time.Duration]bool{time.Minute: false, rebootTimeout: true} {
 		s.Timestamp = began + lasted.Milliseconds()

@@ -119,7 +119,7 @@ func countFailoverLimits(s api.Status) (text string) {
 	return text
 }
 
-// failoverLimits summarises the failovers that would not happen, or would lose writes, by order or by configuration.
+// failoverLimits summarises the failovers that would not happen, or would lose writes, by request or by configuration.
 func failoverLimits(s api.Status) (text string) {
 	if names := GroupsWithoutFailover(s); names != "" {
 		text = "; no failover for " + names

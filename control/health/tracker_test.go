@@ -237,22 +237,22 @@ func TestExactlyOnce(t *testing.T) {
 }
 
 func TestForgottenOverrides(t *testing.T) {
-	for name, order := range map[string]func(*api.Status) string{
+	for name, request := range map[string]func(*api.Status) string{
 		"standby-forgotten n2": func(s *api.Status) string {
 			s.Nodes[1].Standby = true
-			return api.OrderKey(api.OrderStandby, "", "n2")
+			return api.RequestKey(api.RequestStandby, "", "n2")
 		},
 		"maintenance-forgotten maintenance": func(s *api.Status) string {
 			s.Maintenance = true
-			return api.OrderKey(api.OrderMaintenance, "", "")
+			return api.RequestKey(api.RequestMaintenance, "", "")
 		},
 		"maintenance-forgotten web unmanage": func(s *api.Status) string {
 			s.Groups[0].Unmanaged = true
-			return api.OrderKey(api.OrderUnmanage, "web", "")
+			return api.RequestKey(api.RequestUnmanage, "web", "")
 		},
 	} {
 		s := pair()
-		s.OrderedBy = map[string]api.OrderOrigin{order(&s): {Timestamp: dawn.UnixMilli()}}
+		s.Overrides = map[string]api.OverrideOrigin{request(&s): {Timestamp: dawn.UnixMilli()}}
 		s.Timestamp = dawn.Add(forgottenAfter - time.Minute).UnixMilli()
 		if v := Assess(s, nil); v.Level != problem.OK {
 			t.Errorf("%s, too early: %+v", name, v)

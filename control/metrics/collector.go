@@ -136,7 +136,7 @@ var (
 		"Weight of a real server in the IPVS table; 0 if it is not in the table.", "director", "service", "server")
 	serverConfigured = gauge("director_server_configured_weight",
 		"Configured weight of a real server.", "director", "service", "server")
-	serverOrdered = gauge("director_server_admin_down", "1 if an operator has drained or disabled a real server.",
+	serverOverride = gauge("director_server_admin_down", "1 if an operator has drained or disabled a real server.",
 		"director", "service", "server")
 	serverOpen = gauge("director_server_connections", "Current connections to a real server on this node.",
 		"director", "service", "server", "state")
@@ -371,7 +371,7 @@ func collectDirector(put emitter, d *status.Director) {
 			}
 			put(serverWeight, float64(weight), labels...)
 			put(serverConfigured, float64(r.Configured), labels...)
-			put(serverOrdered, boolValue(r.Ordered != ""), labels...)
+			put(serverOverride, boolValue(r.Override != ""), labels...)
 			put(serverOpen, float64(r.Active), and("active")...)
 			put(serverOpen, float64(r.Inactive), and("inactive")...)
 			if t := r.Traffic; t != nil {

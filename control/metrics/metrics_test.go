@@ -34,7 +34,7 @@ func full() Source {
 			{Address: netip.MustParseAddrPort("10.0.0.22:80"), State: status.ServerDown, Weight: 9, Configured: 1},
 		}}
 	mark := status.Service{Virtual: config.Virtual{Mark: 1}, QuorumLost: true,
-		Servers: []status.Server{{Address: netip.MustParseAddrPort("10.0.0.22:0"), State: status.ServerUp, Ordered: "drain"}}}
+		Servers: []status.Server{{Address: netip.MustParseAddrPort("10.0.0.22:0"), State: status.ServerUp, Override: "drain"}}}
 	return Source{
 		Version: "1.2",
 		Status: func() api.Status {

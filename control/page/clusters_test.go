@@ -27,7 +27,7 @@ func ago(d time.Duration) int64 { return controltest.Now.Add(-d).UnixMilli() }
 
 func newStory() *story {
 	return &story{journal: server.NewJournal(5000), Status: api.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 4, Index: 190, Quorum: true,
-		OrderedBy: map[string]api.OrderOrigin{},
+		Overrides: map[string]api.OverrideOrigin{},
 		Nodes: []api.NodeStatus{{Name: "n1", State: "online", Voter: true}, {Name: "n2", State: "online", Voter: true},
 			{Name: "w1", State: "online", Voter: true, Witness: true}}}}
 }
@@ -122,11 +122,11 @@ func (s *story) move(at, outage int64, name, to string) {
 
 func (s *story) stop(at int64, name string) {
 	g := s.group(name)
-	s.tell(api.Notice{Timestamp: at, Kind: "order", Verb: api.OrderStop, Group: name, By: "alice"}, "stop %s", name)
+	s.tell(api.Notice{Timestamp: at, Kind: "order", Verb: api.RequestStop, Group: name, By: "alice"}, "stop %s", name)
 	s.tell(api.Notice{Timestamp: at + 4, Kind: "release", Group: name, Node: g.Owner}, "stopping %s on %s", name, g.Owner)
 	s.down(at+10, name)
 	s.place(name, "")
-	g.State, g.Wanted, g.Why, s.OrderedBy["stop "+name] = api.GroupStopped, false, nil, api.OrderOrigin{By: "alice", Timestamp: at}
+	g.State, g.Wanted, g.Why, s.Overrides["stop "+name] = api.GroupStopped, false, nil, api.OverrideOrigin{By: "alice", Timestamp: at}
 }
 
 // cutAll cuts the power of all machines for 12 seconds.

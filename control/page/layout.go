@@ -28,7 +28,7 @@ func renderView(v *view) string {
 	l.add(`<div class="panels">`)
 	l.recentEvents()
 	l.nodes()
-	l.orders()
+	l.overrides()
 	l.add(`</div>`)
 	for _, d := range v.Directors {
 		l.director(d)
@@ -252,13 +252,13 @@ func linkState(link health.Link) markup {
 	return state(good, "up")
 }
 
-func (l *layout) orders() {
-	if len(l.Orders.Shown) == 0 {
+func (l *layout) overrides() {
+	if len(l.Overrides.Shown) == 0 {
 		return
 	}
 	l.add(`<section aria-labelledby="ordered"><div class="title"><h2 id="ordered">Operator overrides</h2> `)
-	l.add(`%s</div><ul class="orders">`, l.more(l.Orders.More, "override"))
-	for _, o := range l.Orders.Shown {
+	l.add(`%s</div><ul class="orders">`, l.more(l.Overrides.More, "override"))
+	for _, o := range l.Overrides.Shown {
 		l.add(`<li>%s`, o.Text)
 		if o.By != "" {
 			l.add(` by %s, %s`, o.By, l.at(o.Timestamp))
@@ -298,12 +298,12 @@ func (l *layout) realServer(s status.Server) {
 	t := neutral
 	if s.State == status.ServerDown {
 		t = bad
-	} else if s.State == status.ServerUp && s.Ordered == "" {
+	} else if s.State == status.ServerUp && s.Override == "" {
 		t = good
 	}
 	words := fill("%s", s.State)
-	if s.Ordered != "" {
-		words = fill("%s, %s by %s", s.State, s.Ordered, s.OrderedBy)
+	if s.Override != "" {
+		words = fill("%s, %s by %s", s.State, s.Override, s.OverrideBy)
 	}
 
 	l.add(`<tr><th scope="row">%s</th><td>%s`, s.Address, state(t, words))

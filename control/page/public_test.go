@@ -18,7 +18,7 @@ func TestPublicPageHasCausesButNoOutput(t *testing.T) {
 	j := s.journal
 	j.Append(api.Notice{Timestamp: ago(0), Kind: api.NoticeFailed, Group: "db", Resource: "mariadb", Text: "db/mariadb: exit code 9", Output: "CANARY"})
 	j.Append(api.Notice{Timestamp: ago(0), Kind: api.NoticeCheck, Text: "check sql fails: timed out", Output: "CANARY"})
-	j.Append(api.Notice{Timestamp: ago(0), Kind: api.NoticeOrder, Node: "n2", Text: "n2: standby"})
+	j.Append(api.Notice{Timestamp: ago(0), Kind: api.NoticeRequest, Node: "n2", Text: "n2: standby"})
 	shown := get(t, Public(s.source(), http.NotFoundHandler(), func() []string { return nil }), "?all")
 	for text, want := range map[string]bool{
 		"CANARY": false, "no space left": false, "exit code 1": true, "connection refused": true, "exit code 9": true,

@@ -17,7 +17,7 @@ const (
 	maxProblems  = 3
 	maxGroups    = 8
 	maxResources = 6 // of one group on one node
-	maxOrders    = 3
+	maxOverrides = 3
 )
 
 const colours = 6 // of nodes, in page.css
@@ -32,7 +32,7 @@ type view struct {
 	Columns   []column
 	Rows      excerpt[row]
 	Events    []event
-	Orders    excerpt[health.ActiveOrder]
+	Overrides excerpt[health.ActiveOverride]
 	Directors []status.Director
 }
 
@@ -54,7 +54,7 @@ func newView(s Source, c options) *view {
 	records := s.History()
 	v.Now = s.Now() // after the records, so that none is in the future
 	v.Problems = v.problems()
-	v.Orders = excerptOf(health.ActiveOrders(v.Status), maxOrders, c)
+	v.Overrides = excerptOf(health.ActiveOverrides(v.Status), maxOverrides, c)
 	v.Events = eventsOf(records, maxEvents)
 	for _, n := range v.Nodes {
 		v.Members = append(v.Members, v.member(n))

@@ -17,14 +17,14 @@ type Daemon interface {
 	// Changed is closed when Status, or the Up of a link, has changed since the
 	// call. Take the channel first, then read, and nothing is missed.
 	Changed() <-chan struct{}
-	// Order gives an operator's order to the cluster and waits for the answer,
+	// Request gives an operator's request to the cluster and waits for the answer,
 	// at most until ctx ends.
-	Order(ctx context.Context, o api.Order) (api.OrderResult, error)
+	Request(ctx context.Context, req api.Request) (api.RequestResult, error)
 	// Reload is Apply for the node's own file. Unless forced, it refuses a file that would undo a
 	// newer change.
 	Reload(ctx context.Context, by string, force bool) (control.Reloaded, error)
 	// DiscardEdits replaces this node's file by the active configuration.
-	DiscardEdits(ctx context.Context) (api.OrderResult, error)
+	DiscardEdits(ctx context.Context) (api.RequestResult, error)
 	// ConfigVersions returns the stored versions of the configuration, oldest first, or an error if there are none.
 	ConfigVersions() ([]api.ConfigVersion, error)
 	// Apply checks a configuration file and offers it to the cluster, or does a dry run. Errors in
@@ -55,7 +55,7 @@ type Daemon interface {
 	// become a witness.
 	Invite(ctx context.Context, by string, witness bool) (control.Invitation, error)
 	// Leave asks another node to remove this one from the configuration.
-	Leave(ctx context.Context, by string) (api.OrderResult, error)
+	Leave(ctx context.Context, by string) (api.RequestResult, error)
 	// Volume has a node do a step of haven drbd create, resync or grow. It asks until the node answers,
 	// at most until ctx ends.
 	Volume(ctx context.Context, r control.VolumeRequest) (json.RawMessage, error)

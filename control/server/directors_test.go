@@ -57,32 +57,32 @@ func TestDirectors(t *testing.T) {
 	}
 }
 
-func TestOrdersAboutServers(t *testing.T) {
+func TestRequestsAboutServers(t *testing.T) {
 	d := controltest.New(healthy())
-	var got api.Order
-	var result api.OrderResult
-	d.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
-		got = o
+	var got api.Request
+	var result api.RequestResult
+	d.RequestFunc = func(_ context.Context, req api.Request) (api.RequestResult, error) {
+		got = req
 		return result, nil
 	}
 	client := dial(t, controltest.Serve(t, d, server.NewJournal(10)))
-	for _, verb := range []api.Verb{api.OrderDrain, api.OrderDisable, api.OrderEnable} {
-		result = api.OrderResult{Text: "10.0.0.21 is it", Index: 40}
-		o := api.Order{Verb: verb, Server: "10.0.0.21", Director: "www"}
-		r, err := client.Order(t.Context(), o)
+	for _, verb := range []api.Verb{api.RequestDrain, api.RequestDisable, api.RequestEnable} {
+		result = api.RequestResult{Text: "10.0.0.21 is it", Index: 40}
+		req := api.Request{Verb: verb, Server: "10.0.0.21", Director: "www"}
+		r, err := client.Request(t.Context(), req)
 		if err != nil || r.Text != "10.0.0.21 is it" || got.Verb != verb || got.Server != "10.0.0.21" || got.Director != "www" || got.By == "" {
 			t.Errorf("%s: %+v, %v; the daemon is given %+v", verb, r, err, got)
 		}
-		// The order is complete once it is stored, so Wait returns at once.
-		if w, err := waitFor(t.Context(), newWaiter(t, client), o, r); err != nil || w.Code != 0 || w.Text != r.Text {
+		// The request is complete once it is stored, so Wait returns at once.
+		if w, err := waitFor(t.Context(), newWaiter(t, client), req, r); err != nil || w.Code != 0 || w.Text != r.Text {
 			t.Errorf("waiting for %s: %+v, %v", verb, w, err)
 		}
 	}
-	if got := goal.Undo(api.Order{Verb: api.OrderDrain, Server: "10.0.0.21", Director: "www"},
-		api.OrderResult{}); got != "haven ipvs enable 10.0.0.21 --director www" {
+	if got := goal.Undo(api.Request{Verb: api.RequestDrain, Server: "10.0.0.21", Director: "www"},
+		api.RequestResult{}); got != "haven ipvs enable 10.0.0.21 --director www" {
 		t.Errorf("drain is undone by %q", got)
 	}
-	if got := goal.Undo(api.Order{Verb: api.OrderDisable, Server: "10.0.0.21:80"}, api.OrderResult{}); got != "haven ipvs enable 10.0.0.21:80" {
+	if got := goal.Undo(api.Request{Verb: api.RequestDisable, Server: "10.0.0.21:80"}, api.RequestResult{}); got != "haven ipvs enable 10.0.0.21:80" {
 		t.Errorf("disable is undone by %q", got)
 	}
 }

@@ -13,15 +13,15 @@ import (
 	"haven/control/internal/wire"
 )
 
-// respondToOrder writes the result of an order. A refused order is a normal answer with a non-zero Code.
-func (s *Server) respondToOrder(w http.ResponseWriter, r *http.Request, result any, err error, what string) {
+// respondToRequest writes the result of a request. A refused request is a normal answer with a non-zero Code.
+func (s *Server) respondToRequest(w http.ResponseWriter, r *http.Request, result any, err error, what string) {
 	switch {
 	case err == nil:
 		writeJSON(w, http.StatusOK, result)
 	case errors.Is(err, context.DeadlineExceeded):
 		writeError(w, http.StatusGatewayTimeout, api.CodeTimeout,
 			fmt.Sprintf("%s: no response within %v; the command may still take effect (see haven history)",
-				what, wire.OrderTimeout))
+				what, wire.RequestTimeout))
 	default:
 		s.log.Warn("api: "+what, "by", requester(r.Context()), "error", err)
 		s.respond(w, nil, err)

@@ -12,11 +12,11 @@ import (
 	"haven/control"
 )
 
-// acceptingDaemon is a daemon that accepts every order.
+// acceptingDaemon is a daemon that accepts every request.
 type acceptingDaemon struct{ Daemon }
 
-func (acceptingDaemon) Order(context.Context, api.Order) (api.OrderResult, error) {
-	return api.OrderResult{Text: "done"}, nil
+func (acceptingDaemon) Request(context.Context, api.Request) (api.RequestResult, error) {
+	return api.RequestResult{Text: "done"}, nil
 }
 
 func (acceptingDaemon) TestAgent(context.Context, string, control.AgentCall) (control.AgentRun, error) {

@@ -30,7 +30,7 @@ const maxApplySize = 2*config.MaxFileSize + 64<<10
 
 func (s *Server) serveApply(w http.ResponseWriter, r *http.Request, a control.ApplyRequest) {
 	applied, err := s.daemon.Apply(r.Context(), requester(r.Context()), a)
-	s.respondToOrder(w, r, applied, err, "apply "+a.File)
+	s.respondToRequest(w, r, applied, err, "apply "+a.File)
 }
 
 func (s *Server) serveDatabase(w http.ResponseWriter, r *http.Request, request control.DatabaseRequest) {
@@ -61,7 +61,7 @@ func (s *Server) serveInvite(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) serveLeave(w http.ResponseWriter, r *http.Request) {
 	result, err := s.daemon.Leave(r.Context(), requester(r.Context()))
-	s.respondToOrder(w, r, result, err, "leave")
+	s.respondToRequest(w, r, result, err, "leave")
 }
 
 // serveMetrics serves the metrics in Prometheus' text format.
@@ -109,53 +109,53 @@ func (s *Server) serveRotateKey(w http.ResponseWriter, r *http.Request) {
 	send(control.RotateEvent{Error: refusal})
 }
 
-func (s *Server) serveOrder(w http.ResponseWriter, r *http.Request, o api.Order) {
-	if !o.Verb.Known() || o.Verb == api.OrderConfig || o.Verb == api.OrderReplace {
+func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request, req api.Request) {
+	if !req.Verb.Known() || req.Verb == api.RequestConfig || req.Verb == api.RequestReplace {
 		// A configuration has its own route, which validates the file.
-		writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("unknown command %q", o.Verb))
+		writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("unknown command %q", req.Verb))
 		return
 	}
 
-	if o.DryRun {
-		o = api.DryRunOf(o)
+	if req.DryRun {
+		req = api.DryRunOf(req)
 	}
 	// A client must not set the fields that the daemon fills in.
-	o.By = requester(r.Context())
-	o.Config = nil
-	o.Digest = ""
-	o.Source = ""
-	o.Base = ""
-	o.Origin = ""
-	o.Summary = nil
-	o.Ends = 0
-	o.MissingDependencies = nil
-	if o.ID == "" {
-		o.ID = rand.Text()
+	req.By = requester(r.Context())
+	req.Config = nil
+	req.Digest = ""
+	req.Source = ""
+	req.Base = ""
+	req.Origin = ""
+	req.Summary = nil
+	req.Ends = 0
+	req.MissingDependencies = nil
+	if req.ID == "" {
+		req.ID = rand.Text()
 	}
-	result, err := s.daemon.Order(r.Context(), o)
-	s.respondToOrder(w, r, result, err, fmt.Sprintf("order %s %s", o.Verb, orderTarget(o)))
+	result, err := s.daemon.Request(r.Context(), req)
+	s.respondToRequest(w, r, result, err, fmt.Sprintf("order %s %s", req.Verb, requestTarget(req)))
 }
 
-func orderTarget(o api.Order) string {
+func requestTarget(req api.Request) string {
 	switch {
-	case o.Group != "":
-		return o.Group
-	case o.Node != "":
-		return o.Node
-	case o.Server != "":
-		return strings.TrimSpace(o.Server + " " + o.Director)
+	case req.Group != "":
+		return req.Group
+	case req.Node != "":
+		return req.Node
+	case req.Server != "":
+		return strings.TrimSpace(req.Server + " " + req.Director)
 	}
 	return "the cluster"
 }
 
 func (s *Server) serveReload(w http.ResponseWriter, r *http.Request) {
 	result, err := s.daemon.Reload(r.Context(), requester(r.Context()), r.FormValue("force") == "true")
-	s.respondToOrder(w, r, result, err, "reload")
+	s.respondToRequest(w, r, result, err, "reload")
 }
 
 func (s *Server) serveDiscardEdits(w http.ResponseWriter, r *http.Request) {
 	result, err := s.daemon.DiscardEdits(r.Context())
-	s.respondToOrder(w, r, result, err, "discard edits")
+	s.respondToRequest(w, r, result, err, "discard edits")
 }
 
 func (s *Server) serveConfigVersions(w http.ResponseWriter, _ *http.Request) {
@@ -194,9 +194,9 @@ func (s *Server) serveTestAgent(w http.ResponseWriter, r *http.Request, call con
 	s.respond(w, run, err)
 }
 
-// whatIf has a route of its own, so that readers need none for orders.
-func (s *Server) whatIf(r *http.Request) (api.OrderResult, error) {
-	return s.daemon.Order(r.Context(), api.Order{ID: rand.Text(), Verb: api.OrderWhatIf, Node: r.FormValue("node")})
+// whatIf has a route of its own, so that readers need none for requests.
+func (s *Server) whatIf(r *http.Request) (api.RequestResult, error) {
+	return s.daemon.Request(r.Context(), api.Request{ID: rand.Text(), Verb: api.RequestWhatIf, Node: r.FormValue("node")})
 }
 
 // serveOutdate answers a route that released versions have promised. The cluster state has replaced the mark on the disk.

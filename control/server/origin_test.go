@@ -16,10 +16,10 @@ import (
 // sites must not reach the API that way.
 func TestForeignPagesAreRefused(t *testing.T) {
 	d := controltest.New(healthy())
-	ordered := 0
-	d.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) {
-		ordered++
-		return api.OrderResult{}, nil
+	requested := 0
+	d.RequestFunc = func(context.Context, api.Request) (api.RequestResult, error) {
+		requested++
+		return api.RequestResult{}, nil
 	}
 	socket := controltest.Serve(t, d, server.NewJournal(10))
 	client := &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -47,7 +47,7 @@ func TestForeignPagesAreRefused(t *testing.T) {
 		{"a neighbour that calls itself haven", "POST", "haven:8080", body, [2]string{"Origin", "http://haven:8080"}, 421},
 		{"DNS rebinding, read only", "GET", "example.org:8080", "", [2]string{}, 421},
 	} {
-		path, before := "/v1/status", ordered
+		path, before := "/v1/status", requested
 		if x.method == "POST" {
 			path = "/v1/orders"
 		}
@@ -69,7 +69,7 @@ func TestForeignPagesAreRefused(t *testing.T) {
 		if response.StatusCode != x.want {
 			t.Errorf("%s: %d, want %d", x.name, response.StatusCode, x.want)
 		}
-		if carried := ordered > before; carried != (x.want == 200 && x.method == "POST") {
+		if carried := requested > before; carried != (x.want == 200 && x.method == "POST") {
 			t.Errorf("%s: the order was carried out: %t", x.name, carried)
 		}
 	}

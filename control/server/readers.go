@@ -42,8 +42,8 @@ func (s *Server) readerAPI() http.Handler {
 	questions := newThrottle()
 	s.handleQueries(mux, encode)
 	s.handleStreams(mux, encode)
-	mux.Handle("GET /v1/what-if", withTimeout(wire.OrderTimeout, func(w http.ResponseWriter, r *http.Request) {
-		var result api.OrderResult
+	mux.Handle("GET /v1/what-if", withTimeout(wire.RequestTimeout, func(w http.ResponseWriter, r *http.Request) {
+		var result api.RequestResult
 		var b []byte
 		err := questions.do(r.Context(), func() (pause time.Duration, err error) {
 			result, err = s.whatIf(r)
@@ -67,7 +67,7 @@ func serveReaders(l net.Listener, h http.Handler) io.Closer {
 	server := &http.Server{
 		Handler:        sameOrigin(h),
 		ReadTimeout:    wire.ReadTimeout,
-		WriteTimeout:   wire.OrderTimeout + wire.WriteTimeout,
+		WriteTimeout:   wire.RequestTimeout + wire.WriteTimeout,
 		MaxHeaderBytes: 16 << 10,
 		ErrorLog:       log.New(io.Discard, "", 0),
 	}

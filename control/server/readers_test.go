@@ -36,11 +36,11 @@ func request(t *testing.T, socket, route string) (*http.Response, error) {
 func TestReadersOnlyLook(t *testing.T) {
 	allowed := []string{"GET /v1/status/watch", "GET /v1/events", "GET /v1/what-if"}
 	d := controltest.New(healthy())
-	d.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
-		if o.Verb != api.OrderWhatIf {
-			t.Errorf("a reader has ordered %+v", o)
+	d.RequestFunc = func(_ context.Context, req api.Request) (api.RequestResult, error) {
+		if req.Verb != api.RequestWhatIf {
+			t.Errorf("a reader has ordered %+v", req)
 		}
-		return api.OrderResult{}, nil
+		return api.RequestResult{}, nil
 	}
 	socket := control.ReaderSocket(controltest.Serve(t, d, server.NewJournal(1)))
 	files, _ := filepath.Glob("*.go")
@@ -66,7 +66,7 @@ func TestReadersOnlyLook(t *testing.T) {
 			t.Errorf("%s: %s", route, response.Status)
 		}
 	}
-	_, err := dial(t, socket).Order(t.Context(), api.Order{Verb: api.OrderStop, Group: "web"})
+	_, err := dial(t, socket).Request(t.Context(), api.Request{Verb: api.RequestStop, Group: "web"})
 	wantError(t, err, 77, "run this as root")
 }
 

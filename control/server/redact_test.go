@@ -43,7 +43,7 @@ func plant(v reflect.Value, canary api.Output) {
 }
 
 func TestRedactHidesEveryOutput(t *testing.T) {
-	for _, answer := range []any{&control.Report{}, &control.Record{}, &control.DirectorReport{}, &api.OrderResult{}} {
+	for _, answer := range []any{&control.Report{}, &control.Record{}, &control.DirectorReport{}, &api.RequestResult{}} {
 		plant(reflect.ValueOf(answer).Elem(), "CANARY")
 		if text := mustMarshal(t, Redact(answer)); strings.Contains(text, "CANARY") {
 			t.Errorf("%T: %s", answer, text)

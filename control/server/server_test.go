@@ -71,32 +71,32 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-func TestOrderCarriesWhoAsks(t *testing.T) {
+func TestRequestCarriesWhoAsks(t *testing.T) {
 	d := controltest.New(healthy())
-	got := make(chan api.Order, 1)
-	d.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
-		got <- o
-		return api.OrderResult{Code: 113, Text: "nowhere"}, nil
+	got := make(chan api.Request, 1)
+	d.RequestFunc = func(_ context.Context, req api.Request) (api.RequestResult, error) {
+		got <- req
+		return api.RequestResult{Code: 113, Text: "nowhere"}, nil
 	}
 	c := dial(t, controltest.Serve(t, d, server.NewJournal(10)))
-	r, err := c.Order(t.Context(), api.Order{Verb: api.OrderMove, Group: "web", By: "somebody else", Config: &config.Cluster{}})
+	r, err := c.Request(t.Context(), api.Request{Verb: api.RequestMove, Group: "web", By: "somebody else", Config: &config.Cluster{}})
 	if err != nil || r.Code != 113 || r.Text != "nowhere" {
 		t.Fatalf("answer %+v, %v", r, err)
 	}
-	o := <-got
-	if os.Geteuid() == 0 && !strings.HasSuffix(o.By, "root") || o.By == "" || strings.Contains(o.By, "somebody") {
-		t.Errorf("By is %q", o.By)
+	req := <-got
+	if os.Geteuid() == 0 && !strings.HasSuffix(req.By, "root") || req.By == "" || strings.Contains(req.By, "somebody") {
+		t.Errorf("By is %q", req.By)
 	}
-	if o.ID == "" || o.Config != nil {
-		t.Errorf("the daemon got %+v", o)
+	if req.ID == "" || req.Config != nil {
+		t.Errorf("the daemon got %+v", req)
 	}
 }
 
-func TestOrderErrors(t *testing.T) {
+func TestRequestErrors(t *testing.T) {
 	d := controltest.New(healthy())
 	c := dial(t, controltest.Serve(t, d, server.NewJournal(10)))
-	for _, verb := range []api.Verb{"", "explode", api.OrderConfig} {
-		_, err := c.Order(t.Context(), api.Order{Verb: verb})
+	for _, verb := range []api.Verb{"", "explode", api.RequestConfig} {
+		_, err := c.Request(t.Context(), api.Request{Verb: verb})
 		wantError(t, err, 64, "unknown command")
 	}
 	for _, x := range []struct {
@@ -108,13 +108,13 @@ func TestOrderErrors(t *testing.T) {
 		{fmt.Errorf("order: %w", &control.Error{Code: 114, Text: "no coordinator"}), 114, "no coordinator"},
 		{fmt.Errorf("order: %w", context.DeadlineExceeded), 124, "order stop web: no response within 30s; the command may still take effect"},
 	} {
-		d.OrderFunc = func(ctx context.Context, _ api.Order) (api.OrderResult, error) {
+		d.RequestFunc = func(ctx context.Context, _ api.Request) (api.RequestResult, error) {
 			if _, ok := ctx.Deadline(); !ok {
 				t.Error("an order has no deadline")
 			}
-			return api.OrderResult{}, x.err
+			return api.RequestResult{}, x.err
 		}
-		_, err := c.Order(t.Context(), api.Order{Verb: api.OrderStop, Group: "web"})
+		_, err := c.Request(t.Context(), api.Request{Verb: api.RequestStop, Group: "web"})
 		wantError(t, err, x.code, x.text)
 	}
 }
@@ -125,7 +125,7 @@ func TestApply(t *testing.T) {
 	var got control.ApplyRequest
 	d.ApplyFunc = func(_ context.Context, by string, a control.ApplyRequest) (control.Applied, error) {
 		got = a
-		return control.Applied{OrderResult: api.OrderResult{Text: "by " + by, Changes: []api.Transition{{Group: "web", What: "stop"}}}, Changed: true,
+		return control.Applied{RequestResult: api.RequestResult{Text: "by " + by, Changes: []api.Transition{{Group: "web", What: "stop"}}}, Changed: true,
 			Diff: []config.Change{{What: "deadtime"}}, Errors: problem.List{{Headline: "none"}}}, nil
 	}
 	c := dial(t, controltest.Serve(t, d, server.NewJournal(10)))
@@ -151,7 +151,7 @@ func TestApply(t *testing.T) {
 func TestReload(t *testing.T) {
 	d := controltest.New(healthy())
 	d.ReloadFunc = func(_ context.Context, by string, _ bool) (control.Reloaded, error) {
-		return control.Reloaded{OrderResult: api.OrderResult{Text: "asked by " + by}}, nil
+		return control.Reloaded{RequestResult: api.RequestResult{Text: "asked by " + by}}, nil
 	}
 	r, err := dial(t, controltest.Serve(t, d, server.NewJournal(10))).Reload(t.Context(), false)
 	if err != nil || !strings.HasPrefix(r.Text, "asked by ") || r.Text == "asked by unknown" {
@@ -417,7 +417,7 @@ func TestDroppedConnectionIsRetried(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := controltest.New(healthy())
-	d.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) { return api.OrderResult{}, nil }
+	d.RequestFunc = func(context.Context, api.Request) (api.RequestResult, error) { return api.RequestResult{}, nil }
 	broken := &droppingListener{Listener: l}
 	controltest.ServeOn(t, broken, d, server.NewJournal(1))
 	socket := l.Addr().String()
@@ -426,7 +426,7 @@ func TestDroppedConnectionIsRetried(t *testing.T) {
 		t.Errorf("status: %v", err)
 	}
 	broken.broken.Store(1)
-	if _, err := dial(t, socket).Order(t.Context(), api.Order{Verb: api.OrderStop, Group: "web"}); err != nil {
+	if _, err := dial(t, socket).Request(t.Context(), api.Request{Verb: api.RequestStop, Group: "web"}); err != nil {
 		t.Errorf("order: %v", err)
 	}
 	broken.broken.Store(100)
@@ -473,10 +473,10 @@ func newWaiter(t *testing.T, client *control.Client) *control.Waiter {
 	return w
 }
 
-func waitFor(ctx context.Context, w *control.Waiter, o api.Order, accepted api.OrderResult) (api.OrderResult, error) {
-	results, err := w.Wait(ctx, []api.Order{o}, []api.OrderResult{accepted}, func(string) {})
+func waitFor(ctx context.Context, w *control.Waiter, req api.Request, accepted api.RequestResult) (api.RequestResult, error) {
+	results, err := w.Wait(ctx, []api.Request{req}, []api.RequestResult{accepted}, func(string) {})
 	if err != nil {
-		return api.OrderResult{}, err
+		return api.RequestResult{}, err
 	}
 	return results[0], nil
 }
@@ -486,11 +486,11 @@ func TestWait(t *testing.T) {
 	s.Groups[0].State, s.Groups[0].Wanted = "stopping", false
 	d := controltest.New(s)
 	client := dial(t, controltest.Serve(t, d, server.NewJournal(1)))
-	order, accepted := api.Order{Verb: api.OrderStop, Group: "web"}, api.OrderResult{Index: 40, Text: "web is to stop"}
+	request, accepted := api.Request{Verb: api.RequestStop, Group: "web"}, api.RequestResult{Index: 40, Text: "web is to stop"}
 
 	short, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	r, err := waitFor(short, newWaiter(t, client), order, accepted)
+	r, err := waitFor(short, newWaiter(t, client), request, accepted)
 	if err != nil || r.Code != 124 || r.Text != "web is stopping on n1" || r.Index != 40 {
 		t.Errorf("after a timeout: %+v, %v", r, err)
 	}
@@ -501,7 +501,7 @@ func TestWait(t *testing.T) {
 	s = healthy()
 	s.Groups[0].State, s.Groups[0].Wanted = "stopped", false
 	d.Set(s)
-	r, err = waitFor(long, waiter, order, accepted)
+	r, err = waitFor(long, waiter, request, accepted)
 	if err != nil || r.Code != 0 || r.Text != "web is stopped" || r.Index != 40 {
 		t.Errorf("%+v, %v", r, err)
 	}

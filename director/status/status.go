@@ -102,11 +102,11 @@ type Server struct {
 	Inactive int      `json:"inactive"`
 	Traffic  *Traffic `json:"traffic,omitempty"` // nil: not in this node's table
 
-	// Ordered is the operator's order: drain, disable, or empty. OrderedBy and
-	// OrderedAt record who gave it and when.
-	Ordered   string `json:"override,omitempty"`
-	OrderedBy string `json:"override_by,omitempty"`
-	OrderedAt int64  `json:"override_at,omitempty"`
+	// Override is the operator's override: drain, disable, or empty. OverrideBy and
+	// OverrideAt record who gave it and when.
+	Override   string `json:"override,omitempty"`
+	OverrideBy string `json:"override_by,omitempty"`
+	OverrideAt int64  `json:"override_at,omitempty"`
 }
 
 // Name returns the server as the configuration writes it.
@@ -138,7 +138,7 @@ type Sync struct {
 // once, with its worst state.
 type Count struct {
 	Servers int
-	// Drained and Disabled are operators' orders, not faults. They take
+	// Drained and Disabled are operators' overrides, not faults. They take
 	// precedence over the check results.
 	Up, Down, Unproven, Drained, Disabled int
 
@@ -159,9 +159,9 @@ func (s *Director) Count() (c Count) {
 		for _, r := range v.Servers {
 			is := up
 			switch {
-			case r.Ordered == "disable":
+			case r.Override == "disable":
 				is = disabled
-			case r.Ordered == "drain":
+			case r.Override == "drain":
 				is = drained
 			case r.State == ServerUnproven:
 				is = unproven

@@ -6,8 +6,8 @@ import (
 )
 
 func TestCount(t *testing.T) {
-	server := func(address string, state ServerState, ordered string) Server {
-		return Server{Address: netip.MustParseAddrPort(address), State: state, Ordered: ordered}
+	server := func(address string, state ServerState, overridden string) Server {
+		return Server{Address: netip.MustParseAddrPort(address), State: state, Override: overridden}
 	}
 	for want, s := range map[string]Director{
 		"0 of 0 servers up": {},

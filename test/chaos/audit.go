@@ -12,7 +12,7 @@ import (
 
 const (
 	// convergeTimeout is how long a repaired cluster may take to converge. It covers
-	// boots, initdead, order timeouts and failed starts.
+	// boots, initdead, request timeouts and failed starts.
 	convergeTimeout = 60 * time.Second
 	// stablePeriod is how long it must stay converged.
 	stablePeriod = time.Second

@@ -159,7 +159,7 @@ func TestTwoOwnersAreSeen(t *testing.T) {
 }
 
 // The service log detects starts and stops in the wrong order.
-func TestOrderIsSeen(t *testing.T) {
+func TestRequestIsSeen(t *testing.T) {
 	r, _ := watched(t, "nothing")
 	r.service(t, "n1", "web2", "start")
 	expect(t, r.serviceLog.takeViolations(), "web2 was started on n1 before web1")
@@ -216,7 +216,7 @@ func TestStopHangs(t *testing.T) {
 	}
 }
 
-// An acknowledged order must show in the status. A refused order need not.
+// An acknowledged request must show in the status. A refused request need not.
 func TestModel(t *testing.T) {
 	status := func(wanted, standby bool, banned ...string) api.Status {
 		s := api.Status{
@@ -230,19 +230,19 @@ func TestModel(t *testing.T) {
 	}
 	nodes := []string{"n1", "n2"}
 	b := newModel()
-	done, alone, refused := api.OrderResult{}, api.OrderResult{Alone: true}, api.OrderResult{Code: 113}
-	b.record(api.Order{Verb: api.OrderStop, Group: "web"}, nodes, done, nil)
-	b.record(api.Order{Verb: api.OrderBan, Group: "web", Node: "n1"}, nodes, done, nil)
-	b.record(api.Order{Verb: api.OrderStart, Group: "web"}, nodes, refused, nil)
+	done, alone, refused := api.RequestResult{}, api.RequestResult{Alone: true}, api.RequestResult{Code: 113}
+	b.record(api.Request{Verb: api.RequestStop, Group: "web"}, nodes, done, nil)
+	b.record(api.Request{Verb: api.RequestBan, Group: "web", Node: "n1"}, nodes, done, nil)
+	b.record(api.Request{Verb: api.RequestStart, Group: "web"}, nodes, refused, nil)
 	expect(t, b.reconcile("n1", status(false, false, "n1")))
 	if may := b.eligibleNodes("web", nodes); may != nil {
 		t.Errorf("a stopped group may run on %v", may)
 	}
 	expect(t, b.reconcile("n2", status(true, false, "n1")), `order "stop web" was acknowledged`)
-	b.record(api.Order{Verb: api.OrderStandby, Node: "n1"}, nodes, alone, nil)
+	b.record(api.Request{Verb: api.RequestStandby, Node: "n1"}, nodes, alone, nil)
 	expect(t, b.reconcile("n1", status(true, true, "n1")))
 	expect(t, b.reconcile("n2", status(true, false, "n1")), `order "standby n1" was acknowledged`)
-	b.record(api.Order{Verb: api.OrderClear, Group: "web"}, nodes, done, nil)
+	b.record(api.Request{Verb: api.RequestClear, Group: "web"}, nodes, done, nil)
 	expect(t, b.reconcile("n1", status(true, false)))
 	if may := b.eligibleNodes("web", nodes); !reflect.DeepEqual(may, nodes) {
 		t.Errorf("it may run on %v", may)

@@ -22,7 +22,7 @@ func (r *harness) checkConverged(violations *[]string) error {
 	if err != nil {
 		return err
 	}
-	if err := checkSameOrders(reports); err != nil {
+	if err := checkSameRequests(reports); err != nil {
 		return err
 	}
 	for _, name := range r.members() {
@@ -56,16 +56,16 @@ func (r *harness) checkConverged(violations *[]string) error {
 	return nil
 }
 
-// checkSameOrders returns nil if all nodes are at the same log entry and show the same orders. A
-// node shows the coordinator's view, which arrives a moment after an order is acknowledged.
-func checkSameOrders(reports map[string]api.Status) error {
+// checkSameRequests returns nil if all nodes are at the same log entry and show the same requests. A
+// node shows the coordinator's view, which arrives a moment after a request is acknowledged.
+func checkSameRequests(reports map[string]api.Status) error {
 	first := ""
 	for name, s := range reports {
 		first = cmp.Or(first, name)
 		other := reports[first]
-		if s.Index != other.Index || !slices.Equal(health.ActiveOrders(s), health.ActiveOrders(other)) {
+		if s.Index != other.Index || !slices.Equal(health.ActiveOverrides(s), health.ActiveOverrides(other)) {
 			return fmt.Errorf("%s is at entry %d with the orders %v, %s at %d with %v",
-				name, s.Index, health.ActiveOrders(s), first, other.Index, health.ActiveOrders(other))
+				name, s.Index, health.ActiveOverrides(s), first, other.Index, health.ActiveOverrides(other))
 		}
 	}
 	return nil
@@ -93,7 +93,7 @@ func (r *harness) agreedStatus() (map[string]api.Status, error) {
 				return nil, fmt.Errorf("%s says that %s is %s, voter %v, learner %v",
 					name, n.Name, n.State, n.Voter, n.Learner)
 			}
-			if n.DiskFault != "" { // it has no vote, and an order may still wait for it
+			if n.DiskFault != "" { // it has no vote, and a request may still wait for it
 				return nil, fmt.Errorf("%s says that %s cannot write its disk: %s", name, n.Name, n.DiskFault)
 			}
 		}
@@ -213,7 +213,7 @@ func (r *harness) awaitConvergence(ctx context.Context) (took time.Duration, vio
 	}
 }
 
-// cleanup orders a cleanup of every failed group.
+// cleanup requests a cleanup of every failed group.
 func (r *harness) cleanup(logf logFunc) {
 	asked := r.coordinator()
 	if asked == "" {
@@ -231,7 +231,7 @@ func (r *harness) cleanup(logf logFunc) {
 		for _, f := range g.Failures {
 			logf("%s is %s: %s failed %d times on %s: %s", g.Name, g.State, f.Resource, f.Count, f.Node, f.Reason)
 		}
-		r.sendOrder(api.Order{Verb: api.OrderCleanup, Group: g.Name}, asked, logf)
+		r.sendRequest(api.Request{Verb: api.RequestCleanup, Group: g.Name}, asked, logf)
 		if g.State == api.GroupBlocked {
 			r.prolongHang(g.Name)
 		}

@@ -13,13 +13,13 @@ import (
 	"haven/test/lab"
 )
 
-// step is the faults and orders between two audits.
+// step is the faults and requests between two audits.
 type step struct {
 	actions []action
 	repair  *rand.Rand // in which order things are repaired
 }
 
-// action is one fault or order, at an offset from the start of the step. A
+// action is one fault or request, at an offset from the start of the step. A
 // temporary fault has been undone when play returns.
 type action struct {
 	kind string
@@ -64,7 +64,7 @@ func generateStep(c clusterSpec, n int) step {
 
 	if r.IntN(5) < 2 {
 		for range 1 + r.IntN(2) {
-			a := d.order()
+			a := d.request()
 			a.at = d.duration(0, 3)
 			s.actions = append(s.actions, a)
 		}
@@ -80,7 +80,7 @@ func (s step) kinds() []string {
 	return kinds
 }
 
-// generator draws faults and orders for a cluster. Changing the order of its draws changes what every seed does.
+// generator draws faults and requests for a cluster. Changing the order of its draws changes what every seed does.
 type generator struct {
 	*rand.Rand
 	c clusterSpec
@@ -382,10 +382,10 @@ func (d generator) hangStop() action {
 		if err := os.WriteFile(file, nil, 0o644); err != nil {
 			return err
 		}
-		r.sendOrder(api.Order{Verb: api.OrderMove, Group: g.name, Node: to}, to, logf)
+		r.sendRequest(api.Request{Verb: api.RequestMove, Group: g.name, Node: to}, to, logf)
 		time.Sleep(serviceStopTimeout + time.Second)
 		r.afterRepair(func(logf logFunc) error { // the operator's cleanup
-			r.sendOrder(api.Order{Verb: api.OrderCleanup, Group: g.name}, to, logf)
+			r.sendRequest(api.Request{Verb: api.RequestCleanup, Group: g.name}, to, logf)
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			r.hung = append(r.hung, hang{g.name, owner, span{begin, time.Now()}})
@@ -399,8 +399,8 @@ func (d generator) hangStop() action {
 // other faults.
 func (d generator) maintenance(hold time.Duration) action {
 	asked := d.pick(d.c.nodes)
-	in := api.Order{Verb: api.OrderMaintenance}
-	out := api.Order{Verb: api.OrderReady}
+	in := api.Request{Verb: api.RequestMaintenance}
+	out := api.Request{Verb: api.RequestReady}
 	switch d.IntN(3) {
 	case 0:
 		in.Group = d.c.groups[d.IntN(len(d.c.groups))].name
@@ -408,8 +408,8 @@ func (d generator) maintenance(hold time.Duration) action {
 		in.Node = d.pick(d.c.nodes)
 	}
 	if in.Group != "" && d.IntN(2) == 0 {
-		in.Verb = api.OrderUnmanage
-		out.Verb = api.OrderManage
+		in.Verb = api.RequestUnmanage
+		out.Verb = api.RequestManage
 	}
 	out.Group = in.Group
 	out.Node = in.Node
@@ -417,20 +417,20 @@ func (d generator) maintenance(hold time.Duration) action {
 	return action{kind: string(in.Verb), play: func(r *harness, logf logFunc) error {
 		r.afterRepair(func(logf logFunc) error {
 			return lab.Eventually(convergeTimeout, func() error {
-				stored := r.sendOrder(out, r.nodes[0], logf)
+				stored := r.sendRequest(out, r.nodes[0], logf)
 				if !stored {
 					return fmt.Errorf("the order %q is not acknowledged", out.Verb)
 				}
 				return nil
 			})
 		})
-		r.sendOrder(in, asked, logf)
+		r.sendRequest(in, asked, logf)
 		time.Sleep(hold)
 		return nil
 	}}
 }
 
-// fenceNode orders the fencing of a node.
+// fenceNode requests the fencing of a node.
 func (d generator) fenceNode() action {
 	target := d.target()
 	asked := d.pick(d.c.nodes)
@@ -440,7 +440,7 @@ func (d generator) fenceNode() action {
 		if n == r.witness {
 			n = fallback
 		}
-		r.sendOrder(api.Order{Verb: api.OrderFence, Node: n}, asked, logf)
+		r.sendRequest(api.Request{Verb: api.RequestFence, Node: n}, asked, logf)
 		return nil
 	}}
 }

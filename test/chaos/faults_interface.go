@@ -97,7 +97,7 @@ func (r *harness) auditInterfaces(ctx context.Context) error {
 		r.cleanup(r.log.Printf)
 		// The node may still be finding out that its interface is back.
 		err := lab.Eventually(convergeTimeout, func() error {
-			r.sendOrder(api.Order{Verb: api.OrderMove, Group: g.name, Node: n}, n, r.log.Printf)
+			r.sendRequest(api.Request{Verb: api.RequestMove, Group: g.name, Node: n}, n, r.log.Printf)
 			return lab.Eventually(recoveryTimeout, func() error { return r.checkPlacement(g, []string{n}) })
 		})
 		if err != nil {

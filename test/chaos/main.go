@@ -3,12 +3,12 @@
 //
 // A seed determines a cluster (shape, timing, groups) and its steps:
 // partitions, pauses, kills, power cuts, stops, changed interfaces, lost
-// netlink events, orders and reloads, alone or together. Package campaign has the flags.
+// netlink events, requests and reloads, alone or together. Package campaign has the flags.
 //
 // The audits ask the nodes' kernels, the services themselves (each holds a lock
 // that is exclusive across all nodes, and a connection that ends with it), and
 // the network by ARP. The daemons are asked only what they alone can know:
-// whether they agree, and which orders they have stored.
+// whether they agree, and which requests they have stored.
 package main
 
 import (

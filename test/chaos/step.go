@@ -77,8 +77,8 @@ func (s *stepRun) recordOutages() string {
 	for _, g := range r.groups {
 		outage := s.observer.probes[g.name].Outage(s.observer.begin)
 		shown = append(shown, fmt.Sprintf("%s %.2f s on %s", g.name, outage.Seconds(), r.ownerOf(g)))
-		stoppedByOrder := !s.owned[g.name] || r.ownerOf(g) == ""
-		if len(s.actions) == 1 && !stoppedByOrder {
+		stoppedByRequest := !s.owned[g.name] || r.ownerOf(g) == ""
+		if len(s.actions) == 1 && !stoppedByRequest {
 			r.stats.Time("outage of a group: "+s.Name(), outage)
 		}
 	}

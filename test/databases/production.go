@@ -65,7 +65,7 @@ func (s *site) provision(ctx context.Context) error {
 	return s.run(ctx, s.Nodes[0], fmt.Sprint("dba populate ", s.size))
 }
 
-// measureSize returns the size of the primary's data in MB. Less than was ordered is an error.
+// measureSize returns the size of the primary's data in MB. Less than was requested is an error.
 func (s *site) measureSize(ctx context.Context) (int, error) {
 	out, err := s.output(ctx, s.primary.node, "dba size")
 	if err != nil {

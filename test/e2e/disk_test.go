@@ -57,8 +57,8 @@ func beginOnDisks(t *testing.T, shape topology, size string, deadtime time.Durat
 	return c
 }
 
-// All disks are full, and an order needs more space than the nodes have reserved. The
-// groups keep running, and the order is carried out once there is disk space.
+// All disks are full, and a request needs more space than the nodes have reserved. The
+// groups keep running, and the request is carried out once there is disk space.
 func TestAllDisksFull(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := beginOnDisks(t, shape, "600k", deadtime)

@@ -108,7 +108,7 @@ func TestFailback(t *testing.T) {
 	}
 }
 
-// All nodes lose power at once: earlier orders still apply after the reboot.
+// All nodes lose power at once: earlier requests still apply after the reboot.
 func TestAllNodesRebootedAtOnce(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := begin(t, shape, options{groups: map[string]string{

@@ -21,7 +21,7 @@ func TestMaintenanceOutlivesTheDaemon(t *testing.T) {
 		c.ok("n2", "resource", "maintenance", "web", "--no-wait")
 		watch, probe := c.watch(), c.probe()
 		c.answers(probe, "n1", time.Time{})
-		c.Daemon("n1").Kill() // at once: an acknowledged order must already apply
+		c.Daemon("n1").Kill() // at once: an acknowledged request must already apply
 		killed := time.Now()
 		c.stays("web stays on n1, without a daemon", func() error { return c.only("n1", vip, "web") })
 		c.stays("web is still on n1", func() error { return c.only("n1", vip, "web") })

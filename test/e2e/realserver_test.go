@@ -124,14 +124,14 @@ func TestRealserver(t *testing.T) {
 			t.Errorf("it took %v to restore the address on lo", took)
 		}
 
-		ordered := time.Now()
+		requested := time.Now()
 		c.ok("n1", "node", "standby", "n2")
 		c.directs("n1") // a node in standby remains a real server
 		c.atMostBoth(watch, 0)
 		answered := false // by n2; earlier replies of n1 are read first
 		for _, s := range watch.Claims() {
 			answered = answered || s.At.After(moved) && c.Lab.NodeOf(s.MAC) == "n2"
-			if answered && s.At.Before(ordered) && c.Lab.NodeOf(s.MAC) == "n1" {
+			if answered && s.At.Before(requested) && c.Lab.NodeOf(s.MAC) == "n1" {
 				t.Errorf("n1 answered ARP as a real server, %v after the move", s.At.Sub(moved))
 			}
 		}

@@ -108,7 +108,7 @@ func (l *harness) restoreHealth() error {
 		if r == nil {
 			return nil // an init was interrupted, and there is no cluster
 		}
-		if undo := undoOrders(&r.Status); len(undo) > 0 && total() < recoveryTimeout {
+		if undo := undoRequests(&r.Status); len(undo) > 0 && total() < recoveryTimeout {
 			l.runFix(remedy.Command{Node: r.Node, Line: undo[0]})
 			healthyPolls = 0
 			sinceFalseOK = nil
@@ -230,7 +230,7 @@ func (l *harness) auditFailover(victim *machine) error {
 		return nil // such a cluster is still being built, and guarantees nothing
 	}
 
-	var predicted api.OrderResult
+	var predicted api.RequestResult
 	queried := l.commandNode(pick(l.newRandom(6), l.members))
 	err := queried.query(l.ctx, "what-if "+victim.Name()+" down", &predicted)
 	if err != nil || len(predicted.Changes) != len(l.active.lines()) {

@@ -48,7 +48,7 @@ func (t *stepRun) loseMajority() error {
 	return fmt.Errorf("%s does not name the lost voters", t.target.Name())
 }
 
-// auditMajority shuts three members down in turn, and boots any two. They must run every group, and store an order.
+// auditMajority shuts three members down in turn, and boots any two. They must run every group, and store a request.
 func (l *harness) auditMajority() error {
 	l.count("audit: only a majority boots")
 	random := l.newRandom(6)

@@ -49,7 +49,7 @@ func (t *stepRun) deleteGroup() error {
 // entriesPerSnapshot is how many entries a daemon applies before it replaces them with a snapshot.
 const entriesPerSnapshot = 500
 
-// forceSnapshot fills the log with orders that change nothing, until every node has made a snapshot.
+// forceSnapshot fills the log with requests that change nothing, until every node has made a snapshot.
 func (l *harness) forceSnapshot() error {
 	l.logf("audit: the log is compacted")
 	l.count("audit: the log is compacted")
@@ -60,7 +60,7 @@ func (l *harness) forceSnapshot() error {
 	defer cancel()
 
 	for range entriesPerSnapshot {
-		result, err := client.Order(ctx, api.Order{Verb: api.OrderOnline, Node: node.Name()})
+		result, err := client.Request(ctx, api.Request{Verb: api.RequestOnline, Node: node.Name()})
 		if err != nil {
 			return fmt.Errorf("fill the log: %w", err)
 		}

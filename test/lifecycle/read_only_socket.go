@@ -1,6 +1,6 @@
 package main
 
-// readOnlyScript queries the read-only socket while streams are open on it, and tries to send an order there.
+// readOnlyScript queries the read-only socket while streams are open on it, and tries to send a request there.
 // No response may have a program's output or a group's line.
 // The audit then finds whether the daemon, or a later one, has been harmed.
 const readOnlyScript = `set -e

@@ -77,7 +77,7 @@ var steps = []step{
 // each other, and both would take over, as they are configured to.
 var cutPathStep = step{"path-cut", 10 * time.Second, false, (*stepRun).cutPath}
 
-// witnessCommands lists the commands that may also run on a witness. The others are orders, which it refuses.
+// witnessCommands lists the commands that may also run on a witness. The others are requests, which it refuses.
 var witnessCommands = []string{"reload", "renew", "leave", "replace", "join-again", "look"}
 
 // newDeck returns the steps whose names match.
@@ -108,7 +108,7 @@ func (l *harness) newStepRun(s step, part int) (*stepRun, context.CancelFunc) {
 	return t, cancel
 }
 
-// commandNode returns m, or a node if m is the witness, which takes no orders.
+// commandNode returns m, or a node if m is the witness, which takes no requests.
 func (l *harness) commandNode(m *machine) *machine {
 	if m != l.witness {
 		return m

@@ -115,9 +115,9 @@ func groupsOf(r *control.Report) (groups []group) {
 	return slices.Compact(groups)
 }
 
-// undoOrders returns the commands that cancel the active orders, which an interrupted step leaves behind.
+// undoRequests returns the commands that cancel the active requests, which an interrupted step leaves behind.
 // The status is OK with them, although they prevent some failovers.
-func undoOrders(s *api.Status) (commands []string) {
+func undoRequests(s *api.Status) (commands []string) {
 	if s.Maintenance {
 		commands = append(commands, "haven node ready --all --no-wait")
 	}

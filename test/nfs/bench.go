@@ -298,7 +298,7 @@ func (b *benchmark) measure(ctx context.Context, inject func() error) (m measure
 	return m, err
 }
 
-func (b *benchmark) orderMove(ctx context.Context) error {
+func (b *benchmark) requestMove(ctx context.Context) error {
 	return b.run(ctx, b.standby, fmt.Sprintf(b.move, b.standby))
 }
 

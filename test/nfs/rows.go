@@ -55,7 +55,7 @@ type failover struct {
 }
 
 var (
-	plannedMove = failover{"move", (*benchmark).orderMove, (*benchmark).clearMove}
+	plannedMove = failover{"move", (*benchmark).requestMove, (*benchmark).clearMove}
 	powerCut    = failover{"power-cut", (*benchmark).switchOwnerOff, (*benchmark).switchOwnerOn}
 )
 

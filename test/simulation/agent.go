@@ -56,7 +56,7 @@ type resource struct {
 	foreign bool // another manager has started it, and it has not been adopted
 	unarmed bool // its address still has the lifetime that the other manager gave it
 
-	givenUp bool // a cleanup has left its stop to the operator, and no operation of it was ordered since
+	givenUp bool // a cleanup has left its stop to the operator, and no operation of it was requested since
 
 	ran bool // it ran here, and no daemon has seen it stopped since
 
@@ -444,7 +444,7 @@ func (o *operation) finishCheck() {
 	w := o.n.w
 	t := r.faults()
 	if o.op.Cleaned && t.noStatus && r.stuck == nil && r.state == stateRunning {
-		// An operator who orders a cleanup has stopped the resource by hand.
+		// An operator who requests a cleanup has stopped the resource by hand.
 		w.tracef("an operator stops %s on %s", r.key, o.n.name)
 		r.set(stateStopped)
 	}

@@ -85,7 +85,7 @@ func (w *World) machines() []*node {
 
 // mayBeReplaced reports whether an operator has given the machine's name to another one.
 func (n *node) mayBeReplaced() bool {
-	return slices.ContainsFunc(n.w.ops.orders, func(o *issuedOrder) bool {
-		return o.order.Verb == api.OrderReplace && o.order.Node == n.nodeName() && o.at > n.disk.lostAt
+	return slices.ContainsFunc(n.w.ops.requests, func(req *issuedRequest) bool {
+		return req.request.Verb == api.RequestReplace && req.request.Node == n.nodeName() && req.at > n.disk.lostAt
 	})
 }

@@ -237,7 +237,7 @@ func init() {
 		"watchdog":     (*command).watchdog,
 		"ping":         (*command).ping,
 		"operator":     (*command).operator,
-		"order":        (*command).order,
+		"order":        (*command).request,
 		"fail":         (*command).fail,
 		"copystate":    (*command).copyState,
 		"volume":       (*command).volume,
@@ -424,10 +424,10 @@ func (c *command) options(set func(key, value string) error) error {
 	return nil
 }
 
-// order gives an order at a node.
+// request gives a request at a node.
 //
 //nolint:gocyclo // one case for each verb
-func (c *command) order() error {
+func (c *command) request() error {
 	n, err := c.node()
 	if err != nil {
 		return err
@@ -435,65 +435,65 @@ func (c *command) order() error {
 	if n.daemon == nil {
 		return fmt.Errorf("the daemon of %s does not run", n.name)
 	}
-	o := api.Order{Verb: api.Verb(c.next())}
-	dryRun := o.Verb == api.OrderDryRun
+	req := api.Request{Verb: api.Verb(c.next())}
+	dryRun := req.Verb == api.RequestDryRun
 	if dryRun {
-		o.Verb = api.Verb(c.next())
+		req.Verb = api.Verb(c.next())
 	}
-	switch o.Verb {
-	case api.OrderStart, api.OrderStop, api.OrderRestart:
-		o.Group = c.next()
-	case api.OrderMove, api.OrderBan, api.OrderClear:
-		o.Group = c.next()
+	switch req.Verb {
+	case api.RequestStart, api.RequestStop, api.RequestRestart:
+		req.Group = c.next()
+	case api.RequestMove, api.RequestBan, api.RequestClear:
+		req.Group = c.next()
 		if len(c.words) > 0 && c.words[0] != "force" && c.words[0] != "for" {
-			o.Node = c.next()
+			req.Node = c.next()
 		}
 		if len(c.words) > 0 && c.words[0] == "for" {
 			c.next()
-			o.For, err = time.ParseDuration(c.next())
+			req.For, err = time.ParseDuration(c.next())
 			if err != nil {
 				return err
 			}
 		}
-	case api.OrderCleanup:
-		o.Group = c.next()
-		o.Resource = c.next()
-	case api.OrderNewest: // as the storage does, of its own node
-		o.Storage = c.w.storageName(c.next())
-		o.Node = n.name
-	case api.OrderStandby, api.OrderOnline, api.OrderFence, api.OrderConfirm, api.OrderForget, api.OrderReplace, api.OrderWhatIf,
-		api.OrderReboot, api.OrderCancelReboot:
-		o.Node = c.next()
-	case api.OrderStopAll, api.OrderStartAll:
-	case api.OrderManage, api.OrderUnmanage:
-		o.Group = c.next()
-	case api.OrderDrain, api.OrderDisable, api.OrderEnable:
-		o.Server = c.next()
-		o.Director = c.next()
-	case api.OrderMaintenance, api.OrderReady:
+	case api.RequestCleanup:
+		req.Group = c.next()
+		req.Resource = c.next()
+	case api.RequestNewest: // as the storage does, of its own node
+		req.Storage = c.w.storageName(c.next())
+		req.Node = n.name
+	case api.RequestStandby, api.RequestOnline, api.RequestFence, api.RequestConfirm, api.RequestForget, api.RequestReplace, api.RequestWhatIf,
+		api.RequestReboot, api.RequestCancelReboot:
+		req.Node = c.next()
+	case api.RequestStopAll, api.RequestStartAll:
+	case api.RequestManage, api.RequestUnmanage:
+		req.Group = c.next()
+	case api.RequestDrain, api.RequestDisable, api.RequestEnable:
+		req.Server = c.next()
+		req.Director = c.next()
+	case api.RequestMaintenance, api.RequestReady:
 		name := c.next()
 		switch {
 		case name == "":
 		case c.w.byName[name] != nil:
-			o.Node = name
+			req.Node = name
 		default:
-			o.Group = name
+			req.Group = name
 		}
 	default:
-		return fmt.Errorf("unknown order %q", o.Verb)
+		return fmt.Errorf("unknown order %q", req.Verb)
 	}
 	if len(c.words) > 0 && c.words[0] == "reboot" {
 		c.next()
-		o.UntilReboot = true
+		req.UntilReboot = true
 	}
 	if len(c.words) > 0 && c.words[0] == "force" {
 		c.next()
-		o.Force = true
+		req.Force = true
 	}
 	if dryRun {
-		o = api.DryRunOf(o)
+		req = api.DryRunOf(req)
 	}
-	c.w.order(n, o)
+	c.w.request(n, req)
 	return nil
 }
 
@@ -550,7 +550,7 @@ func (c *command) operator() error {
 		if at == nil || at.daemon == nil {
 			return fmt.Errorf("no daemon is running to take the order")
 		}
-		w.order(at, api.Order{Verb: api.OrderConfirm, Node: n.name})
+		w.request(at, api.Request{Verb: api.RequestConfirm, Node: n.name})
 	case "poweron":
 		w.powerOnAll()
 	case "repair":

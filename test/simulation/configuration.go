@@ -18,11 +18,11 @@ import (
 
 // apply offers the newest file to the whole cluster, as `haven configure apply`
 // does.
-func (w *World) apply(n *node, dry bool) *issuedOrder { return w.applyEdit(n, dry, 0, false) }
+func (w *World) apply(n *node, dry bool) *issuedRequest { return w.applyEdit(n, dry, 0, false) }
 
 // applyEdit is apply for an edit of a certain version, as `haven configure set` makes; 0: of any.
-// stopped is as in api.Order.
-func (w *World) applyEdit(n *node, dry bool, version int, stopped bool) *issuedOrder {
+// stopped is as in api.Request.
+func (w *World) applyEdit(n *node, dry bool, version int, stopped bool) *issuedRequest {
 	file := w.file
 	digest := file.Digest()
 	w.ops.configs[digest] = file
@@ -35,12 +35,12 @@ func (w *World) applyEdit(n *node, dry bool, version int, stopped bool) *issuedO
 		}
 	}
 	if w.changesOnlyTiming(n.activeConfig()) {
-		// A change of timing must not excuse a stop or a delay, as other orders do.
-		orderedAt := w.rules.orderedAt
-		defer func() { w.rules.orderedAt = orderedAt }()
+		// A change of timing must not excuse a stop or a delay, as other requests do.
+		requestedAt := w.rules.requestedAt
+		defer func() { w.rules.requestedAt = requestedAt }()
 	}
-	return w.order(n, api.Order{
-		Verb:                api.OrderConfig,
+	return w.request(n, api.Request{
+		Verb:                api.RequestConfig,
 		Config:              &file,
 		Digest:              digest,
 		Source:              sourceOf(digest),
@@ -342,7 +342,7 @@ func (c *command) rename() error {
 	}
 	digest := file.Digest()
 	c.w.ops.configs[digest] = file
-	c.w.order(at, api.Order{Verb: api.OrderConfig, Config: &file, Digest: digest, Source: sourceOf(digest),
+	c.w.request(at, api.Request{Verb: api.RequestConfig, Config: &file, Digest: digest, Source: sourceOf(digest),
 		Base: at.daemon.configured, Force: true})
 	return nil
 }

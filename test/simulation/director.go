@@ -73,20 +73,20 @@ func (w *World) updateDirectors() {
 	}
 }
 
-// serverFacts returns the facts that an order about real servers establishes,
-// one per server. An order older than the last change of the directors has
+// serverFacts returns the facts that a request about real servers establishes,
+// one per server. A request older than the last change of the directors has
 // none: it may have been dropped with its server.
-func (w *World) serverFacts(o *api.Order, at time.Duration) map[string]string {
+func (w *World) serverFacts(req *api.Request, at time.Duration) map[string]string {
 	facts := map[string]string{}
 	if at < w.ops.directorsChangedAt {
 		return facts
 	}
 	for _, d := range w.file.Directors {
 		for _, s := range serverAddresses(d) {
-			directorMatches := o.Director == "" || o.Director == d.Name
-			serverMatches := o.Server == s.String() || o.Server == s.Addr().String()
+			directorMatches := req.Director == "" || req.Director == d.Name
+			serverMatches := req.Server == s.String() || req.Server == s.Addr().String()
 			if directorMatches && serverMatches {
-				facts["server "+d.Name+" "+s.String()] = string(o.Verb)
+				facts["server "+d.Name+" "+s.String()] = string(req.Verb)
 			}
 		}
 	}
@@ -98,8 +98,8 @@ func (w *World) addServerFacts(s *api.Status, facts map[string]string) {
 	for _, d := range w.file.Directors {
 		for _, server := range serverAddresses(d) {
 			key := "server " + d.Name + " " + server.String()
-			facts[key] = string(api.OrderEnable)
-			if o, ok := s.ServerOrders.Of(d.Name, server); ok {
+			facts[key] = string(api.RequestEnable)
+			if o, ok := s.ServerOverrides.Of(d.Name, server); ok {
 				facts[key] = string(o.Want)
 			}
 		}

@@ -28,11 +28,11 @@
 //	ping.go           ping hosts
 //	clone.go          cloned machines
 //	witness.go        witnesses, and attacks from them
-//	operator.go       orders and their results
+//	operator.go       requests and their results
 //	recovery.go       recovery from a lost majority
 //	configuration.go  configuration changes
 //	timing.go         changes of keepalive and deadtime
-//	director.go       virtual services and orders about real servers
+//	director.go       virtual services and requests about real servers
 //	rules*.go         the invariants; rules.go lists them all
 //	tally.go          how often each was checked, and exempted
 //	settle.go         what must hold some time after the last fault

@@ -23,7 +23,7 @@ func (d *generator) drawEdits(seed uint64) {
 	for range editRounds {
 		d.set++
 		pick(d, d.editAtRest, d.editBeforeFault, d.editBeforeFault, d.editBeforeFault, d.editDuringFault, d.editDuringFault,
-			d.editInMaintenance, d.editInMaintenance, d.editAfterOrder, d.editTwice)(l)
+			d.editInMaintenance, d.editInMaintenance, d.editAfterRequest, d.editTwice)(l)
 		if d.chance(0.25) {
 			d.run(d.upTo(5 * d.deadtime))
 			d.then("crash %s", pick(d, d.workers...)) // the new groups must fail over, and know their data
@@ -171,9 +171,9 @@ func (d *generator) editInMaintenance(l *layout) {
 	d.run(d.faultDuration())
 }
 
-// editAfterOrder edits groups that an order has stopped or moved, or is about to. It ends the order, under whichever
+// editAfterRequest edits groups that a request has stopped or moved, or is about to. It ends the request, under whichever
 // name it is in force by then.
-func (d *generator) editAfterOrder(l *layout) {
+func (d *generator) editAfterRequest(l *layout) {
 	group := pick(d, l.groups...).name
 	n := pick(d, d.workers...)
 	d.then("order %s %s", pick(d, d.workers...),

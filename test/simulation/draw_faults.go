@@ -37,7 +37,7 @@ func (d *generator) faults() {
 			d.add(d.at+d.faultDuration(), "slowdisk %s 0s", n)
 		}},
 		{4, 0.4, d.agentFault},
-		{5, 0.5, d.order},
+		{5, 0.5, d.request},
 		{1, 0.3, func(n string) {
 			d.add(d.at, "leave %s", n)
 			d.add(d.at+20*time.Second+d.faultDuration(), "restart %s", n)
@@ -47,7 +47,7 @@ func (d *generator) faults() {
 		{1, 0.1, d.resize},
 		{2, 0.3, d.maintain},
 		{2, 0.4, d.deviceFault},
-		{1, 0.3, d.fenceOrder},
+		{1, 0.3, d.fenceRequest},
 		{1, 0.5, d.ping},
 		{1, 0.15, d.replace},
 		{1, 0.2, func(n string) {
@@ -221,7 +221,7 @@ func (d *generator) agentFault(n string) {
 	d.add(end, "repair %s %s", n, key)
 }
 
-func (d *generator) order(at string) {
+func (d *generator) request(at string) {
 	g := pick(d, d.names...)
 	n := pick(d, d.workers...)
 	where := ""
@@ -359,7 +359,7 @@ func (d *generator) deviceFault(n string) {
 	d.add(d.at+2*d.faultDuration()+5*time.Second, "device %s ok", name)
 }
 
-func (d *generator) fenceOrder(at string) {
+func (d *generator) fenceRequest(at string) {
 	if d.fencing {
 		d.add(d.at, "order %s fence %s", at, pick(d, d.workers...))
 	}

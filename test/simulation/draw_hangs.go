@@ -91,7 +91,7 @@ func (d *generator) passingHang(n string) {
 	d.then("run 30s")
 }
 
-// disturbedHang adds an order or another fault to the hang of one node.
+// disturbedHang adds a request or another fault to the hang of one node.
 func (d *generator) disturbedHang(n string) {
 	d.then("hangdisk %s", n)
 	d.runFor(0, 40*time.Second)

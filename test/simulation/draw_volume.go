@@ -150,7 +150,7 @@ func (d *generator) leaveOldCopy(n string) {
 	d.add(d.at+d.outageDuration(), "boot %s", other)
 }
 
-// forceMove gives up the other copy, which is overwritten later. The first order is often refused, because the other
+// forceMove gives up the other copy, which is overwritten later. The first request is often refused, because the other
 // node is not yet known to be off.
 func (d *generator) forceMove(n string) {
 	d.add(d.at, "order %s move files %[1]s force", n)

@@ -64,16 +64,16 @@ func (f *fencePeerCall) poll() {
 		}
 	case handler.StepFence:
 		f.hasFenced = true
-		f.order(api.Order{Verb: api.OrderFence, Node: call.Peer})
+		f.request(api.Request{Verb: api.RequestFence, Node: call.Peer})
 	}
 }
 
-// order gives an order that, unlike an operator's, excuses no stop.
-func (f *fencePeerCall) order(o api.Order) *issuedOrder {
+// request gives a request that, unlike an operator's, excuses no stop.
+func (f *fencePeerCall) request(req api.Request) *issuedRequest {
 	w := f.c.v.w
-	orderedAt := w.rules.orderedAt
-	defer func() { w.rules.orderedAt = orderedAt }()
-	return w.order(f.c.n, o)
+	requestedAt := w.rules.requestedAt
+	defer func() { w.rules.requestedAt = requestedAt }()
+	return w.request(f.c.n, req)
 }
 
 // recordNewest has the cluster record that this copy is written alone, and allows writes if it agrees.
@@ -84,11 +84,11 @@ func (f *fencePeerCall) recordNewest() {
 		f.then(f.allowWrites)
 		return
 	}
-	issued := f.order(api.Order{Verb: api.OrderNewest, Storage: r.StorageName(), Node: n.name})
+	issued := f.request(api.Request{Verb: api.RequestNewest, Storage: r.StorageName(), Node: n.name})
 	f.await(issued)
 }
 
-func (f *fencePeerCall) await(issued *issuedOrder) {
+func (f *fencePeerCall) await(issued *issuedRequest) {
 	daemonRestarted := f.c.n.startedAt > issued.at
 	switch {
 	case issued.succeeded():

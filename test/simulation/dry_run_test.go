@@ -32,13 +32,13 @@ func TestDryRunHolds(t *testing.T) {
 			}
 			o := drawCommand(w, d)
 			script = append(script, fmt.Sprintf("order %s %s %s %s", s.Coordinator, o.Verb, o.Group, o.Node))
-			changes, wrong := predictAndOrder(w, *s, o)
+			changes, wrong := predictAndRequest(w, *s, o)
 			compared += changes
 			if wrong != "" {
 				t.Errorf("seed %d: %s\n%s", seed, wrong, strings.Join(script, "\n"))
 				break
 			}
-			if o.Verb == api.OrderFence {
+			if o.Verb == api.RequestFence {
 				break // the node may boot again at any time
 			}
 		}
@@ -49,32 +49,32 @@ func TestDryRunHolds(t *testing.T) {
 }
 
 // drawCommand draws a command about a group of the cluster, or about one of its nodes.
-func drawCommand(w *World, d *generator) api.Order {
+func drawCommand(w *World, d *generator) api.Request {
 	g := pick(d, w.file.Groups...)
 	node := pick(d, g.Nodes...)
 	return pick(d,
-		api.Order{Verb: api.OrderStop, Group: g.Name}, api.Order{Verb: api.OrderStart, Group: g.Name},
-		api.Order{Verb: api.OrderRestart, Group: g.Name}, api.Order{Verb: api.OrderCleanup, Group: g.Name},
-		api.Order{Verb: api.OrderMove, Group: g.Name}, api.Order{Verb: api.OrderMove, Group: g.Name, Node: node},
-		api.Order{Verb: api.OrderBan, Group: g.Name}, api.Order{Verb: api.OrderClear, Group: g.Name},
-		api.Order{Verb: api.OrderUnmanage, Group: g.Name}, api.Order{Verb: api.OrderManage, Group: g.Name},
-		api.Order{Verb: api.OrderStandby, Node: node}, api.Order{Verb: api.OrderOnline, Node: node},
-		api.Order{Verb: api.OrderStandby, Node: node}, api.Order{Verb: api.OrderOnline, Node: node},
-		api.Order{Verb: api.OrderMaintenance, Node: node}, api.Order{Verb: api.OrderReady, Node: node},
-		api.Order{Verb: api.OrderFence, Node: node})
+		api.Request{Verb: api.RequestStop, Group: g.Name}, api.Request{Verb: api.RequestStart, Group: g.Name},
+		api.Request{Verb: api.RequestRestart, Group: g.Name}, api.Request{Verb: api.RequestCleanup, Group: g.Name},
+		api.Request{Verb: api.RequestMove, Group: g.Name}, api.Request{Verb: api.RequestMove, Group: g.Name, Node: node},
+		api.Request{Verb: api.RequestBan, Group: g.Name}, api.Request{Verb: api.RequestClear, Group: g.Name},
+		api.Request{Verb: api.RequestUnmanage, Group: g.Name}, api.Request{Verb: api.RequestManage, Group: g.Name},
+		api.Request{Verb: api.RequestStandby, Node: node}, api.Request{Verb: api.RequestOnline, Node: node},
+		api.Request{Verb: api.RequestStandby, Node: node}, api.Request{Verb: api.RequestOnline, Node: node},
+		api.Request{Verb: api.RequestMaintenance, Node: node}, api.Request{Verb: api.RequestReady, Node: node},
+		api.Request{Verb: api.RequestFence, Node: node})
 }
 
-// predictAndOrder gives an order after its dry run. It returns the number of predicted changes, and how the
+// predictAndRequest gives a request after its dry run. It returns the number of predicted changes, and how the
 // prediction was wrong, or "".
-func predictAndOrder(w *World, before api.Status, o api.Order) (changes int, wrong string) {
+func predictAndRequest(w *World, before api.Status, req api.Request) (changes int, wrong string) {
 	at := w.byName[before.Coordinator]
-	asked := w.order(at, api.DryRunOf(o))
+	asked := w.request(at, api.DryRunOf(req))
 	w.Run(time.Millisecond)
 	if s := w.quorateStatus(); s == nil || !asked.answered || s.Index != before.Index {
 		return 0, "the dry run was not answered at once, or has changed the cluster state"
 	}
-	given := w.order(at, o)
-	grants := firstGrants(w, before, o)
+	given := w.request(at, req)
+	grants := firstGrants(w, before, req)
 	if given.answered && given.result.Code != asked.result.Code {
 		return 0, fmt.Sprintf("the dry run answered %q, and the command %q", asked.result.Text, given.result.Text)
 	}
@@ -116,7 +116,7 @@ func expectedGrant(x api.Transition) string {
 
 // firstGrants runs the cluster for a while, and returns the first new owner of each group. Later ones are the
 // work of delays that a dry run does not look beyond.
-func firstGrants(w *World, before api.Status, o api.Order) map[string]string {
+func firstGrants(w *World, before api.Status, req api.Request) map[string]string {
 	grants := map[string]string{}
 	for _, g := range before.Groups {
 		grants[g.Name] = unchanged
@@ -129,7 +129,7 @@ func firstGrants(w *World, before api.Status, o api.Order) map[string]string {
 		}
 		for i, g := range s.Groups {
 			was := before.Groups[i]
-			fencedOwner := o.Verb == api.OrderFence && g.Owner == o.Node && g.Grant == was.Grant
+			fencedOwner := req.Verb == api.RequestFence && g.Owner == req.Node && g.Grant == was.Grant
 			switch {
 			case grants[g.Name] != unchanged && grants[g.Name] != stopped:
 			case g.Grant != was.Grant && g.Owner != "":
@@ -138,9 +138,9 @@ func firstGrants(w *World, before api.Status, o api.Order) map[string]string {
 				grants[g.Name] = stopped
 			}
 		}
-		fenced := func(n api.NodeStatus) bool { return n.Name == o.Node && n.Fenced }
-		if o.Verb == api.OrderFence && slices.ContainsFunc(s.Nodes, fenced) {
-			w.perform("crash " + o.Node) // keep it off
+		fenced := func(n api.NodeStatus) bool { return n.Name == req.Node && n.Fenced }
+		if req.Verb == api.RequestFence && slices.ContainsFunc(s.Nodes, fenced) {
+			w.perform("crash " + req.Node) // keep it off
 		}
 	}
 	return grants

@@ -62,8 +62,8 @@ func (f *fake) operate(a api.Action, i int) protocol.Effect {
 	return protocol.Operate{Operation: op}
 }
 
-// fenceOrder fences a node with one device.
-func (f *fake) fenceOrder(target string, action string) protocol.Effect {
+// fenceEffect fences a node with one device.
+func (f *fake) fenceEffect(target string, action string) protocol.Effect {
 	f.id++
 	d := config.FenceDevice{Name: "pdu", Agent: "fence_simulated", Targets: []string{"n1", "n2"}, Level: 1, Action: action, Timeout: 10 * time.Second}
 	return protocol.Fence{ID: f.id, Target: target, Devices: []config.FenceDevice{d}, Before: f.now.Add(time.Second)}

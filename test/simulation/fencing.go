@@ -48,8 +48,8 @@ type fenceOp struct {
 	generation  uint64
 	effect      protocol.Fence
 	target      *node
-	targetBoot  int // boot of the target when fencing was ordered
-	orderedAt   time.Duration
+	targetBoot  int // boot of the target when fencing was requested
+	requestedAt time.Duration
 	levels      [][]config.FenceDevice
 	level       int
 	deviceIndex int // of the device within the level
@@ -69,13 +69,13 @@ type fenceOp struct {
 func (n *node) fence(e protocol.Fence) {
 	w := n.w
 	op := &fenceOp{
-		w:          w,
-		by:         n,
-		boot:       n.boots,
-		generation: n.daemon.generation,
-		effect:     e,
-		target:     w.byName[e.Target],
-		orderedAt:  w.now,
+		w:           w,
+		by:          n,
+		boot:        n.boots,
+		generation:  n.daemon.generation,
+		effect:      e,
+		target:      w.byName[e.Target],
+		requestedAt: w.now,
 	}
 	w.tracef("%s fences %s", n.name, e.Target)
 	w.rules.checkFence(op)

@@ -54,8 +54,8 @@ func TestFenceDevices(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			fenceOrder := after(30, func(f *fake) protocol.Effect { return f.fenceOrder("n2", tt.action) })
-			w, cores := fakes(t, fenceOrder, "cluster nodes=n1,n2 fence_delay=1m", "fence pdu targets=n1,n2 power=n2", "boot all", "run 1s")
+			fenceEffect := after(30, func(f *fake) protocol.Effect { return f.fenceEffect("n2", tt.action) })
+			w, cores := fakes(t, fenceEffect, "cluster nodes=n1,n2 fence_delay=1m", "fence pdu targets=n1,n2 power=n2", "boot all", "run 1s")
 			for _, line := range append(tt.lines, "run 30s") {
 				if err := w.Do(line); err != nil {
 					t.Fatal(err)
@@ -77,8 +77,8 @@ func TestFenceDevices(t *testing.T) {
 
 // A device with its own power supply confirms a target that has lost power. The target stays off.
 func TestFenceTargetThatIsOffAlready(t *testing.T) {
-	fenceOrder := after(30, func(f *fake) protocol.Effect { return f.fenceOrder("n2", "reboot") })
-	w, cores := fakes(t, fenceOrder, "cluster nodes=n1,n2", "fence pdu targets=n1,n2", "boot all", "run 1s", "crash n2", "run 30s")
+	fenceEffect := after(30, func(f *fake) protocol.Effect { return f.fenceEffect("n2", "reboot") })
+	w, cores := fakes(t, fenceEffect, "cluster nodes=n1,n2", "fence pdu targets=n1,n2", "boot all", "run 1s", "crash n2", "run 30s")
 	if results := heard[protocol.FenceResult](cores["n1"]); len(results) != 1 || !results[0].Off {
 		t.Errorf("n1 got %+v; want one result, off", results)
 	}
@@ -89,8 +89,8 @@ func TestFenceTargetThatIsOffAlready(t *testing.T) {
 
 // A fence device that acts late cuts the power even if the target has rebooted since.
 func TestLateFencingHitsTheNextBoot(t *testing.T) {
-	fenceOrder := after(30, func(f *fake) protocol.Effect { return f.fenceOrder("n2", "reboot") })
-	w, _ := fakes(t, fenceOrder, "cluster nodes=n1,n2", "fence pdu targets=n1,n2",
+	fenceEffect := after(30, func(f *fake) protocol.Effect { return f.fenceEffect("n2", "reboot") })
+	w, _ := fakes(t, fenceEffect, "cluster nodes=n1,n2", "fence pdu targets=n1,n2",
 		"device pdu late=20s", "boot all", "run 5s", "crash n2", "boot n2", "run 10s")
 	if n := w.byName["n2"]; n.boots != 2 || !n.powered {
 		t.Fatalf("n2 before the device acts: %d boots, powered %t; want 2, true", n.boots, n.powered)

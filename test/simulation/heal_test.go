@@ -59,7 +59,7 @@ run 30s
 	}
 }
 
-// A node reports the orders of the lineage that it gives up. From a witness, an answer of that size would be dropped.
+// A node reports the requests of the lineage that it gives up. From a witness, an answer of that size would be dropped.
 func TestWitnessWithALongHistoryRejoinsAfterForcedQuorum(t *testing.T) {
 	story := `cluster nodes=n1,n2 witness=w1 profile=normal; group web "n1 10.0.0.100"; boot all; run 10s; ` +
 		strings.Repeat("order n1 standby n2; run 1s; order n1 online n2; run 1s; ", 40) +

@@ -81,7 +81,7 @@ func (o *operation) operand() *resource {
 	return o.n.addResource(identify(o.op.Group, &o.op.Resource), o.op.Group, o.op.Resource)
 }
 
-// followResource is called when a daemon orders an operation. From then on the resource has that group and name.
+// followResource is called when a daemon requests an operation. From then on the resource has that group and name.
 func (n *node) followResource(group string, def config.Resource) {
 	key := group + "/" + def.Name
 	id := identify(group, &def)

@@ -12,11 +12,11 @@ import (
 	"haven/config"
 )
 
-// operators records the orders given and their results.
+// operators records the requests given and their results.
 type operators struct {
 	count       int
-	orders      []*issuedOrder
-	byID        map[string]*issuedOrder
+	requests    []*issuedRequest
+	byID        map[string]*issuedRequest
 	configs     map[string]config.Cluster // configurations by digest
 	causedSplit bool                      // an operator has caused both of two nodes to run alone, see confirmedOff
 
@@ -26,47 +26,47 @@ type operators struct {
 	directorsChangedAt time.Duration // when the directors in the file were changed last
 }
 
-// issuedOrder is a pending or answered order.
-type issuedOrder struct {
-	order    api.Order
+// issuedRequest is a pending or answered request.
+type issuedRequest struct {
+	request  api.Request
 	reload   bool
-	storage  string // the group and the resource that had the order's storage when it was given
+	storage  string // the group and the resource that had the request's storage when it was given
 	node     string
 	at       time.Duration
 	answered bool
-	result   api.OrderResult
+	result   api.RequestResult
 	took     time.Duration
 	failed   map[*node]*failedStop // the failed stops that a cleanup clears
 	failing  map[string]bool       // the checks that fail on the target of a forced move
 
-	lineage string // of the node's store when it got a confirmation, or acknowledged another order
+	lineage string // of the node's store when it got a confirmation, or acknowledged another request
 	last    uint64 // the last entry of that store when it got a confirmation
 
 	forgotten bool  // see rules.allowLossAfter
 	recovered int64 // Status.Recovered of the node when it answered
 }
 
-// succeeded reports whether the order has been answered with success.
-func (o *issuedOrder) succeeded() bool { return o.answered && o.result.Code == api.CodeOK }
+// succeeded reports whether the request has been answered with success.
+func (req *issuedRequest) succeeded() bool { return req.answered && req.result.Code == api.CodeOK }
 
-// mayForceMoveTo reports whether the order is a forced move to the node that has not been refused. One that has timed
+// mayForceMoveTo reports whether the request is a forced move to the node that has not been refused. One that has timed
 // out may still have been stored.
-func (o *issuedOrder) mayForceMoveTo(n *node) bool {
-	refused := o.answered && o.result.Code != api.CodeOK && o.result.Code != api.CodeNoQuorum
-	isTarget := o.order.Node == n.name || o.order.Node == "" // without a node, the cluster chooses
-	return o.order.IsForcedMove() && isTarget && !refused
+func (req *issuedRequest) mayForceMoveTo(n *node) bool {
+	refused := req.answered && req.result.Code != api.CodeOK && req.result.Code != api.CodeNoQuorum
+	isTarget := req.request.Node == n.name || req.request.Node == "" // without a node, the cluster chooses
+	return req.request.IsForcedMove() && isTarget && !refused
 }
 
-// durable reports whether the order is durable: stored by a majority, or by a lone
+// durable reports whether the request is durable: stored by a majority, or by a lone
 // node that has made sure that the other is off.
-func (o *issuedOrder) durable(w *World) bool {
-	if !o.succeeded() || o.order.DryRun {
+func (req *issuedRequest) durable(w *World) bool {
+	if !req.succeeded() || req.request.DryRun {
 		return false
 	}
-	if o.forgotten || o.recovered < w.ops.recovered {
+	if req.forgotten || req.recovered < w.ops.recovered {
 		return false
 	}
-	return !o.result.Alone || w.aloneImpliesFenced(o.at)
+	return !req.result.Alone || w.aloneImpliesFenced(req.at)
 }
 
 // aloneImpliesFenced reports whether a node that continues without its peer has always
@@ -79,64 +79,64 @@ func (w *World) aloneImpliesFenced(since time.Duration) bool {
 }
 
 func (ops *operators) init() {
-	ops.byID = map[string]*issuedOrder{}
+	ops.byID = map[string]*issuedRequest{}
 	ops.configs = map[string]config.Cluster{}
 }
 
-// order gives an order at a node.
-func (w *World) order(n *node, o api.Order) *issuedOrder {
+// request gives a request at a node.
+func (w *World) request(n *node, req api.Request) *issuedRequest {
 	w.ops.count++
-	o.ID = fmt.Sprintf("order-%d", w.ops.count)
-	o.By = "operator"
-	w.rules.onOrder(n, &o)
-	issued := &issuedOrder{order: o, node: n.name, at: w.now}
-	w.ops.orders = append(w.ops.orders, issued)
-	w.ops.byID[o.ID] = issued
-	w.rules.orderedAt = w.now
-	if o.Verb == api.OrderCleanup {
-		issued.failed = w.rules.clearFailedStops(o.Group, n)
+	req.ID = fmt.Sprintf("order-%d", w.ops.count)
+	req.By = "operator"
+	w.rules.onRequest(n, &req)
+	issued := &issuedRequest{request: req, node: n.name, at: w.now}
+	w.ops.requests = append(w.ops.requests, issued)
+	w.ops.byID[req.ID] = issued
+	w.rules.requestedAt = w.now
+	if req.Verb == api.RequestCleanup {
+		issued.failed = w.rules.clearFailedStops(req.Group, n)
 	}
-	switch o.Verb {
-	case api.OrderFence:
-		if t := w.byName[o.Node]; t != nil {
-			w.rules.fencing.ordered[t] = true
+	switch req.Verb {
+	case api.RequestFence:
+		if t := w.byName[req.Node]; t != nil {
+			w.rules.fencing.requested[t] = true
 		}
-	case api.OrderMove:
-		if target := w.byName[o.Node]; target != nil && o.Force {
+	case api.RequestMove:
+		if target := w.byName[req.Node]; target != nil && req.Force {
 			issued.failing = maps.Clone(target.failing)
 		}
-	case api.OrderNewest:
-		issued.storage = o.Storage
+	case api.RequestNewest:
+		issued.storage = req.Storage
 		for _, g := range n.activeConfig().Groups {
 			for _, r := range g.Resources {
-				if r.Replicated && r.StorageName() == o.Storage && slices.Contains(g.Nodes, n.name) {
+				if r.Replicated && r.StorageName() == req.Storage && slices.Contains(g.Nodes, n.name) {
 					issued.storage = g.Name + " " + r.Name
 				}
 			}
 		}
-	case api.OrderConfirm:
+	case api.RequestConfirm:
 		w.ops.confirmed = true
 		issued.lineage = n.lineage()
 		_, issued.last = lastEntry(&n.disk.stored)
-	case api.OrderReady, api.OrderManage:
-		w.rules.endFreeze(&o)
-	case api.OrderMaintenance, api.OrderUnmanage:
+	case api.RequestReady, api.RequestManage:
+		w.rules.endFreeze(&req)
+	case api.RequestMaintenance, api.RequestUnmanage:
 		w.rules.maintenanceAt = w.now
 	}
-	n.deliver(protocol.Ordered{Order: o})
+	n.deliver(protocol.Requested{Request: req})
 	return issued
 }
 
 // reload gives the node's daemon its file again, as `haven configure reload` does.
-func (w *World) reload(n *node, force bool) *issuedOrder {
+func (w *World) reload(n *node, force bool) *issuedRequest {
 	w.ops.count++
 	id := fmt.Sprintf("reload-%d", w.ops.count)
 	file := n.file
 	digest := n.file.Digest()
-	o := api.Order{
+	req := api.Request{
 		ID:     id,
 		By:     "operator",
-		Verb:   api.OrderConfig,
+		Verb:   api.RequestConfig,
 		Config: &file,
 		Digest: digest,
 		Source: sourceOf(digest),
@@ -144,20 +144,20 @@ func (w *World) reload(n *node, force bool) *issuedOrder {
 		Base:   n.fileBase,
 	}
 	if force {
-		o.Base = n.daemon.configured
-		o.Force = true
+		req.Base = n.daemon.configured
+		req.Force = true
 	}
-	w.rules.onOrder(n, &o)
-	issued := &issuedOrder{order: o, reload: true, node: n.name, at: w.now}
+	w.rules.onRequest(n, &req)
+	issued := &issuedRequest{request: req, reload: true, node: n.name, at: w.now}
 	w.ops.configs[digest] = n.file
-	w.ops.orders = append(w.ops.orders, issued)
+	w.ops.requests = append(w.ops.requests, issued)
 	w.ops.byID[id] = issued
-	w.rules.orderedAt = w.now
-	n.deliver(protocol.Reload{Order: o})
+	w.rules.requestedAt = w.now
+	n.deliver(protocol.Reload{Request: req})
 	return issued
 }
 
-func (ops *operators) reply(w *World, n *node, id string, result api.OrderResult) {
+func (ops *operators) reply(w *World, n *node, id string, result api.RequestResult) {
 	issued := ops.byID[id]
 	if issued == nil || issued.node != n.name {
 		w.violate("contract", "%s answers order %q, which it never received", n.name, id)
@@ -188,52 +188,52 @@ func (ops *operators) reply(w *World, n *node, id string, result api.OrderResult
 	if issued.durable(w) && result.Index > 0 {
 		issued.lineage = n.lineage()
 		w.rules.acked[issued.lineage] = max(w.rules.acked[issued.lineage], result.Index)
-		if issued.order.Verb == api.OrderMaintenance || issued.order.Verb == api.OrderUnmanage {
+		if issued.request.Verb == api.RequestMaintenance || issued.request.Verb == api.RequestUnmanage {
 			w.rules.recordFreeze(n, issued)
 		}
 	}
 }
 
-// onReply withdraws the expectations that an order's result has invalidated.
-func (r *rules) onReply(n *node, issued *issuedOrder) {
+// onReply withdraws the expectations that a request's result has invalidated.
+func (r *rules) onReply(n *node, issued *issuedRequest) {
 	ok := issued.result.Code == api.CodeOK
 	switch {
-	case issued.order.Verb == api.OrderCleanup && !ok && !r.w.isOrderStored(issued.order.ID):
-		r.restoreFailedStops(issued.order.Group, issued.failed)
-	case issued.order.Verb == api.OrderConfirm && ok && issued.result.Alone:
-		r.w.ops.forgetOrdersOfPeer(issued)
+	case issued.request.Verb == api.RequestCleanup && !ok && !r.w.isRequestStored(issued.request.ID):
+		r.restoreFailedStops(issued.request.Group, issued.failed)
+	case issued.request.Verb == api.RequestConfirm && ok && issued.result.Alone:
+		r.w.ops.forgetRequestsOfPeer(issued)
 		if n.disk.restored {
 			r.allowLossAfter(issued.lineage, issued.last) // the operator has told it not to wait for the only node that knows more
 		}
 	}
 }
 
-// forgetOrdersOfPeer allows the loss of the orders that a node has acknowledged alone, if an operator has told its peer
+// forgetRequestsOfPeer allows the loss of the requests that a node has acknowledged alone, if an operator has told its peer
 // to continue without them. The command warns of that.
-func (ops *operators) forgetOrdersOfPeer(confirmation *issuedOrder) {
-	for _, o := range ops.orders {
-		received := o.lineage == confirmation.lineage && o.result.Index <= confirmation.last
-		if o.node == confirmation.order.Node && o.result.Alone && !received {
-			o.forgotten = true
+func (ops *operators) forgetRequestsOfPeer(confirmation *issuedRequest) {
+	for _, req := range ops.requests {
+		received := req.lineage == confirmation.lineage && req.result.Index <= confirmation.last
+		if req.node == confirmation.request.Node && req.result.Alone && !received {
+			req.forgotten = true
 		}
 	}
 }
 
 // forgetCanceled allows the loss of a configuration that the cluster has stored as pending, and then canceled.
 func (ops *operators) forgetCanceled(notice api.Notice) {
-	for _, o := range ops.orders {
-		if o.order.Digest == notice.Digest && (!o.answered && !notice.Replayed || o.result.Index < notice.Index && o.answered) {
-			o.forgotten = true
+	for _, req := range ops.requests {
+		if req.request.Digest == notice.Digest && (!req.answered && !notice.Replayed || req.result.Index < notice.Index && req.answered) {
+			req.forgotten = true
 		}
 	}
 }
 
 // confirmedOff reports whether an operator confirmed that n is off, so that its
 // only peer continued alone, and n now boots while the two cannot communicate.
-// The reply to that order warns against this.
+// The reply to that request warns against this.
 func (ops *operators) confirmedOff(n *node) bool {
-	return slices.ContainsFunc(ops.orders, func(issued *issuedOrder) bool {
-		if issued.order.Verb != api.OrderConfirm || issued.order.Node != n.name || issued.at < n.endedAt {
+	return slices.ContainsFunc(ops.requests, func(issued *issuedRequest) bool {
+		if issued.request.Verb != api.RequestConfirm || issued.request.Node != n.name || issued.at < n.endedAt {
 			return false
 		}
 		withoutPeer := issued.result.Alone || issued.result.Index == 0 // index 0: the cluster is formed without n
@@ -246,89 +246,89 @@ func (ops *operators) confirmedOff(n *node) bool {
 	})
 }
 
-// commandLine formats the order as a script command.
-func (o *issuedOrder) commandLine() string {
-	words := []string{string(o.order.Verb)}
-	for _, word := range []string{o.order.Group, o.order.Resource, o.storage, o.order.Node, o.order.Server, o.order.Director} {
+// commandLine formats the request as a script command.
+func (req *issuedRequest) commandLine() string {
+	words := []string{string(req.request.Verb)}
+	for _, word := range []string{req.request.Group, req.request.Resource, req.storage, req.request.Node, req.request.Server, req.request.Director} {
 		if word != "" {
 			words = append(words, word)
 		}
 	}
-	for _, c := range o.order.Commands {
+	for _, c := range req.request.Commands {
 		words = append(words, strings.Fields(fmt.Sprintln(c.Verb, c.Group, c.Resource, c.Node))...)
 	}
-	if o.reload {
+	if req.reload {
 		words = []string{"reload"}
 	}
 	return strings.Join(words, " ")
 }
 
-// facts returns the lasting facts that an order establishes.
-func (o *issuedOrder) facts(w *World) map[string]string {
-	order := &o.order
-	switch order.Verb {
-	case api.OrderStart, api.OrderRestart, api.OrderMove:
-		return map[string]string{"wanted " + order.Group: "true"}
-	case api.OrderStop:
-		return map[string]string{"wanted " + order.Group: "false"}
-	case api.OrderStandby:
-		if order.UntilReboot {
+// facts returns the lasting facts that a request establishes.
+func (req *issuedRequest) facts(w *World) map[string]string {
+	request := &req.request
+	switch request.Verb {
+	case api.RequestStart, api.RequestRestart, api.RequestMove:
+		return map[string]string{"wanted " + request.Group: "true"}
+	case api.RequestStop:
+		return map[string]string{"wanted " + request.Group: "false"}
+	case api.RequestStandby:
+		if request.UntilReboot {
 			return nil
 		}
-		return map[string]string{"standby " + order.Node: "true"}
-	case api.OrderOnline:
-		return map[string]string{"standby " + order.Node: "false"}
-	case api.OrderBan:
-		node := order.Node
+		return map[string]string{"standby " + request.Node: "true"}
+	case api.RequestOnline:
+		return map[string]string{"standby " + request.Node: "false"}
+	case api.RequestBan:
+		node := request.Node
 		if node == "" {
-			node = o.result.Node
+			node = req.result.Node
 		}
 		if node == "" {
 			// The node is unknown, so any may be banned.
 			facts := map[string]string{}
 			for _, n := range w.nodes {
-				facts["banned "+order.Group+" "+n.name] = "true"
+				facts["banned "+request.Group+" "+n.name] = "true"
 			}
 			return facts
 		}
-		return map[string]string{"banned " + order.Group + " " + node: "true"}
-	case api.OrderClear:
+		return map[string]string{"banned " + request.Group + " " + node: "true"}
+	case api.RequestClear:
 		facts := map[string]string{}
 		for _, n := range w.nodes {
-			if order.Node == "" || order.Node == n.name {
-				facts["banned "+order.Group+" "+n.name] = "false"
+			if request.Node == "" || request.Node == n.name {
+				facts["banned "+request.Group+" "+n.name] = "false"
 			}
 		}
 		return facts
-	case api.OrderMaintenance, api.OrderReady:
-		return map[string]string{"maintenance " + order.Group + order.Node: fmt.Sprint(order.Verb == api.OrderMaintenance)}
-	case api.OrderUnmanage, api.OrderManage:
-		return map[string]string{"unmanaged " + order.Group: fmt.Sprint(order.Verb == api.OrderUnmanage)}
-	case api.OrderDrain, api.OrderDisable, api.OrderEnable:
-		return w.serverFacts(order, o.at+o.took)
-	case api.OrderConfig:
-		if order.DryRun {
+	case api.RequestMaintenance, api.RequestReady:
+		return map[string]string{"maintenance " + request.Group + request.Node: fmt.Sprint(request.Verb == api.RequestMaintenance)}
+	case api.RequestUnmanage, api.RequestManage:
+		return map[string]string{"unmanaged " + request.Group: fmt.Sprint(request.Verb == api.RequestUnmanage)}
+	case api.RequestDrain, api.RequestDisable, api.RequestEnable:
+		return w.serverFacts(request, req.at+req.took)
+	case api.RequestConfig:
+		if request.DryRun {
 			return nil
 		}
-		return map[string]string{"config": order.Digest}
+		return map[string]string{"config": request.Digest}
 	}
 	return nil
 }
 
-// findLostOrder describes an acknowledged order that the status contradicts (I6), or returns "". Each fact must
-// match the newest acknowledged order, a concurrent or later one, or one whose outcome is unknown.
+// findLostRequest describes an acknowledged request that the status contradicts (I6), or returns "". Each fact must
+// match the newest acknowledged request, a concurrent or later one, or one whose outcome is unknown.
 //
-// boot_alone = "takeover" or "fence" is the operator's explicit choice that can lose orders.
-func (w *World) findLostOrder(s *api.Status) string {
+// boot_alone = "takeover" or "fence" is the operator's explicit choice that can lose requests.
+func (w *World) findLostRequest(s *api.Status) string {
 	if !w.applies("I6", exemptIf(w.file.BootAlone != config.BootWait, "boot_alone accepts it")) {
 		return ""
 	}
 	type fact struct {
-		last  *issuedOrder
+		last  *issuedRequest
 		value string
 	}
 	facts := map[string]fact{}
-	for _, issued := range w.ops.orders {
+	for _, issued := range w.ops.requests {
 		if !issued.durable(w) || issued.result.Index == 0 {
 			continue
 		}
@@ -345,13 +345,13 @@ func (w *World) findLostOrder(s *api.Status) string {
 		if !ok || now == f.value {
 			continue
 		}
-		if o := f.last.order; o.Group != "" && f.last.at < w.rules.group(o.Group).removedAt {
-			continue // orders are dropped with their group, even if the name is reused
+		if req := f.last.request; req.Group != "" && f.last.at < w.rules.group(req.Group).removedAt {
+			continue // requests are dropped with their group, even if the name is reused
 		}
-		if o := f.last.order; o.Group != "" && f.last.at < w.rules.group(o.Group).regroupedAt {
-			continue // it may have taken over the orders of another group
+		if req := f.last.request; req.Group != "" && f.last.at < w.rules.group(req.Group).regroupedAt {
+			continue // it may have taken over the requests of another group
 		}
-		excused := slices.ContainsFunc(w.ops.orders, func(issued *issuedOrder) bool {
+		excused := slices.ContainsFunc(w.ops.requests, func(issued *issuedRequest) bool {
 			mayBeNewer := !issued.durable(w) || issued.result.Index == 0 || issued.at+issued.took >= f.last.at
 			return mayBeNewer && issued.facts(w)[key] == now
 		})

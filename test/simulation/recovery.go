@@ -28,9 +28,9 @@ func (n *node) watchRecovery() {
 
 // confirmedSinceOff reports whether a node has been confirmed to be off since its daemon last ended.
 func (ops *operators) confirmedSinceOff(n *node) bool {
-	return slices.ContainsFunc(ops.orders, func(g *issuedOrder) bool {
+	return slices.ContainsFunc(ops.requests, func(g *issuedRequest) bool {
 		forRecovery := len(g.result.Missing) > 0 || g.result.Recovered
-		return g.order.Node == n.name && g.at >= n.endedAt && forRecovery
+		return g.request.Node == n.name && g.at >= n.endedAt && forRecovery
 	})
 }
 
@@ -72,7 +72,7 @@ func (w *World) confirmEmptyMajority() {
 			continue // one of two continues without an operator, unless it has yet to get its vote back
 		}
 		for _, n := range empty {
-			w.order(at, api.Order{Verb: api.OrderConfirm, Node: n.name})
+			w.request(at, api.Request{Verb: api.RequestConfirm, Node: n.name})
 		}
 		_ = w.awaitSettled(w.settleTimeout())
 	}

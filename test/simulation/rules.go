@@ -22,7 +22,7 @@ import (
 //	    neighbours go in any order
 //	I4  committed entries are the same on all nodes of a lineage
 //	I5  one coordinator echoes at a time
-//	I6  no acknowledged order is lost
+//	I6  no acknowledged request is lost
 //	I7  when the faults have ended the cluster settles, everything wanted
 //	    runs once, and all nodes agree
 //	I8  a healthy group is neither stopped nor restarted without a cause
@@ -53,7 +53,7 @@ import (
 //	    primary acknowledges nothing new once the next one is promoted; at rest each server replicates, or names a remedy.
 //	    Only an operator can accept a loss: by a forced move, boot_alone, or a node that is confirmed to be off
 //	I27 no node serves replicated storage without a write that was acknowledged; rules_volume.go has the exemptions.
-//	    Here and in I26, a forced move loses no write that was acknowledged after the order
+//	    Here and in I26, a forced move loses no write that was acknowledged after the request
 //	I28 a lease ends one grace after a send time that was confirmed, and then the node stops its groups, unless
 //	    fencing, an absent voter, an unclaimed address or maintenance keeps them
 //	I29 each start has its own echo, which names the grant; no echo permits one while the node's fencing is pending
@@ -86,7 +86,7 @@ type rules struct {
 	log      map[string]map[uint64][]byte // lineage, index: committed entries
 	echoed   map[string]uint64            // lineage: newest term echoed
 	echoedBy map[string]string            // lineage: the node that echoed in that term
-	acked    map[string]uint64            // lineage: newest index of an acknowledged order
+	acked    map[string]uint64            // lineage: newest index of an acknowledged request
 	checked  map[*node]*checkedLog
 
 	terms      map[termID]*term
@@ -94,7 +94,7 @@ type rules struct {
 
 	fencing          fenceRules
 	released         []releasedResource
-	frozen           []*freeze               // maintenance orders in force
+	frozen           []*freeze               // maintenance requests in force
 	changeOps        map[string][]*operation // by group: its starts and stops during the command change
 	inForce          newestConfiguration
 	edit             *editAudit // the newest; nil: the groups have never been edited
@@ -103,10 +103,10 @@ type rules struct {
 	disturbedAt     time.Duration // the last time anything was broken or healed
 	absentAt        time.Duration // the last time a node counted a voter as absent
 	undecidedSince  time.Duration // since when a healthy majority has decided nothing
-	maintenanceAt   time.Duration // the last time maintenance was ordered, or shown by a node
+	maintenanceAt   time.Duration // the last time maintenance was requested, or shown by a node
 	policyChangedAt time.Duration // the last change of nodes, quorum, watchdog or fencing, in the file or on a node
 	checkChangedAt  time.Duration // the last time the check of a resource was made to fail, or was repaired
-	orderedAt       time.Duration // the last time an operator ordered anything
+	requestedAt     time.Duration // the last time an operator requested anything
 	electedAt       time.Duration // the last time a node became coordinator,
 	term            uint64        // and in which term
 }
@@ -152,7 +152,7 @@ type groupState struct {
 	failedAt map[string]time.Duration // node: when something failed there last
 	starts   []time.Duration          // of the first resource, lately
 
-	operatedAt time.Duration            // when a start or stop was last ordered
+	operatedAt time.Duration            // when a start or stop was last requested
 	startedAt  map[string]time.Duration // "NODE RESOURCE": its last start, unless a new definition may only have added an address
 	anyStartAt map[string]time.Duration // the same keys: its last start, without that exception
 	restored   map[string]bool          // the same keys: that start may have restored an expired address, which restarts nothing
@@ -191,7 +191,7 @@ func (r *rules) init(w *World) {
 	r.checked = map[*node]*checkedLog{}
 	r.terms = map[termID]*term{}
 	r.newestTerm = map[string]*term{}
-	r.fencing = fenceRules{ordered: map[*node]bool{}, justified: map[*node]bool{}, fenced: map[*node]*fencedNode{}}
+	r.fencing = fenceRules{requested: map[*node]bool{}, justified: map[*node]bool{}, fenced: map[*node]*fencedNode{}}
 }
 
 func (r *rules) group(name string) *groupState {
@@ -352,7 +352,7 @@ func (n *node) ownerOf(group string) (owner string, grant uint64) {
 	return n.name, 0
 }
 
-// checkResourceOrder checks I3 against the core's knowledge when it orders an operation,
+// checkResourceOrder checks I3 against the core's knowledge when it requests an operation,
 // not when the operation begins.
 func (r *rules) checkResourceOrder(o *operation) {
 	n := o.n
@@ -479,7 +479,7 @@ func (r *rules) checkStart(o *operation) {
 		w.violate("I2", "%s starts %s with a deadline after the end of its lease", n.name, name)
 		return
 	}
-	// A group released between the order and its begin has no owner. The next
+	// A group released between the request and its begin has no owner. The next
 	// owner waits for the stop.
 	if owner, grant := n.ownerOf(o.op.Group); owner != n.nodeName() && owner != "" {
 		w.violate("I2", "%s starts %s, but its newest grant (entry %d) belongs to %q", n.name, name, grant, owner)
@@ -504,15 +504,15 @@ func (g *groupState) indexOf(resource string) int {
 
 // concurrentRange returns the range of resources that may start or stop concurrently with the one at that index.
 func concurrentRange(all []config.Resource, at int) (from, to int) {
-	ordered := func(r config.Resource) bool { return !r.Address || r.Check != nil }
-	if ordered(all[at]) {
+	inSequence := func(r config.Resource) bool { return !r.Address || r.Check != nil }
+	if inSequence(all[at]) {
 		return at, at + 1
 	}
 	for i, r := range all {
-		if ordered(r) && i > at {
+		if inSequence(r) && i > at {
 			return from, i
 		}
-		if ordered(r) {
+		if inSequence(r) {
 			from = i + 1
 		}
 	}
@@ -557,7 +557,7 @@ func (r *rules) mustKeepRunning(n *node, g *groupState) bool {
 		return false
 	}
 	nodeHealthy := r.steady(n, lookback) && n.disk.extraLatency == 0
-	return nodeHealthy && r.orderedAt == 0 && !g.def.AutoFailback
+	return nodeHealthy && r.requestedAt == 0 && !g.def.AutoFailback
 }
 
 // sampleStopCauses counts for I8, every ten seconds, the running groups whose stop would be a violation now. Counting
@@ -596,7 +596,7 @@ func (r *rules) whyMayStop(n *node, g *groupState) exemption {
 	return ""
 }
 
-// whyStopIsExpected returns the order or the decision of the cluster that explains a stop of the group on the node.
+// whyStopIsExpected returns the request or the decision of the cluster that explains a stop of the group on the node.
 func (r *rules) whyStopIsExpected(n *node, g *groupState) exemption {
 	w := r.w
 	movedTemporarily := func(s api.GroupStatus) bool { return s.Name == g.name && s.Home != "" }
@@ -606,10 +606,10 @@ func (r *rules) whyStopIsExpected(n *node, g *groupState) exemption {
 		return exemptLeaving
 	case w.recent(n.leaveRequestedAt, w.timing.Deadtime) && n.endedAt >= n.leaveRequestedAt:
 		return exemptLeaving // the previous daemon has announced its leave
-	case w.recent(r.orderedAt, lookback):
-		return exemptOrder
+	case w.recent(r.requestedAt, lookback):
+		return exemptRequest
 	case slices.ContainsFunc(n.daemon.status().Groups, movedAway):
-		return exemptOrder // a move that has had to wait, as for a blocked dependent
+		return exemptRequest // a move that has had to wait, as for a blocked dependent
 	case r.isRedefining(g):
 		return exemptRedefined
 	case slices.ContainsFunc(n.daemon.status().Groups, movedTemporarily):
@@ -784,7 +784,7 @@ func (r *rules) watchFailedStop(g *groupState, n *node, f *failedStop) {
 	})
 }
 
-// clearFailedStops clears a group's failed stops and returns them, in case the order is
+// clearFailedStops clears a group's failed stops and returns them, in case the request is
 // refused. An unreachable node does not retry, so its stop stays failed.
 func (r *rules) clearFailedStops(group string, at *node) (before map[*node]*failedStop) {
 	g := r.group(group)
@@ -830,7 +830,7 @@ func (r *rules) onPowerLost(n *node) {
 	n.stillIsolated = n.falselyOffAt > 0 && slices.ContainsFunc(r.w.nodes, unreachable)
 	n.falselyOffAt = 0
 	delete(r.fencing.justified, n)
-	delete(r.fencing.ordered, n)
+	delete(r.fencing.requested, n)
 }
 
 func (r *rules) groupNames() []string {

@@ -155,7 +155,7 @@ func (r *rules) checkAdoptedStop(o *operation) {
 	w.violate("I22", "%s stops %s, which was found whole there and nowhere else", n.name, o.r.key)
 }
 
-// hasCauseToStop reports whether a fault, an order or the configuration may stop a group that n should adopt.
+// hasCauseToStop reports whether a fault, a request or the configuration may stop a group that n should adopt.
 func (r *rules) hasCauseToStop(g *groupState, n *node) bool {
 	faulty := slices.ContainsFunc(r.w.nodes, func(v *node) bool {
 		if v.disk.filledAt > 0 || v.disk.lostAt > 0 {
@@ -168,7 +168,7 @@ func (r *rules) hasCauseToStop(g *groupState, n *node) bool {
 	if faulty || len(g.failedAt) > 0 || n.falselyOffAt > 0 || g.overlap {
 		return true
 	}
-	if g.adoption.version != g.version || r.orderedAt > 0 {
+	if g.adoption.version != g.version || r.requestedAt > 0 {
 		return true
 	}
 	return len(g.def.Needs) > 0 || r.w.missesWatchdog(n, &g.def) || hasHardAntiAffinity(n.activeConfig(), g.name)

@@ -21,7 +21,7 @@ type writeRules struct {
 
 	promotions     int
 	primary        *server        // the one that was promoted last
-	order          promotionOrder // of its promotion
+	request        promotionOrder // of its promotion
 	identity       string         // of its database
 	initialHistory history        // its history when it was promoted
 	demotedAt      time.Duration  // when it was stopped on purpose, in good health; zero: it was not
@@ -68,7 +68,7 @@ func (db *database) checkPromoted(s *server, foreign bool) {
 	r := &db.writes
 	r.promotions++
 	s.promotion = r.promotions
-	s.superseded = !foreign && s.agent.start.supersededBy(r.order)
+	s.superseded = !foreign && s.agent.start.supersededBy(r.request)
 	if s.superseded {
 		return // harmless, as long as it acknowledges nothing
 	}
@@ -76,7 +76,7 @@ func (db *database) checkPromoted(s *server, foreign bool) {
 	if foreign {
 		return
 	}
-	r.order = s.agent.start
+	r.request = s.agent.start
 	has := s.history.commonPrefix(r.acknowledged)
 	missing := r.acknowledged.position() - has
 	switch {
@@ -124,9 +124,9 @@ func (db *database) isSwitchover() bool {
 // whyMayLoseWrites returns how an operator has accepted that a promotion of this server loses writes.
 func (db *database) whyMayLoseWrites(s *server) exemption {
 	w := db.w
-	forced := slices.ContainsFunc(w.ops.orders, func(o *issuedOrder) bool {
-		// The order gives up no write that was acknowledged after it.
-		return o.mayForceMoveTo(s.n) && w.databaseOf[o.order.Group] == db && db.writes.ackedAt <= o.at
+	forced := slices.ContainsFunc(w.ops.requests, func(req *issuedRequest) bool {
+		// The request gives up no write that was acknowledged after it.
+		return req.mayForceMoveTo(s.n) && w.databaseOf[req.request.Group] == db && db.writes.ackedAt <= req.at
 	})
 	maySplit := db.unprotected() && !db.wasUndisturbed()
 	return cmp.Or(exemptIf(forced, exemptForced), exemptIf(maySplit, "a split was accepted, and may have happened"))

@@ -277,11 +277,11 @@ func (n *node) hasCarrierFor(def *config.Group) bool {
 	})
 }
 
-// othersSteady reports whether there was no order for the time calm, and no
+// othersSteady reports whether there was no request for the time calm, and no
 // change on any node but dead.
 func (r *rules) othersSteady(dead *node, calm time.Duration) bool {
 	w := r.w
-	return w.now-r.orderedAt >= calm && !slices.ContainsFunc(w.nodes, func(n *node) bool {
+	return w.now-r.requestedAt >= calm && !slices.ContainsFunc(w.nodes, func(n *node) bool {
 		unsteady := !n.upFor(calm) || n.disk.full || w.now-n.failingChangedAt < calm
 		return n != dead && unsteady
 	})

@@ -16,7 +16,7 @@ import (
 // the edit is put in force, refused or cancelled. I51: what stops for an edit does so in the reverse of its old start
 // order.
 
-// editAudit follows the newest edit of the groups. It ends with the next order that may stop a group.
+// editAudit follows the newest edit of the groups. It ends with the next request that may stop a group.
 type editAudit struct {
 	digest string
 	at     time.Duration
@@ -34,46 +34,46 @@ const (
 
 const exemptUnsettled exemption = "the cluster was not at rest"
 
-// onOrder is called before a daemon gets an order or a reload.
-func (r *rules) onOrder(n *node, o *api.Order) {
+// onRequest is called before a daemon gets a request or a reload.
+func (r *rules) onRequest(n *node, req *api.Request) {
 	switch {
-	case o.Verb == api.OrderConfig && !o.DryRun && n.daemon != nil:
-		r.onEdit(n, o)
-	case mayStopGroups(o) && r.edit != nil:
+	case req.Verb == api.RequestConfig && !req.DryRun && n.daemon != nil:
+		r.onEdit(n, req)
+	case mayStopGroups(req) && r.edit != nil:
 		r.edit.plan = nil
 	}
 }
 
-// mayStopGroups reports whether an order, other than an edit, may be the cause of a stop.
-func mayStopGroups(o *api.Order) bool {
+// mayStopGroups reports whether a request, other than an edit, may be the cause of a stop.
+func mayStopGroups(req *api.Request) bool {
 	harmless := []api.Verb{
-		api.OrderMaintenance, api.OrderReady, api.OrderUnmanage, api.OrderManage, api.OrderNewest,
-		api.OrderWhatIf, api.OrderDryRun, api.OrderConfig,
+		api.RequestMaintenance, api.RequestReady, api.RequestUnmanage, api.RequestManage, api.RequestNewest,
+		api.RequestWhatIf, api.RequestDryRun, api.RequestConfig,
 	}
-	return !slices.Contains(harmless, o.Verb)
+	return !slices.Contains(harmless, req.Verb)
 }
 
-func (r *rules) onEdit(n *node, o *api.Order) {
+func (r *rules) onEdit(n *node, req *api.Request) {
 	previous := r.edit
-	if previous != nil && previous.digest == o.Digest && !r.isFinished(previous) {
+	if previous != nil && previous.digest == req.Digest && !r.isFinished(previous) {
 		return // the operator tries again
 	}
 	before := n.activeConfig()
-	if previous == nil && reflect.DeepEqual(before.Groups, o.Config.Groups) {
+	if previous == nil && reflect.DeepEqual(before.Groups, req.Config.Groups) {
 		return
 	}
 	owners, atRest := r.ownersAtRest(n)
 	why := cmp.Or(
 		exemptIf(!atRest || previous != nil && !r.isFinished(previous), exemptUnsettled),
-		exemptIf(!samePolicy(before, o.Config) || before.Timing() != o.Config.Timing(), exemptPolicyChanged),
-		exemptIf(hasDuplicates(before) || hasDuplicates(o.Config), "two resources are the same"))
-	r.edit = &editAudit{digest: o.Digest, at: r.w.now}
+		exemptIf(!samePolicy(before, req.Config) || before.Timing() != req.Config.Timing(), exemptPolicyChanged),
+		exemptIf(hasDuplicates(before) || hasDuplicates(req.Config), "two resources are the same"))
+	r.edit = &editAudit{digest: req.Digest, at: r.w.now}
 	if why != "" {
 		r.w.tally.count("I50", why, 1)
 		return
 	}
-	r.edit.plan = newEditPlan(before, o.Config, owners)
-	r.edit.plan.yieldToOrders(n.daemon.status())
+	r.edit.plan = newEditPlan(before, req.Config, owners)
+	r.edit.plan.yieldToRequests(n.daemon.status())
 }
 
 func (r *rules) isFinished(e *editAudit) bool {
@@ -85,12 +85,12 @@ func (r *rules) isFinished(e *editAudit) bool {
 func (r *rules) ownersAtRest(n *node) (owners map[string]*node, atRest bool) {
 	w := r.w
 	s := n.daemon.status()
-	mayTakeEffect := func(o *issuedOrder) bool {
-		uncertain := !o.succeeded() && o.result.Code != api.CodeNoSuch
-		recent := w.now-o.at < editRest || uncertain && w.now-o.at < lookback
-		return recent && mayStopGroups(&o.order)
+	mayTakeEffect := func(req *issuedRequest) bool {
+		uncertain := !req.succeeded() && req.result.Code != api.CodeNoSuch
+		recent := w.now-req.at < editRest || uncertain && w.now-req.at < lookback
+		return recent && mayStopGroups(&req.request)
 	}
-	if !s.Quorum || r.isBusy() || slices.ContainsFunc(w.ops.orders, mayTakeEffect) {
+	if !s.Quorum || r.isBusy() || slices.ContainsFunc(w.ops.requests, mayTakeEffect) {
 		return nil, false
 	}
 	owners = map[string]*node{}
@@ -140,9 +140,9 @@ func (r *rules) isBusy() bool {
 	return false
 }
 
-// yieldToOrders gives up the claims on the groups that an order in force may stop or move: a new group takes over the
-// orders of an old one.
-func (p *editPlan) yieldToOrders(s *api.Status) {
+// yieldToRequests gives up the claims on the groups that a request in force may stop or move: a new group takes over the
+// requests of an old one.
+func (p *editPlan) yieldToRequests(s *api.Status) {
 	for _, m := range p.running {
 		if !m.stays {
 			continue
@@ -269,7 +269,7 @@ func stopsOldLine(op *protocol.Operation, old *config.Group) bool {
 }
 
 // checkEditStopped checks I51 across groups when a stop has ended: no old prerequisite has begun to stop before. Direct
-// ones are enough: a group in between either stops too, or keeps running and so shows that it needs no order.
+// ones are enough: a group in between either stops too, or keeps running and so shows that it needs no request.
 func (r *rules) checkEditStopped(p *resource) {
 	m := r.auditedMember(p)
 	if m == nil || m.stopEnded {

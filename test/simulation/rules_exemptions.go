@@ -9,7 +9,7 @@ import (
 )
 
 // A new configuration and maintenance exempt cases from several invariants. The exemptions last while the change or
-// the order does, and for lookback afterwards.
+// the request does, and for lookback afterwards.
 
 // onInForce is called when a daemon announces the configuration in force. before is the digest of the previous one, or "".
 func (r *rules) onInForce(before string, c *config.Cluster) {
@@ -83,18 +83,18 @@ func definitionOf(o *operation) (def config.Group, current bool) {
 	return def, slices.EqualFunc(actsOn, def.Resources, sameResource)
 }
 
-// watchMaintenance records whether a node shows maintenance. An order may take effect long after it was given.
+// watchMaintenance records whether a node shows maintenance. A request may take effect long after it was given.
 func (r *rules) watchMaintenance() {
 	if r.maintenanceAt > 0 && slices.ContainsFunc(r.w.nodes, (*node).showsMaintenance) {
 		r.maintenanceAt = r.w.now
 	}
 }
 
-// maintenanceSince reports whether maintenance was ordered or shown at some time since then.
+// maintenanceSince reports whether maintenance was requested or shown at some time since then.
 func (r *rules) maintenanceSince(since time.Duration) bool {
 	r.watchMaintenance()
 	return r.maintenanceAt > 0 && r.maintenanceAt >= since
 }
 
-// recentMaintenance reports whether maintenance was ordered or shown within lookback.
+// recentMaintenance reports whether maintenance was requested or shown within lookback.
 func (r *rules) recentMaintenance() bool { return r.maintenanceSince(r.w.now - lookback) }

@@ -14,13 +14,13 @@ import (
 
 // fenceRules is the state of the fencing rules.
 type fenceRules struct {
-	ordered   map[*node]bool        // an operator has ordered it fenced; until it is off
+	requested map[*node]bool        // an operator has requested it fenced; until it is off
 	justified map[*node]bool        // a failure in this boot justifies fencing it
 	fenced    map[*node]*fencedNode // by the latest successful fencing
 }
 
-// fenceExpected reports whether an order or a failure justifies fencing the node.
-func (r *rules) fenceExpected(n *node) bool { return r.fencing.ordered[n] || r.fencing.justified[n] }
+// fenceExpected reports whether a request or a failure justifies fencing the node.
+func (r *rules) fenceExpected(n *node) bool { return r.fencing.requested[n] || r.fencing.justified[n] }
 
 type fencedNode struct {
 	by      *fenceOp
@@ -145,15 +145,15 @@ func (r *rules) checkFenceRace(op *fenceOp, regular bool) {
 	if previous == nil || !previous.regular {
 		return
 	}
-	mutual := previous.by.by == op.target && previous.at >= op.orderedAt
-	withinDelay := max(w.now-op.orderedAt, w.now-previous.by.orderedAt) <= r.headStart(op)
+	mutual := previous.by.by == op.target && previous.at >= op.requestedAt
+	withinDelay := max(w.now-op.requestedAt, w.now-previous.by.requestedAt) <= r.headStart(op)
 	race := previous.by.race && w.file.TwoNode == config.TwoNodeFence
 	if !mutual || !withinDelay || !race {
 		return
 	}
 	// Both nodes lost the same fence race.
 	w.violate("I13", "%s and %s have fenced each other: ordered %s and %s ago",
-		op.by.name, op.target.name, w.now-op.orderedAt, w.now-previous.by.orderedAt)
+		op.by.name, op.target.name, w.now-op.requestedAt, w.now-previous.by.requestedAt)
 }
 
 // recordNextBoot notices a message from a node that has booted since this one has fenced it.
@@ -288,7 +288,7 @@ func (n *node) hasConfiguredRequires(g *groupState) bool {
 
 // ---- I11
 
-// freeze is an acknowledged maintenance or unmanage order.
+// freeze is an acknowledged maintenance or unmanage request.
 type freeze struct {
 	group       string // empty: of every group
 	node        string // empty: on every node
@@ -305,12 +305,12 @@ func (f *freeze) covers(g *groupState, n *node) bool {
 	return coversGroup && coversNode
 }
 
-// pins reports whether the order keeps the group on n, which owned it when maintenance began.
+// pins reports whether the request keeps the group on n, which owned it when maintenance began.
 func (f *freeze) pins(g *groupState, n *node) bool {
 	return f.covers(g, n) && f.owners[g.name] == n.name
 }
 
-// appliedBy reports whether the node's daemon has applied the log up to the order's index.
+// appliedBy reports whether the node's daemon has applied the log up to the request's index.
 func (f *freeze) appliedBy(n *node) bool {
 	return n.daemon != nil && n.daemon.status().Index >= f.index
 }
@@ -331,19 +331,19 @@ func (n *node) owns(group string) bool {
 	return owner == n.name
 }
 
-// recordFreeze records an acknowledged maintenance order.
-func (r *rules) recordFreeze(n *node, issued *issuedOrder) {
-	o := &issued.order
+// recordFreeze records an acknowledged maintenance request.
+func (r *rules) recordFreeze(n *node, issued *issuedRequest) {
+	req := &issued.request
 	f := &freeze{
-		group:       o.Group,
-		node:        o.Node,
+		group:       req.Group,
+		node:        req.Node,
 		at:          r.w.now,
 		index:       issued.result.Index,
 		lineage:     n.lineage(),
 		unconfirmed: issued.result.NotPermanent,
 	}
-	for _, other := range r.w.ops.orders {
-		if other.order.Verb != api.OrderReady && other.order.Verb != api.OrderManage {
+	for _, other := range r.w.ops.requests {
+		if other.request.Verb != api.RequestReady && other.request.Verb != api.RequestManage {
 			continue
 		}
 		concurrent := !other.answered || other.at+other.took >= issued.at
@@ -352,8 +352,8 @@ func (r *rules) recordFreeze(n *node, issued *issuedOrder) {
 			return // the order of the two is unknown
 		}
 	}
-	if o.Group != "" && r.inForce.since >= issued.at {
-		return // the order may have gone to another group with the resources
+	if req.Group != "" && r.inForce.since >= issued.at {
+		return // the request may have gone to another group with the resources
 	}
 	f.owners = map[string]string{}
 	for _, s := range n.daemon.status().Groups {
@@ -362,7 +362,7 @@ func (r *rules) recordFreeze(n *node, issued *issuedOrder) {
 	r.frozen = append(r.frozen, f)
 }
 
-// regroupFreezes lets the orders follow the resources into the groups of a new configuration. An order ends with a
+// regroupFreezes lets the requests follow the resources into the groups of a new configuration. A request ends with a
 // group that keeps none of them, even if its name is used again.
 func (r *rules) regroupFreezes(before, after *config.Cluster) {
 	var frozen []*freeze
@@ -371,10 +371,10 @@ func (r *rules) regroupFreezes(before, after *config.Cluster) {
 		for _, g := range after.Groups {
 			for _, origin := range originsOf(&g, before) {
 				owners[g.Name] = cmp.Or(owners[g.Name], f.owners[origin])
-				endsIt := func(o *issuedOrder) bool {
-					return o.at >= f.at && o.order.Group == g.Name && (o.order.Verb == api.OrderReady || o.order.Verb == api.OrderManage)
+				endsIt := func(req *issuedRequest) bool {
+					return req.at >= f.at && req.request.Group == g.Name && (req.request.Verb == api.RequestReady || req.request.Verb == api.RequestManage)
 				}
-				if f.group == origin && !slices.ContainsFunc(r.w.ops.orders, endsIt) {
+				if f.group == origin && !slices.ContainsFunc(r.w.ops.requests, endsIt) {
 					inherited := *f
 					inherited.group = g.Name
 					inherited.owners = owners
@@ -408,14 +408,14 @@ func originsOf(g *config.Group, before *config.Cluster) (names []string) {
 	return names
 }
 
-// endFreeze is called when an order that ends maintenance is given.
-func (r *rules) endFreeze(o *api.Order) {
-	r.frozen = slices.DeleteFunc(r.frozen, func(f *freeze) bool { return f.group == o.Group && f.node == o.Node })
+// endFreeze is called when a request that ends maintenance is given.
+func (r *rules) endFreeze(req *api.Request) {
+	r.frozen = slices.DeleteFunc(r.frozen, func(f *freeze) bool { return f.group == req.Group && f.node == req.Node })
 }
 
 // stopsLeftover reports whether the operation stops the remains of a group that had
 // another owner when maintenance began. A machine that was suspended does that
-// when it resumes, and it does not violate the order.
+// when it resumes, and it does not violate the request.
 func (f *freeze) stopsLeftover(o *operation, g *groupState) bool {
 	owner := f.owners[g.name]
 	ownedElsewhere := owner != "" && owner != o.n.name
@@ -425,7 +425,7 @@ func (f *freeze) stopsLeftover(o *operation, g *groupState) bool {
 	return o.n.leaseExpiredWithin(g.def.StopBudget() + 2*time.Second)
 }
 
-// frozenAt returns the maintenance order that covers the group on the node, if
+// frozenAt returns the maintenance request that covers the group on the node, if
 // the node has received it.
 func (r *rules) frozenAt(n *node, g *groupState) *freeze {
 	for _, f := range r.frozen {

@@ -185,7 +185,7 @@ func (n *node) groupStatus(group string) *api.GroupStatus {
 	return &groups[i]
 }
 
-// showsMaintenanceOf reports whether the node knows of an order that keeps it from stopping the group.
+// showsMaintenanceOf reports whether the node knows of a request that keeps it from stopping the group.
 func (n *node) showsMaintenanceOf(group string) bool {
 	s := n.daemon.status()
 	own := func(ns api.NodeStatus) bool { return ns.Name == s.Node && ns.Maintenance }
@@ -193,7 +193,7 @@ func (n *node) showsMaintenanceOf(group string) bool {
 	return s.Maintenance || g.Maintenance || g.Unmanaged || slices.ContainsFunc(s.Nodes, own)
 }
 
-// checkPermit checks I29 when a start is ordered. The permission must answer a request from after the group's
+// checkPermit checks I29 when a start is requested. The permission must answer a request from after the group's
 // previous start. A coordinator has its own from a heartbeat that a majority has answered.
 func (r *rules) checkPermit(o *operation) {
 	n := o.n

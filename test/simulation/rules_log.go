@@ -57,12 +57,12 @@ func (r *rules) checkCommitted(n *node, s *protocol.Store) {
 	c.upto = commit
 }
 
-// isOrderStored reports whether some disk has the entry of an order. It may then be carried out, whatever the
+// isRequestStored reports whether some disk has the entry of a request. It may then be carried out, whatever the
 // answer was.
-func (w *World) isOrderStored(order string) bool {
+func (w *World) isRequestStored(request string) bool {
 	for _, n := range w.nodes {
 		for _, e := range n.disk.stored.Entries {
-			if bytes.Contains(e.Data, []byte(`"`+order+`"`)) {
+			if bytes.Contains(e.Data, []byte(`"`+request+`"`)) {
 				return true
 			}
 		}
@@ -78,7 +78,7 @@ func (r *rules) allowLossAfter(lineage string, last uint64) {
 		}
 	}
 	r.acked[lineage] = min(r.acked[lineage], last)
-	for _, issued := range r.w.ops.orders {
+	for _, issued := range r.w.ops.requests {
 		issued.forgotten = issued.forgotten || issued.result.Index > last
 	}
 }
@@ -126,7 +126,7 @@ func (r *rules) checkSend(n *node, e *protocol.Send) {
 	}
 }
 
-// checkNewCoordinator checks that a new coordinator has all acknowledged orders when it begins to decide (I6).
+// checkNewCoordinator checks that a new coordinator has all acknowledged requests when it begins to decide (I6).
 func (r *rules) checkNewCoordinator(n *node, lineage string) {
 	if r.w.opts.Trace != nil {
 		n.traceCoordinator()

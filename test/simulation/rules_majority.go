@@ -61,9 +61,9 @@ func (n *node) decides() bool {
 // other.
 func (w *World) whyMajorityMayWait() exemption {
 	lostStore := func(n *node) bool { return n.disk.lostAt > 0 || n.disk.restored || n.disk.obsolete }
-	overrulesVotes := func(o *issuedOrder) bool {
-		withoutQuorum := o.order.Verb == api.OrderConfirm && o.result.Index == 0 && !o.result.Unchanged
-		return withoutQuorum || o.order.Verb == api.OrderForget || o.order.Verb == api.OrderReplace
+	overrulesVotes := func(req *issuedRequest) bool {
+		withoutQuorum := req.request.Verb == api.RequestConfirm && req.result.Index == 0 && !req.result.Unchanged
+		return withoutQuorum || req.request.Verb == api.RequestForget || req.request.Verb == api.RequestReplace
 	}
 	isStandIn := func(n *node) bool {
 		if n.daemon == nil {
@@ -78,7 +78,7 @@ func (w *World) whyMajorityMayWait() exemption {
 		exemptIf(w.rules.policyIsChanging(), exemptPolicyChanged),
 		exemptIf(len(w.machines()) > len(w.nodes), "a node has a twin"),
 		exemptIf(slices.ContainsFunc(w.nodes, lostStore), "a store was lost"),
-		exemptIf(slices.ContainsFunc(w.ops.orders, overrulesVotes), "an operator has changed the votes"))
+		exemptIf(slices.ContainsFunc(w.ops.requests, overrulesVotes), "an operator has changed the votes"))
 }
 
 // I34: while one of three voters has shut down or has been offline for a while, an owner keeps the groups that require

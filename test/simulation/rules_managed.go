@@ -37,10 +37,10 @@ func (c *command) finishEdit() error {
 	return nil
 }
 
-func (ops *operators) lastEdit() *issuedOrder {
-	for _, o := range slices.Backward(ops.orders) {
-		if o.order.Verb == api.OrderConfig {
-			return o
+func (ops *operators) lastEdit() *issuedRequest {
+	for _, req := range slices.Backward(ops.requests) {
+		if req.request.Verb == api.RequestConfig {
+			return req
 		}
 	}
 	return nil
@@ -128,16 +128,16 @@ func (r *resource) isLookedAfter() bool {
 	return r.faults().noStatus || r.n.w.now-r.operatedAt <= def.Resources[i].MonitorInterval+def.Resources[i].MonitorTimeout
 }
 
-// checkMaintenanceIsOrdered checks I52 before the operator ends the maintenance that a status shows: it is the
+// checkMaintenanceIsRequested checks I52 before the operator ends the maintenance that a status shows: it is the
 // operator's own. A group may have taken it over from another one.
-func (w *World) checkMaintenanceIsOrdered(s *api.Status) {
+func (w *World) checkMaintenanceIsRequested(s *api.Status) {
 	for _, g := range s.Groups {
-		explains := func(o *issuedOrder) bool {
-			verbFits := g.Maintenance && o.order.Verb == api.OrderMaintenance || g.Unmanaged && o.order.Verb == api.OrderUnmanage
-			mayBeInherited := o.order.Group != "" && o.at <= w.rules.group(g.Name).regroupedAt
-			return verbFits && (o.order.Group == g.Name || mayBeInherited)
+		explains := func(req *issuedRequest) bool {
+			verbFits := g.Maintenance && req.request.Verb == api.RequestMaintenance || g.Unmanaged && req.request.Verb == api.RequestUnmanage
+			mayBeInherited := req.request.Group != "" && req.at <= w.rules.group(g.Name).regroupedAt
+			return verbFits && (req.request.Group == g.Name || mayBeInherited)
 		}
-		if (g.Maintenance || g.Unmanaged) && !slices.ContainsFunc(w.ops.orders, explains) {
+		if (g.Maintenance || g.Unmanaged) && !slices.ContainsFunc(w.ops.requests, explains) {
 			w.violate("I52", "%s is not managed, though no operator has ordered that", g.Name)
 		}
 	}

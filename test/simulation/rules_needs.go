@@ -37,11 +37,11 @@ func (n *node) mayKeep(def *config.Group, g *api.GroupStatus) bool {
 // failuresWereAccepted reports whether an operator has forced the group to the node while all the checks failed there that
 // fail now.
 func (n *node) failuresWereAccepted(def *config.Group) bool {
-	return slices.ContainsFunc(n.w.ops.orders, func(o *issuedOrder) bool {
+	return slices.ContainsFunc(n.w.ops.requests, func(req *issuedRequest) bool {
 		isNew := func(need config.Need) bool {
-			return need.Weight == 0 && n.failing[need.Check] && !o.failing[need.Check]
+			return need.Weight == 0 && n.failing[need.Check] && !req.failing[need.Check]
 		}
-		return o.mayForceMoveTo(n) && o.order.Group == def.Name && !slices.ContainsFunc(def.Needs, isNew)
+		return req.mayForceMoveTo(n) && req.request.Group == def.Name && !slices.ContainsFunc(def.Needs, isNew)
 	})
 }
 
@@ -66,7 +66,7 @@ func (r *rules) watchNeeds() {
 		}
 		applies := len(def.Needs) > 0 && w.applies("I15", cmp.Or(
 			exemptIf(!r.faultFreeFor(limit+2*r.graceWithDrift()), exemptFault),
-			exemptIf(w.now-r.orderedAt < limit+r.graceWithDrift(), exemptOrder)))
+			exemptIf(w.now-r.requestedAt < limit+r.graceWithDrift(), exemptRequest)))
 		lasts := w.trueFor(&g.needsUnmetSince, applies && where != "")
 		if lasts > limit {
 			w.violate("I15", "%s has not run on a node that meets its needs for %s, but could be on %s",

@@ -60,8 +60,8 @@ func (n *node) mustWaitAfterBoot(g *groupState) bool {
 	if !n.bootedAsSoleVoter || len(w.nodes) != 2 || w.file.BootAlone != config.BootWait {
 		return false
 	}
-	allows := func(o *issuedOrder) bool { return o.at >= n.falselyOffAt && o.order.Verb.PowersOff() }
-	return n.daemon != nil && len(n.daemon.core.Voters()) == 1 && !slices.ContainsFunc(w.ops.orders, allows)
+	allows := func(req *issuedRequest) bool { return req.at >= n.falselyOffAt && req.request.Verb.PowersOff() }
+	return n.daemon != nil && len(n.daemon.core.Voters()) == 1 && !slices.ContainsFunc(w.ops.requests, allows)
 }
 
 // hasAddressOf reports whether the node has an address of the group.
@@ -244,7 +244,7 @@ func (r *rules) checkKeptCopy(o *operation) {
 	if movesAutomatically(g.def) && !replicated {
 		return // only a replicated disk reveals two copies: the group fails back
 	}
-	if r.orderedAt > 0 && (!replicated || r.orderedAt > g.overlapSince-time.Minute) {
+	if r.requestedAt > 0 && (!replicated || r.requestedAt > g.overlapSince-time.Minute) {
 		return // an operator may have chosen
 	}
 	r.measure(g)

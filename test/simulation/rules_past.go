@@ -32,7 +32,7 @@ func gives(def *config.Group, n *node, resource config.Resource) bool {
 func (c *command) handBack() error {
 	w := c.w
 	i := slices.IndexFunc(w.nodes, func(n *node) bool {
-		return n.acceptsOrders() && n.leaseValid() && n.daemon.status().Digest == w.file.Digest()
+		return n.acceptsRequests() && n.leaseValid() && n.daemon.status().Digest == w.file.Digest()
 	})
 	if i < 0 || slices.ContainsFunc(w.nodes, (*node).isApplying) {
 		return fmt.Errorf("the newest configuration is not in force")
@@ -53,9 +53,9 @@ func (n *node) isApplying() bool {
 	if n.daemon == nil {
 		return false
 	}
-	return slices.ContainsFunc(n.w.ops.orders, func(o *issuedOrder) bool {
-		toThisDaemon := o.node == n.name && o.at >= n.daemon.startedAt
-		return toThisDaemon && o.order.Verb == api.OrderConfig && !o.answered
+	return slices.ContainsFunc(n.w.ops.requests, func(req *issuedRequest) bool {
+		toThisDaemon := req.node == n.name && req.at >= n.daemon.startedAt
+		return toThisDaemon && req.request.Verb == api.RequestConfig && !req.answered
 	})
 }
 
@@ -234,8 +234,8 @@ func (w *World) whyMayBeDisturbed() exemption {
 	if violation != nil || !w.rules.faultFreeFor(w.timing.Initdead) || slices.ContainsFunc(w.nodes, isFaulty) {
 		return exemptFault
 	}
-	if w.recent(w.rules.orderedAt, w.timing.Initdead) || w.checkSettled() != nil {
-		return exemptOrder
+	if w.recent(w.rules.requestedAt, w.timing.Initdead) || w.checkSettled() != nil {
+		return exemptRequest
 	}
 	for _, g := range status.Groups {
 		def, _ := w.definition(status.Digest, g.Name)

@@ -23,7 +23,7 @@ func prerequisites(c *config.Cluster, name string) (all []config.Group) {
 	return all
 }
 
-// checkAfter checks a start or stop when it is ordered.
+// checkAfter checks a start or stop when it is requested.
 func (r *rules) checkAfter(o *operation) {
 	g := r.group(o.op.Group)
 	if o.op.Action != api.Start && o.op.Action != api.Stop {
@@ -117,7 +117,7 @@ func (r *rules) anyLeaving() bool {
 	return slices.ContainsFunc(r.w.nodes, func(n *node) bool { return n.daemon != nil && n.daemon.leaving })
 }
 
-// isPlannedStop reports whether a stop can have no other cause than an order, a shutdown or a failback.
+// isPlannedStop reports whether a stop can have no other cause than a request, a shutdown or a failback.
 func (r *rules) isPlannedStop(o *operation) bool {
 	w := r.w
 	n := o.n

@@ -122,8 +122,8 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				mine(f)
 				f.index = 7
-				if o, ok := ev.(protocol.Ordered); ok {
-					return []protocol.Effect{protocol.Reply{ID: o.Order.ID, Result: api.OrderResult{Index: 7}}}
+				if o, ok := ev.(protocol.Requested); ok {
+					return []protocol.Effect{protocol.Reply{ID: o.Request.ID, Result: api.RequestResult{Index: 7}}}
 				}
 				if f.opts.Node == "n1" && len(f.seen) == 100 {
 					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
@@ -136,8 +136,8 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			more: []string{"run 1s", "order n1 maintenance n1", "run 5s", "kill n1"},
 			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				f.index = 7
-				if o, ok := ev.(protocol.Ordered); ok {
-					return []protocol.Effect{protocol.Reply{ID: o.Order.ID, Result: api.OrderResult{Index: 7}}}
+				if o, ok := ev.(protocol.Requested); ok {
+					return []protocol.Effect{protocol.Reply{ID: o.Request.ID, Result: api.RequestResult{Index: 7}}}
 				}
 				f.owners["web"] = "n1"
 				if f.opts.Node == "n1" && f.first {
@@ -155,8 +155,8 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			group: `"n1 10.0.0.1"`, more: []string{"run 1s", "order n1 maintenance web", "run 5s", "kill n1"},
 			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				f.index = 7
-				if o, ok := ev.(protocol.Ordered); ok { // the bug: no SetLifetime
-					return []protocol.Effect{protocol.Reply{ID: o.Order.ID, Result: api.OrderResult{Index: 7}}}
+				if o, ok := ev.(protocol.Requested); ok { // the bug: no SetLifetime
+					return []protocol.Effect{protocol.Reply{ID: o.Request.ID, Result: api.RequestResult{Index: 7}}}
 				}
 				mine(f)
 				if f.opts.Node == "n1" && f.first {
@@ -169,20 +169,20 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			name: "fencing a node that answers", rule: "I12", text: "which answers", group: `"n1 httpd"`,
 			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				if f.opts.Node == "n1" && len(f.seen) == 300 {
-					return []protocol.Effect{f.fenceOrder("n2", "reboot")}
+					return []protocol.Effect{f.fenceEffect("n2", "reboot")}
 				}
 				return nil
 			},
 		},
 		{
 			name: "a node fences itself", rule: "I12", text: "itself", group: `"n1 httpd"`,
-			on: at("n1", func(f *fake) []protocol.Effect { return []protocol.Effect{f.fenceOrder("n1", "reboot")} }),
+			on: at("n1", func(f *fake) []protocol.Effect { return []protocol.Effect{f.fenceEffect("n1", "reboot")} }),
 		},
 		{
 			name: "a minority fences", rule: "I12", text: "only 1 of 3 voters", group: `"n1 httpd"`, more: []string{"cluster nodes=n1,n2,n3", "cut n1"},
 			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				if f.opts.Node == "n1" && len(f.seen) == 300 {
-					return []protocol.Effect{f.fenceOrder("n2", "reboot")}
+					return []protocol.Effect{f.fenceEffect("n2", "reboot")}
 				}
 				return nil
 			},
@@ -192,7 +192,7 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			more: []string{"cluster nodes=n1,n2 two_node=fence fence_delay=12s", "cut n1"},
 			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				if len(f.seen) == 40 {
-					return []protocol.Effect{f.fenceOrder(map[string]string{"n1": "n2", "n2": "n1"}[f.opts.Node], "off")}
+					return []protocol.Effect{f.fenceEffect(map[string]string{"n1": "n2", "n2": "n1"}[f.opts.Node], "off")}
 				}
 				return nil
 			},
@@ -285,8 +285,8 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 				if f.first {
 					return []protocol.Effect{entry("order")}
 				}
-				if o, ok := ev.(protocol.Ordered); ok {
-					return []protocol.Effect{protocol.Reply{ID: o.Order.ID, Result: api.OrderResult{Index: 7}}}
+				if o, ok := ev.(protocol.Requested); ok {
+					return []protocol.Effect{protocol.Reply{ID: o.Request.ID, Result: api.RequestResult{Index: 7}}}
 				}
 				if f.opts.Node == "n2" && len(f.seen) == 40 {
 					return []protocol.Effect{protocol.Note{Note: api.Notice{Kind: api.NoticeCoordinator, Level: api.LevelInfo}}}

@@ -25,7 +25,7 @@ func (r *rules) checkFutileStart(o *operation) {
 	w := r.w
 	g := r.group(o.op.Group)
 	isDisturbed := func(n *node) bool { return slices.Contains(g.def.Nodes, n.name) && n.hasFault(&g.def) }
-	lastEvent := max(r.disturbedAt, r.orderedAt, r.checkChangedAt, g.redefinedAt)
+	lastEvent := max(r.disturbedAt, r.requestedAt, r.checkChangedAt, g.redefinedAt)
 	excuse := exemptIf(!r.faultFreeFor(0) || slices.ContainsFunc(w.nodes, isDisturbed), exemptFault)
 	if len(g.def.After) > 0 || len(g.def.Needs) > 0 {
 		excuse = "another group or check may stop it"

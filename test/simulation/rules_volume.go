@@ -108,9 +108,9 @@ func (c *volumeCopy) whyMayLackWrites() exemption {
 // peer: by a takeover, or because an operator has confirmed to the node that the peer is off. Any other node learns of a
 // forced move from the majority, or presumes that the peer which it fences has newer data.
 func (c *volumeCopy) mayStartUninformed() bool {
-	confirmed := slices.ContainsFunc(c.v.w.ops.orders, func(o *issuedOrder) bool {
-		confirmsPeer := o.order.Verb == api.OrderConfirm && o.order.Node == c.peer.n.name
-		return confirmsPeer && o.node == c.n.name && o.at >= c.peer.audit.servedAt
+	confirmed := slices.ContainsFunc(c.v.w.ops.requests, func(req *issuedRequest) bool {
+		confirmsPeer := req.request.Verb == api.RequestConfirm && req.request.Node == c.peer.n.name
+		return confirmsPeer && req.node == c.n.name && req.at >= c.peer.audit.servedAt
 	})
 	return c.v.w.anyConfig(func(f *config.Cluster) bool {
 		return len(f.Voters()) == 2 && (f.TwoNode == config.Takeover || f.BootAlone == config.BootTakeover || confirmed)
@@ -118,18 +118,18 @@ func (c *volumeCopy) mayStartUninformed() bool {
 }
 
 // forced reports whether an operator has given up the writes that this copy lacks: a move to it was forced, and no
-// node has acknowledged a write since that order.
+// node has acknowledged a write since that request.
 func (c *volumeCopy) forced() bool {
 	o := c.forcedMove()
 	return o != nil && c.peer.audit.servedAt <= o.at
 }
 
 // forcedMove returns the newest forced move to this copy since it has last served, or nil.
-func (c *volumeCopy) forcedMove() *issuedOrder {
+func (c *volumeCopy) forcedMove() *issuedRequest {
 	w := c.v.w
-	for _, o := range slices.Backward(w.ops.orders) {
-		if o.mayForceMoveTo(c.n) && o.at >= c.audit.servedAt && c.n.copyOf(w.rules.group(o.order.Group).def.Resources...) == c {
-			return o
+	for _, req := range slices.Backward(w.ops.requests) {
+		if req.mayForceMoveTo(c.n) && req.at >= c.audit.servedAt && c.n.copyOf(w.rules.group(req.request.Group).def.Resources...) == c {
+			return req
 		}
 	}
 	return nil
@@ -291,7 +291,7 @@ func (c *volumeCopy) reboot() {
 // forceAfterReplacement forces a move if the newest data was recorded for a machine that has been replaced.
 func (v *volume) forceAfterReplacement() {
 	w := v.w
-	replaced := slices.ContainsFunc(w.ops.orders, func(o *issuedOrder) bool { return o.order.Verb == api.OrderReplace })
+	replaced := slices.ContainsFunc(w.ops.requests, func(req *issuedRequest) bool { return req.request.Verb == api.RequestReplace })
 	g, _, configured := drbd.GroupOf(&w.file, v.name)
 	if !replaced || !configured || !v.inSync() {
 		return
@@ -299,7 +299,7 @@ func (v *volume) forceAfterReplacement() {
 	_, gs := w.rules.statusIfShouldRun(&g)
 	for _, c := range v.copies {
 		if gs != nil && gs.Owner == "" && isOlderOn(gs, c.n) && c.n.responsive() {
-			w.order(c.n, api.Order{Verb: api.OrderMove, Group: g.Name, Node: c.n.name, Force: true})
+			w.request(c.n, api.Request{Verb: api.RequestMove, Group: g.Name, Node: c.n.name, Force: true})
 			return
 		}
 	}

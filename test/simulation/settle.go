@@ -165,7 +165,7 @@ func (w *World) SettleWithout(offline []*node) {
 }
 
 // confirm confirms that n is off, trying each node until one accepts. A node
-// that will decide alone needs the order itself, after it has noticed the
+// that will decide alone needs the request itself, after it has noticed the
 // silence.
 func (w *World) confirm(n *node) {
 	for range 3 {
@@ -173,7 +173,7 @@ func (w *World) confirm(n *node) {
 			if !at.responsive() || at.witness || w.violation != nil {
 				continue
 			}
-			answer := w.order(at, api.Order{Verb: api.OrderConfirm, Node: n.name})
+			answer := w.request(at, api.Request{Verb: api.RequestConfirm, Node: n.name})
 			w.Run(10 * time.Second)
 			if answer.succeeded() {
 				return
@@ -206,27 +206,27 @@ func (w *World) endMaintenance() {
 		return
 	}
 	s := n.daemon.status()
-	w.checkMaintenanceIsOrdered(s)
-	give := func(o api.Order) {
+	w.checkMaintenanceIsRequested(s)
+	give := func(req api.Request) {
 		if n := w.member(); n != nil && w.violation == nil {
-			w.order(n, o)
+			w.request(n, req)
 			w.Run(2*w.timing.Deadtime + 2*time.Second)
 		}
 	}
 	if s.Maintenance {
-		give(api.Order{Verb: api.OrderReady})
+		give(api.Request{Verb: api.RequestReady})
 	}
 	for _, ns := range s.Nodes {
 		if ns.Maintenance {
-			give(api.Order{Verb: api.OrderReady, Node: ns.Name})
+			give(api.Request{Verb: api.RequestReady, Node: ns.Name})
 		}
 	}
 	for _, g := range s.Groups {
 		if g.Maintenance {
-			give(api.Order{Verb: api.OrderReady, Group: g.Name})
+			give(api.Request{Verb: api.RequestReady, Group: g.Name})
 		}
 		if g.Unmanaged {
-			give(api.Order{Verb: api.OrderManage, Group: g.Name})
+			give(api.Request{Verb: api.RequestManage, Group: g.Name})
 		}
 	}
 }
@@ -245,7 +245,7 @@ func (w *World) retireRemovedNodes() {
 		at := w.anyNode()
 		isRetired := func(s api.NodeStatus) bool { return s.Name == n.name }
 		if at != nil && slices.ContainsFunc(at.daemon.status().Nodes, isRetired) {
-			w.order(at, api.Order{Verb: api.OrderConfirm, Node: n.name})
+			w.request(at, api.Request{Verb: api.RequestConfirm, Node: n.name})
 			w.Run(2*w.timing.Deadtime + 2*time.Second)
 		}
 	}
@@ -337,7 +337,7 @@ func (w *World) hasStuckOperation() bool {
 }
 
 func (w *World) cleanup(group string) {
-	var answer *issuedOrder
+	var answer *issuedRequest
 	// Fencing that was in progress when the faults ended may still take a node
 	// down.
 	for limit := w.now + w.settleTimeout(); w.now < limit; {
@@ -347,7 +347,7 @@ func (w *World) cleanup(group string) {
 		if n == nil || w.violation != nil {
 			return
 		}
-		answer = w.order(n, api.Order{Verb: api.OrderCleanup, Group: group})
+		answer = w.request(n, api.Request{Verb: api.RequestCleanup, Group: group})
 		end := w.now + 5*w.timing.Deadtime + 2*time.Second
 		for w.now < end && !answer.answered && w.violation == nil {
 			w.Run(w.timing.Keepalive)
@@ -363,14 +363,14 @@ func (w *World) cleanup(group string) {
 		group, w.now-w.rules.disturbedAt, answer.result.Code, answer.result.Text)
 }
 
-// acceptsOrders reports whether an operator can give orders at the node.
-func (n *node) acceptsOrders() bool { return n.responsive() && n.inNewestFile() && !n.witness }
+// acceptsRequests reports whether an operator can give requests at the node.
+func (n *node) acceptsRequests() bool { return n.responsive() && n.inNewestFile() && !n.witness }
 
-// anyNode draws a node that accepts orders. It returns nil if there is none.
+// anyNode draws a node that accepts requests. It returns nil if there is none.
 func (w *World) anyNode() *node {
 	var up []*node
 	for _, n := range w.nodes {
-		if n.acceptsOrders() {
+		if n.acceptsRequests() {
 			up = append(up, n)
 		}
 	}
@@ -388,7 +388,7 @@ func (w *World) anyNode() *node {
 func (w *World) member() *node {
 	n := w.anyNode()
 	for _, other := range w.nodes {
-		if n != nil && n.daemon.status().Coordinator == "" && other.acceptsOrders() {
+		if n != nil && n.daemon.status().Coordinator == "" && other.acceptsRequests() {
 			n = other
 		}
 	}
@@ -452,7 +452,7 @@ func (w *World) notSettled(format string, args ...any) *Violation {
 }
 
 // agreedStatus returns one node's status if all nodes agree on the coordinator
-// and the configuration, and none has lost an order.
+// and the configuration, and none has lost a request.
 func (w *World) agreedStatus() (*api.Status, *Violation) {
 	var first *api.Status
 	for _, n := range w.nodes {
@@ -478,7 +478,7 @@ func (w *World) agreedStatus() (*api.Status, *Violation) {
 			return nil, w.notSettled("%s has configuration %s in force, %s has %s",
 				first.Node, first.Digest, n.name, s.Digest)
 		}
-		if lost := w.findLostOrder(s); lost != "" {
+		if lost := w.findLostRequest(s); lost != "" {
 			return nil, &Violation{Rule: "I6", At: w.now, Text: fmt.Sprintf("in the status of %s: %s", n.name, lost)}
 		}
 	}

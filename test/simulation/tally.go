@@ -24,7 +24,7 @@ const (
 	exemptRedefined     exemption = "the group's definition is changing"
 	exemptPolicyChanged exemption = "nodes, quorum, watchdog or fencing are changing"
 	exemptFault         exemption = "a recent fault"
-	exemptOrder         exemption = "a recent order"
+	exemptRequest       exemption = "a recent order"
 	exemptFailure       exemption = "a resource has failed"
 	exemptLeaving       exemption = "its daemon is leaving"
 )

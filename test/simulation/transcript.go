@@ -196,7 +196,7 @@ func (p *player) status(words []string) error {
 			p.printf("  %s %s on %s as well", r.Name, r.State, r.Node)
 		}
 	}
-	for _, o := range s.ServerOrders {
+	for _, o := range s.ServerOverrides {
 		p.printf("%s %s", o.Want, strings.TrimSpace(o.Server+" "+o.Director))
 	}
 	return nil

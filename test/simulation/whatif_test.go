@@ -66,7 +66,7 @@ func predictAndCut(w *World, lost *node) string {
 	if w.violation != nil || s == nil || !lost.responsive() {
 		return ""
 	}
-	asked := w.order(w.byName[s.Coordinator], api.Order{Verb: api.OrderWhatIf, Node: lost.name})
+	asked := w.request(w.byName[s.Coordinator], api.Request{Verb: api.RequestWhatIf, Node: lost.name})
 	w.Run(time.Millisecond)
 	changes := slices.DeleteFunc(asked.result.Changes, func(x api.Transition) bool {
 		def, _ := w.file.Group(x.Group)

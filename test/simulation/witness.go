@@ -120,13 +120,13 @@ func (c *command) forge() error {
 func (n *node) forge(m *protocol.Message, victim *node, kind, group string) error {
 	marshal := func(m proto.Message) []byte { b, _ := proto.Marshal(m); return b }
 	term, last := lastEntry(&victim.disk.stored)
-	order := &api.Order{ID: "forged", Verb: api.OrderStop, Group: group, By: "thief"}
-	payload := map[string]any{"k": "order", "p": map[string]any{"o": order}}
+	request := &api.Request{ID: "forged", Verb: api.RequestStop, Group: group, By: "thief"}
+	payload := map[string]any{"k": "order", "p": map[string]any{"o": request}}
 	record, _ := json.Marshal(map[string]any{"v": 2, "rs": []any{payload}})
 	entry := &raftpb.Entry{Term: new(term + 1), Index: new(last + 1), Data: record}
 	switch kind {
 	case "order":
-		m.Forward = order
+		m.Forward = request
 	case "entry":
 		m.Raft = marshal(&raftpb.Message{
 			Type:    raftpb.MsgApp.Enum(),

@@ -8,9 +8,9 @@ import (
 )
 
 // TestPowerCutAtEveryWrite cuts the power right before and right after each
-// write of the cluster's log while orders are given. The cut hits the writing node,
+// write of the cluster's log while requests are given. The cut hits the writing node,
 // the largest minority that includes it, or all nodes. After the nodes have booted,
-// every acknowledged order must be in force (rule I6 and the checks of Settle).
+// every acknowledged request must be in force (rule I6 and the checks of Settle).
 func TestPowerCutAtEveryWrite(t *testing.T) {
 	for _, c := range []struct {
 		name, nodes string
@@ -49,7 +49,7 @@ func TestPowerCutAtEveryWrite(t *testing.T) {
 	}
 }
 
-// cutAt plays the orders with a power cut at one moment.
+// cutAt plays the requests with a power cut at one moment.
 func cutAt(t *testing.T, nodes string, others, moment int) (cut bool, acknowledged int) {
 	w := NewWorld(Options{Seed: uint64(moment), Codec: 16})
 	do := func(lines ...string) {
@@ -89,7 +89,7 @@ func cutAt(t *testing.T, nodes string, others, moment int) (cut bool, acknowledg
 		"order n2 standby n1", "run 3ms", "order n1 maintenance db", "run 20ms", "order n2 ready db", "run 50ms")
 	w.atWrite = func(*node) bool { return false }
 	do("run 1s")
-	for _, g := range w.ops.orders {
+	for _, g := range w.ops.requests {
 		if g.durable(w) {
 			acknowledged++
 		}

@@ -75,7 +75,7 @@ func (m *Member) appliedIndexMoved() {
 	m.observer.Applied()
 }
 
-// entryApplied does this package's part for a committed entry, and tells the observer of its orders.
+// entryApplied does this package's part for a committed entry, and tells the observer of its requests.
 func (m *Member) entryApplied(entry state.Entry) {
 	if slices.ContainsFunc(entry.Records, isFailure) {
 		m.Log.recordFailureTime(m.Now)
@@ -86,9 +86,9 @@ func (m *Member) entryApplied(entry state.Entry) {
 	}
 	for _, record := range entry.Records {
 		switch record := record.(type) {
-		case *state.OrderRecord:
-			m.storeCommitFor(&record.Order)
-			m.observer.OrderApplied(&record.Order)
+		case *state.RequestRecord:
+			m.storeCommitFor(&record.Request)
+			m.observer.RequestApplied(&record.Request)
 		case *state.JoinRecord:
 			if record.Node == m.Self && record.Start == m.Options.Start {
 				m.healer.finishRejoin()
@@ -107,19 +107,19 @@ func (m *Member) changesAdoptionHere(record state.Record) bool {
 	if found, ok := record.(*state.FoundRunningRecord); ok && found.Node == m.Self {
 		return true
 	}
-	if order, ok := record.(*state.OrderRecord); ok && order.Order.Config == nil {
-		return false // the order may end a maintenance, which storeCommitFor handles
+	if request, ok := record.(*state.RequestRecord); ok && request.Request.Config == nil {
+		return false // the request may end a maintenance, which storeCommitFor handles
 	}
 	l := m.Log
 	self := l.State.Nodes[m.Self]
 	return self != nil && self.ThawIndex == l.Applied
 }
 
-// storeCommitFor stores the commit index after an order that freezes or thaws groups. Otherwise a daemon that
+// storeCommitFor stores the commit index after a request that freezes or thaws groups. Otherwise a daemon that
 // restarts without contact would stop groups that are in maintenance.
-func (m *Member) storeCommitFor(o *api.Order) {
-	switch o.Verb {
-	case api.OrderMaintenance, api.OrderReady, api.OrderUnmanage, api.OrderManage:
+func (m *Member) storeCommitFor(req *api.Request) {
+	switch req.Verb {
+	case api.RequestMaintenance, api.RequestReady, api.RequestUnmanage, api.RequestManage:
 		m.disk.storeThen(protocol.Store{HardState: m.Log.hardStateToStore()}, func() {})
 	}
 }

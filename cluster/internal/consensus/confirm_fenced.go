@@ -8,20 +8,20 @@ import (
 	"haven/cluster/protocol"
 )
 
-// ConfirmFenced handles confirm-fenced without a coordinator: it refuses the order, forms a cluster without the
+// ConfirmFenced handles confirm-fenced without a coordinator: it refuses the request, forms a cluster without the
 // node, or lets one of two nodes continue without its peer. If it returns true, it has called reply or will do
 // so. Otherwise ConfirmLost may apply. It must not be called while DiskBusy.
-func (m *Member) ConfirmFenced(o *api.Order, reply func(api.OrderResult)) bool {
-	node := o.Node
+func (m *Member) ConfirmFenced(req *api.Request, reply func(api.RequestResult)) bool {
+	node := req.Node
 	switch {
 	case node == m.Self:
-		reply(api.OrderResult{Code: api.CodeUnsafe, Text: node + " is this node, so it is not powered off"})
+		reply(api.RequestResult{Code: api.CodeUnsafe, Text: node + " is this node, so it is not powered off"})
 	case !m.HasNode(node):
-		reply(api.OrderResult{Code: api.CodeNoSuch, Text: fmt.Sprintf("unknown node %q", node)})
+		reply(api.RequestResult{Code: api.CodeNoSuch, Text: fmt.Sprintf("unknown node %q", node)})
 	case m.Hears(node) && !slices.Contains(m.recovery.lostVoters(), node):
-		reply(api.OrderResult{Code: api.CodeUnsafe, Text: node + " is reachable, so it is not powered off"})
+		reply(api.RequestResult{Code: api.CodeUnsafe, Text: node + " is reachable, so it is not powered off"})
 	case m.Log != nil:
-		return m.forkOnConfirmation(o, reply)
+		return m.forkOnConfirmation(req, reply)
 	case m.identity.Lineage == "":
 		reply(m.formWithout(node))
 	default:
@@ -31,19 +31,19 @@ func (m *Member) ConfirmFenced(o *api.Order, reply func(api.OrderResult)) bool {
 }
 
 // forkOnConfirmation continues without the peer if this is one of two nodes, and reports whether this node has forked.
-func (m *Member) forkOnConfirmation(o *api.Order, reply func(api.OrderResult)) bool {
-	peer := o.Node
+func (m *Member) forkOnConfirmation(req *api.Request, reply func(api.RequestResult)) bool {
+	peer := req.Node
 	ofTwo := m.Log.isRetiring(m.Self, peer) || m.isOneOfTwoVoters()
 	if !ofTwo || m.Hears(peer) {
 		return false
 	}
-	reason := fmt.Sprintf("%s confirmed that %s is powered off: this node continues without it", o.By, peer)
+	reason := fmt.Sprintf("%s confirmed that %s is powered off: this node continues without it", req.By, peer)
 	forked := m.fork(peer, m.Now.Add(-m.LongestDeadtime()), reason, true)
 	if !forked {
 		return false
 	}
 	m.disk.storeThen(protocol.Store{}, func() { // reply only once the fork is stored
-		reply(api.OrderResult{
+		reply(api.RequestResult{
 			Text:  fmt.Sprintf("confirmed: %s continues without its peer; start %s again only when the two can reach each other", m.Self, peer),
 			Alone: true,
 		})
@@ -52,16 +52,16 @@ func (m *Member) forkOnConfirmation(o *api.Order, reply func(api.OrderResult)) b
 }
 
 // formWithout lets a cluster be formed without a node that is off.
-func (m *Member) formWithout(node string) api.OrderResult {
+func (m *Member) formWithout(node string) api.RequestResult {
 	m.formation.confirmedOff[node] = m.Now
 	voters := m.formation.founders()
 	m.formation.tryCreate()
 	switch {
 	case m.identity.Lineage != "":
-		return api.OrderResult{Text: "the cluster was formed without " + node}
+		return api.RequestResult{Text: "the cluster was formed without " + node}
 	case len(voters) > 0 && voters[0] != m.Self:
-		return api.OrderResult{Code: api.CodeAgain, Text: fmt.Sprintf("%s bootstraps the cluster: run this command there too", voters[0])}
+		return api.RequestResult{Code: api.CodeAgain, Text: fmt.Sprintf("%s bootstraps the cluster: run this command there too", voters[0])}
 	}
 	reason, _ := m.ObstacleToQuorum()
-	return api.OrderResult{Text: "the cluster will be formed without " + node + " if the other nodes are up within ten minutes: " + reason}
+	return api.RequestResult{Text: "the cluster will be formed without " + node + " if the other nodes are up within ten minutes: " + reason}
 }

@@ -308,7 +308,7 @@ func (fr *fenceRace) end() {
 		m.Invalidate()
 	}
 	if m.observer.FenceAttempt(fr.intent.Target) != nil {
-		return // fencing ordered by the log needs the intent until its result is committed
+		return // fencing requested by the log needs the intent until its result is committed
 	}
 	if fr.intent != (protocol.FenceIntent{}) {
 		fr.storeIntent(protocol.FenceIntent{}, func() {})

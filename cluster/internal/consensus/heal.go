@@ -212,7 +212,7 @@ func (hl *healer) logDiverged(by string, after uint64) {
 type Rejoin struct {
 	pending       bool            // the winner has not decided yet about the groups that run here
 	Overruled     bool            // the winner has recovered from a lost majority, and keeps none of those groups
-	Dropped       []api.Notice    // orders that were lost with the lineage
+	Dropped       []api.Notice    // requests that were lost with the lineage
 	OwnedAlone    map[string]bool // the groups that this node owned in the abandoned lineage, if this node was alone
 	Lineage       string          // the lineage that was given up, if this node was a voter in it
 	abandonedAt   time.Duration   // when the lineage was given up, on the Awake clock
@@ -226,13 +226,13 @@ func (m *Member) Rejoining() bool { return m.healer.pending }
 // value unless this node is Rejoining.
 func (m *Member) Rejoin() Rejoin { return m.healer.Rejoin }
 
-// begin records that the lineage of s is given up, and keeps its lost orders for the winner.
+// begin records that the lineage of s is given up, and keeps its lost requests for the winner.
 func (h *Rejoin) begin(at *step.Context, s *state.State, lost func(api.Notice) bool) {
 	h.pending = true
 	h.abandonedAt = at.Awake
 	h.abandonedWall = at.Now.Wall
 	for _, n := range s.History {
-		if n.Kind == api.NoticeOrder && lost(n) {
+		if n.Kind == api.NoticeRequest && lost(n) {
 			h.Dropped = append(h.Dropped, n)
 		}
 	}

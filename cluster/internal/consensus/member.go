@@ -137,7 +137,7 @@ type Observer interface {
 
 	Applied()                                   // the applied index has moved
 	RecordApplied(record state.Record, ok bool) // ok is false if the record was stale, and changed nothing
-	OrderApplied(o *api.Order)                  // after its RecordApplied, and its notice
+	RequestApplied(req *api.Request)            // after its RecordApplied, and its notice
 	VotersChanged()
 
 	Opened()                // this node has switched to another log
@@ -214,15 +214,15 @@ func (m *Member) FileRead(ev protocol.FileRead, quorate func() bool) {
 // if the files change.
 func (m *Member) Formed() bool { return m.Log.HasState() && !m.Log.Pristine() }
 
-// Reload takes the configuration in o as the one with which to form a cluster. It does nothing once the cluster is
+// Reload takes the configuration in req as the one with which to form a cluster. It does nothing once the cluster is
 // Formed.
-func (m *Member) Reload(o *api.Order) {
+func (m *Member) Reload(req *api.Request) {
 	if m.Formed() {
 		return
 	}
-	m.file = *o.Config
-	m.fileDigest = o.Digest
-	m.fileSource = o.Source
+	m.file = *req.Config
+	m.fileDigest = req.Digest
+	m.fileSource = req.Source
 	m.former = nil
 	m.Invalidate()
 }

@@ -101,7 +101,7 @@ func (m *Member) admit(msg *protocol.Message) (ok, late bool) {
 func (m *Member) receiveInLineage(msg *protocol.Message, late bool) *protocol.Message {
 	m.learnTiming(msg, late)
 	if msg.Refusal != nil && (msg.Lineage == m.identity.Lineage || msg.Refusal.Result.Recovered) {
-		return msg // the reply to an order that has forced quorum comes from the new lineage
+		return msg // the reply to a request that has forced quorum comes from the new lineage
 	}
 	if m.Log == nil || msg.Lineage != m.identity.Lineage {
 		if !late { // a replayed message would make a dead node seem about to join

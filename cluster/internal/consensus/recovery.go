@@ -146,7 +146,7 @@ func (rc *recovery) isConfirmed(node string) bool {
 
 // fork makes this node the only voter of a new lineage, in one transaction, and then calls done. Like
 // Member.fork, it treats its whole log as committed.
-func (rc *recovery) fork(by string, done func(api.OrderResult)) error {
+func (rc *recovery) fork(by string, done func(api.RequestResult)) error {
 	m := rc.member
 	l := m.Log
 	s, err := l.StateAtEnd(func(*state.State) bool { return true })
@@ -171,7 +171,7 @@ func (rc *recovery) fork(by string, done func(api.OrderResult)) error {
 
 	clear(rc.confirmed)
 	m.beginAlone(s, func() {
-		done(api.OrderResult{Recovered: true, Text: fmt.Sprintf(
+		done(api.RequestResult{Recovered: true, Text: fmt.Sprintf(
 			"confirmed: %s forced quorum without %s; start a lost node again only if it can reach %[1]s, or with an empty state directory",
 			m.Self, lost)})
 	})
@@ -194,26 +194,26 @@ func (rc *recovery) resolveMeeting(msg *protocol.Message) bool {
 	if !m.Log.HasState() || msg.Lineage == "" || msg.Lineage == m.identity.Lineage {
 		return false
 	}
-	order := m.Log.State.CompareRecovery(msg.Hello.Origin, msg.Hello.Recovered)
-	if order > 0 { // a witness cannot cause this: filterWitnessMessage drops both fields
+	request := m.Log.State.CompareRecovery(msg.Hello.Origin, msg.Hello.Recovered)
+	if request > 0 { // a witness cannot cause this: filterWitnessMessage drops both fields
 		m.healer.abandon(msg.From)
 		m.healer.Overruled = m.Log == nil // abandon does nothing while a write is pending
-	} else if order < 0 {
+	} else if request < 0 {
 		m.discovery.sendHello(msg.From)
 	}
-	return order != 0
+	return request != 0
 }
 
 // ConfirmLost handles confirm-fenced when the majority is lost. It returns the survivor that has to get the
-// order instead, or "". reply is not called while the order has to wait.
-func (m *Member) ConfirmLost(o *api.Order, reply func(api.OrderResult)) (forwardTo string) {
+// request instead, or "". reply is not called while the request has to wait.
+func (m *Member) ConfirmLost(req *api.Request, reply func(api.RequestResult)) (forwardTo string) {
 	rc := &m.recovery
 	if m.Log == nil || m.writePending() || !rc.isDue() {
 		return ""
 	}
 	switch best := rc.bestSurvivor(); {
-	case rc.survives(o.Node):
-		reply(*state.Refuse(api.CodeUnsafe, "%s is reachable, so it is not powered off", o.Node))
+	case rc.survives(req.Node):
+		reply(*state.Refuse(api.CodeUnsafe, "%s is reachable, so it is not powered off", req.Node))
 	case best == "":
 		reply(*state.Refuse(api.CodeUnsatisfied, "only a witness has the cluster state, "+
 			"and a witness cannot force quorum: stop it, empty its state directory and start all nodes; "+
@@ -221,14 +221,14 @@ func (m *Member) ConfirmLost(o *api.Order, reply func(api.OrderResult)) (forward
 	case best != m.Self:
 		return best
 	default:
-		rc.confirmed[o.Node] = confirmation{at: m.Now, empty: rc.isEmpty(o.Node)}
+		rc.confirmed[req.Node] = confirmation{at: m.Now, empty: rc.isEmpty(req.Node)}
 		missing := slices.DeleteFunc(rc.lostVoters(), rc.isConfirmed)
 		if len(missing) > 0 {
-			reply(api.OrderResult{Code: api.CodeAgain, Missing: missing, Text: fmt.Sprintf(
+			reply(api.RequestResult{Code: api.CodeAgain, Missing: missing, Text: fmt.Sprintf(
 				"%s is marked as lost, but that is not enough for quorum; if these nodes are lost too, "+
 					"run within ten minutes: haven node confirm-fenced %s",
-				o.Node, strings.Join(missing, " "))})
-		} else if err := rc.fork(o.By, reply); err != nil {
+				req.Node, strings.Join(missing, " "))})
+		} else if err := rc.fork(req.By, reply); err != nil {
 			reply(*state.Refuse(api.CodeError, "%s cannot force quorum: %v", m.Self, err))
 		}
 	}

@@ -193,7 +193,7 @@ func (m *Member) upToDate() bool {
 	return m.Log.State.IsVoter(m.Log.ID) && !m.election.missesDecisions() || m.election.caughtUp
 }
 
-// Alone reports whether one of two nodes is the only voter, so orders are stored on one node
+// Alone reports whether one of two nodes is the only voter, so requests are stored on one node
 // only. l may be nil.
 func (l *Log) Alone() bool {
 	return l != nil && len(l.State.Voters) == 1 && len(l.State.Config.Voters()) == 2

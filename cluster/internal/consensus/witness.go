@@ -13,8 +13,8 @@ import (
 )
 
 // A witness may be stolen, so it has no power over the nodes (docs/reference/security.md). It votes, answers
-// heartbeats, and keeps a sealed copy of the log (sealRaft). It never leads, continues alone, fences or takes an
-// order.
+// heartbeats, and keeps a sealed copy of the log (sealRaft). It never leads, continues alone, fences or takes a
+// request.
 
 // IsWitness reports whether a name belongs to a witness. An unknown name counts as a witness, so that it gets no more
 // trust.

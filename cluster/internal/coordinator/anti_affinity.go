@@ -116,13 +116,13 @@ func (pl *placer) staysDown(g *state.Group) bool {
 
 // sideEffectOfMove returns what a move would do to another group that the operator may not expect, or "": it would
 // stop, or it would move although it is listed first. try is the group after the order.
-func (c *Coordinator) sideEffectOfMove(trial *state.Group, o *api.Order) string {
-	set := c.log.State.PlannedWith(o.Group)
-	if set == nil || o.Force {
+func (c *Coordinator) sideEffectOfMove(trial *state.Group, req *api.Request) string {
+	set := c.log.State.PlannedWith(req.Group)
+	if set == nil || req.Force {
 		return ""
 	}
 	w := c.copyWithout("")
-	before := w.placer.planWith(c.log.State.Groups[o.Group], set)
+	before := w.placer.planWith(c.log.State.Groups[req.Group], set)
 	after := w.placer.planWith(trial, set)
 	for i, name := range set {
 		owner := c.log.State.Groups[name].Owner
@@ -132,7 +132,7 @@ func (c *Coordinator) sideEffectOfMove(trial *state.Group, o *api.Order) string 
 		case d.Node == "":
 			return fmt.Sprintf("%s would stop on %s, because it must not share a node with %s and has no other node", name,
 				owner, d.YieldsTo)
-		case i < slices.Index(set, o.Group) && o.Ends == 0: // the end of a timed move puts both back
+		case i < slices.Index(set, req.Group) && req.Ends == 0: // the end of a timed move puts both back
 			return fmt.Sprintf("%s, which is listed first, would move from %s to %s, because it must not share a node with %s",
 				name, owner, d.Node, d.YieldsTo)
 		}

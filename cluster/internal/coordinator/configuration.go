@@ -130,13 +130,13 @@ func (ad *admission) runsNothing(node string) bool {
 
 // checkNodeNames refuses a configuration that gives the address of a running node to a new name. That
 // machine would never answer to the name, so the configuration would stay pending.
-func (c *Coordinator) checkNodeNames(o *api.Order) *api.OrderResult {
+func (c *Coordinator) checkNodeNames(req *api.Request) *api.RequestResult {
 	for _, old := range c.log.State.Config.Nodes {
-		if _, stays := o.Config.Node(old.Name); stays || c.isOut(old.Name) {
+		if _, stays := req.Config.Node(old.Name); stays || c.isOut(old.Name) {
 			continue
 		}
 		isOldAddress := func(address string) bool { return slices.Contains(old.Addresses, address) }
-		for _, n := range o.Config.Nodes {
+		for _, n := range req.Config.Nodes {
 			if !c.consensus.HasNode(n.Name) && slices.ContainsFunc(n.Addresses, isOldAddress) {
 				return state.Refuse(api.CodeBadConfig, "%s has the same address as %s: nothing was changed. Remove %[2]s "+
 					"with haven leave first, then add %[1]s with haven join", n.Name, old.Name)

@@ -152,7 +152,7 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 		})
 		return
 	}
-	if f.isOrderOutdated(node, job) {
+	if f.isRequestOutdated(node, job) {
 		c.proposeOnce(&state.CancelFenceRecord{
 			Node: node, Prev: job.Index,
 			Reason: fmt.Sprintf("%s is online, and %d attempts to fence it have failed: the requested fencing is canceled", node, job.Tries),
@@ -183,12 +183,12 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 }
 
 // maxOrderedAttempts is how often Haven tries to fence a node that is online because an operator has asked for it.
-const maxOrderedAttempts = 6
+const maxRequestedAttempts = 6
 
 // isOrderOutdated reports whether an operator's order to fence a node is given up. Otherwise the repair of a fence device
 // would power off a working node, days after the order.
-func (f *fencer) isOrderOutdated(node string, job *state.FenceJob) bool {
-	exhausted := job.By != "" && job.Executor == "" && job.Tries >= maxOrderedAttempts
+func (f *fencer) isRequestOutdated(node string, job *state.FenceJob) bool {
+	exhausted := job.By != "" && job.Executor == "" && job.Tries >= maxRequestedAttempts
 	return exhausted && f.coordinator.presenceOf(node) == Present && !f.resetsItself(node, job)
 }
 

@@ -30,50 +30,50 @@ func (c *Coordinator) dataLossOfMove(g *state.Group, node string) string {
 }
 
 // checkForcedMove refuses a forced move that cannot happen now, and notes in the order what it loses.
-func (c *Coordinator) checkForcedMove(g *state.Group, o *api.Order) *api.OrderResult {
-	if !o.Force {
+func (c *Coordinator) checkForcedMove(g *state.Group, req *api.Request) *api.RequestResult {
+	if !req.Force {
 		return nil
 	}
 	s := c.log.State
 	if s.Frozen(g) {
 		return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved with --force now, and a forced move does not wait: %s",
-			o.Group, s.FrozenBy(g))
+			req.Group, s.FrozenBy(g))
 	}
-	if res := c.databases().CheckForcedPromotion(g, o.Node); res != nil {
+	if res := c.databases().CheckForcedPromotion(g, req.Node); res != nil {
 		return res
 	}
-	o.IgnoredChecks = c.checksNotPassing(g, o.Node)
-	o.Loses = c.dataLossOfMove(g, o.Node)
-	if o.Loses == "" {
+	req.IgnoredChecks = c.checksNotPassing(g, req.Node)
+	req.Loses = c.dataLossOfMove(g, req.Node)
+	if req.Loses == "" {
 		return nil
 	}
-	if res := c.refuseWhileWritten(g, o); res != nil {
+	if res := c.refuseWhileWritten(g, req); res != nil {
 		return res
 	}
 
 	if prerequisite := c.awaitedPrerequisite(g); prerequisite != nil {
 		return state.Refuse(api.CodeUnsatisfied,
-			"%s cannot start before %s is running, and a forced move does not wait: run the command again then", o.Group, prerequisite.Spec.Name)
+			"%s cannot start before %s is running, and a forced move does not wait: run the command again then", req.Group, prerequisite.Spec.Name)
 	}
-	if other := c.conflictingGroup(o.Group, o.Node); other != "" {
+	if other := c.conflictingGroup(req.Group, req.Node); other != "" {
 		return state.Refuse(api.CodeUnsatisfied,
-			"%s must not share %s with %s, and a forced move does not wait: stop or move %[3]s first", o.Group, o.Node, other)
+			"%s must not share %s with %s, and a forced move does not wait: stop or move %[3]s first", req.Group, req.Node, other)
 	}
 	return nil
 }
 
 // refuseWhileWritten refuses a move that loses data while a node may still accept writes. Those would be lost too.
-func (c *Coordinator) refuseWhileWritten(g *state.Group, o *api.Order) *api.OrderResult {
-	for _, node := range c.possibleHosts(o.Group, g) {
+func (c *Coordinator) refuseWhileWritten(g *state.Group, req *api.Request) *api.RequestResult {
+	for _, node := range c.possibleHosts(req.Group, g) {
 		if !c.mayStillWrite(g, node) {
 			continue
 		}
 		if c.presenceOf(node) == Present {
 			return state.Refuse(api.CodeUnsafe, "%s is still active on %s, and the move would also lose what is written until it has stopped: "+
-				"run `haven resource stop %[1]s`, then this command again. It will lose %[3]s", o.Group, node, o.Loses)
+				"run `haven resource stop %[1]s`, then this command again. It will lose %[3]s", req.Group, node, req.Loses)
 		}
 		return state.Refuse(api.CodeUnsafe, "%s does not respond and may still accept writes for %s, which the move would lose too: %s",
-			node, o.Group, c.howToProveStop(g, node))
+			node, req.Group, c.howToProveStop(g, node))
 	}
 	return nil
 }
@@ -109,29 +109,29 @@ func (c *Coordinator) howToProveStop(g *state.Group, node string) string {
 
 // proposeForcedMove proposes a checked move that loses data, in one entry with its grant. It returns CodeAgain while the
 // grant waits for a report or an election, and the order's node then repeats the order for a few seconds.
-func (c *Coordinator) proposeForcedMove(o api.Order) *api.OrderResult {
-	again := func(reason string) *api.OrderResult {
-		return state.Refuse(api.CodeAgain, "%s was not moved, because %s: run the command again", o.Group, reason)
+func (c *Coordinator) proposeForcedMove(req api.Request) *api.RequestResult {
+	again := func(reason string) *api.RequestResult {
+		return state.Refuse(api.CodeAgain, "%s was not moved, because %s: run the command again", req.Group, reason)
 	}
 	// With nothing else in flight, the entry is applied to the very state that was checked.
-	if len(c.proposed) > 0 || !c.admission.mayAppendEntries() || c.log.State.PendingScope().Regroups(o.Group) {
+	if len(c.proposed) > 0 || !c.admission.mayAppendEntries() || c.log.State.PendingScope().Regroups(req.Group) {
 		return again("the cluster is busy with another change")
 	}
-	g := c.log.State.Groups[o.Group]
-	moved := placement.Decision{Node: o.Node}
-	grant := c.prepareGrant(o.Group, g, moved)
+	g := c.log.State.Groups[req.Group]
+	moved := placement.Decision{Node: req.Node}
+	grant := c.prepareGrant(req.Group, g, moved)
 	if grant == nil {
 		return again("not all of its nodes have confirmed that it is stopped")
 	}
 	grant.Forced = true
-	grant.Reason = fmt.Sprintf("starting %s on %s: moved there with --force", o.Group, o.Node)
+	grant.Reason = fmt.Sprintf("starting %s on %s: moved there with --force", req.Group, req.Node)
 	if g.HasDatabase() && !c.electPrimary(g, moved, grant) {
 		return again("its database servers have not all reported their replication positions yet")
 	}
 
-	order := &state.OrderRecord{Order: o}
-	if c.consensus.Propose(order, grant) {
-		c.proposed.Set(subjectOf(order), c.Now)
+	request := &state.RequestRecord{Request: req}
+	if c.consensus.Propose(request, grant) {
+		c.proposed.Set(subjectOf(request), c.Now)
 		c.proposed.Set(subjectOf(grant), c.Now)
 	}
 	return nil

@@ -14,10 +14,10 @@ import (
 // This file prepares a pending configuration that has a state.Scope.
 
 // checkScope refuses a configuration that could not be prepared now.
-func (c *Coordinator) checkScope(o *api.Order) *api.OrderResult {
+func (c *Coordinator) checkScope(req *api.Request) *api.RequestResult {
 	s := c.log.State
-	scope := s.ScopeOf(o.Config)
-	if len(scope.Groups) > 0 && !slices.Equal(s.Config.Voters(), o.Config.Voters()) {
+	scope := s.ScopeOf(req.Config)
+	if len(scope.Groups) > 0 && !slices.Equal(s.Config.Voters(), req.Config.Voters()) {
 		// It would wait for the new voters without a limit, and no group in its scope could fail over meanwhile.
 		return state.Refuse(api.CodeBadConfig, "resources cannot move between groups while the voters change: "+
 			"nothing was changed; apply the two changes one after the other")

@@ -12,7 +12,7 @@ func aboutGroup(g string) string { return "group " + g }
 
 func aboutNode(n string) string { return "node " + n }
 
-func aboutOrder(id string) string { return "order " + id }
+func aboutRequest(id string) string { return "order " + id }
 
 // pending reports whether a proposal about the subject is not committed yet.
 func (c *Coordinator) pending(subject string) bool {
@@ -110,8 +110,8 @@ func subjectOf(record state.Record) string {
 		return aboutStorage(r.Storage)
 	case *state.ActivateConfigRecord, *state.CancelConfigRecord:
 		return aboutConfig
-	case *state.OrderRecord:
-		return aboutOrder(r.Order.ID)
+	case *state.RequestRecord:
+		return aboutRequest(r.Request.ID)
 	}
 	return ""
 }
@@ -178,11 +178,11 @@ func (c *Coordinator) RecordApplied(record state.Record, ok bool) {
 		}
 	case *state.FenceResultRecord:
 		c.markOut(r.Node)
-	case *state.OrderRecord:
+	case *state.RequestRecord:
 		c.views.ExpediteView()
-		switch r.Order.Verb {
-		case api.OrderConfirm, api.OrderForget, api.OrderReplace:
-			c.markOut(r.Order.Node)
+		switch r.Request.Verb {
+		case api.RequestConfirm, api.RequestForget, api.RequestReplace:
+			c.markOut(r.Request.Node)
 		}
 	}
 }

@@ -107,7 +107,9 @@ func (pl *placer) askForRanks(g *state.Group) {
 }
 
 // checkNewest checks the order of a node that is about to continue with its copy alone.
-func (c *Coordinator) checkNewest(o *api.Order) *api.OrderResult { return c.log.State.RejectNewest(o) }
+func (c *Coordinator) checkNewest(req *api.Request) *api.RequestResult {
+	return c.log.State.RejectNewest(req)
+}
 
 func aboutStorage(id state.StorageID) string {
 	return fmt.Sprintf("storage %s on %v", id.Name, id.Nodes)

@@ -15,13 +15,13 @@ import (
 // Predictor answers questions about the future. Package prediction implements it.
 type Predictor interface {
 	// WhatIf returns what would happen to each group if a node lost power now.
-	WhatIf(r Rules, node string) *api.OrderResult
+	WhatIf(r Rules, node string) *api.RequestResult
 	// WhyNeeded returns why an orderly shutdown of a node would leave a group down or cost the quorum, or "".
 	WhyNeeded(r Rules, node string) string
 	// DryRun returns what orders, which have passed their checks, would do together.
-	DryRun(r Rules, orders []api.Order) *api.OrderResult
+	DryRun(r Rules, requests []api.Request) *api.RequestResult
 	// Preview returns what an OrderConfig would do to groups and nodes.
-	Preview(r Rules, o *api.Order) []api.Transition
+	Preview(r Rules, req *api.Request) []api.Transition
 }
 
 // Rules lets a prediction ask the rules that decide, but not propose anything. It is valid for one Step. Most

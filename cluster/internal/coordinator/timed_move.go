@@ -31,20 +31,20 @@ func (c *Coordinator) decideTimedMove(name string, g *state.Group) {
 		return
 	}
 
-	o := api.Order{
-		ID: "end of move " + key, Verb: api.OrderClear, Group: name,
+	req := api.Request{
+		ID: "end of move " + key, Verb: api.RequestClear, Group: name,
 		Node: cmp.Or(g.Moved, move.Home), By: "haven", Ends: move.Index,
 	}
 	if move.Home != "" && g.Owner != move.Home && g.Moved != move.Home {
-		back := o
-		back.Verb = api.OrderMove
+		back := req
+		back.Verb = api.RequestMove
 		back.Node = move.Home
 		back.For = move.For
 		if c.whyEvictionRefused(&back) == "" && c.checkMove(&back) == nil {
-			o = back
+			req = back
 		} else if !c.SurelyElapsed(since, move.For+returnTimeout) {
 			return
 		}
 	}
-	c.proposeOnce(&state.OrderRecord{Order: o})
+	c.proposeOnce(&state.RequestRecord{Request: req})
 }

@@ -39,8 +39,8 @@ func (db Rules) unknownPositions(g *state.Group, node string) []string {
 
 // CheckChosenReplica refuses the node that the cluster has chosen for a forced move, if a replica on another node that
 // is present may lose less. Only the operator can decide not to wait for that replica.
-func (db Rules) CheckChosenReplica(g *state.Group, o *api.Order, node string) *api.OrderResult {
-	if !o.Force || o.Node != "" || db.DataLossOfMove(g, node) == "" {
+func (db Rules) CheckChosenReplica(g *state.Group, req *api.Request, node string) *api.RequestResult {
+	if !req.Force || req.Node != "" || db.DataLossOfMove(g, node) == "" {
 		return nil
 	}
 	awaited := slices.DeleteFunc(db.unknownPositions(g, node), func(other string) bool { return !db.Nodes.Present(other) })

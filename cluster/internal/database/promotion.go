@@ -354,7 +354,7 @@ func describeUnreceived(primary replication.Report, node, reason string) string 
 
 // CheckForcedPromotion refuses a forced move that could only stop the primary, because the server on its target cannot be
 // promoted.
-func (db Rules) CheckForcedPromotion(g *state.Group, node string) *api.OrderResult {
+func (db Rules) CheckForcedPromotion(g *state.Group, node string) *api.RequestResult {
 	if !g.HasDatabase() || node == g.Owner {
 		return nil
 	}

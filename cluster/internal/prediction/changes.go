@@ -15,10 +15,10 @@ import (
 
 // Preview returns what a configuration would do to groups and nodes, if it were active now. It
 // leaves out what is about to happen anyway.
-func (Predictor) Preview(c coordinator.Rules, o *api.Order) []api.Transition {
-	next := o.Config
-	s := c.State.WithConfig(c.Member.Log.Applied+1, o)
-	after := prediction{c.WithState(s, o.MissingDependencies)}
+func (Predictor) Preview(c coordinator.Rules, req *api.Request) []api.Transition {
+	next := req.Config
+	s := c.State.WithConfig(c.Member.Log.Applied+1, req)
+	after := prediction{c.WithState(s, req.MissingDependencies)}
 	scope := c.State.ScopeOf(next)
 	groups := predictChanges(c, after, func(g *state.Group) bool { return scope.Regroups(g.Spec.Name) })
 	groups = withRegrouping(groups, scope, c.State, s)

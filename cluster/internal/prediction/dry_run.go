@@ -11,28 +11,28 @@ import (
 	"haven/config"
 )
 
-// DryRun applies the orders to a copy of the state, and asks the rules that decide. The simulator checks the result
+// DryRun applies the requests to a copy of the state, and asks the rules that decide. The simulator checks the result
 // (TestDryRunHolds).
-func (p Predictor) DryRun(c coordinator.Rules, orders []api.Order) *api.OrderResult {
-	s := c.State.WithOrders(c.Member.Log.Applied+1, orders)
+func (p Predictor) DryRun(c coordinator.Rules, requests []api.Request) *api.RequestResult {
+	s := c.State.WithOverrides(c.Member.Log.Applied+1, requests)
 	after := prediction{c.WithState(s, nil)}
-	for _, o := range orders {
-		if o.Shutdown {
-			after.AssumeShutdown(o.Node)
+	for _, req := range requests {
+		if req.Shutdown {
+			after.AssumeShutdown(req.Node)
 		}
-		if !o.Verb.PowersOff() {
+		if !req.Verb.PowersOff() {
 			continue
 		}
-		if c.PresenceOf(o.Node) == coordinator.Present && predictLoss(c, o.Node).noQuorum != "" {
-			return p.WhatIf(c, o.Node)
+		if c.PresenceOf(req.Node) == coordinator.Present && predictLoss(c, req.Node).noQuorum != "" {
+			return p.WhatIf(c, req.Node)
 		}
-		after.AssumePoweredOff(o.Node)
+		after.AssumePoweredOff(req.Node)
 	}
 
 	concerned := func(g *state.Group) bool {
-		return slices.ContainsFunc(orders, func(o api.Order) bool { return concerns(&o, g) })
+		return slices.ContainsFunc(requests, func(req api.Request) bool { return concerns(&req, g) })
 	}
-	res := &api.OrderResult{Text: "dry run: nothing was changed", Changes: predictChanges(c, after, concerned)}
+	res := &api.RequestResult{Text: "dry run: nothing was changed", Changes: predictChanges(c, after, concerned)}
 	for i, x := range res.Changes {
 		if x.To == "" {
 			continue
@@ -40,9 +40,9 @@ func (p Predictor) DryRun(c coordinator.Rules, orders []api.Order) *api.OrderRes
 		if fails := after.Fitness(s.Groups[x.Group], x.To).Fails; fails.Code != "" {
 			res.Changes[i].Text += ", although " + fails.Text
 		}
-		if k := slices.IndexFunc(orders, func(o api.Order) bool { return o.Group == x.Group && o.Loses != "" }); k >= 0 {
-			res.Changes[i].Loses = orders[k].Loses
-			res.Changes[i].Text += "; this loses " + orders[k].Loses
+		if k := slices.IndexFunc(requests, func(req api.Request) bool { return req.Group == x.Group && req.Loses != "" }); k >= 0 {
+			res.Changes[i].Loses = requests[k].Loses
+			res.Changes[i].Text += "; this loses " + requests[k].Loses
 		}
 	}
 	for _, g := range s.OrderedGroups() {
@@ -54,18 +54,18 @@ func (p Predictor) DryRun(c coordinator.Rules, orders []api.Order) *api.OrderRes
 	return res
 }
 
-// concerns reports whether the operator who gives an order wants to hear of a group, even if the order does not
+// concerns reports whether the operator who gives a request wants to hear of a group, even if the request does not
 // change the plan for it. A confirmation, for one, only ends a wait.
-func concerns(o *api.Order, g *state.Group) bool {
+func concerns(req *api.Request, g *state.Group) bool {
 	switch {
-	case o.Group != "":
-		return g.Wanted() && o.Group == g.Spec.Name
-	case o.Verb == api.OrderOnline:
-		return g.Wanted() && slices.Contains(g.Preferred(), o.Node)
+	case req.Group != "":
+		return g.Wanted() && req.Group == g.Spec.Name
+	case req.Verb == api.RequestOnline:
+		return g.Wanted() && slices.Contains(g.Preferred(), req.Node)
 	case g.Owner == "":
-		return g.Wanted() && o.Verb.PowersOff()
+		return g.Wanted() && req.Verb.PowersOff()
 	}
-	return g.Owner == o.Node
+	return g.Owner == req.Node
 }
 
 // predictFailback returns the failback of a group that only failback_delay holds up, if there is one.

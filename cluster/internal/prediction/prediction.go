@@ -20,12 +20,12 @@ type Predictor struct{}
 type prediction struct{ coordinator.Sandbox }
 
 // WhatIf predicts what happens to each group if a node loses power now. It changes nothing.
-func (Predictor) WhatIf(c coordinator.Rules, node string) *api.OrderResult {
+func (Predictor) WhatIf(c coordinator.Rules, node string) *api.RequestResult {
 	if c.PresenceOf(node) != coordinator.Present {
 		return state.Refuse(api.CodeUnsatisfied,
 			"%s is not online: haven status --why shows where the groups are running without it", node)
 	}
-	res := &api.OrderResult{Text: "nothing was changed: this is what would happen", Node: node}
+	res := &api.RequestResult{Text: "nothing was changed: this is what would happen", Node: node}
 	l := predictLoss(c, node)
 	for _, g := range c.State.OrderedGroups() {
 		res.Changes = append(res.Changes, l.predict(g))

@@ -8,40 +8,40 @@ import (
 	"haven/problem"
 )
 
-// acknowledge gives or ends acknowledgements. The core only stores them. Their notice is not a NoticeOrder, because they
-// must not decide which side of a partition is kept; see OrderedAfter.
-func (s *State) acknowledge(o *appliedOrder) {
+// acknowledge gives or ends acknowledgements. The core only stores them. Their notice is not a NoticeRequest, because they
+// must not decide which side of a partition is kept; see RequestedAfter.
+func (s *State) acknowledge(req *appliedRequest) {
 	named := map[problem.Key]bool{}
-	for _, a := range o.Acknowledgements {
+	for _, a := range req.Acknowledgements {
 		named[a.Key] = true
 	}
 	next := slices.DeleteFunc(slices.Clone(s.Acknowledgements), func(a api.Acknowledgement) bool { return named[a.Key] })
-	if o.Verb == api.OrderAcknowledge {
-		for _, a := range o.Acknowledgements {
-			a.By = o.By
-			a.Timestamp = o.notice.Timestamp
+	if req.Verb == api.RequestAcknowledge {
+		for _, a := range req.Acknowledgements {
+			a.By = req.By
+			a.Timestamp = req.notice.Timestamp
 			next = append(next, a)
 		}
 	}
 
 	switch {
 	case len(next) > api.MaxAcknowledgements:
-		s.refuse(o, Refuse(api.CodeUnsatisfied, "at most %d problems can be acknowledged: end some first", api.MaxAcknowledgements))
+		s.refuse(req, Refuse(api.CodeUnsatisfied, "at most %d problems can be acknowledged: end some first", api.MaxAcknowledgements))
 		return
-	case len(named) == 0, o.Verb == api.OrderUnacknowledge && len(next) == len(s.Acknowledgements):
+	case len(named) == 0, req.Verb == api.RequestUnacknowledge && len(next) == len(s.Acknowledgements):
 		return // nothing for the history
 	}
 	s.Acknowledgements = next
 
-	first := o.Acknowledgements[0]
+	first := req.Acknowledgements[0]
 	what := first.Key.String()
 	if len(named) > 1 {
 		what += fmt.Sprintf(" and %d more", len(named)-1)
 	}
-	o.notice.Kind = api.NoticeAcknowledged
-	o.notice.Code = first.Code
-	o.notice.Text = "acknowledged " + what + ": " + first.Reason
-	if o.Verb == api.OrderUnacknowledge {
-		o.notice.Text = "ended the acknowledgement of " + what
+	req.notice.Kind = api.NoticeAcknowledged
+	req.notice.Code = first.Code
+	req.notice.Text = "acknowledged " + what + ": " + first.Reason
+	if req.Verb == api.RequestUnacknowledge {
+		req.notice.Text = "ended the acknowledgement of " + what
 	}
 }

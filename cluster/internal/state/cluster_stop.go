@@ -8,7 +8,7 @@ import (
 // about to be shut down, dependents stop before their prerequisites while there is still quorum, and an interrupted
 // command leaves nothing half done. The daemons keep running: nothing could start them again on the other nodes.
 
-// ClusterStop is an active OrderStopAll.
+// ClusterStop is an active RequestStopAll.
 type ClusterStop struct {
 	// Boots has the boot id of each node at the time of the stop. The stop ends when all of them have rebooted, so a
 	// cluster that was powered off starts by itself. The reboot of some nodes starts nothing.
@@ -17,14 +17,14 @@ type ClusterStop struct {
 
 const clusterStopped = "the whole cluster is stopped"
 
-// RejectForClusterStop returns the refusal of an order that conflicts with a stop of the whole cluster, or nil.
-func (s *State) RejectForClusterStop(o *api.Order) *api.OrderResult {
-	switch o.Verb {
-	case api.OrderStart, api.OrderRestart, api.OrderMove:
+// RejectForClusterStop returns the refusal of a request that conflicts with a stop of the whole cluster, or nil.
+func (s *State) RejectForClusterStop(req *api.Request) *api.RequestResult {
+	switch req.Verb {
+	case api.RequestStart, api.RequestRestart, api.RequestMove:
 		if s.Stop != nil {
 			return Refuse(api.CodeUnsatisfied, "%s; start it first: haven cluster start --all", clusterStopped)
 		}
-	case api.OrderStopAll:
+	case api.RequestStopAll:
 		for _, g := range s.OrderedGroups() {
 			if g.Owner != "" && s.Frozen(g) {
 				return Refuse(api.CodeUnsatisfied, "cannot stop %s: %s; no group was stopped", g.Spec.Name, s.FrozenBy(g))
@@ -41,7 +41,7 @@ func (s *State) followClusterStop(g *Group) {
 	}
 }
 
-func (s *State) stopCluster(o *appliedOrder) {
+func (s *State) stopCluster(req *appliedRequest) {
 	s.Stop = &ClusterStop{Boots: map[string]string{}}
 	for _, n := range s.Config.Nodes {
 		if node := s.Node(n.Name); node.Joined && !n.Witness {
@@ -51,12 +51,12 @@ func (s *State) stopCluster(o *appliedOrder) {
 	for _, g := range s.Groups {
 		g.advanceTarget(clusterSuspended)
 	}
-	o.notice.Text = "stop the whole cluster"
+	req.notice.Text = "stop the whole cluster"
 }
 
-func (s *State) startCluster(o *appliedOrder) {
+func (s *State) startCluster(req *appliedRequest) {
 	s.resumeGroups()
-	o.notice.Text = "start the whole cluster"
+	req.notice.Text = "start the whole cluster"
 }
 
 // resumeGroups ends the stop of the whole cluster. A group that an operator has stopped by name stays stopped.

@@ -12,12 +12,12 @@ import (
 
 // applyText commits a configuration with that digest and text, based on the active one.
 func applyText(s *State, digest, text string, verbatim bool) {
-	index := s.ConfigIndex + uint64(len(s.OrderIDs)) + 1
-	o := api.Order{
-		ID: fmt.Sprint(index), Verb: api.OrderConfig, Config: &config.Cluster{}, Digest: digest, Source: text, Base: s.Digest,
+	index := s.ConfigIndex + uint64(len(s.RequestIDs)) + 1
+	req := api.Request{
+		ID: fmt.Sprint(index), Verb: api.RequestConfig, Config: &config.Cluster{}, Digest: digest, Source: text, Base: s.Digest,
 		By: "alice", Origin: "n2", Summary: []string{"to " + digest}, Verbatim: verbatim,
 	}
-	s.Apply(index, Entry{Timestamp: 7, Records: []Record{&OrderRecord{Order: o}}}, func(Record, bool) {})
+	s.Apply(index, Entry{Timestamp: 7, Records: []Record{&RequestRecord{Request: req}}}, func(Record, bool) {})
 }
 
 func TestConfigVersions(t *testing.T) {

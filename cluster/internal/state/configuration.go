@@ -16,7 +16,7 @@ type PendingConfig struct {
 	Digest string         `json:"digest"`
 	Source string         `json:"source,omitempty"`
 	Scope  Scope          `json:"scope,omitzero"`
-	// Stopped is as in api.Order.
+	// Stopped is as in api.Request.
 	Stopped bool `json:"stopped,omitempty"`
 	// Version gets its number when the configuration becomes active.
 	Version api.ConfigVersion `json:"version,omitzero"`
@@ -39,37 +39,37 @@ func (r *ActivateConfigRecord) apply(s *State, at entryInfo) (api.Notice, bool) 
 // maxDigests is how many earlier configurations are recognised in a node's file.
 const maxDigests = 256
 
-// RejectConfig returns the result of an OrderConfig that is refused or changes nothing, or nil if it is accepted.
-// The coordinator checks this when it gets the order. Every node checks again when it applies the entry,
+// RejectConfig returns the result of a RequestConfig that is refused or changes nothing, or nil if it is accepted.
+// The coordinator checks this when it gets the request. Every node checks again when it applies the entry,
 // because another configuration may have been committed in between.
-func (s *State) RejectConfig(o *api.Order) *api.OrderResult {
+func (s *State) RejectConfig(req *api.Request) *api.RequestResult {
 	const advice = "; haven configure diff shows what it would change. " +
 		"To apply it anyway: haven configure apply --force; to discard it: haven configure rollback current"
-	unchanged := o.Digest == s.Digest && (!o.Verbatim || o.Source == s.Source)
+	unchanged := req.Digest == s.Digest && (!req.Verbatim || req.Source == s.Source)
 	switch {
-	case o.BaseVersion != 0 && o.BaseVersion != s.ActiveVersion().Number:
+	case req.BaseVersion != 0 && req.BaseVersion != s.ActiveVersion().Number:
 		return Refuse(api.CodeAgain, "the configuration has changed in the meantime (version %d, expected %d): try again",
-			s.ActiveVersion().Number, o.BaseVersion)
-	case o.BaseVersion != 0 && s.Pending != nil && s.Pending.Digest != o.Digest:
+			s.ActiveVersion().Number, req.BaseVersion)
+	case req.BaseVersion != 0 && s.Pending != nil && s.Pending.Digest != req.Digest:
 		// An edit lacks what is pending, such as a node that has just begun to join.
 		return Refuse(api.CodeAgain, "configuration %s is pending, and this would cancel it: try again", s.Pending.Digest)
-	case unchanged && (s.Pending == nil || !o.Force):
+	case unchanged && (s.Pending == nil || !req.Force):
 		// Whatever its base: all nodes may be given the same file, and reloaded at once.
-		return &api.OrderResult{
+		return &api.RequestResult{
 			Text:      "nothing has changed: configuration " + s.Digest + " is already active",
 			Unchanged: true,
 		}
-	case o.Force && o.Base != s.Digest:
+	case req.Force && req.Base != s.Digest:
 		return Refuse(api.CodeAgain,
 			"the active configuration has changed in the meantime (%s, expected %s): review the changes again",
-			s.Digest, o.Base)
-	case o.Force, s.Pending != nil && s.Pending.Digest == o.Digest:
+			s.Digest, req.Base)
+	case req.Force, s.Pending != nil && s.Pending.Digest == req.Digest:
 		return nil
-	case slices.Contains(s.Digests, o.Digest) && !s.changedOnlyOn(o.Origin, o.Digest):
+	case slices.Contains(s.Digests, req.Digest) && !s.changedOnlyOn(req.Origin, req.Digest):
 		// An operator may take back their own edit. Elsewhere, an earlier file is more likely a stale copy.
 		return Refuse(api.CodeUnsafe,
-			"the file is an earlier configuration (%s), and would undo what was changed since"+advice, o.Digest)
-	case o.Base != s.Digest:
+			"the file is an earlier configuration (%s), and would undo what was changed since"+advice, req.Digest)
+	case req.Base != s.Digest:
 		return Refuse(api.CodeAgain,
 			"the file is not an edit of the active configuration (%s), and may undo a newer change"+advice, s.Digest)
 	case s.Pending != nil:
@@ -80,15 +80,15 @@ func (s *State) RejectConfig(o *api.Order) *api.OrderResult {
 
 // offer makes a configuration pending. If it has no scope and the voters stay the same, it is in force at once,
 // because a majority of them has stored this entry.
-func (s *State) offer(index uint64, timestamp int64, o *api.Order) {
-	s.cancelPending(index, o.Config)
-	c := s.compare(o.Config)
+func (s *State) offer(index uint64, timestamp int64, req *api.Request) {
+	s.cancelPending(index, req.Config)
+	c := s.compare(req.Config)
 	scope := s.scopeOf(c)
 	c.assignIDs(index, scope.Groups)
-	s.Pending = &PendingConfig{Index: index, Config: c.next, Digest: o.Digest, Source: o.Source, Scope: scope, Stopped: o.Stopped}
-	s.Pending.Version = api.ConfigVersion{Digest: o.Digest, Timestamp: timestamp, By: o.By, Node: o.Origin, Changes: o.Summary}
+	s.Pending = &PendingConfig{Index: index, Config: c.next, Digest: req.Digest, Source: req.Source, Scope: scope, Stopped: req.Stopped}
+	s.Pending.Version = api.ConfigVersion{Digest: req.Digest, Timestamp: timestamp, By: req.By, Node: req.Origin, Changes: req.Summary}
 	s.Retimed = s.Retimed || s.TimingIsChanging()
-	if scope.IsEmpty() && slices.Equal(s.Config.Voters(), o.Config.Voters()) {
+	if scope.IsEmpty() && slices.Equal(s.Config.Voters(), req.Config.Voters()) {
 		s.activate(index)
 	}
 }
@@ -148,11 +148,11 @@ func (s *State) activate(index uint64) {
 	}
 }
 
-// stopNewGroups stops the groups that an earlier configuration lacks. A separate order would come after their start.
+// stopNewGroups stops the groups that an earlier configuration lacks. A separate request would come after their start.
 func (s *State) stopNewGroups(before *config.Cluster) {
 	for name, g := range s.Groups {
 		if _, existed := before.Group(name); !existed {
-			g.advanceTarget(stopOrdered)
+			g.advanceTarget(stopRequested)
 		}
 	}
 }
@@ -164,7 +164,7 @@ func (s *State) supersedeConfig(digest string) {
 }
 
 // configure puts a configuration in force. An owner keeps the old resource line of its group until it is granted
-// the new one (AmendRecord). A removed group is stopped and then deleted. Orders about removed real servers are
+// the new one (AmendRecord). A removed group is stopped and then deleted. Requests about removed real servers are
 // dropped at once.
 func (s *State) configure(index uint64, c *config.Cluster, digest string) {
 	s.configureStorage(index, c)
@@ -172,7 +172,7 @@ func (s *State) configure(index uint64, c *config.Cluster, digest string) {
 	s.Config = *c
 	s.ConfigIndex = index
 	s.Digest = digest
-	s.pruneServerOrders()
+	s.pruneServerOverrides()
 	s.indexCache = nil
 
 	for _, g := range s.Groups {
@@ -246,11 +246,11 @@ func (g *Group) keepOldResources(next []config.Resource) {
 	g.Old = slices.DeleteFunc(g.Old, func(r config.Resource) bool { return ContainsSame(next, r) })
 }
 
-// WithConfig returns a deep copy of the state in which the entry index has carried out an OrderConfig, for a dry run.
+// WithConfig returns a deep copy of the state in which the entry index has carried out a RequestConfig, for a dry run.
 // The digest stays, and with it the nodes' inspections of unchanged groups.
-func (s *State) WithConfig(index uint64, o *api.Order) *State {
+func (s *State) WithConfig(index uint64, req *api.Request) *State {
 	preview := s.Clone()
-	preview.offer(index, 0, &api.Order{Config: o.Config, Digest: s.Digest, Stopped: o.Stopped})
+	preview.offer(index, 0, &api.Request{Config: req.Config, Digest: s.Digest, Stopped: req.Stopped})
 	if preview.Pending == nil {
 		return preview
 	}

@@ -9,23 +9,23 @@ import (
 	"haven/config"
 )
 
-// WithOrders returns a deep copy of the state in which the orders have been applied, from the entry index on.
+// WithOverrides returns a deep copy of the state in which the requests have been applied, from the entry index on.
 // A fencing counts as successful.
-func (s *State) WithOrders(index uint64, orders []api.Order) *State {
+func (s *State) WithOverrides(index uint64, requests []api.Request) *State {
 	short := *s // without the parts that are large, and that no decision reads
 	short.History = nil
 	short.Source = ""
 	short.Versions = nil
 	trial := short.Clone()
-	for _, o := range orders {
-		o.ID = fmt.Sprintf("dry run %d", index)
-		if o.Verb == api.OrderFence {
-			o.Verb = api.OrderConfirm
+	for _, req := range requests {
+		req.ID = fmt.Sprintf("dry run %d", index)
+		if req.Verb == api.RequestFence {
+			req.Verb = api.RequestConfirm
 		}
-		record := OrderRecord{Order: o}
+		record := RequestRecord{Request: req}
 		record.apply(trial, entryInfo{index: index})
-		if o.Loses != "" {
-			trial = trial.WithDataAccepted(trial.Groups[o.Group], o.Node)
+		if req.Loses != "" {
+			trial = trial.WithDataAccepted(trial.Groups[req.Group], req.Node)
 		}
 		index++
 	}

@@ -20,8 +20,8 @@ type FenceJob struct {
 	Start    string `json:"start,omitempty"`    // of the executor's daemon; a restarted one does not know the attempt
 	Cause    string `json:"why"`                // why the node must be fenced
 	Group    string `json:"group,omitempty"`    // whose failure is the reason, if any
-	By       string `json:"by,omitempty"`       // who ordered it, if anybody
-	// EvenIfOnline means that the node is fenced although it answers: by order, or because a resource
+	By       string `json:"by,omitempty"`       // who requested it, if anybody
+	// EvenIfOnline means that the node is fenced although it answers: by request, or because a resource
 	// cannot be stopped.
 	EvenIfOnline bool       `json:"even_if_online,omitempty"`
 	Tries        int        `json:"tries,omitempty"`  // failed attempts
@@ -268,39 +268,39 @@ func (s *State) applyReboot(node, boot string, ns *Node) {
 	ns.endBoot()
 }
 
-func (s *State) fenceNode(o *appliedOrder) {
-	o.notice.Text = o.Node + " will be fenced at an operator's request"
-	switch ns := s.Nodes[o.Node]; {
+func (s *State) fenceNode(req *appliedRequest) {
+	req.notice.Text = req.Node + " will be fenced at an operator's request"
+	switch ns := s.Nodes[req.Node]; {
 	case ns == nil:
-		o.noOp = true
-	case !s.hasExecutor(o.Node):
-		o.notice.Text = o.Node + " cannot be fenced: all other nodes are waiting to be fenced themselves"
+		req.noOp = true
+	case !s.hasExecutor(req.Node):
+		req.notice.Text = req.Node + " cannot be fenced: all other nodes are waiting to be fenced themselves"
 	case ns.MayBeRunning(ns.Boot):
-		ns.Fencing = &FenceJob{Index: o.index, Boot: ns.Boot, Cause: "requested by " + o.By, By: o.By, EvenIfOnline: true}
+		ns.Fencing = &FenceJob{Index: req.index, Boot: ns.Boot, Cause: "requested by " + req.By, By: req.By, EvenIfOnline: true}
 	}
 }
 
-func (s *State) confirmOff(o *appliedOrder) {
-	ns := s.Nodes[o.Node]
+func (s *State) confirmOff(req *appliedRequest) {
+	ns := s.Nodes[req.Node]
 	if ns == nil {
-		o.noOp = true
+		req.noOp = true
 		return
 	}
-	o.notice.Level = api.LevelWarn
-	o.notice.Text = o.Node + " is powered off: confirmed by an operator"
+	req.notice.Level = api.LevelWarn
+	req.notice.Text = req.Node + " is powered off: confirmed by an operator"
 	if ns.MayBeRunning(ns.Boot) {
-		s.overrule(ns, o.notice.Timestamp)
-		s.markOff(o.Node, ns)
+		s.overrule(ns, req.notice.Timestamp)
+		s.markOff(req.Node, ns)
 	}
-	s.unblock(o.Node)
+	s.unblock(req.Node)
 }
 
-func (s *State) forgetNode(o *appliedOrder) {
-	s.confirmOff(o)
-	if ns := s.Nodes[o.Node]; ns != nil {
+func (s *State) forgetNode(req *appliedRequest) {
+	s.confirmOff(req)
+	if ns := s.Nodes[req.Node]; ns != nil {
 		ns.Forgotten = true
 		ns.Start = ""
-		o.notice.Text = o.Node + " was forgotten: it loses its vote, and rejoins if it returns"
+		req.notice.Text = req.Node + " was forgotten: it loses its vote, and rejoins if it returns"
 	}
 }
 

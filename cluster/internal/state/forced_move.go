@@ -10,8 +10,8 @@ import (
 // ForcedMove is what an operator has accepted with a forced move that is in force. It is no consent to a loss of data,
 // which only the grant in the order's own entry has.
 type ForcedMove struct {
-	Index uint64 `json:"index"` // of the order
-	// IgnoredChecks names the checks that did not pass on the target at the time of the order, and have not passed since.
+	Index uint64 `json:"index"` // of the request
+	// IgnoredChecks names the checks that did not pass on the target at the time of the request, and have not passed since.
 	IgnoredChecks []string `json:"ignored_checks,omitempty"`
 }
 
@@ -52,5 +52,5 @@ func (r *ForcedMoveRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	}
 	g.Moved = ""
 	g.TimedMove = nil
-	return api.Notice{Level: api.LevelWarn, Kind: api.NoticeOrder, Group: r.Group, By: "haven", Text: r.Cancellation}, true
+	return api.Notice{Level: api.LevelWarn, Kind: api.NoticeRequest, Group: r.Group, By: "haven", Text: r.Cancellation}, true
 }

@@ -17,7 +17,7 @@ type GrantRecord struct {
 	HandedOver    bool       `json:"h,omitempty"`  // see the phase HandedOver
 	UnfencedOwner string     `json:"d,omitempty"`  // see Group.UnfencedOwner
 	Adopted       bool       `json:"ad,omitempty"` // the group already runs on Node
-	Forced        bool       `json:"f,omitempty"`  // the order in the same entry gives up the writes that Node lacks
+	Forced        bool       `json:"f,omitempty"`  // the request in the same entry gives up the writes that Node lacks
 	Promotion     *Promotion `json:"db,omitempty"` // nil unless the group has a database
 	Reason        string     `json:"y,omitempty"`
 }

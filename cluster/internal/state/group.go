@@ -65,7 +65,7 @@ type Group struct {
 	Maintenance bool `json:"maintenance,omitempty"`
 	Unmanaged   bool `json:"unmanaged,omitempty"`
 
-	Moved     string                `json:"moved,omitempty"`      // the target of an OrderMove in force
+	Moved     string                `json:"moved,omitempty"`      // the target of a RequestMove in force
 	TimedMove *TimedMove            `json:"timed_move,omitempty"` // the move ends by itself
 	Bans      []api.Ban             `json:"bans,omitempty"`
 	Failures  []api.Failure         `json:"failures,omitempty"`

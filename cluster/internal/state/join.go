@@ -23,7 +23,7 @@ type JoinRecord struct {
 	Kept             []KeptGroup   `json:"a,omitempty"`
 	RanTwice         []string      `json:"ct,omitempty"` // groups that have run on both sides
 	Former           []Storage     `json:"db,omitempty"` // its databases in that lineage
-	Dropped          []api.Notice  `json:"d,omitempty"`  // orders that are lost with that lineage
+	Dropped          []api.Notice  `json:"d,omitempty"`  // requests that are lost with that lineage
 }
 
 func (r *JoinRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
@@ -150,8 +150,8 @@ func (s *State) endMoves(node string) (ended string) {
 	return ended
 }
 
-// recordDroppedOrders adds the orders that were lost with an abandoned lineage to the history.
-func (s *State) recordDroppedOrders(index uint64, dropped []api.Notice) {
+// recordDroppedRequests adds the requests that were lost with an abandoned lineage to the history.
+func (s *State) recordDroppedRequests(index uint64, dropped []api.Notice) {
 	for _, d := range dropped {
 		if hasNotice(s.History, d) {
 			continue // it is from before the two logs diverged

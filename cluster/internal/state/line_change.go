@@ -34,8 +34,8 @@ const (
 	lineEdited lineEvent = iota
 	// lineReverted means that a new configuration has restored the granted list before the owner had to stop a resource.
 	lineReverted
-	// trimOrdered means that the coordinator has named the resources that the owner must stop, which may be none.
-	trimOrdered
+	// trimDecided means that the coordinator has named the resources that the owner must stop, which may be none.
+	trimDecided
 	// trimOutdated means that the group was released, that a healed partition has given the group a new owner, or that
 	// the pending configuration was canceled.
 	trimOutdated
@@ -50,9 +50,9 @@ const (
 var lineTransitions = lifecycle.Table[LinePhase, lineEvent]{
 	{From: []LinePhase{LineAsGranted, LineTrimming}, On: lineEdited, To: LineOutdated},
 	{From: []LinePhase{LineOutdated, LineTrimming}, On: lineReverted, To: LineAsGranted},
-	{From: []LinePhase{LineOutdated}, On: trimOrdered, To: LineTrimming},
+	{From: []LinePhase{LineOutdated}, On: trimDecided, To: LineTrimming},
 	// When groups are renamed, merged or split, the stops come before the new configuration is active.
-	{From: []LinePhase{LineAsGranted}, On: trimOrdered, To: LineTrimming},
+	{From: []LinePhase{LineAsGranted}, On: trimDecided, To: LineTrimming},
 	// The resources that were stopped need a new grant.
 	{From: []LinePhase{LineTrimming}, On: trimOutdated, To: LineOutdated},
 	{From: []LinePhase{LineOutdated, LineTrimming}, On: lineGranted, To: LineAsGranted},
@@ -87,7 +87,7 @@ func (r *TrimRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		return api.Notice{}, false
 	}
 	g.Index = at.index
-	g.advanceLine(trimOrdered)
+	g.advanceLine(trimDecided)
 	g.Trimmed = r.Stops
 	g.advanceOwnership(handoverOutdated)
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeTrim, Group: r.Group, Node: r.Node, Text: r.Reason}

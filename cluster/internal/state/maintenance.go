@@ -45,10 +45,10 @@ func (s *State) MayRunFrozen(node string) bool {
 
 // thaw marks the nodes that may not know yet that a maintenance has ended. Their silence
 // proves nothing until they have applied the entry.
-func (s *State) thaw(index uint64, o *api.Order) {
-	g := s.Groups[o.Group]
+func (s *State) thaw(index uint64, req *api.Request) {
+	g := s.Groups[req.Group]
 	for name, ns := range s.Nodes {
-		affected := matches(o.Node, name) && (g == nil || g.MayRunOn(name))
+		affected := matches(req.Node, name) && (g == nil || g.MayRunOn(name))
 		if ns.Joined && affected {
 			ns.ThawIndex = index
 		}
@@ -78,27 +78,27 @@ func (s *State) FrozenBy(g *Group) string {
 	return fmt.Sprintf("%s is in maintenance (`haven node ready %s`)", g.Owner, g.Owner)
 }
 
-// setMaintenance applies OrderMaintenance and OrderReady.
-func (s *State) setMaintenance(o *appliedOrder) {
-	on := o.Verb == api.OrderMaintenance
+// setMaintenance applies RequestMaintenance and RequestReady.
+func (s *State) setMaintenance(req *appliedRequest) {
+	on := req.Verb == api.RequestMaintenance
 	if !on {
-		s.thaw(o.index, o.Order)
+		s.thaw(req.index, req.Request)
 	}
 	switch {
-	case o.Group != "":
-		o.group.Maintenance = on
-	case o.Node != "":
-		s.ensureNode(o.Node).Maintenance = on
-		o.notice.Text = o.Node + ": " + string(o.Verb)
+	case req.Group != "":
+		req.group.Maintenance = on
+	case req.Node != "":
+		s.ensureNode(req.Node).Maintenance = on
+		req.notice.Text = req.Node + ": " + string(req.Verb)
 	default:
 		s.Maintenance = on
-		o.notice.Text = "the whole cluster: " + string(o.Verb)
+		req.notice.Text = "the whole cluster: " + string(req.Verb)
 	}
 }
 
-func (s *State) unmanageGroup(o *appliedOrder) { o.group.Unmanaged = true }
+func (s *State) unmanageGroup(req *appliedRequest) { req.group.Unmanaged = true }
 
-func (s *State) manageGroup(o *appliedOrder) {
-	s.thaw(o.index, o.Order)
-	o.group.Unmanaged = false
+func (s *State) manageGroup(req *appliedRequest) {
+	s.thaw(req.index, req.Request)
+	req.group.Unmanaged = false
 }

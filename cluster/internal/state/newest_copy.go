@@ -18,7 +18,7 @@ import (
 // a move.
 //
 // There are two sources: the nodes' reports (CopyReport), and DRBD's handler, which asks
-// before it allows writes without the peer (OrderNewest).
+// before it allows writes without the peer (RequestNewest).
 
 // NewestCopy says which node alone has the newest data of replicated storage. The zero value means that
 // several nodes have it.
@@ -75,32 +75,32 @@ func (r *NewestCopyRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	return n, true
 }
 
-// RejectNewest returns why the node of an OrderNewest may not write alone, or nil. It is asked again when the order
+// RejectNewest returns why the node of a RequestNewest may not write alone, or nil. It is asked again when the request
 // is applied, because a grant may come between.
-func (s *State) RejectNewest(o *api.Order) *api.OrderResult {
-	st, g, resource := s.storageOfOrder(o)
+func (s *State) RejectNewest(req *api.Request) *api.RequestResult {
+	st, g, resource := s.storageOfRequest(req)
 	switch {
 	case st == nil:
-		return Refuse(api.CodeNoSuch, "no group has the replicated storage %q on %s", o.Storage, o.Node)
+		return Refuse(api.CodeNoSuch, "no group has the replicated storage %q on %s", req.Storage, req.Node)
 	case st.IsDatabase():
 		return Refuse(api.CodeUnsatisfied,
 			"%s/%s is a database: only the coordinator decides which node has its newest data", g.Spec.Name, resource)
-	case cmp.Or(g.Owner, g.Last) != o.Node: // the previous owner may still write while it stops
-		return Refuse(api.CodeUnsatisfied, "%s does not own %s", o.Node, g.Spec.Name)
-	case st.Newest.Exists() && !st.Newest.Holder.Is(o.Node):
+	case cmp.Or(g.Owner, g.Last) != req.Node: // the previous owner may still write while it stops
+		return Refuse(api.CodeUnsatisfied, "%s does not own %s", req.Node, g.Spec.Name)
+	case st.Newest.Exists() && !st.Newest.Holder.Is(req.Node):
 		return Refuse(api.CodeUnsatisfied, "only %s has the newest data of %s/%s", st.Newest.Holder, g.Spec.Name, resource)
 	}
 	return nil
 }
 
-// storageOfOrder returns the record that an OrderNewest is about, with the result of UserOf. The record is nil if no
+// storageOfRequest returns the record that a RequestNewest is about, with the result of UserOf. The record is nil if no
 // group has that storage.
-func (s *State) storageOfOrder(o *api.Order) (st *Storage, g *Group, resource string) {
-	g, resource = s.UserOf(StorageID{Name: o.Storage, Nodes: []string{o.Node}})
+func (s *State) storageOfRequest(req *api.Request) (st *Storage, g *Group, resource string) {
+	g, resource = s.UserOf(StorageID{Name: req.Storage, Nodes: []string{req.Node}})
 	if g == nil {
 		return nil, nil, ""
 	}
-	return FindStorage(s.Storage, StorageID{Name: o.Storage, Nodes: g.Spec.Nodes}), g, resource
+	return FindStorage(s.Storage, StorageID{Name: req.Storage, Nodes: g.Spec.Nodes}), g, resource
 }
 
 // NewestOf returns which node alone has the newest data of a resource of the group, or a zero value.

@@ -70,7 +70,7 @@ func (s *State) ensureNode(name string) *Node {
 	return n
 }
 
-// Evacuated reports whether an order keeps all groups off the node.
+// Evacuated reports whether a request keeps all groups off the node.
 func (n Node) Evacuated() bool { return n.Standby || n.Rebooting }
 
 func (n *Node) endStandby() {

@@ -49,8 +49,8 @@ func TestPinnedEntries(t *testing.T) {
 				kind = "batch"
 			}
 			sampled = append(sampled, kind)
-			if r, ok := entry.Records[0].(*OrderRecord); ok {
-				kind += " " + string(r.Order.Verb)
+			if r, ok := entry.Records[0].(*RequestRecord); ok {
+				kind += " " + string(r.Request.Verb)
 				sampled = append(sampled, kind)
 			}
 			before := facts(t, s)
@@ -64,7 +64,7 @@ func TestPinnedEntries(t *testing.T) {
 	pinned.Lines(t, "effects.txt", today)
 
 	kinds := slices.Collect(maps.Keys(recordTypes))
-	for name := range orderAppliers {
+	for name := range requestAppliers {
 		kinds = append(kinds, "order "+string(name))
 	}
 	for _, kind := range kinds {

@@ -226,14 +226,14 @@ func (r *SwitchoverRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 		return api.Notice{}, false
 	}
 	if r.Refusal != "" && !s.PreparesPlainMove(g) {
-		return api.Notice{}, false // a newer order has replaced the move
+		return api.Notice{}, false // a newer request has replaced the move
 	}
 	s.DatabaseOf(g).Successor = r.Successor
 	if r.Refusal == "" {
 		return api.Notice{}, true
 	}
 	g.Moved = ""
-	return api.Notice{Level: api.LevelWarn, Kind: api.NoticeOrder, Group: r.Group, By: "haven", Text: r.Refusal}, true
+	return api.Notice{Level: api.LevelWarn, Kind: api.NoticeRequest, Group: r.Group, By: "haven", Text: r.Refusal}, true
 }
 
 // PreparesPlainMove reports whether the switchover is for a move that is neither forced nor timed.

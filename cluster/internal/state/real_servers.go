@@ -11,30 +11,30 @@ import (
 	"haven/config"
 )
 
-// orderServer carries out drain, disable and enable.
-func (s *State) orderServer(o *appliedOrder) {
-	want := api.ServerOrder{
-		Director:  o.Director,
-		Server:    o.Server,
-		Want:      o.Verb,
-		By:        o.By,
-		Timestamp: o.notice.Timestamp,
+// requestServer carries out drain, disable and enable.
+func (s *State) requestServer(req *appliedRequest) {
+	want := api.ServerOverride{
+		Director:  req.Director,
+		Server:    req.Server,
+		Want:      req.Verb,
+		By:        req.By,
+		Timestamp: req.notice.Timestamp,
 	}
 	if reason := s.UnknownServer(&s.Config, want); reason != "" {
-		s.refuse(o, Refuse(api.CodeNoSuch, "%s", reason)) // a new configuration has removed the server
+		s.refuse(req, Refuse(api.CodeNoSuch, "%s", reason)) // a new configuration has removed the server
 		return
 	}
-	if !s.ServerOrders.Changes(want) {
-		s.noOpOrderID = o.ID
+	if !s.ServerOverrides.Changes(want) {
+		s.noOpRequestID = req.ID
 		return // nothing for the history
 	}
-	s.ServerOrders = s.ServerOrders.With(want)
-	o.notice.Text = fmt.Sprintf("%s %s%s", o.Verb, o.Server, InDirector(o.Director))
+	s.ServerOverrides = s.ServerOverrides.With(want)
+	req.notice.Text = fmt.Sprintf("%s %s%s", req.Verb, req.Server, InDirector(req.Director))
 }
 
-// pruneServerOrders drops the orders about servers that are no longer configured.
-func (s *State) pruneServerOrders() {
-	s.ServerOrders = slices.DeleteFunc(slices.Clone(s.ServerOrders), func(o api.ServerOrder) bool {
+// pruneServerOverrides drops the requests about servers that are no longer configured.
+func (s *State) pruneServerOverrides() {
+	s.ServerOverrides = slices.DeleteFunc(slices.Clone(s.ServerOverrides), func(o api.ServerOverride) bool {
 		return s.UnknownServer(&s.Config, o) != ""
 	}).Prune()
 }
@@ -47,9 +47,9 @@ func usesLdirectord(c *config.Cluster) bool {
 	})
 }
 
-// UnknownServer returns a refusal if the order names no configured server, or "" if the
+// UnknownServer returns a refusal if the request names no configured server, or "" if the
 // server may exist.
-func (s *State) UnknownServer(c *config.Cluster, o api.ServerOrder) string {
+func (s *State) UnknownServer(c *config.Cluster, o api.ServerOverride) string {
 	files := usesLdirectord(c)
 	d, known := c.Director(o.Director)
 	switch {
@@ -86,7 +86,7 @@ func (s *State) UnknownServer(c *config.Cluster, o api.ServerOrder) string {
 	return fmt.Sprintf("no director has a server %s: %s", o.Server, suggestNames(slices.Compact(all), o.Server))
 }
 
-// serversOf returns a director's servers as orders name them. A server without a port gets
+// serversOf returns a director's servers as requests name them. A server without a port gets
 // that of each virtual service.
 func serversOf(d config.Director) []string {
 	var names []string
@@ -127,7 +127,7 @@ func suggestNames(names []string, wanted string) string {
 	return "choose from " + strings.Join(names, ", ") + more
 }
 
-// InDirector returns the suffix " in DIRECTOR" for a message, or "" for an order about all directors.
+// InDirector returns the suffix " in DIRECTOR" for a message, or "" for a request about all directors.
 func InDirector(director string) string {
 	if director == "" {
 		return ""

@@ -10,13 +10,13 @@ import (
 	"haven/config"
 )
 
-// Each case applies a sequence of orders and checks the resulting state of each server.
-func TestServerOrders(t *testing.T) {
+// Each case applies a sequence of requests and checks the resulting state of each server.
+func TestServerOverrides(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		orders string // comma-separated VERB SERVER [DIRECTOR]; a leading "!" marks a no-op
-		holds  string // DIRECTOR SERVER VERB for each drained or disabled server
-		kept   int    // number of stored orders
+		name     string
+		requests string // comma-separated VERB SERVER [DIRECTOR]; a leading "!" marks a no-op
+		holds    string // DIRECTOR SERVER VERB for each drained or disabled server
+		kept     int    // number of stored requests
 	}{
 		{"nothing", "!enable 10.0.0.1,!enable 10.0.0.1:80 www", "", 0},
 		{"a port", "drain 10.0.0.1:80,!drain 10.0.0.1:80 www", "www 10.0.0.1:80 drain, tls 10.0.0.1:80 drain", 1},
@@ -41,11 +41,11 @@ func TestServerOrders(t *testing.T) {
 		{"an order with a port skips a fwmark server", "drain [fd00::1]:80", "", 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			var l api.ServerOrders
-			for text := range strings.SplitSeq(c.orders, ",") {
+			var l api.ServerOverrides
+			for text := range strings.SplitSeq(c.requests, ",") {
 				text, idle := strings.CutPrefix(text, "!")
 				words := append(strings.Fields(text), "")
-				o := api.ServerOrder{Want: api.Verb(words[0]), Server: words[1], Director: words[2]}
+				o := api.ServerOverride{Want: api.Verb(words[0]), Server: words[1], Director: words[2]}
 				if l.Changes(o) == idle {
 					t.Errorf("%q: treated as a no-op: %v", text, !idle)
 				}
@@ -77,33 +77,33 @@ func TestServerOrders(t *testing.T) {
 	}
 }
 
-// An order about a server is stored with the state, and applied once.
-func TestServerOrdersAreStored(t *testing.T) {
+// A request about a server is stored with the state, and applied once.
+func TestServerOverridesAreStored(t *testing.T) {
 	s := New(config.Cluster{Directors: []config.Director{{Name: "www", Servers: []config.RealServer{{Address: netip.MustParseAddrPort("10.0.0.1:80")}}}}},
 		"d", "l")
-	order := func(id string, v api.Verb) (text string, ok bool) {
+	request := func(id string, v api.Verb) (text string, ok bool) {
 		var n api.Notice
-		record := &OrderRecord{Order: api.Order{ID: id, By: "alice", Verb: v, Director: "www", Server: "10.0.0.1:80"}}
+		record := &RequestRecord{Request: api.Request{ID: id, By: "alice", Verb: v, Director: "www", Server: "10.0.0.1:80"}}
 		entry := Entry{Timestamp: 9, Records: []Record{record}}
 		for _, n = range s.Apply(7, entry, func(_ Record, done bool) { ok = done }) {
 		}
 		return n.Text, ok
 	}
-	if text, ok := order("1", api.OrderDrain); text != "drain 10.0.0.1:80 in www" || !ok {
+	if text, ok := request("1", api.RequestDrain); text != "drain 10.0.0.1:80 in www" || !ok {
 		t.Errorf("drain is noted as %q, %v", text, ok)
 	}
-	want := api.ServerOrders{{Director: "www", Server: "10.0.0.1:80", Want: api.OrderDrain, By: "alice", Timestamp: 9}}
-	if again, err := Unmarshal(s.Marshal()); err != nil || !slices.Equal(again.ServerOrders, want) {
-		t.Errorf("read back %+v, want %+v (%v)", again.ServerOrders, want, err)
+	want := api.ServerOverrides{{Director: "www", Server: "10.0.0.1:80", Want: api.RequestDrain, By: "alice", Timestamp: 9}}
+	if again, err := Unmarshal(s.Marshal()); err != nil || !slices.Equal(again.ServerOverrides, want) {
+		t.Errorf("read back %+v, want %+v (%v)", again.ServerOverrides, want, err)
 	}
-	// An equal order with a new ID adds no history entry. A repeated ID is ignored.
-	if text, ok := order("2", api.OrderDrain); text != "" || !ok || s.noOpOrderID != "2" || len(s.History) != 1 {
-		t.Errorf("repeated drain: %q, %v, unchanged is %q, history %v", text, ok, s.noOpOrderID, s.History)
+	// An equal request with a new ID adds no history entry. A repeated ID is ignored.
+	if text, ok := request("2", api.RequestDrain); text != "" || !ok || s.noOpRequestID != "2" || len(s.History) != 1 {
+		t.Errorf("repeated drain: %q, %v, unchanged is %q, history %v", text, ok, s.noOpRequestID, s.History)
 	}
-	if _, ok := order("3", api.OrderEnable); !ok || len(s.ServerOrders) > 0 {
-		t.Errorf("enabled: %+v", s.ServerOrders)
+	if _, ok := request("3", api.RequestEnable); !ok || len(s.ServerOverrides) > 0 {
+		t.Errorf("enabled: %+v", s.ServerOverrides)
 	}
-	if _, ok := order("1", api.OrderDrain); ok || len(s.ServerOrders) > 0 {
-		t.Errorf("a duplicate order was applied again: %+v", s.ServerOrders)
+	if _, ok := request("1", api.RequestDrain); ok || len(s.ServerOverrides) > 0 {
+		t.Errorf("a duplicate order was applied again: %+v", s.ServerOverrides)
 	}
 }

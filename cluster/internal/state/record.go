@@ -63,7 +63,7 @@ func (s *State) Apply(index uint64, entry Entry, applied func(r Record, ok bool)
 	}
 	for _, r := range entry.Records {
 		if join, ok := r.(*JoinRecord); ok {
-			s.recordDroppedOrders(index, join.Dropped)
+			s.recordDroppedRequests(index, join.Dropped)
 		}
 	}
 	return notices
@@ -104,7 +104,7 @@ var recordTypes = map[string]reflect.Type{
 	"thawed":        reflect.TypeFor[ThawedRecord](),
 	"activate":      reflect.TypeFor[ActivateConfigRecord](),
 	"cancel-config": reflect.TypeFor[CancelConfigRecord](),
-	"order":         reflect.TypeFor[OrderRecord](),
+	"order":         reflect.TypeFor[RequestRecord](),
 }
 
 // kindOf returns the name of a record's kind in the log.

@@ -20,7 +20,7 @@ type Regrouped struct {
 	// Keeps names the resources of the old group that keep running on Owner.
 	Keeps []string `json:"keeps,omitempty"`
 	Owner string   `json:"owner,omitempty"`
-	// Origins lists the old groups whose resources the new group gets. It takes over the orders of the first.
+	// Origins lists the old groups whose resources the new group gets. It takes over the requests of the first.
 	Origins []string `json:"origins,omitempty"`
 	// Node is where the new group is to run, or "" if none of its resources runs on one of its nodes.
 	Node string `json:"node,omitempty"`
@@ -207,7 +207,7 @@ func (p *planner) place(name string, others []string) {
 	p.plans[name] = plan
 
 	if first := p.state.Groups[plan.Origins[0]]; !first.Removed() && first.DownReason().Code != "" {
-		return // the new group takes over the order to stay stopped, so nothing keeps running
+		return // the new group takes over the request to stay stopped, so nothing keeps running
 	}
 	for _, m := range p.lines[name] {
 		old := m.counterpart
@@ -262,7 +262,7 @@ func (s *State) regroup(index uint64, scope Scope, next *config.Cluster) {
 			created[def.Name] = s.successor(index, scope, def)
 		}
 	}
-	orderedBy := maps.Clone(s.OrderedBy)
+	requestedBy := maps.Clone(s.Overrides)
 	for name, plan := range scope.Groups {
 		delete(s.Groups, name)
 		if created[name] == nil {
@@ -270,9 +270,9 @@ func (s *State) regroup(index uint64, scope Scope, next *config.Cluster) {
 		}
 		s.Groups[name] = created[name]
 		for _, origin := range slices.Backward(plan.Origins) {
-			for _, verb := range []api.Verb{api.OrderStop, api.OrderMove, api.OrderMaintenance, api.OrderUnmanage} {
-				if by, ok := orderedBy[api.OrderKey(verb, origin, "")]; ok {
-					s.OrderedBy[api.OrderKey(verb, name, "")] = by
+			for _, verb := range []api.Verb{api.RequestStop, api.RequestMove, api.RequestMaintenance, api.RequestUnmanage} {
+				if by, ok := requestedBy[api.RequestKey(verb, origin, "")]; ok {
+					s.Overrides[api.RequestKey(verb, name, "")] = by
 				}
 			}
 		}
@@ -293,7 +293,7 @@ func (s *State) successor(index uint64, scope Scope, def config.Group) *Group {
 		}
 	}
 	if len(origins) > 0 && !origins[0].Removed() {
-		g.takeOrders(origins[0])
+		g.takeRequests(origins[0])
 	}
 	g.Last = cmp.Or(plan.Node, g.Last)
 	if same := s.Groups[def.Name]; same != nil {
@@ -348,10 +348,10 @@ func (s *State) handedOver(scope Scope, origin *Group, def config.Group) (names 
 	return names
 }
 
-// takeOrders gives a new group the operators' orders for an old one, and makes it prefer the node of the old one.
-func (g *Group) takeOrders(from *Group) {
+// takeRequests gives a new group the operators' requests for an old one, and makes it prefer the node of the old one.
+func (g *Group) takeRequests(from *Group) {
 	if from.Target == TargetStopped {
-		g.advanceTarget(stopOrdered)
+		g.advanceTarget(stopRequested)
 	}
 	g.Halted = from.Halted
 	g.Restart = from.Restart

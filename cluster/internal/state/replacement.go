@@ -2,12 +2,12 @@ package state
 
 import "slices"
 
-// A new machine can take the name of a dead one (OrderReplace). It keeps what the configuration and
-// the orders say about that name. It gets nothing that the old machine had: no vote, no grant, and
+// A new machine can take the name of a dead one (RequestReplace). It keeps what the configuration and
+// the requests say about that name. It gets nothing that the old machine had: no vote, no grant, and
 // no claim to the newest data.
 //
 // Raft ids are never reused, so they tell the two machines apart: whoever has an id from before
-// the order is the old one, whatever its boot, hardware and address. It is told that it was removed.
+// the request is the old one, whatever its boot, hardware and address. It is told that it was removed.
 
 // Predecessor describes the machines that had a node's name before.
 type Predecessor struct {
@@ -18,27 +18,27 @@ type Predecessor struct {
 // maxFormerAddresses is how many addresses of its predecessors a node remembers.
 const maxFormerAddresses = 12
 
-func (s *State) replaceNode(o *appliedOrder) {
-	n, configured := s.Config.Node(o.Node)
+func (s *State) replaceNode(req *appliedRequest) {
+	n, configured := s.Config.Node(req.Node)
 	if !configured {
-		o.noOp = true
+		req.noOp = true
 		return
 	}
 	for _, g := range s.Groups {
-		g.forgetMachine(o.index, o.Node)
+		g.forgetMachine(req.index, req.Node)
 	}
 	for _, d := range s.databases() {
-		d.markLost(o.index, o.Node)
+		d.markLost(req.index, req.Node)
 	}
-	s.outdateCopiesOf(o.index, o.Node)
-	s.forgetNode(o)
+	s.outdateCopiesOf(req.index, req.Node)
+	s.forgetNode(req)
 
-	ns := s.ensureNode(o.Node)
+	ns := s.ensureNode(req.Node)
 	isCurrent := func(a string) bool { return slices.Contains(n.Addresses, a) }
 	older := slices.DeleteFunc(slices.Clone(ns.Predecessor.Addresses), isCurrent)
 	all := slices.Concat(older, n.Addresses)
 	ns.Predecessor = Predecessor{Below: s.NextID, Addresses: lastN(all, maxFormerAddresses)}
-	o.notice.Text = o.Node + " was replaced by a new host: the old one is no longer part of the cluster"
+	req.notice.Text = req.Node + " was replaced by a new host: the old one is no longer part of the cluster"
 }
 
 // forgetMachine drops what a group knows of the machine that had a node's name.

@@ -22,7 +22,7 @@ type State struct {
 	Nodes       map[string]*Node  `json:"nodes"`
 	Groups      map[string]*Group `json:"groups"`
 	NextID      uint64            `json:"next_id"`   // next raft id to assign
-	OrderIDs    []string          `json:"order_ids"` // ids of the newest orders, oldest first
+	RequestIDs  []string          `json:"order_ids"` // ids of the newest requests, oldest first
 	History     []api.Notice      `json:"history"`   // oldest first
 	Voters      []uint64          `json:"voters"`
 	Learners    []uint64          `json:"learners"`
@@ -39,21 +39,21 @@ type State struct {
 	// Retimed means that a configuration with another timing has been offered. Until then every log has the same timing.
 	Retimed bool `json:"retimed,omitempty"`
 
-	Maintenance  bool                       `json:"maintenance,omitempty"`   // of the whole cluster
-	Stop         *ClusterStop               `json:"stop,omitempty"`          // of the whole cluster, or nil
-	OrderedBy    map[string]api.OrderOrigin `json:"ordered_by,omitempty"`    // see Status.OrderedBy
-	Source       string                     `json:"source,omitempty"`        // the text of the file that Config came from
-	Digests      []string                   `json:"digests,omitempty"`       // of the configurations before, oldest first
-	Pending      *PendingConfig             `json:"pending,omitempty"`       // a configuration that is not in force yet
-	ServerOrders api.ServerOrders           `json:"server_orders,omitempty"` // orders about real servers
+	Maintenance     bool                          `json:"maintenance,omitempty"`   // of the whole cluster
+	Stop            *ClusterStop                  `json:"stop,omitempty"`          // of the whole cluster, or nil
+	Overrides       map[string]api.OverrideOrigin `json:"ordered_by,omitempty"`    // see Status.Overrides
+	Source          string                        `json:"source,omitempty"`        // the text of the file that Config came from
+	Digests         []string                      `json:"digests,omitempty"`       // of the configurations before, oldest first
+	Pending         *PendingConfig                `json:"pending,omitempty"`       // a configuration that is not in force yet
+	ServerOverrides api.ServerOverrides           `json:"server_orders,omitempty"` // requests about real servers
 
 	Acknowledgements []api.Acknowledgement `json:"acknowledgements,omitempty"` // replaced, never modified
 
 	// Versions has the newest versions of the configuration, oldest first. The last is the active one; its text is Source.
 	Versions []api.ConfigVersion `json:"versions,omitempty"`
 
-	// Refused has the answers to those of OrderIDs that were not carried out. A node that repeats
-	// such an order must not be told that it is done.
+	// Refused has the answers to those of RequestIDs that were not carried out. A node that repeats
+	// such a request must not be told that it is done.
 	Refused []api.Refusal `json:"refused,omitempty"`
 
 	Removed []RemovedNode `json:"removed,omitempty"` // oldest first
@@ -63,8 +63,8 @@ type State struct {
 
 	Witness *WitnessState `json:"witness,omitempty"` // set if this is only the Public part
 
-	// noOpOrderID is the id of the newest order that had nothing to change. It is not stored.
-	noOpOrderID string
+	// noOpRequestID is the id of the newest request that had nothing to change. It is not stored.
+	noOpRequestID string
 
 	// indexCache is derived from Config and Groups on first use (index), and is not stored. Whatever changes
 	// them must reset it to nil.
@@ -76,7 +76,7 @@ const (
 	maxHistory     = 300
 	maxOthersBytes = 256 << 10 // bytes of Notice.Others in the history
 	maxSuperseded  = 50
-	maxOrderIDs    = 256
+	maxRequestIDs  = 256
 )
 
 // New returns the initial state of a cluster: every configured voter has a raft id, no node has joined, and no

@@ -101,7 +101,7 @@ func TestHolderOfRemovedStorageIsReplaced(t *testing.T) {
 	s := New(*clusterOf(pairGroup("nfs", volume("r0"))), "a", "lineage")
 	s.Storage[0].Newest = newestOn(2, "n2")
 	s = reconfigure(s)
-	s.replaceNode(&appliedOrder{Order: &api.Order{Verb: api.OrderReplace, Node: "n2"}, index: 11})
+	s.replaceNode(&appliedRequest{Request: &api.Request{Verb: api.RequestReplace, Node: "n2"}, index: 11})
 	s = reconfigure(s, pairGroup("files", volume("r0")))
 	for _, node := range []string{"n1", "n2"} {
 		if s.NewerCopyThan(s.Groups["files"], node) == nil {
@@ -212,7 +212,7 @@ func TestWhoMayWriteAlone(t *testing.T) {
 			grant(s, 2, "nfs", "n1")
 			test.change(s)
 			for _, node := range []string{"n1", "n2", "n3"} {
-				refusal := s.RejectNewest(&api.Order{Verb: api.OrderNewest, Storage: "drbddisk::r0", Node: node})
+				refusal := s.RejectNewest(&api.Request{Verb: api.RequestNewest, Storage: "drbddisk::r0", Node: node})
 				if (refusal == nil) != (node == test.writer) {
 					t.Errorf("%s gets the answer %+v; only %s may write alone", node, refusal, test.writer)
 				}

@@ -20,10 +20,10 @@ const (
 type targetEvent int
 
 const (
-	// startOrdered means that an operator has started, restarted or moved the group.
-	startOrdered targetEvent = iota
-	// stopOrdered means that an operator has stopped the group, or has configured a new group as stopped.
-	stopOrdered
+	// startRequested means that an operator has started, restarted or moved the group.
+	startRequested targetEvent = iota
+	// stopRequested means that an operator has stopped the group, or has configured a new group as stopped.
+	stopRequested
 	// clusterSuspended means that an operator has stopped the whole cluster. While that stop lasts, the event also
 	// follows at once whenever a group becomes wanted.
 	clusterSuspended
@@ -35,12 +35,12 @@ const (
 	definitionRestored
 )
 
-// targetTransitions says how orders and configurations decide whether a group is to run. In every phase but
+// targetTransitions says how requests and configurations decide whether a group is to run. In every phase but
 // TargetStarted, the coordinator releases the group from its owner and grants it to no other node. Failures and
 // maintenance do not change the target.
 var targetTransitions = lifecycle.Table[TargetPhase, targetEvent]{
-	{From: []TargetPhase{TargetStarted, TargetSuspended}, On: stopOrdered, To: TargetStopped},
-	{From: []TargetPhase{TargetStopped}, On: startOrdered, To: TargetStarted},
+	{From: []TargetPhase{TargetStarted, TargetSuspended}, On: stopRequested, To: TargetStopped},
+	{From: []TargetPhase{TargetStopped}, On: startRequested, To: TargetStarted},
 	{From: []TargetPhase{TargetStarted}, On: clusterSuspended, To: TargetSuspended},
 	// A group that an operator has stopped by name stays stopped.
 	{From: []TargetPhase{TargetSuspended}, On: clusterResumed, To: TargetStarted},
@@ -56,7 +56,7 @@ func (g *Group) advanceTarget(event targetEvent) {
 // Want ends an operator's stop of the group, and a stop by on_failure = "stop". Other packages may call Want only on
 // a copy of a group, for a prediction.
 func (g *Group) Want() {
-	g.advanceTarget(startOrdered)
+	g.advanceTarget(startRequested)
 	g.Halted = ""
 }
 

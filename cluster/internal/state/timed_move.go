@@ -10,7 +10,7 @@ import (
 )
 
 // A move can have a time limit. The cluster itself then moves the group back, even if the
-// client that gave the order is gone.
+// client that gave the request is gone.
 
 // TimedMove is a move in force that has a time limit.
 type TimedMove struct {
@@ -26,14 +26,14 @@ func (g *Group) hasTimedMove(index uint64) bool {
 
 // setTimedMove records a move's time limit, and returns a text for the history. before is the timed
 // move that this one replaces.
-func (g *Group) setTimedMove(index uint64, o *api.Order, before *TimedMove) string {
-	if o.For <= 0 {
+func (g *Group) setTimedMove(index uint64, req *api.Request, before *TimedMove) string {
+	if req.For <= 0 {
 		return ""
 	}
-	g.TimedMove = &TimedMove{Index: index, Home: cmp.Or(g.Owner, g.Last), For: o.For}
-	if o.Ends > 0 {
+	g.TimedMove = &TimedMove{Index: index, Home: cmp.Or(g.Owner, g.Last), For: req.For}
+	if req.Ends > 0 {
 		g.TimedMove.Home = before.Home
 		return ": moving back"
 	}
-	return fmt.Sprintf(" for %s, then back to %s", config.FormatDuration(o.For), g.TimedMove.Home)
+	return fmt.Sprintf(" for %s, then back to %s", config.FormatDuration(req.For), g.TimedMove.Home)
 }

@@ -124,7 +124,7 @@ func (rep *Reporter) updateView(view, own *api.Status) *api.Status {
 	s.Nodes = slices.Clone(view.Nodes)
 	s.Groups = rep.withOwnGrants(view.Groups)
 	if own.Index >= view.Index && !rep.consensus.Log.OfWitness() {
-		s.ServerOrders = own.ServerOrders
+		s.ServerOverrides = own.ServerOverrides
 		s.Acknowledgements = own.Acknowledgements
 	}
 	return &s
@@ -197,8 +197,8 @@ func (rep *Reporter) buildStatus() *api.Status {
 	s.Recovered = st.Recovered
 	s.Maintenance = st.Maintenance
 	s.Stopped = st.Stop != nil
-	s.OrderedBy = maps.Clone(st.OrderedBy)
-	s.ServerOrders = slices.Clone(st.ServerOrders)
+	s.Overrides = maps.Clone(st.Overrides)
+	s.ServerOverrides = slices.Clone(st.ServerOverrides)
 	s.Acknowledgements = st.Acknowledgements
 	if len(st.Versions) > 0 {
 		s.LastChange = st.ActiveVersion()

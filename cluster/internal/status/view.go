@@ -25,7 +25,7 @@ const (
 // draft is the coordinator's next view. A pass, which may take several Steps, brings all its groups up to date.
 type draft struct {
 	outdated clock.Instant // time of the oldest change since the last pass began; zero: none
-	urgent   bool          // an operator waits for the effect of an order
+	urgent   bool          // an operator waits for the effect of a request
 
 	inPass      bool
 	next        int           // position of the next group

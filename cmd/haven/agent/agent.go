@@ -262,7 +262,7 @@ func previewTest(ctx context.Context, env *cli.Env, client *control.Client, name
 	if g, _, err := cli.FindGroup(report.Status, name); err == nil && g.Owner != "" {
 		text += fmt.Sprintf("group %s is %s on %s\n", g.Name, g.State, g.Owner)
 	}
-	env.PrintOrderResult(api.Order{}, api.OrderResult{Text: text + cli.DryRunText})
+	env.PrintRequestResult(api.Request{}, api.RequestResult{Text: text + cli.DryRunText})
 	return nil
 }
 

@@ -14,9 +14,9 @@ import (
 // DryRunText ends the output of a dry run.
 const DryRunText = "dry run: nothing was changed"
 
-// Predict asks the coordinator what the orders would do together. If it would refuse one, that is the error.
-func Predict(ctx context.Context, client *control.Client, orders ...api.Order) ([]api.Transition, error) {
-	r, err := client.Order(ctx, api.DryRunOf(orders...))
+// Predict asks the coordinator what the requests would do together. If it would refuse one, that is the error.
+func Predict(ctx context.Context, client *control.Client, requests ...api.Request) ([]api.Transition, error) {
+	r, err := client.Request(ctx, api.DryRunOf(requests...))
 	if err != nil {
 		return nil, err
 	}
@@ -26,9 +26,9 @@ func Predict(ctx context.Context, client *control.Client, orders ...api.Order) (
 	return r.Changes, nil
 }
 
-// printDryRun prints what the orders would do.
-func (env *Env) printDryRun(ctx context.Context, client *control.Client, before api.Status, orders []api.Order) error {
-	changes, err := Predict(ctx, client, orders...)
+// printDryRun prints what the requests would do.
+func (env *Env) printDryRun(ctx context.Context, client *control.Client, before api.Status, requests []api.Request) error {
+	changes, err := Predict(ctx, client, requests...)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (env *Env) warnOfRisks(s api.Status, group, node string) {
 
 // PrintPrediction prints the result of a dry run.
 func (env *Env) PrintPrediction(changes []api.Transition) {
-	result := api.OrderResult{Text: DryRunText, Changes: changes}
+	result := api.RequestResult{Text: DryRunText, Changes: changes}
 	switch {
 	case env.JSON:
 		env.PrintJSON(result)
@@ -100,16 +100,16 @@ func EvacuationWarning(before api.Status, node string, changes []api.Transition)
 	return ""
 }
 
-// ConfirmEffects asks for confirmation if the orders would stop or move a running resource that the command does not
-// name, or if a ban or standby would leave a group without a node. It fails if the cluster would refuse one of the orders.
+// ConfirmEffects asks for confirmation if the requests would stop or move a running resource that the command does not
+// name, or if a ban or standby would leave a group without a node. It fails if the cluster would refuse one of the requests.
 func (env *Env) ConfirmEffects(ctx context.Context, w *WaitFlags, f ForceFlags, before api.Status, named bystander.Named,
-	orders ...api.Order) error {
-	evicts := slices.ContainsFunc(orders, func(o api.Order) bool { return o.Verb == api.OrderBan || o.Verb == api.OrderStandby })
-	mayStop := slices.ContainsFunc(orders, func(o api.Order) bool { return mayStopGroups(o.Verb) })
+	requests ...api.Request) error {
+	evicts := slices.ContainsFunc(requests, func(req api.Request) bool { return req.Verb == api.RequestBan || req.Verb == api.RequestStandby })
+	mayStop := slices.ContainsFunc(requests, func(req api.Request) bool { return mayStopGroups(req.Verb) })
 	if w.DryRun || f.yes || f.Force && evicts || !mayStop {
 		return nil
 	}
-	changes, err := Predict(ctx, env.Dial(), orders...)
+	changes, err := Predict(ctx, env.Dial(), requests...)
 	if err != nil {
 		return err
 	}
@@ -123,20 +123,20 @@ func (env *Env) ConfirmEffects(ctx context.Context, w *WaitFlags, f ForceFlags, 
 	return env.Confirm(ctx, &ConfirmFlags{}, "yes", text)
 }
 
-// mayStopGroups is false for the orders that keep Haven from starting and stopping anything.
+// mayStopGroups is false for the requests that keep Haven from starting and stopping anything.
 func mayStopGroups(verb api.Verb) bool {
-	return verb != api.OrderMaintenance && verb != api.OrderUnmanage
+	return verb != api.RequestMaintenance && verb != api.RequestUnmanage
 }
 
 // ConfirmLoss says what a forced move would lose, before it is sent. At a terminal it also asks. g is the group as
 // the command has last seen it.
-func (env *Env) ConfirmLoss(ctx context.Context, client *control.Client, w *WaitFlags, f ForceFlags, o api.Order, g api.GroupStatus) error {
-	if w.DryRun || !o.Force || o.Verb != api.OrderMove {
+func (env *Env) ConfirmLoss(ctx context.Context, client *control.Client, w *WaitFlags, f ForceFlags, req api.Request, g api.GroupStatus) error {
+	if w.DryRun || !req.Force || req.Verb != api.RequestMove {
 		return nil
 	}
-	changes, err := Predict(ctx, client, o)
+	changes, err := Predict(ctx, client, req)
 	if err != nil {
-		return err // the order might be accepted a moment later, with a loss that nobody has seen
+		return err // the request might be accepted a moment later, with a loss that nobody has seen
 	}
 	for _, x := range changes {
 		if x.Loses == "" {
@@ -168,16 +168,16 @@ func (env *Env) confirmWhileUnchanged(ctx context.Context, client *control.Clien
 	return nil
 }
 
-// ConfirmOrder is Confirm for an order that cannot be undone. It also names the groups that would stop, and
+// ConfirmRequest is Confirm for a request that cannot be undone. It also names the groups that would stop, and
 // does not ask before a dry run.
-func (env *Env) ConfirmOrder(ctx context.Context, client *control.Client, w *WaitFlags, f *ConfirmFlags, before api.Status,
-	o api.Order, text string) error {
+func (env *Env) ConfirmRequest(ctx context.Context, client *control.Client, w *WaitFlags, f *ConfirmFlags, before api.Status,
+	req api.Request, text string) error {
 	if w.DryRun || f.Confirmed() {
 		return nil
 	}
-	changes, err := Predict(ctx, client, o)
+	changes, err := Predict(ctx, client, req)
 	if err != nil {
 		return err
 	}
-	return env.Confirm(ctx, f, o.Node, EvacuationWarning(before, o.Node, changes)+text)
+	return env.Confirm(ctx, f, req.Node, EvacuationWarning(before, req.Node, changes)+text)
 }

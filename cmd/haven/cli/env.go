@@ -1,5 +1,5 @@
 // Package cli is what all commands of haven share: the environment of an invocation, output, errors with exit
-// codes, flags, prompts, shell completion, and sending orders to the daemon. The commands are in the packages
+// codes, flags, prompts, shell completion, and sending requests to the daemon. The commands are in the packages
 // beside it, and package root assembles them.
 package cli
 

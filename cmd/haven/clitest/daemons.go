@@ -86,18 +86,18 @@ func (InvitingDaemon) Invite(context.Context, string, bool) (control.Invitation,
 }
 
 // Leave panics.
-func (InvitingDaemon) Leave(context.Context, string) (api.OrderResult, error) {
+func (InvitingDaemon) Leave(context.Context, string) (api.RequestResult, error) {
 	panic("leave was not confirmed")
 }
 
-// Obey lets the daemon carry out orders as a cluster would.
-func (x *Fixture) Obey(effect func(s *api.Status, o api.Order) api.OrderResult, later ...func(s *api.Status)) *[]api.Order {
-	var got []api.Order
-	x.Daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
-		got = append(got, o)
+// Obey lets the daemon carry out requests as a cluster would.
+func (x *Fixture) Obey(effect func(s *api.Status, req api.Request) api.RequestResult, later ...func(s *api.Status)) *[]api.Request {
+	var got []api.Request
+	x.Daemon.RequestFunc = func(_ context.Context, req api.Request) (api.RequestResult, error) {
+		got = append(got, req)
 		s := Office()
 		s.Index = 300
-		r := effect(&s, o)
+		r := effect(&s, req)
 		for len(x.Daemon.Read()) > 0 {
 			<-x.Daemon.Read()
 		}

@@ -156,7 +156,7 @@ web = "n2 10.0.0.100/24 nginx"
 	return loaded.Cluster
 }
 
-// StoredHere is the core's caveat for an order that only one of two nodes has stored.
+// StoredHere is the core's caveat for a request that only one of two nodes has stored.
 const StoredHere = "; stored on this node only, because its peer is offline"
 
 // ReasonOn makes a reason about a node as the core does.
@@ -190,17 +190,17 @@ func Pool() status.Director {
 	web.Servers[1].Reason, web.Servers[1].Since = "connect: connection refused", Now3am-5*Minute
 
 	drained := &web.Servers[2]
-	drained.Ordered = "drain"
-	drained.OrderedBy = "alice"
-	drained.OrderedAt = Now3am - 10*Minute
+	drained.Override = "drain"
+	drained.OverrideBy = "alice"
+	drained.OverrideAt = Now3am - 10*Minute
 
 	disabled := &web.Servers[3]
 	disabled.InTable = false
 	disabled.Traffic = nil
 	disabled.Inactive = 0
-	disabled.Ordered = "disable"
-	disabled.OrderedBy = "bob as root"
-	disabled.OrderedAt = Now3am - 20*Minute
+	disabled.Override = "disable"
+	disabled.OverrideBy = "bob as root"
+	disabled.OverrideAt = Now3am - 20*Minute
 
 	unchecked := &web.Servers[4]
 	unchecked.InTable = false

@@ -58,7 +58,7 @@ type invocation struct {
 	wait    cli.WaitFlags
 	confirm cli.ConfirmFlags
 	all     bool
-	sent    bool // an order may have reached the cluster
+	sent    bool // a request may have reached the cluster
 }
 
 func powerCommand(env *cli.Env, run func(*invocation, context.Context) error, cmd *cobra.Command) *cobra.Command {
@@ -87,7 +87,7 @@ func (in *invocation) stop(ctx context.Context) error {
 
 // stopAll stops the whole cluster, and says what the operator can do next.
 func (in *invocation) stopAll(ctx context.Context) error {
-	err := in.send(ctx, &in.wait, api.OrderStopAll)
+	err := in.send(ctx, &in.wait, api.RequestStopAll)
 	if err != nil || in.env.JSON || in.wait.DryRun || !in.wait.Wait {
 		return err
 	}
@@ -112,13 +112,13 @@ func (in *invocation) start(ctx context.Context) error {
 	}
 	if in.all {
 		defer in.warnOfOfflineNodes(ctx)
-		return in.send(ctx, &in.wait, api.OrderStartAll)
+		return in.send(ctx, &in.wait, api.RequestStartAll)
 	}
 	text := "havend is running on " + report.Node
 	if report.Stopped {
 		text += "; the whole cluster is still stopped: haven cluster start --all"
 	}
-	in.env.PrintOrderResult(api.Order{}, api.OrderResult{Text: text})
+	in.env.PrintRequestResult(api.Request{}, api.RequestResult{Text: text})
 	return nil
 }
 
@@ -128,12 +128,12 @@ func (in *invocation) restart(ctx context.Context) error {
 	}
 	untilStopped := in.wait
 	untilStopped.Wait = true // an earlier start would cancel the stop
-	err := in.send(ctx, &untilStopped, api.OrderStopAll)
+	err := in.send(ctx, &untilStopped, api.RequestStopAll)
 	if in.wait.DryRun {
 		return err
 	}
 	if err == nil {
-		err = in.send(ctx, &in.wait, api.OrderStartAll)
+		err = in.send(ctx, &in.wait, api.RequestStartAll)
 	}
 	if err != nil {
 		return in.withStoppedNote(ctx, err)
@@ -167,7 +167,7 @@ func (in *invocation) send(ctx context.Context, w *cli.WaitFlags, verb api.Verb)
 		return err
 	}
 	in.sent = true
-	return in.env.SendOrders(ctx, in.client, w, report.Status, api.Order{Verb: verb})
+	return in.env.SendRequests(ctx, in.client, w, report.Status, api.Request{Verb: verb})
 }
 
 // warnOfOfflineNodes names the daemons that crmsh would have started over ssh.
@@ -194,7 +194,7 @@ func bootCommand(env *cli.Env, action, short string) *cobra.Command {
 			if err := in.controlDaemon(cmd.Context(), action); err != nil {
 				return err
 			}
-			env.PrintOrderResult(api.Order{}, api.OrderResult{Text: "havend is " + action + "d at boot on this node"})
+			env.PrintRequestResult(api.Request{}, api.RequestResult{Text: "havend is " + action + "d at boot on this node"})
 			return nil
 		},
 	}

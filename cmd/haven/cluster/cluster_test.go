@@ -27,7 +27,7 @@ func expect(t *testing.T, x *clitest.Fixture, line string, want api.Code, parts 
 	}
 }
 
-var dbStops = api.OrderResult{Changes: []api.Transition{{Group: "db", What: api.TransitionStop, From: "n1", Text: "db would stop on n1"}}}
+var dbStops = api.RequestResult{Changes: []api.Transition{{Group: "db", What: api.TransitionStop, From: "n1", Text: "db would stop on n1"}}}
 
 // withoutWitness returns a cluster whose witness is offline, and whose group db requires quorum.
 func withoutWitness(t *testing.T) *clitest.Fixture {
@@ -39,16 +39,16 @@ func withoutWitness(t *testing.T) *clitest.Fixture {
 
 func TestShutdownAsksBeforeAnOutage(t *testing.T) {
 	stranded := clitest.NewFixture(t, clitest.Office())
-	stranded.Daemon.DryRunFunc = func([]api.Command) api.OrderResult { return dbStops }
+	stranded.Daemon.DryRunFunc = func([]api.Command) api.RequestResult { return dbStops }
 	unpredictable := clitest.NewFixture(t, clitest.Office())
-	unpredictable.Daemon.DryRunFunc = func([]api.Command) api.OrderResult {
-		return api.OrderResult{Code: api.CodeNoQuorum, Text: "no quorum"}
+	unpredictable.Daemon.DryRunFunc = func([]api.Command) api.RequestResult {
+		return api.RequestResult{Code: api.CodeNoQuorum, Text: "no quorum"}
 	}
 	s := clitest.Office()
 	clitest.Group(&s, "db").Pinned = "n2 is resyncing"
 	pinned := clitest.NewFixture(t, s)
-	pinned.Daemon.DryRunFunc = func([]api.Command) api.OrderResult {
-		return api.OrderResult{Changes: []api.Transition{{Group: "db", What: api.TransitionMove, From: "n1", To: "n2"}}}
+	pinned.Daemon.DryRunFunc = func([]api.Command) api.RequestResult {
+		return api.RequestResult{Changes: []api.Transition{{Group: "db", What: api.TransitionMove, From: "n1", To: "n2"}}}
 	}
 
 	for warning, x := range map[string]*clitest.Fixture{
@@ -100,8 +100,8 @@ func TestWaitFlagsOfShutdown(t *testing.T) {
 func TestIncompleteRestartSaysSo(t *testing.T) {
 	const fix = "fix: haven cluster start --all"
 	x := clitest.NewFixture(t, clitest.Office())
-	x.Daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) {
-		return api.OrderResult{Code: api.CodeUnsafe, Text: "refused"}, nil
+	x.Daemon.RequestFunc = func(context.Context, api.Request) (api.RequestResult, error) {
+		return api.RequestResult{Code: api.CodeUnsafe, Text: "refused"}, nil
 	}
 	if text, _ := x.Haven(t, "cluster", "restart", "--all"); strings.Contains(text, fix) {
 		t.Errorf("nothing has stopped, but: %s", text)
@@ -110,15 +110,15 @@ func TestIncompleteRestartSaysSo(t *testing.T) {
 	stopped := clitest.Office()
 	stopped.Stopped = true // but the groups never stop
 	x.Daemon.Set(stopped)
-	x.Daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) { return api.OrderResult{}, nil }
+	x.Daemon.RequestFunc = func(context.Context, api.Request) (api.RequestResult, error) { return api.RequestResult{}, nil }
 	expect(t, x, "cluster restart --all --timeout 100ms", api.CodeTimeout, "the cluster remains stopped", fix)
 
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	x = clitest.NewFixture(t, stopped)
-	x.Daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) {
+	x.Daemon.RequestFunc = func(context.Context, api.Request) (api.RequestResult, error) {
 		interrupt()
-		return api.OrderResult{}, nil
+		return api.RequestResult{}, nil
 	}
 	var out bytes.Buffer
 	code := root.Run(ctx, &cli.Env{Out: &out, Err: &out}, []string{"--socket", x.Socket, "cluster", "restart", "--all"})

@@ -43,7 +43,7 @@ func (in *invocation) endDaemon(ctx context.Context, action, text string) error 
 		}
 		in.env.PrintText("%s\n", g.Text)
 	}
-	in.env.PrintOrderResult(api.Order{}, api.OrderResult{Text: text, Groups: outcomes})
+	in.env.PrintRequestResult(api.Request{}, api.RequestResult{Text: text, Groups: outcomes})
 	return nil
 }
 
@@ -56,7 +56,7 @@ func (in *invocation) endUnresponsiveDaemon(ctx context.Context, action, text st
 	if err := in.controlDaemon(ctx, action); err != nil {
 		return err
 	}
-	in.env.PrintOrderResult(api.Order{}, api.OrderResult{Text: text})
+	in.env.PrintRequestResult(api.Request{}, api.RequestResult{Text: text})
 	return nil
 }
 
@@ -104,7 +104,7 @@ func (in *invocation) predictShutdown(ctx context.Context, s api.Status) (change
 	}
 
 	// A shutdown is never refused, hence Force. But unlike a forced standby it does not move a pinned group.
-	changes, err = cli.Predict(ctx, in.client, api.Order{Verb: api.OrderStandby, Node: s.Node, Force: true, Shutdown: true})
+	changes, err = cli.Predict(ctx, in.client, api.Request{Verb: api.RequestStandby, Node: s.Node, Force: true, Shutdown: true})
 	for i, x := range changes {
 		g, _, _ := cli.FindGroup(s, x.Group) // an unknown group is not pinned
 		if g.Pinned != "" && x.From == s.Node && x.What == api.TransitionMove && !x.Deferred {

@@ -159,7 +159,7 @@ func (ap *applier) reloadOwnFile(ctx context.Context, unedited bool) error {
 		return err
 	}
 	r.Unchanged = r.Unchanged || unedited && r.Code == api.CodeOK
-	result := control.Applied{OrderResult: r.OrderResult, Changed: r.Code == api.CodeOK && !r.Unchanged, Warnings: r.Warnings}
+	result := control.Applied{RequestResult: r.RequestResult, Changed: r.Code == api.CodeOK && !r.Unchanged, Warnings: r.Warnings}
 	if !ap.env.JSON {
 		printWarnings(ap.env, r.Warnings)
 	}
@@ -253,13 +253,13 @@ func (ap *applier) submit(ctx context.Context, request control.ApplyRequest, pre
 	}
 	result.Changes = preview.Changes
 	if !ap.wait.Wait {
-		result.Text = result.Name() + " is stored" + singleCopySuffix(result.OrderResult)
+		result.Text = result.Name() + " is stored" + singleCopySuffix(result.RequestResult)
 		return result, nil
 	}
-	result.OrderResult = awaitActive(ctx, env, client, result, ap.stepTimeout())
+	result.RequestResult = awaitActive(ctx, env, client, result, ap.stepTimeout())
 	if result.Code == api.CodeOK {
 		result.Version = awaitVersion(ctx, client, result)
-		result.OrderResult = result.WithOutcome(api.CodeOK, result.Name()+" is active"+singleCopySuffix(result.OrderResult))
+		result.RequestResult = result.WithOutcome(api.CodeOK, result.Name()+" is active"+singleCopySuffix(result.RequestResult))
 		result.MissingDependencies = awaitPrerequisites(ctx, env, client, result.Diff)
 	}
 	return result, nil

@@ -46,7 +46,7 @@ func applying(x *clitest.Fixture, changes []api.Transition, after ...func(s *api
 		case a.Text == "same":
 			out.Digest = out.Base
 			out.Version = 6
-			out.OrderResult = api.OrderResult{Text: "nothing has changed", Unchanged: true}
+			out.RequestResult = api.RequestResult{Text: "nothing has changed", Unchanged: true}
 			return out, nil
 		}
 		if strings.Contains(a.Text, "ngnix") {
@@ -63,7 +63,7 @@ func applying(x *clitest.Fixture, changes []api.Transition, after ...func(s *api
 		for _, l := range out.MissingDependencies {
 			out.Diff = append(out.Diff, config.Change{Kind: config.ChangeChanged, Group: l.Group, What: "group " + l.Group + " changed"})
 		}
-		out.OrderResult = api.OrderResult{Text: "done", Index: 300, Changes: changes}
+		out.RequestResult = api.RequestResult{Text: "done", Index: 300, Changes: changes}
 		if !a.DryRun {
 			go func() {
 				for _, f := range after {
@@ -291,7 +291,7 @@ func TestGuardsOfApplyWithoutAFile(t *testing.T) {
 		reloads := 0
 		x.Daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
 			reloads++
-			return control.Reloaded{OrderResult: api.OrderResult{Text: "reloaded", Unchanged: c.unchanged}}, nil
+			return control.Reloaded{RequestResult: api.RequestResult{Text: "reloaded", Unchanged: c.unchanged}}, nil
 		}
 		if text, code := x.Haven(t, strings.Fields("configure apply "+c.flags)...); code != c.code || reloads != c.reloads {
 			t.Errorf("%+v: exit code %d after %d reloads:\n%s", c, code, reloads, text)

@@ -61,9 +61,9 @@ func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Clien
 
 // awaitActive waits until the configuration is active, and prints what it is waiting for. It returns a's result, or the failure.
 func awaitActive(ctx context.Context, env *cli.Env, client *control.Client, a control.Applied,
-	timeout time.Duration) api.OrderResult {
-	r := a.OrderResult
-	end := func(code api.Code, format string, args ...any) api.OrderResult {
+	timeout time.Duration) api.RequestResult {
+	r := a.RequestResult
+	end := func(code api.Code, format string, args ...any) api.RequestResult {
 		return r.WithOutcome(code, fmt.Sprintf(format, args...))
 	}
 	printed := ""
@@ -128,7 +128,7 @@ func awaitVersion(ctx context.Context, client *control.Client, a control.Applied
 	return number
 }
 
-func singleCopySuffix(r api.OrderResult) string {
+func singleCopySuffix(r api.RequestResult) string {
 	if r.Alone {
 		return "; stored on this node only, because the other node is offline"
 	}
@@ -158,7 +158,7 @@ func (ap *applier) awaitEffects(ctx context.Context, a control.Applied, groups [
 	}
 	outcomes, err := ap.awaitGroups(ctx, a, groups)
 	if err != nil {
-		outcomes = []api.OrderResult{{Code: cli.AsError(err).Code, Text: cli.AsError(err).Text}}
+		outcomes = []api.RequestResult{{Code: cli.AsError(err).Code, Text: cli.AsError(err).Text}}
 	}
 	lines := []string{a.Text}
 	code := api.CodeOK
@@ -173,7 +173,7 @@ func (ap *applier) awaitEffects(ctx context.Context, a control.Applied, groups [
 	if code != api.CodeOK && a.Changed {
 		lines = append(lines, "  fix: see haven status; to undo the change: haven configure rollback")
 	}
-	a.OrderResult = a.WithOutcome(code, strings.Join(lines, "\n"))
+	a.RequestResult = a.WithOutcome(code, strings.Join(lines, "\n"))
 	return a
 }
 
@@ -205,12 +205,12 @@ func (ap *applier) awaitClone(ctx context.Context, a control.Applied) control.Ap
 	if code != api.CodeOK {
 		text = ap.wait.TimeoutText(text)
 	}
-	a.OrderResult = a.WithOutcome(code, a.Text+"\n"+text)
+	a.RequestResult = a.WithOutcome(code, a.Text+"\n"+text)
 	return a
 }
 
 // awaitGroups returns the outcome of an accepted configuration for each group, and shows the steps.
-func (ap *applier) awaitGroups(ctx context.Context, a control.Applied, groups []string) (outcomes []api.OrderResult, err error) {
+func (ap *applier) awaitGroups(ctx context.Context, a control.Applied, groups []string) (outcomes []api.RequestResult, err error) {
 	if ap.waiter == nil {
 		ap.waiter, err = ap.client.NewWaiter(ctx)
 		if err != nil {
@@ -226,11 +226,11 @@ func (ap *applier) awaitGroups(ctx context.Context, a control.Applied, groups []
 	if a.Digest == a.Base {
 		replaced = "" // the digest does not show when the status has followed
 	}
-	var orders []api.Order
+	var requests []api.Request
 	for _, name := range groups {
-		orders = append(orders, api.Order{Verb: api.OrderConfig, Group: name, Base: replaced})
+		requests = append(requests, api.Request{Verb: api.RequestConfig, Group: name, Base: replaced})
 	}
-	return ap.waiter.Wait(ctx, orders, slices.Repeat([]api.OrderResult{a.OrderResult}, len(orders)), func(step string) { ap.progress("%s", step) })
+	return ap.waiter.Wait(ctx, requests, slices.Repeat([]api.RequestResult{a.RequestResult}, len(requests)), func(step string) { ap.progress("%s", step) })
 }
 
 // affectedGroups returns the groups that a configuration is predicted to start, change or stop. If it stops one, the groups

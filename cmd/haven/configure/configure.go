@@ -94,7 +94,7 @@ func reload(ctx context.Context, env *cli.Env, client *control.Client, force boo
 		env.PrintJSON(r)
 		return nil
 	}
-	return printAnswer(env, r.OrderResult, err)
+	return printAnswer(env, r.RequestResult, err)
 }
 
 // restoreCommand only names its replacement. A suggestion by spelling would be reload, which has the opposite effect.
@@ -114,7 +114,7 @@ func restoreCommand() *cobra.Command {
 }
 
 // printAnswer prints an answer of the daemon, or returns it as an error if it is a refusal.
-func printAnswer(env *cli.Env, r api.OrderResult, err error) error {
+func printAnswer(env *cli.Env, r api.RequestResult, err error) error {
 	switch {
 	case err != nil:
 		return err

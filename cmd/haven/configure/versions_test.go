@@ -41,9 +41,9 @@ func (x *versioned) active() api.ConfigVersion { return x.Daemon.Versions[len(x.
 func (x *versioned) store(by string, a control.ApplyRequest) control.Applied {
 	loaded, err := haventoml.Parse(a.File, []byte(a.Text))
 	if err != nil {
-		return control.Applied{OrderResult: api.OrderResult{Code: api.CodeBadConfig, Text: a.File + " has errors: nothing was changed"}}
+		return control.Applied{RequestResult: api.RequestResult{Code: api.CodeBadConfig, Text: a.File + " has errors: nothing was changed"}}
 	}
-	out := control.Applied{OrderResult: api.OrderResult{Changes: x.changes}, Changed: true, DryRun: a.DryRun, Base: a.Base, Digest: loaded.Digest}
+	out := control.Applied{RequestResult: api.RequestResult{Changes: x.changes}, Changed: true, DryRun: a.DryRun, Base: a.Base, Digest: loaded.Digest}
 	v := api.ConfigVersion{Number: len(x.Daemon.Versions) + 1, Digest: loaded.Digest, Text: a.Text, By: by, Node: "n1", Timestamp: controltest.Now.UnixMilli()}
 	if v.Number > 1 {
 		old, _ := haventoml.Parse("", []byte(x.active().Text))
@@ -67,9 +67,9 @@ var digestPattern = regexp.MustCompile(`\b[0-9a-f]{16}\b`)
 
 func TestHistoryAndRollback(t *testing.T) {
 	x := newVersioned(t)
-	x.Daemon.DiscardEditsFunc = func(context.Context) (api.OrderResult, error) {
+	x.Daemon.DiscardEditsFunc = func(context.Context) (api.RequestResult, error) {
 		x.file = ""
-		return api.OrderResult{Text: "the configuration file on n1 matches the active configuration"}, nil
+		return api.RequestResult{Text: "the configuration file on n1 matches the active configuration"}, nil
 	}
 	text := x.Show(t, "configure rollback")
 	x.store("bob", control.ApplyRequest{Text: "failback_delay = \"1m\"\n" + clitest.SmallConfig + mailLine})

@@ -18,7 +18,7 @@ import (
 
 // example is a command line as its users type it, and what must come of it. want begins with
 //
-//	">" for the orders and the actions on the daemon that it causes,
+//	">" for the requests and the actions on the daemon that it causes,
 //	"=" for the command of Haven that prints the same, or
 //	"?" for a part of the hint that it gets.
 type example struct{ typed, want string }
@@ -253,9 +253,9 @@ func TestCommandsFromTheManuals(t *testing.T) {
 func (e example) check(t *testing.T) {
 	x := newFixture(t)
 	var effects []string
-	x.Daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
-		effects = append(effects, describe(o))
-		return api.OrderResult{Text: "done", Unchanged: true}, nil
+	x.Daemon.RequestFunc = func(_ context.Context, req api.Request) (api.RequestResult, error) {
+		effects = append(effects, describe(req))
+		return api.RequestResult{Text: "done", Unchanged: true}, nil
 	}
 	text, code := x.Haven(t, strings.Fields(e.typed)...)
 	for _, action := range x.Actions {
@@ -285,15 +285,15 @@ func (e example) check(t *testing.T) {
 	}
 }
 
-func describe(o api.Order) string {
-	words := []string{string(o.Verb), o.Group, o.Resource, o.Node}
-	if o.For > 0 {
-		words = append(words, o.For.String())
+func describe(req api.Request) string {
+	words := []string{string(req.Verb), req.Group, req.Resource, req.Node}
+	if req.For > 0 {
+		words = append(words, req.For.String())
 	}
-	if o.UntilReboot {
+	if req.UntilReboot {
 		words = append(words, "until reboot")
 	}
-	if o.Force {
+	if req.Force {
 		words = append(words, "by force")
 	}
 	return strings.Join(strings.Fields(strings.Join(words, " ")), " ")

@@ -159,7 +159,7 @@ func previewPrepare(ctx context.Context, env *cli.Env, client *control.Client, d
 			return err
 		}
 		if slices.Contains(cli.GroupsOn(report.Status, report.Node), db.group.Name) {
-			changes, err = cli.Predict(ctx, client, api.Order{Verb: api.OrderRestart, Group: db.group.Name})
+			changes, err = cli.Predict(ctx, client, api.Request{Verb: api.RequestRestart, Group: db.group.Name})
 			if err != nil {
 				return err
 			}
@@ -195,8 +195,8 @@ func restartServer(ctx context.Context, env *cli.Env, client *control.Client, db
 		if err != nil {
 			return false, err
 		}
-		restart := api.Order{Verb: api.OrderRestart, Group: db.group.Name}
-		return false, env.SendOrders(ctx, client, &cli.WaitFlags{Wait: true, Timeout: restartTimeout}, report.Status, restart)
+		restart := api.Request{Verb: api.RequestRestart, Group: db.group.Name}
+		return false, env.SendRequests(ctx, client, &cli.WaitFlags{Wait: true, Timeout: restartTimeout}, report.Status, restart)
 	case answer.Unmanaged:
 		ctx, cancel := context.WithTimeout(ctx, restartTimeout)
 		defer cancel()

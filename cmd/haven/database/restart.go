@@ -62,7 +62,7 @@ func confirmRestart(ctx context.Context, env *cli.Env, confirm *cli.ConfirmFlags
 		return nil
 	}
 	named := bystander.Named{Groups: []string{g.Name}}
-	return env.ConfirmEffects(ctx, &cli.WaitFlags{}, cli.ForceFlags{}, report.Status, named, api.Order{Verb: api.OrderRestart, Group: g.Name})
+	return env.ConfirmEffects(ctx, &cli.WaitFlags{}, cli.ForceFlags{}, report.Status, named, api.Request{Verb: api.RequestRestart, Group: g.Name})
 }
 
 // restartAndWait restarts the server, and returns when it has its role again.

@@ -106,11 +106,11 @@ func confirmDrill(ctx context.Context, env *cli.Env, f *drillFlags, d *drill) er
 	g, s := d.group, d.report.Status
 	if f.How != byPower {
 		named := bystander.Named{Groups: []string{g.Name}}
-		return env.ConfirmEffects(ctx, &cli.WaitFlags{}, cli.ForceFlags{}, s, named, api.Order{Verb: api.OrderMove, Group: g.Name})
+		return env.ConfirmEffects(ctx, &cli.WaitFlags{}, cli.ForceFlags{}, s, named, api.Request{Verb: api.RequestMove, Group: g.Name})
 	}
 	text := fmt.Sprintf("This is a real failure: %s will be powered off, and it runs %s.",
 		g.Owner, strings.Join(cli.GroupsOn(s, g.Owner), ", "))
-	changes, err := cli.Predict(ctx, d.client, api.Order{Verb: api.OrderFence, Node: g.Owner})
+	changes, err := cli.Predict(ctx, d.client, api.Request{Verb: api.RequestFence, Node: g.Owner})
 	if err != nil {
 		return err
 	}

@@ -17,13 +17,13 @@ import (
 
 // moved fakes a cluster that carries out a temporary move. Group web goes through steps;
 // each step lasts until a client has read the status.
-func moved(t *testing.T, x *clitest.Fixture, l clitest.Service, steps ...func(*api.GroupStatus)) *[]api.Order {
-	var orders []api.Order
+func moved(t *testing.T, x *clitest.Fixture, l clitest.Service, steps ...func(*api.GroupStatus)) *[]api.Request {
+	var requests []api.Request
 	at := l.Addr().String()
-	x.Daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
-		orders = append(orders, o)
-		if o.Verb != api.OrderMove {
-			return api.OrderResult{Text: "done", Bare: true}, nil
+	x.Daemon.RequestFunc = func(_ context.Context, req api.Request) (api.RequestResult, error) {
+		requests = append(requests, req)
+		if req.Verb != api.RequestMove {
+			return api.RequestResult{Text: "done", Bare: true}, nil
 		}
 		go func() {
 			for i, step := range steps {
@@ -49,9 +49,9 @@ func moved(t *testing.T, x *clitest.Fixture, l clitest.Service, steps ...func(*a
 				}
 			}
 		}()
-		return api.OrderResult{Text: "web moves to n1", Node: "n1", Index: 299}, nil
+		return api.RequestResult{Text: "web moves to n1", Node: "n1", Index: 299}, nil
 	}
-	return &orders
+	return &requests
 }
 
 // is returns a step that puts the group in a state on a node.
@@ -65,18 +65,18 @@ func TestDrill(t *testing.T) {
 	l := clitest.StartService(t, "127.0.0.1:0")
 	at := l.Addr().String()
 	x := clitest.DrillFixture(t)
-	orders := moved(t, x, l, is("starting", "n1"), is("running", "n1"), is("starting", "n2"), is("running", "n2"))
+	requests := moved(t, x, l, is("starting", "n1"), is("running", "n1"), is("starting", "n2"), is("running", "n2"))
 	text, code := x.Haven(t, "drill", "web", "--at", at, "--stay", "1s")
 	text = regexp.MustCompile(`\d+(\.\d+)?m?s downtime \(\d+ of \d+`).
 		ReplaceAllString(strings.ReplaceAll(text, at, "10.0.0.100:80"), "310ms downtime (3 of 20")
 	text = regexp.MustCompile(`\+\d+\.\ds *`).ReplaceAllString(text, "+0.0s   ")
 	clitest.Golden(t, "drill", "$ haven drill web --at 10.0.0.100:80\n"+text)
 	verbs := []api.Verb{}
-	for _, o := range *orders {
+	for _, o := range *requests {
 		verbs = append(verbs, o.Verb)
 	}
-	if code != 0 || !slices.Equal(verbs, []api.Verb{api.OrderMove, api.OrderClear}) || (*orders)[0].For != time.Second {
-		t.Errorf("exit code %d after %+v", code, *orders)
+	if code != 0 || !slices.Equal(verbs, []api.Verb{api.RequestMove, api.RequestClear}) || (*requests)[0].For != time.Second {
+		t.Errorf("exit code %d after %+v", code, *requests)
 	}
 }
 
@@ -129,7 +129,7 @@ func TestDrillFindsWhatIsMissing(t *testing.T) {
 	}
 }
 
-// TestDrillIsRefused: an unsafe drill is refused, even with --force, and sends no order except
+// TestDrillIsRefused: an unsafe drill is refused, even with --force, and sends no request except
 // what-if. A dry run gives the same answer.
 func TestDrillIsRefused(t *testing.T) {
 	at := clitest.StartService(t, "127.0.0.1:0").Addr().String()
@@ -156,11 +156,11 @@ func TestDrillIsRefused(t *testing.T) {
 		s := clitest.Office()
 		c.change(&s)
 		x.Daemon.Set(s)
-		x.Daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
-			if o.Verb != api.OrderWhatIf {
-				t.Errorf("%s: unexpected order %+v", c.name, o)
+		x.Daemon.RequestFunc = func(_ context.Context, req api.Request) (api.RequestResult, error) {
+			if req.Verb != api.RequestWhatIf {
+				t.Errorf("%s: unexpected order %+v", c.name, req)
 			}
-			return api.OrderResult{}, nil
+			return api.RequestResult{}, nil
 		}
 		flags := []string{"--dry-run"}
 		if c.code != 0 {
@@ -178,7 +178,7 @@ func TestDrillIsRefused(t *testing.T) {
 // group back.
 func TestDrillTimesOut(t *testing.T) {
 	x := clitest.DrillFixture(t)
-	x.Daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) { return api.OrderResult{}, nil }
+	x.Daemon.RequestFunc = func(context.Context, api.Request) (api.RequestResult, error) { return api.RequestResult{}, nil }
 	text, code := x.Haven(t, "drill", "web", "--at", clitest.StartService(t, "127.0.0.1:0").Addr().String(), "--stay", "1s", "--timeout", "1100ms")
 	if code != int(api.CodeTimeout) || !strings.Contains(text, "timed out after 1.1s while waiting until web is running again; web will fail back") {
 		t.Errorf("exit code %d:\n%s", code, text)
@@ -201,8 +201,8 @@ func TestDrillPower(t *testing.T) {
 	s.Devices = []api.DeviceStatus{{Name: "ipmi2", State: "ok"}}
 	x.Daemon.Set(s)
 	var fate []api.Transition
-	x.Daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) {
-		return api.OrderResult{Changes: fate}, nil
+	x.Daemon.RequestFunc = func(context.Context, api.Request) (api.RequestResult, error) {
+		return api.RequestResult{Changes: fate}, nil
 	}
 	dry := func(code int, want string) {
 		t.Helper()

@@ -86,7 +86,7 @@ func (r Result) ExceedsLimit() bool {
 
 // Stage is an observed step of the failover.
 type Stage struct {
-	After time.Duration `json:"after"` // since the order
+	After time.Duration `json:"after"` // since the request
 	Text  string        `json:"text"`
 }
 
@@ -150,8 +150,8 @@ func (d *drill) refusals(ctx context.Context) (reasons []string, err error) {
 			add("%s has been moved temporarily, perhaps by another drill: it will fail back to %s automatically", x.Name, x.Home)
 		}
 	}
-	for _, o := range d.orders() {
-		add("%s (undo: %s)", o.Text, o.Undo)
+	for _, req := range d.requests() {
+		add("%s (undo: %s)", req.Text, req.Undo)
 	}
 
 	switch {
@@ -168,7 +168,7 @@ func (d *drill) refusals(ctx context.Context) (reasons []string, err error) {
 
 	if d.opts.How == byPower {
 		d.powerRefusals(add)
-		r, err := d.client.Order(ctx, api.Order{Verb: api.OrderWhatIf, Node: g.Owner})
+		r, err := d.client.Request(ctx, api.Request{Verb: api.RequestWhatIf, Node: g.Owner})
 		if err != nil {
 			return nil, err
 		}
@@ -191,18 +191,18 @@ func (d *drill) refusals(ctx context.Context) (reasons []string, err error) {
 	return reasons, nil
 }
 
-// orders returns the operators' orders that affect the group or its nodes.
-func (d *drill) orders() []health.ActiveOrder {
+// requests returns the operators' requests that affect the group or its nodes.
+func (d *drill) requests() []health.ActiveOverride {
 	s, g := d.report.Status, d.group
 	if g.Home != "" { // a temporary move is reported separately
 		g.Moved = ""
 	}
 	s.Groups = []api.GroupStatus{g}
-	s.ServerOrders = nil
+	s.ServerOverrides = nil
 	s.Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), func(n api.NodeStatus) bool {
 		return !slices.Contains(d.def.Nodes, n.Name)
 	})
-	return health.ActiveOrders(s)
+	return health.ActiveOverrides(s)
 }
 
 // powerRefusals adds the reasons not to fence the owner: a device must work, and must switch the

@@ -43,7 +43,7 @@ func (d *drill) execute(ctx context.Context, onStage func(Stage)) (Result, error
 		}
 	}
 	// The temporary move would expire anyway; clearing it allows the next drill at once.
-	return r.result, r.order(ctx, api.Order{Verb: api.OrderClear, Group: d.group.Name, Node: d.group.Owner})
+	return r.result, r.request(ctx, api.Request{Verb: api.RequestClear, Group: d.group.Name, Node: d.group.Owner})
 }
 
 // recordStage records a stage.
@@ -53,9 +53,9 @@ func (r *run) recordStage(text string) {
 	r.onStage(stage)
 }
 
-// order sends an order, and treats a refusal as an error.
-func (r *run) order(ctx context.Context, o api.Order) error {
-	result, err := r.client.Order(ctx, o)
+// request sends a request, and treats a refusal as an error.
+func (r *run) request(ctx context.Context, req api.Request) error {
+	result, err := r.client.Request(ctx, req)
 	if err == nil && result.Code != api.CodeOK {
 		err = control.Errorf(result.Code, "%s", result.Text)
 	}
@@ -66,16 +66,16 @@ func (r *run) order(ctx context.Context, o api.Order) error {
 func (r *run) injectFault(ctx context.Context) error {
 	name := r.group.Name
 	home := r.group.Owner
-	move := api.Order{Verb: api.OrderMove, Group: name, For: r.opts.Stay}
+	move := api.Request{Verb: api.RequestMove, Group: name, For: r.opts.Stay}
 	if r.opts.How == byPower {
 		move.Node = home // moves nothing now, but brings the group back later
 	}
-	if err := r.order(ctx, move); err != nil {
+	if err := r.request(ctx, move); err != nil {
 		return err
 	}
 
 	if r.opts.How == byPower {
-		return r.order(ctx, api.Order{Verb: api.OrderFence, Node: home})
+		return r.request(ctx, api.Request{Verb: api.RequestFence, Node: home})
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func TestHistory(t *testing.T) {
 	}
 }
 
-// The history shows the user who gave an order, and the node of an event.
+// The history shows the user who gave a request, and the node of an event.
 func TestHistoryNamesWhoAndWhere(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
 	for i, n := range []api.Notice{

@@ -25,10 +25,10 @@ func Command(env *cli.Env) *cobra.Command {
 		Short: "Show virtual services; drain, disable and enable real servers",
 	},
 		ipvsStatusCommand(env),
-		serverOrderCommand(env, api.OrderDrain, "drain SERVER…",
+		serverRequestCommand(env, api.RequestDrain, "drain SERVER…",
 			"Send no new connections to a real server; existing ones continue"),
-		serverOrderCommand(env, api.OrderDisable, "disable SERVER…", "Remove a real server from the IPVS table immediately"),
-		serverOrderCommand(env, api.OrderEnable, "enable SERVER…", "Undo drain or disable"),
+		serverRequestCommand(env, api.RequestDisable, "disable SERVER…", "Remove a real server from the IPVS table immediately"),
+		serverRequestCommand(env, api.RequestEnable, "enable SERVER…", "Undo drain or disable"),
 	)
 }
 
@@ -208,10 +208,10 @@ func formatWeight(role status.Role, r status.Server) string {
 // serverNotes explains why a server gets no traffic, or less than configured.
 func serverNotes(env *cli.Env, r status.Server) string {
 	var notes []string
-	if r.Ordered != "" {
-		text := health.PastParticiple(api.Verb(r.Ordered))
-		if r.OrderedBy != "" {
-			text += fmt.Sprintf(" by %s at %s", r.OrderedBy, env.FormatTime(r.OrderedAt))
+	if r.Override != "" {
+		text := health.PastParticiple(api.Verb(r.Override))
+		if r.OverrideBy != "" {
+			text += fmt.Sprintf(" by %s at %s", r.OverrideBy, env.FormatTime(r.OverrideAt))
 		}
 		notes = append(notes, text)
 	}

@@ -62,13 +62,13 @@ func TestStatusOfServers(t *testing.T) {
 		code int
 		node string
 		list []status.Director
-		hand api.ServerOrders
+		hand api.ServerOverrides
 	}{
 		{"servers-up", 0, "n1", []status.Director{clitest.KeepServers(clitest.Pool(), 0)}, nil},
-		{"servers-ordered", 0, "n1", []status.Director{clitest.KeepServers(clitest.Pool(), 0, 2, 3)}, api.ServerOrders{
-			{Director: "www", Server: "10.0.0.23:80", Want: api.OrderDrain, By: "alice", Timestamp: clitest.Now3am - 10*clitest.Minute},
-			{Server: "10.0.0.24", Want: api.OrderDisable, By: "bob as root", Timestamp: clitest.Now3am - 20*clitest.Minute},
-			{Server: "10.0.0.24:443", Want: api.OrderEnable, By: "bob as root", Timestamp: clitest.Now3am - 19*clitest.Minute}}},
+		{"servers-ordered", 0, "n1", []status.Director{clitest.KeepServers(clitest.Pool(), 0, 2, 3)}, api.ServerOverrides{
+			{Director: "www", Server: "10.0.0.23:80", Want: api.RequestDrain, By: "alice", Timestamp: clitest.Now3am - 10*clitest.Minute},
+			{Server: "10.0.0.24", Want: api.RequestDisable, By: "bob as root", Timestamp: clitest.Now3am - 20*clitest.Minute},
+			{Server: "10.0.0.24:443", Want: api.RequestEnable, By: "bob as root", Timestamp: clitest.Now3am - 19*clitest.Minute}}},
 		{"servers-down", 1, "n1", []status.Director{clitest.KeepServers(clitest.Pool(), 0, 1)}, nil},
 		{"servers-fallback", 1, "n1", []status.Director{fallback}, nil},
 		{"servers-none", 2, "n1", []status.Director{nobody}, nil},
@@ -76,7 +76,7 @@ func TestStatusOfServers(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := clitest.Balanced()
-			s.Node, s.ServerOrders = c.node, c.hand
+			s.Node, s.ServerOverrides = c.node, c.hand
 			x := clitest.DirectorFixture(t, s, c.list...)
 			clitest.Golden(t, "status/"+c.name, x.Show(t, "status", "status -s"))
 			if _, code := x.Haven(t, "status", "-s"); code != c.code {
@@ -89,7 +89,7 @@ func TestStatusOfServers(t *testing.T) {
 	}
 }
 
-// acting fakes a director on which an order takes effect. Each query returns the next
+// acting fakes a director on which a request takes effect. Each query returns the next
 // state; the last state repeats.
 func acting(x *clitest.Fixture, states ...status.Director) {
 	var mu sync.Mutex
@@ -110,21 +110,21 @@ func one(change func(s *status.Server)) status.Director {
 	return d
 }
 
-func TestIPVSOrders(t *testing.T) {
+func TestIPVSRequests(t *testing.T) {
 	idle := func(*status.Server) {}
 	left := func(n int) func(*status.Server) {
 		return func(s *status.Server) {
-			s.Ordered, s.Weight, s.Active, s.Inactive = "drain", 0, n, 3
+			s.Override, s.Weight, s.Active, s.Inactive = "drain", 0, n, 3
 		}
 	}
-	out := func(s *status.Server) { s.Ordered, s.InTable, s.Weight, s.Active = "disable", false, 0, 0 }
+	out := func(s *status.Server) { s.Override, s.InTable, s.Weight, s.Active = "disable", false, 0, 0 }
 	down := func(s *status.Server) {
 		s.State, s.Reason, s.Weight = status.ServerDown, "connect: connection refused", 0
 	}
 	standby := one(idle)
 	standby.Role = status.RoleStandby
 	waits := one(out)
-	waits.Role, waits.Services[0].Servers[0].Ordered = status.RoleStandby, ""
+	waits.Role, waits.Services[0].Servers[0].Override = status.RoleStandby, ""
 
 	var b strings.Builder
 	for _, c := range []struct {
@@ -148,9 +148,9 @@ func TestIPVSOrders(t *testing.T) {
 	} {
 		x := clitest.NewFixture(t, clitest.Balanced())
 		acting(x, c.states...)
-		x.Daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
-			return api.OrderResult{
-				Text:  fmt.Sprintf("%s %s%s: it is stored", o.Verb, o.Server, strings.TrimSuffix(" in "+o.Director, " in ")),
+		x.Daemon.RequestFunc = func(_ context.Context, req api.Request) (api.RequestResult, error) {
+			return api.RequestResult{
+				Text:  fmt.Sprintf("%s %s%s: it is stored", req.Verb, req.Server, strings.TrimSuffix(" in "+req.Director, " in ")),
 				Index: 300,
 			}, nil
 		}

@@ -91,7 +91,7 @@ Exit codes: 0 acknowledged, 105 no such problem.`,
 			case cmd.Flags().Changed("for") && duration <= 0:
 				return cli.Usagef("--for %v: expected a duration above 0, such as 2h", duration)
 			}
-			return send(cmd.Context(), env, api.OrderAcknowledge, args, func(r control.Report) (all []api.Acknowledgement) {
+			return send(cmd.Context(), env, api.RequestAcknowledge, args, func(r control.Report) (all []api.Acknowledgement) {
 				for _, p := range r.Health.All() {
 					a := api.Acknowledgement{Key: p.Key(), Level: p.Level, Since: p.Since, Reason: reason, GivenOn: r.Node}
 					if duration > 0 {
@@ -117,35 +117,35 @@ func unackCommand(env *cli.Env) *cobra.Command {
 		ValidArgsFunction: completeProblem(env, acknowledgedKeys),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			inForce := func(r control.Report) []api.Acknowledgement { return r.Acknowledgements }
-			return send(cmd.Context(), env, api.OrderUnacknowledge, args, inForce)
+			return send(cmd.Context(), env, api.RequestUnacknowledge, args, inForce)
 		},
 	}
 }
 
-// send orders those of the candidates that match the arguments, and shows which problems there are afterwards.
+// send requests those of the candidates that match the arguments, and shows which problems there are afterwards.
 func send(ctx context.Context, env *cli.Env, verb api.Verb, args []string, candidates func(control.Report) []api.Acknowledgement) error {
 	client := env.Dial()
 	r, err := client.Status(ctx)
 	if err != nil {
 		return err
 	}
-	o := api.Order{Verb: verb}
+	req := api.Request{Verb: verb}
 	for _, a := range candidates(r) {
-		isRepeated := slices.ContainsFunc(o.Acknowledgements, func(b api.Acknowledgement) bool { return b.Key == a.Key })
+		isRepeated := slices.ContainsFunc(req.Acknowledgements, func(b api.Acknowledgement) bool { return b.Key == a.Key })
 		if matches(a.Key, args) && !isRepeated {
-			o.Acknowledgements = append(o.Acknowledgements, a)
+			req.Acknowledgements = append(req.Acknowledgements, a)
 		}
 	}
-	if len(o.Acknowledgements) == 0 {
+	if len(req.Acknowledgements) == 0 {
 		return cli.Errorf(api.CodeNoSuch, "nothing matches %q on %s: see haven problem list", strings.Join(args, " "), r.Node)
 	}
 
-	result, err := client.Order(ctx, o)
+	result, err := client.Request(ctx, req)
 	switch {
 	case err != nil:
 		return err
 	case env.JSON || result.Code != api.CodeOK:
-		env.PrintOrderResult(o, result)
+		env.PrintRequestResult(req, result)
 	default:
 		r, err = client.Status(ctx)
 		if err != nil {

@@ -28,7 +28,7 @@ powered off or has been reset since its last heartbeat. Its groups then fail ove
 
 To recover from quorum loss, name every voting node that is powered off or has returned with an
 empty disk; haven status lists them. This forces quorum, and recent changes may be lost.`,
-		Example:           nodeExamples[api.OrderConfirm],
+		Example:           nodeExamples[api.RequestConfirm],
 		Args:              cli.RangeArgs(1, 1000, "which node?"),
 		ValidArgsFunction: env.CompleteNodes,
 		RunE: func(cmd *cobra.Command, names []string) error {
@@ -43,12 +43,12 @@ func confirmFenced(ctx context.Context, env *cli.Env, w *cli.WaitFlags, f *cli.C
 	if err != nil {
 		return err
 	}
-	if report.OnWitness() { // do not prompt for an order that would be refused
+	if report.OnWitness() { // do not prompt for a request that would be refused
 		return cli.Errorf(api.CodeNoPermission,
 			"a witness cannot confirm fencing or force quorum: run this command on a surviving node")
 	}
 
-	orders, err := nodeOrders(report, api.OrderConfirm, names)
+	requests, err := nodeRequests(report, api.RequestConfirm, names)
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func confirmFenced(ctx context.Context, env *cli.Env, w *cli.WaitFlags, f *cli.C
 		return err
 	}
 	if w.DryRun {
-		return env.SendOrders(ctx, client, w, report.Status, orders...)
+		return env.SendRequests(ctx, client, w, report.Status, requests...)
 	}
 	if len(report.Lost) > 0 {
 		configuration, err := client.Configuration(ctx)
@@ -71,21 +71,21 @@ func confirmFenced(ctx context.Context, env *cli.Env, w *cli.WaitFlags, f *cli.C
 	}
 
 	// While the majority is lost, print only the result of the confirmation that completes the list.
-	for len(report.Lost) > 0 && len(orders) > 1 {
-		r, err := client.Order(ctx, orders[0])
+	for len(report.Lost) > 0 && len(requests) > 1 {
+		r, err := client.Request(ctx, requests[0])
 		if err != nil {
 			return err
 		}
 		if len(r.Missing) == 0 {
-			env.PrintOrderResult(orders[0], r)
+			env.PrintRequestResult(requests[0], r)
 			if r.Code != api.CodeOK {
 				return cli.ExitCode(r.Code)
 			}
 			report.Lost = nil
 		}
-		orders = orders[1:]
+		requests = requests[1:]
 	}
-	return env.SendOrders(ctx, client, w, report.Status, orders...)
+	return env.SendRequests(ctx, client, w, report.Status, requests...)
 }
 
 // explainConfirmation explains what the operator is about to confirm. It fails for a node that is in contact.

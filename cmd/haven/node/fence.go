@@ -15,12 +15,12 @@ import (
 	"haven/internal/phrase"
 )
 
-// explainFunc describes the consequences of an order for a node, or returns an error if it must be refused.
+// explainFunc describes the consequences of a request for a node, or returns an error if it must be refused.
 type explainFunc func(context.Context, *control.Client, control.Report, api.NodeStatus) (string, error)
 
-// irreversibleOrderCommand returns the command for a node order that cannot be undone. It explains the
+// irreversibleRequestCommand returns the command for a node request that cannot be undone. It explains the
 // consequences and has the operator type the node's name.
-func irreversibleOrderCommand(env *cli.Env, verb api.Verb, use, short, long string, explain explainFunc,
+func irreversibleRequestCommand(env *cli.Env, verb api.Verb, use, short, long string, explain explainFunc,
 	aliases ...string) *cobra.Command {
 	var w cli.WaitFlags
 	var f cli.ConfirmFlags
@@ -42,17 +42,17 @@ func irreversibleOrderCommand(env *cli.Env, verb api.Verb, use, short, long stri
 			if err != nil {
 				return err
 			}
-			o := api.Order{Verb: verb, Node: node.Name}
-			if err := env.ConfirmOrder(cmd.Context(), env.Dial(), &w, &f, report.Status, o, text); err != nil {
+			req := api.Request{Verb: verb, Node: node.Name}
+			if err := env.ConfirmRequest(cmd.Context(), env.Dial(), &w, &f, report.Status, req, text); err != nil {
 				return err
 			}
-			return env.SendOrders(cmd.Context(), env.Dial(), &w, report.Status, o)
+			return env.SendRequests(cmd.Context(), env.Dial(), &w, report.Status, req)
 		}),
 	}))
 }
 
 func fenceCommand(env *cli.Env) *cobra.Command {
-	return irreversibleOrderCommand(env, api.OrderFence, "fence NODE", "Power a node off with its fence devices",
+	return irreversibleRequestCommand(env, api.RequestFence, "fence NODE", "Power a node off with its fence devices",
 		`Powers the node off at once and without warning, and verifies that it is off. A device with
 action "reboot" then powers it on again. The node's groups fail over.`,
 		func(ctx context.Context, client *control.Client, r control.Report, n api.NodeStatus) (string, error) {
@@ -113,7 +113,7 @@ func describeGroupsOn(r control.Report, n api.NodeStatus) string {
 }
 
 func forgetCommand(env *cli.Env) *cobra.Command {
-	return irreversibleOrderCommand(env, api.OrderForget, "forget NODE",
+	return irreversibleRequestCommand(env, api.RequestForget, "forget NODE",
 		"Declare a node permanently lost, and remove its vote",
 		`Use this if a node's disk or hardware is lost. The node counts as powered off, loses its vote, and
 its copy of the cluster state is discarded. If it returns, it joins as a new node. To remove it

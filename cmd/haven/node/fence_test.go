@@ -21,13 +21,13 @@ func away() api.Status {
 	return s
 }
 
-// An irreversible order needs --force or a confirmation. Only the node's name confirms it.
+// An irreversible request needs --force or a confirmation. Only the node's name confirms it.
 func TestConfirmation(t *testing.T) {
 	var b strings.Builder
 	for _, c := range []struct {
 		command, typed string
 		code           int
-		orders         int
+		requests       int
 	}{
 		{"node fence n2", "", 107, 0},
 		{"node fence n2", "yes\n", 1, 0},
@@ -46,18 +46,18 @@ func TestConfirmation(t *testing.T) {
 	} {
 		x := clitest.NewFixture(t, away())
 		x.AddFenceDevices()
-		orders := 0
-		x.Daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) {
-			orders++
-			return api.OrderResult{Text: "done", Bare: true, Unchanged: true}, nil
+		requests := 0
+		x.Daemon.RequestFunc = func(context.Context, api.Request) (api.RequestResult, error) {
+			requests++
+			return api.RequestResult{Text: "done", Bare: true, Unchanged: true}, nil
 		}
 		x.Typed = c.typed
 		if c.typed != "" {
 			b.WriteString("(on a terminal, " + strings.TrimSpace(c.typed) + " is typed)\n")
 		}
 		b.WriteString(x.Show(t, c.command))
-		if _, code := x.Haven(t, strings.Fields(c.command)...); code != c.code || orders != 2*c.orders {
-			t.Errorf("%s, typed %q: exit code %d and %d orders, want %d and %d", c.command, c.typed, code, orders, c.code, 2*c.orders)
+		if _, code := x.Haven(t, strings.Fields(c.command)...); code != c.code || requests != 2*c.requests {
+			t.Errorf("%s, typed %q: exit code %d and %d orders, want %d and %d", c.command, c.typed, code, requests, c.code, 2*c.requests)
 		}
 	}
 	clitest.Golden(t, "confirm", b.String())

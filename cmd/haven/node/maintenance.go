@@ -28,17 +28,17 @@ func nodeMaintenanceCommand(env *cli.Env, verb api.Verb, use, short string) *cob
 				return err
 			}
 			if all {
-				return env.SendOrders(cmd.Context(), client, &w, report.Status, api.Order{Verb: verb})
+				return env.SendRequests(cmd.Context(), client, &w, report.Status, api.Request{Verb: verb})
 			}
 
-			orders, err := nodeOrders(report, verb, names)
+			requests, err := nodeRequests(report, verb, names)
 			if err != nil {
 				return err
 			}
-			if err := env.ConfirmEffects(cmd.Context(), &w, force, report.Status, bystander.NodesOf(orders), orders...); err != nil {
+			if err := env.ConfirmEffects(cmd.Context(), &w, force, report.Status, bystander.NodesOf(requests), requests...); err != nil {
 				return err
 			}
-			return env.SendOrders(cmd.Context(), client, &w, report.Status, orders...)
+			return env.SendRequests(cmd.Context(), client, &w, report.Status, requests...)
 		},
 	})
 	cmd.Flags().BoolVar(&all, "all", false, "the whole cluster")

@@ -16,12 +16,12 @@ func Command(env *cli.Env) *cobra.Command {
 		Use:   "node",
 		Short: "List and manage nodes: standby, maintenance, fencing",
 	},
-		addOrFlag(env, nodeOrderCommand(env, api.OrderStandby, "standby [NODE…] [reboot|forever]",
+		addOrFlag(env, nodeRequestCommand(env, api.RequestStandby, "standby [NODE…] [reboot|forever]",
 			"Move all groups off a node (default: this one), and keep them off")),
-		nodeOrderCommand(env, api.OrderOnline, "online [NODE…]", "End the standby of a node (default: this one)"),
-		nodeMaintenanceCommand(env, api.OrderMaintenance, "maintenance [NODE…|--all]",
+		nodeRequestCommand(env, api.RequestOnline, "online [NODE…]", "End the standby of a node (default: this one)"),
+		nodeMaintenanceCommand(env, api.RequestMaintenance, "maintenance [NODE…|--all]",
 			"Put a node (default: this one) or the whole cluster in maintenance"),
-		nodeMaintenanceCommand(env, api.OrderReady, "ready [NODE…|--all]", "End the maintenance of a node or of the whole cluster"),
+		nodeMaintenanceCommand(env, api.RequestReady, "ready [NODE…|--all]", "End the maintenance of a node or of the whole cluster"),
 		rebootCommand(env),
 		renewCommand(env),
 		fenceCommand(env),
@@ -31,7 +31,7 @@ func Command(env *cli.Env) *cobra.Command {
 	)
 }
 
-func nodeOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Command {
+func nodeRequestCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Command {
 	var w cli.WaitFlags
 	var force cli.ForceFlags
 	var all bool
@@ -48,18 +48,18 @@ func nodeOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Com
 			if all {
 				names = idleNodesFirst(report.Status)
 			}
-			orders, err := nodeOrders(report, verb, names)
+			requests, err := nodeRequests(report, verb, names)
 			if err != nil {
 				return err
 			}
-			for i := range orders {
-				orders[i].Force = force.Force
-				orders[i].UntilReboot = verb == api.OrderStandby && lifetime == "reboot"
+			for i := range requests {
+				requests[i].Force = force.Force
+				requests[i].UntilReboot = verb == api.RequestStandby && lifetime == "reboot"
 			}
-			if err := env.ConfirmEffects(cmd.Context(), &w, force, report.Status, bystander.NodesOf(orders), orders...); err != nil {
+			if err := env.ConfirmEffects(cmd.Context(), &w, force, report.Status, bystander.NodesOf(requests), requests...); err != nil {
 				return err
 			}
-			return env.SendOrders(cmd.Context(), env.Dial(), &w, report.Status, orders...)
+			return env.SendRequests(cmd.Context(), env.Dial(), &w, report.Status, requests...)
 		}),
 	}))
 	cmd.Flags().BoolVar(&all, "all", false, "all nodes")
@@ -98,28 +98,28 @@ func idleNodesFirst(s api.Status) []string {
 	return append(idle, owners...)
 }
 
-// nodeOrders returns an order for each named node, or for this node if none is named.
-func nodeOrders(report control.Report, verb api.Verb, names []string) ([]api.Order, error) {
+// nodeRequests returns a request for each named node, or for this node if none is named.
+func nodeRequests(report control.Report, verb api.Verb, names []string) ([]api.Request, error) {
 	if len(names) == 0 {
 		names = []string{report.Node}
 	}
-	var orders []api.Order
+	var requests []api.Request
 	for _, name := range names {
 		if err := cli.CheckNode(report.Status, name); err != nil {
 			return nil, err
 		}
-		orders = append(orders, api.Order{Verb: verb, Node: name})
+		requests = append(requests, api.Request{Verb: verb, Node: name})
 	}
-	return orders, nil
+	return requests, nil
 }
 
 var nodeExamples = map[api.Verb]string{
-	api.OrderStandby: "  haven node standby             # undo: haven node online\n" +
+	api.RequestStandby: "  haven node standby             # undo: haven node online\n" +
 		"  haven node standby n2 reboot   # until n2 has rebooted",
-	api.OrderOnline:      "  haven node online n2",
-	api.OrderMaintenance: "  haven node maintenance --all   # undo: haven node ready --all",
-	api.OrderReady:       "  haven node ready",
-	api.OrderFence:       "  haven node fence n2",
-	api.OrderConfirm:     "  haven node confirm-fenced n2\n  haven node confirm-fenced n1 w1",
-	api.OrderForget:      "  haven node forget n2",
+	api.RequestOnline:      "  haven node online n2",
+	api.RequestMaintenance: "  haven node maintenance --all   # undo: haven node ready --all",
+	api.RequestReady:       "  haven node ready",
+	api.RequestFence:       "  haven node fence n2",
+	api.RequestConfirm:     "  haven node confirm-fenced n2\n  haven node confirm-fenced n1 w1",
+	api.RequestForget:      "  haven node forget n2",
 }

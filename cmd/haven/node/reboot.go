@@ -40,18 +40,18 @@ again, or in standby if it was before. A failure, the timeout or Ctrl-C cancels 
 		Args:              cli.RangeArgs(0, 1, ""),
 		ValidArgsFunction: env.CompleteNode,
 		RunE: env.WithStatus(func(cmd *cobra.Command, names []string, report control.Report) error {
-			orders, err := nodeOrders(report, api.OrderCancelReboot, names)
+			requests, err := nodeRequests(report, api.RequestCancelReboot, names)
 			if err != nil {
 				return err
 			}
-			node := orders[0].Node
+			node := requests[0].Node
 			if n, _ := report.FindNode(node); cancel && report.Quorum && !n.Rebooting {
 				text := node + " has not begun to reboot, so nothing is canceled; if the command still waits there, end it"
-				env.PrintOrderResult(api.Order{}, api.OrderResult{Text: text})
+				env.PrintRequestResult(api.Request{}, api.RequestResult{Text: text})
 				return nil
 			}
 			if cancel {
-				return env.SendOrders(cmd.Context(), env.Dial(), &cli.WaitFlags{Wait: true}, report.Status, orders...)
+				return env.SendRequests(cmd.Context(), env.Dial(), &cli.WaitFlags{Wait: true}, report.Status, requests...)
 			}
 			if node != report.Node {
 				return cli.Usagef("this is %s, and a node can only reboot itself: run haven node reboot on %s", report.Node, node)
@@ -73,9 +73,9 @@ type reboot struct {
 	confirm *cli.ConfirmFlags
 	node    string
 
-	awaited string           // the newest obstacle
-	ordered bool             // the node has its turn, or may have it
-	changes []api.Transition // what the turn is expected to do to the groups
+	awaited   string           // the newest obstacle
+	requested bool             // the node has its turn, or may have it
+	changes   []api.Transition // what the turn is expected to do to the groups
 }
 
 func (r *reboot) run(ctx context.Context, s api.Status) error {
@@ -104,7 +104,7 @@ func (r *reboot) run(ctx context.Context, s api.Status) error {
 	if err != nil && ctx.Err() == nil { // otherwise the shutdown has begun, and has ended systemctl too
 		return r.abort(last, err)
 	}
-	r.env.PrintOrderResult(api.Order{}, api.OrderResult{Text: r.node + " is rebooting"})
+	r.env.PrintRequestResult(api.Request{}, api.RequestResult{Text: r.node + " is rebooting"})
 	return nil
 }
 
@@ -133,9 +133,9 @@ func (r *reboot) evacuate(ctx context.Context, s api.Status) error {
 
 // takeTurn asks the coordinator for the node's turn, and waits for the moves. An error with api.CodeAgain is a refusal.
 func (r *reboot) takeTurn(ctx context.Context) error {
-	order := api.Order{Verb: api.OrderReboot, Node: r.node}
+	request := api.Request{Verb: api.RequestReboot, Node: r.node}
 	var err error
-	r.changes, err = cli.Predict(ctx, r.client, order)
+	r.changes, err = cli.Predict(ctx, r.client, request)
 	if err != nil {
 		return err
 	}
@@ -155,16 +155,16 @@ func (r *reboot) takeTurn(ctx context.Context) error {
 		return err
 	}
 	defer waiter.Close()
-	r.ordered = true
-	accepted, err := r.client.Order(ctx, order)
+	r.requested = true
+	accepted, err := r.client.Request(ctx, request)
 	if err != nil {
 		return err
 	}
 	if accepted.Code == api.CodeAgain {
-		r.ordered = false
+		r.requested = false
 	}
 	r.awaited = "the groups have not left " + r.node
-	results, err := waiter.Wait(ctx, []api.Order{order}, []api.OrderResult{accepted}, r.env.PrintStep)
+	results, err := waiter.Wait(ctx, []api.Request{request}, []api.RequestResult{accepted}, r.env.PrintStep)
 	if err != nil {
 		return err
 	}
@@ -182,7 +182,7 @@ func (r *reboot) obstacle(report control.Report) (string, error) {
 	if !report.Quorum {
 		return clusterObstacle(report), nil // nothing is known of the groups
 	}
-	if self, _ := report.FindNode(r.node); r.ordered && !self.Rebooting {
+	if self, _ := report.FindNode(r.node); r.requested && !self.Rebooting {
 		return "", errors.New("another command has canceled the reboot: see haven history")
 	}
 	for _, x := range r.changes {
@@ -240,8 +240,8 @@ func (r *reboot) pollInterval() time.Duration { return cmp.Or(r.env.Host.PollInt
 // abort gives up the node's turn, and returns cause with the state in which that leaves the node.
 func (r *reboot) abort(ctx context.Context, cause error) error {
 	code := cli.AsError(cause).Code
-	if r.ordered {
-		result, err := r.client.Order(ctx, api.Order{Verb: api.OrderCancelReboot, Node: r.node})
+	if r.requested {
+		result, err := r.client.Request(ctx, api.Request{Verb: api.RequestCancelReboot, Node: r.node})
 		if err != nil || result.Code != api.CodeOK {
 			return cli.Errorf(code, "%v\n%s was not rebooted, and may take no groups until you run: haven node reboot --cancel %[2]s",
 				cause, r.node)

@@ -38,7 +38,7 @@ func TestReboot(t *testing.T) {
 		refusals int
 		stops    bool // a group has no other node
 		fails    error
-		done     string // orders and the machine's reboot, in their order
+		done     string // requests and the machine's reboot, in their order
 		code     api.Code
 		says     string
 	}{
@@ -83,21 +83,21 @@ func TestReboot(t *testing.T) {
 				c.before(&s)
 			}
 			x := clitest.NewFixture(t, s)
-			x.Daemon.DryRunFunc = func([]api.Command) api.OrderResult {
+			x.Daemon.DryRunFunc = func([]api.Command) api.RequestResult {
 				changes := []api.Transition{{Group: "db", What: api.TransitionMove, From: "n1", To: "n2"}}
 				if c.stops {
 					changes = append(changes, api.Transition{Group: "local", What: api.TransitionStop, From: "n1"})
 				}
-				return api.OrderResult{Changes: changes}
+				return api.RequestResult{Changes: changes}
 			}
 			steps := make(chan string, 10)
-			x.Daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
-				steps <- string(o.Verb)
+			x.Daemon.RequestFunc = func(_ context.Context, req api.Request) (api.RequestResult, error) {
+				steps <- string(req.Verb)
 				if len(steps) <= c.refusals {
-					return api.OrderResult{Code: api.CodeAgain, Text: api.RebootingText("n2")}, nil
+					return api.RequestResult{Code: api.CodeAgain, Text: api.RebootingText("n2")}, nil
 				}
 				next := clitest.Office()
-				if o.Verb == api.OrderReboot {
+				if req.Verb == api.RequestReboot {
 					next.Nodes[0].State = api.NodeStandby
 					next.Nodes[0].Rebooting = true
 					moveAll(&next, "running")
@@ -106,7 +106,7 @@ func TestReboot(t *testing.T) {
 					}
 				}
 				x.Daemon.Set(next)
-				return api.OrderResult{Text: "done", Index: next.Index}, nil
+				return api.RequestResult{Text: "done", Index: next.Index}, nil
 			}
 			x.Reboot = func(context.Context) error {
 				steps <- "systemctl"

@@ -49,7 +49,7 @@ func renew(ctx context.Context, env *cli.Env, w *cli.WaitFlags) error {
 		}
 	}
 	if !skipMaintenance {
-		if err := env.SendOrders(ctx, client, w, report.Status, api.Order{Verb: api.OrderMaintenance, Node: report.Node}); err != nil {
+		if err := env.SendRequests(ctx, client, w, report.Status, api.Request{Verb: api.RequestMaintenance, Node: report.Node}); err != nil {
 			return err
 		}
 	}
@@ -62,5 +62,5 @@ func renew(ctx context.Context, env *cli.Env, w *cli.WaitFlags) error {
 	if skipMaintenance {
 		return nil
 	}
-	return env.SendOrders(ctx, client, w, report.Status, api.Order{Verb: api.OrderReady, Node: report.Node})
+	return env.SendRequests(ctx, client, w, report.Status, api.Request{Verb: api.RequestReady, Node: report.Node})
 }

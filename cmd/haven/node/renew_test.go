@@ -19,7 +19,7 @@ func TestRenew(t *testing.T) {
 		refuses api.Verb
 		fails   error
 		next    error
-		done    string // orders and the restart, in their order
+		done    string // requests and the restart, in their order
 		code    int
 		says    string
 	}{
@@ -31,7 +31,7 @@ func TestRenew(t *testing.T) {
 			s.Maintenance = true
 		}},
 		{name: "the next daemon would not start", next: errors.New("newer format"), code: 1, says: "newer format"},
-		{name: "no quorum", refuses: api.OrderMaintenance, done: "maintenance", code: 106, says: "refused"},
+		{name: "no quorum", refuses: api.RequestMaintenance, done: "maintenance", code: 106, says: "refused"},
 		{name: "the new version does not start", fails: errors.New("exit status 1"), done: "maintenance restart", code: 1, says: "services keep running"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -42,15 +42,15 @@ func TestRenew(t *testing.T) {
 			x := clitest.NewFixture(t, s)
 			x.Next = c.next
 			var done []string
-			x.Daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
-				done = append(done, string(o.Verb))
-				if o.Node != "n1" || o.Group != "" {
-					t.Errorf("order %+v is not about this node", o)
+			x.Daemon.RequestFunc = func(_ context.Context, req api.Request) (api.RequestResult, error) {
+				done = append(done, string(req.Verb))
+				if req.Node != "n1" || req.Group != "" {
+					t.Errorf("order %+v is not about this node", req)
 				}
-				if o.Verb == c.refuses {
-					return api.OrderResult{Code: 106, Text: "refused"}, nil
+				if req.Verb == c.refuses {
+					return api.RequestResult{Code: 106, Text: "refused"}, nil
 				}
-				return api.OrderResult{Text: "done", Unchanged: true}, nil
+				return api.RequestResult{Text: "done", Unchanged: true}, nil
 			}
 			x.Restart = func(context.Context) error {
 				done = append(done, "restart")

@@ -51,8 +51,8 @@ func standbyOr(ctx context.Context, env *cli.Env, command []string) error {
 		env.Printf("%s is already in standby\n", report.Node)
 		return nil
 	}
-	order := api.Order{Verb: api.OrderStandby, Node: report.Node, UntilReboot: true, Automatic: true}
-	return env.SendOrders(ctx, client, &cli.WaitFlags{}, report.Status, order)
+	request := api.Request{Verb: api.RequestStandby, Node: report.Node, UntilReboot: true, Automatic: true}
+	return env.SendRequests(ctx, client, &cli.WaitFlags{}, report.Status, request)
 }
 
 // runInShell runs a command as its script would have, and passes on its exit code. kill may exist only in the shell.

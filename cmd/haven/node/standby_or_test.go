@@ -17,16 +17,16 @@ func TestStandbyOrWithoutDaemon(t *testing.T) {
 	}
 }
 
-func TestStandbyOrOrdersOnce(t *testing.T) {
+func TestStandbyOrRequestsOnce(t *testing.T) {
 	for inStandby, want := range map[bool]string{false: "accepted", true: "already"} {
 		s := clitest.Office()
 		s.Nodes[0].Standby = inStandby
 		x := clitest.NewFixture(t, s)
-		x.Daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
-			if o.Verb == api.OrderStandby && (inStandby || o.Node != "n1" || !o.UntilReboot || !o.Automatic || o.Force) {
-				t.Errorf("it has ordered %+v", o)
+		x.Daemon.RequestFunc = func(_ context.Context, req api.Request) (api.RequestResult, error) {
+			if req.Verb == api.RequestStandby && (inStandby || req.Node != "n1" || !req.UntilReboot || !req.Automatic || req.Force) {
+				t.Errorf("it has ordered %+v", req)
 			}
-			return api.OrderResult{Text: "accepted"}, nil
+			return api.RequestResult{Text: "accepted"}, nil
 		}
 		text, code := x.Haven(t, standbyOr...)
 		if code != 0 || !strings.Contains(text, want) || strings.Contains(text, "stopping") {

@@ -87,10 +87,10 @@ func constraintsOf(s api.Status, g api.GroupStatus) (all []Constraint) {
 	add("apart", "", g.Apart...)
 	add("needs", "", checks...)
 	if g.Moved != "" {
-		add("moved", api.Order{Verb: api.OrderMove, Group: g.Name}.Undo(), g.Moved)
+		add("moved", api.Request{Verb: api.RequestMove, Group: g.Name}.Undo(), g.Moved)
 	}
 	for _, b := range g.Bans {
-		add("banned", api.Order{Verb: api.OrderBan, Group: g.Name, Node: b.Node}.Undo(), b.Node)
+		add("banned", api.Request{Verb: api.RequestBan, Group: g.Name, Node: b.Node}.Undo(), b.Node)
 	}
 	return all
 }

@@ -80,27 +80,27 @@ func cleanupCommand(env *cli.Env) *cobra.Command {
 				return err
 			}
 			if len(selected) == 0 {
-				env.PrintOrderResult(api.Order{Verb: api.OrderCleanup}, api.OrderResult{Text: "nothing to clean up", Unchanged: true})
+				env.PrintRequestResult(api.Request{Verb: api.RequestCleanup}, api.RequestResult{Text: "nothing to clean up", Unchanged: true})
 				return nil
 			}
 
 			named := cli.NamedBy(report.Status, words...)
-			var orders []api.Order
+			var requests []api.Request
 			for _, s := range selected {
-				orders = append(orders, api.Order{Verb: api.OrderCleanup, Group: s.group.Name, Resource: s.resource, Node: s.node})
+				requests = append(requests, api.Request{Verb: api.RequestCleanup, Group: s.group.Name, Resource: s.resource, Node: s.node})
 				if s.group.State != api.GroupRunning { // to recover what is left of it is the purpose of a cleanup
 					named.Groups = append(named.Groups, s.group.Name)
 				}
 			}
-			if err := env.ConfirmEffects(cmd.Context(), &w, force, report.Status, named, orders...); err != nil {
+			if err := env.ConfirmEffects(cmd.Context(), &w, force, report.Status, named, requests...); err != nil {
 				return err
 			}
-			return env.SendOrders(cmd.Context(), env.Dial(), &w, report.Status, orders...)
+			return env.SendRequests(cmd.Context(), env.Dial(), &w, report.Status, requests...)
 		}),
 	})
 	cmd.Flags().StringVar(&node, "node", "", "as in pcs 0.9")
 	cmd.Flags().Lookup("node").Hidden = true
-	return force.AddTo(api.OrderCleanup, cmd)
+	return force.AddTo(api.RequestCleanup, cmd)
 }
 
 // FailCount is one line of failcount.

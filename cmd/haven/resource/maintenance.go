@@ -10,7 +10,7 @@ import (
 func groupMaintenanceCommand(env *cli.Env) *cobra.Command {
 	var w cli.WaitFlags
 	var force cli.ForceFlags
-	return force.AddTo(api.OrderReady, w.AddTo(&cobra.Command{
+	return force.AddTo(api.RequestReady, w.AddTo(&cobra.Command{
 		Use:   "maintenance GROUP [on|off]",
 		Short: "Put a group in maintenance, or end it (off)",
 		Long: "Puts a group in maintenance (on, the default), or ends that (off).\n" + cli.MaintenanceText + `
@@ -25,12 +25,12 @@ func groupMaintenanceCommand(env *cli.Env) *cobra.Command {
 			return env.CompleteGroup(cmd, args, word)
 		},
 		RunE: func(cmd *cobra.Command, words []string) error {
-			verb := api.OrderMaintenance
+			verb := api.RequestMaintenance
 			if len(words) == 2 {
 				switch words[1] {
 				case "on", "true", "yes":
 				case "off", "false", "no":
-					verb = api.OrderReady
+					verb = api.RequestReady
 				default:
 					return cli.Usagef("%s: %q is neither on nor off (%s)", cli.Name(cmd), words[1], cmd.UseLine())
 				}
@@ -46,11 +46,11 @@ func groupMaintenanceCommand(env *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			o := api.Order{Verb: verb, Group: g.Name}
-			if err := env.ConfirmEffects(cmd.Context(), &w, force, report.Status, cli.NamedBy(report.Status, words[0]), o); err != nil {
+			req := api.Request{Verb: verb, Group: g.Name}
+			if err := env.ConfirmEffects(cmd.Context(), &w, force, report.Status, cli.NamedBy(report.Status, words[0]), req); err != nil {
 				return err
 			}
-			return env.SendOrders(cmd.Context(), client, &w, report.Status, o)
+			return env.SendRequests(cmd.Context(), client, &w, report.Status, req)
 		},
 	}))
 }

@@ -32,8 +32,8 @@ func Command(env *cli.Env) *cobra.Command {
 	// crmsh has these too. The documented ways are haven status and haven resource maintenance.
 	status := status.Command(env)
 	status.Aliases = []string{"show"}
-	unmanage := groupOrderCommand(env, api.OrderUnmanage, "unmanage GROUP…", "Keep monitoring a group, but do not start or stop it")
-	manage := groupOrderCommand(env, api.OrderManage, "manage GROUP…", "Undo unmanage")
+	unmanage := groupRequestCommand(env, api.RequestUnmanage, "unmanage GROUP…", "Keep monitoring a group, but do not start or stop it")
+	manage := groupRequestCommand(env, api.RequestManage, "manage GROUP…", "Undo unmanage")
 	for _, cmd := range []*cobra.Command{status, unmanage, manage} {
 		cmd.Hidden = true
 	}
@@ -41,12 +41,12 @@ func Command(env *cli.Env) *cobra.Command {
 		Use:   "resource",
 		Short: "Start, stop and move resource groups",
 	},
-		groupOrderCommand(env, api.OrderStart, "start GROUP…", "Start a stopped group"),
-		groupOrderCommand(env, api.OrderStop, "stop GROUP…", "Stop a group, and keep it stopped across reboots"),
-		groupOrderCommand(env, api.OrderRestart, "restart GROUP…", "Restart a group on the same node"),
-		placementCommand(env, api.OrderMove, "move GROUP [NODE] [LIFETIME]", "Move a group to another node", "migrate"),
-		placementCommand(env, api.OrderBan, "ban GROUP [NODE]", "Keep a group off a node (default: its owner)"),
-		placementCommand(env, api.OrderClear, "clear GROUP [NODE]", "Remove a group's moves and bans", "unmove",
+		groupRequestCommand(env, api.RequestStart, "start GROUP…", "Start a stopped group"),
+		groupRequestCommand(env, api.RequestStop, "stop GROUP…", "Stop a group, and keep it stopped across reboots"),
+		groupRequestCommand(env, api.RequestRestart, "restart GROUP…", "Restart a group on the same node"),
+		placementCommand(env, api.RequestMove, "move GROUP [NODE] [LIFETIME]", "Move a group to another node", "migrate"),
+		placementCommand(env, api.RequestBan, "ban GROUP [NODE]", "Keep a group off a node (default: its owner)"),
+		placementCommand(env, api.RequestClear, "clear GROUP [NODE]", "Remove a group's moves and bans", "unmove",
 			"unmigrate", "unban"),
 		cleanupCommand(env),
 		failcountCommand(env),
@@ -59,20 +59,20 @@ func Command(env *cli.Env) *cobra.Command {
 }
 
 var examples = map[api.Verb]string{
-	api.OrderStart:   "  haven resource start web",
-	api.OrderStop:    "  haven resource stop web          # undo: haven resource start web",
-	api.OrderRestart: "  haven resource restart web",
-	api.OrderMove: "  haven resource move web n2       # undo: haven resource clear web\n" +
+	api.RequestStart:   "  haven resource start web",
+	api.RequestStop:    "  haven resource stop web          # undo: haven resource start web",
+	api.RequestRestart: "  haven resource restart web",
+	api.RequestMove: "  haven resource move web n2       # undo: haven resource clear web\n" +
 		"  haven resource move web          # to the best other node\n" +
 		"  haven resource move web n2 10m   # and back after 10 minutes; also PT10M",
-	api.OrderBan:      "  haven resource ban web n2        # undo: haven resource clear web n2",
-	api.OrderClear:    "  haven resource clear web",
-	api.OrderUnmanage: "  haven resource unmanage web      # undo: haven resource manage web",
-	api.OrderManage:   "  haven resource manage web",
+	api.RequestBan:      "  haven resource ban web n2        # undo: haven resource clear web n2",
+	api.RequestClear:    "  haven resource clear web",
+	api.RequestUnmanage: "  haven resource unmanage web      # undo: haven resource manage web",
+	api.RequestManage:   "  haven resource manage web",
 }
 
-// groupOrderCommand returns the command for an order about whole groups.
-func groupOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Command {
+// groupRequestCommand returns the command for a request about whole groups.
+func groupRequestCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Command {
 	var w cli.WaitFlags
 	var force cli.ForceFlags
 	return force.AddTo(verb, w.AddTo(&cobra.Command{
@@ -82,25 +82,25 @@ func groupOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Co
 		Args:              cli.MinArgs(1, "which group?"),
 		ValidArgsFunction: env.CompleteGroups(false),
 		RunE: env.WithStatus(func(cmd *cobra.Command, words []string, report control.Report) error {
-			if verb == api.OrderStop || verb == api.OrderRestart {
+			if verb == api.RequestStop || verb == api.RequestRestart {
 				if err := checkEarlierMembers(report.Status, verb, words); err != nil {
 					return err
 				}
 			}
-			var orders []api.Order
+			var requests []api.Request
 			for _, word := range words {
 				g, err := findWholeGroup(env, report.Status, word)
 				if err != nil {
 					return err
 				}
-				if !slices.ContainsFunc(orders, func(o api.Order) bool { return o.Group == g.Name }) {
-					orders = append(orders, api.Order{Verb: verb, Group: g.Name})
+				if !slices.ContainsFunc(requests, func(req api.Request) bool { return req.Group == g.Name }) {
+					requests = append(requests, api.Request{Verb: verb, Group: g.Name})
 				}
 			}
-			if err := env.ConfirmEffects(cmd.Context(), &w, force, report.Status, cli.NamedBy(report.Status, words...), orders...); err != nil {
+			if err := env.ConfirmEffects(cmd.Context(), &w, force, report.Status, cli.NamedBy(report.Status, words...), requests...); err != nil {
 				return err
 			}
-			return env.SendOrders(cmd.Context(), env.Dial(), &w, report.Status, orders...)
+			return env.SendRequests(cmd.Context(), env.Dial(), &w, report.Status, requests...)
 		}),
 	}))
 }
@@ -132,7 +132,7 @@ func checkEarlierMembers(s api.Status, verb api.Verb, words []string) error {
 	return nil
 }
 
-// placementCommand returns the command for an order about a group and an optional node.
+// placementCommand returns the command for a request about a group and an optional node.
 func placementCommand(env *cli.Env, verb api.Verb, use, short string, aliases ...string) *cobra.Command {
 	var w cli.WaitFlags
 	var force cli.ForceFlags
@@ -152,57 +152,57 @@ func placementCommand(env *cli.Env, verb api.Verb, use, short string, aliases ..
 				return cli.Usagef("--for %v: expected a duration above 0, such as 10m", duration)
 			}
 
-			o := api.Order{Verb: verb, Group: g.Name, Force: force.Force, For: duration}
-			if err := parsePlacement(report.Status, &o, words[1:]); err != nil {
+			req := api.Request{Verb: verb, Group: g.Name, Force: force.Force, For: duration}
+			if err := parsePlacement(report.Status, &req, words[1:]); err != nil {
 				return err
 			}
-			if verb == api.OrderClear && report.Quorum && nothingToClear(g, o.Node) {
-				env.PrintOrderResult(o, api.OrderResult{
+			if verb == api.RequestClear && report.Quorum && nothingToClear(g, req.Node) {
+				env.PrintRequestResult(req, api.RequestResult{
 					Text: fmt.Sprintf("nothing to clear: %s has no move or ban%s",
-						g.Name, phrase.On(o.Node)),
+						g.Name, phrase.On(req.Node)),
 					Unchanged: true,
 				})
 				return nil
 			}
-			if err := env.ConfirmEffects(cmd.Context(), &w, force, report.Status, cli.NamedBy(report.Status, words[0]), o); err != nil {
+			if err := env.ConfirmEffects(cmd.Context(), &w, force, report.Status, cli.NamedBy(report.Status, words[0]), req); err != nil {
 				return err
 			}
-			if err := env.ConfirmLoss(cmd.Context(), env.Dial(), &w, force, o, g); err != nil {
+			if err := env.ConfirmLoss(cmd.Context(), env.Dial(), &w, force, req, g); err != nil {
 				return err
 			}
-			return env.SendOrders(cmd.Context(), env.Dial(), &w, report.Status, o)
+			return env.SendRequests(cmd.Context(), env.Dial(), &w, report.Status, req)
 		}),
 	}))
-	if verb == api.OrderMove {
+	if verb == api.RequestMove {
 		cmd.Flags().DurationVar(&duration, "for", 0, "the same as LIFETIME")
 		cmd.Flags().Lookup("for").Hidden = true
 	}
 	return cmd
 }
 
-// parsePlacement fills in an order from the words after the group: [NODE] [LIFETIME] [force].
+// parsePlacement fills in a request from the words after the group: [NODE] [LIFETIME] [force].
 //
 // crmsh demands "force" for a move without a node, so its users type it by habit. It is ignored: Haven's --force can
 // accept the loss of data.
-func parsePlacement(s api.Status, o *api.Order, words []string) (err error) {
+func parsePlacement(s api.Status, req *api.Request, words []string) (err error) {
 	for _, word := range words {
 		switch {
-		case cli.CheckNode(s, word) == nil && o.Node == "":
-			o.Node = word
+		case cli.CheckNode(s, word) == nil && req.Node == "":
+			req.Node = word
 		case word == "force":
-		case lifetimeStart.MatchString(word) && o.Verb == api.OrderBan:
+		case lifetimeStart.MatchString(word) && req.Verb == api.RequestBan:
 			return cli.Usagef("only a move can have a lifetime; a ban lasts until it is cleared\n"+
-				"    fix: omit %s; or name the node that should run the group: haven resource move %s NODE %[1]s", word, o.Group)
-		case lifetimeStart.MatchString(word) && o.Verb == api.OrderMove:
-			o.For, err = parseLifetime(word)
+				"    fix: omit %s; or name the node that should run the group: haven resource move %s NODE %[1]s", word, req.Group)
+		case lifetimeStart.MatchString(word) && req.Verb == api.RequestMove:
+			req.For, err = parseLifetime(word)
 			if err != nil {
 				return err
 			}
-		case o.Node == "":
+		case req.Node == "":
 			s.Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), func(n api.NodeStatus) bool { return n.Witness })
 			return cli.CheckNode(s, word) // it offers only nodes that can run groups
 		default:
-			return cli.Usagef("resource %s: unexpected argument %q", o.Verb, word)
+			return cli.Usagef("resource %s: unexpected argument %q", req.Verb, word)
 		}
 	}
 	return nil

@@ -32,14 +32,14 @@ func harmingWeb(t *testing.T) (*clitest.Fixture, *bool) {
 	clitest.Group(&s, "db").Moved = "n1"
 	x := clitest.NewFixture(t, s)
 	changed := new(bool)
-	prediction := api.OrderResult{Changes: []api.Transition{{
+	prediction := api.RequestResult{Changes: []api.Transition{{
 		Group: "web", What: api.TransitionRestart, From: "n2", To: "n2", Text: "web will restart on n2",
 		Stops: []string{"nginx", "10.0.0.100"}, Starts: []string{"10.0.0.100", "nginx"},
 	}}}
-	x.Daemon.DryRunFunc = func([]api.Command) api.OrderResult { return prediction }
-	x.Daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) {
+	x.Daemon.DryRunFunc = func([]api.Command) api.RequestResult { return prediction }
+	x.Daemon.RequestFunc = func(context.Context, api.Request) (api.RequestResult, error) {
 		*changed = true
-		return api.OrderResult{Unchanged: true}, nil
+		return api.RequestResult{Unchanged: true}, nil
 	}
 	file, err := haventoml.Parse("", []byte(officeFile))
 	if err != nil {
@@ -51,7 +51,7 @@ func harmingWeb(t *testing.T) (*clitest.Fixture, *bool) {
 	}
 	x.Daemon.ApplyFunc = func(_ context.Context, _ string, r control.ApplyRequest) (control.Applied, error) {
 		*changed = *changed || !r.DryRun
-		return control.Applied{OrderResult: prediction, Changed: true}, nil
+		return control.Applied{RequestResult: prediction, Changed: true}, nil
 	}
 	return x, changed
 }
@@ -128,8 +128,8 @@ func TestNameOfAMemberAndItsGroup(t *testing.T) {
 	web.Resources[0].Name = "vip"
 	web.Resources[1].Name = "web"
 	x.Daemon.Set(s)
-	x.Daemon.DryRunFunc = func([]api.Command) api.OrderResult {
-		return api.OrderResult{Changes: []api.Transition{{Group: "web", What: api.TransitionStop, From: "n2", Stops: []string{"web", "vip"}}}}
+	x.Daemon.DryRunFunc = func([]api.Command) api.RequestResult {
+		return api.RequestResult{Changes: []api.Transition{{Group: "web", What: api.TransitionStop, From: "n2", Stops: []string{"web", "vip"}}}}
 	}
 	if text, code := x.Haven(t, "resource", "disable", "web"); code != int(api.CodeUnsafe) || *changed || !strings.Contains(text, "vip") {
 		t.Errorf("exit code %d, changed: %v\n%s", code, *changed, text)

@@ -56,14 +56,14 @@ func TestRemovedCommands(t *testing.T) {
 // A command with a missing or wrong noun either works or suggests the right command.
 func TestNaturalGuesses(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
-	got := x.Obey(func(*api.Status, api.Order) api.OrderResult {
-		return api.OrderResult{Text: "done", Bare: true, Index: 300, Unchanged: true} // so that nothing waits
+	got := x.Obey(func(*api.Status, api.Request) api.RequestResult {
+		return api.RequestResult{Text: "done", Bare: true, Index: 300, Unchanged: true} // so that nothing waits
 	})
-	for command, want := range map[string]api.Order{
-		"move web n1": {Verb: api.OrderMove, Group: "web", Node: "n1"},
-		"migrate web": {Verb: api.OrderMove, Group: "web"},
-		"stop web":    {Verb: api.OrderStop, Group: "web"},
-		"standby n2":  {Verb: api.OrderStandby, Node: "n2"},
+	for command, want := range map[string]api.Request{
+		"move web n1": {Verb: api.RequestMove, Group: "web", Node: "n1"},
+		"migrate web": {Verb: api.RequestMove, Group: "web"},
+		"stop web":    {Verb: api.RequestStop, Group: "web"},
+		"standby n2":  {Verb: api.RequestStandby, Node: "n2"},
 	} {
 		text, code := x.Haven(t, strings.Fields(command)...)
 		if n := len(*got); code != 0 || n == 0 || (*got)[n-1].Verb != want.Verb || (*got)[n-1].Group != want.Group || (*got)[n-1].Node != want.Node {

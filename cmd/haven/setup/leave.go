@@ -44,7 +44,7 @@ func leave(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, w *cli.WaitFl
 	client := env.Dial()
 	report, err := client.Status(ctx)
 	if w.DryRun && (env.RemovalMessage() != "" || err == nil && report.OnWitness()) {
-		env.PrintOrderResult(api.Order{}, api.OrderResult{Text: "dry run: this machine runs no groups; nothing was changed"})
+		env.PrintRequestResult(api.Request{}, api.RequestResult{Text: "dry run: this machine runs no groups; nothing was changed"})
 		return nil
 	}
 	if env.RemovalMessage() != "" {
@@ -89,7 +89,7 @@ func evacuate(ctx context.Context, env *cli.Env, client *control.Client, f *cli.
 		return env.Confirm(ctx, f, "yes", text)
 	}
 
-	standby := api.Order{Verb: api.OrderStandby, Node: s.Node, Force: onlyNode}
+	standby := api.Request{Verb: api.RequestStandby, Node: s.Node, Force: onlyNode}
 	changes, err := cli.Predict(ctx, client, standby)
 	if err != nil {
 		return err
@@ -111,7 +111,7 @@ func evacuate(ctx context.Context, env *cli.Env, client *control.Client, f *cli.
 			return err
 		}
 	}
-	return env.SendOrders(ctx, client, w, *s, standby)
+	return env.SendRequests(ctx, client, w, *s, standby)
 }
 
 // hasUnmanagedGroup reports whether the daemon would leave a group running when it ends.

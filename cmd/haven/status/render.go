@@ -92,7 +92,7 @@ func (t *statusText) render(r control.Report) string {
 	t.writeDevices(r.Status)
 	t.writeGroups(r.Status, r.Health)
 	t.writeFailures(r.Status)
-	t.writeActiveOrders(r.Status)
+	t.writeActiveOverrides(r.Status)
 	t.writeLinks(r)
 	return t.b.String()
 }
@@ -460,9 +460,9 @@ func (t *statusText) failureExpiry(f api.Failure) string {
 	return t.env.FormatTime(f.Until) + " or cleanup"
 }
 
-// writeActiveOrders prints the operators' orders still in force, each with its undo command.
-func (t *statusText) writeActiveOrders(s api.Status) {
-	for i, h := range health.ActiveOrders(s) {
+// writeActiveOverrides prints the operators' requests still in force, each with its undo command.
+func (t *statusText) writeActiveOverrides(s api.Status) {
+	for i, h := range health.ActiveOverrides(s) {
 		if i == 0 {
 			t.writeLine("")
 			t.writeLine("Operator Overrides:")

@@ -13,10 +13,10 @@ import (
 )
 
 // controlAPI combines the components that answer requests on the control socket. Requests never touch the
-// core: orders go in as events, and readers get copies.
+// core: requests go in as events, and readers get copies.
 type controlAPI struct {
 	*daemon
-	*orderQueue
+	*requestQueue
 	*configurator
 	*admission
 	*keys.Manager
@@ -30,7 +30,7 @@ type controlAPI struct {
 func (d *daemon) newControlAPI() controlAPI {
 	return controlAPI{
 		daemon:       d,
-		orderQueue:   d.orders,
+		requestQueue: d.requests,
 		configurator: d.configurator,
 		admission:    d.admission,
 		Manager:      d.keys,

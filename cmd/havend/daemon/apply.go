@@ -39,7 +39,7 @@ type configurator struct {
 	startConfig config.Cluster
 	log         *slog.Logger
 	view        *view.View
-	orders      *orderQueue
+	requests    *requestQueue
 	peers       *peers.Client
 	keys        *keys.Manager
 	file        *configfile.File
@@ -51,8 +51,8 @@ type configurator struct {
 func (cf *configurator) Apply(ctx context.Context, by string, a control.ApplyRequest) (control.Applied, error) {
 	switch {
 	case cf.self.witness:
-		r, err := cf.orders.Order(ctx, api.Order{Verb: api.OrderConfig}) // the core refuses it, and says where to go
-		return control.Applied{OrderResult: r}, err
+		r, err := cf.requests.Request(ctx, api.Request{Verb: api.RequestConfig}) // the core refuses it, and says where to go
+		return control.Applied{RequestResult: r}, err
 	case cf.settings.HeartbeatDir != "":
 		return control.Applied{}, &control.Error{Code: api.CodeError, Text: fmt.Sprintf(
 			"this cluster runs from Heartbeat's files in %s: edit them on every node and run haven configure apply, "+
@@ -64,10 +64,10 @@ func (cf *configurator) Apply(ctx context.Context, by string, a control.ApplyReq
 			a.File, len(a.Text), config.MaxFileSize), nil
 	}
 	// The operator has seen what the file changes, so it may be an earlier one, or leave a group without a node.
-	o := api.Order{By: by, Base: cmp.Or(a.Base, cf.view.Active().Digest), Force: true, DryRun: a.DryRun, Verbatim: a.Verbatim}
-	o.BaseVersion = a.BaseVersion
-	o.Stopped = a.Stopped
-	out, err := cf.propose(ctx, standard.Source{File: a.File, Text: a.Text}, o, a.Force)
+	req := api.Request{By: by, Base: cmp.Or(a.Base, cf.view.Active().Digest), Force: true, DryRun: a.DryRun, Verbatim: a.Verbatim}
+	req.BaseVersion = a.BaseVersion
+	req.Stopped = a.Stopped
+	out, err := cf.propose(ctx, standard.Source{File: a.File, Text: a.Text}, req, a.Force)
 	if out.Unchanged && !a.DryRun {
 		cf.peers.CallAll(ctx, peers.MethodRepair, func(api.NodeStatus) (string, bool) { return "", true }, cf.handleRepair)
 	}
@@ -75,7 +75,7 @@ func (cf *configurator) Apply(ctx context.Context, by string, a control.ApplyReq
 }
 
 func refusal(code api.Code, format string, args ...any) control.Applied {
-	return control.Applied{OrderResult: api.OrderResult{Code: code, Text: fmt.Sprintf(format, args...)}}
+	return control.Applied{RequestResult: api.RequestResult{Code: code, Text: fmt.Sprintf(format, args...)}}
 }
 
 // Reload offers this node's own file to the cluster. Its base is the configuration that the file
@@ -91,21 +91,21 @@ func (cf *configurator) Reload(ctx context.Context, by string, force bool) (cont
 }
 
 func (cf *configurator) reloadConfig(ctx context.Context, by string, force bool) (control.Reloaded, error) {
-	o := api.Order{By: by, Base: cf.view.Active().Digest, Force: force}
+	req := api.Request{By: by, Base: cf.view.Active().Digest, Force: force}
 	base, err := cf.file.Base(ctx)
 	if err != nil {
 		return control.Reloaded{}, err
 	}
 	if !force {
-		o.Base = base
+		req.Base = base
 	}
 	cf.directors.Reload()
 
 	s := cf.settings
-	out, err := cf.propose(ctx, standard.Source{File: s.ConfigFile, Heartbeat: s.HeartbeatDir, SplitBrain: s.SplitBrain != ""}, o, force)
+	out, err := cf.propose(ctx, standard.Source{File: s.ConfigFile, Heartbeat: s.HeartbeatDir, SplitBrain: s.SplitBrain != ""}, req, force)
 	logWarnings(cf.log, out.Warnings)
 
-	r := out.OrderResult
+	r := out.RequestResult
 	switch {
 	case err != nil:
 		cf.file.MarkRefused(ctx, "the file could not be read or submitted", api.Output(err.Error()))
@@ -124,12 +124,12 @@ func (cf *configurator) reloadConfig(ctx context.Context, by string, force bool)
 		cf.file.MarkAccepted(ctx, out.Digest)
 		r = cf.describeReload(out)
 	}
-	return control.Reloaded{OrderResult: r, Warnings: out.Warnings}, err
+	return control.Reloaded{RequestResult: r, Warnings: out.Warnings}, err
 }
 
 // describeReload says what a successful reload has done, and what it could not do.
-func (cf *configurator) describeReload(a control.Applied) api.OrderResult {
-	r := a.OrderResult
+func (cf *configurator) describeReload(a control.Applied) api.RequestResult {
+	r := a.RequestResult
 	switch {
 	case r.Unchanged && a.Version > 0:
 		r = r.WithOutcome(r.Code, "nothing has changed: "+a.Name()+" is already active")
@@ -147,10 +147,10 @@ func (cf *configurator) describeReload(a control.Applied) api.OrderResult {
 }
 
 // propose is the only path by which a configuration reaches the cluster. It reads and validates the files, has the nodes
-// vet the change, and completes o. Files without a Text are this node's own. For force, see vet.Vetter.Vet.
-func (cf *configurator) propose(ctx context.Context, files standard.Source, o api.Order, force bool) (control.Applied, error) {
+// vet the change, and completes req. Files without a Text are this node's own. For force, see vet.Vetter.Vet.
+func (cf *configurator) propose(ctx context.Context, files standard.Source, req api.Request, force bool) (control.Applied, error) {
 	in := cf.view.Active()
-	out := control.Applied{DryRun: o.DryRun, Base: o.Base}
+	out := control.Applied{DryRun: req.DryRun, Base: req.Base}
 	r, err := cf.read(ctx, files)
 	if r != nil {
 		out.Warnings = r.Warnings
@@ -175,15 +175,15 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 		out.Redefined = bystander.Redefined(&in.Config, &r.Loaded.Cluster)
 	}
 
-	o.ID = cf.orders.newID()
-	o.Verb = api.OrderConfig
-	o.Config = &r.Loaded.Cluster
-	o.Digest = r.Loaded.Digest
-	o.Source = r.Loaded.Source.Text
-	o.Origin = cf.self.node
-	o.Summary = summarize(out.Diff)
-	verdict := cf.vetter.Vet(ctx, &in.Config, o.Config, out.Diff, force)
-	o.MissingDependencies = verdict.Missing
+	req.ID = cf.requests.newID()
+	req.Verb = api.RequestConfig
+	req.Config = &r.Loaded.Cluster
+	req.Digest = r.Loaded.Digest
+	req.Source = r.Loaded.Source.Text
+	req.Origin = cf.self.node
+	req.Summary = summarize(out.Diff)
+	verdict := cf.vetter.Vet(ctx, &in.Config, req.Config, out.Diff, force)
+	req.MissingDependencies = verdict.Missing
 	out.Objections = verdict.Objections
 	out.Warnings = append(out.Warnings, verdict.Warnings...)
 	out.Withdrawn = append(out.Withdrawn, verdict.Withdrawn...)
@@ -193,23 +193,23 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 		return out, nil
 	}
 	// A reload has had no preview. If its base is outdated, the core refuses it with better advice.
-	isCurrent := o.Base == "" || o.Base == in.Digest
-	if !o.Force && isCurrent {
-		out.Objections = vet.Unconfirmed(out.Withdrawn, cf.predictBystanders(ctx, o, out))
+	isCurrent := req.Base == "" || req.Base == in.Digest
+	if !req.Force && isCurrent {
+		out.Objections = vet.Unconfirmed(out.Withdrawn, cf.predictBystanders(ctx, req, out))
 	}
 	if len(out.Objections) > 0 {
 		out.Code = api.CodeUnsafe
 		out.Text = vet.Describe(out.Objections)
 		return out, nil
 	}
-	if o.DryRun {
-		out.Warnings = append(out.Warnings, cf.vetter.WarnOfUsedAddresses(ctx, &in.Config, o.Config)...)
+	if req.DryRun {
+		out.Warnings = append(out.Warnings, cf.vetter.WarnOfUsedAddresses(ctx, &in.Config, req.Config)...)
 	}
 
 	if files.Text == "" {
-		return cf.submitReload(ctx, o, in, out)
+		return cf.submitReload(ctx, req, in, out)
 	}
-	return cf.submit(ctx, o.ID, protocol.Ordered{Order: o}, out)
+	return cf.submit(ctx, req.ID, protocol.Requested{Request: req}, out)
 }
 
 // preparationTimeout bounds the time for which a reload waits until the nodes have prepared its configuration.
@@ -218,10 +218,10 @@ const preparationTimeout = 20 * time.Second
 // submitReload is submit for this node's own file, which replaces the configuration in. It waits while the nodes prepare
 // the change, because the caller's next command may rely on it, and must learn of a cancellation. It does not wait for
 // new voters, whose daemons may be started only afterwards.
-func (cf *configurator) submitReload(ctx context.Context, o api.Order, in *view.ActiveConfig, out control.Applied) (control.Applied, error) {
-	out, err := cf.submit(ctx, o.ID, protocol.Reload{Order: o}, out)
+func (cf *configurator) submitReload(ctx context.Context, req api.Request, in *view.ActiveConfig, out control.Applied) (control.Applied, error) {
+	out, err := cf.submit(ctx, req.ID, protocol.Reload{Request: req}, out)
 	isPending := out.Changed && !out.Active && out.Index > 0
-	if !isPending || !slices.Equal(in.Config.Voters(), o.Config.Voters()) {
+	if !isPending || !slices.Equal(in.Config.Voters(), req.Config.Voters()) {
 		return out, err
 	}
 
@@ -233,7 +233,7 @@ func (cf *configurator) submitReload(ctx context.Context, o api.Order, in *view.
 	}
 	if cf.view.Status().Digest == in.Digest {
 		out.Changed = false
-		out.OrderResult = out.WithOutcome(api.CodeUnsatisfied, out.Name()+" was canceled before it became active: haven history has the reason")
+		out.RequestResult = out.WithOutcome(api.CodeUnsatisfied, out.Name()+" was canceled before it became active: haven history has the reason")
 		return out, nil
 	}
 	cf.file.Sync(ctx)
@@ -242,23 +242,23 @@ func (cf *configurator) submitReload(ctx context.Context, o api.Order, in *view.
 	return out, nil
 }
 
-// predictBystanders returns the running resources that the order for a configuration would stop, although the file leaves
-// them as they are. It returns none if the coordinator refuses the order, which is then refused again when it is submitted.
-func (cf *configurator) predictBystanders(ctx context.Context, o api.Order, file control.Applied) []bystander.Stop {
+// predictBystanders returns the running resources that the request for a configuration would stop, although the file leaves
+// them as they are. It returns none if the coordinator refuses the request, which is then refused again when it is submitted.
+func (cf *configurator) predictBystanders(ctx context.Context, req api.Request, file control.Applied) []bystander.Stop {
 	status := cf.view.Status()
 	if len(file.Diff) == 0 || cf.self.witness || !status.Quorum {
 		return nil
 	}
-	o.ID = cf.orders.newID()
-	o.DryRun = true
-	preview, _ := cf.orders.submit(ctx, o.ID, protocol.Ordered{Order: o})
+	req.ID = cf.requests.newID()
+	req.DryRun = true
+	preview, _ := cf.requests.submit(ctx, req.ID, protocol.Requested{Request: req})
 	return bystander.Find(*status, preview.Changes, bystander.Named{Resources: file.Redefined})
 }
 
 // submit passes the event of a vetted configuration to the core, and completes out with the result.
 func (cf *configurator) submit(ctx context.Context, id string, ev protocol.Event, out control.Applied) (control.Applied, error) {
 	var err error
-	out.OrderResult, err = cf.orders.submit(ctx, id, ev)
+	out.RequestResult, err = cf.requests.submit(ctx, id, ev)
 	out.Changed = err == nil && out.Code == api.CodeOK && !out.Unchanged
 	if out.Active {
 		cf.file.Sync(ctx) // a script may read the file next
@@ -309,16 +309,16 @@ func (cf *configurator) ConfigVersions() ([]api.ConfigVersion, error) {
 }
 
 // DiscardEdits replaces this node's file by the active configuration.
-func (cf *configurator) DiscardEdits(ctx context.Context) (api.OrderResult, error) {
+func (cf *configurator) DiscardEdits(ctx context.Context) (api.RequestResult, error) {
 	backup, err := cf.file.Discard(ctx)
 	if err != nil {
-		return api.OrderResult{}, control.Errorf(api.CodeError, "failed to replace the configuration file on %s: %v", cf.self.node, err)
+		return api.RequestResult{}, control.Errorf(api.CodeError, "failed to replace the configuration file on %s: %v", cf.self.node, err)
 	}
 	text := "the configuration file on " + cf.self.node + " matches the active configuration"
 	if backup != "" {
 		text += "; the discarded edits are in " + backup
 	}
-	return api.OrderResult{Text: text}, nil
+	return api.RequestResult{Text: text}, nil
 }
 
 // handleRepair handles peers.MethodRepair.

@@ -73,7 +73,7 @@ type daemon struct {
 	loopStats loopStats
 	inbox     *queue[protocol.Event]
 	receiver  *receiver
-	orders    *orderQueue
+	requests  *requestQueue
 	view      *view.View
 	stores    *queue[protocol.Store]
 	hooks     *queue[protocol.Effect]

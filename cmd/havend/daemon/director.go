@@ -88,7 +88,7 @@ func (x *directorSet) run(ctx context.Context) {
 	x.engine.Close()
 }
 
-// configureDirectors gives the directors the active configuration and the operators' orders, until
+// configureDirectors gives the directors the active configuration and the operators' requests, until
 // ctx ends. This could block the loop: it searches for files, and needs a lock that is held during writes.
 func (x *directorSet) configureDirectors(ctx context.Context) {
 	var seen *view.ActiveConfig
@@ -96,7 +96,7 @@ func (x *directorSet) configureDirectors(ctx context.Context) {
 		changed := x.view.Changed()
 		s := x.view.Status()
 		x.SetFrozen(view.FrozenGroups(s, x.self.node))
-		x.SetOrders(s.ServerOrders)
+		x.SetOverrides(s.ServerOverrides)
 		if f := x.view.Active(); f != seen {
 			seen = f
 			x.Configure(x.units(&f.Config))

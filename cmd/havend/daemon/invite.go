@@ -28,7 +28,7 @@ type admission struct {
 	self         *identity
 	log          *slog.Logger
 	view         *view.View
-	orders       *orderQueue
+	requests     *requestQueue
 	peers        *peers.Client
 	file         *configfile.File
 	configurator *configurator
@@ -117,7 +117,7 @@ func (ad *admission) configText() (text, digest string, err error) {
 }
 
 // applyText applies text, which was derived from the configuration with digest base. It ignores
-// cancellation: a sent order is executed anyway, and the caller needs the result to undo it.
+// cancellation: a sent request is executed anyway, and the caller needs the result to undo it.
 func (ad *admission) applyText(ctx context.Context, by, text, base string) (control.Applied, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer cancel()
@@ -218,7 +218,7 @@ func (ad *admission) awaitJoin(ctx context.Context, joined func(*api.Status) boo
 
 // Leave asks another node to remove this one from the configuration. It succeeds only when this node has
 // been told of its removal. Until then it may have a vote, without which the other nodes lose their quorum.
-func (ad *admission) Leave(ctx context.Context, by string) (api.OrderResult, error) {
+func (ad *admission) Leave(ctx context.Context, by string) (api.RequestResult, error) {
 	ad.log.Info("asking another node to remove this node from the configuration", "by", by)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -234,14 +234,14 @@ func (ad *admission) Leave(ctx context.Context, by string) (api.OrderResult, err
 			err = context.Cause(ctx)
 		}
 		if errors.Is(err, errLeft) {
-			return api.OrderResult{Text: errLeft.Error()}, nil
+			return api.RequestResult{Text: errLeft.Error()}, nil
 		}
 		if err != nil {
-			return api.OrderResult{}, err
+			return api.RequestResult{}, err
 		}
-		return api.OrderResult{Code: api.Code(a.Code), Text: n.Name + " says: " + a.Text}, nil
+		return api.RequestResult{Code: api.Code(a.Code), Text: n.Name + " says: " + a.Text}, nil
 	}
-	return api.OrderResult{Code: api.CodeAgain, Text: "cannot remove this node: no other node is reachable"}, nil
+	return api.RequestResult{Code: api.CodeAgain, Text: "cannot remove this node: no other node is reachable"}, nil
 }
 
 var errLeft = errors.New("this node has been removed from the configuration")

@@ -49,7 +49,7 @@ func TestGuestGivesUpEarly(t *testing.T) {
 		if late {
 			want = want[:1]
 		}
-		if nodes, err := ordered(d, added); (err == nil) != late || !slices.Equal(nodes, want) {
+		if nodes, err := requested(d, added); (err == nil) != late || !slices.Equal(nodes, want) {
 			t.Errorf("already a member: %t; %v; configurations with %v nodes were ordered", late, err, nodes)
 		}
 	}
@@ -90,20 +90,20 @@ func TestLeaveWaitsForTheRemoval(t *testing.T) {
 	}
 }
 
-// ordered accepts every order until a result arrives on end. It returns the number of
-// nodes in each order's configuration.
-func ordered(d *daemon, end <-chan error) (nodes []int, err error) {
+// requested accepts every request until a result arrives on end. It returns the number of
+// nodes in each request's configuration.
+func requested(d *daemon, end <-chan error) (nodes []int, err error) {
 	for {
 		select {
 		case <-d.inbox.ready:
 			for _, ev := range d.inbox.take(nil, 1) {
-				o := ev.(protocol.Ordered).Order
-				if o.Base != d.view.Active().Digest { // as the core does
-					d.orders.reply(o.ID, api.OrderResult{Code: api.CodeAgain})
+				req := ev.(protocol.Requested).Request
+				if req.Base != d.view.Active().Digest { // as the core does
+					d.requests.reply(req.ID, api.RequestResult{Code: api.CodeAgain})
 					continue
 				}
-				nodes = append(nodes, len(o.Config.Nodes))
-				d.orders.reply(o.ID, api.OrderResult{})
+				nodes = append(nodes, len(req.Config.Nodes))
+				d.requests.reply(req.ID, api.RequestResult{})
 			}
 		case err := <-end:
 			return nodes, err

@@ -121,7 +121,7 @@ func (l *eventLoop) run(ctx context.Context, signals <-chan os.Signal) error {
 	}
 }
 
-// pendingReply is a Reply that waits until the status shows the effect of its order.
+// pendingReply is a Reply that waits until the status shows the effect of its request.
 type pendingReply struct {
 	protocol.Reply
 	deadline time.Duration // on CLOCK_BOOTTIME
@@ -133,7 +133,7 @@ const statusTimeout = 2 * time.Second
 // publishIntervalPerGroup is the minimum interval between two statuses, per group. It limits their share of the loop's time.
 const publishIntervalPerGroup = 25 * time.Microsecond
 
-// flush ends a round: it sends messages, logs, publishes the status, and only then answers orders,
+// flush ends a round: it sends messages, logs, publishes the status, and only then answers requests,
 // because their clients read the status next. It returns when to call it again. If last is set, it defers nothing.
 func (l *eventLoop) flush(last bool) (again time.Duration) {
 	d := l.daemon
@@ -165,7 +165,7 @@ func (l *eventLoop) flush(last bool) (again time.Duration) {
 	}
 
 	for _, a := range due {
-		d.orders.reply(a.ID, a.Result)
+		d.requests.reply(a.ID, a.Result)
 	}
 	return again
 }
@@ -294,7 +294,7 @@ func (l *eventLoop) publish() {
 }
 
 // backfillJournal adds the decisions made while this node was offline to the journal. Such decisions arrive
-// without notices: in a snapshot, or from a returning node with orders of its own.
+// without notices: in a snapshot, or from a returning node with requests of its own.
 func (l *eventLoop) backfillJournal(index uint64) {
 	d := l.daemon
 	if index == l.journaled {

@@ -41,7 +41,7 @@ func (ad *admission) replace(ctx context.Context, r replacement, sendFile func(f
 		}
 	}
 
-	result, err := ad.orders.Order(ctx, api.Order{Verb: api.OrderReplace, Node: name, By: r.by})
+	result, err := ad.requests.Request(ctx, api.Request{Verb: api.RequestReplace, Node: name, By: r.by})
 	if err != nil {
 		return err
 	}

@@ -96,11 +96,11 @@ func (d *daemon) makeLoop() {
 	d.eventLoop = &eventLoop{daemon: d}
 	d.view = view.New(d.self.node)
 	d.problems = &problemCollector{node: d.self.node, censor: d.censor, deliver: d.inbox.put}
-	d.orders = &orderQueue{
+	d.requests = &requestQueue{
 		self:    d.self,
 		start:   d.start,
 		inbox:   d.inbox,
-		replies: map[string]chan api.OrderResult{},
+		replies: map[string]chan api.RequestResult{},
 	}
 	d.peers = &peers.Client{Node: d.self.node, View: d.view}
 	d.receiver = &receiver{
@@ -199,7 +199,7 @@ func (d *daemon) makeServices() {
 		startConfig: d.startConfig,
 		log:         d.log,
 		view:        d.view,
-		orders:      d.orders,
+		requests:    d.requests,
 		peers:       d.peers,
 		keys:        d.keys,
 		file:        d.file,
@@ -211,20 +211,20 @@ func (d *daemon) makeServices() {
 		self:         d.self,
 		log:          d.log,
 		view:         d.view,
-		orders:       d.orders,
+		requests:     d.requests,
 		peers:        d.peers,
 		file:         d.file,
 		configurator: d.configurator,
 	}
 
 	d.incidents = incidents.New(incidents.Options{
-		File:   filepath.Join(d.settings.StateDir, "incidents.json"),
-		Log:    d.log,
-		View:   d.view,
-		Peers:  d.peers,
-		Alerts: d.reporter.alerts,
-		Record: d.reporter.journal.Append,
-		Order:  d.orders.Order,
+		File:    filepath.Join(d.settings.StateDir, "incidents.json"),
+		Log:     d.log,
+		View:    d.view,
+		Peers:   d.peers,
+		Alerts:  d.reporter.alerts,
+		Record:  d.reporter.journal.Append,
+		Request: d.requests.Request,
 	})
 
 	d.connections = tickle.New(tickle.Options{Node: d.self.node, Log: d.log, View: d.view, Call: d.peers.Call})

@@ -26,13 +26,13 @@ import (
 
 // Options configures a Keeper. All fields are required.
 type Options struct {
-	File   string // keeps the incidents across restarts
-	Log    *slog.Logger
-	View   *view.View
-	Peers  *peers.Client
-	Alerts *alerts.Alerter
-	Record func(api.Notice) // adds to the history
-	Order  func(context.Context, api.Order) (api.OrderResult, error)
+	File    string // keeps the incidents across restarts
+	Log     *slog.Logger
+	View    *view.View
+	Peers   *peers.Client
+	Alerts  *alerts.Alerter
+	Record  func(api.Notice) // adds to the history
+	Request func(context.Context, api.Request) (api.RequestResult, error)
 }
 
 // Keeper keeps a node's incidents. It is safe for concurrent use.
@@ -95,13 +95,13 @@ func (k *Keeper) endAcknowledgements(ctx context.Context, keys []problem.Key) {
 	if len(keys) == 0 {
 		return
 	}
-	o := api.Order{Verb: api.OrderUnacknowledge, By: "havend"}
+	req := api.Request{Verb: api.RequestUnacknowledge, By: "havend"}
 	for _, key := range keys {
-		o.Acknowledgements = append(o.Acknowledgements, api.Acknowledgement{Key: key})
+		req.Acknowledgements = append(req.Acknowledgements, api.Acknowledgement{Key: key})
 	}
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
-	_, _ = k.options.Order(ctx, o) // the next Observe tries again
+	_, _ = k.options.Request(ctx, req) // the next Observe tries again
 }
 
 // encode wakes Share if the incidents have changed. The caller holds mu.

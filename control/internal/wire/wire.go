@@ -38,7 +38,7 @@ const (
 // Timeouts of requests. The server enforces them, and the client waits a little longer.
 const (
 	QueryTimeout     = 10 * time.Second
-	OrderTimeout     = 30 * time.Second               // for the cluster to store an order
+	RequestTimeout   = 30 * time.Second               // for the cluster to store a request
 	AgentTestTimeout = 10 * time.Minute               // for an operation run by hand; the agent's own timeout is shorter
 	AlertTestTimeout = 5*time.Minute + 10*time.Second // the longest timeout of an alert, plus a margin
 	DatabaseTimeout  = 30 * time.Second               // includes the wait for an election in progress
@@ -55,7 +55,7 @@ const MaxBodySize = 1 << 20
 const AdminGroup = "haven"
 
 // ReaderGroup is the Unix group of unprivileged readers. They have their own socket with only read-only routes,
-// so they can neither give orders nor use up root's connections.
+// so they can neither give requests nor use up root's connections.
 const ReaderGroup = "haven-read"
 
 // RootAdvice is the part of a permission error that says who may use the whole API.

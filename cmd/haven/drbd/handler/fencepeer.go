@@ -38,7 +38,7 @@ type fencePeer struct {
 	Handler
 	Call
 	conf     drbd.ConfResource // empty until drbdadm has answered
-	mayFence bool              // fencing has not been ordered yet, and it is not too late for that
+	mayFence bool              // fencing has not been requested yet, and it is not too late for that
 }
 
 // loadConf asks drbdadm for the resource, unless that has succeeded before. Without its answer the handler requests no
@@ -153,7 +153,7 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 	case StepFence:
 		f.mayFence = false
 		f.Log(fmt.Sprintf("%s: %s is unresponsive and drbd.conf has resource-and-stonith: fencing it", f.Resource, f.Peer))
-		result, err := f.Client.Order(ctx, api.Order{Verb: api.OrderFence, Node: f.Peer})
+		result, err := f.Client.Request(ctx, api.Request{Verb: api.RequestFence, Node: f.Peer})
 		var e *control.Error
 		switch {
 		case errors.As(err, &e):
@@ -174,7 +174,7 @@ func (f *fencePeer) recordNewest(ctx context.Context, node string, in *config.Cl
 	if !found {
 		return "", known, true
 	}
-	result, err := f.Client.Order(ctx, api.Order{Verb: api.OrderNewest, Storage: r.StorageName(), Node: node})
+	result, err := f.Client.Request(ctx, api.Request{Verb: api.RequestNewest, Storage: r.StorageName(), Node: node})
 	switch {
 	case err != nil:
 		return "this node's havend: " + err.Error(), a, false
@@ -214,7 +214,7 @@ type Decision struct {
 }
 
 // Decide derives the next step from the cluster's view of the peer. It is pure. The caller must succeed with
-// api.OrderNewest before it lets DRBD continue.
+// api.RequestNewest before it lets DRBD continue.
 func Decide(r control.Report, in *config.Cluster, p Call, mayFence bool) Decision {
 	known := func(code int, format string, args ...any) Decision {
 		return Decision{Next: StepAnswer, Answer: drbd.Answer{Code: code, Text: fmt.Sprintf(format, args...)}}

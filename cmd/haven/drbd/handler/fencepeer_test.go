@@ -135,7 +135,7 @@ func TestFencePeer(t *testing.T) {
 		requires  config.Requires
 		change    func(s *api.Status)
 		limit     time.Duration
-		refused   api.OrderResult // result of OrderNewest
+		refused   api.RequestResult // result of RequestNewest
 		code      int
 		text      string
 		alone     bool // the log must record that only this node has the newest data
@@ -147,7 +147,7 @@ func TestFencePeer(t *testing.T) {
 		{name: "a host name with a domain", env: map[string]string{"DRBD_RESOURCE": "r0", "DRBD_PEER": "n2.example.com"},
 			alone: true, code: 4},
 		{name: "status from before a pause", env: eight, alone: true,
-			refused: api.OrderResult{Code: 113, Text: "n1 does not have nfs"}, code: 1},
+			refused: api.RequestResult{Code: 113, Text: "n1 does not have nfs"}, code: 1},
 		{name: "reconnected", env: eight, recording: "proc/connected", code: 1, text: "has reconnected"},
 		{name: "online, and writes are frozen", env: eight, recording: "proc/frozen", requires: "quorum", alone: true, code: 4},
 		{name: "online while this node stops", env: eight, change: func(s *api.Status) { s.Groups[0].Owner = "" }, alone: true, code: 4},
@@ -155,11 +155,11 @@ func TestFencePeer(t *testing.T) {
 			limit: 500 * time.Millisecond, code: 1, text: "haven node confirm-fenced n2"},
 		{name: "fenced", env: eight, change: func(s *api.Status) { markOffline(s).Fenced = true }, code: 7, alone: true},
 		{name: "fenced, and newer", env: eight, change: func(s *api.Status) { markOffline(s).Fenced = true },
-			refused: api.OrderResult{Code: 113, Text: "n2 alone has the newest data"}, code: 1, text: "n2 alone has the newest data", alone: true},
+			refused: api.RequestResult{Code: 113, Text: "n2 alone has the newest data"}, code: 1, text: "n2 alone has the newest data", alone: true},
 		{name: "fenced, and no majority", env: eight, change: func(s *api.Status) { markOffline(s).Fenced = true }, limit: 500 * time.Millisecond,
-			refused: api.OrderResult{Code: 106, Text: "no coordinator"}, code: 1, text: "timed out: no coordinator", alone: true},
+			refused: api.RequestResult{Code: 106, Text: "no coordinator"}, code: 1, text: "timed out: no coordinator", alone: true},
 		{name: "the resource has just been changed", env: eight, change: func(s *api.Status) { markOffline(s).Fenced = true }, limit: 500 * time.Millisecond,
-			refused: api.OrderResult{Code: 105, Text: "no such storage"}, code: 1, text: "timed out: no such storage", alone: true},
+			refused: api.RequestResult{Code: 105, Text: "no such storage"}, code: 1, text: "timed out: no such storage", alone: true},
 		{name: "left", env: eight, change: func(s *api.Status) { markOffline(s).State = "left" }, code: 4, alone: true},
 		{name: "by hand", env: map[string]string{}, code: 64, text: "this handler is meant to be called by DRBD"},
 	} {
@@ -178,9 +178,9 @@ func TestFencePeer(t *testing.T) {
 			x.drbd = drbdtest.Kernel(t, cmp.Or(c.recording, "proc/alone"))
 			x.daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) { return control.Configuration{Active: in}, nil }
 			remembered := false
-			x.daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
-				if o.Verb != api.OrderNewest || o.Storage != "drbddisk::r0" || o.Node != "n1" {
-					t.Errorf("ordered %+v", o)
+			x.daemon.RequestFunc = func(_ context.Context, req api.Request) (api.RequestResult, error) {
+				if req.Verb != api.RequestNewest || req.Storage != "drbddisk::r0" || req.Node != "n1" {
+					t.Errorf("ordered %+v", req)
 				}
 				remembered = true
 				return c.refused, nil
@@ -193,7 +193,7 @@ func TestFencePeer(t *testing.T) {
 				t.Errorf("exit code %d, want %d: %s", code, c.code, text)
 			}
 			if remembered != c.alone {
-				t.Errorf("OrderNewest was sent: %v", remembered)
+				t.Errorf("RequestNewest was sent: %v", remembered)
 			}
 		})
 	}
@@ -209,18 +209,18 @@ func TestPromotedByHand(t *testing.T) {
 	x := newScene(t, s)
 	x.drbd = drbdtest.Kernel(t, "proc/consistent")
 	x.daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) { return control.Configuration{Active: in}, nil }
-	x.daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
-		t.Errorf("ordered %+v", o)
-		return api.OrderResult{}, nil
+	x.daemon.RequestFunc = func(_ context.Context, req api.Request) (api.RequestResult, error) {
+		t.Errorf("ordered %+v", req)
+		return api.RequestResult{}, nil
 	}
 	if text, code := x.fencePeer(t, 500*time.Millisecond); code != 1 || !strings.Contains(text, "the data on n2 may be newer") {
 		t.Errorf("exit code %d: %s", code, text)
 	}
 }
 
-// TestFencePeerOrdersFencing: with resource-and-stonith the handler orders the fencing of a
+// TestFencePeerRequestsFencing: with resource-and-stonith the handler requests the fencing of a
 // silent peer once, and waits for the result.
-func TestFencePeerOrdersFencing(t *testing.T) {
+func TestFencePeerRequestsFencing(t *testing.T) {
 	for k, v := range map[string]string{"DRBD_RESOURCE": "r0", "DRBD_PEER": "n2"} {
 		t.Setenv(k, v)
 	}
@@ -230,24 +230,24 @@ func TestFencePeerOrdersFencing(t *testing.T) {
 	x := newScene(t, s)
 	x.drbd = drbdtest.Kernel(t, "proc/alone")
 	x.daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) { return control.Configuration{Active: in}, nil }
-	orders := 0
-	x.daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
-		if o.Verb == api.OrderNewest {
-			return api.OrderResult{}, nil
+	requests := 0
+	x.daemon.RequestFunc = func(_ context.Context, req api.Request) (api.RequestResult, error) {
+		if req.Verb == api.RequestNewest {
+			return api.RequestResult{}, nil
 		}
-		orders++
-		if o.Verb != api.OrderFence || o.Node != "n2" {
-			t.Errorf("ordered %+v", o)
+		requests++
+		if req.Verb != api.RequestFence || req.Node != "n2" {
+			t.Errorf("ordered %+v", req)
 		}
 		after := s
 		after.Nodes = append([]api.NodeStatus(nil), s.Nodes...)
 		after.Nodes[1] = api.NodeStatus{Name: "n2", State: "fenced", Fenced: true}
 		x.daemon.Set(after)
-		return api.OrderResult{Text: "n2 is to be fenced"}, nil
+		return api.RequestResult{Text: "n2 is to be fenced"}, nil
 	}
 	text, code := x.fencePeer(t, DefaultTimeout)
-	if code != 7 || orders != 1 {
-		t.Errorf("exit code %d after %d orders: %s", code, orders, text)
+	if code != 7 || requests != 1 {
+		t.Errorf("exit code %d after %d orders: %s", code, requests, text)
 	}
 	// Without a daemon the peer's state is unknown.
 	x = newScene(t, s)
@@ -301,7 +301,7 @@ func TestFencePeerFrozen(t *testing.T) {
 				}
 				return control.Configuration{Active: in}, nil
 			}
-			x.daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) { return api.OrderResult{}, nil }
+			x.daemon.RequestFunc = func(context.Context, api.Request) (api.RequestResult, error) { return api.RequestResult{}, nil }
 			text, code := x.fencePeer(t, limit)
 			if code != c.code || !strings.Contains(text, "r0: writes stay frozen until the state of n2 is known: timed out: n2 is unresponsive") {
 				t.Errorf("exit code %d: %s", code, text)

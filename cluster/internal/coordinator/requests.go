@@ -14,49 +14,49 @@ import (
 )
 
 // retryLater is the result of a verb's check that cannot decide yet. The sender repeats the order.
-var retryLater = new(api.OrderResult)
+var retryLater = new(api.RequestResult)
 
 // orderChecks has the checks that the coordinator runs before it proposes an order. A check may fill in
 // the order. It returns nil to put the order into the log, or else the answer.
-var orderChecks = map[api.Verb]func(*Coordinator, *api.Order) *api.OrderResult{
-	api.OrderStart:   (*Coordinator).checkUnblocked,
-	api.OrderRestart: (*Coordinator).checkRestart,
-	api.OrderMove:    (*Coordinator).checkMove,
-	api.OrderBan:     (*Coordinator).checkBan,
-	api.OrderCleanup: (*Coordinator).checkCleanup,
-	api.OrderNewest:  (*Coordinator).checkNewest,
-	api.OrderFence:   (*Coordinator).checkFence,
-	api.OrderConfirm: (*Coordinator).checkPoweredOff,
-	api.OrderForget:  (*Coordinator).checkPoweredOff,
-	api.OrderReplace: (*Coordinator).checkReplace,
-	api.OrderReboot:  (*Coordinator).checkReboot,
-	api.OrderWhatIf:  (*Coordinator).whatIf,
-	api.OrderConfig:  (*Coordinator).checkConfig,
-	api.OrderDrain:   (*Coordinator).checkServer,
-	api.OrderDisable: (*Coordinator).checkServer,
-	api.OrderEnable:  (*Coordinator).checkServer,
+var requestChecks = map[api.Verb]func(*Coordinator, *api.Request) *api.RequestResult{
+	api.RequestStart:   (*Coordinator).checkUnblocked,
+	api.RequestRestart: (*Coordinator).checkRestart,
+	api.RequestMove:    (*Coordinator).checkMove,
+	api.RequestBan:     (*Coordinator).checkBan,
+	api.RequestCleanup: (*Coordinator).checkCleanup,
+	api.RequestNewest:  (*Coordinator).checkNewest,
+	api.RequestFence:   (*Coordinator).checkFence,
+	api.RequestConfirm: (*Coordinator).checkPoweredOff,
+	api.RequestForget:  (*Coordinator).checkPoweredOff,
+	api.RequestReplace: (*Coordinator).checkReplace,
+	api.RequestReboot:  (*Coordinator).checkReboot,
+	api.RequestWhatIf:  (*Coordinator).whatIf,
+	api.RequestConfig:  (*Coordinator).checkConfig,
+	api.RequestDrain:   (*Coordinator).checkServer,
+	api.RequestDisable: (*Coordinator).checkServer,
+	api.RequestEnable:  (*Coordinator).checkServer,
 }
 
 // Accept checks an order and proposes it. It returns nil if the answer comes later.
-func (c *Coordinator) Accept(o api.Order) *api.OrderResult {
+func (c *Coordinator) Accept(req api.Request) *api.RequestResult {
 	if c.lead.Resigned {
 		return nil
 	}
-	if slices.Contains(c.log.State.OrderIDs, o.ID) {
-		res := c.log.OrderResult(&o)
+	if slices.Contains(c.log.State.RequestIDs, req.ID) {
+		res := c.log.RequestResult(&req)
 		res.Index = 0 // the index of a repeated order is not kept
 		return res
 	}
-	if c.pending(aboutOrder(o.ID)) {
+	if c.pending(aboutRequest(req.ID)) {
 		// This order has been proposed already. It is not checked again, because it may be committed whatever a check says now.
 		if obstacle := c.logUnwritable(); obstacle != "" {
 			return state.Refuse(api.CodeNoQuorum, "%s: the command is queued, and will take effect when that is fixed", obstacle)
 		}
 		return nil
 	}
-	res := c.check(&o)
-	if o.Verb == api.OrderDryRun {
-		res = c.dryRun(o.Commands)
+	res := c.check(&req)
+	if req.Verb == api.RequestDryRun {
+		res = c.dryRun(req.Commands)
 	}
 	if res == retryLater {
 		return nil
@@ -68,120 +68,120 @@ func (c *Coordinator) Accept(o api.Order) *api.OrderResult {
 	if reason := c.logUnwritable(); reason != "" {
 		return state.Refuse(api.CodeNoQuorum, "%s: no changes can be committed until that is fixed; groups keep running", reason)
 	}
-	if o.Loses != "" {
-		return c.proposeForcedMove(o)
+	if req.Loses != "" {
+		return c.proposeForcedMove(req)
 	}
-	c.proposeOnce(&state.OrderRecord{Order: o})
+	c.proposeOnce(&state.RequestRecord{Request: req})
 	return nil
 }
 
 // check runs all checks of an order, in the manner of orderChecks.
-func (c *Coordinator) check(o *api.Order) *api.OrderResult {
-	o.Loses = "" // only checkForcedMove sets it
-	if !o.Verb.Known() {
-		return state.Refuse(api.CodeUsage, "unknown command %q", o.Verb)
+func (c *Coordinator) check(req *api.Request) *api.RequestResult {
+	req.Loses = "" // only checkForcedMove sets it
+	if !req.Verb.Known() {
+		return state.Refuse(api.CodeUsage, "unknown command %q", req.Verb)
 	}
-	if res := c.checkNames(o.Verb.Rules(), o); res != nil {
+	if res := c.checkNames(req.Verb.Rules(), req); res != nil {
 		return res
 	}
-	if res := c.log.State.RejectForClusterStop(o); res != nil {
+	if res := c.log.State.RejectForClusterStop(req); res != nil {
 		return res
 	}
-	if reason := c.whyEvictionRefused(o); reason != "" && !o.Force {
+	if reason := c.whyEvictionRefused(req); reason != "" && !req.Force {
 		return state.Refuse(api.CodeUnsatisfied, "%s", reason)
 	}
-	if check := orderChecks[o.Verb]; check != nil {
-		return check(c, o)
+	if check := requestChecks[req.Verb]; check != nil {
+		return check(c, req)
 	}
 	return nil
 }
 
 // dryRun checks commands as it would real orders, and predicts what they would do.
-func (c *Coordinator) dryRun(commands []api.Command) *api.OrderResult {
-	var orders []api.Order
+func (c *Coordinator) dryRun(commands []api.Command) *api.RequestResult {
+	var requests []api.Request
 	for _, command := range commands {
-		o := command.Order()
-		res := c.check(&o)
+		req := command.Request()
+		res := c.check(&req)
 		if res == nil {
-			orders = append(orders, o)
+			requests = append(requests, req)
 		} else if !res.Unchanged {
 			return res
 		}
 	}
-	return c.predictor.DryRun(c.Rules(), orders)
+	return c.predictor.DryRun(c.Rules(), requests)
 }
 
-func (c *Coordinator) whatIf(o *api.Order) *api.OrderResult {
-	return c.predictor.WhatIf(c.Rules(), o.Node)
+func (c *Coordinator) whatIf(req *api.Request) *api.RequestResult {
+	return c.predictor.WhatIf(c.Rules(), req.Node)
 }
 
 // checkNames refuses an order whose node or group does not exist or does not fit the verb.
-func (c *Coordinator) checkNames(v api.VerbRules, o *api.Order) *api.OrderResult {
-	n, configured := c.consensus.Config().Node(o.Node)
-	g := c.log.State.Groups[o.Group]
+func (c *Coordinator) checkNames(v api.VerbRules, req *api.Request) *api.RequestResult {
+	n, configured := c.consensus.Config().Node(req.Node)
+	g := c.log.State.Groups[req.Group]
 	groupExists := g != nil && (!g.Removed() || v.Removed)
 	switch {
-	case o.Node == "" && v.Scope == api.ScopeNode:
-		return state.Refuse(api.CodeUsage, "%s requires a node name", o.Verb)
-	case o.Node != "" && !configured && !(v.Retired && c.consensus.HasNode(o.Node)):
-		return state.Refuse(api.CodeNoSuch, "unknown node %q", o.Node)
+	case req.Node == "" && v.Scope == api.ScopeNode:
+		return state.Refuse(api.CodeUsage, "%s requires a node name", req.Verb)
+	case req.Node != "" && !configured && !(v.Retired && c.consensus.HasNode(req.Node)):
+		return state.Refuse(api.CodeNoSuch, "unknown node %q", req.Node)
 	case n.Witness && !v.Witness:
-		return state.Refuse(api.CodeUnsatisfied, "%s is a witness and cannot run groups", o.Node)
-	case v.NeedsGroup(o) && !groupExists:
-		return state.Refuse(api.CodeNoSuch, "unknown group %q", o.Group)
-	case o.Node != "" && g != nil && !slices.Contains(g.Spec.Nodes, o.Node):
-		return state.Refuse(api.CodeUnsatisfied, "%s is not one of the nodes of %s (%v)", o.Node, o.Group, g.Spec.Nodes)
+		return state.Refuse(api.CodeUnsatisfied, "%s is a witness and cannot run groups", req.Node)
+	case v.NeedsGroup(req) && !groupExists:
+		return state.Refuse(api.CodeNoSuch, "unknown group %q", req.Group)
+	case req.Node != "" && g != nil && !slices.Contains(g.Spec.Nodes, req.Node):
+		return state.Refuse(api.CodeUnsatisfied, "%s is not one of the nodes of %s (%v)", req.Node, req.Group, g.Spec.Nodes)
 	}
 	return nil
 }
 
 // checkConfig refuses a configuration that cannot be applied now. It also answers a dry run.
-func (c *Coordinator) checkConfig(o *api.Order) *api.OrderResult {
+func (c *Coordinator) checkConfig(req *api.Request) *api.RequestResult {
 	s := c.log.State
-	if o.Config == nil {
+	if req.Config == nil {
 		return state.Refuse(api.CodeUsage, "the command contains no configuration")
 	}
-	if reason := immutableChange(&s.Config, o.Config); reason != "" {
+	if reason := immutableChange(&s.Config, req.Config); reason != "" {
 		return state.Refuse(api.CodeBadConfig, "%s", reason)
 	}
-	if n := c.consensus.ChangesRole(o.Config); n != "" {
+	if n := c.consensus.ChangesRole(req.Config); n != "" {
 		return state.Refuse(api.CodeBadConfig,
 			"%s cannot change between node and witness, because they use different keys: remove it, then join it again", n)
 	}
-	if res := s.RejectConfig(o); res != nil {
+	if res := s.RejectConfig(req); res != nil {
 		return res
 	}
-	if res := c.checkNodeNames(o); res != nil {
+	if res := c.checkNodeNames(req); res != nil {
 		return res
 	}
 
-	if peer := c.log.MayBeAloneToo(c.Self); peer != "" && !slices.Equal(s.Config.Voters(), o.Config.Voters()) {
+	if peer := c.log.MayBeAloneToo(c.Self); peer != "" && !slices.Equal(s.Config.Voters(), req.Config.Voters()) {
 		return state.Refuse(api.CodeUnsatisfied,
 			"the voters cannot change while %s is offline, because it may be running on its own: wait for it to return, "+
 				"or power it off and run `haven node confirm-fenced %s`; then apply again", peer,
 			peer)
 	}
 
-	if res := c.checkScope(o); res != nil {
+	if res := c.checkScope(req); res != nil {
 		return res
 	}
 
-	if o.DryRun {
-		return &api.OrderResult{Text: "this is what would change", Changes: c.predictor.Preview(c.Rules(), o)}
+	if req.DryRun {
+		return &api.RequestResult{Text: "this is what would change", Changes: c.predictor.Preview(c.Rules(), req)}
 	}
-	return c.checkGroupsKeepNodes(o)
+	return c.checkGroupsKeepNodes(req)
 }
 
 // checkGroupsKeepNodes refuses a configuration that would leave a running group without a node, unless the
 // operator has seen a preview, or forces it.
-func (c *Coordinator) checkGroupsKeepNodes(o *api.Order) *api.OrderResult {
-	if o.Force {
+func (c *Coordinator) checkGroupsKeepNodes(req *api.Request) *api.RequestResult {
+	if req.Force {
 		return nil
 	}
 	var groups []string
-	for _, x := range c.predictor.Preview(c.Rules(), o) {
+	for _, x := range c.predictor.Preview(c.Rules(), req) {
 		sameName := func(g config.Group) bool { return g.Name == x.Group }
-		if x.What == api.TransitionStop && slices.ContainsFunc(o.Config.Groups, sameName) {
+		if x.What == api.TransitionStop && slices.ContainsFunc(req.Config.Groups, sameName) {
 			groups = append(groups, x.Group)
 		}
 	}
@@ -192,68 +192,68 @@ func (c *Coordinator) checkGroupsKeepNodes(o *api.Order) *api.OrderResult {
 		"%s Nothing was changed; to apply it anyway: haven configure apply --force", api.StrandedText(groups))
 }
 
-func (c *Coordinator) checkUnblocked(o *api.Order) *api.OrderResult {
-	if g := c.log.State.Groups[o.Group]; len(g.Blocks) > 0 {
+func (c *Coordinator) checkUnblocked(req *api.Request) *api.RequestResult {
+	if g := c.log.State.Groups[req.Group]; len(g.Blocks) > 0 {
 		return state.Refuse(api.CodeUnsatisfied, "%s is blocked: %s; check that node, then run `haven resource cleanup %s`",
-			o.Group, g.DescribeBlock(g.Blocks[0]), o.Group)
+			req.Group, g.DescribeBlock(g.Blocks[0]), req.Group)
 	}
 	return nil
 }
 
-func (c *Coordinator) checkRestart(o *api.Order) *api.OrderResult {
-	if !c.log.State.Groups[o.Group].Wanted() {
-		return state.Refuse(api.CodeUnsatisfied, "%s was stopped by an operator: run `haven resource start %s`", o.Group, o.Group)
+func (c *Coordinator) checkRestart(req *api.Request) *api.RequestResult {
+	if !c.log.State.Groups[req.Group].Wanted() {
+		return state.Refuse(api.CodeUnsatisfied, "%s was stopped by an operator: run `haven resource start %s`", req.Group, req.Group)
 	}
-	return c.checkUnblocked(o)
+	return c.checkUnblocked(req)
 }
 
 // checkBan fills in the owner if the order names no node.
-func (c *Coordinator) checkBan(o *api.Order) *api.OrderResult {
-	o.Node = cmp.Or(o.Node, c.log.State.Groups[o.Group].Owner)
-	if o.Node == "" {
-		return state.Refuse(api.CodeUnsatisfied, "%s is not running: specify the node to ban it from", o.Group)
+func (c *Coordinator) checkBan(req *api.Request) *api.RequestResult {
+	req.Node = cmp.Or(req.Node, c.log.State.Groups[req.Group].Owner)
+	if req.Node == "" {
+		return state.Refuse(api.CodeUnsatisfied, "%s is not running: specify the node to ban it from", req.Group)
 	}
 	return nil
 }
 
-func (c *Coordinator) checkCleanup(o *api.Order) *api.OrderResult {
-	if _, ok := c.log.State.Groups[o.Group].Resource(o.Resource); !ok && o.Resource != "" {
-		return state.Refuse(api.CodeNoSuch, "%s has no resource %q", o.Group, o.Resource)
+func (c *Coordinator) checkCleanup(req *api.Request) *api.RequestResult {
+	if _, ok := c.log.State.Groups[req.Group].Resource(req.Resource); !ok && req.Resource != "" {
+		return state.Refuse(api.CodeNoSuch, "%s has no resource %q", req.Group, req.Resource)
 	}
 	return nil
 }
 
 // evicts reports whether the order takes the group from its owner.
-func evicts(o *api.Order, g *state.Group) bool {
-	switch o.Verb {
-	case api.OrderMove:
-		return o.Group == g.Spec.Name && o.Node != g.Owner
-	case api.OrderBan:
-		return o.Group == g.Spec.Name && (o.Node == "" || o.Node == g.Owner)
-	case api.OrderStandby:
-		return o.Node == g.Owner
+func evicts(req *api.Request, g *state.Group) bool {
+	switch req.Verb {
+	case api.RequestMove:
+		return req.Group == g.Spec.Name && req.Node != g.Owner
+	case api.RequestBan:
+		return req.Group == g.Spec.Name && (req.Node == "" || req.Node == g.Owner)
+	case api.RequestStandby:
+		return req.Node == g.Owner
 	}
 	return false
 }
 
 // whyEvictionRefused returns a refusal if the order would take a group from the only node with a
 // complete copy of its data, or "".
-func (c *Coordinator) whyEvictionRefused(o *api.Order) string {
-	if !o.Verb.Forceable() {
+func (c *Coordinator) whyEvictionRefused(req *api.Request) string {
+	if !req.Verb.Forceable() {
 		return ""
 	}
 	for _, g := range c.log.State.OrderedGroups() {
 		name := g.Spec.Name
 		reason := c.whyOnlyCopy(g)
-		if reason == "" || g.Owner == "" || !evicts(o, g) {
+		if reason == "" || g.Owner == "" || !evicts(req, g) {
 			continue
 		}
-		loss := c.databases().DataLossOfMove(g, cmp.Or(o.Node, g.FirstNonOwner()))
-		if o.Verb == api.OrderMove && loss != "" {
+		loss := c.databases().DataLossOfMove(g, cmp.Or(req.Node, g.FirstNonOwner()))
+		if req.Verb == api.RequestMove && loss != "" {
 			reason = "a move would lose " + loss
 		}
 		advice := "use --force to do it anyway"
-		if o.Verb == api.OrderMove {
+		if req.Verb == api.RequestMove {
 			advice = "to accept a loss of data, stop the group and then move it with --force"
 		}
 		return fmt.Sprintf("%s must stay on %s for now: %s (%s)", name, g.Owner, reason, advice)
@@ -271,44 +271,44 @@ const gossipDelay = 3 * time.Second
 
 // checkMove chooses the target of a move, and refuses a move that placement would not
 // follow.
-func (c *Coordinator) checkMove(o *api.Order) *api.OrderResult {
-	if res := c.checkUnblocked(o); res != nil {
+func (c *Coordinator) checkMove(req *api.Request) *api.RequestResult {
+	if res := c.checkUnblocked(req); res != nil {
 		return res
 	}
-	g := c.log.State.Groups[o.Group]
+	g := c.log.State.Groups[req.Group]
 	// A move that loses data is refused while the group runs, so it must be able to start a stopped one.
-	discardsWrites := o.Force && c.dataLossOfMove(g, o.Node) != ""
+	discardsWrites := req.Force && c.dataLossOfMove(g, req.Node) != ""
 	if !g.Wanted() && !discardsWrites {
 		return state.Refuse(api.CodeUnsatisfied,
-			"%s was stopped by an operator: run `haven resource start %s` first", o.Group, o.Group)
+			"%s was stopped by an operator: run `haven resource start %s` first", req.Group, req.Group)
 	}
 	if reason := c.placer.downWithPrerequisite(g); reason.Code != "" {
-		return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: %s", o.Group, reason.Text)
+		return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: %s", req.Group, reason.Text)
 	}
 
 	var reasons []api.Reason
 	for _, node := range c.databases().MostAdvancedFirst(g) {
-		isTarget := node == o.Node || o.Node == "" && node != g.Owner
+		isTarget := node == req.Node || req.Node == "" && node != g.Owner
 		if !isTarget {
 			continue
 		}
-		trial, p := c.afterMove(g, node, o.Force)
+		trial, p := c.afterMove(g, node, req.Force)
 		if p.Node != node {
 			heldUp := p.On(node).Code == placement.ReasonReady && c.placer.moveIsHeldUp(trial)
 			if heldUp && !c.SurelyElapsed(c.placer.ready.Start(node, c.Now), gossipDelay) {
 				return retryLater
 			}
 			reasons = append(reasons, c.explainRefusedMove(g, p.On(node), heldUp)...)
-		} else if harm := c.sideEffectOfMove(trial, o); harm != "" {
+		} else if harm := c.sideEffectOfMove(trial, req); harm != "" {
 			reasons = append(reasons, api.Reason{Text: harm + " (use --force to do it anyway)"})
-		} else if res := c.databases().CheckChosenReplica(g, o, node); res != nil {
+		} else if res := c.databases().CheckChosenReplica(g, req, node); res != nil {
 			return res
 		} else {
-			o.Node = node
-			return c.checkForcedMove(g, o)
+			req.Node = node
+			return c.checkForcedMove(g, req)
 		}
 	}
-	return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: %s", o.Group, placement.Summary(reasons))
+	return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: %s", req.Group, placement.Summary(reasons))
 }
 
 // afterMove returns a copy of a group as a move to the node would leave it, and its placement.
@@ -344,61 +344,61 @@ func (c *Coordinator) explainRefusedMove(g *state.Group, reason api.Reason, held
 
 // checkFence stops an order to fence a node that is off already, is in maintenance, or has no
 // fence device or executor.
-func (c *Coordinator) checkFence(o *api.Order) *api.OrderResult {
+func (c *Coordinator) checkFence(req *api.Request) *api.RequestResult {
 	s := c.log.State
-	ns := s.Nodes[o.Node]
+	ns := s.Nodes[req.Node]
 	switch {
-	case len(c.log.State.DevicesOf(o.Node)) == 0:
+	case len(c.log.State.DevicesOf(req.Node)) == 0:
 		return state.Refuse(api.CodeUnsatisfied,
-			"no fence device is configured for %s: see [fencing] in the configuration", o.Node)
-	case c.isOut(o.Node) && !ns.Unconfirmed:
-		return &api.OrderResult{
-			Text: o.Node + " has already shut down or been fenced, and runs nothing", Unchanged: true,
+			"no fence device is configured for %s: see [fencing] in the configuration", req.Node)
+	case c.isOut(req.Node) && !ns.Unconfirmed:
+		return &api.RequestResult{
+			Text: req.Node + " has already shut down or been fenced, and runs nothing", Unchanged: true,
 		}
 	case ns == nil || !ns.MayBeRunning(ns.Boot):
 		return state.Refuse(api.CodeUnsatisfied,
 			"%s is recorded as powered off, but has sent heartbeats since: power it off manually, "+
-				"then run `haven node confirm-fenced %s`", o.Node, o.Node)
+				"then run `haven node confirm-fenced %s`", req.Node, req.Node)
 	case s.Maintenance || ns.Maintenance:
 		return state.Refuse(api.CodeUnsatisfied,
-			"%s is in maintenance, so it cannot be fenced (`haven node ready` ends maintenance)", o.Node)
-	case c.fencer.chooseExecutor(o.Node, 0) == "":
-		return state.Refuse(api.CodeUnsatisfied, "no other node is online to fence %s", o.Node)
+			"%s is in maintenance, so it cannot be fenced (`haven node ready` ends maintenance)", req.Node)
+	case c.fencer.chooseExecutor(req.Node, 0) == "":
+		return state.Refuse(api.CodeUnsatisfied, "no other node is online to fence %s", req.Node)
 	}
 	return nil
 }
 
 // checkReboot refuses a reboot that would cost more than the moves of the node's groups.
-func (c *Coordinator) checkReboot(o *api.Order) *api.OrderResult {
-	if res := c.log.State.RejectReboot(o.Node); res != nil {
+func (c *Coordinator) checkReboot(req *api.Request) *api.RequestResult {
+	if res := c.log.State.RejectReboot(req.Node); res != nil {
 		return res
 	}
-	if c.presenceOf(o.Node) != Present {
-		return state.Refuse(api.CodeAgain, "%s is not online", o.Node)
+	if c.presenceOf(req.Node) != Present {
+		return state.Refuse(api.CodeAgain, "%s is not online", req.Node)
 	}
-	if reason := c.predictor.WhyNeeded(c.Rules(), o.Node); reason != "" {
+	if reason := c.predictor.WhyNeeded(c.Rules(), req.Node); reason != "" {
 		return state.Refuse(api.CodeAgain, "%s", reason)
 	}
 	return nil
 }
 
 // checkPoweredOff refuses to count a node as off while it answers.
-func (c *Coordinator) checkPoweredOff(o *api.Order) *api.OrderResult {
-	if o.Node == c.Self {
-		return state.Refuse(api.CodeUnsafe, "%s is the coordinator, so it is not powered off", o.Node)
+func (c *Coordinator) checkPoweredOff(req *api.Request) *api.RequestResult {
+	if req.Node == c.Self {
+		return state.Refuse(api.CodeUnsafe, "%s is the coordinator, so it is not powered off", req.Node)
 	}
-	out := c.isOut(o.Node)
-	if c.answeredRecently(o.Node, out) {
-		if c.isSilent(o.Node) {
+	out := c.isOut(req.Node)
+	if c.answeredRecently(req.Node, out) {
+		if c.isSilent(req.Node) {
 			// Silence counts from when a heartbeat was sent, so the status says "offline" up to a keepalive earlier.
 			return state.Refuse(api.CodeAgain, "%s is offline, but was heard less than deadtime ago: if it is powered off, try again in %v",
-				o.Node, c.consensus.LongestDeadtime())
+				req.Node, c.consensus.LongestDeadtime())
 		}
-		return state.Refuse(api.CodeUnsafe, "%s is reachable, so it is not powered off", o.Node)
+		return state.Refuse(api.CodeUnsafe, "%s is reachable, so it is not powered off", req.Node)
 	}
-	if out && o.Verb == api.OrderConfirm && !c.log.State.Node(o.Node).Unconfirmed {
-		return &api.OrderResult{
-			Text: o.Node + " has already shut down or been fenced, and runs nothing", Unchanged: true,
+	if out && req.Verb == api.RequestConfirm && !c.log.State.Node(req.Node).Unconfirmed {
+		return &api.RequestResult{
+			Text: req.Node + " has already shut down or been fenced, and runs nothing", Unchanged: true,
 		}
 	}
 	return nil
@@ -417,15 +417,15 @@ func (c *Coordinator) answeredRecently(node string, out bool) bool {
 }
 
 // checkReplace refuses to replace a machine that is heard, or that may still run a group.
-func (c *Coordinator) checkReplace(o *api.Order) *api.OrderResult {
-	heard, ever := c.consensus.LastHeard(o.Node)
+func (c *Coordinator) checkReplace(req *api.Request) *api.RequestResult {
+	heard, ever := c.consensus.LastHeard(req.Node)
 	recently := ever && !c.SurelyElapsed(heard, c.consensus.Deadtime())
-	if c.checkPoweredOff(o) != nil || recently && !c.isOut(o.Node) {
+	if c.checkPoweredOff(req) != nil || recently && !c.isOut(req.Node) {
 		return state.Refuse(api.CodeUnsafe,
 			"the cluster already has a reachable node %s: give this host another name, or power off that node and join again",
-			o.Node)
+			req.Node)
 	}
-	if !c.isOut(o.Node) && !c.SurelyElapsed(c.silentSince(o.Node), c.consensus.Deadtime()) {
+	if !c.isOut(req.Node) && !c.SurelyElapsed(c.silentSince(req.Node), c.consensus.Deadtime()) {
 		return retryLater // this coordinator is new, and has not listened for long enough
 	}
 
@@ -434,13 +434,13 @@ func (c *Coordinator) checkReplace(o *api.Order) *api.OrderResult {
 		if c.pending(aboutGroup(g.Spec.Name)) {
 			return retryLater // it may be a grant to that node
 		}
-		if c.mayRunOnOldMachine(o.Node, g) {
+		if c.mayRunOnOldMachine(req.Node, g) {
 			unconfirmed = append(unconfirmed, g.Spec.Name)
 		}
 	}
 	if len(unconfirmed) > 0 {
 		return state.Refuse(api.CodeUnsafe, "the old %s is not confirmed to be powered off, and may still run %s: "+
-			"power it off, run `haven node confirm-fenced %[1]s` on a node, and join again", o.Node,
+			"power it off, run `haven node confirm-fenced %[1]s` on a node, and join again", req.Node,
 			strings.Join(unconfirmed, ", "))
 	}
 	return nil
@@ -470,26 +470,26 @@ func mayHold(g *state.Group, node string) bool {
 
 // maxServerOrders limits the orders about servers, because every status update carries all
 // of them.
-const maxServerOrders = 1000
+const maxServerOverrides = 1000
 
 // checkServer checks an order about a real server, and normalises the server's name.
-func (c *Coordinator) checkServer(o *api.Order) *api.OrderResult {
-	if o.Server == "" {
-		return state.Refuse(api.CodeUsage, "%s requires a server address", o.Verb)
+func (c *Coordinator) checkServer(req *api.Request) *api.RequestResult {
+	if req.Server == "" {
+		return state.Refuse(api.CodeUsage, "%s requires a server address", req.Verb)
 	}
-	server, err := api.ParseServer(o.Server)
+	server, err := api.ParseServer(req.Server)
 	if err != nil {
 		return state.Refuse(api.CodeUsage, "%v", err)
 	}
-	o.Server = server
+	req.Server = server
 	s := c.log.State
-	want := api.ServerOrder{Director: o.Director, Server: o.Server, Want: o.Verb}
+	want := api.ServerOverride{Director: req.Director, Server: req.Server, Want: req.Verb}
 	if reason := s.UnknownServer(&s.Config, want); reason != "" {
 		return state.Refuse(api.CodeNoSuch, "%s", reason)
 	}
-	if len(s.ServerOrders.With(want)) > maxServerOrders {
+	if len(s.ServerOverrides.With(want)) > maxServerOverrides {
 		return state.Refuse(api.CodeUnsatisfied,
-			"%d servers are already drained or disabled, which is the limit: enable some, or remove them from the configuration", maxServerOrders)
+			"%d servers are already drained or disabled, which is the limit: enable some, or remove them from the configuration", maxServerOverrides)
 	}
 	return nil
 }

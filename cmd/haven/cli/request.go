@@ -99,7 +99,7 @@ type ForceFlags struct{ Force, yes bool }
 // AddTo adds the flags that apply to verb to cmd, and returns cmd.
 func (f *ForceFlags) AddTo(verb api.Verb, cmd *cobra.Command) *cobra.Command {
 	also := "proceed even if the owner has the only complete replica of the data"
-	if verb == api.OrderMove {
+	if verb == api.RequestMove {
 		also += ", a required check fails on the target, or its replica has not caught up"
 	} else if verb.Forceable() {
 		also += "; includes --yes"
@@ -113,12 +113,12 @@ func (f *ForceFlags) AddTo(verb api.Verb, cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// SendOrders sends all orders, waits for their effect while it shows the steps, and prints the results. The
+// SendRequests sends all requests, waits for their effect while it shows the steps, and prints the results. The
 // first failure sets the exit code. With --dry-run it prints only the prediction. before is the earlier status.
-func (env *Env) SendOrders(ctx context.Context, client *control.Client, w *WaitFlags, before api.Status,
-	orders ...api.Order) error {
+func (env *Env) SendRequests(ctx context.Context, client *control.Client, w *WaitFlags, before api.Status,
+	requests ...api.Request) error {
 	if w.DryRun {
-		return env.printDryRun(ctx, client, before, orders)
+		return env.printDryRun(ctx, client, before, requests)
 	}
 	var waiter *control.Waiter
 	if w.Wait {
@@ -137,29 +137,29 @@ func (env *Env) SendOrders(ctx context.Context, client *control.Client, w *WaitF
 
 	var later []api.Transition
 	if before.Quorum {
-		later = predictLater(ctx, client, w, orders)
+		later = predictLater(ctx, client, w, requests)
 	}
-	results, err := env.SubmitOrders(ctx, client, w, orders)
+	results, err := env.SubmitRequests(ctx, client, w, requests)
 	for i, r := range results {
-		if orders[i].Verb == api.OrderMove && r.Code == api.CodeOK && !r.Unchanged {
-			env.warnOfRisks(before, orders[i].Group, cmp.Or(r.Node, orders[i].Node))
+		if requests[i].Verb == api.RequestMove && r.Code == api.CodeOK && !r.Unchanged {
+			env.warnOfRisks(before, requests[i].Group, cmp.Or(r.Node, requests[i].Node))
 		}
 	}
 	if err == nil && w.Wait {
-		env.printOverrides(before, orders, results)
-		results, err = env.awaitOrders(ctx, waiter, w, orders, results)
+		env.printOverrides(before, requests, results)
+		results, err = env.awaitRequests(ctx, waiter, w, requests, results)
 	}
 	if err != nil || len(results) == 0 {
 		return err
 	}
 	results[len(results)-1].Changes = later
-	return env.printResults(before, orders, results)
+	return env.printResults(before, requests, results)
 }
 
-// awaitOrders waits for the effect of the orders that the cluster has accepted, and shows the steps.
-func (env *Env) awaitOrders(ctx context.Context, waiter *control.Waiter, w *WaitFlags, orders []api.Order,
-	accepted []api.OrderResult) ([]api.OrderResult, error) {
-	results, err := waiter.Wait(ctx, orders, accepted, env.PrintStep)
+// awaitRequests waits for the effect of the requests that the cluster has accepted, and shows the steps.
+func (env *Env) awaitRequests(ctx context.Context, waiter *control.Waiter, w *WaitFlags, requests []api.Request,
+	accepted []api.RequestResult) ([]api.RequestResult, error) {
+	results, err := waiter.Wait(ctx, requests, accepted, env.PrintStep)
 	for i, r := range results {
 		if r.Code == api.CodeTimeout && accepted[i].Code == api.CodeOK {
 			results[i].Text = w.TimeoutText(r.Text)
@@ -168,14 +168,14 @@ func (env *Env) awaitOrders(ctx context.Context, waiter *control.Waiter, w *Wait
 	return results, err
 }
 
-// predictLater returns what the orders will do after the command has returned: everything with --no-wait, and
+// predictLater returns what the requests will do after the command has returned: everything with --no-wait, and
 // otherwise a delayed failback. It is only information, so it returns nothing after an error.
-func predictLater(ctx context.Context, client *control.Client, w *WaitFlags, orders []api.Order) []api.Transition {
-	allowsFailback := func(o api.Order) bool { return o.Verb == api.OrderClear || o.Verb == api.OrderOnline }
-	if w.Wait && !slices.ContainsFunc(orders, allowsFailback) {
+func predictLater(ctx context.Context, client *control.Client, w *WaitFlags, requests []api.Request) []api.Transition {
+	allowsFailback := func(req api.Request) bool { return req.Verb == api.RequestClear || req.Verb == api.RequestOnline }
+	if w.Wait && !slices.ContainsFunc(requests, allowsFailback) {
 		return nil
 	}
-	changes, _ := Predict(ctx, client, orders...)
+	changes, _ := Predict(ctx, client, requests...)
 	if w.Wait {
 		return slices.DeleteFunc(changes, func(x api.Transition) bool { return x.After == nil })
 	}
@@ -189,24 +189,24 @@ func (env *Env) PrintStep(text string) {
 	}
 }
 
-// printResults prints the other groups that have changed, the result of each order, and what is yet to happen.
-func (env *Env) printResults(before api.Status, orders []api.Order, results []api.OrderResult) error {
+// printResults prints the other groups that have changed, the result of each request, and what is yet to happen.
+func (env *Env) printResults(before api.Status, requests []api.Request, results []api.RequestResult) error {
 	last := results[len(results)-1]
 	for _, g := range last.Groups {
-		isSubject := slices.ContainsFunc(orders, func(o api.Order) bool { return o.Group == g.Group })
+		isSubject := slices.ContainsFunc(requests, func(req api.Request) bool { return req.Group == g.Group })
 		if !isSubject && !env.JSON {
 			env.Printf("%s\n", g.Text)
 		}
 	}
 
 	code := api.CodeOK
-	for i, o := range orders {
+	for i, req := range requests {
 		r := results[i]
 		if r.Code == api.CodeOK {
-			r = withPinnedNote(r, before, o)
+			r = withPinnedNote(r, before, req)
 		}
 		code = cmp.Or(code, r.Code)
-		env.PrintOrderResult(o, r)
+		env.PrintRequestResult(req, r)
 	}
 	if code != api.CodeOK {
 		return ExitCode(code)
@@ -215,16 +215,16 @@ func (env *Env) printResults(before api.Status, orders []api.Order, results []ap
 	return nil
 }
 
-// SubmitOrders sends the orders and returns the cluster's answers.
-func (env *Env) SubmitOrders(ctx context.Context, client *control.Client, w *WaitFlags,
-	orders []api.Order) ([]api.OrderResult, error) {
-	results := make([]api.OrderResult, len(orders))
-	for i, o := range orders {
-		r, err := client.Order(ctx, o)
+// SubmitRequests sends the requests and returns the cluster's answers.
+func (env *Env) SubmitRequests(ctx context.Context, client *control.Client, w *WaitFlags,
+	requests []api.Request) ([]api.RequestResult, error) {
+	results := make([]api.RequestResult, len(requests))
+	for i, req := range requests {
+		r, err := client.Request(ctx, req)
 		if err != nil && AsError(err).Code == api.CodeTimeout && ctx.Err() != nil {
 			return nil, Errorf(api.CodeTimeout,
 				"no answer to %q within %v; the command may still take effect: check haven history",
-				describeOrder(o, api.OrderResult{}), w.Timeout)
+				describeRequest(req, api.RequestResult{}), w.Timeout)
 		}
 		if err != nil && ctx.Err() != nil {
 			return nil, Errorf(api.CodeError, "interrupted; the command may still take effect: check haven history")
@@ -237,8 +237,8 @@ func (env *Env) SubmitOrders(ctx context.Context, client *control.Client, w *Wai
 	return results, nil
 }
 
-// PrintOrderResult prints the result of an order. Without --json a refusal goes to standard error.
-func (env *Env) PrintOrderResult(o api.Order, r api.OrderResult) {
+// PrintRequestResult prints the result of a request. Without --json a refusal goes to standard error.
+func (env *Env) PrintRequestResult(req api.Request, r api.RequestResult) {
 	if env.JSON {
 		env.PrintJSON(r)
 		return
@@ -247,38 +247,38 @@ func (env *Env) PrintOrderResult(o api.Order, r api.OrderResult) {
 		fmt.Fprintf(env.Err, "haven: %s\n", r.Text)
 		return
 	}
-	env.Printf("%s\n", resultText(o, r))
+	env.Printf("%s\n", resultText(req, r))
 	if r.Alone && r.Caveat == "" {
 		env.Printf("stored on this node only: its peer is offline\n")
 	}
 }
 
-// resultText formats a result. A bare "done" would mislead: the order is stored, but may not have
+// resultText formats a result. A bare "done" would mislead: the request is stored, but may not have
 // taken effect yet.
-func resultText(o api.Order, r api.OrderResult) string {
-	if r.Bare && o.Verb == api.OrderReady {
-		return "ending maintenance of " + cmp.Or(o.Group, o.Node, r.Node, "the whole cluster") + r.Caveat
+func resultText(req api.Request, r api.RequestResult) string {
+	if r.Bare && req.Verb == api.RequestReady {
+		return "ending maintenance of " + cmp.Or(req.Group, req.Node, r.Node, "the whole cluster") + r.Caveat
 	}
 	if r.Bare {
-		return describeOrder(o, r) + ": accepted" + r.Caveat
+		return describeRequest(req, r) + ": accepted" + r.Caveat
 	}
 	return r.Text
 }
 
-// describeOrder describes an order, including the node that the cluster chose.
-func describeOrder(o api.Order, r api.OrderResult) string {
-	switch o.Verb {
-	case api.OrderStopAll:
+// describeRequest describes a request, including the node that the cluster chose.
+func describeRequest(req api.Request, r api.RequestResult) string {
+	switch req.Verb {
+	case api.RequestStopAll:
 		return "cluster stop --all"
-	case api.OrderStartAll:
+	case api.RequestStartAll:
 		return "cluster start --all"
 	}
-	what := o.Group + o.Server + " " + cmp.Or(o.Node, r.Node)
+	what := req.Group + req.Server + " " + cmp.Or(req.Node, r.Node)
 	if what == " " {
 		what = "of the whole cluster"
 	}
-	verb := string(o.Verb)
-	if o.Verb == api.OrderConfirm {
+	verb := string(req.Verb)
+	if req.Verb == api.RequestConfirm {
 		verb = "confirm-fenced"
 	}
 	return strings.Join(strings.Fields(verb+" "+what), " ")
@@ -286,10 +286,10 @@ func describeOrder(o api.Order, r api.OrderResult) string {
 
 // withPinnedNote adds to the result of a stop where the group must be started again, if only its owner has the
 // newest data.
-func withPinnedNote(r api.OrderResult, before api.Status, o api.Order) api.OrderResult {
+func withPinnedNote(r api.RequestResult, before api.Status, req api.Request) api.RequestResult {
 	for _, g := range before.Groups {
-		if o.Verb == api.OrderStop && g.Name == o.Group && g.Pinned != "" {
-			r.Text = resultText(o, r) + "; start it again on " + g.Owner + ", which has the newest data: " + g.Pinned
+		if req.Verb == api.RequestStop && g.Name == req.Group && g.Pinned != "" {
+			r.Text = resultText(req, r) + "; start it again on " + g.Owner + ", which has the newest data: " + g.Pinned
 			r.Bare = false
 		}
 	}

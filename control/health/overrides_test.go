@@ -9,7 +9,7 @@ import (
 // No operator has stopped a deleted group, and `resource start` would not bring it back.
 func TestDeletedGroupIsNoOverride(t *testing.T) {
 	s := api.Status{Groups: []api.GroupStatus{{Name: "old", State: api.GroupStopped, Removed: true}}}
-	if orders := ActiveOrders(s); len(orders) > 0 {
-		t.Errorf("active orders: %v", orders)
+	if overrides := ActiveOverrides(s); len(overrides) > 0 {
+		t.Errorf("active orders: %v", overrides)
 	}
 }

@@ -19,33 +19,33 @@ import (
 	"haven/internal/phrase"
 )
 
-// serverTexts are the help texts of the orders for real servers.
+// serverTexts are the help texts of the requests for real servers.
 var serverTexts = map[api.Verb]string{
-	api.OrderDrain: `Gives a real server weight zero: it gets no new connections, and existing ones continue.
+	api.RequestDrain: `Gives a real server weight zero: it gets no new connections, and existing ones continue.
 On the active director it shows how many are left, and returns when there are none, or when their
 number has not fallen for a minute.
 
   haven ipvs drain 10.0.0.21:80            before work on it; undo: haven ipvs enable 10.0.0.21:80
   haven ipvs drain 10.0.0.21               every port of it, in every director
-  haven ipvs drain 10.0.0.21 --director www` + orderPersistsText,
-	api.OrderDisable: `Takes a real server out of the kernel's table at once, and drops its connections.
+  haven ipvs drain 10.0.0.21 --director www` + requestPersistsText,
+	api.RequestDisable: `Takes a real server out of the kernel's table at once, and drops its connections.
 
-  haven ipvs disable 10.0.0.21:80          undo: haven ipvs enable 10.0.0.21:80` + orderPersistsText,
-	api.OrderEnable: `Ends drain and disable: the server gets traffic while its checks pass.
+  haven ipvs disable 10.0.0.21:80          undo: haven ipvs enable 10.0.0.21:80` + requestPersistsText,
+	api.RequestEnable: `Ends drain and disable: the server gets traffic while its checks pass.
 
   haven ipvs enable 10.0.0.21:80
 
 This applies wherever the director runs. haven status lists drained and disabled servers.`,
 }
 
-// orderPersistsText ends the help texts of drain and disable.
-const orderPersistsText = `
+// requestPersistsText ends the help texts of drain and disable.
+const requestPersistsText = `
 
 The override applies wherever the director runs, and survives a reboot of all nodes, until it
 is undone or the server is taken out of the configuration.`
 
-// serverOrderCommand returns the command for an order about real servers.
-func serverOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Command {
+// serverRequestCommand returns the command for a request about real servers.
+func serverRequestCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Command {
 	var w cli.WaitFlags
 	var name string
 	cmd := w.AddWaitTo(&cobra.Command{
@@ -55,16 +55,16 @@ func serverOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.C
 		Args:              cli.MinArgs(1, "which server?"),
 		ValidArgsFunction: completeServers(env),
 		RunE: func(cmd *cobra.Command, words []string) error {
-			var orders []api.Order
+			var requests []api.Request
 			for _, word := range words {
 				server, err := api.ParseServer(word)
 				if err != nil {
 					return cli.Usagef("%s: %v", cli.Name(cmd), err)
 				}
-				orders = append(orders, api.Order{Verb: verb, Server: server, Director: name})
+				requests = append(requests, api.Request{Verb: verb, Server: server, Director: name})
 			}
 
-			return sendServerOrders(cmd.Context(), env, env.Dial(), &w, orders)
+			return sendServerOverrides(cmd.Context(), env, env.Dial(), &w, requests)
 		},
 	})
 	cmd.Flags().StringVar(&name, "director", "", "only in this director; otherwise in every one that has the server")
@@ -77,10 +77,10 @@ func serverOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.C
 	return cmd
 }
 
-// sendServerOrders sends orders for real servers. Only the node with the IPVS table sees the
+// sendServerOverrides sends requests for real servers. Only the node with the IPVS table sees the
 // connections, so on other nodes there is nothing to wait for.
-func sendServerOrders(ctx context.Context, env *cli.Env, client *control.Client, w *cli.WaitFlags,
-	orders []api.Order) error {
+func sendServerOverrides(ctx context.Context, env *cli.Env, client *control.Client, w *cli.WaitFlags,
+	requests []api.Request) error {
 	ctx, cancel, err := w.Limit(ctx)
 	if err != nil {
 		return err
@@ -91,27 +91,27 @@ func sendServerOrders(ctx context.Context, env *cli.Env, client *control.Client,
 		return err
 	}
 
-	results, err := env.SubmitOrders(ctx, client, w, orders)
+	results, err := env.SubmitRequests(ctx, client, w, requests)
 	if err != nil {
 		return err
 	}
 
 	code := api.CodeOK
-	for i, o := range orders {
+	for i, req := range requests {
 		r := results[i]
 		if r.Code == api.CodeOK {
-			r.Text += scopeRemark(o, before)
+			r.Text += scopeRemark(req, before)
 		}
-		if r.Code == api.CodeOK && w.Wait && !canObserve(o, before) {
+		if r.Code == api.CodeOK && w.Wait && !canObserve(req, before) {
 			r.Text += "; not waiting, because " + before.Node + " does not see its connections"
 		} else if r.Code == api.CodeOK && w.Wait {
-			r, err = waitForServer(ctx, env, client, w, o, r)
+			r, err = waitForServer(ctx, env, client, w, req, r)
 			if err != nil {
 				return err
 			}
 		}
 		code = cmp.Or(code, r.Code)
-		env.PrintOrderResult(o, r)
+		env.PrintRequestResult(req, r)
 	}
 	if code != api.CodeOK {
 		return cli.ExitCode(code)
@@ -127,9 +127,9 @@ type serverInService struct {
 
 func (p serverInService) String() string { return p.server.Name() + " in " + p.director.Name }
 
-// matchingServers returns the real servers on this node that an order affects.
-func matchingServers(o api.Order, r control.DirectorReport) []serverInService {
-	about := api.ServerOrders{{Director: o.Director, Server: o.Server, Want: api.OrderDrain}}
+// matchingServers returns the real servers on this node that a request affects.
+func matchingServers(req api.Request, r control.DirectorReport) []serverInService {
+	about := api.ServerOverrides{{Director: req.Director, Server: req.Server, Want: api.RequestDrain}}
 	var found []serverInService
 	for i := range r.Directors {
 		d := &r.Directors[i]
@@ -144,10 +144,10 @@ func matchingServers(o api.Order, r control.DirectorReport) []serverInService {
 	return found
 }
 
-// scopeRemark returns a remark if an order affects several servers, or none.
-func scopeRemark(o api.Order, r control.DirectorReport) string {
+// scopeRemark returns a remark if a request affects several servers, or none.
+func scopeRemark(req api.Request, r control.DirectorReport) string {
 	var names []string
-	for _, p := range matchingServers(o, r) {
+	for _, p := range matchingServers(req, r) {
 		if name := p.String(); !slices.Contains(names, name) {
 			names = append(names, name)
 		}
@@ -161,23 +161,23 @@ func scopeRemark(o api.Order, r control.DirectorReport) string {
 	return ""
 }
 
-// canObserve reports whether this node sees the effect of an order.
-func canObserve(o api.Order, r control.DirectorReport) bool {
-	return slices.ContainsFunc(matchingServers(o, r), func(p serverInService) bool {
-		return o.Verb == api.OrderEnable || p.director.Role.InTable()
+// canObserve reports whether this node sees the effect of a request.
+func canObserve(req api.Request, r control.DirectorReport) bool {
+	return slices.ContainsFunc(matchingServers(req, r), func(p serverInService) bool {
+		return req.Verb == api.RequestEnable || p.director.Role.InTable()
 	})
 }
 
 // defaultPollInterval is the polling interval of a wait: there is no event for a closed connection.
 const defaultPollInterval = time.Second
 
-// waitForServer polls this node's table until the order has taken effect, and prints the progress.
+// waitForServer polls this node's table until the request has taken effect, and prints the progress.
 func waitForServer(ctx context.Context, env *cli.Env, client *control.Client, w *cli.WaitFlags,
-	o api.Order, accepted api.OrderResult) (api.OrderResult, error) {
+	req api.Request, accepted api.RequestResult) (api.RequestResult, error) {
 	ticker := time.NewTicker(cmp.Or(env.Host.PollInterval, defaultPollInterval))
 	defer ticker.Stop()
 
-	orderSeen := false // the director has shown the order at least once
+	requestSeen := false // the director has shown the request at least once
 	last := ""
 	fewest := math.MaxInt // active connections so far
 	idle := time.NewTimer(control.IdleTimeout)
@@ -192,20 +192,20 @@ func waitForServer(ctx context.Context, env *cli.Env, client *control.Client, w 
 			return accepted, cli.Errorf(e.Code, "%s\nthe command remains in effect", e.Text)
 		}
 		if err == nil {
-			found := matchingServers(o, r)
-			ordered := slices.ContainsFunc(found, func(p serverInService) bool {
-				return p.server.Ordered == string(o.Verb)
+			found := matchingServers(req, r)
+			requested := slices.ContainsFunc(found, func(p serverInService) bool {
+				return p.server.Override == string(req.Verb)
 			})
-			text, finished := orderProgress(o, r.Node, found)
+			text, finished := requestProgress(req, r.Node, found)
 			switch {
 			case finished:
 				return accepted.WithOutcome(api.CodeOK, text), nil
-			case orderSeen && !ordered && o.Verb != api.OrderEnable:
+			case requestSeen && !requested && req.Verb != api.RequestEnable:
 				return accepted.WithOutcome(api.CodeError,
 					fmt.Sprintf("%s is no longer %s: another command or a configuration change has overridden it (see haven history)",
-						o.Server, health.PastParticiple(o.Verb))), nil
+						req.Server, health.PastParticiple(req.Verb))), nil
 			}
-			orderSeen = orderSeen || ordered
+			requestSeen = requestSeen || requested
 			if text != last {
 				env.PrintStep(text)
 			}
@@ -218,21 +218,21 @@ func waitForServer(ctx context.Context, env *cli.Env, client *control.Client, w 
 		select {
 		case <-ticker.C:
 		case <-idle.C:
-			return timedOut(w, o, accepted, last), nil
+			return timedOut(w, req, accepted, last), nil
 		case <-ctx.Done():
 			if ctx.Err() == context.Canceled {
 				return accepted, cli.Errorf(api.CodeError, "interrupted\nthe command remains in effect")
 			}
-			return timedOut(w, o, accepted, last), nil
+			return timedOut(w, req, accepted, last), nil
 		}
 	}
 }
 
 // timedOut returns the result of a wait that has given up. pending is what it was waiting for.
-func timedOut(w *cli.WaitFlags, o api.Order, accepted api.OrderResult, pending string) api.OrderResult {
+func timedOut(w *cli.WaitFlags, req api.Request, accepted api.RequestResult, pending string) api.RequestResult {
 	text := w.TimeoutText(cmp.Or(pending, "no status received yet"))
-	if o.Verb == api.OrderDrain {
-		text += "; to drop the remaining connections, run: haven ipvs disable " + o.Server
+	if req.Verb == api.RequestDrain {
+		text += "; to drop the remaining connections, run: haven ipvs disable " + req.Server
 	}
 	return accepted.WithOutcome(api.CodeTimeout, text)
 }
@@ -244,17 +244,17 @@ func activeConnections(found []serverInService) (active int) {
 	return active
 }
 
-// pending reports whether an order has yet to take effect on the server.
+// pending reports whether a request has yet to take effect on the server.
 func (p serverInService) pending(verb api.Verb) bool {
 	s := p.server
 	switch verb {
-	case api.OrderDrain:
+	case api.RequestDrain:
 		getsTraffic := s.InTable && s.Weight > 0
-		return s.Ordered == "" || s.Active > 0 || getsTraffic
-	case api.OrderDisable:
-		return s.Ordered != string(api.OrderDisable) || s.InTable
+		return s.Override == "" || s.Active > 0 || getsTraffic
+	case api.RequestDisable:
+		return s.Override != string(api.RequestDisable) || s.InTable
 	}
-	if s.Ordered != "" || s.State == status.ServerUnproven {
+	if s.Override != "" || s.State == status.ServerUnproven {
 		return true
 	}
 	shouldServe := p.director.Role.InTable() && s.State == status.ServerUp
@@ -262,47 +262,47 @@ func (p serverInService) pending(verb api.Verb) bool {
 	return shouldServe && !serves
 }
 
-// orderProgress describes the progress of an order, and reports whether it has taken effect.
-func orderProgress(o api.Order, node string, found []serverInService) (text string, finished bool) {
+// requestProgress describes the progress of a request, and reports whether it has taken effect.
+func requestProgress(req api.Request, node string, found []serverInService) (text string, finished bool) {
 	if len(found) == 0 {
-		return fmt.Sprintf("%s is no longer in any director on %s", o.Server, node), true
+		return fmt.Sprintf("%s is no longer in any director on %s", req.Server, node), true
 	}
 	active, inactive := activeConnections(found), 0
 	var pending []string
 	for _, p := range found {
 		inactive += p.server.Inactive
-		if name := p.String(); p.pending(o.Verb) && !slices.Contains(pending, name) {
+		if name := p.String(); p.pending(req.Verb) && !slices.Contains(pending, name) {
 			pending = append(pending, name)
 		}
 	}
 
 	switch {
-	case len(pending) > 0 && o.Verb == api.OrderDrain:
+	case len(pending) > 0 && req.Verb == api.RequestDrain:
 		return fmt.Sprintf("%s: %s left", strings.Join(pending, ", "), phrase.Count(active, "active connection")), false
-	case len(pending) > 0 && o.Verb == api.OrderDisable:
+	case len(pending) > 0 && req.Verb == api.RequestDisable:
 		return fmt.Sprintf("%s: still in the table, with %s",
 			strings.Join(pending, ", "), phrase.Count(active, "active connection")), false
 	case len(pending) > 0:
 		return fmt.Sprintf("%s: not in service yet", strings.Join(pending, ", ")), false
-	case o.Verb == api.OrderDrain:
-		text := o.Server + " is drained: no active connection is left"
+	case req.Verb == api.RequestDrain:
+		text := req.Server + " is drained: no active connection is left"
 		if inactive > 0 {
 			text += fmt.Sprintf(" (%d closed ones are still tracked)", inactive)
 		}
 		return text, true
-	case o.Verb == api.OrderDisable:
-		return o.Server + " is disabled: it was removed from the IPVS table on " + node, true
+	case req.Verb == api.RequestDisable:
+		return req.Server + " is disabled: it was removed from the IPVS table on " + node, true
 	}
 
 	for _, p := range found {
 		if p.server.State != status.ServerUp {
-			return fmt.Sprintf("%s is enabled, but down: %s", o.Server, cmp.Or(p.server.Reason, "its check fails")), true
+			return fmt.Sprintf("%s is enabled, but down: %s", req.Server, cmp.Or(p.server.Reason, "its check fails")), true
 		}
 	}
 	if !slices.ContainsFunc(found, func(p serverInService) bool { return p.director.Role.InTable() }) {
-		return fmt.Sprintf("%s is enabled; %s is on standby and has no table", o.Server, node), true
+		return fmt.Sprintf("%s is enabled; %s is on standby and has no table", req.Server, node), true
 	}
-	return o.Server + " is in service", true
+	return req.Server + " is in service", true
 }
 
 // liveDirectors returns this node's directors for completion, or none if no daemon answers.

@@ -17,49 +17,49 @@ import (
 	"haven/problem"
 )
 
-// Every verb sends the matching order and prints the cluster's answer.
-func TestOrders(t *testing.T) {
+// Every verb sends the matching request and prints the cluster's answer.
+func TestRequests(t *testing.T) {
 	for _, c := range []struct {
 		args string
-		want []api.Order
+		want []api.Request
 	}{
-		{"resource start web", []api.Order{{Verb: api.OrderStart, Group: "web"}}},
-		{"resource stop web db", []api.Order{{Verb: api.OrderStop, Group: "web"}, {Verb: api.OrderStop, Group: "db"}}},
-		{"resource restart db", []api.Order{{Verb: api.OrderRestart, Group: "db"}}},
-		{"resource move web", []api.Order{{Verb: api.OrderMove, Group: "web"}}},
-		{"resource move web n1", []api.Order{{Verb: api.OrderMove, Group: "web", Node: "n1"}}},
-		{"resource migrate web n1", []api.Order{{Verb: api.OrderMove, Group: "web", Node: "n1"}}},
-		{"resource ban web", []api.Order{{Verb: api.OrderBan, Group: "web"}}},
-		{"resource ban web n2", []api.Order{{Verb: api.OrderBan, Group: "web", Node: "n2"}}},
-		{"resource clear web", []api.Order{{Verb: api.OrderClear, Group: "web"}}},
-		{"resource unmove web n2", []api.Order{{Verb: api.OrderClear, Group: "web", Node: "n2"}}},
-		{"resource unmigrate web", []api.Order{{Verb: api.OrderClear, Group: "web"}}},
-		{"resource unban web", []api.Order{{Verb: api.OrderClear, Group: "web"}}},
-		{"resource cleanup db", []api.Order{{Verb: api.OrderCleanup, Group: "db"}}},
-		{"resource cleanup db/mysql", []api.Order{{Verb: api.OrderCleanup, Group: "db", Resource: "mysql"}}},
-		{"node standby", []api.Order{{Verb: api.OrderStandby, Node: "n1"}}},
-		{"node standby n2", []api.Order{{Verb: api.OrderStandby, Node: "n2"}}},
-		{"node online n1 n2", []api.Order{{Verb: api.OrderOnline, Node: "n1"}, {Verb: api.OrderOnline, Node: "n2"}}},
-		{"resource maintenance web", []api.Order{{Verb: api.OrderMaintenance, Group: "web"}}},
-		{"resource maintenance web on", []api.Order{{Verb: api.OrderMaintenance, Group: "web"}}},
-		{"resource maintenance web off", []api.Order{{Verb: api.OrderReady, Group: "web"}}},
-		{"resource unmanage web db", []api.Order{{Verb: api.OrderUnmanage, Group: "web"}, {Verb: api.OrderUnmanage, Group: "db"}}},
-		{"resource manage web", []api.Order{{Verb: api.OrderManage, Group: "web"}}},
-		{"node maintenance", []api.Order{{Verb: api.OrderMaintenance, Node: "n1"}}},
-		{"node maintenance n2 w1", []api.Order{{Verb: api.OrderMaintenance, Node: "n2"}, {Verb: api.OrderMaintenance, Node: "w1"}}},
-		{"node maintenance --all", []api.Order{{Verb: api.OrderMaintenance}}},
-		{"node ready n2", []api.Order{{Verb: api.OrderReady, Node: "n2"}}},
-		{"node ready --all", []api.Order{{Verb: api.OrderReady}}},
-		{"node fence n2 --force", []api.Order{{Verb: api.OrderFence, Node: "n2"}}},
-		{"node confirm-fenced w1 --force", []api.Order{{Verb: api.OrderConfirm, Node: "w1"}}},
-		{"node clearstate w1 -F", []api.Order{{Verb: api.OrderConfirm, Node: "w1"}}},
-		{"node forget w1 --force", []api.Order{{Verb: api.OrderForget, Node: "w1"}}},
-		{"node delete w1 --force", []api.Order{{Verb: api.OrderForget, Node: "w1"}}},
-		{"ipvs drain 10.0.0.21", []api.Order{{Verb: api.OrderDrain, Server: "10.0.0.21"}}},
+		{"resource start web", []api.Request{{Verb: api.RequestStart, Group: "web"}}},
+		{"resource stop web db", []api.Request{{Verb: api.RequestStop, Group: "web"}, {Verb: api.RequestStop, Group: "db"}}},
+		{"resource restart db", []api.Request{{Verb: api.RequestRestart, Group: "db"}}},
+		{"resource move web", []api.Request{{Verb: api.RequestMove, Group: "web"}}},
+		{"resource move web n1", []api.Request{{Verb: api.RequestMove, Group: "web", Node: "n1"}}},
+		{"resource migrate web n1", []api.Request{{Verb: api.RequestMove, Group: "web", Node: "n1"}}},
+		{"resource ban web", []api.Request{{Verb: api.RequestBan, Group: "web"}}},
+		{"resource ban web n2", []api.Request{{Verb: api.RequestBan, Group: "web", Node: "n2"}}},
+		{"resource clear web", []api.Request{{Verb: api.RequestClear, Group: "web"}}},
+		{"resource unmove web n2", []api.Request{{Verb: api.RequestClear, Group: "web", Node: "n2"}}},
+		{"resource unmigrate web", []api.Request{{Verb: api.RequestClear, Group: "web"}}},
+		{"resource unban web", []api.Request{{Verb: api.RequestClear, Group: "web"}}},
+		{"resource cleanup db", []api.Request{{Verb: api.RequestCleanup, Group: "db"}}},
+		{"resource cleanup db/mysql", []api.Request{{Verb: api.RequestCleanup, Group: "db", Resource: "mysql"}}},
+		{"node standby", []api.Request{{Verb: api.RequestStandby, Node: "n1"}}},
+		{"node standby n2", []api.Request{{Verb: api.RequestStandby, Node: "n2"}}},
+		{"node online n1 n2", []api.Request{{Verb: api.RequestOnline, Node: "n1"}, {Verb: api.RequestOnline, Node: "n2"}}},
+		{"resource maintenance web", []api.Request{{Verb: api.RequestMaintenance, Group: "web"}}},
+		{"resource maintenance web on", []api.Request{{Verb: api.RequestMaintenance, Group: "web"}}},
+		{"resource maintenance web off", []api.Request{{Verb: api.RequestReady, Group: "web"}}},
+		{"resource unmanage web db", []api.Request{{Verb: api.RequestUnmanage, Group: "web"}, {Verb: api.RequestUnmanage, Group: "db"}}},
+		{"resource manage web", []api.Request{{Verb: api.RequestManage, Group: "web"}}},
+		{"node maintenance", []api.Request{{Verb: api.RequestMaintenance, Node: "n1"}}},
+		{"node maintenance n2 w1", []api.Request{{Verb: api.RequestMaintenance, Node: "n2"}, {Verb: api.RequestMaintenance, Node: "w1"}}},
+		{"node maintenance --all", []api.Request{{Verb: api.RequestMaintenance}}},
+		{"node ready n2", []api.Request{{Verb: api.RequestReady, Node: "n2"}}},
+		{"node ready --all", []api.Request{{Verb: api.RequestReady}}},
+		{"node fence n2 --force", []api.Request{{Verb: api.RequestFence, Node: "n2"}}},
+		{"node confirm-fenced w1 --force", []api.Request{{Verb: api.RequestConfirm, Node: "w1"}}},
+		{"node clearstate w1 -F", []api.Request{{Verb: api.RequestConfirm, Node: "w1"}}},
+		{"node forget w1 --force", []api.Request{{Verb: api.RequestForget, Node: "w1"}}},
+		{"node delete w1 --force", []api.Request{{Verb: api.RequestForget, Node: "w1"}}},
+		{"ipvs drain 10.0.0.21", []api.Request{{Verb: api.RequestDrain, Server: "10.0.0.21"}}},
 		{"ipvs disable [fd00:0::21]:80 10.0.0.22:80 --director www",
-			[]api.Order{{Verb: api.OrderDisable, Server: "[fd00::21]:80", Director: "www"},
-				{Verb: api.OrderDisable, Server: "10.0.0.22:80", Director: "www"}}},
-		{"ipvs enable 10.0.0.21:80", []api.Order{{Verb: api.OrderEnable, Server: "10.0.0.21:80"}}},
+			[]api.Request{{Verb: api.RequestDisable, Server: "[fd00::21]:80", Director: "www"},
+				{Verb: api.RequestDisable, Server: "10.0.0.22:80", Director: "www"}}},
+		{"ipvs enable 10.0.0.21:80", []api.Request{{Verb: api.RequestEnable, Server: "10.0.0.21:80"}}},
 	} {
 		t.Run(c.args, func(t *testing.T) {
 			s := clitest.Office()
@@ -67,18 +67,18 @@ func TestOrders(t *testing.T) {
 			clitest.Group(&s, "web").Moved, clitest.Group(&s, "web").Bans = "n2", []api.Ban{{Node: "n2"}}
 			x := clitest.NewFixture(t, s)
 			x.AddFenceDevices()
-			got := x.Obey(func(_ *api.Status, o api.Order) api.OrderResult {
-				return api.OrderResult{Text: fmt.Sprintf("%s it is", o.Verb)}
+			got := x.Obey(func(_ *api.Status, req api.Request) api.RequestResult {
+				return api.RequestResult{Text: fmt.Sprintf("%s it is", req.Verb)}
 			})
 			text, code := x.Haven(t, strings.Fields(c.args+" --no-wait")...)
 			if want := strings.Repeat(fmt.Sprintf("%s it is\n", c.want[0].Verb), len(c.want)); code != 0 || text != want {
 				t.Errorf("exit code %d, text %q, want %q", code, text, want)
 			}
 			for i := range *got {
-				if o := &(*got)[i]; o.ID == "" || o.By == "" {
-					t.Errorf("order %+v has no ID or no user", o)
+				if req := &(*got)[i]; req.ID == "" || req.By == "" {
+					t.Errorf("order %+v has no ID or no user", req)
 				} else {
-					o.ID, o.By = "", ""
+					req.ID, req.By = "", ""
 				}
 			}
 			if fmt.Sprint(*got) != fmt.Sprint(c.want) {
@@ -88,13 +88,13 @@ func TestOrders(t *testing.T) {
 	}
 }
 
-// The exit code of an order is the cluster's answer.
+// The exit code of a request is the cluster's answer.
 func TestExitCodes(t *testing.T) {
 	for _, code := range []int{1, 64, 105, 106, 113, 114, 124} {
 		for _, wait := range []string{"", " --wait", " --wait=30", " -w", " --no-wait"} {
 			x := clitest.NewFixture(t, clitest.Office())
-			x.Obey(func(*api.Status, api.Order) api.OrderResult {
-				return api.OrderResult{Code: api.Code(code), Text: "it is refused"}
+			x.Obey(func(*api.Status, api.Request) api.RequestResult {
+				return api.RequestResult{Code: api.Code(code), Text: "it is refused"}
 			})
 			var out, err bytes.Buffer
 			got := x.Run(t, &out, &err, strings.Fields("resource stop web"+wait)...)
@@ -111,8 +111,8 @@ func TestExitCodes(t *testing.T) {
 
 func TestTheFirstFailureIsTheExitCode(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
-	x.Obey(func(_ *api.Status, o api.Order) api.OrderResult {
-		return map[string]api.OrderResult{"web": {Code: 106, Text: "no quorum"}, "db": {Code: 114, Text: "no coordinator"}}[o.Group]
+	x.Obey(func(_ *api.Status, req api.Request) api.RequestResult {
+		return map[string]api.RequestResult{"web": {Code: 106, Text: "no quorum"}, "db": {Code: 114, Text: "no coordinator"}}[req.Group]
 	})
 	if text, code := x.Haven(t, "resource", "stop", "web", "db"); code != 106 || text != "haven: no quorum\nhaven: no coordinator\n" {
 		t.Errorf("%d %q", code, text)
@@ -120,10 +120,10 @@ func TestTheFirstFailureIsTheExitCode(t *testing.T) {
 }
 
 func TestWait(t *testing.T) {
-	move := func(s *api.Status, o api.Order) api.OrderResult {
+	move := func(s *api.Status, req api.Request) api.RequestResult {
 		clitest.SetGroupState(clitest.Group(s, "web"), "stopping", "n2")
 		clitest.Group(s, "web").Moved = "n1"
-		return api.OrderResult{Text: "group web is to run on n1", Index: 300, Node: "n1"}
+		return api.RequestResult{Text: "group web is to run on n1", Index: 300, Node: "n1"}
 	}
 	starting := func(s *api.Status) {
 		clitest.SetGroupState(clitest.Group(s, "web"), "starting", "n1")
@@ -157,14 +157,14 @@ func TestWait(t *testing.T) {
 	show(x, "--json resource move web n1")
 
 	x = clitest.NewFixture(t, clitest.Office())
-	x.Obey(func(*api.Status, api.Order) api.OrderResult {
-		return api.OrderResult{Text: "done" + clitest.StoredHere, Bare: true, Caveat: clitest.StoredHere, Index: 300, Alone: true}
+	x.Obey(func(*api.Status, api.Request) api.RequestResult {
+		return api.RequestResult{Text: "done" + clitest.StoredHere, Bare: true, Caveat: clitest.StoredHere, Index: 300, Alone: true}
 	})
 	show(x, "resource stop web --no-wait")
 
 	x = clitest.NewFixture(t, clitest.Office())
-	x.Obey(func(_ *api.Status, o api.Order) api.OrderResult {
-		return api.OrderResult{Text: "done", Bare: true, Index: 300, Node: o.Node + map[bool]string{true: "n2"}[o.Verb == api.OrderBan]}
+	x.Obey(func(_ *api.Status, req api.Request) api.RequestResult {
+		return api.RequestResult{Text: "done", Bare: true, Index: 300, Node: req.Node + map[bool]string{true: "n2"}[req.Verb == api.RequestBan]}
 	})
 	for _, command := range []string{"resource ban web", "resource clear web n2", "node standby", "resource restart db", "node maintenance --all"} {
 		show(x, command+" --no-wait")
@@ -177,17 +177,17 @@ func TestWait(t *testing.T) {
 func TestPredictions(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
 	x.AddFenceDevices()
-	given := x.Obey(func(*api.Status, api.Order) api.OrderResult {
-		return api.OrderResult{Text: "done", Bare: true, Index: 300}
+	given := x.Obey(func(*api.Status, api.Request) api.RequestResult {
+		return api.RequestResult{Text: "done", Bare: true, Index: 300}
 	})
-	x.Daemon.DryRunFunc = func(commands []api.Command) api.OrderResult {
+	x.Daemon.DryRunFunc = func(commands []api.Command) api.RequestResult {
 		switch commands[0].Verb {
-		case api.OrderMove:
-			return api.OrderResult{Code: api.CodeUnsatisfied, Text: "web cannot be moved: n1 is in standby"}
-		case api.OrderOnline:
-			return api.OrderResult{}
+		case api.RequestMove:
+			return api.RequestResult{Code: api.CodeUnsatisfied, Text: "web cannot be moved: n1 is in standby"}
+		case api.RequestOnline:
+			return api.RequestResult{}
 		}
-		return api.OrderResult{Changes: []api.Transition{
+		return api.RequestResult{Changes: []api.Transition{
 			{Group: "db", What: api.TransitionStop, From: "n1", Text: "db will stop on n1: n2 is in standby"},
 			{Group: "web", What: api.TransitionStop, From: "n2", Text: "web will stop on n2: it depends on db"},
 		}}
@@ -203,12 +203,12 @@ func TestPredictions(t *testing.T) {
 // The operator's answer covers the data that existed when the question was asked.
 func TestForcedMoveIsNotSentAfterTheGroupHasRun(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
-	given := x.Obey(func(*api.Status, api.Order) api.OrderResult { return api.OrderResult{Text: "done", Index: 300} })
-	x.Daemon.DryRunFunc = func([]api.Command) api.OrderResult {
+	given := x.Obey(func(*api.Status, api.Request) api.RequestResult { return api.RequestResult{Text: "done", Index: 300} })
+	x.Daemon.DryRunFunc = func([]api.Command) api.RequestResult {
 		later := clitest.Office()
 		clitest.Group(&later, "web").Grant += 2
 		x.Daemon.Set(later)
-		return api.OrderResult{Changes: []api.Transition{{Group: "web", What: api.TransitionMove, To: "n1", Loses: "some writes"}}}
+		return api.RequestResult{Changes: []api.Transition{{Group: "web", What: api.TransitionMove, To: "n1", Loses: "some writes"}}}
 	}
 	x.Typed = "yes\n"
 	text := x.Show(t, "resource move web n1 --force --no-wait")
@@ -220,9 +220,9 @@ func TestForcedMoveIsNotSentAfterTheGroupHasRun(t *testing.T) {
 // An interrupt ends the wait, and says that the command is not undone.
 func TestWaitInterrupted(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
-	x.Obey(func(s *api.Status, _ api.Order) api.OrderResult {
+	x.Obey(func(s *api.Status, _ api.Request) api.RequestResult {
 		clitest.SetGroupState(clitest.Group(s, "web"), "stopping", "")
-		return api.OrderResult{Index: 300}
+		return api.RequestResult{Index: 300}
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -242,8 +242,8 @@ func TestWaitInterrupted(t *testing.T) {
 func TestHooksDoNotWait(t *testing.T) {
 	t.Setenv("HAVEN_HOOK", "start")
 	x := clitest.NewFixture(t, clitest.Office())
-	x.Obey(func(*api.Status, api.Order) api.OrderResult {
-		return api.OrderResult{Text: "done", Bare: true, Index: 300}
+	x.Obey(func(*api.Status, api.Request) api.RequestResult {
+		return api.RequestResult{Text: "done", Bare: true, Index: 300}
 	})
 	if text, code := x.Haven(t, "node", "standby"); code != 0 || text != "standby n1: accepted\n" {
 		t.Errorf("%d %q", code, text)
@@ -256,9 +256,9 @@ func TestWaitIsPrompt(t *testing.T) {
 	fastest := time.Hour
 	for range 5 {
 		x := clitest.NewFixture(t, clitest.Office())
-		x.Obey(func(s *api.Status, _ api.Order) api.OrderResult {
+		x.Obey(func(s *api.Status, _ api.Request) api.RequestResult {
 			clitest.SetGroupState(clitest.Group(s, "web"), "stopping", "n2")
-			return api.OrderResult{Index: 300, Node: "n1"}
+			return api.RequestResult{Index: 300, Node: "n1"}
 		}, func(s *api.Status) { clitest.SetGroupState(clitest.Group(s, "web"), "running", "n1") })
 		began := time.Now()
 		if text, code := x.Haven(t, "resource", "move", "web", "n1"); code != 0 {
@@ -274,22 +274,22 @@ func TestWaitIsPrompt(t *testing.T) {
 
 // A wait succeeds only if the service stays up for a moment after its start.
 func TestWaitUntilItHolds(t *testing.T) {
-	order := func(s *api.Status, _ api.Order) api.OrderResult {
+	request := func(s *api.Status, _ api.Request) api.RequestResult {
 		clitest.SetGroupState(clitest.Group(s, "web"), "stopping", "n2")
 		clitest.Group(s, "web").Moved = "n1"
-		return api.OrderResult{Index: 300, Node: "n1"}
+		return api.RequestResult{Index: 300, Node: "n1"}
 	}
 	running := func(s *api.Status) {
 		clitest.SetGroupState(clitest.Group(s, "web"), "running", "n1")
 		clitest.Group(s, "web").Grant, clitest.Group(s, "web").HasServices = 302, true
 	}
 	x := clitest.NewFixture(t, clitest.Office())
-	x.Obey(order, running)
+	x.Obey(request, running)
 	if text, code := x.Haven(t, "resource", "move", "web", "n1"); code != 0 || !strings.HasSuffix(text, "web is running on n1; downtime 155ms\n") {
 		t.Errorf("%d %s", code, text)
 	}
 	x = clitest.NewFixture(t, clitest.Office())
-	x.Obey(order, running, func(s *api.Status) {
+	x.Obey(request, running, func(s *api.Status) {
 		g := clitest.Group(s, "web")
 		clitest.SetGroupState(g, "running", "n2")
 		g.Moved, g.Grant = "", 306
@@ -307,15 +307,15 @@ func TestWaitUntilItHolds(t *testing.T) {
 
 func TestErrorsOfTheDaemon(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
-	x.Daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) {
-		return api.OrderResult{}, errors.New("give the order: the daemon is leaving")
+	x.Daemon.RequestFunc = func(context.Context, api.Request) (api.RequestResult, error) {
+		return api.RequestResult{}, errors.New("give the order: the daemon is leaving")
 	}
 	if text, code := x.Haven(t, "node", "standby"); code != 1 || text != "haven: give the order: the daemon is leaving\n" {
 		t.Errorf("%d %q", code, text)
 	}
-	x.Daemon.OrderFunc = func(ctx context.Context, _ api.Order) (api.OrderResult, error) {
+	x.Daemon.RequestFunc = func(ctx context.Context, _ api.Request) (api.RequestResult, error) {
 		<-ctx.Done()
-		return api.OrderResult{}, ctx.Err()
+		return api.RequestResult{}, ctx.Err()
 	}
 	if text, code := x.Haven(t, "resource", "stop", "web", "--timeout", "50ms"); code != 124 ||
 		text != "haven: no answer to \"stop web\" within 50ms; the command may still take effect: check haven history\n" {
@@ -377,7 +377,7 @@ func TestOverridesAreShown(t *testing.T) {
 		clitest.Group(&s, "web").Bans = []api.Ban{{Node: "n1"}}
 		x := clitest.NewFixture(t, s)
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-		x.Obey(func(*api.Status, api.Order) api.OrderResult { return api.OrderResult{Index: 300} })
+		x.Obey(func(*api.Status, api.Request) api.RequestResult { return api.RequestResult{Index: 300} })
 		steps := &clitest.WatchedBuffer{Want: want, Seen: make(chan struct{})}
 		go func() {
 			select {
@@ -407,11 +407,11 @@ func TestMoveWarnsOfRisks(t *testing.T) {
 			Code: testRisk, Subject: problem.Subject{Group: "web", Node: "n2"}, Level: problem.Warn, Headline: "nginx failed in a rehearsal on n2",
 		}}
 		x := clitest.NewFixture(t, s)
-		x.Daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) {
-			return api.OrderResult{Node: "n2"}, nil
+		x.Daemon.RequestFunc = func(context.Context, api.Request) (api.RequestResult, error) {
+			return api.RequestResult{Node: "n2"}, nil
 		}
-		x.Daemon.DryRunFunc = func([]api.Command) api.OrderResult {
-			return api.OrderResult{Changes: []api.Transition{{Group: "web", What: api.TransitionMove, From: "n1", To: "n2"}}}
+		x.Daemon.DryRunFunc = func([]api.Command) api.RequestResult {
+			return api.RequestResult{Changes: []api.Transition{{Group: "web", What: api.TransitionMove, From: "n1", To: "n2"}}}
 		}
 		text, code := x.Haven(t, strings.Fields("resource move "+args)...)
 		if code != 0 || strings.Contains(text, "warning: web may not work on n2: nginx failed in a rehearsal") != warns {

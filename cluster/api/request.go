@@ -9,57 +9,57 @@ import (
 	"haven/problem"
 )
 
-// Verb is the kind of an Order.
+// Verb is the kind of a Request.
 type Verb string
 
 // The verbs, each with its arguments.
 const (
-	OrderStart   Verb = "start"   // GROUP: run it
-	OrderStop    Verb = "stop"    // GROUP: keep it stopped
-	OrderRestart Verb = "restart" // GROUP: stop it, then start it on the same node
-	OrderMove    Verb = "move"    // GROUP [NODE]: run it there until clear or until the preferred node joins
-	OrderBan     Verb = "ban"     // GROUP [NODE]: never run it there until clear; no node: where it runs now
-	OrderClear   Verb = "clear"   // GROUP [NODE]: forget moves and bans
-	OrderCleanup Verb = "cleanup" // GROUP [RESOURCE]: forget failures, probe again, unblock
-	OrderStandby Verb = "standby" // NODE: runs nothing
-	OrderOnline  Verb = "online"  // NODE: may run groups again
-	OrderConfig  Verb = "config"  // a new configuration
+	RequestStart   Verb = "start"   // GROUP: run it
+	RequestStop    Verb = "stop"    // GROUP: keep it stopped
+	RequestRestart Verb = "restart" // GROUP: stop it, then start it on the same node
+	RequestMove    Verb = "move"    // GROUP [NODE]: run it there until clear or until the preferred node joins
+	RequestBan     Verb = "ban"     // GROUP [NODE]: never run it there until clear; no node: where it runs now
+	RequestClear   Verb = "clear"   // GROUP [NODE]: forget moves and bans
+	RequestCleanup Verb = "cleanup" // GROUP [RESOURCE]: forget failures, probe again, unblock
+	RequestStandby Verb = "standby" // NODE: runs nothing
+	RequestOnline  Verb = "online"  // NODE: may run groups again
+	RequestConfig  Verb = "config"  // a new configuration
 
-	OrderReboot       Verb = "reboot"        // NODE: it is its turn to reboot, and it runs nothing until it has
-	OrderCancelReboot Verb = "cancel-reboot" // NODE: undo reboot, but no standby
+	RequestReboot       Verb = "reboot"        // NODE: it is its turn to reboot, and it runs nothing until it has
+	RequestCancelReboot Verb = "cancel-reboot" // NODE: undo reboot, but no standby
 
-	OrderStopAll  Verb = "stop-all"  // stop every group, until start-all or until all nodes have rebooted
-	OrderStartAll Verb = "start-all" // undo stop-all
+	RequestStopAll  Verb = "stop-all"  // stop every group, until start-all or until all nodes have rebooted
+	RequestStartAll Verb = "start-all" // undo stop-all
 
-	OrderMaintenance Verb = "maintenance" // GROUP, NODE or the whole cluster: no starts, stops or monitors
-	OrderReady       Verb = "ready"       // GROUP, NODE or everything: out of maintenance, after a probe
-	OrderUnmanage    Verb = "unmanage"    // GROUP: no starts or stops, but keep monitoring
-	OrderManage      Verb = "manage"      // GROUP: undo unmanage
-	OrderFence       Verb = "fence"       // NODE: make sure that it is off
-	OrderConfirm     Verb = "confirm"     // NODE: the operator has made sure that it is off
-	OrderForget      Verb = "forget"      // NODE: it is lost permanently, and loses its vote
-	OrderReplace     Verb = "replace"     // NODE, from haven join: a new machine takes its name
-	OrderNewest      Verb = "newest"      // STORAGE NODE, from DRBD's handler: only this copy is written now
+	RequestMaintenance Verb = "maintenance" // GROUP, NODE or the whole cluster: no starts, stops or monitors
+	RequestReady       Verb = "ready"       // GROUP, NODE or everything: out of maintenance, after a probe
+	RequestUnmanage    Verb = "unmanage"    // GROUP: no starts or stops, but keep monitoring
+	RequestManage      Verb = "manage"      // GROUP: undo unmanage
+	RequestFence       Verb = "fence"       // NODE: make sure that it is off
+	RequestConfirm     Verb = "confirm"     // NODE: the operator has made sure that it is off
+	RequestForget      Verb = "forget"      // NODE: it is lost permanently, and loses its vote
+	RequestReplace     Verb = "replace"     // NODE, from haven join: a new machine takes its name
+	RequestNewest      Verb = "newest"      // STORAGE NODE, from DRBD's handler: only this copy is written now
 
-	OrderWhatIf Verb = "what-if" // NODE: predict the effect of a power cut there
-	OrderDryRun Verb = "dry-run" // predict the effect of Order.Commands
+	RequestWhatIf Verb = "what-if" // NODE: predict the effect of a power cut there
+	RequestDryRun Verb = "dry-run" // predict the effect of Request.Commands
 
-	OrderDrain   Verb = "drain"   // SERVER [DIRECTOR]: no new connections; existing ones continue
-	OrderDisable Verb = "disable" // SERVER [DIRECTOR]: out of the table at once
-	OrderEnable  Verb = "enable"  // SERVER [DIRECTOR]: undo drain and disable
+	RequestDrain   Verb = "drain"   // SERVER [DIRECTOR]: no new connections; existing ones continue
+	RequestDisable Verb = "disable" // SERVER [DIRECTOR]: out of the table at once
+	RequestEnable  Verb = "enable"  // SERVER [DIRECTOR]: undo drain and disable
 
-	OrderAcknowledge   Verb = "ack"   // Order.Acknowledgements: these problems are known
-	OrderUnacknowledge Verb = "unack" // undo that for the keys of Order.Acknowledgements
+	RequestAcknowledge   Verb = "ack"   // Request.Acknowledgements: these problems are known
+	RequestUnacknowledge Verb = "unack" // undo that for the keys of Request.Acknowledgements
 )
 
-// Order is an operator's command to the cluster, such as a move. Orders with the same ID are applied once.
-type Order struct {
+// Request is an operator's command to the cluster, such as a move. Requests with the same ID are applied once.
+type Request struct {
 	ID       string `json:"id"`
 	Verb     Verb   `json:"verb"`
 	Group    string `json:"group,omitempty"`
 	Resource string `json:"resource,omitempty"`
 	Node     string `json:"node,omitempty"`
-	// Storage is the config.Resource.StorageName of an OrderNewest. Unlike a group's name, it outlasts a rename.
+	// Storage is the config.Resource.StorageName of a RequestNewest. Unlike a group's name, it outlasts a rename.
 	Storage string `json:"storage,omitempty"`
 	// Director is the name of an [ipvs.NAME], or FILE/VIRTUAL of an ldirectord.cf; empty:
 	// every director that has the Server. Server is ADDRESS[:PORT] of a real
@@ -76,12 +76,12 @@ type Order struct {
 	// Verbatim makes Config a new version even if Source differs from the active one in comments and layout only.
 	Verbatim bool `json:"verbatim,omitempty"`
 	// Base is the digest of the configuration that Config replaces. If another one is in force when
-	// the entry is applied, the order is refused.
+	// the entry is applied, the request is refused.
 	Base string `json:"base,omitempty"`
 	// BaseVersion is the number of the version that Source is an edit of; 0: any. Unlike Base, it also
 	// protects a change that leaves the digest as it is, such as a resource that no group uses yet.
 	BaseVersion int `json:"base_version,omitempty"`
-	// Stopped leaves the groups that Config adds stopped, until an OrderStart.
+	// Stopped leaves the groups that Config adds stopped, until a RequestStart.
 	Stopped bool `json:"stopped,omitempty"`
 	// Force lets a group leave the only complete copy of its data. A move then also ignores the checks that fail
 	// now, and accepts an older copy if the group can start there at once. A configuration may then be an earlier one,
@@ -95,26 +95,26 @@ type Order struct {
 	For time.Duration `json:"for,omitempty"`
 	// UntilReboot ends a standby when its node has rebooted.
 	UntilReboot bool `json:"until_reboot,omitempty"`
-	// Automatic says that a script has ordered a standby because of a failure. The status then warns of it.
+	// Automatic says that a script has requested a standby because of a failure. The status then warns of it.
 	Automatic bool `json:"automatic,omitempty"`
 	// Shutdown says, in a dry run, that a standby stands for the end of the node's daemon.
 	Shutdown bool `json:"shutdown,omitempty"`
-	// Ends is the log index of the timed move that this order ends. Only a coordinator sets it.
+	// Ends is the log index of the timed move that this request ends. Only a coordinator sets it.
 	Ends uint64 `json:"ends,omitempty"`
 	// DryRun asks only what a new configuration would change.
 	DryRun bool `json:"dry_run,omitempty"`
 	// MissingDependencies is, for a dry run, what the nodes have found missing for the groups of Config.
 	MissingDependencies problem.List `json:"missing_dependencies,omitempty"`
-	// Acknowledgements are those that the order gives or ends. Their By and Timestamp come from the order.
+	// Acknowledgements are those that the request gives or ends. Their By and Timestamp come from the request.
 	Acknowledgements []Acknowledgement `json:"acknowledgements,omitempty"`
-	// Commands are what an OrderDryRun asks about, as if they were all given now.
+	// Commands are what a RequestDryRun asks about, as if they were all given now.
 	Commands []Command `json:"commands,omitempty"`
 }
 
-// IsForcedMove reports whether the order is a move with Force.
-func (o *Order) IsForcedMove() bool { return o.Verb == OrderMove && o.Force }
+// IsForcedMove reports whether the request is a move with Force.
+func (req *Request) IsForcedMove() bool { return req.Verb == RequestMove && req.Force }
 
-// Command is the part of an Order that decides where groups run.
+// Command is the part of a Request that decides where groups run.
 type Command struct {
 	Verb     Verb   `json:"verb"`
 	Group    string `json:"group,omitempty"`
@@ -124,23 +124,23 @@ type Command struct {
 	Shutdown bool   `json:"shutdown,omitempty"`
 }
 
-// DryRunOf returns the order that asks what these orders would do together. It is a verb of its own, so
-// that no code which carries out orders can mistake it for one of them.
-func DryRunOf(orders ...Order) Order {
-	question := Order{Verb: OrderDryRun}
-	for _, o := range orders {
-		command := Command{Verb: o.Verb, Group: o.Group, Resource: o.Resource, Node: o.Node, Force: o.Force, Shutdown: o.Shutdown}
+// DryRunOf returns the request that asks what these requests would do together. It is a verb of its own, so
+// that no code which carries out requests can mistake it for one of them.
+func DryRunOf(requests ...Request) Request {
+	question := Request{Verb: RequestDryRun}
+	for _, req := range requests {
+		command := Command{Verb: req.Verb, Group: req.Group, Resource: req.Resource, Node: req.Node, Force: req.Force, Shutdown: req.Shutdown}
 		question.Commands = append(question.Commands, command)
 	}
 	return question
 }
 
-// Order returns the command as an order without an ID.
-func (c Command) Order() Order {
-	return Order{Verb: c.Verb, Group: c.Group, Resource: c.Resource, Node: c.Node, Force: c.Force, Shutdown: c.Shutdown}
+// Request returns the command as a request without an ID.
+func (c Command) Request() Request {
+	return Request{Verb: c.Verb, Group: c.Group, Resource: c.Resource, Node: c.Node, Force: c.Force, Shutdown: c.Shutdown}
 }
 
-// Code is the result of an order or a request, and the exit code of the command line.
+// Code is the result of a request or a request, and the exit code of the command line.
 type Code int
 
 // The numbers are Pacemaker's (crm_error(8), sysexits(3)).
@@ -163,23 +163,23 @@ const (
 	CodeTimeout       Code = 124
 )
 
-// OrderResult is the answer to an order.
-type OrderResult struct {
-	Code  Code   `json:"code"`            // CodeOK: a majority has stored the order
+// RequestResult is the answer to a request.
+type RequestResult struct {
+	Code  Code   `json:"code"`            // CodeOK: a majority has stored the request
 	Text  string `json:"text"`            // a human-readable sentence
-	Index uint64 `json:"index,omitempty"` // the log entry that holds the order
+	Index uint64 `json:"index,omitempty"` // the log entry that holds the request
 	Node  string `json:"node,omitempty"`  // the node chosen for a move or ban
-	// Bare means that Text, apart from Caveat, says only that the order is stored.
+	// Bare means that Text, apart from Caveat, says only that the request is stored.
 	Bare bool `json:"bare,omitempty"`
 	// Caveat is the part of Text that warns of Alone and NotPermanent; empty if Text does not.
 	Caveat string `json:"caveat,omitempty"`
 	// NotPermanent means that maintenance has begun, but addresses may still expire if their
 	// node's daemon stops.
 	NotPermanent bool `json:"not_permanent,omitempty"`
-	// Alone means that the order is stored on this node only (a two-node cluster whose peer
+	// Alone means that the request is stored on this node only (a two-node cluster whose peer
 	// is offline).
 	Alone bool `json:"alone,omitempty"`
-	// Unchanged means that the order had nothing to change.
+	// Unchanged means that the request had nothing to change.
 	Unchanged bool `json:"unchanged,omitempty"`
 	// Active means that a new configuration has become active at once, and was not pending.
 	Active bool `json:"active,omitempty"`
@@ -201,8 +201,8 @@ type GroupOutcome struct {
 	Text     string `json:"text"`                  // a human-readable sentence
 }
 
-// WithOutcome returns a copy with the code and text of the order's final outcome.
-func (r OrderResult) WithOutcome(code Code, text string) OrderResult {
+// WithOutcome returns a copy with the code and text of the request's final outcome.
+func (r RequestResult) WithOutcome(code Code, text string) RequestResult {
 	if text != r.Text {
 		r.Text = text
 		r.Bare = false
@@ -213,15 +213,15 @@ func (r OrderResult) WithOutcome(code Code, text string) OrderResult {
 }
 
 // Warn appends a warning to Text and Caveat.
-func (r *OrderResult) Warn(caveat string) {
+func (r *RequestResult) Warn(caveat string) {
 	r.Text += caveat
 	r.Caveat += caveat
 }
 
-// Refusal is the result of an order that was not carried out.
+// Refusal is the result of a request that was not carried out.
 type Refusal struct {
-	ID     string      `json:"id"`
-	Result OrderResult `json:"r"`
+	ID     string        `json:"id"`
+	Result RequestResult `json:"r"`
 }
 
 // StrandedText returns the warning of every command that would leave these groups without a node.

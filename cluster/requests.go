@@ -14,8 +14,8 @@ import (
 	"haven/internal/clock"
 )
 
-// orderTimeout is how long an order waits for a coordinator before it fails.
-const orderTimeout = 8 * time.Second
+// requestTimeout is how long a request waits for a coordinator before it fails.
+const requestTimeout = 8 * time.Second
 
 // A forced move that the coordinator has answered with CodeAgain is repeated after forcedMoveInterval, for up to
 // forcedMoveTimeout. That is enough for the election of a database, which waits five seconds for a slow server.
@@ -24,50 +24,50 @@ const (
 	forcedMoveTimeout  = 6 * time.Second
 )
 
-// pendingOrder is an order given on this node that is not in the log yet.
-type pendingOrder struct {
-	order   api.Order
+// pendingRequest is a request given on this node that is not in the log yet.
+type pendingRequest struct {
+	request api.Request
 	since   clock.Instant
 	sent    clock.Instant
-	again   bool             // the coordinator has answered CodeAgain at the time sent
-	applied *api.OrderResult // set if it is in the log, and the reply waits for permanent addresses
+	again   bool               // the coordinator has answered CodeAgain at the time sent
+	applied *api.RequestResult // set if it is in the log, and the reply waits for permanent addresses
 }
 
-// handleOrder takes an operator's order. The reply comes when this node has applied the order, so
-// a majority has stored it. An order that reaches the log twice is carried out once.
-func (c *Core) handleOrder(o api.Order) {
+// handleRequest takes an operator's request. The reply comes when this node has applied the request, so
+// a majority has stored it. A request that reaches the log twice is carried out once.
+func (c *Core) handleRequest(req api.Request) {
 	if c.consensus.IsWitness(c.step.Self) {
-		c.reply(o.ID, c.refuseOnWitness())
+		c.reply(req.ID, c.refuseOnWitness())
 		return
 	}
-	c.pending[o.ID] = &pendingOrder{order: o, since: c.step.Now}
+	c.pending[req.ID] = &pendingRequest{request: req, since: c.step.Now}
 }
 
-func (c *Core) reply(id string, r api.OrderResult) {
+func (c *Core) reply(id string, r api.RequestResult) {
 	delete(c.pending, id)
 	c.step.Emit(protocol.Reply{ID: id, Result: r})
 }
 
-// advanceOrders submits pending orders to the coordinator, retries them, and times them out.
-func (c *Core) advanceOrders() {
+// advanceRequests submits pending requests to the coordinator, retries them, and times them out.
+func (c *Core) advanceRequests() {
 	for _, id := range c.pendingIDs() {
 		w := c.pending[id]
 		if c.step.Leaving {
-			c.reply(id, api.OrderResult{Code: api.CodeAgain, Text: c.step.Self + " is shutting down: run the command on another node"})
+			c.reply(id, api.RequestResult{Code: api.CodeAgain, Text: c.step.Self + " is shutting down: run the command on another node"})
 			continue
 		}
 		if w.applied != nil {
 			c.replyWhenPermanent(w)
 			continue
 		}
-		if w.order.Verb == api.OrderConfirm && c.leader() == "" {
+		if w.request.Verb == api.RequestConfirm && c.leader() == "" {
 			handled := c.confirmWithoutCoordinator(id, w)
 			if handled {
 				continue
 			}
 		}
-		if c.step.SurelyElapsed(w.since, orderTimeout) {
-			c.reply(id, c.noCoordinator(w.order.Verb))
+		if c.step.SurelyElapsed(w.since, requestTimeout) {
+			c.reply(id, c.noCoordinator(w.request.Verb))
 			continue
 		}
 		interval := c.consensus.Deadtime()
@@ -80,12 +80,12 @@ func (c *Core) advanceOrders() {
 	}
 }
 
-// submit hands an order to the coordinator, if there is one.
-func (c *Core) submit(w *pendingOrder) {
+// submit hands a request to the coordinator, if there is one.
+func (c *Core) submit(w *pendingRequest) {
 	if c.consensus.Active() {
 		w.sent = c.step.Now
 		w.again = false
-		if res := c.coordinator.Accept(w.order); res != nil {
+		if res := c.coordinator.Accept(w.request); res != nil {
 			c.handleResult(w, *res)
 		}
 		c.consensus.ProcessReady()
@@ -96,29 +96,29 @@ func (c *Core) submit(w *pendingOrder) {
 	}
 }
 
-// handleResult takes the coordinator's answer to an order that it has not put into the log.
-func (c *Core) handleResult(w *pendingOrder, res api.OrderResult) {
-	if res.Code == api.CodeAgain && w.order.IsForcedMove() && c.step.Now.Longest(w.since) < forcedMoveTimeout {
+// handleResult takes the coordinator's answer to a request that it has not put into the log.
+func (c *Core) handleResult(w *pendingRequest, res api.RequestResult) {
+	if res.Code == api.CodeAgain && w.request.IsForcedMove() && c.step.Now.Longest(w.since) < forcedMoveTimeout {
 		w.sent = c.step.Now
 		w.again = true
 		c.step.WakeIn(forcedMoveInterval)
 		return
 	}
-	c.reply(w.order.ID, res)
+	c.reply(w.request.ID, res)
 }
 
-func (c *Core) forward(w *pendingOrder, to string) {
+func (c *Core) forward(w *pendingRequest, to string) {
 	w.sent = c.step.Now
 	w.again = false
-	order := w.order
-	c.consensus.Send(to, protocol.Message{Forward: &order})
+	request := w.request
+	c.consensus.Send(to, protocol.Message{Forward: &request})
 }
 
-// replyWhenPermanent answers a committed maintenance or unmanage order once its virtual IPs no longer
-// expire, because the operator may stop the daemon next. After orderTimeout it answers with a warning.
-func (c *Core) replyWhenPermanent(w *pendingOrder) {
-	where, ok := c.addressesPermanent(&w.order)
-	if !ok && !c.step.SurelyElapsed(w.since, orderTimeout) {
+// replyWhenPermanent answers a committed maintenance or unmanage request once its virtual IPs no longer
+// expire, because the operator may stop the daemon next. After requestTimeout it answers with a warning.
+func (c *Core) replyWhenPermanent(w *pendingRequest) {
+	where, ok := c.addressesPermanent(&w.request)
+	if !ok && !c.step.SurelyElapsed(w.since, requestTimeout) {
 		return
 	}
 	res := *w.applied
@@ -126,7 +126,7 @@ func (c *Core) replyWhenPermanent(w *pendingOrder) {
 	if res.NotPermanent {
 		res.Warn("; but the virtual IPs of " + where + " are not confirmed to be permanent: do not stop havend there yet")
 	}
-	c.reply(w.order.ID, res)
+	c.reply(w.request.ID, res)
 }
 
 // leader returns the node that leads, as far as this one knows.
@@ -137,7 +137,7 @@ func (c *Core) leader() string {
 	return c.consensus.Log.Leader()
 }
 
-// pendingIDs returns the ids of the waiting orders, oldest first.
+// pendingIDs returns the ids of the waiting requests, oldest first.
 func (c *Core) pendingIDs() []string {
 	if len(c.pending) == 0 {
 		return nil // the usual case; this runs in every Step
@@ -147,30 +147,30 @@ func (c *Core) pendingIDs() []string {
 	})
 }
 
-func (c *Core) noCoordinator(verb api.Verb) api.OrderResult {
+func (c *Core) noCoordinator(verb api.Verb) api.RequestResult {
 	if c.consensus.Log == nil {
-		return api.OrderResult{Code: api.CodeNoCoordinator, Text: "the cluster has not formed yet: " + c.status.WaitingFor()}
+		return api.RequestResult{Code: api.CodeNoCoordinator, Text: "the cluster has not formed yet: " + c.status.WaitingFor()}
 	}
-	text := "no response from a coordinator within " + orderTimeout.String() + ": " + c.status.WaitingFor()
-	if verb != api.OrderWhatIf && verb != api.OrderDryRun {
+	text := "no response from a coordinator within " + requestTimeout.String() + ": " + c.status.WaitingFor()
+	if verb != api.RequestWhatIf && verb != api.RequestDryRun {
 		text += "; the command may still take effect if it was already stored (see `haven history`)"
 	}
-	return api.OrderResult{Code: api.CodeNoQuorum, Text: text}
+	return api.RequestResult{Code: api.CodeNoQuorum, Text: text}
 }
 
-// handleForward handles an order from another node. It replies only if the order does not go into
+// handleForward handles a request from another node. It replies only if the request does not go into
 // the log.
 func (c *Core) handleForward(m *protocol.Message, late bool) {
-	if o := m.Forward; o.Verb == api.OrderConfirm && c.leader() == "" && !late {
-		c.consensus.ConfirmLost(o, func(res api.OrderResult) {
+	if o := m.Forward; o.Verb == api.RequestConfirm && c.leader() == "" && !late {
+		c.consensus.ConfirmLost(o, func(res api.RequestResult) {
 			c.consensus.Send(m.From, protocol.Message{Refusal: &api.Refusal{ID: o.ID, Result: res}})
 		})
 	}
 	if !c.consensus.Active() {
 		return // the sender tries again
 	}
-	if late && c.consensus.Log.State.OrderedAfter(m.Applied.Index) {
-		// It may be a replay of an order that was lost long ago, and would undo a newer one.
+	if late && c.consensus.Log.State.RequestedAfter(m.Applied.Index) {
+		// It may be a replay of a request that was lost long ago, and would undo a newer one.
 		// A sender that still waits tries again.
 		return
 	}
@@ -189,40 +189,40 @@ func (c *Core) handleRefusal(m *protocol.Message) {
 	}
 }
 
-// OrderApplied answers a committed order if it was given here.
-func (c observer) OrderApplied(o *api.Order) {
-	w, ok := c.pending[o.ID]
+// RequestApplied answers a committed request if it was given here.
+func (c observer) RequestApplied(req *api.Request) {
+	w, ok := c.pending[req.ID]
 	if !ok {
 		return
 	}
-	switch o.Verb {
-	case api.OrderMaintenance, api.OrderUnmanage:
-		w.applied = c.consensus.Log.OrderResult(o) // answered when addresses are permanent
+	switch req.Verb {
+	case api.RequestMaintenance, api.RequestUnmanage:
+		w.applied = c.consensus.Log.RequestResult(req) // answered when addresses are permanent
 	default:
-		c.reply(o.ID, *c.consensus.Log.OrderResult(o))
+		c.reply(req.ID, *c.consensus.Log.RequestResult(req))
 	}
 }
 
 // reload offers this node's file as the configuration. An unchanged file needs no quorum.
-func (c *Core) reload(o api.Order) {
+func (c *Core) reload(req api.Request) {
 	r := c.consensus
-	r.Reload(&o)
+	r.Reload(&req)
 	switch {
 	case !r.Log.HasState():
-		c.reply(o.ID, api.OrderResult{Text: "the file was loaded; the cluster has not formed yet"})
-	case r.Log.OfWitness() && o.Config.Public().Digest() == r.Config().Digest():
-		c.reply(o.ID, api.OrderResult{Text: "nothing has changed for this witness; change groups and other cluster settings on a node", Unchanged: true})
-	case o.Digest == r.Log.State.Digest && !o.Force && !c.hasPendingConfig():
-		c.reply(o.ID, *r.Log.State.RejectConfig(&o))
+		c.reply(req.ID, api.RequestResult{Text: "the file was loaded; the cluster has not formed yet"})
+	case r.Log.OfWitness() && req.Config.Public().Digest() == r.Config().Digest():
+		c.reply(req.ID, api.RequestResult{Text: "nothing has changed for this witness; change groups and other cluster settings on a node", Unchanged: true})
+	case req.Digest == r.Log.State.Digest && !req.Force && !c.hasPendingConfig():
+		c.reply(req.ID, *r.Log.State.RejectConfig(&req))
 	default:
-		c.handleOrder(o)
+		c.handleRequest(req)
 	}
 }
 
 // hasPendingConfig reports whether another configuration offered here is pending.
 func (c *Core) hasPendingConfig() bool {
 	for _, w := range c.pending {
-		if w.order.Verb == api.OrderConfig {
+		if w.request.Verb == api.RequestConfig {
 			return true
 		}
 	}
@@ -231,16 +231,16 @@ func (c *Core) hasPendingConfig() bool {
 
 // confirmWithoutCoordinator handles confirm-fenced without a coordinator: one of two nodes continues without
 // its peer, a cluster is formed without the node, or it recovers from quorum loss. It reports whether it has
-// handled the order.
-func (c *Core) confirmWithoutCoordinator(id string, w *pendingOrder) bool {
+// handled the request.
+func (c *Core) confirmWithoutCoordinator(id string, w *pendingRequest) bool {
 	if c.consensus.DiskBehind() {
-		c.reply(id, api.OrderResult{Code: api.CodeNoQuorum, Text: c.status.WaitingFor()})
+		c.reply(id, api.RequestResult{Code: api.CodeNoQuorum, Text: c.status.WaitingFor()})
 		return true
 	}
 	if c.consensus.DiskBusy() {
 		return true
 	}
-	accepted := c.consensus.ConfirmFenced(&w.order, func(res api.OrderResult) { c.reply(id, res) })
+	accepted := c.consensus.ConfirmFenced(&w.request, func(res api.RequestResult) { c.reply(id, res) })
 	if !accepted {
 		return c.confirmAfterQuorumLoss(id, w)
 	}
@@ -249,8 +249,8 @@ func (c *Core) confirmWithoutCoordinator(id string, w *pendingOrder) bool {
 }
 
 // confirmAfterQuorumLoss handles confirm-fenced after quorum loss, here or on the survivor that recovers the log.
-func (c *Core) confirmAfterQuorumLoss(id string, w *pendingOrder) bool {
-	to := c.consensus.ConfirmLost(&w.order, func(res api.OrderResult) {
+func (c *Core) confirmAfterQuorumLoss(id string, w *pendingRequest) bool {
+	to := c.consensus.ConfirmLost(&w.request, func(res api.RequestResult) {
 		if c.pending[id] != nil {
 			c.reply(id, res)
 		}
@@ -261,17 +261,17 @@ func (c *Core) confirmAfterQuorumLoss(id string, w *pendingOrder) bool {
 	return c.pending[id] == nil
 }
 
-// addressesPermanent reports whether the addresses of all groups under a maintenance or unmanage order
+// addressesPermanent reports whether the addresses of all groups under a maintenance or unmanage request
 // are known to outlive their owners' daemons. If not, it names one such group.
-func (c *Core) addressesPermanent(o *api.Order) (string, bool) {
+func (c *Core) addressesPermanent(req *api.Request) (string, bool) {
 	if c.consensus.Log == nil {
 		return "its groups", false
 	}
 	s := c.consensus.Log.State
 	for _, g := range s.OrderedGroups() {
 		name := g.Spec.Name
-		otherGroup := o.Group != "" && o.Group != name
-		otherNode := o.Node != "" && o.Node != g.Owner
+		otherGroup := req.Group != "" && req.Group != name
+		otherNode := req.Node != "" && req.Node != g.Owner
 		if g.Owner == "" || otherGroup || otherNode {
 			continue
 		}
@@ -282,8 +282,8 @@ func (c *Core) addressesPermanent(o *api.Order) (string, bool) {
 	return "", true
 }
 
-// refuseOnWitness returns the answer to every order that is given on a witness.
-func (c *Core) refuseOnWitness() api.OrderResult {
+// refuseOnWitness returns the answer to every request that is given on a witness.
+func (c *Core) refuseOnWitness() api.RequestResult {
 	var nodes []string
 	for _, n := range c.consensus.Config().Nodes {
 		if !n.Witness {

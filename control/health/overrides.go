@@ -7,12 +7,12 @@ import (
 	"haven/problem"
 )
 
-// ActiveOrder is an operator's order that is still in force.
-type ActiveOrder struct {
-	Verb    api.Verb        // empty for a ban or an order about a server
+// ActiveOverride is an operator's override that is still in force.
+type ActiveOverride struct {
+	Verb    api.Verb        // empty for a ban or an override about a server
 	Subject problem.Subject // its group or node, if it has a Verb
 
-	Text      string // what was ordered
+	Text      string // what was overridden
 	Expiry    string // how it expires, printed after By; often empty
 	By        string // empty: not known any more
 	Timestamp int64  // when, in Unix milliseconds
@@ -24,67 +24,67 @@ func wasPutInStandby(n api.NodeStatus) bool {
 	return n.Standby || n.State == api.NodeStandby && !n.Rebooting
 }
 
-// ActiveOrders returns the operators' orders that are still in force.
-func ActiveOrders(s api.Status) []ActiveOrder {
-	var all []ActiveOrder
-	add := func(h api.OrderOrigin, undo, text string) {
-		all = append(all, ActiveOrder{Text: text, By: h.By, Timestamp: h.Timestamp, Undo: undo})
+// ActiveOverrides returns the operators' overrides that are still in force.
+func ActiveOverrides(s api.Status) []ActiveOverride {
+	var all []ActiveOverride
+	add := func(h api.OverrideOrigin, undo, text string) {
+		all = append(all, ActiveOverride{Text: text, By: h.By, Timestamp: h.Timestamp, Undo: undo})
 	}
-	addOrder := func(v api.Verb, group, node, text string) {
-		add(s.OrderedBy[api.OrderKey(v, group, node)], api.Order{Verb: v, Group: group, Node: node}.Undo(), text)
+	addRequest := func(v api.Verb, group, node, text string) {
+		add(s.Overrides[api.RequestKey(v, group, node)], api.Request{Verb: v, Group: group, Node: node}.Undo(), text)
 		all[len(all)-1].Verb = v
 		all[len(all)-1].Subject = problem.Subject{Group: group, Node: node}
 	}
 	for _, n := range s.Nodes {
 		if wasPutInStandby(n) {
-			addOrder(api.OrderStandby, "", n.Name, "node "+n.Name+" was put in standby")
+			addRequest(api.RequestStandby, "", n.Name, "node "+n.Name+" was put in standby")
 		}
 		if n.Rebooting {
-			addOrder(api.OrderReboot, "", n.Name, "node "+n.Name+" was told to reboot")
+			addRequest(api.RequestReboot, "", n.Name, "node "+n.Name+" was told to reboot")
 		}
 	}
 	if s.Stopped {
-		addOrder(api.OrderStopAll, "", "", "the whole cluster was stopped")
+		addRequest(api.RequestStopAll, "", "", "the whole cluster was stopped")
 	}
 	if s.Maintenance {
-		addOrder(api.OrderMaintenance, "", "", "the cluster was put in maintenance")
+		addRequest(api.RequestMaintenance, "", "", "the cluster was put in maintenance")
 	}
 	for _, n := range s.Nodes {
 		if n.Maintenance {
-			addOrder(api.OrderMaintenance, "", n.Name, "node "+n.Name+" was put in maintenance")
+			addRequest(api.RequestMaintenance, "", n.Name, "node "+n.Name+" was put in maintenance")
 		}
 	}
 	for _, g := range s.Groups {
 		if g.Maintenance {
-			addOrder(api.OrderMaintenance, g.Name, "", "group "+g.Name+" was put in maintenance")
+			addRequest(api.RequestMaintenance, g.Name, "", "group "+g.Name+" was put in maintenance")
 		}
 		if g.Unmanaged {
-			addOrder(api.OrderUnmanage, g.Name, "", "group "+g.Name+" was set to unmanaged")
+			addRequest(api.RequestUnmanage, g.Name, "", "group "+g.Name+" was set to unmanaged")
 		}
 		if !g.Wanted && !g.Suspended && !g.Removed {
-			addOrder(api.OrderStop, g.Name, "", "group "+g.Name+" was stopped")
+			addRequest(api.RequestStop, g.Name, "", "group "+g.Name+" was stopped")
 		}
 		if g.Moved != "" {
-			addOrder(api.OrderMove, g.Name, "", "group "+g.Name+" was moved to "+g.Moved)
+			addRequest(api.RequestMove, g.Name, "", "group "+g.Name+" was moved to "+g.Moved)
 			all[len(all)-1].Expiry = returnsTo(g)
 		}
 		for _, b := range g.Bans {
-			add(api.OrderOrigin{By: b.By, Timestamp: b.Timestamp},
-				api.Order{Verb: api.OrderBan, Group: g.Name,
+			add(api.OverrideOrigin{By: b.By, Timestamp: b.Timestamp},
+				api.Request{Verb: api.RequestBan, Group: g.Name,
 					Node: b.Node}.Undo(), "group "+g.Name+" was banned from "+b.Node)
 		}
 	}
-	for _, o := range s.ServerOrders {
+	for _, o := range s.ServerOverrides {
 		what := "server " + o.Server
 		if o.Director != "" {
 			what += " of " + o.Director
 		}
-		h := api.OrderOrigin{By: o.By, Timestamp: o.Timestamp}
+		h := api.OverrideOrigin{By: o.By, Timestamp: o.Timestamp}
 		switch o.Want {
-		case api.OrderEnable: // an exception to a broader order
+		case api.RequestEnable: // an exception to a broader override
 			add(h, "", what+" was enabled as an exception")
 		default:
-			add(h, api.Order{Verb: o.Want, Server: o.Server, Director: o.Director}.Undo(),
+			add(h, api.Request{Verb: o.Want, Server: o.Server, Director: o.Director}.Undo(),
 				what+" was "+PastParticiple(o.Want))
 		}
 	}
@@ -102,18 +102,18 @@ func returnsTo(g api.GroupStatus) string {
 	return "; it will fail back to " + g.Home + " automatically"
 }
 
-// PastParticiple returns the past participle of an order for a real server, such as "drained".
+// PastParticiple returns the past participle of an override for a real server, such as "drained".
 func PastParticiple(v api.Verb) string {
 	switch v {
-	case api.OrderDrain:
+	case api.RequestDrain:
 		return "drained"
-	case api.OrderDisable:
+	case api.RequestDisable:
 		return "disabled"
 	}
 	return string(v) + "d"
 }
 
-// forgottenAfter is how long an order that takes redundancy away may last before it is a warning.
+// forgottenAfter is how long an override that takes redundancy away may last before it is a warning.
 const forgottenAfter = 4 * time.Hour
 
 var (
@@ -124,7 +124,7 @@ var (
 
 // assessForgotten warns of a standby or maintenance that has outlasted any ordinary work.
 func (a *assessment) assessForgotten() {
-	for _, o := range ActiveOrders(a.status) {
+	for _, o := range ActiveOverrides(a.status) {
 		lasted := time.Duration(a.status.Timestamp-o.Timestamp) * time.Millisecond
 		if o.Timestamp == 0 || lasted < forgottenAfter {
 			continue
@@ -136,10 +136,10 @@ func (a *assessment) assessForgotten() {
 			Since:    o.Timestamp,
 		}
 		switch o.Verb {
-		case api.OrderStandby:
+		case api.RequestStandby:
 			p.Code = standbyForgotten
 			p.Impact = "no group fails over to it"
-		case api.OrderMaintenance, api.OrderUnmanage:
+		case api.RequestMaintenance, api.RequestUnmanage:
 			p.Code = maintenanceForgotten
 			p.Part = string(o.Verb)
 			p.Impact = "Haven does not recover from failures there"

@@ -12,10 +12,10 @@ import (
 	"haven/control"
 )
 
-// orderTimeout is the timeout of an order. It is longer than the daemon's own.
-const orderTimeout = 15 * time.Second
+// requestTimeout is the timeout of a request. It is longer than the daemon's own.
+const requestTimeout = 15 * time.Second
 
-// subject is what an order is about: a group, a ban of a group, a node.
+// subject is what a request is about: a group, a ban of a group, a node.
 type subject struct {
 	verb  api.Verb // stop, ban or standby
 	group string
@@ -26,15 +26,15 @@ func (s subject) String() string {
 	return strings.Join(strings.Fields(fmt.Sprintf("%s %s %s", s.verb, s.group, s.node)), " ")
 }
 
-// model holds the expected effect of the acknowledged orders. The effect of
-// an order that got no answer, or was stored on one node only, is unknown until
+// model holds the expected effect of the acknowledged requests. The effect of
+// a request that got no answer, or was stored on one node only, is unknown until
 // the cluster has converged.
 type model struct {
 	mu            sync.Mutex
 	values        map[subject]expectation
-	mutexes       map[string]*sync.Mutex // serializes the orders for each group or node
-	acked         int                    // orders that the cluster has committed
-	indeterminate int                    // orders with an unknown outcome
+	mutexes       map[string]*sync.Mutex // serializes the requests for each group or node
+	acked         int                    // requests that the cluster has committed
+	indeterminate int                    // requests with an unknown outcome
 }
 
 // expectation is whether a subject should be in force. value is meaningless unless known is set.
@@ -47,7 +47,7 @@ func newModel() *model {
 	return &model{values: map[subject]expectation{}, mutexes: map[string]*sync.Mutex{}}
 }
 
-// mutexFor returns the mutex that serializes the orders for a group or node.
+// mutexFor returns the mutex that serializes the requests for a group or node.
 func (m *model) mutexFor(name string) *sync.Mutex {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -57,27 +57,27 @@ func (m *model) mutexFor(name string) *sync.Mutex {
 	return m.mutexes[name]
 }
 
-// order draws an order and the node that receives it.
-func (d generator) order() action {
+// request draws a request and the node that receives it.
+func (d generator) request() action {
 	g := d.c.groups[d.IntN(len(d.c.groups))]
 	node := d.pick(d.c.nodes)
 	asked := d.pick(d.c.nodes)
 	verbs := []api.Verb{
-		api.OrderMove, api.OrderMove, api.OrderBan, api.OrderClear, api.OrderClear, api.OrderStandby,
-		api.OrderOnline, api.OrderOnline, api.OrderStop, api.OrderStart, api.OrderStart, api.OrderRestart,
+		api.RequestMove, api.RequestMove, api.RequestBan, api.RequestClear, api.RequestClear, api.RequestStandby,
+		api.RequestOnline, api.RequestOnline, api.RequestStop, api.RequestStart, api.RequestStart, api.RequestRestart,
 	}
-	o := api.Order{Verb: verbs[d.IntN(len(verbs))]}
-	switch o.Verb {
-	case api.OrderStandby, api.OrderOnline:
-		o.Node = node
-	case api.OrderMove, api.OrderBan:
-		o.Group = g.name
-		o.Node = node
+	req := api.Request{Verb: verbs[d.IntN(len(verbs))]}
+	switch req.Verb {
+	case api.RequestStandby, api.RequestOnline:
+		req.Node = node
+	case api.RequestMove, api.RequestBan:
+		req.Group = g.name
+		req.Node = node
 	default:
-		o.Group = g.name
+		req.Group = g.name
 	}
-	return action{kind: "order " + string(o.Verb), play: func(r *harness, logf logFunc) error {
-		r.sendOrder(o, asked, logf)
+	return action{kind: "order " + string(req.Verb), play: func(r *harness, logf logFunc) error {
+		r.sendRequest(req, asked, logf)
 		return nil
 	}}
 }
@@ -103,29 +103,29 @@ func (r *harness) runDeferred(logf logFunc) error {
 	return nil
 }
 
-// sendOrder sends an order and records its expected effect. It reports whether the
+// sendRequest sends a request and records its expected effect. It reports whether the
 // cluster, not just one node, has stored it.
-func (r *harness) sendOrder(o api.Order, asked string, logf logFunc) (stored bool) {
-	mutex := r.model.mutexFor(o.Group + "/" + o.Node)
-	if o.Group != "" {
-		mutex = r.model.mutexFor(o.Group)
+func (r *harness) sendRequest(req api.Request, asked string, logf logFunc) (stored bool) {
+	mutex := r.model.mutexFor(req.Group + "/" + req.Node)
+	if req.Group != "" {
+		mutex = r.model.mutexFor(req.Group)
 	}
 	mutex.Lock()
 	defer mutex.Unlock()
 
-	text := strings.Join(strings.Fields(fmt.Sprintf("%s %s %s", o.Verb, o.Group, o.Node)), " ")
+	text := strings.Join(strings.Fields(fmt.Sprintf("%s %s %s", req.Verb, req.Group, req.Node)), " ")
 	if r.lab.Node(asked).PID() == 0 {
 		logf("order %q: %s is off", text, asked)
 		return false
 	}
 
 	begin := time.Now()
-	ctx, cancel := context.WithTimeout(context.Background(), orderTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	// A client of its own: a paused daemon keeps the others' connections busy.
 	client := control.Dial(r.cluster.Socket(asked))
 	defer client.Close()
-	result, err := client.Order(ctx, o)
+	result, err := client.Request(ctx, req)
 
 	took := time.Since(begin).Round(time.Millisecond)
 	switch {
@@ -136,12 +136,12 @@ func (r *harness) sendOrder(o api.Order, asked string, logf logFunc) (stored boo
 	default:
 		logf("order %q to %s: code %d after %v: %s", text, asked, result.Code, took, result.Text)
 	}
-	r.model.record(o, r.nodes, result, err)
+	r.model.record(req, r.nodes, result, err)
 	return err == nil && result.Code == api.CodeOK && !result.Alone
 }
 
-// record updates the model from an order's result.
-func (m *model) record(o api.Order, nodes []string, result api.OrderResult, err error) {
+// record updates the model from a request's result.
+func (m *model) record(req api.Request, nodes []string, result api.RequestResult, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
@@ -156,7 +156,7 @@ func (m *model) record(o api.Order, nodes []string, result api.OrderResult, err 
 		switch {
 		case certain:
 			m.values[s] = expectation{value: value, known: true}
-		case old.known && old.value == value: // the same whether or not the order took effect
+		case old.known && old.value == value: // the same whether or not the request took effect
 		default:
 			m.values[s] = expectation{value: value}
 		}
@@ -167,27 +167,27 @@ func (m *model) record(o api.Order, nodes []string, result api.OrderResult, err 
 		m.indeterminate++
 	}
 
-	switch o.Verb {
-	case api.OrderStop:
-		set(subject{api.OrderStop, o.Group, ""}, true)
-	case api.OrderStart:
-		set(subject{api.OrderStop, o.Group, ""}, false)
-	case api.OrderBan:
-		set(subject{api.OrderBan, o.Group, o.Node}, true)
-	case api.OrderClear:
+	switch req.Verb {
+	case api.RequestStop:
+		set(subject{api.RequestStop, req.Group, ""}, true)
+	case api.RequestStart:
+		set(subject{api.RequestStop, req.Group, ""}, false)
+	case api.RequestBan:
+		set(subject{api.RequestBan, req.Group, req.Node}, true)
+	case api.RequestClear:
 		for _, n := range nodes {
-			set(subject{api.OrderBan, o.Group, n}, false)
+			set(subject{api.RequestBan, req.Group, n}, false)
 		}
-	case api.OrderStandby:
-		set(subject{api.OrderStandby, "", o.Node}, true)
-	case api.OrderOnline:
-		set(subject{api.OrderStandby, "", o.Node}, false)
+	case api.RequestStandby:
+		set(subject{api.RequestStandby, "", req.Node}, true)
+	case api.RequestOnline:
+		set(subject{api.RequestStandby, "", req.Node}, false)
 	}
 }
 
 // reportedValue returns a subject's value in a status; ok is false if it is missing.
 func reportedValue(s subject, status api.Status) (value, ok bool) {
-	if s.verb == api.OrderStandby {
+	if s.verb == api.RequestStandby {
 		for _, n := range status.Nodes {
 			if n.Name == s.node {
 				return n.Standby, true
@@ -199,7 +199,7 @@ func reportedValue(s subject, status api.Status) (value, ok bool) {
 		if g.Name != s.group {
 			continue
 		}
-		if s.verb == api.OrderStop {
+		if s.verb == api.RequestStop {
 			return !g.Wanted, true
 		}
 		return slices.ContainsFunc(g.Bans, func(b api.Ban) bool { return b.Node == s.node }), true
@@ -207,8 +207,8 @@ func reportedValue(s subject, status api.Status) (value, ok bool) {
 	return false, false
 }
 
-// reconcile compares a converged status with the model. Where the model does not know the outcome of an
-// order, it adopts the value from the status.
+// reconcile compares a converged status with the model. Where the model does not know the outcome of a
+// request, it adopts the value from the status.
 func (m *model) reconcile(node string, status api.Status) (violations []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -231,12 +231,12 @@ func (m *model) reconcile(node string, status api.Status) (violations []string) 
 func (m *model) eligibleNodes(g string, nodes []string) (list []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.values[subject{api.OrderStop, g, ""}].value {
+	if m.values[subject{api.RequestStop, g, ""}].value {
 		return nil
 	}
 	for _, n := range nodes {
-		banned := m.values[subject{api.OrderBan, g, n}].value
-		standby := m.values[subject{api.OrderStandby, "", n}].value
+		banned := m.values[subject{api.RequestBan, g, n}].value
+		standby := m.values[subject{api.RequestStandby, "", n}].value
 		if !banned && !standby {
 			list = append(list, n)
 		}
