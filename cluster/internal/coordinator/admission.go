@@ -18,11 +18,11 @@ import (
 type admission struct {
 	coordinator   *Coordinator
 	welcomed      map[string]welcome // raft ids given to nodes with empty stores in this term
-	demotionIndex uint64             // entry that took this node's vote
+	demotionIndex uint64             // index of the entry that made this node a learner, or 0
 
 	coldStarted   []string // nodes admitted in this term with nothing running; see decideOutage
 	outageDecided bool
-	wasStopped    bool // the whole cluster was stopped by order when this term began
+	wasStopped    bool // an operator had stopped the whole cluster when this term began
 }
 
 // welcome is a raft id given to one start of a node's daemon.
@@ -32,7 +32,7 @@ type welcome struct {
 	sent  clock.Instant
 }
 
-// decideNode admits a node, records that it has left, or promotes it to voter.
+// decideNode proposes the next change to a node's membership: a join, a leave, or a promotion to voter.
 func (ad *admission) decideNode(n config.Node) {
 	c := ad.coordinator
 	s := c.log.State
@@ -62,15 +62,16 @@ func (ad *admission) decideNode(n config.Node) {
 // decideMembership brings the log up to date with the answers of a node.
 func (ad *admission) decideMembership(node string, ns *state.Node, p *peer) {
 	c := ad.coordinator
-	// Only a join ends the wait of a sole voter that has booted. So a member that has joined before does so again.
+	// A sole voter that has booted alone waits for the other nodes, and only a join record ends that wait. So an
+	// awaited node joins again even if the log already lists the node as joined.
 	endsWait := node != c.Self && len(c.log.State.ConfirmedByJoin(node)) > 0
 	switch {
 	case p.Leaving && !c.isReplaced(node):
 		ad.decideLeave(node, ns, p)
 	case p.out && !p.survivedFencing && ns.FencedBoot == p.boot:
-		// Its newest answer is from before it was fenced.
+		// The node's newest answer predates the fencing, and is ignored.
 	case ns.FencedBoot != "" && ns.FencedBoot == p.boot && (!p.Probed || p.hasGroup(isNotStopped)):
-	// It counts as fenced but is still up. It is admitted once it has stopped everything.
+	// The node was recorded as fenced but is still up, and must stop all groups before joining again.
 	case ns.HasJoined(p.boot, p.start) && !p.Rejoining && !endsWait:
 		thawing := ad.decideThaw(node, ns, p)
 		if !thawing && p.Probed && p.Watchdog != ns.Watchdog {
@@ -93,8 +94,8 @@ func (ad *admission) proposeWatchdog(node string, p *peer) {
 	})
 }
 
-// proposeJoin proposes the record that admits a node, with its groups if it comes from
-// another lineage.
+// proposeJoin proposes the record that admits a node. For a node from another lineage, the record also lists the groups
+// that the node keeps.
 func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 	c := ad.coordinator
 	r := &state.JoinRecord{
@@ -132,8 +133,7 @@ func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 	}
 }
 
-// promoteLearner makes a learner a voter, once it has stored the whole log and no proposal is
-// pending.
+// promoteLearner makes a learner a voter, once the learner has stored the whole log and no proposal is pending.
 func (ad *admission) promoteLearner(node string, id uint64) {
 	c := ad.coordinator
 	if ad.waitForVoterChange() || len(c.proposed) > 0 {
@@ -144,9 +144,9 @@ func (ad *admission) promoteLearner(node string, id uint64) {
 	}
 }
 
-// decideLeave records that a leaving node has left, once it runs nothing. That is a log
-// entry, so two nodes cannot each leave the groups to the other. One of two voters gives up
-// its vote first, so that the other keeps quorum, unless that is a witness.
+// decideLeave records that a node has shut down, once the node runs no group. Leaves go through the log so that two
+// nodes cannot each hand their groups to the other. If only two nodes vote, the leaving node first gives up its vote,
+// so that the remaining node keeps quorum. That step is skipped if the remaining voter is a witness.
 func (ad *admission) decideLeave(node string, ns *state.Node, p *peer) {
 	c := ad.coordinator
 	s := c.log.State
@@ -168,17 +168,18 @@ func (ad *admission) decideLeave(node string, ns *state.Node, p *peer) {
 	}
 }
 
-// VoteNeeded reports whether a leaving voter must stay, because it would take the quorum with it too early:
+// VoteNeeded reports whether a leaving voter must stay for now, because the cluster would lose a quorum that is still
+// needed. Quorum is needed in two cases:
 //
-//   - Another node is leaving too, has a watchdog, and is still stopping its groups. Without quorum it would lose its
-//     lease, and a slow stop would end with a reset. Or it has yet to be told when to stop a prerequisite.
-//   - A group is about to run on a node that stays. That node can keep it without quorum, but cannot start it.
+//   - Another leaving node is still stopping groups, and has a watchdog or owns a prerequisite. Without quorum, a slow
+//     stop would end in a watchdog reset, and nobody could tell that node when to stop the prerequisite.
+//   - A group is about to start on a node that stays. A node may keep a group without quorum, but cannot start one.
 //
 // The timeouts of the stops and starts limit the wait.
 func (c *Coordinator) VoteNeeded(node string) bool {
 	s := c.log.State
 	if len(s.Voters) == 2 || !s.IsVoter(s.Node(node).RaftID) {
-		return false // one of two gives up its vote
+		return false // with two voters, decideLeave takes the leaving node's vote instead
 	}
 	needed, staying := false, 0
 	for _, n := range c.consensus.NodeNames() {
@@ -196,8 +197,9 @@ func (c *Coordinator) VoteNeeded(node string) bool {
 	return needed || len(s.Voters) > 2 && slices.ContainsFunc(s.OrderedGroups(), awaited)
 }
 
-// isAboutToRun reports whether a group is down but has a node to run on, and its timeouts have not passed since a
-// shutdown began. It may have to wait for its prerequisites to move, and those for their other dependents to stop.
+// isAboutToRun reports whether a group is not running yet, has a node to run on, and is not overdue. The time limit
+// counts from since, the beginning of a shutdown. The limit covers the moves of the group and of its prerequisites, and
+// the stops of the dependents that each of these moves waits for.
 func (ad *admission) isAboutToRun(g *state.Group, since clock.Instant) bool {
 	c := ad.coordinator
 	s := c.log.State
@@ -236,9 +238,9 @@ func isActive(s api.GroupState) bool {
 	return s == api.GroupStarting || s == api.GroupRunning || s == api.GroupStopping
 }
 
-// mayAppendEntries reports whether a coordinator that gives up its vote may append entries. A
-// remaining voter must have applied that change first. Otherwise that voter still needs this
-// node's vote, which raft refuses to a shorter log.
+// mayAppendEntries reports whether the coordinator may append entries to the log. A coordinator that gives up its vote
+// must not do so until a remaining voter has applied that change. Until then the remaining voter needs this node's vote
+// to be elected, and raft does not vote for a candidate with a shorter log.
 func (ad *admission) mayAppendEntries() bool {
 	c := ad.coordinator
 	if ad.demotionIndex == 0 {
@@ -252,8 +254,8 @@ func (ad *admission) mayAppendEntries() bool {
 	return false
 }
 
-// assignRaftID gives a node with an empty store a new raft id, as a learner. Its old id
-// cannot be reused, because the promises made under it are lost.
+// assignRaftID gives a node with an empty store a new raft id, as a learner. The old id cannot be reused, because the
+// node has forgotten the votes and acknowledgments given under that id.
 func (ad *admission) assignRaftID(node string) {
 	c := ad.coordinator
 	hello, known := c.consensus.RecentHello(node)
@@ -264,9 +266,9 @@ func (ad *admission) assignRaftID(node string) {
 	s := c.log.State
 	ns := s.Node(node)
 	if ns.Retired != nil {
-		return // it is being removed
+		return // the node is being removed
 	}
-	// The id is usable only if nothing has been acknowledged under it.
+	// An assigned id is usable only while no entry has been acknowledged under that id.
 	w := ad.welcomed[node]
 	assigned := ns.RaftID != 0 && w.id == ns.RaftID && w.start == hello.Start
 	if assigned && c.log.Match(ns.RaftID) == 0 {
@@ -299,15 +301,16 @@ func (ad *admission) sendWelcome(node string, w welcome, from consensus.LastHell
 	}
 }
 
-// isJoinUrgent reports whether the first answer of a joining node is urgent. The groups of a silent node
-// cannot start before it, and those that run on both sides of a partition cannot stop.
+// isJoinUrgent reports whether groups are waiting for the first answer of a joining node. After a fork, the groups of
+// an awaited node cannot start before that answer. If the node was the coordinator of another lineage, groups may run
+// on both sides until that answer arrives.
 func (ad *admission) isJoinUrgent(node string, from consensus.LastHello) bool {
 	c := ad.coordinator
 	return c.consensus.HasForked() && c.presenceOf(node) == Awaited || from.Hello.Led
 }
 
-// AppliedByPeers reports whether other nodes are in contact, and all of them have applied the
-// entry. They will then not mistake this node's exit for a failure.
+// AppliedByPeers reports whether at least one other node is in contact, and all nodes in contact have applied the
+// entry. Those nodes will then not mistake this node's exit for a failure.
 func (c *Coordinator) AppliedByPeers(index uint64) bool {
 	known := false
 	for _, n := range c.consensus.OtherNodes() {
@@ -354,12 +357,12 @@ func (c *Coordinator) VotersChanged() {
 	ad.demotionIndex = 0
 	if !c.log.State.IsVoter(c.log.ID) {
 		ad.demotionIndex = c.log.Applied
-		c.ScheduleHeartbeat() // the answers to a heartbeat show which nodes have applied it
+		c.ScheduleHeartbeat() // the answers show which nodes have applied the change
 	}
 }
 
-// decideThaw records that a node has applied the entry of its ThawIndex. It reports whether such a
-// record is due.
+// decideThaw records that a node has applied the entry that ended a maintenance or an adoption (ThawIndex). The result
+// reports whether such a record is due.
 func (ad *admission) decideThaw(node string, ns *state.Node, p *peer) bool {
 	c := ad.coordinator
 	index := ns.ThawIndex
@@ -376,17 +379,17 @@ func (ad *admission) decideThaw(node string, ns *state.Node, p *peer) bool {
 // noteColdStart notes a node that is admitted with a new daemon, and has no group left running.
 func (ad *admission) noteColdStart(node string, ns *state.Node, p *peer) {
 	runs := p.hasGroup(func(s api.GroupState) bool { return s == api.GroupRunning })
-	newCluster := !ns.EverJoined && node == ad.coordinator.Self // it has not been down
+	newCluster := !ns.EverJoined && node == ad.coordinator.Self // a new cluster has had no outage
 	if !runs && !p.Rejoining && !newCluster {
 		ad.coldStarted = append(ad.coldStarted, node)
 	}
 }
 
-// decideOutage records an outage of the whole cluster if every node that answers this coordinator
-// has joined afresh. It decides once in a term, and waits deadtime for nodes that have not answered.
+// decideOutage records an outage of the whole cluster if every present node has joined in this term with no group
+// running. The decision is made once per term, after waiting up to deadtime for nodes that have not answered.
 //
-// While the whole cluster is down, no node can record that. Owners keep their grants over a
-// reboot, so the log would show no break either. The first coordinator afterwards adds it.
+// No node can record an outage while the whole cluster is down. Owners keep their grants across a reboot, so the log
+// would show no interruption either. The first coordinator after the outage therefore adds the record.
 func (ad *admission) decideOutage() {
 	c := ad.coordinator
 	if ad.outageDecided {

@@ -11,8 +11,8 @@ import (
 	"haven/cluster/protocol"
 )
 
-// stillReportsUnadopted reports whether a node still reports a group as foreign, and so outside its lease, after
-// the adoption has ended.
+// stillReportsUnadopted reports whether a node still reports a group as awaiting adoption, although the adoption has
+// ended. The node's lease does not cover such a group.
 func (c *Coordinator) stillReportsUnadopted(node string, p *peer) bool {
 	for name, r := range p.report {
 		if g := c.log.State.Groups[name]; r.Foreign && g != nil && !g.Adoption.OpenTo(node) {
@@ -37,7 +37,7 @@ func (c *Coordinator) decideFoundRunning(name string, g *state.Group) {
 	}
 }
 
-// runsUnadopted reports whether a node has said that it runs a part of the group for another manager.
+// runsUnadopted reports whether a node has reported running resources of the group that another manager has started.
 func (c *Coordinator) runsUnadopted(node string, g *state.Group) bool {
 	p := c.peers[node]
 	if p == nil || !g.Adoption.OpenTo(node) {
@@ -47,7 +47,8 @@ func (c *Coordinator) runsUnadopted(node string, g *state.Group) bool {
 	return r.Foreign && r.State != api.GroupStopped && !c.isOut(node)
 }
 
-// decideAdoption adopts a group, or has it stopped where it was found. It reports whether it was found at all.
+// decideAdoption either adopts a group that was found running, or has the group stopped. The result reports whether any
+// node still runs the group unadopted.
 func (c *Coordinator) decideAdoption(name string, g *state.Group) bool {
 	foundOn := slices.DeleteFunc(slices.Clone(g.Adoption.Found), func(n string) bool { return !c.runsUnadopted(n, g) })
 	if len(foundOn) == 0 {
@@ -80,8 +81,8 @@ func (c *Coordinator) decideAdoption(name string, g *state.Group) bool {
 	return true
 }
 
-// awaitedProbes returns the nodes whose probes an adoption waits for. It does not wait for a silent node that
-// has found nothing: tryGrant treats that one like any other silent node.
+// awaitedProbes returns the nodes whose probes an adoption waits for. A silent node on which the group was not found is
+// left out, because tryGrant treats such a node like any other silent node.
 func (c *Coordinator) awaitedProbes(name string, g *state.Group) (nodes []string) {
 	for _, n := range c.possibleHosts(name, g) {
 		switch presence := c.presenceOf(n); {
@@ -97,8 +98,8 @@ func (c *Coordinator) awaitedProbes(name string, g *state.Group) (nodes []string
 	return nodes
 }
 
-// chooseAdopter returns the node that may keep the group, or why there is none. Services may run on the other nodes
-// too, as they often do beside an address that moves.
+// chooseAdopter returns the node that runs enough of the group for an adoption, and any obstacle to the adoption.
+// Services on other nodes are no obstacle, because services often run on every node while only the virtual IP moves.
 func (c *Coordinator) chooseAdopter(g *state.Group, foundOn []string) (node, obstacle string) {
 	report := func(n string) protocol.GroupReport { return c.peers[n].report[g.Spec.Name] }
 	runsEnough := func(n string) bool { return c.databases().RunsForAdoption(g, n, report(n)) }
@@ -137,8 +138,8 @@ func missingPart(r protocol.GroupReport) string {
 	return " (its resource list has changed)"
 }
 
-// whyNotAdoptable returns why a node could not keep the group if it were the owner, or "". A better node is no
-// reason: the group goes there later, by the ordinary rules.
+// whyNotAdoptable returns why a node could not keep the group as its owner, or "". A more suitable node does not
+// prevent the adoption: the ordinary placement rules move the group later.
 func (c *Coordinator) whyNotAdoptable(g *state.Group, node string) string {
 	p := c.placeAsOwner(g, node)
 	switch older := c.log.State.NewerCopyThan(g, node); {
@@ -154,27 +155,28 @@ func (c *Coordinator) whyNotAdoptable(g *state.Group, node string) string {
 	if other := c.foundBeside(g, node); other != "" && c.mustYield(g, c.log.State.Groups[other], node) {
 		return "it must not share a node with " + other + ", which is also on " + node
 	}
-	return c.placer.missingWatchdog(g, node).Text // placement lets an owner keep a running group without one
+	return c.placer.missingWatchdog(g, node).Text // placement skips this check for an owner whose group is running
 }
 
-// placeAsOwner returns the placement that a group would have if the node owned it.
+// placeAsOwner returns the placement that a group would have if the node were the owner.
 func (c *Coordinator) placeAsOwner(g *state.Group, node string) placement.Decision {
 	owned := *g
 	owned.Owner = node
 	return c.placer.place(&owned)
 }
 
-// mustYield reports whether g is to leave a node on which it is found beside a group that it must be apart
-// from. Neither is granted beside the other, so one has to go: one that belongs elsewhere; a dependent, since
-// the other one's stop may wait for it; or else the one that is listed later.
+// mustYield reports whether g must leave a node on which g was found together with other, against their anti-affinity.
+// Neither group can be granted until one has left. A group yields if placement prefers another node, or if the group is
+// a dependent, whose stop the other group's stop may wait for. If both could stay, the group that is listed later
+// yields.
 func (c *Coordinator) mustYield(g, other *state.Group, node string) bool {
 	stays := func(g *state.Group) bool { return c.placeAsOwner(g, node).Node == node && len(g.Spec.After) == 0 }
 	position := c.log.State.GroupPositions()
 	return !stays(g) || stays(other) && position[other.Spec.Name] < position[g.Spec.Name]
 }
 
-// foundBeside returns a group that must be apart from g and was found running completely on the node, or "". A
-// partly running one is stopped anyway.
+// foundBeside returns a group that must be apart from g and was found running completely on the node, or "". A partly
+// running group does not count, because such a group is stopped anyway.
 func (c *Coordinator) foundBeside(g *state.Group, node string) string {
 	for _, other := range c.log.State.ApartFrom(g.Spec.Name) {
 		o := c.log.State.Groups[other]

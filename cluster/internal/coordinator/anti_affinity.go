@@ -11,8 +11,8 @@ import (
 	"haven/internal/clock"
 )
 
-// conflictingGroup returns a group that must be apart from this one and is not known to have stopped on a node, or "".
-// Its hooks count, because they may stop services.
+// conflictingGroup returns a group that must be apart from the named group and is not known to have stopped on the
+// node, or "". A group whose hooks are still running has not stopped, because hooks may stop services.
 func (c *Coordinator) conflictingGroup(name, node string) string {
 	for _, other := range c.log.State.ApartFrom(name) {
 		o := c.log.State.Groups[other]
@@ -31,8 +31,8 @@ func (c *Coordinator) conflictingGroup(name, node string) string {
 type plan struct {
 	groups    []string
 	decisions []placement.Decision
-	change    uint64        // the newest change when it was made
-	at        clock.Instant // and the time
+	change    uint64        // the newest change when the plan was made
+	at        clock.Instant // when the plan was made
 }
 
 func (p *plan) of(name string) placement.Decision { return p.decisions[slices.Index(p.groups, name)] }
@@ -76,7 +76,7 @@ func (pl *placer) describeApart(g *state.Group, out *placement.Group) {
 	out.Running = pl.mayBeRunning(g, g.Owner)
 	i := slices.IndexFunc(g.Adoption.Found, func(n string) bool { return c.runsUnadopted(n, g) })
 	if i >= 0 && g.Owner == "" {
-		out.Owner = g.Adoption.Found[i] // it is about to be adopted there
+		out.Owner = g.Adoption.Found[i] // the group is about to be adopted on that node
 	}
 	for _, node := range c.possibleHosts(name, g) {
 		reported := c.peers.report(node, name).State
@@ -89,7 +89,8 @@ func (pl *placer) describeApart(g *state.Group, out *placement.Group) {
 	prerequisites := config.Reachable(c.log.State.Prerequisites, g)
 	out.Fixed = out.Fixed || out.Owner == "" && slices.ContainsFunc(prerequisites, pl.staysDown)
 	if c.actual == nil && out.Down.Code == "" { // a prediction looks past this wait
-		// Whether its prerequisites run must not count here: they stop when one of them makes room for it.
+		// Only a wait for a silent node holds the group. A prerequisite that is merely down must not count, because the
+		// prerequisite may have stopped to make room for this very group.
 		out.Held = c.mayRunOnSilentNode(g) || slices.ContainsFunc(prerequisites, func(prerequisite *state.Group) bool {
 			return c.whyDown(prerequisite) != "" && c.mayRunOnSilentNode(prerequisite)
 		})
@@ -114,8 +115,9 @@ func (pl *placer) staysDown(g *state.Group) bool {
 	return noNode || len(g.Blocks) > 0 || pl.coordinator.log.State.Frozen(g)
 }
 
-// sideEffectOfMove returns what a move would do to another group that the operator may not expect, or "": it would
-// stop, or it would move although it is listed first. try is the group after the order.
+// sideEffectOfMove describes an effect of a move on another group that the operator may not expect, or returns "". The
+// other group would either stop, or have to move despite being listed first. trial is the moved group as the request
+// would leave it.
 func (c *Coordinator) sideEffectOfMove(trial *state.Group, req *api.Request) string {
 	set := c.log.State.PlannedWith(req.Group)
 	if set == nil || req.Force {
@@ -132,7 +134,7 @@ func (c *Coordinator) sideEffectOfMove(trial *state.Group, req *api.Request) str
 		case d.Node == "":
 			return fmt.Sprintf("%s would stop on %s, because it must not share a node with %s and has no other node", name,
 				owner, d.YieldsTo)
-		case i < slices.Index(set, req.Group) && req.Ends == 0: // the end of a timed move puts both back
+		case i < slices.Index(set, req.Group) && req.Ends == 0: // both groups return when a timed move ends
 			return fmt.Sprintf("%s, which is listed first, would move from %s to %s, because it must not share a node with %s",
 				name, owner, d.Node, d.YieldsTo)
 		}

@@ -15,12 +15,12 @@ import (
 	"haven/internal/clock"
 )
 
-// firstResultTimeout is the time within which a check has its first result, unless it hangs.
+// firstResultTimeout is the time within which a check that does not hang delivers a first result.
 const firstResultTimeout = time.Second
 
-// fitness evaluates the checks of a group on a node: those that it needs, by the node's newest report, and those of its
-// resources, by their failures. Placement has one rule for both. A needed check without a result after its interval and
-// timeout counts as failed.
+// fitness evaluates a group's checks on a node. The checks that the group needs are judged by the node's newest report,
+// and the checks of the resources by the recorded failures. Placement has one rule for both kinds. A needed check
+// counts as failed if no result has arrived within the check's interval and timeout.
 func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
 	c := pl.coordinator
 	f.Weight = g.Spec.BaseWeight(node)
@@ -33,7 +33,7 @@ func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
 	}
 	for _, need := range g.Spec.Needs {
 		if g.IgnoresCheck(node, need.Check) && !need.Strict {
-			continue // moved there with --force
+			continue // a forced move overrides this check
 		}
 		check, _ := c.consensus.Config().ServiceCheck(need.Check)
 		if !check.AppliesTo(node) {
@@ -69,7 +69,7 @@ func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
 	return f
 }
 
-// addFailure counts a need whose check fails.
+// addFailure adds the failure of a needed check to a node's fitness.
 func addFailure(f *placement.Fitness, need config.Need, reason api.Reason) {
 	switch {
 	case need.Strict:
@@ -94,8 +94,8 @@ func (pl *placer) recoveredAt(g *state.Group, node string) (since clock.Instant)
 	return since
 }
 
-// weightsSteady reports whether the nodes can be compared for move_by_weight. When a router fails or
-// returns, they notice one after the other, and for that long one of them only seems better.
+// weightsSteady reports whether the nodes can be compared for move_by_weight. When a router fails or returns, the nodes
+// notice the change one after the other. Until all have noticed, one node may only seem better than another.
 func (pl *placer) weightsSteady(g *state.Group) bool {
 	c := pl.coordinator
 	return !g.Spec.MoveByWeight || !slices.ContainsFunc(g.Spec.Needs, func(need config.Need) bool {
@@ -105,8 +105,9 @@ func (pl *placer) weightsSteady(g *state.Group) bool {
 	})
 }
 
-// servesReaders reports whether a group for the readers of a database may go to a node for its weight. When the
-// primary moves, its old node weighs less at once, but its server is a replica only after a restart.
+// servesReaders reports whether a group that serves a database's readers may move to a node because of the node's
+// weight. When the primary moves, the weight of the former primary's node improves at once, but the server on that node
+// becomes a replica only after a restart.
 func (pl *placer) servesReaders(g *state.Group, node string) bool {
 	c := pl.coordinator
 	return !slices.ContainsFunc(c.consensus.Config().FollowedDatabases(&g.Spec), func(name string) bool {

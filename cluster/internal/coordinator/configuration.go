@@ -12,8 +12,8 @@ import (
 
 const aboutConfig = "configuration"
 
-// decideConfiguration activates a pending configuration and removes the nodes that it no
-// longer names: one voter at a time, and only once they run nothing.
+// decideConfiguration activates a pending configuration, and removes the nodes that are no longer configured. Voters
+// are removed one at a time, and a node is removed only after its groups have stopped.
 func (ad *admission) decideConfiguration() {
 	c := ad.coordinator
 	s := c.log.State
@@ -28,9 +28,8 @@ func (ad *admission) decideConfiguration() {
 	}
 	ad.decideBorrowedVote()
 
-	// A coordinator that is no longer configured hands over; its successor moves its groups
-	// and removes it. No proposal may be pending, because its messages would count as
-	// heartbeats after the resignation.
+	// A coordinator that is losing its vote resigns, and leaves the remaining steps to the next coordinator. No
+	// proposal may be pending, because the followers would take raft's messages about the proposal for heartbeats.
 	if !s.IsLosingVote(c.Self) || !c.consensus.HasOtherNodeVoter(c.Self) || c.lead.Resigned {
 		return
 	}
@@ -39,8 +38,8 @@ func (ad *admission) decideConfiguration() {
 	}
 }
 
-// decideActivation puts a pending configuration in force once all its new voters and a
-// majority of all its voters have stored it.
+// decideActivation activates a pending configuration. If the voters change, all added voters and a majority of the
+// resulting voters must first have stored the configuration.
 func (ad *admission) decideActivation(p *state.PendingConfig) {
 	c := ad.coordinator
 	s := c.log.State
@@ -66,8 +65,8 @@ func (ad *admission) decideActivation(p *state.PendingConfig) {
 	}
 }
 
-// decideRemoval takes the raft id from a node that is no longer configured or was given up,
-// and then removes an unconfigured node from the state.
+// decideRemoval takes the raft id from a node that is no longer configured or that an operator has told the cluster to
+// forget. A node that is no longer configured is then removed from the state.
 func (ad *admission) decideRemoval(name string) {
 	c := ad.coordinator
 	s := c.log.State
@@ -76,7 +75,8 @@ func (ad *admission) decideRemoval(name string) {
 	if !unwanted || ad.waitForVoterChange() || c.pending(aboutNode(name)) || name == c.Self {
 		return
 	}
-	// Without a raft id a node gets no more entries, so its reports cannot catch up. The log decides then.
+	// A node without a raft id receives no more entries, so its reports cannot catch up. For such a node, the log alone
+	// says whether a group may still be running.
 	mayRun := func(g *state.Group) bool { return g.MayRunOn(name) }
 	if ns.Joined && !ad.runsNothing(name) {
 		if ns.RaftID != 0 || slices.ContainsFunc(s.OrderedGroups(), mayRun) {
@@ -94,8 +94,8 @@ func (ad *admission) decideRemoval(name string) {
 	}
 }
 
-// mayRemoveVoter reports whether a voter can be removed safely. If two remain, either
-// may later continue without the other, so both must be present to learn that they are two.
+// mayRemoveVoter reports whether a voter can be removed safely. If two voters remain, either may later continue without
+// the other, so both must be present to learn of the change.
 func (ad *admission) mayRemoveVoter(leaver uint64) bool {
 	c := ad.coordinator
 	s := c.log.State
@@ -110,8 +110,8 @@ func (ad *admission) mayRemoveVoter(leaver uint64) bool {
 	return true
 }
 
-// runsNothing reports whether a node owns no group and has reported all of them stopped, as
-// of their newest entries.
+// runsNothing reports whether a node owns no group, and has reported each group as stopped after applying the group's
+// newest entry.
 func (ad *admission) runsNothing(node string) bool {
 	c := ad.coordinator
 	p := c.peers[node]

@@ -8,12 +8,12 @@ import (
 	"haven/internal/clock"
 )
 
-// LocalNode is the node on which the coordinator runs. It is treated like any other node, except
-// that calls take the place of messages.
+// LocalNode is the node on which the coordinator runs. The coordinator treats this node like any other, except that
+// calls take the place of messages.
 type LocalNode interface {
 	// Condition returns what the node would say in an answer to a heartbeat.
 	Condition() protocol.Condition
-	// ReportSince returns the changes to the node's report after version base; 0 asks for all of it.
+	// ReportSince returns the changes to the node's report after version base. A base of 0 asks for the whole report.
 	ReportSince(base uint64) protocol.Report
 	// Contacted delivers an echo of the given send time. index confirms the node's permissions.
 	Contacted(sent clock.Instant, index func(protocol.Permission) (uint64, bool))
@@ -21,21 +21,20 @@ type LocalNode interface {
 	SurvivedFencing() bool
 }
 
-// Coordinator decides what runs where. It is created when this node wins an election and
-// dropped with the leadership. It inherits nothing from earlier terms: it asks the nodes
-// what they run.
+// Coordinator decides what runs where. A Coordinator is created when this node wins an election, and dropped when the
+// leadership ends. No reports are inherited from earlier terms: each new coordinator asks the nodes what is running.
 type Coordinator struct {
 	*step.Context
 	lead      *consensus.Leadership
 	consensus *consensus.Member
-	log       *consensus.Log // the log it was elected in
+	log       *consensus.Log // the log in which this coordinator was elected
 	local     LocalNode
 	views     ViewSource
 	predictor Predictor
 
 	since          clock.Instant // time of the election, shifted by pauses
 	previousLeader string        // the leader whose silence caused the election
-	testIndex      uint64        // entry that tests which nodes can write while this one cannot
+	testIndex      uint64        // entry that tests which nodes can write while this node cannot
 	commitLag      lagTracker
 	peers          peerSet
 	seen           map[string]Presence // as of the last UpdatePresence
@@ -47,15 +46,15 @@ type Coordinator struct {
 	unsettled      []int            // positions in cache of the groups that it has not settled
 	batch          []state.Record   // proposals that flush has yet to hand to the log
 	proposed       step.Stopwatches // pending proposals, at most one per subject
-	released       step.Stopwatches // by group: it was released by an owner that ran it
-	losingReplicas step.Stopwatches // by group: its primary has no replica, and was asked whether it hears
-	timedMoves     step.Stopwatches // by group and entry: a timed move is in force
-	stalledMoves   step.Stopwatches // by group: the target of its move applies nothing
+	released       step.Stopwatches // by group: since the running group was released
+	losingReplicas step.Stopwatches // by group: since the heartbeat that tests a primary without replicas; see ownerReceives
+	timedMoves     step.Stopwatches // by group and entry: since a timed move began
+	stalledMoves   step.Stopwatches // by group: since the target replica of a move stopped applying writes
 
 	stopping map[string]stoppingAt  // by group; see aboutToStop
 	hangs    map[string]pendingHang // by group; see decideHungStorage
 
-	// The parts, each with the state of one subject.
+	// Each of these parts keeps its own state.
 	lease     leaderLease
 	timing    heartbeatTiming
 	admission admission

@@ -46,7 +46,8 @@ func (n databaseNodes) WhyExcluded(g *state.Group, node string) api.Reason {
 	return n.c.placer.whyExcluded(g, node)
 }
 
-// databaseReport returns what a node has reported of its server, if it answers.
+// databaseReport returns what a node has reported about its database server. The report is zero unless the node is
+// present or leaving.
 func (c *Coordinator) databaseReport(g *state.Group, node string) protocol.DatabaseReport {
 	r := c.peers.report(node, g.Spec.Name).Database
 	if r != nil && (c.presenceOf(node) == Present || c.IsLeaving(node)) {
@@ -77,9 +78,9 @@ func (c *Coordinator) decideDatabase(name string, g *state.Group) {
 	}
 }
 
-// ownerReceives reports whether the owner has answered a heartbeat since asked.
-// A primary that can send and not receive loses its replicas too. It would never learn that it is alone, and
-// no replica could take over.
+// ownerReceives reports whether the owner has answered a heartbeat that was sent at or after asked. A primary that can
+// send but not receive also loses its replicas. Recording such a primary as alone would only do harm: the primary would
+// never receive the record, and no replica could take over afterwards.
 func (c *Coordinator) ownerReceives(g *state.Group, asked clock.Instant) bool {
 	if g.Owner == c.Self { // the others store this node's entries even if their answers do not arrive
 		return c.lease.heardMajority().Boot >= asked.Boot
@@ -87,8 +88,8 @@ func (c *Coordinator) ownerReceives(g *state.Group, asked clock.Instant) bool {
 	return c.peers[g.Owner].answered.Boot >= asked.Boot
 }
 
-// electPrimary is the last condition of tryGrant for a group with a database. It begins the election, and
-// completes the grant r when that is over. It reports whether r may be proposed.
+// electPrimary is the last condition of tryGrant for a group with a database. The first call begins the election of a
+// primary, and a later call adds the outcome to the grant r. The result reports whether r may be proposed.
 func (c *Coordinator) electPrimary(g *state.Group, p placement.Decision, r *state.GrantRecord) bool {
 	if c.log.State.DatabaseOf(g).Electing || r.Adopted {
 		return c.databases().CompleteGrant(g, p, r)
@@ -112,7 +113,8 @@ func (c *Coordinator) successorOf(g *state.Group, p placement.Decision) string {
 	return c.databases().Successor(g, p, c.isRecovering(g, p))
 }
 
-// decideSwitchover begins or cancels the preparation for a planned move. It reports whether the release must wait.
+// decideSwitchover begins or cancels the preparation for a planned move. The result reports whether the release must
+// wait.
 func (c *Coordinator) decideSwitchover(g *state.Group, p placement.Decision) (waits bool) {
 	if refusal := c.databases().RefuseStalledMove(g, &c.stalledMoves); refusal != nil {
 		c.proposeOnce(refusal)
@@ -124,8 +126,9 @@ func (c *Coordinator) decideSwitchover(g *state.Group, p placement.Decision) (wa
 	return successor != "" && (successor != p.Node || !c.databases().ReadyFor(g, successor))
 }
 
-// otherPrimaries returns the nodes on which a database is found as a primary although its record names
-// another. A person has promoted them while it was in no group, and the record's primary would undo their writes.
+// otherPrimaries returns the nodes on which a database was found running as a primary, although the log names another
+// primary. Someone has promoted those servers while the database was in no group. Starting the recorded primary would
+// undo their writes.
 func (c *Coordinator) otherPrimaries(g *state.Group, foundOn []string) []string {
 	res, ok := g.Spec.Database()
 	if !ok || c.log.State.DatabaseOf(g).Primary.IsZero() {

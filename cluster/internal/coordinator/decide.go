@@ -11,14 +11,14 @@ import (
 	"haven/config"
 )
 
-// Decide compares the log with the nodes' reports and proposes the next entries. It can be
-// called any number of times, because proposeOnce drops duplicates.
+// Decide compares the log with the nodes' reports and proposes the next entries. Repeated calls are harmless, because
+// proposeOnce drops duplicates.
 func (c *Coordinator) Decide() {
 	if !c.lead.Active || c.consensus.DiskBusy() {
 		return
 	}
-	// An entry proposed without quorum might commit when it is no longer true. After a resignation, a
-	// new entry would count as a heartbeat.
+	// An entry that is proposed without quorum might be outdated by the time of the commit. After a resignation, the
+	// followers would take a new entry for a heartbeat.
 	if c.logUnwritable() != "" || c.lease.hearsNoMajority() || c.lead.Resigned {
 		return
 	}
@@ -131,7 +131,7 @@ func (c *Coordinator) SettledAt(g *state.Group, changed uint64, timers int) uint
 	return changed
 }
 
-// decideGroup moves one group one step: release it, or grant it.
+// decideGroup proposes the next change to a group's ownership, such as a release or a grant.
 func (c *Coordinator) decideGroup(name string, g *state.Group) {
 	c.decideFoundRunning(name, g)
 	if c.pending(aboutGroup(name)) || c.log.State.Frozen(g) {
@@ -174,7 +174,7 @@ func (c *Coordinator) decideGroup(name string, g *state.Group) {
 	c.decideOwned(name, g, p)
 }
 
-// decideOwned takes a group from its owner if it should not stay there.
+// decideOwned decides whether a group with an owner is released, fails over, or stays on the owner.
 func (c *Coordinator) decideOwned(name string, g *state.Group, p placement.Decision) {
 	preparing := c.decideSwitchover(g, p)
 	if reason := c.whyReleased(name, g, p); reason != "" {
@@ -191,14 +191,14 @@ func (c *Coordinator) decideOwned(name string, g *state.Group, p placement.Decis
 		}
 		c.proposeOnce(release)
 	} else if p.Node != "" && p.Node != g.Owner && len(g.Blocks) == 0 {
-		c.tryGrant(name, g, p) // the owner is away: fail over as soon as that is safe
+		c.tryGrant(name, g, p) // the owner may be unreachable: fail over as soon as that is safe
 	} else if p.Node == g.Owner && len(g.Blocks) == 0 && !c.decideStalledFailover(name, g, p) {
 		c.decideResourceChange(name, g, p)
 		c.decideStartHookRerun(name, g)
 	}
 }
 
-// whyReleased returns why the owner is to stop a group, or "". It changes nothing, so a dry run asks it too.
+// whyReleased returns why the owner must stop a group, or "". The method proposes nothing, and also serves dry runs.
 func (c *Coordinator) whyReleased(name string, g *state.Group, p placement.Decision) string {
 	_, regroupsAll := c.log.State.PendingScope().Stops(g)
 	switch {
@@ -227,7 +227,7 @@ func (c *Coordinator) whyReleased(name string, g *state.Group, p placement.Decis
 	return ""
 }
 
-// needsRestart reports whether a restart is ordered, or the group's new definition cannot be applied in place.
+// needsRestart reports whether a restart was requested, or the group's new definition cannot be applied in place.
 func (c *Coordinator) needsRestart(g *state.Group) bool {
 	if g.LineChanged() && c.log.State.GainsOldCopy(g) {
 		return true
@@ -240,8 +240,8 @@ func (c *Coordinator) needsElection(g *state.Group) bool {
 	return c.ownersReport(g).Database.NeedsElection() || !c.log.State.DatabaseOf(g).Primary.Is(g.Owner) && !g.LineChanged()
 }
 
-// decideStopped records which nodes have stopped a group that gets no new owner. Otherwise a
-// later daemon that cannot probe the group would treat it as running, and fail to stop it.
+// decideStopped records which nodes have stopped a group that gets no new owner. Without this record, a later daemon
+// that cannot probe the group would assume that the group is running, and attempt a stop that fails.
 func (c *Coordinator) decideStopped(name string, g *state.Group) {
 	if c.pending(aboutGroup(name)) {
 		return

@@ -45,9 +45,9 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 	}
 }
 
-// decideExpiry clears a fail count when its time is over.
+// decideExpiry clears a fail count after failure_timeout, or when the resource or the check has been removed.
 func (c *Coordinator) decideExpiry(name string, g *state.Group, f api.Failure) {
-	if _, known := c.log.FailureTime(f.Index); !known { // it came with a snapshot
+	if _, known := c.log.FailureTime(f.Index); !known { // the failure arrived in a snapshot
 		c.log.AssumeFailureTime(f.Index, c.Now)
 		c.InvalidateGroup(name)
 	}
@@ -75,13 +75,13 @@ func (c *Coordinator) isFailureOlderThan(f api.Failure, d time.Duration) bool {
 	return known && c.SurelyElapsed(since, d)
 }
 
-// awaitsPassingCheck reports whether a failure is that of a health check, and the group is not known to run with passing checks.
-// Such a failure does not expire. Otherwise the service would be restarted and moved once per failure_timeout, although
-// neither has helped. The group moves as a whole, so the check of any of its resources counts. The failure also outlasts
-// a move or a failover, because the next start relies on it to keep its wait for the check short.
+// awaitsPassingCheck reports whether a failure must not expire yet. The failure of a health check is kept until the
+// group is known to run with passing checks. Otherwise the service would be restarted and moved once per
+// failure_timeout, although neither has helped. A group moves as a whole, so the check of any resource counts. The
+// failure also outlasts a move or a failover, because a recorded failure shortens the next start's wait for the check.
 //
-// Any other failure waits too if it has happened on another node since the owner's check began to fail: the move has
-// been tried, and each further try would stop the service again.
+// A failure of another kind is kept if it occurred on another node after the owner's check began to fail. A move has
+// then been tried, and each further attempt would stop the service again.
 func (c *Coordinator) awaitsPassingCheck(g *state.Group, f api.Failure) bool {
 	if f.Check == "" {
 		ownerFailure := g.UncuredOn(g.Owner)
@@ -93,9 +93,9 @@ func (c *Coordinator) awaitsPassingCheck(g *state.Group, f api.Failure) bool {
 
 // decideFailingCheck ends a failure for which awaitsPassingCheck holds.
 //
-// The owner's failure ends when its check passes. If that does not happen within the start timeout, a node where the
-// check did pass gets the group back, once. The fault there may have been short, and the present owner may be broken
-// for good. Without a cluster, the service would have stayed there too.
+// A failure on the owner ends when the check passes. If the check does not pass within the start timeout, the group
+// returns, once, to a node on which the check used to pass. The fault on that node may have been brief, while the
+// current owner may be broken for good. Without a cluster, the service would have stayed on that node too.
 func (c *Coordinator) decideFailingCheck(name string, g *state.Group, f api.Failure) {
 	if f.Node == g.Owner {
 		passes := func(r api.ResourceStatus) bool { return r.Name == f.Resource && r.Check == api.CheckOK }
@@ -119,7 +119,8 @@ func (c *Coordinator) decideFailingCheck(name string, g *state.Group, f api.Fail
 	}
 }
 
-// decideBlocks ends the block of a failed stop when the doubt has ended.
+// decideBlocks lifts the block that a failed stop has caused, once the resource's state is known again or the node has
+// been silent for long enough.
 func (c *Coordinator) decideBlocks(name string, g *state.Group) {
 	for _, b := range g.Blocks {
 		r := &state.UnblockRecord{Group: name, Resource: b.Resource, Node: b.Node}
@@ -137,8 +138,8 @@ func (c *Coordinator) decideBlocks(name string, g *state.Group) {
 	}
 }
 
-// reportsRecovery reports whether a node with a failed stop says that the resource has stopped, or, if it is the
-// owner, that it runs.
+// reportsRecovery reports whether a node with a failed stop now reports the resource as stopped. The owner may also
+// report the resource as running.
 func (c *Coordinator) reportsRecovery(g *state.Group, b api.BlockingFailure) bool {
 	p := c.peers[b.Node]
 	if !p.hasAnswered() || c.isSilent(b.Node) || c.isReplaced(b.Node) {
@@ -152,17 +153,17 @@ func (c *Coordinator) reportsRecovery(g *state.Group, b api.BlockingFailure) boo
 	return known && report.Index >= g.Index && !slices.ContainsFunc(report.Resources, inDoubt)
 }
 
-// silenceEndsBlock reports whether a node with a failed stop has been silent for as long as knownStopped asks.
-// Waiting longer would make nothing safer for a group that requires nothing: the virtual IPs of a silent node expire,
-// so the group would be down, and after a power loss it would stay down.
+// silenceEndsBlock reports whether a node with a failed stop has been silent for as long as knownStopped requires. For
+// a group that requires nothing, a longer wait would add no safety. The virtual IPs of a silent node expire, so the
+// group would be down, and would stay down if the node had lost power.
 func (c *Coordinator) silenceEndsBlock(g *state.Group, b api.BlockingFailure) bool {
 	ns := c.log.State.Node(b.Node)
 	if !ns.Joined || ns.Boot != b.Boot || !c.isSilent(b.Node) {
-		return false // what the log knows of the node is older than the failure, and proves nothing
+		return false // only the silence of the joined boot whose stop has failed can end the block
 	}
 	requires := c.requiredProof(g)
 	if requires == config.RequiresNothing && state.HasStorage(g.WithOldResources()) {
-		return false // split_brain accepts that the storage may be in use there; this time it is known to be
+		return false // split_brain accepts the risk that the storage is still in use, but a failed stop makes that certain
 	}
 	stopped, _ := c.knownStopped(g.Spec.Name, g, b.Node, requires)
 	return stopped

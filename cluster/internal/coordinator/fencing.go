@@ -18,18 +18,18 @@ type fencer struct {
 	coordinator *Coordinator
 	toFence     map[string]string     // silent nodes that keep a group from starting, with the reason
 	hung        map[string]fenceCause // nodes that answer, but whose disk hangs; see decideHungStorage
-	failed      step.Stopwatches      // by node and attempt: fencing failed
-	fenced      step.Stopwatches      // by group: a node was fenced for its failure
+	failed      step.Stopwatches      // by node and attempt: since the attempt failed
+	fenced      step.Stopwatches      // by group: since the end of the failure for which a node was fenced
 }
 
-// fenceCause is the group for which a node is fenced although it answers, and the reason.
+// fenceCause names the group and the reason for which a responding node is fenced.
 type fenceCause struct{ group, reason string }
 
 // fenceRetryInterval is the pause after a failed attempt.
 const fenceRetryInterval = 10 * time.Second
 
-// fencedNodeExpiry is how long fencing one node for a failure protects the others from being
-// fenced for failures. After that the cause is assumed to be gone.
+// fencedNodeExpiry is how long after one node was fenced for a failure no other node is fenced for a failure. After
+// this time the cause is assumed to be gone.
 const fencedNodeExpiry = time.Hour
 
 // expireFencedNode clears FencedNode once the group has had neither a block nor a stuck disk for fencedNodeExpiry.
@@ -54,8 +54,8 @@ func (f *fencer) expireFencedNode(name string, g *state.Group) {
 	c.proposeOnce(r)
 }
 
-// fenceSilentBlockers marks the nodes that block a group for fencing, if all of them are
-// silent and every block calls for fencing. They may not have been fenced while they answered.
+// fenceSilentBlockers marks the nodes that block a group for fencing, if all those nodes are silent and every block
+// calls for fencing. The limits on fencing a responding node may have spared these nodes so far.
 func (f *fencer) fenceSilentBlockers(name string, g *state.Group) {
 	preventsFencing := func(b api.BlockingFailure) bool { return !b.Fence || !f.coordinator.isSilent(b.Node) }
 	if slices.ContainsFunc(g.Blocks, preventsFencing) {
@@ -66,7 +66,7 @@ func (f *fencer) fenceSilentBlockers(name string, g *state.Group) {
 	}
 }
 
-// unmark clears the marks of markForFencing and decideHungStorage. Each round of decisions sets them again.
+// unmark clears the marks of markForFencing and decideHungStorage. Each round of decisions sets the marks again.
 func (f *fencer) unmark() {
 	f.toFence = map[string]string{}
 	f.hung = map[string]fenceCause{}
@@ -92,9 +92,9 @@ func (f *fencer) fenceable(node string) bool {
 	return !s.Maintenance && !ns.Maintenance && len(s.DevicesOf(node)) > 0
 }
 
-// decideFencing proposes to fence a node, and records the results. A silent node is fenced
-// only if a group waits for it. A node that answers is fenced only for a failure that
-// requires it, for a hung disk, or by order.
+// decideFencing proposes to fence a node, and records the results. A silent node is fenced only if a group is waiting
+// for the fencing. A responding node is fenced only for a failure that calls for fencing, for a hung disk, or at an
+// operator's request.
 func (f *fencer) decideFencing(node string) {
 	c := f.coordinator
 	s := c.log.State
@@ -127,7 +127,8 @@ func (f *fencer) decideFencing(node string) {
 		}
 		job = &state.FenceJob{Cause: reason, EvenIfOnline: evenIfOnline}
 	} else if !job.EvenIfOnline && node != c.Self && !c.isSilent(node) && f.resultOf(job) == nil {
-		// The executor kills its agent. If the device acts all the same, that is a power loss like any other.
+		// The executor kills the fence agent. If the device still cuts the power, the cluster handles an ordinary power
+		// loss.
 		c.proposeOnce(&state.CancelFenceRecord{
 			Node: node, Prev: job.Index,
 			Reason: node + " is reachable again: fencing cancelled",
@@ -143,7 +144,7 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 	if job.Executor != "" && f.followAttempt(node, job) {
 		return
 	}
-	// The loss of an executor may leave a majority that needs the target.
+	// After the loss of an executor, the quorum may depend on the target's vote.
 	reconsider := job.Executor == "" || job.EvenIfOnline && !c.isSilent(node)
 	if reconsider && job.Index > 0 && job.By == "" && !f.stillNeeded(node, job) {
 		c.proposeOnce(&state.CancelFenceRecord{
@@ -160,7 +161,7 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 		return
 	}
 	if job.Executor == "" && !f.fenceable(node) {
-		return // it has entered maintenance since
+		return // for example, the node has entered maintenance since the last attempt
 	}
 	if job.Tries > 0 {
 		failedAt := f.failed.Start(fmt.Sprintf("%s %d %d", node, job.Index, job.Tries), c.Now)
@@ -182,18 +183,18 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 	})
 }
 
-// maxOrderedAttempts is how often Haven tries to fence a node that is online because an operator has asked for it.
+// maxOrderedAttempts limits the attempts to fence an online node at an operator's request.
 const maxRequestedAttempts = 6
 
-// isOrderOutdated reports whether an operator's order to fence a node is given up. Otherwise the repair of a fence device
-// would power off a working node, days after the order.
+// isOrderOutdated reports whether an operator's request to fence a node should be abandoned. Otherwise the repair of a
+// fence device would power off a working node, days after the request.
 func (f *fencer) isRequestOutdated(node string, job *state.FenceJob) bool {
 	exhausted := job.By != "" && job.Executor == "" && job.Tries >= maxRequestedAttempts
 	return exhausted && f.coordinator.presenceOf(node) == Present && !f.resetsItself(node, job)
 }
 
-// followAttempt proposes the executor's result once there is one. It returns false if the
-// executor was lost without a result.
+// followAttempt proposes the executor's result as soon as one is reported, and returns false if the executor was lost
+// without a result.
 func (f *fencer) followAttempt(node string, job *state.FenceJob) bool {
 	c := f.coordinator
 	if res := f.resultOf(job); res != nil {
@@ -208,8 +209,8 @@ func (f *fencer) followAttempt(node string, job *state.FenceJob) bool {
 	return sameDaemon && c.presenceOf(job.Executor) <= Present
 }
 
-// resetsItself reports whether a node will stop feeding its watchdog when it applies the
-// entry. That needs no executor and cannot be cancelled.
+// resetsItself reports whether a node will stop feeding its watchdog on applying the fencing entry. Such a reset needs
+// no executor and cannot be canceled.
 func (f *fencer) resetsItself(node string, job *state.FenceJob) bool {
 	c := f.coordinator
 	return job.EvenIfOnline && c.log.State.Node(node).Watchdog > 0 && state.WatchdogFenced(c.consensus.Config(), node)
@@ -224,8 +225,8 @@ func (f *fencer) groupCausingFencing(node string, job *state.FenceJob) string {
 	return cmp.Or(group, f.hung[node].group)
 }
 
-// fenceReason returns why a node must be fenced, or "". evenIfOnline means that it must be fenced even
-// if it answers.
+// fenceReason returns why a node must be fenced, or "". evenIfOnline means that an answer from the node does not cancel
+// the fencing.
 func (f *fencer) fenceReason(node string) (reason string, evenIfOnline bool) {
 	c := f.coordinator
 	if name, b := c.log.State.MustFence(node); b != nil && c.KeepsQuorumWithout(node) {
@@ -240,7 +241,7 @@ func (f *fencer) fenceReason(node string) (reason string, evenIfOnline bool) {
 	return "", false
 }
 
-// FencingTargets returns the nodes whose fencing a start of the group would wait for, if they were silent.
+// FencingTargets returns the nodes that, if silent, would have to be fenced before the group could start.
 func (c *Coordinator) FencingTargets(g *state.Group) []string {
 	if c.requiredProof(g) != config.RequiresFencing {
 		return nil
@@ -293,8 +294,8 @@ func (f *fencer) stillNeeded(node string, job *state.FenceJob) bool {
 	return false
 }
 
-// chooseExecutor chooses the node that fences the target: first the coordinator, then the next
-// present node after each failure. It returns "" if there is none.
+// chooseExecutor chooses the node that fences the target: first the coordinator, then the next present node after each
+// failure. The result is "" if no node is eligible.
 func (f *fencer) chooseExecutor(target string, tries int) string {
 	c := f.coordinator
 	var eligible []string
@@ -328,8 +329,8 @@ func (f *fencer) confirmFencing(target string) (uint64, bool) {
 	return ns.Fencing.Index, true
 }
 
-// resetByWatchdog reports whether a silent node's watchdog must have reset it (surelyReset).
-// The node must have no group in maintenance or unmanaged, because it keeps feeding the watchdog for those.
+// resetByWatchdog reports whether a silent node's watchdog must have reset it (surelyReset). The node must have no
+// group that is in maintenance or unmanaged, because a node with such a group keeps feeding the watchdog.
 func (f *fencer) resetByWatchdog(node string, ns *state.Node) bool {
 	c := f.coordinator
 	if node == c.Self || ns.Watchdog == 0 {
@@ -348,8 +349,9 @@ func (f *fencer) resetByWatchdog(node string, ns *state.Node) bool {
 	return c.surelyReset(node)
 }
 
-// surelyReset reports whether a node has stopped its guarded groups, or else has been reset by its
-// watchdog: grace, stop_time and its timeout have passed since lastRenewal. It is the other half of feedUntil.
+// surelyReset reports whether a node must by now have either stopped the groups that the watchdog guards, or been
+// reset. One of the two is certain once grace, stop_time and the watchdog timeout have passed since lastRenewal. The
+// node's side of this rule is feedUntil in package local.
 func (c *Coordinator) surelyReset(node string) bool {
 	ns := c.log.State.Nodes[node]
 	if ns == nil || ns.Watchdog == 0 {
@@ -359,11 +361,10 @@ func (c *Coordinator) surelyReset(node string) bool {
 	return c.SurelyElapsed(c.lastRenewal(node), c.consensus.LongestGrace()+stopTime+ns.Watchdog)
 }
 
-// resetsForStop reports whether a failed stop makes a node reset itself instead of blocking the group:
-// the node has an armed watchdog, and has run storage that it no longer owns. If the group was taken
-// over, the other nodes have relied on that reset already. After a release nothing is at risk yet, so
-// the limits for fencing apply: the group must be wanted, quorum must remain, and only one node is
-// reset for one cause.
+// resetsForStop reports whether a failed stop makes a node reset itself instead of blocking the group. The node must
+// have an armed watchdog, and the group must have storage and no longer belong to the node. If the group has failed
+// over, the other nodes have already relied on the reset. After a mere release no data is at risk yet, so the limits on
+// fencing apply: the group must be wanted, quorum must remain, and only one node is reset for one cause.
 func (c *Coordinator) resetsForStop(g *state.Group, node string, p *peer, f *api.FailureReport) bool {
 	s := c.log.State
 	failedStop := f.Block && !f.NeverRan

@@ -12,10 +12,10 @@ import (
 )
 
 // A forced move may start a group on a copy that lacks writes. The operator has accepted the loss of the writes that
-// exist now, and of no later ones. So the log stores no consent: the order and its grant are one entry, and the order is
-// refused unless the group is known to be stopped everywhere and can be granted at once.
+// exist now, but not of later writes. The log therefore stores no consent: the request and the grant form one entry,
+// and the request is refused unless the group is known to be stopped everywhere and can be granted at once.
 
-// dataLossOfMove returns what a forced move to a node would lose, or "" if that is nothing.
+// dataLossOfMove describes the data that a forced move to a node would lose, or returns "" if no data would be lost.
 func (c *Coordinator) dataLossOfMove(g *state.Group, node string) string {
 	if node == "" || node == g.Owner {
 		return ""
@@ -29,7 +29,8 @@ func (c *Coordinator) dataLossOfMove(g *state.Group, node string) string {
 	return ""
 }
 
-// checkForcedMove refuses a forced move that cannot happen now, and notes in the order what it loses.
+// checkForcedMove refuses a forced move that cannot happen now, and notes the ignored checks and the lost data in the
+// request.
 func (c *Coordinator) checkForcedMove(g *state.Group, req *api.Request) *api.RequestResult {
 	if !req.Force {
 		return nil
@@ -62,7 +63,8 @@ func (c *Coordinator) checkForcedMove(g *state.Group, req *api.Request) *api.Req
 	return nil
 }
 
-// refuseWhileWritten refuses a move that loses data while a node may still accept writes. Those would be lost too.
+// refuseWhileWritten refuses a move that loses data while a node may still accept writes. The additional writes would
+// be lost too.
 func (c *Coordinator) refuseWhileWritten(g *state.Group, req *api.Request) *api.RequestResult {
 	for _, node := range c.possibleHosts(req.Group, g) {
 		if !c.mayStillWrite(g, node) {
@@ -78,15 +80,15 @@ func (c *Coordinator) refuseWhileWritten(g *state.Group, req *api.Request) *api.
 	return nil
 }
 
-// mayStillWrite reports whether a node may still accept writes for a group. requires = "nothing" lets a failover begin
-// before a silent owner's lease has ended, but that owner has its clients until then.
+// mayStillWrite reports whether a node may still accept writes for a group. With requires = "nothing", a failover may
+// begin before a silent owner's lease has expired, but that owner serves clients until the expiry.
 func (c *Coordinator) mayStillWrite(g *state.Group, node string) bool {
 	stopped, confirmed := c.knownStopped(g.Spec.Name, g, node, c.requiredProof(g))
 	switch {
 	case stopped:
 		return !confirmed && mayHold(g, node) && !c.addressesExpired(node)
 	case c.presenceOf(node) == Present && node != g.Owner:
-		// If the node has reported a stop, the grant only waits until it repeats that for the newest entry.
+		// A reported stop is enough here. The grant still waits until the node repeats the report for the newest entry.
 		return c.peers.report(node, g.Spec.Name).State != api.GroupStopped
 	}
 	return true
@@ -107,8 +109,8 @@ func (c *Coordinator) howToProveStop(g *state.Group, node string) string {
 	return confirm + "; then run this command again"
 }
 
-// proposeForcedMove proposes a checked move that loses data, in one entry with its grant. It returns CodeAgain while the
-// grant waits for a report or an election, and the order's node then repeats the order for a few seconds.
+// proposeForcedMove proposes a checked move that loses data, in one entry with its grant. The result is CodeAgain while
+// the grant waits for a report or an election. The requesting node then retries for a few seconds.
 func (c *Coordinator) proposeForcedMove(req api.Request) *api.RequestResult {
 	again := func(reason string) *api.RequestResult {
 		return state.Refuse(api.CodeAgain, "%s was not moved, because %s: run the command again", req.Group, reason)
@@ -149,7 +151,8 @@ func (c *Coordinator) checksNotPassing(g *state.Group, node string) (names []str
 }
 
 // decideForcedMove keeps a forced move from overriding what the operator has not seen. A move that can no longer be
-// carried out is canceled. Once the group has arrived, a check counts again as soon as it has passed.
+// carried out is canceled. After the group has arrived, each overridden check is ignored only until the check first
+// passes.
 func (c *Coordinator) decideForcedMove(g *state.Group) {
 	if !g.IsForcedTo(g.Moved) {
 		return

@@ -12,7 +12,7 @@ import (
 	"haven/internal/clock"
 )
 
-// tryGrant grants the group to the chosen node once it is known not to run anywhere else.
+// tryGrant grants a group to the chosen node once the group is known not to run anywhere else.
 func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision) {
 	grant := c.prepareGrant(name, g, p)
 	if grant == nil {
@@ -26,11 +26,11 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 	}
 }
 
-// prepareGrant returns the grant of a group to the chosen node, or nil if it has to wait.
-// Together with knownStopped and mayDisplace, this is the rule that prevents two owners.
+// prepareGrant returns the grant of a group to the chosen node, or nil if the grant has to wait. Together with
+// knownStopped and mayDisplace, this rule prevents two owners.
 func (c *Coordinator) prepareGrant(name string, g *state.Group, p placement.Decision) *state.GrantRecord {
-	// The target must itself be stopped as of the newest entry, or a restart could turn back
-	// halfway through its stop.
+	// The target too must have reported the group as stopped after the newest entry. Otherwise a restart could begin to
+	// start resources before all have stopped.
 	r, known := c.peers[p.Node].report[name]
 	adopted := r.Foreign && g.Adoption.FoundOn(p.Node) && c.databases().RunsForAdoption(g, p.Node, r)
 	ready := r.State == api.GroupStopped || adopted
@@ -39,7 +39,7 @@ func (c *Coordinator) prepareGrant(name string, g *state.Group, p placement.Deci
 	}
 	if q := c.peers[p.Node]; q.appliedInMemory < c.log.State.ConfigIndex && p.Node != c.Self {
 		c.PendingTimers++
-		return nil // it does not know the active configuration
+		return nil // the target does not know the active configuration yet
 	}
 
 	if len(c.log.State.AwaitedAfterBoot(g)) > 0 {
@@ -52,7 +52,8 @@ func (c *Coordinator) prepareGrant(name string, g *state.Group, p placement.Deci
 	if c.nodeRunningHooks(g) != "" {
 		return nil
 	}
-	// This comes after ensureStoppedOnOthers, so that a silent node is fenced meanwhile. An adoption starts nothing.
+	// Prerequisites are checked after ensureStoppedOnOthers, so that a silent node is fenced during the wait. An
+	// adoption starts nothing, and so needs no prerequisites.
 	if !adopted && c.awaitedPrerequisite(g) != nil {
 		return nil
 	}
@@ -76,8 +77,8 @@ func (c *Coordinator) grantReason(g *state.Group, p placement.Decision, adopted 
 	return fmt.Sprintf("starting %s on %s: %s", name, p.Node, p.MainReason(g.Last))
 }
 
-// ensureStoppedOnOthers applies knownStopped to every node but the target. uncontested means that no answer rests on
-// silence. Silent nodes that block the grant are marked for fencing.
+// ensureStoppedOnOthers applies knownStopped to every node but the target. uncontested means that every stop was
+// confirmed, and none was inferred from silence. Silent nodes that block the grant are marked for fencing.
 func (c *Coordinator) ensureStoppedOnOthers(name string, g *state.Group, target string, requires config.Requires) (safe, uncontested bool) {
 	safe = true
 	uncontested = true
@@ -99,7 +100,7 @@ func (c *Coordinator) ensureStoppedOnOthers(name string, g *state.Group, target 
 	return safe, uncontested
 }
 
-// needsFencing reports whether a node that may run a group is fenced for it.
+// needsFencing reports whether a node must be fenced before a group with the given requirement can start elsewhere.
 func (c *Coordinator) needsFencing(node string, requires config.Requires) bool {
 	mustBeOff := requires == config.RequiresFencing || c.log.State.Node(node).ThawIndex > 0
 	return mustBeOff && node != c.Self && c.isSilent(node)
@@ -108,16 +109,16 @@ func (c *Coordinator) needsFencing(node string, requires config.Requires) bool {
 // handoverWindow is how long after a release an address is assumed to be unused.
 const handoverWindow = 10 * time.Second
 
-// releasedRecently reports whether the cluster ran the group until a moment ago, with the same resources.
-// If not, a machine outside the cluster may have one of its addresses.
+// releasedRecently reports whether the cluster ran the group until a moment ago, with the same resources. If not, a
+// machine outside the cluster may have taken one of the group's addresses.
 func (c *Coordinator) releasedRecently(name string, g *state.Group) bool {
 	at := c.released[name]
 	recent := !at.IsZero() && c.Now.Longest(at) < handoverWindow
 	return g.Owner == "" && recent && state.SameResources(g.Granted, g.Spec.Resources)
 }
 
-// requiredProof returns the condition for starting a group elsewhere. Under two_node = "fence" it
-// is always fencing, because those nodes also keep the groups that require nothing when their lease ends.
+// requiredProof returns the condition for starting a group elsewhere. Under two_node = "fence" the condition is always
+// fencing, because the nodes of such a pair keep even the groups that require nothing after a lease has expired.
 func (c *Coordinator) requiredProof(g *state.Group) config.Requires {
 	if c.consensus.Config().UsesTwoNodeFencing() {
 		return config.RequiresFencing
@@ -125,7 +126,7 @@ func (c *Coordinator) requiredProof(g *state.Group) config.Requires {
 	return g.Spec.Requires
 }
 
-// failoverReason explains why a group is taken over from a node.
+// failoverReason explains why a group fails over from a node.
 func (c *Coordinator) failoverReason(node string) string {
 	ns := c.log.State.Nodes[node]
 	fenced := ns != nil && ns.FencedBoot != "" && !ns.Joined
@@ -135,8 +136,8 @@ func (c *Coordinator) failoverReason(node string) string {
 	return fmt.Sprintf("no heartbeat from %s for %v", node, c.consensus.LongestDeadtime())
 }
 
-// possibleHosts returns the nodes that could be running a group: those in its definition,
-// previous owners that have not reported a stop, and any that report it.
+// possibleHosts returns the nodes that could be running a group: the configured nodes, previous owners that have not
+// reported a stop, and any other node that reports on the group.
 func (c *Coordinator) possibleHosts(name string, g *state.Group) []string {
 	nodes := slices.Clone(g.Spec.Nodes)
 	for _, n := range g.MayRunOnNodes {
@@ -157,12 +158,12 @@ func (c *Coordinator) possibleHosts(name string, g *state.Group) []string {
 // knownStopped reports whether a group is known not to run on a node, and
 // whether the node itself has said so (confirmed). One of these must hold:
 //
-//	(a) it has answered "stopped" in its present boot and daemon start, knowing
-//	    the group's newest entry: it will begin nothing under an older one;
-//	(b) it is out: it has left with everything stopped, or has been fenced in
+//	(a) the node's current daemon has answered "stopped" after applying the
+//	    group's newest entry, and so will start nothing under an older entry;
+//	(b) the node is out, having left with everything stopped or been fenced in
 //	    its last known boot;
-//	(c) requires = "quorum": its lease has surely expired, and it has had time to stop;
-//	(d) requires = "nothing": it has been silent for deadtime.
+//	(c) requires = "quorum": the node's lease has surely expired, and the resources must be gone;
+//	(d) requires = "nothing": the node has been silent for deadtime.
 func (c *Coordinator) knownStopped(name string, g *state.Group, node string, requires config.Requires) (ok, confirmed bool) {
 	if c.isOut(node) {
 		return true, true
@@ -170,7 +171,7 @@ func (c *Coordinator) knownStopped(name string, g *state.Group, node string, req
 	p := c.peers[node]
 	if p != nil && (node == c.Self || !c.isSilent(node)) {
 		if r, known := p.report[name]; known && !p.contact.IsZero() && !c.isReplaced(node) {
-			// The owner's "stopped" does not count: it may be about to start.
+			// A stop that the owner reports does not count, because the owner may be about to start the group.
 			return p.Probed && r.State == api.GroupStopped && r.Index >= g.Index && node != g.Owner, true
 		}
 	}
@@ -182,7 +183,7 @@ func (c *Coordinator) knownStopped(name string, g *state.Group, node string, req
 		return false, false // silence never counts during maintenance
 	}
 	if g.Adoption.FoundOn(node) {
-		return false, false // nor for a group that awaits adoption, which is not under the node's lease
+		return false, false // the node's lease does not cover a group that awaits adoption, so silence proves nothing
 	}
 	switch requires {
 	case config.RequiresNothing:
@@ -193,18 +194,18 @@ func (c *Coordinator) knownStopped(name string, g *state.Group, node string, req
 	return false, false
 }
 
-// noRecentExtension completes rule (d) of knownStopped. A silent node may have extended its lease while this coordinator
-// had lost its majority, and both would then run the group for a whole grace. The failover from the previous
-// coordinator does not wait: that had no majority either.
+// noRecentExtension completes rule (d) of knownStopped. A silent node may have extended its lease while this
+// coordinator had no majority. After an immediate failover, the old and the new owner would both run the group for a
+// whole grace period. A failover from the previous coordinator does not wait, because that node had no majority either.
 func (c *Coordinator) noRecentExtension(node string) bool {
 	isLostLeader := node == c.previousLeader && !c.peers[node].hasAnswered()
 	return isLostLeader || node == c.lost || c.SurelyElapsed(c.lease.lastExtension(), c.consensus.LongestDeadtime())
 }
 
-// surelyExpired is rule (c) of knownStopped: since lastRenewal the lease has ended, and then the time in which the
-// resources go even if the daemon cannot stop them. The kernel removes addresses; for anything else
-// the watchdog resets the node. So stop timeouts do not count. Without a watchdog, only addresses
-// are sure to go.
+// surelyExpired is rule (c) of knownStopped. Counting from lastRenewal, the lease has expired, and enough further time
+// has passed for the resources to be gone even if the daemon cannot act. The kernel removes addresses, and the watchdog
+// ends all other resources by resetting the node, so stop timeouts do not matter. Without a watchdog, the rule holds
+// only for a group that consists of addresses.
 func (c *Coordinator) surelyExpired(node string, g *state.Group) bool {
 	if all := g.PossibleOn(node); all.AddressesOnly() {
 		return c.addressesExpired(node)
@@ -217,8 +218,7 @@ func (c *Coordinator) addressesExpired(node string) bool {
 	return c.SurelyElapsed(c.lastRenewal(node), c.consensus.LongestGrace()+config.AddressExpiry)
 }
 
-// stoppedEverywhere reports whether every node that could run a removed group
-// has reported it stopped, or has left.
+// stoppedEverywhere reports whether every node that could run a removed group has reported a stop or is out.
 func (c *Coordinator) stoppedEverywhere(g *state.Group) bool {
 	for _, n := range c.possibleHosts(g.Spec.Name, g) {
 		// Silence is never enough: keeping the group's record costs nothing.
@@ -229,9 +229,9 @@ func (c *Coordinator) stoppedEverywhere(g *state.Group) bool {
 	return true
 }
 
-// lastRenewal returns the latest time at which a node's lease can have been renewed: by an earlier coordinator until
-// this election, by this one at the node's newest answer, or by a majority without a coordinator. That may
-// have been a majority of the former voters.
+// lastRenewal returns the latest time at which a node's lease can have been renewed. An earlier coordinator can have
+// renewed the lease until this election, and this coordinator at the node's newest answer. A majority can also have
+// extended the lease without a coordinator, and so can a majority of the former voters until the voters changed.
 func (c *Coordinator) lastRenewal(node string) clock.Instant {
 	times := []clock.Instant{c.lead.ElectedAt, c.lease.lastExtension(), c.lease.votersChanged}
 	if p := c.peers[node]; p != nil {

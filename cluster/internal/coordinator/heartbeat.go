@@ -16,11 +16,11 @@ import (
 type leaderLease struct {
 	coordinator   *Coordinator
 	next          clock.Instant  // when the next heartbeat is due
-	sent          clock.Instant  // newest heartbeat
-	repeated      clock.Instant  // newest heartbeat to any node; see repeatHeartbeats
+	sent          clock.Instant  // when the newest heartbeat was sent to all nodes
+	repeated      clock.Instant  // when the newest heartbeat was sent to any node; see repeatHeartbeats
 	votersChanged clock.Instant  // when the voters last changed in this term
-	unchecked     time.Duration  // the intervals of the heartbeats since raft has checked its quorum
-	announce      map[string]int // by group: heartbeats that still ask the owner to announce it
+	unchecked     time.Duration  // sum of the heartbeat intervals since raft's last quorum check
+	announce      map[string]int // by group: how many more heartbeats ask the owner to announce the addresses
 }
 
 // LastHeartbeat returns when the newest heartbeat was sent.
@@ -63,18 +63,18 @@ func (c *Coordinator) Heartbeat() {
 		c.log.Tick()
 	}
 
-	// Count from now on both clocks. If each kept its own schedule they would drift apart, and heartbeats come
-	// early and late in turn.
+	// Schedule the next heartbeat from now on both clocks. Separate schedules would drift apart, and heartbeats would
+	// be alternately early and late.
 	wait := c.timing.interval
-	if late := c.Now.Boot - ls.next.Boot; late > 0 && late < wait { // if later still: no burst to catch up
+	if late := c.Now.Boot - ls.next.Boot; late > 0 && late < wait { // a longer delay is not made up for, to avoid a burst
 		wait -= late
 	}
 	ls.next = c.Now.Add(wait)
 	c.WakeIn(max(ls.next.Boot-c.Now.Boot, time.Millisecond))
 
 	if c.lead.Resigned {
-		// It waits for a successor; raft steps down if there is none in time. The first resignation may be lost,
-		// and without any message the successor would take this node for silent.
+		// This node is waiting for a successor, and raft steps down if none is elected in time. Repeat the resignation,
+		// because the first message may have been lost, and the successor would otherwise take this node for silent.
 		c.consensus.SendLeave()
 		return
 	}
@@ -82,9 +82,10 @@ func (c *Coordinator) Heartbeat() {
 	c.SendHeartbeats()
 	ls.repeatHeartbeats()
 	if c.testIndex > 0 {
-		c.consensus.ResendEntries(c.canWrite) // the hand-over in HandOverIfDiskFails waits for them
+		c.consensus.ResendEntries(c.canWrite) // HandOverIfDiskFails waits until the followers have stored these entries
 	}
-	// The grants of a failover follow the election, and must not queue behind this write. They store the index too.
+	// The grants of a failover follow right after the election, and must not queue behind this write. Storing the
+	// grants also stores the commit index.
 	justElected := c.Now.Longest(c.lead.ActiveAt) < c.timing.interval/2
 	if c.lead.Active && !justElected {
 		c.consensus.StoreCommitIndex()
@@ -92,8 +93,8 @@ func (c *Coordinator) Heartbeat() {
 }
 
 // needsRaftHeartbeat reports whether raft's own heartbeat may have something to tell a node: the term, the commit
-// index, or that entries are missing. A node that is current gains nothing from it, since the coordinator's heartbeat
-// restarts its election timer, and its answer counts for raft's quorum check (markVotersActive).
+// index, or that entries are missing. A node that is up to date needs no raft heartbeat: the coordinator's heartbeat
+// restarts the node's election timer, and the answer counts for raft's quorum check (markVotersActive).
 func (ls *leaderLease) needsRaftHeartbeat(node string) bool {
 	c := ls.coordinator
 	p := c.peers[node]
@@ -122,8 +123,9 @@ func (c *Coordinator) SendHeartbeats() {
 // repeatsPerKeepalive is how many heartbeats a node gets per keepalive while its answer or its echo is overdue.
 const repeatsPerKeepalive = 8
 
-// repeatHeartbeats keeps packet loss from looking like a failure. At 20 % loss a third of the round trips fail, so the
-// few regular heartbeats of one deadtime would all fail every minute. While nothing is lost, it sets no timer.
+// repeatHeartbeats keeps packet loss from looking like a failure. At 20 % loss a third of the round trips fail, so
+// about once a minute all regular heartbeats within one deadtime would fail. No timer is set while no message is
+// overdue.
 func (ls *leaderLease) repeatHeartbeats() {
 	c := ls.coordinator
 	var overdue []string
@@ -158,7 +160,8 @@ func (ls *leaderLease) isOverdue(node string) bool {
 	return waited < c.consensus.LongestDeadtime() && c.log.State.Node(node).Joined
 }
 
-// sendHeartbeats sends a heartbeat to some nodes. Each is asked to announce those of the groups that it owns.
+// sendHeartbeats sends a heartbeat to the given nodes. The owner of each group in announced is asked to announce the
+// group's addresses.
 func (ls *leaderLease) sendHeartbeats(nodes []string, announced []*state.Group) {
 	c := ls.coordinator
 	ls.repeated = c.Now
@@ -222,9 +225,9 @@ func (ls *leaderLease) heardMajority() clock.Instant {
 	return clock.ReachedByMajority(times)
 }
 
-// hearsNoMajority reports whether no majority has answered for two keepalives. A coordinator that
-// sends but cannot receive renews no node leases, so its heartbeats must not delay an election. Until
-// it hears a majority again, its heartbeats only ask for answers, and raft sends nothing.
+// hearsNoMajority reports whether no majority has answered for two keepalives. A coordinator that can send but not
+// receive renews no leases, and so must not delay an election. Until a majority answers again, the heartbeats only ask
+// for answers, and raft sends nothing.
 func (ls *leaderLease) hearsNoMajority() bool {
 	c := ls.coordinator
 	return !c.consensus.IsMajority(func(node string) bool { return node == c.Self || ls.hears(node) })
@@ -241,8 +244,9 @@ func (ls *leaderLease) hears(node string) bool {
 	return c.Now.Longest(last) <= 2*c.consensus.Keepalive()+c.consensus.Keepalive()/8
 }
 
-// markVotersActive tells raft's quorum check which voters have answered within deadtime. Its own heartbeats do not
-// show that: they wait for slow disks, are dropped without a majority, and are not repeated if they are lost.
+// markVotersActive tells raft's quorum check which voters have answered within deadtime. Raft's own heartbeats are
+// unsuitable for the check, because they wait for slow disks, are dropped without a majority, and are not repeated
+// after a loss.
 func (ls *leaderLease) markVotersActive() {
 	c := ls.coordinator
 	if c.lead.Resigned {
@@ -256,16 +260,15 @@ func (ls *leaderLease) markVotersActive() {
 	}
 }
 
-// LeaseExpired reports whether another coordinator may have been elected. A voter refuses to
-// vote for its promise after the newest heartbeat it answered, so no election can succeed while a
-// majority's answers are younger than that. One percent covers clock drift. Every echo
-// checks this.
+// LeaseExpired reports whether another coordinator may have been elected. By answering a heartbeat, a voter promises
+// not to vote for a certain time. No election can succeed while the promises of a majority hold. A margin of one
+// percent covers clock drift. Every echo is preceded by this check.
 func (c *Coordinator) LeaseExpired() bool {
 	return !c.lease.promiseHolds(c.lease.heardMajority())
 }
 
-// promiseHolds reports whether a voter that has answered the heartbeat sent at heard, which may be zero, still keeps
-// its promise.
+// promiseHolds reports whether a voter that has answered the heartbeat sent at heard still refuses to vote. A zero time
+// means that the voter has not answered.
 func (ls *leaderLease) promiseHolds(heard clock.Instant) bool {
 	c := ls.coordinator
 	if heard.IsZero() {
@@ -275,9 +278,9 @@ func (ls *leaderLease) promiseHolds(heard clock.Instant) bool {
 	return c.Now.Longest(heard) <= limit-limit/100
 }
 
-// lastExtension returns the latest time at which a node can have extended its lease without a coordinator. That takes a
-// majority (consensus.leaseExtension), so it has not happened since a majority is known to have taken no part. A
-// voter whose promise has ended may be taking part now.
+// lastExtension returns the latest time at which a node can have extended its lease without a coordinator. An extension
+// needs the help of a majority (consensus.leaseExtension), so the result is the time since which a majority of the
+// voters is known not to have helped. A voter whose promise has ended may be helping right now.
 func (ls *leaderLease) lastExtension() clock.Instant {
 	c := ls.coordinator
 	times := make([]clock.Instant, 0, 8)
@@ -301,8 +304,8 @@ func (ls *leaderLease) lastExtension() clock.Instant {
 
 func earlierFirst(a, b clock.Instant) int { return cmp.Compare(a.Boot, b.Boot) }
 
-// echo returns a node's send time to it, which renews its lease. It also confirms the
-// permissions that the node asks for.
+// echo renews a node's lease by sending back the send time of the node's answer. The echo also confirms the permissions
+// that the node has asked for.
 func (ls *leaderLease) echo(node string, p *peer, a *protocol.Answer) {
 	c := ls.coordinator
 	if c.LeaseExpired() || c.lead.Resigned {
@@ -320,13 +323,13 @@ func (ls *leaderLease) echo(node string, p *peer, a *protocol.Answer) {
 	c.consensus.Send(node, protocol.Message{Echo: e})
 }
 
-// confirm returns the index of the entry that permits a start or a fencing. It confirms
-// nothing while a newer entry is pending: a node must not start a group that is being
-// granted to another, or while it is being recorded as fenced.
+// confirm returns the index of the entry that permits a start or a fencing. Nothing is confirmed while a newer entry is
+// pending: a node must not start a group while the group is being granted to another node, or while the node is being
+// recorded as fenced.
 func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 	c := ls.coordinator
 	if !c.lead.Active {
-		return 0, false // it may not know the newest decision yet
+		return 0, false // a new coordinator may not know the newest decision yet
 	}
 	if p.Fence != "" {
 		return c.fencer.confirmFencing(p.Fence)
@@ -360,8 +363,8 @@ func (c *Coordinator) awaitedByOwner(g *state.Group) []string {
 	return slices.DeleteFunc(c.awaitedStops(g, g.Owner, c.requiredProof(g)), isTolerated)
 }
 
-// echoLocally is the echo for the coordinator's own node. Its lease and its permissions to
-// start count from the newest heartbeat that a majority has answered.
+// echoLocally is the echo for the coordinator's own node. The local lease and the permissions to start count from the
+// newest heartbeat that a majority has answered.
 func (ls *leaderLease) echoLocally() {
 	c := ls.coordinator
 	if c.LeaseExpired() || c.lead.Resigned {

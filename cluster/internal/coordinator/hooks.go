@@ -7,8 +7,9 @@ import (
 	"haven/cluster/internal/state"
 )
 
-// nodeRunningHooks returns the node whose stop hook a group waits for after a planned stop, or "". People stop services
-// in it. A takeover never waits: then the group still has its owner, or that node is silent.
+// nodeRunningHooks returns the node whose stop hook a group waits for after a planned stop, or "". The wait is needed
+// because administrators stop services in that hook. A failover never waits, because either the group still has an
+// owner or the last owner is silent.
 func (c *Coordinator) nodeRunningHooks(g *state.Group) string {
 	awaitsHooks := g.Owner == "" && c.peers.report(g.Last, g.Spec.Name).AwaitHooks
 	if !awaitsHooks || g.Last != c.Self && c.isSilent(g.Last) {
@@ -18,12 +19,12 @@ func (c *Coordinator) nodeRunningHooks(g *state.Group) string {
 	return g.Last
 }
 
-// groupsThatRanTwice returns the groups with a start hook that a rejoining node has run while the log had given
-// them to another.
+// groupsThatRanTwice returns the groups with a start hook that a rejoining node has run without being their owner in
+// this log.
 //
-// A hook may acquire something that no probe sees, such as a cloud address. If both sides of a partition have
-// run the group, the side that gives it up may have acquired that last, and its stop hook may release it. So
-// the owner runs its start hook again, after the other node's stop hook.
+// A hook may acquire something that no probe sees, such as a cloud address. If both sides of a partition have run the
+// group, the losing side may have been the last to acquire the address, and that side's stop hook may release the
+// address. So the owner runs the start hook again, after the other node's stop hook.
 func (c *Coordinator) groupsThatRanTwice(node string, p *peer) (names []string) {
 	for _, g := range c.log.State.OrderedGroups() {
 		r, known := p.report[g.Spec.Name]

@@ -28,26 +28,27 @@ const (
 	remedyFence
 )
 
-// hangPlan is what happens if a disk stays stuck on the node that has its group.
+// hangPlan says what happens if a group's disk stays stuck on the node that runs the group.
 type hangPlan struct {
 	node     string
 	standby  string // see api.StuckDisk
 	remedy   hangRemedy
-	obstacle string // why there is no remedy
+	obstacle string // why no remedy is possible
 }
 
-// pendingHang is a plan, and the time since which it has been the same.
+// pendingHang is a plan, with the time of the plan's last change.
 type pendingHang struct {
 	hangPlan
 	since   clock.Instant
 	checked clock.Instant // when the plan was last made
 }
 
-// hangRecheckInterval is how often a plan is made again. It also depends on other groups, and on the delays of placement.
+// hangRecheckInterval is how often a plan is recomputed. Polling is needed because a plan also depends on other groups
+// and on the delays of placement.
 const hangRecheckInterval = time.Second
 
-// maxHangCheckGap is the longest pause between two checks of a plan. After a longer one, as while the cluster state could
-// not be written, the standby's disk may have hung unnoticed.
+// maxHangCheckGap is the longest pause between two checks of a plan. During a longer pause, for example while the
+// cluster state could not be written, the standby's disk may have hung unnoticed.
 const maxHangCheckGap = 3 * hangRecheckInterval
 
 // maxConsecutiveResets is how many nodes in a row are reset or fenced for a group whose disk hangs wherever the group runs.
@@ -71,8 +72,8 @@ func (c *Coordinator) decideHungStorage(name string, g *state.Group) {
 	pending.checked = c.Now
 	c.hangs[name] = pending
 
-	// A hang of all nodes does not end on each of them in the same moment. So the standby's disk must have answered for
-	// as long as a disk takes from stalled to hung.
+	// A hang that affects all nodes does not end everywhere at the same moment. So the standby's disk must have been
+	// answering for as long as a stalled disk takes to count as hung.
 	cfg := c.consensus.Config()
 	standbyIsProven := c.SurelyElapsed(pending.since, cfg.EffectiveStorageTimeout()-cfg.StorageStallTime())
 	disk := c.diskOn(g, node)
@@ -106,8 +107,8 @@ func (c *Coordinator) diskOn(g *state.Group, node string) protocol.DiskReport {
 	return disk
 }
 
-// hostWithStuckDisk returns the owner of a group, or the last owner that is still stopping the group, if a disk of the group
-// is stuck there. Otherwise it returns "".
+// hostWithStuckDisk returns the node that may run a group on a stuck disk, or "". That node is the owner, or the last
+// owner while the group is still stopping.
 func (c *Coordinator) hostWithStuckDisk(g *state.Group) string {
 	node := cmp.Or(g.Owner, g.Last)
 	if !c.diskOn(g, node).Phase.IsStuck() || !g.MayRunOn(node) {
@@ -119,7 +120,7 @@ func (c *Coordinator) hostWithStuckDisk(g *state.Group) string {
 	return node
 }
 
-// planForHang decides how a group is taken from a node whose disk is stuck, or why it is not.
+// planForHang returns how a group can be taken from a node whose disk is stuck, or the obstacle to doing so.
 func (c *Coordinator) planForHang(g *state.Group, node string) hangPlan {
 	standby, obstacle := c.standbyForHang(g, node)
 	if obstacle != "" {
@@ -134,8 +135,8 @@ func (c *Coordinator) planForHang(g *state.Group, node string) hangPlan {
 		return hangPlan{node: node, obstacle: obstacle}
 	}
 
-	// If the group has not come up after the last reset, the fault may follow it, as with storage that still reads and
-	// no longer writes. The nodes must not be reset in turn for that.
+	// If the group has not come up since the last reset, the fault may follow the group from node to node, as with
+	// storage that still reads but no longer writes. Such a fault must not reset one node after another.
 	s := c.log.State
 	switch {
 	case c.hangsInStart(g, node) && s.WhyNotFenced(g, node) != "":
@@ -154,7 +155,7 @@ func (c *Coordinator) planForHang(g *state.Group, node string) hangPlan {
 	return plan
 }
 
-// hangsInStart reports whether a node with a stuck disk is still starting a group, or has failed to start it.
+// hangsInStart reports whether a group's start on a node with a stuck disk is still under way or has failed.
 func (c *Coordinator) hangsInStart(g *state.Group, node string) bool {
 	if failure := g.FailedOn(node); failure != nil && failure.Action == api.Start {
 		return true
@@ -164,8 +165,8 @@ func (c *Coordinator) hangsInStart(g *state.Group, node string) bool {
 	return report.Since == 0 && slices.ContainsFunc(report.Resources, isStarting)
 }
 
-// standbyForHang returns the node that would run a group if a node were lost, provided that its disk answers. Otherwise
-// it returns why there is none.
+// standbyForHang returns the standby that would run a group if the given node were lost, provided that the standby's
+// disk answers. Otherwise obstacle says why no standby qualifies.
 func (c *Coordinator) standbyForHang(g *state.Group, node string) (standby, obstacle string) {
 	if c.log.State.Frozen(g) {
 		return "", "the group is unmanaged or in maintenance"
@@ -204,8 +205,8 @@ func withoutKilledServers(g *state.Group) *state.Group {
 	return &copied
 }
 
-// whyNoStandby returns the first reason against another node than the lost one. It omits the advice of a forced move,
-// because the newest data is not lost while its disk only hangs.
+// whyNoStandby returns placement's first reason against a node other than lost. The advice to force a move is omitted,
+// because a disk that merely hangs still has the newest data.
 func whyNoStandby(p placement.Decision, lost string) string {
 	for _, r := range p.Reasons {
 		switch {
@@ -220,7 +221,7 @@ func whyNoStandby(p placement.Decision, lost string) string {
 }
 
 // whyIndispensable returns what else would be lost with a node, or "". A group that is configured for this node alone
-// does not count, or it would prevent every failover.
+// does not count, because such a group would prevent every failover.
 func (c *Coordinator) whyIndispensable(node string) string {
 	s := c.log.State
 	switch {
@@ -243,8 +244,8 @@ func (c *Coordinator) whyIndispensable(node string) string {
 	return ""
 }
 
-// mayFenceOtherNode reports whether another node is about to be reset or fenced although it answers, or a pending entry
-// may decide that. Two nodes with one hung disk each must not both rely on the other.
+// mayFenceOtherNode reports whether another responding node is about to be reset or fenced, or has a pending entry that
+// may have that effect. Two nodes with one hung disk each must not both rely on the other as their standby.
 func (c *Coordinator) mayFenceOtherNode(node string) bool {
 	return slices.ContainsFunc(c.consensus.NodeNames(), func(other string) bool {
 		_, marked := c.fencer.hung[other]
@@ -252,7 +253,7 @@ func (c *Coordinator) mayFenceOtherNode(node string) bool {
 	})
 }
 
-// whyDiskStuck returns a Reason if a node must not get a group because its start would hang.
+// whyDiskStuck returns a Reason if a group's start on a node would hang on the disk.
 func (c *Coordinator) whyDiskStuck(g *state.Group, node string) api.Reason {
 	disk := c.peers.report(node, g.Spec.Name).Disk
 	if c.awaitsDiskTest(g, node) {

@@ -11,10 +11,9 @@ import (
 	"haven/internal/phrase"
 )
 
-// HandOverIfDiskFails hands over when this coordinator cannot write, but only if others can take over:
-// a majority without it has stored a test entry and is not leaving. Otherwise, for example
-// when all disks are full, it stays. Heartbeats and echoes need no disk, so all groups keep
-// running.
+// HandOverIfDiskFails resigns when this coordinator cannot write, but only if other nodes can take over: a majority
+// that excludes this node must have stored a test entry and not be leaving. Otherwise, for example when all disks are
+// full, the coordinator stays. Heartbeats and echoes need no disk, so all groups keep running.
 func (c *Coordinator) HandOverIfDiskFails() {
 	if c.consensus.DiskState().Fault == "" {
 		c.testIndex = 0
@@ -80,19 +79,19 @@ func (c *Coordinator) logUnwritable() string {
 	return "too many nodes cannot write the cluster state (" + strings.Join(faults, "; ") + ")"
 }
 
-// Heartbeats are short, and need no disk. So a node can answer every heartbeat while the log does
-// not reach it, and the cluster would look healthy until it has to decide something.
+// Heartbeats are short, and need no disk. A node can therefore answer every heartbeat without receiving the log. Unless
+// that lag is measured, the cluster looks healthy until the next decision is needed.
 
-// lagLimit is how long an entry or a view may take, unless four keepalives are longer.
+// lagLimit is how long an entry or a view may take to reach a node, unless four keepalives are longer.
 const lagLimit = 5 * time.Second
 
-// lagTracker measures how long a follower takes to reach a number that keeps rising. It times one
-// goal at a time, so a follower that keeps up with a burst is never late.
+// lagTracker measures how long a follower takes to reach a number that keeps rising. Only one goal is timed at once, so
+// a follower that keeps up with a burst is never late.
 type lagTracker struct {
 	goal     uint64
 	waited   time.Duration
 	observed clock.Instant
-	late     bool // until it has caught up, or has reached a goal in time
+	late     bool // stays set until the follower has caught up, or has reached a goal in time
 }
 
 // observe takes the follower's number and the newest one, and reports whether late has changed.
@@ -116,7 +115,7 @@ func (l *lagTracker) observe(has, newest uint64, now clock.Instant, keepalive ti
 // behind reports whether a node answers heartbeats, but does not get the log or the view in time.
 func (p *peer) behind() bool { return p.logLag.late || p.viewLag.late }
 
-// watchLag compares what a node has, as of its answer, with what it should have.
+// watchLag checks whether a node keeps up with the log and the view, and logs when the node falls behind or catches up.
 func (c *Coordinator) watchLag(node string, p *peer, a *protocol.Answer) {
 	has, last := c.log.Last(), c.log.Last()
 	// A failed disk is reported separately, not as lag.
@@ -142,8 +141,8 @@ func (c *Coordinator) watchLag(node string, p *peer, a *protocol.Answer) {
 	}
 }
 
-// watchCommit notices an entry that no majority stores. It is called with each heartbeat. Lost
-// voters and failed disks are reported separately.
+// watchCommit runs with each heartbeat, and detects an entry that no majority stores. Lost voters and failed disks are
+// reported separately.
 func (c *Coordinator) watchCommit() {
 	committed := c.log.Committed()
 	if c.lead.NoMajority || c.logUnwritable() != "" {
@@ -162,7 +161,8 @@ func (c *Coordinator) watchCommit() {
 	}
 }
 
-// isBehind reports whether a node is behind. Of a silent one that is not known.
+// isBehind reports whether a node lags behind the log or the view. A silent node does not count, because its progress
+// is unknown.
 func (c *Coordinator) isBehind(node string) bool {
 	p := c.peers[node]
 	return p != nil && p.behind() && !c.isSilent(node)
@@ -189,12 +189,12 @@ func (c *Coordinator) slowVoters() (nodes []string) {
 	return nodes
 }
 
-// commitsPerElection counts the commits, one after the other, until a new coordinator can decide: the candidate's
-// vote, the voter's, and the first entry on each of them.
+// commitsPerElection is the number of consecutive disk commits before a new coordinator can decide: the candidate and a
+// voter each store a vote, and then each store the first entry.
 const commitsPerElection = 4
 
-// slowDisk returns NodeStatus.DiskSlow. A failover is late if the election is not over when a cut-off owner has
-// stopped its groups, which is one grace after its last heartbeat.
+// slowDisk returns NodeStatus.DiskSlow. A failover is late if the election is still under way when an isolated owner
+// has stopped its groups, one grace period after the last heartbeat.
 func (c *Coordinator) slowDisk(node string) string {
 	latency := c.peers.condition(node).Disk.Latency
 	limit := (c.consensus.Grace() - c.consensus.Deadtime()) / commitsPerElection

@@ -13,9 +13,9 @@ import (
 	"haven/internal/clock"
 )
 
-// downWithPrerequisite returns why a group needs no node because a prerequisite stays down, or a zero Reason.
-// Such a group must not displace others. An owner that answers keeps it until it is interrupted. Failures of
-// the prerequisite do not count, because they are retried every few seconds.
+// downWithPrerequisite returns why a group needs no node because a prerequisite stays down, or a zero Reason. Such a
+// group must not push other groups off a node. A responding owner keeps the group until an InterruptRecord arrives.
+// Failures of the prerequisite do not count, because a failed group is retried every few seconds.
 func (pl *placer) downWithPrerequisite(g *state.Group) api.Reason {
 	c := pl.coordinator
 	if len(g.Spec.After) == 0 {
@@ -48,7 +48,7 @@ func (pl *placer) downWithPrerequisite(g *state.Group) api.Reason {
 
 func aboutDependents(group string) string { return "dependents " + group }
 
-// proposeInterrupt proposes to interrupt the dependents of a group, if any is left.
+// proposeInterrupt proposes to stop the dependents of a group, unless none is left to interrupt.
 func (c *Coordinator) proposeInterrupt(g *state.Group, cause string) {
 	if s := c.log.State; slices.ContainsFunc(s.Dependents(g), s.Interruptible) {
 		c.proposeOnce(&state.InterruptRecord{Group: g.Spec.Name, Reason: cause})
@@ -65,8 +65,7 @@ func (c *Coordinator) decideDependents(g *state.Group) {
 	}
 }
 
-// ownersReport returns what the owner has reported under the group's newest entry. It is zero if there is no
-// such report.
+// ownersReport returns what the owner has reported after applying the group's newest entry, or a zero report.
 func (c *Coordinator) ownersReport(g *state.Group) protocol.GroupReport {
 	if g.Owner == "" || c.presenceOf(g.Owner) != Present && !c.IsLeaving(g.Owner) {
 		return protocol.GroupReport{}
@@ -77,7 +76,7 @@ func (c *Coordinator) ownersReport(g *state.Group) protocol.GroupReport {
 	return protocol.GroupReport{}
 }
 
-// whyDown returns why a group is known not to serve, or "" if it does or may.
+// whyDown returns why a group is known to be out of service, or "" if the group may be serving.
 func (c *Coordinator) whyDown(g *state.Group) string {
 	s, name := c.log.State, g.Spec.Name
 	switch {
@@ -97,7 +96,7 @@ func (c *Coordinator) whyDown(g *state.Group) string {
 	return ""
 }
 
-// mayBeAdopted reports whether a group that has never had an owner is found on a node, or a node has yet to probe it.
+// mayBeAdopted reports whether a group that has never had an owner was found running, or still awaits a node's probe.
 func (c *Coordinator) mayBeAdopted(g *state.Group) bool {
 	name := g.Spec.Name
 	return len(c.awaitedProbes(name, g)) > 0 || slices.ContainsFunc(c.possibleHosts(name, g), func(n string) bool {
@@ -105,20 +104,22 @@ func (c *Coordinator) mayBeAdopted(g *state.Group) bool {
 	})
 }
 
-// reportedRunning reports whether the owner has said that it runs all of the group, and no newer entry is pending.
+// reportedRunning reports whether the owner has reported the whole group as running, and no newer entry is pending.
 func (c *Coordinator) reportedRunning(g *state.Group) bool {
 	return c.ownersReport(g).State == api.GroupRunning && !c.pending(aboutGroup(g.Spec.Name))
 }
 
-// prerequisitesRun reports whether the owner of a group may start a resource of it.
+// prerequisitesRun reports whether all prerequisites of a group are running, so that the owner may start the group's
+// resources.
 func (c *Coordinator) prerequisitesRun(g *state.Group) bool {
 	return !slices.ContainsFunc(c.log.State.Prerequisites(g), func(prerequisite *state.Group) bool {
 		return !c.reportedRunning(prerequisite)
 	})
 }
 
-// awaitedPrerequisite returns the prerequisite that a grant of g has to wait for, or nil. Running is not enough if the
-// grant would be interrupted at once, or before the hook start has ended: people promote a database in it.
+// awaitedPrerequisite returns the prerequisite that a grant of g has to wait for, or nil. Even a running prerequisite
+// is awaited if g would be interrupted again at once. So is a prerequisite whose start hook has not ended, because
+// administrators promote databases in that hook.
 func (c *Coordinator) awaitedPrerequisite(g *state.Group) *state.Group {
 	for _, prerequisite := range c.log.State.Prerequisites(g) {
 		r := c.ownersReport(prerequisite)
@@ -154,7 +155,8 @@ func (c *Coordinator) aboutToStop(g *state.Group) bool {
 	return true
 }
 
-// whyStopping returns why the owner is about to stop the group, or a part of it that its dependents come after; or "".
+// whyStopping returns why the owner is about to stop the group, or resources that the dependents rely on. Otherwise the
+// result is "".
 func (c *Coordinator) whyStopping(g *state.Group, p placement.Decision) string {
 	name := g.Spec.Name
 	if g.Owner == "" || c.log.State.Frozen(g) {
@@ -175,8 +177,8 @@ func (c *Coordinator) whyStopping(g *state.Group, p placement.Decision) string {
 	return ""
 }
 
-// stopDependentsFirst begins to stop the dependents of g that may still run. It reports whether there are any,
-// in which case g must not stop yet.
+// stopDependentsFirst begins to stop the dependents of g that may still run. The result reports whether such dependents
+// exist, in which case g must not stop yet.
 func (c *Coordinator) stopDependentsFirst(g *state.Group, p placement.Decision) bool {
 	stops := c.pendingStops(g, p)
 	if len(stops) == 0 {
@@ -194,24 +196,24 @@ func (c *Coordinator) stopDependentsFirst(g *state.Group, p placement.Decision) 
 	return true
 }
 
-// stopIsBlocked reports whether a stop of the group may have to wait for long. Its other dependents then keep running:
-// stopping them would gain nothing. A shutdown has a deadline of its own.
+// stopIsBlocked reports whether a group's stop may have to wait a long time for a dependent. The other dependents then
+// keep running, because an early stop would gain nothing. A shutdown has its own deadline, and never counts as blocked.
 func (c *Coordinator) stopIsBlocked(g *state.Group, stops []pendingStop) bool {
 	return slices.ContainsFunc(stops, pendingStop.stuck) && !c.IsLeaving(g.Owner)
 }
 
-// pendingStop is the stop of a dependent on a node that is not known to be done.
+// pendingStop is a dependent group that is not yet known to have stopped on a node.
 type pendingStop struct {
 	group          *state.Group
 	node           string
 	frozen, silent bool
 }
 
-// stuck reports whether a release would not stop it.
+// stuck reports whether a release would fail to stop the dependent.
 func (l pendingStop) stuck() bool { return l.frozen || l.silent || len(l.group.Blocks) > 0 }
 
-// pendingStops returns what a stop of the group has to wait for. p is its placement. Recovery from a failure waits
-// for nothing, and a shutdown does not wait for dependents that need an operator.
+// pendingStops returns what a stop of the group has to wait for. p is the group's placement. Recovery from a failure
+// waits for nothing, and a shutdown does not wait for dependents that need an operator.
 func (c *Coordinator) pendingStops(g *state.Group, p placement.Decision) (all []pendingStop) {
 	s := c.log.State
 	if len(s.Dependents(g)) == 0 || c.isRecovering(g, p) {
@@ -230,8 +232,8 @@ func (c *Coordinator) pendingStops(g *state.Group, p placement.Decision) (all []
 	return all
 }
 
-// activeOn reports whether a group may run or is about to, and on which node, if it has one. A node that has neither
-// had a grant nor reported the group does not count.
+// activeOn reports whether a group may be running or about to start, and names the node if one is known. A node that
+// has neither had a grant nor reported the group does not count.
 func (c *Coordinator) activeOn(g *state.Group) (node string, active bool) {
 	name := g.Spec.Name
 	for _, n := range c.possibleHosts(name, g) {
@@ -248,7 +250,7 @@ func (c *Coordinator) activeOn(g *state.Group) (node string, active bool) {
 	return node, node != "" || c.pending(aboutGroup(name))
 }
 
-// isRecovering reports whether a group has failed, or leaves its owner because something has failed there.
+// isRecovering reports whether a group has failed, or is moving because of a failure on the owner.
 func (c *Coordinator) isRecovering(g *state.Group, p placement.Decision) bool {
 	if c.whyDown(g) != "" || g.Halted != "" {
 		return true

@@ -8,7 +8,8 @@ import (
 	"haven/cluster/placement"
 )
 
-// explainOrdering returns the prerequisite that a group waits for, or the dependents. p is its placement.
+// explainOrdering returns the reasons for which a group waits for a prerequisite or for dependents. p is the group's
+// placement.
 func (c *Coordinator) explainOrdering(g *state.Group, p placement.Decision) (reasons []api.Reason) {
 	switch {
 	case g.Interrupted != "" && c.ownersReport(g).State != "":

@@ -11,41 +11,41 @@ import (
 	"haven/problem"
 )
 
-// peer is a node as the coordinator sees it in its own term.
+// peer is what the coordinator has learned about a node in the current term.
 type peer struct {
 	protocol.Condition
 	boot, start     string
 	count           uint64
-	contact         clock.Instant // receipt of the newest answer
-	answered        clock.Instant // send time of the newest own heartbeat it answered
-	promised        clock.Instant // receipt of the first answer to that heartbeat
-	missedEcho      bool          // as in its newest answer
-	extensions      uint64        // as in its newest answer
-	extendedBy      clock.Instant // it has helped to extend no lease since then; see lastExtension
-	silentSince     clock.Instant // start of its silence: answered, shifted by pauses of this node
-	leavingSince    clock.Instant // when this coordinator first saw it shut down
-	applied         uint64        // newest entry that it has applied and stored
-	appliedInMemory uint64        // newest entry that it acts on
-	joinIndex       uint64        // entry by which it was admitted
-	view            uint64        // newest View that it has confirmed
+	contact         clock.Instant // when the newest answer arrived
+	answered        clock.Instant // send time of the newest heartbeat that the node has answered
+	promised        clock.Instant // when the first answer to that heartbeat arrived
+	missedEcho      bool          // copied from the newest answer
+	extensions      uint64        // copied from the newest answer
+	extendedBy      clock.Instant // latest time at which the node can have helped to extend a lease; see lastExtension
+	silentSince     clock.Instant // start of the node's silence, shifted by pauses of the coordinator
+	leavingSince    clock.Instant // when the coordinator first saw the node shutting down
+	applied         uint64        // newest entry that the node has applied and stored
+	appliedInMemory uint64        // newest entry that the node acts on, whether stored or not
+	joinIndex       uint64        // entry that admitted the node
+	view            uint64        // newest View that the node has confirmed
 	viewSent        clock.Instant
-	version         uint64 // of report
+	version         uint64 // version of report
 	report          map[string]protocol.GroupReport
 	checks          map[string]protocol.CheckReport // by name
 	problems        []problem.Problem               // only for the status
 	out             bool                            // the log says that this daemon has left or been fenced
-	survivedFencing bool                            // it has answered after it was fenced
-	lateCount       int                             // how often it has been silent for warntime
+	survivedFencing bool                            // the node has answered after being fenced
+	lateCount       int                             // how often the node has not answered for warntime
 	isLate          bool
 	wasSilent       bool
-	starts          []clock.Instant // restarts of its daemon in the last minute, in this boot
-	crashLooping    bool            // its daemon keeps restarting
-	clockAhead      int64           // offset of its wall clock, in milliseconds
+	starts          []clock.Instant // the daemon's restarts within the last minute of this boot
+	crashLooping    bool            // the daemon keeps restarting
+	clockAhead      int64           // offset of the node's wall clock, in milliseconds
 
 	logLag, viewLag lagTracker
 
-	witness         protocol.WitnessProgress // by a witness
-	publicStateSent uint64                   // index of the newest public state that was sent to it
+	witness         protocol.WitnessProgress // reported only by a witness
+	publicStateSent uint64                   // index of the newest public state that was sent to the witness
 }
 
 // peerSet has the peers by name.
@@ -70,7 +70,7 @@ func (peers peerSet) report(node, group string) protocol.GroupReport {
 // hasAnswered reports whether the node has answered in this term. p may be nil.
 func (p *peer) hasAnswered() bool { return p != nil && !p.contact.IsZero() }
 
-// HandleAnswer handles an answer to a heartbeat of this term, and echoes it at once.
+// HandleAnswer handles an answer to a heartbeat of this term, and sends the echo at once.
 func (c *Coordinator) HandleAnswer(m *protocol.Message) {
 	a := m.Answer
 	if a.Term != c.lead.Term {
@@ -95,7 +95,7 @@ func (c *Coordinator) HandleAnswer(m *protocol.Message) {
 	}
 	p.Condition = a.Condition
 	c.consensus.NoteFollowerDisk(m.From, a.Disk, p.appliedInMemory)
-	p.Rejoining = p.Rejoining && p.appliedInMemory >= p.joinIndex // otherwise it has yet to learn of its admission
+	p.Rejoining = p.Rejoining && p.appliedInMemory >= p.joinIndex // ignored until the node has applied its join record
 	c.updateReport(m.From, p, a.Report)
 	if ns := c.log.State.Nodes[m.From]; a.Busy && ns != nil && c.log.State.IsVoter(ns.RaftID) {
 		c.log.AnsweredBy(ns.RaftID, c.lead.Term)
@@ -114,8 +114,8 @@ func (c *Coordinator) HandleAnswer(m *protocol.Message) {
 	}
 }
 
-// sender returns the peer that sent m; each start of a daemon is a new peer. It returns nil
-// for a late message of a previous daemon.
+// sender returns the peer that sent m, or nil for a late message from a previous daemon. Each start of a daemon is a
+// new peer.
 func (c *Coordinator) sender(m *protocol.Message) *peer {
 	p := c.peers[m.From]
 	sameBoot := p != nil && p.boot == m.Boot
@@ -140,8 +140,9 @@ func (c *Coordinator) sender(m *protocol.Message) *peer {
 	return fresh
 }
 
-// lastAnsweredBefore reports whether an answer is to a heartbeat that was sent after the peer's last answer. No previous
-// daemon can give that. One that seems to be previous has a clock that was reverted to a memory snapshot.
+// lastAnsweredBefore reports whether the peer's last answer arrived before the heartbeat that a answers was sent. If
+// so, a cannot come from a previous daemon. The sender only seems older, because its clock was reverted along with a
+// memory snapshot.
 func (p *peer) lastAnsweredBefore(a *protocol.Answer) bool {
 	return max(a.Heartbeat.Boot, a.NoMajority.Boot) > p.contact.Boot
 }
@@ -191,11 +192,10 @@ func (c *Coordinator) recordContact(p *peer, m *protocol.Message) {
 	}
 }
 
-// clockTolerance is by how much two nodes' clocks may differ before that is shown.
+// clockTolerance is the largest difference between two nodes' clocks that the status does not show.
 const clockTolerance = 5 * time.Second
 
-// compareClocks records the offset of a node's wall clock, for the status only. It ignores
-// slow answers.
+// compareClocks records the offset of a node's wall clock, for the status only. Slow answers are ignored.
 func (c *Coordinator) compareClocks(p *peer, a *protocol.Answer) {
 	ahead := a.Sent.Wall - c.Now.Wall
 	if max(ahead, -ahead) <= clockTolerance.Milliseconds() {
@@ -214,18 +214,18 @@ func (c *Coordinator) LocalReportChanged() {
 	c.updateReport(c.Self, p, c.local.ReportSince(p.version))
 }
 
-// updateReport updates a node's report. When a group stops on a node that does not own it, the
-// owner announces its addresses again: ARP caches may still point to the other node.
+// updateReport updates a node's report. When a group stops on a node other than the owner, the owner announces the
+// addresses again, because ARP caches may still point to the other node.
 func (c *Coordinator) updateReport(node string, p *peer, rep protocol.Report) {
-	// Changes count only on top of a report that this coordinator has. Otherwise a group that has
-	// started in between would count as stopped. The echo tells the node where to begin.
+	// An incremental report is usable only if this coordinator has the base version. Otherwise a group that has started
+	// in between would count as stopped. The echo tells the node which base to use.
 	if rep.Version <= p.version || rep.Base > p.version {
 		return
 	}
 	c.placer.updateChecks(node, p, rep.Checks)
 	if !slices.Equal(p.problems, rep.Problems) {
 		p.problems = rep.Problems
-		c.Invalidate() // the forecast of each group cites them
+		c.Invalidate() // the failover prediction of each group cites these problems
 	}
 	p.version = rep.Version
 	for i := range rep.Groups {

@@ -18,7 +18,8 @@ func (c *Coordinator) checkScope(req *api.Request) *api.RequestResult {
 	s := c.log.State
 	scope := s.ScopeOf(req.Config)
 	if len(scope.Groups) > 0 && !slices.Equal(s.Config.Voters(), req.Config.Voters()) {
-		// It would wait for the new voters without a limit, and no group in its scope could fail over meanwhile.
+		// The configuration would wait for the new voters without a time limit, and no affected group could fail over
+		// meanwhile.
 		return state.Refuse(api.CodeBadConfig, "resources cannot move between groups while the voters change: "+
 			"nothing was changed; apply the two changes one after the other")
 	}
@@ -111,7 +112,7 @@ func (c *Coordinator) affectedGroups(scope state.Scope) (groups []*state.Group) 
 }
 
 // unconfirmedNodes returns the nodes that have yet to confirm the pending configuration. A confirmation shows that the
-// node was responding after the order was given, so nothing is stopped for a change that is about to be canceled.
+// node was responding after the request was made, so nothing is stopped for a change that is about to be canceled.
 func (c *Coordinator) unconfirmedNodes(p *state.PendingConfig) []string {
 	return slices.DeleteFunc(c.joinedNodes(p.Scope), func(node string) bool {
 		hasApplied := c.presenceOf(node) == Present && (node == c.Self || c.peers[node].applied >= p.Index)
@@ -136,9 +137,10 @@ func (c *Coordinator) preparationWaitsFor(p *state.PendingConfig) string {
 	return ""
 }
 
-// nodeStillStopping returns a node that may run more of an old group than the plan keeps, or runs its hooks; or "".
-// The new groups do not know the old ones, so this is what keeps a regrouped resource from running twice. It also
-// keeps a stricter requires from becoming active while a former owner still runs the group.
+// nodeStillStopping returns a node that may still run hooks of an old group, or resources that must stop before the
+// activation. Otherwise the result is "". The new groups know nothing of the old groups, so only this wait keeps a
+// regrouped resource from running twice. The wait also keeps a stricter value of requires from becoming active while a
+// former owner still runs the group.
 func (c *Coordinator) nodeStillStopping(scope state.Scope, g *state.Group) string {
 	for _, node := range g.MayRunOnNodes {
 		if !c.log.State.Node(node).Joined {
@@ -159,7 +161,8 @@ func (c *Coordinator) nodeStillStopping(scope state.Scope, g *state.Group) strin
 	return c.nodeRunningHooks(g)
 }
 
-// decidePreparation cancels the pending configuration if it cannot be prepared. It reports whether it may become active.
+// decidePreparation cancels a pending configuration that cannot be prepared. The result reports whether the
+// configuration may become active.
 func (c *Coordinator) decidePreparation(p *state.PendingConfig) bool {
 	if p.Scope.IsEmpty() {
 		return true
@@ -182,8 +185,9 @@ func (c *Coordinator) decidePreparation(p *state.PendingConfig) bool {
 	return false
 }
 
-// isKeptDown reports whether a group that was to keep running has stopped, and only the pending configuration keeps it
-// from starting again. The operator has not agreed to that downtime, which lasts as long as the slowest stop in the scope.
+// isKeptDown reports whether a group that was meant to keep running has stopped, and only the pending configuration
+// prevents a new start. The operator has not agreed to that downtime, which lasts as long as the slowest stop in the
+// scope.
 func (c *Coordinator) isKeptDown(scope state.Scope, g *state.Group) bool {
 	if len(scope.Groups[g.Spec.Name].Keeps) == 0 || c.log.State.Node(g.Owner).Joined {
 		return false
@@ -200,7 +204,7 @@ func (c *Coordinator) decideRegrouped(name string, g *state.Group, pending *stat
 	}
 	p := c.placer.place(g)
 	if p.Node != "" && c.ownersReport(g).State == api.GroupRunning {
-		// A move would leave the group stopped until the activation, so it waits until then.
+		// Postpone any move, which would leave the group stopped until the activation.
 		p = placement.Decision{Node: g.Owner}
 	}
 	if c.whyReleased(name, g, p) != "" {

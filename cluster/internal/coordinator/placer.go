@@ -19,7 +19,7 @@ import (
 // placer collects the inputs of placement that are not in the log, and times its delays.
 type placer struct {
 	coordinator *Coordinator
-	grantTimes  map[string][]clock.Instant // by group: its newest grants
+	grantTimes  map[string][]clock.Instant // by group: the times of the newest grants
 	retries     map[string]*retryState     // groups that were down only because of failures
 	planned     *plan                      // see planWith
 	planner     placement.Planner
@@ -27,22 +27,22 @@ type placer struct {
 	heldUp      bool            // a suspicion has held up a move since the gossip last changed
 
 	samplings map[string]sampling // by group; see waitForRanks
-	sample    int64               // the number of the newest one,
-	sampledAt clock.Instant       // and its time
+	sample    int64               // the number of the newest sampling
+	sampledAt clock.Instant       // when the newest sampling began
 
-	ready     step.Stopwatches // by node: it is in, for failback_delay
-	noResult  step.Stopwatches // by node and check: there is no result yet
-	recovered step.Stopwatches // by node and check: it passes again
-	flipped   step.Stopwatches // by check: its result on some node is new or has changed
-	soft      step.Stopwatches // by group and node: the node reports a soft failure
-	firstSeen step.Stopwatches // by group: it was first seen and has never run; zero: it should run by now
+	ready     step.Stopwatches // by node: since the node became available, for failback_delay
+	noResult  step.Stopwatches // by node and check: since the wait for a first result began
+	recovered step.Stopwatches // by node and check: since the check began to pass again
+	flipped   step.Stopwatches // by check: since the result on any node first arrived or changed
+	soft      step.Stopwatches // by group and node: since the node reported a soft failure
+	firstSeen step.Stopwatches // by group: since a group that has never run was first seen; zero after inspectionTimeout
 	newGroups []string         // the keys of firstSeen that ageNewGroups has yet to look at, oldest first
-	elections step.Stopwatches // by group: its servers were asked for their positions; after the grant, its replicas were seen starting
-	starting  step.Stopwatches // by group: its new owner is starting it after a failover
-	redefined step.Stopwatches // by group, configuration and daemon: the new definition awaits inspection
+	elections step.Stopwatches // see database.Rules.Elections
+	starting  step.Stopwatches // by group: since the new owner began to start the group after a failover
+	redefined step.Stopwatches // by group, configuration and daemon: since a new definition began to await inspection
 }
 
-// noteGrant counts a grant for failbackReady. It keeps only as many as can lengthen the delay.
+// noteGrant records the time of a grant for failbackReady. Only as many grants are kept as can lengthen the delay.
 func (pl *placer) noteGrant(group string) {
 	delete(pl.starting, group)
 	earlier := pl.grantTimes[group]
@@ -58,13 +58,14 @@ func (pl *placer) forgetGroup(name string) {
 	delete(pl.starting, name)
 }
 
-// noteSilent restarts a node's failback_delay. It may have written since ranks were last asked for.
+// noteSilent restarts a node's failback_delay. All samplings are discarded too, because the silent node may have
+// written data since the ranks were requested.
 func (pl *placer) noteSilent(node string) {
 	delete(pl.ready, node)
 	clear(pl.samplings)
 }
 
-// copyFor returns a placer for a prediction. The delays that it starts do not affect this one.
+// copyFor returns a placer for a prediction. Delays that start in the copy do not affect the original.
 func (pl *placer) copyFor(c *Coordinator) placer {
 	p := *pl
 	p.coordinator = c
@@ -79,10 +80,9 @@ func (pl *placer) copyFor(c *Coordinator) placer {
 	return p
 }
 
-// whyUnfit returns why a present node must not take a group: it is about to be reset, lacks a program
-// or device, has no watchdog although the group needs one, is unplugged, has a stuck disk, is behind, or reaches no
-// ping host. An owner keeps a running group, but cannot restart it without a watchdog that a new configuration
-// requires.
+// whyUnfit returns why a present node must not take a group: the node is about to be reset, lacks a program, a device
+// or a required watchdog, is unplugged, has a stuck disk, lags behind the log, or reaches no ping host. If a new
+// configuration requires a watchdog that the owner lacks, the group keeps running but cannot restart on that node.
 func (pl *placer) whyUnfit(g *state.Group, node string) api.Reason {
 	c := pl.coordinator
 	p := c.peers[node]
@@ -143,8 +143,8 @@ func (pl *placer) whyResetting(node string) api.Reason {
 	return api.Reason{}
 }
 
-// whyMayBeReset returns a Reason if a present node is being fenced, or is reset unless it stops a group in time. It gets
-// no further group then. It keeps those that it owns, because the reset may still be averted.
+// whyMayBeReset returns a Reason if a present node is being fenced, or must stop a group in time to avoid a reset. Such
+// a node gets no further groups. The node keeps its current groups, because the reset may still be averted.
 func (pl *placer) whyMayBeReset(node string) api.Reason {
 	c := pl.coordinator
 	ns := c.log.State.Node(node)
@@ -168,8 +168,8 @@ func (pl *placer) whyMayBeReset(node string) api.Reason {
 	return api.Reason{}
 }
 
-// explainResets returns the imminent resets of a group's nodes that the decision lacks. It names only one reason for each
-// node, such as the standby for which the storage had to stop.
+// explainResets returns the imminent resets of a group's nodes that the placement p does not mention. Placement names
+// only one reason for each node, such as the standby mode for which the storage had to stop.
 func (pl *placer) explainResets(g *state.Group, p placement.Decision) (reasons []api.Reason) {
 	for _, node := range g.Spec.Nodes {
 		reason := pl.whyResetting(node)
@@ -180,7 +180,7 @@ func (pl *placer) explainResets(g *state.Group, p placement.Decision) (reasons [
 	return reasons
 }
 
-// missingWatchdog returns a Reason if a present node has no watchdog, and the group requires one there.
+// missingWatchdog returns a Reason if a present node lacks a watchdog that the group requires.
 func (pl *placer) missingWatchdog(g *state.Group, node string) api.Reason {
 	c := pl.coordinator
 	cfg := c.consensus.Config()
@@ -194,7 +194,7 @@ func (pl *placer) missingWatchdog(g *state.Group, node string) api.Reason {
 	return api.Reason{}
 }
 
-// whyNoNewGroups returns why a node gets no further group, though it keeps those that it owns.
+// whyNoNewGroups returns why a node may keep its groups but gets no further ones.
 func (pl *placer) whyNoNewGroups(node string, p *peer) api.Reason {
 	if p.logLag.late {
 		return api.Reason{
@@ -228,12 +228,13 @@ func (pl *placer) pingHostsDown() bool {
 	})
 }
 
-// softFailureDelay is how long an owner keeps a group whose link is down, or after another node's link has come
-// back. The nodes may be about to report the same, as when a switch restarts, and then a move gains nothing.
-// Their kernel may take a second to tell (net/core/link_watch.c), and their driver another one.
+// softFailureDelay is how long an owner whose link is down keeps a group. The delay restarts when another node's link
+// comes back. All nodes may be about to report the same change, as when a switch restarts, and then a move gains
+// nothing. The kernel may take a second to report the change (net/core/link_watch.c), and the driver another second.
 const softFailureDelay = 2 * time.Second
 
-// forgetSoftFailures ends the delays of the links that are back, and with them the owner's.
+// forgetSoftFailures clears the timer of each node whose link is back. Any such recovery also restarts the owner's
+// delay.
 func (pl *placer) forgetSoftFailures(g *state.Group) {
 	name := g.Spec.Name
 	for _, n := range g.Spec.Nodes {
@@ -244,8 +245,8 @@ func (pl *placer) forgetSoftFailures(g *state.Group) {
 	}
 }
 
-// hasSoftFailure reports whether a node has a soft failure of a group. On the owner it counts
-// only after softFailureDelay.
+// hasSoftFailure reports whether a node has a soft failure of a group, such as a lost carrier. A soft failure on the
+// owner counts only after softFailureDelay.
 func (pl *placer) hasSoftFailure(g *state.Group, node string) bool {
 	c, name := pl.coordinator, g.Spec.Name
 	if !c.peers.report(node, name).Soft {
@@ -255,11 +256,12 @@ func (pl *placer) hasSoftFailure(g *state.Group, node string) bool {
 	return g.Owner != node || c.SurelyElapsed(since, softFailureDelay)
 }
 
-// isUnplugged reports whether a node that continues without its peer must not run a group, because no client could
-// reach it there. The lost link probably explains the peer's silence too, so the peer is serving.
+// isUnplugged reports whether a node that continues without its peer must not run a group, because the link of the
+// virtual IP is down. The lost link probably explains the peer's silence too, in which case the peer is still serving.
 //
-// An owner stays, since the switch may be restarting for both nodes. But a group with a failed hook has asked to be
-// told, as with keepalived's notify_fault, and that hook can only follow a stop.
+// An owner keeps the group, because the switch may be restarting for both nodes. The exception is a group that defines
+// the hook "failed": like keepalived's notify_fault, that hook is expected to report the fault, and can run only after
+// a stop.
 func (pl *placer) isUnplugged(g *state.Group, node string) bool {
 	c := pl.coordinator
 	if !c.peers[node].report[g.Spec.Name].NoLink || c.log.MayBeAloneToo(c.Self) == "" {
@@ -272,8 +274,8 @@ func (pl *placer) isUnplugged(g *state.Group, node string) bool {
 	return hasFailedHook && pl.hasSoftFailure(g, node)
 }
 
-// Without a failback_delay, a group fails back at once, as with keepalived and Heartbeat, until it has been started
-// more than flappingStarts times in an hour. Then it waits for flappingDelay.
+// Without a failback_delay, a group fails back at once, as with keepalived and Heartbeat. After more than
+// flappingStarts starts in an hour, the failback waits for at least flappingDelay.
 const (
 	flappingStarts = 7 // the first start, and three times a failover and a failback
 	flappingDelay  = 5 * time.Second
@@ -295,15 +297,16 @@ func failbackDelay(configured time.Duration, starts int) time.Duration {
 	return flappingDelay << min(furtherFlaps, maxDoublings)
 }
 
-// startsSlowly reports whether the owner is in a slow start of the group. A failback would interrupt that, and a crash
-// recovery would have to begin again on the other node.
+// startsSlowly reports whether the owner is in a slow start of the group. A failback would interrupt the start, and a
+// crash recovery would have to begin again on the other node.
 func (pl *placer) startsSlowly(g *state.Group) bool {
 	return slices.ContainsFunc(pl.coordinator.ownersReport(g).Resources, func(r api.ResourceStatus) bool {
 		return r.State == api.ResourceStarting && r.Since != 0
 	})
 }
 
-// failbackReady reports whether a preferred node has been in, and has passed the group's checks, for failbackDelay.
+// failbackReady reports whether a preferred node has been available, and has passed the group's checks, for
+// failbackDelay.
 func (pl *placer) failbackReady(g *state.Group, node string) bool {
 	c := pl.coordinator
 	since := pl.ready.Start(node, c.Now)
@@ -322,8 +325,8 @@ func (pl *placer) failbackReady(g *state.Group, node string) bool {
 	return pl.weightsSteady(g) && pl.servesReaders(g, node) && !pl.startsSlowly(g)
 }
 
-// place returns where a group ought to run, by this coordinator's knowledge of the nodes. g may be a
-// changed copy of the group's state. It may start delays.
+// place returns where a group ought to run, by this coordinator's knowledge of the nodes. g may be a changed copy of
+// the group's state. A call may start delays.
 func (pl *placer) place(g *state.Group) placement.Decision {
 	if set := pl.coordinator.log.State.PlannedWith(g.Spec.Name); set != nil {
 		return pl.planWith(g, set).of(g.Spec.Name)
@@ -331,14 +334,14 @@ func (pl *placer) place(g *state.Group) placement.Decision {
 	return pl.placeAlone(g)
 }
 
-// placeAlone is place as if the group were apart from no other.
+// placeAlone is like place, but ignores anti-affinity.
 func (pl *placer) placeAlone(g *state.Group) placement.Decision {
 	pl.describe(g, &pl.described, false)
 	return pl.planner.Place(&pl.described)
 }
 
-// describe writes placement's inputs for a group to out, whose memory it uses again. A suspicion holds up the
-// planned moves, by order and by failback. It excludes no node, so it cannot prevent a failover.
+// describe writes placement's inputs for a group to out, reusing the memory of out. A suspicion from the gossip delays
+// requested moves and failbacks. A suspicion excludes no node, and so cannot prevent a failover.
 func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool) {
 	c, name := pl.coordinator, g.Spec.Name
 	*out = placement.Group{
@@ -386,7 +389,7 @@ func (c *Coordinator) GossipChanged() {
 	}
 }
 
-// moveIsHeldUp reports whether an order without --force would take the group from its owner to a suspected node.
+// moveIsHeldUp reports whether a request without --force would take the group from its owner to a suspected node.
 func (pl *placer) moveIsHeldUp(g *state.Group) bool {
 	leavesOwner := g.Moved != "" && g.Owner != "" && g.Moved != g.Owner
 	return leavesOwner && !g.IsForcedTo(g.Moved) && pl.coordinator.Gossip.Suspicion(pl.coordinator.Self, g.Moved) != ""
@@ -431,13 +434,14 @@ func (pl *placer) whyExcluded(g *state.Group, node string) api.Reason {
 	return pl.whyUnfit(g, node)
 }
 
-// hasShortage reports whether a shortage keeps a node from starting the group. An owner on which it
-// may be running has nothing to start.
+// hasShortage reports whether a shortage keeps a node from starting the group. An owner that may already run the group
+// has nothing to start, and is exempt.
 func (pl *placer) hasShortage(g *state.Group, node string) bool {
 	return pl.coordinator.peers.condition(node).Shortage && !pl.mayBeRunning(g, node)
 }
 
-// mayBeRunning reports whether the node is the owner, and runs the group or has not said yet whether it does.
+// mayBeRunning reports whether the node is the owner, and either runs the group or has not reported the group's state
+// yet.
 func (pl *placer) mayBeRunning(g *state.Group, node string) bool {
 	p := pl.coordinator.peers[node]
 	return p != nil && node == g.Owner &&

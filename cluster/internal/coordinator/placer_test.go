@@ -7,7 +7,7 @@ import (
 	"haven/internal/clock"
 )
 
-// Only failbackReady drops old grants, and a group without failback never gets there.
+// Only failbackReady drops old grants, but is never called for a group without failback.
 func TestGrantsDoNotAccumulate(t *testing.T) {
 	pl := placer{coordinator: &Coordinator{Context: &step.Context{}}, failovers: map[string][]clock.Instant{}}
 	for range 100 {

@@ -14,12 +14,13 @@ import (
 // Presence is the coordinator's current view of a node.
 type Presence int
 
-// The presences of a node. Those up to Present may still be in contact.
+// These are the values of Presence. Only Awaited and Present, the two lowest, describe a node that can still take a
+// group.
 const (
-	Awaited Presence = iota // not heard in this term, but not silent long enough either
+	Awaited Presence = iota // not yet heard or admitted in this term, but not silent either
 	Present                 // in contact, probed and admitted
 	Silent                  // unheard on every link, directly and through others, for deadtime
-	Absent                  // it is leaving, has left or been fenced, or has never joined
+	Absent                  // leaving, shut down, fenced, or never joined
 )
 
 // presenceOf returns the presence of a node for placement.
@@ -47,20 +48,20 @@ func (c *Coordinator) presenceOf(node string) Presence {
 	case c.isSilent(node):
 		return Silent
 	case p != nil && ns != nil && ns.FencedBoot != "" && p.boot == ns.FencedBoot:
-		return Absent // it counts as fenced and answers: nothing waits for it
+		return Absent // the node answers but is recorded as fenced, so no group waits for the node
 	case p.hasAnswered() && ns.HasJoined(p.boot, p.start):
 		return Present
 	}
 	return Awaited
 }
 
-// silentSince returns the start of a node's silence: the send time of the newest heartbeat it has
-// answered in this term. A node that can send but not receive counts as silent, because its
-// lease cannot be renewed. Every node is given a full deadtime to answer a new coordinator.
+// silentSince returns the start of a node's silence: the send time of the newest heartbeat that the node has answered
+// in this term. A node that can send but not receive counts as silent, because its lease cannot be renewed. Every node
+// is given a full deadtime to answer a new coordinator.
 //
-// The exception is the leader whose silence caused the election, which is counted from its last message. The election
-// comes before deadtime, so that leader may only have been paused. Any message from it since the election ends the
-// exception, because it has to learn of the new term before it can answer.
+// The exception is the previous leader, whose silence caused the election and counts from that leader's last message.
+// An election begins before deadtime, so the previous leader may only have been paused. Any message from that node
+// since the election ends the exception, because the node cannot answer before learning of the new term.
 func (c *Coordinator) silentSince(node string) clock.Instant {
 	if p := c.peers[node]; p != nil && p.silentSince.Boot > c.since.Boot {
 		return p.silentSince
@@ -91,8 +92,8 @@ func (c *Coordinator) isSilent(node string) bool {
 	return left <= 0
 }
 
-// timeUntilSilent returns how much longer another node has to stay unheard, at least, before it is silent. The result
-// is not positive for a silent node. A node that this daemon has never heard gets initdead.
+// timeUntilSilent returns the least time that must pass without an answer before another node counts as silent. The
+// result is not positive for a silent node. For a node that this daemon has never heard, initdead applies.
 func (c *Coordinator) timeUntilSilent(node string) time.Duration {
 	deadtime := c.consensus.LongestDeadtime()
 	if left := deadtime - c.Now.Shortest(c.silentSince(node)); left > 0 {
@@ -108,17 +109,17 @@ func (c *Coordinator) timeUntilSilent(node string) time.Duration {
 	}
 	formerLeader := node == c.previousLeader && hello.Lineage == c.consensus.Lineage()
 	if formerLeader && c.log.State.Nodes[node].HasJoined(hello.Boot, hello.Start) {
-		// The former leader is up, so it gets the same time to answer as all others.
+		// The former leader is up, and gets the same time to answer as all other nodes.
 		return deadtime - c.Now.Shortest(c.since)
 	}
-	// A node of another lineage, or of none, is about to join. It is up, and may still have a
-	// node lease from that lineage.
+	// A node of another lineage, or of none, is about to join. The node is up, and may still hold a lease from the
+	// other lineage.
 	return c.consensus.LongestGrace() + deadtime - c.Now.Shortest(c.since)
 }
 
-// isOut reports whether a node is known to run nothing. Either it has left or was
-// fenced, and no later daemon of it is heard; or it has no vote, has never joined, and is
-// silent. A voter that has never joined may have continued without its peer and run everything.
+// isOut reports whether a node is known to run nothing. A node is out after leaving or being fenced, until a later
+// daemon on that node answers. A silent node that has no vote and has never joined is out too. A voter that has never
+// joined is not out, because such a node may have continued without its peer and started every group.
 func (c *Coordinator) isOut(node string) bool {
 	ns := c.log.State.Nodes[node]
 	p := c.peers[node]
@@ -132,12 +133,12 @@ func (c *Coordinator) isOut(node string) bool {
 	if !p.hasAnswered() || p.out && !p.survivedFencing {
 		return true
 	}
-	// A later daemon that fell silent before it was admitted has started nothing. Only a node
-	// that survived its fencing may still run something.
+	// A later daemon that fell silent before being admitted has started nothing. Only a node that survived fencing may
+	// still run something.
 	return p.boot != ns.FencedBoot && c.isSilent(node)
 }
 
-// A daemon is in a crash loop after crashLoopStarts restarts within a minute, until it has run for
+// A daemon is in a crash loop after crashLoopStarts restarts within a minute. The loop ends when the daemon has run for
 // stableAfter.
 const (
 	crashLoopStarts = 5
@@ -164,7 +165,7 @@ func (c *Coordinator) UpdatePresence() {
 	}
 }
 
-// noteCrashLoop tracks whether a node's daemon keeps restarting, and logs when that begins.
+// noteCrashLoop tracks whether a node's daemon keeps restarting, and logs the beginning of a crash loop.
 func (c *Coordinator) noteCrashLoop(node string, p *peer) {
 	crashLooping := len(p.starts) >= crashLoopStarts && !c.SurelyElapsed(p.starts[len(p.starts)-1], stableAfter)
 	if crashLooping == p.crashLooping {
@@ -200,7 +201,7 @@ func (c *Coordinator) noteSilence(node string, p *peer) {
 	}
 }
 
-// markOut marks a peer as out after the log has recorded that its boot is off.
+// markOut marks a peer as out after the log has recorded the node as powered off.
 func (c *Coordinator) markOut(node string) {
 	ns := c.log.State.Nodes[node]
 	p := c.peers[node]
@@ -209,11 +210,11 @@ func (c *Coordinator) markOut(node string) {
 	}
 	if p.boot == ns.Boot || p.contact.IsZero() {
 		p.out = true
-		p.survivedFencing = node == c.Self // a coordinator that applies its own fencing has survived it
+		p.survivedFencing = node == c.Self // a coordinator that applies the record of its own fencing is evidently still up
 	}
 }
 
-// IsLeaving reports whether a node is shutting down in order, and still answers.
+// IsLeaving reports whether a node is shutting down cleanly, and still answers.
 func (c *Coordinator) IsLeaving(node string) bool {
 	if node == c.Self {
 		return c.Leaving
@@ -222,8 +223,8 @@ func (c *Coordinator) IsLeaving(node string) bool {
 	return p != nil && p.Leaving && !c.isSilent(node)
 }
 
-// isHealthyVoter reports whether a majority can count on a voter: it is present, can write, keeps
-// up with the log, and is not about to be fenced or reset.
+// isHealthyVoter reports whether a majority can count on a voter. The voter must be present, be able to write, keep up
+// with the log, and not be about to be fenced or reset.
 func (c *Coordinator) isHealthyVoter(node string) bool {
 	healthy := c.presenceOf(node) == Present && c.diskFault(node) == "" && !c.isBehind(node)
 	return healthy && c.log.State.Node(node).Fencing == nil && !c.isResetting(node)
@@ -241,8 +242,8 @@ func (c *Coordinator) duplicateNodes() []string {
 	return slices.Compact(all)
 }
 
-// isReplaced reports whether a node answers from another machine than the one that the log has admitted.
-// What it says about its groups, or about leaving, then proves nothing about that one.
+// isReplaced reports whether a node's answers come from a different machine than the log has admitted. The new
+// machine's reports about groups or a shutdown prove nothing about the old machine.
 func (c *Coordinator) isReplaced(node string) bool {
 	ns := c.log.State.Nodes[node]
 	p := c.peers[node]
@@ -252,8 +253,8 @@ func (c *Coordinator) isReplaced(node string) bool {
 	return ns.Hardware.Differs(p.Hardware) || slices.Contains(c.consensus.DuplicateNodes(), node)
 }
 
-// replacedBlocks returns a block for each group that the previous boot of a node may still run, if
-// the new boot is on another machine. The node itself answers, so it is not fenced for this doubt.
+// replacedBlocks returns a block for each group that the previous boot of a node may still run, if the new boot is on
+// another machine. These blocks cause no fencing, because a machine with the node's name is answering.
 func (c *Coordinator) replacedBlocks(node string, ns *state.Node) (blocks []state.GroupBlock) {
 	if !c.isReplaced(node) {
 		return nil

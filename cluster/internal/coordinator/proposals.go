@@ -26,7 +26,7 @@ func (c *Coordinator) proposeOnce(r state.Record) {
 	subject := subjectOf(r)
 	c.PendingTimers++
 	if c.pending(subject) || !c.admission.mayAppendEntries() || c.logUnwritable() != "" {
-		return // a proposal that waits for a disk may be wrong by the time it commits
+		return // a proposal that waits for a disk may be outdated by the time of the commit
 	}
 	if c.batch != nil && state.Batchable(r) {
 		c.batch = append(c.batch, r)
@@ -47,7 +47,7 @@ func (c *Coordinator) batchProposals(decide func()) {
 	c.batch = nil
 }
 
-// flush hands the collected proposals to the log. raft refuses them only if this node no longer leads.
+// flush hands the collected proposals to the log. Raft refuses proposals only if this node no longer leads.
 func (c *Coordinator) flush() {
 	for part := range slices.Chunk(c.batch, maxBatch) {
 		c.consensus.Propose(part...)
@@ -55,7 +55,7 @@ func (c *Coordinator) flush() {
 	c.batch = c.batch[:0]
 }
 
-// maxBatch limits the records of an entry, so that it fits into one raft message.
+// maxBatch limits the number of records in an entry, so that the entry fits into one raft message.
 const maxBatch = 2000
 
 // subjectOf returns what a record decides about. At most one proposal is pending for each subject.
@@ -87,7 +87,7 @@ func subjectOf(record state.Record) string {
 	case *state.OfflineRecord:
 		return aboutNode(r.Node)
 	case *state.SelfFencingRecord:
-		return aboutGroup(r.Group) // no grant may rest on a finding that is being withdrawn
+		return aboutGroup(r.Group) // no grant may rely on self-fencing while that property is being withdrawn
 	case *state.VacatedRecord:
 		return "vacated " + r.Group
 	case *state.InterruptRecord:
@@ -116,7 +116,8 @@ func subjectOf(record state.Record) string {
 	return ""
 }
 
-// groupOfOwnershipRecord returns the group of a record that decides who owns it, or under which resource list.
+// groupOfOwnershipRecord returns the group whose owner or granted resource list a record decides. ok is false for other
+// records.
 func groupOfOwnershipRecord(record state.Record) (group string, ok bool) {
 	switch r := record.(type) {
 	case *state.GrantRecord:
@@ -173,7 +174,7 @@ func (c *Coordinator) RecordApplied(record state.Record, ok bool) {
 		if p := c.peers[r.Node]; p != nil {
 			p.Rejoining = false
 			if ok && p.Leaving {
-				p.out = true // its next daemon is a new peer
+				p.out = true // the node's next daemon will be a new peer
 			}
 		}
 	case *state.FenceResultRecord:
@@ -187,7 +188,7 @@ func (c *Coordinator) RecordApplied(record state.Record, ok bool) {
 	}
 }
 
-// forgetGroup drops the counts and timers of a deleted group, so that a later group of that name does not inherit them.
+// forgetGroup drops the counts and timers of a deleted group, so that a later group of the same name starts afresh.
 func (c *Coordinator) forgetGroup(name string) {
 	delete(c.released, name)
 	delete(c.losingReplicas, name)

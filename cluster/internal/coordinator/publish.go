@@ -16,12 +16,13 @@ func (c *Coordinator) UpdateWitnesses() {
 	}
 }
 
-// sendPublicState sends a witness the public part of the state, unless it has that. A witness cannot make a snapshot,
-// so it gets one when its log is long, or sealed with a former key. That must replace all its entries.
+// sendPublicState sends the public part of the state to a witness that is not up to date. A witness cannot make
+// snapshots, so the coordinator sends a snapshot when the witness's log is long or is sealed with a former key. In the
+// second case the snapshot must replace every entry, and so waits until the log is idle.
 func (c *Coordinator) sendPublicState(node string, p *peer) {
 	l, r := c.log, c.consensus
 	if !c.lead.Active || p.witness.StateIndex == 0 {
-		return // it gets its first state from raft
+		return // a witness gets its first state from raft
 	}
 	idle := l.Applied == l.Last() && p.applied == l.Applied
 	needsResealing := idle && p.witness.Key != protocol.KeyMark(r.Options.Sealer)
@@ -38,12 +39,12 @@ func (c *Coordinator) sendPublicState(node string, p *peer) {
 type ViewSource interface {
 	// ViewVersion returns the version of the newest view that this node has built.
 	ViewVersion() uint64
-	// ViewSince returns the newest view of a term, with the groups that have changed after version base;
-	// 0 asks for all. It returns nil if there is none, or the next one is about to come.
+	// ViewSince returns the newest view of a term, with the groups that have changed after version base. A base of 0
+	// asks for all groups. The result is nil if the term has no view yet, or if the next view is imminent.
 	ViewSince(term, base uint64) *protocol.View
 	// ViewDelay returns how long a new view waits after a change.
 	ViewDelay() time.Duration
-	// ExpediteView skips that wait once, because an operator is waiting.
+	// ExpediteView skips ViewDelay once, because an operator is waiting.
 	ExpediteView()
 }
 
@@ -56,7 +57,7 @@ func (c *Coordinator) BroadcastView() {
 	}
 }
 
-// sendView sends a node the newest view, with the groups that differ from the view that it has confirmed.
+// sendView sends a node the newest view, with the groups that have changed since the node's last confirmed view.
 func (c *Coordinator) sendView(node string, p *peer) {
 	out := c.views.ViewSince(c.lead.Term, p.view)
 	if out == nil {

@@ -10,11 +10,12 @@ import (
 	"haven/config"
 )
 
-// offlineAfter returns how long a voter has to be silent before the log records it as offline.
+// offlineAfter returns how long a voter has to be silent before being recorded as offline.
 //
-// Until then a second loss stops the groups. So it is short, and only outlasts one event that takes several members away
-// in turn, such as the failure of a switch. But a group that is kept because of that record runs twice if the voter returns
-// on the other side of a partition. If such a group has data, the cluster waits until a return has become less likely.
+// Until the record exists, the loss of a second voter stops the groups. So the delay is short, and only outlasts a
+// single event that disconnects several members in turn, such as the failure of a switch. However, a group that keeps
+// running because of the record runs twice if the voter returns on the other side of a partition. If such a group has
+// data, the cluster waits until a return has become less likely.
 func offlineAfter(s *state.State) time.Duration {
 	mayDiverge := func(g *state.Group) bool { return g.Spec.Requires == config.RequiresNothing && g.HasData() }
 	if slices.ContainsFunc(s.OrderedGroups(), mayDiverge) {
@@ -23,9 +24,9 @@ func offlineAfter(s *state.State) time.Duration {
 	return 5 * time.Second
 }
 
-// decideOffline records that a voter has been silent for offlineAfter. An owner must know that before it loses quorum
-// (state.AbsentVoters), so it has to be in the log. The record waits until no other proposal is pending, because on slow
-// disks it would delay a failover.
+// decideOffline records that a voter has been silent for offlineAfter. The absence goes into the log because an owner
+// must know the absent voters before losing quorum (state.AbsentVoters). The record waits until no other proposal is
+// pending, so as not to delay a failover on slow disks.
 func (ad *admission) decideOffline(node string) {
 	c := ad.coordinator
 	ns := c.log.State.Node(node)
@@ -39,8 +40,8 @@ func (ad *admission) decideOffline(node string) {
 	}
 }
 
-// decideOnline records that an offline voter answers again. It is back at once, because it votes then, however long its
-// probes delay its join.
+// decideOnline records that an offline voter answers again. The record does not wait for the node to join, because the
+// node already votes while its probes are running.
 func (ad *admission) decideOnline(node string) {
 	c := ad.coordinator
 	if !ad.answers(node) {
@@ -58,14 +59,14 @@ func (ad *admission) decideOnline(node string) {
 	}
 }
 
-// answers reports whether a node's daemon answers and is not shutting down, whether or not it has joined.
+// answers reports whether a node's daemon answers and is not shutting down. The node need not have joined.
 func (ad *admission) answers(node string) bool {
 	c := ad.coordinator
 	p := c.peers[node]
 	if !p.hasAnswered() || c.isSilent(node) || c.IsLeaving(node) {
 		return false
 	}
-	return !p.out || p.survivedFencing // otherwise its newest answer is from before it was fenced
+	return !p.out || p.survivedFencing // otherwise the newest answer predates the fencing
 }
 
 // failureTolerance returns how many voters can fail at once without stopping decisions.
@@ -73,8 +74,8 @@ func (ad *admission) failureTolerance() int {
 	return max(ad.spareVoters()-len(ad.coordinator.worstRelay().Unreached), 0)
 }
 
-// spareVoters returns how many more dependable voters there are than decisions need. It is negative
-// if there are too few.
+// spareVoters returns by how many the healthy voters exceed the quorum. The result is negative if too few voters are
+// healthy.
 func (ad *admission) spareVoters() int {
 	c := ad.coordinator
 	s, present := c.log.State, 0
@@ -89,7 +90,8 @@ func (ad *admission) spareVoters() int {
 	return present - len(s.Voters)/2 - 1
 }
 
-// decideBorrowedVote takes the vote from a survivor that is configured without one, once all voters are back.
+// decideBorrowedVote demotes a node that is configured without a vote but became a voter to continue alone, once all
+// configured voters are back.
 func (ad *admission) decideBorrowedVote() {
 	c := ad.coordinator
 	s := c.log.State
@@ -102,9 +104,9 @@ func (ad *admission) decideBorrowedVote() {
 	}
 }
 
-// cutOffWithout returns the node that would be in the best position to coordinate after the loss of another, and the
-// present nodes that it is not known to reach then. This coordinator stays if it keeps its majority. leader is
-// empty if no node could be elected.
+// cutOffWithout returns the best candidate for coordinator after the loss of a node, and the present nodes that the
+// candidate is not known to reach without the lost node. The current coordinator is chosen as long as a majority
+// remains reachable. leader is empty if no node could be elected.
 func (c *Coordinator) cutOffWithout(lost string) (leader string, cutOff []string) {
 	s := c.log.State
 	most := 0
@@ -135,8 +137,8 @@ func (c *Coordinator) cutOffWithout(lost string) (leader string, cutOff []string
 	return leader, cutOff
 }
 
-// worstRelay returns the node whose loss would cut off the most voters, beside that node itself. It returns the zero
-// value if no loss would cut off any.
+// worstRelay returns the node whose loss would cut off the most other voters, or the zero value if no voter depends on
+// a relay.
 func (c *Coordinator) worstRelay() (worst api.RelayDependency) {
 	s := c.log.State
 	for _, lost := range c.consensus.NodeNames() {

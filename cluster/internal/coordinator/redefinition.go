@@ -13,12 +13,11 @@ import (
 	"haven/internal/phrase"
 )
 
-// inspectionTimeout is how long a new definition waits for the nodes to check that they can
-// run it.
+// inspectionTimeout is how long a group's new definition waits for the nodes to check for missing programs and devices.
 const inspectionTimeout = 5 * time.Second
 
-// inspectionOf returns a node's result of inspecting the group's current definition:
-// InspectionOK, what is missing, or "" if there is none yet.
+// inspectionOf returns a node's result of inspecting the group's current definition: InspectionOK, a description of
+// what is missing, or "" before the node has reported.
 func (pl *placer) inspectionOf(name, node string) string {
 	c := pl.coordinator
 	p := c.peers[node]
@@ -28,8 +27,8 @@ func (pl *placer) inspectionOf(name, node string) string {
 	return p.report[name].Inspection
 }
 
-// noteNewGroup times a group that has never run. Until inspectionTimeout it is shown as
-// starting, so that it raises no alert.
+// noteNewGroup starts a timer for a group that has never run. Until inspectionTimeout the status shows the group as
+// starting, which raises no alert.
 func (pl *placer) noteNewGroup(name string, g *state.Group) {
 	c := pl.coordinator
 	if _, known := pl.firstSeen[name]; g.Index > 0 {
@@ -40,8 +39,7 @@ func (pl *placer) noteNewGroup(name string, g *state.Group) {
 	}
 }
 
-// ageNewGroups ends the time that noteNewGroup has begun. Only the oldest group needs a timer, so the others
-// can be settled.
+// ageNewGroups expires the timers of noteNewGroup. Only the oldest running timer has to be checked.
 func (pl *placer) ageNewGroups() {
 	c := pl.coordinator
 	for ; len(pl.newGroups) > 0; pl.newGroups = pl.newGroups[1:] {
@@ -65,8 +63,8 @@ func (pl *placer) isNew(name string, g *state.Group, p placement.Decision) bool 
 	return g.Index == 0 && placed && !timedOut
 }
 
-// awaitsInspection reports whether a new definition still waits for the result of a present node. One
-// that does not report must not hold up the change.
+// awaitsInspection reports whether a new definition still waits for the result of a present node. The wait is limited,
+// because a node that does not report must not hold up the change.
 func (pl *placer) awaitsInspection(name, node string) bool {
 	c := pl.coordinator
 	if pl.inspectionOf(name, node) != "" {
@@ -77,8 +75,8 @@ func (pl *placer) awaitsInspection(name, node string) bool {
 	return !c.SurelyElapsed(pl.redefined.Start(key, c.Now), inspectionTimeout)
 }
 
-// changesInPlace reports whether the owner can keep a part of the group running under the new resource list.
-// An owner that is away is not asked to stop either: the group fails over, or waits for it.
+// changesInPlace reports whether the owner can keep a part of the group running under the new resource list. An owner
+// that is not present is assumed to be fit, and is not asked to stop: the group fails over, or waits for that owner.
 func (c *Coordinator) changesInPlace(g *state.Group) bool {
 	if !g.Redefined() || g.Restart || len(g.Change().Keeps) == 0 {
 		return false
@@ -131,7 +129,8 @@ func (c *Coordinator) decideResourceChange(name string, g *state.Group, p placem
 	})
 }
 
-// hasTrimmed reports whether the owner is known to run nothing that the resource list in force does not keep.
+// hasTrimmed reports whether the owner has confirmed the stop of all resources that a TrimRecord has removed from the
+// grant.
 func (c *Coordinator) hasTrimmed(g *state.Group) bool {
 	if g.Line != state.LineTrimming || c.presenceOf(g.Owner) != Present {
 		return false
@@ -140,9 +139,9 @@ func (c *Coordinator) hasTrimmed(g *state.Group) bool {
 	return r.Trimmed && r.Index >= g.Index
 }
 
-// requiredProofInPlace returns what must hold of a silent node before the owner gets a new resource list. The grant has
-// shown already that the group does not run there, and no node starts anything without one. So silence is
-// enough, unless that proof is missing, or does not cover new storage.
+// requiredProofInPlace returns the proof that is required of a silent node before the owner gets a new resource list.
+// The original grant has already shown that the group does not run on the silent node, and no node starts anything
+// without a grant. So silence is enough, unless the original proof is missing or the new list adds storage.
 func (c *Coordinator) requiredProofInPlace(g *state.Group) config.Requires {
 	if g.Unproven || state.HasStorage(config.Group{Resources: g.Change().Starts}) {
 		return c.requiredProof(g)

@@ -12,26 +12,27 @@ import (
 	"haven/internal/clock"
 )
 
-// sampleTimeout is how long a grant waits for new ranks. It then uses the answers that it has.
+// sampleTimeout is how long a grant waits for new ranks before using the answers received so far.
 //
-// Nodes report their copies every few seconds, so a rank may be from before the owner's last writes. Before a grant
-// that has a choice, all nodes therefore sample their copies again, once the group is known to run nowhere.
+// Nodes report their copies every few seconds, so a rank may be from before the owner's last writes. When several nodes
+// could get a grant, all nodes therefore sample their copies again, once the group is known to run nowhere.
 const sampleTimeout = 2 * time.Second
 
-// lateSampleDelay is how long a running group does not fail back to a node that has missed sampleTimeout. The group
-// would stop, the node would be late again, and so on for as long as its storage is slow.
+// lateSampleDelay is how long a running group does not fail back to a node that has missed sampleTimeout. Without the
+// delay, the group would stop for the failback, the node would be late again, and the cycle would repeat for as long as
+// the storage is slow.
 const lateSampleDelay = 10 * time.Minute
 
 // sampling is the coordinator's request for new ranks, for one group.
 type sampling struct {
-	index  uint64 // of the group then
+	index  uint64 // the group's index when the sampling began
 	number int64  // see SampleCopies
 	since  clock.Instant
 	late   []string // the nodes that have not answered within sampleTimeout
 }
 
-// rankedCopy returns the state of a node's copy for placement. A copy is the worst if its node has not reported it, or
-// not in time when asked.
+// rankedCopy returns the state of a node's copy for placement. A copy gets the worst rank if the node has never
+// reported on the copy, or has missed sampleTimeout.
 func (pl *placer) rankedCopy(g *state.Group, node string) protocol.CopyState {
 	c := pl.coordinator
 	report := c.peers.report(node, g.Spec.Name)
@@ -54,7 +55,7 @@ func (pl *placer) rankedCopy(g *state.Group, node string) protocol.CopyState {
 // hasSampled reports whether a node has sampled its copies since the request for a group.
 func (pl *placer) hasSampled(g *state.Group, node string) bool {
 	number := pl.coordinator.peers.report(node, g.Spec.Name).Sampled
-	return number >= pl.samplings[g.Spec.Name].number && number <= pl.sample // a higher one is another coordinator's
+	return number >= pl.samplings[g.Spec.Name].number && number <= pl.sample // a higher number comes from another coordinator
 }
 
 // waitForRanks asks for new ranks before a group that runs nowhere is granted, and reports whether the grant must wait.
@@ -75,7 +76,8 @@ func (pl *placer) waitForRanks(g *state.Group, p placement.Decision) bool {
 	pl.noteLateSamples(g, candidates)
 	best := func(node string) bool { return pl.rankedCopy(g, node).Rank == 0 }
 
-	// Once the chosen node is known to have the best rank, a node that lost despite the best rank cannot overtake it.
+	// Once a new sample gives the chosen node the best rank, a node that has already lost with the best rank cannot
+	// win.
 	settled := pl.hasSampled(g, p.Node) && best(p.Node)
 	matters := func(r api.Reason) bool { return !pl.hasSampled(g, r.Node) && !(settled && best(r.Node)) }
 	return slices.ContainsFunc(candidates, matters) && !c.SurelyElapsed(pl.samplings[name].since, sampleTimeout)
@@ -93,7 +95,8 @@ func (pl *placer) noteLateSamples(g *state.Group, candidates []api.Reason) {
 	pl.samplings[g.Spec.Name] = s
 }
 
-// askForRanks asks with the next heartbeat, which is due at once. One request serves all groups of a step.
+// askForRanks has all nodes sample their copies, by a heartbeat that is due at once. One sampling serves all groups of
+// a step.
 func (pl *placer) askForRanks(g *state.Group) {
 	c := pl.coordinator
 	if pl.sampledAt != c.Now {
@@ -106,7 +109,7 @@ func (pl *placer) askForRanks(g *state.Group) {
 	pl.samplings[g.Spec.Name] = sampling{index: g.Index, number: pl.sample, since: c.Now}
 }
 
-// checkNewest checks the order of a node that is about to continue with its copy alone.
+// checkNewest checks the request of a node that is about to write to its copy of the storage without a replica.
 func (c *Coordinator) checkNewest(req *api.Request) *api.RequestResult {
 	return c.log.State.RejectNewest(req)
 }
@@ -130,8 +133,8 @@ func (c *Coordinator) decideNewestCopy(name string, g *state.Group) {
 	}
 }
 
-// newestCopyRecord returns the record that follows from a node's report about the group g, or nil. That need not be the
-// group under which the node writes: after a change of the configuration, two can have the same storage.
+// newestCopyRecord returns the record that follows from a node's report about the group g, or nil. The node may be
+// writing under a group other than g, because two groups can have the same storage after a change of the configuration.
 func newestCopyRecord(s *state.State, g *state.Group, node string, r protocol.CopyReport) *state.NewestCopyRecord {
 	storage := state.FindStorage(s.Storage, state.StorageID{Name: r.Storage, Nodes: g.Spec.Nodes})
 	if storage == nil {

@@ -13,11 +13,11 @@ import (
 	"haven/config"
 )
 
-// retryLater is the result of a verb's check that cannot decide yet. The sender repeats the order.
+// retryLater is the result of a check that cannot decide yet. The sender repeats the request.
 var retryLater = new(api.RequestResult)
 
-// orderChecks has the checks that the coordinator runs before it proposes an order. A check may fill in
-// the order. It returns nil to put the order into the log, or else the answer.
+// requestChecks holds the checks that the coordinator runs before proposing a request. A check may fill in fields of the
+// request. A nil result lets the request into the log, and any other result is the answer to the operator.
 var requestChecks = map[api.Verb]func(*Coordinator, *api.Request) *api.RequestResult{
 	api.RequestStart:   (*Coordinator).checkUnblocked,
 	api.RequestRestart: (*Coordinator).checkRestart,
@@ -37,18 +37,18 @@ var requestChecks = map[api.Verb]func(*Coordinator, *api.Request) *api.RequestRe
 	api.RequestEnable:  (*Coordinator).checkServer,
 }
 
-// Accept checks an order and proposes it. It returns nil if the answer comes later.
+// Accept checks and proposes a request. A nil result means that the answer comes later.
 func (c *Coordinator) Accept(req api.Request) *api.RequestResult {
 	if c.lead.Resigned {
 		return nil
 	}
 	if slices.Contains(c.log.State.RequestIDs, req.ID) {
 		res := c.log.RequestResult(&req)
-		res.Index = 0 // the index of a repeated order is not kept
+		res.Index = 0 // the index of a repeated request is not kept
 		return res
 	}
 	if c.pending(aboutRequest(req.ID)) {
-		// This order has been proposed already. It is not checked again, because it may be committed whatever a check says now.
+		// The request has been proposed already, and may be committed whatever a second check would say.
 		if obstacle := c.logUnwritable(); obstacle != "" {
 			return state.Refuse(api.CodeNoQuorum, "%s: the command is queued, and will take effect when that is fixed", obstacle)
 		}
@@ -75,9 +75,9 @@ func (c *Coordinator) Accept(req api.Request) *api.RequestResult {
 	return nil
 }
 
-// check runs all checks of an order, in the manner of orderChecks.
+// check runs all checks of a request, in the manner of requestChecks.
 func (c *Coordinator) check(req *api.Request) *api.RequestResult {
-	req.Loses = "" // only checkForcedMove sets it
+	req.Loses = "" // only checkForcedMove may set this field
 	if !req.Verb.Known() {
 		return state.Refuse(api.CodeUsage, "unknown command %q", req.Verb)
 	}
@@ -96,7 +96,7 @@ func (c *Coordinator) check(req *api.Request) *api.RequestResult {
 	return nil
 }
 
-// dryRun checks commands as it would real orders, and predicts what they would do.
+// dryRun checks commands like real requests, and predicts their effects.
 func (c *Coordinator) dryRun(commands []api.Command) *api.RequestResult {
 	var requests []api.Request
 	for _, command := range commands {
@@ -115,7 +115,7 @@ func (c *Coordinator) whatIf(req *api.Request) *api.RequestResult {
 	return c.predictor.WhatIf(c.Rules(), req.Node)
 }
 
-// checkNames refuses an order whose node or group does not exist or does not fit the verb.
+// checkNames refuses a request whose node or group does not exist or does not fit the verb.
 func (c *Coordinator) checkNames(v api.VerbRules, req *api.Request) *api.RequestResult {
 	n, configured := c.consensus.Config().Node(req.Node)
 	g := c.log.State.Groups[req.Group]
@@ -135,7 +135,7 @@ func (c *Coordinator) checkNames(v api.VerbRules, req *api.Request) *api.Request
 	return nil
 }
 
-// checkConfig refuses a configuration that cannot be applied now. It also answers a dry run.
+// checkConfig refuses a configuration that cannot be applied now, and answers a dry run with a preview.
 func (c *Coordinator) checkConfig(req *api.Request) *api.RequestResult {
 	s := c.log.State
 	if req.Config == nil {
@@ -172,8 +172,8 @@ func (c *Coordinator) checkConfig(req *api.Request) *api.RequestResult {
 	return c.checkGroupsKeepNodes(req)
 }
 
-// checkGroupsKeepNodes refuses a configuration that would leave a running group without a node, unless the
-// operator has seen a preview, or forces it.
+// checkGroupsKeepNodes refuses a configuration that would leave a running group without a node, unless the operator has
+// confirmed a preview or used --force.
 func (c *Coordinator) checkGroupsKeepNodes(req *api.Request) *api.RequestResult {
 	if req.Force {
 		return nil
@@ -207,7 +207,7 @@ func (c *Coordinator) checkRestart(req *api.Request) *api.RequestResult {
 	return c.checkUnblocked(req)
 }
 
-// checkBan fills in the owner if the order names no node.
+// checkBan fills in the owner if the request names no node.
 func (c *Coordinator) checkBan(req *api.Request) *api.RequestResult {
 	req.Node = cmp.Or(req.Node, c.log.State.Groups[req.Group].Owner)
 	if req.Node == "" {
@@ -223,7 +223,7 @@ func (c *Coordinator) checkCleanup(req *api.Request) *api.RequestResult {
 	return nil
 }
 
-// evicts reports whether the order takes the group from its owner.
+// evicts reports whether the request takes the group from its owner.
 func evicts(req *api.Request, g *state.Group) bool {
 	switch req.Verb {
 	case api.RequestMove:
@@ -236,7 +236,7 @@ func evicts(req *api.Request, g *state.Group) bool {
 	return false
 }
 
-// whyEvictionRefused returns a refusal if the order would take a group from the only node with a
+// whyEvictionRefused returns a refusal if the request would take a group from the only node with a
 // complete copy of its data, or "".
 func (c *Coordinator) whyEvictionRefused(req *api.Request) string {
 	if !req.Verb.Forceable() {
@@ -276,7 +276,7 @@ func (c *Coordinator) checkMove(req *api.Request) *api.RequestResult {
 		return res
 	}
 	g := c.log.State.Groups[req.Group]
-	// A move that loses data is refused while the group runs, so it must be able to start a stopped one.
+	// A move that loses data is refused while the group runs, so such a move must be able to start a stopped group.
 	discardsWrites := req.Force && c.dataLossOfMove(g, req.Node) != ""
 	if !g.Wanted() && !discardsWrites {
 		return state.Refuse(api.CodeUnsatisfied,
@@ -311,7 +311,7 @@ func (c *Coordinator) checkMove(req *api.Request) *api.RequestResult {
 	return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: %s", req.Group, placement.Summary(reasons))
 }
 
-// afterMove returns a copy of a group as a move to the node would leave it, and its placement.
+// afterMove returns a copy of a group with a move to the node applied, and the placement of that copy.
 func (c *Coordinator) afterMove(g *state.Group, node string, force bool) (*state.Group, placement.Decision) {
 	trial := *g
 	trial.Want()
@@ -321,7 +321,7 @@ func (c *Coordinator) afterMove(g *state.Group, node string, force bool) (*state
 		trial.ForcedMove = &state.ForcedMove{IgnoredChecks: c.checksNotPassing(g, node)}
 	}
 	if force && c.dataLossOfMove(g, node) != "" {
-		trial.Owner = "" // it has to stop first, and checkForcedMove says so
+		trial.Owner = "" // the group has to stop first, which checkForcedMove enforces
 		trial.Failures = slices.Clone(g.Failures)
 		trial.ClearFailures("", node)
 		accepted := c.Rules().WithState(c.log.State.WithDataAccepted(g, node), nil)
@@ -330,7 +330,7 @@ func (c *Coordinator) afterMove(g *state.Group, node string, force bool) (*state
 	return &trial, c.placer.place(&trial)
 }
 
-// explainRefusedMove returns placement's reason against the target of a move, and what an operator can do about it.
+// explainRefusedMove returns placement's reason against the target of a move, with advice for the operator.
 func (c *Coordinator) explainRefusedMove(g *state.Group, reason api.Reason, heldUp bool) []api.Reason {
 	reasons := []api.Reason{reason}
 	if heldUp {
@@ -342,7 +342,7 @@ func (c *Coordinator) explainRefusedMove(g *state.Group, reason api.Reason, held
 	return reasons
 }
 
-// checkFence stops an order to fence a node that is off already, is in maintenance, or has no
+// checkFence declines a request to fence a node that is off already, is in maintenance, or has no
 // fence device or executor.
 func (c *Coordinator) checkFence(req *api.Request) *api.RequestResult {
 	s := c.log.State
@@ -382,7 +382,7 @@ func (c *Coordinator) checkReboot(req *api.Request) *api.RequestResult {
 	return nil
 }
 
-// checkPoweredOff refuses to count a node as off while it answers.
+// checkPoweredOff refuses to record a node as powered off while the node still answers.
 func (c *Coordinator) checkPoweredOff(req *api.Request) *api.RequestResult {
 	if req.Node == c.Self {
 		return state.Refuse(api.CodeUnsafe, "%s is the coordinator, so it is not powered off", req.Node)
@@ -416,7 +416,7 @@ func (c *Coordinator) answeredRecently(node string, out bool) bool {
 	return !p.out && c.Now.Longest(p.contact) < c.consensus.LongestDeadtime()
 }
 
-// checkReplace refuses to replace a machine that is heard, or that may still run a group.
+// checkReplace refuses to replace a machine that is still reachable, or that may still run a group.
 func (c *Coordinator) checkReplace(req *api.Request) *api.RequestResult {
 	heard, ever := c.consensus.LastHeard(req.Node)
 	recently := ever && !c.SurelyElapsed(heard, c.consensus.Deadtime())
@@ -432,7 +432,7 @@ func (c *Coordinator) checkReplace(req *api.Request) *api.RequestResult {
 	var unconfirmed []string
 	for _, g := range c.log.State.OrderedGroups() {
 		if c.pending(aboutGroup(g.Spec.Name)) {
-			return retryLater // it may be a grant to that node
+			return retryLater // the pending entry may be a grant to the old machine
 		}
 		if c.mayRunOnOldMachine(req.Node, g) {
 			unconfirmed = append(unconfirmed, g.Spec.Name)
@@ -446,8 +446,8 @@ func (c *Coordinator) checkReplace(req *api.Request) *api.RequestResult {
 	return nil
 }
 
-// mayRunOnOldMachine reports whether a group must not count as stopped on a node that is not heard. A node
-// cannot have started a group that it was never granted, except by hand in maintenance.
+// mayRunOnOldMachine reports whether an unreachable machine that is to be replaced may still run a group. Without a
+// grant, a group can only have been started outside the cluster's control: in maintenance, or before an adoption.
 func (c *Coordinator) mayRunOnOldMachine(node string, g *state.Group) bool {
 	s, name := c.log.State, g.Spec.Name
 	if c.isOut(node) || !slices.Contains(c.possibleHosts(name, g), node) {
@@ -463,16 +463,16 @@ func (c *Coordinator) mayRunOnOldMachine(node string, g *state.Group) bool {
 	return (had || byHand) && !stopped
 }
 
-// mayHold reports whether the node owns the group, or has owned it with neither a stop nor a successor on record.
+// mayHold reports whether the node is the group's owner, or is a former owner for which the log has neither a stop nor
+// a successor.
 func mayHold(g *state.Group, node string) bool {
 	return g.Owner == node || g.Owner == "" && g.MayRunOn(node)
 }
 
-// maxServerOrders limits the orders about servers, because every status update carries all
-// of them.
+// maxServerOrders limits the number of drained or disabled servers, because every status update carries the whole list.
 const maxServerOverrides = 1000
 
-// checkServer checks an order about a real server, and normalises the server's name.
+// checkServer checks a request about a real server, and normalises the server's name.
 func (c *Coordinator) checkServer(req *api.Request) *api.RequestResult {
 	if req.Server == "" {
 		return state.Refuse(api.CodeUsage, "%s requires a server address", req.Verb)

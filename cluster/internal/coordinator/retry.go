@@ -13,18 +13,19 @@ import (
 // Failures exclude a node so that another one takes the group. When no node is left, that rule would only keep the
 // service down. The cause may be gone at any moment, so the group is retried, on one node after the other.
 //
-// A group may have a part that works, such as a web server before a broken mail server. Stopping that part cannot help.
-// So it keeps running on the node where the trouble began, and the failed resource is retried there. The other nodes get
-// their turn too, but less and less often, because each move interrupts the part that works.
+// A group may have a part that works, such as a web server before a broken mail server. Stopping the working part
+// cannot help. So that part keeps running on the node that failed first, and the failed resource is retried on the same
+// node. The other nodes are tried too, but less and less often, because each move interrupts the working part.
 
 const (
-	// The pause before a retry begins at retryMin, and grows by retryStep each time, up to retryMax. So it is below 4 s
-	// for the first two minutes, and a group that stays broken for days does not flood the journal.
+	// The pause before a retry begins at retryMin, and grows by retryStep each time, up to retryMax. The pause thus
+	// stays below 4 s for the first two minutes, and a group that is broken for days does not flood the journal.
 	retryMin, retryStep, retryMax = time.Second, 50 * time.Millisecond, 10 * time.Second
 	// retryStable is how long a group must run until its next failure begins with retryMin again.
 	retryStable = time.Minute
-	// firstStay is how long a group with a part that works is retried on one node before the others get their turn. It
-	// doubles each time. After failure_timeout they get their turn in any case, because their failures have expired.
+	// firstStay is how long a partly working group is retried on one node before the other nodes are tried. The stay
+	// doubles each time. After failure_timeout the other nodes are tried in any case, because their failures have
+	// expired.
 	firstStay = 30 * time.Second
 )
 
@@ -40,8 +41,8 @@ type retryState struct {
 	due   int64         // next retry, in Unix milliseconds; 0: none
 
 	home      string        // the node of the first retry, which is the one that failed first
-	homeSince clock.Instant // when the group last came there for a retry
-	stay      time.Duration // how long it stays there, if a part of it works
+	homeSince clock.Instant // when the group last returned to home for a retry
+	stay      time.Duration // how long a partly working group stays on home
 }
 
 // count returns the number of retries so far. retry may be nil.
@@ -52,15 +53,16 @@ func (retry *retryState) count() int {
 	return retry.tries
 }
 
-// keepsWorkingPart reports whether a group that has failed on all nodes stays on its owner, because a service or storage
-// of it is running there. Virtual IPs alone are no reason to stay: nothing would answer on them.
+// keepsWorkingPart reports whether a group that has failed on all nodes stays on the owner, because one of the group's
+// services or storage resources is still running. Virtual IPs alone are no reason to stay, because no service would
+// answer the clients.
 func (c *Coordinator) keepsWorkingPart(g *state.Group, p placement.Decision) bool {
 	onlyFailuresExclude := p.Node == "" && p.Wait == "" && p.On(g.Owner).Code == placement.ReasonFailed
 	if !onlyFailuresExclude || len(g.Blocks) > 0 || slices.Contains(p.Taken, g.Owner) || g.FailedOn(g.Owner) == nil {
 		return false
 	}
 	if c.placer.whyUnfit(g, g.Owner).Code != "" || c.placer.fitness(g, g.Owner).Strict.Code == placement.ReasonStrict {
-		return false // the failures hide another reason to stop it
+		return false // the failures hide another reason to stop the group
 	}
 	failed, _ := g.Resource(g.FailedOn(g.Owner).Resource)
 	if failed.Address {
@@ -77,8 +79,8 @@ func (c *Coordinator) keepsWorkingPart(g *state.Group, p placement.Decision) boo
 	return false
 }
 
-// decideRetry forgets the failures of one node when only failures keep a group down. The same goes for the owner of a
-// group that a block keeps from moving.
+// decideRetry forgets the failures of one node when only failures keep a group down. If a block keeps a failed group
+// from moving, the owner's failures are forgotten.
 func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision) {
 	c := pl.coordinator
 	retry := pl.retries[name]
@@ -125,8 +127,8 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 	}
 }
 
-// keepAtHome decides whether a group with a part that works is retried on its owner, although it is the turn of next.
-// It restarts the group's stay while the group is away from home, and doubles the stay when the group leaves home.
+// keepAtHome decides whether a partly working group is retried on the owner, although the node next is due. The time of
+// the stay restarts while the group is away from retry.home, and the stay doubles whenever the group leaves that node.
 func (pl *placer) keepAtHome(g *state.Group, retry *retryState, next string) bool {
 	c := pl.coordinator
 	switch {
@@ -152,7 +154,8 @@ func (pl *placer) scheduleRetry(name string, retry *retryState) {
 	}
 }
 
-// noteRetryInProgress follows a group that has an owner again, and ends its backoff when it has become stable.
+// noteRetryInProgress watches a retried group that has an owner again, and ends the backoff once the group has run for
+// retryStable.
 func (pl *placer) noteRetryInProgress(name string, g *state.Group) {
 	c := pl.coordinator
 	retry := pl.retries[name]

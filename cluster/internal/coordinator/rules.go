@@ -12,20 +12,20 @@ import (
 	"haven/problem"
 )
 
-// Predictor answers questions about the future. Package prediction implements it.
+// Predictor answers what-if questions and dry runs. The implementation is in package prediction.
 type Predictor interface {
 	// WhatIf returns what would happen to each group if a node lost power now.
 	WhatIf(r Rules, node string) *api.RequestResult
 	// WhyNeeded returns why an orderly shutdown of a node would leave a group down or cost the quorum, or "".
 	WhyNeeded(r Rules, node string) string
-	// DryRun returns what orders, which have passed their checks, would do together.
+	// DryRun returns what requests, which have passed their checks, would do together.
 	DryRun(r Rules, requests []api.Request) *api.RequestResult
-	// Preview returns what an OrderConfig would do to groups and nodes.
+	// Preview returns what an RequestConfig would do to groups and nodes.
 	Preview(r Rules, req *api.Request) []api.Transition
 }
 
-// Rules lets a prediction ask the rules that decide, but not propose anything. It is valid for one Step. Most
-// methods only pass the question on: the rule has the details.
+// Rules lets a prediction consult the coordinator's rules without proposing anything. A Rules value is valid for one
+// Step. Most methods only forward to the coordinator, whose methods document the details.
 type Rules struct {
 	Self   string            // the node that coordinates
 	State  *state.State      // must not be modified
@@ -76,13 +76,14 @@ func (r Rules) HasSlowDisk(node string) bool { return r.c.slowDisk(node) != "" }
 // SlowVoters returns the voters with a slow disk that are healthy otherwise.
 func (r Rules) SlowVoters() []string { return r.c.slowVoters() }
 
-// SpareVoters returns how many healthy voters the quorum can do without. It is negative if there are too few.
+// SpareVoters returns how many healthy voters the quorum can do without. The result is negative if too few voters are
+// healthy.
 func (r Rules) SpareVoters() int { return r.c.admission.spareVoters() }
 
 // FailureTolerance returns how many voters can fail at once without a quorum loss.
 func (r Rules) FailureTolerance() int { return r.c.admission.failureTolerance() }
 
-// CutOffWithout returns the next coordinator after the loss of a node, and the nodes that it would not reach.
+// CutOffWithout returns the next coordinator after the loss of a node, and the nodes that would be cut off.
 func (r Rules) CutOffWithout(lost string) (leader string, cutOff []string) {
 	return r.c.cutOffWithout(lost)
 }
@@ -135,7 +136,7 @@ func (r Rules) PossibleHosts(g *state.Group) []string { return r.c.possibleHosts
 // RequiredProof returns what a grant of the group requires of a silent node.
 func (r Rules) RequiredProof(g *state.Group) config.Requires { return r.c.requiredProof(g) }
 
-// KnownStopped reports whether a group is known to be stopped on a node, as far as it requires.
+// KnownStopped reports whether a group is known to be stopped on a node, with the proof that the group requires.
 func (r Rules) KnownStopped(g *state.Group, node string) bool {
 	stopped, _ := r.c.knownStopped(g.Spec.Name, g, node, r.c.requiredProof(g))
 	return stopped
@@ -146,7 +147,7 @@ func (r Rules) SkipsWatchdog(g *state.Group, node string) bool {
 	return selfFencing{r.c, g}.skipsWatchdog(node)
 }
 
-// IsVacated reports whether a node that has lost such a group no longer has its addresses.
+// IsVacated reports whether a node that has lost a group with self-fencing storage no longer has the group's addresses.
 func (r Rules) IsVacated(g *state.Group, node string) bool {
 	return selfFencing{r.c, g}.isVacated(node)
 }
@@ -164,7 +165,7 @@ func (r Rules) NeedsFencing(g *state.Group, node string) bool {
 // IsFenceable reports whether a node has a fence device, and may be fenced.
 func (r Rules) IsFenceable(node string) bool { return r.c.fencer.fenceable(node) }
 
-// IsResetByWatchdog reports whether the watchdog of a node that is to be fenced must have reset it.
+// IsResetByWatchdog reports whether a node that is to be fenced must have been reset by its watchdog.
 func (r Rules) IsResetByWatchdog(node string) bool {
 	return r.c.fencer.resetByWatchdog(node, new(r.State.Node(node)))
 }

@@ -11,17 +11,17 @@ import (
 	"haven/problem"
 )
 
-// Sandbox is a copy of the coordinator on which the real rules run without effect. It has its own clock, placer and
-// fencer. It is valid for one Step.
+// Sandbox is a copy of the coordinator on which the real rules run without effect. A Sandbox has a separate clock,
+// placer and fencer, and is valid for one Step.
 type Sandbox struct{ Rules }
 
-// assumption is what a Sandbox takes for granted. It is zero in a real coordinator.
+// assumption is what a Sandbox takes for granted. A real coordinator has the zero value.
 type assumption struct {
 	lost    string       // the node that counts as silent
 	cutOff  []string     // the nodes that count as silent too, because lost is their only relay
-	lostOff bool         // it has been fenced since
-	leaving string       // the node whose standby stands for a shutdown
-	actual  *Coordinator // says which other nodes are silent, wherever the sandbox's clock stands
+	lostOff bool         // the lost node counts as fenced
+	leaving string       // the node that is put in standby to simulate a shutdown
+	actual  *Coordinator // the real coordinator, which says which other nodes are silent regardless of the sandbox's clock
 }
 
 // silences reports whether the assumption makes a node silent.
@@ -54,8 +54,8 @@ func (c *Coordinator) copyWithout(node string) *Coordinator {
 	return &w
 }
 
-// WithState returns a sandbox in which the state is s, and the nodes have inspected the groups that are
-// new to them. missing has the problems that they have found.
+// WithState returns a sandbox in which the state is s, and the nodes have inspected all new or changed groups. missing
+// lists the problems that those inspections have found.
 func (r Rules) WithState(s *state.State, missing problem.List) Sandbox {
 	c := r.c
 	w := c.copyWithout("")
@@ -91,8 +91,8 @@ func (r Rules) WithState(s *state.State, missing problem.List) Sandbox {
 	return Sandbox{w.Rules()}
 }
 
-// AdvanceUntil lets the sandbox's clock run until a rule holds, and returns how long that took. It
-// returns false if time alone does not make it hold.
+// AdvanceUntil advances the sandbox's clock until a rule holds, and returns the elapsed time. The second result is
+// false if waiting alone does not satisfy the rule.
 func (s Sandbox) AdvanceUntil(rule func() bool) (time.Duration, bool) {
 	c := s.c
 	start := c.Now
@@ -122,7 +122,7 @@ func (s Sandbox) AssumeFenced() { s.c.lostOff = true }
 // AssumeShutdown gives a shutdown as the reason for a node's standby.
 func (s Sandbox) AssumeShutdown(node string) { s.c.leaving = node }
 
-// AssumePoweredOff makes a node count as off. The sandbox's state must have recorded that.
+// AssumePoweredOff makes a node count as powered off. The sandbox's state must already record the node as off.
 func (s Sandbox) AssumePoweredOff(node string) {
 	if node == s.c.Self {
 		s.c.Self = "" // another node decides

@@ -16,8 +16,8 @@ type selfFencing struct {
 	g *state.Group
 }
 
-// skipsWatchdog reports whether the group's failover from a silent node would not wait for that node's watchdog. It
-// must still have one: nothing else ends a node whose storage is frozen.
+// skipsWatchdog reports whether the group's failover from a silent node would not wait for that node's watchdog. The
+// node must still have a watchdog, because only a reset recovers a node whose storage has suspended I/O.
 func (f selfFencing) skipsWatchdog(node string) bool {
 	s := f.c.log.State
 	if node != f.g.Owner || f.c.requiredProof(f.g) != config.RequiresQuorum || s.Node(node).Watchdog == 0 {
@@ -26,13 +26,13 @@ func (f selfFencing) skipsWatchdog(node string) bool {
 	return s.FencesItself(f.g)
 }
 
-// maxHeadStart is how long before its addresses a group may start. A server gives its clients a limited time to come
-// back, as in the grace period of NFS. That must not pass while they cannot reach it.
+// maxHeadStart is how much earlier than the addresses the rest of a group may start. A server gives clients a limited
+// time to reconnect, such as the grace period of NFS. That time must not run out while the server is still unreachable.
 const maxHeadStart = 10 * time.Second
 
-// mayDisplace reports whether the group may be granted although a node is not known to have stopped it. Its storage shuts
-// that node out, and its addresses wait for isVacated. So safety does not depend on the lease. The wait for it only
-// spares an owner whose short silence would have had no consequence.
+// mayDisplace reports whether the group may be granted without proof of a stop on the given node. The storage shuts
+// that node out, and the addresses wait for isVacated, so safety does not depend on the lease. Waiting for the lease
+// only spares an owner whose short silence would otherwise have had no consequence.
 func (f selfFencing) mayDisplace(node string) bool {
 	if !f.skipsWatchdog(node) || !f.silenceCounts(node) {
 		return false
@@ -44,13 +44,14 @@ func (f selfFencing) mayDisplace(node string) bool {
 	return c.SurelyElapsed(c.lastRenewal(node), c.consensus.LongestGrace()+config.AddressExpiry-maxHeadStart)
 }
 
-// silenceCounts reports whether a node is silent, and nothing but its lease lets it keep the group.
+// silenceCounts reports whether a node is silent, and could keep the group only under a lease, as opposed to
+// maintenance or a pending adoption.
 func (f selfFencing) silenceCounts(node string) bool {
 	stopped, confirmed := f.c.knownStopped(f.g.Spec.Name, f.g, node, config.RequiresNothing)
 	return stopped && !confirmed
 }
 
-// unfencedOwner returns the owner of a group that is being granted, unless it is known to have stopped.
+// unfencedOwner returns the owner from which a self-fencing group is being taken without proof of a stop, or "".
 func (f selfFencing) unfencedOwner() string {
 	g := f.g
 	if !f.skipsWatchdog(g.Owner) {
@@ -62,8 +63,8 @@ func (f selfFencing) unfencedOwner() string {
 	return g.Owner
 }
 
-// isVacated reports whether a displaced node no longer has an address of the group. Until then it may answer a client
-// from its memory: with old data, or with a lock that the new owner knows nothing of.
+// isVacated reports whether an unfenced former owner no longer has any address of the group. Until then the former
+// owner may answer clients from memory, with old data or with a lock that the new owner knows nothing of.
 func (f selfFencing) isVacated(node string) bool {
 	c := f.c
 	if c.isOut(node) || !f.g.MayRunOn(node) {
@@ -98,8 +99,8 @@ func (f selfFencing) decideVacated() {
 	}
 }
 
-// decideSelfFencing puts what the owner has found into the log, so that it outlasts this coordinator, which may be
-// that owner.
+// decideSelfFencing records in the log whether the owner has found that the storage fences itself. The finding must
+// outlast this coordinator, which may be the very owner that fails.
 func (f selfFencing) decideSelfFencing() {
 	g := f.g
 	report := f.c.peers.report(g.Owner, g.Spec.Name)

@@ -18,8 +18,8 @@ func (c *Coordinator) joinOf(node string, p *peer) splitbrain.Join {
 	}
 }
 
-// blocksOf returns the resources that a joining node cannot stop. They were recorded only in
-// the log it gave up.
+// blocksOf returns the resources that a joining node cannot stop. These failures were recorded only in the log that the
+// node has abandoned.
 func blocksOf(node string, p *peer) []state.GroupBlock {
 	var out []state.GroupBlock
 	for _, name := range slices.Sorted(maps.Keys(p.report)) {

@@ -13,14 +13,14 @@ import (
 // stalledStartMargin is added to twice the duration of the previous owner's last start.
 const stalledStartMargin = 2 * time.Second
 
-// decideStalledFailover gives a group back to the owner that was lost and has returned, if the start on the new owner
-// takes much longer than it did there. It reports whether it has proposed that.
+// decideStalledFailover gives a group back to a previous owner that was lost and has returned, if the start on the new
+// owner takes much longer than the previous owner's last start. The result reports whether a release was proposed.
 //
 // The standby may be broken in a way that shows only at the start timeout. A fault of a few seconds would then cause an
 // outage of a minute or more, which a single server would not have had. A group with data is left alone: after a
 // failover, its start may rightly take much longer than usual.
 //
-// A node forgets its duration when it begins the next start, so the group cannot go back and forth.
+// A node forgets the duration of the last start when the next start begins, so the group cannot go back and forth.
 func (c *Coordinator) decideStalledFailover(name string, g *state.Group, p placement.Decision) bool {
 	report := c.ownersReport(g)
 	isFirstStart := report.State == api.GroupStarting && report.Since == 0

@@ -12,8 +12,8 @@ import (
 	"haven/config"
 )
 
-// ExplainPlacement adds what only the coordinator knows: where the group should run, and
-// what it waits for.
+// ExplainPlacement adds to a group's status what only the coordinator knows: where the group should run, and what the
+// group waits for.
 func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 	name := out.Name
 	p := c.placer.place(g)
@@ -61,8 +61,8 @@ func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 	}
 }
 
-// unconfirmedHosts returns GroupStatus.MayRunOn. A silent former owner is not listed if the group's requires lets it
-// count as stopped, unless it is known to keep the group without quorum.
+// unconfirmedHosts returns GroupStatus.MayRunOn. A silent former owner is omitted once the required proof of a stop
+// exists, unless that node may keep the group without quorum.
 func (c *Coordinator) unconfirmedHosts(g *state.Group) (nodes []string) {
 	for _, node := range g.MayRunOnNodes {
 		if node == g.Owner || !c.isSilent(node) || c.isOut(node) {
@@ -73,9 +73,9 @@ func (c *Coordinator) unconfirmedHosts(g *state.Group) (nodes []string) {
 			continue
 		}
 		if g.Owner != "" || g.Wanted() {
-			continue // it has failed over, or the status shows what its start waits for
+			continue // the group has failed over, or the status already shows what the start waits for
 		}
-		unclaimed := node == g.Last && g.MayKeepUnclaimed(c.log.State, node) // no other node has started it since
+		unclaimed := node == g.Last && g.MayKeepUnclaimed(c.log.State, node) // no other node has started the group since
 		if stopped, _ := c.knownStopped(g.Spec.Name, g, node, c.requiredProof(g)); !stopped || unclaimed {
 			nodes = append(nodes, node)
 		}
@@ -165,7 +165,7 @@ func (c *Coordinator) withLinkProblems(g *state.Group, reasons []api.Reason) []a
 	return reasons
 }
 
-// linkProblem returns why an address of the group would not work if a node started it, such as no carrier; or "".
+// linkProblem returns why an address of the group would not work on a standby node, such as a missing carrier, or "".
 func (c *Coordinator) linkProblem(g *state.Group, node string) string {
 	report := c.peers.report(node, g.Spec.Name)
 	if node == g.Owner || !report.Soft {
@@ -214,8 +214,8 @@ func (c *Coordinator) DescribeCluster(s *api.Status) {
 	}
 }
 
-// DescribeNode adds what the answers of the node out.Name have said, and returns its presence.
-// It sets out.State only for a node that is leaving, and out.Starts only for one in a crash loop.
+// DescribeNode adds what the node out.Name has reported, and returns the node's presence. out.State is set only for a
+// leaving node, and out.Starts only for a node in a crash loop.
 func (c *Coordinator) DescribeNode(out *api.NodeStatus) Presence {
 	current := c.presenceOf(out.Name)
 	p := c.peers[out.Name]
@@ -256,7 +256,7 @@ func (c *Coordinator) IsLost(node string) bool {
 	return fenced || c.presenceOf(node) == Silent
 }
 
-// CheckReports returns a node's newest check results in no particular order, or nil if it is silent.
+// CheckReports returns a node's newest check results in no particular order, or nil for a silent node.
 func (c *Coordinator) CheckReports(node string) []protocol.CheckReport {
 	p := c.peers[node]
 	if p == nil || c.isSilent(node) {
@@ -274,8 +274,8 @@ func (c *Coordinator) CollectReports(group string, byNode map[string]protocol.Gr
 	}
 }
 
-// OutlivesDaemon reports whether the owner of a group has said that stopping its daemon would not affect
-// the group: its addresses are permanent, or it is stopped.
+// OutlivesDaemon reports whether a group would be unaffected by a stop of the owner's daemon, because the owner reports
+// the addresses as permanent or the group as stopped.
 func (c *Coordinator) OutlivesDaemon(g *state.Group) bool {
 	r := c.peers.report(g.Owner, g.Spec.Name)
 	return r.Permanent || r.State == api.GroupStopped

@@ -9,7 +9,7 @@ import (
 	"haven/cluster/internal/state"
 )
 
-// returnTimeout is how long the move back is retried before the group is left where it is.
+// returnTimeout is how long the move back is retried before the group is left on the current owner.
 const returnTimeout = 10 * time.Minute
 
 // decideTimedMove ends a timed move. The move back has the same time limit, so no constraint is

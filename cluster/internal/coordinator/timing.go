@@ -8,21 +8,22 @@ import (
 	"haven/internal/clock"
 )
 
-// heartbeatTiming chooses the timing that the heartbeats name. By that a node misses its coordinator, and promises not
-// to vote. It follows the timing of the leases, which the log sets, in an order that keeps two things true:
+// heartbeatTiming chooses the timing that the heartbeats announce. The announced timing determines when a node misses
+// the coordinator, and for how long a voter promises not to vote. When the log changes the timing of the leases, the
+// announced timing follows in steps that preserve two properties:
 //
-//   - A lease outlasts an election. So a longer timing is named only when every node has its longer lease.
-//   - No node sees silence between two heartbeats. So they come at the shorter interval until every node has answered one
-//     with the new timing.
+//   - A lease outlasts an election. So a longer timing is announced only when every node has the longer lease.
+//   - No node mistakes the gap between two heartbeats for silence. So heartbeats are sent at the shorter interval until
+//     every node has answered a heartbeat with the new timing.
 type heartbeatTiming struct {
 	coordinator *Coordinator
 
-	interval time.Duration // between two heartbeats
-	promise  time.Duration // that every voter has given with its newest answer
+	interval time.Duration // the time between two heartbeats
+	promise  time.Duration // the least time for which every voter refuses to vote after answering
 
 	goal      config.Timing // the timing of the leases
 	goalIndex uint64        // a node that has applied this entry knows the goal
-	changedAt clock.Instant // when the heartbeats began to name their present timing
+	changedAt clock.Instant // when the heartbeats began to announce the current timing
 }
 
 func newHeartbeatTiming(c *Coordinator) heartbeatTiming {
@@ -40,7 +41,7 @@ func (t *heartbeatTiming) update() {
 	if goal := c.consensus.LeaseTiming(); goal != t.goal {
 		t.goal = goal
 		t.goalIndex = c.log.Applied
-		c.ScheduleHeartbeat() // its echoes renew the leases
+		c.ScheduleHeartbeat() // the echoes that follow the heartbeat renew the leases
 	}
 	if next := t.next(); next != c.consensus.HeartbeatTiming() {
 		c.consensus.SetHeartbeatTiming(next)
@@ -57,12 +58,13 @@ func (t *heartbeatTiming) update() {
 	}
 }
 
-// next returns the timing that the heartbeats may name now.
+// next returns the timing that the heartbeats may announce now.
 func (t *heartbeatTiming) next() config.Timing {
 	c := t.coordinator
 	present := c.consensus.HeartbeatTiming()
 	if shorter := present.Shorter(t.goal); shorter != present {
-		// With answers from the time of the longer interval, this coordinator would step down.
+		// Wait for recent answers from a majority. Under the shorter timing, older answers would make this coordinator
+		// step down.
 		answersOften := func(node string) bool {
 			return node == c.Self || c.peers[node].hasAnswered() && c.Now.Longest(c.peers[node].contact) <= shorter.Keepalive
 		}
@@ -82,14 +84,14 @@ func (t *heartbeatTiming) limits() (interval, promise time.Duration) {
 	return m.HeartbeatInterval(), min(m.HeartbeatTiming().Promise(), m.Config().Timing().Promise())
 }
 
-// isUsedBy reports whether a node that has applied a pending configuration uses the timing of its leases. The active
-// configuration may then become as short as that.
+// isUsedBy reports whether a node that has applied a pending configuration holds a lease with the new timing. Only then
+// may the timing of the active configuration be shortened to match.
 func (t *heartbeatTiming) isUsedBy(node string) bool {
 	c := t.coordinator
 	if node != c.Self {
 		return !c.peers[node].OldLease
 	}
-	c.WakeIn(t.interval) // no answer tells of this node's own lease
+	c.WakeIn(t.interval) // poll, because no answer reports on this node's own lease
 	return !c.local.Condition().OldLease && c.consensus.HeartbeatTiming() == c.log.State.LeaseTiming()
 }
 

@@ -10,12 +10,13 @@ import (
 	"haven/config"
 )
 
-// A database that has never had a primary gets it on the first node of its line. A server that runs there is adopted
-// as it is. But servers that already replicate have a primary, and only that one is known to have every write. So it
-// stays the primary, wherever it is.
+// A new database normally gets its first primary on the group's first node, where a running server is adopted
+// unchanged. But servers that already replicate have a primary, and only that primary is known to have every write. An
+// existing primary therefore keeps the role, on whichever node.
 
-// RunsForAdoption reports whether a node runs enough of a group to adopt it: all of it, or up to the primary that its
-// database is to keep. The resources after that primary, such as a new virtual IP, are then started.
+// RunsForAdoption reports whether a node runs enough of a group for an adoption: either the whole group, or the
+// resources up to and including the database server that is to stay the primary. The remaining resources, such as a new
+// virtual IP, are started after the adoption.
 func (db Rules) RunsForAdoption(g *state.Group, node string, r protocol.GroupReport) bool {
 	if db.dependsOnRoles(g, r) {
 		return db.runningPrimary(g) == node
@@ -23,9 +24,9 @@ func (db Rules) RunsForAdoption(g *state.Group, node string, r protocol.GroupRep
 	return r.State == api.GroupRunning
 }
 
-// dependsOnRoles reports whether a node's report is enough for an adoption only if its server is the right primary.
-// Packages start servers and services on every node. So a new database's group that runs completely shows where the
-// data is only if it has an address or storage.
+// dependsOnRoles reports whether an adoption on the reporting node depends on which server is the primary. Distribution
+// packages start servers and services on every node. So for a new database, a completely running group shows where the
+// data is only if the group includes an address or storage.
 func (db Rules) dependsOnRoles(g *state.Group, r protocol.GroupReport) bool {
 	if r.State != api.GroupRunning {
 		return runsUpToPrimary(g, r)
@@ -42,7 +43,7 @@ func (db Rules) runningPrimary(g *state.Group) string {
 	replicated := slices.DeleteFunc(slices.Clone(writable), func(n string) bool { return !db.hasReplica(g, n) })
 	switch {
 	case len(writable) == 1 && db.State.DatabaseOf(g).Primary.Is(writable[0]):
-		return writable[0] // its line was removed, and is back
+		return writable[0] // the database was removed from the configuration, and has been added again
 	case len(writable) == 0, len(replicated) > 1, !db.State.HasNewDatabase(g):
 		return ""
 	case len(replicated) == 1:
@@ -79,8 +80,8 @@ func (db Rules) AwaitsRoles(g *state.Group, r protocol.GroupReport) bool {
 	return !db.SurelyElapsed(db.Elections.Start(g.Spec.Name, db.Now), electionTimeout)
 }
 
-// runsUpToPrimary reports whether a database is found with a primary, and the rest of its group needs only a start. An
-// adoption waits for no other group, so there must be none to wait for.
+// runsUpToPrimary reports whether a database was found running as a primary, and the rest of the group only needs to be
+// started. The group must have no prerequisites, because an adoption does not wait for other groups.
 func runsUpToPrimary(g *state.Group, r protocol.GroupReport) bool {
 	res, ok := g.Spec.Database()
 	if !ok || len(g.Spec.After) > 0 {

@@ -21,24 +21,25 @@ import (
 type Nodes interface {
 	// Present reports whether a node is in contact, probed and admitted.
 	Present(node string) bool
-	// MayAnswer reports whether a node is present, or has not been silent for long enough.
+	// MayAnswer reports whether a node is present, or is still awaited and does not count as silent yet.
 	MayAnswer(node string) bool
-	// Report returns what a node has reported of its server. It is zero unless the node answers.
+	// Report returns what a node has reported about its database server. The report is zero unless the node answers.
 	Report(g *state.Group, node string) protocol.DatabaseReport
 	// OwnerRuns reports whether the owner has reported all of the group as running under the newest grant.
 	OwnerRuns(g *state.Group) bool
-	// HasStopped reports whether a node has reported the group as stopped since its newest entry.
+	// HasStopped reports whether a node has reported a stop after applying the group's newest entry.
 	HasStopped(g *state.Group, node string) bool
-	// WhyExcluded returns why a node must not run the group, its database aside; or a zero Reason.
+	// WhyExcluded returns why a node must not run the group regardless of the database's state, or a zero Reason.
 	WhyExcluded(g *state.Group, node string) api.Reason
 }
 
-// Rules applies the rules to one state of the cluster. It is valid for one Step.
+// Rules applies the rules to one state of the cluster. A Rules value is valid for one Step.
 type Rules struct {
 	*step.Context
 	State *state.State
 	Nodes Nodes
-	// Elections has, by group, when its servers were asked for their positions; after the grant, when its replicas
-	// were seen starting. The caller deletes a group's entry when its owner changes.
+	// Elections holds, by group, the time at which the servers were asked for their positions. After the grant, the
+	// entry is the time at which the replicas were first seen starting. The caller deletes the entry when the group's
+	// owner changes.
 	Elections *step.Stopwatches
 }

@@ -14,7 +14,8 @@ import (
 // If no replica is in sync, no election takes place. An operator who forces a promotion must still be able to choose the
 // replica that loses least, so the servers also report what they have received without being asked.
 
-// received returns how much of the last primary's history a node's server has. It is unknown while a primary runs.
+// received returns how much of the last primary's history a node's server has. The position is unknown while a primary
+// runs.
 func (db Rules) received(g *state.Group, node string) replication.Position {
 	if !db.isComparable(g, node) {
 		return replication.Position{}
@@ -22,7 +23,7 @@ func (db Rules) received(g *state.Group, node string) replication.Position {
 	return db.Nodes.Report(g, node).Received
 }
 
-// isComparable reports whether the last primary is gone, and a node's server may have a part of its history.
+// isComparable reports whether the last primary is gone, and a node's server may have a part of that primary's history.
 func (db Rules) isComparable(g *state.Group, node string) bool {
 	d := db.State.DatabaseOf(g)
 	r := db.Nodes.Report(g, node)
@@ -52,16 +53,16 @@ func (db Rules) CheckChosenReplica(g *state.Group, req *api.Request, node string
 		g.Spec.Name, phrase.And(awaited), node)
 }
 
-// MostAdvancedFirst returns the group's nodes, ordered by what their servers have received. Without a database, or while
-// its primary runs, that is the order of the group's line.
+// MostAdvancedFirst returns the group's nodes, beginning with the node whose server has received the most. Without a
+// database, or while the primary runs, the nodes keep their configured order.
 func (db Rules) MostAdvancedFirst(g *state.Group) []string {
 	return slices.SortedStableFunc(slices.Values(g.Spec.Nodes), func(a, b string) int {
 		return cmp.Compare(db.received(g, b).Offset, db.received(g, a).Offset)
 	})
 }
 
-// describeDistance says how far a node's server is behind the most advanced replica. It returns "" unless the server is
-// known to be behind.
+// describeDistance says how far a node's server is behind the most advanced replica. The result is "" unless the server
+// is known to be behind.
 func (db Rules) describeDistance(g *state.Group, node string) string {
 	own := db.received(g, node)
 	for _, other := range db.MostAdvancedFirst(g) {

@@ -18,18 +18,18 @@ import (
 // primary cannot acknowledge a write, even if it still runs, and the positions stand still. The grant
 // goes to a server that has every acknowledged write (replication.Election).
 
-// electionTimeout is how long an election waits for a node that is present. Safety does not depend on it.
+// electionTimeout is how long an election waits for a node that is present. Safety does not depend on this timeout.
 const electionTimeout = 5 * time.Second
 
 // ballot is what is known of the servers of one database.
 type ballot struct {
 	replication.Election
-	// complete means that the answers are in. Until then it holds what is to be expected: that each node which is
-	// present will answer with the same position.
+	// complete means that the election awaits no more answers. Until then the ballot holds a prediction, in which every
+	// node that may answer reports the same position.
 	complete bool
 }
 
-// ballot collects the answers to an election, or predicts them.
+// ballot collects or predicts the answers to an election.
 func (db Rules) ballot(g *state.Group) *ballot {
 	d := db.State.DatabaseOf(g)
 	b := &ballot{
@@ -63,8 +63,9 @@ func (db Rules) ballot(g *state.Group) *ballot {
 	return b
 }
 
-// assumeInitialPrimary completes the ballot of the first election. One node has the data, and only a server that has
-// replicated with it can have more. Two standalone servers have not, although clones have the same identity.
+// assumeInitialPrimary completes the ballot of the first election. One node's server is taken to have the data, and
+// only a server that has replicated with that server can have more. Two standalone servers have not replicated with
+// each other, even if they are clones with the same identity.
 func (b *ballot) assumeInitialPrimary(nodes []string) {
 	b.Primary = replication.On(initialPrimary(nodes, b.Answers))
 	first := b.Answers[b.Primary.Member()]
@@ -81,11 +82,11 @@ func (b *ballot) assumeInitialPrimary(nodes []string) {
 	}
 }
 
-// Withdrawal returns the record that takes back a failed promotion, or nil. Otherwise a server that has never accepted a
-// write would count as the only one with the newest, and the former primary could not return.
+// Withdrawal returns the record that takes back a failed promotion, or nil. Without a withdrawal, a server that has
+// never accepted a write would count as the only server with the newest data, and the former primary could not return.
 //
-// Only the server's own node knows that it has not become writable. It must have stopped the group, or a start could
-// still be under way.
+// Only the server's own node knows that the server has not become writable. That node must have stopped the group, or a
+// start could still be under way.
 func (db Rules) Withdrawal(g *state.Group) *state.DetachRecord {
 	d := db.State.DatabaseOf(g)
 	node := d.Primary.Member()
@@ -114,7 +115,7 @@ func (db Rules) AwaitedAnswer(g *state.Group) string {
 		switch {
 		case answered(n), !db.Nodes.MayAnswer(n), db.State.Node(n).Maintenance:
 		case !d.Primary.IsZero() && !d.Primary.Is(n) && !slices.Contains(d.InSync, n):
-			// It is not in sync, so its position does not matter.
+			// The position of a replica that is not in sync does not matter.
 		case d.Primary.Is(n) && db.State.AvoidsPrimary(g) && db.replicasSuffice(g):
 		case !db.SurelyElapsed(db.Elections.Start(g.Spec.Name, db.Now), electionTimeout):
 			return n
@@ -133,8 +134,8 @@ func (db Rules) replicasSuffice(g *state.Group) bool {
 	})
 }
 
-// whyIneligible returns why a node's server must not be promoted, or "". It is the rule that loses no
-// acknowledged write.
+// whyIneligible returns why a node's server must not be promoted, or "". This rule prevents the loss of acknowledged
+// writes.
 func (db Rules) whyIneligible(g *state.Group, b *ballot, node string) string {
 	d := db.State.DatabaseOf(g)
 	reason, other := b.WhyIneligible(node)
@@ -178,7 +179,8 @@ func (db Rules) DescribeCandidates(g *state.Group, out *placement.Group) {
 	b := db.ballot(g)
 	for i := range out.Candidates {
 		candidate := &out.Candidates[i]
-		// Being ineligible hides a failure, because a retry on this node would gain nothing.
+		// Ineligibility replaces a failure as the reason for the exclusion, because a retry on this node would gain
+		// nothing.
 		replaceable := candidate.Excluded.Code == "" || candidate.Excluded.Code == placement.ReasonFailed
 		if reason := db.whyIneligible(g, b, candidate.Node); reason != "" && candidate.Node != g.Owner && replaceable {
 			candidate.Excluded = db.explainIneligible(g, b, candidate.Node, reason)
@@ -196,7 +198,8 @@ func (db Rules) DescribeCandidates(g *state.Group, out *placement.Group) {
 	}
 }
 
-// promotionRank ranks a server for a promotion. A move may pass over writes that were never acknowledged.
+// promotionRank ranks a server for a promotion. The target of a move may win even without the writes that were never
+// acknowledged.
 func (db Rules) promotionRank(g *state.Group, b *ballot, node string) placement.PromotionRank {
 	res, _ := g.Spec.Database()
 	d := db.State.DatabaseOf(g)
@@ -231,8 +234,8 @@ func (db Rules) explainIneligible(g *state.Group, b *ballot, node, cause string)
 	return reason
 }
 
-// CompleteGrant adds the result of the election to the grant r, which follows the placement p. It reports whether
-// the election is over, and r may be proposed.
+// CompleteGrant adds the result of the election to the grant r, which follows the placement p. The result reports
+// whether the election is over and r may be proposed.
 func (db Rules) CompleteGrant(g *state.Group, p placement.Decision, r *state.GrantRecord) bool {
 	d, name := db.State.DatabaseOf(g), g.Spec.Name
 	res, _ := g.Spec.Database()
@@ -265,7 +268,7 @@ func (db Rules) CompleteGrant(g *state.Group, p placement.Decision, r *state.Gra
 	return true
 }
 
-// describePromotion ends the text of a grant.
+// describePromotion returns the clause about the promotion that is appended to the reason of a grant.
 func (db Rules) describePromotion(g *state.Group, b *ballot, node string) string {
 	own := b.Answers[node].Position
 	old := b.Position(b.Primary.Member())
@@ -297,7 +300,7 @@ func (db Rules) WhyPinned(g *state.Group) string {
 	return db.State.WhyPrimaryAlone(g)
 }
 
-// DataLossOfMove returns what a forced move to a node would lose, or "" if that is nothing.
+// DataLossOfMove describes the data that a forced move to a node would lose, or returns "" if no data would be lost.
 func (db Rules) DataLossOfMove(g *state.Group, node string) string {
 	if !g.HasDatabase() || node == "" || node == g.Owner {
 		return ""

@@ -8,12 +8,14 @@ import (
 	"haven/cluster/replication"
 )
 
-// The log's record holds only while nobody but Haven changes a server's data. In maintenance an operator may restore a
-// backup on the primary. Its replicas are then ahead of it, with the very writes that were to be undone. They must
-// neither win an election nor be rewound: both are for the operator to decide.
+// The log's record of a database is valid only while nobody but Haven changes a server's data. In maintenance an
+// operator may restore a backup on the primary. The replicas are then ahead of the primary, with the very writes that
+// were to be undone. Such replicas must neither win an election nor be rewound, because only the operator can make
+// those decisions.
 
-// suspectRestore returns the record that says that the primary may have been restored, or nil if that is not due. A
-// stop of its server is enough, because the node may be lost before the restored server reports.
+// suspectRestore returns a record that marks the primary as possibly restored from a backup, or nil if no such record
+// is due. A stop of the server during maintenance is enough, because the node may be lost before the restored server
+// reports.
 func (db Rules) suspectRestore(g *state.Group, id state.StorageID) *state.SynchronousRecord {
 	d := db.State.DatabaseOf(g)
 	node := d.Primary.Member()
@@ -42,8 +44,9 @@ func (db Rules) suspectRestore(g *state.Group, id state.StorageID) *state.Synchr
 	}
 }
 
-// trustsReplicas reports whether the replicas in sync take part in an election. They do after a possible restore only if
-// there is nothing to undo, or if the operator has kept the primary's node out of the election.
+// trustsReplicas reports whether the replicas in sync take part in an election. After a possible restore, the replicas
+// take part only if the primary's data has been wiped, or if the operator has kept the primary's node out of the
+// election.
 func (db Rules) trustsReplicas(g *state.Group) bool {
 	d := db.State.DatabaseOf(g)
 	if !d.MayBeRestored {
@@ -67,13 +70,14 @@ func (db Rules) isVerified(g *state.Group, node string) bool {
 func (db Rules) stillUnverified(g *state.Group) []string {
 	d := db.State.DatabaseOf(g)
 	if d.MayBeRestored {
-		return d.Unverified // a replica may have been compared with the server as it was before
+		return d.Unverified // a replica may have been compared with the primary before the restore
 	}
 	return slices.DeleteFunc(slices.Clone(d.Unverified), func(n string) bool { return db.isVerified(g, n) })
 }
 
-// forceHint returns the command that accepts a node's data, for the end of a reason. It is empty for a copy that an
-// operator cannot want. If another replica has more, it says that instead.
+// forceHint returns the command that accepts a node's data, to be appended to a reason. The hint is omitted for an
+// empty database, and for an unrelated database on a replica's node. If another replica has more data, the hint names
+// that replica instead.
 func (db Rules) forceHint(g *state.Group, node string) string {
 	d := db.State.DatabaseOf(g)
 	r := db.Nodes.Report(g, node)

@@ -26,7 +26,8 @@ func Risks(g *state.Group, target string, reportOf func(string, *state.Group) pr
 }
 
 // BeforeFailure rewrites the reasons against a group's nodes for a prediction, while its primary is still running. The
-// advice in them is for an outage: followed now, --force would lose writes needlessly.
+// original reasons give advice for an outage. While the primary runs, the suggested --force would lose writes
+// needlessly.
 func BeforeFailure(s *state.State, g *state.Group, reasons []placement.Reason) []placement.Reason {
 	if _, ok := g.Spec.Database(); !ok {
 		return reasons

@@ -17,13 +17,13 @@ import (
 // serving until the primary reports that both would be quick. The wait decides only when a group is released, never who
 // is promoted.
 
-// Successor returns the node for which the primary must prepare before the group is released, or "" if the release needs
-// no preparation. p is the group's placement. recovering means that the group has failed, or leaves its owner because
-// something has failed there: a failover waits for nothing.
+// Successor returns the node for which the primary must prepare before the group is released, or "" if the release
+// needs no preparation. p is the group's placement. recovering means that the group has failed, or is moving because of
+// a failure on the owner. Such a move waits for no preparation.
 func (db Rules) Successor(g *state.Group, p placement.Decision, recovering bool) string {
 	mustStop := !g.Wanted() || g.Interrupted != "" || len(g.Blocks) > 0
 	forced := g.IsForcedTo(p.Node)
-	holdsUpAnother := p.YieldsTo != "" // that group may be down until this one has left
+	holdsUpAnother := p.YieldsTo != "" // the other group may be down until this group has left
 	switch {
 	case !db.ownerHasPrimary(g), recovering, mustStop, forced, holdsUpAnother, p.Node == g.Owner:
 		return ""
@@ -47,7 +47,7 @@ func (db Rules) ownerHasPrimary(g *state.Group) bool {
 // was accepted as a move, and must not become an outage because the replica fails or is restarted during the wait.
 func (db Rules) awaitsSuccessor(g *state.Group, p placement.Decision) bool {
 	if !db.Nodes.MayAnswer(g.Owner) {
-		return false // it is shutting down
+		return false // the owner is shutting down
 	}
 	temporary := []placement.ReasonCode{placement.ReasonSilent, placement.ReasonNotIn, placement.ReasonOlder}
 	return p.Wait != "" || slices.Contains(temporary, p.On(db.State.DatabaseOf(g).Successor).Code)
@@ -59,7 +59,7 @@ func (db Rules) ReadyFor(g *state.Group, node string) bool {
 	return s.Successor == node && s.Step == replication.SwitchoverReady
 }
 
-// SwitchoverOverdue reports whether a switchover is pending, and may stay so for long.
+// SwitchoverOverdue reports whether the primary has reported the preparation of a switchover as overdue.
 func (db Rules) SwitchoverOverdue(g *state.Group) bool {
 	return db.State.PreparesSwitchover(g) && db.primaryReport(g).Switchover.Overdue
 }
@@ -68,8 +68,9 @@ func (db Rules) SwitchoverOverdue(g *state.Group) bool {
 const stalledMoveTimeout = 5 * time.Minute
 
 // RefuseStalledMove returns the record that cancels a move whose target has applied nothing for too long, or nil.
-// Otherwise the move would interrupt the clients at a time that nobody has chosen. A standby or a ban stays, because it
-// says where the group must not run. stalls has, by group, since when the successor has stalled.
+// Otherwise the move would interrupt the clients at a time that nobody has chosen. A standby or a ban is not canceled,
+// because those requests say where the group must not run. stalls holds, by group, the time since which the successor
+// has stalled.
 func (db Rules) RefuseStalledMove(g *state.Group, stalls *step.Stopwatches) *state.SwitchoverRecord {
 	name := g.Spec.Name
 	if !db.State.PreparesPlainMove(g) || !db.hasStalled(g, g.Moved) {
@@ -96,7 +97,8 @@ func (db Rules) hasStalled(g *state.Group, successor string) bool {
 // itself causes some lag, which must not cancel the switchover.
 const successorLagLimit = 10 * time.Second
 
-// isSlowToPromote reports whether a node's replica has more to apply than another may have.
+// isSlowToPromote reports whether a node's replica may have more unapplied writes than other candidates, which would
+// delay a promotion.
 func (db Rules) isSlowToPromote(g *state.Group, node string) bool {
 	d := db.State.DatabaseOf(g)
 	if g.Owner == "" { // the positions of an election do not show what is applied
@@ -108,7 +110,7 @@ func (db Rules) isSlowToPromote(g *state.Group, node string) bool {
 	return db.lagOf(g, node) > 0
 }
 
-// lagOf returns the lag of a node's replica as the owner reports it, or 0.
+// lagOf returns the lag of a node's replica according to the owner, or 0.
 func (db Rules) lagOf(g *state.Group, node string) time.Duration {
 	for _, r := range db.Nodes.Report(g, g.Owner).Replicas {
 		if r.Node == node {

@@ -11,8 +11,8 @@ import (
 	"haven/internal/phrase"
 )
 
-// primaryReport returns what the owner has reported of its server, if that is a working primary. A server
-// that ends loses its replicas, and must not count as alone for that.
+// primaryReport returns the owner's report about its server if the server is a working primary, and otherwise a zero
+// report. A server that is shutting down loses its replicas, but must not be recorded as alone for that reason.
 func (db Rules) primaryReport(g *state.Group) replication.Report {
 	r := db.Nodes.Report(g, g.Owner)
 	if db.State.DatabaseOf(g).Primary.Is(g.Owner) && r.Role == replication.RolePrimary && !r.PrimaryEnded {
@@ -21,7 +21,7 @@ func (db Rules) primaryReport(g *state.Group) replication.Report {
 	return replication.Report{}
 }
 
-// inSyncNow reports whether the log counts on a replica, and the primary sees that it keeps up.
+// inSyncNow reports whether the log lists a replica as in sync, and the primary confirms that the replica keeps up.
 func (db Rules) inSyncNow(g *state.Group, node string) bool {
 	return db.State.DatabaseOf(g).Current(node) && slices.ContainsFunc(db.primaryReport(g).Replicas, func(x replication.Replica) bool {
 		return x.Node == node && x.KeepsUp
@@ -29,8 +29,8 @@ func (db Rules) inSyncNow(g *state.Group, node string) bool {
 }
 
 // NextSynchronous returns the record that updates the set of synchronous replicas to those that the primary sees, or
-// nil. It does so in maintenance too, or a lost replica would stop all writes. ownerReceives is asked before a
-// primary is recorded as alone.
+// nil. The set is updated in maintenance too, because a lost replica would otherwise stop all writes. ownerReceives is
+// called before a primary is recorded as alone.
 func (db Rules) NextSynchronous(g *state.Group, ownerReceives func() bool) *state.SynchronousRecord {
 	res, ok := g.Spec.Database()
 	d, name := db.State.DatabaseOf(g), g.Spec.Name
@@ -75,13 +75,14 @@ func (db Rules) NextSynchronous(g *state.Group, ownerReceives func() bool) *stat
 	return nil
 }
 
-// nextSet returns the set that follows the record's, given the replicas that the primary sees. Only a verified replica
-// joins InSync.
+// nextSet returns the next set of synchronous replicas, given the replicas that are connected to the primary. Only a
+// verified replica joins InSync.
 func (db Rules) nextSet(g *state.Group, connected []replication.Replica, strict bool) replication.Set {
 	d := db.State.DatabaseOf(g)
 	unverified := func(node string) bool { return !slices.Contains(d.InSync, node) && !db.isVerified(g, node) }
 	replicas := slices.DeleteFunc(slices.Clone(connected), func(x replication.Replica) bool {
-		// Unless the primary is alone, a replica joins InSync as soon as commits wait for it.
+		// Unless the primary is alone, any replica that commits wait for joins InSync at once, so unverified replicas
+		// are left out.
 		return !slices.Contains(g.Spec.Nodes, x.Node) || !d.Alone() && unverified(x.Node)
 	})
 	eligible := func(node string) bool { return !db.Nodes.WhyExcluded(g, node).Excludes() }
@@ -92,13 +93,13 @@ func (db Rules) nextSet(g *state.Group, connected []replication.Replica, strict 
 	return next
 }
 
-// replicaStartTimeout is how long the log counts on replicas that are still starting, as PostgreSQL's former primary is
-// after a move, while the group does not run yet. If a later resource fails, the group can go back only to a replica
-// in sync.
+// replicaStartTimeout is how long replicas that are still starting remain in sync in the log, while the group is not
+// yet running. PostgreSQL's former primary is such a replica after a move. The wait matters if a later resource fails
+// to start, because the group can go back only to a replica in sync.
 const replicaStartTimeout = 5 * time.Second
 
-// replicasStarting reports whether the record is that of the promotion, and all replicas that it counts on are
-// starting.
+// replicasStarting reports whether the database's record is unchanged since the promotion, and all replicas in sync are
+// still starting.
 func (db Rules) replicasStarting(g *state.Group) bool {
 	d := db.State.DatabaseOf(g)
 	if !d.Primary.Is(g.Owner) || d.Index != g.Index || d.Alone() {
@@ -109,8 +110,8 @@ func (db Rules) replicasStarting(g *state.Group) bool {
 	})
 }
 
-// awaitReplicaStart lets a new primary continue without replicas that are starting, as soon as its group runs. That needs
-// no report on them: an empty set promises nothing.
+// awaitReplicaStart lets a new primary continue without replicas that are starting, as soon as its group runs. No
+// report on the replicas is needed, because an empty set makes no replica eligible for promotion.
 func (db Rules) awaitReplicaStart(g *state.Group, id state.StorageID) *state.SynchronousRecord {
 	d, name := db.State.DatabaseOf(g), g.Spec.Name
 	waitIsOver := db.Nodes.OwnerRuns(g) || db.SurelyElapsed(db.Elections.Start(name, db.Now), replicaStartTimeout)
@@ -125,7 +126,7 @@ func (db Rules) awaitReplicaStart(g *state.Group, id state.StorageID) *state.Syn
 	return nil
 }
 
-// describeSet returns the text for the history about a new set, or "" for a step between two others.
+// describeSet returns the history's text about a new set of synchronous replicas, or "" for an intermediate set.
 func describeSet(name, primary string, old, next replication.Set) string {
 	switch {
 	case next.Alone() && !old.Alone():
