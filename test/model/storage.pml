@@ -11,7 +11,7 @@ mtype = {
 	SameLine,    // OneWriter  state/self_fencing.go:FencesItself
 	NotAlone,    // OneWriter  state/self_fencing.go:FencesItself
 	LatestOwner, // OneWriter  state/newest_copy.go:RejectNewest
-	HoldAddress, // OneServer  local/self_fencing.go:awaitsVacated
+	HoldAddress, // OneServer  local/self_fencing.go:awaitsPreviousOwner
 	AwaitExpiry, // OneServer  coordinator/self_fencing.go:isVacated
 	AwaitReport  // OneServer  coordinator/self_fencing.go:isVacated
 }

@@ -110,7 +110,7 @@ var mutants = []mutant{
 		breaks: "I29",
 		seed:   24,
 		script: "attack-23-term-change-in-mid-start", file: "internal/local/heartbeat.go",
-		old: "if lg.permitIndex == g.Index && lg.permitSent.Boot >= lg.askedAt.Boot {",
+		old: "if lg.permitIndex == g.Index && lg.permitSent.Boot >= lg.requestedAt.Boot {",
 		new: "if g != nil {",
 	},
 	{

@@ -52,7 +52,7 @@ func (ln *Node) endAdoption(lg *localGroup) {
 	lg.leaseExpired = false // a lease that expired before the group was found does not count
 	ln.InvalidateGroup(lg.name)
 	if ln.leaseExpired && !ln.survivesLeaseExpiry(lg) {
-		lg.expire() // CheckLease has spared the group
+		lg.markLeaseExpired() // CheckLease has spared the group
 	}
 
 	g := ln.consensus.Log.State.Groups[lg.name]

@@ -102,7 +102,7 @@ func (w *claimWatch) handleUnclaimed(ev protocol.Unclaimed) {
 func (w *claimWatch) setUnclaimed(groups []string) {
 	if !slices.Equal(groups, w.unclaimed) {
 		w.unclaimed = groups
-		w.local.Invalidate() // see rememberPolicy and updateLifetimes
+		w.local.Invalidate() // see updateKeepPolicy and updateLifetimes
 	}
 }
 

@@ -32,7 +32,7 @@ func (ln *Node) handleCopyReport(ev protocol.CopyReported) {
 
 // updateCopyState records and logs the state of this node's copy of a resource's data.
 func (ln *Node) updateCopyState(lg *localGroup, lr *localResource, ev protocol.CopyReported) {
-	ln.dateCopyState(lg, lr)
+	ln.updateCopyStateAfter(lg, lr)
 	if number := max(ev.Sample, 1); number != lr.sampled {
 		lr.sampled = number
 		ln.RevisitGroup(lg.name)
@@ -64,9 +64,9 @@ func (ln *Node) logCopyChange(lg *localGroup, lr *localResource, next protocol.C
 	}
 }
 
-// dateCopyState notes which record of the newest copy is older than the state that has just arrived. That is the one
+// updateCopyStateAfter notes which record of the newest copy is older than the state that has just arrived. That is the one
 // known at the previous report: the storage may have been asked before a later record was made.
-func (ln *Node) dateCopyState(lg *localGroup, lr *localResource) {
+func (ln *Node) updateCopyStateAfter(lg *localGroup, lr *localResource) {
 	if lr.copyStateAfter != lr.newestAtReport {
 		lr.copyStateAfter = lr.newestAtReport
 		ln.InvalidateGroup(lg.name)
@@ -94,9 +94,9 @@ func (lr *localResource) copyReport() (r protocol.CopyReport, ok bool) {
 	return r, true
 }
 
-// serves reports whether the group has storage that runs and, if it has addresses, one with a
+// servesStorage reports whether the group has storage that runs and, if it has addresses, one with a
 // carrier.
-func (lg *localGroup) serves() bool {
+func (lg *localGroup) servesStorage() bool {
 	var storage, addressed, carrier bool
 	for _, lr := range lg.resources {
 		running := lr.phase == resourceRunning

@@ -19,8 +19,8 @@ type localDatabase struct {
 	// elected means that this daemon has reported the server's position, and has not started it since. Only then may it
 	// start it: after a crash, a boot or a stop the server may have less data than the election has seen.
 	elected bool
-	// thawed means that a maintenance has ended, and that neither has the primary been found running nor does the log know.
-	thawed bool
+	// maintenanceEnded means that a maintenance has ended, and that neither has the primary been found running nor does the log know.
+	maintenanceEnded bool
 }
 
 // updateDatabase gives the server a new task if the log or the group's state calls for one.
@@ -56,8 +56,10 @@ func (ln *Node) updateDatabase(lg *localGroup) {
 func (ln *Node) assignTask(lg *localGroup, g *state.Group, res config.Resource) {
 	db := lg.database
 	task, entry := ln.taskOf(lg, g, res)
-	if task.Duty != replication.Lead || task.MayBeRestored || lg.databaseRuns() {
-		db.thawed = false
+	primary := lg.databaseResource()
+	primaryRuns := primary != nil && primary.phase == resourceRunning
+	if task.Duty != replication.Lead || task.MayBeRestored || primaryRuns {
+		db.maintenanceEnded = false
 	}
 	task.Index = db.task.Index // so that the comparison ignores it
 	if entry == db.entry && reflect.DeepEqual(task, db.task) && reflect.DeepEqual(res, db.resource) {
@@ -138,11 +140,6 @@ func (lg *localGroup) databaseResource() *localResource {
 	return nil
 }
 
-func (lg *localGroup) databaseRuns() bool {
-	lr := lg.databaseResource()
-	return lr != nil && lr.phase == resourceRunning
-}
-
 // needsElection reports whether the group's database does not run, and needs a new election to start.
 func (lg *localGroup) needsElection() bool {
 	lr := lg.databaseResource()
@@ -167,7 +164,7 @@ func (ln *Node) reportDatabase(lg *localGroup) *protocol.DatabaseReport {
 		return nil
 	}
 	r := &protocol.DatabaseReport{Report: db.report, PrimaryEnded: db.task.Duty == replication.Lead && lg.needsElection()}
-	r.EndedInMaintenance = r.PrimaryEnded && db.thawed
+	r.EndedInMaintenance = r.PrimaryEnded && db.maintenanceEnded
 	r.Unpromoted = r.Unpromoted || db.elected && r.Role != replication.RolePrimary // no start has begun
 	r.Index = db.entry
 	// A server that is only watched has not been compared with the primary, even if it replicates.

@@ -94,7 +94,7 @@ func (lg *localGroup) replaceResources(def config.Group) {
 		} else if old != nil && state.SameResource(old.def, r) {
 			lr = &localResource{def: r, phase: old.phase}
 		}
-		lr.define(r)
+		lr.setDefinition(r)
 		lg.resources = append(lg.resources, lr)
 	}
 }

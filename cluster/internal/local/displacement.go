@@ -52,8 +52,9 @@ func (d *displacement) on(event displacementEvent, now clock.Instant) {
 	}
 }
 
-// update derives the next event from the log and from the states of the group's resources.
-func (d *displacement) update(ln *Node, lg *localGroup) {
+// updateDisplacement derives the next event from the log and from the states of the group's resources.
+func (ln *Node) updateDisplacement(lg *localGroup) {
+	d := &lg.displacement
 	g := ln.loggedGroup(lg)
 	switch {
 	case g == nil || !lg.active() || ln.isFrozen(lg):

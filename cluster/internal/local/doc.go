@@ -17,7 +17,7 @@
 //     then stop, except those that no other node may take without fencing or an order (survivesLeaseExpiry), and
 //     those without data whose virtual IP shows that no other node has taken them (claimWatch).
 //   - A start needs a fresh echo that names the current grant (acquireStartPermit). Fencing needs one too
-//     (executor.run).
+//     (fencer.run).
 //   - A group is reported as stopped only when every resource is known to be stopped (localGroup.state).
 //   - A failed stop blocks the group (stopEnded).
 //   - A group does not start beside one that it must be apart from (conflictingGroupActive).

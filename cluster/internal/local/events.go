@@ -35,9 +35,9 @@ func (ln *Node) Handle(ev protocol.Event) {
 	case protocol.Unclaimed:
 		ln.claims.handleUnclaimed(ev)
 	case protocol.FenceResult:
-		ln.executor.handleResult(ev)
+		ln.fencer.handleResult(ev)
 	case protocol.FenceHealth:
-		ln.executor.handleHealth(ev)
+		ln.fencer.handleHealth(ev)
 	case protocol.WatchdogArmed:
 		ln.watchdog.handleArmed(ev)
 	default:
@@ -67,7 +67,7 @@ func (ln *Node) handleCondition(ev protocol.Event) {
 // Reconcile begins the fencing attempts and operations that the log and the lease call for.
 // UpdateReport must follow, because it looks only at the groups that the last Reconcile has advanced.
 func (ln *Node) Reconcile() {
-	ln.executor.run()
+	ln.fencer.run()
 	ln.operate()
 	ln.updateLifetimes()
 }
@@ -81,7 +81,10 @@ func (ln *Node) LogOpened() {
 // stale, and what only that log knows about this node's resources is kept for the next one.
 func (ln *Node) LineageAbandoned() {
 	ln.catchUp.fallBehind()
-	ln.cancelStarts()
+	for _, lg := range ln.sortedGroups() {
+		lg.on(groupStartWithdrawn)
+		ln.cancelStart(lg)
+	}
 	ln.rememberStarts()
 	ln.rememberDatabases()
 	ln.forceFullReport()

@@ -100,8 +100,8 @@ func (r *stopRetry) inProgress() bool {
 	return r.phase == retryStopping || r.phase == retryProbing || r.phase == retryObsolete
 }
 
-// stopFailed blocks the group for a resource that may still run, and schedules the first retry.
-func (ln *Node) stopFailed(lg *localGroup, lr *localResource, ev protocol.Result) {
+// blockAndRetry blocks the group for a resource that may still run, and schedules the first retry.
+func (ln *Node) blockAndRetry(lg *localGroup, lr *localResource, ev protocol.Result) {
 	if lr.lastAttempt {
 		lr.lastAttempt = false
 		lr.on(resourceGivenUp)
@@ -158,7 +158,7 @@ func (ln *Node) retryEnded(b *batch, lr *localResource, ev protocol.Result) {
 	if lr.phase != resourceStopFailed {
 		return // an operator has cleaned up meanwhile, and a probe follows
 	}
-	if endsDoubt(lr, ev) {
+	if retryIsConclusive(lr, ev) {
 		ln.operationEnded(b, lr, ev)
 		return
 	}
@@ -167,8 +167,8 @@ func (ln *Node) retryEnded(b *batch, lr *localResource, ev protocol.Result) {
 	lr.retry.due = ln.Now.Add(lr.retry.pause)
 }
 
-// endsDoubt reports whether the result of a retry shows the state of the resource.
-func endsDoubt(lr *localResource, ev protocol.Result) bool {
+// retryIsConclusive reports whether the result of a retry shows the state of the resource.
+func retryIsConclusive(lr *localResource, ev protocol.Result) bool {
 	if ev.Action == api.Probe {
 		return ev.Outcome != api.Unfinished && ev.Outcome != api.NoResult
 	}

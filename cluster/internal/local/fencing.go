@@ -12,41 +12,41 @@ import (
 	"haven/internal/clock"
 )
 
-// executor carries out the fencing that the log assigns to this node.
-type executor struct {
+// fencer carries out the fencing that the log assigns to this node.
+type fencer struct {
 	local        *Node
-	calls        map[string]*fenceCall // by target
-	permits      map[string]permit     // by target
+	attempts     map[string]*fenceAttempt // by target
+	permits      map[string]fencePermit   // by target
 	devices      map[string]api.DeviceStatus
 	warnedFenced bool // has logged that this node survived fencing
 }
 
-// fenceCall is a fencing attempt that this node executes. It waits for permission, calls the
+// fenceAttempt is a fencing attempt that this node executes. It waits for permission, calls the
 // devices, and keeps the result until the log has it.
-type fenceCall struct {
-	index   uint64        // of the entry that assigns it
-	askedAt clock.Instant // when this node began to ask for permission
-	op      uint64        // ID of the running Fence effect, or 0
-	done    bool
-	result  protocol.FenceReport
+type fenceAttempt struct {
+	index       uint64        // of the entry that assigns it
+	requestedAt clock.Instant // when this node began to ask for permission
+	op          uint64        // ID of the running Fence effect, or 0
+	done        bool
+	result      protocol.FenceReport
 
 	cancelled bool // the running Fence has been cancelled
 }
 
 // waiting reports whether the attempt has not begun.
-func (c *fenceCall) waiting() bool { return c.op == 0 && !c.done }
+func (c *fenceAttempt) waiting() bool { return c.op == 0 && !c.done }
 
 // stale reports whether the log no longer asks for the attempt. A running attempt is never stale. target may be nil.
-func (c *fenceCall) stale(target *state.Node) bool {
+func (c *fenceAttempt) stale(target *state.Node) bool {
 	if c.op != 0 {
 		return false
 	}
 	return target == nil || target.Fencing == nil || target.Fencing.Index != c.index
 }
 
-// permit is the newest fencing entry that a coordinator has confirmed, and the send time of
+// fencePermit is the newest fencing entry that a coordinator has confirmed, and the send time of
 // the request.
-type permit struct {
+type fencePermit struct {
 	index uint64
 	sent  clock.Instant
 }
@@ -54,7 +54,7 @@ type permit struct {
 // run runs the attempts that the log assigns to this node. Like a start, each
 // needs an echo that names its entry and answers a request sent after the decision. So a
 // node that was paused, or follows a deposed coordinator, does not fence.
-func (x *executor) run() {
+func (x *fencer) run() {
 	ln := x.local
 	if !ln.consensus.Log.HasState() {
 		return
@@ -67,16 +67,16 @@ func (x *executor) run() {
 			continue
 		}
 
-		call := x.calls[target]
-		if call == nil {
-			call = &fenceCall{index: ns.Fencing.Index, askedAt: ln.Now}
-			x.calls[target] = call
+		attempt := x.attempts[target]
+		if attempt == nil {
+			attempt = &fenceAttempt{index: ns.Fencing.Index, requestedAt: ln.Now}
+			x.attempts[target] = attempt
 			ln.consensus.ContactNow(true)
 		}
-		if !call.waiting() || !x.mayFence() {
+		if !attempt.waiting() || !x.mayFence() {
 			continue
 		}
-		if p := x.permits[target]; p.index != call.index || p.sent.Boot < call.askedAt.Boot {
+		if p := x.permits[target]; p.index != attempt.index || p.sent.Boot < attempt.requestedAt.Boot {
 			ln.consensus.ContactNow(false)
 			continue
 		}
@@ -86,12 +86,12 @@ func (x *executor) run() {
 			ln.consensus.StoreFenceIntent(intent)
 			return
 		}
-		x.begin(call, target, ns)
+		x.begin(attempt, target, ns)
 	}
 }
 
 // mayFence reports whether this node is in a state to begin an attempt.
-func (x *executor) mayFence() bool {
+func (x *fencer) mayFence() bool {
 	ln := x.local
 	if ln.consensus.FencingPeer() {
 		return false
@@ -101,22 +101,22 @@ func (x *executor) mayFence() bool {
 
 // needsIntent reports whether the intent to fence the target has yet to be stored. With two nodes, a restarted daemon
 // could not ask any other node for the result.
-func (x *executor) needsIntent(target string) bool {
+func (x *fencer) needsIntent(target string) bool {
 	cfg := x.local.consensus.Config()
 	isPeer := cfg.UsesTwoNodeFencing() && slices.Contains(cfg.Voters(), target)
 	return isPeer && x.local.consensus.FenceIntent().Target != target
 }
 
 // begin has the driver call the target's fence devices.
-func (x *executor) begin(call *fenceCall, target string, ns *state.Node) {
+func (x *fencer) begin(attempt *fenceAttempt, target string, ns *state.Node) {
 	ln := x.local
 	devices := ln.consensus.Log.State.DevicesOf(target)
 	devices = slices.DeleteFunc(devices, func(d config.FenceDevice) bool { return !state.Callable(d) })
 
 	ln.OpSeq++
-	call.op = ln.OpSeq
+	attempt.op = ln.OpSeq
 	ln.Emit(protocol.Fence{
-		ID:      call.op,
+		ID:      attempt.op,
 		Target:  target,
 		Devices: devices,
 		Before:  ln.nodeLease,
@@ -128,41 +128,41 @@ func (x *executor) begin(call *fenceCall, target string, ns *state.Node) {
 
 // dropStaleAttempts forgets the attempts that the log no longer asks for, unless they are running. It cancels a running
 // one whose target is back in the cluster.
-func (x *executor) dropStaleAttempts(s *state.State) {
-	for _, target := range slices.Sorted(maps.Keys(x.calls)) {
-		call := x.calls[target]
-		if ns := s.Node(target); call.op != 0 && !call.cancelled && ns.Joined && ns.Fencing == nil {
-			call.cancelled = true
-			x.local.Emit(protocol.Cancel{ID: call.op})
+func (x *fencer) dropStaleAttempts(s *state.State) {
+	for _, target := range slices.Sorted(maps.Keys(x.attempts)) {
+		attempt := x.attempts[target]
+		if ns := s.Node(target); attempt.op != 0 && !attempt.cancelled && ns.Joined && ns.Fencing == nil {
+			attempt.cancelled = true
+			x.local.Emit(protocol.Cancel{ID: attempt.op})
 		}
-		if call.stale(s.Nodes[target]) {
-			delete(x.calls, target)
+		if attempt.stale(s.Nodes[target]) {
+			delete(x.attempts, target)
 			x.local.Invalidate()
 		}
 	}
 }
 
 // recordPermits records the permissions to fence that came with an echo; see Node.Contacted.
-func (x *executor) recordPermits(sent clock.Instant, index func(protocol.Permission) (uint64, bool)) {
-	for target, call := range x.calls {
-		if !call.waiting() {
+func (x *fencer) recordPermits(sent clock.Instant, index func(protocol.Permission) (uint64, bool)) {
+	for target, attempt := range x.attempts {
+		if !attempt.waiting() {
 			continue
 		}
 		if i, ok := index(protocol.Permission{Fence: target}); ok && sent.Boot >= x.permits[target].sent.Boot {
-			x.permits[target] = permit{index: i, sent: sent}
+			x.permits[target] = fencePermit{index: i, sent: sent}
 			x.local.Stale = true
 		}
 	}
 }
 
 // handleResult records the result of a Fence effect.
-func (x *executor) handleResult(ev protocol.FenceResult) {
+func (x *fencer) handleResult(ev protocol.FenceResult) {
 	ln := x.local
-	for _, call := range x.calls {
-		if call.op == ev.ID {
-			call.op = 0
-			call.done = true
-			call.result = protocol.FenceReport{Index: call.index, Off: ev.Off, Reason: ev.Reason, Output: ev.Output}
+	for _, attempt := range x.attempts {
+		if attempt.op == ev.ID {
+			attempt.op = 0
+			attempt.done = true
+			attempt.result = protocol.FenceReport{Index: attempt.index, Off: ev.Off, Reason: ev.Reason, Output: ev.Output}
 			if ln.consensus.Lead == nil {
 				ln.consensus.ContactNow(true) // report it at once
 			}
@@ -173,11 +173,11 @@ func (x *executor) handleResult(ev protocol.FenceResult) {
 }
 
 // fenceReports returns this node's finished attempts, for the coordinator.
-func (x *executor) fenceReports() []protocol.FenceReport {
+func (x *fencer) fenceReports() []protocol.FenceReport {
 	var out []protocol.FenceReport
-	for _, target := range slices.Sorted(maps.Keys(x.calls)) {
-		if call := x.calls[target]; call.done {
-			out = append(out, call.result)
+	for _, target := range slices.Sorted(maps.Keys(x.attempts)) {
+		if attempt := x.attempts[target]; attempt.done {
+			out = append(out, attempt.result)
 		}
 	}
 	return out
@@ -196,11 +196,11 @@ func (ln *Node) SurvivedFencing() bool {
 // StopIfFenced stops all groups on a node that counts as fenced but is still running.
 func (ln *Node) StopIfFenced() {
 	if !ln.SurvivedFencing() {
-		ln.executor.warnedFenced = false
+		ln.fencer.warnedFenced = false
 		return
 	}
-	if !ln.executor.warnedFenced {
-		ln.executor.warnedFenced = true
+	if !ln.fencer.warnedFenced {
+		ln.fencer.warnedFenced = true
 		ln.Note(api.LevelError, api.NoticeFencing, "", "",
 			"this node was reported as fenced but is still running: stopping all its groups; check the fence devices of %s", ln.Self)
 		ln.Invalidate()
@@ -214,7 +214,7 @@ func (ln *Node) StopIfFenced() {
 }
 
 // handleHealth records the health of a fence device.
-func (x *executor) handleHealth(ev protocol.FenceHealth) {
+func (x *fencer) handleHealth(ev protocol.FenceHealth) {
 	ln := x.local
 	old, known := x.devices[ev.Device]
 	d := api.DeviceStatus{Name: ev.Device, State: api.CheckOK}
@@ -244,7 +244,7 @@ func (ln *Node) DeviceStatus() []api.DeviceStatus {
 	var out []api.DeviceStatus
 	for _, d := range ln.consensus.Config().Fencing {
 		st := api.DeviceStatus{State: api.CheckUnknown}
-		if known, ok := ln.executor.devices[d.Name]; ok {
+		if known, ok := ln.fencer.devices[d.Name]; ok {
 			st = known
 		}
 		st.Name = d.Name
@@ -256,7 +256,7 @@ func (ln *Node) DeviceStatus() []api.DeviceStatus {
 }
 
 // failedDevices returns Condition.FailedDevices.
-func (x *executor) failedDevices() (names []string) {
+func (x *fencer) failedDevices() (names []string) {
 	for _, d := range x.local.consensus.Config().Fencing {
 		if x.devices[d.Name].State == api.CheckFailed {
 			names = append(names, d.Name)
@@ -267,13 +267,13 @@ func (x *executor) failedDevices() (names []string) {
 
 // FenceAttempt returns this node's attempt to fence a node for the log, or nil.
 func (ln *Node) FenceAttempt(target string) *consensus.FenceAttempt {
-	call := ln.executor.calls[target]
-	if call == nil {
+	attempt := ln.fencer.attempts[target]
+	if attempt == nil {
 		return nil
 	}
 	return &consensus.FenceAttempt{
-		Running:   call.op != 0,
-		Succeeded: call.done && call.result.Off,
-		Reason:    call.result.Reason,
+		Running:   attempt.op != 0,
+		Succeeded: attempt.done && attempt.result.Off,
+		Reason:    attempt.result.Reason,
 	}
 }

@@ -38,10 +38,10 @@ type localGroup struct {
 	leaseExpired bool
 
 	// The start permit is the newest grant that a coordinator has confirmed, with the send time of the request.
-	// The permit counts only if the request was sent at or after askedAt.
+	// The permit counts only if the request was sent at or after requestedAt.
 	permitIndex uint64
 	permitSent  clock.Instant
-	askedAt     clock.Instant // when the group last entered groupAwaitingPermit
+	requestedAt clock.Instant // when the group last entered groupAwaitingPermit
 
 	retryAt clock.Instant // when a start that was contested or late is retried
 
@@ -115,8 +115,8 @@ type localResource struct {
 	lastAttempt bool // the resource is no longer configured and was cleaned up, so one more failed stop gives it up
 }
 
-// define gives the resource its newest options. A monitor puts a changed check or changed items into force.
-func (lr *localResource) define(def config.Resource) {
+// setDefinition gives the resource its newest options. A monitor puts a changed check or changed items into force.
+func (lr *localResource) setDefinition(def config.Resource) {
 	lr.suspect = lr.suspect || !reflect.DeepEqual(lr.def.Check, def.Check)
 	lr.suspect = lr.suspect || !reflect.DeepEqual(lr.def.Items, def.Items)
 	lr.def = def
@@ -137,8 +137,8 @@ func (ln *Node) noteResource(level api.NoticeLevel, kind api.NoticeKind, lg *loc
 	ln.Publish(n, "%s/%s%s", lg.name, lr.def.Name, text)
 }
 
-// holdsData reports whether a resource is storage or a database.
-func holdsData(r config.Resource) bool { return r.Exclusive || r.Replication != "" }
+// mustNeverRunTwice reports whether a resource is storage or a database.
+func mustNeverRunTwice(r config.Resource) bool { return r.Exclusive || r.Replication != "" }
 
 func (lg *localGroup) resource(name string) *localResource {
 	for _, lr := range lg.resources {
@@ -174,8 +174,8 @@ func (lg *localGroup) anyFound() bool {
 // active reports whether the group is not known to be stopped.
 func (lg *localGroup) active() bool { return lg.op != 0 || !lg.allStopped() }
 
-// expire handles the expiry of the node lease: whatever runs of the group must stop.
-func (lg *localGroup) expire() {
+// markLeaseExpired handles the expiry of the node lease: whatever runs of the group must stop.
+func (lg *localGroup) markLeaseExpired() {
 	lg.dropPermit()
 	if lg.active() {
 		lg.leaseExpired = true

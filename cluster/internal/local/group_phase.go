@@ -15,7 +15,7 @@ const (
 	// The group is not held, and its resource list has changed. Nothing new begins until the old operations have ended.
 	groupSuperseded
 	// The group is not held, and is no longer configured for the node. Its resources are not even probed.
-	groupReleased
+	groupRetired
 )
 
 // groupEvent is something that changes a groupPhase.
@@ -36,7 +36,7 @@ const (
 	// All resources are known to be stopped, and no start, stop or probe is in progress.
 	groupStopped
 	// The group was renamed, merged or split, and other groups have taken over its running resources.
-	groupHandedOver
+	groupRegrouped
 	// The configuration has a new resource list, which the node cannot apply yet.
 	groupDefinitionDeferred
 	// The node acts on the configured resource list.
@@ -60,16 +60,16 @@ var groupTransitions = lifecycle.Table[groupPhase, groupEvent]{
 	{From: []groupPhase{groupAwaitingPermit}, On: groupStartWithdrawn, To: groupHeld},
 	// What a late monitor finds of a superseded or released group is no longer Haven's to manage.
 	{From: []groupPhase{groupNotHeld}, On: groupFound, To: groupHeld},
-	{From: []groupPhase{groupNotHeld, groupSuperseded, groupReleased}, On: groupInherited, To: groupHeld},
+	{From: []groupPhase{groupNotHeld, groupSuperseded, groupRetired}, On: groupInherited, To: groupHeld},
 	// After a failed stop, the group remains held.
 	{From: []groupPhase{groupHeld}, On: groupStopped, To: groupNotHeld},
-	{From: []groupPhase{groupAwaitingPermit, groupHeld}, On: groupHandedOver, To: groupNotHeld},
+	{From: []groupPhase{groupAwaitingPermit, groupHeld}, On: groupRegrouped, To: groupNotHeld},
 	// A held group keeps its old resource list instead, because the old resources must be stopped first.
 	{From: []groupPhase{groupNotHeld}, On: groupDefinitionDeferred, To: groupSuperseded},
 	{From: []groupPhase{groupSuperseded}, On: groupDefinitionApplied, To: groupNotHeld},
 	// A held group is released only after it has stopped.
-	{From: []groupPhase{groupNotHeld, groupSuperseded}, On: groupUnconfigured, To: groupReleased},
-	{From: []groupPhase{groupReleased}, On: groupConfiguredAgain, To: groupNotHeld},
+	{From: []groupPhase{groupNotHeld, groupSuperseded}, On: groupUnconfigured, To: groupRetired},
+	{From: []groupPhase{groupRetired}, On: groupConfiguredAgain, To: groupNotHeld},
 }
 
 // on moves the group to the phase that follows an event.
@@ -78,5 +78,5 @@ func (lg *localGroup) on(event groupEvent) { lg.phase = groupTransitions.Next(lg
 // held reports whether a part of the group may run on this node under lg.def, or is about to start.
 func (lg *localGroup) held() bool { return lg.phase == groupHeld || lg.phase == groupAwaitingPermit }
 
-// released reports whether the group is not held, and is no longer configured for this node.
-func (lg *localGroup) released() bool { return lg.phase == groupReleased }
+// retired reports whether the group is not held, and is no longer configured for this node.
+func (lg *localGroup) retired() bool { return lg.phase == groupRetired }

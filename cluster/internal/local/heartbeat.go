@@ -77,8 +77,8 @@ func (ln *Node) Condition() protocol.Condition {
 		DuplicateNodes:   ln.consensus.DuplicateNodes(),
 		Hardware:         hardware,
 		Probed:           ln.readyToJoin(),
-		Fencings:         ln.executor.fenceReports(),
-		FailedDevices:    ln.executor.failedDevices(),
+		Fencings:         ln.fencer.fenceReports(),
+		FailedDevices:    ln.fencer.failedDevices(),
 		Watchdog:         ln.watchdog.timeout,
 		Softdog:          ln.watchdog.softdog,
 		NoPing:           ln.noPing,
@@ -135,9 +135,9 @@ func (ln *Node) Contacted(sent clock.Instant, index func(protocol.Permission) (u
 		ln.Stale = ln.Stale || ln.catchUp.behind
 	}
 
-	ln.executor.recordPermits(sent, index)
+	ln.fencer.recordPermits(sent, index)
 	for lg := range ln.index.awaitingPermit.all() {
-		if sent.Boot < lg.askedAt.Boot {
+		if sent.Boot < lg.requestedAt.Boot {
 			break // this one and the rest have asked later
 		}
 		if i, ok := index(protocol.Permission{Start: lg.name}); ok && sent.Boot >= lg.permitSent.Boot {
@@ -158,14 +158,14 @@ func (ln *Node) acquireStartPermit(lg *localGroup) bool {
 	if lg.phase != groupAwaitingPermit {
 		ln.index.awaitingPermit.set(lg, false) // reindex adds the group again, at the end
 		lg.on(groupPermitRequested)
-		lg.askedAt = ln.Now
+		lg.requestedAt = ln.Now
 		ln.newPermitRequest = true
 	}
 	g := ln.consensus.Log.State.Groups[lg.name]
 	if ln.watchdog.blocksStart(g) {
 		return false
 	}
-	if lg.permitIndex == g.Index && lg.permitSent.Boot >= lg.askedAt.Boot {
+	if lg.permitIndex == g.Index && lg.permitSent.Boot >= lg.requestedAt.Boot {
 		lg.on(groupPermitArrived)
 		return true
 	}
@@ -175,8 +175,8 @@ func (ln *Node) acquireStartPermit(lg *localGroup) bool {
 // wantedPermits returns the starts and fencing attempts that wait for permission.
 func (ln *Node) wantedPermits() []protocol.Permission {
 	var ask []protocol.Permission
-	for _, target := range slices.Sorted(maps.Keys(ln.executor.calls)) {
-		if ln.executor.calls[target].waiting() {
+	for _, target := range slices.Sorted(maps.Keys(ln.fencer.attempts)) {
+		if ln.fencer.attempts[target].waiting() {
 			ask = append(ask, protocol.Permission{Fence: target})
 		}
 	}

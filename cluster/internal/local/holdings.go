@@ -75,10 +75,10 @@ func (ln *Node) recordHolding(lg *localGroup) {
 	ln.Emit(protocol.KeepHolding{Holding: lg.recorded})
 }
 
-// release ends all operations on a group that is no longer configured for this node, once it has stopped.
-func (lg *localGroup) release() {
+// retire ends all operations on a group that is no longer configured for this node, once it has stopped.
+func (lg *localGroup) retire() {
 	lg.on(groupUnconfigured)
-	if !lg.released() {
+	if !lg.retired() {
 		return
 	}
 	for _, lr := range lg.resources {
@@ -86,8 +86,8 @@ func (lg *localGroup) release() {
 	}
 }
 
-// reclaim has a released group probed, because it is configured again.
-func (lg *localGroup) reclaim() {
+// reinstate has a released group probed, because it is configured again.
+func (lg *localGroup) reinstate() {
 	lg.on(groupConfiguredAgain)
 	for _, lr := range lg.resources {
 		lr.reprobe()

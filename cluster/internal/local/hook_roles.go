@@ -66,7 +66,7 @@ func (ln *Node) updateRunningRole(lg *localGroup, g *state.Group) {
 // updateStoppedRole is updateRole for a group that is stopped here, and is not to start. g may be nil.
 func (ln *Node) updateStoppedRole(lg *localGroup, g *state.Group) {
 	h := lg.hooks
-	fault, known := ln.fault(lg, g)
+	fault, known := ln.faultReason(lg, g)
 	gaveUp := h.started && lg.ranAsOwner()
 	if h.started {
 		h.enqueue(config.HookStop, ln.stopReason(g, fault))
@@ -98,7 +98,7 @@ func (ln *Node) updateStoppedRole(lg *localGroup, g *state.Group) {
 	}
 }
 
-// queueStandbyOrFailed queues the hook of a node that does not have the group. fault and known come from Node.fault.
+// queueStandbyOrFailed queues the hook of a node that does not have the group. fault and known come from Node.faultReason.
 func (ln *Node) queueStandbyOrFailed(h *hookQueue, g *state.Group, fault string, known, gaveUp bool) {
 	hook := stoppedHook(fault)
 	if h.lastQueued == hook {
@@ -120,7 +120,7 @@ func (ln *Node) queueStandbyOrFailed(h *hookQueue, g *state.Group, fault string,
 	h.enqueue(hook, ln.stopReason(g, fault))
 }
 
-// stoppedHook returns the hook of a node that does not have the group. fault comes from Node.fault.
+// stoppedHook returns the hook of a node that does not have the group. fault comes from Node.faultReason.
 func stoppedHook(fault string) config.Hook {
 	if fault == "" {
 		return config.HookStandby
@@ -146,12 +146,12 @@ func (ln *Node) mayGetSoon(g *state.Group) bool {
 	failsBackSoon := g.Spec.AutoFailback && g.Moved == "" && ln.consensus.Config().FailbackDelay < roleHookDelay
 	rank := slices.Index(g.Preferred(), ln.Self)
 	outranksOwner := rank >= 0 && rank < slices.Index(g.Spec.Nodes, g.Owner)
-	return failsBackSoon && outranksOwner && ln.failingNeed(g) == ""
+	return failsBackSoon && outranksOwner && ln.failingCheckReason(g) == ""
 }
 
-// fault returns the failure, failing check or lost link that keeps the group off this node, or "". known is
+// faultReason returns the failure, failing check or lost link that keeps the group off this node, or "". known is
 // false while a check has no result yet.
-func (ln *Node) fault(lg *localGroup, g *state.Group) (reason string, known bool) {
+func (ln *Node) faultReason(lg *localGroup, g *state.Group) (reason string, known bool) {
 	if g == nil {
 		return "", true
 	}
@@ -164,7 +164,7 @@ func (ln *Node) fault(lg *localGroup, g *state.Group) (reason string, known bool
 	if g.Halted != "" && slices.ContainsFunc(g.Failures, func(f api.Failure) bool { return f.Node == ln.Self }) {
 		return g.Halted, true
 	}
-	if failing := ln.failingNeed(g); failing != "" {
+	if failing := ln.failingCheckReason(g); failing != "" {
 		return failing, true
 	}
 
@@ -177,8 +177,8 @@ func (ln *Node) fault(lg *localGroup, g *state.Group) (reason string, known bool
 	return "", !awaitsResult
 }
 
-// failingNeed describes a needed check without a weight that fails here, or returns "".
-func (ln *Node) failingNeed(g *state.Group) string {
+// failingCheckReason describes a needed check without a weight that fails here, or returns "".
+func (ln *Node) failingCheckReason(g *state.Group) string {
 	for _, r := range ln.checks {
 		requires := func(n config.Need) bool { return n.Check == r.Check && n.Weight == 0 }
 		if !r.OK && slices.ContainsFunc(g.Spec.Needs, requires) {

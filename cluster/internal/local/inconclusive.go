@@ -11,7 +11,7 @@ import (
 // without its daemon. That is the normal state of a standby, so such an inconclusive probe must block nothing:
 //
 //   - If Haven has not started the resource here, it counts as stopped (presumedStopped).
-//   - Otherwise it may run, and has to be stopped. An owner starts the earlier resources first (completeStage).
+//   - Otherwise it may run, and has to be stopped. An owner starts the earlier resources first (startStage).
 
 // stoppedBefore returns the stopped resources that come before lr in its group.
 func (lg *localGroup) stoppedBefore(lr *localResource) (stopped []*localResource) {
@@ -26,7 +26,7 @@ func (lg *localGroup) stoppedBefore(lr *localResource) (stopped []*localResource
 // presumedStopped reports whether a resource counts as stopped although this probe or stop of it has failed. Storage
 // never does: it must not be active twice, whoever has started it.
 func (ln *Node) presumedStopped(lg *localGroup, lr *localResource, ev protocol.Result) bool {
-	if ev.Outcome != api.Failed || holdsData(lr.def) {
+	if ev.Outcome != api.Failed || mustNeverRunTwice(lr.def) {
 		return false
 	}
 

@@ -18,7 +18,7 @@ type groupIndex struct {
 	queue            []*localGroup // for the next operate, whether or not they change
 	timers           timers
 
-	awaitingPermit groupSet // await permission to start, in the order of askedAt
+	awaitingPermit groupSet // await permission to start, in the order of requestedAt
 	unprobed       groupSet // have a resource of unknown state
 	active         groupSet // are not known to be stopped
 	services       groupSet // the active ones that are more than addresses
@@ -38,8 +38,8 @@ func (ln *Node) reindex(lg *localGroup) {
 	x.services.set(lg, active && !lg.def.AddressesOnly())
 }
 
-// forget drops a group that is stopped and no longer configured.
-func (ln *Node) forget(lg *localGroup) {
+// forgetGroup drops a group that is stopped and no longer configured.
+func (ln *Node) forgetGroup(lg *localGroup) {
 	lg.on(groupStartWithdrawn)
 	ln.dropDatabase(lg)
 	ln.reindex(lg)
@@ -48,7 +48,7 @@ func (ln *Node) forget(lg *localGroup) {
 	ln.index.reported.set(lg, false)
 	ln.index.timers.set(lg, 0)
 	if lg.lifetime != protocol.LifetimeNodeLease {
-		ln.leftLifetimes[lg.name] = true // the addresses need their lifetime until their new group has probed them
+		ln.leftoverLifetimes[lg.name] = true // the addresses need their lifetime until their new group has probed them
 	}
 	delete(ln.groups, lg.name)
 	ln.advanced = slices.DeleteFunc(ln.advanced, ln.isForgotten)

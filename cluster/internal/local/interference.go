@@ -11,8 +11,8 @@ import (
 // at once, so no state shows it. This node therefore counts the rounds.
 
 const (
-	interferenceRounds = 3           // fewer may be an operator's doing, or the last acts of a manager that is exiting
-	interferenceWindow = time.Minute // how long the rounds count after the last one
+	interferenceThreshold = 3           // fewer may be an operator's doing, or the last acts of a manager that is exiting
+	interferenceWindow    = time.Minute // how long the rounds count after the last one
 )
 
 // interference counts how often a change of one resource was undone.
@@ -45,7 +45,7 @@ func (ln *Node) expireInterference(lg *localGroup) {
 // interferenceOf returns GroupReport.Interference.
 func (ln *Node) interferenceOf(lg *localGroup) (all []api.Interference) {
 	for _, lr := range lg.resources {
-		if lr.interference.count >= interferenceRounds {
+		if lr.interference.count >= interferenceThreshold {
 			all = append(all, api.Interference{Node: ln.Self, Resource: lr.def.Name, Removes: lr.interference.removes})
 		}
 	}

@@ -57,7 +57,7 @@ func (ln *Node) CheckLease() {
 			kept = kept || !lg.allStopped()
 			continue
 		}
-		lg.expire()
+		lg.markLeaseExpired()
 		stopping = stopping || lg.active()
 	}
 
@@ -73,8 +73,8 @@ func (ln *Node) CheckLease() {
 	}
 }
 
-// rememberPolicy updates the group's KeepPolicy from the log.
-func (ln *Node) rememberPolicy(lg *localGroup) {
+// updateKeepPolicy updates the group's KeepPolicy from the log.
+func (ln *Node) updateKeepPolicy(lg *localGroup) {
 	if !ln.consensus.Log.HasState() || ln.consensus.Rejoining() {
 		return
 	}
@@ -84,7 +84,7 @@ func (ln *Node) rememberPolicy(lg *localGroup) {
 
 	// CheckLease acts once. If its reason to spare a group ends, as maintenance does, the expiry catches up.
 	if ln.leaseExpired && wasSpared && !lg.policy.SurvivesLeaseExpiry && lg.active() {
-		lg.expire()
+		lg.markLeaseExpired()
 		ln.Note(api.LevelError, api.NoticeLeaseExpired, lg.name, "", "stopping %s: this node's lease has expired", lg.name)
 	}
 

@@ -107,7 +107,7 @@ func (ln *Node) advanceRequestedLeave(coordinator Coordinator) {
 
 // exitWithFrozenGroup ends the daemon once no operation is in progress, and leaves the group running.
 func (ln *Node) exitWithFrozenGroup(name string) {
-	if !ln.idle() {
+	if len(ln.batches) > 0 {
 		return
 	}
 	ln.watchdog.disarm()
@@ -254,6 +254,3 @@ func (ln *Node) firstFrozenGroup() string {
 	}
 	return ""
 }
-
-// idle reports whether no operation is in progress here.
-func (ln *Node) idle() bool { return len(ln.batches) == 0 }

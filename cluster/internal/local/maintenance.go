@@ -24,11 +24,11 @@ func (ln *Node) freezeState(lg *localGroup) (frozen, inMaintenance bool) {
 	return inMaintenance || g.Unmanaged || lg.foreign(), inMaintenance
 }
 
-// thaw has a group probed again when its maintenance ends.
-func (ln *Node) thaw(lg *localGroup, inMaintenance bool) {
+// reprobeAfterMaintenance has a group probed again when its maintenance ends.
+func (ln *Node) reprobeAfterMaintenance(lg *localGroup, inMaintenance bool) {
 	if lg.inMaintenance && !inMaintenance {
 		if lg.database != nil {
-			lg.database.thawed = true
+			lg.database.maintenanceEnded = true
 		}
 		for _, lr := range lg.resources {
 			if lr.phase != resourceStopFailed {

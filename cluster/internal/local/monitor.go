@@ -64,19 +64,19 @@ func (ln *Node) wantsMonitor(lg *localGroup, lr *localResource) bool {
 		return lr.phase == resourceRunning
 	}
 	affectsPlacement := !lr.trimmed && (lr.def.Address || lr.missing != "")
-	wanted := affectsPlacement || ln.watchesStopped(lg, lr)
+	wanted := affectsPlacement || ln.monitorsForStray(lg, lr)
 	return wanted && lg.op == 0 && lg.phase != groupAwaitingPermit
 }
 
-// watchesStopped reports whether a stopped resource is monitored because something else may start it here: a package
+// monitorsForStray reports whether a stopped resource is monitored because something else may start it here: a package
 // script, a socket unit, an administrator. What is found gets stopped, so this node must be sure that the resource is
 // still the cluster's, and that another node or none should run it. A database is watched by its replication.
-func (ln *Node) watchesStopped(lg *localGroup, lr *localResource) bool {
+func (ln *Node) monitorsForStray(lg *localGroup, lr *localResource) bool {
 	g := ln.loggedGroup(lg)
 	if g == nil || !ln.hasJoined() || ln.leaseExpired || ln.Leaving {
 		return false
 	}
-	configured := !lg.released() && state.SameResources(lg.def.Resources, g.Spec.Resources)
+	configured := !lg.retired() && state.SameResources(lg.def.Resources, g.Spec.Resources)
 	return g.Owner != ln.Self && configured && lr.def.MonitorInterval > 0 && lr.def.Replication == ""
 }
 
@@ -96,7 +96,7 @@ func (ln *Node) beginMonitors(lg *localGroup, members []int) uint64 {
 		op.CheckFailing = lr.def.Check != nil && ln.isUncured(lg, lr)
 		if lr == lg.selfFencing.monitor {
 			op.CheckSelfFencing = true
-			lg.selfFencing.askedBy = op.ID
+			lg.selfFencing.monitorID = op.ID
 		}
 		if lr.def.Check != nil {
 			// Its check must not probe an address that is not here yet.
@@ -196,19 +196,19 @@ func (ln *Node) monitorsEnded(b *batch) {
 
 	for k, ev := range b.results {
 		lr := b.members[k]
-		strayWatch := lr.monitoring == monitorSeekingStray
+		soughtStray := lr.monitoring == monitorSeekingStray
 		lr.onMonitor(monitorReturned)
 		if b.cancelled {
 			lr.suspect = lr.suspect || lr.def.Address // no second Suspect comes for the same change
 			continue
 		}
-		if strayWatch && ev.Outcome != api.Running && ev.Outcome != api.Soft {
+		if soughtStray && ev.Outcome != api.Running && ev.Outcome != api.Soft {
 			continue // the resource was known to be stopped, and doubt alone must not block the owner
 		}
 		if ln.ignoresMonitor(lg, lr, ev.Outcome) {
 			continue
 		}
-		if ev.ID == lg.selfFencing.askedBy && ev.SelfFencing != lg.selfFencing.finding {
+		if ev.ID == lg.selfFencing.monitorID && ev.SelfFencing != lg.selfFencing.finding {
 			lg.selfFencing.finding = ev.SelfFencing
 			ln.InvalidateGroup(lg.name)
 		}

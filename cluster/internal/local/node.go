@@ -22,13 +22,13 @@ type Node struct {
 	nodeLease    clock.Instant // this node may run its groups until then
 	leaseExpired bool          // also set before the first lease
 
-	groups        map[string]*localGroup
-	sortedCache   []*localGroup // see sortedGroups
-	index         groupIndex
-	leftLifetimes map[string]bool          // the forgotten groups for which the driver still has a longer lifetime than the lease
-	hadLog        bool                     // this daemon has had a log, so it knows the groups that may run here
-	groupsAddedAt uint64                   // the change at which syncGroups last looked for new groups
-	roles         map[string]protocol.Role // of the previous daemon, by group, until beginHooks takes them
+	groups            map[string]*localGroup
+	sortedCache       []*localGroup // see sortedGroups
+	index             groupIndex
+	leftoverLifetimes map[string]bool          // the forgotten groups for which the driver still has a longer lifetime than the lease
+	hadLog            bool                     // this daemon has had a log, so it knows the groups that may run here
+	groupsAddedAt     uint64                   // the change at which syncGroups last looked for new groups
+	roles             map[string]protocol.Role // of the previous daemon, by group, until beginHooks takes them
 
 	batches          map[uint64]*batch // in progress, by the ID of each operation
 	advanced         []*localGroup     // groups that the last operate did not skip
@@ -58,7 +58,7 @@ type Node struct {
 	catchUp  catchUp
 	claims   claimWatch
 	leave    leaveProgress
-	executor executor
+	fencer   fencer
 	watchdog watchdog
 }
 
@@ -67,23 +67,23 @@ func New(ctx *step.Context, member *consensus.Member) *Node {
 	// Groups left by the previous daemon may run until its lease expires. Without a lease, none may run.
 	lease := ctx.Options.NodeLease
 	ln := &Node{
-		Context:          ctx,
-		consensus:        member,
-		nodeLease:        lease,
-		leaseExpired:     lease.IsZero() || ctx.Now.Reached(lease),
-		oldestReportBase: 1,
-		groups:           map[string]*localGroup{},
-		leftLifetimes:    map[string]bool{},
-		roles:            map[string]protocol.Role{},
-		batches:          map[uint64]*batch{},
-		inspections:      map[string]protocol.Inspected{},
-		evidence:         map[string]api.Evidence{},
+		Context:           ctx,
+		consensus:         member,
+		nodeLease:         lease,
+		leaseExpired:      lease.IsZero() || ctx.Now.Reached(lease),
+		oldestReportBase:  1,
+		groups:            map[string]*localGroup{},
+		leftoverLifetimes: map[string]bool{},
+		roles:             map[string]protocol.Role{},
+		batches:           map[uint64]*batch{},
+		inspections:       map[string]protocol.Inspected{},
+		evidence:          map[string]api.Evidence{},
 	}
-	ln.executor = executor{
-		local:   ln,
-		calls:   map[string]*fenceCall{},
-		permits: map[string]permit{},
-		devices: map[string]api.DeviceStatus{},
+	ln.fencer = fencer{
+		local:    ln,
+		attempts: map[string]*fenceAttempt{},
+		permits:  map[string]fencePermit{},
+		devices:  map[string]api.DeviceStatus{},
 	}
 	ln.watchdog = watchdog{local: ln}
 	ln.claims = claimWatch{local: ln}

@@ -39,14 +39,14 @@ func (ln *Node) mayKeep(lg *localGroup) bool {
 		state.SameResources(g.Definition(ln.Self).Resources, lg.def.Resources)
 }
 
-// hasLost reports whether this node has to give the group up, whatever its state.
-func (ln *Node) hasLost(lg *localGroup) bool {
+// mustGiveUp reports whether this node has to give the group up, whatever its state.
+func (ln *Node) mustGiveUp(lg *localGroup) bool {
 	return lg.leaseExpired || ln.Leaving || ln.ownedElsewhere(lg)
 }
 
 // expectedRestarts returns the names of the resources that are expected to start here again if they stop now.
 func (ln *Node) expectedRestarts(lg *localGroup) map[string]bool {
-	if ln.startForbidden(lg) || ln.hasLost(lg) {
+	if ln.startForbidden(lg) || ln.mustGiveUp(lg) {
 		return nil
 	}
 	again := lg.def.Resources
@@ -125,14 +125,14 @@ func (ln *Node) advanceAndSchedule(lg *localGroup) {
 func (ln *Node) advance(lg *localGroup) {
 	ln.updateAdoption(lg)
 	ln.expireInterference(lg)
-	ln.rememberPolicy(lg)
+	ln.updateKeepPolicy(lg)
 	ln.updateDatabase(lg)
 	ln.updateLink(lg)
 	ln.updateDisk(lg)
-	lg.selfFencing.update(ln, lg)
-	lg.displacement.update(ln, lg)
-	lg.predecessor.update(ln, lg)
-	ln.cancelObsoleteWatches(lg)
+	ln.updateSelfFencing(lg)
+	ln.updateDisplacement(lg)
+	ln.updatePredecessor(lg)
+	ln.cancelStrayMonitors(lg)
 	if ln.awaitsAbandoned(lg) {
 		return
 	}
@@ -142,14 +142,14 @@ func (ln *Node) advance(lg *localGroup) {
 	}
 
 	outdated := lg.allStopped() && !ln.catchUp.trusts(lg.def)
-	if outdated || lg.released() || lg.phase == groupSuperseded {
+	if outdated || lg.retired() || lg.phase == groupSuperseded {
 		lg.leaseExpired = false
 		lg.on(groupStartWithdrawn)
 		return
 	}
 
 	frozen, inMaintenance := ln.freezeState(lg)
-	ln.thaw(lg, inMaintenance)
+	ln.reprobeAfterMaintenance(lg, inMaintenance)
 	ln.reprobeAfterHang(lg)
 	probing := ln.probe(lg)
 	if probing {
@@ -180,7 +180,7 @@ func (ln *Node) advance(lg *localGroup) {
 	if keeps {
 		rechecking := ln.recheckFailed(lg)
 		if !rechecking {
-			ln.advanceUp(lg)
+			ln.advanceAsOwner(lg)
 		}
 	} else {
 		lg.on(groupStartWithdrawn)
@@ -193,11 +193,11 @@ func (ln *Node) advance(lg *localGroup) {
 	ln.monitor(lg)
 }
 
-// cancelObsoleteWatches cancels the monitors of stopped resources that are no longer watched. A slow one must not delay
+// cancelStrayMonitors cancels the monitors of stopped resources that are no longer watched. A slow one must not delay
 // a start, a new definition or a shutdown.
-func (ln *Node) cancelObsoleteWatches(lg *localGroup) {
+func (ln *Node) cancelStrayMonitors(lg *localGroup) {
 	for _, lr := range lg.resources {
-		if lr.monitoring == monitorSeekingStray && !ln.watchesStopped(lg, lr) {
+		if lr.monitoring == monitorSeekingStray && !ln.monitorsForStray(lg, lr) {
 			ln.cancelMonitor(lr)
 		}
 	}
@@ -244,14 +244,6 @@ func (ln *Node) isDue(t clock.Instant) bool {
 	return wait <= 0
 }
 
-// cancelStarts cancels running and planned starts, whose permission is stale.
-func (ln *Node) cancelStarts() {
-	for _, lg := range ln.sortedGroups() {
-		lg.on(groupStartWithdrawn)
-		ln.cancelStart(lg)
-	}
-}
-
 func (ln *Node) cancelStart(lg *localGroup) {
 	if lg.op != 0 && ln.batches[lg.op].action == api.Start {
 		ln.cancelBatch(lg.op)
@@ -279,7 +271,7 @@ func (ln *Node) stopWhere(lg *localGroup, first int, mustStop func(*localResourc
 	}
 
 	// Even on_failure = "block" does not let a node keep a group it has lost.
-	lost := ln.hasLost(lg)
+	lost := ln.mustGiveUp(lg)
 	members = slices.DeleteFunc(members, func(i int) bool {
 		lr := lg.resources[i]
 		return ln.awaitsRetry(lr) || lr.phase == resourceBlocked && !lost
@@ -297,25 +289,27 @@ func (ln *Node) stop(lg *localGroup, members []int) {
 	}
 }
 
-// advanceUp stops the trimmed resources, and starts the others in order.
-func (ln *Node) advanceUp(lg *localGroup) {
+// advanceAsOwner stops the trimmed resources, and starts the others in order.
+func (ln *Node) advanceAsOwner(lg *localGroup) {
 	if ln.hasJoined() {
 		lg.ownerHistory = thisDaemonRanAsOwner
 	}
-	trimmed := ln.stopWhere(lg, 0, func(lr *localResource) bool {
+	trimmedStopped := ln.stopWhere(lg, 0, func(lr *localResource) bool {
 		return lr.trimmed && lr.phase != resourceStopped
 	})
-	if !trimmed {
+	if !trimmedStopped {
 		lg.on(groupStartWithdrawn)
 		return
 	}
 	if i := slices.IndexFunc(lg.resources, (*localResource).needsStart); i >= 0 {
-		ln.completeStage(lg, i)
+		ln.startStage(lg, i)
 		return
 	}
 
 	lg.on(groupStartWithdrawn)
-	lg.lastStart.complete(ln.Now)
+	if began := lg.lastStart.began; !began.IsZero() {
+		lg.lastStart = startTiming{took: max(ln.Now.Boot-began.Boot, time.Millisecond)}
+	}
 	if lg.runningSince == 0 {
 		lg.runningSince = consensus.BeforeThisDaemon
 		if lg.operated {
@@ -327,9 +321,9 @@ func (ln *Node) advanceUp(lg *localGroup) {
 // needsStart reports whether the resource should run on the owner, and does not.
 func (lr *localResource) needsStart() bool { return lr.phase != resourceRunning && !lr.trimmed }
 
-// completeStage brings up the stage that contains the i-th resource. A failed resource is restarted together with the
+// startStage brings up the stage that contains the i-th resource. A failed resource is restarted together with the
 // later stages; the earlier ones keep running.
-func (ln *Node) completeStage(lg *localGroup, i int) {
+func (ln *Node) startStage(lg *localGroup, i int) {
 	from, to := lg.stage(i)
 	stage := lg.resources[from:to]
 	if slices.ContainsFunc(stage, ln.awaitsRetry) || slices.ContainsFunc(stage, inState(api.ResourceBlocked)) {
@@ -363,8 +357,8 @@ func (ln *Node) completeStage(lg *localGroup, i int) {
 		lg.on(groupStartWithdrawn)
 		return // the coordinator takes the group away
 	}
-	addressesInUse := awaitsVacated(ln.loggedGroup(lg), stage[0])
-	if addressesInUse || ln.conflictingGroupActive(lg) || ln.strictCheckUnmet(lg) || lg.needsElection() {
+	previousOwnerActive := awaitsPreviousOwner(ln.loggedGroup(lg), stage[0])
+	if previousOwnerActive || ln.conflictingGroupActive(lg) || ln.strictCheckUnmet(lg) || lg.needsElection() {
 		lg.on(groupStartWithdrawn)
 		return
 	}

@@ -39,8 +39,8 @@ func (ln *Node) followRegrouping(s *state.State) {
 			lg.ranWithoutHooks = true // its resources have not changed their role
 		}
 		ln.abandonOperations(lg)
-		lg.continueFrom(origins[g])
-		ln.probeAnew(lg, g)
+		lg.inheritFrom(origins[g])
+		ln.resetResources(lg, g)
 	}
 	// The old groups come last, so that the next daemon finds each resource in at least one holding.
 	for _, lg := range sources {
@@ -48,17 +48,17 @@ func (ln *Node) followRegrouping(s *state.State) {
 		if origins[g] != nil {
 			continue
 		}
-		lg.on(groupHandedOver)
+		lg.on(groupRegrouped)
 		if g != nil {
-			ln.probeAnew(lg, g)
+			ln.resetResources(lg, g)
 			continue
 		}
-		lg.release()
+		lg.retire()
 		ln.recordHolding(lg)
 		if lg.hooks != nil {
 			ln.Emit(protocol.KeepRole{Role: protocol.Role{Group: lg.name}})
 		}
-		ln.forget(lg)
+		ln.forgetGroup(lg)
 	}
 }
 
@@ -107,9 +107,9 @@ func (ln *Node) abandonOperations(lg *localGroup) {
 	lg.addressMonitor = 0
 }
 
-// continueFrom makes a group hold the resources of its origins. It inherits their unfinished operations, their history on
+// inheritFrom makes a group hold the resources of its origins. It inherits their unfinished operations, their history on
 // this node, and an expired lease.
-func (lg *localGroup) continueFrom(origins []localGroup) {
+func (lg *localGroup) inheritFrom(origins []localGroup) {
 	lg.on(groupInherited)
 	for _, origin := range origins {
 		lg.awaitedBatches = slices.Concat(lg.awaitedBatches, origin.awaitedBatches)
@@ -125,9 +125,9 @@ func (lg *localGroup) continueFrom(origins []localGroup) {
 	}
 }
 
-// probeAnew gives a group the line that the log has for this node. Its resources are probed once the abandoned
+// resetResources gives a group the line that the log has for this node. Its resources are probed once the abandoned
 // operations have ended.
-func (ln *Node) probeAnew(lg *localGroup, g *state.Group) {
+func (ln *Node) resetResources(lg *localGroup, g *state.Group) {
 	lg.def = g.Definition(ln.Self)
 	lg.resources = nil
 	for _, r := range lg.def.Resources {
@@ -145,7 +145,7 @@ func (ln *Node) probeAnew(lg *localGroup, g *state.Group) {
 func (ln *Node) awaitsAbandoned(lg *localGroup) bool {
 	lg.awaitedBatches = slices.DeleteFunc(lg.awaitedBatches, func(id uint64) bool { return ln.batches[id] == nil })
 	for _, id := range lg.awaitedBatches {
-		if ln.batches[id].action == api.Start && ln.hasLost(lg) {
+		if ln.batches[id].action == api.Start && ln.mustGiveUp(lg) {
 			ln.cancelBatch(id)
 		}
 	}

@@ -12,20 +12,20 @@ import (
 
 // UpdateReport updates this node's report, and returns whether it has changed.
 func (ln *Node) UpdateReport() bool {
-	renewed := ln.reportVersion < ln.oldestReportBase
+	changed := ln.reportVersion < ln.oldestReportBase
 	for _, lg := range ln.advanced {
-		ln.consensus.RecordServing(&lg.def, lg.serves(), ln.noPing && len(ln.consensus.Config().Ping) > 0)
+		ln.consensus.RecordServing(&lg.def, lg.servesStorage(), ln.noPing && len(ln.consensus.Config().Ping) > 0)
 		if rep := ln.reportOf(lg); !protocol.SameReport(&rep, &lg.reported) {
 			lg.reported = rep
 			lg.version = ln.reportVersion + 1
-			renewed = true
+			changed = true
 			ln.index.reported.set(lg, false) // move it to the end
 			ln.index.reported.set(lg, true)
 		}
 	}
 
 	checks := ln.configuredChecks()
-	if !renewed && slices.Equal(checks, ln.reportedChecks) && slices.Equal(ln.problems, ln.reportedProblems) {
+	if !changed && slices.Equal(checks, ln.reportedChecks) && slices.Equal(ln.problems, ln.reportedProblems) {
 		return false
 	}
 	ln.reportedChecks = checks

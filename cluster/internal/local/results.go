@@ -42,8 +42,8 @@ func (ln *Node) batchEnded(b *batch) {
 			ln.retryEnded(b, lr, ev)
 			continue
 		}
-		if ev.Outcome == api.NoResult && !ln.cannotWait(lg, ev.Action) {
-			ln.retryLater(lr, ev)
+		if ev.Outcome == api.NoResult && !ln.stopCannotWait(lg, ev.Action) {
+			ln.postponeOperation(lr, ev)
 			continue
 		}
 		ln.operationEnded(b, lr, ev)
@@ -57,21 +57,21 @@ func (ln *Node) batchEnded(b *batch) {
 func (ln *Node) operationEnded(b *batch, lr *localResource, ev protocol.Result) {
 	lg := b.group
 	// A stop that follows from a usable status proves that the resource was running, whoever started it.
-	seen := ev.Action == api.Stop && lr.probe != probeUnanswered && !lr.probe.lacksStatus()
+	wasSeenRunning := ev.Action == api.Stop && lr.probe != probeUnanswered && !lr.probe.lacksStatus()
 	if ln.presumedStopped(lg, lr, ev) {
 		ev.Outcome = api.Stopped
 	}
 	lr.recordResult(ev)
 
-	inconclusiveProbe := ev.Action == api.Probe && ev.Outcome == api.Unable && !lr.def.Address
-	if inconclusiveProbe && ln.inheritedLease() && ln.mayHaveStarted(lg, lr) {
+	unansweredProbe := ev.Action == api.Probe && ev.Outcome == api.Unable && !lr.def.Address
+	if unansweredProbe && ln.inheritedLease() && ln.mayHaveStarted(lg, lr) {
 		// The previous daemon may have started the resource, under an entry that this daemon has not
 		// applied yet. Probe again later.
 		lr.on(probeNeeded)
 		lr.next = ln.Now.Add(ln.consensus.Keepalive())
 		return
 	}
-	if ev.Outcome == api.Unable && ln.cannotBeRunning(lg, lr, ev.Action, seen) {
+	if ev.Outcome == api.Unable && ln.cannotBeRunning(lg, lr, ev.Action, wasSeenRunning) {
 		lr.on(dependencyMissing)
 		lr.reason = ""
 		ln.setMissing(lg, lr, ev.Reason)
@@ -84,7 +84,7 @@ func (ln *Node) operationEnded(b *batch, lr *localResource, ev protocol.Result) 
 		if ev.Action == api.Start {
 			ln.startEnded(b, lr, ev) // the start counts as failed too, or this node would repeat it as soon as the block ends
 		}
-		ln.stopFailed(lg, lr, ev)
+		ln.blockAndRetry(lg, lr, ev)
 		return
 	}
 
@@ -122,12 +122,12 @@ func (lr *localResource) recordResult(ev protocol.Result) {
 }
 
 // cannotBeRunning reports whether a resource is known to be stopped although its agent was unable to run.
-func (ln *Node) cannotBeRunning(lg *localGroup, lr *localResource, action api.Action, seen bool) bool {
+func (ln *Node) cannotBeRunning(lg *localGroup, lr *localResource, action api.Action, wasSeenRunning bool) bool {
 	// It was stopped before this start, or when the problem was first noticed. The kernel would show an address.
 	if action == api.Start || lr.missing != "" || lr.def.Address {
 		return true
 	}
-	return !seen && !ln.startRecorded(lg, lr)
+	return !wasSeenRunning && !ln.startRecorded(lg, lr)
 }
 
 func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
@@ -243,7 +243,7 @@ func (ln *Node) stopEnded(lg *localGroup, lr *localResource, ev protocol.Result)
 		return
 	}
 	ln.NoteFailure(api.NoticeStopFailed, lg.name, lr.def.Name, "%s/%s: stop failed: %s", ev.Reason, ev.Output)
-	ln.stopFailed(lg, lr, ev)
+	ln.blockAndRetry(lg, lr, ev)
 }
 
 // queueFailure queues a failure for the next report.
@@ -298,11 +298,11 @@ func (ln *Node) rememberStarts() {
 	}
 }
 
-// retryLater handles a probe, start or stop without a result. The next advance retries it, if it is still wanted.
+// postponeOperation handles a probe, start or stop without a result. The next advance retries it, if it is still wanted.
 //
 // A node that is short of descriptors, processes, memory or space in /run cannot run its agents. That is not a failure
 // of a resource: the node keeps what runs, and gets no new group while another node can take it.
-func (ln *Node) retryLater(lr *localResource, ev protocol.Result) {
+func (ln *Node) postponeOperation(lr *localResource, ev protocol.Result) {
 	lr.reason = ev.Reason
 	lr.output = ev.Output
 	switch ev.Action {
@@ -313,8 +313,8 @@ func (ln *Node) retryLater(lr *localResource, ev protocol.Result) {
 	}
 }
 
-// cannotWait reports whether an operation without a result counts as failed: it is the stop of storage
+// stopCannotWait reports whether an operation without a result counts as failed: it is the stop of storage
 // that another node has taken over. A failed stop gets this node fenced or reset.
-func (ln *Node) cannotWait(lg *localGroup, a api.Action) bool {
+func (ln *Node) stopCannotWait(lg *localGroup, a api.Action) bool {
 	return a == api.Stop && state.HasStorage(lg.def) && ln.ownedElsewhere(lg)
 }

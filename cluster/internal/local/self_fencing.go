@@ -13,14 +13,15 @@ import (
 // selfFencing is what the owner has found out about a group whose storage may fence itself. The monitor of the first
 // such resource inspects the whole group.
 type selfFencing struct {
-	monitor  *localResource // nil: there is nothing to inspect
-	revision state.Revision
-	finding  protocol.SelfFencing
-	askedBy  uint64 // the operation whose result is the next finding
+	monitor   *localResource // nil: there is nothing to inspect
+	revision  state.Revision
+	finding   protocol.SelfFencing
+	monitorID uint64 // the operation whose result is the next finding
 }
 
-// update drops the finding when it no longer describes what runs, and asks for a new one.
-func (f *selfFencing) update(ln *Node, lg *localGroup) {
+// updateSelfFencing drops the finding when it no longer describes what runs, and asks for a new one.
+func (ln *Node) updateSelfFencing(lg *localGroup) {
+	f := &lg.selfFencing
 	g := ln.loggedGroup(lg)
 	var next selfFencing
 	i := slices.IndexFunc(lg.resources, func(lr *localResource) bool { return lr.def.SelfFencing })
@@ -41,9 +42,9 @@ func (lg *localGroup) runsAsGranted(g *state.Group, node string) bool {
 	return g.Owner == node && lg.allIn(api.ResourceRunning) && state.SameResources(lg.def.Resources, g.Spec.Resources)
 }
 
-// awaitsVacated reports whether a resource must not start while the previous owner may have the addresses. Besides those
+// awaitsPreviousOwner reports whether a resource must not start while the previous owner may have the addresses. Besides those
 // that is a shared disk: it would fail that node's writes, whose clients would get the errors. A replica freezes them.
-func awaitsVacated(g *state.Group, lr *localResource) bool {
+func awaitsPreviousOwner(g *state.Group, lr *localResource) bool {
 	rejectsWrites := lr.def.SelfFencing && !lr.def.Replicated
 	return g.AddressesHeld() && (lr.def.Address || rejectsWrites)
 }
@@ -53,7 +54,9 @@ type predecessor struct {
 	resetBy clock.Instant // zero: there is none, or it may still have the addresses
 }
 
-func (p *predecessor) update(ln *Node, lg *localGroup) {
+// updatePredecessor computes the time by which the watchdog of an unfenced previous owner must have reset that node.
+func (ln *Node) updatePredecessor(lg *localGroup) {
+	p := &lg.predecessor
 	g := ln.loggedGroup(lg)
 	switch {
 	case g == nil || g.UnfencedOwner == "" || g.AddressesHeld():

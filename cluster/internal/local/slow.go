@@ -33,8 +33,7 @@ func (ln *Node) superviseOperation(lg *localGroup) {
 // it may be repairing data.
 func (ln *Node) startIsUnwanted(lg *localGroup, b *batch) bool {
 	lr := b.members[0] // only addresses start together
-	holdsData := lr.def.Exclusive || lr.def.Replicated
-	if ln.isFrozen(lg) || holdsData && !lr.def.OwnStartTimeout {
+	if ln.isFrozen(lg) || lr.def.HasData() && !lr.def.OwnStartTimeout {
 		return false
 	}
 	return !ln.mayKeep(lg) || lr.trimmed
@@ -76,11 +75,4 @@ func (ln *Node) slowSince(lg *localGroup, lr *localResource) int64 {
 type startTiming struct {
 	began clock.Instant // zero: no start is in progress
 	took  time.Duration // zero until it has completed
-}
-
-// complete ends the start in progress, if there is one.
-func (t *startTiming) complete(now clock.Instant) {
-	if !t.began.IsZero() {
-		*t = startTiming{took: max(now.Boot-t.began.Boot, time.Millisecond)}
-	}
 }

@@ -47,9 +47,9 @@ func (ln *Node) addGroup(def config.Group) *localGroup {
 	lg.replaceResources(def)
 	ln.groups[def.Name] = lg
 	ln.sortedCache = nil
-	if ln.leftLifetimes[def.Name] {
+	if ln.leftoverLifetimes[def.Name] {
 		// The driver still has the lifetime of an earlier group of this name, which would let the addresses outlive the lease.
-		delete(ln.leftLifetimes, def.Name)
+		delete(ln.leftoverLifetimes, def.Name)
 		ln.Emit(protocol.SetLifetime{Group: def.Name, Kind: protocol.LifetimeNodeLease})
 	}
 	ln.enqueue(lg)
@@ -65,9 +65,9 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 	}
 	ln.recordHolding(lg)
 	if g == nil {
-		lg.release()
-		if lg.released() && lg.idle() && !lg.hooks.unfinished() {
-			ln.forget(lg)
+		lg.retire()
+		if lg.retired() && lg.idle() && !lg.hooks.unfinished() {
+			ln.forgetGroup(lg)
 		}
 		return
 	}
@@ -81,9 +81,9 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 		}
 		outcome := lg.updateDefinition(def, g.GrantedTo(ln.Self))
 		if g.Removed() || !slices.Contains(g.Spec.Nodes, ln.Self) {
-			lg.release()
-		} else if lg.released() {
-			lg.reclaim()
+			lg.retire()
+		} else if lg.retired() {
+			lg.reinstate()
 		}
 		lg.on(outcome) // this comes last, because a group that was just reclaimed may be superseded too
 		ln.recordHolding(lg)
@@ -106,7 +106,7 @@ func (lg *localGroup) updateDefinition(def config.Group, granted bool) groupEven
 	if state.SameResources(lg.def.Resources, def.Resources) {
 		lg.def = def
 		for i, lr := range lg.resources {
-			lr.define(def.Resources[i])
+			lr.setDefinition(def.Resources[i])
 		}
 		return groupDefinitionApplied
 	}
@@ -137,7 +137,7 @@ func (lg *localGroup) applyCleanup(g *state.Group) {
 		if lr.phase == resourceStopFailed || lr.phase == resourceBlocked || lr.phase == resourceFailed {
 			lr.reprobe()
 			lr.probe.on(operatorCleanedUp)
-			lr.lastAttempt = !configured(lr) && !holdsData(lr.def)
+			lr.lastAttempt = !configured(lr) && !mustNeverRunTwice(lr.def)
 		}
 	}
 }

@@ -51,10 +51,10 @@ func needsProofOfStop(r config.Requires) bool {
 	return r == config.RequiresQuorum || r == config.RequiresFencing
 }
 
-// update arms the watchdog before any exclusive resource can start, and then extends the time
+// UpdateWatchdog arms the watchdog before any exclusive resource can start, and then extends the time
 // for which the driver may feed it.
-func (w *watchdog) update() {
-	ln := w.local
+func (ln *Node) UpdateWatchdog() {
+	w := &ln.watchdog
 	cfg := ln.consensus.Config()
 	if w.timeout == 0 {
 		// A watchdog that the previous daemon armed is still running, so take it over at once.
@@ -195,6 +195,3 @@ func (w *watchdog) blocksStart(g *state.Group) bool {
 	}
 	return cfg.Watchdog.Mode == config.WatchdogRequired || w.armRequested && w.reason == ""
 }
-
-// UpdateWatchdog arms the watchdog, and sets the time until which the driver may feed it. Every step must call it.
-func (ln *Node) UpdateWatchdog() { ln.watchdog.update() }
