@@ -57,7 +57,7 @@ var mutants = []mutant{
 		replacements: []replacement{
 			{"cluster/observer.go", "\tc.step.Stale = true\n", "\tc.step.Stale = true\n\tif !c.stepped {\n\t\tc.local.Reconcile()\n\t}\n"},
 			{"cluster/internal/local/sync.go", " && ln.catchUp.trusts(g.Spec) {\n\t\t\t\tln.addGroup(g.Spec)\n",
-				" {\n\t\t\t\tln.addGroup(g.Spec).held = ln.Now == ln.Started\n"},
+				" {\n\t\t\t\tif lg := ln.addGroup(g.Spec); ln.Now == ln.Started {\nlg.on(groupInherited)\n}\n"},
 		},
 	},
 	{
