@@ -88,11 +88,13 @@ func (lg *localGroup) replaceResources(def config.Group) {
 	lg.def = def
 	lg.resources = nil
 	for _, r := range def.Resources {
-		lr := &localResource{def: r}
-		if old := before[r.Name]; keep[r.Name] {
-			lr = old
-		} else if old != nil && state.SameResource(old.def, r) {
-			lr = &localResource{def: r, phase: old.phase}
+		lr := before[r.Name]
+		switch {
+		case lr == nil || !state.SameResource(lr.def, r):
+			lr = &localResource{def: r}
+		case !keep[r.Name] && lr.phase == resourceStopped:
+			// Only a stopped resource may forget its history. The other phases need their data, such as a pending retry.
+			lr = &localResource{def: r, phase: resourceStopped}
 		}
 		lr.setDefinition(r)
 		lg.resources = append(lg.resources, lr)
