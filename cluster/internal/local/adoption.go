@@ -7,8 +7,8 @@ import (
 	"haven/cluster/protocol"
 )
 
-// adoptable reports whether this node must leave the group alone if a probe finds it running. The stored log may be
-// out of date, so the node must be sure that no daemon has run the group here under a grant.
+// adoptable reports whether this node must leave the group alone if a probe finds the group running. The stored log may
+// be out of date, so the node must be sure that none of its daemons has run the group under a grant.
 func (ln *Node) adoptable(lg *localGroup) bool {
 	if !ln.consensus.Log.HasState() {
 		return lg.wasAdoptable() // a probe may end between giving up one log and receiving another
@@ -24,11 +24,12 @@ func (ln *Node) adoptable(lg *localGroup) bool {
 		return true
 	}
 
-	// The previous daemon may have had a grant. Only an up-to-date log rules that out.
+	// The previous daemon may have had a grant. Only an up-to-date log can show that no such grant exists.
 	return ln.hasJoined() || ln.consensus.InContact() && ln.consensus.AppliedAllKnown()
 }
 
-// updateAdoption marks a group as foreign when it is found running, and clears the mark when the log has decided.
+// updateAdoption marks an adoptable group that is found running as foreign, and clears the mark once the log has
+// decided on the adoption.
 func (ln *Node) updateAdoption(lg *localGroup) {
 	if !ln.adoptable(lg) {
 		wasForeign := lg.foreign()
@@ -52,7 +53,7 @@ func (ln *Node) endAdoption(lg *localGroup) {
 	lg.leaseExpired = false // a lease that expired before the group was found does not count
 	ln.InvalidateGroup(lg.name)
 	if ln.leaseExpired && !ln.survivesLeaseExpiry(lg) {
-		lg.markLeaseExpired() // CheckLease has spared the group
+		lg.markLeaseExpired() // CheckLease skipped the group while the group was foreign
 	}
 
 	g := ln.consensus.Log.State.Groups[lg.name]
@@ -61,7 +62,7 @@ func (ln *Node) endAdoption(lg *localGroup) {
 		lg.presumeFullyRunning()
 		return
 	}
-	// After a boot, the grant may be an old one that the store did not know to be committed.
+	// After a boot, the grant may be an old entry that the store did not know to be committed, so mayKeep must agree.
 	if lg.fullyRunning() && ln.mayKeep(lg) {
 		ln.Emit(protocol.Announce{Group: lg.name})
 		for _, lr := range lg.resources {
@@ -74,15 +75,15 @@ func (ln *Node) endAdoption(lg *localGroup) {
 	}
 }
 
-// fullyRunning reports whether all of the group runs here, as far as probes can tell.
+// fullyRunning reports whether all resources of the group run on this node, as far as probes can tell.
 func (lg *localGroup) fullyRunning() bool {
 	return lg.anyIn(api.ResourceRunning) && !slices.ContainsFunc(lg.resources, func(lr *localResource) bool {
 		return lr.phase != resourceRunning && (lr.phase != resourceStopped || !lr.probe.isUndetectable())
 	})
 }
 
-// presumeFullyRunning counts the scripts without a usable status as running if all the rest runs, so that they are
-// stopped too.
+// presumeFullyRunning counts the resources without a usable status as running if all other resources run. The node then
+// stops those resources too.
 func (lg *localGroup) presumeFullyRunning() {
 	if !lg.fullyRunning() {
 		return
@@ -95,9 +96,9 @@ func (lg *localGroup) presumeFullyRunning() {
 	}
 }
 
-// foreignMonitorEnded handles a monitor that began while the group was adoptable, and reports whether the monitor
-// has found a change. What the other manager does is not a failure. But that manager may have moved the whole group,
-// so all resources are probed again.
+// foreignMonitorEnded handles a monitor that began while the group was adoptable, and reports whether the monitor has
+// found a change. A start or stop by another cluster manager is not a failure. But that manager may have moved the
+// whole group, so all resources are probed again.
 func (ln *Node) foreignMonitorEnded(lg *localGroup, lr *localResource, ev protocol.Result) bool {
 	runs := ev.Outcome == api.Running || ev.Outcome == api.Soft || ev.Outcome == api.Unmonitored
 	unchanged := runs == (lr.phase == resourceRunning)
@@ -106,7 +107,8 @@ func (ln *Node) foreignMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 		return false
 	}
 	if !ln.adoptable(lg) {
-		lr.suspect = true // the next monitor counts; an owner's address is restored by then
+		// Let the next monitor decide. By then, an owner has restored the address.
+		lr.suspect = true
 		return true
 	}
 
@@ -117,7 +119,8 @@ func (ln *Node) foreignMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 		}
 	}
 	if ev.Outcome == api.Failed {
-		lr.on(probeFailed) // the monitor stands in for the probe, which runs no check and would pass again
+		// Treat the monitor as a failed probe. A real probe runs no health check, and would succeed again.
+		lr.on(probeFailed)
 		lr.reason = ev.Reason
 		lr.output = ev.Output
 	}

@@ -10,9 +10,9 @@ import (
 	"haven/internal/clock"
 )
 
-// Adjacent addresses in a group do not depend on each other. So they are probed, started and stopped together, and one
-// that fails does not affect the others. Such a run of addresses is a stage; any other resource is a stage by itself.
-// The stages of a group start in order, and stop in reverse.
+// Adjacent addresses in a group do not depend on each other. So they are probed, started and stopped together, and the
+// failure of one address does not affect the others. Such a sequence of addresses is called a stage, and any other
+// resource is a stage by itself. The stages of a group start in order, and stop in reverse order.
 
 // stage returns the half-open range of the stage that contains the i-th resource.
 func (lg *localGroup) stage(i int) (from, to int) {
@@ -44,20 +44,20 @@ func inState(states ...api.ResourceState) func(*localResource) bool {
 	return func(lr *localResource) bool { return slices.Contains(states, lr.state()) }
 }
 
-// batch is a set of operations with one action that begin together. Their results are handled when the last arrives.
-// So a group advances and is reported once for each stage, and not once for each address.
+// batch is a set of operations that have the same action and begin together. The results are handled when the last
+// result arrives. So a group advances and is reported once for each stage, and not once for each address.
 type batch struct {
 	group     *localGroup
 	action    api.Action
 	began     clock.Instant
-	slow      bool   // it has taken longer than slowOperation
+	slow      bool   // the batch has taken longer than slowOperation
 	progress  string // the newest Progressed.Text
-	first     uint64 // the ID of the first operation; the others follow
+	first     uint64 // the ID of the first operation; the other IDs are consecutive
 	members   []*localResource
 	results   []protocol.Result
 	pending   int // results still to come
 	cancelled bool
-	abandoned bool // its resources are in another group now; see abandonOperations
+	abandoned bool // the resources belong to another group now; see abandonOperations
 	adoptable bool // these monitors began while the group could be adopted
 }
 
@@ -103,7 +103,7 @@ func timeoutOf(r *config.Resource, a api.Action) time.Duration {
 	return r.MonitorTimeout
 }
 
-// cancelBatch cancels the unfinished operations of the batch that contains the given one.
+// cancelBatch cancels the unfinished operations of the batch that contains the operation id.
 func (ln *Node) cancelBatch(id uint64) {
 	b := ln.batches[id]
 	if b.cancelled {
@@ -117,7 +117,8 @@ func (ln *Node) cancelBatch(id uint64) {
 	}
 }
 
-// collectResult records a result. It returns its batch if that is now complete, or else nil.
+// collectResult records the result of an operation, and returns the operation's batch if the batch is now complete.
+// Otherwise the return value is nil.
 func (ln *Node) collectResult(ev protocol.Result) *batch {
 	b := ln.batches[ev.ID]
 	if b == nil || b.results[ev.ID-b.first].ID != 0 {

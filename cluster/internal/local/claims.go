@@ -7,14 +7,15 @@ import (
 	"haven/internal/clock"
 )
 
-// A lease expires because another node may have been granted the groups. But a firewall rule that blocks the cluster's
-// port, or daemons that hang on the other members, leave nobody who could take over. Nor does a pair that loses so many
-// packets that it has no coordinator, but still hears each other. To stop would then only cause an outage.
+// An owner stops its groups when the lease expires, because another node may have been granted the groups. But no node
+// can take over if a firewall rule blocks the cluster's port, or if the daemons on the other members hang. The same is
+// true of two nodes that still hear each other, but lose too many packets to elect a coordinator. Stopping the groups
+// would then only cause an outage.
 //
-// ARP tells these cases apart. A node that takes over a virtual IP first asks the link whether the address is in use,
-// and starts nothing while somebody answers. So as long as all other nodes are on the link of a group's first address,
-// and none has claimed that address, the group runs nowhere else. The owner keeps it for that long, if it is a group
-// for which such evidence is good enough (state.Group.MayKeepUnclaimed).
+// ARP tells these cases from a real takeover. A node that takes over a virtual IP first sends an ARP probe, which is
+// called a claim, and starts nothing while another host answers. So as long as all other nodes are on the link of a
+// group's first address, and none has claimed that address, the group runs nowhere else. The owner keeps the group for
+// that long, if such evidence is sufficient for the group (state.Group.MayKeepUnclaimed).
 
 // claimPhase says whether the driver watches for claims.
 type claimPhase int
@@ -25,16 +26,16 @@ const (
 	claimsSettled // the lease is overdue, and no group depends on the watch
 )
 
-// claimWatch has the evidence that lets groups outlast the lease.
+// claimWatch holds the evidence from ARP that lets groups keep running after the lease has expired.
 type claimWatch struct {
 	local     *Node
 	phase     claimPhase
 	unclaimed []string      // the groups of the newest protocol.Unclaimed, sorted
-	reported  clock.Instant // when that came
+	reported  clock.Instant // when the newest protocol.Unclaimed arrived, or the watch began
 }
 
-// update begins the watch when the lease is overdue, and ends it when the lease is renewed. It runs in every step,
-// and sets no timer: a step comes once per keepalive, which is long before the lease ends.
+// update begins the watch when the renewal of the lease is overdue, and ends the watch when the lease is renewed. No
+// timer is needed: every step calls update, and a step comes at least once per keepalive, long before the lease ends.
 func (w *claimWatch) update() {
 	ln := w.local
 	overdueAt := ln.nodeLease.Add(ln.consensus.LeaseTiming().Deadtime/2 - ln.consensus.Grace())
@@ -78,7 +79,7 @@ func (w *claimWatch) begin() {
 	ln.Emit(watch)
 }
 
-// end stops the watch, if there is one, and drops its evidence.
+// end stops any running watch, discards the evidence, and enters the phase next.
 func (w *claimWatch) end(next claimPhase) {
 	if w.phase == claimsWatched {
 		w.local.Emit(protocol.WatchClaims{})
@@ -87,7 +88,7 @@ func (w *claimWatch) end(next claimPhase) {
 	w.setUnclaimed(nil)
 }
 
-// handleUnclaimed takes the driver's newest finding.
+// handleUnclaimed records the groups for which the driver has seen no claim.
 func (w *claimWatch) handleUnclaimed(ev protocol.Unclaimed) {
 	if w.phase != claimsWatched {
 		return
@@ -106,7 +107,7 @@ func (w *claimWatch) setUnclaimed(groups []string) {
 	}
 }
 
-// isUnclaimed reports whether the link shows that no other node has taken a group over.
+// isUnclaimed reports whether ARP shows that no other node has taken a group over.
 func (w *claimWatch) isUnclaimed(group string) bool {
 	_, found := slices.BinarySearch(w.unclaimed, group)
 	return found

@@ -18,8 +18,8 @@ func (lg *localGroup) oldestSample() (number int64) {
 	return number
 }
 
-// handleCopyReport passes the state of this node's copy to each group that has the storage. That may be one which still
-// runs it under an earlier configuration.
+// handleCopyReport passes the state of this node's copy to each group that has the storage, including a group that
+// still runs the storage under an earlier configuration.
 func (ln *Node) handleCopyReport(ev protocol.CopyReported) {
 	for _, lg := range ln.sortedGroups() {
 		for _, lr := range lg.resources {
@@ -44,7 +44,8 @@ func (ln *Node) updateCopyState(lg *localGroup, lr *localResource, ev protocol.C
 	}
 }
 
-// logCopyChange logs when a copy's new state pins the group to this node or keeps it away, and when that ends.
+// logCopyChange logs when the state of a copy begins or ceases to pin the group to this node, or to keep the group off
+// this node.
 func (ln *Node) logCopyChange(lg *localGroup, lr *localResource, next protocol.CopyState) {
 	logChange := func(kind api.NoticeKind, before, now, begins, ends string) {
 		switch {
@@ -56,7 +57,8 @@ func (ln *Node) logCopyChange(lg *localGroup, lr *localResource, next protocol.C
 	}
 	if lr.phase == resourceRunning {
 		if next.Sole == "" && !next.PeerUpToDate {
-			return // it is being stopped, or its state is unknown: no other node has caught up
+			// No other node has caught up. The storage is merely being stopped, or is in an unknown state.
+			return
 		}
 		logChange(api.NoticePinned, lr.copyState.Sole, next.Sole, "must stay on this node", "can be moved again")
 	} else {
@@ -64,8 +66,9 @@ func (ln *Node) logCopyChange(lg *localGroup, lr *localResource, next protocol.C
 	}
 }
 
-// updateCopyStateAfter notes which record of the newest copy is older than the state that has just arrived. That is the one
-// known at the previous report: the storage may have been asked before a later record was made.
+// updateCopyStateAfter notes which log record of the newest copy is certainly older than the copy state that has just
+// arrived. Only the record that was known at the previous report qualifies, because the agent may have queried the
+// storage before a later record was written.
 func (ln *Node) updateCopyStateAfter(lg *localGroup, lr *localResource) {
 	if lr.copyStateAfter != lr.newestAtReport {
 		lr.copyStateAfter = lr.newestAtReport
@@ -77,7 +80,7 @@ func (ln *Node) updateCopyStateAfter(lg *localGroup, lr *localResource) {
 	}
 }
 
-// copyReport returns the resource's CopyReport; ok is false if it could change no record.
+// copyReport returns the resource's CopyReport. ok is false if the report could not change any record in the log.
 func (lr *localResource) copyReport() (r protocol.CopyReport, ok bool) {
 	r = protocol.CopyReport{
 		Sole:       lr.copyState.Sole != "" && lr.phase == resourceRunning,
@@ -94,8 +97,8 @@ func (lr *localResource) copyReport() (r protocol.CopyReport, ok bool) {
 	return r, true
 }
 
-// servesStorage reports whether the group has storage that runs and, if it has addresses, one with a
-// carrier.
+// servesStorage reports whether clients can use the group's storage on this node. The group must have storage, and all
+// storage must run. If the group has addresses, at least one address must run and have a carrier.
 func (lg *localGroup) servesStorage() bool {
 	var storage, addressed, carrier bool
 	for _, lr := range lg.resources {

@@ -13,17 +13,19 @@ import (
 // localDatabase is this node's server of a group's database.
 type localDatabase struct {
 	resource config.Resource
-	task     replication.Task   // the newest one
+	task     replication.Task   // the newest task that was sent to the server
 	entry    uint64             // index of the log entry from which task follows
-	report   replication.Report // the newest one
-	// elected means that this daemon has reported the server's position, and has not started it since. Only then may it
-	// start it: after a crash, a boot or a stop the server may have less data than the election has seen.
+	report   replication.Report // the newest report from the server
+	// elected means that this daemon has reported the server's position for an election, and has not started the
+	// primary since. Only then may the daemon start the primary: after a crash, a boot or a stop, the server may have
+	// less data than the election has seen.
 	elected bool
-	// maintenanceEnded means that a maintenance has ended, and that neither has the primary been found running nor does the log know.
+	// maintenanceEnded is set when maintenance ends. The field is cleared once the primary is found running, the server
+	// no longer has the duty to lead, or the log records that the data may have been restored.
 	maintenanceEnded bool
 }
 
-// updateDatabase gives the server a new task if the log or the group's state calls for one.
+// updateDatabase gives the server a new task if the log or the group's state requires a change.
 func (ln *Node) updateDatabase(lg *localGroup) {
 	res, ok := lg.def.Database()
 	if !ok && lg.database == nil {
@@ -44,7 +46,8 @@ func (ln *Node) updateDatabase(lg *localGroup) {
 	}
 
 	if g != nil {
-		// The log's parameters count at once, also in maintenance: its record promises what they say.
+		// The parameters in the log apply at once, even in maintenance, because the log's record of the database relies
+		// on those parameters.
 		if logged, _ := g.Spec.Database(); state.SameDatabase(logged, res) {
 			res = logged
 		}
@@ -61,14 +64,14 @@ func (ln *Node) assignTask(lg *localGroup, g *state.Group, res config.Resource) 
 	if task.Duty != replication.Lead || task.MayBeRestored || primaryRuns {
 		db.maintenanceEnded = false
 	}
-	task.Index = db.task.Index // so that the comparison ignores it
+	task.Index = db.task.Index // the comparison below must ignore Index
 	if entry == db.entry && reflect.DeepEqual(task, db.task) && reflect.DeepEqual(res, db.resource) {
 		return
 	}
 
 	db.elected = task.Duty == replication.Lead && (db.elected || db.detachedAt(ln.consensus.Log.State.DatabaseOf(g).Position))
-	// The entry's index is not unique enough: a node has several duties under one entry, and another lineage has other
-	// entries.
+	// The index of the entry cannot identify the task: a node may have several duties under one entry, and another
+	// lineage reuses the indexes.
 	ln.taskSeq = max(ln.taskSeq+1, entry)
 	task.Index = ln.taskSeq
 	db.resource = res
@@ -77,7 +80,8 @@ func (ln *Node) assignTask(lg *localGroup, g *state.Group, res config.Resource) 
 	ln.Emit(protocol.Replicate{Group: lg.name, Resource: res, Task: task})
 }
 
-// detachedAt reports whether the server is detached, and still has the position for which it is promoted.
+// detachedAt reports whether the server is detached, and still has all data up to the position p, on which the
+// promotion is based.
 func (db *localDatabase) detachedAt(p replication.Position) bool {
 	if db.task.Duty != replication.Detach || db.report.Index != db.task.Index {
 		return false
@@ -94,9 +98,10 @@ func (ln *Node) dropDatabase(lg *localGroup) {
 	}
 }
 
-// taskOf returns the task of this node's server without its Index, and the entry that it follows from. g may be nil.
+// taskOf returns the task of this node's server, and the index of the log entry from which the task follows. Task.Index
+// is not set. g may be nil.
 func (ln *Node) taskOf(lg *localGroup, g *state.Group, res config.Resource) (t replication.Task, entry uint64) {
-	if g == nil || !ln.hasJoined() { // an old record could release commits, or rewind the newest data
+	if g == nil || !ln.hasJoined() { // an outdated record could acknowledge waiting commits, or rewind the newest data
 		return t, 0
 	}
 	d := ln.consensus.Log.State.DatabaseOf(g)
@@ -109,11 +114,13 @@ func (ln *Node) taskOf(lg *localGroup, g *state.Group, res config.Resource) (t r
 	t.PromotedAt = d.Position
 	t.Unconfirmed = d.Unconfirmed
 	t.Forced = d.Forced
-	// A replica may see a restore before the log does. No failover has made it diverge while it is in sync, or while the
-	// group should have no primary.
+	// A replica may notice that the primary was restored from a backup before the log records the restore. The replica
+	// must keep its data if no failover explains the divergence, that is, while the replica is in sync or the group
+	// should have no primary.
 	t.KeepData = slices.Contains(d.Unverified, ln.Self) || slices.Contains(d.InSync, ln.Self) || !g.Wanted()
 	_, inMaintenance := ln.freezeState(lg)
-	// Once the other manager has stopped all that was found, the election needs this server's position.
+	// Once the other cluster manager has stopped all resources of a foreign group, the election needs this server's
+	// position.
 	foreignRunning := lg.foreign() && !lg.allStopped()
 	frozen := inMaintenance || g.Unmanaged || foreignRunning
 	switch {
@@ -123,7 +130,8 @@ func (ln *Node) taskOf(lg *localGroup, g *state.Group, res config.Resource) (t r
 			t.Successor = d.Successor
 		}
 	case frozen, lg.databaseResource().phase != resourceStopped:
-		// Only watch. A primary is demoted by its stop, after the later resources have stopped.
+		// The server is only watched. A primary is demoted by the stop operation, after the later resources have
+		// stopped.
 	case d.Electing && !ln.Leaving:
 		t.Duty = replication.Detach
 	case !d.Electing && len(d.MayHaveDiverged) == 0 && slices.Contains(g.Spec.Nodes, d.Primary.Member()):
@@ -167,7 +175,7 @@ func (ln *Node) reportDatabase(lg *localGroup) *protocol.DatabaseReport {
 	r.EndedInMaintenance = r.PrimaryEnded && db.maintenanceEnded
 	r.Unpromoted = r.Unpromoted || db.elected && r.Role != replication.RolePrimary // no start has begun
 	r.Index = db.entry
-	// A server that is only watched has not been compared with the primary, even if it replicates.
+	// A server that is only watched has not been compared with the primary, even if the server is replicating.
 	if db.report.Index != db.task.Index || db.task.Duty == replication.Watch {
 		r.Index = 0
 		r.Position = replication.Position{}
@@ -175,8 +183,8 @@ func (ln *Node) reportDatabase(lg *localGroup) *protocol.DatabaseReport {
 	return r
 }
 
-// rememberDatabases keeps the records of a lineage that is given up, for the next one. Entries that
-// are not applied yet count, because a previous daemon may have acted on them.
+// rememberDatabases saves the database records of a lineage that this node abandons, for the coordinator of the next
+// lineage. Entries that are not applied yet are included, because a previous daemon may have acted on those entries.
 func (ln *Node) rememberDatabases() {
 	l := ln.consensus.Log
 	if !l.HasState() || len(l.State.Storage) == 0 {
@@ -190,7 +198,7 @@ func (ln *Node) rememberDatabases() {
 		if !record.IsDatabase() {
 			continue
 		}
-		// A node that never joined the lineage that it now gives up may know more from the one before.
+		// If this node never joined the abandoned lineage, the record from an even earlier lineage may be newer.
 		known := state.FindStorage(ln.formerDatabases, record.StorageID)
 		switch {
 		case known == nil:

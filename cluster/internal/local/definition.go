@@ -8,10 +8,11 @@ import (
 	"haven/config"
 )
 
-// The resources of a running group can change. The log first trims those that have to go, and the owner stops them.
-// The log then amends the grant, and the owner starts those that were added.
+// The resource list of a running group can change. The log first marks the resources that have to stop as trimmed, and
+// the owner stops the trimmed resources. The log then amends the grant, and the owner starts the added resources.
 
-// firstRunPhase says whether a resource has run under this daemon, and if not, whether it is new in a running group.
+// firstRunPhase says whether a resource has run under this daemon, and if not, whether the resource is new in a running
+// group.
 type firstRunPhase int
 
 const (
@@ -52,9 +53,9 @@ func (lg *localGroup) markChanges(g *state.Group, node string) {
 	}
 }
 
-// startsLate reports whether the resource has yet to start in a group that already runs: it is an address that a new
-// definition has added or that has expired, or a script that an adoption could not probe. The later resources keep
-// running while it starts.
+// startsLate reports whether the resource has yet to start in a group that already runs. Such a resource is an added
+// address, an expired address, or a script that was adopted without a usable probe. The later resources keep running
+// during the start.
 func (lr *localResource) startsLate() bool {
 	return lr.firstRun == firstRunAdded || lr.expired || lr.probe == probeAdopted
 }
@@ -72,8 +73,9 @@ func (lg *localGroup) trimDone(g *state.Group, node string) bool {
 	return !slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.trimmed && !lr.fullyStopped() })
 }
 
-// replaceResources replaces the definition, unless a resource that the new one does not keep is being operated on, or
-// may still run. Resources that are new to this node are probed next.
+// replaceResources gives the group a new definition. Nothing changes while a resource that the new definition removes
+// or restarts has an operation in progress, or may still run in a held group. Resources that are new to this node are
+// probed next.
 func (lg *localGroup) replaceResources(def config.Group) {
 	keep := state.UnchangedResources(lg.def.Resources, def.Resources)
 	before := map[string]*localResource{}

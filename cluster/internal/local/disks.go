@@ -14,7 +14,7 @@ const diskSettleTime = 10 * time.Second
 // groupDisk is the condition of a group's worst disk on this node.
 type groupDisk struct {
 	protocol.DiskReport
-	settlesAt clock.Instant // diskSettleTime after it was last stuck
+	settlesAt clock.Instant // diskSettleTime after the disk was last stuck
 }
 
 // updateDisk applies the newest DisksReported to a group.
@@ -45,23 +45,24 @@ func (ln *Node) updateDisk(lg *localGroup) {
 }
 
 // diskExplainsFailure reports whether a stuck disk explains a failed monitor or stop of a group. Such a failure is not
-// reported. A restart could not help, and its failed stop would get this node reset or fenced even if the disks of all
-// nodes hang. The coordinator compares the disks of the nodes, and decides whether a failover helps.
+// reported. A restart could not help, and the stop would fail and get this node reset or fenced, even if the disks of
+// all nodes hang. The coordinator compares the disks of the nodes, and decides whether a failover helps.
 //
 // A slow disk counts too, because a health check fails before the disk counts as stuck.
 func (ln *Node) diskExplainsFailure(lg *localGroup) bool {
 	return lg.disk.Phase.LeavesRequestsWaiting() || !ln.Now.Reached(lg.disk.settlesAt)
 }
 
-// ignoresMonitor reports whether a stuck disk explains the outcome of a monitor. It does not explain a service that has
-// exited, or a fault of a virtual IP.
+// ignoresMonitor reports whether a stuck disk explains the outcome of a monitor. A stuck disk explains neither a
+// service that has exited nor a fault of a virtual IP.
 func (ln *Node) ignoresMonitor(lg *localGroup, lr *localResource, outcome api.Outcome) bool {
 	unresponsive := outcome == api.Failed || outcome == api.Unhealthy || outcome == api.Unfinished
 	return unresponsive && !lr.def.PlainAddress() && ln.diskExplainsFailure(lg)
 }
 
-// awaitsDisk reports whether a stuck disk explains the failed probe of a resource, as after a restart of the daemon. The
-// resource may be healthy, so the owner does not restart it. It may also be half started, so it does not count as running.
+// awaitsDisk reports whether a stuck disk explains the failed probe of a resource, as after a restart of the daemon.
+// Such a resource may be healthy, and so is not restarted. The resource may also be half started, and so does not count
+// as running.
 func (lr *localResource) awaitsDisk() bool {
 	return lr.phase == resourceFailed && lr.probe.failedInHang()
 }
@@ -79,8 +80,8 @@ func (ln *Node) reprobeAfterHang(lg *localGroup) {
 	}
 }
 
-// withholdsFailedStop reports whether a failed stop is only retried, because a stuck disk explains it. The group still
-// starts nowhere else, since this node does not report it as stopped.
+// withholdsFailedStop reports whether a failed stop is retried without being reported, because a stuck disk explains
+// the failure. The group still starts nowhere else, since this node does not report the group as stopped.
 func (ln *Node) withholdsFailedStop(lg *localGroup, lr *localResource) bool {
 	return lr.retry.diskWasStuck && !ln.Leaving && !ln.ownedElsewhere(lg)
 }

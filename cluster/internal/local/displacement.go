@@ -5,11 +5,12 @@ import (
 	"haven/internal/clock"
 )
 
-// displacementPhase says whether a group has been granted to another node while this node still runs it as the owner.
+// displacementPhase says whether a group has been granted to another node while this node still runs the group as the
+// owner.
 type displacementPhase int
 
 const (
-	// The node manages no running resource of the group that it has started or kept as the owner.
+	// The node manages no running resource of the group that was started or kept under a grant to this node.
 	displacementNone displacementPhase = iota
 	// The running resources were started or kept under a grant to this node.
 	displacementPossible

@@ -1,8 +1,9 @@
 // Package local runs the groups of this node, like Pacemaker's local executor.
 //
 // A Node owns the node lease, the state of each resource on this machine, the hooks, the fencing attempts that the log
-// assigns to this node, the watchdog and the shutdown. It decides nothing about other nodes and proposes no entries: it
-// follows the log, and tells the coordinator what it sees in its answers to heartbeats.
+// assigns to this node, the watchdog and the shutdown. A Node decides nothing about other nodes and proposes no
+// entries. The Node follows the log, and reports to the coordinator in the answers to heartbeats. The driver is the
+// program that carries out the effects: havend, or the simulator.
 //
 // # One step
 //
@@ -13,16 +14,16 @@
 //
 // # Safety rules
 //
-//   - The lease expires one grace after the newest send time that a coordinator has echoed (renewLease). The groups
-//     then stop, except those that no other node may take without fencing or an order (survivesLeaseExpiry), and
-//     those without data whose virtual IP shows that no other node has taken them (claimWatch).
-//   - A start needs a fresh echo that names the current grant (acquireStartPermit). Fencing needs one too
+//   - The lease expires one grace period after the newest send time that a coordinator has echoed (renewLease). The
+//     groups then stop, with two exceptions: groups that no other node may take without fencing or an operator's
+//     request (survivesLeaseExpiry), and groups without data for which ARP shows no takeover (claimWatch).
+//   - A start needs a fresh echo that names the current grant (acquireStartPermit). Fencing needs a fresh echo too
 //     (fencer.run).
 //   - A group is reported as stopped only when every resource is known to be stopped (localGroup.state).
 //   - A failed stop blocks the group (stopEnded).
-//   - A group does not start beside one that it must be apart from (conflictingGroupActive).
+//   - A group does not start while a group that must be kept apart is active (conflictingGroupActive).
 //   - A database starts once for each election (needsElection).
 //   - A frozen group is neither started nor stopped (isFrozen).
-//   - While other nodes rely on the watchdog, it is fed only until the lease expires, plus stop_time
+//   - While other nodes rely on the watchdog, the driver feeds the device only until the lease expires, plus stop_time
 //     (watchdog.feedUntil).
 package local

@@ -5,7 +5,7 @@ import (
 	"haven/cluster/protocol"
 )
 
-// Handle takes an event about this machine or its resources. It ignores all other events.
+// Handle processes an event about this machine or its resources. All other events are ignored.
 func (ln *Node) Handle(ev protocol.Event) {
 	switch ev := ev.(type) {
 	case protocol.Result:
@@ -64,21 +64,21 @@ func (ln *Node) handleCondition(ev protocol.Event) {
 	ln.Invalidate()
 }
 
-// Reconcile begins the fencing attempts and operations that the log and the lease call for.
-// UpdateReport must follow, because it looks only at the groups that the last Reconcile has advanced.
+// Reconcile begins the fencing attempts and operations that the log and the lease call for. Each call must be followed
+// by UpdateReport, which looks only at the groups that the last Reconcile has advanced.
 func (ln *Node) Reconcile() {
 	ln.fencer.run()
 	ln.operate()
 	ln.updateLifetimes()
 }
 
-// LogOpened must be called when this node switches to another log. It then sends a full report.
+// LogOpened must be called when this node switches to another log. The next report is then a full report.
 func (ln *Node) LogOpened() {
 	ln.forceFullReport()
 }
 
-// LineageAbandoned must be called before this node gives up its log. Permissions to start become
-// stale, and what only that log knows about this node's resources is kept for the next one.
+// LineageAbandoned must be called before this node gives up its log. Running and planned starts are canceled, because
+// their permits are stale. The old log's records of starts and databases are saved for use in the next lineage.
 func (ln *Node) LineageAbandoned() {
 	ln.catchUp.fallBehind()
 	for _, lg := range ln.sortedGroups() {

@@ -6,17 +6,17 @@ import (
 	"haven/cluster/api"
 )
 
-// The kernel lifetime of an address ends before the node lease does. So a late echo or a stalled daemon can cost the
-// address while the node keeps the group. That is no failure, and the later resources keep running: their sockets work
-// again when the address is back.
+// The kernel lifetime of an address ends before the node lease does. So after a late echo or a stall of the daemon, the
+// kernel may remove an address while the node keeps the group. The expiry is not a failure, and the later resources
+// keep running: their sockets work again when the address is back.
 //
-// Another node may have been granted the group meanwhile. So the address returns by an ordinary start, which needs a
-// valid lease and a fresh permission, and asks the link whether the address is in use.
+// Another node may have been granted the group meanwhile. So the address is restored by an ordinary start, which needs
+// a valid lease and a fresh permit, and first checks whether another host uses the address.
 
 // addressExpired handles a monitor that has found that the kernel has removed an address.
 func (ln *Node) addressExpired(lg *localGroup, lr *localResource, cause string) {
 	lr.expired = true
-	lr.on(monitorFoundFault) // its stop removes what is left, such as the route to its subnet
+	lr.on(monitorFoundFault) // a stop removes the remains, such as the route to the subnet
 	lr.reason = "its kernel lifetime has expired, because " + cause
 	ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": "+lr.reason)
 	ln.InvalidateGroup(lg.name)
@@ -30,7 +30,7 @@ func (ln *Node) addressExpired(lg *localGroup, lr *localResource, cause string) 
 }
 
 // markExpiredBetweenDaemons is called when a group's probes have ended. An address that is missing while a later
-// resource runs has expired between the previous daemon and this one.
+// resource runs is assumed to have expired while no daemon was running.
 func (ln *Node) markExpiredBetweenDaemons(lg *localGroup) {
 	if !ln.inheritedLease() || lg.operated || lg.leaseExpired {
 		return
@@ -46,8 +46,8 @@ func (ln *Node) markExpiredBetweenDaemons(lg *localGroup) {
 	}
 }
 
-// clearExpired ends the exception for addresses that are back or have lost their interface, and for all if this node
-// has to give the group up.
+// clearExpired clears the expired mark of the addresses that run again or have lost their interface. If keeps is false,
+// this node has to give the group up, and all marks are cleared.
 func (lg *localGroup) clearExpired(keeps bool) {
 	for _, lr := range lg.resources {
 		if !keeps || lr.phase == resourceRunning || lr.missing != "" {

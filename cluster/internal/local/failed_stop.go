@@ -11,9 +11,10 @@ import (
 	"haven/internal/clock"
 )
 
-// A resource is in api.ResourceStopFailed after a stop that has failed, or an operation that could not be killed. It
-// may still run, so the group is blocked. The stop is repeated until it succeeds. A status of "stopped" would not do:
-// some agents always report that, a half-finished stop may have removed the PID file, and storage may still be in use.
+// A resource is in api.ResourceStopFailed after a stop that has failed, or an operation that could not be killed. The
+// resource may still run, so the group is blocked. The stop is repeated until it succeeds. A status of "stopped" is not
+// sufficient: some agents always report that status, a half-finished stop may have removed the PID file, and storage
+// may still be in use.
 //
 // The state stays the same during a retry, so retries cause no log entries, hooks or alerts.
 
@@ -72,11 +73,11 @@ type stopRetry struct {
 	phase retryPhase
 	pause time.Duration // before the next retry
 	due   clock.Instant
-	// diskWasStuck means that a stuck disk explains the last attempt; see withholdsFailedStop.
+	// diskWasStuck means that a stuck disk explains the failure of the last attempt; see withholdsFailedStop.
 	diskWasStuck bool
 }
 
-// on moves the retries to the phase that follows an event, and forgets their progress when they end.
+// on moves the retries to the phase that follows an event, and resets all fields when the retries end.
 func (r *stopRetry) on(event retryEvent) {
 	r.phase = retryTransitions.Next(r.phase, event)
 	if r.phase == retryNone {
@@ -128,8 +129,8 @@ func (ln *Node) blockAndRetry(lg *localGroup, lr *localResource, ev protocol.Res
 	ln.queueFailure(lg, lr, api.FailureReport{Action: ev.Action, Block: true, Reason: ev.Reason, Output: ev.Output})
 }
 
-// retryDue reports whether it is time to retry that action after a failed stop. If not yet, it schedules a wake-up.
-// A node that shuts down begins no retry, so that it can exit.
+// retryDue reports whether a retry of the action is due, and schedules a wake-up for a retry that is due later. No
+// retry begins during a shutdown, so that the daemon can exit.
 func (ln *Node) retryDue(lr *localResource, action api.Action) bool {
 	waits := lr.retry.action() == action
 	return waits && !ln.Leaving && ln.isDue(lr.retry.due)
@@ -140,7 +141,7 @@ func (ln *Node) awaitsRetry(lr *localResource) bool {
 	return lr.phase == resourceStopFailed && !ln.retryDue(lr, api.Stop)
 }
 
-// retryProbes repeats the probes of one stage that were stuck, and reports whether there are any.
+// retryProbes repeats the stuck probes of one stage, and reports whether any such probe was due.
 func (ln *Node) retryProbes(lg *localGroup) bool {
 	due := func(lr *localResource) bool { return ln.retryDue(lr, api.Probe) }
 	i := slices.IndexFunc(lg.resources, due)
@@ -176,14 +177,14 @@ func retryIsConclusive(lr *localResource, ev protocol.Result) bool {
 	return ev.Outcome == api.Stopped || interfaceGone
 }
 
-// renewBlocks reports the failed stops again for which the log has no block. The coordinator ends a block when this
-// node has been silent for long enough, so one that returns must say that the resource may still run.
+// renewBlocks reports again each failed stop for which the log has no block. The coordinator ends a block when a node
+// has been silent for long enough, so a node that returns must say that the resource may still run.
 func (ln *Node) renewBlocks(lg *localGroup, g *state.Group) {
 	if !lg.anyIn(api.ResourceStopFailed) || !ln.hasJoined() {
 		return
 	}
 	if ln.consensus.Log.State.Node(ln.Self).ResetBoot == ln.Options.Boot {
-		return // the log has a reset in place of a block
+		return // the log asks for a reset of this node instead of a block
 	}
 	for _, lr := range lg.resources {
 		if ln.withholdsFailedStop(lg, lr) {

@@ -18,13 +18,13 @@ type fencer struct {
 	attempts     map[string]*fenceAttempt // by target
 	permits      map[string]fencePermit   // by target
 	devices      map[string]api.DeviceStatus
-	warnedFenced bool // has logged that this node survived fencing
+	warnedFenced bool // this daemon has logged that the node survived fencing
 }
 
-// fenceAttempt is a fencing attempt that this node executes. It waits for permission, calls the
-// devices, and keeps the result until the log has it.
+// fenceAttempt is an attempt of this node to fence another node. The attempt waits for a permit, calls the devices, and
+// keeps the result until the result is in the log.
 type fenceAttempt struct {
-	index       uint64        // of the entry that assigns it
+	index       uint64        // the index of the log entry that assigns the attempt to this node
 	requestedAt clock.Instant // when this node began to ask for permission
 	op          uint64        // ID of the running Fence effect, or 0
 	done        bool
@@ -51,9 +51,9 @@ type fencePermit struct {
 	sent  clock.Instant
 }
 
-// run runs the attempts that the log assigns to this node. Like a start, each
-// needs an echo that names its entry and answers a request sent after the decision. So a
-// node that was paused, or follows a deposed coordinator, does not fence.
+// run begins the attempts that the log assigns to this node. Like a start, an attempt needs a permit: an echo that
+// names the attempt's log entry, and answers a message sent after this node applied the entry. So a node that was
+// paused, or follows a deposed coordinator, does not fence.
 func (x *fencer) run() {
 	ln := x.local
 	if !ln.consensus.Log.HasState() {
@@ -126,8 +126,8 @@ func (x *fencer) begin(attempt *fenceAttempt, target string, ns *state.Node) {
 	ln.Note(api.LevelWarn, api.NoticeFencing, "", "", "fencing %s: %s", target, ns.Fencing.Cause)
 }
 
-// dropStaleAttempts forgets the attempts that the log no longer asks for, unless they are running. It cancels a running
-// one whose target is back in the cluster.
+// dropStaleAttempts forgets the attempts that the log no longer asks for, except for running attempts. A running
+// attempt is canceled if the target is back in the cluster.
 func (x *fencer) dropStaleAttempts(s *state.State) {
 	for _, target := range slices.Sorted(maps.Keys(x.attempts)) {
 		attempt := x.attempts[target]
@@ -164,7 +164,7 @@ func (x *fencer) handleResult(ev protocol.FenceResult) {
 			attempt.done = true
 			attempt.result = protocol.FenceReport{Index: attempt.index, Off: ev.Off, Reason: ev.Reason, Output: ev.Output}
 			if ln.consensus.Lead == nil {
-				ln.consensus.ContactNow(true) // report it at once
+				ln.consensus.ContactNow(true) // report the result at once
 			}
 			ln.Invalidate()
 			return
@@ -265,7 +265,7 @@ func (x *fencer) failedDevices() (names []string) {
 	return names
 }
 
-// FenceAttempt returns this node's attempt to fence a node for the log, or nil.
+// FenceAttempt returns this node's attempt to fence the target, as assigned by the log, or nil.
 func (ln *Node) FenceAttempt(target string) *consensus.FenceAttempt {
 	attempt := ln.fencer.attempts[target]
 	if attempt == nil {

@@ -12,8 +12,8 @@ import (
 	"haven/internal/clock"
 )
 
-// localGroup is the state of one group on this node. It follows the newest entry about the
-// group and this node's lease, and starts, stops or probes one stage at a time.
+// localGroup is the state of one group on this node. The node starts, stops or probes one stage of the group at a time,
+// according to the node lease and the newest log entry about the group.
 type localGroup struct {
 	name      string
 	def       config.Group // the definition being acted on; see updateDefinition
@@ -25,7 +25,7 @@ type localGroup struct {
 	awaitedBatches []uint64 // operations that began before a regrouping; see awaitsAbandoned
 
 	phase    groupPhase
-	recorded protocol.Holding // as in the last KeepHolding
+	recorded protocol.Holding // the holding that the last KeepHolding effect has recorded
 	adoption adoptionPhase
 
 	ownerHistory ownerHistory
@@ -33,8 +33,8 @@ type localGroup struct {
 
 	probingSince clock.Instant // when the group began to wait for probes; zero if no probe is pending
 
-	// leaseExpired means that the node lease has ended, and the group has not fully stopped since. It is independent of the
-	// phase, because a lease can end before the probes have shown whether the node holds the group.
+	// leaseExpired means that the node lease has ended, and the group has not fully stopped since. The field is
+	// independent of the phase, because a lease can end before the probes have shown whether the node holds the group.
 	leaseExpired bool
 
 	// The start permit is the newest grant that a coordinator has confirmed, with the send time of the request.
@@ -43,16 +43,16 @@ type localGroup struct {
 	permitSent  clock.Instant
 	requestedAt clock.Instant // when the group last entered groupAwaitingPermit
 
-	retryAt clock.Instant // when a start that was contested or late is retried
+	retryAt clock.Instant // when to retry a start that came too early or too late, or found the address in use
 
 	policy        state.KeepPolicy
 	inMaintenance bool              // the group was in maintenance at the last advance
 	lifetime      protocol.Lifetime // the lifetime that was last requested for the addresses
-	lifetimeSet   bool              // the kernel has that lifetime
+	lifetimeSet   bool              // the kernel has the requested lifetime
 
-	failures     []api.FailureReport // not yet in the log
-	cleaned      uint64              // newest cleanup carried out
-	runningSince int64               // running since, ignoring restarts, in Unix milliseconds, or BeforeThisDaemon
+	failures     []api.FailureReport // the failures that are not in the log yet
+	cleaned      uint64              // the newest cleanup that this node has carried out
+	runningSince int64               // when the group began to run, ignoring restarts, in Unix milliseconds; or BeforeThisDaemon
 
 	lastStart startTiming
 
@@ -70,8 +70,8 @@ type localGroup struct {
 	queued     bool                 // the group is in groupIndex.queue
 	due        time.Duration        // when the group must be advanced again, on CLOCK_BOOTTIME; 0: never
 	timerIndex int                  // the group's place in groupIndex.timers, unless due is 0
-	reported   protocol.GroupReport // as last reported
-	version    uint64               // of the report in which the group changed last
+	reported   protocol.GroupReport // the group's part of the newest report
+	version    uint64               // the version of the report in which the group last changed
 }
 
 // localResource is the state of one resource on this node.
@@ -90,7 +90,7 @@ type localResource struct {
 	softFailure  string     // a soft failure, which causes no restart
 	unchecked    bool       // the soft failure is that the status cannot be checked
 	recovering   string     // see api.ResourceStatus
-	output       api.Output // of the newest operation
+	output       api.Output // what the newest operation has printed
 	missing      string     // the missing program, interface or device, or ""
 	missingCount int        // how many operations in a row have found something missing
 
@@ -98,31 +98,32 @@ type localResource struct {
 	grant      uint64        // the grant of the last start
 	inUseSince clock.Instant // when a start first found the address on another machine
 
-	copyState      protocol.CopyState // of this node's copy of the data
+	copyState      protocol.CopyState // the state of this node's copy of the data
 	sampled        int64              // see GroupReport.Sampled
 	copyStateAfter uint64             // see CopyReport.After
 	newestAtReport uint64             // index of the record of the newest copy when copyState arrived
 
 	monitor      uint64        // ID of the running monitor, or 0
 	next         clock.Instant // when the next monitor or probe is due
-	suspect      bool          // something may have changed since the last monitor began, so the next one is due at once
+	suspect      bool          // something may have changed since the last monitor began, so the next monitor is due at once
 	check        checkHistory
 	interference interference // how often another manager has undone a start or stop
 
 	// These conditions last through several phases, and are independent of each other.
 	trimmed     bool // the resource is in state.Group.Trimmed
 	expired     bool // the kernel has removed this address, which is to be restored; see addressExpired
-	lastAttempt bool // the resource is no longer configured and was cleaned up, so one more failed stop gives it up
+	lastAttempt bool // the resource is no longer configured and was cleaned up, and is given up after one more failed stop
 }
 
-// setDefinition gives the resource its newest options. A monitor puts a changed check or changed items into force.
+// setDefinition gives the resource a new definition. If the check or the items have changed, an immediate monitor
+// applies the change.
 func (lr *localResource) setDefinition(def config.Resource) {
 	lr.suspect = lr.suspect || !reflect.DeepEqual(lr.def.Check, def.Check)
 	lr.suspect = lr.suspect || !reflect.DeepEqual(lr.def.Items, def.Items)
 	lr.def = def
 }
 
-// reprobe discards the resource's state, so that it is probed at once.
+// reprobe discards the resource's state, so that a probe follows at once.
 func (lr *localResource) reprobe() {
 	lr.on(probeNeeded)
 	lr.reason = ""
@@ -137,7 +138,8 @@ func (ln *Node) noteResource(level api.NoticeLevel, kind api.NoticeKind, lg *loc
 	ln.Publish(n, "%s/%s%s", lg.name, lr.def.Name, text)
 }
 
-// mustNeverRunTwice reports whether a resource is storage or a database.
+// mustNeverRunTwice reports whether a resource is exclusive storage or the primary of a database. Unlike
+// config.Resource.HasData, the result is false for an agent that ranks replicas but does not declare storage.
 func mustNeverRunTwice(r config.Resource) bool { return r.Exclusive || r.Replication != "" }
 
 func (lg *localGroup) resource(name string) *localResource {
@@ -174,7 +176,7 @@ func (lg *localGroup) anyFound() bool {
 // active reports whether the group is not known to be stopped.
 func (lg *localGroup) active() bool { return lg.op != 0 || !lg.allStopped() }
 
-// markLeaseExpired handles the expiry of the node lease: whatever runs of the group must stop.
+// markLeaseExpired records the expiry of the node lease, after which all resources of the group must stop.
 func (lg *localGroup) markLeaseExpired() {
 	lg.dropPermit()
 	if lg.active() {
@@ -182,7 +184,7 @@ func (lg *localGroup) markLeaseExpired() {
 	}
 }
 
-// dropPermit discards the permission to start, and any request for one.
+// dropPermit discards the start permit, and withdraws any request for a permit.
 func (lg *localGroup) dropPermit() {
 	lg.permitIndex = 0
 	lg.on(groupStartWithdrawn)

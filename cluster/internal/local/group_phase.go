@@ -58,7 +58,7 @@ var groupTransitions = lifecycle.Table[groupPhase, groupEvent]{
 	{From: []groupPhase{groupAwaitingPermit}, On: groupPermitArrived, To: groupHeld},
 	// Earlier resources of the group may be running already.
 	{From: []groupPhase{groupAwaitingPermit}, On: groupStartWithdrawn, To: groupHeld},
-	// What a late monitor finds of a superseded or released group is no longer Haven's to manage.
+	// If a late monitor finds a resource of a superseded or retired group, Haven does not take charge of the resource.
 	{From: []groupPhase{groupNotHeld}, On: groupFound, To: groupHeld},
 	{From: []groupPhase{groupNotHeld, groupSuperseded, groupRetired}, On: groupInherited, To: groupHeld},
 	// After a failed stop, the group remains held.
@@ -67,7 +67,7 @@ var groupTransitions = lifecycle.Table[groupPhase, groupEvent]{
 	// A held group keeps its old resource list instead, because the old resources must be stopped first.
 	{From: []groupPhase{groupNotHeld}, On: groupDefinitionDeferred, To: groupSuperseded},
 	{From: []groupPhase{groupSuperseded}, On: groupDefinitionApplied, To: groupNotHeld},
-	// A held group is released only after it has stopped.
+	// A held group must stop before being retired.
 	{From: []groupPhase{groupNotHeld, groupSuperseded}, On: groupUnconfigured, To: groupRetired},
 	{From: []groupPhase{groupRetired}, On: groupConfiguredAgain, To: groupNotHeld},
 }

@@ -13,7 +13,7 @@ import (
 // answerState is what this node has sent to one coordinator.
 type answerState struct {
 	to           *consensus.Following
-	lastSent     clock.Instant // newest answer sent
+	lastSent     clock.Instant // when the newest answer was sent
 	echoed       clock.Instant // when the newest echo arrived; at first, when this coordinator was first answered
 	ackedVersion uint64        // newest report version that the coordinator has confirmed
 	durableIndex uint64        // newest applied entry that would survive a crash
@@ -35,7 +35,7 @@ func (ln *Node) Answer() {
 		return
 	}
 	if !ln.consensus.DiskBusy() {
-		last.durableIndex = ln.consensus.Log.KnownIndex() // changes of voters up to here are on disk
+		last.durableIndex = ln.consensus.Log.KnownIndex() // all changes of voters up to this index are on disk
 	}
 
 	a := &protocol.Answer{
@@ -58,7 +58,8 @@ func (ln *Node) Answer() {
 		a.AppliedInMemory = applied
 	}
 	if ln.consensus.IsWitness(ln.Self) {
-		a = a.SanitizeWitness(ln.Self) // the rest would not count, and could exceed the limits of its packets
+		// The coordinator would ignore the other fields, which could exceed the limits on a witness's packets.
+		a = a.SanitizeWitness(ln.Self)
 	}
 	last.lastSent = ln.Now
 	ln.consensus.Send(f.From, protocol.Message{Answer: a})
@@ -94,8 +95,8 @@ func (ln *Node) Condition() protocol.Condition {
 	}
 }
 
-// HandleEcho handles an echo from the coordinator. The lease then lasts until one grace after the echoed send time. The
-// time of receipt never counts.
+// HandleEcho handles an echo from the coordinator. The lease then lasts for one grace period from the echoed send time.
+// The time of receipt never counts.
 func (ln *Node) HandleEcho(m *protocol.Message) {
 	e := m.Echo
 	f := ln.consensus.Follow
@@ -104,10 +105,11 @@ func (ln *Node) HandleEcho(m *protocol.Message) {
 		return
 	}
 	if e.Boot != ln.Options.Boot || e.Start != ln.Options.Start {
-		return // meant for a previous daemon
+		return // the echo is meant for a previous daemon
 	}
 
-	// After a partition an echo can precede the first heartbeat. The new lease must not make an old state look present.
+	// After a partition, an echo can arrive before the first heartbeat. Record the coordinator's progress now, or the
+	// new lease would make an outdated state look current.
 	f.LeaderApplied = max(f.LeaderApplied, m.Applied.Index)
 
 	answers := ln.currentAnswers()
@@ -138,7 +140,7 @@ func (ln *Node) Contacted(sent clock.Instant, index func(protocol.Permission) (u
 	ln.fencer.recordPermits(sent, index)
 	for lg := range ln.index.awaitingPermit.all() {
 		if sent.Boot < lg.requestedAt.Boot {
-			break // this one and the rest have asked later
+			break // this group and all later groups have requested a permit after the echoed send time
 		}
 		if i, ok := index(protocol.Permission{Start: lg.name}); ok && sent.Boot >= lg.permitSent.Boot {
 			lg.permitIndex = i
@@ -152,8 +154,9 @@ func (ln *Node) Contacted(sent clock.Instant, index func(protocol.Permission) (u
 // LastAnswer returns when this node last answered the current coordinator, or zero.
 func (ln *Node) LastAnswer() clock.Instant { return ln.currentAnswers().lastSent }
 
-// acquireStartPermit requests permission to start the next stage, and reports whether it has arrived. Permission is an
-// echo that names the current grant and answers a request sent after the decision to start. It is good for one stage.
+// acquireStartPermit requests a permit to start the next stage, and reports whether the permit has arrived. A permit is
+// an echo that names the current grant and answers a message sent after the decision to start. Each permit is valid for
+// one stage.
 func (ln *Node) acquireStartPermit(lg *localGroup) bool {
 	if lg.phase != groupAwaitingPermit {
 		ln.index.awaitingPermit.set(lg, false) // reindex adds the group again, at the end

@@ -9,11 +9,12 @@ import (
 	"haven/cluster/protocol"
 )
 
-// A node holds the groups that it may still be running, across the daemons of one boot. The log cannot tell which groups
-// those are, because the log may be outdated, or have been discarded after a partition.
+// A node holds a group while the group may be running on the node. This record, called a holding, survives restarts of
+// the daemon but not a reboot. The log cannot replace the record, because the log may be outdated, or may have been
+// discarded after a partition.
 
-// inheritHoldings adds the groups that the previous daemon has held. If that daemon has left no record of a
-// group, a grant in s counts as one.
+// inheritHoldings adds the groups that the previous daemon has held. If that daemon has left no record of a group, a
+// grant in s counts as a holding.
 func (ln *Node) inheritHoldings(s *state.State) {
 	held := map[string]protocol.Holding{}
 	for name, g := range s.Groups {
@@ -41,14 +42,15 @@ type ownerHistory int
 
 const (
 	neverRanAsOwner         ownerHistory = iota // no daemon has run the group
-	earlierDaemonMayHaveRun                     // this daemon has not run the group, but an earlier one had a lease
+	earlierDaemonMayHaveRun                     // this daemon has not run the group, but an earlier daemon had a lease
 	thisDaemonRanAsOwner                        // this daemon has run the group
 )
 
 // ranAsOwner reports whether this daemon has run the group as its owner.
 func (lg *localGroup) ranAsOwner() bool { return lg.ownerHistory == thisDaemonRanAsOwner }
 
-// neverRan reports whether no daemon of this boot has run the group as its owner. Its failures then get no node fenced.
+// neverRan reports whether no daemon of this boot has run the group as the owner. A failure of such a group does not
+// get this node fenced.
 func (lg *localGroup) neverRan() bool { return lg.ownerHistory == neverRanAsOwner }
 
 // recordHolding updates the group's phase from the states of its resources. The driver then records whether the group
@@ -75,7 +77,8 @@ func (ln *Node) recordHolding(lg *localGroup) {
 	ln.Emit(protocol.KeepHolding{Holding: lg.recorded})
 }
 
-// retire ends all operations on a group that is no longer configured for this node, once it has stopped.
+// retire ceases to manage a group that is no longer configured for this node. A held group is not affected, and must
+// stop first.
 func (lg *localGroup) retire() {
 	lg.on(groupUnconfigured)
 	if !lg.retired() {
@@ -86,7 +89,7 @@ func (lg *localGroup) retire() {
 	}
 }
 
-// reinstate has a released group probed, because it is configured again.
+// reinstate resumes managing a retired group that is configured for this node again. All resources are probed.
 func (lg *localGroup) reinstate() {
 	lg.on(groupConfiguredAgain)
 	for _, lr := range lg.resources {

@@ -7,8 +7,9 @@ import (
 	"haven/config"
 )
 
-// An adoption runs no hook. The other cluster manager has run its scripts for each node's role, and a second run may
-// promote, demote or restart a live database. The roles are recorded all the same, so the first real change runs its hooks.
+// An adoption runs no hook. The other cluster manager has already run the scripts for each node's role, and a second
+// run may promote, demote or restart a live database. The roles are still recorded, so that the first real change of
+// role runs the right hooks.
 
 // mayBeAdopted reports whether the group has been found running under another manager, or may still be found on a node
 // that has yet to join.

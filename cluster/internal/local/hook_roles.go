@@ -10,11 +10,11 @@ import (
 	"haven/internal/clock"
 )
 
-// This file decides which hooks of a group are due; advanceHooks runs them. It compares the group's state on this node
-// with the hooks that have been queued, so a restarted daemon catches up by the same rules.
+// This file decides which hooks of a group are due, and advanceHooks runs those hooks. The decision compares the
+// group's state on this node with the hooks that have been queued, so a restarted daemon catches up by the same rules.
 
-// roleHookDelay is how long a node that may be about to get a group delays the standby and failed hooks. They are not
-// harmless: operators use them to demote a database.
+// roleHookDelay is how long a node that may be about to get a group delays the standby and failed hooks. These hooks
+// are not harmless, because they may demote a database.
 const roleHookDelay = 10 * time.Second
 
 // updateRole queues the hooks for this node's current role in the group.
@@ -34,9 +34,9 @@ func (ln *Node) updateRole(lg *localGroup) {
 	case owns && lg.runningSince != 0 && !slices.ContainsFunc(lg.resources, (*localResource).needsStart):
 		ln.updateRunningRole(lg, g)
 	case lg.active():
-	// It is starting or stopping. Wait for the outcome.
+	// The group is starting or stopping. Wait for the outcome.
 	case owns && !ln.leaseExpired && !ln.startForbidden(lg):
-		// It is about to start, or its resources are restarted in place.
+		// The group is about to start, or is being restarted on this node.
 		if h.started && lg.runningSince == 0 {
 			h.enqueue(config.HookStop, "it has stopped, and is restarting on this node")
 		}
@@ -47,10 +47,10 @@ func (ln *Node) updateRole(lg *localGroup) {
 	h.idleSince = clock.Instant{}
 }
 
-// updateRunningRole is updateRole for a group that runs here.
+// updateRunningRole queues the start hook of a group that runs on this node.
 func (ln *Node) updateRunningRole(lg *localGroup, g *state.Group) {
 	if ln.strictCheckUnmet(lg) {
-		return // it was found running before the first result
+		return // the group was found running, but a strict check has not passed yet
 	}
 
 	h := lg.hooks
@@ -63,7 +63,7 @@ func (ln *Node) updateRunningRole(lg *localGroup, g *state.Group) {
 	h.enqueue(config.HookStart, reason)
 }
 
-// updateStoppedRole is updateRole for a group that is stopped here, and is not to start. g may be nil.
+// updateStoppedRole queues the hooks of a group that is stopped on this node, and is not about to start. g may be nil.
 func (ln *Node) updateStoppedRole(lg *localGroup, g *state.Group) {
 	h := lg.hooks
 	fault, known := ln.faultReason(lg, g)
@@ -74,7 +74,7 @@ func (ln *Node) updateStoppedRole(lg *localGroup, g *state.Group) {
 	}
 
 	if g != nil && (g.Removed() || !slices.Contains(g.Spec.Nodes, ln.Self)) {
-		h.skipTo(config.HookStop) // it has no role any more
+		h.skipTo(config.HookStop) // this node no longer has a role in the group
 		return
 	}
 	if ln.Leaving {
@@ -105,7 +105,7 @@ func (ln *Node) queueStandbyOrFailed(h *hookQueue, g *state.Group, fault string,
 		return
 	}
 
-	// A node that has just given the group up does not get it back, except in a restart.
+	// A node that has just given the group up does not get the group back, except in a restart.
 	restarting := !ln.leaseExpired && (g.Restart || g.LineChanged())
 	settled := h.lastQueued == config.HookStandby || gaveUp && !restarting
 	if !settled {
@@ -177,7 +177,8 @@ func (ln *Node) faultReason(lg *localGroup, g *state.Group) (reason string, know
 	return "", !awaitsResult
 }
 
-// failingCheckReason describes a needed check without a weight that fails here, or returns "".
+// failingCheckReason describes a check that the group needs, that has no weight, and that fails on this node. Without
+// such a check, the result is "".
 func (ln *Node) failingCheckReason(g *state.Group) string {
 	for _, r := range ln.checks {
 		requires := func(n config.Need) bool { return n.Check == r.Check && n.Weight == 0 }
@@ -188,7 +189,7 @@ func (ln *Node) failingCheckReason(g *state.Group) string {
 	return ""
 }
 
-// stopReason explains why the group does not run here. g may be nil.
+// stopReason explains why the group does not run on this node. g may be nil.
 func (ln *Node) stopReason(g *state.Group, fault string) string {
 	switch {
 	case fault != "":

@@ -14,27 +14,27 @@ const maxQueuedHooks = 64
 
 // hookQueue holds the hooks of one group on this node.
 type hookQueue struct {
-	done    protocol.Role // the role according to the hooks that have run; the driver keeps it for the next daemon
+	done    protocol.Role // the role according to the hooks that have run, which the driver saves for the next daemon
 	waiting []queuedHook
 	running bool // waiting[0] is running
 	full    bool // a warning about the full queue has been logged
 
-	// The role as it will be once the queue is empty.
+	// These fields describe the role that the node will have once the queue is empty.
 	lastQueued config.Hook
 	started    bool
 	hasRole    bool // a hook has been queued or skipped during this boot
 
-	idleSince   clock.Instant // since when the group is stopped here with no hook queued; see roleHookDelay
-	handingOver bool          // the group has been stopped on purpose, and the hooks for that have not ended
+	idleSince   clock.Instant // since when the group is stopped on this node with no hook queued; see roleHookDelay
+	handingOver bool          // the group has been stopped on purpose, and the resulting hooks have not ended
 }
 
 type queuedHook struct {
 	hook    config.Hook
 	reason  string
-	skipped bool // it only changes the Role
+	skipped bool // the entry changes the role without running a command
 }
 
-// enqueue queues a hook, unless it was the last one.
+// enqueue queues a hook, unless the same hook was queued last.
 func (h *hookQueue) enqueue(hook config.Hook, reason string) {
 	h.put(queuedHook{hook: hook, reason: reason})
 }
@@ -64,11 +64,13 @@ func (h *hookQueue) busy() bool { return h != nil && len(h.waiting) > 0 }
 // unfinished reports whether a hook runs or waits, or the stop hook is still to come. h may be nil.
 func (h *hookQueue) unfinished() bool { return h.busy() || h != nil && h.started }
 
-// stopping reports whether what the start hook began may still run, because the stop hook has not ended. h may be nil.
+// stopping reports whether hooks are pending while a service that the start hook has launched may still run. h may be
+// nil.
 func (h *hookQueue) stopping() bool { return h.busy() && h.done.Started }
 
-// startsOrStops reports whether a start or stop hook runs or waits. Other nodes wait only for those: the group
-// would be down during a slow standby hook, which may even need the new owner, as a database replica does.
+// startsOrStops reports whether a start or stop hook runs or waits. Other nodes wait only for these two hooks.
+// Otherwise the group would be down during a slow standby hook, which may even need the new owner, as a database
+// replica does.
 func (h *hookQueue) startsOrStops(hooks *config.GroupHooks) bool {
 	return slices.ContainsFunc(h.waiting, func(q queuedHook) bool {
 		startOrStop := q.hook == config.HookStart || q.hook == config.HookStop
@@ -76,7 +78,8 @@ func (h *hookQueue) startsOrStops(hooks *config.GroupHooks) bool {
 	})
 }
 
-// advanceHooks queues the hooks that are due, and runs the next one. No resource of the group ever waits for it.
+// advanceHooks queues the hooks that are due, and runs the next hook. The group's resources on this node never wait for
+// a hook.
 func (ln *Node) advanceHooks(lg *localGroup) {
 	if !lg.def.Hooks.Any() && !lg.hooks.busy() {
 		if lg.hooks != nil {
@@ -84,7 +87,7 @@ func (ln *Node) advanceHooks(lg *localGroup) {
 		}
 		lg.hooks = nil
 		lg.ranWithoutHooks = lg.ranWithoutHooks || ln.hasJoined()
-		ln.index.runningHooks.set(lg, false) // the hooks may have been removed while the last one ran
+		ln.index.runningHooks.set(lg, false) // the hooks may have left the configuration while the last hook ran
 		return
 	}
 
@@ -169,7 +172,7 @@ func (ln *Node) finishHook(h *hookQueue) {
 	ln.Emit(protocol.KeepRole{Role: h.done})
 }
 
-// hookEnded records the result of a hook. It changes nothing else: a failing hook moves no group.
+// hookEnded records the result of a hook. A failed hook is reported, but never moves a group.
 func (ln *Node) hookEnded(ev protocol.HookEnded) {
 	lg := ln.groups[ev.Group]
 	if lg == nil || lg.hooks == nil || !lg.hooks.running {

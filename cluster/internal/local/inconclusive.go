@@ -7,11 +7,12 @@ import (
 	"haven/cluster/protocol"
 )
 
-// Some agents can neither probe nor stop their resource while an earlier one of the line is down, as a container's
-// without its daemon. That is the normal state of a standby, so such an inconclusive probe must block nothing:
+// Some agents can neither probe nor stop a resource while an earlier resource of the group is stopped. For example, the
+// agent of a container needs the container daemon. On a standby the earlier resources are normally stopped, so such an
+// inconclusive probe must block nothing:
 //
-//   - If Haven has not started the resource here, it counts as stopped (presumedStopped).
-//   - Otherwise it may run, and has to be stopped. An owner starts the earlier resources first (startStage).
+//   - A resource that Haven has not started on this node counts as stopped (presumedStopped).
+//   - Any other resource may run, and has to be stopped. An owner starts the earlier resources first (startStage).
 
 // stoppedBefore returns the stopped resources that come before lr in its group.
 func (lg *localGroup) stoppedBefore(lr *localResource) (stopped []*localResource) {
@@ -23,14 +24,15 @@ func (lg *localGroup) stoppedBefore(lr *localResource) (stopped []*localResource
 	return stopped
 }
 
-// presumedStopped reports whether a resource counts as stopped although this probe or stop of it has failed. Storage
-// never does: it must not be active twice, whoever has started it.
+// presumedStopped reports whether a resource counts as stopped although the probe or stop in ev has failed. Storage and
+// databases are never presumed to be stopped, because they must not run twice, even if Haven has not started them.
 func (ln *Node) presumedStopped(lg *localGroup, lr *localResource, ev protocol.Result) bool {
 	if ev.Outcome != api.Failed || mustNeverRunTwice(lr.def) {
 		return false
 	}
 
-	// Few agents need a virtual IP, and a service may be half dead. So if only addresses are down, a stop is tried.
+	// Few agents need a virtual IP, so a stopped address does not explain a failed probe, and the service may be
+	// running in part. If only addresses are stopped, the node therefore tries a stop.
 	isService := func(earlier *localResource) bool { return !earlier.def.Address }
 	inconclusiveProbe := ev.Action == api.Probe && slices.ContainsFunc(lg.stoppedBefore(lr), isService)
 	inconclusiveStop := ev.Action == api.Stop && lr.probe.isInconclusive()
@@ -38,7 +40,7 @@ func (ln *Node) presumedStopped(lg *localGroup, lr *localResource, ev protocol.R
 		return false
 	}
 	if lr.probe == probeAfterCleanup {
-		return true // an operator has verified it
+		return true // by the cleanup, an operator has confirmed that the resource is stopped
 	}
 
 	couldStart := lg.ranAsOwner() || ln.inheritedLease() // an owner keeps its grant over a reboot

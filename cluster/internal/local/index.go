@@ -12,20 +12,20 @@ import (
 	"haven/cluster/protocol"
 )
 
-// groupIndex finds the groups of this node that a step concerns, without a walk over the others.
+// groupIndex finds the groups of this node that a step concerns, without visiting all groups.
 type groupIndex struct {
 	operated, synced uint64        // the newest changes that operate and syncGroups have handled
-	queue            []*localGroup // for the next operate, whether or not they change
+	queue            []*localGroup // the groups that the next operate advances, even if unchanged
 	timers           timers
 
-	awaitingPermit groupSet // await permission to start, in the order of requestedAt
-	unprobed       groupSet // have a resource of unknown state
-	active         groupSet // are not known to be stopped
-	services       groupSet // the active ones that are more than addresses
-	permanent      groupSet // their addresses are not to expire
-	runningHooks   groupSet // have a hook that runs
-	reported       groupSet // have a report, in the order of its version
-	diskBusy       bool     // as at the last operate
+	awaitingPermit groupSet // the groups that await a start permit, in the order of requestedAt
+	unprobed       groupSet // the groups with a resource of unknown state
+	active         groupSet // the groups that are not known to be stopped
+	services       groupSet // the active groups that have resources other than addresses
+	permanent      groupSet // the groups whose addresses must not expire
+	runningHooks   groupSet // the groups with a running hook
+	reported       groupSet // the groups that have been reported, in the order of localGroup.version
+	diskBusy       bool     // whether the store's disk was busy at the last operate
 }
 
 // reindex must follow each change of the states of a group's resources.
@@ -48,7 +48,7 @@ func (ln *Node) forgetGroup(lg *localGroup) {
 	ln.index.reported.set(lg, false)
 	ln.index.timers.set(lg, 0)
 	if lg.lifetime != protocol.LifetimeNodeLease {
-		ln.leftoverLifetimes[lg.name] = true // the addresses need their lifetime until their new group has probed them
+		ln.leftoverLifetimes[lg.name] = true // the lifetime must stay in force until a new group has probed the addresses
 	}
 	delete(ln.groups, lg.name)
 	ln.advanced = slices.DeleteFunc(ln.advanced, ln.isForgotten)
@@ -56,10 +56,10 @@ func (ln *Node) forgetGroup(lg *localGroup) {
 	ln.forceFullReport()
 }
 
-// isForgotten reports whether forget has dropped the group.
+// isForgotten reports whether forgetGroup has dropped the group.
 func (ln *Node) isForgotten(lg *localGroup) bool { return ln.groups[lg.name] != lg }
 
-// enqueue has the next operate advance a group.
+// enqueue makes the next call of operate advance the group.
 func (ln *Node) enqueue(lg *localGroup) {
 	if !lg.queued {
 		lg.queued = true
@@ -85,7 +85,8 @@ func (ln *Node) forEachChanged(seen *uint64, yield func(*localGroup)) {
 	}
 }
 
-// takeDue appends to due the groups that are queued, have changed or whose timer has fired, and sorts it by name.
+// takeDue appends to due the groups that are queued, have changed or whose timer has fired, and sorts the result by
+// name.
 func (ln *Node) takeDue(due []*localGroup) []*localGroup {
 	x := &ln.index
 	ln.forEachChanged(&x.operated, ln.enqueue)

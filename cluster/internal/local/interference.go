@@ -7,22 +7,22 @@ import (
 	"haven/internal/clock"
 )
 
-// Another manager that still runs undoes what Haven does, and Haven undoes that in turn. Each round is over
-// at once, so no state shows it. This node therefore counts the rounds.
+// Another cluster manager that still runs may undo Haven's starts and stops, and Haven then undoes that manager's
+// changes. Each such round ends too quickly to appear in the status. This node therefore counts the rounds.
 
 const (
-	interferenceThreshold = 3           // fewer may be an operator's doing, or the last acts of a manager that is exiting
-	interferenceWindow    = time.Minute // how long the rounds count after the last one
+	interferenceThreshold = 3           // fewer rounds may be caused by an operator, or by a manager that is exiting
+	interferenceWindow    = time.Minute // how long the count is kept after the last round
 )
 
 // interference counts how often a change of one resource was undone.
 type interference struct {
 	count   int
 	last    clock.Instant
-	removes bool // the other manager removes the resource; otherwise it starts it
+	removes bool // true if the other manager removes the resource, false if that manager starts the resource
 }
 
-// recordInterference counts a round.
+// recordInterference counts one start or removal of a resource by something other than Haven.
 func (ln *Node) recordInterference(lg *localGroup, lr *localResource, removes bool) {
 	r := &lr.interference
 	if r.removes != removes {
@@ -33,7 +33,7 @@ func (ln *Node) recordInterference(lg *localGroup, lr *localResource, removes bo
 	ln.InvalidateGroup(lg.name)
 }
 
-// expireInterference forgets the rounds when no more come.
+// expireInterference resets the count of each resource that has seen no interference for interferenceWindow.
 func (ln *Node) expireInterference(lg *localGroup) {
 	for _, lr := range lg.resources {
 		if lr.interference.count > 0 && ln.isDue(lr.interference.last.Add(interferenceWindow)) {

@@ -8,10 +8,10 @@ import (
 	"haven/internal/clock"
 )
 
-// renewLease extends the lease to one grace after a send time that the coordinator or a majority has returned.
+// renewLease extends the lease to one grace period after a send time that the coordinator or a majority has echoed.
 func (ln *Node) renewLease(sent clock.Instant) {
 	until := sent.Add(ln.consensus.Grace())
-	// Neither clock's deadline may go back: the send time can be a stolen witness's invention.
+	// The deadline must not move back on either clock, because a compromised witness could have forged the send time.
 	if until.After(ln.nodeLease) {
 		ln.nodeLease = until
 		ln.Emit(protocol.NodeLease{Until: until})
@@ -24,7 +24,7 @@ func (ln *Node) renewLease(sent clock.Instant) {
 	}
 }
 
-// ExtendLease extends the lease to one grace after a time at which a majority had no coordinator. An expired
+// ExtendLease extends the lease to one grace period after a time at which a majority had no coordinator. An expired
 // lease stays expired: a coordinator may have granted the groups to another node since.
 func (ln *Node) ExtendLease(sent clock.Instant) {
 	if !ln.leaseExpired {
@@ -35,8 +35,8 @@ func (ln *Node) ExtendLease(sent clock.Instant) {
 // inheritedLease reports whether a previous daemon had a lease in this boot, and so may have started groups.
 func (ln *Node) inheritedLease() bool { return !ln.Options.NodeLease.IsZero() }
 
-// CheckLease stops this node's groups if its lease has expired. Every step must call it first. A later contact does
-// not undo the expiry: the groups stop, and may then start again.
+// CheckLease stops this node's groups if the lease has expired. Every step must begin with this call. A later contact
+// does not undo the expiry: the groups stop, and may then start again.
 func (ln *Node) CheckLease() {
 	ln.claims.update()
 	if ln.leaseExpired {
@@ -82,13 +82,15 @@ func (ln *Node) updateKeepPolicy(lg *localGroup) {
 	lg.policy.Frozen, lg.policy.InMaintenance = ln.freezeState(lg)
 	lg.policy.SurvivesLeaseExpiry = ln.survivesLeaseExpiry(lg)
 
-	// CheckLease acts once. If its reason to spare a group ends, as maintenance does, the expiry catches up.
+	// CheckLease acts only at the moment of the expiry. A group that was exempt then, as in maintenance, must stop when
+	// the exemption ends.
 	if ln.leaseExpired && wasSpared && !lg.policy.SurvivesLeaseExpiry && lg.active() {
 		lg.markLeaseExpired()
 		ln.Note(api.LevelError, api.NoticeLeaseExpired, lg.name, "", "stopping %s: this node's lease has expired", lg.name)
 	}
 
-	// A group left by the previous daemon may stay if it needs no lease. So may one that is frozen.
+	// A frozen group may keep running. So may a group that the previous daemon has left running, if the group needs no
+	// lease.
 	inherited := !lg.operated && ln.inheritedLease()
 	if lg.policy.Frozen || lg.policy.SurvivesLeaseExpiry && inherited {
 		lg.leaseExpired = false
@@ -104,7 +106,7 @@ func (ln *Node) survivesLeaseExpiry(lg *localGroup) bool {
 		return false
 	}
 	if !ln.consensus.Log.HasState() || ln.consensus.Rejoining() {
-		return lg.policy.SurvivesLeaseExpiry // until the winning lineage has admitted this node
+		return lg.policy.SurvivesLeaseExpiry // the last known policy applies until the winning lineage has admitted this node
 	}
 	g := ln.consensus.Log.State.Groups[lg.name]
 	if g == nil || g.Owner != ln.Self {
@@ -114,8 +116,8 @@ func (ln *Node) survivesLeaseExpiry(lg *localGroup) bool {
 	return g.SurvivesLeaseExpiry(s, ln.Self) || ln.claims.isUnclaimed(lg.name) && g.MayKeepUnclaimed(s, ln.Self)
 }
 
-// updateLifetimes sets the kernel lifetime of each group's addresses in advance; when the lease expires it would be too
-// late.
+// updateLifetimes sets the kernel lifetime of each group's addresses in advance. By the time that the lease expires,
+// the kernel would already have removed the addresses.
 func (ln *Node) updateLifetimes() {
 	if !ln.consensus.Log.HasState() {
 		return
@@ -148,15 +150,16 @@ func (ln *Node) handleLifetimeSet(ev protocol.LifetimeSet) {
 	}
 }
 
-// hasOldLease reports whether the lease is not the one that the newest echo gives under the present timing. A lease is
-// never shortened, because the kernel and the watchdog have it too. So after a change of timing this lasts until the
-// next echo, or until the shorter leases have overtaken the last long one.
+// hasOldLease reports whether the lease differs from the lease that the newest echo gives under the current timing. A
+// lease is never shortened, because the kernel and the watchdog know the deadline too. So after a change of timing, the
+// result is true until the next echo, or until a short lease ends later than the last long lease.
 func (ln *Node) hasOldLease() bool {
 	return ln.nodeLease.Boot != ln.consensus.Follow.Contact.Add(ln.consensus.Grace()).Boot
 }
 
 // leaseTooLong reports whether this node's lease lasts longer than a coordinator would wait. A timing change does not
-// wait for an offline node, which may thus have a lease from before. It is not admitted until that has run down.
+// wait for an offline node, which may thus have a lease from before the change. The node is not admitted until the rest
+// of that lease is short enough.
 func (ln *Node) leaseTooLong() bool {
 	return !ln.nodeLease.IsZero() && !ln.SurelyElapsed(ln.nodeLease.Add(-ln.consensus.LongestGrace()), 0)
 }

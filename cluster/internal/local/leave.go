@@ -11,26 +11,26 @@ import (
 )
 
 // leaveProgress is the progress of an orderly shutdown. The node stops its groups, and then waits for the coordinator
-// to record its leave in the log, so that the other nodes do not take it for failed.
+// to write a leave entry into the log, so that the other nodes do not mistake the shutdown for a failure.
 type leaveProgress struct {
-	requested    bool          // by the operator or a system shutdown; otherwise this node has been removed
+	requested    bool          // an operator or the system has asked for the shutdown; otherwise this node has been removed
 	began        clock.Instant // start of the shutdown
 	waitingSince clock.Instant // start of the timeout for the leave entry
-	appliedAt    clock.Instant // when the leave entry was applied here
-	index        uint64        // the applied index at that time
+	appliedAt    clock.Instant // when this node applied the leave entry
+	index        uint64        // the applied index at appliedAt
 }
 
-// Coordinator is what a node that shuts down asks of the coordinator that it runs itself.
+// Coordinator is the part of the coordinator that a shutdown consults if this node is the coordinator.
 type Coordinator interface {
-	// VoteNeeded reports whether another node still needs this node's vote to finish its own shutdown, or to start
-	// a group that is moving there.
+	// VoteNeeded reports whether another node still needs this node's vote, either to finish a shutdown or to start a
+	// group that is moving to that other node.
 	VoteNeeded(node string) bool
-	// AppliedByPeers reports whether other nodes are in contact, and all of them have applied the entry.
+	// AppliedByPeers reports whether other nodes are in contact, and all those nodes have applied the entry.
 	AppliedByPeers(index uint64) bool
 }
 
-// BeginLeave begins an orderly shutdown: the groups stop, and AdvanceLeave ends the daemon.
-// requested is false if the cause is this node's removal. It returns false if a shutdown is already in progress.
+// BeginLeave begins an orderly shutdown: the groups stop, and AdvanceLeave ends the daemon. requested is false if the
+// cause is this node's removal. The result is false if a shutdown is already in progress.
 func (ln *Node) BeginLeave(requested bool) (first bool) {
 	ln.leave.requested = ln.leave.requested || requested
 	if ln.Leaving {
@@ -68,7 +68,8 @@ func (ln *Node) AdvanceLeave(coordinator Coordinator) {
 		return
 	}
 
-	// A removed node stays while anything runs here, so that the other nodes hear it and warn.
+	// The daemon of a removed node stays up while any resource runs, so that the other nodes hear the node and can
+	// warn.
 	if ln.consensus.Removed() && ln.runsNothing() {
 		ln.exitRemoved()
 		return
@@ -118,7 +119,8 @@ func (ln *Node) exitWithFrozenGroup(name string) {
 	ln.exit("unclean shutdown: " + name + " " + reason + ", and keeps running")
 }
 
-// exitAfterLeaveEntry ends the daemon whose leave is in the log. A coordinator waits until the others have applied it.
+// exitAfterLeaveEntry ends the daemon after the leave entry has been applied. A coordinator first waits, for at most
+// deadtime, until the other nodes have applied the entry too.
 func (ln *Node) exitAfterLeaveEntry(coordinator Coordinator) {
 	l := &ln.leave
 	if l.appliedAt.IsZero() {
@@ -144,8 +146,8 @@ func (ln *Node) exitRemoved() {
 	ln.Exited = true
 }
 
-// exitWithoutLeaveEntry exits after a timeout if there is no quorum, or if a group cannot be
-// stopped; running is that group's name. The other nodes then see this one as silent.
+// exitWithoutLeaveEntry exits after a timeout if the cluster has no quorum, or if a group cannot be stopped; running is
+// that group's name. The other nodes then see this node as silent.
 func (ln *Node) exitWithoutLeaveEntry(running string) {
 	timeout := 2 * time.Second
 	if !ln.consensus.Log.HasState() || !ln.consensus.Log.State.Maintenance {
@@ -173,7 +175,7 @@ func (ln *Node) exitWithoutLeaveEntry(running string) {
 	ln.exit("unclean shutdown: no coordinator confirmed it")
 }
 
-// exit ends the daemon. The watchdog stays armed if a group may still run here.
+// exit ends the daemon. The watchdog stays armed if a group may still run on this node.
 func (ln *Node) exit(reason string) {
 	if ln.runsNothing() {
 		ln.watchdog.disarm()
@@ -200,11 +202,10 @@ func (ln *Node) voteNeeded(coordinator Coordinator) bool {
 	return coordinator != nil && coordinator.VoteNeeded(ln.Self)
 }
 
-// runsNothing reports whether all groups, frozen or not, are known to be stopped here.
+// runsNothing reports whether all groups, frozen or not, are known to be stopped on this node.
 func (ln *Node) runsNothing() bool { return ln.firstActiveGroup() == "" && ln.firstFrozenGroup() == "" }
 
-// pinnedGroups lists the running groups whose only complete copy of the data is here, with
-// reasons.
+// pinnedGroups lists, with reasons, the running groups whose only complete copy of the data is on this node.
 func (ln *Node) pinnedGroups() []string {
 	var pinned []string
 	for _, lg := range ln.sortedGroups() {
@@ -245,7 +246,7 @@ func (ln *Node) firstActiveGroup() string {
 	return ""
 }
 
-// firstFrozenGroup names a frozen group that runs here, or returns "".
+// firstFrozenGroup names a frozen group that may run on this node, or returns "".
 func (ln *Node) firstFrozenGroup() string {
 	for lg := range ln.index.active.all() {
 		if ln.isFrozen(lg) && !lg.allStopped() {

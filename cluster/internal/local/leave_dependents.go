@@ -9,12 +9,13 @@ import (
 	"haven/config"
 )
 
-// A node that shuts down stops its groups without waiting for the log. A prerequisite is an exception: it runs until
-// the coordinator releases it, which happens once its dependents have stopped, wherever they run. A database is the other.
+// A node that shuts down stops its groups without waiting for the log, with two exceptions. A group on which other
+// groups depend runs until the coordinator releases the group, which happens once the dependents have stopped on all
+// nodes. A database runs until a switchover is prepared; see keepsForSwitchover.
 
-// keepsForDependents reports whether this node, which is leaving, still runs a group for the sake of its dependents.
-// It starts nothing for them, and gives up when they have had time to stop. Without a lease it waits only for the
-// dependents on this node.
+// keepsForDependents reports whether this node, which is leaving, still runs a group for the sake of the group's
+// dependents. The node starts nothing, and waits only until the dependents have had time to stop. Without a lease, the
+// node waits only for local dependents.
 func (ln *Node) keepsForDependents(g *state.Group) bool {
 	s := ln.consensus.Log.State
 	if len(s.Dependents(g)) == 0 {
@@ -24,7 +25,7 @@ func (ln *Node) keepsForDependents(g *state.Group) bool {
 		return false
 	}
 
-	// Each level of dependents takes a decision.
+	// Each level of dependents needs one decision of the coordinator.
 	timeout := s.DependentsStopTime(g, ln.decisionTimeout(), map[*state.Group]time.Duration{})
 	if slices.ContainsFunc(config.Reachable(s.Dependents, g), ln.mayOverrunStop) {
 		timeout += config.OverrunAllowance
@@ -32,7 +33,8 @@ func (ln *Node) keepsForDependents(g *state.Group) bool {
 	return !ln.MaybeElapsed(ln.leave.began, timeout)
 }
 
-// mayOverrunStop reports whether a group may be stopping within the timeouts of its units, on a node that is online.
+// mayOverrunStop reports whether an online node may still be stopping a group whose systemd units have stop timeouts of
+// their own.
 func (ln *Node) mayOverrunStop(g *state.Group) bool {
 	s := ln.consensus.Log.State
 	if !g.Spec.MayOverrun() || len(g.Blocks) > 0 || s.Frozen(g) {
@@ -41,7 +43,7 @@ func (ln *Node) mayOverrunStop(g *state.Group) bool {
 	return slices.ContainsFunc(g.MayRunOnNodes, func(node string) bool { return node != g.Owner && !s.Node(node).Offline })
 }
 
-// isStopping reports whether this node, which is leaving, has yet to stop a group, and can.
+// isStopping reports whether this node, which is leaving, has yet to stop a group, and is able to do so.
 func (ln *Node) isStopping(g *state.Group) bool {
 	lg := ln.groups[g.Spec.Name]
 	if lg == nil || ln.isFrozen(lg) {

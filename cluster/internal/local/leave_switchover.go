@@ -11,7 +11,8 @@ import (
 // minutes, and most of that time is left for the stops.
 const switchoverTimeout = 5 * time.Minute
 
-// keepsWhileLeaving reports whether this node, which is leaving, still runs a group until the coordinator releases it.
+// keepsWhileLeaving reports whether this node, which is leaving, keeps a group running while waiting for the
+// coordinator's release.
 func (ln *Node) keepsWhileLeaving(lg *localGroup) bool {
 	if !ln.leave.requested || !ln.hasJoined() || ln.consensus.Removed() {
 		return false

@@ -6,18 +6,18 @@ import (
 	"haven/internal/clock"
 )
 
-// linkSettleTime is how long a group still counts as having no link once that is back. By then a peer that was
-// only out of reach has been heard, and the partition has healed.
+// linkSettleTime is how long a group still counts as having no link after the link has returned. By then this node has
+// heard any peer that was merely unreachable, and the partition has healed.
 const linkSettleTime = 5 * time.Second
 
 // linkState says whether clients can reach any virtual IP of a group on this node.
 type linkState struct {
-	down      bool          // none has a link now
-	settlesAt clock.Instant // linkSettleTime after that has ended
-	unusable  bool          // down, or not settled yet; see protocol.GroupReport.NoLink
+	down      bool          // no virtual IP of the group has a link now
+	settlesAt clock.Instant // linkSettleTime after the link has returned
+	unusable  bool          // the link is down, or has not settled yet; see protocol.GroupReport.NoLink
 }
 
-// updateLink follows the monitors of the group's virtual IPs.
+// updateLink derives the group's linkState from the monitors of the virtual IPs.
 func (ln *Node) updateLink(lg *localGroup) {
 	link := &lg.link
 	down := lg.linkFault() != ""
@@ -32,8 +32,8 @@ func (ln *Node) updateLink(lg *localGroup) {
 	}
 }
 
-// linkFault returns why none of the group's virtual IPs would work on this node, such as no carrier. It returns ""
-// if one may work, or there is none.
+// linkFault returns why none of the group's virtual IPs would work on this node, such as a lost carrier. The result is
+// "" if some virtual IP may work, or if the group has no virtual IP.
 func (lg *localGroup) linkFault() (reason string) {
 	for _, lr := range lg.resources {
 		if !lr.def.Address {

@@ -1,13 +1,14 @@
 package local
 
-// isFrozen reports whether this node must neither start nor stop a group, because it is in maintenance, unmanaged, or
-// not adopted yet.
+// isFrozen reports whether this node must neither start nor stop a group, because the group is in maintenance,
+// unmanaged, or not adopted yet.
 func (ln *Node) isFrozen(lg *localGroup) bool {
 	frozen, _ := ln.freezeState(lg)
 	return frozen
 }
 
-// freezeState reports whether a group is frozen, and whether it is in maintenance, where it is not monitored either.
+// freezeState reports whether a group is frozen, and whether the group is in maintenance, which suspends the monitors
+// too.
 func (ln *Node) freezeState(lg *localGroup) (frozen, inMaintenance bool) {
 	if !ln.consensus.Log.HasState() {
 		// Between two lineages, the last known policy applies.
@@ -24,7 +25,7 @@ func (ln *Node) freezeState(lg *localGroup) (frozen, inMaintenance bool) {
 	return inMaintenance || g.Unmanaged || lg.foreign(), inMaintenance
 }
 
-// reprobeAfterMaintenance has a group probed again when its maintenance ends.
+// reprobeAfterMaintenance schedules new probes of a group whose maintenance has just ended.
 func (ln *Node) reprobeAfterMaintenance(lg *localGroup, inMaintenance bool) {
 	if lg.inMaintenance && !inMaintenance {
 		if lg.database != nil {
@@ -40,8 +41,8 @@ func (ln *Node) reprobeAfterMaintenance(lg *localGroup, inMaintenance bool) {
 	lg.inMaintenance = inMaintenance
 }
 
-// recheckFailed monitors at once the resources that failed while unmanaged, and reports
-// whether there are any. Until the result they count as running and nothing is started; then
+// recheckFailed schedules an immediate monitor of each resource that failed while unmanaged, and reports whether the
+// group has such a resource. Until the result arrives, the resource counts as running and nothing is started. Then
 // on_failure applies as usual.
 func (ln *Node) recheckFailed(lg *localGroup) bool {
 	waits := false

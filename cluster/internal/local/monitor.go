@@ -12,7 +12,7 @@ import (
 	"haven/internal/clock"
 )
 
-// monitor starts the group's monitors that are due. Those of plain addresses are one batch.
+// monitor starts the group's monitors that are due. The monitors of plain addresses form one batch.
 func (ln *Node) monitor(lg *localGroup) {
 	var addresses []int
 	for i, lr := range lg.resources {
@@ -33,12 +33,11 @@ func (ln *Node) monitor(lg *localGroup) {
 	}
 }
 
-// monitorDue reports whether a resource is to be monitored now. Stopped addresses are monitored too:
-// their interface may be down, which counts against this node in placement, or they may have
-// been added by hand.
+// monitorDue reports whether a resource is to be monitored now. A stopped address is monitored too: the interface may
+// be down, which counts against this node in placement, or an administrator may have added the address.
 //
-// An address needs no interval. It is monitored after each probe, start and stop until the answer is
-// clear. From then on the driver sends a Suspect when the answer changes.
+// An address needs no interval, and is monitored after each probe, start and stop until the answer is clear. From then
+// on the driver sends a Suspect when the answer changes.
 func (ln *Node) monitorDue(lg *localGroup, lr *localResource) bool {
 	if !ln.wantsMonitor(lg, lr) || lr.monitor != 0 {
 		return false
@@ -68,9 +67,10 @@ func (ln *Node) wantsMonitor(lg *localGroup, lr *localResource) bool {
 	return wanted && lg.op == 0 && lg.phase != groupAwaitingPermit
 }
 
-// monitorsForStray reports whether a stopped resource is monitored because something else may start it here: a package
-// script, a socket unit, an administrator. What is found gets stopped, so this node must be sure that the resource is
-// still the cluster's, and that another node or none should run it. A database is watched by its replication.
+// monitorsForStray reports whether a stopped resource is monitored for a stray instance, which a package script, a
+// socket unit or an administrator may start on this node. A stray instance gets stopped, so this node must be sure that
+// the cluster still manages the resource, and that this node is not the owner. A database needs no such monitor,
+// because the replication task watches the server.
 func (ln *Node) monitorsForStray(lg *localGroup, lr *localResource) bool {
 	g := ln.loggedGroup(lg)
 	if g == nil || !ln.hasJoined() || ln.leaseExpired || ln.Leaving {
@@ -99,7 +99,7 @@ func (ln *Node) beginMonitors(lg *localGroup, members []int) uint64 {
 			lg.selfFencing.monitorID = op.ID
 		}
 		if lr.def.Check != nil {
-			// Its check must not probe an address that is not here yet.
+			// The health check must not connect to an address that has not started on this node yet.
 			op.Earlier = slices.DeleteFunc(slices.Clone(op.Earlier), func(r config.Resource) bool {
 				return lg.resource(r.Name).startsLate()
 			})
@@ -116,7 +116,8 @@ func (ln *Node) cancelMonitor(lr *localResource) {
 	}
 }
 
-// cancelMonitors cancels the monitors of the resources with these indexes. It returns true if none is running.
+// cancelMonitors cancels the monitors of the resources with these indexes, and returns true if no such monitor is
+// running.
 func (ln *Node) cancelMonitors(lg *localGroup, members []int) (none bool) {
 	none = true
 	for _, i := range members {
@@ -137,14 +138,14 @@ func (lr *localResource) interval() time.Duration {
 	if lr.missing != "" {
 		return min(minRecheckInterval<<min(lr.missingCount, 5), maxRecheckInterval)
 	}
-	if lr.recovering != "" { // the downtime ends with the recovery
+	if lr.recovering != "" { // monitor often, because the downtime lasts until the recovery is seen to end
 		return minRecheckInterval
 	}
 	return cmp.Or(lr.def.MonitorInterval, maxRecheckInterval)
 }
 
-// setMissing records which program, interface or device of a resource is missing on this node; "" clears it. That keeps
-// the group off the node, but is not a failure.
+// setMissing records which program, interface or device of a resource is missing on this node. An empty reason means
+// that nothing is missing. A missing part keeps the group off the node, but is not a failure.
 func (ln *Node) setMissing(lg *localGroup, lr *localResource, reason string) {
 	if reason == "" {
 		lr.missingCount = 0
@@ -165,7 +166,8 @@ func (ln *Node) setMissing(lg *localGroup, lr *localResource, reason string) {
 	ln.InvalidateGroup(lg.name)
 }
 
-// handleSuspect has a resource monitored at once; with no name, all addresses of the group.
+// handleSuspect schedules an immediate monitor of a resource. An event that names no resource applies to all addresses
+// of the group.
 func (ln *Node) handleSuspect(ev protocol.Suspect) {
 	lg := ln.groups[ev.Group]
 	if lg == nil {
@@ -180,7 +182,7 @@ func (ln *Node) handleSuspect(ev protocol.Suspect) {
 		if ev.Restored {
 			ln.recordInterference(lg, lr, true)
 		}
-		if !lr.def.PlainAddress() || lg.addressMonitor == 0 { // otherwise its turn comes after the running batch
+		if !lr.def.PlainAddress() || lg.addressMonitor == 0 { // otherwise the address is monitored after the running batch
 			ln.enqueue(lg)
 		}
 	}
@@ -199,7 +201,7 @@ func (ln *Node) monitorsEnded(b *batch) {
 		soughtStray := lr.monitoring == monitorSeekingStray
 		lr.onMonitor(monitorReturned)
 		if b.cancelled {
-			lr.suspect = lr.suspect || lr.def.Address // no second Suspect comes for the same change
+			lr.suspect = lr.suspect || lr.def.Address // the driver sends no second Suspect for the same change
 			continue
 		}
 		if soughtStray && ev.Outcome != api.Running && ev.Outcome != api.Soft {
@@ -234,8 +236,8 @@ func (ln *Node) monitorEnded(b *batch, lr *localResource, ev protocol.Result) {
 	}
 
 	if lr.probe == probeUnanswered && ev.Outcome != api.Unable {
-		// Probe again: only a probe uses the record of the start, such as that the status is
-		// unusable.
+		// The agent can run again. Repeat the probe, because only a probe reads the record of the start, which may say
+		// that the agent's status is unusable.
 		lr.probe.on(agentAnswered)
 		lr.reprobe()
 		ln.InvalidateGroup(lg.name)
@@ -275,7 +277,7 @@ func (ln *Node) stoppedMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 	case api.Running, api.Soft:
 		lr.on(foundRunning)
 		if lr.def.Address {
-			lr.suspect = true // its link may be down
+			lr.suspect = true // the link of the address may be down
 		}
 		ln.InvalidateGroup(lg.name)
 		ln.noteResource(api.LevelWarn, api.NoticeFound, lg, lr, " is running on this node, but was not started by Haven")
@@ -300,14 +302,14 @@ func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 	}
 	switch {
 	case ev.Outcome == api.Unable && lr.def.Address:
-		// The kernel confirms that the address is gone and cannot be here now. That is not a
-		// failure.
+		// The kernel confirms that the address is gone, and cannot be added on this node now. A missing interface is
+		// not a failure.
 		lr.on(dependencyMissing)
 		ln.setMissing(lg, lr, ev.Reason)
 		lr.next = ln.Now.Add(lr.interval())
 		return
 	case ev.Outcome == api.Unable:
-		soft = protocol.CannotCheck + ev.Reason // an unknown state stops nothing
+		soft = protocol.CannotCheck + ev.Reason // an unknown state is no reason to stop the resource
 	case ev.Outcome == api.Running || ev.Outcome == api.Unmonitored:
 		lr.check.failingSince = clock.Instant{}
 		if lr.reason != ev.Reason {
@@ -319,9 +321,9 @@ func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 	case ev.Outcome == api.Expired:
 		ln.addressExpired(lg, lr, ev.Reason)
 	case ln.ownedElsewhere(lg):
-		// The resource should not run on this node, so this is no failure: on_failure would act against the owner.
+		// The resource should not run on this node, so no failure is reported: on_failure would act against the owner.
 		if ev.Outcome == api.Stopped && ln.isFrozen(lg) {
-			lr.reprobe() // no stop follows that would show it as stopped
+			lr.reprobe() // a frozen group gets no stop, so only a probe can mark the resource as stopped
 			ln.InvalidateGroup(lg.name)
 		}
 	default:
@@ -345,7 +347,7 @@ func (ln *Node) monitorFailed(lg *localGroup, lr *localResource, ev protocol.Res
 		if lr.def.OnFailure != config.FailIgnore {
 			lr.health.on(faultLeftAlone)
 		}
-		return // only shown in the status
+		return // the failure is only shown in the status
 	}
 	onlyCheck := ev.Outcome == api.Unhealthy
 	if onlyCheck && ln.toleratesFailingCheck(lg, lr) {
@@ -372,7 +374,7 @@ func (ln *Node) setOutput(lg *localGroup, lr *localResource, output api.Output) 
 	}
 }
 
-// setSoftFailure records and logs a soft failure; "" clears it.
+// setSoftFailure records and logs a soft failure. An empty string clears the failure.
 func (ln *Node) setSoftFailure(lg *localGroup, lr *localResource, soft string, unchecked bool) {
 	if soft != lr.softFailure {
 		lr.softFailure = soft

@@ -13,41 +13,41 @@ import (
 	"haven/problem"
 )
 
-// Node manages this node: its lease, its groups, the fencing it executes, and its watchdog.
-// It acts on the entries that consensus has applied, and answers the coordinator. It is not safe for concurrent use.
+// Node manages the lease, the groups, the fencing attempts and the watchdog of this node. A Node acts on the entries
+// that consensus has applied, and answers the coordinator. A Node is not safe for concurrent use.
 type Node struct {
 	*step.Context
 	consensus *consensus.Member
 
-	nodeLease    clock.Instant // this node may run its groups until then
-	leaseExpired bool          // also set before the first lease
+	nodeLease    clock.Instant // the time until which this node may run its groups
+	leaseExpired bool          // the lease has expired, or this node has not had a lease yet
 
 	groups            map[string]*localGroup
 	sortedCache       []*localGroup // see sortedGroups
 	index             groupIndex
 	leftoverLifetimes map[string]bool          // the forgotten groups for which the driver still has a longer lifetime than the lease
-	hadLog            bool                     // this daemon has had a log, so it knows the groups that may run here
+	hadLog            bool                     // this daemon has had a log, and so knows the groups that may run on this node
 	groupsAddedAt     uint64                   // the change at which syncGroups last looked for new groups
-	roles             map[string]protocol.Role // of the previous daemon, by group, until beginHooks takes them
+	roles             map[string]protocol.Role // the previous daemon's roles, by group, which beginHooks consumes
 
-	batches          map[uint64]*batch // in progress, by the ID of each operation
+	batches          map[uint64]*batch // the batches in progress, by the ID of each operation
 	advanced         []*localGroup     // groups that the last operate did not skip
 	newPermitRequest bool              // a group has decided to start, and operate has not asked for permission yet
 	failSeq          int64             // numbers the failures of all groups
 	taskSeq          uint64            // numbers the tasks of all databases
 
-	formerDatabases []state.Storage // the records of abandoned lineages, until this node has joined the next
+	formerDatabases []state.Storage // the records of abandoned lineages, kept until this node has joined the next lineage
 
 	reportVersion    uint64
 	oldestReportBase uint64                        // oldest version that an incremental report may build on
-	inspections      map[string]protocol.Inspected // the newest, by group
-	evidence         map[string]api.Evidence       // likewise
-	checks           []protocol.CheckReport        // in the order of their first results
-	reportedChecks   []protocol.CheckReport        // as in the newest report
-	reportedProblems []problem.Problem             // likewise
-	answers          answerState                   // use currentAnswers
+	inspections      map[string]protocol.Inspected // the newest inspection, by group
+	evidence         map[string]api.Evidence       // the newest evidence, by group
+	checks           []protocol.CheckReport        // the newest result of each check, in the order of first arrival
+	reportedChecks   []protocol.CheckReport        // the checks in the newest report
+	reportedProblems []problem.Problem             // the problems in the newest report
+	answers          answerState                   // accessed only through currentAnswers
 
-	// The condition of this machine, as the driver has last reported it.
+	// These fields hold the driver's newest reports on the condition of this machine.
 	hardware *api.Hardware     // nil until protocol.Identified
 	noPing   bool              // this node reaches none of the ping hosts
 	shortage bool              // see protocol.ShortageChanged
@@ -62,9 +62,9 @@ type Node struct {
 	watchdog watchdog
 }
 
-// New returns the Node of a starting daemon. It has no groups until Reconcile is called.
+// New returns the Node of a starting daemon. The Node has no groups until Reconcile is called.
 func New(ctx *step.Context, member *consensus.Member) *Node {
-	// Groups left by the previous daemon may run until its lease expires. Without a lease, none may run.
+	// Groups left by the previous daemon may run until that daemon's lease expires. Without a lease, no group may run.
 	lease := ctx.Options.NodeLease
 	ln := &Node{
 		Context:           ctx,
@@ -105,14 +105,14 @@ func (ln *Node) sortedGroups() []*localGroup {
 }
 
 // readyToJoin reports whether every resource has been probed and the watchdog's state is known. A node is admitted only
-// then; otherwise a group would start on whichever node found out first.
+// then. Otherwise a group would start on whichever node finished these steps first.
 func (ln *Node) readyToJoin() bool {
 	awaitsHardware := ln.Options.AwaitHardware && ln.hardware == nil
 	if ln.watchdog.pending() || awaitsHardware || ln.leaseTooLong() {
 		return false
 	}
 	if ln.catchUp.behind && !ln.hasJoined() {
-		return false // it does not know yet what to probe
+		return false // this node does not know yet which resources to probe
 	}
 	for lg := range ln.index.unprobed.all() {
 		if !ln.probeOverdue(lg) {
@@ -122,9 +122,9 @@ func (ln *Node) readyToJoin() bool {
 	return ln.consensus.Log.HasState()
 }
 
-// probeOverdue reports whether the other groups no longer wait for this one's probes, which may hang.
-// The group itself is still reported as unknown, so it starts nowhere else. That is not enough for a
-// node that joins with a new boot or from another lineage: its join entry says what it runs.
+// probeOverdue reports whether the group's probes have taken so long that this node joins without the results. The
+// group is still reported as unknown, and so starts nowhere else. A node that joins after a boot or from another
+// lineage must wait for all probes, because the join entry lists the groups that the node runs.
 func (ln *Node) probeOverdue(lg *localGroup) bool {
 	if !ln.consensus.Log.HasState() || ln.consensus.Rejoining() || lg.probingSince.IsZero() {
 		return false
@@ -134,8 +134,8 @@ func (ln *Node) probeOverdue(lg *localGroup) bool {
 	return joinedInThisBoot && ln.SurelyElapsed(lg.probingSince, ln.consensus.Deadtime())
 }
 
-// hasJoined reports whether the log has admitted this run of the daemon. Until then no group is
-// stopped for lack of a grant, because the coordinator has not decided about it yet.
+// hasJoined reports whether the log has admitted this run of the daemon. Until then no group is stopped for lack of a
+// grant, because the coordinator has not decided on this node's groups yet.
 func (ln *Node) hasJoined() bool {
 	if ln.consensus.Log == nil || ln.consensus.Rejoining() {
 		return false

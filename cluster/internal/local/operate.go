@@ -13,7 +13,7 @@ import (
 	"haven/internal/clock"
 )
 
-// mayKeep reports whether the group may keep running here. During a shutdown it may schedule a wake-up.
+// mayKeep reports whether the group may keep running on this node. During a shutdown, the call may schedule a wake-up.
 func (ln *Node) mayKeep(lg *localGroup) bool {
 	if lg.leaseExpired || ln.Leaving && !ln.keepsWhileLeaving(lg) {
 		return false
@@ -39,12 +39,13 @@ func (ln *Node) mayKeep(lg *localGroup) bool {
 		state.SameResources(g.Definition(ln.Self).Resources, lg.def.Resources)
 }
 
-// mustGiveUp reports whether this node has to give the group up, whatever its state.
+// mustGiveUp reports whether this node has to give the group up, whatever state the resources are in.
 func (ln *Node) mustGiveUp(lg *localGroup) bool {
 	return lg.leaseExpired || ln.Leaving || ln.ownedElsewhere(lg)
 }
 
-// expectedRestarts returns the names of the resources that are expected to start here again if they stop now.
+// expectedRestarts returns the names of the resources that are expected to start on this node again after the current
+// stop.
 func (ln *Node) expectedRestarts(lg *localGroup) map[string]bool {
 	if ln.startForbidden(lg) || ln.mustGiveUp(lg) {
 		return nil
@@ -76,8 +77,8 @@ func (ln *Node) ownedElsewhere(lg *localGroup) bool {
 	return g != nil && g.Owner != "" && g.Owner != ln.Self
 }
 
-// operate starts the next operations of the groups that have changed or whose time has come. It
-// then asks for all their permissions at once.
+// operate starts the next operations of the groups that have changed or whose timer has fired, and then requests all
+// needed start permits at once.
 func (ln *Node) operate() {
 	ln.syncGroups()
 	ln.advanced = ln.takeDue(ln.advanced[:0])
@@ -97,8 +98,8 @@ func (ln *Node) operate() {
 	}
 }
 
-// advanceAndSchedule advances a group and its hooks. The earliest wake-up that they ask for becomes the group's own
-// timer, so that no other group is visited when it fires.
+// advanceAndSchedule advances a group and its hooks. The earliest requested wake-up becomes the group's own timer, so
+// that no other group is visited when the timer fires.
 func (ln *Node) advanceAndSchedule(lg *localGroup) {
 	const never = time.Duration(math.MaxInt64)
 	outerWake := ln.Wake
@@ -108,7 +109,7 @@ func (ln *Node) advanceAndSchedule(lg *localGroup) {
 	ln.advance(lg)
 	ln.recordHolding(lg)
 	if len(ln.Effects) > effects {
-		ln.enqueue(lg) // what it has begun may have consequences
+		ln.enqueue(lg) // the new effects may allow further progress, so visit the group again
 	}
 	ln.advanceHooks(lg)
 	ln.reindex(lg)
@@ -193,7 +194,7 @@ func (ln *Node) advance(lg *localGroup) {
 	ln.monitor(lg)
 }
 
-// cancelStrayMonitors cancels the monitors of stopped resources that are no longer watched. A slow one must not delay
+// cancelStrayMonitors cancels the monitors for stray instances that are no longer wanted. A slow monitor must not delay
 // a start, a new definition or a shutdown.
 func (ln *Node) cancelStrayMonitors(lg *localGroup) {
 	for _, lr := range lg.resources {
@@ -203,9 +204,9 @@ func (ln *Node) cancelStrayMonitors(lg *localGroup) {
 	}
 }
 
-// probe starts the group's next probes, and reports whether any resource still needs one. A restarted
-// daemon begins with the addresses: they are renewed only once they are found, and would expire during
-// a slow probe.
+// probe starts the group's next probes, and reports whether any resource still needs a probe. A restarted daemon begins
+// with the addresses, because the lifetime of an address is renewed only once the address is found, and could end
+// during the slow probe of another resource.
 func (ln *Node) probe(lg *localGroup) bool {
 	i := -1
 	if ln.inheritedLease() {
@@ -235,7 +236,7 @@ func (ln *Node) probe(lg *localGroup) bool {
 	return true
 }
 
-// isDue reports whether t has been reached. If not, it schedules a wake-up for the group that is being advanced.
+// isDue reports whether t has been reached, and otherwise schedules a wake-up for the group that is being advanced.
 func (ln *Node) isDue(t clock.Instant) bool {
 	wait := t.Boot - ln.Now.Boot
 	if wait > 0 {
@@ -250,9 +251,9 @@ func (ln *Node) cancelStart(lg *localGroup) {
 	}
 }
 
-// stopWhere stops the resources that match mustStop in reverse order, stage by stage, down to the index first. It
-// reports whether they are all stopped. After a lease expiry all addresses go first, because another node may take them
-// over. A resource that cannot be stopped keeps the earlier stages running, since it may depend on them.
+// stopWhere stops the resources that match mustStop in reverse order, stage by stage, down to the index first, and
+// reports whether all those resources are stopped. After a lease expiry the addresses stop first, because another node
+// may take them over. A resource that cannot be stopped may depend on the earlier stages, which therefore keep running.
 func (ln *Node) stopWhere(lg *localGroup, first int, mustStop func(*localResource) bool) (stopped bool) {
 	var members []int
 	if lg.leaseExpired {
@@ -270,7 +271,7 @@ func (ln *Node) stopWhere(lg *localGroup, first int, mustStop func(*localResourc
 		return true
 	}
 
-	// Even on_failure = "block" does not let a node keep a group it has lost.
+	// Even on_failure = "block" does not let a node keep a group that must be given up.
 	lost := ln.mustGiveUp(lg)
 	members = slices.DeleteFunc(members, func(i int) bool {
 		lr := lg.resources[i]
@@ -280,8 +281,8 @@ func (ln *Node) stopWhere(lg *localGroup, first int, mustStop func(*localResourc
 	return false
 }
 
-// stop stops the resources with these indexes. If any is being monitored, it only cancels the monitors; the group is
-// advanced again when they have ended.
+// stop stops the resources with these indexes. If a monitor of such a resource is running, stop only cancels the
+// monitors. The group is advanced again when the monitors have ended.
 func (ln *Node) stop(lg *localGroup, members []int) {
 	idle := ln.cancelMonitors(lg, members)
 	if idle {
@@ -289,7 +290,8 @@ func (ln *Node) stop(lg *localGroup, members []int) {
 	}
 }
 
-// advanceAsOwner stops the trimmed resources, and starts the others in order.
+// advanceAsOwner advances a group that this node may keep: the trimmed resources stop, and the other resources start in
+// order.
 func (ln *Node) advanceAsOwner(lg *localGroup) {
 	if ln.hasJoined() {
 		lg.ownerHistory = thisDaemonRanAsOwner
@@ -321,8 +323,8 @@ func (ln *Node) advanceAsOwner(lg *localGroup) {
 // needsStart reports whether the resource should run on the owner, and does not.
 func (lr *localResource) needsStart() bool { return lr.phase != resourceRunning && !lr.trimmed }
 
-// startStage brings up the stage that contains the i-th resource. A failed resource is restarted together with the
-// later stages; the earlier ones keep running.
+// startStage takes the next step towards running the stage that contains the i-th resource. A failed resource is
+// restarted together with the later stages, while the earlier stages keep running.
 func (ln *Node) startStage(lg *localGroup, i int) {
 	from, to := lg.stage(i)
 	stage := lg.resources[from:to]
@@ -334,13 +336,14 @@ func (ln *Node) startStage(lg *localGroup, i int) {
 	}
 
 	if lr := lg.resources[i]; lr.def.Address && lr.phase == resourceStopped && !ln.hasJoined() {
-		// A restarted daemon may not have applied the entry that has added the address to the running group. It could not
-		// start the address yet anyway, so it must not stop the later resources for that.
+		// A restarted daemon may not have applied the entry that has added the address to the running group. The daemon
+		// cannot start the address before joining anyway, and so must not stop the later resources yet.
 		return
 	}
 	needed := slices.ContainsFunc(stage, func(lr *localResource) bool { return lr.needsStart() && !lr.startsLate() })
 	if needed {
-		// The later stages depend on this one. After an inconclusive probe, so does their stop.
+		// The later stages depend on this stage, and stop first. The exception is a resource with an inconclusive
+		// probe, which can only be stopped once this stage runs.
 		laterStopped := ln.stopWhere(lg, to, func(lr *localResource) bool {
 			return lr.phase != resourceStopped && !lr.probe.isInconclusive()
 		})
@@ -369,7 +372,7 @@ func (ln *Node) startStage(lg *localGroup, i int) {
 	ln.start(lg, stopped)
 }
 
-// start starts the resources with these indexes, once their monitors have ended and the coordinator permits it.
+// start starts the resources with these indexes, once their monitors have ended and the start permit has arrived.
 func (ln *Node) start(lg *localGroup, members []int) {
 	if !ln.isDue(lg.retryAt) || ln.leaseExpired || !ln.hasJoined() {
 		return
@@ -384,7 +387,7 @@ func (ln *Node) start(lg *localGroup, members []int) {
 	}
 }
 
-// startForbidden reports whether failures or an order forbid another start on this node.
+// startForbidden reports whether failures or an operator's request forbid another start on this node.
 func (ln *Node) startForbidden(lg *localGroup) bool {
 	g := ln.loggedGroup(lg)
 	if g == nil || !g.Wanted() || g.Halted != "" {
@@ -419,7 +422,7 @@ func (ln *Node) pendingFailuresExclude(lg *localGroup, g *state.Group) bool {
 	return false
 }
 
-// run emits a probe, start or stop of the group's resources with these indexes, if there are any.
+// run emits a probe, start or stop of the group's resources with these indexes. members may be empty.
 func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 	if len(members) == 0 {
 		return
@@ -436,7 +439,7 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 			lg.runningSince = 0
 		}
 		for _, lr := range lg.resources {
-			lr.probe.on(takeoverDropped) // the resource counted as running only because the rest ran
+			lr.probe.on(takeoverDropped) // the resource counted as running only because the rest of the group ran
 		}
 	}
 
@@ -455,7 +458,8 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 			op.Resumes = ln.shouldRunSomewhere(lg, lr)
 		}
 		if a != api.Stop {
-			lr.softFailure = "" // a stop keeps it, or the group would return to an interface that is still down
+			// A stop keeps the soft failure, or the group would return to an interface that is still down.
+			lr.softFailure = ""
 		}
 	})
 	ln.InvalidateGroup(lg.name)
@@ -484,8 +488,9 @@ func (ln *Node) prepareStart(lg *localGroup, lr *localResource, op *protocol.Ope
 	}
 }
 
-// conflictingGroupActive reports whether any part of a group that must be apart from this one may run here. That
-// includes what its hooks have started: after a failure or a heal, no grant waits for them.
+// conflictingGroupActive reports whether a group that must be apart from lg may be running on this node, even in part.
+// A service that the other group's start hook has launched counts too, because no grant waits for hooks after a failure
+// or a heal.
 func (ln *Node) conflictingGroupActive(lg *localGroup) bool {
 	return slices.ContainsFunc(ln.consensus.Log.State.ApartFrom(lg.name), func(name string) bool {
 		other := ln.groups[name]

@@ -6,17 +6,17 @@ import (
 	"haven/internal/clock"
 )
 
-// A resource that has left the configuration may run under systemd or in another group by now. So a node acts only
-// on the present configuration, and on the groups that it holds: those that may still run here (see holdings.go).
+// A resource that has left the configuration may run under systemd or in another group by now. So a node acts only on
+// the current configuration, and on the held groups, which may still run on the node (see holdings.go).
 
-// catchUp tracks whether this node's state is the cluster's present one.
+// catchUp tracks whether this node's copy of the replicated state is up to date.
 type catchUp struct {
 	local       *Node
 	behind      bool          // the state may be outdated
-	since       clock.Instant // since when, or when the configuration has last changed
+	since       clock.Instant // when this node fell behind, or last applied a new configuration while behind
 	connected   clock.Instant // when this node has last gained a lease
-	overdue     bool          // it is behind, and no longer expects to catch up; see waitIsOver
-	configIndex uint64        // of the configuration at the last update
+	overdue     bool          // this node is behind, and no longer expects to catch up; see waitIsOver
+	configIndex uint64        // the index of the configuration at the last update
 }
 
 // fallBehind records that the cluster may have decided something that this node does not know.
@@ -27,7 +27,8 @@ func (c *catchUp) fallBehind() {
 	}
 }
 
-// update ends the doubt when this node has applied all that a coordinator with a majority has. The log must have a state.
+// update clears behind once this node has a lease and has applied all entries that the coordinator has applied. The log
+// must have a state.
 func (c *catchUp) update() {
 	ln := c.local
 	log := ln.consensus.Log
@@ -53,8 +54,9 @@ func (c *catchUp) update() {
 	}
 }
 
-// waitIsOver reports whether this node has waited for initdead to catch up. One that has just reached a coordinator is
-// about to learn the present state, so it waits again, however long it was isolated. It may schedule a wake-up.
+// waitIsOver reports whether this node has tried for initdead to catch up. A node that has just reached a coordinator
+// is about to learn the current state, and so waits again, even after a long isolation. The call may schedule a
+// wake-up.
 func (c *catchUp) waitIsOver() bool {
 	ln := c.local
 	initdead := ln.consensus.Initdead()
@@ -64,10 +66,11 @@ func (c *catchUp) waitIsOver() bool {
 	return ln.SurelyElapsed(c.since, initdead)
 }
 
-// trusts reports whether this node may act on a definition that it does not hold. A node that reaches no coordinator
-// cannot know. It then leaves everything alone, except where a second instance could destroy data.
+// trusts reports whether this node may act on the definition of a group that the node does not hold. A node that
+// reaches no coordinator cannot know whether the definition is current. Such a node leaves the group alone, unless the
+// wait is over and a second instance could destroy data.
 func (c *catchUp) trusts(def config.Group) bool {
 	exclusive := state.HasStorage(def) || needsProofOfStop(def.Requires)
-	hasNoPast := c.local.consensus.Log.Pristine() // the configuration is the first one
+	hasNoPast := c.local.consensus.Log.Pristine() // no earlier configuration exists
 	return !c.behind || hasNoPast || c.overdue && exclusive
 }

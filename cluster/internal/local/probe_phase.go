@@ -9,10 +9,10 @@ const (
 	probeOrdinary           probePhase = iota // The agent's answers are taken at face value.
 	probeNoStatus                             // The agent has no usable status. The resource counts as running because Haven has started it.
 	probeUndetectable                         // The agent cannot see an instance that another manager has started. The resource counts as stopped.
-	probeAdopted                              // The undetectable resource awaits a start that takes it over. The later resources keep running.
+	probeAdopted                              // The undetectable resource was adopted, and awaits a start. The later resources keep running.
 	probePresumedRunning                      // The undetectable resource counts as running, so that it is stopped with its group.
 	probeUnanswered                           // The resource was started on this node, and counts as running until its agent can be run again.
-	probeInconclusive                         // The failed probe proves nothing. An owner starts the earlier resources before it stops this one.
+	probeInconclusive                         // The failed probe proves nothing. An owner starts the earlier resources before stopping this resource.
 	probeInHang                               // The resource may be healthy. The owner does not restart it, and probes again when the disk answers.
 	probeInconclusiveInHang                   // Both a stopped earlier resource and a stuck disk can explain the failed probe.
 	probeAfterCleanup                         // An operator vouches for the resource, so the next probe disregards the record of its start.
@@ -47,7 +47,7 @@ var probeTransitions = lifecycle.Table[probePhase, probeEvent]{
 	{From: []probePhase{probeOrdinary}, On: agentHasNoStatus, To: probeNoStatus},
 	{From: []probePhase{probeOrdinary}, On: agentCannotRun, To: probeUnanswered},
 
-	// Some agents need an earlier resource, as that of a container needs the container daemon.
+	// Some agents need an earlier resource. For example, the agent of a container needs the container daemon.
 	{From: []probePhase{probeOrdinary}, On: failedWithoutEarlier, To: probeInconclusive},
 	{From: []probePhase{probeOrdinary}, On: failedOnStuckDisk, To: probeInHang},
 	{From: []probePhase{probeInconclusive}, On: failedOnStuckDisk, To: probeInconclusiveInHang},
@@ -62,7 +62,7 @@ var probeTransitions = lifecycle.Table[probePhase, probeEvent]{
 
 func (p *probePhase) on(event probeEvent) { *p = probeTransitions.Next(*p, event) }
 
-// lacksStatus reports whether the resource counts as running without a status that could confirm that.
+// lacksStatus reports whether the resource counts as running although the agent has no usable status.
 func (p probePhase) lacksStatus() bool { return p == probeNoStatus || p == probePresumedRunning }
 
 // isUndetectable reports whether the probe has returned api.Undetectable.

@@ -8,12 +8,12 @@ import (
 	"haven/cluster/protocol"
 )
 
-// When groups are renamed, merged or split, the log hands their running resources to the new groups. This node then
-// forgets the old groups without stopping anything, and the new groups probe their resources, as after a restart of
-// the daemon. The resources are recognized by their identities, so it does not matter whether the node learns of the
+// When groups are renamed, merged or split, the log hands the running resources to the new groups. This node then
+// forgets the old groups without stopping anything, and probes the resources of the new groups, as after a restart of
+// the daemon. The resources are recognized by identity, so the outcome is the same whether the node learns of the
 // change from an entry or a snapshot, or has restarted in between.
 
-// followRegrouping hands the resources of the groups that this node holds to the groups that have them now.
+// followRegrouping moves the resources of each held group to the groups in which the log now lists those resources.
 func (ln *Node) followRegrouping(s *state.State) {
 	var sources []*localGroup
 	var targets []*state.Group
@@ -36,7 +36,7 @@ func (ln *Node) followRegrouping(s *state.State) {
 		if lg == nil {
 			lg = ln.addGroup(g.Spec)
 			lg.leaseExpired = false
-			lg.ranWithoutHooks = true // its resources have not changed their role
+			lg.ranWithoutHooks = true // this node's role for the resources is unchanged, so no hook is due
 		}
 		ln.abandonOperations(lg)
 		lg.inheritFrom(origins[g])
@@ -62,8 +62,8 @@ func (ln *Node) followRegrouping(s *state.State) {
 	}
 }
 
-// successorsOf returns the groups to which the log has handed the resources that a group holds here. It is empty
-// unless one of those resources has a new group or name.
+// successorsOf returns the groups to which the log has handed the resources of a held group. The result is empty unless
+// one of those resources has a new group or name.
 func (ln *Node) successorsOf(s *state.State, lg *localGroup) (successors []*state.Group) {
 	if !lg.held() {
 		return nil
@@ -90,7 +90,7 @@ func (ln *Node) successorsOf(s *state.State, lg *localGroup) (successors []*stat
 }
 
 // abandonOperations discards the results of a group's running operations. Starts and stops are left to finish, because
-// interrupting one could harm the resource.
+// an interruption could harm the resource.
 func (ln *Node) abandonOperations(lg *localGroup) {
 	operations := []uint64{lg.op}
 	for _, lr := range lg.resources {
@@ -107,8 +107,8 @@ func (ln *Node) abandonOperations(lg *localGroup) {
 	lg.addressMonitor = 0
 }
 
-// inheritFrom makes a group hold the resources of its origins. It inherits their unfinished operations, their history on
-// this node, and an expired lease.
+// inheritFrom marks a group as held because its resources come from the groups in origins. The group inherits the
+// unfinished operations of those groups, the history on this node, and an expired lease.
 func (lg *localGroup) inheritFrom(origins []localGroup) {
 	lg.on(groupInherited)
 	for _, origin := range origins {
@@ -125,15 +125,15 @@ func (lg *localGroup) inheritFrom(origins []localGroup) {
 	}
 }
 
-// resetResources gives a group the line that the log has for this node. Its resources are probed once the abandoned
-// operations have ended.
+// resetResources gives a group the resource list that the log has for this node. The resources are probed once the
+// abandoned operations have ended.
 func (ln *Node) resetResources(lg *localGroup, g *state.Group) {
 	lg.def = g.Definition(ln.Self)
 	lg.resources = nil
 	for _, r := range lg.def.Resources {
 		lg.resources = append(lg.resources, &localResource{def: r})
 	}
-	lg.failures = nil // they name the old resources; what has failed is found again
+	lg.failures = nil // the failures name the old resources, and a lasting fault will be found again
 	lg.dropPermit()
 	ln.recordHolding(lg)
 	ln.reindex(lg)
@@ -141,7 +141,7 @@ func (ln *Node) resetResources(lg *localGroup, g *state.Group) {
 }
 
 // awaitsAbandoned reports whether an operation that began before a regrouping may still act on the group's resources.
-// Such a start is canceled, like any other, when this node has lost the group.
+// An abandoned start is canceled when this node has to give the group up.
 func (ln *Node) awaitsAbandoned(lg *localGroup) bool {
 	lg.awaitedBatches = slices.DeleteFunc(lg.awaitedBatches, func(id uint64) bool { return ln.batches[id] == nil })
 	for _, id := range lg.awaitedBatches {

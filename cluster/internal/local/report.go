@@ -10,7 +10,7 @@ import (
 	"haven/problem"
 )
 
-// UpdateReport updates this node's report, and returns whether it has changed.
+// UpdateReport updates this node's report, and returns whether the report has changed.
 func (ln *Node) UpdateReport() bool {
 	changed := ln.reportVersion < ln.oldestReportBase
 	for _, lg := range ln.advanced {
@@ -19,7 +19,7 @@ func (ln *Node) UpdateReport() bool {
 			lg.reported = rep
 			lg.version = ln.reportVersion + 1
 			changed = true
-			ln.index.reported.set(lg, false) // move it to the end
+			ln.index.reported.set(lg, false) // move the group to the end
 			ln.index.reported.set(lg, true)
 		}
 	}
@@ -36,13 +36,13 @@ func (ln *Node) UpdateReport() bool {
 	return true
 }
 
-// forceFullReport makes the next report a full one. An incremental report cannot tell that a group is gone.
+// forceFullReport makes the next report a full report. An incremental report cannot express that a group is gone.
 func (ln *Node) forceFullReport() {
 	ln.oldestReportBase = ln.reportVersion + 1
 	ln.Stale = true
 }
 
-// ReportSince returns what has changed in the report after version base; 0 asks for all of it.
+// ReportSince returns what has changed in the report after version base. A base of 0 asks for the full report.
 func (ln *Node) ReportSince(base uint64) protocol.Report {
 	if base < ln.oldestReportBase {
 		base = 0
@@ -112,7 +112,7 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 			rep.Missing = lr.def.Name + ": " + lr.missing
 			rep.MissingPart = cmp.Or(rep.MissingPart, lr.def.Name)
 		}
-		if lr.softFailure != "" && lr.def.Address && !lg.inMaintenance { // no monitor would notice its end
+		if lr.softFailure != "" && lr.def.Address && !lg.inMaintenance { // in maintenance, no monitor would notice the end of the failure
 			rep.Soft = true
 		}
 		rep.MergeCopyState(lr.def.Name, lr.copyState)
@@ -135,7 +135,7 @@ func (lr *localResource) status(node string, inMaintenance bool) api.ResourceSta
 	addedOrRemoved := lr.startsLate() || lr.trimmed && lr.def.Address
 	recovering := lr.recovering
 	if inMaintenance {
-		recovering = "" // no monitor would notice its end
+		recovering = "" // no monitor would notice the end of the recovery
 	}
 	return api.ResourceStatus{
 		Name:        lr.def.Name,
@@ -178,7 +178,8 @@ func (ln *Node) stateOf(lg *localGroup) api.GroupState {
 	g := ln.consensus.Log.State.Groups[lg.name]
 	switch {
 	case g == nil && lg.foreign():
-		return api.GroupUnknown // between two logs: whether all of it runs depends on the next one's definition
+		// The node is between two logs. Whether the whole group runs depends on the definition in the next log.
+		return api.GroupUnknown
 	case g == nil:
 		return result
 	case result == api.GroupStopped && !state.SameResources(lg.def.Resources, g.Spec.Resources):
@@ -222,7 +223,7 @@ func (ln *Node) handleInspection(ev protocol.Inspected) {
 	}
 }
 
-// GroupReport returns a group as it is in the newest report, and whether it is there.
+// GroupReport returns a group's part of the newest report, and whether that report includes the group.
 func (ln *Node) GroupReport(name string) (protocol.GroupReport, bool) {
 	lg := ln.groups[name]
 	if lg == nil {
@@ -231,8 +232,8 @@ func (ln *Node) GroupReport(name string) (protocol.GroupReport, bool) {
 	return lg.reported, lg.reported.Group != ""
 }
 
-// CheckReports returns the checks as they are in the newest report. Callers must not modify the slice.
+// CheckReports returns the results of the checks in the newest report. Callers must not modify the slice.
 func (ln *Node) CheckReports() []protocol.CheckReport { return ln.reportedChecks }
 
-// Problems returns those that this node has found itself. Callers must not modify the slice.
+// Problems returns the problems that this node has found itself. Callers must not modify the slice.
 func (ln *Node) Problems() []problem.Problem { return ln.problems }

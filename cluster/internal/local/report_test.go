@@ -2,7 +2,7 @@ package local
 
 import "testing"
 
-// Nothing is monitored in maintenance, so the status would show a grace period for as long as that lasts.
+// Nothing is monitored in maintenance, so the status would otherwise show a recovery until the maintenance ends.
 func TestMaintenanceReportsNoRecovery(t *testing.T) {
 	lr := localResource{phase: resourceRunning, recovering: "new opens wait"}
 	for inMaintenance, want := range map[bool]string{false: "new opens wait", true: ""} {

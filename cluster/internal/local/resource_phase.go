@@ -41,12 +41,13 @@ const (
 	stopPostponed                          // This node could not launch the agent, for example for lack of memory.
 	stopFailed                             // The stop has returned an error or timed out.
 	agentStuck                             // A probe, start or stop has timed out, and its process could not be killed.
-	dependencyMissing                      // A program, interface or device is missing, and the resource cannot be running. That is no failure.
+	dependencyMissing                      // A program, interface or device is missing, so the resource cannot be running. No failure is counted.
 	resourceGivenUp                        // The resource is no longer configured for this node, and Haven ceases to manage it.
 )
 
 var (
-	// probedPhases are those in which a probe can end. A resource that is given up during its probe counts as stopped.
+	// probedPhases are the phases in which a probe can end. A resource that is given up during a probe counts as
+	// stopped.
 	probedPhases = []resourcePhase{resourceUnknown, resourceStopFailed, resourceStopped}
 
 	startingPhases = []resourcePhase{resourceStarting, resourceStartingEarly}
@@ -104,7 +105,7 @@ func (lr *localResource) on(event resourceEvent) {
 	}
 }
 
-// state returns the phase as this node reports it.
+// state returns the state that this node reports for the resource's phase.
 func (lr *localResource) state() api.ResourceState {
 	switch lr.phase {
 	case resourceStopped:

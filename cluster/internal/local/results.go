@@ -56,7 +56,8 @@ func (ln *Node) batchEnded(b *batch) {
 // operationEnded handles the result of a probe, start or stop.
 func (ln *Node) operationEnded(b *batch, lr *localResource, ev protocol.Result) {
 	lg := b.group
-	// A stop that follows from a usable status proves that the resource was running, whoever started it.
+	// If the agent has a usable status, a stop means that the resource was seen running, even if Haven has not started
+	// the resource.
 	wasSeenRunning := ev.Action == api.Stop && lr.probe != probeUnanswered && !lr.probe.lacksStatus()
 	if ln.presumedStopped(lg, lr, ev) {
 		ev.Outcome = api.Stopped
@@ -82,7 +83,8 @@ func (ln *Node) operationEnded(b *batch, lr *localResource, ev protocol.Result) 
 	ln.setMissing(lg, lr, "")
 	if ev.Outcome == api.Unfinished {
 		if ev.Action == api.Start {
-			ln.startEnded(b, lr, ev) // the start counts as failed too, or this node would repeat it as soon as the block ends
+			// The start counts as failed too, or this node would repeat the start as soon as the block ends.
+			ln.startEnded(b, lr, ev)
 		}
 		ln.blockAndRetry(lg, lr, ev)
 		return
@@ -98,8 +100,8 @@ func (ln *Node) operationEnded(b *batch, lr *localResource, ev protocol.Result) 
 		ln.stopEnded(lg, lr, ev)
 	}
 	if lr.def.Address {
-		// Monitor it soon, but not while other addresses still move, and not in a loop with a program that puts it
-		// back.
+		// Monitor the address after a short delay. The delay lets other addresses finish moving, and avoids a tight
+		// loop with a program that keeps adding the address again.
 		lr.next = ln.Now.Add(minRecheckInterval)
 		lr.suspect = false
 	}
@@ -123,7 +125,8 @@ func (lr *localResource) recordResult(ev protocol.Result) {
 
 // cannotBeRunning reports whether a resource is known to be stopped although its agent was unable to run.
 func (ln *Node) cannotBeRunning(lg *localGroup, lr *localResource, action api.Action, wasSeenRunning bool) bool {
-	// It was stopped before this start, or when the problem was first noticed. The kernel would show an address.
+	// The resource was stopped before this start, or when the missing part was first noticed. An address cannot run
+	// unnoticed, because the kernel lists all addresses.
 	if action == api.Start || lr.missing != "" || lr.def.Address {
 		return true
 	}
@@ -137,7 +140,7 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		lr.reason = ""
 		lr.next = ln.Now
 		ln.recallUncured(lg, lr)
-		if ln.isUncured(lg, lr) { // a probe does not ask the check
+		if ln.isUncured(lg, lr) { // a probe does not run the health check
 			lr.health.on(faultSeen)
 		}
 		if lr.probe.lacksStatus() {
@@ -151,7 +154,7 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		if !lr.def.Address {
 			lr.next = ln.Now.Add(lr.interval())
 		}
-	case api.Unable: // the resource was started on this node, and an unknown state stops nothing
+	case api.Unable: // the resource was started on this node, and an unknown state is no reason for a stop
 		lr.on(assumedRunning)
 		lr.reason = ""
 		lr.softFailure = protocol.CannotCheck + ev.Reason
@@ -176,8 +179,8 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 // lifetime, plus a stop.
 const addressExpiryMargin = 5 * time.Second
 
-// startEnded handles the result of a start. A failure excludes this node, unless the start was
-// early, late or cancelled. A contested address is retried first.
+// startEnded handles the result of a start. A failure excludes this node, unless the start was early, late or canceled.
+// If another host uses the address, the start is first retried for a limited time.
 func (ln *Node) startEnded(b *batch, lr *localResource, ev protocol.Result) {
 	lg := b.group
 	switch ev.Outcome {
@@ -214,9 +217,9 @@ func (ln *Node) startEnded(b *batch, lr *localResource, ev protocol.Result) {
 		early := lr.phase == resourceStartingEarly
 		lr.on(startFailed)
 		if b.cancelled || lg.leaseExpired || ln.Leaving {
-			return // cancelled, so not a failure
+			return // a canceled start is not reported as a failure
 		}
-		if early { // the storage may refuse until the previous owner has let go
+		if early { // the storage may refuse to start while the previous owner still has access
 			lg.retryAt = ln.Now.Add(ln.consensus.Keepalive())
 			return
 		}
@@ -225,9 +228,10 @@ func (ln *Node) startEnded(b *batch, lr *localResource, ev protocol.Result) {
 	}
 }
 
-// failStart queues a failed start. One is enough to exclude this node, so the rest of its stage adds none to the log.
+// failStart queues the report of a failed start. One failure is enough to exclude this node, so further failed starts
+// in the same stage are not reported.
 func (ln *Node) failStart(lg *localGroup, lr *localResource, ev protocol.Result) {
-	lr.expired = false // the later resources cannot keep running without it
+	lr.expired = false // the later resources cannot keep running without the address
 	if !slices.ContainsFunc(lg.failures, func(f api.FailureReport) bool { return f.Fatal && !f.OnlyCheck }) {
 		ln.queueFailure(lg, lr, api.FailureReport{Action: api.Start, Fatal: true, Reason: ev.Reason, Output: ev.Output})
 	}
@@ -259,8 +263,8 @@ func (ln *Node) queueFailure(lg *localGroup, lr *localResource, f api.FailureRep
 	ln.InvalidateGroup(lg.name)
 }
 
-// startRecorded reports whether a start of the resource here is on record: the resource was granted
-// to this node in its current boot, and no stop has been recorded since.
+// startRecorded reports whether a start of the resource on this node is on record: the resource was granted to this
+// node in the current boot, and no stop has been recorded since.
 func (ln *Node) startRecorded(lg *localGroup, lr *localResource) bool {
 	return ln.consensus.Log == nil || lr.started || ln.startRecordedIn(ln.consensus.Log.State, lg, lr)
 }
@@ -277,8 +281,8 @@ func (ln *Node) startRecordedIn(s *state.State, lg *localGroup, lr *localResourc
 	return g.Granted == nil || state.ContainsSame(g.Granted, lr.def) || state.ContainsSame(g.Old, lr.def)
 }
 
-// mayHaveStarted reports whether an entry that is stored but not yet applied grants the
-// resource to this node. The previous daemon may have acted on it.
+// mayHaveStarted reports whether an entry that is stored but not yet applied grants the resource to this node. The
+// previous daemon may have acted on that entry.
 func (ln *Node) mayHaveStarted(lg *localGroup, lr *localResource) bool {
 	log := ln.consensus.Log
 	if log == nil || log.Applied == log.Last() || ln.startRecorded(lg, lr) {
@@ -288,8 +292,7 @@ func (ln *Node) mayHaveStarted(lg *localGroup, lr *localResource) bool {
 	return s == nil && err == nil // the replay stopped early, at such an entry
 }
 
-// rememberStarts copies the recorded starts from the log, because the next lineage will not
-// have them.
+// rememberStarts copies the recorded starts from the log, because the next lineage will not have those records.
 func (ln *Node) rememberStarts() {
 	for _, lg := range ln.groups {
 		for _, lr := range lg.resources {
@@ -298,10 +301,12 @@ func (ln *Node) rememberStarts() {
 	}
 }
 
-// postponeOperation handles a probe, start or stop without a result. The next advance retries it, if it is still wanted.
+// postponeOperation handles a probe, start or stop without a result. The next advance retries the operation if
+// necessary.
 //
-// A node that is short of descriptors, processes, memory or space in /run cannot run its agents. That is not a failure
-// of a resource: the node keeps what runs, and gets no new group while another node can take it.
+// A node that is short of descriptors, processes, memory or space in /run cannot run agents. Such a shortage is not a
+// failure of a resource: the node keeps the running groups, and gets a new group only if no other node can take the
+// group.
 func (ln *Node) postponeOperation(lr *localResource, ev protocol.Result) {
 	lr.reason = ev.Reason
 	lr.output = ev.Output
@@ -313,8 +318,8 @@ func (ln *Node) postponeOperation(lr *localResource, ev protocol.Result) {
 	}
 }
 
-// stopCannotWait reports whether an operation without a result counts as failed: it is the stop of storage
-// that another node has taken over. A failed stop gets this node fenced or reset.
+// stopCannotWait reports whether the operation stops a group with storage that another node has taken over. Such a stop
+// counts as failed if the agent cannot be launched, and the failure gets this node fenced or reset.
 func (ln *Node) stopCannotWait(lg *localGroup, a api.Action) bool {
 	return a == api.Stop && state.HasStorage(lg.def) && ln.ownedElsewhere(lg)
 }

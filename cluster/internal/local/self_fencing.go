@@ -13,13 +13,13 @@ import (
 // selfFencing is what the owner has found out about a group whose storage may fence itself. The monitor of the first
 // such resource inspects the whole group.
 type selfFencing struct {
-	monitor   *localResource // nil: there is nothing to inspect
+	monitor   *localResource // the resource whose monitor inspects the group, or nil if no inspection is needed
 	revision  state.Revision
 	finding   protocol.SelfFencing
 	monitorID uint64 // the operation whose result is the next finding
 }
 
-// updateSelfFencing drops the finding when it no longer describes what runs, and asks for a new one.
+// updateSelfFencing discards a finding that no longer describes the running resources, and schedules a new inspection.
 func (ln *Node) updateSelfFencing(lg *localGroup) {
 	f := &lg.selfFencing
 	g := ln.loggedGroup(lg)
@@ -42,16 +42,19 @@ func (lg *localGroup) runsAsGranted(g *state.Group, node string) bool {
 	return g.Owner == node && lg.allIn(api.ResourceRunning) && state.SameResources(lg.def.Resources, g.Spec.Resources)
 }
 
-// awaitsPreviousOwner reports whether a resource must not start while the previous owner may have the addresses. Besides those
-// that is a shared disk: it would fail that node's writes, whose clients would get the errors. A replica freezes them.
+// awaitsPreviousOwner reports whether a resource must not start yet, because the previous owner may still have the
+// group's addresses. The addresses wait, and so does a self-fencing shared disk: that disk would reject the previous
+// owner's writes, and the clients would get I/O errors. Replicated storage only suspends those writes, and need not
+// wait.
 func awaitsPreviousOwner(g *state.Group, lr *localResource) bool {
 	rejectsWrites := lr.def.SelfFencing && !lr.def.Replicated
 	return g.AddressesHeld() && (lr.def.Address || rejectsWrites)
 }
 
-// predecessor is the node that the newest grant has displaced. It may keep hold of the storage until its reset.
+// predecessor describes the previous owner that the newest grant has replaced without fencing. That node may hold the
+// storage until a watchdog resets the node.
 type predecessor struct {
-	resetBy clock.Instant // zero: there is none, or it may still have the addresses
+	resetBy clock.Instant // zero if no such node exists, or if that node may still have the addresses
 }
 
 // updatePredecessor computes the time by which the watchdog of an unfenced previous owner must have reset that node.
@@ -61,12 +64,12 @@ func (ln *Node) updatePredecessor(lg *localGroup) {
 	switch {
 	case g == nil || g.UnfencedOwner == "" || g.AddressesHeld():
 		p.resetBy = clock.Instant{}
-	case p.resetBy.IsZero(): // its lease has ended by now, or it knows of the grant
+	case p.resetBy.IsZero(): // by now the previous owner has lost its lease, or knows of the grant
 		p.resetBy = ln.Now.Add(ln.watchdog.stopTime() + ln.consensus.Log.State.Node(g.UnfencedOwner).Watchdog)
 	}
 }
 
-// mayHoldStorage reports whether a refusal by the storage may be due to that node.
+// mayHoldStorage reports whether the previous owner may be the reason why the storage refuses to start.
 func (p *predecessor) mayHoldStorage(g *state.Group, now clock.Instant) bool {
 	return g.AddressesHeld() || now.Boot < p.resetBy.Boot
 }

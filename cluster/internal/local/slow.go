@@ -9,11 +9,13 @@ import (
 	"haven/internal/clock"
 )
 
-// slowOperation is the time after which the status shows the duration of a start or stop, and after which an order or
-// a shutdown interrupts a start. An ordinary start has ended by then, and its service is stopped in the regular way.
+// slowOperation is the time after which the status shows the duration of a start or stop, and after which an operator's
+// request or a shutdown interrupts a start. An ordinary start has ended by then, and the service is stopped in the
+// regular way.
 const slowOperation = 10 * time.Second
 
-// superviseOperation cancels the group's running start if that must not go on, and notes when an operation has become slow.
+// superviseOperation cancels the group's running start if the start must not continue, and notes when an operation has
+// become slow.
 func (ln *Node) superviseOperation(lg *localGroup) {
 	b := ln.batches[lg.op]
 	if b.action != api.Probe && !b.slow && ln.isDue(b.began.Add(slowOperation)) {
@@ -22,15 +24,15 @@ func (ln *Node) superviseOperation(lg *localGroup) {
 	}
 	mayRunElsewhere := lg.leaseExpired || ln.ownedElsewhere(lg)
 	g := ln.loggedGroup(lg)
-	isStalled := g != nil && g.Destination != "" // the group is about to go there
+	isStalled := g != nil && g.Destination != "" // the group is about to move to g.Destination
 	if mayRunElsewhere || (b.slow || isStalled) && ln.startIsUnwanted(lg, b) {
 		ln.cancelStart(lg)
 	}
 }
 
-// startIsUnwanted reports whether a start is better interrupted, because its resource would be stopped right
-// afterwards. A unit may take hours to start. The start of storage or of a database's promotion is left to end, because
-// it may be repairing data.
+// startIsUnwanted reports whether a start should be interrupted, because the resource would be stopped right
+// afterwards. The start of storage or the promotion of a database may be repairing data, and is left to finish. The
+// exception is a systemd unit with its own start timeout, which may take hours to start.
 func (ln *Node) startIsUnwanted(lg *localGroup, b *batch) bool {
 	lr := b.members[0] // only addresses start together
 	if ln.isFrozen(lg) || lr.def.HasData() && !lr.def.OwnStartTimeout {
@@ -39,7 +41,8 @@ func (ln *Node) startIsUnwanted(lg *localGroup, b *batch) bool {
 	return !ln.mayKeep(lg) || lr.trimmed
 }
 
-// stopIsUrgent reports whether the group stops because of a fault, rather than by an order or for a shutdown.
+// stopIsUrgent reports whether the group stops because of a fault, rather than at an operator's request or for a
+// shutdown.
 func (ln *Node) stopIsUrgent(lg *localGroup) bool {
 	isFaulty := func(lr *localResource) bool {
 		return lr.isFailing() || lr.phase == resourceFailed || lr.phase == resourceStopFailed
@@ -51,7 +54,7 @@ func (ln *Node) stopIsUrgent(lg *localGroup) bool {
 	return g != nil && g.LastResortOn(ln.Self) != nil
 }
 
-// handleProgress records the progress of an operation. The status shows it once the operation is slow.
+// handleProgress records the progress of an operation. The status shows the progress once the operation is slow.
 func (ln *Node) handleProgress(ev protocol.Progressed) {
 	b := ln.batches[ev.ID]
 	if b == nil || b.abandoned {
@@ -73,6 +76,6 @@ func (ln *Node) slowSince(lg *localGroup, lr *localResource) int64 {
 
 // startTiming times the start of a whole group, for GroupReport.StartTook.
 type startTiming struct {
-	began clock.Instant // zero: no start is in progress
-	took  time.Duration // zero until it has completed
+	began clock.Instant // zero if no start is in progress
+	took  time.Duration // zero until the start has completed
 }

@@ -9,8 +9,8 @@ import (
 	"haven/config"
 )
 
-// syncGroups keeps a localGroup for each group that this node may run or still holds, and
-// updates it from the log.
+// syncGroups keeps a localGroup for each group that this node may run or still holds, and updates those groups from the
+// log.
 func (ln *Node) syncGroups() {
 	if !ln.consensus.Log.HasState() {
 		return
@@ -22,7 +22,7 @@ func (ln *Node) syncGroups() {
 	}
 
 	ln.catchUp.update()
-	if ln.groupsAddedAt != ln.Changes.Common { // only such a change can add a group
+	if ln.groupsAddedAt != ln.Changes.Common { // only a change that concerns all groups can add a group
 		ln.groupsAddedAt = ln.Changes.Common
 		ln.followRegrouping(s)
 		for name, g := range s.Groups {
@@ -38,7 +38,8 @@ func (ln *Node) syncGroups() {
 
 // addGroup creates a localGroup whose resources have yet to be probed.
 func (ln *Node) addGroup(def config.Group) *localGroup {
-	// What runs after a boot was started without a lease, so it does not wait for the join to be stopped.
+	// A resource that is found running after a boot was started without a lease, and so is stopped even before this
+	// node joins.
 	afterBoot := !ln.inheritedLease() && !ln.hasJoined() && !ln.consensus.Rejoining()
 	lg := &localGroup{name: def.Name, leaseExpired: ln.leaseExpired || afterBoot}
 	if ln.inheritedLease() {
@@ -57,10 +58,10 @@ func (ln *Node) addGroup(def config.Group) *localGroup {
 	return lg
 }
 
-// syncGroup updates one group from the log. g is nil if the log no longer has it.
+// syncGroup updates one group from the log. g is nil if the log no longer has the group.
 func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 	if g == nil || g.Removed() || g.Owner != ln.Self {
-		// No permit will come, and the request must not keep the group from being released.
+		// No permit will come, and the wait for a permit must not keep the group from being retired.
 		lg.on(groupStartWithdrawn)
 	}
 	ln.recordHolding(lg)
@@ -72,12 +73,13 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 		return
 	}
 
-	// An owner must follow its grant at once, or it would stop the group for having the wrong resources.
+	// An owner must apply the granted definition at once. Otherwise mayKeep would find the wrong resources, and the
+	// group would stop.
 	granted := g.GrantedTo(ln.Self) && ln.hasJoined()
 	if granted || ln.catchUp.trusts(g.Spec) {
 		def := g.Spec
 		if ln.consensus.Log.State.Node(ln.Self).Boot == ln.Options.Boot {
-			def = g.Definition(ln.Self) // nothing of an earlier resource list outlasts a reboot
+			def = g.Definition(ln.Self) // an earlier resource list matters only until the next reboot
 		}
 		outcome := lg.updateDefinition(def, g.GrantedTo(ln.Self))
 		if g.Removed() || !slices.Contains(g.Spec.Nodes, ln.Self) {
@@ -85,13 +87,14 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 		} else if lg.retired() {
 			lg.reinstate()
 		}
-		lg.on(outcome) // this comes last, because a group that was just reclaimed may be superseded too
+		lg.on(outcome) // this event comes last, because a group that was just reinstated may be superseded too
 		ln.recordHolding(lg)
 	}
 	lg.markChanges(g, ln.Self)
 	lg.applyCleanup(g)
 
-	// Drop the failures that the log has, including those from a snapshot.
+	// Drop the failures that the log has recorded, whether this node has learned of the record from an entry or a
+	// snapshot.
 	if len(lg.failures) > 0 {
 		stored := g.Reported[ln.Self+" "+ln.Options.Start]
 		lg.failures = slices.DeleteFunc(lg.failures, func(f api.FailureReport) bool { return f.Number <= stored })
@@ -100,8 +103,9 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 	ln.reindex(lg)
 }
 
-// updateDefinition applies the log's definition of the group. Changed resources take effect only after the old ones
-// have stopped: all of them, unless the new ones are granted. The result says whether the definition was applied.
+// updateDefinition applies the log's definition of the group. A new resource list takes effect only after the old
+// resources have stopped. If the new list is granted to this node, the unchanged resources may keep running. The result
+// says whether the definition was applied.
 func (lg *localGroup) updateDefinition(def config.Group, granted bool) groupEvent {
 	if state.SameResources(lg.def.Resources, def.Resources) {
 		lg.def = def
@@ -119,9 +123,9 @@ func (lg *localGroup) updateDefinition(def config.Group, granted bool) groupEven
 	return groupDefinitionApplied
 }
 
-// applyCleanup carries out an operator's cleanup: the failed resources are probed again. Those that are no longer
-// configured get one more attempt to stop. Storage and databases are never given up: a renamed or changed group would
-// then start them a second time.
+// applyCleanup carries out an operator's cleanup: the failed resources are probed again. A resource that is no longer
+// configured gets one more attempt to stop, and is then given up. Storage and databases are never given up, because a
+// renamed or changed group would then start a second instance.
 func (lg *localGroup) applyCleanup(g *state.Group) {
 	configured := func(lr *localResource) bool { return !g.Removed() && state.ContainsSame(g.Spec.Resources, lr.def) }
 	for _, lr := range lg.resources {
@@ -133,7 +137,7 @@ func (lg *localGroup) applyCleanup(g *state.Group) {
 	lg.cleaned = g.Cleaned
 	for _, lr := range lg.resources {
 		lr.check = checkHistory{}
-		lr.suspect = lr.suspect || lr.isFailing() // if it keeps running with a failing check, it gets another restart
+		lr.suspect = lr.suspect || lr.isFailing() // a resource that runs with a failing check gets another restart
 		if lr.phase == resourceStopFailed || lr.phase == resourceBlocked || lr.phase == resourceFailed {
 			lr.reprobe()
 			lr.probe.on(operatorCleanedUp)

@@ -12,40 +12,41 @@ import (
 	"haven/internal/clock"
 )
 
-// A resource is unhealthy if it runs, and only its health check fails. A restart cures a service that hangs. It does not
-// cure a missing page or a dead backend, and meanwhile the service may still serve most of its clients. So:
+// A running resource is unhealthy if only the health check fails. A restart cures a service that hangs, but not a
+// missing page or a dead backend, and an unhealthy service may still serve most clients. So two rules apply:
 //
 //   - When the check begins to fail, on_failure applies. By default the resource is restarted.
-//   - If the check does not pass after a start, the resource keeps running, and is not restarted for that again. The node
-//     becomes a last resort, as if a check that the group needs were failing there: placement moves the group if another
-//     node may do better, and otherwise leaves it where it is.
+//   - If the check does not pass after a start, the resource is called uncured. The resource keeps running, and the
+//     failing check causes no further restart. The node becomes a last resort, as if a check that the group needs were
+//     failing on the node: placement moves the group only if another node may do better.
 
 const (
 	// maxFutileStarts is how many starts in a row may leave the check failing before restarts are delayed.
 	maxFutileStarts = 2
-	// futileRestartDelay is how long the check must then fail before a restart. A backend that comes and goes must not
-	// cause one each time, and a service that really hangs must still get one.
+	// futileRestartDelay is how long the check must fail before a restart, once maxFutileStarts is reached. A flapping
+	// backend must not cause a restart each time, but a service that really hangs must still be restarted.
 	futileRestartDelay = time.Minute
 
-	// warmupMargin is added to twice the known warm-up of a service. assumedWarmup stands for an unknown one, as of a
-	// service that a previous daemon has started.
+	// warmupMargin is added to twice the known warm-up of a service. assumedWarmup replaces an unknown warm-up, for
+	// example if a previous daemon has started the service.
 	warmupMargin, assumedWarmup = time.Second, 500 * time.Millisecond
 )
 
 // checkHistory is what this daemon has seen of a resource's check.
 type checkHistory struct {
-	futileStarts int           // starts in a row after which it did not pass
-	failingSince clock.Instant // zero while it passes
-	warmup       time.Duration // from its last successful start until it passed; 0: unknown
-	// diedUncured means that the resource has died while its check was failing, and has not been started since. In the log,
-	// that failure has replaced the check's.
+	futileStarts int           // the number of consecutive starts after which the check did not pass
+	failingSince clock.Instant // zero while the check passes
+	warmup       time.Duration // the time from the last successful start until the check passed, or 0 if unknown
+	// diedUncured means that the resource has died while the check was failing, and has not been started since. In the
+	// log, the failure of the resource has replaced the failure of the check.
 	diedUncured bool
-	// uncuredUntil is the log index up to which an entry that is stored, but not yet applied, says that it is uncured.
+	// uncuredUntil is set if entries that are stored but not yet applied record the resource as uncured. The resource
+	// counts as uncured until this node has applied this index.
 	uncuredUntil uint64
 }
 
-// isUncured reports whether the resource's check has not passed since its start on this node. The log remembers that
-// for the next daemon.
+// isUncured reports whether the resource's check has not passed since the resource started on this node. The log keeps
+// this fact for the next daemon.
 func (ln *Node) isUncured(lg *localGroup, lr *localResource) bool {
 	if log := ln.consensus.Log; log != nil && log.Applied < lr.check.uncuredUntil {
 		return true
@@ -55,8 +56,8 @@ func (ln *Node) isUncured(lg *localGroup, lr *localResource) bool {
 	return slices.ContainsFunc(lg.failures, pending) || g != nil && g.FailureOf(lr.def.Name, ln.Self).IsUncured()
 }
 
-// recallUncured looks for the resource's failure in the entries that a new daemon has not applied yet. Without it, the
-// daemon would assume that the check passes, and restart the service when it finds out.
+// recallUncured looks for the resource's failure in the entries that a new daemon has not applied yet. The daemon would
+// otherwise assume that the check passes, and restart the service after the first failed check.
 func (ln *Node) recallUncured(lg *localGroup, lr *localResource) {
 	log := ln.consensus.Log
 	if lr.def.Check == nil || log == nil || log.Applied == log.Last() {
@@ -108,12 +109,13 @@ func (ln *Node) startedUnhealthy(lg *localGroup, lr *localResource, ev protocol.
 
 // checkWait returns Operation.CheckWait for a start.
 //
-// An ordinary start waits for the check as long as the start timeout allows. After the check has failed, it may well
-// never pass. Until the wait ends, the later resources and perhaps the virtual IP are down, and no other node is tried. So
-// the service then gets about twice the time that it has needed before. If it needs more, it is only moved too early.
+// An ordinary start waits for the check as long as the start timeout allows. But a check that has failed before may
+// never pass. Until the wait ends, the later resources and perhaps the virtual IP are down, and no other node is tried.
+// So after a failure, the wait is about twice the service's known warm-up. At worst, a slower service is moved too
+// early.
 //
-// The same goes for the other resources of the group, and of the groups that run after it. Their checks often fail for the
-// same cause, and they were stopped before they could show it.
+// The short wait also applies to the other resources of the group, and of the dependent groups. The checks of those
+// resources often fail for the same cause, but the resources were stopped before a monitor could notice.
 func (ln *Node) checkWait(lg *localGroup, lr *localResource) time.Duration {
 	if lr.def.Check == nil {
 		return 0
@@ -131,12 +133,13 @@ func (ln *Node) checkWait(lg *localGroup, lr *localResource) time.Duration {
 	return 0
 }
 
-// shortCheckWait returns how long to wait for a check that may never pass, given the service's warm-up; 0 is unknown.
+// shortCheckWait returns how long to wait for a check that may never pass. warmup is the service's warm-up, or 0 if
+// unknown.
 func shortCheckWait(warmup time.Duration) time.Duration {
 	return 2*cmp.Or(warmup, assumedWarmup) + warmupMargin
 }
 
-// prerequisiteIsUnhealthy reports whether a group that this one runs after keeps running with a failing check.
+// prerequisiteIsUnhealthy reports whether a group on which lg depends keeps running with a failing check.
 func (ln *Node) prerequisiteIsUnhealthy(lg *localGroup) bool {
 	g := ln.loggedGroup(lg)
 	return g != nil && slices.ContainsFunc(ln.consensus.Log.State.Prerequisites(g), func(first *state.Group) bool {
@@ -180,7 +183,7 @@ func (ln *Node) knownWarmups(lg *localGroup, lr *localResource) (known warmups) 
 	return known
 }
 
-// longestWarmup returns FailureReport.GroupWarmup as this daemon has seen it.
+// longestWarmup returns FailureReport.GroupWarmup, from this daemon's own measurements.
 func (lg *localGroup) longestWarmup() (longest time.Duration) {
 	for _, lr := range lg.resources {
 		if lr.def.Check != nil && lr.check.warmup == 0 {

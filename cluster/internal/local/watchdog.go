@@ -10,25 +10,24 @@ import (
 	"haven/internal/clock"
 )
 
-// watchdog is the state of this node's watchdog, which resets the machine unless it is fed
-// within its timeout.
+// watchdog is the state of this node's watchdog, which resets the machine unless the driver feeds the device in time.
 type watchdog struct {
 	local *Node
 
-	requested config.Watchdog // as in the last Arm effect
+	requested config.Watchdog // the settings in the last Arm effect
 
 	armRequested   bool          // the Arm effect has been emitted
 	timeout        time.Duration // 0 if not armed
-	softdog        bool          // only for the status
-	reason         string        // why it is not armed
-	fedUntil       clock.Instant // as in the last Feed effect
+	softdog        bool          // the device is a software watchdog, which matters only for the status
+	reason         string        // why the watchdog is not armed
+	fedUntil       clock.Instant // the deadline in the last Feed effect
 	feedingStopped bool          // feeding has stopped, to force a reset
 }
 
-// guarded reports whether other nodes may rely on an armed watchdog to end the group, even if
-// the watchdog is no longer configured. A group of addresses alone is never guarded. Any other
-// is if it has storage, requires quorum or fencing, or if the watchdog is the node's fence
-// device: a fenced node must run nothing.
+// guarded reports whether other nodes may rely on an armed watchdog to end the group, even if the watchdog is no longer
+// configured. A group that has only addresses is never guarded. Any other group is guarded if the group has storage, or
+// requires quorum or fencing. Such a group is also guarded if the watchdog is the node's fence device, because a fenced
+// node must run nothing.
 func (w *watchdog) guarded(lg *localGroup) bool {
 	ln := w.local
 	if lg.def.AddressesOnly() {
@@ -51,13 +50,13 @@ func needsProofOfStop(r config.Requires) bool {
 	return r == config.RequiresQuorum || r == config.RequiresFencing
 }
 
-// UpdateWatchdog arms the watchdog before any exclusive resource can start, and then extends the time
-// for which the driver may feed it.
+// UpdateWatchdog arms the watchdog before any exclusive resource can start, and then sets the time until which the
+// driver may feed the watchdog. Every step must call UpdateWatchdog.
 func (ln *Node) UpdateWatchdog() {
 	w := &ln.watchdog
 	cfg := ln.consensus.Config()
 	if w.timeout == 0 {
-		// A watchdog that the previous daemon armed is still running, so take it over at once.
+		// A watchdog that the previous daemon armed is still running, and must be taken over at once.
 		wanted := ln.Options.WatchdogOpen || w.configured(cfg) && ln.consensus.Log.HasState()
 		corrected := w.reason != "" && w.configured(cfg) && cfg.Watchdog != w.requested
 		if wanted && !w.armRequested || corrected {
@@ -73,7 +72,8 @@ func (ln *Node) UpdateWatchdog() {
 	if w.feedingStopped {
 		until = ln.Now
 	}
-	// A later deadline can wait. An earlier one cannot: the other nodes are about to rely on it.
+	// A small extension of the deadline can wait. An earlier deadline is sent at once, because the other nodes are
+	// about to rely on that deadline.
 	if until.Boot > w.fedUntil.Boot+ln.consensus.Keepalive()/4 || until.Boot < w.fedUntil.Boot {
 		w.fedUntil = until
 		ln.Emit(protocol.Feed{Until: until})
@@ -92,7 +92,7 @@ func (w *watchdog) feedUntil() clock.Instant {
 	ln := w.local
 	alive := ln.Now.Add(3*ln.consensus.Keepalive() + time.Second)
 	if ln.nodeLease.IsZero() {
-		return alive // no node lease in this boot, so no node relies on a reset
+		return alive // this node has had no lease in this boot, so no other node relies on a reset
 	}
 	if !ln.hadLog && len(ln.groups) == 0 && ln.inheritedLease() {
 		return ln.nodeLease // the store is gone, so the previous daemon's groups are unknown
@@ -106,8 +106,9 @@ func (w *watchdog) feedUntil() clock.Instant {
 	return alive
 }
 
-// limitForDisplaced ends the feeding stop_time after this node has learned that it was displaced from a group which it
-// still runs. The node has a lease again, but its frozen storage would hold up the new owner until the stop times out.
+// limitForDisplaced limits the feeding to stop_time after this node has learned that a running group was granted to
+// another node. This node has a lease again, but its suspended storage would hold up the new owner until the stop times
+// out.
 func (w *watchdog) limitForDisplaced(until clock.Instant) clock.Instant {
 	for lg := range w.local.index.services.all() {
 		d := lg.displacement
@@ -118,8 +119,8 @@ func (w *watchdog) limitForDisplaced(until clock.Instant) clock.Instant {
 	return until
 }
 
-// stopTime is stop_time on this node. A daemon that has not joined yet uses the minimum: its store or
-// its file may have a longer one for which no coordinator waits any more.
+// stopTime returns stop_time on this node. A daemon that has not joined yet uses the minimum, because the store or the
+// configuration file may have an outdated, longer value for which no coordinator waits any more.
 func (w *watchdog) stopTime() time.Duration {
 	if !w.local.hasJoined() {
 		return config.MinStopTime
@@ -141,12 +142,12 @@ func (w *watchdog) mustSelfFence(cfg *config.Cluster) bool {
 	if ns == nil || ns.Boot != ln.Options.Boot || !state.WatchdogFenced(cfg, ln.Self) {
 		return false
 	}
-	// Fencing for silence does not count: a node that receives the entry is not silent. Nor
-	// does a failure alone: only the coordinator knows whether the node can be spared.
+	// Fencing for silence causes no reset, because a node that receives the entry is not silent. A local failure alone
+	// causes no reset either, because only the coordinator knows whether the cluster can do without the node.
 	return ns.Fencing != nil && ns.Fencing.EvenIfOnline
 }
 
-// disarm closes the watchdog: the daemon ends, and nothing here depends on it.
+// disarm closes the watchdog. The daemon must be exiting, and no group on this node may depend on the watchdog.
 func (w *watchdog) disarm() {
 	if w.timeout > 0 {
 		w.timeout = 0
@@ -154,7 +155,7 @@ func (w *watchdog) disarm() {
 	}
 }
 
-// handleArmed records the result of an Arm effect, and reports it to the coordinator at once.
+// handleArmed records the result of an Arm effect, and tells the coordinator at once.
 func (w *watchdog) handleArmed(ev protocol.WatchdogArmed) {
 	ln := w.local
 	w.timeout = ev.Timeout
@@ -167,7 +168,7 @@ func (w *watchdog) handleArmed(ev protocol.WatchdogArmed) {
 		} else if ln.consensus.Config().Watchdog.Enabled() {
 			ln.Note(api.LevelWarn, api.NoticeWatchdog, "", "", "no watchdog is available: %s", ev.Reason)
 		}
-		w.armRequested = true // havend retries, and a changed [watchdog] requests it again
+		w.armRequested = true // havend retries by itself, and only a change of [watchdog] causes another Arm effect
 	} else {
 		ln.Note(api.LevelInfo, api.NoticeWatchdog, "", "",
 			"the watchdog is armed: it resets this node %v after havend stops feeding it", ev.Timeout)
@@ -176,13 +177,13 @@ func (w *watchdog) handleArmed(ev protocol.WatchdogArmed) {
 	ln.Invalidate()
 }
 
-// pending reports whether this node does not know yet whether it has a watchdog.
+// pending reports whether a watchdog is configured, and the result of arming is not known yet.
 func (w *watchdog) pending() bool {
 	return w.configured(w.local.consensus.Config()) && w.timeout == 0 && w.reason == ""
 }
 
-// blocksStart reports whether a group must not start here for lack of a watchdog. Other nodes rely
-// on the timeout in the log, so the start also waits for that entry.
+// blocksStart reports whether a group must not start on this node for lack of a watchdog. Other nodes rely on the
+// watchdog timeout in the log, so the start also waits until the log has the current timeout.
 func (w *watchdog) blocksStart(g *state.Group) bool {
 	ln := w.local
 	cfg := ln.consensus.Config()
