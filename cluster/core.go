@@ -30,18 +30,18 @@ type Core struct {
 	step        *step.Context
 	consensus   *consensus.Member
 	local       *local.Node
-	coordinator *coordinator.Coordinator // not nil while this node's raft leads
+	coordinator *coordinator.Coordinator // nil unless this node is raft's leader
 	status      *status.Reporter
 
 	stepped       bool          // Step has been called
 	lastStep      clock.Instant // time of the previous Step
 	nextReconcile clock.Instant // next deadline of reconcile
-	quorumSummary string        // as at the end of the last Step
+	quorumSummary string        // the result of status.QuorumSummary at the end of the previous Step
 	pauses        int
 	pauseLogged   clock.Instant // when a pause was last logged
 	gossipHistory gossip.History
 
-	pending map[string]*pendingRequest // requests given here, not answered yet
+	pending map[string]*pendingRequest // the unanswered requests that were made on this node, by ID
 }
 
 // New creates the Core of a starting daemon, and replays the stored log: Status, Config, Members
@@ -101,7 +101,7 @@ func (c *Core) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 	}
 	c.step.Now = now
 	c.step.Wake = c.consensus.HeartbeatInterval()
-	// A node that was paused beyond its lease must expire it before it does anything else.
+	// A node that was paused beyond the end of its lease must notice the expiry before it does anything else.
 	c.local.CheckLease()
 	if now.Longest(c.lastStep) > c.consensus.PauseThreshold() {
 		c.handlePause(now.Longest(c.lastStep))
@@ -118,7 +118,7 @@ func (c *Core) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 		return c.step.Effects // the log is damaged: do nothing more
 	}
 	c.runMachines()
-	c.step.WakeIn(c.consensus.HeartbeatInterval()) // it may be shorter now
+	c.step.WakeIn(c.consensus.HeartbeatInterval()) // this step may have shortened the interval
 	if o := c.status.QuorumSummary(); o != c.quorumSummary {
 		c.quorumSummary = o
 		c.step.Changed = true
@@ -196,8 +196,8 @@ func (c *Core) runMachines() {
 	}
 }
 
-// reconcile makes decisions and starts operations. Most events are heartbeats that change
-// nothing, so it runs only after a change or at a deadline.
+// reconcile makes decisions and starts operations. Most events are heartbeats that change nothing, so the work is done
+// only after a change or at a deadline.
 func (c *Core) reconcile() {
 	if !c.step.Stale && !c.step.Now.Reached(c.nextReconcile) {
 		c.step.WakeIn(min(c.nextReconcile.Boot-c.step.Now.Boot, c.nextReconcile.Raw-c.step.Now.Raw))
@@ -227,9 +227,9 @@ func (c *Core) reconcile() {
 	c.step.Wake = min(c.step.Wake, outer)
 }
 
-// handlePause handles a time in which this daemon was not scheduled, so its knowledge is out
-// of date. The pause does not count as silence of other nodes. A coordinator whose leader lease
-// expired meanwhile echoes again only after a majority has answered a new heartbeat.
+// handlePause handles a period in which this daemon was not scheduled, which leaves the daemon's knowledge out of date.
+// The pause does not count as silence of other nodes. A coordinator whose leader lease has expired meanwhile renews no
+// node's lease until a majority has answered a new heartbeat.
 func (c *Core) handlePause(d time.Duration) {
 	c.pauses++
 	if c.pauseLogged.IsZero() || c.step.Now.Longest(c.pauseLogged) >= time.Minute {

@@ -6,8 +6,8 @@ import (
 	"haven/cluster/protocol"
 )
 
-// handleGossip takes memberlist's newest view. That changes the status and the predictions. It calls for a
-// decision only if a move waits for it.
+// handleGossip stores memberlist's newest view, which changes the status and the predictions. The coordinator decides
+// again only if a planned move is waiting for such a change.
 func (c *Core) handleGossip(ev protocol.Gossip) {
 	old := c.step.Gossip
 	c.step.Gossip = gossip.View(ev)
@@ -18,8 +18,8 @@ func (c *Core) handleGossip(ev protocol.Gossip) {
 	c.publish(c.gossipHistory.Update(c.step.Gossip, c.step.Now))
 }
 
-// noteGossip adds the lasting findings of the gossip to this node's history. They can wait for the next heartbeat,
-// so it asks for no wake-up.
+// noteGossip adds the lasting findings of the gossip to this node's history. The findings can wait for the next
+// heartbeat, so no timer is set for them.
 func (c *Core) noteGossip() { c.publish(c.gossipHistory.Due(c.step.Now, c.hasLeft)) }
 
 func (c *Core) publish(notices []api.Notice) {
@@ -28,7 +28,7 @@ func (c *Core) publish(notices []api.Notice) {
 	}
 }
 
-// hasLeft reports whether the log says that a node has shut down in order.
+// hasLeft reports whether the log says that a node has shut down cleanly.
 func (c *Core) hasLeft(node string) bool {
 	if !c.consensus.Log.HasState() {
 		return false

@@ -1,6 +1,7 @@
 package cluster
 
-// startLeaving begins an orderly shutdown: the groups stop, and advanceLeave ends the daemon.
+// startLeaving begins a clean shutdown: the groups stop, and then advanceLeave ends the daemon. requested is false if the
+// cause is this node's removal from the cluster.
 func (c *Core) startLeaving(requested bool) {
 	first := c.local.BeginLeave(requested)
 	if first {

@@ -19,7 +19,7 @@ func (c observer) Won() {
 	c.status.SetCoordinator(c.coordinator)
 	c.step.Invalidate()
 	if c.consensus.TryActivate() {
-		c.activate() // after resumeAbandoned: this node already led that log
+		c.activate() // this node has returned to an abandoned log in which it was already the leader
 	}
 }
 
@@ -105,7 +105,7 @@ func (c observer) VotersChanged() {
 	}
 }
 
-// Opened is called when this node switches to another log. It then sends a full report.
+// Opened is called when this node switches to another log. The node then sends a full report.
 func (c observer) Opened() {
 	c.local.LogOpened()
 }
@@ -132,8 +132,8 @@ func (c observer) LeaseExtended(sent clock.Instant) { c.local.ExtendLease(sent) 
 // ContactNow is called when the coordinator, or its followers, should hear from this node.
 func (c observer) ContactNow(urgent bool) { c.contactNow(urgent) }
 
-// contactNow sends an answer, or on the coordinator a heartbeat, ahead of time. Unless urgent, it does
-// so at most twice per keepalive.
+// contactNow sends an answer, or on the coordinator a heartbeat, ahead of schedule. Unless urgent is set, at most two are
+// sent per keepalive.
 func (c *Core) contactNow(urgent bool) {
 	due := func(last clock.Instant) bool {
 		return urgent || c.step.SurelyElapsed(last, c.consensus.Keepalive()/2)
@@ -149,7 +149,7 @@ func (c *Core) contactNow(urgent bool) {
 	}
 }
 
-// reportChanges tells the coordinator at once when something here has changed.
+// reportChanges tells the coordinator at once when this node's report has changed.
 func (c *Core) reportChanges() {
 	if c.consensus.Log == nil || !c.local.UpdateReport() {
 		return

@@ -24,17 +24,17 @@ const (
 	forcedMoveTimeout  = 6 * time.Second
 )
 
-// pendingRequest is a request given on this node that is not in the log yet.
+// pendingRequest is a request that was made on this node and has not been answered yet.
 type pendingRequest struct {
 	request api.Request
 	since   clock.Instant
 	sent    clock.Instant
-	again   bool               // the coordinator has answered CodeAgain at the time sent
-	applied *api.RequestResult // set if it is in the log, and the reply waits for permanent addresses
+	again   bool               // the coordinator has answered CodeAgain; sent is then the time of that answer
+	applied *api.RequestResult // set while the request is in the log, and the reply waits for addresses to become permanent
 }
 
-// handleRequest takes an operator's request. The reply comes when this node has applied the request, so
-// a majority has stored it. A request that reaches the log twice is carried out once.
+// handleRequest accepts an operator's request. A successful reply comes when this node has applied the request, which
+// implies that a majority has stored it. A request that reaches the log twice is carried out once.
 func (c *Core) handleRequest(req api.Request) {
 	if c.consensus.IsWitness(c.step.Self) {
 		c.reply(req.ID, c.refuseOnWitness())
@@ -96,7 +96,7 @@ func (c *Core) submit(w *pendingRequest) {
 	}
 }
 
-// handleResult takes the coordinator's answer to a request that it has not put into the log.
+// handleResult handles the coordinator's answer to a request that did not go into the log.
 func (c *Core) handleResult(w *pendingRequest, res api.RequestResult) {
 	if res.Code == api.CodeAgain && w.request.IsForcedMove() && c.step.Now.Longest(w.since) < forcedMoveTimeout {
 		w.sent = c.step.Now
@@ -114,8 +114,8 @@ func (c *Core) forward(w *pendingRequest, to string) {
 	c.consensus.Send(to, protocol.Message{Forward: &request})
 }
 
-// replyWhenPermanent answers a committed maintenance or unmanage request once its virtual IPs no longer
-// expire, because the operator may stop the daemon next. After requestTimeout it answers with a warning.
+// replyWhenPermanent answers a committed maintenance or unmanage request once the affected virtual IPs no longer expire,
+// because the operator may stop the daemon next. After requestTimeout the request is answered with a warning.
 func (c *Core) replyWhenPermanent(w *pendingRequest) {
 	where, ok := c.addressesPermanent(&w.request)
 	if !ok && !c.step.SurelyElapsed(w.since, requestTimeout) {
@@ -129,7 +129,7 @@ func (c *Core) replyWhenPermanent(w *pendingRequest) {
 	c.reply(w.request.ID, res)
 }
 
-// leader returns the node that leads, as far as this one knows.
+// leader returns raft's leader as far as this node knows, or "".
 func (c *Core) leader() string {
 	if c.consensus.Log == nil {
 		return ""
@@ -170,8 +170,8 @@ func (c *Core) handleForward(m *protocol.Message, late bool) {
 		return // the sender tries again
 	}
 	if late && c.consensus.Log.State.RequestedAfter(m.Applied.Index) {
-		// It may be a replay of a request that was lost long ago, and would undo a newer one.
-		// A sender that still waits tries again.
+		// The message may be a replay of a request that was lost long ago, and could undo a newer request. A sender that is
+		// still waiting tries again.
 		return
 	}
 	givesConsent := m.Forward.IsForcedMove() || m.Forward.Verb.PowersOff()
@@ -189,7 +189,7 @@ func (c *Core) handleRefusal(m *protocol.Message) {
 	}
 }
 
-// RequestApplied answers a committed request if it was given here.
+// RequestApplied answers a committed request if the request was made on this node.
 func (c observer) RequestApplied(req *api.Request) {
 	w, ok := c.pending[req.ID]
 	if !ok {
@@ -219,7 +219,7 @@ func (c *Core) reload(req api.Request) {
 	}
 }
 
-// hasPendingConfig reports whether another configuration offered here is pending.
+// hasPendingConfig reports whether this node still awaits the answer to a request for another configuration.
 func (c *Core) hasPendingConfig() bool {
 	for _, w := range c.pending {
 		if w.request.Verb == api.RequestConfig {
@@ -229,9 +229,9 @@ func (c *Core) hasPendingConfig() bool {
 	return false
 }
 
-// confirmWithoutCoordinator handles confirm-fenced without a coordinator: one of two nodes continues without
-// its peer, a cluster is formed without the node, or it recovers from quorum loss. It reports whether it has
-// handled the request.
+// confirmWithoutCoordinator handles confirm-fenced while there is no coordinator. The confirmation lets one of two nodes
+// continue without its peer, lets a cluster form without the confirmed node, or recovers the cluster from quorum loss.
+// The result is true if advanceRequests has nothing more to do for the request in this step.
 func (c *Core) confirmWithoutCoordinator(id string, w *pendingRequest) bool {
 	if c.consensus.DiskBehind() {
 		c.reply(id, api.RequestResult{Code: api.CodeNoQuorum, Text: c.status.WaitingFor()})
@@ -248,7 +248,8 @@ func (c *Core) confirmWithoutCoordinator(id string, w *pendingRequest) bool {
 	return true
 }
 
-// confirmAfterQuorumLoss handles confirm-fenced after quorum loss, here or on the survivor that recovers the log.
+// confirmAfterQuorumLoss handles confirm-fenced after quorum loss, and reports whether the request has been answered. If
+// another survivor is to recover the log, the request is forwarded to that node.
 func (c *Core) confirmAfterQuorumLoss(id string, w *pendingRequest) bool {
 	to := c.consensus.ConfirmLost(&w.request, func(res api.RequestResult) {
 		if c.pending[id] != nil {
@@ -261,8 +262,8 @@ func (c *Core) confirmAfterQuorumLoss(id string, w *pendingRequest) bool {
 	return c.pending[id] == nil
 }
 
-// addressesPermanent reports whether the addresses of all groups under a maintenance or unmanage request
-// are known to outlive their owners' daemons. If not, it names one such group.
+// addressesPermanent reports whether the addresses of all groups that a maintenance or unmanage request covers are known
+// to outlive their owners' daemons. If not, the string names a group for which this is unknown.
 func (c *Core) addressesPermanent(req *api.Request) (string, bool) {
 	if c.consensus.Log == nil {
 		return "its groups", false

@@ -8,11 +8,11 @@ import (
 	"haven/config"
 )
 
-// Status returns this node's view of the cluster. The caller may keep it, but must not modify its groups.
+// Status returns this node's view of the cluster. The caller may keep the result, but must not modify its groups.
 func (c *Core) Status() *api.Status { return c.status.Status() }
 
-// Shows reports whether Status shows what an entry of the log has changed. With many groups that
-// takes a moment longer than the Reply to a request.
+// Shows reports whether Status shows what an entry of the log has changed. With many groups, the status is updated a
+// moment after the Reply to a request.
 func (c *Core) Shows(index uint64) bool { return c.status.Shows(index) }
 
 // History returns the retained decisions, oldest first. Callers must not modify them.
@@ -20,7 +20,7 @@ func (c *Core) History() []api.Notice {
 	if c.consensus.Log == nil {
 		return nil
 	}
-	return slices.Clip(c.consensus.Log.State.History) // no notice in it is ever changed
+	return slices.Clip(c.consensus.Log.State.History) // no copy is needed, because a stored notice never changes
 }
 
 // Config returns the active configuration: the stored one, or this node's file
@@ -30,8 +30,8 @@ func (c *Core) Config() config.Cluster { return *c.consensus.Config() }
 // Members returns the nodes that this one talks to; see the effect Members.
 func (c *Core) Members() []config.Node { return c.consensus.Endpoints() }
 
-// Voters returns the nodes that vote according to this node's log. The status has the coordinator's, which may differ
-// for a moment. It returns nil while there is no cluster.
+// Voters returns the nodes that vote according to this node's log, or nil while there is no cluster. Status shows the
+// voters according to the coordinator, which may differ for a moment.
 func (c *Core) Voters() (nodes []string) {
 	if !c.consensus.Log.HasState() {
 		return nil

@@ -30,7 +30,7 @@ const (
 	ExposureLag     Exposure = "lag"     // a replica takes over, without the writes that it has not received
 	ExposureUnsafe  Exposure = "unsafe"  // a replica is in sync, but a server's finding puts the failover or writes at risk
 	ExposureAlone   Exposure = "alone"   // only the primary has the newest writes, so no replica takes over
-	ExposureWaiting Exposure = "waiting" // nothing, but no commit is acknowledged until a replica is back
+	ExposureWaiting Exposure = "waiting" // no write would be lost, but no commit is acknowledged until a replica is back
 )
 
 // DatabaseServer is the server of a database on one node.
@@ -39,17 +39,17 @@ type DatabaseServer struct {
 	Role replication.Role `json:"role,omitempty"` // empty: unknown
 	// InSync means that the log lists this replica as in sync, so that it can be promoted.
 	InSync bool `json:"in_sync,omitempty"`
-	// Connected means that the primary sees it as its replica. Lag is then the age of the oldest write
-	// that it has not applied, in milliseconds, rounded down to seconds.
+	// Connected means that the primary lists this server among its replicas. Lag is then the age of the oldest write that
+	// the replica has not applied, in milliseconds, rounded down to whole seconds.
 	Connected bool  `json:"connected,omitempty"`
 	Lag       int64 `json:"lag_ms,omitempty"`
 	// Position is how much of the last primary's history the server has, counted in PositionUnit. Both are set only while
 	// there is no primary, and PositionUnit is empty if the position is unknown.
 	Position     uint64           `json:"position,omitempty"`
 	PositionUnit replication.Unit `json:"position_unit,omitempty"`
-	// Foreign means that it holds another database than the one that the primary had last.
+	// Foreign means that the server holds a different database from the one that the last primary had.
 	Foreign bool `json:"foreign,omitempty"`
-	// These are as in replication.Report.
+	// The following fields are copied from replication.Report.
 	Empty           bool             `json:"empty,omitempty"`
 	Error           string           `json:"error,omitempty"`
 	Output          Output           `json:"output,omitempty"`
@@ -59,6 +59,7 @@ type DatabaseServer struct {
 	DivergedBackups []string         `json:"diverged_backups,omitempty"`
 	BackupTimes     map[string]int64 `json:"backup_times,omitempty"`
 	Version         string           `json:"version,omitempty"`
-	// Findings include those of the comparison with the primary. The most serious comes first.
+	// Findings lists the server's problems, including those found by comparison with the primary. The most serious comes
+	// first.
 	Findings []problem.Problem `json:"findings,omitempty"`
 }

@@ -2,30 +2,31 @@ package api
 
 import "slices"
 
-// Evidence is what a node knows from experience about whether a group starts on it. The zero value means that it has
-// none. No decision reads it.
+// Evidence is what a node knows from experience about whether it can start a group. The zero value means that the node
+// has no such experience. No decision depends on evidence.
 type Evidence struct {
 	Kind      EvidenceKind `json:"kind,omitempty"`
 	Timestamp int64        `json:"timestamp,omitempty"` // in Unix milliseconds, by that node's clock
 	Took      int64        `json:"start_ms,omitempty"`  // the duration of the start, for EvidenceRehearsed
-	// Partial says how far the services have come in a rehearsal that they cannot pass on the owner either.
+	// Partial says how far the services got in a rehearsal that fails on the group's owner too.
 	Partial string `json:"partial,omitempty"`
-	// NotRehearsed names the resources that a rehearsal has left out, or says why it has proven nothing.
+	// NotRehearsed names the resources that a rehearsal has left out, or says why the rehearsal has proven nothing.
 	NotRehearsed string `json:"not_rehearsed,omitempty"`
 }
 
 // EvidenceKind says where Evidence comes from.
 type EvidenceKind string
 
-// The kinds of evidence. All but the last expire when the group's definition, its files or the node's packages change.
+// The kinds of evidence. All but EvidenceFailed expire when the group's definition, its files or the node's packages
+// change.
 const (
 	EvidenceRan       EvidenceKind = "ran"       // the group was started on the node, and ran until Timestamp
-	EvidenceRehearsed EvidenceKind = "rehearsed" // it has passed a rehearsal
-	EvidencePartial   EvidenceKind = "partial"   // it has come as far in a rehearsal as on its owner
-	EvidenceFailed    EvidenceKind = "failed"    // it has failed one, and has not been started since
+	EvidenceRehearsed EvidenceKind = "rehearsed" // the group has passed a rehearsal
+	EvidencePartial   EvidenceKind = "partial"   // the group's rehearsal got as far on this node as on the owner
+	EvidenceFailed    EvidenceKind = "failed"    // the group has failed a rehearsal, and has not been started since
 )
 
-// Omission names a resource that cannot be rehearsed. It never counts as passed.
+// Omission names a resource that cannot be rehearsed. Such a resource never counts as having passed.
 type Omission struct {
 	Resource string `json:"resource"`
 	Reason   string `json:"reason"` // a short clause, such as "its data is not on the standby"
@@ -43,12 +44,12 @@ type RehearsalFailure struct {
 	Network  NetworkUse `json:"network,omitempty"`
 	// Program is the file that cannot be executed, if that is known.
 	Program string `json:"program,omitempty"`
-	// Waited is how long the sandbox was idle between the resource's start and its failure, in milliseconds. Unlike the time
-	// that has passed, it is about the same on a slow and on a fast node.
+	// Waited is how long the sandbox was idle between the resource's start and its failure, in milliseconds. Unlike the
+	// elapsed time, the idle time is about the same on a slow node and on a fast one.
 	Waited int64 `json:"waited_ms,omitempty"`
 }
 
-// Progress is how far a service has come that has failed in a rehearsal.
+// Progress is how far a service got before it failed in a rehearsal.
 type Progress string
 
 // The degrees of progress, in ascending order.
@@ -65,12 +66,12 @@ var progressOrder = []Progress{ProgressNotInstalled, ProgressNotExecuted, Progre
 // Known reports whether p is one of the constants.
 func (p Progress) Known() bool { return slices.Contains(progressOrder, p) }
 
-// Before reports whether p is less far than other. Both must be Known.
+// Before reports whether p is an earlier stage than other. Both must be Known.
 func (p Progress) Before(other Progress) bool {
 	return slices.Index(progressOrder, p) < slices.Index(progressOrder, other)
 }
 
-// IsAlive reports whether the service was still there when the rehearsal stopped waiting for it.
+// IsAlive reports whether the service was still starting or running when the rehearsal stopped waiting.
 func (p Progress) IsAlive() bool { return p == ProgressStarting || p == ProgressRunning }
 
 // NetworkUse says whether a service has tried to reach another machine or a name server in a rehearsal.
@@ -80,5 +81,5 @@ type NetworkUse string
 const (
 	NetworkUntried NetworkUse = "untried"
 	NetworkTried   NetworkUse = "tried"
-	NetworkUnclear NetworkUse = "unclear" // the attempts may be those of its check, or of an earlier service
+	NetworkUnclear NetworkUse = "unclear" // the attempts may have come from the service's check, or from an earlier service
 )

@@ -12,17 +12,17 @@ type Failure struct {
 	Action    Action `json:"action"`
 	Reason    string `json:"reason"`
 	Output    Output `json:"output,omitempty"`
-	Timestamp int64  `json:"timestamp"`       // of the last one
-	Index     uint64 `json:"index,omitempty"` // entry of the last one
-	// FirstIndex is the entry of the first one.
+	Timestamp int64  `json:"timestamp"`       // the time of the last failure
+	Index     uint64 `json:"index,omitempty"` // the log entry of the last failure
+	// FirstIndex is the log entry of the first failure.
 	FirstIndex uint64 `json:"first_index,omitempty"`
 	// Check is set if the resource kept running, and only its health check failed the last time.
 	Check CheckFailure `json:"check,omitempty"`
 	// Warmup and GroupWarmup are those of the FailureReport.
 	Warmup      int64 `json:"warmup_ms,omitempty"`
 	GroupWarmup int64 `json:"group_warmup_ms,omitempty"`
-	// Until is when it expires (failure_timeout), in Unix milliseconds by the coordinator's
-	// clock; 0: only after a cleanup. Only a Status has it.
+	// Until is when the count expires (failure_timeout), in Unix milliseconds by the coordinator's clock, or 0 if only a
+	// cleanup resets the count. The field is set only in a Status.
 	Until int64 `json:"until,omitempty"`
 }
 
@@ -32,17 +32,17 @@ type CheckFailure string
 // The kinds of CheckFailure.
 const (
 	CheckStoppedPassing CheckFailure = "stopped-passing"
-	CheckNeverPassed    CheckFailure = "never-passed" // not since the group came to the node
+	CheckNeverPassed    CheckFailure = "never-passed" // the check has not passed since the group came to the node
 )
 
-// IsLastResort reports whether the failure sends the group to any other node that can run it, until the failure expires
-// or is cleaned up.
+// IsLastResort reports whether the failure makes its node the last resort: any other node that can run the group is
+// preferred until the failure expires or is cleaned up.
 func (f Failure) IsLastResort() bool {
 	return f.Fatal || f.Limit > 0 && f.Count >= f.Limit
 }
 
-// Excludes reports whether the failure keeps the group off its node even if there is no other. The group then waits for
-// a retry. A failing health check never does that: a service that is running is no worse than one that is stopped.
+// Excludes reports whether the failure keeps the group off the node even if no other node is left. The group then waits
+// for a retry. A failing health check never excludes a node, because an unhealthy service is no worse than a stopped one.
 func (f Failure) Excludes() bool { return f.IsLastResort() && f.Check == "" }
 
 // IsUncured reports whether the resource was started on the node, and its health check has not passed since.
@@ -50,12 +50,12 @@ func (f Failure) IsUncured() bool { return f.Fatal && f.Check != "" }
 
 // FailureReport is a failure that a node reports for the log.
 type FailureReport struct {
-	Number   int64  `json:"n"` // rises within a group and a start of the daemon
+	Number   int64  `json:"n"` // a sequence number for each group and each start of the daemon
 	Resource string `json:"r"`
 	Action   Action `json:"a"`
 	Fatal    bool   `json:"f,omitempty"`
 	Block    bool   `json:"b,omitempty"` // a failed stop: nothing may start elsewhere
-	NeverRan bool   `json:"s,omitempty"` // the node has not run the group in this boot, whoever owns it
+	NeverRan bool   `json:"s,omitempty"` // the node has not run the group in this boot, whichever node is the owner
 	Reason   string `json:"t"`
 	Output   Output `json:"o,omitempty"`
 	// OnlyCheck means that the outcome was Unhealthy.
@@ -66,16 +66,16 @@ type FailureReport struct {
 	GroupWarmup int64 `json:"g,omitempty"`
 }
 
-// BlockingFailure is a failure that blocks a group: the group starts nowhere. Every block ends with `cleanup`, or
-// when the node is fenced. That of a failed stop also ends by itself, when the resource is known to have stopped.
+// BlockingFailure is a failure that keeps a group from starting anywhere. Every block ends with `cleanup`, or when the
+// node is fenced. A block caused by a failed stop also ends when the resource is known to have stopped.
 type BlockingFailure struct {
 	Node     string `json:"node"`
 	Resource string `json:"resource"`
 	Reason   string `json:"reason"`
 	Output   Output `json:"output,omitempty"`
-	Fence    bool   `json:"fence,omitempty"`     // the node is to be fenced for it
+	Fence    bool   `json:"fence,omitempty"`     // the node is to be fenced because of this failure
 	NeverRan bool   `json:"never_ran,omitempty"` // see FailureReport
-	Boot     string `json:"boot,omitempty"`      // in which the stop failed; the log may learn of that boot only later
+	Boot     string `json:"boot,omitempty"`      // the boot in which the stop failed, which the log may not know yet
 	// Replaced means that no resource has failed: another machine has taken the node's name, and Boot may still be up.
 	Replaced bool `json:"replaced,omitempty"`
 }
@@ -90,5 +90,5 @@ type HookFailure struct {
 	Reason    string      `json:"reason"`
 	Output    Output      `json:"output,omitempty"`
 	Timestamp int64       `json:"timestamp"`
-	Cleaned   uint64      `json:"cleaned,omitempty"` // entry of the group's newest cleanup before it
+	Cleaned   uint64      `json:"cleaned,omitempty"` // the log entry of the group's last cleanup before the failure
 }

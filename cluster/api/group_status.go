@@ -10,26 +10,26 @@ import (
 	"haven/problem"
 )
 
-// GroupStatus is one group.
+// GroupStatus is the status of one resource group.
 type GroupStatus struct {
 	Name  string     `json:"name"`
 	Line  Output     `json:"line"` // as configured; its arguments may be secret
 	State GroupState `json:"state"`
 	Owner string     `json:"owner,omitempty"`
-	Grant uint64     `json:"grant,omitempty"` // index of the newest entry about its ownership
-	// Kept means that this entry has started nothing: it has left the group running on its owner.
+	Grant uint64     `json:"grant,omitempty"` // the newest log entry about the group's ownership
+	// Kept means that the entry Grant has started nothing, but has left the group running on its owner.
 	Kept bool `json:"kept,omitempty"`
 	// StopPending means that the coordinator is about to stop the group on its owner, as for a failback.
 	StopPending bool `json:"stop_pending,omitempty"`
-	// Wanted is false after `resource stop`, and while the whole cluster is stopped. Suspended means that only the
-	// latter keeps it from running.
+	// Wanted is false after `resource stop`, and while the whole cluster is stopped. Suspended means that only the stop of
+	// the whole cluster keeps the group from running.
 	Wanted    bool   `json:"wanted"`
 	Suspended bool   `json:"suspended,omitempty"`
 	Requires  string `json:"requires"`
-	// Removed means that it is no longer configured, and is listed only until every node has confirmed its stop.
+	// Removed means that the group is no longer configured, and is listed only until every node has confirmed its stop.
 	Removed bool `json:"removed,omitempty"`
-	// After names the groups that it runs after, as configured. StoppedWith is one of those, or of theirs,
-	// that is stopped by request.
+	// After names the group's prerequisites, as configured. StoppedWith names a direct or indirect prerequisite that an
+	// operator has stopped.
 	After       []string `json:"after,omitempty"`
 	StoppedWith string   `json:"stopped_with,omitempty"`
 	// HasServices means that the group has resources other than addresses, which may fail right
@@ -37,54 +37,55 @@ type GroupStatus struct {
 	HasServices bool `json:"has_services,omitempty"`
 	// Needs are the checks that the group needs, as configured.
 	Needs []config.Need `json:"needs,omitempty"`
-	// Apart names the groups that must not share its node, whichever of the two says so.
+	// Apart names the groups that must not share a node with this group, whichever of the two has the setting.
 	Apart []string `json:"apart,omitempty"`
 	Moved string   `json:"moved,omitempty"` // node of a `move` in force
 	// Home is the node that the group returns to after a timed move; empty if the move lasts
 	// until `clear`.
 	Home string `json:"home,omitempty"`
-	// Maintenance: nothing is started, stopped or monitored. Unmanaged: nothing is
-	// started or stopped.
+	// Maintenance means that nothing is started, stopped or monitored. Unmanaged means that nothing is started or stopped,
+	// but monitoring continues.
 	Maintenance bool `json:"maintenance,omitempty"`
 	Unmanaged   bool `json:"unmanaged,omitempty"`
 	// Pinned says why the group must stay on its owner for now; see CopyState.Sole.
 	Pinned string `json:"pinned,omitempty"`
 	// Database is nil unless the group has a replicated database.
 	Database *DatabaseStatus `json:"database,omitempty"`
-	// Outage is set from a failure, the loss of the owner or any other unplanned stop, until the group runs again or is
-	// stopped by request. While State is unknown, it may turn out to have run all the time.
+	// Outage is set after a failure, the loss of the owner or any other unplanned stop, until the group runs again or an
+	// operator stops it. While State is unknown, the group may turn out to have been running all along.
 	Outage *Outage `json:"outage,omitempty"`
-	// Takeover is the node that would take the running group over if its owner were lost now. If none would, it is
-	// empty and Stranded says why. Risks are those of that takeover; see Transition.
+	// Takeover is the node that would take the running group over if the owner were lost now. If no node would, Takeover is
+	// empty and Stranded says why. Risks lists what may keep the takeover from working; see Transition.
 	Takeover string            `json:"takeover,omitempty"`
 	Risks    []problem.Problem `json:"risks,omitempty"`
-	// Evidence is that of the node in Takeover.
+	// Evidence is what the node in Takeover knows about its ability to start the group.
 	Evidence Evidence `json:"evidence,omitzero"`
-	// Stranded says which node the running group cannot do without, and why; empty if it would
-	// survive the loss of any one.
+	// Stranded says which node the running group cannot do without, and why. It is empty if the group would survive the
+	// loss of any single node.
 	Stranded string `json:"single_point_of_failure,omitempty"`
 	// ManualFailover means that a standby is ready, but nothing could prove that a lost owner has stopped the group. So
 	// the failover would wait for an operator. It is false if manual fencing is configured.
 	ManualFailover bool `json:"manual_failover,omitempty"`
-	// SelfFencing means that its storage fences itself, so a failover would not wait for the owner's watchdog. If it
-	// has such storage and would wait all the same, WhyNotSelfFencing names the resource that is in the way.
+	// SelfFencing means that the group's storage shuts out a former owner, so a failover would not wait for the owner's
+	// watchdog. If the group has such storage but would still wait, WhyNotSelfFencing names the resource that is the cause.
 	SelfFencing       bool   `json:"self_fencing,omitempty"`
 	WhyNotSelfFencing string `json:"why_not_self_fencing,omitempty"`
-	// Newest names, for each resource with replicated storage, the node that alone has its newest data, or had it
-	// before its machine was replaced.
+	// Newest names, for each resource with replicated storage, the only node that has the newest data. That node's machine
+	// may have been replaced since.
 	Newest map[string]string `json:"newest,omitempty"`
-	// Diverged lists copies of its data that were written during a partition, and have changes
-	// that the owner's copy lacks.
+	// Diverged lists the copies of the group's data that were written during a partition, and have changes that the owner's
+	// copy lacks.
 	Diverged []DivergedCopy `json:"diverged,omitempty"`
-	// StuckDisks lists its disks that complete no I/O, at most one for each node. It needs contact with a coordinator.
+	// StuckDisks lists the group's disks that complete no I/O, at most one for each node. The list is empty without contact
+	// with a coordinator.
 	StuckDisks []StuckDisk `json:"stuck_disks,omitempty"`
-	// Permanent means that the owner has made its addresses outlive its daemon.
+	// Permanent means that the group's addresses stay on the owner even if the owner's daemon stops.
 	Permanent bool  `json:"permanent,omitempty"`
 	Bans      []Ban `json:"bans,omitempty"`
 
 	Resources []ResourceStatus `json:"resources"`
-	// Elsewhere lists its resources that are active on other nodes: briefly after a
-	// partition, or while a request prevents their stop. It needs contact with a coordinator.
+	// Elsewhere lists the group's resources that are active on other nodes, as happens briefly after a partition, or while
+	// an override prevents their stop. The list is empty without contact with a coordinator.
 	Elsewhere []ResourceStatus `json:"elsewhere,omitempty"`
 	Failures  []Failure        `json:"failures,omitempty"`
 	// MayRunOn names the former owners that do not respond and may still run the group, whatever State says. Such a node
@@ -96,17 +97,17 @@ type GroupStatus struct {
 	HookFailures []HookFailure `json:"hook_failures,omitempty"`
 	// Interference lists the resources over which Haven and another program keep undoing each other's work.
 	Interference []Interference `json:"interference,omitempty"`
-	// NextRetry is when a group that runs nowhere because of failures is retried, in Unix
-	// milliseconds by the coordinator's clock; 0: it is not.
+	// NextRetry is when a group that runs nowhere because of failures is retried, in Unix milliseconds by the coordinator's
+	// clock, or 0 if no retry is planned.
 	NextRetry int64 `json:"next_retry,omitempty"`
 	// Uninspected lists the nodes that have not yet reported whether they can run the current
 	// definition.
 	Uninspected []string `json:"uninspected,omitempty"`
-	// Why explains the placement, one reason a node, most preferred first.
+	// Why explains the placement with a reason for each node, the most preferred node first.
 	Why []Reason `json:"why"`
 }
 
-// ShouldRun reports whether no request keeps the group stopped: neither its own, nor one for a group that it runs after.
+// ShouldRun reports whether an operator has stopped neither the group nor one of its prerequisites.
 func (g GroupStatus) ShouldRun() bool { return g.Wanted && g.StoppedWith == "" }
 
 // Movable reports whether a node other than the owner could run the group.
@@ -121,7 +122,7 @@ func (g GroupStatus) HasReason(code placement.ReasonCode) bool {
 	return slices.ContainsFunc(g.Why, func(r Reason) bool { return r.Code == code })
 }
 
-// AwaitsFencing reports whether a blocked group's node is being fenced, which will unblock it.
+// AwaitsFencing reports whether a blocked group's node is being fenced, which will unblock the group.
 func (g GroupStatus) AwaitsFencing() bool { return g.HasReason(placement.ReasonFencing) }
 
 // IsExcludedEverywhere reports whether a wanted group is excluded from every node, and so needs an operator.
@@ -132,7 +133,7 @@ func (g GroupStatus) IsExcludedEverywhere() bool {
 	}
 	starts := func(s DatabaseServer) bool { return s.Role == replication.RoleStarting && s.Error == "" }
 	if g.Database != nil && slices.ContainsFunc(g.Database.Servers, starts) {
-		return false // it has not reported its replication position yet
+		return false // a server has not reported its replication position yet
 	}
 	excluded := 0
 	for _, w := range g.Why {
@@ -147,7 +148,7 @@ func (g GroupStatus) IsExcludedEverywhere() bool {
 	return excluded > 0
 }
 
-// BlockedOn returns the node on which a blocked group could not be stopped. It need not be the owner.
+// BlockedOn returns the node on which a blocked group could not be stopped. That node need not be the owner.
 func (g GroupStatus) BlockedOn() string {
 	for _, code := range []placement.ReasonCode{placement.ReasonBlocked, placement.ReasonFencing} {
 		if i := slices.IndexFunc(g.Why, func(r Reason) bool { return r.Code == code }); i >= 0 {
@@ -168,15 +169,15 @@ func (g GroupStatus) StopBlocker() *Reason {
 // Outage is the newest reason why a group is down. Unlike a Failure, it outlasts a retry and a cleanup.
 type Outage struct {
 	Node     string `json:"node"`
-	Resource string `json:"resource,omitempty"` // that has failed on Node; empty: Node was the owner
-	Reason   string `json:"reason,omitempty"`   // of that failure
+	Resource string `json:"resource,omitempty"` // the resource that has failed on Node; if empty, Node was the owner
+	Reason   string `json:"reason,omitempty"`   // why Resource has failed
 	Output   Output `json:"output,omitempty"`
-	// Lost means that the owner is silent or fenced. Without it and a Resource, the group has stopped there for another
-	// reason, such as a lease expiry.
+	// Lost means that the owner is silent or fenced. If Lost is false and Resource is empty, the group has stopped on Node
+	// for another reason, such as an expired lease.
 	Lost bool `json:"lost,omitempty"`
 }
 
-// ResourceStatus is one resource on the owner, or where it was last seen.
+// ResourceStatus is the status of one resource on the owner, or on the node where the resource was last seen.
 type ResourceStatus struct {
 	Name   string        `json:"name"`
 	Agent  string        `json:"agent"`
@@ -185,27 +186,27 @@ type ResourceStatus struct {
 	Reason string        `json:"reason,omitempty"`
 	Output Output        `json:"output,omitempty"`
 	Detail string        `json:"detail,omitempty"` // of CopyState
-	// Since is when its start or stop began, in Unix milliseconds on the clock of Node. It is set only while that is in
-	// progress, and only after ten seconds.
+	// Since is when the current start or stop began, in Unix milliseconds on the clock of Node. It is set only while an
+	// operation has been in progress for ten seconds or more.
 	Since int64 `json:"since,omitempty"`
 	// Progress says how far a start has come, such as the check of a file system. It is set only together with Since, and
 	// only for a start that may go on for as long as it makes progress.
 	Progress string `json:"progress,omitempty"`
 	// Recovering says what clients must still wait for, although the resource is running.
 	Recovering string `json:"recovering,omitempty"`
-	// Unmonitored means that its agent cannot tell whether it runs, so a failure goes unnoticed.
+	// Unmonitored means that the agent cannot tell whether the resource runs, so a failure goes unnoticed.
 	Unmonitored bool `json:"unmonitored,omitempty"`
 	// Unchecked means that the resource was started, and its agent can no longer be run to
 	// monitor or stop it. Reason says why.
 	Unchecked bool `json:"unchecked,omitempty"`
-	// Check is empty if the resource has no check. It is failed while the resource's monitor fails,
-	// and unknown while it is not monitored.
+	// Check is empty if the resource has no check. It is CheckFailed while the resource's monitor fails, and CheckUnknown
+	// while the resource is not monitored.
 	Check CheckState `json:"check,omitempty"`
-	// FaultsFollow and DetailsCommand are its agent's advice for a degraded resource: that a move does not help,
-	// and the command that tells more.
+	// FaultsFollow and DetailsCommand are the agent's advice for a degraded resource. FaultsFollow means that a move would
+	// not help, and DetailsCommand is a command that shows more.
 	FaultsFollow   bool   `json:"faults_follow,omitempty"`
 	DetailsCommand string `json:"details_command,omitempty"`
-	// Changing means that it is an address that a new configuration adds or removes while the group keeps running.
+	// Changing marks an address that a new configuration adds or removes while the group keeps running.
 	Changing bool `json:"changing,omitempty"`
 }
 
@@ -214,8 +215,8 @@ func (r ResourceStatus) IsUnhealthy() bool {
 	return r.State == ResourceRunning && r.Check == CheckFailed
 }
 
-// Elapsed returns for how long a slow start or stop has been in progress at a time in Unix milliseconds, in whole
-// seconds. It is zero if there is none.
+// Elapsed returns how long a slow start or stop has been in progress, in whole seconds, or zero if there is no such
+// operation. now is in Unix milliseconds.
 func (r ResourceStatus) Elapsed(now int64) time.Duration {
 	if r.Since == 0 {
 		return 0
@@ -223,7 +224,7 @@ func (r ResourceStatus) Elapsed(now int64) time.Duration {
 	return max(time.Duration(now-r.Since)*time.Millisecond, 0).Truncate(time.Second)
 }
 
-// Recovery returns the first running resource of the group that does not serve all requests yet, if there is one.
+// Recovery returns the group's first running resource that still keeps some clients waiting, if there is one.
 func (g GroupStatus) Recovery() (ResourceStatus, bool) {
 	for _, r := range g.Resources {
 		if r.Recovering != "" && r.State == ResourceRunning {
@@ -233,8 +234,8 @@ func (g GroupStatus) Recovery() (ResourceStatus, bool) {
 	return ResourceStatus{}, false
 }
 
-// Interference says that another program keeps starting a resource where it is not to run, or keeps removing
-// an address where it is.
+// Interference says that another program keeps starting a resource on a node where the resource must not run, or keeps
+// removing an address from the node that should have it.
 type Interference struct {
 	Node     string `json:"node"`
 	Resource string `json:"resource"`
@@ -246,12 +247,12 @@ type Reason = placement.Reason
 
 // DivergedCopy is a copy that was written during a partition and was not kept.
 //
-// In a partition, two nodes may both continue, and write to their own copies of a group's data.
-// When it heals, the copy that has served longer during the partition is kept, because it
-// has more to lose. The preferred node and the previous owner have no priority.
+// In a partition, two nodes may both continue, and write to their own copies of a group's data. When the partition heals,
+// the copy that has served clients longer is kept, because that copy has more writes to lose. The preferred node and the
+// previous owner have no priority.
 type DivergedCopy struct {
 	Node   string `json:"node"`
-	Served int64  `json:"served_ms"` // how long it served during the partition, in milliseconds
+	Served int64  `json:"served_ms"` // how long this copy served during the partition, in milliseconds
 	Kept   int64  `json:"kept_ms"`   // the same for the copy that was kept
 }
 

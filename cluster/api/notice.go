@@ -7,10 +7,10 @@ type Notice struct {
 	Timestamp int64        `json:"timestamp"` // Unix milliseconds
 	Level     NoticeLevel  `json:"level"`
 	Kind      NoticeKind   `json:"kind"`
-	Index     uint64       `json:"index,omitempty"` // of its log entry; 0 for a local event
+	Index     uint64       `json:"index,omitempty"` // the log entry; 0 for a local event
 	Node      string       `json:"node,omitempty"`
 	Peer      string       `json:"peer,omitempty"` // the node that Node has found late, silent, back or in a crash loop
-	Code      problem.Code `json:"code,omitempty"` // of the problem that it is about
+	Code      problem.Code `json:"code,omitempty"` // the problem that the notice is about
 	Group     string       `json:"group,omitempty"`
 	Resource  string       `json:"resource,omitempty"`
 	// Others lists the further subjects of a summary, as GROUP or GROUP/RESOURCE, separated by spaces (Summarize).
@@ -18,7 +18,7 @@ type Notice struct {
 	Fence  FenceStage `json:"fence,omitempty"`  // of a NoticeFencing from the log
 	Cause  string     `json:"cause,omitempty"`  // why Resource has failed
 	Verb   Verb       `json:"order,omitempty"`  // of a NoticeRequest
-	By     string     `json:"by,omitempty"`     // who requested it
+	By     string     `json:"by,omitempty"`     // who made the request
 	Digest string     `json:"digest,omitempty"` // of the configuration that was requested
 	Since  int64      `json:"since,omitempty"`  // start of the outage that has ended, in Unix milliseconds
 	Text   string     `json:"text"`             // a sentence
@@ -40,7 +40,7 @@ const (
 // NoticeKind is what a Notice is about. A daemon adds kinds of its own, such as those of a director.
 type NoticeKind string
 
-// Entries of the cluster's log. Most have the kind of their record.
+// These kinds describe entries of the cluster's log. Most are named after their record.
 const (
 	NoticeRequest      NoticeKind = "order"
 	NoticeAcknowledged NoticeKind = "acknowledged"  // an acknowledgement of a problem was given, or has ended
@@ -68,12 +68,12 @@ const (
 	NoticeRemove       NoticeKind = "remove"        // Node is no longer part of the cluster
 	NoticeOutage       NoticeKind = "outage"        // the whole cluster was down
 	NoticeBlocked      NoticeKind = "blocked"       // Resource cannot be stopped on Node
-	NoticeUnblocked    NoticeKind = "unblocked"     // that no longer blocks Group
+	NoticeUnblocked    NoticeKind = "unblocked"     // a failed stop no longer blocks Group
 	NoticeDropped      NoticeKind = "dropped"       // a request was lost when a partition healed
 	NoticeForked       NoticeKind = "forked"        // Node has continued without its peer
 )
 
-// What a node observes of its resources.
+// These kinds describe what a node observes of its resources.
 const (
 	NoticeStarted           NoticeKind = "started"
 	NoticeStopped           NoticeKind = "stopped" // from the log: all of Group has stopped
@@ -82,44 +82,44 @@ const (
 	NoticeStopFailed        NoticeKind = "stop"
 	NoticeFailed            NoticeKind = "failed"    // found by a monitor
 	NoticeSoft              NoticeKind = "soft"      // a failure that causes no restart
-	NoticeFound             NoticeKind = "found"     // it runs, and this daemon has not started it
+	NoticeFound             NoticeKind = "found"     // Resource runs, although this daemon has not started it
 	NoticeAddressInUse      NoticeKind = "contested" // another machine answers for the address
 	NoticeMissingDependency NoticeKind = "lacks"     // a program, interface or device is missing, or back
-	NoticePinned            NoticeKind = "pinned"    // it has the only complete copy of the data, or no longer has
-	NoticeUnfit             NoticeKind = "unfit"     // its copy of the data is unusable, or no longer
-	NoticeHook              NoticeKind = "hook"      // a hook of Group has run, or too many wait
+	NoticePinned            NoticeKind = "pinned"    // Node has, or no longer has, the only complete copy of the data
+	NoticeUnfit             NoticeKind = "unfit"     // Node's copy of the data has become unusable, or usable again
+	NoticeHook              NoticeKind = "hook"      // a hook of Group has run, or too many hooks are waiting
 	NoticeHookFailed        NoticeKind = "hook-failed"
 )
 
-// What a node observes of a Peer.
+// These kinds describe what a node observes of a Peer.
 const (
-	NoticeLate          NoticeKind = "late"       // silent for warntime
-	NoticeSilent        NoticeKind = "silent"     // silent for deadtime
-	NoticeReturned      NoticeKind = "returned"   // it answers again
-	NoticeCrashLoop     NoticeKind = "crash-loop" // its daemon keeps restarting
-	NoticeDuplicateNode NoticeKind = "twin"       // two machines have its name; it may be this node
-	NoticeBehind        NoticeKind = "behind"     // it answers, but does not keep up with the log
-	NoticeCaughtUp      NoticeKind = "caught-up"  // it does again
+	NoticeLate          NoticeKind = "late"       // Peer has been silent for warntime
+	NoticeSilent        NoticeKind = "silent"     // Peer has been silent for deadtime
+	NoticeReturned      NoticeKind = "returned"   // Peer answers again
+	NoticeCrashLoop     NoticeKind = "crash-loop" // Peer's daemon keeps restarting
+	NoticeDuplicateNode NoticeKind = "twin"       // two machines use the name of Peer, which may be this node
+	NoticeBehind        NoticeKind = "behind"     // Peer answers, but does not keep up with the log
+	NoticeCaughtUp      NoticeKind = "caught-up"  // Peer keeps up with the log again
 )
 
-// What the gossip tells a node of a Peer.
+// These kinds describe what the gossip tells a node about a Peer.
 const (
-	NoticeMemberFailed NoticeKind = "member-failed" // memberlist has declared it failed
-	NoticeMemberAlive  NoticeKind = "member-alive"  // it is alive again
-	NoticePathDown     NoticeKind = "path-down"     // it does not reach another member directly
-	NoticePathUp       NoticeKind = "path-up"       // it reaches that directly again
-	NoticeVersion      NoticeKind = "version"       // it runs another version of Haven
+	NoticeMemberFailed NoticeKind = "member-failed" // memberlist has declared Peer failed
+	NoticeMemberAlive  NoticeKind = "member-alive"  // Peer is alive again
+	NoticePathDown     NoticeKind = "path-down"     // Peer has no direct path to another member
+	NoticePathUp       NoticeKind = "path-up"       // the direct path works again
+	NoticeVersion      NoticeKind = "version"       // Peer has changed to another version of Haven
 )
 
-// What a node observes of itself and the cluster.
+// These kinds describe what a node observes of itself and the cluster.
 const (
-	NoticeContact       NoticeKind = "contact"     // it has contact with a coordinator
-	NoticeLeaseExpired  NoticeKind = "lapse"       // its lease has expired
-	NoticeCoordinator   NoticeKind = "coordinator" // it becomes the coordinator, or stops being it
-	NoticeWaiting       NoticeKind = "waiting"     // something keeps it from having a cluster
-	NoticeAlone         NoticeKind = "alone"       // it continues without its peer
-	NoticeHeal          NoticeKind = "heal"        // it discards its log after a partition, or returns to it
-	NoticeRejoin        NoticeKind = "rejoin"      // it discards its store
+	NoticeContact       NoticeKind = "contact"     // Node has contact with a coordinator
+	NoticeLeaseExpired  NoticeKind = "lapse"       // Node's lease has expired
+	NoticeCoordinator   NoticeKind = "coordinator" // Node becomes the coordinator, or steps down
+	NoticeWaiting       NoticeKind = "waiting"     // something keeps Node from forming or joining a cluster
+	NoticeAlone         NoticeKind = "alone"       // Node continues without its peer
+	NoticeHeal          NoticeKind = "heal"        // Node abandons its log after a partition, or returns to that log
+	NoticeRejoin        NoticeKind = "rejoin"      // Node discards its store
 	NoticeFencing       NoticeKind = "fencing"     // also from the log, with Fence
 	NoticeWatchdog      NoticeKind = "watchdog"
 	NoticeCheck         NoticeKind = "check"
@@ -133,13 +133,13 @@ const (
 	NoticeEnded         NoticeKind = "ended" // the daemon has ended with an error
 )
 
-// What a daemon concludes from its status (control/health).
+// These kinds describe what a daemon concludes from its status (control/health).
 const (
 	NoticeUp         NoticeKind = "up"       // all of Group runs on Node
-	NoticeDown       NoticeKind = "down"     // it no longer does
+	NoticeDown       NoticeKind = "down"     // Group no longer runs completely
 	NoticeNoNodeLeft NoticeKind = "deserted" // no node is left to run groups
 	NoticeProblem    NoticeKind = "problem"  // Node has alerted an incident
-	NoticeResolved   NoticeKind = "resolved" // it is over
+	NoticeResolved   NoticeKind = "resolved" // the incident is over
 
 	NoticePromoted  NoticeKind = "promoted"   // Node has the primary of Group's database now
 	NoticeKeptAside NoticeKind = "kept-aside" // Node keeps data that the primary may lack
@@ -153,5 +153,5 @@ const (
 	FenceDecided   FenceStage = "decided"
 	FenceSucceeded FenceStage = "fenced"
 	FenceFailed    FenceStage = "failed"
-	FenceCancelled FenceStage = "cancelled" // it is no longer needed
+	FenceCancelled FenceStage = "cancelled" // the fencing is no longer needed
 )

@@ -2,8 +2,8 @@ package api
 
 import "haven/problem"
 
-// The codes of problems that other packages select. All others are declared where they are
-// found.
+// These are the codes of problems that other packages look for. Every other code is declared in the package that finds
+// the problem.
 var (
 	ProblemShortage = problem.Declare("shortage", problem.Kind{
 		Meaning: "A node is out of descriptors, processes, memory or space in /run, and may be unable to run its agents.",
@@ -16,7 +16,7 @@ var (
 		Meaning:           "The last start of a resource on a group's standby has failed, and nobody has cleaned that up.",
 		EndangersFailover: true,
 	})
-	// The Part of ProblemAddressMissing lists those addresses, separated by ", ".
+	// The Part of ProblemAddressMissing lists the missing addresses, separated by ", ".
 	ProblemAddressMissing = problem.Declare("address-missing", problem.Kind{
 		Meaning: "A node does not have one of its addresses in [nodes].",
 	})
@@ -25,7 +25,7 @@ var (
 	})
 )
 
-// The codes of problems that health declares and reports, and that a risk cites by their key.
+// These are the codes of problems that package health declares and reports, and that Transition.Risks refers to.
 const (
 	ProblemCheckFailing   problem.Code = "check-failing"
 	ProblemDeviceFailing  problem.Code = "fence-device-failing"

@@ -6,25 +6,21 @@ import (
 	"slices"
 )
 
-// ServerOverride is an operator's request about real servers. It applies until another one
-// replaces it.
+// ServerOverride is an operator's request about real servers, which stays in force until another request replaces it.
 type ServerOverride struct {
 	Director string `json:"director,omitempty"` // empty: every director that has the server
-	Server   string `json:"server"`             // ADDRESS:PORT, or ADDRESS: every port there
-	// Want is RequestDrain, RequestDisable, or RequestEnable as an exception to an older, broader
-	// request.
+	Server   string `json:"server"`             // ADDRESS:PORT, or ADDRESS for all ports
+	// Want is RequestDrain, RequestDisable, or RequestEnable as an exception to an older, broader override.
 	Want      Verb   `json:"want"`
 	By        string `json:"by"`
 	Timestamp int64  `json:"timestamp"`
 }
 
-// ServerOverrides lists the requests in force, oldest first. The newest request about a server
-// wins.
+// ServerOverrides lists the overrides in force, oldest first. The newest override of a server wins.
 type ServerOverrides []ServerOverride
 
-// Of returns the request in force for a director's real server; ok is false if the server is
-// enabled. For a server without its own port, pass the port it serves on, or 0 under a
-// firewall mark.
+// Of returns the override in force for a director's real server; ok is false if the server is enabled. For a server that
+// is configured without a port, pass the port on which it serves, or 0 under a firewall mark.
 func (l ServerOverrides) Of(director string, server netip.AddrPort) (o ServerOverride, ok bool) {
 	for _, o := range slices.Backward(l) {
 		if o.covers(ServerOverride{Director: director, Server: ServerName(server)}) {
@@ -68,19 +64,19 @@ func (o ServerOverride) covers(x ServerOverride) bool {
 	return (o.Director == "" || o.Director == x.Director) && o.Matches(x.Server)
 }
 
-// overlaps reports whether both requests may apply to the same server.
+// overlaps reports whether both overrides may apply to the same server.
 func (o ServerOverride) overlaps(x ServerOverride) bool {
 	sharesDirector := o.Director == "" || x.Director == "" || o.Director == x.Director
 	return sharesDirector && (o.Matches(x.Server) || x.Matches(o.Server))
 }
 
-// With returns the list with o added, and without the requests that o replaces.
+// With returns the list with o added, and without the overrides that o replaces.
 func (l ServerOverrides) With(o ServerOverride) ServerOverrides {
 	next := slices.DeleteFunc(slices.Clone(l), o.covers)
 	return slices.Clip(append(next, o)).Prune()
 }
 
-// Prune drops exceptions to requests that no longer exist.
+// Prune drops exceptions to overrides that no longer exist.
 func (l ServerOverrides) Prune() ServerOverrides {
 	var next ServerOverrides
 	for _, o := range l {
@@ -92,20 +88,20 @@ func (l ServerOverrides) Prune() ServerOverrides {
 	return next
 }
 
-// Changes reports whether a request would make any difference.
+// Changes reports whether adding o would make any difference.
 func (l ServerOverrides) Changes(o ServerOverride) bool {
 	for _, old := range slices.Backward(l) {
 		switch {
 		case old.covers(o):
 			return old.Want != o.Want
 		case old.overlaps(o) && old.Want != o.Want:
-			return true // it differs for some of the servers
+			return true // o changes some of the servers
 		}
 	}
 	return o.Want != RequestEnable
 }
 
-// Matches reports whether the request names the server, or its address without a port.
+// Matches reports whether the override names the server, or the server's address without a port.
 func (o ServerOverride) Matches(server string) bool {
 	return o.Server == server || o.Server == addressOf(server)
 }

@@ -18,5 +18,5 @@ func (s *Status) RebootObstacle() string {
 	return self.Needed
 }
 
-// RebootingText says that it is a node's turn to reboot, as the reason why another must not.
+// RebootingText explains that other nodes must not reboot because the given node is rebooting.
 func RebootingText(node string) string { return node + " is rebooting, and has not rejoined yet" }

@@ -14,19 +14,19 @@ type Verb string
 
 // The verbs, each with its arguments.
 const (
-	RequestStart   Verb = "start"   // GROUP: run it
-	RequestStop    Verb = "stop"    // GROUP: keep it stopped
-	RequestRestart Verb = "restart" // GROUP: stop it, then start it on the same node
-	RequestMove    Verb = "move"    // GROUP [NODE]: run it there until clear or until the preferred node joins
-	RequestBan     Verb = "ban"     // GROUP [NODE]: never run it there until clear; no node: where it runs now
+	RequestStart   Verb = "start"   // GROUP: run the group
+	RequestStop    Verb = "stop"    // GROUP: keep the group stopped
+	RequestRestart Verb = "restart" // GROUP: stop the group, then start it on the same node
+	RequestMove    Verb = "move"    // GROUP [NODE]: run the group on NODE until clear, or until the preferred node joins
+	RequestBan     Verb = "ban"     // GROUP [NODE]: keep the group off NODE, by default its owner, until clear
 	RequestClear   Verb = "clear"   // GROUP [NODE]: forget moves and bans
 	RequestCleanup Verb = "cleanup" // GROUP [RESOURCE]: forget failures, probe again, unblock
-	RequestStandby Verb = "standby" // NODE: runs nothing
-	RequestOnline  Verb = "online"  // NODE: may run groups again
+	RequestStandby Verb = "standby" // NODE: run no groups on the node
+	RequestOnline  Verb = "online"  // NODE: undo standby
 	RequestConfig  Verb = "config"  // a new configuration
 
-	RequestReboot       Verb = "reboot"        // NODE: it is its turn to reboot, and it runs nothing until it has
-	RequestCancelReboot Verb = "cancel-reboot" // NODE: undo reboot, but no standby
+	RequestReboot       Verb = "reboot"        // NODE: give the node its turn to reboot, and run no groups on it until then
+	RequestCancelReboot Verb = "cancel-reboot" // NODE: undo reboot, but leave a standby in force
 
 	RequestStopAll  Verb = "stop-all"  // stop every group, until start-all or until all nodes have rebooted
 	RequestStartAll Verb = "start-all" // undo stop-all
@@ -35,21 +35,21 @@ const (
 	RequestReady       Verb = "ready"       // GROUP, NODE or everything: out of maintenance, after a probe
 	RequestUnmanage    Verb = "unmanage"    // GROUP: no starts or stops, but keep monitoring
 	RequestManage      Verb = "manage"      // GROUP: undo unmanage
-	RequestFence       Verb = "fence"       // NODE: make sure that it is off
-	RequestConfirm     Verb = "confirm"     // NODE: the operator has made sure that it is off
-	RequestForget      Verb = "forget"      // NODE: it is lost permanently, and loses its vote
-	RequestReplace     Verb = "replace"     // NODE, from haven join: a new machine takes its name
-	RequestNewest      Verb = "newest"      // STORAGE NODE, from DRBD's handler: only this copy is written now
+	RequestFence       Verb = "fence"       // NODE: make sure that the node is off
+	RequestConfirm     Verb = "confirm"     // NODE: the operator has made sure that the node is off
+	RequestForget      Verb = "forget"      // NODE: the node is lost permanently, and loses its vote
+	RequestReplace     Verb = "replace"     // NODE, from haven join: a new machine takes the node's name
+	RequestNewest      Verb = "newest"      // STORAGE NODE, from DRBD's handler: only the node's copy is written now
 
-	RequestWhatIf Verb = "what-if" // NODE: predict the effect of a power cut there
+	RequestWhatIf Verb = "what-if" // NODE: predict what happens if the node loses power
 	RequestDryRun Verb = "dry-run" // predict the effect of Request.Commands
 
 	RequestDrain   Verb = "drain"   // SERVER [DIRECTOR]: no new connections; existing ones continue
-	RequestDisable Verb = "disable" // SERVER [DIRECTOR]: out of the table at once
+	RequestDisable Verb = "disable" // SERVER [DIRECTOR]: remove the server from the IPVS table at once
 	RequestEnable  Verb = "enable"  // SERVER [DIRECTOR]: undo drain and disable
 
 	RequestAcknowledge   Verb = "ack"   // Request.Acknowledgements: these problems are known
-	RequestUnacknowledge Verb = "unack" // undo that for the keys of Request.Acknowledgements
+	RequestUnacknowledge Verb = "unack" // end the acknowledgements with the keys of Request.Acknowledgements
 )
 
 // Request is an operator's command to the cluster, such as a move. Requests with the same ID are applied once.
@@ -61,16 +61,16 @@ type Request struct {
 	Node     string `json:"node,omitempty"`
 	// Storage is the config.Resource.StorageName of a RequestNewest. Unlike a group's name, it outlasts a rename.
 	Storage string `json:"storage,omitempty"`
-	// Director is the name of an [ipvs.NAME], or FILE/VIRTUAL of an ldirectord.cf; empty:
-	// every director that has the Server. Server is ADDRESS[:PORT] of a real
-	// server; without a port every port there.
+	// Director is the name of an [ipvs.NAME], or FILE/VIRTUAL of an ldirectord.cf. If it is empty, the request applies to
+	// every director that has the Server. Server is ADDRESS:PORT of a real server, or ADDRESS for all ports.
 	Director string          `json:"director,omitempty"`
 	Server   string          `json:"server,omitempty"`
 	By       string          `json:"by"` // who asked, for the history
 	Config   *config.Cluster `json:"config,omitempty"`
 	Digest   string          `json:"digest,omitempty"` // of Config's source file
 	Source   string          `json:"source,omitempty"` // the file itself, for every node; empty for heartbeat's files
-	// Origin is the node on which Config was applied, and Summary what it changes. Both are for its ConfigVersion.
+	// Origin is the node on which Config was applied, and Summary lists what Config changes. Both go into the
+	// ConfigVersion.
 	Origin  string   `json:"origin,omitempty"`
 	Summary []string `json:"summary,omitempty"`
 	// Verbatim makes Config a new version even if Source differs from the active one in comments and layout only.
@@ -78,26 +78,26 @@ type Request struct {
 	// Base is the digest of the configuration that Config replaces. If another one is in force when
 	// the entry is applied, the request is refused.
 	Base string `json:"base,omitempty"`
-	// BaseVersion is the number of the version that Source is an edit of; 0: any. Unlike Base, it also
-	// protects a change that leaves the digest as it is, such as a resource that no group uses yet.
+	// BaseVersion is the number of the version from which Source was edited, or 0 for any version. Unlike Base, BaseVersion
+	// also detects a concurrent change that does not alter the digest, such as a resource that no group uses yet.
 	BaseVersion int `json:"base_version,omitempty"`
 	// Stopped leaves the groups that Config adds stopped, until a RequestStart.
 	Stopped bool `json:"stopped,omitempty"`
-	// Force lets a group leave the only complete copy of its data. A move then also ignores the checks that fail
-	// now, and accepts an older copy if the group can start there at once. A configuration may then be an earlier one,
-	// or cancel a pending one.
+	// Force lets a group leave the only complete copy of its data. A forced move also ignores the checks that fail now, and
+	// accepts an older copy if the group can start on the target at once. A forced configuration may be an earlier version,
+	// or cancel a pending configuration.
 	Force bool `json:"force,omitempty"`
 	// Loses describes the data that a forced move discards. Only a coordinator sets it.
 	Loses string `json:"loses,omitempty"`
 	// IgnoredChecks names the checks that do not pass on the target of a forced move. Only a coordinator sets it.
 	IgnoredChecks []string `json:"ignored_checks,omitempty"`
-	// For is how long a move lasts: then the group goes back to where it ran. 0: until clear.
+	// For is how long a move lasts before the group returns to its previous node. With 0 the move lasts until clear.
 	For time.Duration `json:"for,omitempty"`
 	// UntilReboot ends a standby when its node has rebooted.
 	UntilReboot bool `json:"until_reboot,omitempty"`
-	// Automatic says that a script has requested a standby because of a failure. The status then warns of it.
+	// Automatic means that a script has requested a standby because of a failure. The status warns of such a standby.
 	Automatic bool `json:"automatic,omitempty"`
-	// Shutdown says, in a dry run, that a standby stands for the end of the node's daemon.
+	// Shutdown makes a dry run treat a standby as the shutdown of the node's daemon.
 	Shutdown bool `json:"shutdown,omitempty"`
 	// Ends is the log index of the timed move that this request ends. Only a coordinator sets it.
 	Ends uint64 `json:"ends,omitempty"`
@@ -124,8 +124,8 @@ type Command struct {
 	Shutdown bool   `json:"shutdown,omitempty"`
 }
 
-// DryRunOf returns the request that asks what these requests would do together. It is a verb of its own, so
-// that no code which carries out requests can mistake it for one of them.
+// DryRunOf returns the request that asks what the given requests would do together. A dry run has its own verb, so that
+// no code can mistake the question for a request that is to be carried out.
 func DryRunOf(requests ...Request) Request {
 	question := Request{Verb: RequestDryRun}
 	for _, req := range requests {
@@ -140,7 +140,7 @@ func (c Command) Request() Request {
 	return Request{Verb: c.Verb, Group: c.Group, Resource: c.Resource, Node: c.Node, Force: c.Force, Shutdown: c.Shutdown}
 }
 
-// Code is the result of a request or a request, and the exit code of the command line.
+// Code is the result of a Request or of any other call of the API, and the exit code of the command line.
 type Code int
 
 // The numbers are Pacemaker's (crm_error(8), sysexits(3)).
@@ -171,7 +171,7 @@ type RequestResult struct {
 	Node  string `json:"node,omitempty"`  // the node chosen for a move or ban
 	// Bare means that Text, apart from Caveat, says only that the request is stored.
 	Bare bool `json:"bare,omitempty"`
-	// Caveat is the part of Text that warns of Alone and NotPermanent; empty if Text does not.
+	// Caveat is the part of Text that warns of Alone and NotPermanent, or empty if there is no such warning.
 	Caveat string `json:"caveat,omitempty"`
 	// NotPermanent means that maintenance has begun, but addresses may still expire if their
 	// node's daemon stops.
@@ -196,8 +196,8 @@ type RequestResult struct {
 // GroupOutcome is the state in which a command has left a group.
 type GroupOutcome struct {
 	Group    string `json:"group"`
-	Node     string `json:"node,omitempty"`        // where it is running; empty: nowhere
-	Downtime int64  `json:"downtime_ms,omitempty"` // 0: it was not running before, or is not now
+	Node     string `json:"node,omitempty"`        // the node that runs the group, if any
+	Downtime int64  `json:"downtime_ms,omitempty"` // 0 unless the group was running both before and after the command
 	Text     string `json:"text"`                  // a human-readable sentence
 }
 

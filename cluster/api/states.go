@@ -6,7 +6,7 @@ type NodeState string
 // The states of a node.
 const (
 	NodeOnline      NodeState = "online"
-	NodeStandby     NodeState = "standby"     // online, and runs nothing by request
+	NodeStandby     NodeState = "standby"     // online, but an operator has told the node to run no groups
 	NodeMaintenance NodeState = "maintenance" // online, and its groups are not touched
 	NodePending     NodeState = "pending"     // has not joined yet, and is not silent
 	NodeRestarting  NodeState = "restarting"  // its daemon is in a crash loop
@@ -43,7 +43,7 @@ const (
 	ResourceStopping   ResourceState = "stopping"
 	ResourceFailed     ResourceState = "failed"      // must be stopped before anything else
 	ResourceBlocked    ResourceState = "blocked"     // failed under on_failure = "block": not touched until a cleanup
-	ResourceStopFailed ResourceState = "stop-failed" // it, or something it started, may still run
+	ResourceStopFailed ResourceState = "stop-failed" // the resource, or a process that it has started, may still run
 )
 
 // CheckState is the newest result of a check, or of a fence device's monitor.
@@ -64,5 +64,5 @@ const (
 	FencingWanted  FencingState = "wanted"      // no executor is chosen yet
 	FencingDelayed FencingState = "delayed"     // one of two nodes waits for its turn in the fence race
 	FencingRunning FencingState = "in-progress" // the devices are being called
-	FencingFailed  FencingState = "failed"      // it will be retried
+	FencingFailed  FencingState = "failed"      // an attempt has failed, and another will follow
 )

@@ -13,7 +13,7 @@ type Status struct {
 	Node        string `json:"node"`                  // the node that made this status
 	Coordinator string `json:"coordinator,omitempty"` // empty: none known
 	Term        uint64 `json:"term"`
-	Index       uint64 `json:"index"`  // newest log entry applied here
+	Index       uint64 `json:"index"`  // the newest log entry that Node has applied
 	Quorum      bool   `json:"quorum"` // a coordinator with a majority is in contact with this node
 	Alone       bool   `json:"alone"`  // the coordinator is one of two nodes and decides alone
 	// ViewLag is how many entries this node has applied that the coordinator's view does not include yet. The
@@ -30,19 +30,19 @@ type Status struct {
 	Waiting          string `json:"waiting,omitempty"` // why there is no coordinator
 	// Relay is set if enough voters are healthy, but they are only known to reach each other through one node.
 	Relay RelayDependency `json:"relay,omitzero"`
-	// Stuck is for how long this daemon's loop has not run, in milliseconds, if that is longer than deadtime.
-	// The rest of the status is as old. The daemon fills it in.
+	// Stuck is how long this daemon's event loop has not run, in milliseconds, if that is longer than deadtime. The rest of
+	// the status dates from the loop's last run. The daemon fills it in.
 	Stuck int64 `json:"stuck_ms,omitempty"`
 	// Timestamp is when the status was read, in Unix milliseconds. The daemon fills it in.
 	Timestamp int64 `json:"timestamp,omitempty"`
-	// Unit is this daemon's systemd unit if that is not havend: havend@NAME. The daemon fills it in.
+	// Unit is this daemon's systemd unit, such as havend@NAME, or empty for the unit havend. The daemon fills it in.
 	Unit string `json:"unit,omitempty"`
 	// Unreachable lists the voters that this node does not hear, if that is the reason for Waiting.
 	Unreachable []string `json:"unreachable,omitempty"`
-	// Lost lists the voters that are not heard or have an empty store, if the others are no majority.
-	// When an operator has confirmed all of them, the cluster recovers.
+	// Lost lists the voters that are silent or have an empty store, if the remaining voters are not a majority. The cluster
+	// recovers when an operator has confirmed that all the listed voters are off.
 	Lost []string `json:"lost,omitempty"`
-	// Recovered is when that last happened, in Unix milliseconds.
+	// Recovered is when the cluster last recovered from the loss of its majority, in Unix milliseconds.
 	Recovered int64 `json:"recovered,omitempty"`
 	// LogUnwritable says why nothing can be decided although there is a majority: too many
 	// of its nodes cannot write.
@@ -58,20 +58,20 @@ type Status struct {
 	Maintenance bool `json:"maintenance,omitempty"`
 	// Stopped means that an operator has stopped the whole cluster.
 	Stopped bool `json:"stopped,omitempty"`
-	// Overrides says who gave the requests in force, and when. The key is RequestKey.
+	// Overrides says who made the requests that are still in force, and when. The keys come from RequestKey.
 	Overrides map[string]OverrideOrigin `json:"overrides,omitempty"`
 	// ServerOverrides lists the requests in force about real servers.
 	ServerOverrides ServerOverrides `json:"server_overrides,omitempty"`
 	// Acknowledgements lists the acknowledgements of problems, oldest first.
 	Acknowledgements []Acknowledgement `json:"acknowledgements,omitempty"`
-	// LastChange is the active version of the configuration, without its Changes and Text. A witness does not know it.
+	// LastChange is the active version of the configuration, without its Changes and Text. It is zero on a witness.
 	LastChange ConfigVersion `json:"last_change,omitzero"`
 	// Pending is the digest of a configuration that is stored but not in force yet.
 	Pending string `json:"pending,omitempty"`
-	// Preparing says what that configuration waits for, if it does not change the voters. It is a clause such as
-	// "waiting for n2 to confirm the change".
+	// Preparing says what the pending configuration waits for, unless that configuration changes the voters. The text is a
+	// clause such as "waiting for n2 to confirm the change".
 	Preparing string `json:"preparing,omitempty"`
-	// Timing is the change of keepalive and deadtime in that configuration, or nil.
+	// Timing is the change of keepalive and deadtime in the pending configuration, or nil.
 	Timing *TimingChange `json:"timing,omitempty"`
 	// Devices has the results of this node's checks of the fence devices.
 	Devices []DeviceStatus `json:"devices,omitempty"`
@@ -101,7 +101,7 @@ func (s *Status) FindGroup(name string) (GroupStatus, bool) {
 	return s.Groups[i], true
 }
 
-// IsPresent reports whether there is such a node, and it is in contact.
+// IsPresent reports whether the node exists and is in contact.
 func (s *Status) IsPresent(node string) bool {
 	n, _ := s.FindNode(node)
 	return n.IsPresent()
@@ -153,7 +153,7 @@ type CheckStatus struct {
 	Since  int64      `json:"since,omitempty"` // of the state, in Unix milliseconds by the node's own clock
 	// Everywhere is the systemd unit that Haven keeps running for the check, as for a clone; empty: none.
 	Everywhere string `json:"everywhere,omitempty"`
-	// Group is set for a check of type replica: the group whose database it looks at.
+	// Group is set for a check of type replica, and names the group whose database is checked.
 	Group string `json:"group,omitempty"`
 }
 
@@ -167,7 +167,7 @@ type DeviceStatus struct {
 	Output  Output     `json:"output,omitempty"`
 }
 
-// OverrideOrigin is who requested something, and when in Unix milliseconds.
+// OverrideOrigin says who requested an override, and when in Unix milliseconds.
 type OverrideOrigin struct {
 	By        string `json:"by"`
 	Timestamp int64  `json:"timestamp"`
@@ -180,8 +180,8 @@ func RequestKey(v Verb, group, node string) string {
 	return strings.TrimSpace(string(v) + " " + cmp.Or(group, node))
 }
 
-// Lag says where the replication of the log is stuck. Every heartbeat carries it, because the whole status may be
-// too large to arrive.
+// Lag says where the replication of the log is stuck. Every heartbeat carries the Lag, because a network that drops large
+// packets may not deliver the whole status.
 type Lag struct {
 	// Behind lists the nodes that answer heartbeats, but have been missing an entry or a view for some seconds.
 	Behind []string `json:"behind,omitempty"`
@@ -193,7 +193,7 @@ type Lag struct {
 type TimingChange struct {
 	Keepalive int64 `json:"keepalive_ms"` // of the pending configuration
 	Deadtime  int64 `json:"deadtime_ms"`  // of the pending configuration
-	// DeadtimeInUse is how long a node must be silent meanwhile before it counts as lost.
+	// DeadtimeInUse is how long a node must be silent to count as lost while the change is in progress.
 	DeadtimeInUse int64 `json:"deadtime_in_use_ms"`
 	// WaitsFor lists the nodes that have not confirmed the change.
 	WaitsFor []string `json:"waits_for,omitempty"`

@@ -17,13 +17,14 @@ type Transition struct {
 	Text  string         `json:"text"` // a human-readable sentence
 	// Loses describes the data that a forced move discards. Text names it too.
 	Loses string `json:"loses,omitempty"`
-	// Deferred means that it does not happen now: it waits for the end of a maintenance, for a dependent
-	// that cannot be stopped or, with After, for failback_delay.
+	// Deferred means that the change does not happen now, but waits for the end of a maintenance, for a dependent that
+	// cannot be stopped or, if After is set, for failback_delay.
 	Deferred bool `json:"deferred,omitempty"`
 	// After is the wait between the loss of From and the start on To.
 	After *config.Wait `json:"after,omitempty"`
-	// Within is the longest time until the group runs again, by the timeouts: After, the fencing and
-	// the start; or the stop and the start, if a new configuration moves or restarts the group.
+	// Within is the longest time that the timeouts allow until the group runs again. For a failover it is the sum of After,
+	// the fencing and the start. If a new configuration moves or restarts the group, it is the sum of the stop and the
+	// start.
 	Within time.Duration `json:"within,omitempty"`
 	// Risks may keep the predicted start from working, or from coming in time. Text names them too. They only warn:
 	// no decision depends on them. Each headline is a clause that can follow "but". A risk whose cause is a problem of
@@ -44,7 +45,7 @@ const (
 	TransitionStart   TransitionKind = "start"
 	TransitionStop    TransitionKind = "stop"
 	TransitionRestart TransitionKind = "restart"
-	TransitionChange  TransitionKind = "change" // it stays on its node, where a part of it keeps running
+	TransitionChange  TransitionKind = "change" // the group stays on its node, and some of its resources keep running
 	TransitionMove    TransitionKind = "move"
 	TransitionWait    TransitionKind = "wait"
 	TransitionStay    TransitionKind = "stay"

@@ -9,10 +9,10 @@ import (
 type VerbRules struct {
 	Scope Scope
 
-	Witness     bool // it may name a witness
-	Retired     bool // it may name a node that is no longer configured and has not left yet
-	Removed     bool // it may name a group that is no longer configured and has not stopped yet
-	ShowsOrigin bool // the status shows who gave it, and when
+	Witness     bool // the request may name a witness
+	Retired     bool // the request may name a node that is no longer configured and has not left yet
+	Removed     bool // the request may name a group that is no longer configured and has not stopped yet
+	ShowsOrigin bool // the status shows who made the request, and when
 
 	// forceable means that the request can take a group from its owner, which may need Request.Force.
 	forceable bool
@@ -23,7 +23,7 @@ type VerbRules struct {
 // Scope is what a request has to name.
 type Scope int
 
-// The scopes. A verb without one names neither a group nor a node.
+// The scopes. A verb without a scope names neither a group nor a node.
 const (
 	ScopeGroup Scope = iota + 1
 	ScopeNode

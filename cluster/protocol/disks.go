@@ -2,8 +2,8 @@ package protocol
 
 import "time"
 
-// DisksReported is the condition of the disks that hold the resources' data on this node, whether or not those resources
-// run here. It comes when that has changed. The disk of the cluster state is in DiskState instead.
+// DisksReported is the condition of the disks that hold the resources' data on this node, whether or not the node runs
+// those resources. The driver sends the event after each change. The disk of the cluster state is in DiskState instead.
 type DisksReported struct {
 	// Disks has the worst disk of each resource, by config.Resource.StorageName. It must not be modified.
 	Disks map[string]DiskReport
@@ -14,7 +14,7 @@ func (DisksReported) event() {}
 // DiskReport is the condition of a disk.
 type DiskReport struct {
 	Phase DiskPhase `json:"p,omitempty"`
-	Disk  string    `json:"d,omitempty"` // its path, if Phase.IsStuck
+	Disk  string    `json:"d,omitempty"` // the disk's path, if Phase.IsStuck
 }
 
 // Worse returns the report with the later phase, or r if the phases are the same.
@@ -25,28 +25,28 @@ func (r DiskReport) Worse(other DiskReport) DiskReport {
 	return r
 }
 
-// DiskPhase says whether a disk completes requests.
+// DiskPhase says whether a disk completes I/O.
 type DiskPhase int
 
 // The phases of a disk. Of several disks, the one with the latest phase counts.
 const (
 	DiskNone    DiskPhase = iota // no disk is known, as for a logical volume that is not active
-	DiskAnswers                  // it completes requests
-	DiskSlow                     // it did so until DiskSlowTime ago: it is saturated, or a hang has begun
-	DiskInDoubt                  // it returns errors, or could not be tested
-	DiskSilent                   // like DiskSlow, but it was not known to work before, as when the daemon starts during a hang
-	DiskStalled                  // requests have waited for config.Cluster.StorageStallTime, and none has completed
-	DiskHung                     // the same for storage_timeout
+	DiskAnswers                  // the disk completes I/O
+	DiskSlow                     // the disk worked until DiskSlowTime ago, and is saturated or beginning to hang
+	DiskInDoubt                  // the disk returns errors, or could not be tested
+	DiskSilent                   // like DiskSlow, but the disk was not known to work before, as when the daemon starts during a hang
+	DiskStalled                  // I/O has waited for config.Cluster.StorageStallTime, and none has completed
+	DiskHung                     // I/O has waited for storage_timeout, and none has completed
 )
 
-// DiskSlowTime is how long requests have waited, without any completing, when a disk becomes DiskSlow. It is shorter
-// than the time after which a health check fails by default.
+// DiskSlowTime is how long a disk must leave all I/O waiting to become DiskSlow. It is shorter than the time after which
+// a health check fails by default.
 const DiskSlowTime = 2 * time.Second
 
-// Works reports whether the disk has completed requests lately.
+// Works reports whether the disk has completed I/O lately.
 func (p DiskPhase) Works() bool { return p == DiskAnswers || p == DiskSlow }
 
-// LeavesRequestsWaiting reports whether requests have waited for at least DiskSlowTime, and none has completed.
+// LeavesRequestsWaiting reports whether I/O has waited for at least DiskSlowTime, and none has completed.
 func (p DiskPhase) LeavesRequestsWaiting() bool { return p == DiskSlow || p >= DiskSilent }
 
 // IsStuck reports whether the disk is stalled or hung.

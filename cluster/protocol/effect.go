@@ -20,31 +20,30 @@ type (
 		Message Message
 	}
 
-	// Store writes to stable storage in one transaction and answers Saved{Seq}.
-	// The core sends nothing that depends on it before the answer. Stores are
-	// carried out in order. In this order within one transaction: Aside copies
-	// the whole store under the old lineage's name; Reset empties log, snapshot
-	// and hard state; then the other fields are written.
+	// Store writes to stable storage in one transaction, and is answered by Saved{Seq}. Until then the core sends nothing
+	// that depends on the write. Stores are carried out in order. Within one transaction, Aside first copies the whole
+	// store under the old lineage's name, Reset then empties the log, the snapshot and the hard state, and the other fields
+	// are written last.
 	Store struct {
 		Seq       uint64
 		Aside     bool
 		Reset     bool
 		Identity  *Identity
-		Intent    *FenceIntent // stored if not nil; the zero value deletes it
+		Intent    *FenceIntent // stored if not nil; the zero value deletes the stored intent
 		Snapshot  []byte       // marshalled raftpb.Snapshot, or nil
 		HardState []byte       // marshalled raftpb.HardState, or nil
 		Entries   []Entry      // consecutive; stored entries at and after the first one's index are dropped first
 		Compact   uint64       // entries up to and including this index are no longer needed; 0: none
 	}
 
-	// Operate runs an operation and answers Result.
+	// Operate runs an operation, and is answered by Result.
 	Operate struct{ Operation Operation }
 
-	// Cancel kills everything that an operation or a Fence has started. Its result still comes.
+	// Cancel kills everything that an operation or a Fence has started. The driver still sends the Result or FenceResult.
 	Cancel struct{ ID uint64 }
 
-	// NodeLease sets the time until which this node may run its groups. The kernel lifetime of
-	// addresses follows it, and the driver keeps it for a restarted daemon in the same boot.
+	// NodeLease sets the time until which this node may run its groups. The kernel lifetime of addresses follows the lease,
+	// and the driver saves the lease for a daemon that is restarted in the same boot.
 	NodeLease struct{ Until clock.Instant }
 
 	// SetLifetime sets how long the kernel keeps a group's addresses. LifetimeSet answers it.
@@ -53,64 +52,62 @@ type (
 		Kind  Lifetime
 	}
 
-	// Fence makes sure that a node is off, with the devices given (by level; all
-	// devices of a level must succeed, else the next level is tried). FenceResult
-	// answers it. One that has not begun when Before is reached fails without
-	// calling an agent. Its ID is from the same sequence as those of operations.
+	// Fence makes sure that a node is off, and is answered by FenceResult. The devices are tried level by level, until all
+	// devices of one level succeed. A Fence that has not begun when Before is reached fails without calling an agent.
+	// Fences and operations take their IDs from the same sequence.
 	Fence struct {
 		ID      uint64
 		Target  string
 		Devices []config.FenceDevice
 		Before  clock.Instant
 		Reason  string
-		Group   string // whose failure on Target is the reason, if any
+		Group   string // the group whose failure on Target is the reason, if any
 	}
 
-	// Arm opens this node's watchdog and begins to feed it. WatchdogArmed answers.
-	// It may come again while the watchdog is open already.
+	// Arm opens this node's watchdog and begins to feed it, and is answered by WatchdogArmed. The core may repeat Arm while
+	// the watchdog is already open.
 	Arm struct{ Watchdog config.Watchdog }
 
-	// Feed sets the time until which the driver may feed the watchdog. Nothing else may feed
-	// it.
+	// Feed sets the time until which the driver may feed the watchdog. Nothing else may feed the watchdog.
 	Feed struct{ Until clock.Instant }
 
 	// Disarm closes the watchdog cleanly, once no group depends on it.
 	Disarm struct{}
 
-	// Configured names the active configuration, so that the driver can keep this node's file
-	// up to date. It comes when the node has a log, and after each change.
+	// Configured names the active configuration, so that the driver can keep this node's file up to date. The core emits it
+	// once the node has a log, and after each change.
 	Configured struct {
 		Digest  string
-		Text    string   // the file that it came from; empty if it came from heartbeat's files
+		Text    string   // the content of the configuration's file; empty for Heartbeat's files
 		Pending string   // the digest of a configuration that is not in force yet, if any
 		Earlier []string // the digests of configurations that were replaced or dropped
 		// Versions has the stored versions, oldest first. The last is the active one.
 		Versions []api.ConfigVersion
-		// Public means that this is a witness: all of this is about the public part of the configuration, and
+		// Public means that this node is a witness. The other fields then describe the public part of the configuration, and
 		// Earlier and Versions are not known.
 		Public bool
 		// PublicConfig replaces Text on a witness. The driver formats it.
 		PublicConfig *config.Cluster
 	}
 
-	// Members sets the nodes to talk to: those of the active configuration, of a pending
-	// one, and removed ones that have to be told.
+	// Members sets the nodes to talk to: the nodes of the active and of a pending configuration, and removed nodes that
+	// have yet to learn of their removal.
 	Members struct {
 		Nodes []config.Node
-		// Former has, by node, the addresses of the machines that it has replaced. One that comes back
-		// must get what is sent to its name, or it could not be told to exit.
+		// Former has, by node, the addresses of replaced machines that had the node's name. A replaced machine that comes
+		// back must receive the messages for that name, so that it can be told to exit.
 		Former map[string][]string
 	}
 
-	// Timing sets the times for the driver's own timers. They differ from those of the configuration
-	// while a change is in progress. It comes in the first Step, and after each change.
+	// Timing sets the intervals for the driver's own timers, which differ from the configured values while a change is in
+	// progress. The core emits it in the first Step, and after each change.
 	Timing struct{ Keepalive, Deadtime, Grace time.Duration }
 
 	// Announce announces a group's addresses again, to update the neighbours' ARP and NDP caches.
 	Announce struct{ Group string }
 
-	// WatchClaims asks for an Unclaimed at each Interval, and replaces the previous watch. Without Addresses it only ends
-	// that one.
+	// WatchClaims asks for an Unclaimed event at each Interval, and replaces the previous watch. If Addresses is empty, no
+	// new watch begins.
 	WatchClaims struct {
 		Addresses []GroupAddress
 		Self      config.Node
@@ -118,7 +115,8 @@ type (
 		Interval  time.Duration
 	}
 
-	// SampleCopies asks for a CopyReported of each replicated resource, now. Each request has another Number, above 1.
+	// SampleCopies asks for an immediate CopyReported of each replicated resource. Number is above 1, and different each
+	// time.
 	SampleCopies struct{ Number int64 }
 
 	// Reply answers a request or a reload given on this node.
@@ -133,7 +131,7 @@ type (
 	// Changed means that Status would now show something else.
 	Changed struct{}
 
-	// Wake asks for a Tick after this time at the latest. Each Step gives one.
+	// Wake asks for a Tick after this time at the latest. Each Step emits one Wake.
 	Wake struct{ After time.Duration }
 
 	// DropInput asks the driver to drop queued messages, which are stale after a pause.
@@ -151,13 +149,13 @@ type (
 	}
 )
 
-// Replicate gives this node's server of a group's database a new task. It comes before the Operation
-// that depends on it. A group with a database gets one as soon as the core knows it.
+// Replicate gives this node's server of a group's database a new task. The core emits it as soon as the group is known,
+// and before any Operation that depends on the task.
 type Replicate struct {
 	Group    string
 	Resource config.Resource
 	Task     replication.Task
-	// Gone means that this node no longer has that database in its configuration. Its server is left as it is.
+	// Gone means that the database is no longer in this node's configuration. The server is left untouched.
 	Gone bool
 }
 

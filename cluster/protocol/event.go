@@ -21,38 +21,38 @@ type (
 	// reordered.
 	Received struct{ Message Message }
 
-	// FileRead reports this node's file to a Core that was started without it. Only boot_alone
-	// is taken from it, and addresses to try while there is no contact.
+	// FileRead reports this node's configuration file to a Core that was started without the file. The core uses only
+	// boot_alone, and the addresses to try while the node has no contact.
 	FileRead struct {
 		Config config.Cluster
 		Digest string
 	}
 
-	// UnknownSender reports a packet with the cluster's key from a node that is not among the Members. It
-	// may be a replay.
+	// UnknownSender reports a packet with the cluster's key from a node that is not among the Members. The packet may be a
+	// replay.
 	UnknownSender struct{ Node string }
 
-	// Saved answers Store: everything in it is on stable storage.
+	// Saved reports that everything in the Store with this Seq is on stable storage.
 	Saved struct{ Seq uint64 }
 
 	// DiskState is the health of the store's disk. The driver sends it on each change; until
 	// then the disk counts as healthy. It is also part of a node's Condition.
 	DiskState struct {
 		Fault string `json:"f,omitempty"` // why writes fail; empty if they work
-		// Latency is how long a commit takes at least, judged by the recent test writes; 0 if the disk is fast. For
-		// a test write that hangs it is the time waited. Unlike Fault it only warns.
+		// Latency is a lower bound of the duration of a commit, judged by the recent test writes, or 0 if the disk is fast.
+		// While a test write hangs, Latency is the time waited so far. Unlike a Fault, latency causes only a warning.
 		Latency time.Duration `json:"t,omitempty"`
 	}
 
-	// ShortageChanged reports whether this node may be unable to run its agents: it is out of descriptors, processes,
-	// memory or space in /run.
+	// ShortageChanged reports whether this node may be unable to run its agents for lack of descriptors, processes, memory
+	// or space in /run.
 	ShortageChanged struct{ Short bool }
 
-	// Observed reports all problems that this node has found itself, from LimitProblems. It comes when they have changed.
-	// The core carries them to the status of every node, and no decision reads them.
+	// Observed reports all problems that this node has found by itself, as returned by LimitProblems. The driver sends it
+	// after each change. The core carries the problems to the status of every node, and no decision depends on them.
 	Observed struct{ Problems []problem.Problem }
 
-	// Attested reports this node's evidence for a group, when that has changed. Like Observed, it is only for the status.
+	// Attested reports a change of this node's evidence for a group. Like Observed, it is only for the status.
 	Attested struct {
 		Group    string
 		Evidence api.Evidence
@@ -79,8 +79,8 @@ type (
 		SelfFencing SelfFencing // see Operation.CheckSelfFencing
 	}
 
-	// CopyReported reports the state of this node's copy of a resource's data, whether or not the
-	// resource runs here. Until then the copy counts as the worst.
+	// CopyReported reports the state of this node's copy of a resource's data, whether or not the node runs the resource.
+	// Before the first report, the copy has the worst rank.
 	CopyReported struct {
 		Storage   string // see config.Resource.StorageName
 		CopyState CopyState
@@ -96,9 +96,9 @@ type (
 		Output api.Output
 	}
 
-	// Inspected reports whether this node has the agents, scripts and programs that a group
-	// needs in the configuration Digest. It comes for every group that may run here, after
-	// each new configuration and when the result changes.
+	// Inspected reports whether this node has the agents, scripts and programs that a group needs in the configuration
+	// Digest. The driver sends it for every group that this node may run, after each new configuration and when the result
+	// changes.
 	Inspected struct {
 		Digest  string
 		Group   string
@@ -108,31 +108,31 @@ type (
 		Overdue bool
 	}
 
-	// Suspect means that a resource should be monitored now: its process ended, its address
-	// vanished. Without a Resource it means all addresses of the group. An address may have no
-	// monitor interval, so the driver must send it when the last Monitor would now end differently.
+	// Suspect asks the core to monitor a resource now, for example because its process has ended or its address has
+	// vanished. An empty Resource stands for all addresses of the group. An address may have no monitor interval, so the
+	// driver must send this event whenever a Monitor would now have a different result from the last one.
 	Suspect struct {
 		Group, Resource string
 		Restored        bool // another program had removed the address, and the driver has put it back
 	}
 
-	// Unclaimed answers WatchClaims. It lists the groups on whose address's link all other nodes answer, and whose
-	// address no other machine has probed for or used since the watch began.
+	// Unclaimed answers WatchClaims. A group is listed if all other nodes answer on the network link of the group's
+	// address, and no other machine has probed for or used that address since the watch began.
 	Unclaimed struct{ Groups []string }
 
-	// Requested is a request an operator gave on this node.
+	// Requested carries a request that an operator has made on this node.
 	Requested struct{ Request api.Request }
 
-	// Reload is like Requested with a RequestConfig, for this node's own file. While there is no
-	// cluster, the node takes the file as the one to form it with.
+	// Reload is like Requested with a RequestConfig, for this node's own file. If no cluster has formed yet, the node will
+	// use this file to form the cluster.
 	Reload struct{ Request api.Request }
 
-	// FenceResult is the end of a Fence. Off means that the target has been seen off since the
-	// Fence, or that its device guarantees it. A timeout is not Off.
+	// FenceResult is the end of a Fence. Off means that the target has been seen powered off since the Fence began, or that
+	// the device guarantees as much. Off is false after a timeout.
 	FenceResult struct {
 		ID     uint64
 		Off    bool
-		Reason string // by what device, or what failed
+		Reason string // which device has succeeded, or what has failed
 		Output api.Output
 	}
 
@@ -142,22 +142,22 @@ type (
 		OK     bool
 		Reason string // what failed
 		Output api.Output
-		Took   time.Duration // by the agent's call
+		Took   time.Duration // the duration of the agent's call
 	}
 
 	// WatchdogArmed answers Arm. Timeout is read back from the device. If it is zero there is
 	// no watchdog, and Reason says why.
 	WatchdogArmed struct {
 		Timeout time.Duration
-		Softdog bool // it is the kernel's software watchdog
+		Softdog bool // the device is the kernel's software watchdog
 		Reason  string
 	}
 
-	// Identified reports which machine this node runs on, as far as that is known. It comes once.
+	// Identified reports what is known about the machine on which this node runs. The driver sends it once.
 	Identified struct{ Hardware api.Hardware }
 
-	// Pinged says whether this node reaches any of the ping hosts. It comes when
-	// that has changed and stayed so for a while, and once after the start.
+	// Pinged says whether this node reaches any of the ping hosts. The driver sends it once after the start, and whenever a
+	// change has lasted for a while.
 	Pinged struct {
 		OK     bool
 		Reason string
@@ -176,8 +176,8 @@ type (
 	Leave struct{}
 )
 
-// DatabaseReported is the state of this node's server of a group's database. It is sent when that has changed,
-// and after each Replicate.
+// DatabaseReported is the state of this node's server of a group's database. The driver sends it after each change, and
+// after each Replicate.
 type DatabaseReported struct {
 	Group  string
 	Report replication.Report

@@ -2,9 +2,8 @@ package protocol
 
 import "haven/cluster/api"
 
-// Gossip is all that memberlist knows on this node. The driver sends it after each change, and it replaces
-// the previous one. It may be late or wrong, so it must not cause or prevent a failover
-// (docs/internals/membership.md).
+// Gossip is all that memberlist knows on this node. The driver sends a complete Gossip after each change. The information
+// may be late or wrong, and so must neither cause nor prevent a failover (docs/internals/membership.md).
 type Gossip struct {
 	// Members has this node and those that memberlist has met since the daemon started. The core keeps the slice.
 	Members []Member
@@ -14,9 +13,9 @@ type Gossip struct {
 type Member struct {
 	Name    string
 	Witness bool // by this node's configuration
-	Alive   bool // false: it has failed or left
+	Alive   bool // false if the member has failed or left
 
-	// The member says the rest about itself. A witness may lie.
+	// The remaining fields are what the member reports about itself. A witness may lie.
 	Version string     // of its daemon
 	Paths   []api.Path // the members that answer its probes without a relay
 }

@@ -15,14 +15,14 @@ type Heartbeat struct {
 	Term     uint64        `json:"t"`
 	Sent     clock.Instant `json:"s"` // on the coordinator's clocks; comes back in the Answer
 	Applied  uint64        `json:"a"`
-	RaftID   uint64        `json:"i"`           // the id this node has in the log
+	RaftID   uint64        `json:"i"`           // the receiver's id in the log
 	Announce []string      `json:"g,omitempty"` // groups the node should announce again
-	Sample   int64         `json:"c,omitempty"` // the newest request for the state of the copies; see SampleCopies
+	Sample   int64         `json:"c,omitempty"` // the newest SampleCopies.Number that the coordinator has asked for
 	// NoMajority means that the coordinator hears no majority. The heartbeat asks for an answer but does
 	// not delay an election.
 	NoMajority bool `json:"d,omitempty"`
-	// Timing says when the node misses the coordinator, and how long its answer promises not to vote. It is zero if that
-	// is Message.Timing, as it is except during a change.
+	// Timing determines when the receiver considers the coordinator lost, and for how long the receiver's answer promises
+	// not to vote. It is zero if it equals Message.Timing, which is the case except during a change of the timing.
 	Timing config.Timing `json:"tm,omitzero"`
 	api.Lag
 }
@@ -33,9 +33,9 @@ type Answer struct {
 	Heartbeat  clock.Instant `json:"b"`          // Sent of the newest heartbeat of this term, as received
 	NoMajority clock.Instant `json:"e,omitzero"` // the same for heartbeats marked NoMajority
 	Sent       clock.Instant `json:"s"`          // on this node's clocks; comes back in the Echo
-	Applied    uint64        `json:"a"`          // newest log entry applied here
+	Applied    uint64        `json:"a"`          // the newest log entry that the sender has applied
 	View       uint64        `json:"v"`          // newest View received
-	// AppliedInMemory is the newest applied entry if that is beyond what is on disk; otherwise 0.
+	// AppliedInMemory is the newest applied entry if the sender's disk does not have that entry yet, and otherwise 0.
 	AppliedInMemory uint64 `json:"i,omitempty"`
 	// Busy means that raft's own response may be waiting for a slow disk.
 	Busy bool `json:"u,omitempty"`
@@ -62,12 +62,12 @@ type Condition struct {
 	Softdog        bool          `json:"sd,omitempty"` // that watchdog is softdog
 	NoPing         bool          `json:"k,omitempty"`  // this node reaches none of the ping hosts
 	Leaving        bool          `json:"x,omitempty"`
-	Disk           DiskState     `json:"z,omitzero"`   // of its store
+	Disk           DiskState     `json:"z,omitzero"`   // the disk of this node's store
 	Shortage       bool          `json:"sh,omitempty"` // see ShortageChanged
-	DuplicateNodes []string      `json:"t2,omitempty"` // names that it hears from two machines
-	Hardware       api.Hardware  `json:"hw,omitzero"`  // of this machine, until it has joined
+	DuplicateNodes []string      `json:"t2,omitempty"` // the node names that this node hears from two machines
+	Hardware       api.Hardware  `json:"hw,omitzero"`  // set until this node has joined
 
-	// OldLease means that its lease is not the one that the newest echo gives under the present timing.
+	// OldLease means that this node's lease differs from the lease that the newest echo gives under the present timing.
 	OldLease bool `json:"ol,omitempty"`
 
 	// FailedDevices names the fence devices whose newest check from this node has failed.
@@ -76,13 +76,14 @@ type Condition struct {
 	// Rejoining means that this node has abandoned a lineage, and waits for the decision about
 	// the groups it still runs.
 	Rejoining bool `json:"h,omitempty"`
-	// Overruled means that it has done so for a recovery, and has no claim to those groups.
+	// Overruled means that this node has abandoned its lineage because the others have recovered from quorum loss without
+	// it. The node then has no claim to the groups that it still runs.
 	Overruled bool `json:"ov,omitempty"`
-	// Dropped lists the requests that were lost with that lineage. They go into the winner's
-	// history.
+	// Dropped lists the requests that were lost with the abandoned lineage. They go into the history of the surviving
+	// lineage.
 	Dropped          []api.Notice `json:"d,omitempty"`
-	AbandonedLineage string       `json:"f,omitempty"` // that lineage
-	// FormerDatabases has the records of the databases in that lineage, until this node has joined.
+	AbandonedLineage string       `json:"f,omitempty"` // the name of the abandoned lineage
+	// FormerDatabases has the records of the databases in the abandoned lineage, until this node has joined.
 	FormerDatabases []state.Storage `json:"db,omitempty"`
 }
 
@@ -99,7 +100,8 @@ func (c *Condition) Differs(d *Condition) bool {
 	return !slices.Equal(c.FailedDevices, d.FailedDevices)
 }
 
-// Echo returns a node's send time to it. The node's lease lasts for one grace from that time.
+// Echo is the coordinator's reply to an Answer, and returns the time at which the node sent that Answer. The node's lease
+// lasts for one grace period from that time.
 type Echo struct {
 	Term    uint64        `json:"t"`
 	Boot    string        `json:"b"` // with Start, the daemon that Sent came from
@@ -116,8 +118,8 @@ type GrantIndex struct {
 	Index uint64     `json:"i"`
 }
 
-// Permission names an action that a node must have confirmed by the coordinator right
-// before it begins. Exactly one field is set.
+// Permission names an action that the coordinator must confirm right before a node begins the action. Exactly one field
+// is set.
 type Permission struct {
 	Start string `json:"s,omitempty"` // the group to start
 	Fence string `json:"f,omitempty"` // the node to fence

@@ -8,12 +8,12 @@ type Holding struct {
 	// Definition has the resources that may run, even if no configuration has them any more. It is nil once all
 	// have stopped. It may contain secrets.
 	Definition *config.Group `json:"definition,omitempty"`
-	// NeverRan means that it was only found here: no daemon of this boot has run it as its owner.
+	// NeverRan means that the group was only found active: this node has not run the group as the owner in this boot.
 	NeverRan bool `json:"never_ran,omitempty"`
 }
 
-// KeepHolding asks the driver to keep a Holding for the next daemon of this boot; see Options.Holdings.
-// If it cannot, it must discard the previous one of that group.
+// KeepHolding asks the driver to save a Holding for the next daemon of this boot; see Options.Holdings. A driver that
+// cannot save the Holding must discard the group's previous Holding.
 type KeepHolding struct{ Holding Holding }
 
 func (KeepHolding) effect() {}

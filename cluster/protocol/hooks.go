@@ -8,7 +8,7 @@ import (
 )
 
 type (
-	// RunHook runs a hook of a group, and answers HookEnded.
+	// RunHook runs a hook of a group, and is answered by HookEnded.
 	RunHook struct {
 		Group   string
 		Hook    config.Hook
@@ -38,9 +38,10 @@ func (HookEnded) event() {}
 // Role is what the hooks of a group have done on this node.
 type Role struct {
 	Group string `json:"group"`
-	// LastHook is the last hook that has ended. It is empty while one runs, so that the next daemon runs it again.
+	// LastHook is the last hook that has ended. It is empty while a hook runs, so that the next daemon repeats an
+	// interrupted hook.
 	LastHook config.Hook       `json:"told,omitempty"`
-	Started  bool              `json:"started,omitempty"` // start has begun, and stop has not ended since
+	Started  bool              `json:"started,omitempty"` // the start hook has begun, and no stop hook has ended since
 	Failures []api.HookFailure `json:"failures,omitempty"`
 	Regained uint64            `json:"regained,omitempty"` // state.Group.Regained at the last start
 }

@@ -30,16 +30,18 @@ type Message struct {
 	Count   uint64 `json:"n"`     // rises with every message of this start
 	Lineage string `json:"l,omitempty"`
 	Parent  string `json:"p,omitempty"`
-	// ID is the sender's raft id or, between two logs, the one that it had last; see state.Predecessor.
+	// ID is the sender's raft id or, while the sender changes to another log, its previous id; see state.Predecessor.
 	ID uint64 `json:"id,omitempty"`
-	// ToBoot is the boot of the receiver that the sender hears; empty if it hears none. It reveals two machines
-	// with one name.
+	// ToBoot is the boot id in the messages that the sender gets from the receiver, or empty if it gets none. A mismatch
+	// reveals that two machines use one name.
 	ToBoot string `json:"to,omitempty"`
-	// To is the name of the receiver if ToBoot is empty. A machine with another name may have its address.
+	// To is the name of the receiver if ToBoot is empty, because a machine with another name may have the receiver's
+	// address.
 	To string `json:"for,omitempty"`
 	// Applied is how far the sender has applied the log of its lineage.
 	Applied api.Position `json:"a,omitzero"`
-	// Timing is the timing of the leases as of Applied, for a node whose log is behind. It is zero if it has never changed.
+	// Timing is the timing of the leases as of Applied, for a node whose log is behind. It is zero if the timing has never
+	// changed.
 	Timing config.Timing `json:"tm,omitzero"`
 
 	Raft      []byte        `json:"raft,omitempty"` // a marshalled raftpb.Message
@@ -61,7 +63,7 @@ type Message struct {
 	PublicState []byte    `json:"brief,omitempty"`
 	Handover    *Handover `json:"handover,omitempty"`
 
-	Untrusted bool `json:"-"` // it has come through DecodeWitnessPacket
+	Untrusted bool `json:"-"` // the message has come through DecodeWitnessPacket
 }
 
 // Replaces reports whether m makes it unnecessary to send old, an earlier message between
@@ -76,8 +78,8 @@ func (m *Message) Replaces(old *Message) bool {
 	return m.View != nil && old.View != nil
 }
 
-// Topic is the same for messages of which a slow link need only carry the newest. The core
-// repeats each of these until it is answered. It is empty for other messages.
+// Topic returns a key for messages that the core repeats until they are answered, and "" for other messages. A slow link
+// needs to carry only the newest message of each topic.
 func (m *Message) Topic() string {
 	switch {
 	case m.Raft != nil, m.Handover != nil:

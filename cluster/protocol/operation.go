@@ -16,12 +16,12 @@ type Operation struct {
 	Action   api.Action      `json:"action"`
 	Group    string          `json:"group"`
 	Resource config.Resource `json:"resource"` // the definition to act on, which may be older than the current one
-	// Earlier lists the resources that come before it in the group. A start or a stop may find
-	// them running; the later ones are stopped. Addresses next to an address may be in any state.
+	// Earlier lists the resources that precede Resource in the group. During a start or a stop the earlier resources may be
+	// running, and the later resources are stopped. Adjacent addresses are operated together, and so may be in any state.
 	// The slice is shared, and must not be changed.
 	Earlier []config.Resource `json:"earlier,omitempty"`
-	Later   []config.Resource `json:"later,omitempty"` // those that come after it; shared too
-	Timeout time.Duration     `json:"timeout"`         // after it, all processes of the operation are killed
+	Later   []config.Resource `json:"later,omitempty"` // the resources that follow Resource; shared too
+	Timeout time.Duration     `json:"timeout"`         // when this has passed, all processes of the operation are killed
 
 	// Before is the end of the node lease. A Start that has not begun by then fails without calling
 	// the agent. It is zero for other actions.
@@ -29,25 +29,25 @@ type Operation struct {
 	// Uncontested means that the previous owner has just confirmed its stop, so an address
 	// need not be probed for a duplicate. For a database it means that no former primary can still run.
 	Uncontested bool `json:"uncontested,omitempty"`
-	// Grant is the entry of the log that allows a Start, and Origin is the log's first lineage. A fork goes on counting.
+	// Grant is the entry of the log that allows a Start, and Origin is the log's first lineage. A fork of the log keeps the
+	// Origin, and continues the numbering of the entries.
 	Grant  uint64 `json:"grant,omitempty"`
 	Origin string `json:"origin,omitempty"`
 	// Restart means that an address is expected to start on this node again after this Stop, so it
 	// keeps its connections.
 	Restart bool `json:"restart,omitempty"`
-	// Urgent means that recovery from a fault waits for this Stop. A unit's own timeout then applies only while the
-	// unit is working.
+	// Urgent means that recovery from a fault waits for this Stop. A systemd unit then gets its own stop timeout only for
+	// as long as the unit is doing work.
 	Urgent bool `json:"urgent,omitempty"`
 	// Resumes means that a service is expected to start again after this Stop, on this node or another one. So its clients
 	// are waiting for the Stop to end.
 	Resumes bool `json:"resumes,omitempty"`
-	// Idle means that the resource is believed to be stopped. A Monitor then also checks
-	// whether it could run.
+	// Idle means that the resource is believed to be stopped. A Monitor then also checks whether the resource could run.
 	Idle bool `json:"idle,omitempty"`
 	// Watch qualifies Idle: the Monitor only asks whether something else has started the resource. Any outcome but
 	// Running or Soft is ignored.
 	Watch bool `json:"watch,omitempty"`
-	// CheckSelfFencing means that the whole group runs. The Result of this Monitor then says whether it fences itself.
+	// CheckSelfFencing is set for a Monitor while the whole group runs, and asks the driver to fill in Result.SelfFencing.
 	CheckSelfFencing bool `json:"check_self_fencing,omitempty"`
 	// NoStatus means that the resource has no usable status. A Monitor then asks only its check.
 	NoStatus bool `json:"no_status,omitempty"`
@@ -59,8 +59,8 @@ type Operation struct {
 	// Foreign means that the group may be adopted. A Probe then also looks where only another manager
 	// would have put the resource.
 	Foreign bool `json:"foreign,omitempty"`
-	// Adopt means that the probe returned Undetectable, and the rest of the group has been adopted. So the resource
-	// may run already, and so do the later ones.
+	// Adopt means that the resource is adopted without a usable probe: its probe returned Undetectable, and the group's
+	// other resources have been adopted. So this resource may already be running, and the later resources are running.
 	Adopt bool `json:"adopt,omitempty"`
 	// Cleaned means that an operator has cleaned up after a failed start or stop, so a probe
 	// may trust the resource's status again.

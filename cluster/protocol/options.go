@@ -9,12 +9,12 @@ import (
 type Options struct {
 	Node   string         // this node's name
 	Boot   string         // boot id
-	Start  string         // unique to this start of the daemon; longer or greater than those before in this boot
+	Start  string         // identifies this start of the daemon; longer or greater than any earlier Start of this boot
 	Config config.Cluster // this node's file, checked and completed; zero if it has not been read
 	Digest string         // of the file as read
 	Source string         // the text of that file; empty for heartbeat's files
 	Stored Stored         // what the store holds
-	// AwaitHardware means that an Identified event will follow. The node does not join before it.
+	// AwaitHardware means that an Identified event will follow. The node does not join before that event.
 	AwaitHardware bool
 	// NodeLease is the last NodeLease effect of the previous daemon in this boot, or zero.
 	NodeLease clock.Instant
@@ -22,19 +22,17 @@ type Options struct {
 	Roles []Role
 	// Holdings has the last KeepHolding effect for each group in this boot.
 	Holdings []Holding
-	// WatchdogOpen means that a previous daemon of this boot armed the watchdog, so it must
-	// be fed at once.
+	// WatchdogOpen means that a previous daemon of this boot has armed the watchdog, which must therefore be fed at once.
 	WatchdogOpen bool
 	// StoreDelay is the measured 99th percentile of a commit of the store, in nanoseconds.
 	StoreDelay int64
-	// LastAlive is when the previous daemon was last known to run, in Unix milliseconds, or 0. It
-	// is only shown.
+	// LastAlive is when the previous daemon was last known to run, in Unix milliseconds, or 0. No decision depends on it.
 	LastAlive int64
 	// SnapshotEvery is the number of applied entries between two snapshots; 0 means 500. The
 	// log keeps half as many after a snapshot. Only simulations need another value.
 	SnapshotEvery uint64
 	// Random returns n random bytes, for the names of lineages.
 	Random func(n int) []byte
-	// Sealer seals what a witness keeps of the log. A witness needs none.
+	// Sealer seals what a witness keeps of the log. The witness itself needs no Sealer.
 	Sealer Sealer
 }

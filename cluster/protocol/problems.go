@@ -9,7 +9,8 @@ import (
 	"haven/problem"
 )
 
-// Limits of a node's list of problems. It goes to the coordinator when it has changed, and to all nodes in each view.
+// These constants limit a node's list of problems, because the list goes to the coordinator after each change, and to all
+// nodes in each view.
 const (
 	maxProblems     = 32
 	maxProblemBytes = 24000 // of all texts together; enough for fifteen groups with a long cause and output each
@@ -18,11 +19,11 @@ const (
 
 var moreProblems = problem.Declare("more-problems", problem.Kind{
 	Meaning:           "A node has more problems than it can report. The least serious ones are left out.",
-	EndangersFailover: true, // one of those may
+	EndangersFailover: true, // one of the omitted problems may endanger a failover
 })
 
-// LimitProblems returns the list that a node reports: the worst problems first, all about that node, and within the
-// limits. If some do not fit, the last one says so. It does not modify found.
+// LimitProblems returns the list that a node reports: the worst problems first, all attributed to that node, and within
+// the limits. If some problems do not fit, a final problem says that there are more. found is not modified.
 func LimitProblems(node string, found []problem.Problem) []problem.Problem {
 	found = interleaveGroups(found)
 	slices.SortStableFunc(found, func(a, b problem.Problem) int { return cmp.Compare(b.Level, a.Level) })
@@ -79,7 +80,7 @@ func shorten(text string) string {
 }
 
 // interleaveGroups returns the first problem of each group, then the second of each, and so on. So the problems of one
-// group cannot displace the only problem of another.
+// group cannot crowd out the only problem of another.
 func interleaveGroups(found []problem.Problem) []problem.Problem {
 	rounds := make([][]problem.Problem, len(found))
 	counts := map[string]int{}

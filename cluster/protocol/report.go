@@ -14,12 +14,13 @@ import (
 // Report is what runs on a node. Its versions rise for as long as the daemon runs.
 type Report struct {
 	Version uint64 `json:"r"`
-	// Base is a version that the coordinator has confirmed. Groups has only those that have changed
-	// since then. With 0 it has all, and any other group is gone.
+	// Base is a version that the coordinator has confirmed, and Groups has only the groups that have changed since that
+	// version. If Base is 0, Groups is complete, and the coordinator forgets any other group of the node.
 	Base   uint64        `json:"rb,omitempty"`
 	Groups []GroupReport `json:"g,omitempty"`
-	Checks []CheckReport `json:"c,omitempty"` // all of them, unless Base is Version
-	// Problems are those of the newest Observed, unless Base is Version. So they do not lengthen every Answer.
+	Checks []CheckReport `json:"c,omitempty"` // all checks; omitted if Base equals Version
+	// Problems is the list from the newest Observed event. It is omitted if Base equals Version, to keep most answers
+	// short.
 	Problems []problem.Problem `json:"pr,omitempty"`
 }
 
@@ -27,28 +28,28 @@ type Report struct {
 type GroupReport struct {
 	Group string         `json:"g"`
 	State api.GroupState `json:"s"`
-	// Index is the newest entry about the group's ownership that this node has
-	// applied: it will never begin anything under an older one.
+	// Index is the newest entry about the group's ownership that this node has applied. The node will never begin an
+	// operation under an older entry.
 	Index uint64 `json:"i"`
-	Since int64  `json:"w,omitempty"` // start of its run, in Unix milliseconds
+	Since int64  `json:"w,omitempty"` // when the group began to run, in Unix milliseconds
 	// StartTook is how long the group's last start on this node took, in milliseconds. It is 0 if that start has not
 	// completed, or was a previous daemon's.
 	StartTook int64 `json:"st,omitempty"`
-	// Served is how long the group served here during a partition, and Unpinged how much of that
-	// without a ping host, in milliseconds. They are set only while Rejoining.
+	// Served is how long the group served on this node during a partition, and Unpinged is the part of that time in which
+	// the node reached no ping host. Both are in milliseconds, and set only while Rejoining.
 	Served   int64 `json:"v,omitempty"`
 	Unpinged int64 `json:"vp,omitempty"`
-	// OwnedAlone means that the node has owned the group while it ran without its peer. It is set only while Rejoining.
+	// OwnedAlone means that the node has owned the group while continuing without its peer. It is set only while Rejoining.
 	OwnedAlone bool `json:"oa,omitempty"`
 	// Trimmed means that the owner has stopped the resources that the state.TrimRecord in entry Index has released.
 	Trimmed bool `json:"t,omitempty"`
-	// Foreign means that the node leaves the group unmanaged until it is adopted; see state.Adoption. State is then
-	// GroupRunning if all of it runs, and GroupStopping if only a part does.
+	// Foreign means that the node has found the group active, and leaves the group untouched until the adoption is decided;
+	// see state.Adoption. State is then GroupRunning if all resources run, and GroupStopping if only some do.
 	Foreign      bool               `json:"a,omitempty"`
 	Interference []api.Interference `json:"x,omitempty"`
 	// Soft means that an address has or would have a soft failure, such as no carrier.
 	Soft bool `json:"c,omitempty"`
-	// NoLink means that all its addresses have one, or had until a few seconds ago.
+	// NoLink means that all addresses of the group have a soft failure, or had one until a few seconds ago.
 	NoLink bool `json:"nl,omitempty"`
 	// Missing names a program, interface or device that is known to be missing, or is empty.
 	Missing string `json:"l,omitempty"`
@@ -60,15 +61,16 @@ type GroupReport struct {
 	MissingPart string `json:"kp,omitempty"`
 	// InspectionOverdue is Inspected.Overdue.
 	InspectionOverdue bool `json:"ko,omitempty"`
-	// Evidence is that of the newest Attested.
+	// Evidence comes from the newest Attested event.
 	Evidence api.Evidence `json:"ev,omitzero"`
-	// CopyState combines the CopyState of all its resources, without Detail.
+	// CopyState combines the CopyState of all resources of the group, without Detail.
 	CopyState CopyState `json:"d,omitzero"`
-	// Sampled is the lowest CopyReported.Sample of its storage, but at least 1; 0 until all of that has been reported.
+	// Sampled is the lowest CopyReported.Sample of the group's replicated resources, but at least 1. It is 0 until each of
+	// those resources has been reported.
 	Sampled int64 `json:"ds,omitempty"`
 	// Copies lists the resources whose copy is Sole or has an up-to-date peer.
 	Copies []CopyReport `json:"y,omitempty"`
-	// Disk is the worst of the disks that hold its data on this node.
+	// Disk is the worst of the disks that hold the group's data on this node.
 	Disk DiskReport `json:"dk,omitzero"`
 	// SelfFencing is what the owner has found under the grant Index, and the configuration in entry SelfFencingConfig.
 	SelfFencing       SelfFencing `json:"sf,omitzero"`
@@ -79,19 +81,19 @@ type GroupReport struct {
 	Permanent bool                 `json:"m,omitempty"`
 	Resources []api.ResourceStatus `json:"r,omitempty"`
 	Failures  []api.FailureReport  `json:"f,omitempty"` // not yet in the log
-	// AwaitHooks means that the start hook has not ended, or the stop hook after a planned stop.
+	// AwaitHooks means that the node has yet to finish the start hook, or the stop hook after a planned stop.
 	AwaitHooks   bool              `json:"h,omitempty"`
 	HookFailures []api.HookFailure `json:"hf,omitempty"`
 }
 
-// SelfFencing says whether a running group's storage shuts this node out once another has started it, and nothing else
-// but its addresses must be proved stopped. The zero value means that this is not known.
+// SelfFencing says whether a running group's storage shuts this node out once another node has started that storage, so
+// that a failover needs proof of a stop only for the group's addresses. The zero value means that the answer is unknown.
 type SelfFencing struct {
 	Holds  bool   `json:"h,omitempty"`
 	WhyNot string `json:"y,omitempty"`
 }
 
-// InspectionOK is the Inspection of a node that has everything.
+// InspectionOK is the Inspection of a node that has everything that the group needs.
 const InspectionOK = "ok"
 
 // CannotCheck begins the reason of a started resource whose status cannot be checked.
@@ -123,8 +125,8 @@ func SameReport(x, y *GroupReport) bool {
 	return x.Database == y.Database || reflect.DeepEqual(x.Database, y.Database)
 }
 
-// Unstoppable reports whether a stop of the group has failed on the node, or the program for
-// it is missing.
+// Unstoppable reports whether a stop of the group has failed on the node, or an agent that a stop needs can no longer be
+// run.
 func (r *GroupReport) Unstoppable() bool {
 	unchecked := func(res api.ResourceStatus) bool { return res.Unchecked }
 	return r.State == api.GroupBlocked || slices.ContainsFunc(r.Resources, unchecked)
@@ -148,12 +150,12 @@ type CopyState = placement.CopyState
 // CopyReport describes a node's copy of a resource's data.
 type CopyReport struct {
 	Storage string `json:"r"` // see config.Resource.StorageName
-	// Sole means that the resource runs here and no other copy is complete.
+	// Sole means that the resource runs on this node, and no other copy is complete.
 	Sole bool `json:"s,omitempty"`
-	// ServesPeer is that of CopyState.
+	// ServesPeer is CopyState.ServesPeer.
 	ServesPeer bool `json:"p,omitempty"`
-	// After is the index of the record of the newest copy that the node knew before it asked the storage, or 0.
-	// The report says nothing about any other record.
+	// After is the log index of the last state.NewestCopyRecord that the node knew before it asked the storage, or 0. The
+	// report applies only to that record.
 	After uint64 `json:"a,omitempty"`
 	// PeerUpToDateAt is After if the node has seen another complete copy, and otherwise 0.
 	PeerUpToDateAt uint64 `json:"w,omitempty"`
@@ -161,11 +163,11 @@ type CopyReport struct {
 
 // DatabaseReport describes a node's server of a group's database.
 type DatabaseReport struct {
-	// Report has as its Index the log entry that the server has carried out, or 0.
+	// Report.Index is the log entry whose task the server has carried out, or 0.
 	replication.Report
 	// PrimaryEnded means that the owner's primary has ended, or cannot start under this grant.
 	PrimaryEnded bool `json:"x,omitempty"`
-	// EndedInMaintenance means that the probe at the end of a maintenance has found that.
+	// EndedInMaintenance means that the probe at the end of a maintenance has found that the primary has ended.
 	EndedInMaintenance bool `json:"xm,omitempty"`
 }
 

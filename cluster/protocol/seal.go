@@ -9,11 +9,11 @@ import (
 	"haven/cluster/api"
 )
 
-// A witness keeps the log without being able to read or write it (docs/internals/log.md). The nodes' own
-// logs are plain. They seal whatever they send to a witness, and open what it hands back.
+// A witness stores the log without being able to read or forge entries (docs/internals/log.md). The nodes' own logs are
+// not encrypted. The nodes seal whatever they send to a witness, and open what the witness hands back.
 
-// Sealer encrypts and authenticates with a key that only nodes have. A text opens only with the context
-// that it was sealed with. Seal is deterministic, so another result means another key.
+// Sealer encrypts and authenticates with a key that only nodes have. A text opens only with the context that it was
+// sealed with. Seal is deterministic, so a different result for the same input shows that the key has changed.
 type Sealer interface {
 	Seal(plain, context []byte) ([]byte, error)
 	Open(sealed, context []byte) ([]byte, error)
@@ -29,14 +29,16 @@ func KeyMark(s Sealer) string {
 // entries reach the next coordinator.
 type Handover struct {
 	Snapshot []byte       `json:"s,omitempty"` // sealed; only if the node needs entries that are compacted
-	After    api.Position `json:"a"`           // the entry before the first
+	After    api.Position `json:"a"`           // the entry that precedes Entries
 	Entries  SealedList   `json:"e,omitempty"`
 }
 
-// SealedList has sealed texts. In JSON it is one string of words in base64, so that it passes DecodeWitnessPacket.
+// SealedList is a list of sealed texts. Its JSON form is one string of base64 words, because DecodeWitnessPacket refuses
+// long arrays.
 type SealedList [][]byte
 
-// minSealedWord is less than the length of any of these words. It bounds the memory that a list takes.
+// minSealedWord is a lower bound of the length of a word in a SealedList. Refusing shorter words bounds the memory that a
+// decoded list takes.
 const minSealedWord = 16
 
 // MarshalText implements encoding.TextMarshaler.

@@ -3,13 +3,13 @@ package protocol
 // Identity says which lineage a node's store belongs to.
 type Identity struct {
 	Format  int    `json:"format"`  // of everything in the store
-	Node    string `json:"node"`    // whose store it is
-	Lineage string `json:"lineage"` // 128 random bits in hex; empty: belongs to none yet
+	Node    string `json:"node"`    // the node to which the store belongs
+	Lineage string `json:"lineage"` // 128 random bits in hex; empty until the node belongs to a lineage
 	RaftID  uint64 `json:"raft_id"` // this node's voter or learner id in the lineage
 }
 
-// FenceIntent records that one of two nodes is about to fence the other. It is stored first, so
-// that a daemon restarted in the same boot repeats the fencing.
+// FenceIntent records that one of two nodes is about to fence the other. The intent is stored before the fencing begins,
+// so that a daemon restarted in the same boot repeats the fencing.
 type FenceIntent struct {
 	Target     string `json:"target,omitempty"`
 	TargetBoot string `json:"target_boot,omitempty"` // the target's boot id

@@ -5,8 +5,8 @@ import "haven/cluster/api"
 // View is the coordinator's status, for another node.
 type View struct {
 	api.Status
-	// Base is the Version of a view that the node has confirmed. Groups has only those that have
-	// changed since then, and At their positions among Total groups. With 0 it has all.
+	// Base is the Version of a view that the node has confirmed. Groups has only the groups that have changed since that
+	// view, and At has their positions among Total groups. If Base is 0, Groups is complete.
 	Base  uint64 `json:"base,omitempty"`
 	At    []int  `json:"at,omitempty"`
 	Total int    `json:"total,omitempty"`

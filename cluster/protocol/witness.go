@@ -8,14 +8,14 @@ import (
 	"haven/problem"
 )
 
-// WitnessProgress is what a witness has stored. It reports that in each Answer.
+// WitnessProgress is what a witness has stored. Each Answer of a witness includes it.
 type WitnessProgress struct {
-	StateIndex uint64 `json:"b"` // index of the newest public state that it has received
-	Snapshot   uint64 `json:"s"` // index of its sealed snapshot
+	StateIndex uint64 `json:"b"` // the index of the newest public state that the witness has received
+	Snapshot   uint64 `json:"s"` // the index of the witness's sealed snapshot
 	Key        string `json:"k"` // the KeyMark of that snapshot
 }
 
-// Limits of a witness's packet. An honest one has less than half of each.
+// These constants limit a witness's packet. An honest witness stays below half of each limit.
 const (
 	maxWitnessMessages = 24
 	maxWitnessValues   = 400
@@ -79,7 +79,7 @@ func sanitizeProblems(witness string, found []problem.Problem) []problem.Problem
 			Cause:    sanitize(p.Cause, prose+"\n"),
 			Output:   problem.Output(sanitize(string(p.Output), prose)),
 			Impact:   sanitize(p.Impact, prose+"\n"),
-			Fix:      sanitize(p.Fix, "[]\n"), // operators paste it
+			Fix:      sanitize(p.Fix, "[]\n"), // operators paste this text into a shell
 		})
 	}
 	return LimitProblems(witness, known)

@@ -9,14 +9,14 @@ import (
 	"haven/internal/clock"
 )
 
-// settleTime is how long a finding must last before the history gets it. A false rumour is refuted sooner, and
-// a witness cannot fill the history faster than this.
+// settleTime is how long a finding must last to be recorded in the history. A false rumor is refuted sooner, and the
+// delay limits how fast a hostile witness can fill the history.
 const settleTime = 2 * time.Second
 
 // History turns lasting changes of the View into notices. The zero value is ready for use.
 type History struct {
 	findings []finding
-	versions map[string]string // by member: the first one seen, or the newest one reported
+	versions map[string]string // by member: the version in the last notice, or else the first version seen
 }
 
 // finding is something that a View shows, and that is worth a notice if it lasts.
@@ -33,8 +33,8 @@ func (f finding) same(o finding) bool {
 	return f.kind == o.kind && f.peer == o.peer && f.value == o.value
 }
 
-// Update takes a new View, and returns the notices for the reported findings that have ended. Like those of Due,
-// they have no Timestamp and no Node.
+// Update takes a new View, and returns a notice for each reported finding that has ended. The notices of Update and Due
+// have no Timestamp and no Node.
 func (h *History) Update(v View, now clock.Instant) (notices []api.Notice) {
 	current := h.find(v, now)
 	for _, old := range h.findings {
@@ -48,8 +48,8 @@ func (h *History) Update(v View, now clock.Instant) (notices []api.Notice) {
 	return notices
 }
 
-// Due returns the notices for the findings that have lasted long enough by now. left reports whether a member has
-// shut down in order, which is no failure.
+// Due returns the notices for the findings that have lasted long enough by now. left reports whether a member has shut
+// down cleanly, which is not a failure.
 func (h *History) Due(now clock.Instant, left func(member string) bool) (notices []api.Notice) {
 	for i := range h.findings {
 		f := &h.findings[i]
@@ -78,7 +78,8 @@ func (h *History) find(v View, now clock.Instant) (found []finding) {
 			found = append(found, finding{kind: api.NoticeVersion, peer: m.Name, value: version, since: now})
 		}
 		for _, other := range v.unreached(m) {
-			// A member that nobody reaches is about to be declared failed.
+			// A path is reported only if a relay still connects its ends. A member that nobody reaches is about to be declared
+			// failed instead.
 			if m.Name < other && v.Connected(m.Name, other, "") {
 				found = append(found, finding{kind: api.NoticePathDown, peer: m.Name, value: other, since: now})
 			}
@@ -99,7 +100,8 @@ func (h *History) report(f finding) api.Notice {
 	return f.notice(api.LevelInfo, f.kind, "%s now runs version %s (previously %s)", f.peer, f.value, before)
 }
 
-// ended returns the notice for the end of a finding, unless it has given way to something worse.
+// ended returns the notice that a member or a path works again. There is none if the finding has ended for another
+// reason, such as the failure of a member whose path was down.
 func (f finding) ended(v View) []api.Notice {
 	switch {
 	case f.kind == api.NoticeMemberFailed && v.Alive(f.peer):

@@ -1,6 +1,6 @@
-// Package gossip draws conclusions from what memberlist reports: who is alive, who reaches whom, and who is
-// suspected. They serve the status, predictions and planned moves, and never decide a failover
-// (docs/internals/membership.md). Nothing in it is safe for concurrent use.
+// Package gossip draws conclusions from what memberlist reports: who is alive, who reaches whom, and who is suspected.
+// The conclusions serve the status, predictions and planned moves, and never decide a failover
+// (docs/internals/membership.md). Nothing in this package is safe for concurrent use.
 package gossip
 
 import (
@@ -14,7 +14,7 @@ import (
 // View is the newest protocol.Gossip. The zero value knows no member.
 type View protocol.Gossip
 
-// member returns the named member. One that was never met has no name, and is not alive.
+// member returns the named member, or the zero Member if memberlist has never met it.
 func (v View) member(name string) protocol.Member {
 	for _, m := range v.Members {
 		if m.Name == name {
@@ -34,11 +34,11 @@ func (v View) SameTopology(other View) bool {
 	})
 }
 
-// Alive reports whether memberlist knows a member, and has not found that it has failed or left.
+// Alive reports whether memberlist knows a member, and considers the member neither failed nor gone.
 func (v View) Alive(name string) bool { return v.member(name).Alive }
 
-// Path returns the direct path from a to b, if both are alive and there is one. A probe goes there and back, so
-// the report of either end is enough. That of the witness does not count: a node has its own.
+// Path returns the direct path from a to b, if both are alive and have one. A probe makes a round trip, so the report of
+// either end is enough. A witness is not trusted, so only the report of the node at the other end counts.
 func (v View) Path(a, b string) (api.Path, bool) {
 	from, to := v.member(a), v.member(b)
 	if !from.Alive || !to.Alive {
@@ -85,8 +85,9 @@ func (v View) Connected(a, b, lost string) bool {
 	})
 }
 
-// suspectLoss is the packet loss, in percent of the probes, from which a path does not vouch for a node. It is
-// about 37 % in each direction, and far enough above the 36 % that a loss of 20 % causes.
+// suspectLoss is the packet loss, in percent of the round trips, at which a path no longer counts as usable. It
+// corresponds to about 37 % in each direction. A loss of 20 % in each direction costs 36 % of the round trips, and so
+// stays well below the limit.
 const suspectLoss = 60
 
 // Suspicion returns why the node self suspects a node, or "". Only nodes are asked: a witness could otherwise
@@ -107,7 +108,7 @@ func (v View) Suspicion(self, node string) string {
 		}
 		path, reached := reportedPath(other, target)
 		if !reached && node == self {
-			// The other's first report may still be on its way. Only a node's own is never out of date.
+			// The other node's first report may still be on its way, whereas this node's own report is always current.
 			path, reached = reportedPath(target, other)
 		}
 		switch {

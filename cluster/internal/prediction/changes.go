@@ -25,8 +25,8 @@ func (Predictor) Preview(c coordinator.Rules, req *api.Request) []api.Transition
 	return slices.Concat(previewTiming(c, next), previewProtection(c.State, next), groups, previewNodes(c, next))
 }
 
-// predictChanges returns what the coordinator would do with the groups in the changed state of after. It
-// leaves out what is about to happen anyway, except to the groups that are concerned.
+// predictChanges returns what the coordinator would do with the groups in the changed state of after. A change that is
+// about to happen anyway is left out, unless concerned returns true for its group.
 func predictChanges(c coordinator.Rules, after prediction, concerned func(*state.Group) bool) (changes []api.Transition) {
 	s := after.State
 	before := prediction{c.Without("")}
@@ -80,7 +80,7 @@ func previewNodes(c coordinator.Rules, next *config.Cluster) (changes []api.Tran
 	return changes
 }
 
-// predictGroup returns what the coordinator would do with a group. What is empty if that is nothing.
+// predictGroup returns what the coordinator would do with a group, or the zero Transition if it would do nothing.
 //
 //nolint:gocyclo // a list of cases in their order
 func (c prediction) predictGroup(g *state.Group) api.Transition {
@@ -90,7 +90,7 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 		return c.predictStart(g, p)
 	}
 	released := c.WouldRelease(g, p)
-	if released && (g.Restart || g.LineChanged()) { // it is placed anew when it has stopped
+	if released && (g.Restart || g.LineChanged()) { // the group is placed again after its stop
 		stopped := *g
 		stopped.Last = from
 		stopped.Owner = ""

@@ -11,8 +11,8 @@ import (
 	"haven/config"
 )
 
-// DryRun applies the requests to a copy of the state, and asks the rules that decide. The simulator checks the result
-// (TestDryRunHolds).
+// DryRun applies the requests to a copy of the state, and runs the coordinator's rules on that copy. The simulator checks
+// the result (TestDryRunHolds).
 func (p Predictor) DryRun(c coordinator.Rules, requests []api.Request) *api.RequestResult {
 	s := c.State.WithOverrides(c.Member.Log.Applied+1, requests)
 	after := prediction{c.WithState(s, nil)}
@@ -54,8 +54,8 @@ func (p Predictor) DryRun(c coordinator.Rules, requests []api.Request) *api.Requ
 	return res
 }
 
-// concerns reports whether the operator who gives a request wants to hear of a group, even if the request does not
-// change the plan for it. A confirmation, for one, only ends a wait.
+// concerns reports whether the operator who makes a request wants to hear about a group even if the request does not
+// change where the group is going. For example, confirm-fenced only lets a failover proceed that is already planned.
 func concerns(req *api.Request, g *state.Group) bool {
 	switch {
 	case req.Group != "":

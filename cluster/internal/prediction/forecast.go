@@ -49,7 +49,8 @@ func (f Forecast) DescribeFailover(out *api.GroupStatus, g *state.Group) {
 	out.ManualFailover = needsOperator && !isChosen
 }
 
-// decisiveNodes returns the nodes whose loss may affect a group. Some may be repeated, absent or empty.
+// decisiveNodes returns the nodes whose loss may affect a group. The list may contain duplicates, absent nodes and empty
+// names.
 func (f Forecast) decisiveNodes(g *state.Group) []string {
 	c := f.rules
 	nodes := []string{g.Owner}
@@ -62,7 +63,7 @@ func (f Forecast) decisiveNodes(g *state.Group) []string {
 		nodes = append(nodes, c.Member.Config().Voters()...)
 	}
 	for _, other := range c.State.PlannedWith(g.Spec.Name) {
-		nodes = append(nodes, c.State.Groups[other].Owner) // it may need this group's node
+		nodes = append(nodes, c.State.Groups[other].Owner) // after a failover, the other group may need this group's node
 	}
 	return nodes
 }

@@ -14,17 +14,17 @@ import (
 	"haven/internal/phrase"
 )
 
-// loss predicts what follows when one node loses power. Whether, where and after which wait a group
-// starts is asked of the rules that decide it. Only the time until they run again is worked out
-// here, because that is up to the other nodes. The simulator checks the result (TestWhatIfHolds).
+// loss predicts what follows when one node loses power. The coordinator's own rules say whether a group starts, where,
+// and after which wait. This type only estimates how long the survivors need before a coordinator can apply those rules.
+// The simulator checks the result (TestWhatIfHolds).
 type loss struct {
 	coordinator.Sandbox
 	lost     string
-	fenced   bool        // the others fence it before they decide anything
-	noQuorum string      // why the others could not decide; empty: they could
-	elects   bool        // they need a new coordinator
+	fenced   bool        // the survivor fences the lost node before deciding anything
+	noQuorum string      // why the survivors could not decide; empty if they could
+	elects   bool        // the survivors need a new coordinator
 	resumes  config.Wait // from the loss until a coordinator treats the node as silent
-	// headStart is how much earlier than that the new coordinator may be elected.
+	// headStart is how long before the end of resumes the new coordinator may be elected.
 	headStart time.Duration
 
 	cause     *string                         // caches fencedFor
@@ -105,8 +105,8 @@ func (l *loss) predict(g *state.Group) api.Transition {
 	return x
 }
 
-// place is placement without the lost node. If only failures keep the group down, it makes the
-// retries that would follow, and returns their pauses.
+// place returns the placement of a group without the lost node. If only failures keep the group down, place simulates the
+// retries that would follow, and returns the sum of the pauses between them.
 func (l *loss) place(g *state.Group) (p placement.Decision, pause time.Duration) {
 	trial, tries := g, 0
 	if !l.elects {
@@ -132,7 +132,8 @@ func (l *loss) omitLostNode(p placement.Decision) placement.Decision {
 	return p
 }
 
-// predictYield predicts what happens to a group that has to leave its owner to one that must be apart from it.
+// predictYield predicts what happens to a group that has to give up its node to another group, because the two must be
+// kept apart.
 func (l *loss) predictYield(g *state.Group, p placement.Decision) api.Transition {
 	taker := l.State.Groups[p.YieldsTo]
 	switch {
@@ -146,7 +147,7 @@ func (l *loss) predictYield(g *state.Group, p placement.Decision) api.Transition
 	return transition(api.TransitionMove, p.Node, "would start on %s: %s", p.Node, p.On(g.Owner).Text)
 }
 
-// afterApart adds the stops of the groups that have to leave a node before a group starts there.
+// afterApart extends the wait in x by the stops of the groups that must leave the target node before g can start.
 func (l *loss) afterApart(g *state.Group, x api.Transition) api.Transition {
 	for _, name := range l.State.ApartFrom(g.Spec.Name) {
 		if other := l.State.Groups[name]; x.What == api.TransitionMove && other.Owner == x.To {
@@ -223,7 +224,7 @@ func (l *loss) predictOrphan(g *state.Group) api.Transition {
 
 	x := l.predictFailover(g, p.Node)
 	if g.Owner == "" && x.What == api.TransitionMove {
-		x.After.Min = 0 // it may not have to wait for the lost node
+		x.After.Min = 0 // a group without an owner may not have to wait for the lost node
 		x.Text = fmt.Sprintf("would start on %s after %s", p.Node, x.After)
 	}
 	if pause > 0 && x.What == api.TransitionMove {
@@ -247,7 +248,7 @@ func (l *loss) predictFailover(g *state.Group, target string) api.Transition {
 			continue
 		}
 		w, ok := stoppedOn(n)
-		if !ok && l.NeedsFencing(g, n) { // it has been silent for a while, and was in no group's way
+		if !ok && l.NeedsFencing(g, n) { // n is already silent, but no group has needed its fencing so far
 			w = l.timeToFence(n, name)
 			ok = !w.Operator
 		}
@@ -314,8 +315,8 @@ func (l *loss) startsOn(node string, w config.Wait, note string) api.Transition 
 	return x
 }
 
-// timeFromLoss returns the time from the loss until a rule holds that waits for d after the lost node's last
-// answer, or after the election.
+// timeFromLoss converts d, the time for which a rule waits, into a wait that counts from the loss. The rule counts from
+// the lost node's last answer or, under a new coordinator, from the election.
 func (l *loss) timeFromLoss(d time.Duration) config.Wait {
 	w := l.resumes
 	if d > 0 && l.elects {
@@ -328,8 +329,8 @@ func (l *loss) timeFromLoss(d time.Duration) config.Wait {
 	return w
 }
 
-// fencedFor returns the first group that would have the lost node fenced, or "". That frees the
-// other groups too.
+// fencedFor returns the first group for which the lost node would be fenced, or "". That fencing lets the node's other
+// groups fail over too.
 func (l *loss) fencedFor() string {
 	s := l.State
 	if l.cause == nil {
@@ -348,7 +349,7 @@ func (l *loss) fencedFor() string {
 	return *l.cause
 }
 
-// timeToFence returns when a silent node would count as fenced, if a group waits for that.
+// timeToFence returns when a silent node would count as fenced, assuming that the given group waits for the fencing.
 func (l *loss) timeToFence(node, group string) config.Wait {
 	s, w := l.State, l.resumes
 	l.MarkForFencing(node, group)
@@ -359,7 +360,7 @@ func (l *loss) timeToFence(node, group string) config.Wait {
 	if d, ok := l.AdvanceUntil(func() bool { return l.IsResetByWatchdog(node) }); ok {
 		reset := l.timeFromLoss(d)
 		if !w.Operator {
-			reset.Min = w.Min // whichever finishes first
+			reset.Min = w.Min // the fence device may finish before the watchdog
 		}
 		return reset
 	}

@@ -9,7 +9,8 @@ import (
 	"haven/config"
 )
 
-// afterPrerequisites corrects x, the prediction for a group by itself, by that for the groups that it runs after.
+// afterPrerequisites adjusts x, the prediction for a group in isolation, to the predictions for the group's
+// prerequisites.
 func (l *loss) afterPrerequisites(g *state.Group, x api.Transition) api.Transition {
 	s := l.State
 	undecided := l.noQuorum != "" || l.resumes.Operator
@@ -38,7 +39,7 @@ func (l *loss) afterPrerequisites(g *state.Group, x api.Transition) api.Transiti
 	return x
 }
 
-// startsAfter delays x, the prediction for a group, until a prerequisite has started again as y says.
+// startsAfter delays x, the prediction for a group, until a prerequisite has started again as prior predicts.
 func (l *loss) startsAfter(g *state.Group, x api.Transition, first *state.Group, prior api.Transition) api.Transition {
 	own := *cmp.Or(x.After, &l.resumes)
 	theirs := *cmp.Or(prior.After, &l.resumes)
@@ -82,14 +83,14 @@ func (c prediction) predictInOrder(g *state.Group, known map[*state.Group]api.Tr
 	return x
 }
 
-// followPrerequisite corrects x, the prediction for a group that would run, by prior, that for its prerequisite first.
+// followPrerequisite adjusts x, the prediction for a group that would run, to prior, the prediction for a prerequisite.
 func followPrerequisite(g *state.Group, x api.Transition, first *state.Group, prior api.Transition) api.Transition {
 	name := g.Spec.Name
 	down := prior.What == api.TransitionStop || prior.What == api.TransitionNowhere || prior.Deferred
 	disturbed := prior.What == api.TransitionChange && first.Change().Disturbs()
 	restarts := first.Owner == "" || prior.StopsAndStarts() || disturbed
 	switch {
-	case prior.Deferred && first.Owner != "": // it keeps running for now
+	case prior.Deferred && first.Owner != "": // the prerequisite keeps running for now
 	case down && g.Owner == "":
 		return transition(api.TransitionNowhere, "",
 			"%s cannot start: it depends on %s, which is not running", name, first.Spec.Name)

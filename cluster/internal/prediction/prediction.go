@@ -1,8 +1,8 @@
 // Package prediction says what the coordinator would do: after the loss of a node (what-if, and each group's failover
 // target in the status), after commands (dry runs), and with a new configuration.
 //
-// It asks the real rules, on a [coordinator.Sandbox], and can propose nothing. So it may also weigh evidence that is too
-// weak for a decision; see withRisks. Nothing in it is safe for concurrent use.
+// The package runs the real rules on a [coordinator.Sandbox], which cannot write to the log. So a prediction may also
+// weigh evidence that is too weak for a decision; see withRisks. Nothing in this package is safe for concurrent use.
 package prediction
 
 import (

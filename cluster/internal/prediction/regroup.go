@@ -9,8 +9,9 @@ import (
 	"haven/internal/phrase"
 )
 
-// withRegrouping completes the predicted changes of a configuration that moves resources between groups. The prediction
-// begins at the state after the activation. So it lacks the stops before that, and the resources that only change their group.
+// withRegrouping completes the predicted changes of a configuration that moves resources between groups. Those changes
+// were computed from the state after the activation. So they lack the stops that precede the activation, and the
+// resources that only pass to another group.
 func withRegrouping(changes []api.Transition, scope state.Scope, before, after *state.State) []api.Transition {
 	var completed []api.Transition
 	for _, old := range before.OrderedGroups() {
@@ -52,7 +53,7 @@ func describeDissolved(scope state.Scope, old *state.Group, after *state.State) 
 		old.Spec.Name, phrase.And(successors), old.Owner)
 }
 
-// stopsBeforehand returns the resources that an old group stops before the activation, in that order. old may be nil.
+// stopsBeforehand returns the resources that an old group stops before the activation, in stop order. old may be nil.
 func stopsBeforehand(scope state.Scope, old *state.Group) []string {
 	if old == nil {
 		return nil
@@ -63,7 +64,7 @@ func stopsBeforehand(scope state.Scope, old *state.Group) []string {
 	return names
 }
 
-// describeRegrouped completes x, the prediction for the new group g. old is the group that had its name, or nil.
+// describeRegrouped completes x, the prediction for the new group g. old is the previous group of the same name, or nil.
 func describeRegrouped(x api.Transition, scope state.Scope, old, g *state.Group) api.Transition {
 	name := g.Spec.Name
 	x = api.Transition{Group: name, What: x.What, From: g.Owner, To: x.To, Text: x.Text, Deferred: x.Deferred}

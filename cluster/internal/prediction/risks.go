@@ -13,9 +13,9 @@ import (
 	"haven/problem"
 )
 
-// The rules say where a group would go. Whether it would work there, and in time, is a matter of evidence that the
-// nodes collect while nothing is wrong. That evidence may be old or mistaken, so only predictions read it: a
-// failover that may not work is better than none.
+// The rules say where a group would go. Whether the group would start on that node, and in time, is judged from evidence
+// that the nodes collect while nothing is wrong. The evidence may be old or mistaken, so only predictions use it: a
+// failover that may not work is better than no failover.
 
 var (
 	inspectionHangs = problem.Declare("inspection-hangs", problem.Kind{
@@ -24,7 +24,7 @@ var (
 	})
 )
 
-// withRisks adds to a prediction the evidence against it.
+// withRisks adds to a predicted move the reasons why the move may fail or be late.
 func (l *loss) withRisks(g *state.Group, x api.Transition) api.Transition {
 	if x.What != api.TransitionMove {
 		return x
@@ -42,8 +42,8 @@ func (l *loss) withRisks(g *state.Group, x api.Transition) api.Transition {
 	return x
 }
 
-// failureRisks returns the failures of a group on the node that it would go to. A failed start outlasts its fail count:
-// that time has passed does not show that the cause is gone.
+// failureRisks returns the failures of a group on the target node. A failed start remains a risk after its fail count has
+// expired, because the passing of time does not show that the cause is gone.
 func failureRisks(g *state.Group, node string) (risks []problem.Problem) {
 	name := g.Spec.Name
 	counted := g.LastResortOn(node)
@@ -72,7 +72,7 @@ func failureRisks(g *state.Group, node string) (risks []problem.Problem) {
 	return risks
 }
 
-// checkRisks returns the checks that a group needs, and that fail on the node that it would go to.
+// checkRisks returns the checks that a group needs, and that fail on the target node.
 func (l *loss) checkRisks(g *state.Group, node string) (risks []problem.Problem) {
 	for _, need := range g.Spec.Needs {
 		fails := func(r protocol.CheckReport) bool { return r.Check == need.Check && !r.OK }
@@ -87,7 +87,7 @@ func (l *loss) checkRisks(g *state.Group, node string) (risks []problem.Problem)
 	return risks
 }
 
-// standbyRisks returns what the node that a group would go to has found out about itself.
+// standbyRisks returns the problems that the target node has found by itself, and that endanger the group's failover.
 func (l *loss) standbyRisks(g *state.Group, node string) (risks []problem.Problem) {
 	subject := problem.Subject{Group: g.Spec.Name, Node: node}
 	if reason := l.LinkProblem(g, node); reason != "" {
@@ -104,15 +104,15 @@ func (l *loss) standbyRisks(g *state.Group, node string) (risks []problem.Proble
 	for _, p := range l.ProblemsOf(node) {
 		concernsGroup := p.Group == "" || p.Group == g.Spec.Name
 		if concernsGroup && p.Code.Kind().EndangersFailover {
-			// The details are in the status of the node, and not again in that of each group.
+			// The node's status has the details, so they are not repeated for each group.
 			risks = append(risks, problem.Problem{Code: p.Code, Subject: p.Subject, Headline: p.Headline})
 		}
 	}
 	return risks
 }
 
-// diskRisks returns the slow disks that the survivors cannot do without: that of target, which has to store its
-// grant, and those that a majority needs.
+// diskRisks returns the slow disks that would delay a failover: the disk of target, which has to store the grant, and the
+// disks of voters without which there is no majority.
 func (l *loss) diskRisks(target string) (risks []problem.Problem) {
 	slow := l.SlowVoters()
 	if len(slow) > 0 && l.SpareVoters() >= len(slow) {
@@ -131,7 +131,8 @@ func (l *loss) diskRisks(target string) (risks []problem.Problem) {
 	return risks
 }
 
-// fencingRisks returns risks if a start waits for fencing, and each level has a device that works from no survivor.
+// fencingRisks returns risks if a start waits for fencing, and every fencing level has a device that fails on all
+// survivors.
 func (l *loss) fencingRisks(wait *config.Wait) []problem.Problem {
 	if wait == nil || wait.Fencing == 0 {
 		return nil

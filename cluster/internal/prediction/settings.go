@@ -11,9 +11,9 @@ import (
 	"haven/internal/phrase"
 )
 
-// The changes in this file stop and start nothing, so a dry run would not show them otherwise.
+// This file describes changed settings that neither stop nor start a group, and that a dry run would otherwise omit.
 
-// previewTiming says when the timing of the next configuration would count, if it is another one.
+// previewTiming says when the timing of the next configuration would take effect, if it differs from the active timing.
 func previewTiming(c coordinator.Rules, next *config.Cluster) []api.Transition {
 	active, goal := c.State.Config.Timing(), next.Timing()
 	if active == goal {

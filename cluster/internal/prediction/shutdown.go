@@ -25,7 +25,7 @@ func (Predictor) WhyNeeded(c coordinator.Rules, node string) string {
 }
 
 // NeededNodes returns the nodes that must not be shut down now for the sake of a group, each with the reason. A group
-// that is down anyway needs none. One that is on its way to a node needs what it will need there.
+// that is down anyway needs no node. A group that is starting or moving also depends on its target node.
 func (f Forecast) NeededNodes(g *state.Group) (needed map[string]string) {
 	c := f.rules
 	host := g.Owner
@@ -63,7 +63,7 @@ func (f Forecast) whyNeeds(g *state.Group, node string) string {
 	s, l := f.rules.State, f.lossOf(node)
 	p := l.omitLostNode(l.Place(g))
 	if p.Node == "" && !slices.ContainsFunc(p.Reasons, canEnd) {
-		return "" // the configuration leaves it no other node, so no later time would be better
+		return "" // the configuration allows the group no other node, so waiting would not help
 	}
 
 	givesUpVote := len(s.Voters) == 2 && l.Member.HasOtherNodeVoter(node)
@@ -80,11 +80,11 @@ func (f Forecast) whyNeeds(g *state.Group, node string) string {
 	return fmt.Sprintf("without %s, %s would be DOWN: %s", node, g.Spec.Name, obstacle)
 }
 
-// canEnd reports whether a reason against a node can end without another configuration.
+// canEnd reports whether a reason against a node can end without a change of the configuration.
 func canEnd(r api.Reason) bool { return r.Node != "" && r.Code != placement.ReasonApart }
 
-// dataObstacle returns why the data of a group cannot do without a node, or "". That need not be the owner: one with a
-// failed disk writes to its peer's.
+// dataObstacle returns why the data of a group cannot do without a node, or "". That node need not be the owner, because
+// an owner with a failed disk writes to its peer's disk.
 func (f Forecast) dataObstacle(g *state.Group, node string) string {
 	if reason := f.rules.WhyPinned(g); reason != "" && node == g.Owner {
 		return reason

@@ -1,5 +1,5 @@
-// Package splitbrain decides which side keeps a group, and whose copy of its data, when a node joins after a partition
-// in which both sides have continued. The rules return records, and propose nothing.
+// Package splitbrain decides which side keeps a group, and which copy of the group's data is kept, when a node joins
+// after a partition in which both sides have continued. The rules only return records, which the coordinator proposes.
 package splitbrain
 
 import (
@@ -15,10 +15,10 @@ import (
 
 // Join is the admission of one node. It is valid for one Step.
 type Join struct {
-	Member    *consensus.Member // of the coordinator
+	Member    *consensus.Member // the coordinator's own member
 	Node      string            // the node that joins
 	Overruled bool              // see protocol.Condition
-	Databases []state.Storage   // its records from the lineage that it has abandoned
+	Databases []state.Storage   // the database records of the lineage that Node has abandoned
 
 	// Report returns what a node has last reported about a group, or a zero report.
 	Report func(node, group string) protocol.GroupReport
@@ -26,8 +26,8 @@ type Join struct {
 	Deciding func(group string) bool
 }
 
-// compareServingTimes returns how many milliseconds a group has served on a joining node and on its
-// owner since they were split. For a group without an owner, this node takes the owner's place.
+// compareServingTimes returns how many milliseconds a group has served on the joining node and on the group's owner since
+// the partition began. For a group without an owner, the coordinator's node takes the owner's place.
 func (j Join) compareServingTimes(g *state.Group) (joinerTime, ownerTime int64) {
 	r := j.Report(j.Node, g.Spec.Name)
 	joiner := consensus.ServingTime{Total: r.Served, Unpinged: r.Unpinged}
@@ -43,8 +43,9 @@ func isKept(kept []state.KeptGroup, group string) bool {
 	return slices.ContainsFunc(kept, func(a state.KeptGroup) bool { return a.Group == group })
 }
 
-// keptCopy returns whose copy is kept if both the owner and a joining node have written a group's data, and
-// otherwise "". That is the node that keeps the group, or else the one that has served longer.
+// keptCopy returns the node whose copy is kept if both the owner and the joining node have written a group's data, and
+// otherwise "". The winner is the node that keeps the group. If the group is stopped or has no owner, the winner is the
+// node that has served longer, but never an overruled node.
 func (j Join) keptCopy(g *state.Group, kept []state.KeptGroup) (winner string, diverged api.DivergedCopy) {
 	joinerTime, ownerTime := j.compareServingTimes(g)
 	ours := cmp.Or(g.Owner, j.Member.Self)
@@ -58,7 +59,7 @@ func (j Join) keptCopy(g *state.Group, kept []state.KeptGroup) (winner string, d
 	return ours, api.DivergedCopy{Node: j.Node, Served: joinerTime, Kept: ownerTime}
 }
 
-// NewestCopies returns the records that say which copy of replicated storage is kept. No other node gets the group
+// NewestCopies returns the records that say which node's copy of replicated storage is kept. No other node gets the group
 // until the copies are in sync.
 func (j Join) NewestCopies(kept []state.KeptGroup) (records []*state.NewestCopyRecord) {
 	for _, g := range j.Member.Log.State.OrderedGroups() {
@@ -90,8 +91,9 @@ func (j Join) NewestCopies(kept []state.KeptGroup) (records []*state.NewestCopyR
 	return records
 }
 
-// soleWriter returns the records that say that only a joining node has written the data of a group. The log
-// that said so was given up. An existing record stays: this side may have written before a reboot.
+// soleWriter returns records which say that only the joining node has written the data of a group. They replace the
+// records that were lost with the node's abandoned log. An existing record is left alone, because the coordinator's side
+// may have written to the data before a reboot.
 func (j Join) soleWriter(g *state.Group) (records []*state.NewestCopyRecord) {
 	for r, known := range j.Member.Log.State.NewestCopies(g) {
 		if name := g.Spec.Name; !known.Exists() {
@@ -105,9 +107,8 @@ func (j Join) soleWriter(g *state.Group) (records []*state.NewestCopyRecord) {
 	return records
 }
 
-// KeptGroups returns the groups that a node keeps when it joins after a partition in which
-// both sides continued. Neither side stops anything before this record. If both run a group,
-// prefers chooses.
+// KeptGroups returns the groups that a node keeps when it joins after a partition in which both sides continued. Neither
+// side stops anything before the join is in the log. If both sides run a group, prefers chooses between them.
 func (j Join) KeptGroups() []state.KeptGroup {
 	if j.Overruled {
 		return nil
@@ -124,7 +125,7 @@ func (j Join) KeptGroups() []state.KeptGroup {
 		if o := j.Report(g.Owner, name); o.State != "" && o.State != api.GroupStopped {
 			r.Served, o.Served = j.compareServingTimes(g)
 			if g.Spec.AutoFailback && s.Config.FailbackDelay == 0 {
-				// The preferred node would get the group back at once, and restart it.
+				// Ignore the links: a failback would return the group to the preferred node at once, at the cost of a restart.
 				r.NoLink = false
 				o.NoLink = false
 			}
@@ -132,15 +133,15 @@ func (j Join) KeptGroups() []state.KeptGroup {
 				continue
 			}
 		} else if isStray(g, j.Node, &r) {
-			continue // as its owner, the node would be fenced if it cannot stop that
+			continue // as the owner, the node would be fenced if it failed to stop the stray resources
 		}
 		out = append(out, state.KeptGroup{Group: name, Node: j.Node, Prev: g.Index})
 	}
 	return out
 }
 
-// isStray reports whether a node has only a part of a group, and is not known to have been its owner. Stopping that
-// part disturbs no client. With data it may still be the newest copy, so that is never a stray.
+// isStray reports whether a node runs only a part of a group, and is not known to have been the group's owner. Stopping
+// that part disturbs no client. A group with data is never a stray, because the node may have the newest copy.
 func isStray(g *state.Group, node string, r *protocol.GroupReport) bool {
 	wasOwner := g.MayRunOn(node) || r.OwnedAlone
 	return r.State != api.GroupRunning && !wasOwner && !g.HasData()
@@ -154,13 +155,20 @@ func (j Join) mayKeep(g *state.Group) bool {
 	return !j.Deciding(g.Spec.Name) && !j.Member.Log.State.Node(j.Node).Evacuated() && !g.Banned(j.Node)
 }
 
-// prefers reports whether a group that runs on both a and b stays on a. A group without data
-// stays on b if it was moved there. Otherwise the first difference decides: cannot be
-// stopped, has served its data longer, runs completely, is not stopping, has had its link, is the
-// preferred node, has run longer.
+// prefers reports whether a group that runs on both a and b stays on a. A group without data stays on b if an operator
+// has moved it to b. Otherwise the first of these criteria on which the nodes differ decides. The group stays on the node
+// that
+//
+//  1. cannot stop the group,
+//  2. has served the group's data longer, unless the group has failed on either node,
+//  3. runs the whole group,
+//  4. is not stopping the group,
+//  5. has kept the network link of the group's addresses,
+//  6. comes first among the preferred nodes,
+//  7. has run the group longer.
 func prefers(g *state.Group, a string, ra protocol.GroupReport, b string, rb protocol.GroupReport) bool {
 	if b == g.Moved && !g.HasData() {
-		return false // an operator has put it there
+		return false // an operator has moved the group to b
 	}
 	if x, y := ra.Unstoppable(), rb.Unstoppable(); x != y {
 		return x
@@ -173,10 +181,10 @@ func prefers(g *state.Group, a string, ra protocol.GroupReport, b string, rb pro
 		return ra.State == api.GroupRunning
 	}
 	if (ra.State == api.GroupStopping) != (rb.State == api.GroupStopping) {
-		return rb.State == api.GroupStopping // that node would have to restart it
+		return rb.State == api.GroupStopping // the node that is stopping the group would have to restart it
 	}
 	if ra.NoLink != rb.NoLink {
-		return rb.NoLink // the clients are connected to the other node
+		return rb.NoLink // the clients are connected to the node that has kept its link
 	}
 	rank := func(n string) int {
 		if i := slices.Index(g.Preferred(), n); i >= 0 {
@@ -190,8 +198,9 @@ func prefers(g *state.Group, a string, ra protocol.GroupReport, b string, rb pro
 	return ra.Since < rb.Since
 }
 
-// mayKeepDatabase reports whether a joining node may keep the group: it has had the primary in its own
-// lineage, and that still runs, or this lineage has no newer one.
+// mayKeepDatabase reports whether the group's database, if any, allows the joining node to keep the group. The node must
+// have had the primary in its abandoned lineage. In addition, either the group still runs on the node, or the
+// coordinator's lineage has no newer record of the database.
 func (j Join) mayKeepDatabase(g *state.Group, r *protocol.GroupReport) bool {
 	id, ok := g.DatabaseID()
 	if !ok {

@@ -11,7 +11,7 @@ import (
 	"haven/config"
 )
 
-// databaseStatus returns GroupStatus.Database. reports has those of the nodes that answer.
+// databaseStatus returns GroupStatus.Database. reports has the group's report from each node that answers.
 func databaseStatus(st *state.State, g *state.Group, reports map[string]protocol.GroupReport) *api.DatabaseStatus {
 	res, ok := g.Spec.Database()
 	if !ok {

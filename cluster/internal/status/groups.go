@@ -11,7 +11,7 @@ import (
 	"haven/cluster/protocol"
 )
 
-// unknownGroups returns what this node knows of the groups without a view, and why it knows no more.
+// unknownGroups returns what this node knows of the groups without a view. reason says why the view is missing.
 func (rep *Reporter) unknownGroups(reason api.Reason) []api.GroupStatus {
 	st := rep.consensus.Log.State
 	var reasons []api.Reason
@@ -28,8 +28,8 @@ func (rep *Reporter) unknownGroups(reason api.Reason) []api.GroupStatus {
 	return all
 }
 
-// groupStatus returns the status of a group. unknown has the reasons why only local knowledge is available;
-// if it is nil, the coordinator is asked.
+// groupStatus returns the status of a group. unknown lists the reasons why only this node's knowledge is available. If
+// unknown is nil, this node is the coordinator, and the reports of all nodes are used.
 func (rep *Reporter) groupStatus(g *state.Group, unknown []api.Reason) api.GroupStatus {
 	name := g.Spec.Name
 	st := rep.consensus.Log.State
@@ -79,7 +79,8 @@ func (rep *Reporter) groupStatus(g *state.Group, unknown []api.Reason) api.Group
 	return out
 }
 
-// addResourceStatuses fills in what runs, from the reports that this node has: of all nodes, or only its own.
+// addResourceStatuses fills in the state of a group and its resources. It uses the reports of all nodes if all is set,
+// and otherwise only this node's report.
 func (rep *Reporter) addResourceStatuses(out *api.GroupStatus, g *state.Group, all bool) {
 	name := out.Name
 	reports := map[string]protocol.GroupReport{}
@@ -99,7 +100,7 @@ func (rep *Reporter) addResourceStatuses(out *api.GroupStatus, g *state.Group, a
 
 	noneActive := out.State == api.GroupUnknown || out.State == "" || len(reports) == 0
 	if !all && out.State == api.GroupStopped {
-		out.State = api.GroupUnknown // it may run on another node
+		out.State = api.GroupUnknown // the group may run on another node
 	} else if g.Owner == "" && noneActive {
 		out.State = api.GroupStopped
 	}
@@ -161,7 +162,7 @@ func hookFailures(g *state.Group, node string, rep protocol.GroupReport) (failur
 func mergeReports(g *api.GroupStatus, reports map[string]protocol.GroupReport) {
 	nodes := slices.Sorted(maps.Keys(reports))
 	seen := g.Owner
-	ownerRuns := reports[g.Owner].State == api.GroupRunning // its instance must never be shown as the duplicate
+	ownerRuns := reports[g.Owner].State == api.GroupRunning // the owner's resources must never be shown as the duplicates
 	for _, node := range nodes {
 		hasOwnersReport := seen != "" && seen == g.Owner && reports[seen].State != ""
 		r := reports[node]
@@ -174,7 +175,7 @@ func mergeReports(g *api.GroupStatus, reports map[string]protocol.GroupReport) {
 	g.State = api.GroupUnknown
 	if r, ok := reports[seen]; ok {
 		g.State = r.State
-		g.Resources = r.Resources // a report never changes
+		g.Resources = r.Resources // no copy is needed, because a report never changes
 	}
 	for _, node := range nodes {
 		g.Interference = append(g.Interference, reports[node].Interference...)

@@ -36,12 +36,12 @@ func (rep *Reporter) nodeStatus(n config.Node) api.NodeStatus {
 		p = coordinator.Awaited // no view from the coordinator yet
 	}
 	if p == coordinator.Awaited && !rep.consensus.Hears(n.Name) && !rep.step.Gossip.Alive(n.Name) {
-		p = coordinator.Silent // a new coordinator waits for it all the same, but nothing says that it is up
+		p = coordinator.Silent // a new coordinator waits for every node, but nothing suggests that this one is up
 	}
 	crashLooping := out.Starts > 0
 	out.State = summarizeNode(ns, p, crashLooping)
 	if out.State == api.NodeOffline && !rep.Quorate() && rep.step.Gossip.Alive(n.Name) {
-		out.State = api.NodePending // it waits for a majority too
+		out.State = api.NodePending // that node is up, and is waiting for a majority too
 	}
 	return out
 }
@@ -125,7 +125,7 @@ func summarizeNode(n *state.Node, p coordinator.Presence, crashLooping bool) api
 	}
 	switch {
 	case n.Unconfirmed && p != coordinator.Awaited:
-		return api.NodeOffline // what the log says about it may be outdated
+		return api.NodeOffline // what the log says about the node may be outdated
 	case n.FencedBoot != "" && !n.Joined:
 		return api.NodeFenced
 	case crashLooping && (p == coordinator.Present || p == coordinator.Awaited):

@@ -9,8 +9,8 @@ import (
 
 // outageOf returns GroupStatus.Outage for the group at a position of the next view.
 //
-// The log does not know when a group runs, and a retry clears the failure that it follows. So each view takes the
-// outage over from the one before it, which may be that of the previous coordinator.
+// The log does not record whether a group runs, and a retry clears the failure that caused it. So each view inherits the
+// outage from the previous view, which an earlier coordinator may have built.
 func (rep *Reporter) outageOf(g *api.GroupStatus, logged *state.Group, position int) *api.Outage {
 	if g.State == api.GroupRunning || !g.ShouldRun() {
 		return nil
@@ -33,7 +33,7 @@ func (rep *Reporter) outageOf(g *api.GroupStatus, logged *state.Group, position 
 	return nil
 }
 
-// prerequisiteOutage returns the outage of a group that g comes after, or nil if none has stopped for a fault.
+// prerequisiteOutage returns the outage of one of g's prerequisites, or nil if no prerequisite has an outage.
 func (rep *Reporter) prerequisiteOutage(g *api.GroupStatus) *api.Outage {
 	for _, name := range g.After {
 		if o := rep.viewedGroup(name, 0).Outage; o != nil {
@@ -43,8 +43,9 @@ func (rep *Reporter) prerequisiteOutage(g *api.GroupStatus) *api.Outage {
 	return nil
 }
 
-// stoppedUnplanned reports whether a group that was last known to run on its owner no longer does, and nothing has asked
-// for that. A lease expiry, a quorum loss or a quick reboot leave no record, so it is the plan that needs evidence.
+// stoppedUnplanned reports whether a group that was last known to run on its owner has stopped without anyone asking for
+// the stop. An expired lease, a loss of quorum and a quick reboot leave no record, so a stop counts as unplanned unless a
+// request, a shutdown or a new configuration explains it.
 func (rep *Reporter) stoppedUnplanned(g *api.GroupStatus, logged *state.Group, before *api.GroupStatus) bool {
 	ran := before.State == api.GroupRunning && before.Grant == g.Grant
 	// A node has no view after it has lost quorum as the coordinator, or after its own start.
@@ -59,7 +60,7 @@ func (rep *Reporter) stoppedUnplanned(g *api.GroupStatus, logged *state.Group, b
 	return !reconfigured && !ordered
 }
 
-// viewedGroup returns a group as it is in the newest view, or a zero status. It is probably at that position.
+// viewedGroup returns the status of a group in the newest view, or a zero status. position is a hint that saves a search.
 func (rep *Reporter) viewedGroup(name string, position int) *api.GroupStatus {
 	if rep.view == nil {
 		return &api.GroupStatus{}

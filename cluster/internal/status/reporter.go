@@ -29,10 +29,11 @@ type Reporter struct {
 	local       LocalNode
 	coordinator *coordinator.Coordinator // nil unless this node leads
 
-	view    *api.Status // the newest view, built here or received; may be nil
-	version uint64      // of the newest view built here; it keeps rising across terms
+	view    *api.Status // the newest view that this node has built or received; may be nil
+	version uint64      // the version of the newest view that this node has built; keeps rising across terms
 	draft   draft
-	// stale means that this node has lost contact since it got view. Only outages are still taken from it.
+	// stale means that this node has lost contact with the coordinator since view arrived. A stale view is not shown, but
+	// the next view inherits its outages.
 	stale        bool
 	contactSince clock.Instant // when contact returned, while stale
 }
@@ -48,11 +49,11 @@ func (rep *Reporter) SetCoordinator(leader *coordinator.Coordinator) {
 	rep.draft = draft{}
 }
 
-// Status returns this node's view of the cluster. The caller may keep it, but must not modify its groups.
+// Status returns this node's view of the cluster. The caller may keep the result, but must not modify its groups.
 func (rep *Reporter) Status() *api.Status {
 	s := rep.clusterStatus()
 	for i := range s.Nodes {
-		// These need no quorum, and are newer than the coordinator's view.
+		// The gossip and this node's own problems are known without quorum, and are newer than the coordinator's view.
 		n := &s.Nodes[i]
 		n.Member = rep.step.Gossip.Describe(rep.step.Self, n.Name)
 		if n.Name == rep.step.Self {
@@ -62,7 +63,7 @@ func (rep *Reporter) Status() *api.Status {
 	return s
 }
 
-// clusterStatus returns the status by the log and the coordinator's view. Its Nodes are not shared.
+// clusterStatus returns the status according to the log and the coordinator's view. The caller may modify its Nodes.
 func (rep *Reporter) clusterStatus() *api.Status {
 	s := rep.buildStatus()
 	if rep.consensus.Active() {
@@ -100,8 +101,8 @@ func (rep *Reporter) clusterStatus() *api.Status {
 	return s
 }
 
-// hasUsableView reports whether the newest view may be shown. That of a lost coordinator has that node online and its
-// groups running, for as long as slow disks keep the new one from deciding. It becomes stale with the loss of contact.
+// hasUsableView reports whether the newest view may be shown. A view from before a loss of contact may not: it would show
+// a lost coordinator as online, with its groups running, for as long as slow disks delay the new coordinator.
 func (rep *Reporter) hasUsableView() bool {
 	return rep.view != nil && !rep.stale && rep.consensus.Log != nil
 }
@@ -116,7 +117,7 @@ func (rep *Reporter) updateView(view, own *api.Status) *api.Status {
 	s.Absent = own.Absent
 	s.Lag = own.Lag
 	if own.Stalled || len(own.Behind) > len(view.Behind) {
-		s.FailureTolerance = 0 // the view that says how many can be lost has not arrived
+		s.FailureTolerance = 0 // the view may overstate the tolerance, and the next view has not arrived
 	}
 	if len(own.Removed) > 0 {
 		s.Removed = own.Removed
@@ -130,8 +131,8 @@ func (rep *Reporter) updateView(view, own *api.Status) *api.Status {
 	return &s
 }
 
-// withOwnGrants returns the groups of a view with the owners in the local log, which may be ahead of it.
-// That a group ran under an earlier grant does not mean that it runs under the newest.
+// withOwnGrants returns the groups of a view with the owners from this node's log, which may be ahead of the view. A
+// group that ran under an earlier grant is not shown as running under a newer grant.
 func (rep *Reporter) withOwnGrants(viewed []api.GroupStatus) []api.GroupStatus {
 	groups, shared := viewed, true
 	for i := range viewed {
@@ -159,8 +160,8 @@ func (rep *Reporter) withOwnGrants(viewed []api.GroupStatus) []api.GroupStatus {
 	return groups
 }
 
-// Quorate reports whether this node has quorum. A coordinator whose leader lease has expired does
-// not: another may have been elected.
+// Quorate reports whether this node has quorum. A coordinator whose leader lease has expired has no quorum, because
+// another coordinator may have been elected.
 func (rep *Reporter) Quorate() bool {
 	if rep.consensus.Active() {
 		return !rep.coordinator.LeaseExpired()
@@ -202,7 +203,7 @@ func (rep *Reporter) buildStatus() *api.Status {
 	s.Acknowledgements = st.Acknowledgements
 	if len(st.Versions) > 0 {
 		s.LastChange = st.ActiveVersion()
-		s.LastChange.Changes = nil // read-only users see the status
+		s.LastChange.Changes = nil // read-only users see the status, and the configuration may contain secrets
 		s.LastChange.Text = ""
 	}
 	if st.Pending != nil {
@@ -212,7 +213,7 @@ func (rep *Reporter) buildStatus() *api.Status {
 
 	if rep.consensus.Active() {
 		rep.coordinator.DescribeCluster(s)
-	} else if rep.consensus.InContact() && rep.consensus.Lead == nil { // a winner decides only after its first entry
+	} else if rep.consensus.InContact() && rep.consensus.Lead == nil { // a new leader is not active before its first entry
 		s.Coordinator = rep.consensus.Follow.From
 		s.Quorum = true
 		s.Lag = rep.consensus.Follow.Lag
@@ -227,8 +228,8 @@ func (rep *Reporter) buildStatus() *api.Status {
 	return s
 }
 
-// QuorumSummary sums up the part of the status that changes with time and with any message, without being
-// invalidated: whether this node has quorum, and if not, why.
+// QuorumSummary returns why this node has no quorum, or "" if it has quorum. Time or any message can change this part of
+// the status without marking the status as changed, so the core compares the summary after each Step.
 func (rep *Reporter) QuorumSummary() string {
 	if rep.Quorate() {
 		return ""

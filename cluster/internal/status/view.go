@@ -14,10 +14,11 @@ import (
 )
 
 const (
-	groupsPerStep = 128                  // groups computed in one Step; a cluster with no more never waits
-	stepPause     = 5 * time.Millisecond // between two such Steps
+	groupsPerStep = 128                  // the most groups that one Step computes; the view of a smaller cluster is never delayed
+	stepPause     = 5 * time.Millisecond // the pause between two Steps of a pass
 
-	// A pass waits about as long as a takeover of all groups takes, with which it would compete for the processors.
+	// A pass is delayed for about as long as a takeover of all groups takes, so that the two do not compete for the
+	// processors.
 	delayPerGroup = 500 * time.Microsecond
 	maxDelay      = time.Second
 )
@@ -31,8 +32,8 @@ type draft struct {
 	next        int           // position of the next group
 	paused      clock.Instant // when the pass was last interrupted
 	index       uint64        // newest entry when the pass began
-	configIndex uint64        // entry of the configuration then
-	differs     bool          // groups is no longer that of the last view
+	configIndex uint64        // the entry of the configuration when the pass began
+	differs     bool          // groups differs from the groups of the last view
 
 	groups []api.GroupStatus
 	marks  []groupMark       // for each of groups
@@ -42,11 +43,11 @@ type draft struct {
 // groupMark says how current the status of a group is.
 type groupMark struct {
 	validAt uint64            // the change for which it is valid; 0: time alone may alter it
-	version uint64            // of the view in which it changed last
-	needs   map[string]string // by node: why the group needs it
+	version uint64            // the version of the view in which the group last changed
+	needs   map[string]string // by node: why the group needs that node
 }
 
-// beginPass begins a pass over that many groups.
+// beginPass begins a pass over the given number of groups.
 func (d *draft) beginPass(groups int, l *consensus.Log) {
 	if d.groups == nil || groups != len(d.groups) {
 		d.groups = make([]api.GroupStatus, groups)
@@ -61,7 +62,8 @@ func (d *draft) beginPass(groups int, l *consensus.Log) {
 	d.configIndex = l.State.ConfigIndex
 }
 
-// endPass gives each node the reason of the first group that needs it. An inert cluster needs no node.
+// endPass ends a pass, and records for each node why it is needed, according to the first group that needs the node. A
+// cluster whose configuration is inert (config.Cluster.Inert) needs no node.
 func (d *draft) endPass(inert bool) {
 	d.inPass = false
 	d.needed = map[string]string{}
@@ -73,8 +75,8 @@ func (d *draft) endPass(inert bool) {
 	}
 }
 
-// RefreshView builds a new view after a change, and sends it to all nodes. A follower only checks that its own
-// is still current.
+// RefreshView builds a new view after a change, and sends the view to all nodes. A follower only checks whether the view
+// that it has received is still current.
 func (rep *Reporter) RefreshView() {
 	if !rep.consensus.Active() {
 		rep.expireView()
@@ -112,9 +114,9 @@ func (rep *Reporter) RefreshView() {
 	rep.coordinator.BroadcastView()
 }
 
-// expireView marks the view as stale when contact is lost. After a partition the first heartbeat arrives before the
-// next view, and the old one would show groups as running that have long stopped. If the coordinator sends no other
-// within a deadtime, perhaps because nothing has changed, it is asked for one.
+// expireView marks the view as stale when contact is lost. After a partition the first heartbeat arrives before the next
+// view, and the old view would show groups as running that have long stopped. If no new view arrives within a deadtime,
+// perhaps because nothing has changed, this node asks the coordinator for a full view.
 func (rep *Reporter) expireView() {
 	switch {
 	case !rep.consensus.InContact():
@@ -123,7 +125,7 @@ func (rep *Reporter) expireView() {
 	case !rep.stale:
 	case rep.contactSince.IsZero():
 		rep.contactSince = rep.step.Now
-	case rep.step.Now.Shortest(rep.contactSince) >= rep.consensus.Deadtime(): // each heartbeat is a step
+	case rep.step.Now.Shortest(rep.contactSince) >= rep.consensus.Deadtime(): // no timer is needed: each heartbeat causes a Step
 		rep.consensus.ConfirmView(0)
 	}
 }
@@ -140,7 +142,7 @@ func (rep *Reporter) passIsDue() bool {
 	return d.urgent || rep.step.SurelyElapsed(d.outdated, rep.ViewDelay())
 }
 
-// continuePass computes up to groupsPerStep groups, and reports whether that has finished the pass.
+// continuePass computes up to groupsPerStep groups, and reports whether the pass is finished.
 func (rep *Reporter) continuePass() bool {
 	d := &rep.draft
 	groups := rep.coordinator.Groups()
@@ -219,7 +221,7 @@ func (rep *Reporter) ViewSince(term, base uint64) *protocol.View {
 	return out
 }
 
-// HandleView takes a View from the coordinator, if it is newer than the last one and builds on that.
+// HandleView accepts a View from the coordinator, unless this node has a newer view or lacks the view's Base.
 func (rep *Reporter) HandleView(m *protocol.Message) {
 	following := rep.consensus.Follow
 	v := m.View
