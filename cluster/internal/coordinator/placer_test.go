@@ -9,7 +9,7 @@ import (
 
 // Only failbackReady drops old grants, but is never called for a group without failback.
 func TestGrantsDoNotAccumulate(t *testing.T) {
-	pl := placer{coordinator: &Coordinator{Context: &step.Context{}}, failovers: map[string][]clock.Instant{}}
+	pl := placer{coordinator: &Coordinator{Context: &step.Context{}}, grantTimes: map[string][]clock.Instant{}}
 	for range 100 {
 		pl.noteGrant("web")
 	}
