@@ -106,6 +106,7 @@ import (
 //	repair NODE [GROUP/RESOURCE]
 //	die NODE GROUP/RESOURCE [silently]
 //	run D                                   seed=N above: with noise drawn from it
+//	wait D                                  the same, but ends early when the cluster is at rest
 //	failover                                the owner of the first running group loses power; if the status was OK, its
 //	                                        groups must run elsewhere
 //	isolateowner                            isolates the node that runs all groups while a voter is absent: it must keep them
@@ -253,6 +254,7 @@ func init() {
 		"failover":     (*command).failover,
 		"isolateowner": (*command).isolateOwner,
 		"run":          (*command).run,
+		"wait":         (*command).wait,
 		"await":        (*command).await,
 		"finishedit":   (*command).finishEdit,
 		"endfaults":    func(c *command) error { c.w.endFaults(); return nil },

@@ -92,6 +92,7 @@ type daemon struct {
 
 	core       Core
 	cached     *api.Status // cached until the next step
+	published  *api.Status // cached until the core announces a change
 	generation uint64      // tells this run from others on the same node
 	start      string
 	startedAt  time.Duration
@@ -148,6 +149,15 @@ func (d *daemon) status() *api.Status {
 		d.cached = d.core.Status()
 	}
 	return d.cached
+}
+
+// publishedStatus returns the status as of the last change that the core has announced. The audits that run several
+// times a second use this one, because a new status after each heartbeat would take a tenth of a run.
+func (d *daemon) publishedStatus() *api.Status {
+	if d.published == nil {
+		d.published = d.status()
+	}
+	return d.published
 }
 
 // responsive reports whether the daemon is running and not paused.
@@ -568,6 +578,7 @@ func (n *node) execute(d *daemon, e protocol.Effect) {
 		w.rules.checkPermissions(n, e.Message.Echo)
 		w.send(n, e.To, &e.Message)
 	case protocol.Store:
+		w.activeAt = w.now
 		w.rules.checkProposals(n, &e)
 		n.recordFork(&e)
 		n.write(e)
@@ -613,6 +624,7 @@ func (n *node) execute(d *daemon, e protocol.Effect) {
 	case protocol.Reply:
 		w.ops.reply(w, n, e.ID, e.Result)
 	case protocol.Note:
+		w.activeAt = w.now
 		w.rules.onNotice(n, e.Note)
 		n.recordFenceOutcome(e.Note)
 		n.recordNotice(e.Note)
@@ -631,6 +643,7 @@ func (n *node) execute(d *daemon, e protocol.Effect) {
 		}
 	case protocol.Changed:
 		d.voters = nil
+		d.published = nil
 		n.traceCoordinator()
 		n.watchRecovery()
 		n.startChecks()
@@ -649,9 +662,6 @@ func (n *node) recordNotice(note api.Notice) {
 	}
 	if note.Kind == api.NoticeActivate {
 		n.w.rules.onActivated(n, note)
-	}
-	if note.Kind == api.NoticeCanceled {
-		n.w.ops.forgetCanceled(note)
 	}
 	if note.Kind == api.NoticeCanceled {
 		n.w.ops.forgetCanceled(note)

@@ -13,7 +13,7 @@ func (n *node) watchRecovery() {
 	if !w.ops.confirmed {
 		return // avoids computing the status
 	}
-	n.recovered = max(n.recovered, n.daemon.status().Recovered)
+	n.recovered = max(n.recovered, n.daemon.publishedStatus().Recovered)
 	if n.recovered <= w.ops.recovered {
 		return
 	}

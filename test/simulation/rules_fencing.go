@@ -320,7 +320,7 @@ func (n *node) showsMaintenance() bool {
 	if n.daemon == nil {
 		return false
 	}
-	s := n.daemon.status()
+	s := n.daemon.publishedStatus()
 	return s.Maintenance || slices.ContainsFunc(s.Nodes, func(s api.NodeStatus) bool { return s.Maintenance }) ||
 		slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool { return g.Maintenance || g.Unmanaged })
 }

@@ -187,7 +187,7 @@ func (n *node) groupStatus(group string) *api.GroupStatus {
 
 // showsMaintenanceOf reports whether the node knows of a request that keeps it from stopping the group.
 func (n *node) showsMaintenanceOf(group string) bool {
-	s := n.daemon.status()
+	s := n.daemon.publishedStatus()
 	own := func(ns api.NodeStatus) bool { return ns.Name == s.Node && ns.Maintenance }
 	g := cmp.Or(n.groupStatus(group), &api.GroupStatus{})
 	return s.Maintenance || g.Maintenance || g.Unmanaged || slices.ContainsFunc(s.Nodes, own)

@@ -48,12 +48,12 @@ func (w *World) healthyMajority() []*node {
 
 func (n *node) isHealthyVoter() bool {
 	hasGoodDisk := !n.disk.full && n.disk.extraLatency == 0
-	return n.responsive() && !n.daemon.leaving && hasGoodDisk && n.daemon.status().LogID != ""
+	return n.responsive() && !n.daemon.leaving && hasGoodDisk && n.daemon.publishedStatus().LogID != ""
 }
 
 // decides reports whether the node has a coordinator whose entries are committed.
 func (n *node) decides() bool {
-	s := n.daemon.status()
+	s := n.daemon.publishedStatus()
 	return s.Quorum && s.LogUnwritable == "" && !s.Stalled
 }
 
@@ -96,7 +96,7 @@ func (r *rules) watchAbsent(n *node) {
 	if !n.responsive() || n.witness {
 		return
 	}
-	for _, name := range n.daemon.status().Absent {
+	for _, name := range n.daemon.publishedStatus().Absent {
 		r.absentAt = w.now
 		voter := w.byName[name]
 		limit := w.settleTimeout()

@@ -1,7 +1,7 @@
 package simulation
 
 import (
-	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -11,9 +11,12 @@ type Script struct {
 	Setup   []string // cluster, group
 	Actions []Action
 	Length  time.Duration // from the first boot to the end of the faults
+	// EndsWaitsAtRest shortens the time between two actions if the cluster comes to rest earlier.
+	EndsWaitsAtRest bool
 }
 
-// Action is a command at a true time. Actions with the same Set belong
+// Action is a command at a planned time. Only the intervals between the planned times count, since a command may take
+// time itself. Actions with the same Set belong
 // together, such as a fault and its end; Shrink first tries to drop whole sets.
 type Action struct {
 	At   time.Duration
@@ -37,24 +40,37 @@ func (s *Script) Play(w *World) {
 			return
 		}
 	}
-	for _, a := range s.Actions {
-		if a.At > w.now {
-			w.Run(a.At - w.now)
-		}
+	for _, line := range s.commands() {
 		if w.violation != nil {
 			return
 		}
-		w.perform(a.Line)
+		w.perform(line)
 	}
-	if s.Length > w.now {
-		w.Run(s.Length - w.now)
+}
+
+// commands returns the actions with the waits between them, and the final checks.
+func (s *Script) commands() (lines []string) {
+	at := time.Duration(0)
+	waitUntil := func(next time.Duration) {
+		if next > at {
+			lines = append(lines, "run "+(next-at).String())
+			at = next
+		}
 	}
-	if w.violation == nil {
-		w.perform("settle")
+	for _, a := range s.Actions {
+		waitUntil(a.At)
+		lines = append(lines, a.Line)
 	}
-	if w.violation == nil {
-		w.perform("stray")
+	waitUntil(s.Length)
+
+	if s.EndsWaitsAtRest {
+		for i, line := range lines {
+			if duration, ok := strings.CutPrefix(line, "run "); ok {
+				lines[i] = "wait " + duration
+			}
+		}
 	}
+	return append(lines, "settle", "stray")
 }
 
 // perform executes a command and treats a panic as a violation.
@@ -66,22 +82,5 @@ func (w *World) perform(line string) {
 
 // String writes the script as the scripted tests read it.
 func (s *Script) String() string {
-	var b strings.Builder
-	for _, line := range s.Setup {
-		fmt.Fprintln(&b, line)
-	}
-	at := time.Duration(0)
-	for _, a := range s.Actions {
-		if a.At > at {
-			fmt.Fprintf(&b, "run %s\n", a.At-at)
-			at = a.At
-		}
-		fmt.Fprintln(&b, a.Line)
-	}
-	if s.Length > at {
-		fmt.Fprintf(&b, "run %s\n", s.Length-at)
-	}
-	fmt.Fprintln(&b, "settle")
-	fmt.Fprintln(&b, "stray")
-	return b.String()
+	return strings.Join(slices.Concat(s.Setup, s.commands()), "\n") + "\n"
 }

@@ -112,7 +112,7 @@ func (w *World) settleTimeout() time.Duration {
 // at rest.
 func (w *World) Settle() {
 	w.endFaults()
-	_ = w.awaitSettled(w.settleTimeout() + maxUnkillableTime)
+	w.awaitOperator()
 	w.confirmEmptyMajority()
 	w.endMaintenance()
 	_ = w.member() // draws a random number, on which the recorded transcripts depend
@@ -139,7 +139,7 @@ func (w *World) Settle() {
 // fencing the operator confirms that they are off.
 func (w *World) SettleWithout(offline []*node) {
 	w.endFaults()
-	_ = w.awaitSettled(w.settleTimeout() + maxUnkillableTime)
+	w.awaitOperator()
 	w.confirmEmptyMajority()
 	if n := w.member(); n != nil && n.daemon.status().LogID == "" {
 		w.reloadDropped() // a cluster forms only when all nodes have read the same file
@@ -149,7 +149,7 @@ func (w *World) SettleWithout(offline []*node) {
 		_ = n.crash()
 	}
 	w.rules.recordDisturbance()
-	_ = w.awaitSettled(w.settleTimeout() + maxUnkillableTime)
+	w.awaitOperator()
 	w.Run(2*w.timing.Deadtime + 2*time.Second)
 	for _, n := range offline {
 		w.confirm(n)
@@ -311,6 +311,16 @@ func (w *World) awaitSettled(limit time.Duration) (violation *Violation) {
 		}
 	}
 	return violation
+}
+
+// awaitOperator waits until the cluster has settled, or has stalled because it needs a cleanup or a confirmation.
+func (w *World) awaitOperator() {
+	for end := w.now + w.settleTimeout() + maxUnkillableTime; w.now < end && w.violation == nil && !w.isStalled(); {
+		violation := w.awaitSettled(min(w.timing.Deadtime+2*time.Second, end-w.now))
+		if violation == nil && !w.hasStuckOperation() {
+			return
+		}
+	}
 }
 
 // rejoin starts the daemons that were still leaving when the faults ended. A machine that has

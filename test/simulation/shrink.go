@@ -19,15 +19,6 @@ func Shrink(s *Script, opts Options, rule string, runs int) *Script {
 	}
 	best := s
 
-	// The end: nothing after the violation matters.
-	if b := s.Run(opts).Violation(); b != nil && b.At < s.Length {
-		c := *s
-		c.Length = b.At
-		c.Actions = slices.DeleteFunc(slices.Clone(s.Actions), func(a Action) bool { return a.At > b.At })
-		if fails(&c) {
-			best = &c
-		}
-	}
 	best = reduce(best, actionSets(best), fails)
 	singles := make([][]int, len(best.Actions))
 	for i := range singles {

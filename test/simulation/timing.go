@@ -55,7 +55,7 @@ func (w *World) watchTiming() {
 		if n.daemon == nil {
 			continue
 		}
-		if c := n.activeConfig(); c.Timing() != w.file.Timing() || n.timing != settled || n.daemon.status().Pending != "" {
+		if c := n.activeConfig(); c.Timing() != w.file.Timing() || n.timing != settled || n.daemon.publishedStatus().Pending != "" {
 			w.allowTiming(c)
 			w.allowTiming(&config.Cluster{Keepalive: n.timing.Keepalive, Deadtime: n.timing.Deadtime})
 		}

@@ -107,6 +107,7 @@ type World struct {
 	log       []string // notices since the last log command, while Trace is set
 	violation *Violation
 	steps     uint64
+	activeAt  time.Duration // when a core last logged or stored something
 }
 
 // epoch is the wall time at which every world begins.
