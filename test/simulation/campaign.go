@@ -22,6 +22,7 @@ type Campaign struct {
 // Summary is the result of a campaign.
 type Summary struct {
 	Seeds, Failed int
+	Liveness      int     // the failed seeds that have broken an invariant of liveness
 	Hours         float64 // simulated
 	Steps         uint64  // events given to cores
 	Took          time.Duration
@@ -35,8 +36,8 @@ func (s *Summary) Rate() float64 { return s.Hours / s.Took.Minutes() }
 
 // String summarizes the campaign in one line.
 func (s *Summary) String() string {
-	return fmt.Sprintf("%d seeds, %d failed, %.1f simulated hours in %s: %.0f simulated hours a minute",
-		s.Seeds, s.Failed, s.Hours, s.Took.Round(100*time.Millisecond), s.Rate())
+	return fmt.Sprintf("%d seeds, %d failed (%d safety, %d liveness), %.1f simulated hours in %s: %.0f simulated hours a minute",
+		s.Seeds, s.Failed, s.Failed-s.Liveness, s.Liveness, s.Hours, s.Took.Round(100*time.Millisecond), s.Rate())
 }
 
 // Run plays Seeds seeds, starting at From, and returns when all have finished.
@@ -104,6 +105,9 @@ func (c *Campaign) Run() *Summary {
 		t.Took = time.Since(begun)
 		if r.broken != nil {
 			t.Failed++
+			if r.broken.IsOfLiveness() {
+				t.Liveness++
+			}
 			print(fmt.Sprintf("seed %d: %v\n%s", r.seed, r.broken, r.script))
 			if t.First == nil || r.seed < t.Seed {
 				t.First = r.broken

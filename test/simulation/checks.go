@@ -163,7 +163,7 @@ func (n *node) inspect() {
 	if d == nil || len(n.w.ops.configs) < 2 {
 		return
 	}
-	digest := d.core.Digest()
+	digest := d.publishedStatus().Digest
 	if digest == d.inspected {
 		return
 	}

@@ -77,7 +77,7 @@ func (n *node) reportMayBeStale(d time.Duration) bool {
 	case n.quickRestart && !n.upFor(d):
 		return true
 	}
-	return n.daemon != nil && n.activeConfig().Digest() != w.digest()
+	return n.daemon != nil && n.daemon.core.Digest() != w.digest()
 }
 
 func (g *groupState) failedWithin(now, d time.Duration) bool {

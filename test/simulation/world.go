@@ -65,6 +65,12 @@ func (v *Violation) Error() string {
 	return fmt.Sprintf("rule %s broken at %s: %s", v.Rule, formatTime(v.At), v.Text)
 }
 
+// IsOfLiveness reports whether the broken invariant only demands that something happens in time. All other
+// violations count as faults of safety.
+func (v *Violation) IsOfLiveness() bool {
+	return slices.Contains([]string{"I7", "I15", "I16", "I20", "I33", "I35", "I52", "I60"}, v.Rule)
+}
+
 // World is a simulated cluster and everything around it. It is not safe for
 // concurrent use; run one world per goroutine.
 type World struct {
