@@ -86,13 +86,12 @@ func (c *Coordinator) decideHungStorage(name string, g *state.Group) {
 
 	reason := fmt.Sprintf("the disk %s has completed no I/O for %s, while the disk on %s answers",
 		disk.Disk, config.FormatDuration(cfg.EffectiveStorageTimeout()), plan.standby)
-	record := &state.HungStorageRecord{Group: name, Node: node, Boot: c.peers[node].boot, Prev: g.Index, Reason: reason}
+	hung := state.HungDisk{Group: name, Node: node, Boot: c.peers[node].boot, Prev: g.Index, Reason: reason}
 	switch {
 	case plan.remedy == remedyKill && g.FailedOn(node) == nil:
-		c.proposeOnce(record)
+		c.proposeOnce(&state.KillDatabaseRecord{HungDisk: hung})
 	case plan.remedy == remedyReset && !c.isResetting(node) && !c.mayFenceOtherNode(node):
-		record.Reset = true
-		c.proposeOnce(record)
+		c.proposeOnce(&state.ResetNodeRecord{HungDisk: hung})
 	case plan.remedy == remedyFence && !c.mayFenceOtherNode(node):
 		c.fencer.hung[node] = fenceCause{group: name, reason: name + ": " + reason}
 	}

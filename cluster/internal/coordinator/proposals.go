@@ -76,7 +76,9 @@ func subjectOf(record state.Record) string {
 		return aboutNode(r.Node)
 	case *state.CancelFenceRecord:
 		return aboutNode(r.Node)
-	case *state.HungStorageRecord:
+	case *state.KillDatabaseRecord:
+		return aboutNode(r.Node)
+	case *state.ResetNodeRecord:
 		return aboutNode(r.Node)
 	case *state.WatchdogArmedRecord:
 		return aboutNode(r.Node)
