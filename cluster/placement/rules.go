@@ -34,11 +34,6 @@ func (o *option) exclude(reason Reason) {
 	o.reason = reason
 }
 
-// present reports whether the node has joined and answers.
-func (o *option) present() bool {
-	return !slices.Contains([]ReasonCode{ReasonSilent, ReasonNotIn, ReasonAwaited}, o.Excluded.Code)
-}
-
 // reset makes c the choice for a group. It excludes the nodes that must not run the group, even if none remains.
 func (c *choice) reset(g *Group) *choice {
 	n := len(g.Candidates)
@@ -114,8 +109,11 @@ func (c *choice) narrow() {
 	if c.wait != "" {
 		return
 	}
-	if h := c.find(c.Holder()); h != nil && h.ruledOut && h.present() {
-		c.holderFailure = h.Checks.Fails.Text
+	if h := c.find(c.Holder()); h != nil && h.ruledOut {
+		absent := slices.Contains([]ReasonCode{ReasonSilent, ReasonNotIn, ReasonAwaited}, h.Excluded.Code)
+		if !absent {
+			c.holderFailure = h.Checks.Fails.Text
+		}
 	}
 	c.avoidShortages()
 	c.avoidFailedDisks()

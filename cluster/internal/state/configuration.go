@@ -144,15 +144,11 @@ func (s *State) activate(index uint64) {
 	s.regroup(index, p.Scope, &p.Config)
 	s.configure(index, &p.Config, p.Digest)
 	if p.Stopped {
-		s.stopNewGroups(&before)
-	}
-}
-
-// stopNewGroups stops the groups that an earlier configuration lacks. A separate request would come after their start.
-func (s *State) stopNewGroups(before *config.Cluster) {
-	for name, g := range s.Groups {
-		if _, existed := before.Group(name); !existed {
-			g.advanceTarget(stopRequested)
+		// The new groups are stopped in this entry, because a separate request would come after their start.
+		for name, g := range s.Groups {
+			if _, existed := before.Group(name); !existed {
+				g.advanceTarget(stopRequested)
+			}
 		}
 	}
 }

@@ -72,13 +72,6 @@ func (v Version) Next() Version {
 	return v
 }
 
-func laterVersion(a, b Version) Version {
-	if b.After(a) {
-		return b
-	}
-	return a
-}
-
 // DatabaseOf returns the record of the group's database. It is a blank one, which is not part of the state, if the group
 // has no database or is no longer configured.
 func (s *State) DatabaseOf(g *Group) *Database {
@@ -252,10 +245,14 @@ func mergeDatabase(d *Database, index uint64, node string, former *Database, rep
 
 	switch {
 	case replace:
+		version := d.Version
+		if former.Version.After(version) {
+			version = former.Version
+		}
 		// Positions cannot be compared across two histories, so only the primary counts.
 		*d = Database{
 			Index:           index,
-			Version:         laterVersion(d.Version, former.Version),
+			Version:         version,
 			Primary:         former.Primary,
 			Identity:        former.Identity,
 			Set:             replication.Set{WaitFor: former.WaitFor},

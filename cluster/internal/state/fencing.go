@@ -184,22 +184,14 @@ func (s *State) WhyNotFenced(g *Group, node string) string {
 	if !g.MayRunOn(node) || neverRan {
 		return fmt.Sprintf("%s was never started on %s, so no node is fenced because of it", g.Spec.Name, node)
 	}
-	if group, before := s.previouslyFenced(node); before != "" {
-		return fmt.Sprintf("%s was already fenced because of %s, and the cause may be the same: "+
-			"no other node is fenced until `haven resource cleanup %s`",
-			before, group, group)
-	}
-	return ""
-}
-
-// previouslyFenced returns another node that was fenced for a failure whose cause may persist.
-func (s *State) previouslyFenced(except string) (group, node string) {
-	for _, g := range s.OrderedGroups() {
-		if g.FencedNode != "" && g.FencedNode != except {
-			return g.Spec.Name, g.FencedNode
+	for _, other := range s.OrderedGroups() {
+		if other.FencedNode != "" && other.FencedNode != node {
+			return fmt.Sprintf("%s was already fenced because of %s, and the cause may be the same: "+
+				"no other node is fenced until `haven resource cleanup %s`",
+				other.FencedNode, other.Spec.Name, other.Spec.Name)
 		}
 	}
-	return "", ""
+	return ""
 }
 
 // MayBeRunning reports whether the node may be running something in that boot: it has joined, it is

@@ -44,7 +44,14 @@ func (s *State) EvictPeer(peer string) {
 
 // Fork begins a new lineage whose only voter is node, with the given raft id.
 func (s *State) Fork(lineage, node string, id uint64) {
-	s.forkLineage(lineage)
+	s.Ancestors = append(slices.Clone(s.Ancestors), s.Lineage)
+	if len(s.Ancestors) > maxAncestors {
+		s.Ancestors = slices.Delete(s.Ancestors, 1, 2) // the first ancestor stays; see Origin
+	}
+	s.Parent = s.Lineage
+	s.Lineage = lineage
+	s.Forks++
+
 	ns := s.ensureNode(node)
 	ns.RaftID = id
 	ns.Unconfirmed = false // the former sole voter was waiting for it

@@ -73,7 +73,7 @@ func (r *LeaveRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 // applyJoin records that a node has joined. It returns a text about the moves that end as a result.
 func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 	ns := s.ensureNode(r.Node)
-	joined := !ns.Joined || ns.Boot != r.Boot
+	returned := !ns.Joined || ns.Boot != r.Boot
 	s.endAbsence(index, r.Node)
 	if r.BootedAlone {
 		s.presumePeerContinued(index, r.Node)
@@ -97,10 +97,23 @@ func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 
 	s.updateUnconfirmed(r)
 	s.keepGroups(index, r.Kept)
-	s.markRanTwice(r.RanTwice)
+	for _, name := range r.RanTwice {
+		// A group without an owner needs no mark, because the next owner runs the start hook anyway.
+		if g := s.Groups[name]; g != nil && g.Owner != "" {
+			g.RanTwice = true
+		}
+	}
 	s.mergeBlocks(r.Blocks)
-	s.recordHardware(ns, r)
-	if joined {
+	if r.Hardware != (api.Hardware{}) {
+		ns.Hardware = r.Hardware
+	}
+	// If another host had taken the node's name, the returning boot now reports its own groups again.
+	for _, g := range s.Groups {
+		g.Blocks = slices.DeleteFunc(g.Blocks, func(b api.BlockingFailure) bool {
+			return b.Replaced && b.Node == r.Node && b.Boot == r.Boot
+		})
+	}
+	if returned {
 		return s.endMoves(r.Node)
 	}
 	return ""
@@ -173,26 +186,4 @@ func hasNotice(history []api.Notice, wanted api.Notice) bool {
 		n.Text = wanted.Text
 		return n == wanted
 	})
-}
-
-// recordHardware records the hardware of a boot that joins. If that boot was replaced
-// for a while and is back, it reports its groups itself again, and their blocks end.
-func (s *State) recordHardware(ns *Node, r *JoinRecord) {
-	if r.Hardware != (api.Hardware{}) {
-		ns.Hardware = r.Hardware
-	}
-	for _, g := range s.Groups {
-		g.Blocks = slices.DeleteFunc(g.Blocks, func(b api.BlockingFailure) bool {
-			return b.Replaced && b.Node == r.Node && b.Boot == r.Boot
-		})
-	}
-}
-
-// markRanTwice marks the named groups that have an owner. The next owner of any other runs the start hook anyway.
-func (s *State) markRanTwice(names []string) {
-	for _, name := range names {
-		if g := s.Groups[name]; g != nil && g.Owner != "" {
-			g.RanTwice = true
-		}
-	}
 }

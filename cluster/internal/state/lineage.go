@@ -18,17 +18,6 @@ func (s *State) Origin() string {
 // maxAncestors is how many ancestors a state remembers.
 const maxAncestors = 20
 
-// forkLineage renames the lineage, and records the old one as its parent.
-func (s *State) forkLineage(lineage string) {
-	s.Ancestors = append(slices.Clone(s.Ancestors), s.Lineage)
-	if len(s.Ancestors) > maxAncestors {
-		s.Ancestors = slices.Delete(s.Ancestors, 1, 2)
-	}
-	s.Parent = s.Lineage
-	s.Lineage = lineage
-	s.Forks++
-}
-
 // ForkTimestamp returns when this lineage was forked, in Unix milliseconds, or 0.
 func (s *State) ForkTimestamp() int64 {
 	for _, n := range slices.Backward(s.History) {
