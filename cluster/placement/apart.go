@@ -9,12 +9,12 @@ import (
 // which groups run, and which nodes are acceptable for each. settle then picks one of those nodes for each. Throughout,
 // every admitted group has a node that no group apart from it has; tryAssign keeps it so.
 
-// member is a group of a plan.
-type member struct {
+// plannedGroup is a group of a plan.
+type plannedGroup struct {
 	*choice
-	priority int        // 0 is first
-	hard     []*member  // the groups that must be apart from it, by priority
-	soft     []weighted // the groups that should be apart from it
+	priority int              // 0 is first
+	hard     []*plannedGroup  // the groups that must be apart from it, by priority
+	soft     []softConstraint // the groups that should be apart from it
 	decision Decision
 
 	nodes    []string // its acceptable nodes; only one, once it is settled
@@ -22,19 +22,19 @@ type member struct {
 	locked   bool     // a search must not move it
 }
 
-// weighted is a group that should be apart, and by how much its node ranks lower.
-type weighted struct {
-	*member
+// softConstraint is a group that should be apart, and by how much its node ranks lower.
+type softConstraint struct {
+	*plannedGroup
 	weight int
 }
 
-// newMembers creates the members of a plan, and links those that are to be apart. Of two entries for one pair the
+// newPlannedGroups creates the planned of a plan, and links those that are to be apart. Of two entries for one pair the
 // stronger counts.
-func newMembers(groups []Group) []*member {
-	members := make([]*member, len(groups))
+func newPlannedGroups(groups []Group) []*plannedGroup {
+	planned := make([]*plannedGroup, len(groups))
 	position := map[string]int{}
 	for i := range groups {
-		members[i] = &member{choice: new(choice).reset(&groups[i]), priority: i}
+		planned[i] = &plannedGroup{choice: new(choice).reset(&groups[i]), priority: i}
 		position[groups[i].Name] = i
 	}
 
@@ -58,25 +58,25 @@ func newMembers(groups []Group) []*member {
 
 	slices.SortFunc(pairs, func(a, b [2]int) int { return slices.Compare(a[:], b[:]) })
 	for _, pair := range pairs {
-		a, b := members[pair[0]], members[pair[1]]
+		a, b := planned[pair[0]], planned[pair[1]]
 		if w := weights[pair]; w == 0 {
 			a.hard = append(a.hard, b)
 			b.hard = append(b.hard, a)
 		} else {
-			a.soft = append(a.soft, weighted{b, w})
-			b.soft = append(b.soft, weighted{a, w})
+			a.soft = append(a.soft, softConstraint{b, w})
+			b.soft = append(b.soft, softConstraint{a, w})
 		}
 	}
-	return members
+	return planned
 }
 
 // admit lets the group run if there is room beside the groups before it, wherever those have to go for that.
-func (m *member) admit() {
+func (m *plannedGroup) admit() {
 	if !m.Fixed {
 		m.excludeTakenNodes()
 	}
 	m.assigned = ""
-	m.narrow()
+	m.avoidLastResorts()
 	m.decision = m.decide()
 	if m.Fixed || m.decision.Node == "" {
 		return
@@ -100,7 +100,7 @@ func (m *member) admit() {
 }
 
 // excludeTakenNodes excludes the nodes that the fixed and the admitted groups cannot vacate.
-func (m *member) excludeTakenNodes() {
+func (m *plannedGroup) excludeTakenNodes() {
 	for i := range m.options {
 		o := &m.options[i]
 		if !o.eligible() {
@@ -119,7 +119,7 @@ func (m *member) excludeTakenNodes() {
 }
 
 // whyOccupied returns why a group that cannot be moved keeps this one off a node, or "". It stops nothing that runs.
-func (m *member) whyOccupied(node string) string {
+func (m *plannedGroup) whyOccupied(node string) string {
 	if node == m.Owner && m.Running {
 		return ""
 	}
@@ -133,7 +133,7 @@ func (m *member) whyOccupied(node string) string {
 
 // undecidedEarlier returns an earlier group that has yet to choose its node, or nil. A group without an owner waits for
 // it, so that it does not start on the node that the other is about to take.
-func (m *member) undecidedEarlier() *member {
+func (m *plannedGroup) undecidedEarlier() *plannedGroup {
 	if m.Owner != "" {
 		return nil
 	}
@@ -152,7 +152,7 @@ func (c *choice) acceptableNodes() (nodes []string) {
 	if c.find(c.Moved).eligible() {
 		return []string{c.Moved}
 	}
-	if holder.eligible() && c.pinned(holder) {
+	if holder.eligible() && c.ownsOnlyCopy(holder) {
 		return []string{holder.Node}
 	}
 
@@ -169,14 +169,14 @@ func (c *choice) acceptableNodes() (nodes []string) {
 
 // settle gives an admitted group its node, such that the later groups still have room. It displaces one of those only
 // if it must, or if it insists on that node.
-func (m *member) settle(later []*member) {
+func (m *plannedGroup) settle(later []*plannedGroup) {
 	if m.assigned == "" {
 		return
 	}
 	m.restrictTo(m.feasibleNodes())
 	m.addApartWeights()
 	m.decision = m.decide()
-	if len(m.hard) > 0 && !m.mayDisplace() {
+	if len(m.hard) > 0 && !m.mayEvict() {
 		m.restrictTo(m.leastDisruptiveNodes(later))
 		m.decision = m.decide()
 	}
@@ -193,7 +193,7 @@ func (m *member) settle(later []*member) {
 
 // feasibleNodes returns those of the group's nodes on which it leaves room for all other admitted groups.
 // It changes the tentative assignments.
-func (m *member) feasibleNodes() []string {
+func (m *plannedGroup) feasibleNodes() []string {
 	current := m.assigned // known to be feasible, even if a search gives up
 	var feasible []string
 	for _, node := range m.nodes {
@@ -206,7 +206,7 @@ func (m *member) feasibleNodes() []string {
 }
 
 // leastDisruptiveNodes is feasibleNodes, with as many of the later groups as possible left where they run.
-func (m *member) leastDisruptiveNodes(later []*member) []string {
+func (m *plannedGroup) leastDisruptiveNodes(later []*plannedGroup) []string {
 	for _, other := range later {
 		nodes := other.nodes
 		if !slices.Contains(nodes, other.Owner) {
@@ -223,7 +223,7 @@ func (m *member) leastDisruptiveNodes(later []*member) []string {
 
 // restrictTo excludes all nodes but these. A holder that the group leaves for a reason of its own stays eligible, so
 // that decide gives that reason.
-func (m *member) restrictTo(nodes []string) {
+func (m *plannedGroup) restrictTo(nodes []string) {
 	for i := range m.options {
 		o := &m.options[i]
 		if !o.eligible() || slices.Contains(nodes, o.Node) {
@@ -237,8 +237,8 @@ func (m *member) restrictTo(nodes []string) {
 	}
 }
 
-// mayDisplace reports whether the group wants the node of its decision even if a later group has to leave it.
-func (m *member) mayDisplace() bool {
+// mayEvict reports whether the group wants the node of its decision even if a later group has to leave it.
+func (m *plannedGroup) mayEvict() bool {
 	o := m.find(m.decision.Node)
 	if o == nil {
 		return false
@@ -248,7 +248,7 @@ func (m *member) mayDisplace() bool {
 }
 
 // addApartWeights lowers the rank of the nodes that have a group which should be apart.
-func (m *member) addApartWeights() {
+func (m *plannedGroup) addApartWeights() {
 	for i := range m.options {
 		o := &m.options[i]
 		for _, other := range m.soft {
@@ -267,7 +267,7 @@ func (m *member) addApartWeights() {
 // staysOn reports whether a group that chooses now has to expect this one on a node. A group that has a node
 // never leaves it for a later group that may itself move or be displaced. So each group comes to rest once
 // the earlier ones have, and they cannot chase each other.
-func (m *member) staysOn(node string, chooser *member) bool {
+func (m *plannedGroup) staysOn(node string, chooser *plannedGroup) bool {
 	switch {
 	case m.Fixed:
 		return slices.Contains(m.Occupies, node)
@@ -281,15 +281,15 @@ func (m *member) staysOn(node string, chooser *member) bool {
 }
 
 // conflictOn returns the first group that must be apart from this one and is planned for a node, or nil.
-func (m *member) conflictOn(node string) *member {
-	if i := slices.IndexFunc(m.hard, func(other *member) bool { return other.assigned == node }); i >= 0 && node != "" {
+func (m *plannedGroup) conflictOn(node string) *plannedGroup {
+	if i := slices.IndexFunc(m.hard, func(other *plannedGroup) bool { return other.assigned == node }); i >= 0 && node != "" {
 		return m.hard[i]
 	}
 	return nil
 }
 
 // explain adds to the decision which of the group's nodes go to other groups, and why.
-func (m *member) explain() {
+func (m *plannedGroup) explain() {
 	d := &m.decision
 	for i := range m.options {
 		o := &m.options[i]
@@ -325,18 +325,18 @@ func (m *member) explain() {
 	}
 }
 
-// uncertain reports whether the group cannot start yet, or may still get another node.
-func (m *member) uncertain() bool {
-	return m.Held || m.decision.Node != m.assigned || slices.ContainsFunc(m.Candidates, func(c Candidate) bool {
+// mayBeDelayed reports whether the group cannot start yet, or may still get another node.
+func (m *plannedGroup) mayBeDelayed() bool {
+	return m.AwaitsSilentNode || m.decision.Node != m.assigned || slices.ContainsFunc(m.Candidates, func(c Candidate) bool {
 		return c.Excluded.Code == ReasonAwaited || c.Excluded.Code == "" && c.Checks.Pending != ""
 	})
 }
 
 // postpone keeps a group on its owner while the one that it yields to is in doubt: a silent node may come
 // back, and this group would have stopped for nothing. It reports whether it has changed the decision.
-func (m *member) postpone() bool {
-	shares := func(other *member) bool { return other.Owner == m.Owner }
-	if m.decision.YieldsTo == "" || slices.ContainsFunc(m.hard, shares) || !m.conflictOn(m.Owner).uncertain() {
+func (m *plannedGroup) postpone() bool {
+	shares := func(other *plannedGroup) bool { return other.Owner == m.Owner }
+	if m.decision.YieldsTo == "" || slices.ContainsFunc(m.hard, shares) || !m.conflictOn(m.Owner).mayBeDelayed() {
 		return false
 	}
 
@@ -352,8 +352,8 @@ func (m *member) postpone() bool {
 }
 
 // postponeFirst postpones the first move that has to wait, and reports whether there was one.
-func postponeFirst(members []*member) bool {
-	for _, m := range members {
+func postponeFirst(planned []*plannedGroup) bool {
+	for _, m := range planned {
 		postponed := m.postpone()
 		if postponed {
 			return true

@@ -33,7 +33,7 @@ func parse(lines ...string) (groups []Group) {
 			case "failback":
 				g.AutoFailback = true
 			case "unfenced":
-				g.Held = true
+				g.AwaitsSilentNode = true
 			case "fixed":
 				g.Fixed, g.Occupies = true, []string{g.Owner}
 			case "fails":

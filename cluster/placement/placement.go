@@ -36,9 +36,9 @@ type Group struct {
 	// group.
 	Follows []string
 	Running bool // it may be running on its owner
-	// Held means that it cannot start anywhere yet, because a silent node may still run it, or a group that it runs
+	// AwaitsSilentNode means that it cannot start anywhere yet, because a silent node may still run it, or a group that it runs
 	// after.
-	Held bool
+	AwaitsSilentNode bool
 	// Fixed means that nothing moves it, because it is blocked or in maintenance, or runs after a group that
 	// is down. Whatever its priority, it keeps the nodes of Occupies, and needs no others.
 	Fixed    bool
@@ -119,13 +119,13 @@ func (s PromotionRank) whyBelow(o PromotionRank) string {
 // Fitness sums up the checks that a group needs, on one node.
 type Fitness struct {
 	// Strict is a strict check that fails (ReasonStrict) or has no result (ReasonCheckPending), if it has a Code.
-	Strict  Reason
-	Fails   Reason // a failing check without a weight, if it has a Code
-	Pending string // a check without a result yet
-	Soon    bool   // that result is expected at any moment
-	Weight  int    // sum for the failing checks that only lower the node's rank
-	Lower   string // describes one cause of Weight
-	Failing bool   // a check with a weight fails; otherwise Weight comes from the group's preference
+	Strict       Reason
+	Fails        Reason // a failing check without a weight, if it has a Code
+	Pending      string // a check without a result yet
+	Soon         bool   // that result is expected at any moment
+	Weight       int    // sum for the failing checks that only lower the node's rank
+	WeightReason string // describes one cause of Weight
+	Failing      bool   // a check with a weight fails; otherwise Weight comes from the group's preference
 }
 
 // Decision is where a group ought to run, and why.
@@ -145,23 +145,23 @@ type Decision struct {
 //
 // Two groups that must be apart get the same node only while one is Fixed, or waits to yield.
 func Plan(groups []Group) []Decision {
-	members := newMembers(groups)
-	for _, m := range members {
+	planned := newPlannedGroups(groups)
+	for _, m := range planned {
 		m.admit()
 	}
-	for i, m := range members {
-		m.settle(members[i+1:])
+	for i, m := range planned {
+		m.settle(planned[i+1:])
 	}
-	for _, m := range members {
+	for _, m := range planned {
 		m.explain()
 	}
 	// A group that stays may hold up others, so repeat until nothing changes.
 	for changed := true; changed; {
-		changed = postponeFirst(members)
+		changed = postponeFirst(planned)
 	}
 
 	decisions := make([]Decision, len(groups))
-	for i, m := range members {
+	for i, m := range planned {
 		decisions[i] = m.decision
 	}
 	return decisions
@@ -174,7 +174,7 @@ type Planner struct{ choice choice }
 // Place is Plan for a group that is apart from no other.
 func (p *Planner) Place(g *Group) Decision {
 	c := p.choice.reset(g)
-	c.narrow()
+	c.avoidLastResorts()
 	return c.decide()
 }
 
@@ -187,8 +187,8 @@ func (p *Planner) FailbackTargets(g *Group) (targets []int) {
 	c := p.choice.reset(g)
 	holder := c.find(g.Holder())
 	if !g.WithOthers { // else it depends on the other groups
-		c.narrow()
-		if !holder.eligible() || c.find(g.Moved).eligible() || c.pinned(holder) {
+		c.avoidLastResorts()
+		if !holder.eligible() || c.find(g.Moved).eligible() || c.ownsOnlyCopy(holder) {
 			return nil
 		}
 	}
@@ -208,11 +208,11 @@ func (p *Planner) FailbackTargets(g *Group) (targets []int) {
 // MainReason returns the main reason for the decision. If the new node is merely the next in line, that is why the
 // group cannot stay on the node before.
 func (d Decision) MainReason(before string) string {
-	here, there := d.On(d.Node), d.On(before)
-	if here.Code == ReasonFirst && there.Excludes() {
-		return there.Brief()
+	chosen, previous := d.On(d.Node), d.On(before)
+	if chosen.Code == ReasonFirst && previous.Excludes() {
+		return previous.Brief()
 	}
-	return here.Text
+	return chosen.Text
 }
 
 // On returns the reason about a node, or a zero Reason.

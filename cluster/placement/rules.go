@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// choice is the decision about one group while it is being made. narrow excludes nodes, and decide
+// choice is the decision about one group while it is being made. avoidLastResorts excludes nodes, and decide
 // picks one of the rest.
 type choice struct {
 	*Group
@@ -42,7 +42,7 @@ func (c *choice) reset(g *Group) *choice {
 		o := &c.options[i]
 		*o = option{Candidate: &g.Candidates[i], position: i}
 		o.weight = o.Checks.Weight
-		o.weightReason = o.Checks.Lower
+		o.weightReason = o.Checks.WeightReason
 		if reason := c.whyForbidden(o); reason.Code != "" {
 			o.exclude(reason)
 		} else {
@@ -100,11 +100,11 @@ func (c *choice) anyEligible(meets func(*option) bool) bool {
 	return false
 }
 
-// pinned reports whether the node is the owner, and has the only complete copy of the data.
-func (c *choice) pinned(o *option) bool { return o.Node == c.Owner && o.Copy.Sole != "" }
+// ownsOnlyCopy reports whether the node is the owner, and has the only complete copy of the data.
+func (c *choice) ownsOnlyCopy(o *option) bool { return o.Node == c.Owner && o.Copy.Sole != "" }
 
-// narrow excludes the nodes that get the group only as a last resort, if another one remains.
-func (c *choice) narrow() {
+// avoidLastResorts excludes the nodes that get the group only as a last resort, if another one remains.
+func (c *choice) avoidLastResorts() {
 	c.avoidFailingChecks()
 	if c.wait != "" {
 		return
@@ -143,7 +143,7 @@ func (c *choice) avoidLowerRanks() {
 func (c *choice) avoidFailingChecks() {
 	passes := func(o *option) bool {
 		pending := o.Checks.Pending != "" && o.Node != c.Owner
-		return o.Checks.Fails.Code == "" && !pending || c.pinned(o)
+		return o.Checks.Fails.Code == "" && !pending || c.ownsOnlyCopy(o)
 	}
 	anyPasses := c.anyEligible(passes)
 	for i := range c.options {
@@ -169,7 +169,7 @@ func (c *choice) avoidShortages() {
 		return
 	}
 	for i := range c.options {
-		if o := &c.options[i]; o.eligible() && o.Shortage && !c.pinned(o) {
+		if o := &c.options[i]; o.eligible() && o.Shortage && !c.ownsOnlyCopy(o) {
 			o.exclude(Reason{Node: o.Node, Code: ReasonShortage, Text: o.Node + " is short of system resources"})
 		}
 	}
@@ -207,11 +207,11 @@ func (c *choice) decide() Decision {
 		return c.waitFor(c.Holder())
 	case !holder.eligible():
 		return c.placeWithoutHolder()
-	case c.pinned(holder):
+	case c.ownsOnlyCopy(holder):
 		return c.choose(holder, ReasonPinned, "it must stay here for now: "+holder.Copy.Sole)
 	}
 
-	if o := c.withLink(holder); o != nil {
+	if o := c.nodeWithLinkUp(holder); o != nil {
 		return c.choose(o, ReasonLink, "its interface is up here, and down on "+holder.Node)
 	}
 	if o, reason := c.failback(holder); o != nil {
@@ -233,8 +233,8 @@ func (c *choice) ranked() []*option {
 	return ranked
 }
 
-// withLink returns the node that takes the group from a holder whose link is down, or nil.
-func (c *choice) withLink(holder *option) *option {
+// nodeWithLinkUp returns the node that takes the group from a holder whose link is down, or nil.
+func (c *choice) nodeWithLinkUp(holder *option) *option {
 	if !holder.LinkDown {
 		return nil
 	}
@@ -307,7 +307,7 @@ func (c *choice) whyStays(holder *option) string {
 		return "it last ran here"
 	case holder.Checks.Fails.Code != "":
 		return holder.Checks.Fails.Text + "; checks are also failing on all other eligible nodes"
-	case holder.weight > holder.Checks.Weight && holder.weightReason != holder.Checks.Lower:
+	case holder.weight > holder.Checks.Weight && holder.weightReason != holder.Checks.WeightReason:
 		return "it is assigned here, although " + holder.weightReason
 	case holder.Checks.Failing && !c.followsWeights() && c.anyEligible(ranksHigher):
 		return "it is assigned here, although " + holder.weightReason + "; a weight moves it only with auto_failback or move_by_weight"
@@ -331,7 +331,7 @@ func (c *choice) placeWithoutHolder() Decision {
 			best = o
 		case o.Copy.better(best.Copy):
 			best = o
-		case o.saferThan(best):
+		case o.isMoreReliableThan(best):
 			best = o
 		}
 	}
@@ -349,8 +349,8 @@ func (c *choice) placeWithoutHolder() Decision {
 	return c.choose(first, ReasonFirst, "first eligible node")
 }
 
-// saferThan reports whether a node is as good for the group as a suspected one, and is not suspected itself.
-func (o *option) saferThan(suspect *option) bool {
+// isMoreReliableThan reports whether a node is as good for the group as a suspected one, and is not suspected itself.
+func (o *option) isMoreReliableThan(suspect *option) bool {
 	losesLink := o.LinkDown && !suspect.LinkDown
 	asGood := o.weight == suspect.weight && !suspect.Copy.better(o.Copy) && !losesLink
 	return asGood && suspect.Suspected != "" && o.Suspected == ""

@@ -127,8 +127,9 @@ func TestPlace(t *testing.T) {
 				among := func(list string) bool { return slices.Contains(strings.Fields(list), n) }
 				text := func(list, text string) string { return map[bool]string{true: text}[among(list)] }
 				c := Candidate{Node: n, FailbackReady: !among(s.unready), LinkDown: among(s.soft), Disk: text(s.full, "no space left on device"),
-					Copy:   CopyState{Sole: text(s.pinned, "the peer has not all"), Unfit: text(s.unfit, "outdated")},
-					Checks: Fitness{Pending: text(s.pending, "haproxy"), Soon: among(s.soon), Lower: text(s.lower, "replica fails")}}
+					Copy: CopyState{Sole: text(s.pinned, "the peer has not all"), Unfit: text(s.unfit, "outdated")},
+					Checks: Fitness{Pending: text(s.pending, "haproxy"), Soon: among(s.soon),
+						WeightReason: text(s.lower, "replica fails")}}
 				for code, list := range map[ReasonCode]string{ReasonSilent: s.silent, ReasonNotIn: s.absent, ReasonAwaited: s.awaited,
 					ReasonStandby: s.standby, ReasonBanned: s.banned, ReasonFailed: s.failed} {
 					if among(list) {
@@ -186,7 +187,7 @@ func TestWeightsAreExplained(t *testing.T) {
 		"n2": "n1 could run it, but ranks lower: nginx fails",
 	} {
 		g := Group{Name: "web", Owner: owner, Preferred: 1,
-			Candidates: []Candidate{{Node: "n1", Checks: Fitness{Weight: 20, Lower: "nginx fails", Failing: true}}, {Node: "n2"}}}
+			Candidates: []Candidate{{Node: "n1", Checks: Fitness{Weight: 20, WeightReason: "nginx fails", Failing: true}}, {Node: "n2"}}}
 		if got := new(Planner).Place(&g).On("n1").Text; got != want {
 			t.Errorf("on %s: %s", owner, got)
 		}

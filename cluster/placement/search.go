@@ -8,13 +8,13 @@ const maxSearchSteps = 20000
 
 // tryAssign assigns the group to a node, and moves the conflicting groups to others of their nodes. If there is
 // no such arrangement, it changes nothing and returns false.
-func (m *member) tryAssign(node string) bool {
+func (m *plannedGroup) tryAssign(node string) bool {
 	steps := maxSearchSteps
 	return m.search(node, nil, &steps)
 }
 
 // tryAssignAny assigns the group to the first of its acceptable nodes that has room, and reports whether there is one.
-func (m *member) tryAssignAny() bool {
+func (m *plannedGroup) tryAssignAny() bool {
 	for _, node := range m.nodes {
 		assigned := m.tryAssign(node)
 		if assigned {
@@ -26,7 +26,7 @@ func (m *member) tryAssignAny() bool {
 
 // search is one level of the backtracking search of tryAssign. evicted holds the groups that have lost their nodes and
 // still need new ones; steps is the remaining budget.
-func (m *member) search(node string, evicted []*member, steps *int) bool {
+func (m *plannedGroup) search(node string, evicted []*plannedGroup, steps *int) bool {
 	for _, other := range m.hard {
 		if other.assigned != node {
 			continue
@@ -55,7 +55,7 @@ func (m *member) search(node string, evicted []*member, steps *int) bool {
 }
 
 // reassign finds new nodes for all evicted groups, and reports whether it could.
-func reassign(evicted []*member, steps *int) bool {
+func reassign(evicted []*plannedGroup, steps *int) bool {
 	if len(evicted) == 0 {
 		return true
 	}

@@ -35,14 +35,14 @@ const (
 // reported, and those that follow from a comparison with the primary's.
 func Findings(group string, nodes []string, primary string, reportOf func(node string) Report) map[string][]problem.Problem {
 	found := map[string][]problem.Problem{}
-	reference := reportOf(primary).comparable()
+	reference := reportOf(primary).comparedSettings()
 	for _, node := range nodes {
 		report := reportOf(node)
 		found[node] = append(found[node], report.Findings...)
 		if node == primary {
 			continue
 		}
-		for _, own := range report.comparable() {
+		for _, own := range report.comparedSettings() {
 			i := slices.IndexFunc(reference, func(s Setting) bool { return s.Name == own.Name })
 			if i < 0 {
 				continue
@@ -55,16 +55,16 @@ func Findings(group string, nodes []string, primary string, reportOf func(node s
 	}
 	for node, findings := range found {
 		for i, f := range findings {
-			findings[i] = complete(f, group, node)
+			findings[i] = completeFinding(f, group, node)
 		}
 		SortFindings(findings)
 	}
 	return found
 }
 
-// comparable returns the server's Settings and its release series. The servers of one series differ only in the last
+// comparedSettings returns the server's Settings and its release series. The servers of one series differ only in the last
 // number of their version, and replicate in both directions.
-func (r Report) comparable() []Setting {
+func (r Report) comparedSettings() []Setting {
 	patch := strings.LastIndexByte(r.Version, '.')
 	if patch < 0 {
 		return r.Settings

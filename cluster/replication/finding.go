@@ -62,9 +62,9 @@ func SortFindings(findings []problem.Problem) {
 	})
 }
 
-// complete gives a finding of a Report its subject, its level and a headline that names the node. A threat to the
+// completeFinding gives a finding of a Report its subject, its level and a headline that names the node. A threat to the
 // failover matters more than its cause.
-func complete(f problem.Problem, group, node string) problem.Problem {
+func completeFinding(f problem.Problem, group, node string) problem.Problem {
 	if f.Part == "" { // from version 0.3.0, which derives this key on its own nodes too
 		f.Part = fmt.Sprintf("%.4x", sha256.Sum256([]byte(f.Cause)))
 	}

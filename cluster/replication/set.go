@@ -25,19 +25,19 @@ func (s Set) Current(node string) bool {
 }
 
 // Next returns the set that follows s. replicas must have been read while s.WaitFor was in force.
-// able reports whether a node could take over; commits wait for the others only if there is none.
+// canTakeOver reports whether a node could take over; commits wait for the others only if there is none.
 // strict means that commits never stop waiting.
 //
 // The server gets a set only after the log has it. So InSync grows or becomes empty together with a
 // change of WaitFor, and shrinks only when one of the remaining replicas has all earlier writes.
-func (s Set) Next(replicas []Replica, able func(node string) bool, strict bool) Set {
+func (s Set) Next(replicas []Replica, canTakeOver func(node string) bool, strict bool) Set {
 	var all, wanted []string
 	caughtUp := false
 	for _, r := range replicas {
 		if r.KeepsUp {
 			all = append(all, r.Node)
 		}
-		if r.KeepsUp && able(r.Node) {
+		if r.KeepsUp && canTakeOver(r.Node) {
 			wanted = append(wanted, r.Node)
 		}
 		if r.CaughtUp && slices.Contains(s.WaitFor, r.Node) {

@@ -23,7 +23,7 @@ mtype = {
 	Recover,         // Progress     consensus/recovery.go:ConfirmLost
 	ConfirmAll,      // OneOwner     consensus/recovery.go:lostVoters
 	SameLineage,     // Progress     consensus/recovery.go:isEmpty
-	ConfirmRecovers, // Progress     state/fencing.go:overrule
+	ConfirmRecovers, // Progress     state/fencing.go:recoverIfLastUnconfirmed
 	LaterRecovery,   // OneOwner     consensus/recovery.go:resolveMeeting
 	Heal,            // Progress     consensus/heal.go:meet
 	KeepOne          // Progress     splitbrain/split_brain.go:prefers

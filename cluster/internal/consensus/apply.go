@@ -55,12 +55,12 @@ func (m *Member) applyRecords(e *pb.Entry) error {
 	if len(entry.Records) > 1 {
 		l.sinceSnapshot += uint64(len(entry.Records)) // a batch takes as long to replay as that many entries
 	}
-	preparing := l.State.PreparedIndex()
+	preparing := l.State.PreparingIndex()
 	notices := l.State.Apply(l.Applied, entry, m.observer.RecordApplied)
 	for _, n := range notices {
 		m.Emit(protocol.Note{Note: n})
 	}
-	if l.State.PreparedIndex() != preparing {
+	if l.State.PreparingIndex() != preparing {
 		// The coordinator waits for this node to confirm a pending configuration. After its activation, a daemon that
 		// restarts without contact must know its groups.
 		m.storeCommitAndConfirm()

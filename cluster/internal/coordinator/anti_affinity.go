@@ -91,7 +91,7 @@ func (pl *placer) describeApart(g *state.Group, out *placement.Group) {
 	if c.actual == nil && out.Down.Code == "" { // a prediction looks past this wait
 		// Only a wait for a silent node holds the group. A prerequisite that is merely down must not count, because the
 		// prerequisite may have stopped to make room for this very group.
-		out.Held = c.mayRunOnSilentNode(g) || slices.ContainsFunc(prerequisites, func(prerequisite *state.Group) bool {
+		out.AwaitsSilentNode = c.mayRunOnSilentNode(g) || slices.ContainsFunc(prerequisites, func(prerequisite *state.Group) bool {
 			return c.whyDown(prerequisite) != "" && c.mayRunOnSilentNode(prerequisite)
 		})
 	}

@@ -25,7 +25,7 @@ func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
 	c := pl.coordinator
 	f.Weight = g.Spec.BaseWeight(node)
 	if f.Weight > 0 {
-		f.Lower = "preferred node"
+		f.WeightReason = "preferred node"
 	}
 	if failure := g.LastResortOn(node); failure != nil && failure.Check != "" {
 		f.Fails = placement.ReasonOn(node, placement.ReasonFailed, "the check of "+failure.Resource+" has failed", failure.Reason).
@@ -76,7 +76,7 @@ func addFailure(f *placement.Fitness, need config.Need, reason api.Reason) {
 		f.Strict, f.Strict.Code = reason, placement.ReasonStrict
 	case need.Weight > 0:
 		f.Weight += need.Weight
-		f.Lower = reason.Text
+		f.WeightReason = reason.Text
 		f.Failing = true
 	case f.Fails.Code == "":
 		f.Fails = reason

@@ -229,7 +229,7 @@ func (c *Coordinator) whyReleased(name string, g *state.Group, p placement.Decis
 
 // needsRestart reports whether a restart was requested, or the group's new definition cannot be applied in place.
 func (c *Coordinator) needsRestart(g *state.Group) bool {
-	if g.LineChanged() && c.log.State.GainsOldCopy(g) {
+	if g.LineChanged() && c.log.State.GainsOutdatedCopy(g) {
 		return true
 	}
 	return g.Restart || g.LineChanged() && !c.changesInPlace(g)

@@ -171,7 +171,7 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 	}
 
 	executor := f.chooseExecutor(node, job.Tries)
-	if !slices.ContainsFunc(c.log.State.DevicesOf(node), state.Callable) {
+	if !slices.ContainsFunc(c.log.State.DevicesOf(node), state.HasFenceAgent) {
 		executor = ""
 	}
 	if executor == "" && (ns.Fencing != nil || !f.resetsItself(node, job)) {

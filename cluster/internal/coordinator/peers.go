@@ -88,8 +88,8 @@ func (c *Coordinator) HandleAnswer(m *protocol.Message) {
 	}
 	p.applied = a.Applied
 	p.appliedInMemory = max(a.Applied, a.AppliedInMemory)
-	c.Stale = c.Stale || c.admission.demotionIndex > 0   // see mayAppendEntries
-	c.Stale = c.Stale || c.log.State.PreparedIndex() > 0 // see unconfirmedNodes
+	c.Stale = c.Stale || c.admission.demotionIndex > 0    // see mayAppendEntries
+	c.Stale = c.Stale || c.log.State.PreparingIndex() > 0 // see unconfirmedNodes
 	if p.Differs(&a.Condition) || len(a.Fencings) > 0 || p.witness.Key != a.WitnessProgress.Key {
 		c.Invalidate()
 	}

@@ -111,7 +111,7 @@ func (x *fencer) needsIntent(target string) bool {
 func (x *fencer) begin(attempt *fenceAttempt, target string, ns *state.Node) {
 	ln := x.local
 	devices := ln.consensus.Log.State.DevicesOf(target)
-	devices = slices.DeleteFunc(devices, func(d config.FenceDevice) bool { return !state.Callable(d) })
+	devices = slices.DeleteFunc(devices, func(d config.FenceDevice) bool { return !state.HasFenceAgent(d) })
 
 	ln.OpSeq++
 	attempt.op = ln.OpSeq

@@ -115,7 +115,7 @@ func (r *FenceResultRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if r.EvenIfOnline {
 		s.recordFencedNode(r.Group, r.Node)
 	}
-	s.overrule(ns, at.timestamp)
+	s.recoverIfLastUnconfirmed(ns, at.timestamp)
 	s.markOff(r.Node, ns)
 	n.Level = api.LevelWarn
 	n.Fence = api.FenceSucceeded
@@ -203,10 +203,10 @@ func (n *Node) MayBeRunning(boot string) bool {
 	return n.Joined || !n.EverJoined || n.Unconfirmed
 }
 
-// overrule is called when a node is known to be off. If it is the last that a sole voter of three or more waits for,
+// recoverIfLastUnconfirmed is called when a node is known to be off. If it is the last that a sole voter of three or more waits for,
 // that counts as a recovery. One of those nodes may have recovered meanwhile: its lineage would otherwise keep the
 // witness, and win when it returns.
-func (s *State) overrule(off *Node, timestamp int64) {
+func (s *State) recoverIfLastUnconfirmed(off *Node, timestamp int64) {
 	awaited := s.UnconfirmedNodes()
 	isOther := func(name string) bool { return s.Nodes[name] != off }
 	wasLast := off.Unconfirmed && !slices.ContainsFunc(awaited, isOther)
@@ -223,7 +223,7 @@ func (s *State) markOff(node string, ns *Node) {
 	ns.EverJoined = true
 	ns.Unconfirmed = false
 	ns.endBoot()
-	s.unblock(node)
+	s.clearBlocksOn(node)
 }
 
 // endBoot clears the fields that hold only while the node's last known boot is running.
@@ -234,8 +234,8 @@ func (n *Node) endBoot() {
 	n.ThawIndex = 0
 }
 
-// unblock clears the failed stops of a node that has been off since.
-func (s *State) unblock(node string) {
+// clearBlocksOn clears the failed stops of a node that has been off since.
+func (s *State) clearBlocksOn(node string) {
 	for _, g := range s.Groups {
 		g.Blocks = slices.DeleteFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == node })
 		g.markStoppedOn(node)
@@ -281,10 +281,10 @@ func (s *State) confirmOff(req *appliedRequest) {
 	req.notice.Level = api.LevelWarn
 	req.notice.Text = req.Node + " is powered off: confirmed by an operator"
 	if ns.MayBeRunning(ns.Boot) {
-		s.overrule(ns, req.notice.Timestamp)
+		s.recoverIfLastUnconfirmed(ns, req.notice.Timestamp)
 		s.markOff(req.Node, ns)
 	}
-	s.unblock(req.Node)
+	s.clearBlocksOn(req.Node)
 }
 
 func (s *State) forgetNode(req *appliedRequest) {
@@ -314,8 +314,8 @@ func (s *State) DevicesOf(node string) []config.FenceDevice {
 	return s.Config.Devices(node)
 }
 
-// Callable reports whether a device has an agent to call.
-func Callable(d config.FenceDevice) bool { return d.Agent != config.FenceWatchdog }
+// HasFenceAgent reports whether a device has an agent to call.
+func HasFenceAgent(d config.FenceDevice) bool { return d.Agent != config.FenceWatchdog }
 
 // FenceIndex returns the entry of the current attempt to fence the node, or 0.
 func (n *Node) FenceIndex() uint64 {

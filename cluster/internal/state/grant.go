@@ -47,7 +47,7 @@ func (r *GrantRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if !r.Adopted {
 		g.Started = at.index
 	}
-	if def, there := s.Configured(r.Group); there && r.Uncontested {
+	if def, configured := s.Configured(r.Group); configured && r.Uncontested {
 		g.Spec = def // undo deferWithAddress: no other node runs any of it
 	}
 

@@ -221,8 +221,8 @@ func (g *Group) Banned(node string) bool {
 	return slices.ContainsFunc(g.Bans, func(b api.Ban) bool { return b.Node == node })
 }
 
-// containsResource reports whether a list has the resource, ignoring its name and options.
-func containsResource(r config.Resource, list []config.Resource) bool {
+// containsEquivalent reports whether a list has the resource, ignoring its name and options.
+func containsEquivalent(r config.Resource, list []config.Resource) bool {
 	return slices.ContainsFunc(list, func(x config.Resource) bool {
 		claimed := func(claim string) bool { return slices.Contains(r.Claims, claim) }
 		return sameAgentCall(x, r) || slices.ContainsFunc(x.Claims, claimed)
@@ -258,7 +258,7 @@ func (g *Group) PossibleOn(node string) config.Group {
 	all := g.WithOldResources()
 	if node == g.Owner && g.Redefined() && !g.Unproven {
 		all.Resources = slices.DeleteFunc(all.Resources, func(r config.Resource) bool {
-			return !ContainsSame(g.Granted, r) && !containsResource(r, g.Old)
+			return !ContainsSame(g.Granted, r) && !containsEquivalent(r, g.Old)
 		})
 	}
 	return all

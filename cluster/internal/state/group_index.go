@@ -10,7 +10,7 @@ import (
 // groupIndex has lookup tables for the groups. It is dropped when a group is added, redefined or removed.
 type groupIndex struct {
 	order      []*Group                     // see OrderedGroups
-	holders    map[config.ResourceID]*Group // see GroupOf
+	byResource map[config.ResourceID]*Group // see GroupOf
 	position   map[string]int               // see GroupPositions
 	dependents map[string][]*Group          // see Dependents
 	related    map[string][]string          // see Related
@@ -29,7 +29,7 @@ func (s *State) index() *groupIndex {
 func (s *State) buildIndex() *groupIndex {
 	idx := &groupIndex{
 		position:   make(map[string]int, len(s.Config.Groups)),
-		holders:    map[config.ResourceID]*Group{},
+		byResource: map[config.ResourceID]*Group{},
 		dependents: map[string][]*Group{},
 		related:    connectedComponents(s.Config.Groups, relatedNames),
 		planned:    connectedComponents(s.Config.Groups, apartNames),
@@ -52,7 +52,7 @@ func (s *State) buildIndex() *groupIndex {
 
 	for _, g := range idx.order {
 		for _, r := range slices.Concat(g.Old, g.Spec.Resources) {
-			idx.holders[r.IDIn(g.Spec.Name)] = g
+			idx.byResource[r.IDIn(g.Spec.Name)] = g
 		}
 		for _, prerequisite := range g.Spec.After {
 			idx.dependents[prerequisite] = append(idx.dependents[prerequisite], g)
@@ -66,7 +66,7 @@ func (s *State) buildIndex() *groupIndex {
 func (s *State) OrderedGroups() []*Group { return s.index().order }
 
 // GroupOf returns the group that has the resource with that identity, or had it last and may still run it; or nil.
-func (s *State) GroupOf(id config.ResourceID) *Group { return s.index().holders[id] }
+func (s *State) GroupOf(id config.ResourceID) *Group { return s.index().byResource[id] }
 
 // Configured returns the definition of a group in the active configuration.
 func (s *State) Configured(name string) (config.Group, bool) {

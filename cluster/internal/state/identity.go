@@ -10,20 +10,20 @@ import (
 // A resource is identified by what it is, and not by where it is listed. So each new configuration is compared with the
 // resources that the cluster knows, and a resource that is in both keeps its config.ResourceID.
 
-// member is a resource of a group, in the active or in the next configuration.
-type member struct {
+// groupResource is a resource of a group, in the active or in the next configuration.
+type groupResource struct {
 	group string
 	nodes []string // those of the group
 	*config.Resource
-	counterpart *member // the same resource in the other configuration, or nil
+	counterpart *groupResource // the same resource in the other configuration, or nil
 }
 
-func (m *member) id() config.ResourceID { return m.IDIn(m.group) }
+func (m *groupResource) id() config.ResourceID { return m.IDIn(m.group) }
 
 // comparison has the resources that the cluster knows and those of the next configuration, each in the order of their
 // groups.
 type comparison struct {
-	before, after []*member
+	before, after []*groupResource
 	next          config.Cluster // a copy, to which the members of after point
 }
 
@@ -33,7 +33,7 @@ func (s *State) compare(next *config.Cluster) *comparison {
 	for _, g := range s.OrderedGroups() {
 		known := g.WithOldResources().Resources
 		for i := range known {
-			c.before = append(c.before, &member{group: g.Spec.Name, nodes: g.Spec.Nodes, Resource: &known[i]})
+			c.before = append(c.before, &groupResource{group: g.Spec.Name, nodes: g.Spec.Nodes, Resource: &known[i]})
 		}
 	}
 	c.next.Groups = slices.Clone(next.Groups)
@@ -41,17 +41,17 @@ func (s *State) compare(next *config.Cluster) *comparison {
 		def := &c.next.Groups[i]
 		def.Resources = slices.Clone(def.Resources)
 		for k := range def.Resources {
-			c.after = append(c.after, &member{group: def.Name, nodes: def.Nodes, Resource: &def.Resources[k]})
+			c.after = append(c.after, &groupResource{group: def.Name, nodes: def.Nodes, Resource: &def.Resources[k]})
 		}
 	}
 
 	// Several resources can call the same agent with the same arguments, so the closest matches are made first. The
 	// nodes count more than the names, because only a resource that stays on its node can keep running.
 	for _, needsCommonNode := range []bool{true, false} {
-		c.match(needsCommonNode, func(m *member) string { return m.group + " " + m.Name + " " + agentCall(m.Resource) })
-		c.match(needsCommonNode, func(m *member) string { return m.Name + " " + agentCall(m.Resource) })
-		c.match(needsCommonNode, func(m *member) string { return m.group + " " + agentCall(m.Resource) })
-		c.match(needsCommonNode, func(m *member) string { return agentCall(m.Resource) })
+		c.match(needsCommonNode, func(m *groupResource) string { return m.group + " " + m.Name + " " + agentCall(m.Resource) })
+		c.match(needsCommonNode, func(m *groupResource) string { return m.Name + " " + agentCall(m.Resource) })
+		c.match(needsCommonNode, func(m *groupResource) string { return m.group + " " + agentCall(m.Resource) })
+		c.match(needsCommonNode, func(m *groupResource) string { return agentCall(m.Resource) })
 	}
 	return c
 }
@@ -60,8 +60,8 @@ func (s *State) compare(next *config.Cluster) *comparison {
 func agentCall(r *config.Resource) string { return fmt.Sprintf("%q %q %q", r.Agent, r.Args, r.Params) }
 
 // match pairs the members that have the same key and no counterpart yet.
-func (c *comparison) match(needsCommonNode bool, key func(*member) string) {
-	unmatched := map[string][]*member{}
+func (c *comparison) match(needsCommonNode bool, key func(*groupResource) string) {
+	unmatched := map[string][]*groupResource{}
 	for _, old := range c.before {
 		if old.counterpart == nil {
 			k := key(old)
@@ -99,7 +99,7 @@ func (c *comparison) origins() map[string][]string {
 	}
 
 	origins := map[string][]string{}
-	add := func(m *member, origin string) {
+	add := func(m *groupResource, origin string) {
 		if origin != m.group && !slices.Contains(origins[m.group], origin) {
 			origins[m.group] = append(origins[m.group], origin)
 		}
@@ -138,7 +138,7 @@ func (c *comparison) assignIDs(index uint64, regrouped map[string]Regrouped) {
 		taken[old.ID] = true
 	}
 
-	var added []*member
+	var added []*groupResource
 	for _, m := range c.after {
 		m.ID = config.ResourceID{}
 		old := m.counterpart
@@ -158,7 +158,7 @@ func (c *comparison) assignIDs(index uint64, regrouped map[string]Regrouped) {
 	}
 }
 
-// FindResource returns the resource of a group's line that has the identity of r, which is a member of the group named
+// FindResource returns the resource of a group's line that has the identity of r, which is a resource of the group named
 // from.
 func FindResource(line config.Group, from string, r config.Resource) (config.Resource, bool) {
 	i := slices.IndexFunc(line.Resources, func(x config.Resource) bool {

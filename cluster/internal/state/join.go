@@ -114,7 +114,7 @@ func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 		})
 	}
 	if returned {
-		return s.endMoves(r.Node)
+		return s.clearMovesForFailback(r.Node)
 	}
 	return ""
 }
@@ -150,8 +150,8 @@ func (s *State) mergeBlocks(blocks []GroupBlock) {
 	}
 }
 
-// endMoves ends the moves that hold only until the preferred node is back, and names them.
-func (s *State) endMoves(node string) (ended string) {
+// clearMovesForFailback ends the moves that hold only until the preferred node is back, and names them.
+func (s *State) clearMovesForFailback(node string) (ended string) {
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
 		g := s.Groups[name]
 		movedAway := g.Moved != "" && g.Moved != node

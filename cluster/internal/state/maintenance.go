@@ -43,9 +43,9 @@ func (s *State) MayRunFrozen(node string) bool {
 	return false
 }
 
-// thaw marks the nodes that may not know yet that a maintenance has ended. Their silence
+// awaitThaw marks the nodes that may not know yet that a maintenance has ended. Their silence
 // proves nothing until they have applied the entry.
-func (s *State) thaw(index uint64, req *api.Request) {
+func (s *State) awaitThaw(index uint64, req *api.Request) {
 	g := s.Groups[req.Group]
 	for name, ns := range s.Nodes {
 		affected := matches(req.Node, name) && (g == nil || g.MayRunOn(name))
@@ -82,7 +82,7 @@ func (s *State) FrozenBy(g *Group) string {
 func (s *State) setMaintenance(req *appliedRequest) {
 	on := req.Verb == api.RequestMaintenance
 	if !on {
-		s.thaw(req.index, req.Request)
+		s.awaitThaw(req.index, req.Request)
 	}
 	switch {
 	case req.Group != "":
@@ -99,6 +99,6 @@ func (s *State) setMaintenance(req *appliedRequest) {
 func (s *State) unmanageGroup(req *appliedRequest) { req.group.Unmanaged = true }
 
 func (s *State) manageGroup(req *appliedRequest) {
-	s.thaw(req.index, req.Request)
+	s.awaitThaw(req.index, req.Request)
 	req.group.Unmanaged = false
 }

@@ -105,7 +105,7 @@ func (s *State) storageOfRequest(req *api.Request) (st *Storage, g *Group, resou
 
 // NewestOf returns which node alone has the newest data of a resource of the group, or a zero value.
 func (s *State) NewestOf(g *Group, r config.Resource) NewestCopy {
-	if st := s.storageOf(g, r); st != nil {
+	if st := s.storageRecord(g, r); st != nil {
 		return st.Newest
 	}
 	return NewestCopy{}
@@ -119,7 +119,7 @@ func (s *State) NewestCopies(g *Group) iter.Seq2[*config.Resource, *NewestCopy] 
 			if !ReportsCopies(*r) {
 				continue
 			}
-			if st := s.storageOf(g, *r); st != nil && !yield(r, &st.Newest) {
+			if st := s.storageRecord(g, *r); st != nil && !yield(r, &st.Newest) {
 				return
 			}
 		}
@@ -154,11 +154,11 @@ func (s *State) releaseOutdated(index uint64, node string) {
 	}
 }
 
-// GainsOldCopy reports whether the group's new definition adds storage whose newest data is not on the owner.
+// GainsOutdatedCopy reports whether the group's new definition adds storage whose newest data is not on the owner.
 // The group must then be placed again.
-func (s *State) GainsOldCopy(g *Group) bool {
+func (s *State) GainsOutdatedCopy(g *Group) bool {
 	for r, n := range s.NewestCopies(g) {
-		if n.outdates(g.Owner) && !containsResource(*r, g.Granted) {
+		if n.outdates(g.Owner) && !containsEquivalent(*r, g.Granted) {
 			return true
 		}
 	}

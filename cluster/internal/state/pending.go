@@ -55,8 +55,8 @@ func (s *State) PendingScope() Scope {
 	return s.Pending.Scope
 }
 
-// PreparedIndex returns the entry of the pending configuration if that has a scope, or 0.
-func (s *State) PreparedIndex() uint64 {
+// PreparingIndex returns the entry of the pending configuration if that has a scope, or 0.
+func (s *State) PreparingIndex() uint64 {
 	if s.PendingScope().IsEmpty() {
 		return 0
 	}

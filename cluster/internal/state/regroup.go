@@ -58,17 +58,17 @@ type planner struct {
 	state   *State
 	next    map[string]*config.Group
 	plans   map[string]Regrouped
-	running map[string][]*member // by old group: the line that its owner runs
-	lines   map[string][]*member // by new group
-	stage   map[*member]int      // the position of a running resource in the start order of its group
-	kept    map[*member]bool     // of the running resources
+	running map[string][]*groupResource // by old group: the line that its owner runs
+	lines   map[string][]*groupResource // by new group
+	stage   map[*groupResource]int      // the position of a running resource in the start order of its group
+	kept    map[*groupResource]bool     // of the running resources
 }
 
 // planRegrouping returns the plans for the groups that exchange resources, or nil if there are none.
 func (s *State) planRegrouping(c *comparison) map[string]Regrouped {
 	p := planner{
 		state: s, next: map[string]*config.Group{}, plans: map[string]Regrouped{},
-		running: map[string][]*member{}, lines: map[string][]*member{}, stage: map[*member]int{}, kept: map[*member]bool{},
+		running: map[string][]*groupResource{}, lines: map[string][]*groupResource{}, stage: map[*groupResource]int{}, kept: map[*groupResource]bool{},
 	}
 	for i := range c.next.Groups {
 		p.next[c.next.Groups[i].Name] = &c.next.Groups[i]
@@ -139,7 +139,7 @@ func (p *planner) includeDroppedDependencies() {
 
 // findLines collects the resources that each old group runs, and those that each new group gets.
 func (p *planner) findLines(c *comparison) {
-	known := map[string][]*member{}
+	known := map[string][]*groupResource{}
 	for _, m := range c.before {
 		known[m.group] = append(known[m.group], m)
 	}
@@ -154,8 +154,8 @@ func (p *planner) findLines(c *comparison) {
 			if i > 0 && !(r.Address && line[i-1].Address) {
 				stage++
 			}
-			m := &member{group: name, Resource: &line[i]}
-			if k := slices.IndexFunc(known[name], func(x *member) bool { return SameResource(*x.Resource, r) }); k >= 0 {
+			m := &groupResource{group: name, Resource: &line[i]}
+			if k := slices.IndexFunc(known[name], func(x *groupResource) bool { return SameResource(*x.Resource, r) }); k >= 0 {
 				m = known[name][k]
 			}
 			p.running[name] = append(p.running[name], m)
@@ -170,7 +170,7 @@ func (p *planner) findLines(c *comparison) {
 }
 
 // runs reports whether a known resource is granted to a node that is up. old may be nil.
-func (p *planner) runs(old *member) bool {
+func (p *planner) runs(old *groupResource) bool {
 	_, granted := p.stage[old]
 	return granted && !slices.Contains(p.state.Groups[old.group].Trimmed, old.Name)
 }
@@ -240,9 +240,9 @@ func (p *planner) stopAfterGaps(name string) {
 // prerequisite. A database is only demoted together with its whole group.
 func (p *planner) stopLaterStages(name string) {
 	line := p.running[name]
-	stops := func(m *member) bool { return !p.kept[m] }
+	stops := func(m *groupResource) bool { return !p.kept[m] }
 	isDisturbed := func(first *Group) bool { return slices.ContainsFunc(p.running[first.Spec.Name], stops) }
-	demotes := slices.ContainsFunc(line, func(m *member) bool { return m.Replication != "" && stops(m) })
+	demotes := slices.ContainsFunc(line, func(m *groupResource) bool { return m.Replication != "" && stops(m) })
 	stopsAll := demotes || slices.ContainsFunc(config.Reachable(p.state.Prerequisites, p.state.Groups[name]), isDisturbed)
 
 	first := slices.IndexFunc(line, stops)
@@ -259,7 +259,7 @@ func (s *State) regroup(index uint64, scope Scope, next *config.Cluster) {
 	created := map[string]*Group{}
 	for _, def := range next.Groups {
 		if scope.Regroups(def.Name) {
-			created[def.Name] = s.successor(index, scope, def)
+			created[def.Name] = s.buildRegrouped(index, scope, def)
 		}
 	}
 	requestedBy := maps.Clone(s.Overrides)
@@ -280,8 +280,8 @@ func (s *State) regroup(index uint64, scope Scope, next *config.Cluster) {
 	s.indexCache = nil
 }
 
-// successor returns the state of a new group, which continues the old groups whose resources it gets.
-func (s *State) successor(index uint64, scope Scope, def config.Group) *Group {
+// buildRegrouped returns the state of a new group, which continues the old groups whose resources it gets.
+func (s *State) buildRegrouped(index uint64, scope Scope, def config.Group) *Group {
 	plan := scope.Groups[def.Name]
 	g := newGroup(def)
 	s.followClusterStop(g)
@@ -293,7 +293,7 @@ func (s *State) successor(index uint64, scope Scope, def config.Group) *Group {
 		}
 	}
 	if len(origins) > 0 && !origins[0].Removed() {
-		g.takeRequests(origins[0])
+		g.inheritRequests(origins[0])
 	}
 	g.Last = cmp.Or(plan.Node, g.Last)
 	if same := s.Groups[def.Name]; same != nil {
@@ -312,8 +312,8 @@ func (s *State) successor(index uint64, scope Scope, def config.Group) *Group {
 		}
 		g.Maintenance = g.Maintenance || origin.Maintenance
 		g.Unmanaged = g.Unmanaged || origin.Unmanaged
-		g.addBans(origin, plan.Node)
-		running := s.handedOver(scope, origin, def)
+		g.inheritBans(origin, plan.Node)
+		running := s.keptResources(scope, origin, def)
 		for _, name := range running {
 			kept[name] = true
 		}
@@ -322,7 +322,7 @@ func (s *State) successor(index uint64, scope Scope, def config.Group) *Group {
 			g.Unproven = g.Unproven || origin.Unproven
 			g.Interrupted = cmp.Or(g.Interrupted, origin.Interrupted)
 		}
-		g.takeFailures(origin, len(running) > 0 || len(origins) == 1)
+		g.inheritFailures(origin, len(running) > 0 || len(origins) == 1)
 	}
 
 	if g.Owner != "" {
@@ -335,8 +335,8 @@ func (s *State) successor(index uint64, scope Scope, def config.Group) *Group {
 	return g
 }
 
-// handedOver returns the names, in the new group def, of the resources that it gets from an old group while they run.
-func (s *State) handedOver(scope Scope, origin *Group, def config.Group) (names []string) {
+// keptResources returns the names, in the new group def, of the resources that it gets from an old group while they run.
+func (s *State) keptResources(scope Scope, origin *Group, def config.Group) (names []string) {
 	if !s.Node(origin.Owner).Joined {
 		return nil
 	}
@@ -348,8 +348,8 @@ func (s *State) handedOver(scope Scope, origin *Group, def config.Group) (names 
 	return names
 }
 
-// takeRequests gives a new group the operators' requests for an old one, and makes it prefer the node of the old one.
-func (g *Group) takeRequests(from *Group) {
+// inheritRequests gives a new group the operators' requests for an old one, and makes it prefer the node of the old one.
+func (g *Group) inheritRequests(from *Group) {
 	if from.Target == TargetStopped {
 		g.advanceTarget(stopRequested)
 	}
@@ -364,9 +364,9 @@ func (g *Group) takeRequests(from *Group) {
 	}
 }
 
-// addBans bans a new group from the nodes from which an old one was banned, so that a merge lets no resource fail over
+// inheritBans bans a new group from the nodes from which an old one was banned, so that a merge lets no resource fail over
 // to such a node. The node on which the new group is to run is excepted, because a ban would move the other resources.
-func (g *Group) addBans(from *Group, node string) {
+func (g *Group) inheritBans(from *Group, node string) {
 	for _, ban := range from.Bans {
 		if ban.Node != node && ban.Node != g.Moved && !g.Banned(ban.Node) {
 			g.Bans = append(g.Bans, ban)
@@ -374,10 +374,10 @@ func (g *Group) addBans(from *Group, node string) {
 	}
 }
 
-// takeFailures gives a new group the failures of the resources that it gets from an old one. Those that keep a group
-// off a node are taken only if excluding is set: a resource that has failed by itself, such as a file system without
+// inheritFailures gives a new group the failures of the resources that it gets from an old one. Those that keep a group
+// off a node are taken only if withFailCounts is set: a resource that has failed by itself, such as a file system without
 // its device, may well start in a merged line.
-func (g *Group) takeFailures(from *Group, excluding bool) {
+func (g *Group) inheritFailures(from *Group, withFailCounts bool) {
 	renamed := func(failures []api.Failure) (taken []api.Failure) {
 		for _, f := range failures {
 			old, _ := from.Resource(f.Resource)
@@ -389,7 +389,7 @@ func (g *Group) takeFailures(from *Group, excluding bool) {
 		return taken
 	}
 	g.FailedStarts = append(g.FailedStarts, renamed(from.FailedStarts)...)
-	if excluding {
+	if withFailCounts {
 		g.Failures = append(g.Failures, renamed(from.Failures)...)
 	}
 }

@@ -66,14 +66,14 @@ func (s *State) outdateCopiesOf(index uint64, node string) {
 		case st.Newest.Exists():
 			st.Newest.Index = index // the second copy that it has seen may be the one that is gone
 		case slices.Contains(st.Nodes, node):
-			st.Newest = newestOn(index, s.otherHolder(st.StorageID, node))
+			st.Newest = newestOn(index, s.otherNodeWithCopy(st.StorageID, node))
 		}
 	}
 }
 
-// otherHolder returns the node other than this one that has most recently used some storage, or else any that has
+// otherNodeWithCopy returns the node other than this one that has most recently used some storage, or else any that has
 // a copy. It returns "" if there is none.
-func (s *State) otherHolder(id StorageID, node string) string {
+func (s *State) otherNodeWithCopy(id StorageID, node string) string {
 	candidates := id.Nodes
 	if g, _ := s.UserOf(id); g != nil {
 		candidates = append([]string{g.Owner, g.Last}, candidates...)

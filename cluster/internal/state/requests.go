@@ -199,7 +199,7 @@ func (s *State) onlineNode(req *appliedRequest) {
 	n := s.ensureNode(req.Node)
 	n.endStandby()
 	n.Rebooting = false
-	ended := s.endMoves(req.Node)
+	ended := s.clearMovesForFailback(req.Node)
 	req.notice.Text = req.Node + ": online" + ended
 }
 
@@ -220,7 +220,7 @@ func (s *State) offerConfig(req *appliedRequest) {
 	s.offer(req.index, req.notice.Timestamp, req.Request)
 	req.notice.Digest = req.Digest
 	switch number := s.ActiveVersion().Number; {
-	case s.PreparedIndex() > 0:
+	case s.PreparingIndex() > 0:
 		req.notice.Text = fmt.Sprintf("new configuration %s (%s), active once the nodes have prepared it", req.Digest, summary)
 	case s.Pending != nil:
 		req.notice.Text = fmt.Sprintf("new configuration %s (%s), active once a majority of its voters has stored it", req.Digest, summary)

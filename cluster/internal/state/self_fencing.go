@@ -28,7 +28,7 @@ func (s *State) FencesItself(g *Group) bool {
 	if s.HasNewestCopy(g) {
 		return false // a copy that is written alone needs no consent of its peer
 	}
-	uninspected := func(r config.Resource) bool { return !containsResource(r, g.Spec.Resources) }
+	uninspected := func(r config.Resource) bool { return !containsEquivalent(r, g.Spec.Resources) }
 	return !slices.ContainsFunc(g.Old, uninspected)
 }
 

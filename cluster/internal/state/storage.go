@@ -56,8 +56,8 @@ func FindStorage(records []Storage, id StorageID) *Storage {
 	return nil
 }
 
-// storageOf returns the record of a resource of a group, or nil if the resource is not replicated.
-func (s *State) storageOf(g *Group, r config.Resource) *Storage {
+// storageRecord returns the record of a resource of a group, or nil if the resource is not replicated.
+func (s *State) storageRecord(g *Group, r config.Resource) *Storage {
 	if !r.Replicated {
 		return nil
 	}
@@ -152,7 +152,7 @@ func (s *State) configureStorage(index uint64, next *config.Cluster) {
 		if !before.has(c.StorageID) {
 			for _, old := range before {
 				if !after.has(old.StorageID) && c.mayBeRenamed(old) {
-					record.takeOver(s.recordFor(old, before))
+					record.inherit(s.recordFor(old, before))
 				}
 			}
 			record.resume(index)
@@ -195,13 +195,13 @@ func (c configuredStorage) mayBeRenamed(old configuredStorage) bool {
 		return false
 	}
 	// The group may get another name at the same time.
-	stays := func(r config.Resource) bool { return containsResource(r, c.group.Resources) }
+	stays := func(r config.Resource) bool { return containsEquivalent(r, c.group.Resources) }
 	sameNodes := slices.Equal(slices.Sorted(slices.Values(c.Nodes)), slices.Sorted(slices.Values(old.Nodes)))
 	return c.group.Name == old.group.Name || sameNodes && slices.ContainsFunc(old.group.Resources, stays)
 }
 
-// takeOver adds what is known about the storage under the name that it may have had before.
-func (st *Storage) takeOver(old Storage) {
+// inherit adds what is known about the storage under the name that it may have had before.
+func (st *Storage) inherit(old Storage) {
 	// The record under the present name may be from before the same servers have continued under the other one.
 	continued := old.Database.Identity == st.Database.Identity && !st.Database.Version.After(old.Database.Version)
 	switch {
