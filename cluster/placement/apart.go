@@ -5,31 +5,32 @@ import (
 	"slices"
 )
 
-// Groups that are to be apart (anti-colocation) are planned in two passes, both in order of priority. admit decides
-// which groups run, and which nodes are acceptable for each. settle then picks one of those nodes for each. Throughout,
-// every admitted group has a node that no group apart from it has; tryAssign keeps it so.
+// Groups that are to be apart (anti-colocation) are planned in two passes, both in order of priority. First admit
+// decides which groups run, and which nodes are acceptable for each group. Then settle picks one acceptable node for
+// each group. Two groups conflict if they must be apart, and tryAssign never assigns conflicting groups to the same
+// node.
 
-// plannedGroup is a group of a plan.
+// plannedGroup is the state of one group while a plan is being made.
 type plannedGroup struct {
 	*choice
 	priority int              // 0 is first
-	hard     []*plannedGroup  // the groups that must be apart from it, by priority
-	soft     []softConstraint // the groups that should be apart from it
+	hard     []*plannedGroup  // the groups that must not share a node with this group, by priority
+	soft     []softConstraint // the groups that should not share a node with this group
 	decision Decision
 
-	nodes    []string // its acceptable nodes; only one, once it is settled
-	assigned string   // one of nodes, tentatively; empty: it is not admitted
-	locked   bool     // a search must not move it
+	nodes    []string // the acceptable nodes; only one remains after settle
+	assigned string   // the tentative node, or empty if the group is not admitted
+	locked   bool     // the current search must not move the group
 }
 
-// softConstraint is a group that should be apart, and by how much its node ranks lower.
+// softConstraint names a group that should be avoided, and the weight that is added to that group's node.
 type softConstraint struct {
 	*plannedGroup
 	weight int
 }
 
-// newPlannedGroups creates the planned of a plan, and links those that are to be apart. Of two entries for one pair the
-// stronger counts.
+// newPlannedGroups creates the groups of a plan, and links the groups that are to be apart. If a pair has two
+// constraints, the stronger one counts.
 func newPlannedGroups(groups []Group) []*plannedGroup {
 	planned := make([]*plannedGroup, len(groups))
 	position := map[string]int{}
@@ -70,7 +71,7 @@ func newPlannedGroups(groups []Group) []*plannedGroup {
 	return planned
 }
 
-// admit lets the group run if there is room beside the groups before it, wherever those have to go for that.
+// admit lets the group run if some arrangement has room for this group and for all groups that were admitted earlier.
 func (m *plannedGroup) admit() {
 	if !m.Fixed {
 		m.excludeTakenNodes()
@@ -118,7 +119,8 @@ func (m *plannedGroup) excludeTakenNodes() {
 	}
 }
 
-// whyOccupied returns why a group that cannot be moved keeps this one off a node, or "". It stops nothing that runs.
+// whyOccupied returns why a Fixed group keeps this group off a node, or "". A group that already runs on the node may
+// stay.
 func (m *plannedGroup) whyOccupied(node string) string {
 	if node == m.Owner && m.Running {
 		return ""
@@ -131,8 +133,8 @@ func (m *plannedGroup) whyOccupied(node string) string {
 	return ""
 }
 
-// undecidedEarlier returns an earlier group that has yet to choose its node, or nil. A group without an owner waits for
-// it, so that it does not start on the node that the other is about to take.
+// undecidedEarlier returns a conflicting group of higher priority that is still waiting for a node, or nil. A group
+// without an owner waits for that decision, so as not to start on the node that the other group is about to take.
 func (m *plannedGroup) undecidedEarlier() *plannedGroup {
 	if m.Owner != "" {
 		return nil
@@ -145,8 +147,8 @@ func (m *plannedGroup) undecidedEarlier() *plannedGroup {
 	return nil
 }
 
-// acceptableNodes returns the nodes to which the group may be moved to make room for another one. That never overrides
-// a manual move, and never picks a link that is down or a worse copy of the data than necessary.
+// acceptableNodes returns the nodes to which the group may be moved to make room for another group. Making room never
+// overrides a manual move, and never picks a link that is down or a worse copy of the data than necessary.
 func (c *choice) acceptableNodes() (nodes []string) {
 	holder := c.find(c.Holder())
 	if c.find(c.Moved).eligible() {
@@ -167,8 +169,8 @@ func (c *choice) acceptableNodes() (nodes []string) {
 	return nodes
 }
 
-// settle gives an admitted group its node, such that the later groups still have room. It displaces one of those only
-// if it must, or if it insists on that node.
+// settle picks the final node of an admitted group, such that the later groups still have room. A later group is
+// evicted only if no other node is feasible, or if mayEvict is true.
 func (m *plannedGroup) settle(later []*plannedGroup) {
 	if m.assigned == "" {
 		return
@@ -191,8 +193,8 @@ func (m *plannedGroup) settle(later []*plannedGroup) {
 	m.nodes = []string{m.assigned}
 }
 
-// feasibleNodes returns those of the group's nodes on which it leaves room for all other admitted groups.
-// It changes the tentative assignments.
+// feasibleNodes returns the acceptable nodes on which the group leaves room for all other admitted groups. The search
+// changes the tentative assignments.
 func (m *plannedGroup) feasibleNodes() []string {
 	current := m.assigned // known to be feasible, even if a search gives up
 	var feasible []string
@@ -213,7 +215,7 @@ func (m *plannedGroup) leastDisruptiveNodes(later []*plannedGroup) []string {
 			continue
 		}
 		stays := other.tryAssign(other.Owner)
-		if stays { // pin it there until this function returns
+		if stays { // keep the other group on its owner until this function returns
 			other.nodes = []string{other.Owner}
 			defer func() { other.nodes = nodes }()
 		}
@@ -221,8 +223,8 @@ func (m *plannedGroup) leastDisruptiveNodes(later []*plannedGroup) []string {
 	return m.feasibleNodes()
 }
 
-// restrictTo excludes all nodes but these. A holder that the group leaves for a reason of its own stays eligible, so
-// that decide gives that reason.
+// restrictTo excludes all but the given nodes. A holder that is unacceptable regardless of other groups stays eligible,
+// so that decide can give the real reason for the move.
 func (m *plannedGroup) restrictTo(nodes []string) {
 	for i := range m.options {
 		o := &m.options[i]
@@ -237,7 +239,7 @@ func (m *plannedGroup) restrictTo(nodes []string) {
 	}
 }
 
-// mayEvict reports whether the group wants the node of its decision even if a later group has to leave it.
+// mayEvict reports whether the group takes the chosen node even if a later group has to leave that node.
 func (m *plannedGroup) mayEvict() bool {
 	o := m.find(m.decision.Node)
 	if o == nil {
@@ -264,16 +266,16 @@ func (m *plannedGroup) addApartWeights() {
 	}
 }
 
-// staysOn reports whether a group that chooses now has to expect this one on a node. A group that has a node
-// never leaves it for a later group that may itself move or be displaced. So each group comes to rest once
-// the earlier ones have, and they cannot chase each other.
+// staysOn reports whether chooser, which is being placed now, has to expect m on the node. A group that has a node
+// never moves to avoid a later group that may still move or be evicted. So each group comes to rest once the earlier
+// groups have, and two groups cannot chase each other.
 func (m *plannedGroup) staysOn(node string, chooser *plannedGroup) bool {
 	switch {
 	case m.Fixed:
 		return slices.Contains(m.Occupies, node)
 	case len(m.nodes) == 1:
 		return m.nodes[0] == node
-	case slices.Contains(chooser.Follows, m.Name): // it does not move for the chooser
+	case slices.Contains(chooser.Follows, m.Name): // m does not move to avoid chooser
 	case (m.followsWeights() || len(m.hard) > 0) && chooser.find(chooser.Holder()).eligible():
 		return false
 	}
@@ -332,8 +334,8 @@ func (m *plannedGroup) mayBeDelayed() bool {
 	})
 }
 
-// postpone keeps a group on its owner while the one that it yields to is in doubt: a silent node may come
-// back, and this group would have stopped for nothing. It reports whether it has changed the decision.
+// postpone keeps a group on the owner while the group that is to get that node may be delayed. A silent node may come
+// back, and this group would then have stopped for nothing. The result says whether the decision has changed.
 func (m *plannedGroup) postpone() bool {
 	shares := func(other *plannedGroup) bool { return other.Owner == m.Owner }
 	if m.decision.YieldsTo == "" || slices.ContainsFunc(m.hard, shares) || !m.conflictOn(m.Owner).mayBeDelayed() {
@@ -351,7 +353,7 @@ func (m *plannedGroup) postpone() bool {
 	return true
 }
 
-// postponeFirst postpones the first move that has to wait, and reports whether there was one.
+// postponeFirst postpones the first move that has to wait, and reports whether a move was postponed.
 func postponeFirst(planned []*plannedGroup) bool {
 	for _, m := range planned {
 		postponed := m.postpone()

@@ -1,8 +1,8 @@
 // Package placement says where groups ought to run, and why.
 //
-// It works from values alone: it has no clock and no log, and changes none of its arguments. So a
-// decision, a dry run and a prediction get the same answer from the same facts. The answer is a
-// preference. Whether a group may start there yet is decided by the coordinator's grant.
+// The package has no clock and no log, and modifies no argument. So a decision, a dry run and a prediction get the same
+// answer from the same facts. The answer is only a preference: the coordinator's grant decides when a group may start
+// on the chosen node.
 package placement
 
 import (
@@ -17,36 +17,37 @@ import (
 // Group is what placement knows of a group.
 type Group struct {
 	Name string
-	// Down says why the group is to run nowhere, if it has a Code. It then needs no Candidates.
+	// Down says why the group is to run nowhere, or is zero. A group that is down needs no Candidates.
 	Down  Reason
 	Owner string // the node that has the grant, if any
 	Last  string // the previous owner
 	Moved string // the target of a manual move
-	// HolderAwaited means that the node of Holder has not answered yet. It need not be a candidate.
+	// HolderAwaited means that the node that Holder returns has not answered yet. That node need not be a candidate.
 	HolderAwaited bool
-	AutoFailback  bool        // it moves to a node with a lower weight, or to a preferred one
-	MoveByWeight  bool        // it moves to a node with a lower weight
+	AutoFailback  bool        // the group moves to a node with a lower weight, or to a preferred node
+	MoveByWeight  bool        // the group moves to a node with a lower weight
 	Preferred     int         // how many of the first Candidates are preferred nodes
-	Candidates    []Candidate // the group's nodes, in their order
+	Candidates    []Candidate // the group's nodes, in the configured order
 
-	// WithOthers means that it is planned with other groups. The fields below count only then.
+	// WithOthers means that the group is planned together with other groups. The fields below count only then.
 	WithOthers bool
-	Apart      []config.Apart // an entry counts for both groups; one for a group outside the plan is ignored
-	// Follows names the groups whose place it adapts to. A weight between it and one of those counts only for this
-	// group.
+	Apart      []config.Apart // a constraint counts for both groups, and is ignored if the other group is not in the plan
+	// Follows names the groups to whose placement this group adapts. A weighted constraint with such a group moves only
+	// this group.
 	Follows []string
-	Running bool // it may be running on its owner
-	// AwaitsSilentNode means that it cannot start anywhere yet, because a silent node may still run it, or a group that it runs
-	// after.
+	Running bool // the group may be running on Owner
+	// AwaitsSilentNode means that the group cannot start anywhere yet, because a silent node may still run the group or
+	// a prerequisite.
 	AwaitsSilentNode bool
-	// Fixed means that nothing moves it, because it is blocked or in maintenance, or runs after a group that
-	// is down. Whatever its priority, it keeps the nodes of Occupies, and needs no others.
+	// Fixed means that the group cannot be moved, because the group is blocked, is in maintenance, or has a
+	// prerequisite that is down. Regardless of priority, a fixed group keeps the nodes of Occupies, and needs no
+	// others.
 	Fixed    bool
 	Occupies []string
 }
 
-// Holder returns the owner, or else the previous one, which keeps its claim after a release: a
-// restart starts where the group ran, and nothing moves that need not.
+// Holder returns the owner, or else the previous owner. Placement still prefers that node after a release, so that a
+// restart does not move the group.
 func (g *Group) Holder() string { return cmp.Or(g.Owner, g.Last) }
 
 func (g *Group) followsWeights() bool { return g.AutoFailback || g.MoveByWeight }
@@ -54,17 +55,18 @@ func (g *Group) followsWeights() bool { return g.AutoFailback || g.MoveByWeight 
 // Candidate is one node, as a place for one group.
 type Candidate struct {
 	Node string
-	// Excluded says why the node must not run the group, if it has a Code.
+	// Excluded says why the node must not run the group, or is zero.
 	Excluded      Reason
-	Copy          CopyState // of its copy of the group's data
+	Copy          CopyState // the state of the node's copy of the group's data
 	OldData       string    // why another node's copy may be newer, or empty
 	Checks        Fitness
-	Shortage      bool   // it would have to start the group, and may be unable to run its agents
-	Disk          string // why it cannot write the cluster's log, or empty
-	LinkDown      bool   // it has a soft failure, such as no carrier
-	Suspected     string // why the gossip doubts it, or empty; that never excludes it
+	Shortage      bool   // the node would have to start the group, and may lack the system resources to run agents
+	Disk          string // why the node cannot write the cluster's log, or empty
+	LinkDown      bool   // the node has a soft failure, such as no carrier
+	Suspected     string // why gossip suspects the node, or empty; suspicion never excludes a node
 	PromotionRank PromotionRank
-	// FailbackReady means that its failback_delay is over. It is read only for the nodes of Planner.FailbackTargets.
+	// FailbackReady means that the node's failback_delay is over. The field is read only for the nodes of
+	// Planner.FailbackTargets.
 	FailbackReady bool
 }
 
@@ -72,13 +74,13 @@ type Candidate struct {
 type CopyState struct {
 	// Rank orders the candidates for a failover: 0 is best.
 	Rank int `json:"r,omitempty"`
-	// Unfit says why the resource must not be started here now; empty: it may be.
+	// Unfit says why the resource must not be started on this node now, or is empty.
 	Unfit string `json:"u,omitempty"`
-	// Sole says why no other node could take over now, or is empty. While it is set, a request
-	// needs --force to move the group.
+	// Sole says why no other node could take over now, or is empty. While Sole is set, a request needs --force to move
+	// the group.
 	Sole string `json:"s,omitempty"`
-	// NeedsPeer says why the resource could start here only while its peer is up, or is empty. It excludes no node, but
-	// the peer is not reset for a hung disk.
+	// NeedsPeer says why the resource could start on this node only while the peer is up, or is empty. NeedsPeer
+	// excludes no node, but keeps the peer from being reset for a hung disk.
 	NeedsPeer string `json:"n,omitempty"`
 	// ServesPeer means that another node runs the resource without a usable disk, and writes to this copy alone.
 	ServesPeer bool `json:"p,omitempty"`
@@ -94,15 +96,16 @@ const RankUnknown = math.MaxInt
 // better reports whether a failover prefers this copy to another.
 func (c CopyState) better(than CopyState) bool { return c.Rank < than.Rank }
 
-// PromotionRank ranks the server of a database for a promotion, like Pacemaker's promotion score. Only the best of the
-// eligible nodes stay eligible, so it outranks the last owner and failback. It is zero while the group has an owner.
+// PromotionRank ranks the server of a database for a promotion, like Pacemaker's promotion score. Only the eligible
+// nodes with the best rank stay eligible, so the rank takes precedence over the last owner and over failback. The rank
+// is zero while the group has an owner.
 type PromotionRank struct {
 	Class    int    // counts first; the highest is best
 	Position uint64 // the highest is best
-	Failed   bool   // it has just failed as the primary
+	Failed   bool   // the server has just failed as the primary
 }
 
-// whyBelow returns why the other server ranks above this one, or "" if it does not.
+// whyBelow returns why s ranks below o, as a phrase about the server of o. The result is "" if s does not rank lower.
 func (s PromotionRank) whyBelow(o PromotionRank) string {
 	tied := s.Class == o.Class && s.Position == o.Position
 	switch {
@@ -118,11 +121,11 @@ func (s PromotionRank) whyBelow(o PromotionRank) string {
 
 // Fitness sums up the checks that a group needs, on one node.
 type Fitness struct {
-	// Strict is a strict check that fails (ReasonStrict) or has no result (ReasonCheckPending), if it has a Code.
+	// Strict describes a strict check that fails (ReasonStrict) or has no result (ReasonCheckPending), or is zero.
 	Strict       Reason
-	Fails        Reason // a failing check without a weight, if it has a Code
+	Fails        Reason // a failing check without a weight, or zero
 	Pending      string // a check without a result yet
-	Soon         bool   // that result is expected at any moment
+	Soon         bool   // the result of Pending is expected at any moment
 	Weight       int    // sum for the failing checks that only lower the node's rank
 	WeightReason string // describes one cause of Weight
 	Failing      bool   // a check with a weight fails; otherwise Weight comes from the group's preference
@@ -131,17 +134,17 @@ type Fitness struct {
 // Decision is where a group ought to run, and why.
 type Decision struct {
 	Node    string   // empty: nowhere
-	Wait    string   // a better node that may still turn up; the group is left as it is
-	Reasons []Reason // one for each candidate, and any about the whole group; or only its Down
+	Wait    string   // a better node that may still become available; the group is left unchanged meanwhile
+	Reasons []Reason // one for each candidate, and any about the whole group; or only Group.Down
 
-	YieldsTo  string   // the group for which it leaves its owner, if any
-	Taken     []string // its nodes that are planned for a group that must be apart from it
-	Outranked []string // those of Taken where that group has a lower priority
+	YieldsTo  string   // the group for which this group has to leave the owner, if any
+	Taken     []string // the candidates that are planned for a group that must be apart from this group
+	Outranked []string // the nodes of Taken on which the other group has a lower priority
 }
 
-// Plan returns a decision for each group. The groups are in order of priority: a group runs if there is an
-// arrangement with room for it and for all earlier groups that run. A running group is moved for another one
-// only if that has no other node, or is earlier and fails back, or is moved by hand.
+// Plan returns a decision for each group. The groups are in order of priority: a group runs if some arrangement has
+// room for that group and for all earlier groups that run. A running group makes room for another group only if the
+// other group has no other node, is earlier and fails back, or is moved by an operator.
 //
 // Two groups that must be apart get the same node only while one is Fixed, or waits to yield.
 func Plan(groups []Group) []Decision {
@@ -167,8 +170,9 @@ func Plan(groups []Group) []Decision {
 	return decisions
 }
 
-// Planner reuses its memory from one group to the next, so that a failover of many groups does not keep the garbage
-// collector busy. No result depends on an earlier call. The zero value is ready; it is not safe for concurrent use.
+// Planner reuses memory from one group to the next, so that a failover of many groups does not keep the garbage
+// collector busy. No result depends on an earlier call. The zero value is ready to use. A Planner is not safe for
+// concurrent use.
 type Planner struct{ choice choice }
 
 // Place is Plan for a group that is apart from no other.
@@ -179,14 +183,14 @@ func (p *Planner) Place(g *Group) Decision {
 }
 
 // FailbackTargets returns the positions of the candidates that auto_failback or move_by_weight may give the group to.
-// A caller times failback_delay for these alone.
+// The caller needs to time failback_delay only for the returned candidates.
 func (p *Planner) FailbackTargets(g *Group) (targets []int) {
 	if !g.followsWeights() {
 		return nil
 	}
 	c := p.choice.reset(g)
 	holder := c.find(g.Holder())
-	if !g.WithOthers { // else it depends on the other groups
+	if !g.WithOthers { // otherwise the eligible nodes depend on the other groups
 		c.avoidLastResorts()
 		if !holder.eligible() || c.find(g.Moved).eligible() || c.ownsOnlyCopy(holder) {
 			return nil
@@ -205,8 +209,8 @@ func (p *Planner) FailbackTargets(g *Group) (targets []int) {
 	return targets
 }
 
-// MainReason returns the main reason for the decision. If the new node is merely the next in line, that is why the
-// group cannot stay on the node before.
+// MainReason returns the main reason for the decision. before is the group's previous node. If the chosen node is
+// merely the next in line, the main reason is why the group cannot stay on the previous node.
 func (d Decision) MainReason(before string) string {
 	chosen, previous := d.On(d.Node), d.On(before)
 	if chosen.Code == ReasonFirst && previous.Excludes() {

@@ -10,7 +10,7 @@ import (
 // Reason explains why a group runs, or does not run, on a node. Text is the whole sentence, for
 // people. Programs go by the other fields.
 type Reason struct {
-	Node string     `json:"node,omitempty"` // empty: it is about the whole group
+	Node string     `json:"node,omitempty"` // empty for a reason about the whole group
 	Code ReasonCode `json:"code"`
 	Text string     `json:"text"`
 	// What and Cause are the parts of a Text of the form "WHAT on NODE: CAUSE", which may be the
@@ -19,9 +19,9 @@ type Reason struct {
 	Cause string `json:"cause,omitempty"`
 	// Part identifies what is missing, for ReasonMissingDependency.
 	Part string `json:"part,omitempty"`
-	// Output is what the program that failed has printed. Text never contains it.
+	// Output is what the failed program has printed. Text never contains the output.
 	Output diag.Output `json:"output,omitempty"`
-	// Command removes the reason. If it is set, Text ends with it, in brackets.
+	// Command is a command that removes the reason, or empty. Text ends with the command, in parentheses.
 	Command string `json:"command,omitempty"`
 }
 
@@ -64,34 +64,34 @@ func (r Reason) Brief() string {
 // ReasonCode is the kind of a Reason.
 type ReasonCode string
 
-// Reasons against a node. Excludes lists each of them.
+// Reasons against a node. Excludes must list every code of this block.
 const (
 	ReasonSilent            ReasonCode = "silent"
-	ReasonNotIn             ReasonCode = "not-in" // it left, was fenced, or never joined
+	ReasonNotIn             ReasonCode = "not-in" // the node left, was fenced, or never joined
 	ReasonStandby           ReasonCode = "standby"
 	ReasonBanned            ReasonCode = "banned"
-	ReasonFailed            ReasonCode = "failed" // the group failed there too often
+	ReasonFailed            ReasonCode = "failed" // the group failed on the node too often
 	ReasonMaintenance       ReasonCode = "maintenance"
 	ReasonNoPing            ReasonCode = "no-ping"
 	ReasonNoWatchdog        ReasonCode = "no-watchdog"
-	ReasonUnfit             ReasonCode = "unfit"     // its copy of the data is unusable
+	ReasonUnfit             ReasonCode = "unfit"     // the node's copy of the data is unusable
 	ReasonOlder             ReasonCode = "older"     // another node has newer data
 	ReasonPromotionRank     ReasonCode = "standing"  // another node's server of the database ranks higher
 	ReasonMissingDependency ReasonCode = "lacks"     // a program, interface or device is missing
 	ReasonNeeds             ReasonCode = "needs"     // a check that the group needs fails
-	ReasonStrict            ReasonCode = "strict"    // the same for a strict need: the node is not even a last resort
-	ReasonApart             ReasonCode = "apart"     // a group that must be apart from it has the node
-	ReasonDisk              ReasonCode = "disk"      // it cannot write the cluster's log
-	ReasonShortage          ReasonCode = "shortage"  // it may be unable to run its agents
-	ReasonBehind            ReasonCode = "behind"    // it does not keep up with the cluster's log
-	ReasonResetting         ReasonCode = "resetting" // its watchdog is about to reset it
-	ReasonUnplugged         ReasonCode = "unplugged" // it has lost the link of the virtual IPs, and its peer
+	ReasonStrict            ReasonCode = "strict"    // a strict check fails, so the node is not even a last resort
+	ReasonApart             ReasonCode = "apart"     // the node is taken by a group that must be apart from this group
+	ReasonDisk              ReasonCode = "disk"      // the node cannot write the cluster's log
+	ReasonShortage          ReasonCode = "shortage"  // the node may lack the system resources to run agents
+	ReasonBehind            ReasonCode = "behind"    // the node does not keep up with the cluster's log
+	ReasonResetting         ReasonCode = "resetting" // the watchdog is about to reset the node
+	ReasonUnplugged         ReasonCode = "unplugged" // the node has lost both the link of the virtual IPs and contact with the peer
 
-	ReasonStorageHung ReasonCode = "storage-hung" // a disk of the group does not respond there
+	ReasonStorageHung ReasonCode = "storage-hung" // a disk of the group does not respond on the node
 )
 
-// Excludes reports whether the reason keeps the group off its node until something
-// changes there. Waiting for an answer does not count.
+// Excludes reports whether the reason keeps the group off r.Node until something changes on that node. Waiting for an
+// answer does not count.
 func (r Reason) Excludes() bool {
 	switch r.Code {
 	case ReasonSilent, ReasonNotIn, ReasonStandby, ReasonBanned, ReasonFailed, ReasonMaintenance, ReasonNoPing,
@@ -104,31 +104,31 @@ func (r Reason) Excludes() bool {
 
 // Reasons for a node.
 const (
-	ReasonReady      ReasonCode = "ready"   // it could run the group, and is not chosen
-	ReasonNoLink     ReasonCode = "no-link" // like ReasonReady, but an address would not work there
+	ReasonReady      ReasonCode = "ready"   // the node could run the group, but is not chosen
+	ReasonNoLink     ReasonCode = "no-link" // like ReasonReady, but a virtual IP would not work on the node
 	ReasonOwner      ReasonCode = "owner"
 	ReasonMoved      ReasonCode = "moved"
-	ReasonPinned     ReasonCode = "pinned" // it has the only complete copy of the data
-	ReasonLink       ReasonCode = "link"   // its interface is up, and the owner's is down
+	ReasonPinned     ReasonCode = "pinned" // the node has the only complete copy of the data
+	ReasonLink       ReasonCode = "link"   // the node's interface is up, and the owner's is down
 	ReasonFailback   ReasonCode = "failback"
-	ReasonBest       ReasonCode = "best"        // it has the best copy of the data
-	ReasonChecksPass ReasonCode = "checks-pass" // the checks pass there, and fail on the owner
-	ReasonFirst      ReasonCode = "first"       // it is the first eligible node of the group
+	ReasonBest       ReasonCode = "best"        // the node has the best copy of the data
+	ReasonChecksPass ReasonCode = "checks-pass" // the checks pass on the node, and fail on the owner
+	ReasonFirst      ReasonCode = "first"       // the node is the group's first eligible node
 )
 
 // Reasons to wait for a node.
 const (
-	ReasonAwaited        ReasonCode = "awaited"         // it has not answered yet
-	ReasonFound          ReasonCode = "found"           // another manager has started the group there, and it is not adopted yet
-	ReasonCheckPending   ReasonCode = "check-pending"   // a check has no result there yet
-	ReasonWaitingStop    ReasonCode = "waiting-stop"    // it may still run the group
-	ReasonBootedAlone    ReasonCode = "booted-alone"    // the sole voter has not heard it since its own boot
-	ReasonWaitingApart   ReasonCode = "waiting-apart"   // a group that must be apart from it has yet to stop there, or to get a node
-	ReasonSwitchover     ReasonCode = "switchover"      // the primary of the database is preparing for a planned move to it
-	ReasonWaitingFencing ReasonCode = "waiting-fencing" // it must be fenced first
-	ReasonFencing        ReasonCode = "fencing"         // it is being fenced for a failure of the group
-	ReasonBlocked        ReasonCode = "blocked"         // a failure there needs a cleanup
-	ReasonNotFenced      ReasonCode = "not-fenced"      // why it is not fenced for that failure
+	ReasonAwaited        ReasonCode = "awaited"         // the node has not answered yet
+	ReasonFound          ReasonCode = "found"           // the group was found running on the node, and is not adopted yet
+	ReasonCheckPending   ReasonCode = "check-pending"   // a check has no result on the node yet
+	ReasonWaitingStop    ReasonCode = "waiting-stop"    // the node may still run the group
+	ReasonBootedAlone    ReasonCode = "booted-alone"    // the sole voter has not heard from the node since booting
+	ReasonWaitingApart   ReasonCode = "waiting-apart"   // a group that must be apart has yet to stop on the node, or to be placed
+	ReasonSwitchover     ReasonCode = "switchover"      // the primary of the database is preparing for a planned move to the node
+	ReasonWaitingFencing ReasonCode = "waiting-fencing" // the node must be fenced first
+	ReasonFencing        ReasonCode = "fencing"         // the node is being fenced for a failure of the group
+	ReasonBlocked        ReasonCode = "blocked"         // a failure on the node needs a cleanup
+	ReasonNotFenced      ReasonCode = "not-fenced"      // says why the node is not fenced for a blocking failure
 )
 
 // Reasons that are about the whole group.
@@ -137,13 +137,13 @@ const (
 	ReasonHalted           ReasonCode = "halted"            // by on_failure = "stop"
 	ReasonRemoved          ReasonCode = "removed"           // from the configuration
 	ReasonFrozen           ReasonCode = "frozen"            // in maintenance, or unmanaged
-	ReasonOldLine          ReasonCode = "old-line"          // its owner is about to get its new list of resources
+	ReasonOldLine          ReasonCode = "old-line"          // the owner is about to get the new list of resources
 	ReasonOldRequires      ReasonCode = "old-requires"      // only up to 0.3.0: a stricter requires is not in force yet
-	ReasonAfterStopped     ReasonCode = "after-stopped"     // it runs after a group that is stopped by request
-	ReasonWaitingAfter     ReasonCode = "waiting-after"     // it starts when a group that it runs after runs
-	ReasonInterrupted      ReasonCode = "interrupted"       // it is to stop, because a group that it runs after stops or has failed
-	ReasonWaitingDependent ReasonCode = "waiting-dependent" // it stops when a group that runs after it has stopped
-	ReasonHeldUp           ReasonCode = "held-up"           // the same, and that needs an operator
+	ReasonAfterStopped     ReasonCode = "after-stopped"     // an operator has stopped a prerequisite
+	ReasonWaitingAfter     ReasonCode = "waiting-after"     // the group starts once a prerequisite runs
+	ReasonInterrupted      ReasonCode = "interrupted"       // the group must stop, because a prerequisite stops or has failed
+	ReasonWaitingDependent ReasonCode = "waiting-dependent" // the group stops once a dependent has stopped
+	ReasonHeldUp           ReasonCode = "held-up"           // like ReasonWaitingDependent, but an operator must intervene
 	ReasonNoCluster        ReasonCode = "no-cluster"
 	ReasonNoCoordinator    ReasonCode = "no-coordinator"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// choice is the decision about one group while it is being made. avoidLastResorts excludes nodes, and decide
+// choice is the working state of the decision about one group. reset and avoidLastResorts exclude nodes, and decide
 // picks one of the rest.
 type choice struct {
 	*Group
@@ -15,15 +15,15 @@ type choice struct {
 	holderFailure string   // the failing check for which the holder must give the group away
 }
 
-// option is a candidate with what the rules have made of it.
+// option is a candidate together with the results of the rules so far.
 type option struct {
 	*Candidate
 	position     int // among the candidates
 	ruledOut     bool
 	reason       Reason
-	taken        bool   // it is ruled out because of a group that must be apart
-	weight       int    // by how much it ranks lower, for checks and for groups that should be apart
-	weightReason string // one cause of that
+	taken        bool   // the node is ruled out because of a group that must be apart
+	weight       int    // by how much the node ranks lower, for checks and for groups that should be apart
+	weightReason string // one cause of the weight
 }
 
 // eligible reports whether the node may still be chosen. o may be nil.
@@ -34,7 +34,7 @@ func (o *option) exclude(reason Reason) {
 	o.reason = reason
 }
 
-// reset makes c the choice for a group. It excludes the nodes that must not run the group, even if none remains.
+// reset makes c the choice for a group, and excludes the nodes that must not run the group, even if no node remains.
 func (c *choice) reset(g *Group) *choice {
 	n := len(g.Candidates)
 	*c = choice{Group: g, options: slices.Grow(c.options[:0], n)[:n]}
@@ -58,8 +58,9 @@ func (c *choice) reset(g *Group) *choice {
 	return c
 }
 
-// whyForbidden returns why a node must not run the group, or a zero Reason. Neither the state of its data nor a pending
-// check excludes the owner. A failing strict check does, even if it has the only complete copy: a stop loses no data.
+// whyForbidden returns why a node must not run the group, or a zero Reason. Neither the state of the data nor a pending
+// check excludes the owner. A failing strict check excludes even an owner with the only complete copy, because a stop
+// loses no data.
 func (c *choice) whyForbidden(o *option) Reason {
 	switch {
 	case o.Excluded.Code != "":
@@ -175,8 +176,8 @@ func (c *choice) avoidShortages() {
 	}
 }
 
-// avoidFailedDisks lets a node that cannot write the cluster's log keep the group, and get it only by
-// request or as a last resort.
+// avoidFailedDisks excludes the nodes that cannot write the cluster's log, if another node remains. The owner and the
+// target of a manual move stay eligible.
 func (c *choice) avoidFailedDisks() {
 	if !c.anyEligible(func(o *option) bool { return o.Disk == "" }) {
 		return
@@ -191,8 +192,8 @@ func (c *choice) avoidFailedDisks() {
 	}
 }
 
-// decide picks among the eligible nodes: the target of a manual move, else the holder unless there is a reason to leave
-// it for a better node, else the best of the others.
+// decide picks among the eligible nodes. The target of a manual move comes first. Otherwise the group stays on the
+// holder, unless a rule prefers another node. Without an eligible holder, the best remaining node is chosen.
 func (c *choice) decide() Decision {
 	moved, holder := c.find(c.Moved), c.find(c.Holder())
 	switch {
@@ -223,7 +224,7 @@ func (c *choice) decide() Decision {
 	return c.choose(holder, ReasonOwner, c.whyStays(holder))
 }
 
-// ranked returns the options by their weights, the best first, and otherwise in their order.
+// ranked returns the options sorted by weight, the lowest first. Options of equal weight keep the configured order.
 func (c *choice) ranked() []*option {
 	ranked := make([]*option, len(c.options))
 	for i := range c.options {
@@ -246,8 +247,8 @@ func (c *choice) nodeWithLinkUp(holder *option) *option {
 	return nil
 }
 
-// betterCopy returns the first node with the best copy of the data, if that is better than this node's; or nil.
-// A node whose link is down would only give the group back.
+// betterCopy returns the first eligible node with the best copy of the data, or nil if no copy is better than the given
+// node's. A node on which the group would lose the link is skipped, because the group would move back at once.
 func (c *choice) betterCopy(than *option) *option {
 	if !c.anyEligible(func(o *option) bool { return o.Copy.better(than.Copy) }) {
 		return nil // the usual case needs no sorting
@@ -262,7 +263,8 @@ func (c *choice) betterCopy(than *option) *option {
 	return best
 }
 
-// outranks reports whether a node weighs less than the holder, or as much and is preferred to it.
+// outranks reports whether a node has a lower weight than the holder, or has the same weight and is preferred under
+// auto_failback.
 func (c *choice) outranks(o, holder *option) bool {
 	if o.weight != holder.weight {
 		return o.weight < holder.weight
@@ -280,7 +282,7 @@ func (c *choice) failback(holder *option) (*option, string) {
 			continue
 		}
 		if o.Checks.Fails.Code != "" || o.Checks.Pending != "" {
-			continue // it is eligible only because the holder fails too, so the move would gain nothing
+			continue // the node is eligible only because the holder fails too, so the move would gain nothing
 		}
 		losesLink := o.LinkDown && !holder.LinkDown
 		if losesLink || c.betterCopy(o) != nil {
@@ -315,8 +317,8 @@ func (c *choice) whyStays(holder *option) string {
 	return "it is assigned here and has no reason to move"
 }
 
-// placeWithoutHolder picks the first eligible node of those with the best copy of the data; a suspected
-// one only if no other is as good. It waits for a better node that is about to be ready.
+// placeWithoutHolder picks the first eligible node with the best copy of the data. A suspected node is chosen only if
+// no other node is as good. The decision waits for a better node that is about to be ready.
 func (c *choice) placeWithoutHolder() Decision {
 	var first, best *option
 	for _, o := range c.ranked() {
@@ -349,7 +351,7 @@ func (c *choice) placeWithoutHolder() Decision {
 	return c.choose(first, ReasonFirst, "first eligible node")
 }
 
-// isMoreReliableThan reports whether a node is as good for the group as a suspected one, and is not suspected itself.
+// isMoreReliableThan reports whether only the other node is suspected, and o is otherwise as good for the group.
 func (o *option) isMoreReliableThan(suspect *option) bool {
 	losesLink := o.LinkDown && !suspect.LinkDown
 	asGood := o.weight == suspect.weight && !suspect.Copy.better(o.Copy) && !losesLink

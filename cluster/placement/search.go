@@ -6,14 +6,14 @@ import "slices"
 // exponential time. This is enough to try all orders of seven groups. A search that gives up finds no room.
 const maxSearchSteps = 20000
 
-// tryAssign assigns the group to a node, and moves the conflicting groups to others of their nodes. If there is
-// no such arrangement, it changes nothing and returns false.
+// tryAssign assigns the group to a node, and moves the conflicting groups to other acceptable nodes. If no such
+// arrangement is found, nothing changes and the result is false.
 func (m *plannedGroup) tryAssign(node string) bool {
 	steps := maxSearchSteps
 	return m.search(node, nil, &steps)
 }
 
-// tryAssignAny assigns the group to the first of its acceptable nodes that has room, and reports whether there is one.
+// tryAssignAny assigns the group to the first acceptable node that has room, and reports whether such a node was found.
 func (m *plannedGroup) tryAssignAny() bool {
 	for _, node := range m.nodes {
 		assigned := m.tryAssign(node)

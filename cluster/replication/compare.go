@@ -12,11 +12,12 @@ import (
 	"haven/problem"
 )
 
-// Setting is the value of a setting that must agree between the servers of a database. It holds no secret.
+// Setting is the value of a setting that must agree between the servers of a database. A Setting never holds a secret.
 type Setting struct {
 	Name  string `json:"n"`
 	Value string `json:"v,omitempty"`
-	// Pending is the value after the server's next start; empty if that is the same. Only AtLeast considers it.
+	// Pending is the value after the server's next start, or empty if the value stays. Only the rule AtLeast reads
+	// Pending.
 	Pending string `json:"p,omitempty"`
 	Rule    Rule   `json:"r,omitempty"`
 }
@@ -26,13 +27,13 @@ type Rule string
 
 // The values of Rule.
 const (
-	Same        Rule = ""         // it must be equal
-	AtLeast     Rule = "at-least" // it must not be lower; a value that is no number counts as unlimited
-	SameVersion Rule = "version"  // it must be equal, and the fix is to upgrade the older one
+	Same        Rule = ""         // the values must be equal
+	AtLeast     Rule = "at-least" // the replica's value must not be lower; a value that is no number counts as unlimited
+	SameVersion Rule = "version"  // the versions must be equal, and the fix is to upgrade the older server
 )
 
-// Findings returns the findings of a group's servers on these nodes, the most serious first: those that each has
-// reported, and those that follow from a comparison with the primary's.
+// Findings returns the findings of a group's servers by node, the most serious first. The result has the findings that
+// each server has reported, and the findings from comparing each replica's settings with the primary's.
 func Findings(group string, nodes []string, primary string, reportOf func(node string) Report) map[string][]problem.Problem {
 	found := map[string][]problem.Problem{}
 	reference := reportOf(primary).comparedSettings()
@@ -62,8 +63,8 @@ func Findings(group string, nodes []string, primary string, reportOf func(node s
 	return found
 }
 
-// comparedSettings returns the server's Settings and its release series. The servers of one series differ only in the last
-// number of their version, and replicate in both directions.
+// comparedSettings returns the server's Settings and release series. The servers of one series differ only in the last
+// number of the version, and replicate in both directions.
 func (r Report) comparedSettings() []Setting {
 	patch := strings.LastIndexByte(r.Version, '.')
 	if patch < 0 {

@@ -6,12 +6,12 @@ import "slices"
 // answer must come from a server that has detached since. Then no write is acknowledged any more.
 type Election struct {
 	Primary  Machine  // the node that had the primary last
-	Identity string   // of the database; empty: any
+	Identity string   // the identity of the database; empty accepts any
 	InSync   []string // see Set
-	// Lossless demands every write that Primary is known to have. Set it if writes were acknowledged without a replica,
-	// and must not be lost.
+	// Lossless demands every write that Primary is known to have. Set Lossless if writes were acknowledged without a
+	// replica, and must not be lost.
 	Lossless bool
-	// Asynchronous means that a failure may cost writes. Then it is enough to have all that Primary still has.
+	// Asynchronous means that a failure may cost writes. A server then only needs the writes that Primary still has.
 	Asynchronous bool
 	Answers      map[string]Report // by node
 }
@@ -21,15 +21,15 @@ type Ineligibility int
 
 // The results of Election.WhyIneligible.
 const (
-	Eligible   Ineligibility = iota // it has every acknowledged write
-	NotInSync                       // the log does not list it as in sync
-	Foreign                         // it has another database
-	NoPosition                      // it has not reported its position
-	Behind                          // the other node has writes that it is missing
-	Uncompared                      // the other node may have such writes
+	Eligible   Ineligibility = iota // the server has every acknowledged write
+	NotInSync                       // the log does not list the server as in sync
+	Foreign                         // the server has another database
+	NoPosition                      // the server has not reported a position
+	Behind                          // another node has writes that the server is missing
+	Uncompared                      // another node, whose position is unknown, may have writes that the server is missing
 )
 
-// Position returns a node's position, if that is one in the history of this database.
+// Position returns the position that a node has reported, or an unknown position if the node has another database.
 func (e *Election) Position(node string) Position {
 	if a := e.Answers[node]; e.Identity == "" || a.Identity == e.Identity {
 		return a.Position
@@ -39,8 +39,8 @@ func (e *Election) Position(node string) Position {
 
 // WhyIneligible returns why a server may be missing an acknowledged write, and which other node may have that write.
 //
-// A server has them all if it is not behind the former primary. It also has them if it is behind no
-// node of InSync, because each write is on one of these.
+// A server that is not behind the former primary has all acknowledged writes. So does a server that is behind no node
+// of InSync, because each write is on at least one node of InSync.
 func (e *Election) WhyIneligible(node string) (reason Ineligibility, other string) {
 	own, primary := e.Position(node), e.Position(e.Primary.Member())
 	switch {
@@ -50,7 +50,7 @@ func (e *Election) WhyIneligible(node string) (reason Ineligibility, other strin
 		return Foreign, ""
 	case !own.Known:
 		return NoPosition, ""
-	case primary.Known && own.Offset >= primary.Offset && e.nodeAhead(primary) == "": // else the primary has lost writes
+	case primary.Known && own.Offset >= primary.Offset && e.nodeAhead(primary) == "": // a primary behind a replica has lost writes
 		return Eligible, ""
 	case e.Lossless && own.Offset < primary.Offset:
 		return Behind, e.Primary.String()
@@ -68,7 +68,7 @@ func (e *Election) WhyIneligible(node string) (reason Ineligibility, other strin
 	return Eligible, ""
 }
 
-// nodeAhead returns a node of InSync that has more than p, or "".
+// nodeAhead returns a node of InSync whose position is beyond p, or "".
 func (e *Election) nodeAhead(p Position) string {
 	for _, n := range e.InSync {
 		if q := e.Position(n); q.Known && q.Offset > p.Offset {
@@ -78,8 +78,8 @@ func (e *Election) nodeAhead(p Position) string {
 	return ""
 }
 
-// After returns the set of a new primary: the other candidates that have exactly what it has. It is
-// empty if the winner is not eligible.
+// After returns the synchronous replicas of a new primary: the other candidates that are at exactly the winner's
+// position. The set is empty if the winner is not eligible.
 func (e *Election) After(winner string) Set {
 	if reason, _ := e.WhyIneligible(winner); reason != Eligible {
 		return Set{}

@@ -12,12 +12,12 @@ import (
 // MaxFindings bounds Report.Findings, which travel in heartbeats. The most serious ones are kept.
 const MaxFindings = 8
 
-// A finding is a problem in the configuration or state of a server that does its duty. It is only reported: no decision
-// of the cluster depends on it. Its code says what it means for a failover.
+// A finding is a problem in the configuration or state of a server that otherwise works. Findings are only reported,
+// and affect no decision of the cluster. The code says what a finding means for a failover.
 //
-// In a Report, its Headline is a short clause that can be followed by "on NODE", and may be empty. Its Cause says what
-// is wrong and what follows from it, and has no figure that changes with every write. Its Part identifies the finding. Its
-// Fix is for the server's node, and does not name it.
+// In a Report, the Headline of a finding is a short clause that can be followed by "on NODE", and may be empty. Cause
+// says what is wrong and with which consequence, and has no figure that changes with every write. Part identifies the
+// finding. Fix is to be run on the server's node, and does not name that node.
 var (
 	Advisory = problem.Declare("database-advisory", problem.Kind{
 		Meaning: "A database server needs attention, but a failover is not affected.",
@@ -36,14 +36,15 @@ var (
 	})
 )
 
-// VolatileTables is a finding about the database, and not about one server. Its acknowledgement outlasts a failover, during
-// which no primary reports it.
+// VolatileTables is a finding about the database, and not about one server. An acknowledgement outlasts a failover,
+// during which no primary reports the finding.
 var VolatileTables = problem.Declare("database-volatile-tables", problem.Kind{
 	Meaning: "A database has tables that a failover empties, or that a crash can damage.",
 	Hold:    time.Hour,
 })
 
-// MemoryTables is a finding of the primary. Unlike VolatileTables, it does harm even if the rows are expendable.
+// MemoryTables is a finding of the primary. Unlike other volatile tables, MEMORY tables do harm even if the rows are
+// expendable.
 var MemoryTables = problem.Declare("database-memory-tables", problem.Kind{
 	Meaning: "A database has MEMORY tables, which stop a restarted replica and prevent a copy.",
 })
@@ -62,8 +63,8 @@ func SortFindings(findings []problem.Problem) {
 	})
 }
 
-// completeFinding gives a finding of a Report its subject, its level and a headline that names the node. A threat to the
-// failover matters more than its cause.
+// completeFinding adds the subject, the level and a headline with the node's name to a finding from a Report. If a
+// failover may fail or lose writes, the headline says so instead of naming the cause.
 func completeFinding(f problem.Problem, group, node string) problem.Problem {
 	if f.Part == "" { // from version 0.3.0, which derives this key on its own nodes too
 		f.Part = fmt.Sprintf("%.4x", sha256.Sum256([]byte(f.Cause)))
@@ -87,7 +88,8 @@ func completeFinding(f problem.Problem, group, node string) problem.Problem {
 	return f
 }
 
-// CopyCommand returns the Report.Fix for a server that needs a new copy of the data. It includes PrepareCommand.
+// CopyCommand returns the Report.Fix for a server that needs a new copy of the data. The command also does the work of
+// PrepareCommand.
 func CopyCommand(group string) string { return "haven database copy " + group }
 
 // PrepareCommand returns the Fix for the settings that Haven can write itself.

@@ -4,7 +4,7 @@ package replication
 // the name of a dead one, and must not inherit its claim to the newest data. The zero value means none.
 type Machine struct {
 	Node string `json:"node"`
-	// Lost means that the machine has been replaced or removed, and its copy with it.
+	// Lost means that the machine has been replaced or removed, so the copy is gone.
 	Lost bool `json:"lost,omitempty"`
 }
 
@@ -17,7 +17,7 @@ func (m Machine) Is(node string) bool { return m == On(node) }
 // IsZero reports whether m names no machine.
 func (m Machine) IsZero() bool { return m.Node == "" }
 
-// Member returns the name under which the machine is part of the cluster, or "" if it is lost.
+// Member returns the name under which the machine is part of the cluster, or "" for a lost machine.
 func (m Machine) Member() string {
 	if m.Lost {
 		return ""

@@ -4,8 +4,8 @@ import "slices"
 
 // Set says which replicas have a primary's acknowledged writes. Both lists are sorted.
 //
-// Every acknowledged write is on the primary and, unless InSync is empty, on a node of InSync. So
-// while InSync is not empty, each WaitFor that can be in force in the server is a non-empty subset of it.
+// Every acknowledged write is on the primary and, unless InSync is empty, on a node of InSync. So while InSync is not
+// empty, each WaitFor that can be in effect in the server is a non-empty subset of InSync.
 type Set struct {
 	WaitFor []string `json:"wait_for,omitempty"`
 	InSync  []string `json:"in_sync,omitempty"`
@@ -19,16 +19,16 @@ func (s Set) Equal(o Set) bool {
 // Alone reports whether only the primary is known to have the newest writes.
 func (s Set) Alone() bool { return len(s.InSync) == 0 }
 
-// Current reports whether a replica is in sync, and commits still wait for it.
+// Current reports whether a replica is in both InSync and WaitFor.
 func (s Set) Current(node string) bool {
 	return slices.Contains(s.InSync, node) && slices.Contains(s.WaitFor, node)
 }
 
-// Next returns the set that follows s. replicas must have been read while s.WaitFor was in force.
-// canTakeOver reports whether a node could take over; commits wait for the others only if there is none.
-// strict means that commits never stop waiting.
+// Next returns the set that follows s. replicas must have been read while s.WaitFor was in effect. Commits wait for the
+// replicas that keep up and can take over or, failing that, for any replica that keeps up. strict means that commits
+// never stop waiting.
 //
-// The server gets a set only after the log has it. So InSync grows or becomes empty together with a
+// A set reaches the server only after being committed to the log. So InSync grows or becomes empty together with a
 // change of WaitFor, and shrinks only when one of the remaining replicas has all earlier writes.
 func (s Set) Next(replicas []Replica, canTakeOver func(node string) bool, strict bool) Set {
 	var all, wanted []string

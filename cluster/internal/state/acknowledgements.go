@@ -8,8 +8,8 @@ import (
 	"haven/problem"
 )
 
-// acknowledge gives or ends acknowledgements. The core only stores them. Their notice is not a NoticeRequest, because they
-// must not decide which side of a partition is kept; see RequestedAfter.
+// acknowledge adds or removes acknowledgements of problems, which the core only stores. The notice has a kind of its
+// own, because an acknowledgement must not decide which side of a partition is kept; see RequestedAfter.
 func (s *State) acknowledge(req *appliedRequest) {
 	named := map[problem.Key]bool{}
 	for _, a := range req.Acknowledgements {

@@ -7,11 +7,11 @@ import (
 	"haven/cluster/internal/lifecycle"
 )
 
-// A group that has never had an owner may already be running, because another cluster manager has started it. If all
-// of it runs on exactly one node, that node gets the grant, and nothing is stopped: the group is adopted.
+// A group that has never had an owner may already be running, started by another cluster manager. If the whole group
+// runs on exactly one node, that node gets the grant, and nothing is stopped: the group is adopted.
 //
-// Until the log has decided that, a node treats what it finds as unmanaged. No lease, address lifetime or watchdog
-// would stop it there. So the silence of such a node proves nothing, as in maintenance.
+// Until the log has decided on the adoption, a node treats the resources found running as unmanaged. No lease, address
+// lifetime or watchdog would stop them. So the silence of such a node proves nothing, as in maintenance.
 
 // AdoptionPhase says which nodes may still adopt a group.
 type AdoptionPhase string
@@ -58,7 +58,7 @@ type Adoption struct {
 	Only  string        `json:"only,omitempty"`  // in AdoptionRestricted, the node that may still adopt the group
 }
 
-// FoundRunningRecord says that Node has found a part of Group running, and leaves it unmanaged.
+// FoundRunningRecord says that Node has found resources of Group running, and leaves those resources unmanaged.
 type FoundRunningRecord struct {
 	Group  string `json:"g,omitempty"`
 	Node   string `json:"n,omitempty"`
@@ -107,7 +107,7 @@ func (r *RefuseAdoptionRecord) apply(s *State, at entryInfo) (api.Notice, bool) 
 // Possible reports whether some node may still adopt the group.
 func (a *Adoption) Possible() bool { return a.Phase != AdoptionClosed }
 
-// OpenTo reports whether the node may still adopt the group, and so must not stop what it finds running.
+// OpenTo reports whether the node may still adopt the group, and so must not stop resources that were found running.
 func (a *Adoption) OpenTo(node string) bool {
 	return a.Phase == AdoptionOpen || a.Phase == AdoptionRestricted && a.Only == node
 }
@@ -115,7 +115,7 @@ func (a *Adoption) OpenTo(node string) bool {
 // FoundOn reports whether the node has found a part of the group running.
 func (a *Adoption) FoundOn(node string) bool { return slices.Contains(a.Found, node) }
 
-// forget discards what a node has found, because the node has been off since.
+// forget removes a node from Found, because the node no longer runs the group.
 func (a *Adoption) forget(node string) {
 	a.Found = slices.DeleteFunc(a.Found, func(n string) bool { return n == node })
 }
@@ -135,8 +135,8 @@ func (s *State) advanceAdoption(index uint64, g *Group, event adoptionEvent, onl
 	}
 }
 
-// HasOnlyUnadopted reports whether a node has found a group running, and owns none. Such a node is not fenced for
-// its silence: its daemon may have been stopped, with the other cluster manager still in charge.
+// HasOnlyUnadopted reports whether a node has found a group running, and may run no group under a grant. Such a node is
+// not fenced for being silent: havend may have been stopped, with the other cluster manager still in charge.
 func (s *State) HasOnlyUnadopted(node string) bool {
 	found := func(g *Group) bool { return g.Adoption.FoundOn(node) }
 	granted := func(g *Group) bool { return g.MayRunOn(node) }

@@ -10,8 +10,8 @@ import (
 
 // ClusterStop is an active RequestStopAll.
 type ClusterStop struct {
-	// Boots has the boot id of each node at the time of the stop. The stop ends when all of them have rebooted, so a
-	// cluster that was powered off starts by itself. The reboot of some nodes starts nothing.
+	// Boots has the boot id of each node at the time of the stop. The stop ends when all listed nodes have rebooted, so
+	// a cluster that was powered off starts without an operator. A reboot of only some nodes starts nothing.
 	Boots map[string]string `json:"boots"`
 }
 
@@ -67,8 +67,8 @@ func (s *State) resumeGroups() {
 	}
 }
 
-// resumeAfterReboots ends the stop of the whole cluster if every node has rebooted since. It returns a text for the
-// history, or "".
+// resumeAfterReboots ends the stop of the whole cluster if every node has rebooted since the stop. The result is a text
+// for the history, or "".
 func (s *State) resumeAfterReboots() string {
 	if s.Stop == nil {
 		return ""

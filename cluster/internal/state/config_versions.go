@@ -13,11 +13,11 @@ import (
 	"haven/config"
 )
 
-// The versions are part of the state, so that every node has the same ones, also one that joins later. Every snapshot
-// carries them, so they are bounded.
+// The versions of the configuration are part of the state, so that a node that joins later has the same versions as all
+// others. Their number and size are limited, because every snapshot contains all versions.
 const (
 	maxVersions     = 50
-	maxVersionBytes = 256 << 10 // the texts of the earlier versions together; the previous one is kept in any case
+	maxVersionBytes = 256 << 10 // the total size of the earlier versions; the previous version is kept in any case
 )
 
 // ConfigVersions returns a copy of the stored versions of the configuration, oldest first. The last is the active one.
@@ -53,7 +53,8 @@ func (s *State) addVersion(next api.ConfigVersion) {
 	s.Versions = slices.Concat(earlier, []api.ConfigVersion{next})
 }
 
-// changedOnlyOn reports whether a stored version has that digest, and all later ones were applied on the node.
+// changedOnlyOn reports whether a stored version has the digest, and all later versions were submitted on the given
+// node.
 func (s *State) changedOnlyOn(node, digest string) bool {
 	for _, v := range slices.Backward(s.Versions) {
 		if v.Digest == digest {
@@ -66,14 +67,14 @@ func (s *State) changedOnlyOn(node, digest string) bool {
 	return false
 }
 
-// summarizeChange names what differs between two configurations. Unlike the Changes of a version it has no values,
-// because the history is public and a value may be a password.
+// summarizeChange names what differs between two configurations. Unlike the Changes of a version, the summary has no
+// values, because the history is public and a value may be a password.
 func summarizeChange(old, next config.Cluster) string {
 	parts := changedItems("node", old.Nodes, next.Nodes, func(n config.Node) (string, any) { return n.Name, n })
 	sameNodes := len(parts) == 0
 	parts = append(parts, changedItems("group", old.Groups, next.Groups, func(g config.Group) (string, any) {
 		if !sameNodes {
-			g.Nodes = nil // by default they follow the cluster's
+			g.Nodes = nil // by default a group's nodes change with the cluster's nodes
 		}
 		return g.Name, g
 	})...)

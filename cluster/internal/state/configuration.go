@@ -8,8 +8,8 @@ import (
 	"haven/config"
 )
 
-// PendingConfig is a configuration that a majority of the current voters has stored.
-// It comes into force when a majority of its own voters has stored it too, and its Scope is prepared.
+// PendingConfig is a configuration that a majority of the current voters has stored. The configuration becomes active
+// when a majority of the new voters has stored the entry too, and the Scope is prepared.
 type PendingConfig struct {
 	Index  uint64         `json:"index"`
 	Config config.Cluster `json:"config"`
@@ -24,7 +24,7 @@ type PendingConfig struct {
 
 // ActivateConfigRecord puts the pending configuration in force.
 type ActivateConfigRecord struct {
-	Prev uint64 `json:"p,omitempty"` // the entry of that configuration
+	Prev uint64 `json:"p,omitempty"` // the entry of the pending configuration
 }
 
 func (r *ActivateConfigRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
@@ -39,9 +39,9 @@ func (r *ActivateConfigRecord) apply(s *State, at entryInfo) (api.Notice, bool) 
 // maxDigests is how many earlier configurations are recognised in a node's file.
 const maxDigests = 256
 
-// RejectConfig returns the result of a RequestConfig that is refused or changes nothing, or nil if it is accepted.
-// The coordinator checks this when it gets the request. Every node checks again when it applies the entry,
-// because another configuration may have been committed in between.
+// RejectConfig returns the result of a RequestConfig that is refused or changes nothing, or nil for an acceptable
+// request. The coordinator checks a request on arrival. Every node checks again when applying the entry, because
+// another configuration may have been committed in between.
 func (s *State) RejectConfig(req *api.Request) *api.RequestResult {
 	const advice = "; haven configure diff shows what it would change. " +
 		"To apply it anyway: haven configure apply --force; to discard it: haven configure rollback current"
@@ -51,10 +51,10 @@ func (s *State) RejectConfig(req *api.Request) *api.RequestResult {
 		return Refuse(api.CodeAgain, "the configuration has changed in the meantime (version %d, expected %d): try again",
 			s.ActiveVersion().Number, req.BaseVersion)
 	case req.BaseVersion != 0 && s.Pending != nil && s.Pending.Digest != req.Digest:
-		// An edit lacks what is pending, such as a node that has just begun to join.
+		// An edit of the active version lacks the pending changes, such as a node that has just begun to join.
 		return Refuse(api.CodeAgain, "configuration %s is pending, and this would cancel it: try again", s.Pending.Digest)
 	case unchanged && (s.Pending == nil || !req.Force):
-		// Whatever its base: all nodes may be given the same file, and reloaded at once.
+		// The base does not matter, because all nodes may be given the same file and be reloaded at once.
 		return &api.RequestResult{
 			Text:      "nothing has changed: configuration " + s.Digest + " is already active",
 			Unchanged: true,
@@ -66,7 +66,8 @@ func (s *State) RejectConfig(req *api.Request) *api.RequestResult {
 	case req.Force, s.Pending != nil && s.Pending.Digest == req.Digest:
 		return nil
 	case slices.Contains(s.Digests, req.Digest) && !s.changedOnlyOn(req.Origin, req.Digest):
-		// An operator may take back their own edit. Elsewhere, an earlier file is more likely a stale copy.
+		// An edit may be undone on the node where the edit was made. On another node, an earlier file is more likely a
+		// stale copy.
 		return Refuse(api.CodeUnsafe,
 			"the file is an earlier configuration (%s), and would undo what was changed since"+advice, req.Digest)
 	case req.Base != s.Digest:
@@ -78,8 +79,8 @@ func (s *State) RejectConfig(req *api.Request) *api.RequestResult {
 	return nil
 }
 
-// offer makes a configuration pending. If it has no scope and the voters stay the same, it is in force at once,
-// because a majority of them has stored this entry.
+// offer makes a configuration pending. A configuration with no scope and the same voters becomes active at once,
+// because a majority of the voters has stored this entry.
 func (s *State) offer(index uint64, timestamp int64, req *api.Request) {
 	s.cancelPending(index, req.Config)
 	c := s.compare(req.Config)
@@ -93,9 +94,9 @@ func (s *State) offer(index uint64, timestamp int64, req *api.Request) {
 	}
 }
 
-// cancelPending discards the pending configuration, if there is one. It records the removal of the nodes that are in
-// that configuration, but neither in the current one nor in next. Their daemons may already be running, and would
-// otherwise wait forever without an answer.
+// cancelPending discards the pending configuration, if any. A node that is in the pending configuration, but neither in
+// the active one nor in next, is recorded as removed. The daemon of such a node may already be running, and would
+// otherwise wait forever for an answer.
 func (s *State) cancelPending(index uint64, next *config.Cluster) {
 	if s.Pending == nil {
 		return
@@ -109,7 +110,7 @@ func (s *State) cancelPending(index uint64, next *config.Cluster) {
 	}
 	for name := range s.Pending.Scope.Groups {
 		if g := s.Groups[name]; g != nil {
-			g.advanceLine(trimOutdated) // an ordinary change of its line starts what was stopped
+			g.advanceLine(trimOutdated) // an ordinary change of the resource list restarts the stopped resources
 		}
 	}
 	s.Pending = nil
@@ -153,15 +154,14 @@ func (s *State) activate(index uint64) {
 	}
 }
 
-// supersedeConfig marks a configuration as outdated, so files that contain it may be replaced.
+// supersedeConfig marks a configuration as outdated, so a file with that digest may be replaced.
 func (s *State) supersedeConfig(digest string) {
 	s.Digests = append(s.Digests, digest)
 	s.Digests = lastN(s.Digests, maxDigests)
 }
 
-// configure puts a configuration in force. An owner keeps the old resource line of its group until it is granted
-// the new one (AmendRecord). A removed group is stopped and then deleted. Requests about removed real servers are
-// dropped at once.
+// configure makes a configuration active. The owner of a group keeps the old resource list until an AmendRecord grants
+// the new list. A removed group is stopped and then deleted. Requests about removed real servers are dropped at once.
 func (s *State) configure(index uint64, c *config.Cluster, digest string) {
 	s.configureStorage(index, c)
 
@@ -216,9 +216,9 @@ func (g *Group) redefine(index uint64, def config.Group) {
 	g.Spec = def
 }
 
-// deferWithAddress keeps a resource from gaining WithAddress (harmless without the group's
-// addresses) until the next uncontested grant. A node without the new configuration may
-// still run it the old way: with a firewall mark, or for an address that stays.
+// deferWithAddress keeps a resource from gaining WithAddress until the next uncontested grant. WithAddress says that a
+// resource is harmless without the group's addresses. But a node that lacks the new configuration may still run the
+// resource the old way: with a firewall mark, or for an address that stays on that node.
 func (g *Group) deferWithAddress(before []config.Resource) {
 	if !slices.ContainsFunc(g.Spec.Resources, func(r config.Resource) bool { return r.WithAddress }) {
 		return
@@ -242,8 +242,8 @@ func (g *Group) keepOldResources(next []config.Resource) {
 	g.Old = slices.DeleteFunc(g.Old, func(r config.Resource) bool { return ContainsSame(next, r) })
 }
 
-// WithConfig returns a deep copy of the state in which the entry index has carried out a RequestConfig, for a dry run.
-// The digest stays, and with it the nodes' inspections of unchanged groups.
+// WithConfig returns, for a dry run, a deep copy of the state in which the entry index has carried out a RequestConfig.
+// The copy keeps the active digest, so that the nodes' inspections of unchanged groups remain valid.
 func (s *State) WithConfig(index uint64, req *api.Request) *State {
 	preview := s.Clone()
 	preview.offer(index, 0, &api.Request{Config: req.Config, Digest: s.Digest, Stopped: req.Stopped})

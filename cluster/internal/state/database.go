@@ -9,29 +9,31 @@ import (
 	"haven/config"
 )
 
-// As with replicated storage (NewestCopy), an outdated copy of a database must not take over. But its servers cannot
-// tell by themselves which copy is newer. So the log always says where the acknowledged writes are, and the servers
-// follow it. Only the coordinator adds to that: by a Promotion, and from the primary's reports. Any other event can
-// only reduce the set of copies that the log trusts.
+// As with replicated storage (NewestCopy), an outdated copy of a database must not take over. But database servers
+// cannot tell by themselves which copy is newer. So the log always says where the acknowledged writes are, and the
+// servers follow the log. Only the coordinator adds to the copies that the log trusts: by a Promotion, and from the
+// primary's reports. Any other event can only reduce that set.
 
-// Database is the log's record of a database. Its slices are never changed in place.
+// Database is the log's record of a database. The slices are never changed in place.
 type Database struct {
-	// Index is the newest entry that has changed it. A server's report counts only if it is based on that entry.
+	// Index is the newest entry that has changed this record. Only a server's report that is based on that entry
+	// counts.
 	Index uint64 `json:"index,omitempty"`
 	// Version orders the states that two lineages have of the same database.
 	Version  Version             `json:"version,omitzero"`
-	Primary  replication.Machine `json:"primary,omitzero"` // the node that has the primary, or had it last
+	Primary  replication.Machine `json:"primary,omitzero"` // the machine of the current or most recent primary
 	Identity string              `json:"identity,omitempty"`
 	replication.Set
 	AloneSince int64 `json:"alone_since,omitempty"` // since when InSync is empty, in Unix milliseconds; 0: unknown
 
 	Position replication.Position `json:"position,omitzero"` // of Primary at its promotion
 
-	// Unconfirmed is set from a promotion until Primary reports that it is writable. Forced is set meanwhile if an
-	// operator has accepted a loss for it.
+	// Unconfirmed is set from a promotion until Primary reports being writable. Forced is set during the same time if
+	// an operator has accepted that the promotion loses data.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	Forced      bool `json:"forced,omitempty"`
-	// Before is the record to return to if that promotion fails, or nil. It is valid only while it has the same Index.
+	// Before is the record to return to if the unconfirmed promotion fails, or nil. Before is valid only while
+	// Before.Index equals Index.
 	Before *Database `json:"before,omitempty"`
 
 	// Successor is the target of a planned move, from the SwitchoverRecord until the next promotion.
@@ -39,11 +41,12 @@ type Database struct {
 
 	Electing bool `json:"electing,omitempty"` // all servers must detach, and report their positions
 	Failed   bool `json:"failed,omitempty"`   // the primary has failed since its promotion
-	// MayBeRestored means that an operator may have replaced the primary's data, so that InSync says nothing about it.
-	// It lasts until the primary accepts writes again.
+	// MayBeRestored means that an operator may have replaced the primary's data, so that InSync may be wrong. The flag
+	// stays set until the primary accepts writes again.
 	MayBeRestored bool `json:"may_be_restored,omitempty"`
-	// Unverified lists the nodes that have not followed a primary since then, or ever. They may have acknowledged writes
-	// that the restore or a forced move has undone, or that they took before Haven, so they are not rewound.
+	// Unverified lists the nodes that have never followed a primary, or not since a restore or a forced move. Such a
+	// node is not rewound, because the node may have acknowledged writes that the restore or the move has undone, or
+	// writes from before Haven took charge.
 	Unverified []string `json:"unverified,omitempty"`
 	// MayHaveDiverged lists the nodes that may have written in another lineage, unknown to this log.
 	MayHaveDiverged []replication.Machine `json:"doubted,omitempty"`
@@ -72,8 +75,8 @@ func (v Version) Next() Version {
 	return v
 }
 
-// DatabaseOf returns the record of the group's database. It is a blank one, which is not part of the state, if the group
-// has no database or is no longer configured.
+// DatabaseOf returns the record of the group's database. If the group has no database or is no longer configured, the
+// result is a blank record that is not part of the state.
 func (s *State) DatabaseOf(g *Group) *Database {
 	if id, ok := g.DatabaseID(); ok && !g.Removed() {
 		if st := FindStorage(s.Storage, id); st != nil {
@@ -92,7 +95,7 @@ func (g *Group) DatabaseID() (StorageID, bool) {
 	return StorageOf(&g.Spec, res), true
 }
 
-// groupWithDatabase returns the configured group that has a database, or nil.
+// groupWithDatabase returns the configured group that contains the given database, or nil.
 func (s *State) groupWithDatabase(id StorageID) *Group {
 	for _, g := range s.OrderedGroups() {
 		if own, ok := g.DatabaseID(); ok && !g.Removed() && own.Is(id) {
@@ -102,8 +105,8 @@ func (s *State) groupWithDatabase(id StorageID) *Group {
 	return nil
 }
 
-// SynchronousRecord changes the synchronous replicas of the primary on Node. It is a no-op if the database
-// has changed since the report, or the primary was released and MayBeRestored is not set.
+// SynchronousRecord changes the synchronous replicas of the primary on Node. The record is a no-op if the database has
+// changed since the report, or if the primary was released and MayBeRestored is not set.
 type SynchronousRecord struct {
 	Storage  StorageID       `json:"s"`
 	Node     string          `json:"n,omitempty"`
@@ -111,7 +114,7 @@ type SynchronousRecord struct {
 	Identity string          `json:"id,omitempty"`
 	Set      replication.Set `json:"set,omitzero"`
 	Writable bool            `json:"w,omitempty"` // the primary has reported that it accepts writes
-	// MayBeRestored and Unverified replace those of the Database.
+	// MayBeRestored and Unverified replace the fields of the same names in the Database.
 	MayBeRestored bool     `json:"rs,omitempty"`
 	Unverified    []string `json:"uv,omitempty"`
 	Reason        string   `json:"y,omitempty"`
@@ -165,13 +168,13 @@ func (g *Group) HasDatabase() bool {
 	return ok
 }
 
-// HasNewDatabase reports whether the group has a database that has never had a primary. It is normal to find
-// its servers running and writable: their packages have started them.
+// HasNewDatabase reports whether the group has a database that has never had a primary. The servers of such a database
+// are often found running and writable, because installing the package starts the server.
 func (s *State) HasNewDatabase(g *Group) bool {
 	return g.HasDatabase() && s.DatabaseOf(g).Primary.IsZero()
 }
 
-// databases returns the records of all databases, whether or not a group contains them.
+// databases returns the records of all databases, including databases that no group contains.
 func (s *State) databases() (all []*Database) {
 	for i := range s.Storage {
 		if st := &s.Storage[i]; st.IsDatabase() {
@@ -190,10 +193,10 @@ func (d *Database) clearInSync(index uint64) {
 	}
 }
 
-// markLost records that a node's copy is gone. Another machine may get its name.
+// markLost records that a node's copy is gone. Another machine may get the node's name.
 func (d *Database) markLost(index uint64, node string) {
 	if slices.Contains(d.InSync, node) {
-		d.clearInSync(index) // it may be the only replica that had a write
+		d.clearInSync(index) // the lost replica may be the only one that had some write
 	}
 	d.Index = index
 	if d.Primary.Is(node) {
@@ -218,8 +221,9 @@ func (s *State) markMayHaveDiverged(g *Group, node string) {
 	}
 }
 
-// OutdateOtherLineages makes the database records newer than those of the node that a fork leaves behind, unless
-// some node may have diverged. That node may have one more change, which was never committed.
+// OutdateOtherLineages makes the database records newer than the records of the peer that a fork leaves behind. The
+// version rises by two, because the peer may have one more change, which was never committed. A database on which some
+// node may have diverged keeps its version.
 func (s *State) OutdateOtherLineages() {
 	for _, d := range s.databases() {
 		if len(d.MayHaveDiverged) == 0 {
@@ -228,8 +232,8 @@ func (s *State) OutdateOtherLineages() {
 	}
 }
 
-// mergeDatabase merges into d the record that a joining node has from the lineage that it has abandoned. former is nil
-// if it has none. replace means that former takes the place of d.
+// mergeDatabase merges former into d. former is the record from the lineage that the joining node has abandoned, or nil
+// if the node brings no record. replace means that former takes the place of d.
 func mergeDatabase(d *Database, index uint64, node string, former *Database, replace bool) {
 	mayHaveDiverged := slices.Contains(d.MayHaveDiverged, replication.On(node))
 	if former != nil || d.Primary.IsZero() || d.Primary.Is(node) {
@@ -238,7 +242,7 @@ func mergeDatabase(d *Database, index uint64, node string, former *Database, rep
 	}
 	if former == nil {
 		if mayHaveDiverged && d.Primary.Is(node) {
-			d.clearInSync(index) // it may have continued without its replicas
+			d.clearInSync(index) // the primary may have continued without replicas
 		}
 		return
 	}
@@ -264,8 +268,8 @@ func mergeDatabase(d *Database, index uint64, node string, former *Database, rep
 	}
 }
 
-// mergeDatabases applies a JoinRecord to all databases. That includes those that no group contains:
-// the node brings its records only once, and a group may get the database back at any time.
+// mergeDatabases applies a JoinRecord to all databases, including databases that no group contains. The joining node
+// sends the former records only once, and a group may get the database back at any time.
 func (s *State) mergeDatabases(index uint64, r *JoinRecord) {
 	for i := range s.Storage {
 		st := &s.Storage[i]

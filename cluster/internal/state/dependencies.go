@@ -8,7 +8,8 @@ import (
 	"haven/config"
 )
 
-// A group that runs after another one is its dependent; the other one is its prerequisite. Three rules order them:
+// If group B is configured to run after group A, then B is the dependent, and A is the prerequisite. Three rules order
+// the two:
 //
 //   - A dependent is granted, and starts a resource, only while its prerequisites are reported running.
 //   - A planned stop of a prerequisite waits until its dependents are known to have stopped.
@@ -18,7 +19,7 @@ import (
 // A prerequisite whose state is unknown, as after an election, causes neither a start nor a stop. The coordinator
 // enforces these rules.
 
-// InterruptRecord marks the dependents of Group to be stopped. Only their releases appear in the history.
+// InterruptRecord marks the dependents of Group to be stopped. The history shows only the releases that follow.
 type InterruptRecord struct {
 	Group  string `json:"g,omitempty"`
 	Reason string `json:"y,omitempty"` // what has happened to Group
@@ -56,14 +57,14 @@ func (s *State) StoppedWith(g *Group) string {
 	return ""
 }
 
-// Interruptible reports whether a dependent has yet to be interrupted. A frozen one is not interrupted, not even
-// after its maintenance if the prerequisite runs again by then.
+// Interruptible reports whether a dependent has yet to be interrupted. A frozen dependent is not interrupted, not even
+// after the maintenance if the prerequisite runs again by then.
 func (s *State) Interruptible(g *Group) bool {
 	return g.Owner != "" && g.Interrupted == "" && !s.Frozen(g)
 }
 
-// interrupt marks a dependent to be stopped, even if its prerequisite recovers before that. cause is a sentence
-// about the prerequisite.
+// interrupt marks a dependent to be stopped, even if the prerequisite recovers before the stop. cause says what has
+// happened to the prerequisite.
 func (s *State) interrupt(g, prerequisite *Group, cause string) {
 	if s.Interruptible(g) {
 		g.Interrupted = fmt.Sprintf("it depends on %s, and %s", prerequisite.Spec.Name, cause)
@@ -76,8 +77,9 @@ func (s *State) interruptDependents(prerequisite *Group, cause string) {
 	}
 }
 
-// interruptAfterHeal handles a group that a node keeps when a partition heals. Each side has run its dependents
-// after its own instance of the prerequisite. So a dependent restarts if the two are kept on different sides.
+// interruptAfterHeal handles a group that a node keeps when a partition heals. A dependent has been using the instance
+// of the prerequisite on the same side of the partition. So the dependent restarts if the two groups are kept on
+// different nodes.
 func (s *State) interruptAfterHeal(kept *Group) {
 	const cause = "that group stays on the other side of the partition"
 	for _, g := range s.Dependents(kept) {
@@ -93,7 +95,7 @@ func (s *State) interruptAfterHeal(kept *Group) {
 }
 
 // DependentsStopTime returns how long the dependents of a group may take to stop: the sum of the timeouts along the
-// slowest chain, plus extra for each group in it. It memoizes its results in cache, which must not be nil.
+// slowest chain, plus extra for each group in the chain. Results are memoized in cache, which must not be nil.
 func (s *State) DependentsStopTime(g *Group, extra time.Duration, cache map[*Group]time.Duration) time.Duration {
 	if longest, ok := cache[g]; ok {
 		return longest
@@ -118,7 +120,8 @@ func (s *State) OwnsPrerequisite(node string) bool {
 	return false
 }
 
-// HooksTimeout returns how long a planned stop, or a start, may wait for hooks: for its own, and the one before it.
+// HooksTimeout returns how long a planned stop or a start may wait for hooks. That is the time for two hooks, because
+// the previous hook may still be running.
 func HooksTimeout(hooks *config.GroupHooks) time.Duration {
 	if !hooks.Any() {
 		return 0

@@ -32,8 +32,8 @@ func (s *State) WithOverrides(index uint64, requests []api.Request) *State {
 	return trial
 }
 
-// WithDataAccepted returns a state in which a node's data of the group counts as current, as it does after the grant of
-// a forced move. It is only for predictions, and shares everything but the records of storage with s.
+// WithDataAccepted returns a state in which a node's data of the group counts as current, as after the grant of a
+// forced move. The result is only for predictions, and shares everything but the records of storage with s.
 func (s *State) WithDataAccepted(g *Group, node string) *State {
 	trial := *s
 	trial.Storage = slices.Clone(s.Storage)
@@ -49,7 +49,7 @@ func Itemize(t *api.Transition, old, g *Group) {
 	if old != nil && old.Owner != "" {
 		ch.Stops = old.Definition(old.Owner).Resources
 		if !g.LineChanged() {
-			ch.Stops = g.Spec.Resources // the same ones, with their new timeouts
+			ch.Stops = g.Spec.Resources // the same resources, with the new timeouts
 		}
 	}
 	switch t.What {

@@ -20,7 +20,7 @@ type FailureRecord struct {
 	Boot    string            `json:"b,omitempty"`
 	Start   string            `json:"s,omitempty"`
 	Failure api.FailureReport `json:"f,omitzero"`
-	Reset   bool              `json:"r,omitempty"` // the watchdog of Node resets it for a failed stop
+	Reset   bool              `json:"r,omitempty"` // Node will be reset by its watchdog because of a failed stop
 }
 
 func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
@@ -41,7 +41,7 @@ func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 // applyFailure carries out a failure that has not been counted yet.
 func (s *State) applyFailure(at entryInfo, g *Group, r *FailureRecord) api.Notice {
 	f := r.Failure
-	if r.Node == g.Owner { // it may run again before a coordinator gets to decide
+	if r.Node == g.Owner { // the group may be running again before a coordinator sees the outage
 		s.interruptDependents(g, fmt.Sprintf("%s/%s has failed on %s", r.Group, f.Resource, r.Node))
 	}
 
@@ -103,7 +103,7 @@ func (g *Group) countFailure(at entryInfo, r *FailureRecord, res config.Resource
 		g.FailedStarts = append(g.FailedStarts, *total)
 	}
 
-	count := total.Count // sorting moves x
+	count := total.Count // after the sort, total may point to another element
 	slices.SortFunc(g.Failures, func(a, b api.Failure) int {
 		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Node, b.Node))
 	})
@@ -175,9 +175,9 @@ func (g *Group) HasFailedStop(node, resource string) bool {
 	return slices.ContainsFunc(g.Blocks, failedStopOf(node, resource))
 }
 
-// OwnerMayStart reports whether the blocks of a group, if any, let its owner start resources. Another node's failed
-// stop does if the group may run twice anyway: the owner's instance serves the clients, and must stay supervised.
-// Storage and groups that require proof are never started beside an instance that may still run.
+// OwnerMayStart reports whether the owner may start resources despite the blocks of the group, if any. A failed stop on
+// another node does not prevent a start if the group may run twice anyway: the owner's instance serves the clients, and
+// must stay supervised. A group that has data or requires proof is never started beside an instance that may still run.
 func OwnerMayStart(g *Group) bool {
 	if len(g.Blocks) == 0 {
 		return true
@@ -189,8 +189,8 @@ func OwnerMayStart(g *Group) bool {
 	return !slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == g.Owner || !b.IsFailedStop() })
 }
 
-// UnblockRecord ends the block for a failed stop of Resource on Node. It permits no start by itself: a grant, or a
-// start by another owner, still needs proof that the whole group has stopped there.
+// UnblockRecord ends the block for a failed stop of Resource on Node. The record alone permits no start: a grant, or a
+// start by another owner, still needs proof that the whole group has stopped on Node.
 type UnblockRecord struct {
 	Group    string `json:"g,omitempty"`
 	Resource string `json:"m,omitempty"`
@@ -215,10 +215,10 @@ func (r *UnblockRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 // ExpireFailuresRecord clears the failures of a resource on Node.
 type ExpireFailuresRecord struct {
 	Group    string `json:"g,omitempty"`
-	Resource string `json:"m,omitempty"` // empty: all of them, and Group.FencedNode too
+	Resource string `json:"m,omitempty"` // empty clears the failures of all resources, and Group.FencedNode too
 	Node     string `json:"n,omitempty"`
 	Reason   string `json:"y,omitempty"`
-	// Start means that it clears the entry of Group.FailedStarts instead.
+	// Start means that the record clears the entry in Group.FailedStarts, and leaves Group.Failures unchanged.
 	Start bool `json:"s,omitempty"`
 }
 
@@ -233,9 +233,9 @@ func (r *ExpireFailuresRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	}
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeExpire, Group: r.Group, Node: r.Node, Text: r.Reason}
 	if r.Node == g.Owner && g.FailureOf(r.Resource, r.Node).IsUncured() {
-		// The check passes again without a restart, so its failures on the other nodes are no lasting evidence against
-		// them. Their fail counts remain until they expire, so that a check that comes and goes does not move the group
-		// each time.
+		// The check passes again without a restart, so the starts that failed this check say nothing lasting about the
+		// other nodes. The fail counts remain until they expire, so that a flapping check does not move the group each
+		// time.
 		g.FailedStarts = slices.DeleteFunc(g.FailedStarts, func(f api.Failure) bool { return f.Resource == r.Resource && f.Check != "" })
 	}
 	cleared := g.ClearFailures(r.Resource, r.Node)
@@ -251,7 +251,7 @@ func (g *Group) DescribeBlock(b api.BlockingFailure) string {
 	return g.BlockReason(b, placement.ReasonBlocked, "").Text
 }
 
-// BlockReason is DescribeBlock as a Reason, with more appended to its text.
+// BlockReason is DescribeBlock as a Reason. The argument more is appended to the text.
 func (g *Group) BlockReason(b api.BlockingFailure, code placement.ReasonCode, more string) api.Reason {
 	if b.Replaced {
 		text := b.Node + " was replaced by another host, and the previous one may still run the group"
@@ -268,8 +268,8 @@ func (g *Group) BlockReason(b api.BlockingFailure, code placement.ReasonCode, mo
 // FailedOn returns the failure that keeps the group off the node, or nil.
 func (g *Group) FailedOn(node string) *api.Failure { return g.firstFailure(node, api.Failure.Excludes) }
 
-// LastResortOn returns the failure that makes the node a last resort for the group, or nil. Unlike FailedOn, it includes
-// the failures of health checks.
+// LastResortOn returns the failure that makes the node a last resort for the group, or nil. Unlike in FailedOn, the
+// failures of health checks count.
 func (g *Group) LastResortOn(node string) *api.Failure {
 	return g.firstFailure(node, api.Failure.IsLastResort)
 }
@@ -299,8 +299,8 @@ func (g *Group) FailureOf(resource, node string) api.Failure {
 	return api.Failure{}
 }
 
-// ClearFailures clears the failures of a resource on a node, and reports whether there were any. An
-// empty name matches all. Outside Apply, call it only on a copy of the group that has its own Failures.
+// ClearFailures clears the failures of a resource on a node, and reports whether any existed. An empty name matches
+// all. Outside Apply, g must be a copy that does not share Failures with the state.
 func (g *Group) ClearFailures(resource, node string) bool {
 	before := len(g.Failures)
 	g.Failures = slices.DeleteFunc(g.Failures, func(f api.Failure) bool {
@@ -319,12 +319,13 @@ func (g *Group) forgetFailedStarts(resource, node string) {
 // matches reports whether name passes a filter. An empty filter matches every name.
 func matches(filter, name string) bool { return filter == "" || filter == name }
 
-// displacingRetries is how many retries may displace a later group that must be apart. A permanently
-// broken group must not stop a healthy one every minute.
+// displacingRetries is how many retries of a failed group may evict a group of lower priority that must be apart. A
+// permanently broken group must not stop a healthy one every minute.
 const displacingRetries = 3
 
-// NextRetry returns the node with the oldest failure among those that placement excludes for failures, and
-// that no group apart from this one has. It returns "" unless only failures keep the group down.
+// NextRetry returns the node on which to retry a group that only failures keep down, or "". Among the nodes that
+// placement excludes for failures, the node with the oldest failure is chosen. A node that is planned for a conflicting
+// group is chosen only if no other is left, and only as far as displacingRetries allows.
 func (g *Group) NextRetry(p placement.Decision, tries int) string {
 	if p.Node != "" || p.Wait != "" || len(g.Blocks) > 0 {
 		return ""

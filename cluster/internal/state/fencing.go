@@ -10,18 +10,17 @@ import (
 	"haven/config"
 )
 
-// FenceJob is the log's record of a node that must be fenced. Each attempt has its own
-// entry. The executor asks permission for that index, and the result counts only for that
-// index and Boot.
+// FenceJob is the log's record of a node that must be fenced. Each attempt is a separate log entry. The executor asks
+// permission for the index of that entry, and the result counts only for the same index and Boot.
 type FenceJob struct {
 	Index    uint64 `json:"index"`
 	Boot     string `json:"boot"`               // the target's boot id
 	Executor string `json:"executor,omitempty"` // the node that is trying now, if any
-	Start    string `json:"start,omitempty"`    // of the executor's daemon; a restarted one does not know the attempt
+	Start    string `json:"start,omitempty"`    // the executor's daemon start; a restarted daemon does not know the attempt
 	Cause    string `json:"why"`                // why the node must be fenced
-	Group    string `json:"group,omitempty"`    // whose failure is the reason, if any
-	By       string `json:"by,omitempty"`       // who requested it, if anybody
-	// EvenIfOnline means that the node is fenced although it answers: by request, or because a resource
+	Group    string `json:"group,omitempty"`    // the group whose failure is the reason, if any
+	By       string `json:"by,omitempty"`       // the operator who requested the fencing, if any
+	// EvenIfOnline means that the node is fenced even while responding: at an operator's request, or because a resource
 	// cannot be stopped.
 	EvenIfOnline bool       `json:"even_if_online,omitempty"`
 	Tries        int        `json:"tries,omitempty"`  // failed attempts
@@ -29,14 +28,14 @@ type FenceJob struct {
 	LastOutput   api.Output `json:"output,omitempty"`
 }
 
-// FenceRecord begins an attempt to fence Node. It is a no-op if the node has rebooted or is off, or if
-// another attempt came first.
+// FenceRecord begins an attempt to fence Node. The record is a no-op if the node has rebooted or is off, or if another
+// attempt came first.
 type FenceRecord struct {
 	Node         string `json:"n,omitempty"`
 	Boot         string `json:"b,omitempty"`
 	Prev         uint64 `json:"p,omitempty"` // the entry of the previous attempt, or 0
 	Executor     string `json:"e,omitempty"` // empty if the node resets itself
-	Group        string `json:"g,omitempty"` // whose failure is the reason, if any
+	Group        string `json:"g,omitempty"` // the group whose failure is the reason, if any
 	EvenIfOnline bool   `json:"l,omitempty"` // see FenceJob
 	Reason       string `json:"y,omitempty"`
 }
@@ -76,15 +75,15 @@ func (r *FenceRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	return n, true
 }
 
-// FenceResultRecord is the result of an attempt. It counts only for the targeted boot: a late success proves
-// nothing about the next one.
+// FenceResultRecord is the result of an attempt to fence Node. The result counts only for the targeted boot: a late
+// success proves nothing about the next boot.
 type FenceResultRecord struct {
 	Node         string     `json:"n,omitempty"`
 	Boot         string     `json:"b,omitempty"`
 	Prev         uint64     `json:"p,omitempty"` // the entry of the attempt, or 0
 	Executor     string     `json:"e,omitempty"`
 	Off          bool       `json:"x,omitempty"` // the attempt has succeeded
-	Group        string     `json:"g,omitempty"` // whose failure is the reason, if any
+	Group        string     `json:"g,omitempty"` // the group whose failure is the reason, if any
 	EvenIfOnline bool       `json:"l,omitempty"` // see FenceJob
 	Reason       string     `json:"y,omitempty"`
 	Output       api.Output `json:"u,omitempty"`
@@ -151,7 +150,8 @@ func (s *State) recordFencedNode(group, node string) {
 	}
 }
 
-// FencedBefore returns how many resets and fencings in a row the group has caused, apart from one that ends this boot.
+// FencedBefore returns how many resets and fencings in a row the group has caused, not counting one that targets the
+// given boot.
 func (g *Group) FencedBefore(boot string) int {
 	switch {
 	case g.FencedNode == "":
@@ -162,8 +162,8 @@ func (g *Group) FencedBefore(boot string) int {
 	return g.FencedCount
 }
 
-// MustFence returns a group that requires a node to be fenced although it is online, or "". The group
-// cannot be stopped there, or has failed under on_failure = "fence".
+// MustFence returns a group that requires an online node to be fenced, or "". Such a group has failed to stop on the
+// node, or has failed under on_failure = "fence".
 func (s *State) MustFence(node string) (group string, block *api.BlockingFailure) {
 	for _, g := range s.OrderedGroups() {
 		for i := range g.Blocks {
@@ -175,11 +175,10 @@ func (s *State) MustFence(node string) (group string, block *api.BlockingFailure
 	return "", nil
 }
 
-// WhyNotFenced returns why a node is not fenced for a group that cannot be stopped there, or "". A
-// group that never ran there is no reason to fence, and a fault common to all nodes must not
-// get them fenced one by one.
+// WhyNotFenced returns why a node is not fenced for a group that the node cannot stop, or "". A group that never ran on
+// the node is no reason to fence, and a fault common to all nodes must not get one node after another fenced.
 func (s *State) WhyNotFenced(g *Group, node string) string {
-	// An owner keeps its grant over a reboot, so the log alone cannot tell.
+	// A grant outlasts a reboot of the owner, so the log alone cannot tell whether the group has run in this boot.
 	neverRan := slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == node && b.NeverRan })
 	if !g.MayRunOn(node) || neverRan {
 		return fmt.Sprintf("%s was never started on %s, so no node is fenced because of it", g.Spec.Name, node)
@@ -194,8 +193,8 @@ func (s *State) WhyNotFenced(g *Group, node string) string {
 	return ""
 }
 
-// MayBeRunning reports whether the node may be running something in that boot: it has joined, it is
-// configured and has never joined, or it is Unconfirmed. n may be nil.
+// MayBeRunning reports whether the node may be running resources in the given boot. That is true of a node that is
+// joined, has never joined, or is Unconfirmed. n may be nil.
 func (n *Node) MayBeRunning(boot string) bool {
 	if n == nil || n.Boot != boot {
 		return false
@@ -203,9 +202,9 @@ func (n *Node) MayBeRunning(boot string) bool {
 	return n.Joined || !n.EverJoined || n.Unconfirmed
 }
 
-// recoverIfLastUnconfirmed is called when a node is known to be off. If it is the last that a sole voter of three or more waits for,
-// that counts as a recovery. One of those nodes may have recovered meanwhile: its lineage would otherwise keep the
-// witness, and win when it returns.
+// recoverIfLastUnconfirmed is called when a node is known to be off. If that was the last Unconfirmed node in a cluster
+// of three or more configured voters, the sole voter's lineage counts as recovered now. Another node may have recovered
+// while the sole voter was off. That node's lineage would otherwise keep the witness, and win when the node returns.
 func (s *State) recoverIfLastUnconfirmed(off *Node, timestamp int64) {
 	awaited := s.UnconfirmedNodes()
 	isOther := func(name string) bool { return s.Nodes[name] != off }
@@ -234,7 +233,8 @@ func (n *Node) endBoot() {
 	n.ThawIndex = 0
 }
 
-// clearBlocksOn clears the failed stops of a node that has been off since.
+// clearBlocksOn clears the blocks of all groups on a node that is known to be off, and marks the groups as stopped on
+// that node.
 func (s *State) clearBlocksOn(node string) {
 	for _, g := range s.Groups {
 		g.Blocks = slices.DeleteFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == node })
@@ -245,12 +245,12 @@ func (s *State) clearBlocksOn(node string) {
 // applyReboot clears the state that belonged to a node's previous boot.
 func (s *State) applyReboot(node, boot string, ns *Node) {
 	for _, g := range s.Groups {
-		// The reboot had the same effect as fencing, but not on a machine that this one has replaced.
+		// A reboot has the same effect as fencing, but says nothing about another host that had the node's name before.
 		g.Blocks = slices.DeleteFunc(g.Blocks, func(b api.BlockingFailure) bool {
 			ofEndedBoot := b.Node == node && b.Boot != boot && !b.Replaced
 			return ofEndedBoot && (b.Fence || ns.Fencing != nil)
 		})
-		if ns.Boot != "" || !g.Adoption.FoundOn(node) { // a node reports what it finds before it first joins
+		if ns.Boot != "" || !g.Adoption.FoundOn(node) { // a node may report running resources before its first join
 			g.markStoppedOn(node)
 		}
 		if ns.Boot != "" {
@@ -296,7 +296,7 @@ func (s *State) forgetNode(req *appliedRequest) {
 	}
 }
 
-// hasExecutor reports whether another node has joined, and is not to be fenced itself.
+// hasExecutor reports whether a node other than the target has joined, and is not waiting to be fenced.
 func (s *State) hasExecutor(target string) bool {
 	for name, n := range s.Nodes {
 		if name != target && n.Joined && n.Fencing == nil {
@@ -314,7 +314,7 @@ func (s *State) DevicesOf(node string) []config.FenceDevice {
 	return s.Config.Devices(node)
 }
 
-// HasFenceAgent reports whether a device has an agent to call.
+// HasFenceAgent reports whether a fence device has an agent that another node can run. A watchdog has none.
 func HasFenceAgent(d config.FenceDevice) bool { return d.Agent != config.FenceWatchdog }
 
 // FenceIndex returns the entry of the current attempt to fence the node, or 0.
@@ -325,18 +325,20 @@ func (n *Node) FenceIndex() uint64 {
 	return n.Fencing.Index
 }
 
-// RaceDelay returns how long one of two nodes waits before it fences its peer, so that they do not fence each other.
+// RaceDelay returns how long a node of a two-node cluster waits before fencing the peer, so that the two do not fence
+// each other.
 //
-// The node that comes later in [nodes] waits one RaceUnit. The other goes before it, with no delay, unless it owns
-// fewer groups; then it goes after it, with two units. Only one node chooses, so the delays differ by a unit even
-// if the two disagree about who owns what.
+// The node that is listed second in [nodes] always waits one RaceUnit. The node that is listed first does not wait, or
+// waits two units when owning fewer groups than the peer. Only one node chooses, so the delays differ by a unit even if
+// the two disagree about who owns which groups.
 //
-// fencingTakes is how long the peer is expected to need for fencing. If a unit does not cover that and deadtime, by
-// which the two may notice the silence apart, the node that goes second waits longer. If the two agree about
-// who owns what, that only widens the gap.
+// fencingTakes is how long the peer is expected to need for fencing. The two nodes may also notice the silence up to
+// deadtime apart. If a unit is shorter than the sum of both times, the node that goes second also waits for the
+// difference. If the two agree about the owners, the extra wait only widens the gap.
 //
-// During a change of timing the two may have different units and deadtimes. The first node then has
-// 0 and the other one 3 of the longest unit, which keeps them apart whatever the peer knows.
+// During a change of timing the two nodes may have different units and deadtimes. The node that is listed first then
+// does not wait, and the other node waits three of the longer units. So the delays differ whichever configuration the
+// peer knows.
 func (s *State) RaceDelay(self, boot, peer string, fencingTakes time.Duration) time.Duration {
 	unit := s.RaceUnit()
 	turn, second := s.raceTurn(self, peer)
@@ -350,7 +352,7 @@ func (s *State) RaceDelay(self, boot, peer string, fencingTakes time.Duration) t
 	return delay
 }
 
-// raceTurn returns a node's delay in units, and whether it expects its peer to go first.
+// raceTurn returns a node's delay in units, and whether the peer is expected to go first.
 func (s *State) raceTurn(self, peer string) (turn int, second bool) {
 	mine, theirs := 0, 0
 	for _, g := range s.Groups {
@@ -373,8 +375,8 @@ func (s *State) raceTurn(self, peer string) (turn int, second bool) {
 	return 0, false
 }
 
-// RaceUnit returns the unit of RaceDelay. It is the same on both nodes, because it depends only on the
-// configuration. During a change of timing it is the longer one.
+// RaceUnit returns the unit of RaceDelay, which depends only on the configuration, and so is the same on both nodes.
+// During a change of timing, the longer of the old and the new unit applies.
 func (s *State) RaceUnit() time.Duration {
 	unit := max(s.Config.FenceDelay, s.Config.Deadtime)
 	if s.TimingIsChanging() {

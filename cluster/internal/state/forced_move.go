@@ -7,16 +7,16 @@ import (
 	"haven/cluster/api"
 )
 
-// ForcedMove is what an operator has accepted with a forced move that is in force. It is no consent to a loss of data,
-// which only the grant in the order's own entry has.
+// ForcedMove records what an operator has accepted by forcing the current move. Consent to a loss of data is not
+// recorded here, because that consent holds only for the grant in the same entry as the request.
 type ForcedMove struct {
 	Index uint64 `json:"index"` // of the request
 	// IgnoredChecks names the checks that did not pass on the target at the time of the request, and have not passed since.
 	IgnoredChecks []string `json:"ignored_checks,omitempty"`
 }
 
-// IsForcedTo reports whether a forced move to the node is in force. It waits neither for the end of a suspicion nor for
-// the preparation of a switchover.
+// IsForcedTo reports whether a forced move to the node is in effect. A forced move waits neither until gossip stops
+// suspecting the node, nor for the preparation of a switchover.
 func (g *Group) IsForcedTo(node string) bool {
 	return g.ForcedMove != nil && g.Moved == node && node != ""
 }
@@ -34,7 +34,7 @@ func (g *Group) HasArrived() bool { return g.Moved == cmp.Or(g.Owner, g.Last) }
 type ForcedMoveRecord struct {
 	Group         string   `json:"g,omitempty"`
 	Prev          uint64   `json:"p,omitempty"` // the Index of the ForcedMove
-	IgnoredChecks []string `json:"c,omitempty"` // those that remain ignored
+	IgnoredChecks []string `json:"c,omitempty"` // the checks that remain ignored
 	Cancellation  string   `json:"y,omitempty"` // if set, why the move is cleared
 }
 

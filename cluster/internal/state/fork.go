@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// The methods in this file prepare the first snapshot of a new lineage: when a cluster is formed, when a node
-// continues without its peer, and after the loss of a majority. No log entry can describe these changes, because
-// there is no quorum to commit one. Call them only on a private copy of the state.
+// The methods in this file prepare the first snapshot of a new lineage: when a cluster is formed, when a node continues
+// without its peer, and after the loss of a majority. No log entry can describe such a change, because no quorum exists
+// to commit the entry. Call the methods only on a private copy of the state.
 
-// FormWithout removes the vote of an absent node from a state from New. It joins as a learner when it comes up.
-// off means that an operator has confirmed that it is off.
+// FormWithout removes the vote of an absent node from a state that New has returned. The node later joins as a learner.
+// off means that an operator has confirmed that the node is powered off.
 func (s *State) FormWithout(node string, off bool) {
 	ns := s.ensureNode(node)
 	if s.IsVoter(ns.RaftID) {
@@ -21,21 +21,21 @@ func (s *State) FormWithout(node string, off bool) {
 	ns.EverJoined = off
 }
 
-// FormedWithout reports whether FormWithout has left the node out as confirmed off, and it has not joined since.
+// FormedWithout reports whether FormWithout has left the node out as confirmed off, and the node has not joined since.
 func (s *State) FormedWithout(node string) bool {
 	ns := s.Node(node)
 	return ns.EverJoined && ns.Boot == ""
 }
 
-// ConfirmPeerOff records that the peer has been fenced, or that an operator has confirmed it to be off.
+// ConfirmPeerOff records that the peer has been fenced, or confirmed to be off by an operator.
 func (s *State) ConfirmPeerOff(peer string) {
 	if ns := s.ensureNode(peer); ns.MayBeRunning(ns.Boot) {
 		s.markOff(peer, ns)
 	}
 }
 
-// EvictPeer leaves the peer out of the new lineage. When it returns it gets a new raft id, and must join again, and
-// so report the groups that it runs.
+// EvictPeer leaves the peer out of the new lineage. A peer that returns gets a new raft id and must join again, which
+// includes reporting its running groups.
 func (s *State) EvictPeer(peer string) {
 	ns := s.ensureNode(peer)
 	ns.RaftID = 0
@@ -54,7 +54,7 @@ func (s *State) Fork(lineage, node string, id uint64) {
 
 	ns := s.ensureNode(node)
 	ns.RaftID = id
-	ns.Unconfirmed = false // the former sole voter was waiting for it
+	ns.Unconfirmed = false // the former sole voter may have been waiting for this node
 	s.Voters = []uint64{id}
 	s.Learners = nil
 	s.PairIndex = 0
@@ -83,7 +83,8 @@ func (s *State) Recover(r Recovery) {
 		if name == r.Node {
 			continue
 		}
-		// The lost majority may have admitted any node. Each joins again, and reports what it runs.
+		// The lost majority may have admitted any node. So each node must join again, and report the groups that are
+		// running.
 		ns.Joined = ns.Joined || ns.EverJoined
 		ns.Start = ""
 		if r.ConfirmedOff(name) {
@@ -101,7 +102,7 @@ func (s *State) recoverGroup(g *Group, r Recovery) {
 	if g.Owner != "" && r.Survives(g.Owner) {
 		sameBoot := r.Boot(g.Owner) == s.Node(g.Owner).Boot
 		if sameBoot && (s.Frozen(g) || g.SurvivesLeaseExpiry(s, g.Owner)) {
-			return // it has kept running there
+			return // the group has kept running on the owner
 		}
 		g.Last = g.Owner
 		g.advanceOwnership(ownerForgotten)
@@ -122,9 +123,9 @@ func (s *State) recoverGroup(g *Group, r Recovery) {
 	}
 }
 
-// AssumeStale adjusts the state of a node that continues without its peer after it was off, and so may have
-// missed the peer's decisions. Nodes that had left may be running anything by now. Groups that this node
-// owned have no owner. Groups of other nodes keep running, but may not start a resource.
+// AssumeStale adjusts the state of a node that has been off and now continues without the peer, and so may have missed
+// the peer's decisions. Nodes that had left may be running anything by now. The groups that this node owned become
+// unowned. Groups of other nodes keep running, but may not start a resource.
 func (s *State) AssumeStale(node, peer string) {
 	for _, g := range s.Groups {
 		s.markMayHaveDiverged(g, peer)

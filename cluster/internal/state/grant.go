@@ -31,12 +31,12 @@ func (r *GrantRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		return api.Notice{}, false
 	}
 	if !r.Adopted && r.Node != g.Owner && !r.Forced && s.NewerCopyThan(g, r.Node) != nil {
-		return api.Notice{}, false // that was recorded after the grant had been proposed
+		return api.Notice{}, false // the newer copy was recorded after the grant had been proposed
 	}
 
 	moved := g.Moved
 	if r.Adopted || r.Forced {
-		s.clearNewest(g) // this copy counts from now on; before an adoption, the record was only presumed
+		s.clearNewest(g) // the new owner's copy is now authoritative; before an adoption, the newest copy was only presumed
 	}
 	if r.Adopted && g.Spec.Hooks.Any() {
 		g.Inherited = slices.Clone(g.Spec.Nodes)
@@ -48,7 +48,7 @@ func (r *GrantRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		g.Started = at.index
 	}
 	if def, configured := s.Configured(r.Group); configured && r.Uncontested {
-		g.Spec = def // undo deferWithAddress: no other node runs any of it
+		g.Spec = def // undo deferWithAddress, because no other node runs a resource of the group
 	}
 
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeGrant, Group: r.Group, Node: r.Node, Text: r.Reason}
@@ -58,12 +58,12 @@ func (r *GrantRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	return n, true
 }
 
-// ReleaseRecord takes Group from its owner, which then stops it.
+// ReleaseRecord revokes the grant of Group. The previous owner then stops the group.
 type ReleaseRecord struct {
 	Group  string `json:"g,omitempty"`
 	Prev   uint64 `json:"p,omitempty"` // the Index of the group
 	Reason string `json:"y,omitempty"`
-	// Destination becomes Group.Destination, unless it is empty.
+	// Destination replaces Group.Destination. An empty value changes nothing.
 	Destination string `json:"d,omitempty"`
 }
 
@@ -115,8 +115,8 @@ func (r *DeleteGroupRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeForget, Group: r.Group, Text: r.Reason}, true
 }
 
-// RegainedRecord says that Group has stopped on the other side of a healed partition. Its owner Node runs
-// the start hook again.
+// RegainedRecord says that Group has stopped on the other side of a healed partition. Node, the owner, runs the start
+// hook again.
 type RegainedRecord struct {
 	Group  string `json:"g,omitempty"`
 	Node   string `json:"n,omitempty"`

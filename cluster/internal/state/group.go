@@ -12,16 +12,17 @@ import (
 
 // Group is the replicated state of one group.
 type Group struct {
-	// Index is the newest entry about who owns the group: a grant, a release, a
-	// heal, or a step towards a new resource list. It is the id of the grant.
+	// Index is the newest entry about who owns the group: a grant, a release, a heal, or a step towards a new resource
+	// list. Index also serves as the id of the grant.
 	Index uint64 `json:"index"`
 	// Started is the newest grant that has told a node to start the group.
 	Started   uint64         `json:"started,omitempty"`
 	Ownership OwnershipPhase `json:"ownership,omitempty"`
 	Owner     string         `json:"owner,omitempty"` // empty in the phases without an owner
 	Last      string         `json:"last,omitempty"`  // the previous owner, which placement prefers
-	// Destination is the target of a move that was cleared while the group had no owner, or the node to which it returns
-	// from a stalled failover, or goes from an owner that is reset. Placement prefers it to Last, until the next grant.
+	// Destination is a node that placement prefers to Last until the next grant. Destination is set when a move is
+	// cleared while the group has no owner, when the group returns from a stalled failover, and when the owner is being
+	// reset.
 	Destination string `json:"destination,omitempty"`
 	// MayRunOnNodes lists the nodes that may still run the group: the owner, and previous owners that
 	// have not reported a stop.
@@ -36,12 +37,13 @@ type Group struct {
 	// SelfFencing is the Revision for which the owner has found that the group fences itself; see FencesItself.
 	SelfFencing Revision `json:"self_fencing,omitzero"`
 	// UnfencedOwner is the node that the newest grant has displaced, without proof that the node has stopped the group.
-	// The name outlasts the phase Displacing, because that node's watchdog may still have to reset it.
+	// The field stays set after the phase Displacing, because the watchdog may still have to reset that node.
 	UnfencedOwner string `json:"unfenced_owner,omitempty"`
 	// Adoption is closed from the first grant on.
 	Adoption Adoption `json:"adoption,omitzero"`
-	// Inherited lists the nodes of an adopted group with hooks that have not rebooted since the adoption. The other
-	// cluster manager has already run the scripts for their first role.
+	// Inherited lists the nodes that have not rebooted since a group with hooks was adopted, or got a new name. Such a
+	// node does not run the hook for its initial role, which has already run under the other cluster manager or the old
+	// name.
 	Inherited []string `json:"inherited,omitempty"`
 
 	Target  TargetPhase `json:"target,omitempty"`
@@ -49,9 +51,9 @@ type Group struct {
 	Restart bool        `json:"restart,omitempty"` // all resources are to be stopped and started again
 	// Interrupted says which prerequisite has stopped since the grant, or is about to. The group must stop too.
 	Interrupted string `json:"interrupted,omitempty"`
-	// Granted lists the resources as of the grant. The owner runs these until the release.
+	// Granted lists the resources as of the grant. The owner acts on this list until the release or the next grant.
 	Granted []config.Resource `json:"granted,omitempty"`
-	// GrantedAsDefined stands for Granted in a snapshot; see forSnapshot.
+	// GrantedAsDefined is set only in a snapshot, and means that Granted was omitted for being equal to Spec.Resources.
 	GrantedAsDefined bool `json:"granted_as_defined,omitempty"`
 
 	// Line says how far the owner has come with a change of the resource list.
@@ -66,17 +68,18 @@ type Group struct {
 	Unmanaged   bool `json:"unmanaged,omitempty"`
 
 	Moved     string                `json:"moved,omitempty"`      // the target of a RequestMove in force
-	TimedMove *TimedMove            `json:"timed_move,omitempty"` // the move ends by itself
+	TimedMove *TimedMove            `json:"timed_move,omitempty"` // set if the move has a time limit
 	Bans      []api.Ban             `json:"bans,omitempty"`
 	Failures  []api.Failure         `json:"failures,omitempty"`
 	Blocks    []api.BlockingFailure `json:"blocks,omitempty"`
-	// FailedStarts lists the starts that have failed on a node, and have not succeeded there since. Unlike Failures
-	// they do not expire, and no decision reads them.
+	// FailedStarts lists the starts that have failed on a node, and have not succeeded on that node since. Unlike
+	// Failures, the entries do not expire, and affect no decision.
 	FailedStarts []api.Failure `json:"failed_starts,omitempty"`
-	// FencedNode was fenced because the group could not be stopped there. No other node is
-	// fenced for a failure until this is cleared (MustFence).
+	// FencedNode is the node that was last fenced or reset because of this group. No other node is fenced for a failure
+	// until the field is cleared; see MustFence.
 	FencedNode string `json:"fenced_node,omitempty"`
-	// FencedBoot is that node's boot, and FencedCount the number of such boots in a row. They count only with FencedNode.
+	// FencedBoot is the boot of FencedNode that was fenced, and FencedCount is the number of such boots in a row. Both
+	// fields are valid only while FencedNode is set.
 	FencedBoot  string `json:"fenced_boot,omitempty"`
 	FencedCount int    `json:"fenced_count,omitempty"`
 
@@ -140,9 +143,9 @@ func (g *Group) grantLine(index uint64, uncontested bool) {
 	g.markMayRunOn(g.Owner)
 }
 
-// keepOn makes a node the owner of a group that it has run in another lineage. The log does not know under which
-// resource list. The node stops the group unless that is the one in force, or the one of the last grant while a change
-// is due.
+// keepOn makes a node the owner of a group that the node has run in another lineage. The log does not know which
+// resource list the node has used. The node stops the group unless that list is the configured one or, while a change
+// is due, the list of the last grant.
 func (g *Group) keepOn(index uint64, node string) {
 	g.Index = index
 	g.setOwner(node, groupKept)
@@ -171,8 +174,8 @@ func (g *Group) GrantedTo(node string) bool {
 	return g.Owner == node && !restarting && !g.Unproven
 }
 
-// Definition returns the definition that a node acts on. An owner keeps the granted
-// resources until it is granted the new ones.
+// Definition returns the definition that a node acts on. An owner keeps the granted resource list until the new list is
+// granted.
 func (g *Group) Definition(node string) config.Group {
 	def := g.Spec
 	if g.Owner == node && g.Redefined() {
@@ -194,7 +197,7 @@ func (g *Group) markStoppedOn(node string) {
 	g.Adoption.forget(node)
 }
 
-// FirstNonOwner returns the first of its nodes that is not the owner, or "".
+// FirstNonOwner returns the first of the group's nodes that is not the owner, or "".
 func (g *Group) FirstNonOwner() string {
 	if i := slices.IndexFunc(g.Spec.Nodes, func(n string) bool { return n != g.Owner }); i >= 0 {
 		return g.Spec.Nodes[i]
@@ -221,7 +224,8 @@ func (g *Group) Banned(node string) bool {
 	return slices.ContainsFunc(g.Bans, func(b api.Ban) bool { return b.Node == node })
 }
 
-// containsEquivalent reports whether a list has the resource, ignoring its name and options.
+// containsEquivalent reports whether a list has a resource with the same agent, arguments and parameters as r, or with
+// one of the Claims of r. Names do not matter.
 func containsEquivalent(r config.Resource, list []config.Resource) bool {
 	return slices.ContainsFunc(list, func(x config.Resource) bool {
 		claimed := func(claim string) bool { return slices.Contains(r.Claims, claim) }
@@ -252,8 +256,8 @@ func (g *Group) MayRunOn(node string) bool {
 	return g.Owner == node || slices.Contains(g.MayRunOnNodes, node)
 }
 
-// PossibleOn returns the definition with every resource that may be active on a node. An owner starts
-// nothing of a resource list that it has not been granted.
+// PossibleOn returns the definition with every resource that may be active on a node. An owner starts no resource of a
+// new list before that list is granted.
 func (g *Group) PossibleOn(node string) config.Group {
 	all := g.WithOldResources()
 	if node == g.Owner && g.Redefined() && !g.Unproven {
@@ -293,9 +297,10 @@ func (g *Group) SurvivesLeaseExpiry(s *State, node string) bool {
 	return survives(g.Spec.Requires) && survives(s.NextRequires(g))
 }
 
-// MayKeepUnclaimed reports whether a group outlasts the lease of a node that runs it, while no other node claims its first
-// resource, which must be a virtual IP. ARP is no proof, so this is only for groups that have no data and accept to run
-// twice. A group that runs after others would miss their failover.
+// MayKeepUnclaimed reports whether a node may keep running a group without a lease, as long as no other node claims the
+// group's first resource, which must be a virtual IP. ARP is no proof, so only a group that has no data and may run
+// twice qualifies. A group with prerequisites does not qualify, because the node would miss the failover of a
+// prerequisite.
 func (g *Group) MayKeepUnclaimed(s *State, node string) bool {
 	spec := &g.Spec
 	requiresNothing := spec.Requires == config.RequiresNothing && s.NextRequires(g) == config.RequiresNothing

@@ -65,7 +65,8 @@ func (s *State) buildIndex() *groupIndex {
 // modify the slice.
 func (s *State) OrderedGroups() []*Group { return s.index().order }
 
-// GroupOf returns the group that has the resource with that identity, or had it last and may still run it; or nil.
+// GroupOf returns the group that has the resource with the given identity, or nil. A resource that is no longer
+// configured, but may still be running, belongs to its last group.
 func (s *State) GroupOf(id config.ResourceID) *Group { return s.index().byResource[id] }
 
 // Configured returns the definition of a group in the active configuration.
@@ -79,18 +80,18 @@ func (s *State) Configured(name string) (config.Group, bool) {
 // GroupPositions returns the index of each group in Config.Groups. Callers must not modify the map.
 func (s *State) GroupPositions() map[string]int { return s.index().position }
 
-// Groups that apart or after connect, directly or through others, are related: a change of one may
-// affect the placement of the others. Unrelated groups are evaluated independently.
+// Groups are related if the constraints apart or after connect the groups, directly or through other groups. A change
+// of one group may affect the placement of related groups. Unrelated groups are evaluated independently.
 
-// Related returns the groups that apart and after connect with this one, itself included, in configuration order.
-// It is nil for a group without such constraints. Callers must not modify the slice.
+// Related returns the named group and all related groups, in configuration order. The result is nil for a group without
+// such constraints. Callers must not modify the slice.
 func (s *State) Related(name string) []string { return s.index().related[name] }
 
 // PlannedWith is like Related, but follows only apart. These groups are placed together.
 func (s *State) PlannedWith(name string) []string { return s.index().planned[name] }
 
-// connectedComponents returns, for each group that has a link, all groups that it reaches over links in either
-// direction, itself included, in the order of the configuration.
+// connectedComponents returns the connected component of each group that has a link, in configuration order. Links
+// count in both directions.
 func connectedComponents(groups []config.Group, links func(*config.Group) []string) map[string][]string {
 	neighbours := map[string][]string{}
 	for i := range groups {

@@ -17,8 +17,8 @@ func (r *OutageRecord) apply(_ *State, _ entryInfo) (api.Notice, bool) {
 	return api.Notice{Level: level, Kind: api.NoticeOutage, Since: r.Since, Text: r.Reason}, true
 }
 
-// AppendHistory adds a notice to the history, and drops the oldest ones beyond its limits. Outside Apply, it is
-// only for a state that is not in use yet: that of a fork, or one that a witness has received.
+// AppendHistory adds a notice to the history, and drops the oldest notices that exceed the limits. Outside Apply, s
+// must be a state that is not in use yet: the state of a fork, or one that a witness has received.
 func (s *State) AppendHistory(n api.Notice) {
 	s.History = append(s.History, n)
 	first := max(len(s.History)-maxHistory, 0)

@@ -7,24 +7,25 @@ import (
 	"haven/config"
 )
 
-// A resource is identified by what it is, and not by where it is listed. So each new configuration is compared with the
-// resources that the cluster knows, and a resource that is in both keeps its config.ResourceID.
+// The identity of a resource follows from the agent, the arguments and the parameters, and not from the place in the
+// configuration. Each new configuration is compared with the resources that the cluster knows, and a resource that is
+// in both keeps its config.ResourceID.
 
 // groupResource is a resource of a group, in the active or in the next configuration.
 type groupResource struct {
 	group string
-	nodes []string // those of the group
+	nodes []string // the nodes of the group
 	*config.Resource
 	counterpart *groupResource // the same resource in the other configuration, or nil
 }
 
 func (m *groupResource) id() config.ResourceID { return m.IDIn(m.group) }
 
-// comparison has the resources that the cluster knows and those of the next configuration, each in the order of their
-// groups.
+// comparison has the resources that the cluster knows (before) and the resources of the next configuration (after).
+// Both lists are in the order of the groups.
 type comparison struct {
 	before, after []*groupResource
-	next          config.Cluster // a copy, to which the members of after point
+	next          config.Cluster // a copy, into which the elements of after point
 }
 
 // compare finds the resources of the next configuration that the cluster knows already.
@@ -59,7 +60,7 @@ func (s *State) compare(next *config.Cluster) *comparison {
 // agentCall returns a text that is equal for two resources exactly if sameAgentCall is true.
 func agentCall(r *config.Resource) string { return fmt.Sprintf("%q %q %q", r.Agent, r.Args, r.Params) }
 
-// match pairs the members that have the same key and no counterpart yet.
+// match pairs the resources that have the same key and no counterpart yet.
 func (c *comparison) match(needsCommonNode bool, key func(*groupResource) string) {
 	unmatched := map[string][]*groupResource{}
 	for _, old := range c.before {
@@ -86,8 +87,8 @@ func haveCommonNode(a, b []string) bool {
 	return slices.ContainsFunc(a, func(node string) bool { return slices.Contains(b, node) })
 }
 
-// origins returns, for each group of the next configuration, the other groups from which it takes a resource. That
-// includes storage or a virtual IP that it takes with different options.
+// origins returns, for each group of the next configuration, the other groups that lose a resource to that group.
+// Storage or a virtual IP counts even if the options change.
 func (c *comparison) origins() map[string][]string {
 	droppedBy := map[string][]string{} // by what the dropped resource uses
 	for _, old := range c.before {
@@ -130,8 +131,8 @@ func claimsOf(r *config.Resource) []string {
 
 // assignIDs gives each resource of the next configuration its identity. index is the entry of that configuration.
 //
-// A resource that is renamed within its group gets a new identity, because its owner restarts it under the new name.
-// That does not hold in the regrouped groups, whose resources are probed instead.
+// A resource that is renamed within a group gets a new identity, because the owner restarts the resource under the new
+// name. In a group that is renamed, merged or split, a renamed resource keeps the identity and is probed instead.
 func (c *comparison) assignIDs(index uint64, regrouped map[string]Regrouped) {
 	taken := map[config.ResourceID]bool{}
 	for _, old := range c.before {
@@ -158,8 +159,8 @@ func (c *comparison) assignIDs(index uint64, regrouped map[string]Regrouped) {
 	}
 }
 
-// FindResource returns the resource of a group's line that has the identity of r, which is a resource of the group named
-// from.
+// FindResource returns the resource of line that has the same identity as r. from is the name of the group that r
+// belongs to.
 func FindResource(line config.Group, from string, r config.Resource) (config.Resource, bool) {
 	i := slices.IndexFunc(line.Resources, func(x config.Resource) bool {
 		return x.IDIn(line.Name) == r.IDIn(from) && sameAgentCall(x, r)

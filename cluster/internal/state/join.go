@@ -15,14 +15,14 @@ type JoinRecord struct {
 	Boot             string        `json:"b,omitempty"`
 	Start            string        `json:"s,omitempty"`
 	Hardware         api.Hardware  `json:"hw,omitzero"`
-	Watchdog         time.Duration `json:"t,omitempty"` // its timeout, if it is armed already
+	Watchdog         time.Duration `json:"t,omitempty"` // the timeout of the node's watchdog, if already armed
 	Blocks           []GroupBlock  `json:"c,omitempty"`
 	Reason           string        `json:"y,omitempty"`
-	BootedAlone      bool          `json:"ba,omitempty"` // it has booted as the sole voter
-	AbandonedLineage string        `json:"z,omitempty"`  // this and the following are set after a partition
+	BootedAlone      bool          `json:"ba,omitempty"` // the node has booted as the sole voter
+	AbandonedLineage string        `json:"z,omitempty"`  // this field and the following ones are set after a partition
 	Kept             []KeptGroup   `json:"a,omitempty"`
 	RanTwice         []string      `json:"ct,omitempty"` // groups that have run on both sides
-	Former           []Storage     `json:"db,omitempty"` // its databases in that lineage
+	Former           []Storage     `json:"db,omitempty"` // the database records of the abandoned lineage
 	Dropped          []api.Notice  `json:"d,omitempty"`  // requests that are lost with that lineage
 }
 
@@ -38,7 +38,7 @@ func (r *JoinRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	return n, true
 }
 
-// KeptGroup makes a node that comes from another lineage the owner of a group that it runs.
+// KeptGroup names a group that keeps running on a node that comes from another lineage. The node becomes the owner.
 type KeptGroup struct {
 	Group string `json:"g"`
 	Node  string `json:"n"`
@@ -70,7 +70,7 @@ func (r *LeaveRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeOut, Node: r.Node, Text: r.Reason}, true
 }
 
-// applyJoin records that a node has joined. It returns a text about the moves that end as a result.
+// applyJoin records that a node has joined, and returns a text about the moves that end as a result.
 func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 	ns := s.ensureNode(r.Node)
 	returned := !ns.Joined || ns.Boot != r.Boot
@@ -93,7 +93,7 @@ func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 	ns.EverJoined = true
 	ns.Boot = r.Boot
 	ns.Start = r.Start
-	ns.Watchdog = r.Watchdog // not in a later entry: if the node is lost before that, its groups never fail over
+	ns.Watchdog = r.Watchdog // if the node were lost before a later entry said so, its groups would never fail over
 
 	s.updateUnconfirmed(r)
 	s.keepGroups(index, r.Kept)
@@ -119,7 +119,7 @@ func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 	return ""
 }
 
-// keepGroups makes a node from another lineage the owner of the groups that it keeps running.
+// keepGroups makes a node from another lineage the owner of the groups that keep running on that node.
 func (s *State) keepGroups(index uint64, kept []KeptGroup) {
 	for _, k := range kept {
 		g := s.Groups[k.Group]
@@ -128,7 +128,7 @@ func (s *State) keepGroups(index uint64, kept []KeptGroup) {
 		}
 		s.advanceAdoption(index, g, ownerChosen, "")
 		g.keepOn(index, k.Node)
-		s.clearNewest(g) // it continues with its own copy
+		s.clearNewest(g) // the node continues with its own copy of the data
 		if g.HasData() && g.Moved != k.Node {
 			g.Moved = "" // the move would switch to the other copy
 		}
@@ -150,7 +150,8 @@ func (s *State) mergeBlocks(blocks []GroupBlock) {
 	}
 }
 
-// clearMovesForFailback ends the moves that hold only until the preferred node is back, and names them.
+// clearMovesForFailback clears the moves that keep groups with auto_failback off a preferred node that has returned.
+// The result names the moves for the history.
 func (s *State) clearMovesForFailback(node string) (ended string) {
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
 		g := s.Groups[name]
@@ -167,7 +168,7 @@ func (s *State) clearMovesForFailback(node string) (ended string) {
 func (s *State) recordDroppedRequests(index uint64, dropped []api.Notice) {
 	for _, d := range dropped {
 		if hasNotice(s.History, d) {
-			continue // it is from before the two logs diverged
+			continue // the request is from before the two logs diverged
 		}
 		d.Kind = api.NoticeDropped
 		d.Level = api.LevelWarn
@@ -175,12 +176,13 @@ func (s *State) recordDroppedRequests(index uint64, dropped []api.Notice) {
 		d.Text = "discarded when the partition healed: " + d.Text
 		s.AppendHistory(d)
 		if d.Digest != "" {
-			s.supersedeConfig(d.Digest) // that node's file still has it
+			s.supersedeConfig(d.Digest) // the joining node's file still has the discarded configuration
 		}
 	}
 }
 
-// hasNotice reports whether a history has a notice, in any wording: another version may have applied its entry.
+// hasNotice reports whether a history has a notice. The text is ignored, because another version of Haven may have
+// worded the notice differently.
 func hasNotice(history []api.Notice, wanted api.Notice) bool {
 	return slices.ContainsFunc(history, func(n api.Notice) bool {
 		n.Text = wanted.Text

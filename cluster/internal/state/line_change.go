@@ -8,10 +8,10 @@ import (
 	"haven/config"
 )
 
-// A group's line is its list of resources in the configuration. A running group gets a changed line without leaving
-// its owner. That takes the three steps of a move, but only for the affected resources. A TrimRecord releases them.
-// The owner stops them under their old definition, and reports that. Then an AmendRecord grants the new line.
-// Before that, the owner may start nothing of the new line.
+// A group's line is the group's list of resources in the configuration. A running group gets a changed line without
+// leaving the owner. The change takes the three steps of a move, but only for the affected resources. First a
+// TrimRecord releases the resources. Then the owner stops the resources under the old definition, and reports the
+// stops. Finally an AmendRecord grants the new line. Until then, the owner may start no resource of the new line.
 
 // LinePhase says how far the owner of a group has come with a change of the group's resource list.
 type LinePhase string
@@ -69,13 +69,13 @@ func (g *Group) advanceLine(event lineEvent) {
 // LineChanged reports whether the group's resource list has been edited or trimmed since the grant.
 func (g *Group) LineChanged() bool { return g.Line != LineAsGranted }
 
-// TrimRecord makes Node stop the resources of Group that a new configuration does not keep. It is a no-op if that
-// configuration is neither active nor pending any more.
+// TrimRecord makes Node stop the resources of Group that a new configuration does not keep. The record is a no-op if
+// that configuration is no longer active or pending.
 type TrimRecord struct {
 	Group  string   `json:"g,omitempty"`
 	Node   string   `json:"n,omitempty"`
 	Prev   uint64   `json:"p,omitempty"`  // the Index of the group
-	Config uint64   `json:"ci,omitempty"` // the entry of that configuration
+	Config uint64   `json:"ci,omitempty"` // the entry of the new configuration
 	Stops  []string `json:"s,omitempty"`
 	Reason string   `json:"y,omitempty"`
 }
@@ -94,9 +94,9 @@ func (r *TrimRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	return n, true
 }
 
-// AmendRecord grants Node the new line of Group after a TrimRecord. The group keeps running, and its owner
-// may be partitioned before it learns of this entry. So the entry makes no takeover easier: deferWithAddress stays
-// in force.
+// AmendRecord grants Node the new line of Group after a TrimRecord. The group keeps running, and the owner may be
+// partitioned before learning of this entry. So the entry must not make a takeover easier, and does not undo
+// deferWithAddress.
 type AmendRecord struct {
 	Group       string `json:"g,omitempty"`
 	Node        string `json:"n,omitempty"`
@@ -123,10 +123,9 @@ func (r *AmendRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	return n, true
 }
 
-// UnchangedResources returns the names of the resources that keep running when the line old becomes next:
-// all that come before the first change. An address that is added is no change, nor is another order
-// of neighbouring addresses. One that is removed is a change for the later resources, which may be
-// bound to it, but not for its neighbours.
+// UnchangedResources returns the names of the resources that keep running when the line old becomes next: all resources
+// before the first change. Adding an address or reordering adjacent addresses is no change. Removing an address is a
+// change for the later resources, which may be bound to that address, but not for the adjacent addresses.
 func UnchangedResources(old, next []config.Resource) map[string]bool {
 	keep := map[string]bool{}
 	for i, j := 0, 0; ; i, j = i+1, j+1 {
@@ -160,8 +159,8 @@ type LineChange struct {
 	Keeps  []config.Resource
 }
 
-// Change compares the granted line with the one in force. The log's entries and the dry run both come
-// from it. What an earlier trim has taken is not kept, even if the line has it again.
+// Change compares the granted line with the configured line. The log's entries and the dry run both use the result. A
+// resource that an earlier TrimRecord has stopped does not count as kept, even if the line has that resource again.
 func (g *Group) Change() (ch LineChange) {
 	keep := UnchangedResources(g.Granted, g.Spec.Resources)
 	for _, name := range g.Trimmed {

@@ -7,7 +7,7 @@ import (
 	"haven/cluster/api"
 )
 
-// Origin returns the first ancestor of this lineage. All its forks share it.
+// Origin returns the first ancestor of this lineage, which all forks of a cluster have in common.
 func (s *State) Origin() string {
 	if len(s.Ancestors) > 0 {
 		return s.Ancestors[0]
@@ -28,7 +28,7 @@ func (s *State) ForkTimestamp() int64 {
 	return 0
 }
 
-// supersedeLineage records that a lineage was abandoned, so a store that still has it is outdated.
+// supersedeLineage records that a lineage was abandoned, so a store with that lineage is outdated.
 func (s *State) supersedeLineage(lineage string) {
 	if lineage != "" && !slices.Contains(s.Superseded, lineage) {
 		recent := lastN(s.Superseded, maxSuperseded-1)
@@ -36,8 +36,8 @@ func (s *State) supersedeLineage(lineage string) {
 	}
 }
 
-// CompareRecovery compares a lineage of the same cluster with that of s. The result is positive if that
-// one has the later recovery, and negative if s has. s may be nil.
+// CompareRecovery compares the last recovery of another lineage with the last recovery of s. The result is positive if
+// the other lineage has recovered later, negative if s has, and 0 for a lineage of another cluster. s may be nil.
 func (s *State) CompareRecovery(origin string, recovered int64) int {
 	if s == nil || origin == "" || origin != s.Origin() {
 		return 0

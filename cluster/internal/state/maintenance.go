@@ -21,9 +21,9 @@ func (r *ThawedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	return api.Notice{}, true
 }
 
-// Frozen reports whether a group must not be touched: it, the node it runs on, or the whole
-// cluster is in maintenance, or it is unmanaged. Such a group counts as stopped only by its
-// node's own report or by fencing, never by silence or the expiry of a lease.
+// Frozen reports whether a group must not be touched: the group is unmanaged, or the group, the owner or the whole
+// cluster is in maintenance. A frozen group counts as stopped only by the node's own report or by fencing, never by
+// silence or the expiry of a lease.
 func (s *State) Frozen(g *Group) bool {
 	if s.Maintenance || g.Maintenance || g.Unmanaged {
 		return true
@@ -43,8 +43,8 @@ func (s *State) MayRunFrozen(node string) bool {
 	return false
 }
 
-// awaitThaw marks the nodes that may not know yet that a maintenance has ended. Their silence
-// proves nothing until they have applied the entry.
+// awaitThaw marks the nodes that may not know yet that a maintenance has ended. The silence of such a node proves
+// nothing until the node has applied the entry.
 func (s *State) awaitThaw(index uint64, req *api.Request) {
 	g := s.Groups[req.Group]
 	for name, ns := range s.Nodes {
@@ -65,7 +65,7 @@ func (s *State) AwaitsThaw() bool {
 	return false
 }
 
-// FrozenBy returns why a group is frozen, with the command that ends that.
+// FrozenBy returns why a group is frozen, with the command that makes Haven manage the group again.
 func (s *State) FrozenBy(g *Group) string {
 	switch {
 	case s.Maintenance:

@@ -11,30 +11,30 @@ import (
 	"haven/config"
 )
 
-// With replicated storage (DRBD), both copies are written until one node is lost. That node
-// cannot know how old its copy is. If it came back alone and started the group, all later
-// writes would be silently lost. So the log records which node has the newest data. No other
-// node gets the group until that node reports a second complete copy, or an operator forces
-// a move.
+// With replicated storage (DRBD), both copies are written until one node is lost. The lost node cannot know how old its
+// copy is. If that node came back alone and started the group, all later writes would be silently lost. So the log
+// records which node holds the newest data. No other node gets the group until the holder reports a second complete
+// copy, or an operator forces a move.
 //
-// There are two sources: the nodes' reports (CopyReport), and DRBD's handler, which asks
-// before it allows writes without the peer (RequestNewest).
+// The log learns of the newest copy from the nodes' reports (CopyReport), and from DRBD's handler, which asks before
+// allowing writes without the peer (RequestNewest).
 
-// NewestCopy says which node alone has the newest data of replicated storage. The zero value means that
-// several nodes have it.
+// NewestCopy says which node alone has the newest data of replicated storage. The zero value means that several nodes
+// are up to date.
 type NewestCopy struct {
 	Holder replication.Machine `json:"holder"`
-	Index  uint64              `json:"index"` // the entry that says so
-	// Presumed means that this is an assumption, not a report (PresumeNewest).
+	Index  uint64              `json:"index"` // the entry that has recorded the holder
+	// Presumed means that the holder was assumed, and not reported; see PresumeNewest.
 	Presumed bool `json:"presumed,omitempty"`
-	// Disputed means that the assumption has replaced a record for another node. Either copy may be the newer
-	// one, so none starts before the storage has compared them.
+	// Disputed means that the assumption has replaced a record for another node. Either copy may be newer, so the group
+	// starts on neither node before the storage has compared the copies.
 	Disputed bool `json:"disputed,omitempty"`
 	// Diverged is another copy that was also written during a partition.
 	Diverged *api.DivergedCopy `json:"diverged,omitempty"`
 }
 
-// newestOn returns the record that only a node has the newest data. "" means that several have it.
+// newestOn returns the record that only the given node has the newest data. An empty node means that several nodes are
+// up to date.
 func newestOn(index uint64, node string) NewestCopy {
 	if node == "" {
 		return NewestCopy{}
@@ -50,11 +50,11 @@ func (n NewestCopy) outdates(node string) bool {
 	return n.Exists() && (!n.Holder.Is(node) || n.Disputed)
 }
 
-// NewestCopyRecord says that only Node has the newest data of Storage. It is a no-op if another entry has made
+// NewestCopyRecord says that only Node has the newest data of Storage. The record is a no-op if another entry has made
 // the report obsolete.
 type NewestCopyRecord struct {
 	Storage  StorageID         `json:"s"`
-	Node     string            `json:"n,omitempty"`  // empty if several nodes have it
+	Node     string            `json:"n,omitempty"`  // empty if several nodes are up to date
 	Prev     uint64            `json:"p,omitempty"`  // the entry that this one replaces, or 0
 	Diverged *api.DivergedCopy `json:"pc,omitempty"` // another copy that was written during a partition
 	Reason   string            `json:"y,omitempty"`
@@ -75,8 +75,8 @@ func (r *NewestCopyRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	return n, true
 }
 
-// RejectNewest returns why the node of a RequestNewest may not write alone, or nil. It is asked again when the request
-// is applied, because a grant may come between.
+// RejectNewest returns why the node of a RequestNewest may not write alone, or nil. The check is repeated when the
+// request is applied, because a grant may have been committed in between.
 func (s *State) RejectNewest(req *api.Request) *api.RequestResult {
 	st, g, resource := s.storageOfRequest(req)
 	switch {
@@ -111,7 +111,8 @@ func (s *State) NewestOf(g *Group, r config.Resource) NewestCopy {
 	return NewestCopy{}
 }
 
-// NewestCopies yields each resource of the group that ReportsCopies, with its record. Only this package may change that.
+// NewestCopies yields each resource of the group for which ReportsCopies is true, with the resource's record. Other
+// packages must not modify the records.
 func (s *State) NewestCopies(g *Group) iter.Seq2[*config.Resource, *NewestCopy] {
 	return func(yield func(*config.Resource, *NewestCopy) bool) {
 		for i := range g.Spec.Resources {
@@ -136,16 +137,18 @@ func (s *State) HasNewestCopy(g *Group) bool {
 	return false
 }
 
-// clearNewest records that the owner's copies of the group's storage count from now on.
+// clearNewest forgets which node has the newest data of the group's storage, so that the owner's copies become
+// authoritative.
 func (s *State) clearNewest(g *Group) {
 	for _, n := range s.NewestCopies(g) {
 		*n = NewestCopy{}
 	}
 }
 
-// releaseOutdated takes from a node that has rebooted the groups whose newest data is elsewhere. An owner whose disk
-// has failed writes to its peer's. The old disk may work again now, and placement does not check an owner's data.
-// It also takes those whose resource list has changed: the node would otherwise start the old one first.
+// releaseOutdated releases the groups of a rebooted node whose newest data is on another node. An owner whose disk has
+// failed writes only to the peer's disk. The outdated disk may work again after the reboot, and placement does not
+// check an owner's data. Groups whose resource list has changed are released too, because the node would otherwise
+// start the old list first.
 func (s *State) releaseOutdated(index uint64, node string) {
 	for _, g := range s.Groups {
 		if g.Owner == node && (g.LineChanged() || s.NewerCopyThan(g, node) != nil) {
@@ -154,8 +157,8 @@ func (s *State) releaseOutdated(index uint64, node string) {
 	}
 }
 
-// GainsOutdatedCopy reports whether the group's new definition adds storage whose newest data is not on the owner.
-// The group must then be placed again.
+// GainsOutdatedCopy reports whether the group's new definition adds storage whose newest data is not on the owner. The
+// group must then be placed again.
 func (s *State) GainsOutdatedCopy(g *Group) bool {
 	for r, n := range s.NewestCopies(g) {
 		if n.outdates(g.Owner) && !containsEquivalent(*r, g.Granted) {
@@ -179,10 +182,9 @@ func (s *State) NewerCopyThan(g *Group, node string) *NewestCopy {
 // A database cannot; see Database.
 func ReportsCopies(r config.Resource) bool { return r.Replicated && r.Replication == "" }
 
-// PresumeNewest assumes that the peer has the newest data. A node does so if it continues without
-// its peer after being off, and has not heard from it since. The peer may have written meanwhile,
-// even if this node had the newest copy, because an operator may have forced it. Only the
-// storage can tell, once it reconnects.
+// PresumeNewest assumes that the peer has the newest data. A node makes this assumption when continuing alone after
+// being off, without having heard from the peer. Even if this node had the newest copy, an operator may have forced the
+// peer to take over meanwhile. Only the storage can tell which copy is newer, after reconnecting.
 func (s *State) PresumeNewest(index uint64, peer string) {
 	for _, g := range s.Groups {
 		s.markMayHaveDiverged(g, peer)
@@ -204,7 +206,7 @@ func (s *State) presumePeerContinued(index uint64, node string) {
 	}
 	peer := voters[1-slices.Index(voters, node)]
 	if !s.Node(peer).Joined {
-		return // it has shut down or was fenced, so it knows that it was off
+		return // a peer that has shut down or was fenced will presume its own copy to be outdated
 	}
 	for _, g := range s.Groups {
 		for _, n := range s.NewestCopies(g) {
@@ -223,7 +225,7 @@ func (n *NewestCopy) presume(index uint64, node string) {
 	n.Disputed = disputed
 }
 
-// WhyOutdated returns why another node may have newer data of the group than this one, or "".
+// WhyOutdated returns why the given node may lack the newest data of the group, or "".
 func (s *State) WhyOutdated(g *Group, node string) string {
 	for r, n := range s.NewestCopies(g) {
 		switch {

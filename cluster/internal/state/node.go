@@ -10,18 +10,18 @@ import (
 // Node is the replicated state of one node.
 type Node struct {
 	RaftID     uint64       `json:"raft_id,omitempty"`
-	Joined     bool         `json:"in"`              // false if it has left cleanly, is known to be off, or never joined
-	Boot       string       `json:"boot,omitempty"`  // the boot id with which it last joined
-	Start      string       `json:"start,omitempty"` // the daemon start with which it last joined
+	Joined     bool         `json:"in"`              // false if the node has left cleanly, is known to be off, or never joined
+	Boot       string       `json:"boot,omitempty"`  // the boot id at the last join
+	Start      string       `json:"start,omitempty"` // the id of the daemon's start at the last join
 	EverJoined bool         `json:"ever_joined,omitempty"`
 	Standby    bool         `json:"standby,omitempty"`
-	Hardware   api.Hardware `json:"hardware,omitzero"` // of Boot
+	Hardware   api.Hardware `json:"hardware,omitzero"` // as reported at the last join
 
-	// Offline means that it has shut down, was fenced or has been silent for a while, and has not answered since. It
-	// votes again before it is Joined. See AbsentVoters.
+	// Offline means that the node has shut down, was fenced or has been silent for a while, and has not answered since.
+	// Offline is not the opposite of Joined, because a returning node votes before joining. See AbsentVoters.
 	Offline bool `json:"offline,omitempty"`
-	// AbsenceEnded is the entry that says that an absent voter is back, until this node has applied it. Meanwhile the
-	// node would keep its groups without quorum; see MayKeepWithoutQuorum.
+	// AbsenceEnded is the entry that says that an absent voter is back, or 0 once this node has applied that entry.
+	// Until then, this node would keep groups running without quorum; see MayKeepWithoutQuorum.
 	AbsenceEnded uint64 `json:"absence_ended,omitempty"`
 	// Unconfirmed means that the sole voter has booted alone, and does not know what this node has done
 	// meanwhile; see AwaitedAfterBoot.
@@ -29,24 +29,24 @@ type Node struct {
 
 	// StandbyUntilReboot means that Standby ends when the node joins after a reboot.
 	StandbyUntilReboot bool `json:"standby_until_reboot,omitempty"`
-	// Rebooting means that it is the node's turn to reboot; see RejectReboot. It leaves Standby as it is.
+	// Rebooting means that the node has the turn to reboot; see RejectReboot. Rebooting is independent of Standby.
 	Rebooting bool `json:"rebooting,omitempty"`
 
 	Maintenance bool `json:"maintenance,omitempty"`
-	// ThawIndex is the entry that ended a maintenance or an adoption, until the node has applied it.
+	// ThawIndex is the entry that ended a maintenance or an adoption, or 0 once the node has applied that entry.
 	ThawIndex uint64 `json:"thaw_index,omitempty"`
 
-	FencedBoot string        `json:"fenced_boot,omitempty"` // the boot in which it was fenced, or confirmed to be off
-	ResetBoot  string        `json:"reset_boot,omitempty"`  // the boot that its watchdog resets for a failed stop or a hung disk
-	Fencing    *FenceJob     `json:"fencing,omitempty"`     // it is to be fenced
-	Watchdog   time.Duration `json:"watchdog,omitempty"`    // armed in Boot, with this timeout
-	// Retired is the last definition of a node that is no longer configured. It stays a member
-	// until it has stopped everything, left or been fenced.
+	FencedBoot string        `json:"fenced_boot,omitempty"` // the boot in which the node was fenced, or confirmed to be off
+	ResetBoot  string        `json:"reset_boot,omitempty"`  // the boot that the watchdog resets for a failed stop or a hung disk
+	Fencing    *FenceJob     `json:"fencing,omitempty"`     // set while the node is to be fenced
+	Watchdog   time.Duration `json:"watchdog,omitempty"`    // the timeout of the watchdog that is armed in Boot, or 0
+	// Retired is the last definition of a node that is no longer configured. The node stays a member until it has
+	// stopped all groups, left or been fenced.
 	Retired *config.Node `json:"retired,omitempty"`
 	// Devices lists the fence devices of a node that is Retired.
 	Devices []config.FenceDevice `json:"devices,omitempty"`
-	// Forgotten means that an operator has declared the node lost. It loses its vote, and its
-	// store no longer counts.
+	// Forgotten means that an operator has declared the node lost. The node's vote is removed, and the node's store no
+	// longer counts.
 	Forgotten bool `json:"forgotten,omitempty"`
 	// Predecessor is zero unless the node's machine has been replaced.
 	Predecessor Predecessor `json:"predecessor,omitzero"`

@@ -7,24 +7,26 @@ import (
 	"haven/config"
 )
 
-// Most configurations are active as soon as they are committed, and each node follows when it learns of them. That is
-// not safe for a configuration that moves resources between groups, or changes what the silence of a node proves
-// (settings.go). Such a configuration has a Scope, and takes three steps:
+// Most configurations become active when committed, and each node follows on applying the entry. That is not safe for a
+// configuration that moves resources between groups, or changes what the silence of a node proves (settings.go). Such a
+// configuration has a Scope, and takes three steps:
 //
-//  1. It becomes pending, and every node in its scope confirms that.
+//  1. The configuration becomes pending, and every node in the scope confirms having applied that entry.
 //  2. The resources that cannot keep running are stopped, under the active configuration.
-//  3. An ActivateConfigRecord makes it active.
+//  3. An ActivateConfigRecord makes the configuration active.
 //
 // Until the last step, the active configuration applies. If a node in the scope stops responding, the pending
 // configuration is canceled, and the groups fail over as usual.
 
-// Scope is what a configuration has to prepare before it can become active. It is empty for most.
+// Scope says what has to be prepared before a configuration can become active. Most configurations have an empty scope.
 type Scope struct {
-	// Nodes must respond, unless they have shut down or were fenced.
+	// Nodes lists the nodes that must confirm the configuration. A node that has shut down or was fenced need not
+	// confirm.
 	Nodes []string `json:"nodes,omitempty"`
 	// Groups has the groups that exchange resources, by their names in the active and in the next configuration.
 	Groups map[string]Regrouped `json:"groups,omitempty"`
-	// Requires has the next value of requires for the groups of the active configuration in which that changes.
+	// Requires has the next value of the setting requires, for each group of the active configuration whose value
+	// changes.
 	Requires map[string]config.Requires `json:"requires,omitempty"`
 }
 
@@ -47,7 +49,7 @@ func (s *State) scopeOf(c *comparison) Scope {
 	return scope
 }
 
-// PendingScope returns the scope of the pending configuration, which is empty if there is none.
+// PendingScope returns the scope of the pending configuration, or an empty scope if no configuration is pending.
 func (s *State) PendingScope() Scope {
 	if s.Pending == nil {
 		return Scope{}
@@ -55,7 +57,8 @@ func (s *State) PendingScope() Scope {
 	return s.Pending.Scope
 }
 
-// PreparingIndex returns the entry of the pending configuration if that has a scope, or 0.
+// PreparingIndex returns the entry of the pending configuration that the nodes have to prepare, or 0 if the pending
+// scope is empty.
 func (s *State) PreparingIndex() uint64 {
 	if s.PendingScope().IsEmpty() {
 		return 0
@@ -63,10 +66,10 @@ func (s *State) PreparingIndex() uint64 {
 	return s.Pending.Index
 }
 
-// CancelConfigRecord discards the pending configuration, because it cannot be prepared now. If it stayed
-// pending, it could take effect much later, in a situation that the operator has never seen.
+// CancelConfigRecord discards a pending configuration that cannot be prepared now. The configuration could otherwise
+// take effect much later, in a situation that the operator has never seen.
 type CancelConfigRecord struct {
-	Prev   uint64 `json:"p,omitempty"` // the entry of that configuration
+	Prev   uint64 `json:"p,omitempty"` // the entry of the pending configuration
 	Reason string `json:"y,omitempty"`
 }
 

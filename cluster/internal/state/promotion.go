@@ -12,14 +12,14 @@ import (
 	"haven/internal/phrase"
 )
 
-// DetachRecord begins an election: the servers of Group detach from their primary and report their
-// positions. It also releases an owner that is offline.
+// DetachRecord begins the election of a primary: each server of Group stops replicating, and reports its position. The
+// record also releases an owner that is offline.
 type DetachRecord struct {
 	Group    string `json:"g,omitempty"`
 	Resource string `json:"m,omitempty"`
-	Node     string `json:"n,omitempty"` // that owner, if any
+	Node     string `json:"n,omitempty"` // the offline owner, if any
 	Prev     uint64 `json:"p,omitempty"` // the Index of the group
-	// Withdraws means that the last promotion has never made its server writable. The record before it counts again.
+	// Withdraws means that the last promoted server has never become writable, so Database.Before is restored.
 	Withdraws bool   `json:"w,omitempty"`
 	Reason    string `json:"y,omitempty"`
 }
@@ -56,11 +56,12 @@ func (d *Database) withdraw() {
 	before := *d.Before
 	before.Version = d.Version.Next()
 	before.MayHaveDiverged = d.MayHaveDiverged
-	// The election has found that each of these has every acknowledged write, so the failed server need not answer again.
+	// The election has found that each replica in InSync has every acknowledged write, so the next election needs no
+	// answer from the server whose promotion failed.
 	complete := slices.DeleteFunc(slices.Clone(d.InSync), before.Primary.Is)
 	switch {
 	case d.Forced && slices.Contains(before.InSync, d.Primary.Member()):
-		before.clearInSync(d.Index) // that server may have dropped writes that only it had
+		before.clearInSync(d.Index) // the forced promotion may have dropped writes that no other replica had
 	case len(complete) > 0:
 		before.Set = replication.Set{WaitFor: complete, InSync: complete}
 	}
@@ -80,7 +81,7 @@ type Promotion struct {
 	Index    uint64               `json:"index,omitempty"` // the Database.Index that the election was based on
 	Identity string               `json:"identity,omitempty"`
 	Position replication.Position `json:"position,omitzero"` // of the new primary
-	Forced   bool                 `json:"forced,omitempty"`  // it may be missing acknowledged writes
+	Forced   bool                 `json:"forced,omitempty"`  // the new primary may be missing acknowledged writes
 	replication.Set
 }
 
@@ -101,7 +102,7 @@ func (s *State) mayPromote(g *Group, r *GrantRecord) bool {
 	return d.Electing && (r.Forced || hasAllWrites)
 }
 
-// promote records the new primary of the group's database, if it has one.
+// promote records the new primary of the group's database, if any.
 func (s *State) promote(at entryInfo, g *Group, r *GrantRecord) {
 	if !g.HasDatabase() {
 		return
@@ -123,7 +124,8 @@ func (s *State) promote(at entryInfo, g *Group, r *GrantRecord) {
 	}
 	switch {
 	case len(old.MayHaveDiverged) > 0:
-		// An operator has discarded the writes of those nodes, whatever their Version.Changes.
+		// An operator has discarded the writes of the diverged nodes. The new epoch outranks any Version.Changes of
+		// such a node.
 		d.Version.Epoch = max(old.Version.Epoch, at.timestamp)
 	case !r.Adopted && !old.Primary.Is(r.Node):
 		d.Before = old.atIndex(at.index)
@@ -137,7 +139,7 @@ func (s *State) promote(at entryInfo, g *Group, r *GrantRecord) {
 func (d *Database) unverifiedAfter(g *Group, node string, forced bool) []string {
 	switch {
 	case d.Primary.IsZero():
-		return g.OtherNodes(node) // a clone has the same identity, and writes of its own
+		return g.OtherNodes(node) // a cloned machine has the same identity, but may have other writes
 	case slices.Contains(d.Unverified, node):
 		return nil // the restore has been discarded
 	case d.Primary.Is(node) && forced && len(d.MayHaveDiverged) == 0:
@@ -161,7 +163,7 @@ func (s *State) NeedsPrimary(g *Group) bool {
 	return res.Replication == config.Asynchronous && !s.DatabaseOf(g).Failed
 }
 
-// AvoidsPrimary reports whether the primary has failed, and a replica has all that it has acknowledged.
+// AvoidsPrimary reports whether the primary has failed, and a replica has all acknowledged writes.
 func (s *State) AvoidsPrimary(g *Group) bool {
 	res, _ := g.Spec.Database()
 	d := s.DatabaseOf(g)
@@ -211,12 +213,13 @@ func (d *Database) DescribeDivergence() string {
 	return phrase.And(names) + " may have written to it without this cluster's knowledge"
 }
 
-// SwitchoverRecord asks the primary of Group to prepare for a planned move to Successor. An empty Successor cancels that.
+// SwitchoverRecord asks the primary of Group to prepare for a planned move to Successor. An empty Successor cancels the
+// switchover.
 type SwitchoverRecord struct {
 	Group     string `json:"g,omitempty"`
 	Prev      uint64 `json:"p,omitempty"` // the Index of the group
 	Successor string `json:"n,omitempty"`
-	// Refusal, if set, says why the move that the canceled switchover was for is cleared too.
+	// Refusal, if set, clears the group's move together with the switchover, and says why.
 	Refusal string `json:"y,omitempty"`
 }
 

@@ -2,8 +2,8 @@ package state
 
 import "haven/internal/diag"
 
-// A witness cannot apply the log, which is sealed. The coordinator sends it the public part of the state instead.
-// Public lists the fields that it copies, so a new field stays private until somebody adds it.
+// A witness cannot apply the log, which is encrypted. The coordinator sends the public part of the state instead.
+// Public copies an explicit list of fields, so a new field is private by default.
 
 // WitnessState is what only the state of a witness has.
 type WitnessState struct {

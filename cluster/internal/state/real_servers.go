@@ -39,8 +39,8 @@ func (s *State) pruneServerOverrides() {
 	}).Prune()
 }
 
-// usesLdirectord reports whether a group runs an ldirectord.cf. Its directors are named
-// FILE/VIRTUAL. They are defined in a file on each node, so the core does not know them.
+// usesLdirectord reports whether a group runs an ldirectord.cf. The core does not know the directors of such a group,
+// which are defined in a file on each node, and are named FILE/VIRTUAL.
 func usesLdirectord(c *config.Cluster) bool {
 	return slices.ContainsFunc(c.Groups, func(g config.Group) bool {
 		return slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "ldirectord" })
@@ -86,8 +86,8 @@ func (s *State) UnknownServer(c *config.Cluster, o api.ServerOverride) string {
 	return fmt.Sprintf("no director has a server %s: %s", o.Server, suggestNames(slices.Compact(all), o.Server))
 }
 
-// serversOf returns a director's servers as requests name them. A server without a port gets
-// that of each virtual service.
+// serversOf returns the names that requests use for a director's real servers. A server without a port is listed once
+// with the port of each virtual service.
 func serversOf(d config.Director) []string {
 	var names []string
 	for _, r := range d.Servers {

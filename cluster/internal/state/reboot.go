@@ -2,8 +2,9 @@ package state
 
 import "haven/cluster/api"
 
-// RejectReboot returns why it is not a node's turn to reboot, or nil. The turn lasts until the node has joined with
-// its next boot. It is asked again when the request is applied: two requests may be proposed before either is committed.
+// RejectReboot returns why a node may not reboot now, or nil. Nodes take turns, and a turn lasts until the node has
+// joined with a new boot. The check is repeated when the request is applied, because two requests may be proposed
+// before either is committed.
 func (s *State) RejectReboot(node string) *api.RequestResult {
 	for _, n := range s.Config.Nodes {
 		if n.Name != node && s.Node(n.Name).Rebooting {

@@ -11,13 +11,13 @@ import (
 // Entry is the content of one entry of the raft log.
 type Entry struct {
 	Timestamp int64    // on the proposer's clock, in Unix milliseconds
-	Records   []Record // each is applied, or skipped as stale, by itself; see Batchable
+	Records   []Record // each record is applied or skipped independently; see Batchable
 }
 
 // Record is one decision. Each kind is a type of its own, listed in recordTypes.
 //
-// Two fields are common. Prev is the entry that the decision was based on: if there is a newer one
-// about the same subject when it commits, the record is stale, and a no-op. Reason is the text for the history.
+// Many records have the fields Prev and Reason. Prev is the entry that the decision was based on. If a newer entry
+// about the same subject is committed first, the record is stale, and a no-op. Reason is the text for the history.
 type Record interface {
 	// apply changes the state, and returns a notice for the history; one without a text is left out.
 	// ok is false if the record was a no-op.
@@ -30,8 +30,8 @@ type entryInfo struct {
 	timestamp int64
 }
 
-// Batchable reports whether a record may share an entry, and so its index, with others. Those
-// kinds are about one group, and compare indexes only with earlier entries about that group.
+// Batchable reports whether a record may share an entry, and so an index, with other records. Such a record is about
+// one group, and compares indexes only with earlier entries about that group.
 func Batchable(r Record) bool {
 	switch r.(type) {
 	case *GrantRecord, *ReleaseRecord, *TrimRecord, *AmendRecord, *InterruptRecord, *StoppedRecord, *DeleteGroupRecord,
@@ -42,8 +42,8 @@ func Batchable(r Record) bool {
 	return false
 }
 
-// Apply carries out the committed entry with the given index, and calls applied after each of its
-// records; ok is false for a no-op. It returns the notices that it has added to the history.
+// Apply carries out the committed entry with the given index, and returns the notices that were added to the history.
+// The function applied is called after each record; ok is false for a no-op.
 func (s *State) Apply(index uint64, entry Entry, applied func(r Record, ok bool)) []api.Notice {
 	var notices []api.Notice
 	for _, r := range entry.Records {

@@ -9,20 +9,21 @@ import (
 	"haven/config"
 )
 
-// Renaming, merging and splitting groups are all called regrouping: resources go from one group to another. Whatever
-// cannot keep running is stopped first, while the old groups still define the order. The activation then replaces
-// the old groups by the new ones, which own the running resources where they are. Nothing of the old groups is left, so
-// no later rule has to ask whether another group may still run a resource.
+// Renaming, merging and splitting groups are all called regrouping: resources go from one group to another. Resources
+// that cannot keep running are stopped first, while the old groups still define the order. The activation then replaces
+// the old groups by the new groups, which take over the running resources in place. Nothing of the old groups is left,
+// so no later rule has to ask whether another group may still run a resource.
 
-// Regrouped is the plan for one name of a group, which may be in the active configuration, in the next one, or in both.
-// The plan is made once, so it is the one that the dry run has shown.
+// Regrouped is the plan for one group name, which may be in the active configuration, in the next one, or in both. The
+// plan is made only once, so that the cluster does what the dry run has shown.
 type Regrouped struct {
 	// Keeps names the resources of the old group that keep running on Owner.
 	Keeps []string `json:"keeps,omitempty"`
 	Owner string   `json:"owner,omitempty"`
-	// Origins lists the old groups whose resources the new group gets. It takes over the requests of the first.
+	// Origins lists the old groups whose resources the new group gets. The new group inherits the overrides of the
+	// first origin.
 	Origins []string `json:"origins,omitempty"`
-	// Node is where the new group is to run, or "" if none of its resources runs on one of its nodes.
+	// Node is where the new group is to run, or "" if no origin runs on one of the new group's nodes.
 	Node string `json:"node,omitempty"`
 }
 
@@ -32,7 +33,7 @@ func (sc Scope) Regroups(name string) bool {
 	return ok
 }
 
-// Stops returns the resources that the owner of a group must stop before the activation, in the order of its line. all
+// Stops returns the resources that the owner of a group must stop before the activation, in start order. The result all
 // is true if none of the group's resources keeps running.
 func (sc Scope) Stops(g *Group) (stops []config.Resource, all bool) {
 	plan, regrouped := sc.Groups[g.Spec.Name]
@@ -61,10 +62,10 @@ type planner struct {
 	running map[string][]*groupResource // by old group: the line that its owner runs
 	lines   map[string][]*groupResource // by new group
 	stage   map[*groupResource]int      // the position of a running resource in the start order of its group
-	kept    map[*groupResource]bool     // of the running resources
+	kept    map[*groupResource]bool     // the running resources that need not stop
 }
 
-// planRegrouping returns the plans for the groups that exchange resources, or nil if there are none.
+// planRegrouping returns the plans for the groups that exchange resources, or nil if no groups do.
 func (s *State) planRegrouping(c *comparison) map[string]Regrouped {
 	p := planner{
 		state: s, next: map[string]*config.Group{}, plans: map[string]Regrouped{},
@@ -117,8 +118,8 @@ func (p *planner) include(groups ...string) {
 	}
 }
 
-// includeDroppedDependencies adds a group and its prerequisite if both have to stop resources, and the next configuration
-// drops the dependency between them. Only the active configuration can stop them in the right order.
+// includeDroppedDependencies adds a dependent and a prerequisite to the plans if both have to stop resources, and the
+// next configuration drops the dependency. Only the active configuration can stop the two groups in the right order.
 func (p *planner) includeDroppedDependencies() {
 	stopsSomething := func(g *Group) bool {
 		def := p.next[g.Spec.Name]
@@ -175,11 +176,11 @@ func (p *planner) runs(old *groupResource) bool {
 	return granted && !slices.Contains(p.state.Groups[old.group].Trimmed, old.Name)
 }
 
-// place chooses the node of a new group, and marks the resources that already run there as kept. others lists the old
-// groups from which it gets resources, except the one that has its name.
+// place chooses the node of a new group, and marks the resources that already run on that node as kept. others lists
+// the old groups that contribute resources, except an old group of the same name.
 //
-// A group that keeps its name and some of its resources stays where it is, and the resources that it gains come to it.
-// Any other group stays with its first running resource.
+// A group that keeps its name and some resources stays on the same node, and the added resources move to that node. Any
+// other group is placed on the node of its first running resource.
 func (p *planner) place(name string, others []string) {
 	var own, running []string
 	for _, m := range p.lines[name] {
@@ -217,9 +218,9 @@ func (p *planner) place(name string, others []string) {
 	}
 }
 
-// stopAfterGaps stops the resources that the new line of a group cannot keep: those that come after one that has yet
-// to start, and those that now come after a resource that was started later. As in UnchangedResources, an added address
-// is no gap.
+// stopAfterGaps plans a stop of the resources that the new line of a group cannot keep running. A resource must stop if
+// an earlier resource of the new line has yet to start (a gap), or was started later in the old group. As in
+// UnchangedResources, an added address is no gap.
 func (p *planner) stopAfterGaps(name string) {
 	gap := false
 	reached := map[string]int{} // by old group: the latest stage so far
@@ -236,8 +237,8 @@ func (p *planner) stopAfterGaps(name string) {
 	}
 }
 
-// stopLaterStages stops the resources of an old group that were started after one that stops, in this group or in a
-// prerequisite. A database is only demoted together with its whole group.
+// stopLaterStages plans a stop of the resources of an old group that were started after a resource that stops, whether
+// in the same group or in a prerequisite. If a database must be demoted, the whole group stops.
 func (p *planner) stopLaterStages(name string) {
 	line := p.running[name]
 	stops := func(m *groupResource) bool { return !p.kept[m] }
@@ -280,7 +281,7 @@ func (s *State) regroup(index uint64, scope Scope, next *config.Cluster) {
 	s.indexCache = nil
 }
 
-// buildRegrouped returns the state of a new group, which continues the old groups whose resources it gets.
+// buildRegrouped returns the state of a new group, derived from the old groups that contribute resources.
 func (s *State) buildRegrouped(index uint64, scope Scope, def config.Group) *Group {
 	plan := scope.Groups[def.Name]
 	g := newGroup(def)
@@ -293,11 +294,11 @@ func (s *State) buildRegrouped(index uint64, scope Scope, def config.Group) *Gro
 		}
 	}
 	if len(origins) > 0 && !origins[0].Removed() {
-		g.inheritRequests(origins[0])
+		g.inheritOverrides(origins[0])
 	}
 	g.Last = cmp.Or(plan.Node, g.Last)
 	if same := s.Groups[def.Name]; same != nil {
-		// The nodes keep their own record of a group whose name stays, and compare it with these values.
+		// If the name stays, each node keeps its local state of the group, which refers to the following values.
 		g.Reported = same.Reported
 		g.Cleaned = same.Cleaned
 		g.Regained = same.Regained
@@ -335,7 +336,8 @@ func (s *State) buildRegrouped(index uint64, scope Scope, def config.Group) *Gro
 	return g
 }
 
-// keptResources returns the names, in the new group def, of the resources that it gets from an old group while they run.
+// keptResources returns the resources that keep running while passing from the old group origin to the new group def.
+// The names are as in def.
 func (s *State) keptResources(scope Scope, origin *Group, def config.Group) (names []string) {
 	if !s.Node(origin.Owner).Joined {
 		return nil
@@ -348,8 +350,8 @@ func (s *State) keptResources(scope Scope, origin *Group, def config.Group) (nam
 	return names
 }
 
-// inheritRequests gives a new group the operators' requests for an old one, and makes it prefer the node of the old one.
-func (g *Group) inheritRequests(from *Group) {
+// inheritOverrides gives a new group the overrides of an old group. The new group also prefers the old group's node.
+func (g *Group) inheritOverrides(from *Group) {
 	if from.Target == TargetStopped {
 		g.advanceTarget(stopRequested)
 	}
@@ -364,8 +366,8 @@ func (g *Group) inheritRequests(from *Group) {
 	}
 }
 
-// inheritBans bans a new group from the nodes from which an old one was banned, so that a merge lets no resource fail over
-// to such a node. The node on which the new group is to run is excepted, because a ban would move the other resources.
+// inheritBans gives a new group the bans of an old group, so that a merge lets no resource fail over to a banned node.
+// The node on which the new group is to run is excepted, because a ban would move the other resources.
 func (g *Group) inheritBans(from *Group, node string) {
 	for _, ban := range from.Bans {
 		if ban.Node != node && ban.Node != g.Moved && !g.Banned(ban.Node) {
@@ -374,9 +376,9 @@ func (g *Group) inheritBans(from *Group, node string) {
 	}
 }
 
-// inheritFailures gives a new group the failures of the resources that it gets from an old one. Those that keep a group
-// off a node are taken only if withFailCounts is set: a resource that has failed by itself, such as a file system without
-// its device, may well start in a merged line.
+// inheritFailures gives a new group the failed starts of the resources that come from an old group. The fail counts,
+// which can keep a group off a node, are copied only if withFailCounts is set. A resource that has failed in a separate
+// group, such as a file system without the device, may well start in a merged line.
 func (g *Group) inheritFailures(from *Group, withFailCounts bool) {
 	renamed := func(failures []api.Failure) (taken []api.Failure) {
 		for _, f := range failures {

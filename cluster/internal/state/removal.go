@@ -7,14 +7,15 @@ import (
 	"haven/config"
 )
 
-// A node cannot learn of its own removal from the log: it gets no entries by then, or it is off. So the other
-// nodes remember it, and answer whatever it sends with a protocol.Removal. It then stops its groups and exits.
-// Otherwise a node that was the last voter could boot, and run them a second time.
+// A node cannot learn of its own removal from the log, because a removed node gets no more entries, and may be off. So
+// the other nodes remember the removal, and answer every message from that node with a protocol.Removal. The removed
+// node then stops all groups and exits. Otherwise a node that was the last voter could boot, and run the groups a
+// second time.
 
-// RemovedNode is a node that is no longer part of the cluster, unless it has been added again.
+// RemovedNode records the removal of a node from the cluster. The node may have been added again since.
 type RemovedNode struct {
 	Node  config.Node `json:"node"`
-	Index uint64      `json:"index"` // the entry that removed it
+	Index uint64      `json:"index"` // the entry that removed the node
 }
 
 // RemoveNodeRecord deletes a node that is no longer configured, and has lost its vote.
@@ -33,8 +34,8 @@ func (r *RemoveNodeRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	for _, d := range s.databases() {
 		d.markLost(at.index, r.Node)
 	}
-	// The node has stopped everything and can no longer be asked, so no group may wait
-	// for it, not even a removed one.
+	// The node has stopped everything and can no longer be asked. So no group, not even a removed group, may wait for a
+	// report from the node.
 	gone := func(n string) bool { return n == r.Node }
 	for _, g := range s.Groups {
 		g.MayRunOnNodes = slices.DeleteFunc(g.MayRunOnNodes, gone)

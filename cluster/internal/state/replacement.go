@@ -2,17 +2,16 @@ package state
 
 import "slices"
 
-// A new machine can take the name of a dead one (RequestReplace). It keeps what the configuration and
-// the requests say about that name. It gets nothing that the old machine had: no vote, no grant, and
-// no claim to the newest data.
+// A new machine can take the name of a dead one (RequestReplace). The configuration and the overrides for that name
+// still apply. But the new machine inherits no vote, no grant, and no claim to the newest data.
 //
-// Raft ids are never reused, so they tell the two machines apart: whoever has an id from before
-// the request is the old one, whatever its boot, hardware and address. It is told that it was removed.
+// Raft ids are never reused, and so tell the two machines apart. A machine with an id from before the replacement is
+// the old machine, regardless of boot, hardware and address, and is answered like a removed node.
 
 // Predecessor describes the machines that had a node's name before.
 type Predecessor struct {
-	Below     uint64   `json:"below"`     // their raft ids are less than this
-	Addresses []string `json:"addresses"` // at which they may come back, oldest first
+	Below     uint64   `json:"below"`     // the raft ids of the old machines are less than this value
+	Addresses []string `json:"addresses"` // the addresses at which the old machines may come back, oldest first
 }
 
 // maxFormerAddresses is how many addresses of its predecessors a node remembers.
@@ -54,8 +53,8 @@ func (g *Group) forgetMachine(index uint64, node string) {
 	g.forgetFailedStarts("", node)
 }
 
-// outdateCopiesOf records that a node has an empty disk. If the old one alone had the newest data, no
-// node has it now. Otherwise another node has it, until that one reports a second complete copy.
+// outdateCopiesOf records that a replaced node has an empty disk. If only the old machine had the newest data, that
+// data is lost. Otherwise another node counts as the only holder, until the holder reports a second complete copy.
 func (s *State) outdateCopiesOf(index uint64, node string) {
 	for i := range s.Storage {
 		switch st := &s.Storage[i]; {
@@ -64,15 +63,15 @@ func (s *State) outdateCopiesOf(index uint64, node string) {
 			st.Newest = newestOn(index, node)
 			st.Newest.Holder.Lost = true
 		case st.Newest.Exists():
-			st.Newest.Index = index // the second copy that it has seen may be the one that is gone
+			st.Newest.Index = index // invalidates the holder's reports of a second copy, which may be the lost copy
 		case slices.Contains(st.Nodes, node):
 			st.Newest = newestOn(index, s.otherNodeWithCopy(st.StorageID, node))
 		}
 	}
 }
 
-// otherNodeWithCopy returns the node other than this one that has most recently used some storage, or else any that has
-// a copy. It returns "" if there is none.
+// otherNodeWithCopy returns a node other than the given one that has a copy of the storage, or "". The node that has
+// used the storage most recently is preferred.
 func (s *State) otherNodeWithCopy(id StorageID, node string) string {
 	candidates := id.Nodes
 	if g, _ := s.UserOf(id); g != nil {

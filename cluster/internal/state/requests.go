@@ -56,10 +56,10 @@ func (r *RequestRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 // appliedRequest is a request while it is applied.
 type appliedRequest struct {
 	*api.Request
-	index  uint64     // of its log entry
-	group  *Group     // nil if it names none
-	notice api.Notice // for the history; without a text it is left out
-	noOp   bool       // its subject is gone: nothing has changed
+	index  uint64     // the request's log entry
+	group  *Group     // nil if the request names no existing group
+	notice api.Notice // added to the history, unless the text is empty
+	noOp   bool       // the request was refused, or names a node that is gone
 }
 
 // requestAppliers has the function that each verb runs on every node when its request is committed.
@@ -123,7 +123,7 @@ func (s *State) moveGroup(req *appliedRequest) {
 	limit := g.setTimedMove(req.index, req.Request, before)
 	req.notice.Text += " to " + req.Node + limit
 	if req.Loses != "" {
-		g.ClearFailures("", req.Node) // its promotion may have failed for the very writes that are now given up
+		g.ClearFailures("", req.Node) // a promotion on the node may have failed for the very writes that are now given up
 		req.notice.Level = api.LevelWarn
 		req.notice.Text = req.notice.Text + ", which loses " + req.Loses
 	}
@@ -146,7 +146,8 @@ func (s *State) clearGroup(req *appliedRequest) {
 	g.TimedMove = nil
 	if g.Moved != "" && matches(req.Node, g.Moved) {
 		if g.Owner == "" && g.Wanted() {
-			// It is already being stopped for the move. Starting it on the same node would be downtime for nothing.
+			// The group is already being stopped for the move. A start on the same node would mean downtime for
+			// nothing.
 			g.Destination = g.Moved
 		}
 		g.Moved = ""
@@ -160,7 +161,7 @@ func (s *State) cleanUpGroup(req *appliedRequest) {
 	g.forgetFailedStarts(req.Resource, req.Node)
 	g.Halted = ""
 	if g.Owner == "" {
-		g.Last = "" // the node where it failed last has no claim to it
+		g.Last = "" // placement must not prefer the node on which the group failed last
 		g.Destination = ""
 	}
 	if slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node != g.Owner }) {
@@ -203,7 +204,7 @@ func (s *State) onlineNode(req *appliedRequest) {
 	req.notice.Text = req.Node + ": online" + ended
 }
 
-// refuse records that a request has become invalid between its proposal and its entry.
+// refuse records that a request has become invalid between being proposed and being applied.
 func (s *State) refuse(req *appliedRequest, res *api.RequestResult) {
 	s.Refused = slices.DeleteFunc(s.Refused, func(r api.Refusal) bool { return !slices.Contains(s.RequestIDs, r.ID) })
 	s.Refused = append(s.Refused, api.Refusal{ID: req.ID, Result: *res})

@@ -7,8 +7,9 @@ import (
 	"haven/config"
 )
 
-// Storage fences itself if its start on one node ends the writes of every other. A group that has only such storage,
-// what is built on it, and addresses needs no proof that a silent owner has stopped. Only its addresses do.
+// Storage is self-fencing if starting the storage on one node ends the writes of every other node. A group may consist
+// only of such storage, resources that are built on the storage, and virtual IPs. Then only the virtual IPs need proof
+// that a silent owner has stopped.
 
 // Revision names a grant of a group, and the configuration in force, by their entries.
 type Revision struct {
@@ -19,14 +20,14 @@ type Revision struct {
 // RevisionOf returns the group's present Revision.
 func (s *State) RevisionOf(g *Group) Revision { return Revision{Grant: g.Index, Config: s.ConfigIndex} }
 
-// FencesItself reports whether the group's owner can do no harm once another node has started the storage, except
-// with its addresses. What the owner has found counts for no later grant or configuration.
+// FencesItself reports whether the group's owner can do no harm once another node has started the storage, except with
+// the virtual IPs. The owner's finding holds only for the grant and the configuration that the owner has inspected.
 func (s *State) FencesItself(g *Group) bool {
 	if g.Owner == "" || g.SelfFencing != s.RevisionOf(g) {
 		return false
 	}
 	if s.HasNewestCopy(g) {
-		return false // a copy that is written alone needs no consent of its peer
+		return false // a node that writes alone does not need the peer's consent
 	}
 	uninspected := func(r config.Resource) bool { return !containsEquivalent(r, g.Spec.Resources) }
 	return !slices.ContainsFunc(g.Old, uninspected)
@@ -35,7 +36,7 @@ func (s *State) FencesItself(g *Group) bool {
 // SelfFencingRecord says whether the owner has found that the running Group fences itself.
 type SelfFencingRecord struct {
 	Group string   `json:"g,omitempty"`
-	Found Revision `json:"r,omitzero"` // zero: it does not
+	Found Revision `json:"r,omitzero"` // zero if the group is not self-fencing
 }
 
 func (r *SelfFencingRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
@@ -47,7 +48,7 @@ func (r *SelfFencingRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	return api.Notice{}, true
 }
 
-// VacatedRecord says that the UnfencedOwner of Group no longer has its addresses.
+// VacatedRecord says that the UnfencedOwner of Group no longer has the group's virtual IPs.
 type VacatedRecord struct {
 	Group string `json:"g,omitempty"`
 	Prev  uint64 `json:"p,omitempty"` // the Index of the group

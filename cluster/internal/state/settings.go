@@ -8,11 +8,11 @@ import (
 )
 
 // Some settings say what the silence of a node proves: requires, the watchdog, keepalive and deadtime. The coordinator
-// may rely on a new value only when the node acts on it, so a change of them has a Scope.
+// may rely on a new value only when the node acts on that value, so a change of such a setting has a Scope.
 //
 // While the change is pending, a node meets the obligations of both configurations, and the coordinator relies on the
-// active one. The node then confirms the change. From there on its silence proves what either configuration says,
-// whether or not it learns of the outcome. So a failure at any moment leads to an ordinary failover.
+// active one. Once the node has confirmed the change, the node's silence proves what either configuration says, whether
+// or not the node learns of the outcome. So a failure at any moment leads to an ordinary failover.
 //
 // The functions in this file return those obligations.
 
@@ -44,7 +44,7 @@ func (s *State) changedRequires(scope Scope, next *config.Cluster) map[string]co
 			case changed[name] == "" || changed[name] == def.Requires:
 				changed[name] = def.Requires
 			default:
-				// The group is split, and its parts differ. No value asks more of the owner than this one.
+				// The group is split into groups with different values. No value asks more of the owner than "quorum".
 				changed[name] = config.RequiresQuorum
 			}
 		}
@@ -52,7 +52,7 @@ func (s *State) changedRequires(scope Scope, next *config.Cluster) map[string]co
 	return changed
 }
 
-// nextConfig returns the pending configuration or, if there is none, the active one.
+// nextConfig returns the pending configuration, or else the active one.
 func (s *State) nextConfig() *config.Cluster {
 	if s.Pending == nil {
 		return &s.Config
@@ -60,7 +60,7 @@ func (s *State) nextConfig() *config.Cluster {
 	return &s.Pending.Config
 }
 
-// NextRequires returns what a group requires in the pending configuration or, if there is none, in the active one.
+// NextRequires returns what a group requires in the pending configuration, or else in the active one.
 func (s *State) NextRequires(g *Group) config.Requires {
 	if requires, changes := s.PendingScope().Requires[g.Spec.Name]; changes {
 		return requires

@@ -17,7 +17,7 @@ func (s *State) Marshal() []byte {
 	stored := *s
 	stored.Format = snapshotFormat
 	stored.Groups = make(map[string]*Group, len(s.Groups))
-	var def config.Group // outside the loop, because it is on the heap
+	var def config.Group // declared outside the loop, because the variable escapes to the heap
 	for name, g := range s.Groups {
 		def, _ = s.Configured(name)
 		stored.Groups[name] = g.forSnapshot(&def)
@@ -70,8 +70,8 @@ func (s *State) Clone() *State {
 	return clone
 }
 
-// forSnapshot returns a copy for a snapshot, without what it has in common with its definition in the
-// configuration. Unmarshal restores that by sharing, so each definition is in memory only once, too.
+// forSnapshot returns a copy of the group that omits Spec if equal to the configured definition, and Granted if equal
+// to Spec.Resources. Unmarshal restores both fields by sharing, so each definition is in memory only once, too.
 func (g *Group) forSnapshot(configured *config.Group) *Group {
 	short := *g
 	if g.Granted != nil && reflect.DeepEqual(g.Granted, g.Spec.Resources) {

@@ -7,9 +7,8 @@ import (
 	"haven/config"
 )
 
-// State is what the cluster has decided: the result of applying the log. Every
-// node that has applied the same entries has the same state; nothing in it is
-// read from a clock or a socket.
+// State is what the cluster has decided: the result of applying the log. Every node that has applied the same entries
+// has the same state, because no field is read from a clock or a socket.
 type State struct {
 	Format      int               `json:"format"`
 	Lineage     string            `json:"lineage"`
@@ -26,14 +25,13 @@ type State struct {
 	History     []api.Notice      `json:"history"`   // oldest first
 	Voters      []uint64          `json:"voters"`
 	Learners    []uint64          `json:"learners"`
-	// PairIndex is the entry that reduced the voters to two. Both have stored any entry committed
-	// after it.
+	// PairIndex is the entry that reduced the voters to two. Both voters have stored every later committed entry.
 	PairIndex uint64 `json:"pair_index,omitempty"`
 	// Ancestors lists this lineage's ancestors: the first, then the most recent ones.
 	Ancestors []string `json:"ancestors,omitempty"`
 	Forks     int      `json:"forks,omitempty"` // number of ancestors
-	// Recovered is when this lineage or an ancestor last recovered from the loss of a majority (Recover), in
-	// Unix milliseconds, or 0. It only rises.
+	// Recovered is when this lineage or an ancestor last recovered from the loss of a majority (Recover), in Unix
+	// milliseconds, or 0. The value never decreases.
 	Recovered int64 `json:"recovered,omitempty"`
 
 	// Retimed means that a configuration with another timing has been offered. Until then every log has the same timing.
@@ -52,8 +50,8 @@ type State struct {
 	// Versions has the newest versions of the configuration, oldest first. The last is the active one; its text is Source.
 	Versions []api.ConfigVersion `json:"versions,omitempty"`
 
-	// Refused has the answers to those of RequestIDs that were not carried out. A node that repeats
-	// such a request must not be told that it is done.
+	// Refused has the results of the requests in RequestIDs that were refused when applied. A node that repeats such a
+	// request must not be told that the request has succeeded.
 	Refused []api.Refusal `json:"refused,omitempty"`
 
 	Removed []RemovedNode `json:"removed,omitempty"` // oldest first

@@ -8,8 +8,8 @@ import (
 	"haven/config"
 )
 
-// What the log knows about replicated data belongs to the storage, and not to the group that uses it: renaming a group,
-// moving a resource to another group, or removing it and adding it again does not bring an old copy up to date.
+// The log keeps the facts about replicated data by storage, and not by group. Renaming a group, moving a resource to
+// another group, or removing and adding a resource does not bring an old copy up to date.
 
 // StorageID identifies replicated storage or a database. The name is not enough, because two groups on different nodes
 // may each have a DRBD resource r0, or a unit postgresql.
@@ -23,15 +23,17 @@ func StorageOf(group *config.Group, r config.Resource) StorageID {
 	return StorageID{Name: r.StorageName(), Nodes: group.Nodes}
 }
 
-// Is reports whether both mean the same storage. Nodes may have been added or removed in between.
+// Is reports whether id and other mean the same storage. One common node is enough, because nodes may have been added
+// or removed.
 func (id StorageID) Is(other StorageID) bool {
 	return id.Name == other.Name && haveCommonNode(id.Nodes, other.Nodes)
 }
 
-// Storage is the log's record of replicated storage or of a database, whether or not a group contains it.
+// Storage is the log's record of replicated storage or of a database. The record can outlast the group that used the
+// storage.
 type Storage struct {
 	StorageID
-	// Replication is the mode with which a database was last configured. It is empty for other storage.
+	// Replication is the mode with which a database was last configured, or empty for other storage.
 	Replication config.Replication `json:"replication,omitempty"`
 	Database    Database           `json:"database,omitzero"`
 	// Newest is set while only one node has the newest data of storage that is no database.
@@ -64,9 +66,9 @@ func (s *State) storageRecord(g *Group, r config.Resource) *Storage {
 	return FindStorage(s.Storage, StorageOf(&g.Spec, r))
 }
 
-// UserOf returns the group whose owner, or last owner, may write to some storage, and the name of the resource there.
-// The group is nil if none has the storage. After a change of the configuration two groups can have it: one in its
-// definition, and the other in the resource list of its last grant.
+// UserOf returns the group whose owner, or last owner, may write to some storage, and the name of the resource in that
+// group. The group is nil if no group has the storage. After a change of the configuration, the storage can be in the
+// definition of one group and in the last grant of another. The grant then takes precedence.
 func (s *State) UserOf(id StorageID) (user *Group, resource string) {
 	var idle, configured *Group
 	for _, g := range s.OrderedGroups() {
@@ -87,7 +89,7 @@ func (s *State) UserOf(id StorageID) (user *Group, resource string) {
 	return user, cmp.Or(user.nameIn(user.Spec.Resources, id), user.nameIn(user.Granted, id))
 }
 
-// storageNotice returns a notice about some storage, under the names that its group and its resource have now.
+// storageNotice returns a notice about some storage, under the current names of the group and the resource.
 func (s *State) storageNotice(id StorageID, kind api.NoticeKind, node, text string) api.Notice {
 	n := api.Notice{Level: api.LevelInfo, Kind: kind, Node: node, Text: text}
 	if g, resource := s.UserOf(id); g != nil {
@@ -135,14 +137,13 @@ func (list storageList) has(id StorageID) bool {
 	return slices.ContainsFunc(list, func(c configuredStorage) bool { return c.Is(id) })
 }
 
-// configureStorage gives each replicated resource of the next configuration a record. It must be called while Config is
-// still the old one. The record of storage that stays configured on the same nodes is left as it is, in whichever group
-// the storage is.
+// configureStorage gives each replicated resource of the next configuration a record. s.Config must still be the old
+// configuration. Storage that stays configured on the same nodes keeps its record, even when moving to another group.
 func (s *State) configureStorage(index uint64, next *config.Cluster) {
 	before, after := listStorage(&s.Config), listStorage(next)
 	for i := range s.Storage {
 		if st := &s.Storage[i]; st.IsDatabase() && before.has(st.StorageID) && !after.has(st.StorageID) {
-			st.Database.clearInSync(index) // those servers are no longer monitored
+			st.Database.clearInSync(index) // the database's servers are no longer monitored
 		}
 	}
 
@@ -170,9 +171,9 @@ func (s *State) configureStorage(index uint64, next *config.Cluster) {
 	s.Storage = records
 }
 
-// recordFor returns a copy of the record that configured storage has had so far, or a blank one. A group that keeps
-// its name and its storage keeps the record, even if all of its nodes change: the new ones have no data yet. That does
-// not hold if they had storage of that name in another group, whose record then counts.
+// recordFor returns a copy of the record that configured storage has had so far, or a blank record. If the names of the
+// group and of the storage stay, the record stays even if all nodes change, because the new nodes have no data yet. But
+// if the new nodes had storage of that name in another group, the record of that storage counts.
 func (s *State) recordFor(c configuredStorage, before storageList) Storage {
 	id := c.StorageID
 	for _, old := range before {
@@ -187,8 +188,8 @@ func (s *State) recordFor(c configuredStorage, before storageList) Storage {
 	return Storage{}
 }
 
-// mayBeRenamed reports whether storage that a configuration adds may have the data of storage that it removes. Nothing
-// tells a new name for a unit or for a DRBD resource from other storage that takes its place in the group.
+// mayBeRenamed reports whether the added storage c may have the data of the removed storage old. A renamed unit or DRBD
+// resource cannot be distinguished from different storage that takes the same place in the group.
 func (c configuredStorage) mayBeRenamed(old configuredStorage) bool {
 	bothDatabases := c.resource.Replication != "" && old.resource.Replication != ""
 	if !bothDatabases && c.resource.Agent != old.resource.Agent {
@@ -200,9 +201,9 @@ func (c configuredStorage) mayBeRenamed(old configuredStorage) bool {
 	return c.group.Name == old.group.Name || sameNodes && slices.ContainsFunc(old.group.Resources, stays)
 }
 
-// inherit adds what is known about the storage under the name that it may have had before.
+// inherit merges old into the record. old is the record under the name that the storage may have had before.
 func (st *Storage) inherit(old Storage) {
-	// The record under the present name may be from before the same servers have continued under the other one.
+	// The storage may have been renamed and renamed back. The record under the present name is then the older one.
 	continued := old.Database.Identity == st.Database.Identity && !st.Database.Version.After(old.Database.Version)
 	switch {
 	case old.isBlank():
@@ -214,8 +215,8 @@ func (st *Storage) inherit(old Storage) {
 	}
 }
 
-// resume prepares the record of a database that is configured again, or under another name. What its servers have
-// reported so far does not count.
+// resume prepares the record of a database that is configured again, or under another name. The earlier reports of the
+// servers become invalid.
 func (st *Storage) resume(index uint64) {
 	if st.IsDatabase() {
 		st.Database.Index = index
@@ -227,10 +228,10 @@ func (st *Storage) resume(index uint64) {
 func (st *Storage) redefine(index uint64, c configuredStorage) {
 	d := &st.Database
 	if slices.ContainsFunc(d.InSync, func(node string) bool { return !slices.Contains(c.Nodes, node) }) {
-		d.clearInSync(index) // that server is no longer monitored
+		d.clearInSync(index) // a replica of InSync is no longer monitored
 	}
 	if st.Replication == config.Asynchronous && c.resource.Replication != config.Asynchronous {
-		d.clearInSync(index) // its replicas were in sync without having every write
+		d.clearInSync(index) // asynchronous replicas count as in sync without having every write
 	}
 	st.StorageID = c.StorageID
 	st.Replication = c.resource.Replication

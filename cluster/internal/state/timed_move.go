@@ -14,7 +14,7 @@ import (
 
 // TimedMove is a move in force that has a time limit.
 type TimedMove struct {
-	Index uint64        `json:"index"` // its entry
+	Index uint64        `json:"index"` // the entry of the move
 	Home  string        `json:"home"`  // where the group ran before
 	For   time.Duration `json:"for"`
 }

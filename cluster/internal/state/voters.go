@@ -7,7 +7,7 @@ import (
 	"haven/config"
 )
 
-// VoterChange gives a raft id a new role. If that is neither Voter nor Learner, the id is removed.
+// VoterChange gives a raft id a new role. If neither Voter nor Learner is set, the id is removed.
 type VoterChange struct {
 	ID      uint64
 	Node    string // the node that has this id; empty if the entry does not say
@@ -38,7 +38,7 @@ func (s *State) ApplyVoterChange(index uint64, change VoterChange) {
 	}
 }
 
-// withID returns a sorted copy of ids that has id if included is set, and lacks it otherwise.
+// withID returns a sorted copy of ids that contains id exactly if included is set.
 func withID(ids []uint64, id uint64, included bool) []uint64 {
 	ids = slices.DeleteFunc(slices.Clone(ids), func(other uint64) bool { return other == id })
 	if included {
@@ -60,7 +60,7 @@ func (s *State) NodeByID(id uint64) string {
 // IsVoter reports whether the raft id has a vote.
 func (s *State) IsVoter(id uint64) bool { return id != 0 && slices.Contains(s.Voters, id) }
 
-// OnlyVoters reports whether there are no voters other than these two.
+// OnlyVoters reports whether every voter is one of the two given nodes.
 func (s *State) OnlyVoters(one, other string) bool {
 	return !slices.ContainsFunc(s.Voters, func(id uint64) bool {
 		n := s.NodeByID(id)
@@ -74,8 +74,8 @@ func (s *State) IsLosingVote(node string) bool {
 	return ns != nil && (ns.Retired != nil || s.HasBorrowedVote(node))
 }
 
-// HasBorrowedVote reports whether a node that is configured without a vote has one, as after a recovery,
-// although all configured voters have theirs again.
+// HasBorrowedVote reports whether a node that is configured without a vote is still a voter, as after a recovery,
+// although all configured voters can vote again.
 func (s *State) HasBorrowedVote(node string) bool {
 	n, configured := s.Config.Node(node)
 	if !configured || n.Votes != 0 {
@@ -108,7 +108,8 @@ func (r *OfflineRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	return api.Notice{}, true
 }
 
-// endAbsence records that a node answers. If it was an absent voter, the owners may be cut off before they learn that.
+// endAbsence records that a node answers. If the node was an absent voter, the owners of groups get AbsenceEnded,
+// because an owner may be cut off before learning of the return.
 func (s *State) endAbsence(index uint64, node string) {
 	for name, other := range s.Nodes {
 		if other.Offline || !slices.Contains(s.AbsentVoters(name), node) {
@@ -121,8 +122,9 @@ func (s *State) endAbsence(index uint64, node string) {
 	s.Nodes[node].Offline = false
 }
 
-// MayKeepWithoutQuorum reports whether a node that the majority does not hear may still run a group, because it counts
-// a voter as absent. A voter can be in that state beside a majority only if it has missed the end of the absence.
+// MayKeepWithoutQuorum reports whether a node that is cut off from the majority may still run a group, in the belief
+// that a voter is absent (AbsentVoters). If the node is a voter, a majority without the node exists only if the node
+// has missed the end of the absence.
 func (s *State) MayKeepWithoutQuorum(g *Group, node string) bool {
 	ns := s.Node(node)
 	countsOneAbsent := ns.AbsenceEnded > 0 || !s.IsVoter(ns.RaftID) && len(s.AbsentVoters(node)) > 0
@@ -130,13 +132,14 @@ func (s *State) MayKeepWithoutQuorum(g *Group, node string) bool {
 	return countsOneAbsent && !stopsAnyway
 }
 
-// AbsentVoters returns the voters other than owner that have shut down, were fenced, or have been offline for a
-// while, and have not answered since. It returns nil for a pair, and if the remaining voters could lose one more
-// and still have quorum.
+// AbsentVoters returns the voters other than owner that have shut down, were fenced, or have been offline for a while,
+// and have not answered since. The result is nil for a pair, and if the remaining voters could lose one more and still
+// have quorum.
 //
-// While there are any, owner keeps the groups that require nothing when it loses quorum: the others have no majority
-// without it, so a stop would only cause an outage. That is wrong if an absent voter returns unseen by owner,
-// or if owner has no vote and is isolated. It cannot tell either from the loss of another voter.
+// While a voter is absent, an owner that loses quorum keeps the groups that require nothing. The other nodes have no
+// majority without the owner, so a stop would only cause an outage. This reasoning fails if an absent voter returns
+// unseen by the owner, or if the owner has no vote and is isolated. The owner cannot distinguish either case from the
+// loss of another voter.
 func (s *State) AbsentVoters(owner string) (absent []string) {
 	configured, present := 0, 0
 	for _, n := range s.Config.Nodes {
@@ -160,10 +163,10 @@ func (s *State) AbsentVoters(owner string) (absent []string) {
 }
 
 // AwaitedAfterBoot returns the nodes that a group must not start without, because the sole voter has booted alone
-// (Node.Unconfirmed). Its vote proves nothing then: another node may have continued without it while it was off.
+// (Node.Unconfirmed). Quorum proves nothing then, because another node may have continued while the sole voter was off.
 //
-// A group that requires nothing accepts that risk, except under boot_alone = "fence". There the peer continues
-// without an operator, and is about to be fenced anyway.
+// A group that requires nothing accepts that risk, except under boot_alone = "fence". With that setting the peer
+// continues without an operator, and is about to be fenced anyway.
 func (s *State) AwaitedAfterBoot(g *Group) (nodes []string) {
 	if g.Spec.Requires == config.RequiresNothing && !fencesAtBoot(&s.Config) {
 		return nil
@@ -186,11 +189,11 @@ func (s *State) UnconfirmedNodes() (nodes []string) {
 	return nodes
 }
 
-// ConfirmedByJoin returns the unconfirmed nodes that the sole voter no longer waits for once member has joined it.
+// ConfirmedByJoin returns the unconfirmed nodes that the sole voter no longer waits for once member has joined.
 //
-// That is all of them, since no node has continued unless an operator confirmed that the others were off. A peer that
-// fences at its boot needs no operator, and may have continued unseen by a member that is being removed.
-// Only its own join tells what it has done.
+// Usually one join confirms all nodes, because a node continues alone only after an operator has confirmed that the
+// others are off. But a peer that fences at boot needs no operator, and may have continued unseen by a member that is
+// being removed. Such a peer is confirmed only by its own join.
 func (s *State) ConfirmedByJoin(member string) []string {
 	mayHaveContinued := func(node string) bool {
 		return node != member && fencesAtBoot(&s.Config) && slices.Contains(s.Config.Voters(), node)

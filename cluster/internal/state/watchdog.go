@@ -13,7 +13,7 @@ import (
 type WatchdogArmedRecord struct {
 	Node     string        `json:"n,omitempty"`
 	Boot     string        `json:"b,omitempty"`
-	Watchdog time.Duration `json:"t,omitempty"` // its timeout
+	Watchdog time.Duration `json:"t,omitempty"` // the watchdog's timeout
 	Reason   string        `json:"y,omitempty"`
 }
 
@@ -33,9 +33,9 @@ func WatchdogFenced(cfg *config.Cluster, node string) bool {
 	})
 }
 
-// applyReset records that a node resets itself. The group needs no block: it is not granted while
-// that node reports it, nor before the node's silence proves the reset. An owner that
-// has it already must wait for the same proof, before it starts a resource again.
+// applyReset records that the watchdog will reset a node after a failed stop. The group needs no block, because no
+// grant is made while the node reports the group as active, nor before the node's silence proves the reset. If the
+// group already has a new owner, that owner must wait for the same proof before starting a resource again.
 func (s *State) applyReset(n api.Notice, g *Group, r *FailureRecord) api.Notice {
 	s.ensureNode(r.Node).ResetBoot = r.Boot
 	if g.Owner == "" {
@@ -50,9 +50,9 @@ func (s *State) applyReset(n api.Notice, g *Group, r *FailureRecord) api.Notice 
 	return n
 }
 
-// NeedsWatchdog reports whether a group needs the configured watchdog on a node: it has
-// storage, or requires fencing by the watchdog. Other groups may run without one, but then
-// the expiry of the lease does not prove that they have stopped.
+// NeedsWatchdog reports whether a group needs the configured watchdog on a node, because the group has storage or
+// requires fencing by the watchdog. Another group may run without a watchdog, but then the expiry of the lease does not
+// prove that the group has stopped.
 func NeedsWatchdog(g *config.Group, node string, cfg *config.Cluster) bool {
 	if !cfg.Watchdog.Enabled() {
 		return false
