@@ -285,9 +285,9 @@ var mutants = []mutant{
 	{
 		rule:   "storage: a former owner may not write alone",
 		script: "story-drbd-paused-owner", breaks: lostWrite, file: "internal/state/newest_copy.go",
-		old:  "case cmp.Or(g.Owner, g.Last) != o.Node:",
+		old:  "case cmp.Or(g.Owner, g.Last) != req.Node:",
 		new:  "case cmp.Or(g.Owner, g.Last) == \"?\":",
-		also: []edit{{"internal/state/newest_copy.go", "st.Newest.Exists() && !st.Newest.Holder.Is(o.Node)", "false"}},
+		also: []edit{{"internal/state/newest_copy.go", "st.Newest.Exists() && !st.Newest.Holder.Is(req.Node)", "false"}},
 	},
 	{
 		rule:   "storage: the record makes every other copy old",
