@@ -172,8 +172,9 @@ enumerate: ## each fault at each step, and pairs of faults, for all valid settin
 	go run ./test/enumerate $(if $(strip $(QUICK)),-short) -only '$(strip $(ONLY))'
 
 .PHONY: sim-mutants
-sim-mutants: ## removes the core's rules one at a time: a script has to notice each
+sim-mutants: ## removes the core's safety rules, then the operands of its conditions: a test has to notice each
 	go run ./test/mutants
+	go run ./test/mutants/operands
 
 .PHONY: model
 model: ## spin searches the models of leases and quorum, and then again without each rule; needs spin and gcc

@@ -1,6 +1,6 @@
-// Command mutants removes the rules of the core one at a time, and checks that a script fails
-// for each. A mutant is a text replacement in package cluster that only the compiler sees, so
-// the core needs no test hooks.
+// Command mutants removes the rules in ARCHITECTURE.md's table of invariants one at a time, and checks that a script
+// fails for each. A mutant is a text replacement in package cluster that only the compiler sees, so the core needs no
+// test hooks. The command in the folder operands generates the mutants for other rules.
 //
 // Run it at the root of the module. It fails if a mutant no longer matches the source, or if
 // the script that it names does not notice it. It then looks for other scripts that do. The mutants of the
@@ -39,8 +39,6 @@ type mutant struct {
 	// enumerated, if set, says that the short form of test/enumerate must catch the mutant too. It is an expression for
 	// the names of the cases to try, to save time.
 	enumerated string
-	// crashes says that the rule prevents a panic. For other mutants a panic does not count.
-	crashes bool
 	// also lists further edits, for rules that are enforced in several places.
 	also []edit
 }
@@ -147,8 +145,7 @@ func (m *mutant) try(program string, baseline func() error, seeds uint64) verdic
 	}
 	v := verdict{summary: m.script}
 	err = sim.checkDetected(m.script)
-	expectedCrash := m.crashes && errors.Is(err, errCrash)
-	if err != nil && !expectedCrash {
+	if err != nil {
 		v = verdict{"NOT NOTICED", err}
 	}
 	if m.enumerated != "" {
