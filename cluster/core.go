@@ -48,14 +48,14 @@ type Core struct {
 // and History show every decision that the store knows of. It fails if the stored log is
 // unreadable, or with ErrNeedsFile. The first effects come with the first Step.
 func New(o protocol.Options, now clock.Instant) (*Core, error) {
-	s := &step.Context{Options: o, Self: o.Node, Now: now, Started: now, Awake: now.Boot, Changes: step.NewChanges()}
+	s := &step.Context{Options: o, Self: o.Node, Now: now, Started: now, Awake: now.Boot}
 	c := &Core{step: s, lastStep: now, pending: map[string]*pendingRequest{}}
+	s.Cache = step.NewCache(func(group string) []string { return c.consensus.Related(group) })
 	var err error
 	c.consensus, err = consensus.New(s, observer{c})
 	if err != nil {
 		return nil, err
 	}
-	s.Changes.Related = c.consensus.Related
 	c.local = local.New(s, c.consensus)
 	c.status = status.New(s, c.consensus, c.local)
 	if err := c.replay(); err != nil {

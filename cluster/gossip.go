@@ -13,7 +13,7 @@ func (c *Core) handleGossip(ev protocol.Gossip) {
 	c.step.Gossip = gossip.View(ev)
 	c.step.Changed = true
 	if c.coordinator != nil && !old.SameTopology(c.step.Gossip) {
-		c.coordinator.GossipChanged()
+		c.coordinator.GossipChanged(old)
 	}
 	c.publish(c.gossipHistory.Update(c.step.Gossip, c.step.Now))
 }

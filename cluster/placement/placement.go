@@ -140,6 +140,9 @@ type Decision struct {
 	YieldsTo  string   // the group for which this group has to leave the owner, if any
 	Taken     []string // the candidates that are planned for a group that must be apart from this group
 	Outranked []string // the nodes of Taken on which the other group has a lower priority
+
+	// FailbackTargets are the nodes of Planner.FailbackTargets. The caller that times their delays fills them in.
+	FailbackTargets []string
 }
 
 // Plan returns a decision for each group. The groups are in order of priority: a group runs if some arrangement has

@@ -43,7 +43,7 @@ func (ad *admission) decideNode(n config.Node) {
 		p.Condition = c.local.Condition()
 		p.contact = c.Now
 		if p.Differs(&before) {
-			c.Changes.ToAll()
+			c.InvalidateLazily()
 		}
 	}
 	if !p.hasAnswered() || c.isSilent(n.Name) {
@@ -319,7 +319,6 @@ func (c *Coordinator) AppliedByPeers(index uint64) bool {
 			continue
 		}
 		if p.applied < index {
-			c.WakeIn(c.consensus.Keepalive() / 4)
 			return false
 		}
 		known = true
@@ -329,7 +328,7 @@ func (c *Coordinator) AppliedByPeers(index uint64) bool {
 
 const aboutVoters = "voters"
 
-// waitForVoterChange reports whether a change of voters is pending, and gives up a change that has timed out.
+// waitForVoterChange gives up a change of voters that has timed out, and reports whether a change is still pending.
 // Raft silently drops a change that comes too early in its term.
 func (ad *admission) waitForVoterChange() bool {
 	c := ad.coordinator

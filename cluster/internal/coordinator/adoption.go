@@ -55,7 +55,11 @@ func (c *Coordinator) decideAdoption(name string, g *state.Group) bool {
 		return false
 	}
 	awaitsRoles := func(n string) bool { return c.databases().AwaitsRoles(g, c.peers[n].report[name]) }
-	if len(c.awaitedProbes(name, g)) > 0 || slices.ContainsFunc(foundOn, awaitsRoles) {
+	if len(c.awaitedProbes(name, g)) > 0 {
+		return true
+	}
+	if slices.ContainsFunc(foundOn, awaitsRoles) {
+		c.placer.elections.Start(name, c.Now)
 		return true
 	}
 	slices.Sort(foundOn)

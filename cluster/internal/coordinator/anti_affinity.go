@@ -8,7 +8,6 @@ import (
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
 	"haven/config"
-	"haven/internal/clock"
 )
 
 // conflictingGroup returns a group that must be apart from the named group and is not known to have stopped on the
@@ -31,37 +30,36 @@ func (c *Coordinator) conflictingGroup(name, node string) string {
 type plan struct {
 	groups    []string
 	decisions []placement.Decision
-	change    uint64        // the newest change when the plan was made
-	at        clock.Instant // when the plan was made
 }
 
 func (p *plan) of(name string) placement.Decision { return p.decisions[slices.Index(p.groups, name)] }
 
-// planWith plans a set of groups together. g is one of them, and may be a changed copy. The other
-// groups of the set are asked about next, so the newest plan is kept, unless it has a timer running.
+// planWith returns the plan for a set of groups. g is one of them, and may be a changed copy. The other groups of the set
+// are asked about next, so the plan for the actual groups is memoized.
 func (pl *placer) planWith(g *state.Group, set []string) *plan {
 	c := pl.coordinator
-	actual := g == c.log.State.Groups[g.Spec.Name] && !c.Changes.None
-	if p := pl.planned; actual && p != nil {
-		if p.groups[0] == set[0] && p.change == c.Changes.Newest && p.at == c.Now {
-			return p
-		}
+	if g != c.log.State.Groups[g.Spec.Name] {
+		return pl.computePlan(g, set)
 	}
+	return pl.plans.Get(c.Context, set[0], func() *plan { return pl.computePlan(g, set) })
+}
 
-	timers := c.PendingTimers
+// computePlan is planWith without the memo.
+func (pl *placer) computePlan(g *state.Group, set []string) *plan {
 	groups := make([]placement.Group, len(set))
+	failbackTargets := make([][]string, len(set))
 	for i, name := range set {
-		if name == g.Spec.Name {
-			pl.describe(g, &groups[i], true)
-		} else {
-			pl.describe(c.log.State.Groups[name], &groups[i], true)
+		member := g
+		if name != g.Spec.Name {
+			member = pl.coordinator.log.State.Groups[name]
 		}
+		failbackTargets[i] = pl.describe(member, &groups[i], true)
 	}
-	p := &plan{groups: set, decisions: placement.Plan(groups), change: c.Changes.Newest, at: c.Now}
-	if actual && c.PendingTimers == timers {
-		pl.planned = p
+	decisions := placement.Plan(groups)
+	for i := range decisions {
+		decisions[i].FailbackTargets = failbackTargets[i]
 	}
-	return p
+	return &plan{groups: set, decisions: decisions}
 }
 
 // describeApart adds what placement needs to know of a group that is planned with others.

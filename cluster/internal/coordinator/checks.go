@@ -40,19 +40,13 @@ func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
 			continue
 		}
 
-		key := node + " " + need.Check
-		var r protocol.CheckReport
-		reported := false
-		if p := c.peers[node]; p != nil {
-			r, reported = p.checks[need.Check]
-		}
+		r, reported := c.peers.check(node, need.Check)
 		if reported || c.presenceOf(node) != Present { // the time for a first result begins when the node is back
-			delete(pl.noResult, key)
 			if r.OK || !reported {
 				continue
 			}
 		} else {
-			since := pl.noResult.Start(key, c.Now)
+			since := c.startOf(pl.noResult, node+" "+need.Check)
 			if !c.SurelyElapsed(since, check.Interval+check.Timeout+time.Second) {
 				f.Pending = need.Check
 				f.Soon = !c.SurelyElapsed(since, firstResultTimeout)
@@ -137,6 +131,6 @@ func (pl *placer) updateChecks(node string, p *peer, reports []protocol.CheckRep
 		}
 	}
 	if !maps.Equal(old, p.checks) {
-		c.Changes.ToAll()
+		c.Invalidate()
 	}
 }

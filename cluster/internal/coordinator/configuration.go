@@ -33,8 +33,13 @@ func (ad *admission) decideConfiguration() {
 	if !s.IsLosingVote(c.Self) || !c.consensus.HasOtherNodeVoter(c.Self) || c.lead.Resigned {
 		return
 	}
-	if s.Pending == nil && len(c.proposed) == 0 && c.AppliedByPeers(s.ConfigIndex) {
+	if s.Pending != nil || len(c.proposed) > 0 {
+		return
+	}
+	if c.AppliedByPeers(s.ConfigIndex) {
 		c.consensus.SendLeave()
+	} else {
+		c.WakeIn(c.consensus.Keepalive() / 4) // an answer that only confirms an entry causes no decision
 	}
 }
 

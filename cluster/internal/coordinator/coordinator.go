@@ -37,21 +37,19 @@ type Coordinator struct {
 	testIndex      uint64        // entry that tests which nodes can write while this node cannot
 	commitLag      lagTracker
 	peers          peerSet
-	seen           map[string]Presence // as of the last UpdatePresence
+	seen           map[string]standing // as of the last UpdatePresence
 	assumption
 
-	cache          []CachedGroup    // see Groups
-	listed         uint64           // the change at which cache was built
-	decided        uint64           // the change at which Decide began last
-	unsettled      []int            // positions in cache of the groups that it has not settled
+	agenda         agenda
 	batch          []state.Record   // proposals that flush has yet to hand to the log
 	proposed       step.Stopwatches // pending proposals, at most one per subject
+	returned       step.Stopwatches // by node: the node is present
 	released       step.Stopwatches // by group: since the running group was released
 	losingReplicas step.Stopwatches // by group: since the heartbeat that tests a primary without replicas; see ownerReceives
 	timedMoves     step.Stopwatches // by group and entry: since a timed move began
 	stalledMoves   step.Stopwatches // by group: since the target replica of a move stopped applying writes
 
-	stopping map[string]stoppingAt  // by group; see aboutToStop
+	stopping step.Memo[bool]        // by group; see aboutToStop
 	hangs    map[string]pendingHang // by group; see decideHungStorage
 
 	// Each of these parts keeps its own state.
@@ -67,7 +65,7 @@ func New(member *consensus.Member, local LocalNode, views ViewSource, predictor 
 	c := &Coordinator{
 		Context: member.Context, lead: member.Lead, consensus: member, log: member.Log, local: local, views: views,
 		predictor: predictor, since: member.Now, previousLeader: member.PreviousLeader(), peers: peerSet{},
-		seen: map[string]Presence{}, stopping: map[string]stoppingAt{}, hangs: map[string]pendingHang{},
+		seen: map[string]standing{}, hangs: map[string]pendingHang{},
 	}
 	c.lease = leaderLease{coordinator: c, next: member.Now, announce: map[string]int{}}
 	c.timing = newHeartbeatTiming(c)

@@ -15,7 +15,7 @@ import (
 // databases returns the rules for databases, applied to what this coordinator knows.
 func (c *Coordinator) databases() database.Rules {
 	return database.Rules{
-		Context: c.Context, State: c.log.State, Nodes: databaseNodes{c}, Elections: &c.placer.elections,
+		Context: c.Context, State: c.log.State, Nodes: databaseNodes{c}, Elections: c.placer.elections,
 	}
 }
 
@@ -62,19 +62,20 @@ func (c *Coordinator) decideDatabase(name string, g *state.Group) {
 		c.proposeOnce(r)
 		return
 	}
-	asked := c.losingReplicas[name]
-	delete(c.losingReplicas, name)
-	askOwner := func() bool {
-		if asked.IsZero() {
-			asked = c.Now
+	record, losesLastReplica := c.databases().NextSynchronous(g)
+	if losesLastReplica {
+		if _, asked := c.losingReplicas[name]; !asked {
+			c.losingReplicas.Set(name, c.Now)
 			c.SendHeartbeats()
 		}
-		c.losingReplicas.Set(name, asked)
-		c.PendingTimers++
-		return c.ownerReceives(g, asked)
+		if !c.ownerReceives(g, c.losingReplicas[name]) {
+			return
+		}
+	} else {
+		delete(c.losingReplicas, name)
 	}
-	if r := c.databases().NextSynchronous(g, askOwner); r != nil {
-		c.proposeOnce(r)
+	if record != nil {
+		c.proposeOnce(record)
 	}
 }
 
@@ -113,12 +114,22 @@ func (c *Coordinator) successorOf(g *state.Group, p placement.Decision) string {
 	return c.databases().Successor(g, p, c.isRecovering(g, p))
 }
 
+// decideStalledMove times a move whose target applies nothing, and cancels the move in the end.
+func (c *Coordinator) decideStalledMove(g *state.Group) {
+	if !c.databases().IsMoveStalled(g) {
+		delete(c.stalledMoves, g.Spec.Name)
+		return
+	}
+	since := c.stalledMoves.Start(g.Spec.Name, c.Now)
+	if refusal := c.databases().RefuseStalledMove(g, since); refusal != nil {
+		c.proposeOnce(refusal)
+	}
+}
+
 // decideSwitchover begins or cancels the preparation for a planned move. The result reports whether the release must
 // wait.
 func (c *Coordinator) decideSwitchover(g *state.Group, p placement.Decision) (waits bool) {
-	if refusal := c.databases().RefuseStalledMove(g, &c.stalledMoves); refusal != nil {
-		c.proposeOnce(refusal)
-	}
+	c.decideStalledMove(g)
 	successor := c.successorOf(g, p)
 	if successor != c.log.State.DatabaseOf(g).Successor {
 		c.proposeOnce(&state.SwitchoverRecord{Group: g.Spec.Name, Prev: g.Index, Successor: successor})

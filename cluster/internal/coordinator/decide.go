@@ -2,11 +2,9 @@ package coordinator
 
 import (
 	"fmt"
-	"slices"
 
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
-	"haven/cluster/internal/step"
 	"haven/cluster/placement"
 	"haven/config"
 )
@@ -41,70 +39,9 @@ func (c *Coordinator) Decide() {
 	c.admission.decideOutage()
 }
 
-// decideGroups runs the rules for each group that may need a decision, and remembers those that remain unsettled.
-func (c *Coordinator) decideGroups() {
-	agenda := c.dirtyGroups()
-	groups := c.Groups()
-	c.unsettled = agenda[:0]
-	for _, i := range agenda {
-		if groups[i].settled() {
-			continue
-		}
-		if settled := c.runGroupRules(&groups[i]); !settled {
-			c.unsettled = append(c.unsettled, i)
-		}
-	}
-}
-
-// dirtyGroups returns the positions of the groups that may need a decision, in order: those that were
-// not settled, and those that have changed since.
-func (c *Coordinator) dirtyGroups() []int {
-	since, agenda := c.decided, c.unsettled
-	c.decided = c.Changes.Newest
-	if c.Changes.AllSince(since) {
-		agenda = agenda[:0]
-		for i := range c.log.State.OrderedGroups() {
-			agenda = append(agenda, i)
-		}
-		return agenda
-	}
-	for name := range c.Changes.GroupsSince(since) {
-		if i, ok := c.log.State.GroupPositions()[name]; ok {
-			agenda = append(agenda, i)
-		}
-	}
-	slices.Sort(agenda)
-	return slices.Compact(agenda)
-}
-
-// CachedGroup is what a coordinator has concluded about a group.
-type CachedGroup struct {
-	*state.Group
-	Topic     *step.Topic
-	settledAt uint64 // the change at which nothing was left to decide or wait for; 0: not settled
-}
-
-// settled reports whether the group needed no decision, and has not changed since.
-func (g *CachedGroup) settled() bool { return g.settledAt == g.Topic.Changed() }
-
-// Groups returns the cached groups, in the order of State.OrderedGroups. Callers must not modify them.
-func (c *Coordinator) Groups() []CachedGroup {
-	if c.listed != c.Changes.Common { // a change to all groups empties the cache
-		c.listed = c.Changes.Common
-		c.cache = c.cache[:0]
-		for _, g := range c.log.State.OrderedGroups() {
-			c.cache = append(c.cache, CachedGroup{Group: g, Topic: c.Changes.Topic(g.Spec.Name)})
-		}
-	}
-	return c.cache
-}
-
-// runGroupRules runs all rules for one group. It reports whether the group is settled until its next change.
-func (c *Coordinator) runGroupRules(cached *CachedGroup) bool {
-	name := cached.Spec.Name
-	g := cached.Group
-	changed := cached.Topic.Changed()
-	timers := c.PendingTimers
+// runGroupRules runs all rules for one group.
+func (c *Coordinator) runGroupRules(g *state.Group) {
+	name := g.Spec.Name
 	c.fencer.expireFencedNode(name, g)
 	c.decideFailures(name, g)
 	c.decideBlocks(name, g)
@@ -117,24 +54,16 @@ func (c *Coordinator) runGroupRules(cached *CachedGroup) bool {
 	c.decideTimedMove(name, g)
 	c.decideDependents(g)
 	c.decideGroup(name, g)
-	cached.settledAt = c.SettledAt(g, changed, timers)
-	return cached.settledAt != 0
-}
-
-// SettledAt returns changed if the conclusion just reached may be cached, or 0 if time alone
-// can alter it. timers is the number of pending timers from before the conclusion.
-func (c *Coordinator) SettledAt(g *state.Group, changed uint64, timers int) uint64 {
-	retrying := c.placer.retries[g.Spec.Name] != nil
-	if c.PendingTimers > timers || g.Removed() || len(g.Blocks) > 0 || retrying {
-		return 0
-	}
-	return changed
 }
 
 // decideGroup proposes the next change to a group's ownership, such as a release or a grant.
 func (c *Coordinator) decideGroup(name string, g *state.Group) {
 	c.decideFoundRunning(name, g)
-	if c.pending(aboutGroup(name)) || c.log.State.Frozen(g) {
+	if c.log.State.Frozen(g) {
+		c.placer.startFailbackDelays(c.placer.place(g)) // the time in maintenance counts
+		return
+	}
+	if c.pending(aboutGroup(name)) {
 		return
 	}
 	if id, ok := g.DatabaseID(); ok && c.pending(aboutStorage(id)) {
@@ -149,9 +78,7 @@ func (c *Coordinator) decideGroup(name string, g *state.Group) {
 	}
 
 	p := c.placer.place(g)
-	if p.Wait != "" && !c.consensus.HasNode(p.Wait) {
-		c.PendingTimers++ // UpdatePresence does not watch a removed node, so do not cache
-	}
+	c.placer.startFailbackDelays(p)
 	c.placer.noteNewGroup(name, g)
 	c.placer.decideRetry(name, g, p)
 	if p.Node != "" {

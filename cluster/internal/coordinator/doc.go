@@ -22,7 +22,6 @@
 //
 // # Timers and caching
 //
-// A group is examined again only after a change, unless its rules have met a running timer or a
-// pending proposal ([Coordinator.SettledAt]). Asking whether a time has elapsed schedules the next
-// Step and counts as such a timer. So the order of the operands in a condition matters.
+// Predicates only answer, so the status and the predictions can ask them too. A group is examined again only as the rule
+// of [step.Cache] demands.
 package coordinator

@@ -26,8 +26,9 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 	}
 }
 
-// prepareGrant returns the grant of a group to the chosen node, or nil if the grant has to wait. Together with
-// knownStopped and mayDisplace, this rule prevents two owners.
+// prepareGrant marks the silent nodes that stand in the way of a grant to the chosen node for fencing. It returns the
+// grant, or nil if the grant has to wait. Together with knownStopped and mayDisplace, this is the rule that prevents two
+// owners.
 func (c *Coordinator) prepareGrant(name string, g *state.Group, p placement.Decision) *state.GrantRecord {
 	// The target too must have reported the group as stopped after the newest entry. Otherwise a restart could begin to
 	// start resources before all have stopped.
@@ -37,9 +38,8 @@ func (c *Coordinator) prepareGrant(name string, g *state.Group, p placement.Deci
 	if !known || !ready || r.Index < g.Index {
 		return nil
 	}
-	if q := c.peers[p.Node]; q.appliedInMemory < c.log.State.ConfigIndex && p.Node != c.Self {
-		c.PendingTimers++
-		return nil // the target does not know the active configuration yet
+	if !c.knowsConfig(p.Node) {
+		return nil
 	}
 
 	if len(c.log.State.AwaitedAfterBoot(g)) > 0 {
@@ -89,7 +89,7 @@ func (c *Coordinator) ensureStoppedOnOthers(name string, g *state.Group, target 
 		ok, confirmed := c.knownStopped(name, g, node, requires)
 		ok = ok || selfFencing{c, g}.mayDisplace(node)
 		if !ok && !confirmed {
-			c.PendingTimers++ // it waits for more than a report about this group
+			c.keepOnAgenda()
 		}
 		if !ok && c.needsFencing(node, requires) {
 			c.fencer.markForFencing(node, name)

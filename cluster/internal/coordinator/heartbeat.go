@@ -190,7 +190,7 @@ func (ls *leaderLease) sendHeartbeats(nodes []string, announced []*state.Group) 
 	}
 }
 
-// takeAnnouncements returns the groups that their owners must announce with this heartbeat.
+// takeAnnouncements counts off and returns the groups that their owners must announce with this heartbeat.
 func (ls *leaderLease) takeAnnouncements() (groups []*state.Group) {
 	if len(ls.announce) == 0 {
 		return nil

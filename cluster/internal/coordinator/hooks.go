@@ -15,7 +15,6 @@ func (c *Coordinator) nodeRunningHooks(g *state.Group) string {
 	if !awaitsHooks || g.Last != c.Self && c.isSilent(g.Last) {
 		return ""
 	}
-	c.PendingTimers++
 	return g.Last
 }
 

@@ -61,7 +61,6 @@ func (c *Coordinator) decideHungStorage(name string, g *state.Group) {
 		delete(c.hangs, name)
 		return
 	}
-	c.PendingTimers++
 	c.WakeIn(hangRecheckInterval)
 	plan := c.planForHang(g, node)
 	pending := c.hangs[name]
@@ -276,7 +275,7 @@ func (c *Coordinator) awaitsDiskTest(g *state.Group, node string) bool {
 	if !slices.ContainsFunc(c.log.State.OrderedGroups(), causedReset) {
 		return false
 	}
-	returned := c.placer.ready.Start(node, c.Now)
+	returned := c.startOf(c.returned, node)
 	return !c.SurelyElapsed(returned, 2*c.consensus.Config().StorageStallTime())
 }
 

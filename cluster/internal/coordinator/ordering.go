@@ -10,7 +10,6 @@ import (
 	"haven/cluster/placement"
 	"haven/cluster/protocol"
 	"haven/config"
-	"haven/internal/clock"
 )
 
 // downWithPrerequisite returns why a group needs no node because a prerequisite stays down, or a zero Reason. Such a
@@ -133,26 +132,13 @@ func (c *Coordinator) awaitedPrerequisite(g *state.Group) *state.Group {
 	return nil
 }
 
-// stoppingAt is a moment at which a group was about to stop.
-type stoppingAt struct {
-	now    clock.Instant
-	change uint64
-}
-
-// aboutToStop reports whether a group will be stopped as soon as its dependents are. Every dependent asks this,
-// and the answer depends on all of them, so a positive answer is cached until the time or the group changes.
+// aboutToStop reports whether a group will be stopped as soon as its dependents are. Every dependent asks this question,
+// and the answer depends on all of them, so the answer is memoized.
 func (c *Coordinator) aboutToStop(g *state.Group) bool {
-	name := g.Spec.Name
-	at := stoppingAt{c.Now, c.Changes.Topic(name).Changed()}
-	if c.stopping[name] != at {
+	return c.stopping.Get(c.Context, g.Spec.Name, func() bool {
 		p := c.placer.place(g)
-		if c.whyStopping(g, p) == "" || c.stopIsBlocked(g, c.pendingStops(g, p)) || c.databases().SwitchoverOverdue(g) {
-			return false
-		}
-		c.stopping[name] = at
-	}
-	c.PendingTimers++
-	return true
+		return c.whyStopping(g, p) != "" && !c.stopIsBlocked(g, c.pendingStops(g, p)) && !c.databases().SwitchoverOverdue(g)
+	})
 }
 
 // whyStopping returns why the owner is about to stop the group, or resources that the dependents rely on. Otherwise the
@@ -184,7 +170,7 @@ func (c *Coordinator) stopDependentsFirst(g *state.Group, p placement.Decision) 
 	if len(stops) == 0 {
 		return false
 	}
-	c.PendingTimers++
+	c.keepOnAgenda()
 	for _, stop := range stops {
 		if stop.silent && c.needsFencing(stop.node, c.requiredProof(stop.group)) && !stop.frozen {
 			c.fencer.markForFencing(stop.node, stop.group.Spec.Name)

@@ -67,6 +67,14 @@ func (peers peerSet) report(node, group string) protocol.GroupReport {
 	return protocol.GroupReport{}
 }
 
+// check returns the newest result of a check on a node, if the node has reported one.
+func (peers peerSet) check(node, name string) (result protocol.CheckReport, reported bool) {
+	if p := peers[node]; p != nil {
+		result, reported = p.checks[name]
+	}
+	return result, reported
+}
+
 // hasAnswered reports whether the node has answered in this term. p may be nil.
 func (p *peer) hasAnswered() bool { return p != nil && !p.contact.IsZero() }
 
@@ -76,7 +84,7 @@ func (c *Coordinator) HandleAnswer(m *protocol.Message) {
 	if a.Term != c.lead.Term {
 		return
 	}
-	p := c.sender(m)
+	p := c.registerSender(m)
 	if p == nil || m.Count <= p.count {
 		return // a newer answer has arrived already
 	}
@@ -114,9 +122,9 @@ func (c *Coordinator) HandleAnswer(m *protocol.Message) {
 	}
 }
 
-// sender returns the peer that sent m, or nil for a late message from a previous daemon. Each start of a daemon is a
-// new peer.
-func (c *Coordinator) sender(m *protocol.Message) *peer {
+// registerSender finds or creates the peer that sent m; each start of a daemon is a new peer. The result is nil for a late
+// message of a previous daemon.
+func (c *Coordinator) registerSender(m *protocol.Message) *peer {
 	p := c.peers[m.From]
 	sameBoot := p != nil && p.boot == m.Boot
 	if sameBoot && p.start == m.Start {

@@ -171,6 +171,9 @@ func (c *Coordinator) decidePreparation(p *state.PendingConfig) bool {
 		c.proposeOnce(&state.CancelConfigRecord{Prev: p.Index, Reason: obstacle})
 		return false
 	}
+	if c.log.State.TimingIsChanging() {
+		c.WakeIn(c.timing.interval) // no answer tells of this node's own lease
+	}
 	if c.preparationWaitsFor(p) == "" {
 		// Without other proposals, the activation is applied to the very state that was checked here.
 		return len(c.proposed) == 0
@@ -198,7 +201,6 @@ func (c *Coordinator) isKeptDown(scope state.Scope, g *state.Group) bool {
 // decideRegrouped replaces the rest of decideGroup for a group in the scope of the pending configuration. The group
 // stops what cannot keep running, and gets no grant.
 func (c *Coordinator) decideRegrouped(name string, g *state.Group, pending *state.PendingConfig) {
-	c.PendingTimers++ // a node's confirmation does not invalidate the group
 	if g.Owner == "" || len(c.unconfirmedNodes(pending)) > 0 && !c.IsLeaving(g.Owner) {
 		return
 	}

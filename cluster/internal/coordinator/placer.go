@@ -3,11 +3,11 @@ package coordinator
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/internal/gossip"
 	"haven/cluster/internal/state"
 	"haven/cluster/internal/step"
 	"haven/cluster/placement"
@@ -21,10 +21,9 @@ type placer struct {
 	coordinator *Coordinator
 	grantTimes  map[string][]clock.Instant // by group: the times of the newest grants
 	retries     map[string]*retryState     // groups that were down only because of failures
-	planned     *plan                      // see planWith
+	plans       step.Memo[*plan]           // see planWith
 	planner     placement.Planner
 	described   placement.Group // reused by placeAlone
-	heldUp      bool            // a suspicion has held up a move since the gossip last changed
 
 	samplings map[string]sampling // by group; see waitForRanks
 	sample    int64               // the number of the newest sampling
@@ -65,18 +64,11 @@ func (pl *placer) noteSilent(node string) {
 	clear(pl.samplings)
 }
 
-// copyFor returns a placer for a prediction. Delays that start in the copy do not affect the original.
+// copyFor returns a placer for a prediction. The copy shares the stopwatches, which the rules only read.
 func (pl *placer) copyFor(c *Coordinator) placer {
 	p := *pl
 	p.coordinator = c
-	p.grantTimes = maps.Clone(p.grantTimes)
-	p.ready = maps.Clone(p.ready)
-	p.soft = maps.Clone(p.soft)
-	p.noResult = maps.Clone(p.noResult)
-	p.redefined = maps.Clone(p.redefined)
-	p.elections = maps.Clone(p.elections)
-	p.starting = maps.Clone(p.starting)
-	p.planned = nil
+	p.plans = nil
 	return p
 }
 
@@ -160,7 +152,6 @@ func (pl *placer) whyMayBeReset(node string) api.Reason {
 			continue
 		}
 		if c.peers.report(node, g.Spec.Name).State != api.GroupStopped {
-			c.PendingTimers++ // a report about that group does not invalidate the others
 			text := fmt.Sprintf("%s has lost %s, and its watchdog resets it unless it stops that group in time", node, g.Spec.Name)
 			return api.Reason{Node: node, Code: placement.ReasonResetting, Text: text}
 		}
@@ -233,18 +224,6 @@ func (pl *placer) pingHostsDown() bool {
 // nothing. The kernel may take a second to report the change (net/core/link_watch.c), and the driver another second.
 const softFailureDelay = 2 * time.Second
 
-// forgetSoftFailures clears the timer of each node whose link is back. Any such recovery also restarts the owner's
-// delay.
-func (pl *placer) forgetSoftFailures(g *state.Group) {
-	name := g.Spec.Name
-	for _, n := range g.Spec.Nodes {
-		if _, was := pl.soft[name+" "+n]; was && !pl.coordinator.peers.report(n, name).Soft {
-			delete(pl.soft, name+" "+n)
-			delete(pl.soft, name+" "+g.Owner)
-		}
-	}
-}
-
 // hasSoftFailure reports whether a node has a soft failure of a group, such as a lost carrier. A soft failure on the
 // owner counts only after softFailureDelay.
 func (pl *placer) hasSoftFailure(g *state.Group, node string) bool {
@@ -252,7 +231,7 @@ func (pl *placer) hasSoftFailure(g *state.Group, node string) bool {
 	if !c.peers.report(node, name).Soft {
 		return false
 	}
-	since := pl.soft.Start(name+" "+node, c.Now)
+	since := c.startOf(pl.soft, name+" "+node)
 	return g.Owner != node || c.SurelyElapsed(since, softFailureDelay)
 }
 
@@ -309,7 +288,7 @@ func (pl *placer) startsSlowly(g *state.Group) bool {
 // failbackDelay.
 func (pl *placer) failbackReady(g *state.Group, node string) bool {
 	c := pl.coordinator
-	since := pl.ready.Start(node, c.Now)
+	since := c.startOf(pl.ready, node)
 	if at := pl.recoveredAt(g, node); at.Boot > since.Boot {
 		since = at
 	}
@@ -326,7 +305,7 @@ func (pl *placer) failbackReady(g *state.Group, node string) bool {
 }
 
 // place returns where a group ought to run, by this coordinator's knowledge of the nodes. g may be a changed copy of
-// the group's state. A call may start delays.
+// the group's state.
 func (pl *placer) place(g *state.Group) placement.Decision {
 	if set := pl.coordinator.log.State.PlannedWith(g.Spec.Name); set != nil {
 		return pl.planWith(g, set).of(g.Spec.Name)
@@ -336,13 +315,15 @@ func (pl *placer) place(g *state.Group) placement.Decision {
 
 // placeAlone is like place, but ignores anti-affinity.
 func (pl *placer) placeAlone(g *state.Group) placement.Decision {
-	pl.describe(g, &pl.described, false)
-	return pl.planner.Place(&pl.described)
+	failbackTargets := pl.describe(g, &pl.described, false)
+	p := pl.planner.Place(&pl.described)
+	p.FailbackTargets = failbackTargets
+	return p
 }
 
 // describe writes placement's inputs for a group to out, reusing the memory of out. A suspicion from the gossip delays
 // requested moves and failbacks. A suspicion excludes no node, and so cannot prevent a failover.
-func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool) {
+func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool) (failbackTargets []string) {
 	c, name := pl.coordinator, g.Spec.Name
 	*out = placement.Group{
 		Name: name, Down: cmp.Or(g.DownReason(), pl.downWithPrerequisite(g)),
@@ -352,17 +333,15 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 	}
 	if pl.moveIsHeldUp(g) {
 		out.Moved = ""
-		pl.heldUp = true
 	}
 	if withOthers {
 		pl.describeApart(g, out)
 	}
 	if out.Down.Code != "" {
-		return
+		return nil
 	}
 
 	out.HolderAwaited = out.Holder() != "" && c.presenceOf(out.Holder()) == Awaited
-	pl.forgetSoftFailures(g)
 	for _, node := range g.Spec.Nodes {
 		out.Candidates = append(out.Candidates, placement.Candidate{
 			Node: node, Excluded: pl.whyExcluded(g, node), Copy: pl.rankedCopy(g, node), OldData: pl.coordinator.log.State.WhyOutdated(g, node),
@@ -376,16 +355,21 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 	for _, i := range pl.planner.FailbackTargets(out) {
 		target := &out.Candidates[i]
 		target.FailbackReady = pl.failbackReady(g, target.Node) && target.Suspected == ""
-		pl.heldUp = pl.heldUp || target.Suspected != ""
+		failbackTargets = append(failbackTargets, target.Node)
 	}
+	return failbackTargets
 }
 
-// GossipChanged drops the predictions, and has the groups decided again if one waits for the end of a suspicion.
-func (c *Coordinator) GossipChanged() {
-	c.Changes.ToAll()
-	if c.placer.heldUp {
-		c.placer.heldUp = false
+// GossipChanged invalidates the predictions. The end of a suspicion also calls for a decision, because a planned move may
+// have waited for that.
+func (c *Coordinator) GossipChanged(old gossip.View) {
+	isCleared := func(node string) bool {
+		return old.Suspicion(c.Self, node) != "" && c.Gossip.Suspicion(c.Self, node) == "" && c.presenceOf(node) == Present
+	}
+	if slices.ContainsFunc(c.consensus.NodeNames(), isCleared) {
 		c.Invalidate()
+	} else {
+		c.InvalidateLazily()
 	}
 }
 

@@ -75,9 +75,6 @@ func (c *Coordinator) silentSince(node string) clock.Instant {
 }
 
 // isSilent reports whether a node has not answered for deadtime, on any link or relayed by another node.
-//
-// Like every question about a deadline, it asks for a Step when the answer may change. It leaves the cache alone,
-// because UpdatePresence reports that change.
 func (c *Coordinator) isSilent(node string) bool {
 	if c.actual != nil {
 		return c.silences(node) || c.actual.isSilent(node)
@@ -86,8 +83,8 @@ func (c *Coordinator) isSilent(node string) bool {
 		return false
 	}
 	left := c.timeUntilSilent(node)
-	if left > 0 {
-		c.WakeSurelyAfter(left)
+	if !c.consensus.HasNode(node) {
+		return c.SurelyElapsed(c.Now, left) // UpdatePresence watches only the deadlines of members
 	}
 	return left <= 0
 }
@@ -150,11 +147,12 @@ func (c *Coordinator) UpdatePresence() {
 	if !c.lead.Active {
 		return
 	}
+	c.updateStanding(c.Self)
 	for _, node := range c.consensus.OtherNodes() {
-		if now := c.presenceOf(node); now != c.seen[node] {
-			c.seen[node] = now
-			c.Changes.ToAll()
+		if left := c.timeUntilSilent(node); left > 0 {
+			c.WakeSurelyAfter(left)
 		}
+		c.updateStanding(node)
 		p := c.peers[node]
 		if p == nil {
 			p = &peer{report: map[string]protocol.GroupReport{}}
@@ -163,6 +161,39 @@ func (c *Coordinator) UpdatePresence() {
 		c.noteCrashLoop(node, p)
 		c.noteSilence(node, p)
 	}
+}
+
+// standing holds the facts about a node that concern all groups, and that no single event changes: they follow from the
+// time, the log and the reports together.
+type standing struct {
+	presence    Presence
+	silent      bool // an absent node may fall silent too
+	knowsConfig bool
+	mayBeReset  string // the reason
+}
+
+// updateStanding invalidates all groups if the standing of a node has changed.
+func (c *Coordinator) updateStanding(node string) {
+	now := standing{presence: c.presenceOf(node), silent: c.isSilent(node), knowsConfig: c.knowsConfig(node)}
+	if now.presence == Present {
+		now.mayBeReset = c.placer.whyMayBeReset(node).Text
+		c.returned.Start(node, c.Now)
+	} else {
+		delete(c.returned, node)
+	}
+	if now != c.seen[node] {
+		c.seen[node] = now
+		c.InvalidateLazily()
+	}
+}
+
+// knowsConfig reports whether a node has applied the active configuration.
+func (c *Coordinator) knowsConfig(node string) bool {
+	if node == c.Self {
+		return true
+	}
+	p := c.peers[node]
+	return p != nil && p.appliedInMemory >= c.log.State.ConfigIndex
 }
 
 // noteCrashLoop tracks whether a node's daemon keeps restarting, and logs the beginning of a crash loop.

@@ -24,7 +24,7 @@ func (c *Coordinator) pending(subject string) bool {
 // proposal only together with the leadership.
 func (c *Coordinator) proposeOnce(r state.Record) {
 	subject := subjectOf(r)
-	c.PendingTimers++
+	c.keepOnAgenda()
 	if c.pending(subject) || !c.admission.mayAppendEntries() || c.logUnwritable() != "" {
 		return // a proposal that waits for a disk may be outdated by the time of the commit
 	}
@@ -195,15 +195,14 @@ func (c *Coordinator) forgetGroup(name string) {
 	delete(c.released, name)
 	delete(c.losingReplicas, name)
 	delete(c.stalledMoves, name)
-	delete(c.stopping, name)
 	delete(c.hangs, name)
 	c.placer.forgetGroup(name)
 }
 
 // forgetRegrouped calls forgetGroup for the groups that the activation of a configuration has just replaced.
 func (c *Coordinator) forgetRegrouped() {
-	for _, cached := range c.cache {
-		if name := cached.Spec.Name; c.log.State.Groups[name] != cached.Group {
+	for _, g := range c.agenda.groups {
+		if name := g.Spec.Name; c.log.State.Groups[name] != g {
 			c.forgetGroup(name)
 		}
 	}

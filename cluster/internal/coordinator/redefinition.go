@@ -70,9 +70,12 @@ func (pl *placer) awaitsInspection(name, node string) bool {
 	if pl.inspectionOf(name, node) != "" {
 		return false
 	}
-	// The timeout restarts with each daemon and each configuration.
-	key := fmt.Sprintf("%s %d %s", name, c.log.State.ConfigIndex, c.peers[node].start)
-	return !c.SurelyElapsed(pl.redefined.Start(key, c.Now), inspectionTimeout)
+	return !c.SurelyElapsed(c.startOf(pl.redefined, c.inspectionKey(name, node)), inspectionTimeout)
+}
+
+// inspectionKey returns the key in placer.redefined. The timeout restarts with each daemon and each configuration.
+func (c *Coordinator) inspectionKey(name, node string) string {
+	return fmt.Sprintf("%s %d %s", name, c.log.State.ConfigIndex, c.peers[node].start)
 }
 
 // changesInPlace reports whether the owner can keep a part of the group running under the new resource list. An owner
@@ -96,6 +99,7 @@ func (c *Coordinator) decideResourceChange(name string, g *state.Group, p placem
 		return
 	}
 	if c.placer.awaitsInspection(name, g.Owner) {
+		c.placer.redefined.Start(c.inspectionKey(name, g.Owner), c.Now)
 		return
 	}
 

@@ -295,7 +295,7 @@ func (c *Coordinator) checkMove(req *api.Request) *api.RequestResult {
 		trial, p := c.afterMove(g, node, req.Force)
 		if p.Node != node {
 			heldUp := p.On(node).Code == placement.ReasonReady && c.placer.moveIsHeldUp(trial)
-			if heldUp && !c.SurelyElapsed(c.placer.ready.Start(node, c.Now), gossipDelay) {
+			if heldUp && !c.SurelyElapsed(c.startOf(c.returned, node), gossipDelay) {
 				return retryLater
 			}
 			reasons = append(reasons, c.explainRefusedMove(g, p.On(node), heldUp)...)

@@ -2,11 +2,11 @@ package coordinator
 
 import (
 	"maps"
-	"math"
 	"slices"
 	"time"
 
 	"haven/cluster/internal/state"
+	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
 	"haven/problem"
 )
@@ -39,6 +39,7 @@ func (c *Coordinator) copyWithout(node string) *Coordinator {
 	w.Context = &own
 	w.lead = &lead
 	w.assumption = assumption{lost: node, actual: c}
+	w.stopping = nil
 	w.placer = c.placer.copyFor(&w)
 	w.admission = admission{coordinator: &w}
 	w.fencer = fencer{coordinator: &w, toFence: map[string]string{}}
@@ -98,14 +99,15 @@ func (s Sandbox) AdvanceUntil(rule func() bool) (time.Duration, bool) {
 	start := c.Now
 	defer func() { c.Now = start }()
 	for range 2 * len(c.log.State.Nodes) { // a rule waits for each node at most once
-		c.Wake = math.MaxInt64
-		if rule() {
+		var holds bool
+		deadline := c.NextDeadline(func() { holds = rule() })
+		if holds {
 			return c.Now.Boot - start.Boot, true
 		}
-		if c.Wake == math.MaxInt64 {
+		if deadline == step.Never {
 			break
 		}
-		c.Now = c.Now.Add(c.Wake)
+		c.Now = c.Now.Add(deadline)
 	}
 	return 0, false
 }

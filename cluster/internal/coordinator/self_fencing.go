@@ -91,7 +91,6 @@ func (f selfFencing) decideVacated() {
 	if g.Ownership != state.Displacing {
 		return
 	}
-	f.c.PendingTimers++ // it waits for more than a report about this group
 	if f.isVacated(g.UnfencedOwner) {
 		f.c.proposeOnce(&state.VacatedRecord{Group: g.Spec.Name, Prev: g.Index})
 	} else if f.c.needsFencing(g.UnfencedOwner, config.RequiresQuorum) {

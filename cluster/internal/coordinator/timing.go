@@ -91,7 +91,6 @@ func (t *heartbeatTiming) isUsedBy(node string) bool {
 	if node != c.Self {
 		return !c.peers[node].OldLease
 	}
-	c.WakeIn(t.interval) // poll, because no answer reports on this node's own lease
 	return !c.local.Condition().OldLease && c.consensus.HeartbeatTiming() == c.log.State.LeaseTiming()
 }
 

@@ -77,7 +77,7 @@ func (db Rules) AwaitsRoles(g *state.Group, r protocol.GroupReport) bool {
 	if !slices.ContainsFunc(g.Spec.Nodes, unreported) {
 		return false
 	}
-	return !db.SurelyElapsed(db.Elections.Start(g.Spec.Name, db.Now), electionTimeout)
+	return !db.SurelyElapsed(db.Elections.Since(g.Spec.Name, db.Now), electionTimeout)
 }
 
 // runsUpToPrimary reports whether a database was found running as a primary, and the rest of the group only needs to be

@@ -41,5 +41,5 @@ type Rules struct {
 	// Elections holds, by group, the time at which the servers were asked for their positions. After the grant, the
 	// entry is the time at which the replicas were first seen starting. The caller deletes the entry when the group's
 	// owner changes.
-	Elections *step.Stopwatches
+	Elections step.Stopwatches
 }

@@ -103,6 +103,15 @@ func (db Rules) Withdrawal(g *state.Group) *state.DetachRecord {
 	}
 }
 
+// AwaitsServers reports whether an election waits for an answer, or a new primary for its replicas to start. The caller
+// must then start the group's stopwatch in Elections, which limits the wait.
+func (db Rules) AwaitsServers(g *state.Group) bool {
+	if db.State.DatabaseOf(g).Electing {
+		return db.AwaitedAnswer(g) != ""
+	}
+	return db.awaitsReplicas(g)
+}
+
 // AwaitedAnswer returns a node whose answer the election still waits for, or "".
 func (db Rules) AwaitedAnswer(g *state.Group) string {
 	d := db.State.DatabaseOf(g)
@@ -117,7 +126,7 @@ func (db Rules) AwaitedAnswer(g *state.Group) string {
 		case !d.Primary.IsZero() && !d.Primary.Is(n) && !slices.Contains(d.InSync, n):
 			// The position of a replica that is not in sync does not matter.
 		case d.Primary.Is(n) && db.State.AvoidsPrimary(g) && db.replicasSuffice(g):
-		case !db.SurelyElapsed(db.Elections.Start(g.Spec.Name, db.Now), electionTimeout):
+		case !db.SurelyElapsed(db.Elections.Since(g.Spec.Name, db.Now), electionTimeout):
 			return n
 		}
 	}

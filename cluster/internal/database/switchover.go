@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"haven/cluster/internal/state"
-	"haven/cluster/internal/step"
 	"haven/cluster/placement"
 	"haven/cluster/replication"
+	"haven/internal/clock"
 	"haven/internal/phrase"
 )
 
@@ -67,17 +67,16 @@ func (db Rules) SwitchoverOverdue(g *state.Group) bool {
 // stalledMoveTimeout is how long a move waits for a successor that has stalled.
 const stalledMoveTimeout = 5 * time.Minute
 
-// RefuseStalledMove returns the record that cancels a move whose target has applied nothing for too long, or nil.
-// Otherwise the move would interrupt the clients at a time that nobody has chosen. A standby or a ban is not canceled,
-// because those requests say where the group must not run. stalls holds, by group, the time since which the successor
-// has stalled.
-func (db Rules) RefuseStalledMove(g *state.Group, stalls *step.Stopwatches) *state.SwitchoverRecord {
+// IsMoveStalled reports whether the target of a move that is being prepared applies nothing.
+func (db Rules) IsMoveStalled(g *state.Group) bool {
+	return db.State.PreparesPlainMove(g) && db.hasStalled(g, g.Moved)
+}
+
+// RefuseStalledMove returns the record that cancels a move that has been stalled for too long, or nil. Otherwise the move
+// would interrupt the clients at a time that nobody has chosen. A standby or a ban stays, because it says where the group
+// must not run.
+func (db Rules) RefuseStalledMove(g *state.Group, since clock.Instant) *state.SwitchoverRecord {
 	name := g.Spec.Name
-	if !db.State.PreparesPlainMove(g) || !db.hasStalled(g, g.Moved) {
-		delete(*stalls, name)
-		return nil
-	}
-	since := stalls.Start(name, db.Now)
 	if !db.SurelyElapsed(since, stalledMoveTimeout) {
 		return nil
 	}

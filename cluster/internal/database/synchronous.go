@@ -29,24 +29,24 @@ func (db Rules) inSyncNow(g *state.Group, node string) bool {
 }
 
 // NextSynchronous returns the record that updates the set of synchronous replicas to those that the primary sees, or
-// nil. The set is updated in maintenance too, because a lost replica would otherwise stop all writes. ownerReceives is
-// called before a primary is recorded as alone.
-func (db Rules) NextSynchronous(g *state.Group, ownerReceives func() bool) *state.SynchronousRecord {
+// nil. The set is updated in maintenance too, or a lost replica would stop all writes. If losesLastReplica is set, the
+// caller must first make sure that the owner still receives messages.
+func (db Rules) NextSynchronous(g *state.Group) (record *state.SynchronousRecord, losesLastReplica bool) {
 	res, ok := g.Spec.Database()
 	d, name := db.State.DatabaseOf(g), g.Spec.Name
 	if !ok || d.Primary.IsZero() || g.Removed() {
-		return nil
+		return nil, false
 	}
 	id := state.StorageOf(&g.Spec, res)
 	if record := db.suspectRestore(g, id); record != nil {
-		return record
+		return record, false
 	}
 	r := db.primaryReport(g)
-	if res.Replication == config.Synchronous && len(r.Replicas) == 0 && db.replicasStarting(g) {
-		return db.awaitReplicaStart(g, id)
+	if db.awaitsReplicas(g) {
+		return db.awaitReplicaStart(g, id), false
 	}
 	if r.Index != d.Index {
-		return nil
+		return nil, false
 	}
 
 	next := state.Database{
@@ -57,22 +57,19 @@ func (db Rules) NextSynchronous(g *state.Group, ownerReceives func() bool) *stat
 		next.Identity = r.Identity
 		next.InSync = nil
 	}
-	if next.Alone() && !d.Alone() && !ownerReceives() {
-		return nil
-	}
 	verified := d.MayBeRestored || len(next.Unverified) != len(d.Unverified)
-	record := &state.SynchronousRecord{
+	record = &state.SynchronousRecord{
 		Storage: id, Node: g.Owner, Prev: d.Index, Identity: next.Identity,
 		Set: next.Set, Unverified: next.Unverified, Writable: true,
 	}
 	if !next.Equal(d.Set) || next.Identity != d.Identity || verified {
 		record.Reason = describeSet(name, g.Owner, d.Set, next.Set)
-		return record
+		return record, next.Alone() && !d.Alone()
 	}
 	if d.Unconfirmed {
-		return record
+		return record, false
 	}
-	return nil
+	return nil, false
 }
 
 // nextSet returns the next set of synchronous replicas, given the replicas that are connected to the primary. Only a
@@ -98,6 +95,12 @@ func (db Rules) nextSet(g *state.Group, connected []replication.Replica, strict 
 // to start, because the group can go back only to a replica in sync.
 const replicaStartTimeout = 5 * time.Second
 
+// awaitsReplicas reports whether the commits of a new primary wait for replicas that are still starting.
+func (db Rules) awaitsReplicas(g *state.Group) bool {
+	res, _ := g.Spec.Database()
+	return res.Replication == config.Synchronous && len(db.primaryReport(g).Replicas) == 0 && db.replicasStarting(g)
+}
+
 // replicasStarting reports whether the database's record is unchanged since the promotion, and all replicas in sync are
 // still starting.
 func (db Rules) replicasStarting(g *state.Group) bool {
@@ -114,7 +117,7 @@ func (db Rules) replicasStarting(g *state.Group) bool {
 // report on the replicas is needed, because an empty set makes no replica eligible for promotion.
 func (db Rules) awaitReplicaStart(g *state.Group, id state.StorageID) *state.SynchronousRecord {
 	d, name := db.State.DatabaseOf(g), g.Spec.Name
-	waitIsOver := db.Nodes.OwnerRuns(g) || db.SurelyElapsed(db.Elections.Start(name, db.Now), replicaStartTimeout)
+	waitIsOver := db.Nodes.OwnerRuns(g) || db.SurelyElapsed(db.Elections.Since(name, db.Now), replicaStartTimeout)
 	if waitIsOver && db.primaryReport(g).Role == replication.RolePrimary {
 		return &state.SynchronousRecord{
 			Storage: id, Node: g.Owner, Prev: d.Index, Identity: d.Identity, Unverified: d.Unverified,

@@ -133,7 +133,7 @@ func (ln *Node) blockAndRetry(lg *localGroup, lr *localResource, ev protocol.Res
 // retry begins during a shutdown, so that the daemon can exit.
 func (ln *Node) retryDue(lr *localResource, action api.Action) bool {
 	waits := lr.retry.action() == action
-	return waits && !ln.Leaving && ln.isDue(lr.retry.due)
+	return waits && !ln.Leaving && ln.IsDue(lr.retry.due)
 }
 
 // awaitsRetry reports whether a resource has a failed stop, and must not be stopped again now.

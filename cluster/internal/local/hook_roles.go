@@ -113,7 +113,7 @@ func (ln *Node) queueStandbyOrFailed(h *hookQueue, g *state.Group, fault string,
 			h.idleSince = ln.Now
 		}
 		uncertain := !known || ln.mayGetSoon(g)
-		if uncertain && !ln.isDue(h.idleSince.Add(roleHookDelay)) {
+		if uncertain && !ln.IsDue(h.idleSince.Add(roleHookDelay)) {
 			return
 		}
 	}

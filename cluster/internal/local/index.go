@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
 )
 
 // groupIndex finds the groups of this node that a step concerns, without visiting all groups.
 type groupIndex struct {
-	operated, synced uint64        // the newest changes that operate and syncGroups have handled
+	operated, synced step.Revision // the newest changes that operate and syncGroups have handled
 	queue            []*localGroup // the groups that the next operate advances, even if unchanged
 	timers           timers
 
@@ -68,17 +69,17 @@ func (ln *Node) enqueue(lg *localGroup) {
 }
 
 // forEachChanged yields the groups that a change after *seen may affect, and updates *seen.
-func (ln *Node) forEachChanged(seen *uint64, yield func(*localGroup)) {
+func (ln *Node) forEachChanged(seen *step.Revision, yield func(*localGroup)) {
 	since := *seen
-	all := ln.Changes.AllSince(since)
-	*seen = ln.Changes.Newest
+	all := ln.Cache.AllInvalidatedSince(since)
+	*seen = ln.Cache.Revision()
 	if all {
 		for _, lg := range ln.sortedGroups() {
 			yield(lg)
 		}
 		return
 	}
-	for name := range ln.Changes.GroupsSince(since) {
+	for name := range ln.Cache.InvalidatedSince(since) {
 		if lg := ln.groups[name]; lg != nil {
 			yield(lg)
 		}

@@ -36,7 +36,7 @@ func (ln *Node) recordInterference(lg *localGroup, lr *localResource, removes bo
 // expireInterference resets the count of each resource that has seen no interference for interferenceWindow.
 func (ln *Node) expireInterference(lg *localGroup) {
 	for _, lr := range lg.resources {
-		if lr.interference.count > 0 && ln.isDue(lr.interference.last.Add(interferenceWindow)) {
+		if lr.interference.count > 0 && ln.IsDue(lr.interference.last.Add(interferenceWindow)) {
 			lr.interference = interference{}
 		}
 	}

@@ -131,7 +131,9 @@ func (ln *Node) exitAfterLeaveEntry(coordinator Coordinator) {
 	if known || ln.SurelyElapsed(l.appliedAt, ln.consensus.Deadtime()) {
 		ln.consensus.SendLeave()
 		ln.exit("clean shutdown")
+		return
 	}
+	ln.WakeIn(ln.consensus.Keepalive() / 4)
 }
 
 // exitRemoved ends the daemon of a removed node on which nothing runs.

@@ -25,7 +25,7 @@ func (ln *Node) updateLink(lg *localGroup) {
 		link.settlesAt = ln.Now.Add(linkSettleTime)
 	}
 	link.down = down
-	unusable := down || !ln.isDue(link.settlesAt)
+	unusable := down || !ln.IsDue(link.settlesAt)
 	if unusable != link.unusable {
 		link.unusable = unusable
 		ln.InvalidateGroup(lg.name)

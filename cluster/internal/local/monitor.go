@@ -54,7 +54,7 @@ func (ln *Node) monitorDue(lg *localGroup, lr *localResource) bool {
 
 	unsettledAddress := lr.def.Address && lr.monitoring != monitorSettled
 	periodic := lr.def.MonitorInterval > 0 || lr.missing != "" || unsettledAddress
-	return periodic && ln.isDue(lr.next)
+	return periodic && ln.IsDue(lr.next)
 }
 
 // wantsMonitor reports whether a resource is monitored in its current state.

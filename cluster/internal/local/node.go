@@ -27,7 +27,7 @@ type Node struct {
 	index             groupIndex
 	leftoverLifetimes map[string]bool          // the forgotten groups for which the driver still has a longer lifetime than the lease
 	hadLog            bool                     // this daemon has had a log, and so knows the groups that may run on this node
-	groupsAddedAt     uint64                   // the change at which syncGroups last looked for new groups
+	groupsAddedAt     step.Revision            // the change at which syncGroups last looked for new groups
 	roles             map[string]protocol.Role // the previous daemon's roles, by group, which beginHooks consumes
 
 	batches          map[uint64]*batch // the batches in progress, by the ID of each operation

@@ -1,19 +1,19 @@
 package local
 
 import (
-	"math"
 	"slices"
 	"time"
 
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
 	"haven/cluster/internal/state"
+	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
 )
 
-// mayKeep reports whether the group may keep running on this node. During a shutdown, the call may schedule a wake-up.
+// mayKeep reports whether the group may keep running on this node.
 func (ln *Node) mayKeep(lg *localGroup) bool {
 	if lg.leaseExpired || ln.Leaving && !ln.keepsWhileLeaving(lg) {
 		return false
@@ -101,25 +101,22 @@ func (ln *Node) operate() {
 // advanceAndSchedule advances a group and its hooks. The earliest requested wake-up becomes the group's own timer, so
 // that no other group is visited when the timer fires.
 func (ln *Node) advanceAndSchedule(lg *localGroup) {
-	const never = time.Duration(math.MaxInt64)
-	outerWake := ln.Wake
-	ln.Wake = never
-
-	effects := len(ln.Effects)
-	ln.advance(lg)
-	ln.recordHolding(lg)
-	if len(ln.Effects) > effects {
-		ln.enqueue(lg) // the new effects may allow further progress, so visit the group again
-	}
-	ln.advanceHooks(lg)
+	deadline := ln.NextDeadline(func() {
+		effects := len(ln.Effects)
+		ln.advance(lg)
+		ln.recordHolding(lg)
+		if len(ln.Effects) > effects {
+			ln.enqueue(lg) // the new effects may allow further progress, so visit the group again
+		}
+		ln.advanceHooks(lg)
+	})
 	ln.reindex(lg)
 
 	var due time.Duration
-	if ln.Wake != never {
-		due = ln.Now.Boot + ln.Wake
+	if deadline != step.Never {
+		due = ln.Now.Boot + deadline
 	}
 	ln.index.timers.set(lg, due)
-	ln.Wake = outerWake
 }
 
 // advance starts the next operation of one group: a probe, a start, a stop or monitors.
@@ -230,19 +227,10 @@ func (ln *Node) probe(lg *localGroup) bool {
 	}
 	from, to := lg.stage(i)
 	due := lg.indexesWhere(from, to, func(lr *localResource) bool {
-		return lr.phase == resourceUnknown && ln.isDue(lr.next) && lr.monitor == 0
+		return lr.phase == resourceUnknown && ln.IsDue(lr.next) && lr.monitor == 0
 	})
 	ln.run(lg, api.Probe, due)
 	return true
-}
-
-// isDue reports whether t has been reached, and otherwise schedules a wake-up for the group that is being advanced.
-func (ln *Node) isDue(t clock.Instant) bool {
-	wait := t.Boot - ln.Now.Boot
-	if wait > 0 {
-		ln.WakeIn(wait)
-	}
-	return wait <= 0
 }
 
 func (ln *Node) cancelStart(lg *localGroup) {
@@ -374,7 +362,7 @@ func (ln *Node) startStage(lg *localGroup, i int) {
 
 // start starts the resources with these indexes, once their monitors have ended and the start permit has arrived.
 func (ln *Node) start(lg *localGroup, members []int) {
-	if !ln.isDue(lg.retryAt) || ln.leaseExpired || !ln.hasJoined() {
+	if !ln.IsDue(lg.retryAt) || ln.leaseExpired || !ln.hasJoined() {
 		return
 	}
 	idle := ln.cancelMonitors(lg, members)

@@ -18,7 +18,7 @@ const slowOperation = 10 * time.Second
 // become slow.
 func (ln *Node) superviseOperation(lg *localGroup) {
 	b := ln.batches[lg.op]
-	if b.action != api.Probe && !b.slow && ln.isDue(b.began.Add(slowOperation)) {
+	if b.action != api.Probe && !b.slow && ln.IsDue(b.began.Add(slowOperation)) {
 		b.slow = true
 		ln.InvalidateGroup(lg.name)
 	}

@@ -22,8 +22,8 @@ func (ln *Node) syncGroups() {
 	}
 
 	ln.catchUp.update()
-	if ln.groupsAddedAt != ln.Changes.Common { // only a change that concerns all groups can add a group
-		ln.groupsAddedAt = ln.Changes.Common
+	if ln.Cache.AllInvalidatedSince(ln.groupsAddedAt) { // only a change that concerns all groups can add a group
+		ln.groupsAddedAt = ln.Cache.Revision()
 		ln.followRegrouping(s)
 		for name, g := range s.Groups {
 			concerned := slices.Contains(g.Spec.Nodes, ln.Self) || g.MayRunOn(ln.Self)

@@ -31,7 +31,6 @@ func (s *State) buildIndex() *groupIndex {
 		position:   make(map[string]int, len(s.Config.Groups)),
 		byResource: map[config.ResourceID]*Group{},
 		dependents: map[string][]*Group{},
-		related:    connectedComponents(s.Config.Groups, relatedNames),
 		planned:    connectedComponents(s.Config.Groups, apartNames),
 		hardApart:  hardApart(s.Config.Groups),
 	}
@@ -49,6 +48,13 @@ func (s *State) buildIndex() *groupIndex {
 		}
 	}
 	slices.SortFunc(idx.order[configured:], func(a, b *Group) int { return strings.Compare(a.Spec.Name, b.Spec.Name) })
+
+	// A removed group still holds up the stop of its prerequisites.
+	definitions := slices.Clip(s.Config.Groups)
+	for _, g := range idx.order[configured:] {
+		definitions = append(definitions, g.Spec)
+	}
+	idx.related = connectedComponents(definitions, relatedNames)
 
 	for _, g := range idx.order {
 		for _, r := range slices.Concat(g.Old, g.Spec.Resources) {

@@ -9,6 +9,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
 	"haven/cluster/internal/prediction"
+	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
 )
@@ -42,7 +43,7 @@ type draft struct {
 
 // groupMark says how current the status of a group is.
 type groupMark struct {
-	validAt uint64            // the change for which it is valid; 0: time alone may alter it
+	validAt step.Revision     // zero if the status must be built again in each pass
 	version uint64            // the version of the view in which the group last changed
 	needs   map[string]string // by node: why the group needs that node
 }
@@ -145,17 +146,16 @@ func (rep *Reporter) passIsDue() bool {
 // continuePass computes up to groupsPerStep groups, and reports whether the pass is finished.
 func (rep *Reporter) continuePass() bool {
 	d := &rep.draft
-	groups := rep.coordinator.Groups()
+	groups := rep.consensus.Log.State.OrderedGroups()
 	if !d.inPass || len(groups) != len(d.groups) || d.configIndex != rep.consensus.Log.State.ConfigIndex {
 		d.beginPass(len(groups), rep.consensus.Log)
 	}
 
 	forecast := prediction.NewForecast(rep.coordinator.Rules())
 	for budget := groupsPerStep; d.next < len(groups); d.next++ {
-		g := &groups[d.next]
+		g := groups[d.next]
 		mark := &d.marks[d.next]
-		changed := g.Topic.Changed()
-		if mark.validAt == changed {
+		if rep.step.Cache.IsValid(g.Spec.Name, mark.validAt) {
 			continue
 		}
 		if budget == 0 {
@@ -165,14 +165,20 @@ func (rep *Reporter) continuePass() bool {
 		}
 		budget--
 
-		timers := rep.step.PendingTimers
-		out := rep.groupStatus(g.Group, nil)
-		out.Outage = rep.outageOf(&out, g.Group, d.next)
-		if out.State == api.GroupRunning && g.Owner != "" {
-			forecast.DescribeFailover(&out, g.Group)
+		var out api.GroupStatus
+		deadline := rep.step.NextDeadline(func() {
+			out = rep.groupStatus(g, nil)
+			out.Outage = rep.outageOf(&out, g, d.next)
+			if out.State == api.GroupRunning && g.Owner != "" {
+				forecast.DescribeFailover(&out, g)
+			}
+			mark.needs = forecast.NeededNodes(g)
+		})
+		rep.step.WakeIn(deadline)
+		mark.validAt = 0
+		if deadline == step.Never && !rep.coordinator.IsInTransition(g) {
+			mark.validAt = rep.step.Cache.Revision()
 		}
-		mark.needs = forecast.NeededNodes(g.Group)
-		mark.validAt = rep.coordinator.SettledAt(g.Group, changed, timers)
 		if !reflect.DeepEqual(&out, &d.groups[d.next]) {
 			d.groups[d.next] = out
 			mark.version = rep.version + 1

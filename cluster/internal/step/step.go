@@ -4,6 +4,7 @@ package step
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"haven/cluster/api"
@@ -25,32 +26,11 @@ type Context struct {
 	Wake    time.Duration     // the next Step is due then at the latest; see WakeIn
 	Changed bool              // Status would show something else
 	Stale   bool              // decisions and operations have to be reconciled
-	Changes changes
-	// PendingTimers counts unexpired timers and proposals. A conclusion that has raised it is not cached.
-	PendingTimers int
+	Cache   *Cache
 
 	OpSeq   uint64 // numbers operations and Fence effects
 	Leaving bool   // the daemon is shutting down
 	Exited  bool   // an Exit has been emitted, and later events are ignored
-}
-
-// Invalidate records a change that may affect the status and any decision.
-func (s *Context) Invalidate() {
-	s.Changed = true
-	s.Stale = true
-	s.Changes.ToAll()
-}
-
-// InvalidateGroup records a change that affects only one group, and those related to it.
-func (s *Context) InvalidateGroup(name string) {
-	s.Changed = true
-	s.RevisitGroup(name)
-}
-
-// RevisitGroup is InvalidateGroup for a change that the status does not show.
-func (s *Context) RevisitGroup(name string) {
-	s.Stale = true
-	s.Changes.markGroup(name)
 }
 
 // Emit adds an effect to the result of the current Step.
@@ -87,29 +67,50 @@ func (s *Context) Fatal(text string) {
 	s.Exited = true
 }
 
-// SurelyElapsed reports whether at least d has passed on both clocks. Use it before taking
-// something over. A false result has side effects: it schedules a wake-up for the deadline,
-// and raises PendingTimers so that the caller's conclusion is not cached.
+// SurelyElapsed reports whether at least d has passed on both clocks. Use it before taking something over.
+// A deadline that lies ahead is remembered in Wake, so that the question is asked again when its answer changes.
 func (s *Context) SurelyElapsed(since clock.Instant, d time.Duration) bool {
 	left := d - s.Now.Shortest(since)
 	if left <= 0 {
 		return true
 	}
-	s.PendingTimers++
 	s.WakeSurelyAfter(left)
 	return false
 }
 
 // MaybeElapsed reports whether d has passed on either clock. Use it for giving something up.
-// It has the same side effects as SurelyElapsed.
+// The deadline is remembered as in SurelyElapsed.
 func (s *Context) MaybeElapsed(since clock.Instant, d time.Duration) bool {
 	left := d - s.Now.Longest(since)
 	if left <= 0 {
 		return true
 	}
-	s.PendingTimers++
 	s.WakeIn(left)
 	return false
+}
+
+// IsDue reports whether CLOCK_BOOTTIME has reached t. The deadline is remembered as in SurelyElapsed.
+func (s *Context) IsDue(t clock.Instant) bool {
+	left := t.Boot - s.Now.Boot
+	if left <= 0 {
+		return true
+	}
+	s.WakeIn(left)
+	return false
+}
+
+// Never is the result of NextDeadline for a conclusion that time alone cannot change.
+const Never = time.Duration(math.MaxInt64)
+
+// NextDeadline calls evaluate, and returns the time until the earliest deadline that evaluate has checked or asked to be
+// woken for. Wake is left as it was, so the caller has to schedule that deadline.
+func (s *Context) NextDeadline(evaluate func()) time.Duration {
+	outer := s.Wake
+	s.Wake = Never
+	evaluate()
+	deadline := s.Wake
+	s.Wake = outer
+	return deadline
 }
 
 // WakeSurelyAfter asks for a Step when d has passed on both clocks, allowing for their drift.

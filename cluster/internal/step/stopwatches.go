@@ -22,3 +22,11 @@ func (w *Stopwatches) Set(key string, since clock.Instant) {
 	}
 	(*w)[key] = since
 }
+
+// Since returns when the key's stopwatch was started, or now if it is not running.
+func (w *Stopwatches) Since(key string, now clock.Instant) clock.Instant {
+	if since, running := (*w)[key]; running {
+		return since
+	}
+	return now
+}
