@@ -20,6 +20,9 @@ type announcements struct {
 // AnnounceMembers emits Members if the nodes that this one talks to, or their addresses, have changed.
 func (m *Member) AnnounceMembers() {
 	m.removal.update()
+	if !m.roster.needsIntroduction() {
+		m.roster.introduced = introduction{}
+	}
 	nodes := m.Nodes()
 	if more := m.roster.introducedNodes(); len(more) > 0 { // rare; avoids a copy in every Step
 		nodes = slices.Concat(nodes, more)

@@ -120,13 +120,13 @@ func (m *Member) changesAdoptionHere(record state.Record) bool {
 func (m *Member) storeCommitFor(req *api.Request) {
 	switch req.Verb {
 	case api.RequestMaintenance, api.RequestReady, api.RequestUnmanage, api.RequestManage:
-		m.disk.storeThen(protocol.Store{HardState: m.Log.hardStateToStore()}, func() {})
+		m.disk.storeThen(protocol.Store{HardState: m.Log.takeHardState()}, func() {})
 	}
 }
 
 // storeCommitAndConfirm stores the commit index, and then tells the coordinator, which waits for the confirmation.
 func (m *Member) storeCommitAndConfirm() {
-	m.disk.storeThen(protocol.Store{HardState: m.Log.hardStateToStore()}, func() { m.observer.ContactNow(true) })
+	m.disk.storeThen(protocol.Store{HardState: m.Log.takeHardState()}, func() { m.observer.ContactNow(true) })
 }
 
 // recordFailureTime records the time of the failure just applied, and drops the times of expired ones.
@@ -157,6 +157,6 @@ func (l *Log) AssumeFailureTime(index uint64, at clock.Instant) { l.failureTimes
 func (m *Member) StoreCommitIndex() {
 	l := m.Log
 	if l.ready == nil && l.Committed() > l.commit {
-		m.disk.store(protocol.Store{HardState: l.hardStateToStore()})
+		m.disk.store(protocol.Store{HardState: l.takeHardState()})
 	}
 }

@@ -94,6 +94,7 @@ func (d *discovery) sendHello(node string) {
 		}
 		if m.Active() && !m.IsWitness(node) { // a witness leads no lineage, and could name any number of them
 			h.LedFor = m.Lead.ledAtMeeting(last.Lineage, m.Now)
+			m.Lead.met[last.Lineage] = h.LedFor // both sides must keep comparing the same value
 		}
 	}
 	h.Superseded = m.Log.superseded(d.hellos[node].Lineage)

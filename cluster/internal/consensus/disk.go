@@ -38,7 +38,7 @@ func (m *Member) StartWriteTimer(now clock.Instant) { m.disk.waitingSince = now 
 // DiskState returns the health of the store's disk. A write that hangs counts as a fault.
 func (m *Member) DiskState() protocol.DiskState { return m.disk.DiskState }
 
-// DiskLags reports whether a write has been pending for longer than limit. It may schedule a wake-up.
+// DiskLags reports whether a write has been pending for longer than limit.
 func (m *Member) DiskLags(limit time.Duration) bool {
 	d := &m.disk
 	return d.storeSeq > d.saved && m.MaybeElapsed(d.waitingSince, limit)

@@ -85,8 +85,8 @@ func (t *duplicateNodes) nodeState(node string) *state.Node {
 	return t.member.Log.State.Nodes[node]
 }
 
-// admitSender reports whether a message comes from the boot that stands for its sender's name, and records the message
-// as heard or refused. The boot that the log has admitted comes first, so that all nodes choose the same one.
+// admitSender records a message as heard or refused, and reports whether it comes from the boot that stands for its
+// sender's name. The boot that the log has admitted comes first, so that all nodes choose the same one.
 func (t *duplicateNodes) admitSender(msg *protocol.Message) bool {
 	m := t.member
 	current := t.currentBoot(msg.From)
@@ -108,7 +108,7 @@ func (t *duplicateNodes) admitSender(msg *protocol.Message) bool {
 	return false
 }
 
-// admitRecipient reports whether a message is meant for this boot, and keeps track of the messages for another boot. A
+// admitRecipient keeps track of the messages for another boot, and reports whether a message is meant for this boot. A
 // duplicate that took its original's messages would count their sender as heard, and continue alone when they stop.
 func (t *duplicateNodes) admitRecipient(msg *protocol.Message, late bool) bool {
 	m := t.member

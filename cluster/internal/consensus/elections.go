@@ -113,7 +113,7 @@ func (e *election) promiseIsOver() bool {
 //	is a witness                    the same
 //	is the only voter               elects itself, after it has listened for the others
 //	is no longer configured         leaves the election to the others for three deadtimes
-//	is a candidate                  repeats its request for as long as it may win (awaitsVotes)
+//	is a candidate                  repeats its request for as long as it may win (pursueVotes)
 //	misses a known decision         forgets the leader after the promise, and does not campaign
 //	otherwise                       forgets it too, and campaigns after CampaignDelay + firstTurn × pace/4
 func (e *election) run() {
@@ -182,7 +182,7 @@ func (e *election) campaignByRank() {
 	if rank < 0 { // this node is no longer configured
 		rank = time.Duration(len(m.Config().Nodes))
 	}
-	if l.isCandidate() && e.awaitsVotes(rank, pace) {
+	if l.isCandidate() && e.pursueVotes(rank, pace) {
 		return
 	}
 
@@ -244,12 +244,12 @@ const (
 	maxBackoff = 6
 )
 
-// awaitsVotes reports whether this candidate stays in its term, and repeats its request for votes.
+// pursueVotes repeats this candidate's request for votes, and reports whether the candidate stays in its term.
 //
 // A voter must store its vote first, and a new term voids that vote. So a candidate is patient while it may win. If the
 // candidate cannot win, the rank decides which node retries first. The ranks move apart with each failure, until one
 // request outruns the next even between distant voters.
-func (e *election) awaitsVotes(rank, pace time.Duration) bool {
+func (e *election) pursueVotes(rank, pace time.Duration) bool {
 	m := e.member
 	c := &e.candidacy
 	if term := m.Log.Term(); c.term != term {

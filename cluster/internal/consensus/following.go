@@ -126,7 +126,7 @@ func (f *Following) Echoed(sent clock.Instant) bool {
 	return true
 }
 
-// InContact reports whether a coordinator with a majority has echoed recently. It may schedule a wake-up.
+// InContact reports whether a coordinator with a majority has echoed recently.
 func (m *Member) InContact() bool {
 	if m.Follow.From == "" && !m.Active() {
 		return false

@@ -68,7 +68,7 @@ func (fm *formation) founders() []string {
 	return voters
 }
 
-// firstState returns the state of a new lineage with this node's file, or its former configuration.
+// firstState creates the state of a new lineage with this node's file, or its former configuration.
 func (fm *formation) firstState() *state.State {
 	m := fm.member
 	s := state.New(*m.Config(), m.foundingDigest(), hex.EncodeToString(m.Options.Random(16)))

@@ -147,12 +147,10 @@ func (hl *healer) losesTo(msg *protocol.Message) bool {
 // ledAtMeeting returns how long this node had been coordinator of its lineage when it first
 // met the other, in nanoseconds.
 func (l *Leadership) ledAtMeeting(lineage string, now clock.Instant) int64 {
-	led, ok := l.met[lineage]
-	if !ok {
-		led = int64(now.Shortest(l.ElectedAt).Truncate(time.Millisecond))
-		l.met[lineage] = led
+	if led, met := l.met[lineage]; met {
+		return led
 	}
-	return led
+	return int64(now.Shortest(l.ElectedAt).Truncate(time.Millisecond))
 }
 
 // raftIDRevoked rejoins after this node has lost its raft id, because it was seen with an empty
@@ -174,7 +172,7 @@ const (
 	rejoinWindow = 10 * time.Minute
 )
 
-// countRejoin reports whether the limit allows another restart with an empty store, and if so counts that restart.
+// countRejoin counts another restart with an empty store if the limit allows one, and reports whether it does.
 func (hl *healer) countRejoin(by string) bool {
 	m := hl.member
 	hl.rejoins = slices.DeleteFunc(hl.rejoins, func(at clock.Instant) bool { return m.Now.Longest(at) > rejoinWindow })

@@ -38,7 +38,8 @@ func (x *leaseExtension) mayGrant() bool {
 	return m.Log.HasState() && m.Lead == nil && m.election.promiseIsOver()
 }
 
-// grant returns the Extends of a Hello to a node. It is zero if this node must not extend that node's lease.
+// grant counts an extension of a node's lease, and returns the Extends of a Hello to that node. The result is zero if this
+// node must not extend the lease.
 func (x *leaseExtension) grant(node string) protocol.HelloStamp {
 	m := x.member
 	last := x.hellos[node]

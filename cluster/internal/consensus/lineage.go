@@ -170,7 +170,7 @@ func (m *Member) beginAlone(s *state.State, then func()) {
 	}
 	if !m.duplicates.nameMayBeTaken() {
 		store.Entries = l.electAlone()
-		store.HardState = l.hardStateToStore()
+		store.HardState = l.takeHardState()
 	}
 	m.storeLineage(l, store, func() {
 		m.election.forked = true

@@ -9,7 +9,7 @@ import (
 
 // Receive takes a message from another node through four stages, each of which may be the last:
 //
-//  1. trustedPart drops what the sender is not entitled to say.
+//  1. screenMessage drops what the sender is not entitled to say.
 //  2. admit drops the messages of unknown or duplicate nodes, and records the sign of life.
 //  3. The kinds of messages by which nodes find, join or leave a cluster are handled, whatever their lineage.
 //  4. receiveInLineage handles the other kinds.
@@ -18,7 +18,7 @@ import (
 // answered, an Answer, an Echo, a Forward, a Refusal or a View. late means that the message is a duplicate, or was
 // overtaken.
 func (m *Member) Receive(msg *protocol.Message) (forCaller *protocol.Message, late bool) {
-	msg = m.trustedPart(msg)
+	msg = m.screenMessage(msg)
 	if msg == nil {
 		return nil, false
 	}
@@ -45,9 +45,9 @@ func (m *Member) Receive(msg *protocol.Message) (forCaller *protocol.Message, la
 	return nil, late
 }
 
-// trustedPart returns as much of a message as its sender is entitled to say to this node, or nil. A sender that was
-// replaced or removed is told so.
-func (m *Member) trustedPart(msg *protocol.Message) *protocol.Message {
+// screenMessage tells a sender that was replaced or removed about that. It returns as much of a message as the sender is
+// entitled to say to this node, or nil.
+func (m *Member) screenMessage(msg *protocol.Message) *protocol.Message {
 	if msg.To != "" && msg.To != m.Self {
 		return nil
 	}

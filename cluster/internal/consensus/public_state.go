@@ -92,7 +92,7 @@ func (m *Member) storePublicState(compact uint64) {
 	at := l.position(l.snapshotIndex)
 	st := protocol.Store{
 		Snapshot:  MustMarshal(MakeSnapshot(at.Index, at.Term, l.State)),
-		HardState: l.hardStateToStore(),
+		HardState: l.takeHardState(),
 		Compact:   compact,
 	}
 	m.disk.storeThen(st, func() { m.observer.ContactNow(true) })

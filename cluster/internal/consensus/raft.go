@@ -255,8 +255,8 @@ func (l *Log) Match(id uint64) (index uint64) {
 // SoleVoter reports whether this node alone makes decisions.
 func (l *Log) SoleVoter() bool { return len(l.State.Voters) == 1 && l.State.Voters[0] == l.ID }
 
-// hardStateToStore returns raft's term, vote and commit index for a Store, and counts that index as stored.
-func (l *Log) hardStateToStore() []byte {
+// takeHardState counts the commit index as stored, and returns it with raft's term and vote for a Store.
+func (l *Log) takeHardState() []byte {
 	hs, _, _ := l.mem.InitialState() // never fails
 	l.commit = hs.GetCommit()
 	return MustMarshal(hs)

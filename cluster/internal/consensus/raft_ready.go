@@ -53,7 +53,7 @@ func (l *Log) appendToMemory(rd *raft.Ready) {
 // storeFor returns the write that makes a Ready durable. The first snapshot of a lineage also replaces the identity.
 func (m *Member) storeFor(rd *raft.Ready) protocol.Store {
 	l := m.Log
-	st := protocol.Store{HardState: l.hardStateToStore(), Entries: entriesToStore(rd)}
+	st := protocol.Store{HardState: l.takeHardState(), Entries: entriesToStore(rd)}
 	if !raft.IsEmptySnap(rd.Snapshot) {
 		st.Snapshot = MustMarshal(rd.Snapshot)
 		st.Reset = true // stored entries after the snapshot may contradict it

@@ -114,7 +114,7 @@ func (m *Member) compactLog() {
 	l.snapshotIndex = l.Applied
 	l.sinceSnapshot = 0
 	if err := l.mem.Compact(keep); err == nil {
-		m.disk.store(protocol.Store{Snapshot: MustMarshal(snap), HardState: l.hardStateToStore(), Compact: l.Applied})
+		m.disk.store(protocol.Store{Snapshot: MustMarshal(snap), HardState: l.takeHardState(), Compact: l.Applied})
 	}
 }
 

@@ -156,15 +156,20 @@ func (ro *roster) handleIntroduction(msg *protocol.Message) {
 // and are forgotten when this node becomes coordinator.
 func (ro *roster) introducedNodes() []config.Node {
 	m := ro.member
-	i := &ro.introduced
-	if len(i.nodes) == 0 {
+	if !ro.needsIntroduction() {
 		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(ro.introduced.nodes), func(n config.Node) bool { return m.HasNode(n.Name) })
+}
+
+// needsIntroduction reports whether this node has an Introduction that is newer than its own configuration.
+func (ro *roster) needsIntroduction() bool {
+	m := ro.member
+	i := &ro.introduced
+	if len(i.nodes) == 0 || m.Lead != nil {
+		return false
 	}
 	foreign := m.Log != nil && m.identity.Lineage != i.lineage
 	caughtUp := m.Log.HasState() && m.Log.State.ConfigIndex >= i.index
-	if m.Lead != nil || foreign || caughtUp {
-		*i = introduction{}
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(i.nodes), func(n config.Node) bool { return m.HasNode(n.Name) })
+	return !foreign && !caughtUp
 }

@@ -119,7 +119,9 @@ func (m *Member) needsWitness() bool {
 // witnessTermInterval is the shortest time between two elections that a witness causes without being needed.
 const witnessTermInterval = time.Minute
 
-// acceptWitnessTerm reports whether a witness may raise this node's term now. A higher term deposes the coordinator, so
+// acceptWitnessTerm counts a witness's attempt to raise this node's term, and reports whether the attempt is allowed.
+//
+// A higher term deposes the coordinator, so
 // a stolen witness could prevent every decision. But the term cannot be ignored for good: an honest witness that has
 // voted for a candidate which then died follows no coordinator of an earlier term. A single election stops no group
 // (leaseExtension).

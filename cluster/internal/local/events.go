@@ -67,6 +67,9 @@ func (ln *Node) handleCondition(ev protocol.Event) {
 // Reconcile begins the fencing attempts and operations that the log and the lease call for. Each call must be followed
 // by UpdateReport, which looks only at the groups that the last Reconcile has advanced.
 func (ln *Node) Reconcile() {
+	if ln.hasJoined() {
+		ln.formerDatabases = nil
+	}
 	ln.fencer.run()
 	ln.operate()
 	ln.updateLifetimes()

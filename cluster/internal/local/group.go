@@ -22,7 +22,7 @@ type localGroup struct {
 	op             uint64 // first ID of the running batch of starts, stops or probes, or 0
 	addressMonitor uint64 // first ID of the running batch of monitors of plain addresses, or 0
 
-	awaitedBatches []uint64 // operations that began before a regrouping; see awaitsAbandoned
+	awaitedBatches []uint64 // operations that began before a regrouping; see superviseAbandoned
 
 	phase    groupPhase
 	recorded protocol.Holding // the holding that the last KeepHolding effect has recorded

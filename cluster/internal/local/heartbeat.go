@@ -6,6 +6,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
+	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
 )
@@ -19,8 +20,8 @@ type answerState struct {
 	durableIndex uint64        // newest applied entry that would survive a crash
 }
 
-// currentAnswers returns the state for the current coordinator.
-func (ln *Node) currentAnswers() *answerState {
+// syncAnswers resets the state of the answers if the coordinator is new, and returns that state.
+func (ln *Node) syncAnswers() *answerState {
 	if ln.answers.to != ln.consensus.Follow {
 		ln.answers = answerState{to: ln.consensus.Follow, echoed: ln.Now}
 	}
@@ -30,7 +31,7 @@ func (ln *Node) currentAnswers() *answerState {
 // Answer replies to the coordinator's newest heartbeat, with this node's report and its requests for permission.
 func (ln *Node) Answer() {
 	f := ln.consensus.Follow
-	last := ln.currentAnswers()
+	last := ln.syncAnswers()
 	if f.From == "" {
 		return
 	}
@@ -71,8 +72,9 @@ func (ln *Node) Condition() protocol.Condition {
 	if !ln.hasJoined() && ln.hardware != nil {
 		hardware = *ln.hardware
 	}
-	if ln.hasJoined() {
-		ln.formerDatabases = nil
+	var formerDatabases []state.Storage
+	if !ln.hasJoined() {
+		formerDatabases = slices.Clone(ln.formerDatabases)
 	}
 	return protocol.Condition{
 		DuplicateNodes:   ln.consensus.DuplicateNodes(),
@@ -91,7 +93,7 @@ func (ln *Node) Condition() protocol.Condition {
 		Rejoining:        ln.consensus.Rejoining(),
 		Dropped:          ln.consensus.Rejoin().Dropped,
 		AbandonedLineage: ln.consensus.Rejoin().Lineage,
-		FormerDatabases:  slices.Clone(ln.formerDatabases),
+		FormerDatabases:  formerDatabases,
 	}
 }
 
@@ -112,7 +114,7 @@ func (ln *Node) HandleEcho(m *protocol.Message) {
 	// new lease would make an outdated state look current.
 	f.LeaderApplied = max(f.LeaderApplied, m.Applied.Index)
 
-	answers := ln.currentAnswers()
+	answers := ln.syncAnswers()
 	answers.ackedVersion = e.Version
 	answers.echoed = ln.Now
 	if e.Stay {
@@ -152,7 +154,12 @@ func (ln *Node) Contacted(sent clock.Instant, index func(protocol.Permission) (u
 }
 
 // LastAnswer returns when this node last answered the current coordinator, or zero.
-func (ln *Node) LastAnswer() clock.Instant { return ln.currentAnswers().lastSent }
+func (ln *Node) LastAnswer() clock.Instant {
+	if ln.answers.to != ln.consensus.Follow {
+		return clock.Instant{}
+	}
+	return ln.answers.lastSent
+}
 
 // acquireStartPermit requests a permit to start the next stage, and reports whether the permit has arrived. A permit is
 // an echo that names the current grant and answers a message sent after the decision to start. Each permit is valid for

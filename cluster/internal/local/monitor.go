@@ -350,6 +350,9 @@ func (ln *Node) monitorFailed(lg *localGroup, lr *localResource, ev protocol.Res
 		return // the failure is only shown in the status
 	}
 	onlyCheck := ev.Outcome == api.Unhealthy
+	if onlyCheck && lr.check.failingSince.IsZero() && !ln.isUncured(lg, lr) {
+		lr.check.failingSince = ln.Now
+	}
 	if onlyCheck && ln.toleratesFailingCheck(lg, lr) {
 		return
 	}

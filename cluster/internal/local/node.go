@@ -45,7 +45,7 @@ type Node struct {
 	checks           []protocol.CheckReport        // the newest result of each check, in the order of first arrival
 	reportedChecks   []protocol.CheckReport        // the checks in the newest report
 	reportedProblems []problem.Problem             // the problems in the newest report
-	answers          answerState                   // accessed only through currentAnswers
+	answers          answerState                   // accessed only through syncAnswers
 
 	// These fields hold the driver's newest reports on the condition of this machine.
 	hardware *api.Hardware     // nil until protocol.Identified

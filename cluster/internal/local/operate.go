@@ -131,7 +131,8 @@ func (ln *Node) advance(lg *localGroup) {
 	ln.updateDisplacement(lg)
 	ln.updatePredecessor(lg)
 	ln.cancelStrayMonitors(lg)
-	if ln.awaitsAbandoned(lg) {
+	ln.superviseAbandoned(lg)
+	if len(lg.awaitedBatches) > 0 {
 		return
 	}
 	if lg.op != 0 {

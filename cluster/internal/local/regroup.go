@@ -140,14 +140,13 @@ func (ln *Node) resetResources(lg *localGroup, g *state.Group) {
 	ln.enqueue(lg)
 }
 
-// awaitsAbandoned reports whether an operation that began before a regrouping may still act on the group's resources.
-// An abandoned start is canceled when this node has to give the group up.
-func (ln *Node) awaitsAbandoned(lg *localGroup) bool {
+// superviseAbandoned forgets the operations from before a regrouping that have ended. An abandoned start is canceled when
+// this node has to give the group up.
+func (ln *Node) superviseAbandoned(lg *localGroup) {
 	lg.awaitedBatches = slices.DeleteFunc(lg.awaitedBatches, func(id uint64) bool { return ln.batches[id] == nil })
 	for _, id := range lg.awaitedBatches {
 		if ln.batches[id].action == api.Start && ln.mustGiveUp(lg) {
 			ln.cancelBatch(id)
 		}
 	}
-	return len(lg.awaitedBatches) > 0
 }

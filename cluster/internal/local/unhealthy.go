@@ -82,9 +82,6 @@ func (ln *Node) toleratesFailingCheck(lg *localGroup, lr *localResource) bool {
 
 // delaysRestart reports whether the check has to fail for longer, because the last restarts have not helped.
 func (ln *Node) delaysRestart(lr *localResource) bool {
-	if lr.check.failingSince.IsZero() {
-		lr.check.failingSince = ln.Now
-	}
 	return lr.check.futileStarts >= maxFutileStarts && !ln.SurelyElapsed(lr.check.failingSince, futileRestartDelay)
 }
 
