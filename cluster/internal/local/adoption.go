@@ -124,6 +124,5 @@ func (ln *Node) foreignMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 		lr.reason = ev.Reason
 		lr.output = ev.Output
 	}
-	ln.InvalidateGroup(lg.name)
 	return true
 }

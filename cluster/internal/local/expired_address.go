@@ -19,7 +19,6 @@ func (ln *Node) addressExpired(lg *localGroup, lr *localResource, cause string) 
 	lr.on(monitorFoundFault) // a stop removes the remains, such as the route to the subnet
 	lr.reason = "its kernel lifetime has expired, because " + cause
 	ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": "+lr.reason)
-	ln.InvalidateGroup(lg.name)
 
 	for _, later := range lg.resources[slices.Index(lg.resources, lr)+1:] {
 		if !later.def.PlainAddress() {

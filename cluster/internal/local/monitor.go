@@ -163,7 +163,6 @@ func (ln *Node) setMissing(lg *localGroup, lr *localResource, reason string) {
 		ln.noteResource(api.LevelInfo, api.NoticeMissingDependency, lg, lr, " can run on this node again")
 	}
 	lr.missing = reason
-	ln.InvalidateGroup(lg.name)
 }
 
 // handleSuspect schedules an immediate monitor of a resource. An event that names no resource applies to all addresses
@@ -194,7 +193,7 @@ func (ln *Node) monitorsEnded(b *batch) {
 	if lg.addressMonitor == b.first {
 		lg.addressMonitor = 0
 	}
-	ln.RevisitGroup(lg.name)
+	ln.RevisitGroup(lg.name) // this covers all that the results change
 
 	for k, ev := range b.results {
 		lr := b.members[k]
@@ -210,9 +209,8 @@ func (ln *Node) monitorsEnded(b *batch) {
 		if ln.ignoresMonitor(lg, lr, ev.Outcome) {
 			continue
 		}
-		if ev.ID == lg.selfFencing.monitorID && ev.SelfFencing != lg.selfFencing.finding {
+		if ev.ID == lg.selfFencing.monitorID {
 			lg.selfFencing.finding = ev.SelfFencing
-			ln.InvalidateGroup(lg.name)
 		}
 		before := lr.phase
 		ln.monitorEnded(b, lr, ev)
@@ -240,7 +238,6 @@ func (ln *Node) monitorEnded(b *batch, lr *localResource, ev protocol.Result) {
 		// that the agent's status is unusable.
 		lr.probe.on(agentAnswered)
 		lr.reprobe()
-		ln.InvalidateGroup(lg.name)
 		return
 	}
 	if lr.phase == resourceUnknown {
@@ -262,7 +259,7 @@ func (ln *Node) monitorEnded(b *batch, lr *localResource, ev protocol.Result) {
 
 // stoppedMonitorEnded handles the monitor result of a resource that should not be running.
 func (ln *Node) stoppedMonitorEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
-	ln.setOutput(lg, lr, ev.Output)
+	lr.output = ev.Output
 	missing := ""
 	if ev.Outcome == api.Unable {
 		missing = ev.Reason
@@ -279,7 +276,6 @@ func (ln *Node) stoppedMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 		if lr.def.Address {
 			lr.suspect = true // the link of the address may be down
 		}
-		ln.InvalidateGroup(lg.name)
 		ln.noteResource(api.LevelWarn, api.NoticeFound, lg, lr, " is running on this node, but was not started by Haven")
 		ln.recordInterference(lg, lr, false)
 	case api.Stopped:
@@ -290,15 +286,11 @@ func (ln *Node) stoppedMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 
 // runningMonitorEnded handles the monitor result of a resource that should be running.
 func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
-	ln.setOutput(lg, lr, ev.Output)
-	if lr.recovering != ev.Recovering {
-		lr.recovering = ev.Recovering
-		ln.InvalidateGroup(lg.name)
-	}
+	lr.output = ev.Output
+	lr.recovering = ev.Recovering
 	soft := ""
 	if lr.isFailing() {
 		lr.health.on(faultSuperseded)
-		ln.InvalidateGroup(lg.name)
 	}
 	switch {
 	case ev.Outcome == api.Unable && lr.def.Address:
@@ -312,10 +304,7 @@ func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 		soft = protocol.CannotCheck + ev.Reason // an unknown state is no reason to stop the resource
 	case ev.Outcome == api.Running || ev.Outcome == api.Unmonitored:
 		lr.check.failingSince = clock.Instant{}
-		if lr.reason != ev.Reason {
-			lr.reason = ev.Reason
-			ln.InvalidateGroup(lg.name)
-		}
+		lr.reason = ev.Reason
 	case ev.Outcome == api.Soft:
 		soft = ev.Reason
 	case ev.Outcome == api.Expired:
@@ -324,7 +313,6 @@ func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 		// The resource should not run on this node, so no failure is reported: on_failure would act against the owner.
 		if ev.Outcome == api.Stopped && ln.isFrozen(lg) {
 			lr.reprobe() // a frozen group gets no stop, so only a probe can mark the resource as stopped
-			ln.InvalidateGroup(lg.name)
 		}
 	default:
 		ln.monitorFailed(lg, lr, ev)
@@ -342,7 +330,6 @@ func (ln *Node) monitorFailed(lg *localGroup, lr *localResource, ev protocol.Res
 	}
 	lr.reason = ev.Reason
 	lr.health.on(faultSeen)
-	ln.InvalidateGroup(lg.name)
 	if ln.isFrozen(lg) || lr.def.OnFailure == config.FailIgnore {
 		if lr.def.OnFailure != config.FailIgnore {
 			lr.health.on(faultLeftAlone)
@@ -369,20 +356,11 @@ func (ln *Node) monitorFailed(lg *localGroup, lr *localResource, ev protocol.Res
 	}
 }
 
-// setOutput records what a monitor has printed.
-func (ln *Node) setOutput(lg *localGroup, lr *localResource, output api.Output) {
-	if output != lr.output {
-		lr.output = output
-		ln.InvalidateGroup(lg.name)
-	}
-}
-
 // setSoftFailure records and logs a soft failure. An empty string clears the failure.
 func (ln *Node) setSoftFailure(lg *localGroup, lr *localResource, soft string, unchecked bool) {
 	if soft != lr.softFailure {
 		lr.softFailure = soft
 		lr.unchecked = unchecked
-		ln.InvalidateGroup(lg.name)
 		if soft != "" {
 			ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": "+soft)
 		}
