@@ -69,15 +69,8 @@ func playScripts(t *testing.T, options simulation.Options) {
 }
 
 // A Core caches its conclusions about groups. It must behave exactly like one without the
-// cache; a difference means that a call of touch is missing.
+// cache; a difference means that an invalidation is missing.
 func TestCacheDoesNotChangeBehaviour(t *testing.T) {
-	uncached := func(o protocol.Options, now clock.Instant) (simulation.Core, error) {
-		core, err := cluster.New(o, now)
-		if err == nil {
-			core.DisableCaches()
-		}
-		return core, err
-	}
 	for seed := uint64(1); seed <= 4; seed++ {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			if seed > 1 {
@@ -95,4 +88,19 @@ func TestCacheDoesNotChangeBehaviour(t *testing.T) {
 			}
 		})
 	}
+}
+
+// uncached starts a Core without its cache.
+func uncached(o protocol.Options, now clock.Instant) (simulation.Core, error) {
+	core, err := cluster.New(o, now)
+	if err == nil {
+		core.DisableCaches()
+	}
+	return core, err
+}
+
+// The scripts reach rare states that the seeds of TestCacheDoesNotChangeBehaviour do not.
+func TestTranscriptsDoNotDependOnTheCache(t *testing.T) {
+	machine.Slow(t)
+	playScripts(t, simulation.Options{Codec: 16, New: uncached})
 }

@@ -49,7 +49,7 @@ func TestPredicatesChangeNothing(t *testing.T) {
 		}
 		predicates++
 		if path := functions.pathToWrite(name, map[string]bool{}); path != "" {
-			t.Errorf("a predicate has a side effect: %s", path)
+			t.Errorf("a predicate has a side effect: %s (if it is an action, its name and comment must say so first)", path)
 		}
 	}
 	t.Logf("checked %d predicates", predicates)
@@ -163,15 +163,21 @@ var (
 	predicateComment = regexp.MustCompile(`^\w+ (reports|returns|explains) `)
 )
 
-// analyzeFunction finds the writes and calls of a function. A function is a predicate if its name or the first verb of
-// its comment promises an answer, or if it has a result and no comment.
-func analyzeFunction(decl *ast.FuncDecl, info *types.Info) *coreFunction {
-	promisesAnswer := predicateName.MatchString(decl.Name.Name) || predicateComment.MatchString(decl.Doc.Text())
-	if decl.Doc == nil && decl.Type.Results != nil {
-		promisesAnswer = true
+// isPredicate reports whether the name of a function, or the first verb of its comment, promises only an answer. So does
+// a result without any comment.
+func isPredicate(decl *ast.FuncDecl) bool {
+	if predicateName.MatchString(decl.Name.Name) {
+		return true
 	}
-	isConstructor := decl.Name.Name == "New"
-	f := &coreFunction{isPredicate: promisesAnswer && !isConstructor}
+	if decl.Type.Results == nil || decl.Name.Name == "New" {
+		return false
+	}
+	return decl.Doc == nil || predicateComment.MatchString(decl.Doc.Text())
+}
+
+// analyzeFunction finds the writes and calls of a function.
+func analyzeFunction(decl *ast.FuncDecl, info *types.Info) *coreFunction {
+	f := &coreFunction{isPredicate: isPredicate(decl)}
 	created := map[types.Object]bool{}
 	for node := range ast.Preorder(decl.Body) {
 		if name, ok := node.(*ast.Ident); ok {

@@ -50,7 +50,7 @@ func (l *Log) appendToMemory(rd *raft.Ready) {
 	}
 }
 
-// storeFor returns the write that makes a Ready durable. The first snapshot of a lineage also replaces the identity.
+// storeFor prepares the write that makes a Ready durable. The first snapshot of a lineage also replaces the identity.
 func (m *Member) storeFor(rd *raft.Ready) protocol.Store {
 	l := m.Log
 	st := protocol.Store{HardState: l.takeHardState(), Entries: entriesToStore(rd)}

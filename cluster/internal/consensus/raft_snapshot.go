@@ -77,6 +77,7 @@ func (l *Log) newestSnapshot() []byte {
 	return MustMarshal(snap)
 }
 
+// restore replaces the state with that of a snapshot.
 func (l *Log) restore(snap *pb.Snapshot) error {
 	s, err := state.Unmarshal(snap.GetData())
 	if err != nil {

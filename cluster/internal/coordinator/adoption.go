@@ -65,6 +65,9 @@ func (c *Coordinator) decideAdoption(name string, g *state.Group) bool {
 	slices.Sort(foundOn)
 	unadopted := &state.RefuseAdoptionRecord{Group: name}
 	node, reason := c.chooseAdopter(g, foundOn)
+	if node != "" {
+		c.placer.startFailbackDelays(c.placeAsOwner(g, node))
+	}
 	runsCompletely := node != ""
 	if reason != "" && runsCompletely && c.stopDependentsFirst(g, placement.Decision{}) {
 		return true // this is a planned stop, so the dependents stop first

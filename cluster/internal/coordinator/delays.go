@@ -69,3 +69,13 @@ func (pl *placer) startFailbackDelays(p placement.Decision) {
 		pl.ready.Start(node, pl.coordinator.Now)
 	}
 }
+
+// timeSuspicions starts gossipDelay for the suspected nodes, when Accept puts off a request.
+func (pl *placer) timeSuspicions() {
+	c := pl.coordinator
+	for _, node := range c.consensus.NodeNames() {
+		if c.presenceOf(node) == Present && c.Gossip.Suspicion(c.Self, node) != "" {
+			pl.suspected.Start(node, c.Now)
+		}
+	}
+}

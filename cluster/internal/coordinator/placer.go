@@ -30,6 +30,7 @@ type placer struct {
 	sampledAt clock.Instant       // when the newest sampling began
 
 	ready     step.Stopwatches // by node: since the node became available, for failback_delay
+	suspected step.Stopwatches // by node: a request has begun to wait for the end of a suspicion
 	noResult  step.Stopwatches // by node and check: since the wait for a first result began
 	recovered step.Stopwatches // by node and check: since the check began to pass again
 	flipped   step.Stopwatches // by check: since the result on any node first arrived or changed
@@ -61,6 +62,7 @@ func (pl *placer) forgetGroup(name string) {
 // written data since the ranks were requested.
 func (pl *placer) noteSilent(node string) {
 	delete(pl.ready, node)
+	delete(pl.suspected, node)
 	clear(pl.samplings)
 }
 

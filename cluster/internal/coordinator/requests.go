@@ -59,6 +59,7 @@ func (c *Coordinator) Accept(req api.Request) *api.RequestResult {
 		res = c.dryRun(req.Commands)
 	}
 	if res == retryLater {
+		c.placer.timeSuspicions()
 		return nil
 	}
 	if res != nil {
@@ -295,7 +296,7 @@ func (c *Coordinator) checkMove(req *api.Request) *api.RequestResult {
 		trial, p := c.afterMove(g, node, req.Force)
 		if p.Node != node {
 			heldUp := p.On(node).Code == placement.ReasonReady && c.placer.moveIsHeldUp(trial)
-			if heldUp && !c.SurelyElapsed(c.startOf(c.returned, node), gossipDelay) {
+			if heldUp && !c.SurelyElapsed(c.startOf(c.placer.suspected, node), gossipDelay) {
 				return retryLater
 			}
 			reasons = append(reasons, c.explainRefusedMove(g, p.On(node), heldUp)...)

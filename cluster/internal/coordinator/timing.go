@@ -26,6 +26,7 @@ type heartbeatTiming struct {
 	changedAt clock.Instant // when the heartbeats began to announce the current timing
 }
 
+// newHeartbeatTiming sets the timing with which a new coordinator begins, and returns its state.
 func newHeartbeatTiming(c *Coordinator) heartbeatTiming {
 	goal := c.consensus.LeaseTiming()
 	first := c.consensus.HeartbeatTiming().Shorter(goal)

@@ -31,7 +31,7 @@ func (db Rules) inSyncNow(g *state.Group, node string) bool {
 // NextSynchronous returns the record that updates the set of synchronous replicas to those that the primary sees, or
 // nil. The set is updated in maintenance too, or a lost replica would stop all writes. If losesLastReplica is set, the
 // caller must first make sure that the owner still receives messages.
-func (db Rules) NextSynchronous(g *state.Group) (record *state.SynchronousRecord, losesLastReplica bool) {
+func (db Rules) NextSynchronous(g *state.Group) (_ *state.SynchronousRecord, losesLastReplica bool) {
 	res, ok := g.Spec.Database()
 	d, name := db.State.DatabaseOf(g), g.Spec.Name
 	if !ok || d.Primary.IsZero() || g.Removed() {
@@ -58,7 +58,7 @@ func (db Rules) NextSynchronous(g *state.Group) (record *state.SynchronousRecord
 		next.InSync = nil
 	}
 	verified := d.MayBeRestored || len(next.Unverified) != len(d.Unverified)
-	record = &state.SynchronousRecord{
+	record := &state.SynchronousRecord{
 		Storage: id, Node: g.Owner, Prev: d.Index, Identity: next.Identity,
 		Set: next.Set, Unverified: next.Unverified, Writable: true,
 	}

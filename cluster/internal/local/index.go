@@ -189,6 +189,7 @@ func (t *timers) Push(x any) {
 	*t = append(*t, lg)
 }
 
+// Pop implements heap.Interface.
 func (t *timers) Pop() any {
 	last := (*t)[len(*t)-1]
 	*t = (*t)[:len(*t)-1]

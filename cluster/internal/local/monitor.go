@@ -80,6 +80,7 @@ func (ln *Node) monitorsForStray(lg *localGroup, lr *localResource) bool {
 	return g.Owner != ln.Self && configured && lr.def.MonitorInterval > 0 && lr.def.Replication == ""
 }
 
+// beginMonitors emits monitors of the resources with these indexes, and returns the ID of the first.
 func (ln *Node) beginMonitors(lg *localGroup, members []int) uint64 {
 	first := ln.beginBatch(lg, api.Monitor, members, func(lr *localResource, op *protocol.Operation) {
 		lr.monitor = op.ID
