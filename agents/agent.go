@@ -27,7 +27,7 @@ import (
 // All three operations are idempotent: starting a running resource and stopping a stopped
 // one both succeed. Each may return Unable. A probe is a Monitor that expects Stopped.
 //
-// An agent must return soon after the context ends. Call.Runner then kills the programs it has run.
+// An agent must return soon after the context ends. Call.Runner then kills the programs that the agent has run.
 type Agent interface {
 	// Metadata describes the agent as it applies to the definition r. With the zero
 	// Resource it describes the agent itself.
@@ -49,13 +49,12 @@ var ErrCancelled = diag.New("cancelled")
 
 // Waiter is an agent that detects the exit of a resource without polling.
 type Waiter interface {
-	// Wait returns nil when the running resource has ended, and the context's
-	// error when that ended first.
+	// Wait returns nil when the running resource has ended, and the context's error if the context ends first.
 	Wait(ctx context.Context, c *Call) error
 }
 
 // Recoverer is a built-in agent whose resource runs for a while before it serves all requests. Later resources start
-// meanwhile. The status shows the recovery, commands wait for its end, and it counts as downtime.
+// meanwhile. The status shows the recovery, commands wait for its end, and the recovery counts as downtime.
 type Recoverer interface {
 	// Recovery returns what the clients of the running resource must wait for, or "". It is called after each start and
 	// monitor, and must not block. Read-only users see the text, which should not keep changing.
@@ -64,7 +63,7 @@ type Recoverer interface {
 
 // Restartable is an agent whose resource an administrator may restart or reload without Haven.
 type Restartable interface {
-	// ChangedWithin reports whether that has happened within the last d. If it cannot tell, it
+	// ChangedWithin reports whether the resource was restarted or reloaded within the last d. If it cannot tell, it
 	// returns false.
 	ChangedWithin(ctx context.Context, d time.Duration) bool
 }
@@ -91,9 +90,9 @@ type Call struct {
 	// Uncontested is true if no other node can have the resource, so an address needs no
 	// duplicate detection.
 	Uncontested bool
-	// Grant is set for a Start. It grows with each grant of the group, so storage can refuse a former owner that was
-	// paused in its start. Only numbers of the same Origin compare. That is a random ID which a cluster keeps until it
-	// is formed anew. Both are zero outside a cluster.
+	// Grant is set for a Start. The number grows with each grant of the group, so storage can refuse a former owner
+	// that was paused in its start. Only numbers of the same Origin can be compared. Origin is a random ID which a
+	// cluster keeps until it is formed anew. Both are zero outside a cluster.
 	Grant  uint64
 	Origin string
 	// Restart is true if a Start on this node is expected right after this Stop, so an address
@@ -101,19 +100,19 @@ type Call struct {
 	Restart bool
 	// Urgent is true for a Stop that recovery from a fault waits for. The resource may hang.
 	Urgent bool
-	// Probe is true if a Monitor only asks whether the resource is here. The node need not be
-	// able to run it.
+	// Probe is true if a Monitor only asks whether the resource runs on this node. The node need not be able to run the
+	// resource.
 	Probe bool
-	// Foreign is true for a probe of a group that may be adopted. It also looks where only another
-	// manager would have put the resource.
+	// Foreign is true for a probe of a group that may be adopted. Such a probe also looks where only another manager
+	// would have put the resource.
 	Foreign bool
 	// Adopt is true for the Start that follows an Inconclusive probe if the rest of the group was adopted.
 	// The resource may already be running, and the later ones are.
 	Adopt bool
-	// Idle is true if the resource is believed to be stopped here. A Monitor then also checks
-	// whether it could run.
+	// Idle is true if the resource is believed to be stopped on this node. A Monitor then also checks whether the
+	// resource could run.
 	Idle bool
-	// Watch qualifies Idle: the Monitor is a standby's periodic look for an instance that something else has started.
+	// Watch qualifies Idle: the Monitor is a standby's periodic check for an instance that something else has started.
 	// Only Running and Soft count, so an instance is Running whatever its health.
 	Watch bool
 	// Depth is the effort that Diagnose may take.
@@ -123,8 +122,8 @@ type Call struct {
 	Definition *config.Group
 	// Lifetime is the kernel lifetime for the start of an Expiring agent's resource.
 	Lifetime Lifetime
-	// Progress, if not nil, shows one line about a long Start in the status. Every user can read it, so it must not quote
-	// a program. Each call is sent to the other nodes: leave some seconds between two.
+	// Progress, if not nil, shows one line about a long Start in the status. Every user can read the line, so the text
+	// must not quote a program. Each call is sent to the other nodes: leave some seconds between two calls.
 	Progress func(text string)
 	// Runner runs programs in the scope of this operation.
 	Runner process.Spawner
@@ -159,10 +158,9 @@ const (
 	// Unfinished means that a start or stop could not be completed or aborted, and may still
 	// take effect. The next operation must check for that.
 	Unfinished Outcome = "unfinished"
-	// Unable means that the node lacks something the resource needs, such as its program or an
-	// interface. Nothing was done and nothing failed. Reason names the missing part and the fix.
-	// A Monitor of the idle resource must notice when it is back; a problem that only a start
-	// can detect is Failed instead.
+	// Unable means that the node lacks something the resource needs, such as its program or an interface. Nothing was
+	// done and nothing failed. Reason names the missing part and the fix. A Monitor of the idle resource must notice
+	// when the missing part is back; a problem that only a start can detect is Failed instead.
 	Unable Outcome = "unable"
 	// Unmonitored is the successful start of a resource that has no usable status.
 	Unmonitored Outcome = "unmonitored"
@@ -181,14 +179,14 @@ func (o Outcome) Valid() bool {
 type Report struct {
 	Outcome Outcome
 	Reason  string // human-readable; may be empty
-	// Cause is the part of Reason that Haven has written itself, which read-only users may see. The rest counts as
-	// a program's output. Reportf, Fail and Missing set it.
+	// Cause is the part of Reason that Haven has written itself, which read-only users may see. The rest counts as a
+	// program's output. Reportf, Fail and Missing set Cause.
 	Cause string
 	// Inconclusive qualifies Stopped: the agent cannot detect an instance that another manager has started.
 	// Such a report does not prevent the group from being adopted; see Call.Adopt.
 	Inconclusive bool
-	// Shortage is the underlying error if the node ran out of system resources (process.IsShortage). The
-	// operation is then retried. Fail and Missing set it from an error that is formatted with %w.
+	// Shortage is the underlying error if the node ran out of system resources (process.IsShortage). The operation is
+	// then retried. Fail and Missing set Shortage from an error that is formatted with %w.
 	Shortage error
 	// Failure qualifies a failed start, and a monitor that finds that a started service has ended. It is optional.
 	Failure FailureKind
@@ -205,7 +203,7 @@ func Missing(format string, args ...any) Report {
 	return newReport(Unable, diag.Errorf(format, args...))
 }
 
-// Reportf returns a report with a formatted reason. diag.Errorf says which part of it is the Cause.
+// Reportf returns a report with a formatted reason. diag.Errorf says which part of the reason is the Cause.
 func Reportf(outcome Outcome, format string, args ...any) Report {
 	return newReport(outcome, diag.Errorf(format, args...))
 }
@@ -227,7 +225,8 @@ func newReport(outcome Outcome, err error) Report {
 type Timing struct {
 	// Start, Stop and Monitor are the timeouts of the three operations.
 	Start, Stop, Monitor time.Duration
-	// Interval is the time between monitors; zero disables them. An address uses it only if it has a check.
+	// Interval is the time between monitors; zero disables them. An address uses the interval only if the address has a
+	// check.
 	Interval time.Duration
 }
 
@@ -246,17 +245,19 @@ type Metadata struct {
 
 	Address   bool // an IP address with a kernel lifetime
 	Exclusive bool // storage: must never be active on two nodes
-	// SelfFencing is true for storage whose start on another node can keep this one from writing. The agent must
-	// implement Confined, which tells whether the running resource does.
+	// SelfFencing is true for storage whose start on another node can keep this node from writing. The agent must
+	// implement Confined, which tells whether the running resource really has that effect.
 	SelfFencing bool
 	// Claims names the devices and directories that the resource needs for itself; see
 	// config.Resource.Claims.
 	Claims []string
-	// Replicated is true if the agent ranks the copies of the resource's data. It must then implement Replicated.
+	// Replicated is true if the agent ranks the copies of the resource's data. The agent must then implement the
+	// interface Replicated.
 	Replicated bool
 	// Replication is set if the resource is the primary role of a replicated database.
 	Replication config.Replication
-	// Provides is what the resource may create for those after it. The zero value is anything.
+	// Provides is what the resource may create for later resources. The zero value means that the resource may create
+	// anything.
 	Provides config.Provision
 	// Singleton names something that the resource controls and a node has only once, such as "NFS server". Two
 	// resources with the same Singleton must not meet on a node.
@@ -277,8 +278,9 @@ type Metadata struct {
 	Details string
 }
 
-// InstanceParameter replaces the instance name that Haven derives from the identity of a resource. Every OCF agent takes it.
-// Agents name files and devices after it, so a resource that comes from Pacemaker keeps its old one.
+// InstanceParameter replaces the instance name that Haven derives from the identity of a resource. Every OCF agent
+// accepts this parameter. Agents name files and devices after the instance, so a resource that comes from Pacemaker
+// keeps its old instance name.
 const InstanceParameter = "OCF_RESOURCE_INSTANCE"
 
 // Param describes one parameter.

@@ -2,7 +2,8 @@ package agents
 
 import "haven/config"
 
-// ClaimWatcher is an agent of addresses that can tell, without any daemon's help, that no other node has taken them over.
+// ClaimWatcher is an agent of addresses that can tell, without any daemon's help, that no other node has taken over the
+// addresses.
 type ClaimWatcher interface {
 	// WatchClaims begins to watch resources that run on the node self. others are the nodes that could take them over.
 	// The caller must close the watch.
@@ -11,9 +12,9 @@ type ClaimWatcher interface {
 
 // ClaimWatch is a running watch of a ClaimWatcher. It is not safe for concurrent use.
 type ClaimWatch interface {
-	// Poll reports for each resource, in order, whether it is unclaimed: all other nodes have answered one of the last few
-	// polls on its link, and no other machine has probed for it or used it since the watch began. Poll does not wait, so the
-	// first call cannot have an answer yet.
+	// Poll reports for each resource, in order, whether the resource is unclaimed: all other nodes have answered one of
+	// the last few polls on the resource's link, and no other machine has probed for the address or used the address
+	// since the watch began. Poll does not wait, so the first call cannot have an answer yet.
 	Poll() []bool
 	// Close ends the watch.
 	Close()

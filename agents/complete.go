@@ -21,8 +21,9 @@ var ScriptTiming = Timing{
 }
 
 // foreignStorage lists the scripts, units and OCF agents, of any provider, whose resources must never be active on two
-// nodes. They open a disk or an image (virtual machines included), or lock other nodes out of a disk. They were not
-// written for Haven, so they do not declare that, and a node that lacks one must know it too.
+// nodes. They open a disk or an image (virtual machines included), or lock other nodes out of a disk. These agents were
+// not written for Haven, so they do not declare themselves as storage. Also, a node must know that an agent is storage
+// even if the agent is not installed.
 var foreignStorage = []string{
 	"drbd", "drbddisk", "drbdupper", "Filesystem", "LVM", "LVM-activate", "Raid1", "mdraid", "ManageRAID", "ZFS", "zpool",
 	"iscsi", "rbd", "iSCSITarget", "iSCSILogicalUnit", "AoEtarget", "nvmet-subsystem", "nvmet-namespace", "ServeRAID", "LinuxSCSI", "ICP",
@@ -47,10 +48,10 @@ func baseName(agent string) string {
 // Complete fills in the default timeouts, intervals and traits of all resources in c, and
 // returns the problems it finds.
 //
-// The values do not depend on which scripts this node has, so all nodes complete a file
-// identically; a missing script is a warning. The exception is the timing of an OCF agent
-// that is not in the catalog. It comes from this node's copy, and a node without a copy
-// warns. All nodes then use the values stored when the configuration takes effect.
+// The values do not depend on which scripts this node has, so all nodes complete a file identically; a missing script
+// is a warning. The exception is the timing of an OCF agent that is not in the catalog. That timing comes from this
+// node's copy of the agent, and a node without a copy warns. All nodes then use the values stored when the
+// configuration takes effect.
 func Complete(c *config.Cluster, reg *Registry) problem.List {
 	defaults := map[*config.Resource]Timing{}
 	var problems problem.List
@@ -91,8 +92,8 @@ func Complete(c *config.Cluster, reg *Registry) problem.List {
 	return problems
 }
 
-// mayBeUnit reports whether an agent's name denotes a systemd unit on a node that has one of that name. It does not
-// depend on what is installed here.
+// mayBeUnit reports whether an agent's name denotes a systemd unit on a node that has a unit of that name. The result
+// does not depend on what is installed on this node.
 func (reg *Registry) mayBeUnit(name string) bool {
 	if strings.HasPrefix(name, "systemd:") {
 		return true
@@ -142,11 +143,12 @@ func KeepTraits(c, active *config.Cluster) {
 	}
 }
 
-// checkResource returns the problems with a definition, and with what it needs on this node.
+// checkResource returns the problems with a definition, and with what the resource needs on this node.
 func (reg *Registry) checkResource(c *Call) []problem.Problem {
 	found, err := reg.Find(c.Resource.Agent)
 	if errors.Is(err, ErrNotFound) {
-		// It matters only on the nodes that run the group, and only if no earlier resource brings it.
+		// A missing agent matters only on the nodes that run the group, and only if no earlier resource provides the
+		// agent.
 		code := MissingPrerequisite
 		if slices.ContainsFunc(reg.scriptPaths(c.Resource.Agent), c.MayProvide) {
 			code = Doubtful
@@ -177,7 +179,8 @@ func (reg *Registry) refusalLevel() problem.Level {
 	return problem.Crit
 }
 
-// fallbackTiming returns the default timing of an agent that is not installed, and whether an installed one has the same.
+// fallbackTiming returns the default timing of an agent that is not installed, and whether the installed agent would
+// have the same timing.
 func (reg *Registry) fallbackTiming(agent string) (Timing, bool) {
 	if !strings.HasPrefix(agent, "ocf:") || reg.options.OCF == nil {
 		return ScriptTiming, true

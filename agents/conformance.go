@@ -9,16 +9,18 @@ import (
 	"haven/config"
 )
 
-// ConformanceChecker is an agent that calls a foreign program, and hides some of its faults from the cluster.
+// ConformanceChecker is an agent that calls a foreign program, and hides some of that program's faults from the
+// cluster.
 type ConformanceChecker interface {
-	// CheckConformance returns the rules of the program's own interface that it violates. It is for haven agent
-	// test, which calls it once while the resource is stopped and once while it is running. It must leave that so.
+	// CheckConformance returns the rules of the program's own interface that the program violates. The command haven
+	// agent test calls the method once while the resource is stopped and once while the resource is running. The method
+	// must leave the resource in the same state.
 	CheckConformance(ctx context.Context, c *Call, running bool) []string
 }
 
 // Resembling returns a resource of the cluster, as GROUP/RESOURCE, that may control the same thing as r; or a node
 // whose address r would take; or "". It prefers a false match: a probe sees only this node, and only instances of the
-// same name. r must have its traits.
+// same name. The traits of r must be filled in.
 func Resembling(reg *Registry, c *config.Cluster, r config.Resource) string {
 	address := takenAddress(r)
 	for _, n := range c.Nodes {

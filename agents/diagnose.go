@@ -18,8 +18,8 @@ type Diagnoser interface {
 	// Diagnose returns the problems of a definition that Check has accepted. It changes nothing, and may be called
 	// at any time, even during an operation. Call.Depth limits its effort, and Call.Runner may be nil.
 	//
-	// Callers select by code and level, so it may return more than they need. It sets Subject.Part to tell apart
-	// its problems with one code; the caller fills in the rest of the subject. A zero Code means Doubtful, and a
+	// Callers select by code and level, so Diagnose may return more than they need. Diagnose sets Subject.Part to tell
+	// apart problems with the same code; the caller fills in the rest of the subject. A zero Code means Doubtful, and a
 	// zero Level means problem.Warn. With problem.Crit, a Review refuses the configuration.
 	Diagnose(ctx context.Context, c *Call) []problem.Problem
 }
@@ -38,12 +38,12 @@ const (
 	// Review checks the definition against this node's files and Call.Cluster, and may take seconds. Everything
 	// counts. Default timeouts may not be filled in yet.
 	Review
-	// Trial precedes a change that adds the resource. Call.Earlier has only the resources that are yet to start.
-	// It also looks for Unstartable and Serving and, unless Call.Uncontested, probes the network for a Duplicate.
+	// Trial precedes a change that adds the resource. Call.Earlier has only the resources that are yet to start. A
+	// Trial also looks for Unstartable and Serving and, unless Call.Uncontested, probes the network for a Duplicate.
 	Trial
 )
 
-// The codes that any agent may use. One that is linked into Haven may also declare its own.
+// The codes that any agent may use. An agent that is linked into Haven may also declare its own codes.
 var (
 	// MissingPrerequisite makes the node ineligible. Files that an earlier resource of the group may provide do not
 	// count (Call.MayProvide).
@@ -65,7 +65,7 @@ var (
 		Meaning:           "A resource can start on a node, but may not work there after a failover.",
 		EndangersFailover: true,
 	})
-	// Unstartable is no missing prerequisite, because its cause may come and go, like a subnet.
+	// Unstartable is not a missing prerequisite, because its cause may come and go, like a subnet.
 	Unstartable = problem.Declare("resource-unstartable", problem.Kind{
 		Meaning: "A new resource would not start on a node as that is now.",
 	})

@@ -26,11 +26,11 @@ type Expiring interface {
 // Armed is the result of Arm for one resource.
 type Armed struct {
 	Fixed    string // the problem that Arm fixed, if any; the resource must be announced again
-	Restored bool   // the problem was that it had been removed
-	Err      error  // why it could not be armed
+	Restored bool   // the problem was that the resource had been removed
+	Err      error  // why the resource could not be armed
 }
 
-// Lifetime returns the kernel lifetime that is allowed right now: whole seconds or network.Forever.
-// The error explains why none is. Call it as late as possible, because time may have passed
-// since the operation began.
+// Lifetime returns the kernel lifetime that is allowed right now: whole seconds or network.Forever. The error explains
+// why no lifetime is allowed. Call the function as late as possible, because time may have passed since the operation
+// began.
 type Lifetime func() (time.Duration, error)

@@ -39,7 +39,8 @@ type Host struct {
 	Programs func(purpose string) process.Runner
 }
 
-// PeerCall is a request to an agent from the daemon of a node, which may be this one. A witness neither sends nor gets one.
+// PeerCall is a request to an agent from the daemon of a node, which may be this one. A witness neither sends nor
+// receives a PeerCall.
 type PeerCall struct {
 	From    string
 	Arg     string

@@ -36,14 +36,15 @@ func (r *Registry) FirstMissing(ctx context.Context, c *Call) (part, reason stri
 	if err != nil {
 		return "agent", err.Error()
 	}
-	if err := f.Agent.Check(c.Resource); err != nil { // another version may have accepted it
+	if err := f.Agent.Check(c.Resource); err != nil { // another version may have accepted the definition
 		return "definition", describeInvalid(err)
 	}
 	p, _ := First(Diagnose(ctx, f.Agent, c), MissingPrerequisite)
 	return p.Part, Describe(p)
 }
 
-// Lacking returns a MissingPrerequisite, or none if the headline is empty. part tells it from the resource's other ones.
+// Lacking returns a MissingPrerequisite, or none if the headline is empty. part tells the problem apart from the
+// resource's other missing prerequisites.
 func Lacking(part, headline string) []problem.Problem {
 	found := Finding(MissingPrerequisite, headline)
 	for i := range found {
@@ -67,8 +68,8 @@ func (r *Registry) scriptPaths(name string) []string {
 	return paths
 }
 
-// CheckProgram explains why root cannot run the program at path on this node, and how to fix that. It
-// returns "" if the node can run it, or may be able to once the earlier resources run.
+// CheckProgram explains why root cannot run the program at path on this node, and how to fix that. It returns "" if the
+// node can run the program, or may be able to once the earlier resources run.
 func (c *Call) CheckProgram(path string) string { return c.CheckProgramAs(path, "") }
 
 // CheckProgramAs is like CheckProgram for the given user. An empty user means root.

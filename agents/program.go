@@ -4,9 +4,9 @@ import "haven/internal/process"
 
 // The types of Call.Runner, for agents in other modules.
 type (
-	// Runner has two methods. Run(ctx, Command) (Output, error) waits for a program; an exit code is no error. If
-	// the context ends first, it kills the program and its descendants. Spawn(ctx, Command) (pid int, err error)
-	// starts a program that outlives the operation, with its output in Command.Log.
+	// Runner has two methods. Run(ctx, Command) (Output, error) waits for a program; an exit code is no error. If the
+	// context ends first, Run kills the program and its descendants. Spawn(ctx, Command) (pid int, err error) starts a
+	// program that outlives the operation, with its output in Command.Log.
 	Runner = process.Spawner
 	// Command is a program to run: its absolute Path and Args, and optionally Env, Dir, User and Stdin. Set
 	// Daemonizes if its children are meant to stay.

@@ -28,7 +28,8 @@ const (
 	OCF       Kind = "ocf"       // a resource agent of the Open Cluster Framework
 )
 
-// NativePrefix begins the name of a built-in agent whose word, without it, is also the usual name of a script or a unit.
+// NativePrefix begins the name of a built-in agent whose word, without the prefix, is also the usual name of a script
+// or a unit.
 const NativePrefix = "native:"
 
 // Options configures a Registry.
@@ -47,8 +48,8 @@ type Options struct {
 	ResourceDirs []string
 	// InitDir holds LSB scripts; empty: /etc/init.d.
 	InitDir string
-	// Lenient turns the errors of a Review, and what groups cannot share, into warnings. A starting
-	// daemon sets it, so that it joins the cluster anyway.
+	// Lenient turns the errors of a Review, and what groups cannot share, into warnings. A starting daemon sets Lenient
+	// in order to join the cluster anyway.
 	Lenient bool
 	// Witness is true if this node runs no resources. Complete then accepts missing agents.
 	Witness bool
@@ -64,7 +65,7 @@ type OCFFinder interface {
 	Wrapped(name string) (Agent, string, error)
 	// Suggest returns the full names that a bare name could mean.
 	Suggest(name string) []string
-	// Timing returns the timing of an agent that is not installed, and whether it is known.
+	// Timing returns the timing of an agent that is not installed, and whether that timing is known.
 	Timing(name string) (Timing, bool)
 	// Names lists the installed agents.
 	Names() []string
@@ -108,7 +109,7 @@ func (r *Registry) Find(name string) (Found, error) {
 	case qualified && scheme == "lsb":
 		return r.findScript(rest, []string{r.options.InitDir})
 	case qualified && scheme == "systemd" && r.options.Unit != nil:
-		// Accept a unit without a file: the agent reports it as missing, and can still stop it.
+		// Accept a unit without a file: the agent reports the unit as missing, and can still stop it.
 		a, path, err := r.options.Unit(rest)
 		if err != nil {
 			return Found{}, diag.Errorf("agent %q: %w", name, err)
@@ -258,7 +259,7 @@ func (r *Registry) Names() []string {
 	for _, dir := range r.scriptDirs() {
 		entries, err := os.ReadDir(dir)
 		if err != nil {
-			continue // a directory that is not there has no agents
+			continue // a missing directory has no agents
 		}
 		for _, e := range entries {
 			info, err := os.Stat(filepath.Join(dir, e.Name()))

@@ -4,24 +4,25 @@ import "context"
 
 // Replicated is an agent whose resources keep a copy of their data on each node.
 type Replicated interface {
-	// CopyState reports the state of this node's copy, whether or not the resource runs here. It
-	// changes nothing and may be called at any time, even during an operation. Fields that it
-	// cannot determine stay zero, except for Rank, which is then RankUnknown.
+	// CopyState reports the state of this node's copy, whether or not the resource runs on this node. It changes
+	// nothing and may be called at any time, even during an operation. Fields that it cannot determine stay zero,
+	// except for Rank, which is then RankUnknown.
 	CopyState(ctx context.Context, c *Call) CopyState
 }
 
-// RankUnknown is the Rank of a copy whose state cannot be read. It is worse than that of any other.
+// RankUnknown is the Rank of a copy whose state cannot be read. This rank is worse than that of any other copy.
 const RankUnknown = 100
 
 // CopyState is the state of a node's copy of replicated data.
 type CopyState struct {
 	// Rank is 0 for a current copy. Placement prefers nodes with a lower rank.
 	Rank int `json:"rank,omitempty"`
-	// Unfit is the reason why the resource must not start here now; empty if it may.
+	// Unfit is the reason why the resource must not start on this node now; empty if it may.
 	Unfit string `json:"unfit,omitempty"`
 	// Sole is the reason why no other node could take over now; empty if one could.
 	Sole string `json:"sole,omitempty"`
-	// NeedsPeer is the reason why the resource could start here only while its peer is up; empty if it needs no peer.
+	// NeedsPeer is the reason why the resource could start on this node only while its peer is up; empty if the
+	// resource needs no peer.
 	NeedsPeer string `json:"needs_peer,omitempty"`
 	// ServesPeer is true if another node runs the resource without a usable disk, and writes to this copy alone.
 	ServesPeer bool `json:"serves_peer,omitempty"`

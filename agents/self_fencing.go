@@ -14,22 +14,22 @@ import (
 var ErrUnconfined = diag.New("fencing the storage does not stop it")
 
 // Confined is an agent that can name all that its running resource acts on. If a group has only addresses and such
-// resources, and all that they use is fenced by one of them (Metadata.SelfFencing), its failover does not wait for the
-// old owner's watchdog.
+// resources, and every device in use is fenced by one of these resources (Metadata.SelfFencing), the group's failover
+// does not wait for the old owner's watchdog.
 type Confined interface {
-	// Footprint inspects the resource while its whole group runs on this node. It changes nothing, and must not
-	// wait for the storage. An error says why the resource must be proved stopped; read-only users see its own words
-	// (diag.Of).
+	// Footprint inspects the resource while its whole group runs on this node. It changes nothing, and must not wait
+	// for the storage. An error says why the resource must be proved stopped; read-only users see only Haven's own
+	// words in the error (diag.Of).
 	Footprint(ctx context.Context, c *Call) (Footprint, error)
 }
 
 // Footprint is what a running resource acts on. Block devices have their names in /sys/class/block, such as sdb or dm-3.
 type Footprint struct {
-	// Fences lists the devices on which no write of this node completes once the resource has started on another
-	// node, even if this one is paused or its daemon is dead. Their partitions, and devices that are built on nothing
-	// else, need not be listed.
+	// Fences lists the devices on which no write of this node completes once the resource has started on another node,
+	// even if this node is paused or its daemon is dead. Partitions of these devices, and devices that are built on
+	// nothing else, need not be listed.
 	Fences []string
-	// Uses lists the devices that it writes to.
+	// Uses lists the devices that the resource writes to.
 	Uses []string
 }
 
@@ -55,7 +55,7 @@ func CheckSelfFencing(ctx context.Context, reg *Registry, c *Call, sys string) e
 		if err != nil {
 			return diag.Errorf("%s: %w", diag.Own(r.Name), err)
 		}
-		// Only earlier resources count: the new owner must have fenced a device before it uses it.
+		// Only earlier resources count: the new owner must have fenced a device before using it.
 		fenced = append(fenced, footprint.Fences...)
 		for _, device := range footprint.Uses {
 			if !isFenced(sys, device, fenced) {

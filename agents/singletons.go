@@ -9,8 +9,8 @@ import (
 	"haven/problem"
 )
 
-// NFSServer is the Metadata.Singleton of the kernel's NFS server. That has one list of clients and one grace period,
-// so a second group could neither join it nor leave it without losing locks.
+// NFSServer is the Metadata.Singleton of the kernel's NFS server. That server has one list of clients and one grace
+// period, so a second group could neither join nor leave the server without losing locks.
 const NFSServer = "NFS server"
 
 // IsNFSServer reports whether an agent starts the kernel's NFS server. The distribution's units, init scripts and OCF

@@ -1,16 +1,16 @@
 // Package address is the agent that adds and removes IP addresses, through package network.
 //
-// Each address has a kernel lifetime that must be renewed, so a node whose daemon has died
-// loses it automatically.
+// Each address has a kernel lifetime that must be renewed, so a node whose daemon has died loses the address
+// automatically.
 //
 // An IPv4 address is added as /32, whatever its configured mask. It is therefore never a
 // subnet's primary address, whose removal would delete the secondaries, nor a secondary,
 // which would be deleted with its primary. An IPv6 address is added as /128 without a prefix
 // route, and is not used as a source address if there is another.
 //
-// While the interface has no other address in the subnet, the agent adds a route to the
-// subnet. The node's own addresses may change and the subnet may move to another interface,
-// so the agent rechecks interface and route after each network change.
+// While the interface has no other address in the subnet, the agent adds a route to the subnet. The node's own
+// addresses may change and the subnet may move to another interface, so the agent rechecks the interface and the route
+// after each network change.
 package address
 
 import (
@@ -110,9 +110,8 @@ func (*Agent) isInterfaceMissing(name string) bool {
 	return err == nil && k.InterfaceByName(name) == nil
 }
 
-// Start adds the address and announces it. It fails if this node has the address on another
-// interface or with another mask. It returns Contested if another machine on the link
-// answers for it.
+// Start adds the address and announces it. It fails if this node has the address on another interface or with another
+// mask. It returns Contested if another machine on the link answers for the address.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	x, err := a.definitions.parse(&c.Resource)
 	if err != nil {
@@ -164,7 +163,8 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	}
 
 	r := agents.Report{Outcome: agents.Running}
-	// An error does not fail the start: the address works, and neighbours find it when their cache entries expire.
+	// An error does not fail the start: the address works, and neighbours find the address when their cache entries
+	// expire.
 	if err := a.announce(k, x); err != nil {
 		r.Reason = "not announced: " + err.Error()
 	}
@@ -259,7 +259,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 
 	ours, others := k.find(x)
 	switch {
-	case len(others) > 0 && c.Idle: // it answers for the address, and no start can succeed here
+	case len(others) > 0 && c.Idle: // this node answers for the address, so no start can succeed
 		return agents.Report{Outcome: agents.Unable, Reason: fmt.Sprintf("this node has %s; remove it there or correct the definition", k.describe(others))}
 	case len(others) > 0:
 		return agents.Fail("monitor address %s: this node has %s instead", s, k.describe(others))
@@ -270,14 +270,15 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	if reason := k.Settled(ours[0].Index).Problem(); reason != "" {
 		return agents.Report{Outcome: agents.Soft, Reason: reason}
 	}
-	if missing, _ := k.isLocalRouteMissing(x, ours); missing { // the first Arm after a probe normally fixes that
+	// The first Arm after a probe normally restores the route.
+	if missing, _ := k.isLocalRouteMissing(x, ours); missing {
 		return agents.Report{Outcome: agents.Soft, Reason: noLocalRoute}
 	}
 	return agents.Report{Outcome: agents.Running}
 }
 
-// monitorAbsent reports whether an address that this node does not have could work here. An owner
-// whose link is down gives the address up only if it could.
+// monitorAbsent reports whether an address that this node does not have could work on this node. An owner whose link is
+// down gives the address up only if the address could work on another node.
 func (a *Agent) monitorAbsent(k kernel, c *agents.Call, x *address) agents.Report {
 	expectStopped := c.Probe || c.Idle
 	if expectStopped && a.isInterfacePending(c, x.Spec) {

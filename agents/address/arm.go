@@ -22,8 +22,8 @@ type armBuffers struct {
 	toRepair  []int // positions of the resources that may need a repair
 }
 
-// Arm renews the lifetimes of the addresses. That is time-critical, so it comes first and for all
-// of them together; repairs follow.
+// Arm renews the lifetimes of the addresses. Renewal is time-critical, so Arm first renews all addresses together;
+// repairs follow.
 func (a *Agent) Arm(_ context.Context, resources []config.Resource, lifetime agents.Lifetime, recheck bool) []agents.Armed {
 	buf := &a.armBuffers
 	buf.Lock()
@@ -77,8 +77,8 @@ func (a *Agent) Arm(_ context.Context, resources []config.Resource, lifetime age
 	return buf.results
 }
 
-// ensure ensures that the address is on the right interface, with a route to its subnet. If it has to
-// add the address, it uses this lifetime. It returns the problem it had to fix, if any.
+// ensure ensures that the address is on the right interface, with a route to its subnet. An address that has to be
+// added gets the given lifetime. The result describes the problem that was fixed, if any.
 func (k kernel) ensure(x *address, lifetime agents.Lifetime) (fixed string, err error) {
 	all, others := k.find(x)
 	if len(all) == 0 && len(others) > 0 {
@@ -163,7 +163,8 @@ func (k kernel) withdraw(x *address, ours []network.Address) (err error) {
 		ours = []network.Address{x.hostAddress(l)}
 	}
 	if x.Addr.Is4() {
-		err = k.releaseRoute(x) // first, or the kernel searches all its routes for this one
+		// The route goes first, because the kernel would otherwise search all its routes for it.
+		err = k.releaseRoute(x)
 	}
 	if err := k.remove(ours...); err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 // The watch runs while heartbeats fail, which is often because of heavy packet loss. With these numbers, a node
 // rarely seems to have left the link if 60 % of the packets are lost in each direction.
 const (
-	answerPolls     = 8 // for how many polls a node's answer shows that it is on a link
+	answerPolls     = 8 // for how many polls a node's answer shows that the node is on a link
 	requestsPerPoll = 4
 )
 
@@ -27,10 +27,10 @@ type claimWatch struct {
 	self       config.Node
 	others     []config.Node
 
-	addresses []linkAddress        // of the resources, in their order; zero: it cannot be watched
+	addresses []linkAddress        // one for each resource, in order; zero if the address cannot be watched
 	claimed   map[linkAddress]bool // has a key for each watched address
 	polls     int
-	asked     map[linkAddress]int // by address of another node: the poll that has found its newest answer; 0: none
+	asked     map[linkAddress]int // for each address of another node, the last poll with an answer, or 0
 }
 
 // linkAddress is an address on the link of an interface.
@@ -71,7 +71,8 @@ func (w *claimWatch) Poll() []bool {
 		return unclaimed
 	}
 	w.polls++
-	// A node repeats its probe until it gets the address, so a claim that a flood has displaced is not the last.
+	// A node repeats its probe until it gets the address, so a claim that a flood has displaced is followed by another
+	// claim.
 	w.socket.drain(func(index int, _ net.HardwareAddr, b []byte) { w.receive(k.Interface(index), b) })
 
 	shared := map[int]bool{} // by interface
@@ -105,7 +106,7 @@ func (w *claimWatch) receive(link *network.Interface, packet []byte) {
 
 // askOthers sends ARP requests to each other node, and reports whether all have answered a recent one. link may be nil.
 //
-// The request comes from this node's own address. One from the virtual IP would redirect clients, and a probe
+// The request comes from this node's own address. A request from the virtual IP would redirect clients, and a probe
 // could make a booting node believe that its address is taken (RFC 5227, 2.1.1).
 func (w *claimWatch) askOthers(k kernel, link *network.Interface) bool {
 	number, own := w.ownAddressOn(k, link)

@@ -23,9 +23,9 @@ import (
 // maxResets limits the resets of one pass, and so the delay of a move, to about 0.1 s.
 const maxResets = 10_000
 
-// resetConnections resets the connections of an address on the interface with that index, unless they
-// can survive the stop. The caller must remove the address next, because it may no longer receive
-// packets. It must not be called if the node also has the address on another interface.
+// resetConnections resets the connections of an address on the interface with that index, unless they can survive the
+// stop. The caller must remove the address next, because the address may no longer receive packets. resetConnections
+// must not be called if the node also has the address on another interface.
 func (a *Agent) resetConnections(c *agents.Call, s Spec, index int) {
 	if c.Restart || s.RealServer || slices.ContainsFunc(c.Earlier, isRealServer) {
 		return // the address returns at once, or moves to lo and gets its packets from the new director
@@ -49,8 +49,9 @@ func isRealServer(r config.Resource) bool { return r.Agent == "realserver" }
 // noLocalRoute describes an address that an unfinished stop has left behind.
 const noLocalRoute = "the address receives no traffic: an interrupted stop removed its local route"
 
-// isLocalRouteMissing reports whether an unfinished stop has removed the address's local route. Once the route
-// has been seen, it is not queried again: policy rules can hide it, and a new IPv6 address gets it with a delay.
+// isLocalRouteMissing reports whether an unfinished stop has removed the address's local route. Once the route has been
+// seen, the route is not queried again: policy rules can hide the route, and a new IPv6 address gets its route with a
+// delay.
 func (k kernel) isLocalRouteMissing(x *address, ours []network.Address) (bool, error) {
 	if len(ours) != 1 || x.snapshot().hasLocalRoute {
 		return false, nil
@@ -76,7 +77,7 @@ type resetter struct {
 	mu          sync.Mutex
 	waiting     []*resetRequest
 	running     bool
-	unsupported bool // the kernel cannot reset connections, which has been reported; only run uses it
+	unsupported bool // the kernel cannot reset connections, which has been reported; only run uses this field
 }
 
 // resetRequest is an address whose connections are to be reset.
@@ -85,7 +86,7 @@ type resetRequest struct {
 	index int
 	done  chan struct{}
 
-	closed bool // it accepts no more connections
+	closed bool // the address accepts no more connections
 	count  int  // of connections that were reset
 	err    error
 }
@@ -131,9 +132,9 @@ func (r *resetter) run() {
 
 // resetAll resets the connections of a batch of addresses.
 //
-// The kernel sends a reset only from an address that it still has. But a client that connects again
-// at once must not reach this node, or it would wait as before. So an address that has connections
-// first loses its local route, without which it can send but not receive.
+// The kernel sends a reset only from an address that it still has. But a client that connects again at once must not
+// reach this node, or the client would again wait on a dead connection. So an address that has connections first loses
+// its local route, without which the address can send but not receive.
 func resetAll(batch []*resetRequest) error {
 	v, err := network.Shared()
 	if err != nil {

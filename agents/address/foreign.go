@@ -9,9 +9,9 @@ import (
 	"haven/internal/network"
 )
 
-// A foreign copy is an instance of the address that another manager has left on a different interface: on the
-// macvlan of a VRRP virtual MAC, or on lo. It counts as the address, so it expires and is stopped with it. It is
-// never moved, because clients may still use it. Haven adds its own instance, which outlives the copy.
+// A foreign copy is an instance of the address that another manager has left on a different interface: on the macvlan
+// of a VRRP virtual MAC, or on lo. The copy counts as the address, so the copy expires too, and a stop removes it. The
+// copy is never moved, because clients may still use it. Haven adds its own instance, which outlives the copy.
 
 // hasVirtualMAC reports whether the interface has the MAC address of a virtual router (RFC 9568, 7.3).
 func hasVirtualMAC(l *network.Interface) bool {
@@ -38,8 +38,8 @@ func (k kernel) withoutForeignCopies(x *address, ours []network.Address) []netwo
 	return slices.DeleteFunc(slices.Clone(ours), isCopy)
 }
 
-// detectLoopbackCopy records whether the node answers ARP for the address while it is on lo. A real server
-// has the address there too, but does not answer.
+// detectLoopbackCopy records whether the node answers ARP for an address that is on lo. A real server has the address
+// on lo too, but does not answer.
 func (k kernel) detectLoopbackCopy(x *address) {
 	onLoopback := slices.ContainsFunc(k.Find(x.Addr), func(y network.Address) bool {
 		l := k.Interface(y.Index)
@@ -60,7 +60,8 @@ func answersAllARP(name string) bool {
 	return string(b) == "0\n"
 }
 
-// trackForeignCopies records whether there are copies, and reports whether the last one has gone since the previous call.
+// trackForeignCopies records whether the address has foreign copies, and reports whether the last one has gone since
+// the previous call.
 func (x *address) trackForeignCopies(present bool) (gone bool) {
 	x.update(func(m *addressState) {
 		gone = m.hadForeignCopy && !present
@@ -70,7 +71,7 @@ func (x *address) trackForeignCopies(present bool) (gone bool) {
 	return gone
 }
 
-// isPermanent reports whether the address does not expire, which is the case until it is adopted.
+// isPermanent reports whether the address does not expire, which is the case until the address is adopted.
 func isPermanent(lifetime agents.Lifetime) bool {
 	life, _ := lifetime()
 	return life == network.Forever

@@ -38,7 +38,7 @@ func (k kernel) find(x *address) (ours, others []network.Address) {
 		case x.isForeignCopy(l):
 			ours = append(ours, found)
 		case l.Loopback() && !named:
-		// A real server has its director's address there.
+		// A real server has its director's address on lo.
 		case wrongInterface && config.IsIPv6LinkLocal(x.Addr):
 		// The same link-local address on another link is unrelated.
 		case wrongInterface || wrongMask:

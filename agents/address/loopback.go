@@ -22,9 +22,8 @@ var (
 
 var errNoLoopback = errors.New("lvs_support: no state directory is configured")
 
-// removeFromLoopback removes a started address from lo. It is already on its interface, so open
-// connections never lose it. An error does not fail the start, because the address also
-// works in both places.
+// removeFromLoopback removes a started address from lo. The address is already on its interface, so open connections
+// never lose their address. An error does not fail the start, because the address also works in both places.
 func (a *Agent) removeFromLoopback(c *agents.Call, s Spec, r agents.Report) agents.Report {
 	if !s.RealServer {
 		return r
@@ -74,7 +73,7 @@ func (a *Agent) Standby(_ context.Context, c *agents.Call) error {
 	return a.setOnLoopback(c, s)
 }
 
-// Retire removes the address from lo, unless another resource needs it there.
+// Retire removes the address from lo, unless another resource needs the address on lo.
 func (a *Agent) Retire(_ context.Context, c *agents.Call) error {
 	if a.Loopback == nil {
 		return nil

@@ -13,10 +13,11 @@ import (
 	"haven/internal/process"
 )
 
-// An earlier resource of the group may create the interface of an address: a VPN, a VLAN or a bridge.
-// Its absence is then not a missing prerequisite, and only a start shows whether its name is right.
+// An earlier resource of the group may create the interface of an address: a VPN, a VLAN or a bridge. The interface's
+// absence is then not a missing prerequisite, and only a start shows whether its name is right.
 
-// interfaceTimeout is how long a start waits for such an interface. A service may create it a moment after its own start.
+// interfaceTimeout is how long a start waits for such an interface. A service may create the interface a moment after
+// the service has started.
 const interfaceTimeout = 3 * time.Second
 
 // isInterfacePending reports whether the interface is missing, and an earlier resource may create it.
@@ -47,8 +48,8 @@ func notCreatedError(c *agents.Call, s Spec) error {
 		s.Interface, joinNames(c.InterfaceCreators()))
 }
 
-// unknownInterfaceWarning warns of an interface that is missing here, unless an earlier resource
-// mentions it, as wg-quick@wg0 does.
+// unknownInterfaceWarning warns of an interface that is missing on this node, unless an earlier resource mentions the
+// interface's name, as wg-quick@wg0 does.
 func (a *Agent) unknownInterfaceWarning(c *agents.Call, s Spec) string {
 	mentions := func(r config.Resource) bool {
 		words := slices.Concat([]string{r.Name, r.Agent}, r.Args, slices.Collect(maps.Values(r.Params)))

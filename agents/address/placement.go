@@ -26,7 +26,7 @@ type interfaceError string
 
 func (e interfaceError) Error() string { return string(e) }
 
-// place determines where the address belongs now, and remembers it.
+// place determines where the address belongs now, and remembers the placement.
 func (k kernel) place(x *address) (placement, error) {
 	p := placement{k.InterfaceByName(x.Interface), x.Bits}
 	isConfigured := p.link != nil && p.link.Up() && p.bits >= 0 // no route needs to be looked up then
@@ -77,7 +77,7 @@ func (k kernel) choosePlacement(s Spec, previous placement) (placement, error) {
 		current = k.Interface(previous.link.Index)
 	}
 	if current == nil {
-		current = k.InterfaceByName(name) // it may have been recreated
+		current = k.InterfaceByName(name) // the interface may have been recreated
 	}
 	missing := interfaceError("interface " + name + " does not exist")
 	if s.Interface != "" {
@@ -111,8 +111,8 @@ func noSubnetError(s Spec) error {
 	return interfaceError("no interface of this node has a connected route to it; specify the interface: " + exampleSpec(s))
 }
 
-// predictStart returns why the address could not start, or would be useless, in this node's present network, or "". That is
-// no missing prerequisite, because a subnet may come and go. It changes nothing.
+// predictStart returns why the address could not start, or would be useless, in this node's present network, or "".
+// Such a reason is not a missing prerequisite, because a subnet may come and go. predictStart changes nothing.
 func (a *Agent) predictStart(c *agents.Call) string {
 	x, err := a.definitions.parse(&c.Resource)
 	if err != nil {
@@ -151,9 +151,10 @@ func (a *Agent) mayGetRoute(c *agents.Call, ip netip.Addr) bool {
 	return len(c.InterfaceCreators()) > 0 || slices.ContainsFunc(c.Earlier, addsRoute)
 }
 
-// bestSubnet returns the most specific subnet with the address, and an interface that would have one if it were up.
-// Subnets are those of the node's own addresses, whichever table has their routes, and route if it is
-// connected. Among equals the current interface wins, and then the kernel's choice.
+// bestSubnet returns the most specific subnet that contains the address, and an interface that is down but would
+// otherwise have such a subnet. The candidates are the subnets of the node's own addresses, whichever table has their
+// routes, and the given route if it is a connected route. Among equals the current interface wins, and then the
+// kernel's choice.
 func (k kernel) bestSubnet(s Spec, route network.Route, current *network.Interface) (best placement, down *network.Interface) {
 	consider := func(index, bits int) {
 		isCurrent := current != nil && index == current.Index
@@ -184,9 +185,9 @@ func (k kernel) bestSubnet(s Spec, route network.Route, current *network.Interfa
 // maxRouteLookups limits the kernel lookups of one lookupRoute.
 const maxRouteLookups = 4
 
-// lookupRoute returns the route that the flow would take if f.To were not the node's own address, or a
-// zero Route. For an own address the kernel only answers that it is local. So lookupRoute asks for a nearby
-// one that has the same first bits. known is false if none of them gives an answer.
+// lookupRoute returns the route that the flow would take if f.To were not the node's own address, or a zero Route. For
+// one of the node's own addresses, the kernel only answers that the address is local. So lookupRoute asks for nearby
+// addresses that have the same first bits. known is false if no lookup gives an answer.
 func (k kernel) lookupRoute(f network.Flow, bits int) (r network.Route, known bool, err error) {
 	ip := f.To
 	lookups := 0
@@ -204,7 +205,7 @@ func (k kernel) lookupRoute(f network.Flow, bits int) (r network.Route, known bo
 	return network.Route{}, false, nil
 }
 
-// flipBit inverts one bit, counted from the left. Beyond the last it changes nothing.
+// flipBit inverts one bit, counted from the left. A position beyond the last bit changes nothing.
 func flipBit(ip netip.Addr, bit int) netip.Addr {
 	b := ip.AsSlice()
 	if bit < ip.BitLen() {
@@ -243,7 +244,8 @@ func exampleSpec(s Spec) string {
 	return s.String()
 }
 
-// guessedInterfaceWarning warns of an address without an interface, if no subnet of this node tells which one is meant.
+// guessedInterfaceWarning warns of an address without an interface, if no subnet of this node tells which interface is
+// meant.
 func guessedInterfaceWarning(c *agents.Call, s Spec) string {
 	if s.Interface != "" {
 		return ""

@@ -24,8 +24,8 @@ const (
 	maxProbeAttempts = 3
 )
 
-// findDuplicate probes the link for the address (RFC 5227, 2.1.1; RFC 4862, 5.4). It returns the
-// hardware address of the machine that has it, or nil. Concurrent calls wait together.
+// findDuplicate probes the link for the address (RFC 5227, 2.1.1; RFC 4862, 5.4). It returns the hardware address of
+// the machine that has the address, or nil. Concurrent calls wait together.
 func (ns *neighbours) findDuplicate(ctx context.Context, l *network.Interface, ip netip.Addr) (net.HardwareAddr, error) {
 	if !hasNeighbours(l) || !l.Running() {
 		return nil, nil
@@ -70,16 +70,16 @@ type probe struct {
 	link        *network.Interface
 	ip          netip.Addr
 	responder   net.HardwareAddr // of the machine that has answered
-	packetsLost bool             // packets were lost while it waited
+	packetsLost bool             // packets were lost while the probe waited
 }
 
-// probes are the pending probes of one protocol. They share a socket, which is open only while one is
-// pending. Each probe drains it on behalf of all, when it begins and when it ends. So a timely reply
-// counts even if this process is scheduled late, and a packet from before a probe does not count for it.
+// probes are the pending probes of one protocol. They share a socket, which is open only while a probe is pending. Each
+// probe drains the socket on behalf of all probes, at its beginning and at its end. So a timely reply counts even if
+// this process is scheduled late, and a packet from before a probe does not count for that probe.
 type probes struct {
 	mu      sync.Mutex
 	socket  *packetSocket
-	pending map[netip.Addr][]*probe // several: a link-local address on several links
+	pending map[netip.Addr][]*probe // a link-local address may have a probe on each of several links
 }
 
 func (ps *probes) begin(p *probe, protocol uint16) error {

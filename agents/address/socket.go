@@ -12,7 +12,7 @@ import (
 const (
 	// socketBuffer, in bytes, holds some thousand packets. The kernel uses only what is needed.
 	socketBuffer = 8 << 20
-	// drainLimit is more packets than the buffer holds, so only a flood reaches it.
+	// drainLimit is more packets than the buffer holds, so only a flood reaches the limit.
 	drainLimit = 1 << 15
 )
 

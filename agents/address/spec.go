@@ -25,7 +25,7 @@ type Spec struct {
 	Interface string     // empty: left out
 	Label     string     // IPv4 only; the part after the interface's colon
 	Broadcast netip.Addr // IPv4 only
-	// RealServer keeps the address on lo while it is stopped. Only the parameter lvs_support sets it.
+	// RealServer keeps the address on lo while the resource is stopped. Only the parameter lvs_support sets this field.
 	RealServer bool
 }
 

@@ -21,13 +21,13 @@ type addressState struct {
 	// placement is where the address last belonged, running or not. It is kept because the node may
 	// temporarily have no other address in that subnet.
 	placement placement
-	ifIndex   int           // the index of its interface while it runs; otherwise 0
-	route     network.Route // Haven's route to its subnet, if it may exist
-	// hasLocalRoute is true if the address is known to have its local route. An unfinished stop, possibly
-	// by the previous daemon, leaves it without one; see resetAll.
+	ifIndex   int           // the index of the interface while the address runs; otherwise 0
+	route     network.Route // Haven's route to the subnet, if that route may exist
+	// hasLocalRoute is true if the address is known to have its local route. An unfinished stop, possibly by the
+	// previous daemon, leaves the address without that route; see resetAll.
 	hasLocalRoute  bool
 	loopbackCopy   bool // its instance on lo is a foreign copy (see foreign.go)
-	hadForeignCopy bool // it had a foreign copy at the last check
+	hadForeignCopy bool // the address had a foreign copy at the last check
 }
 
 func (x *address) snapshot() addressState {

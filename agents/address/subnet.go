@@ -17,9 +17,9 @@ func isSubnetRoute(r network.Route) bool {
 	return r.Protocol == network.Protocol && r.Metric == subnetMetric
 }
 
-// subnetRoute returns the agent's route to the address's subnet; zero for a host address. In IPv4 the address
-// is its source, so each address has its own route and the kernel removes both together. In IPv6 the
-// addresses of an interface share one.
+// subnetRoute returns the agent's route to the address's subnet; zero for a host address. In IPv4 the address is the
+// route's source, so each address has its own route and the kernel removes both together. In IPv6 the addresses of an
+// interface share one route.
 func (s Spec) subnetRoute(p placement) network.Route {
 	subnet := netip.PrefixFrom(s.Addr, s.prefixLen(p)).Masked()
 	if subnet.IsSingleIP() {
@@ -47,7 +47,8 @@ func (k kernel) needsRoute(s Spec, r network.Route) (bool, error) {
 	return !isConnected(taken) || taken.Index != r.Index, nil
 }
 
-// syncRoute adds a route to the address's subnet if it needs one, and removes the one that it no longer needs.
+// syncRoute adds a route to the address's subnet if the address needs one, and removes a route that is no longer
+// needed.
 func (k kernel) syncRoute(x *address, p placement) (added bool, err error) {
 	r := x.subnetRoute(p)
 	needed := false
@@ -66,7 +67,8 @@ func (k kernel) syncRoute(x *address, p placement) (added bool, err error) {
 		x.update(func(m *addressState) { m.route = r })
 		added, err = k.AddRoute(r)
 	} else if x.Addr.Is6() {
-		x.update(func(m *addressState) { m.route = r }) // another address in the subnet may add it and then stop first
+		// Another address in the subnet may add the route and then stop first.
+		x.update(func(m *addressState) { m.route = r })
 	}
 	if err != nil {
 		return false, fmt.Errorf("add the route to its subnet: %w", err)
@@ -74,7 +76,7 @@ func (k kernel) syncRoute(x *address, p placement) (added bool, err error) {
 	return added, nil
 }
 
-// releaseRoute removes the address's route, unless an IPv6 address is left that may need it.
+// releaseRoute removes the address's route, unless an IPv6 address is left that may need the route.
 func (k kernel) releaseRoute(x *address) error {
 	r := x.snapshot().route
 	if r.To.IsValid() && !k.isRouteShared(r) {

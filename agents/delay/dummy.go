@@ -8,7 +8,7 @@ import (
 	"haven/internal/diag"
 )
 
-// DummyName is the name of Dummy. It is the line of a group that consists of its hooks.
+// DummyName is the name of Dummy. A group that consists only of hooks has this name as its line.
 const DummyName = "Dummy"
 
 // Dummy is the agent that does nothing: a Delay without delays. A file in Dir marks a resource as running.

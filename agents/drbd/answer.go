@@ -9,8 +9,8 @@ type Answer struct {
 
 // Exit codes of a fence-peer handler.
 const (
-	PeerOutdated = 4 // it has been outdated: it will not become Primary
-	PeerDown     = 5 // it cannot be reached, and does not run
-	PeerFenced   = 7 // it has been fenced
+	PeerOutdated = 4 // the peer has been outdated, and will not become Primary
+	PeerDown     = 5 // the peer cannot be reached, and does not run
+	PeerFenced   = 7 // the peer has been fenced
 	PeerUnknown  = 1 // like any other code: state unknown; DRBD does not proceed
 )

@@ -2,10 +2,10 @@ package drbd
 
 import "sync"
 
-// peerContacts records which resources have connected to a peer, or have been Primary, since
-// they came up. Any other copy may be stale: with "fencing dont-care" the kernel calls it
-// UpToDate until it connects (drbd.conf(5)). The kernel does not report past connections,
-// but CopyState polls often enough to see them. The record is lost when the daemon restarts.
+// peerContacts records which resources have connected to a peer, or have been Primary, since they came up. Any other
+// copy may be stale: with "fencing dont-care" the kernel calls a copy UpToDate until the resource connects
+// (drbd.conf(5)). The kernel does not report past connections, but CopyState polls often enough to see them. The record
+// is lost when the daemon restarts.
 type peerContacts struct {
 	mu        sync.Mutex
 	connected map[string]bool

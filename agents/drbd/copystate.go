@@ -68,7 +68,7 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 func (s *Status) CopyState(contacted bool) agents.CopyState {
 	out := agents.CopyState{Detail: s.String()}
 	if !s.Configured {
-		out.Rank = 1 // the disk state is unknown until it is up
+		out.Rank = 1 // the disk state is unknown until the resource is up
 		return out
 	}
 	_, good := s.upToDatePeer()
@@ -77,7 +77,7 @@ func (s *Status) CopyState(contacted bool) agents.CopyState {
 		return p.Connected() && p.Role == primary && diskStateRank(p.diskState()) >= diskStateRank(Inconsistent)
 	})
 	if s.Primary() {
-		if s.diskState() == UpToDate { // otherwise the newest data is on the peer, even if that is gone
+		if s.diskState() == UpToDate { // otherwise the newest data is on the peer, even if the peer is gone
 			out.Sole = s.noFailoverReason()
 		}
 		return out

@@ -29,7 +29,7 @@ import (
 type Agent struct {
 	// Root is prepended to /proc, /etc, /dev and /usr; empty: "/".
 	Root string
-	// Programs runs drbdadm for a diagnosis whose call has no runner. If it is nil too, drbd.conf is not checked.
+	// Programs runs drbdadm for a diagnosis whose call has no runner. If Programs is nil too, drbd.conf is not checked.
 	Programs process.Runner
 	// RisksChanged, if not nil, is called when a survey would now have another result. It must not block.
 	RisksChanged func()
@@ -70,7 +70,7 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 	}
 }
 
-// PrepareShutdown disconnects a Secondary, so that the Primary does not wait for it.
+// PrepareShutdown disconnects a Secondary, so that the Primary does not wait for this node.
 func (*Agent) PrepareShutdown(ctx context.Context, runner process.Runner, r config.Resource) error {
 	k := Kernel{Runner: runner}
 	if err := k.DisconnectSecondary(ctx, r); err != nil {
@@ -213,7 +213,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		}
 	}
 	report := a.Monitor(ctx, c)
-	if report.Outcome == agents.Soft { // the next monitor reports it
+	if report.Outcome == agents.Soft { // the next monitor reports the problem
 		report.Outcome = agents.Running
 	}
 	return report
@@ -241,8 +241,8 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Stopped}
 }
 
-// Monitor returns Running if this node is Primary and both copies are current, and Soft if
-// it is Primary but replication is degraded.
+// Monitor returns Running if this node is Primary and both copies are current, and Soft if this node is Primary but
+// replication is degraded.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	d, err := parseDefinition(c.Resource)
 	if err != nil {
@@ -252,7 +252,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	if idle, reason := k.isIdle(); idle {
 		return agents.Reportf(agents.Stopped, "%s", diag.Own(reason))
 	}
-	// DRBD 9 has its status only from a program, which a busy machine delays. A monitor that reaches its timeout
+	// DRBD 9 reports its status only through a program, which a busy machine delays. A monitor that reaches its timeout
 	// would count as failed.
 	believedPrimary := !c.Probe && !c.Idle
 	if believedPrimary {
@@ -290,7 +290,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		}
 	}
 	report.Reason = strings.Join(reasons, "; ")
-	report.Cause = report.Reason // these describe the kernel's states
+	report.Cause = report.Reason // the reasons describe the kernel's states
 	if len(primaries) > 0 && c.Watch {
 		return agents.Report{Outcome: agents.Running}
 	}
@@ -301,8 +301,9 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	return report
 }
 
-// statuses returns the status of a definition's resources. Without a name those are all in
-// drbd.conf or, if that is unreadable, all that are up, since no others can be Primary.
+// statuses returns the status of a definition's resources. A definition without a name covers all resources in
+// drbd.conf. If drbd.conf is unreadable, the definition covers all resources that are up, since no others can be
+// Primary.
 func statuses(ctx context.Context, k *Kernel, d definition) ([]Status, error) {
 	names := d.names
 	if len(names) == 0 {

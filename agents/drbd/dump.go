@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// refusalMaxAge is how long a refusal is remembered. Its cause may have been a shortage, and not the files.
+	// refusalMaxAge is how long drbdadm's refusal of the configuration is remembered. Its cause may have been a
+	// shortage of system resources, and not the files.
 	refusalMaxAge = time.Minute
 	maxFiles      = 1000
 	maxFileSize   = 4 << 20
@@ -36,7 +37,7 @@ var lastDump = struct {
 	refusal     error
 }{busy: make(chan struct{}, 1)}
 
-// refusalError says that drbdadm rejects the configuration. It then refuses every command.
+// refusalError says that drbdadm rejects the configuration. drbdadm then refuses every command.
 type refusalError struct{ output diag.Output }
 
 func (e *refusalError) Error() string { return e.Message().String() }
@@ -52,8 +53,8 @@ func (e *refusalError) Message() diag.Message {
 	return diag.Message{Cause: cause, Output: e.output}
 }
 
-// Conf returns the configuration as drbdadm understands it. It runs drbdadm only if a file, the host name or the
-// kernel module has changed. The result is shared, and must not be modified. It is nil after an error, which wraps
+// Conf returns the configuration as drbdadm understands it. It runs drbdadm only if a file, the host name or the kernel
+// module has changed. The result is shared, and must not be modified. The result is nil after an error, which wraps
 // os.ErrNotExist if there is no /etc/drbd.conf.
 func (k *Kernel) Conf(ctx context.Context) (*Conf, error) {
 	fingerprint, err := k.fingerprint()
@@ -86,8 +87,9 @@ func isRefusal(err error) bool {
 	return errors.As(err, &refusal)
 }
 
-// dump asks drbdadm, which touches no disk for that. With --dry-run it copies the section common into each resource.
-// It then also accepts that this node's address is missing, as it does when it calls a handler.
+// dump asks drbdadm for the configuration, which drbdadm prints without touching a disk. With --dry-run, drbdadm copies
+// the section common into each resource. It also accepts that this node's address is missing, as it does when calling a
+// handler.
 func (k *Kernel) dump(ctx context.Context) (*Conf, error) {
 	if k.Runner == nil {
 		return nil, errNoRunner
@@ -162,7 +164,7 @@ func (k *Kernel) fingerprint() (string, error) {
 		}
 	}
 
-	files, _ := filepath.Glob(k.path("/etc/drbd-[0-9]*.conf")) // drbdadm prefers one for its version
+	files, _ := filepath.Glob(k.path("/etc/drbd-[0-9]*.conf")) // drbdadm prefers a file for its version
 	files = append(files, main)
 	for i := 0; i < min(len(files), maxFiles); i++ {
 		fmt.Fprintln(hash, files[i])

@@ -33,7 +33,7 @@ func (a *Agent) Footprint(ctx context.Context, c *agents.Call) (agents.Footprint
 		if err := checkFreezes(r.body); err != nil {
 			return footprint, diag.Errorf("%s %w", diag.Own(r.Name), err)
 		}
-		// The kernel knows no handlers: drbdadm reads them from the file at each call.
+		// The kernel knows no handlers: drbdadm reads the handlers from the file at each call.
 		file, _ := conf.Resource(r.Name)
 		if p, found := k.resourceObstacle(&file); found {
 			return footprint, diag.New(p.Headline)
@@ -76,7 +76,8 @@ func checkFreezes(body []statement) error {
 	return nil
 }
 
-// asksHaven reports whether the fence-peer handler is Haven's and nothing more. A wrapper may answer for itself.
+// asksHaven reports whether the fence-peer handler is Haven's and nothing more. A wrapper may answer without asking
+// Haven.
 func asksHaven(r *ConfResource) bool {
 	program, args, _ := strings.Cut(r.fencePeerHandler(), " ")
 	return filepath.Base(program) == "haven" && slices.Equal(strings.Fields(args), []string{"drbd", "fence-peer"})

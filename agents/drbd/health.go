@@ -77,7 +77,8 @@ func (s *Status) primaryProblems() (agents.Outcome, []problem.Problem) {
 	return agents.Running, nil
 }
 
-// peerProblem returns the problem with one of a Primary's peers, without a code. It is zero if there is none.
+// peerProblem returns the problem with one of a Primary's peers, without a code. The result is zero if the peer has no
+// problem.
 func (s *Status) peerProblem(p *Peer) problem.Problem {
 	v, syncing := p.syncing()
 	switch {

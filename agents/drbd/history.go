@@ -10,7 +10,7 @@ import (
 )
 
 // history tells why a resource is disconnected or Diskless, which DRBD reports only in the kernel log. That log
-// outlives the daemon, and ends with a reboot. If it was overwritten, the history is zero, and Haven neither
+// outlives the daemon, and ends with a reboot. If the log was overwritten, the history is zero, and Haven neither
 // connects nor attaches the resource.
 type history struct {
 	cause         disconnectCause
@@ -62,13 +62,13 @@ func (h *history) observe(line string) {
 	case containsAny(line, "-> Connected", "-> WFBitMap"):
 		h.cause = causeUnknown
 	case h.cause == causeSplitBrain:
-		// Only a successful handshake ends it.
+		// Only a successful handshake ends a split brain.
 	case containsAny(line, "bind before connect failed, err = -99", "bind before listen failed, err = -99"):
 		h.cause = causeNoAddress
 	case containsAny(line, "WFReportParams -> Disconnecting", "error receiving Report"):
 		h.cause = causeRejected
 	case containsAny(line, "[connect-failed]", "[receive-disconnect]", "error receiving P_"):
-		// DRBD 9 has no state for the handshake. Only these tags tell its failure from drbdadm disconnect.
+		// DRBD 9 has no state for the handshake. Only these tags tell a failed handshake from drbdadm disconnect.
 		h.cause = causeRejected
 	case containsAny(line, "StandAlone -> Unconnected", "-> WFConnection", "-> Connecting"):
 		h.cause = causeUnknown

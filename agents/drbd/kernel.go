@@ -79,7 +79,7 @@ type commandError struct {
 
 func (e *commandError) Error() string { return e.Message().String() }
 
-// Message separates the command, which Haven has composed from a resource's name, from its output.
+// Message separates the command, which Haven has composed from a resource's name, from the command's output.
 func (e *commandError) Message() diag.Message {
 	return diag.Message{Cause: fmt.Sprintf("%s: exit code %d", e.command, e.exit), Output: diag.Output(e.text)}
 }
@@ -113,8 +113,7 @@ func failureReason(out process.Output) string {
 	return strings.Join(kept, "; ")
 }
 
-// version returns the kernel module's version, or "" if it is not loaded, and the devices in
-// /proc/drbd.
+// version returns the kernel module's version, or "" if the module is not loaded, and the devices in /proc/drbd.
 func (k *Kernel) version() (string, []device, error) {
 	b, err := os.ReadFile(k.path("/proc/drbd"))
 	if errors.Is(err, os.ErrNotExist) {
@@ -126,8 +125,8 @@ func (k *Kernel) version() (string, []device, error) {
 	return parseProc(b)
 }
 
-// isIdle reports whether /proc/drbd alone proves that no resource is Primary here. That also
-// works without DRBD's programs or a matching drbd.conf.
+// isIdle reports whether /proc/drbd alone proves that no resource is Primary on this node. That also works without
+// DRBD's programs or a matching drbd.conf.
 func (k *Kernel) isIdle() (idle bool, reason string) {
 	version, devices, err := k.version()
 	switch {
@@ -244,11 +243,12 @@ func (k *Kernel) statusV9(ctx context.Context, version string, names []string) (
 	return all, nil
 }
 
-// Up brings a resource up as configured, loading the module if needed. If drbdadm up times
-// out or finds the resource partly up, drbdadm adjust completes it.
+// Up brings a resource up as configured, loading the module if needed. If drbdadm up times out or finds the resource
+// partly up, drbdadm adjust completes the work.
 func (k *Kernel) Up(ctx context.Context, name string) error {
 	if version, _, _ := k.version(); version == "" {
-		// drbdadm needs the module to choose between the syntax of DRBD 8 and 9. It reports a missing one itself.
+		// drbdadm needs the module to choose between the syntax of DRBD 8 and 9. drbdadm itself reports a missing
+		// module.
 		_, _ = k.run(ctx, false, "modprobe", "drbd")
 	}
 	_, err := k.run(ctx, false, "drbdadm", "up", name)
@@ -266,7 +266,7 @@ func (k *Kernel) Up(ctx context.Context, name string) error {
 func (k *Kernel) setRole(ctx context.Context, s *Status, role string) error {
 	program := "drbdsetup"
 	if _, err := k.findProgram("drbdsetup-84"); err == nil && strings.HasPrefix(s.Version, "8.4.") {
-		program = "drbdsetup-84" // drbdsetup would only execute it
+		program = "drbdsetup-84" // drbdsetup would only execute this program
 	}
 	objects := []string{s.Resource}
 	if strings.HasPrefix(s.Version, "8.") { // in DRBD 8 each device has its own role

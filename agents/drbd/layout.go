@@ -14,7 +14,8 @@ type Layout struct {
 	MetaDisks []string
 }
 
-// Layout returns the resource's layout on a host, as in uname -n. ok is false if it has no section for the host.
+// Layout returns the resource's layout on a host, as in uname -n. ok is false if the resource has no section for the
+// host.
 func (r *ConfResource) Layout(host string) (l Layout, ok bool) {
 	h, ok := r.hostSection(host)
 	if !ok {

@@ -21,8 +21,8 @@ const (
 
 var errLocked = diag.New("another command is using the resource")
 
-// Lock keeps the agent from bringing a resource up, attaching or connecting it on this node, until unlock is
-// called or the process exits. It waits up to a minute for another holder.
+// Lock keeps the agent from bringing a resource up, attaching or connecting it on this node, until unlock is called or
+// the process exits. It waits up to a minute for another holder to release the lock.
 func (k *Kernel) Lock(ctx context.Context, resource string) (unlock func(), err error) {
 	_, waitErr := process.Await(ctx, lockTimeout, func() (bool, error) {
 		unlock, err = k.tryLock(resource)

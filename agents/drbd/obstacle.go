@@ -54,7 +54,8 @@ func (k *Kernel) resourceObstacle(r *ConfResource) (p problem.Problem, found boo
 		return newObstacle(r.Name+" host", cause, `make the name after "on" in `+r.File+" match uname -n"), true
 	}
 	parameter, err := os.ReadFile(k.path(helperParameter))
-	helper := strings.TrimSuffix(string(parameter), "\n") // sysfs adds one; a second one, from echo, is part of the name
+	// sysfs adds one newline. A second newline, as echo writes, is part of the name.
+	helper := strings.TrimSuffix(string(parameter), "\n")
 	if err == nil && !k.isDrbdadm(helper) {
 		drbdadm, _ := k.findProgram("drbdadm")
 		cause := fmt.Sprintf("the module parameter usermode_helper is %q instead of drbdadm", helper)

@@ -33,9 +33,9 @@ const (
 	PromoteNever                        // only by hand
 )
 
-// DecidePromotion decides whether to promote now, given the elapsed and the remaining time. If the
-// copy has not contacted its peer since it came up, the peer may have newer data, so it waits up
-// to connectWait for a connection.
+// DecidePromotion decides whether to promote now, given the elapsed and the remaining time. If the copy has not
+// contacted its peer since it came up, the peer may have newer data, so the promotion waits up to connectWait for a
+// connection.
 func (s *Status) DecidePromotion(elapsed, remaining time.Duration, contacted bool, connectWait time.Duration) (PromoteDecision, problem.Problem) {
 	disk := s.diskState()
 	for i := range s.Peers {
@@ -209,7 +209,7 @@ func lacksHandlersConsent(text string, s *Status) bool {
 }
 
 // explainRefusal returns an error if a promotion was refused because the kernel cannot call the handler. Another
-// attempt would only delay that news.
+// attempt would only delay the error.
 func (k *Kernel) explainRefusal(ctx context.Context, refusal error, s *Status) error {
 	if !lacksHandlersConsent(refusal.Error(), s) {
 		return nil

@@ -7,10 +7,9 @@ import (
 	"haven/problem"
 )
 
-// splitBrainProblem detects a split brain, in which both nodes were Primary while disconnected and
-// DRBD refuses to reconnect them. The result is false if none is visible
-// here. Only the kernel log records a split brain; once that is overwritten, StandAlone is
-// the only sign.
+// splitBrainProblem detects a split brain, in which both nodes were Primary while disconnected and DRBD refuses to
+// reconnect them. The result is false if no split brain is visible on this node. Only the kernel log records a split
+// brain; once the log is overwritten, StandAlone is the only sign.
 func (k *Kernel) splitBrainProblem(s *Status) (problem.Problem, bool) {
 	for i := range s.Peers {
 		p := &s.Peers[i]

@@ -23,14 +23,14 @@ var _ agents.Standby = (*Agent)(nil)
 // HasStandby returns true: a Secondary must stay connected too.
 func (*Agent) HasStandby(config.Resource) bool { return true }
 
-// Standby keeps this node's copy up, attached and connected, so that it receives the Primary's writes.
+// Standby keeps this node's copy up, attached and connected, so that the copy receives the Primary's writes.
 func (a *Agent) Standby(ctx context.Context, c *agents.Call) error {
 	d, err := parseDefinition(c.Resource)
 	if err != nil {
 		return err
 	}
 	if _, reason := a.missingPrerequisite(ctx, c); reason != "" {
-		return nil // the status reports it
+		return nil // the status reports the missing prerequisite
 	}
 	k := a.kernel(c)
 	all, err := k.Status(ctx, d.names...)
@@ -70,7 +70,7 @@ func (k *Kernel) keepUp(ctx context.Context, log *slog.Logger, s *Status) error 
 	}
 	defer unlock()
 
-	current, err := k.Status(ctx, s.Resource) // the previous holder of the lock may have changed it
+	current, err := k.Status(ctx, s.Resource) // the previous holder of the lock may have changed the resource
 	if err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (s *Status) repair(h history, hasAddress func(*Status) bool) (command, reas
 	case h.cause == causeSplitBrain:
 		return "", ""
 	case s.diskState() == Diskless && h.neverDetached && !h.diskFailed && !s.Primary():
-		return "adjust", "came up without its disk" // unlike attach, it skips the volumes that have one
+		return "adjust", "came up without its disk" // unlike attach, adjust skips the volumes that have a disk
 	case !s.isStandAlone():
 		return "", ""
 	case h.cause == causeNeverConnected:
@@ -120,7 +120,7 @@ func (s *Status) isStandAlone() bool {
 	return slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection == StandAlone })
 }
 
-// hasAddress reports whether this node has the address that drbd.conf gives the resource here.
+// hasAddress reports whether this node has the address that drbd.conf gives this node for the resource.
 func (k *Kernel) hasAddress(ctx context.Context, s *Status) bool {
 	conf, err := k.Conf(ctx)
 	if err != nil {
@@ -136,8 +136,8 @@ func isLocal(a netip.Addr) bool {
 	return local
 }
 
-// DisconnectSecondary disconnects the resources of a drbddisk definition that are Secondary here. Call it before the
-// machine shuts down: the Primary then continues at once, instead of freezing its writes until a timeout.
+// DisconnectSecondary disconnects the resources of a drbddisk definition that are Secondary on this node. Call it
+// before the machine shuts down: the Primary then continues at once, instead of freezing its writes until a timeout.
 func (k *Kernel) DisconnectSecondary(ctx context.Context, r config.Resource) error {
 	d, err := parseDefinition(r)
 	if err != nil {

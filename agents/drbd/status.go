@@ -10,11 +10,11 @@ import (
 // Status is the state of one DRBD resource in this node's kernel.
 type Status struct {
 	Resource string `json:"resource"`
-	Version  string `json:"version,omitempty"` // of the kernel module; empty: it is not loaded
+	Version  string `json:"version,omitempty"` // of the kernel module; empty: the module is not loaded
 	// Configured is true if the resource is up. Otherwise the fields below are unset.
 	Configured bool   `json:"configured"`
 	Role       string `json:"role,omitempty"`      // Primary if any volume is; Secondary, Unknown
-	Suspended  string `json:"suspended,omitempty"` // why writes are frozen; empty: they are not
+	Suspended  string `json:"suspended,omitempty"` // why writes are frozen; empty if writes are not frozen
 	Volumes    []Disk `json:"volumes,omitempty"`   // this node's own
 	Peers      []Peer `json:"peers,omitempty"`
 
@@ -55,8 +55,8 @@ type Sync struct {
 	Stalled bool          `json:"stalled,omitempty"`
 }
 
-// timeLeft converts the kernel's estimate. The kernel rounds it down, so it reports 0 during the last second of a
-// resync. That must not be taken for a missing estimate.
+// timeLeft converts the kernel's estimate. The kernel rounds the estimate down, and so reports 0 during the last second
+// of a resync. That must not be taken for a missing estimate.
 func timeLeft(seconds int64) time.Duration {
 	return time.Duration(max(seconds, 1)) * time.Second
 }
@@ -190,8 +190,8 @@ func (p *Peer) verification() string {
 	return ""
 }
 
-// mismatch returns how many KiB drbdadm verify has found to differ. Both nodes count them, and DRBD still calls both
-// copies UpToDate. In any other state the same counter holds the backlog of a resync.
+// mismatch returns how many KiB drbdadm verify has found to differ. Both nodes count the differences, and DRBD still
+// calls both copies UpToDate. In any other state the same counter holds the backlog of a resync.
 func (s *Status) mismatch(p *Peer) (kib int64) {
 	if s.diskState() != UpToDate {
 		return 0

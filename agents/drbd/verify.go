@@ -64,12 +64,12 @@ func (v *verifier) fileExists(path string) bool {
 	return err == nil
 }
 
-// warn adds a warning. The topic tells it apart from the others about a volume.
+// warn adds a warning. The topic tells the warning apart from other warnings about a volume.
 func (v *verifier) warn(topic, format string, args ...any) {
 	v.add(agents.Doubtful, topic, format, args...)
 }
 
-// fault is warn for what keeps this node from becoming Primary while its peer is down.
+// fault is like warn, for a problem that keeps this node from becoming Primary while its peer is down.
 func (v *verifier) fault(topic, format string, args ...any) {
 	v.add(agents.FailoverRisk, topic, format, args...)
 }
@@ -235,7 +235,7 @@ func (v *verifier) checkFilesystems(first int) {
 			continue
 		}
 		base := device
-		if rest, ok := strings.CutPrefix(device, "/dev/drbd/by-res/"); ok { // …/r0/0: a volume of it
+		if rest, ok := strings.CutPrefix(device, "/dev/drbd/by-res/"); ok { // …/r0/0 is a volume of r0
 			name, _, _ := strings.Cut(rest, "/")
 			base = "/dev/drbd/by-res/" + name
 		}

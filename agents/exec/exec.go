@@ -397,8 +397,8 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Running}
 }
 
-// Wait returns when the command has ended. Meanwhile it limits the size of a log outside the run
-// directory, even if the resource is not monitored.
+// Wait returns when the command has ended. Meanwhile Wait limits the size of a log outside the run directory, even if
+// the resource is not monitored.
 func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 	s, found, err := a.load(c)
 	if err != nil || !found {
@@ -424,7 +424,7 @@ func (s service) tail(path string) diag.Output {
 		return ""
 	}
 	from := s.LogOffset
-	if info.Size() < from { // it has been truncated since
+	if info.Size() < from { // the log has been truncated since
 		from = 0
 	}
 	const maxTail = 2048

@@ -14,8 +14,9 @@ import (
 	"haven/internal/process"
 )
 
-// probeForeign looks for the command among the processes that another manager has started, and supervises
-// it from then on. It must be a session leader, like a daemon, because a stop finds its descendants by session.
+// probeForeign looks for the command among the processes that another manager has started, and supervises the matching
+// process from then on. The process must be a session leader, like a daemon, because a stop finds its descendants by
+// session.
 func (a *Agent) probeForeign(c *agents.Call, d definition) agents.Report {
 	argv := c.Resource.Args
 	if len(argv) == 0 {

@@ -4,7 +4,7 @@
 //	func main() { executable.Main(Agent{}) }
 //
 // Each operation is a new process, so the agent can keep nothing in memory. Its Call has the parameters that its
-// Metadata declares, the name of the instance, Probe, Depth, Runner and Log; it knows nothing of the group. Of the
+// Metadata declares, the name of the instance, Probe, Depth, Runner and Log; the Call says nothing of the group. Of the
 // optional interfaces, [agents.Diagnoser] and [agents.Replicated] are used, and of the traits Metadata.Exclusive and
 // Metadata.NoRehearsal.
 package executable
@@ -126,7 +126,8 @@ func (x *invocation) check(r config.Resource) error {
 }
 
 // reject answers for an invalid definition. Such a resource cannot have been started, and a failed stop would get the
-// node fenced for a typo. But an older version of the agent may have accepted it, and storage must not take that risk.
+// node fenced for a typo. But an older version of the agent may have accepted the definition, and storage must not take
+// that risk.
 func (x *invocation) reject(action string, c *agents.Call, err error) int {
 	isStorage := x.agent.Metadata(config.Resource{}).Exclusive
 	switch {
@@ -188,7 +189,8 @@ func (x *invocation) perform(ctx context.Context, action string, c *agents.Call)
 	return exitSuccess
 }
 
-// report returns the exit code of an outcome. codes has those that the action may have without failing.
+// report returns the exit code of an outcome. codes has the exit codes of the outcomes that are not a failure of the
+// action.
 func (x *invocation) report(r agents.Report, codes map[agents.Outcome]int) int {
 	if code, ok := codes[r.Outcome]; ok {
 		return x.exit(code, r.Reason)

@@ -14,8 +14,8 @@ import (
 	"haven/problem"
 )
 
-// metadata returns the answer to the action meta-data. It has only what the DTD of API 1.0 allows too, because
-// ocf-tester validates it against that.
+// metadata returns the answer to the action meta-data. The answer has only what the DTD of API 1.0 allows too, because
+// ocf-tester validates the answer against that DTD.
 func metadata(a agents.Agent) string {
 	m := a.Metadata(config.Resource{})
 	extensions := []string{agents.ExtensionDiagnose}
@@ -66,7 +66,7 @@ func escape(text string) string { return html.EscapeString(process.Printable(tex
 // seconds rounds up to whole seconds.
 func seconds(d time.Duration) string { return fmt.Sprintf("%ds", (d+time.Second-1)/time.Second) }
 
-// problemKinds has the first word of a problem's line. That of any other code is "warning".
+// problemKinds has the first word of a problem's line. The word for any other code is "warning".
 var problemKinds = map[problem.Code]string{
 	agents.MissingPrerequisite: "missing",
 	agents.FailoverRisk:        "risk",
@@ -85,7 +85,8 @@ func (x *invocation) printProblem(p problem.Problem) {
 	fmt.Fprintf(x.stdout, "%s %.40s %.500s\n", cmp.Or(problemKinds[p.Code], "warning"), name, process.Printable(text))
 }
 
-// printCopyState prints the line of the action copy-state. It has no texts: Diagnose can explain it.
+// printCopyState prints the line of the action copy-state. The line has no free text, because Diagnose can explain the
+// state.
 func (x *invocation) printCopyState(s agents.CopyState) {
 	line := fmt.Sprint(min(max(s.Rank, 0), agents.RankUnknown))
 	if s.Unfit != "" {

@@ -43,7 +43,7 @@ func newRunner(stateDir, key string) *runner {
 	}
 }
 
-// command prepares a program. It does not inherit the parameters, which may be secret.
+// command prepares a program. The program does not inherit the parameters, which may be secret.
 func (r *runner) command(c agents.Command) (*exec.Cmd, error) {
 	inherited := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "OCF_RESKEY_") })
 	cmd := exec.Command(c.Path, c.Args...)
@@ -52,7 +52,7 @@ func (r *runner) command(c agents.Command) (*exec.Cmd, error) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{}
 	if c.Stdin != "" {
 		cmd.Stdin = strings.NewReader(c.Stdin)
-		cmd.WaitDelay = killTimeout // its children may hold the pipe open
+		cmd.WaitDelay = killTimeout // the program's children may hold the pipe open
 	}
 	if c.User != "" {
 		return cmd, process.SetUser(cmd, c.User)
@@ -60,10 +60,10 @@ func (r *runner) command(c agents.Command) (*exec.Cmd, error) {
 	return cmd, nil
 }
 
-// outputFile returns a file for a program's output. A pipe would break the children that it leaves.
+// outputFile returns a file for a program's output. A pipe would break the children that the program leaves running.
 func (r *runner) outputFile(c agents.Command) (*os.File, error) {
 	if c.Daemonizes {
-		_ = os.Mkdir(filepath.Dir(r.log), 0o755) // it normally exists
+		_ = os.Mkdir(filepath.Dir(r.log), 0o755) // the directory normally exists
 		return safefile.Open(r.log, os.O_CREATE|os.O_TRUNC|os.O_RDWR|os.O_APPEND, 0o640)
 	}
 	fd, err := unix.MemfdCreate("output", unix.MFD_CLOEXEC)
@@ -113,7 +113,7 @@ func (r *runner) wait(ctx context.Context, cmd *exec.Cmd) (agents.Output, error)
 	}
 	scope := r.scope
 	if p, err := process.Read(cmd.Process.Pid); err == nil {
-		scope.Known = []process.ID{p.ID} // it may clear its environment
+		scope.Known = []process.ID{p.ID} // the program may clear its environment
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()

@@ -1,13 +1,11 @@
 // Package filesystem is the agent that mounts devices, network file systems, bind mounts and tmpfs.
 //
-// A device must never be mounted on two nodes. So "stopped" means that the file system is
-// not mounted in any mount namespace and the kernel has released it. For the same reason the
-// agent never unmounts lazily (umount -l): that only hides the mount, and open files can
-// still be written.
+// A device must never be mounted on two nodes. So "stopped" means that the file system is not mounted in any mount
+// namespace and the kernel has released the file system. For the same reason the agent never unmounts lazily (umount
+// -l): that only hides the mount, and open files can still be written.
 //
-// It runs mount(8) and umount(8) instead of making system calls. They know the NFS and CIFS
-// helpers, and a program that hangs in the kernel stays visible to this daemon and the next,
-// unlike a hung thread.
+// The agent runs mount(8) and umount(8) instead of making system calls. These programs know the NFS and CIFS helpers,
+// and a program that hangs in the kernel stays visible to this daemon and the next, unlike a hung thread.
 package filesystem
 
 import (
@@ -121,7 +119,7 @@ func (a *Agent) loadDefinition(c *agents.Call) (definition, error) {
 	return d, err
 }
 
-// recordMountID records the mount ID of a start. A stop can usually do without it.
+// recordMountID records the mount ID of a start. A stop can usually do without the record.
 func (a *Agent) recordMountID(c *agents.Call, id int) {
 	err := os.MkdirAll(a.Dir, 0o755)
 	if err == nil {
@@ -214,7 +212,7 @@ func (a *Agent) supportsType(fstype string) bool {
 	return err == nil
 }
 
-// review warns if fstab(5) mounts the same at boot, or if this process has a private mount
+// review warns if fstab(5) mounts the same device or directory at boot, or if this process has a private mount
 // namespace.
 func (a *Agent) review(r config.Resource) (warnings []problem.Problem) {
 	d, err := parseDefinition(r)

@@ -15,8 +15,8 @@ import (
 
 // checker is a child process that runs one ioCheck.
 //
-// I/O on a frozen file system cannot be interrupted, even by SIGKILL. In a thread it would keep the daemon from
-// exiting, and in a program of Call.Runner it would make the monitor fail. So a checker may outlive its monitor.
+// I/O on a frozen file system cannot be interrupted, even by SIGKILL. In a thread, such I/O would keep the daemon from
+// exiting, and in a program of Call.Runner, such I/O would make the monitor fail. So a checker may outlive its monitor.
 type checker struct {
 	process *os.Process
 	done    chan struct{} // closed when the process has exited
@@ -52,7 +52,7 @@ func startChecker(check ioCheck) (*checker, error) {
 	k := &checker{process: cmd.Process, done: make(chan struct{})}
 	go func() {
 		defer close(k.done)
-		output, _ := io.ReadAll(stdout) // unlike Wait, it occupies no thread; incomplete output is invalid JSON
+		output, _ := io.ReadAll(stdout) // unlike Wait, ReadAll occupies no thread; incomplete output is invalid JSON
 		_ = cmd.Wait()
 		if err := json.Unmarshal(output, &k.report); err != nil {
 			k.report = warning("cannot check the file system on %s: %s: %v", check.Directory, checkerName, diag.Own(cmd.ProcessState.String()))
@@ -90,10 +90,10 @@ func (a *Agent) takeChecker(c *agents.Call) *checker {
 	return k
 }
 
-// checkIO runs the check, or goes on waiting for the previous one, so that blocked checkers do not pile up.
+// checkIO runs the check, or goes on waiting for the previous check, so that blocked checkers do not pile up.
 //
-// Blocked I/O is no failure of the file system. DRBD and fsfreeze block it on purpose, and the unmount would block too,
-// which gets a healthy node fenced. A disk that hangs is detected below the file system; see Disks.
+// Blocked I/O is not a failure of the file system. DRBD and fsfreeze block I/O on purpose, and the unmount would block
+// too, which gets a healthy node fenced. A disk that hangs is detected below the file system; see Disks.
 func (a *Agent) checkIO(ctx context.Context, c *agents.Call, check ioCheck) agents.Report {
 	k := a.takeChecker(c)
 	if k == nil || k.outdated() {
@@ -117,7 +117,7 @@ func (a *Agent) checkIO(ctx context.Context, c *agents.Call, check ioCheck) agen
 // stopChecker kills the resource's checker, which would keep the mount busy, and discards its result.
 func (a *Agent) stopChecker(ctx context.Context, c *agents.Call) {
 	if k := a.takeChecker(c); k != nil {
-		_ = k.process.Kill() // it may have exited
+		_ = k.process.Kill() // the checker may have exited
 		k.wait(ctx, min(checkerExitTimeout, process.Remaining(ctx)/2))
 	}
 }

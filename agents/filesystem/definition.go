@@ -142,7 +142,7 @@ func (d *definition) validate(values map[string]string) error {
 	}
 
 	d.fstype = values["fstype"]
-	if d.fstype == "auto" || d.fstype == "none" { // the OCF agent takes none for the same
+	if d.fstype == "auto" || d.fstype == "none" { // the OCF agent also treats none as auto
 		d.fstype = ""
 	}
 	if strings.ContainsAny(d.fstype, ", =/\t\n\x00") || strings.HasPrefix(d.fstype, "-") ||

@@ -18,9 +18,9 @@ import (
 	"haven/internal/diag"
 )
 
-// A start whose server or path is missing returns Unable, and MissingPrerequisite reports it until
-// it is back. That check runs only after such a start, because it may hang, and a brief server
-// outage must not disturb an existing mount.
+// A start whose server or path is missing returns Unable, and MissingPrerequisite reports the server or path until it
+// is back. That check runs only after such a start, because the check may hang, and a brief server outage must not
+// disturb an existing mount.
 
 const (
 	// startRetryInterval is how long a missing dependency is reported before the start is retried
@@ -38,7 +38,7 @@ type missingDependency struct {
 	since        time.Time
 }
 
-// key changes with the definition, so that a corrected one does not wait.
+// key changes with the definition, so that a corrected definition does not wait for startRetryInterval.
 func (d *definition) key() string { return fmt.Sprint(d.device, d.options, d.directory) }
 
 // recordMissing records the missing server or path and returns the start's report.
@@ -90,8 +90,8 @@ func isMissing(path string) bool {
 	return errors.Is(err, os.ErrNotExist)
 }
 
-// server returns the host:port of the NFS or CIFS server. It is empty if that is unknown, or
-// if an earlier resource may be the server or a tunnel to it.
+// server returns the host:port of the NFS or CIFS server. The result is empty if the server is unknown, or if an
+// earlier resource may be the server or a tunnel to the server.
 func (d *definition) server(c *agents.Call) string {
 	mayBeServer := func(r config.Resource) bool { return !r.Address && r.Agent != c.Resource.Agent }
 	if d.kind != kindNetwork || slices.ContainsFunc(c.Earlier, mayBeServer) {
@@ -140,8 +140,8 @@ func dialServer(ctx context.Context, server string, limit time.Duration) error {
 	return err
 }
 
-// mountMayReach reports whether mount(8) may succeed although dialServer failed. It knows more
-// ports, and more ways to resolve a name.
+// mountMayReach reports whether mount(8) may succeed although dialServer failed. mount(8) knows more ports, and more
+// ways to resolve a name.
 func mountMayReach(err error) bool {
 	var name *net.DNSError
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.As(err, &name)

@@ -23,13 +23,13 @@ var errNoDevice = diag.New("no such device on this node")
 
 // device is a definition's device as currently resolved on this node.
 type device struct {
-	path  string   // given to mount; empty: not here
+	path  string   // given to mount; empty: the device is not on this node
 	devs  []string // major:minor, to match mounts
 	names []string // block device names in /sys; for a bind mount, the path within its file system
 	block bool
-	btrfs string // UUID of its btrfs, while that is active
-	// otherSubvolumes lists the btrfs subvolumes mounted by earlier resources of the group. They stop
-	// later, and the last one checks that the device is free.
+	btrfs string // UUID of the device's btrfs, while that file system is active
+	// otherSubvolumes lists the btrfs subvolumes mounted by earlier resources of the group. Those resources stop later,
+	// and the last one checks that the device is free.
 	otherSubvolumes []string
 	// missing explains why there is no device. Mounts are then matched by their source alone.
 	missing error

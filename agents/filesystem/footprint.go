@@ -30,7 +30,7 @@ func (a *Agent) Footprint(_ context.Context, c *agents.Call) (agents.Footprint, 
 
 	m := mounts[len(mounts)-1]
 	link, err := os.Readlink(filepath.Join(a.Sys, "dev/block", m.Dev))
-	if m.FSType == "btrfs" { // its number is that of no device
+	if m.FSType == "btrfs" { // the device number of a btrfs mount belongs to no block device
 		link, err = filepath.EvalSymlinks(m.Source)
 	}
 	if err != nil {

@@ -24,14 +24,15 @@ import (
 // holder is a process that keeps a mount busy.
 type holder struct {
 	process.Process
-	usage     string // how it holds the mount, for messages
+	usage     string // how the process holds the mount, for messages
 	protected bool   // never to be killed
 }
 
 // shells are the programs that ignore SIGTERM when they are interactive.
 var shells = []string{"sh", "ash", "bash", "dash", "ksh", "zsh", "csh", "tcsh", "fish"}
 
-// terminate sends a signal, and SIGHUP too to a shell. Another program might die of that before it has saved its data.
+// terminate sends a signal, and SIGHUP too to a shell. Another program might die of SIGHUP before it has saved its
+// data.
 func (h holder) terminate(sig syscall.Signal) error {
 	err := h.Signal(sig)
 	if err == nil && slices.Contains(shells, h.Command) {
@@ -60,11 +61,11 @@ type holderSearch struct {
 	proc      string
 	mountIDs  map[int]bool    // the mounts to remove
 	known     map[int]bool    // all visible mounts
-	points    []string        // their mount points, in any namespace
+	points    []string        // the mount points of the mounts to remove, in any namespace
 	devs      map[string]bool // devices to free: any open file on them counts, through any mount
 	mountDevs map[string]bool // devices of the mounts to remove: files mapped from them need a closer check
-	// detached matches files by device alone, for a file system without a visible mount. It
-	// stats every open file, which may hang.
+	// detached matches files by device alone, for a file system without a visible mount. The search then stats every
+	// open file, which may hang.
 	detached bool
 	btrfs    string // UUID; files on btrfs report a different device
 	// locked lists the namespaces in which every process counts as a holder.
@@ -229,8 +230,8 @@ func (s *holderSearch) inspectFiles(dir string) string {
 	return ""
 }
 
-// boundSockets returns a network namespace's unix sockets with a path in one of the mounts. They
-// keep it busy without an open file.
+// boundSockets returns a network namespace's unix sockets with a path in one of the mounts. Such sockets keep a mount
+// busy without an open file.
 func (s *holderSearch) boundSockets(dir string) map[string]string {
 	ns, err := os.Readlink(filepath.Join(dir, "ns/net"))
 	if err != nil {

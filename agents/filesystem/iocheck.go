@@ -31,7 +31,7 @@ type ioCheck struct {
 // checkerName is the process name of a checker.
 const checkerName = "haven-fs-check"
 
-// init makes any program that contains the agent act as its checker.
+// init makes any program that contains the agent act as a checker when started as one.
 func init() {
 	if len(os.Args) != 2 || os.Args[0] != checkerName {
 		return
@@ -144,7 +144,8 @@ func (c ioCheck) openRoot() (int, error) {
 	if !c.Bind {
 		return root, nil
 	}
-	// A bind mount can be unmounted while its file system is frozen. A checker that blocks on a clone allows that.
+	// A bind mount can be unmounted while its file system is frozen. A checker that blocks on a clone of the mount does
+	// not prevent that unmount.
 	clone, err := unix.OpenTree(root, "", unix.OPEN_TREE_CLONE|unix.AT_EMPTY_PATH)
 	if err != nil {
 		return root, nil // an unbindable mount, or a kernel before 5.2
@@ -183,7 +184,7 @@ func (c ioCheck) readDevice() error {
 	}
 	defer unix.Close(device)
 
-	// O_DIRECT needs an aligned buffer. The process exits soon, which unmaps it.
+	// O_DIRECT needs an aligned buffer. The process exits soon, which unmaps the buffer.
 	page, err := unix.Mmap(-1, 0, os.Getpagesize(), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
 	if err != nil {
 		return err
@@ -246,9 +247,9 @@ func writeNamed(root int) error {
 		return err
 	}
 	name := ".haven-check-" + host
-	remove := func() { _ = unix.Unlinkat(root, name, 0) } // if it fails, so does the next O_EXCL
+	remove := func() { _ = unix.Unlinkat(root, name, 0) } // if the removal fails, so does the next O_EXCL
 
-	remove() // a crash may have left it
+	remove() // a crash may have left the file
 	file, err := unix.Openat(root, name, unix.O_CREAT|unix.O_EXCL|unix.O_WRONLY, 0o600)
 	if err != nil {
 		return err

@@ -91,7 +91,7 @@ func (a *Agent) checkMount(d definition, x device, t mountTable) agents.Report {
 	case mountinfo.HasOption(m.SuperOptions, "shutdown"):
 		return agents.Fail("the kernel has shut down the file system on %s after errors (see dmesg)", d.directory)
 	case d.readOnly() || slices.Contains(readOnlyTypes, m.FSType):
-		// It is meant to be read-only.
+		// The mount is meant to be read-only.
 	case mountinfo.HasOption(m.SuperOptions, "ro") || mountinfo.HasOption(m.SuperOptions, "emergency_ro"):
 		return agents.Fail("the file system on %s is read-only: the kernel has found errors (see dmesg), or the device cannot be written", d.directory)
 	case mountinfo.HasOption(m.Options, "ro"):
@@ -129,8 +129,8 @@ func (a *Agent) checkHealth(ctx context.Context, c *agents.Call, d definition, x
 		d.directory, check.Device)
 }
 
-// blockDevice returns the path of the block device that a mount depends on. It is empty if there is none, or if a
-// btrfs has several and may survive the loss of one.
+// blockDevice returns the path of the block device that a mount depends on. The path is empty if the mount has no such
+// device, or if a btrfs has several devices and may survive the loss of one.
 func (a *Agent) blockDevice(x device, m mount) string {
 	if x.block && len(x.names) == 1 {
 		return filepath.Join("/dev", x.names[0])
@@ -143,7 +143,7 @@ func (a *Agent) blockDevice(x device, m mount) string {
 }
 
 // hasRecordedErrors reports whether an ext4 has found errors since its last e2fsck. With errors=continue, the default
-// of mkfs, it stays writable.
+// of mkfs, the file system stays writable.
 func (a *Agent) hasRecordedErrors(device string) bool {
 	count, err := os.ReadFile(filepath.Join(a.Sys, "fs/ext4", filepath.Base(device), "errors_count"))
 	return err == nil && strings.TrimSpace(string(count)) != "0"
@@ -174,7 +174,7 @@ func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 		case !ok || top.Point != dir:
 			return nil // unmounted
 		case watchedID == 0:
-			// It may have been hidden or replaced since the last monitor.
+			// The mount may have been hidden or replaced since the last monitor.
 			x, err := a.resolveDevice(ctx, c, d, here.mounts)
 			if err != nil {
 				return err

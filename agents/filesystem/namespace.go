@@ -18,7 +18,7 @@ import (
 // view is the mount table of one namespace; see mount_namespaces(7).
 type view struct {
 	name   string // such as mnt:[4026531841]
-	pid    int    // a process in it; 0 for this process's namespace
+	pid    int    // a process in the namespace; 0 for this process's namespace
 	mounts mountTable
 }
 
@@ -51,8 +51,8 @@ func (a *Agent) ownView() (view, error) {
 	return view{name: name, mounts: t}, nil
 }
 
-// views returns all mount namespaces that have a process, this one first. A chrooted process
-// sees only part of its namespace, so there is a view for each root.
+// views returns all mount namespaces that have a process, the caller's namespace first. A chrooted process sees only
+// part of its namespace, so there is a view for each root.
 func (a *Agent) views() ([]view, error) {
 	own, err := a.ownView()
 	if err != nil {
@@ -93,9 +93,8 @@ func (a *Agent) views() ([]view, error) {
 	return views, nil
 }
 
-// unmountIn unmounts in another mount namespace. It uses the system call, because a program
-// would come from that namespace. It has no deadline: a hung unmount may still complete, so
-// it must not be abandoned.
+// unmountIn unmounts in another mount namespace. It uses the system call, because a program would come from that
+// namespace. It has no deadline: a hung unmount may still complete, so the unmount must not be abandoned.
 func (a *Agent) unmountIn(v view, m mount) error {
 	ns, err := os.Open(filepath.Join(a.Proc, strconv.Itoa(v.pid), "ns/mnt"))
 	if errors.Is(err, os.ErrNotExist) {

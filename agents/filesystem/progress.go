@@ -18,12 +18,13 @@ import (
 // A check of a large file system can take hours, and the replay of its journal many minutes. A timeout would only make
 // the next node begin again. So the start timeout counts from the last sign of work.
 const (
-	// sampleInterval is the time between two looks at a running e2fsck or mount.
+	// sampleInterval is the time between two samples of a running e2fsck or mount.
 	sampleInterval = time.Second
 	// reportInterval is the time between two updates of the status.
 	reportInterval = 10 * time.Second
 	// minDeviceRead is how many bytes must be read from the device within sampleInterval to count as work. Monitors of
-	// the disk stay below it. The program's own reads always count, so it matters only for the kernel's threads.
+	// the disk stay below this limit. The program's own reads always count, so the limit matters only for the kernel's
+	// threads.
 	minDeviceRead = 64 << 10
 	// minCPU is how much CPU time the program must use within sampleInterval to count as computing.
 	minCPU = 50 * time.Millisecond
@@ -63,7 +64,7 @@ func (m *workMeter) add(s workSample, now time.Time) bool {
 	return true
 }
 
-// describe says how much work has been done, and for how long none.
+// describe says how much work has been done, and for how long no work has been seen.
 func (m *workMeter) describe(now time.Time) string {
 	text := phrase.Size(int64(max(m.deviceBytes, m.last.program.Bytes))) + " read and written"
 	if idle := now.Sub(m.lastWork); idle >= reportInterval {
@@ -72,8 +73,9 @@ func (m *workMeter) describe(now time.Time) string {
 	return text
 }
 
-// watchProgress watches the program that the call runs next on a device or image, until end is called. While the program
-// works, it restarts the start timeout. It shows the activity, such as "checking the file system", in the status.
+// watchProgress watches the program that the call runs next on a device or image, until end is called. While the
+// program works, the watch restarts the start timeout. The watch also shows the activity, such as "checking the file
+// system", in the status.
 func (a *Agent) watchProgress(ctx context.Context, c *agents.Call, d definition, x device, activity string) (end func()) {
 	if d.kind != kindStorage || !filepath.IsAbs(x.path) {
 		return func() {} // a mount that retries a server, or waits for a cluster lock, is busy without making progress
@@ -117,8 +119,8 @@ func usageOfNewestProgram(runner process.Spawner) process.Usage {
 	return usage
 }
 
-// sampleDevice returns the counters of a device, without accessing the device. They are zero for an unmounted image.
-// Source: the kernel's Documentation/block/stat.rst.
+// sampleDevice returns the counters of a device, without accessing the device. The counters are zero for an unmounted
+// image. Source: the kernel's Documentation/block/stat.rst.
 func (a *Agent) sampleDevice(x device) (s workSample) {
 	const readField, writtenField, sectorSize = 2, 6, 512
 	for _, number := range x.devs {

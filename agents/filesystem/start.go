@@ -124,7 +124,7 @@ func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x devic
 		a.recordMountID(c, d.mountID)
 	}
 	if !x.block && filepath.IsAbs(x.path) && d.kind == kindStorage {
-		x = a.resolveImage(x.path) // it has a loop device now
+		x = a.resolveImage(x.path) // the image has a loop device now
 	}
 	return a.checkMount(d, x, here.mounts)
 }
@@ -147,8 +147,8 @@ func canonical(dir string, t mountTable) string {
 	return real
 }
 
-// checkLinks refuses symbolic links that another user may have made. With those, that user
-// would choose what root mounts, and where.
+// checkLinks refuses symbolic links that another user may have made. With such links, that user would choose what root
+// mounts, and where.
 func (d definition) checkLinks() error {
 	paths := []string{d.directory}
 	if (d.kind == kindStorage || d.kind == kindBind) && filepath.IsAbs(d.device) {
@@ -162,8 +162,8 @@ func (d definition) checkLinks() error {
 	return nil
 }
 
-// targetArgs returns the arguments of mount(8) that name the directory. If another user could still exchange
-// it for a link, they name a descriptor instead, which the caller must close with done. The helpers for
+// targetArgs returns the arguments of mount(8) that name the directory. If another user could still exchange the
+// directory for a link, the arguments name a descriptor instead, which the caller must close with done. The helpers for
 // network file systems, and the second step of a bind mount with options, need the path.
 func (d definition) targetArgs() (args []string, done func(), err error) {
 	_, exposed, _ := safefile.Resolve(d.directory)
@@ -174,8 +174,8 @@ func (d definition) targetArgs() (args []string, done func(), err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	// With the dot, the descriptor's link is not the last part of the path. Debian 13's mount uses move_mount(2),
-	// which would not follow it there.
+	// With the dot, the descriptor's link is not the last part of the path. Debian 13's mount uses move_mount(2), which
+	// would not follow a link in the last part.
 	descriptor := fmt.Sprintf("/proc/%d/fd/%d/.", os.Getpid(), f.Fd())
 	return []string{"--no-canonicalize", descriptor}, func() { f.Close() }, nil
 }
@@ -243,7 +243,7 @@ func (a *Agent) fsck(ctx context.Context, c *agents.Call, d *definition, x devic
 		return diag.Errorf("%s contains %s, but fstype is %s", showSource(d.device), found, d.fstype)
 	}
 	if d.fstype == "" && slices.Contains(diskTypes, found) {
-		d.fstype = found // mount need not detect it again, and needs no scope: see mayLeaveProcess
+		d.fstype = found // mount need not detect the type again, and needs no scope: see mayLeaveProcess
 	}
 
 	ext := slices.Contains(extTypes, found)
@@ -271,8 +271,8 @@ func typesConflict(configured, detected string) bool {
 }
 
 // releaseOrphans lets e2fsck -p release files that were deleted but still open, as it does after a crash. On a file
-// system with errors it skips the orphan list, then finds the list's inodes, and would ask an operator about them.
-// These are the codes of that finding and its question; any other problem still stops it. See e2fsck.conf(5).
+// system with errors, e2fsck skips the orphan list, then finds the list's inodes, and would ask an operator about them.
+// These are the codes of that finding and its question; any other problem still stops e2fsck. See e2fsck.conf(5).
 const releaseOrphans = `
 [problems]
 0x010036 = {
@@ -301,7 +301,8 @@ func (a *Agent) e2fsck(ctx context.Context, c *agents.Call, d *definition, x dev
 		return nil
 	}
 	args := []string{"-p", x.path}
-	// The journal may hold a superblock from before the errors. e2fsck 1.47.0 would replay it, and skip the check.
+	// The journal may hold a superblock from before the errors. e2fsck 1.47.0 would replay the journal, and skip the
+	// check.
 	if state == extErrors || d.fsck == "force" {
 		args = []string{"-p", "-f", x.path}
 	}

@@ -21,8 +21,8 @@ import (
 // files a moment after their stop, so that attempt comes before the slow search for holders.
 const firstRetry = 5 * time.Millisecond
 
-// Stop unmounts the file system and all mounts on or below it. Processes that keep it busy
-// get SIGTERM, and SIGKILL after stop_wait, until the unmount succeeds or the context ends.
+// Stop unmounts the file system and all mounts on or below it. Processes that keep a mount busy get SIGTERM, and
+// SIGKILL after stop_wait, until the unmount succeeds or the context ends.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	d, err := a.loadDefinition(c)
 	if err != nil {
@@ -153,7 +153,7 @@ func (s *stopper) unmount(ctx context.Context) (done bool, err error) {
 		tried[j.ID] = true
 		if err := s.unmountOne(ctx, j); err != nil {
 			s.lastErr = err
-			j.markParents(tried) // they cannot be unmounted either
+			j.markParents(tried) // the parents cannot be unmounted either
 			if ctx.Err() != nil {
 				return false, err
 			}

@@ -75,7 +75,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	return Stop(ctx, a.Directors, c)
 }
 
-// Monitor reports whether the director is active here, and repairs its table.
+// Monitor reports whether the director is active on this node, and repairs its table.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	return Monitor(ctx, a.Directors, c)
 }

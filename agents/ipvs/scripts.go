@@ -16,7 +16,7 @@ var ipvsadmScriptDirs = []string{"/etc/ha.d/resource.d", "/etc/init.d"}
 const maxScriptSize = 1 << 20
 
 // ScriptWarnings returns, in a review, a warning for each script after a director that calls ipvsadm, because the
-// director undoes its changes.
+// director undoes the script's changes.
 func ScriptWarnings(c *agents.Call) (warnings []problem.Problem) {
 	if c.Depth != agents.Review {
 		return nil

@@ -25,7 +25,7 @@ func (*Sync) Metadata(config.Resource) agents.Metadata {
 	}
 }
 
-// Syntax ties the resource to the group's addresses: without them there are no connections to send.
+// Syntax ties the resource to the group's addresses: without the addresses there are no connections to send.
 func (*Sync) Syntax() config.Syntax {
 	describe := func(*config.Resource) config.Description { return config.Description{SyncsConnections: true} }
 	return config.Syntax{Describe: describe, Relate: config.BoundToAddresses}

@@ -37,8 +37,7 @@ var (
 	_ agents.Diagnoser      = (*Agent)(nil)
 )
 
-// Metadata describes the agent. It uses the timing of scripts, because some node may fall
-// back to one.
+// Metadata describes the agent. It uses the timing of scripts, because some node may fall back to a script.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:     "ldirectord",
@@ -52,12 +51,12 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 	}
 }
 
-// Syntax assumes that the virtual addresses are the group's, because only its own node knows the file's content.
+// Syntax assumes that the virtual addresses are the group's, because each node knows only its own copy of the file.
 func (*Agent) Syntax() config.Syntax { return config.Syntax{Relate: config.BoundToAddresses} }
 
 // ReadDirectors implements agents.DirectorReader.
 func (a *Agent) ReadDirectors(r config.Resource) []config.Director {
-	path, _ := a.Path(r) // without one, Load fails
+	path, _ := a.Path(r) // without a path, Load fails
 	file, err := ldirectord.Load(path, nil)
 	if err != nil {
 		return nil
@@ -153,7 +152,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	return report
 }
 
-// Monitor reports whether the director is active here.
+// Monitor reports whether the director is active on this node.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	s, ok := a.fallback(c.Resource)
 	if !ok {

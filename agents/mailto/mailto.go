@@ -62,7 +62,8 @@ func parseResource(r config.Resource) (to []string, subject string, err error) {
 	}
 	args := append(slices.Clone(r.Args), "", "")
 	to = strings.FieldsFunc(cmp.Or(r.Params["email"], args[0]), func(r rune) bool { return r == ',' || r <= ' ' })
-	if len(to) == 0 || slices.ContainsFunc(to, func(a string) bool { return a[0] == '-' }) { // mail would take it for an option
+	// mail would take the recipient for an option.
+	if len(to) == 0 || slices.ContainsFunc(to, func(a string) bool { return a[0] == '-' }) {
 		return nil, "", diag.New("the agent MailTo needs mail addresses: MailTo::ops@example.org")
 	}
 	return to, strings.Join(strings.Fields(cmp.Or(r.Params["subject"], args[1])), " "), nil
@@ -116,7 +117,7 @@ func (a *Agent) send(ctx context.Context, c *agents.Call, verb string) error {
 	if err != nil {
 		return err
 	}
-	host, _ := os.Hostname() // a mail without it is better than none
+	host, _ := os.Hostname() // a mail without the host name is better than none
 	subject = fmt.Sprintf("%s %s on %s", cmp.Or(subject, "Group "+c.Group), verb, host)
 	body := fmt.Sprintf("Group %s %s on %s, %s.\nSee haven status for the current state, and haven history for the reason.\n",
 		c.Group, verb, host, time.Now().Format(time.RFC1123Z))

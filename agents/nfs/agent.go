@@ -5,9 +5,9 @@
 //   - file handles, which contain the export's fsid (exports.go);
 //   - the server's name, and its lists of the clients that may reclaim (state.go).
 //
-// The agent runs nfsd and its helper daemons itself (server.go, daemons.go), in place of the distribution's
-// units (host.go). Threads, versions and the helpers' ports still come from nfs.conf(5).
-// Once the virtual IP is up, it tells the clients of the restart (clients.go). grace.go keeps their wait short.
+// The agent runs nfsd and its helper daemons itself (server.go, daemons.go), in place of the distribution's units
+// (host.go). Threads, versions and the helpers' ports still come from nfs.conf(5). Once the virtual IP is up, the agent
+// tells the clients of the restart (clients.go). grace.go keeps their wait short.
 package nfs
 
 import (
@@ -68,7 +68,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 		Replaces:  []string{"nfs", "nfsserver", "exportfs"},
 		Provides:  config.ProvidesNothing,
 		Singleton: agents.NFSServer,
-		// It is silent on a frozen file system, and its faulty exports would move with it.
+		// The server does not answer while its file system is frozen, and faulty exports would move with the group.
 		FaultsFollow: true,
 		Timing:       agents.Timing{Start: time.Minute, Stop: time.Minute, Monitor: 20 * time.Second, Interval: 10 * time.Second},
 		NoRehearsal:  true,
@@ -147,7 +147,7 @@ type server struct {
 	Lease     time.Duration         `json:"lease"`
 	Delegated bool                  `json:"delegated,omitempty"` // the node allowed delegations before the start
 	Restart   restartState          `json:"restart"`
-	Threads   string                `json:"threads,omitempty"`  // their number, when the server last got its name
+	Threads   string                `json:"threads,omitempty"`  // nfsd's thread count when the server was last named
 	Ports     []uint16              `json:"ports,omitempty"`    // see serverPorts
 	Version3  bool                  `json:"version3,omitempty"` // nfs.conf enables NFS 3
 	Daemons   map[string]process.ID `json:"daemons,omitempty"`  // by program; set when the start is complete
@@ -187,8 +187,8 @@ func (a *Agent) save(s server) error {
 
 var errVolumeBusy = diag.New("the exported file system is not responding")
 
-// withVolume calls f, which accesses the group's file systems. That blocks for as long as DRBD has frozen them,
-// so f is abandoned when ctx ends.
+// withVolume calls f, which accesses the group's file systems. Such access blocks for as long as DRBD has frozen the
+// file systems, so f is abandoned when ctx ends.
 func (a *Agent) withVolume(ctx context.Context, f func() error) error {
 	_, err := blocking.CallGated(ctx, &a.volume, func(context.Context) (any, error) { return nil, f() })
 	if err != nil && ctx.Err() != nil {

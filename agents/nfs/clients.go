@@ -62,8 +62,8 @@ func (a *Agent) updateClients() error {
 		return err
 	}
 	kept := a.state().clients()
-	// A client whose reclaim a second failover interrupts must be notified again. One that has missed a whole
-	// grace period must not, because another client may have held its lock since.
+	// A client whose reclaim a second failover interrupts must be notified again. A client that has missed a whole
+	// grace period must not be notified, because another client may have held its lock since.
 	if !a.kernel().lockdInGrace() {
 		kept.Locking = nil
 	}
@@ -90,7 +90,7 @@ func (s server) destroyConnections() error {
 	return s.eachSocket((*tcp.Table).Destroy)
 }
 
-// eachSocket calls f for each connection to the server's ports on a virtual IP, until it fails.
+// eachSocket calls f for each connection to the server's ports on a virtual IP, until f fails.
 func (s server) eachSocket(f func(*tcp.Table, tcp.Socket) error) error {
 	table, err := tcp.OpenTable()
 	if err != nil {
@@ -116,7 +116,8 @@ func (s server) eachSocket(f func(*tcp.Table, tcp.Socket) error) error {
 	return nil
 }
 
-// serverPorts returns the TCP ports of nfsd and lockd. A reclaim would queue behind a lock request that is stuck.
+// serverPorts returns the TCP ports of nfsd and lockd. The port of lockd is included because a reclaim would queue
+// behind a lock request that is stuck.
 func serverPorts(ctx context.Context) []uint16 {
 	ports := []uint16{nfsPort}
 	for _, local := range []peer{{network: "tcp", host: "127.0.0.1"}, {network: "tcp6", host: "::1"}} {
@@ -128,7 +129,7 @@ func serverPorts(ctx context.Context) []uint16 {
 }
 
 // notifyClient asks an NFS 3 client to reclaim its locks, and retries during the grace period. It does so from each
-// virtual IP, because statd does not record which one the client has mounted.
+// virtual IP, because statd does not record which address the client has mounted.
 func (a *Agent) notifyClient(ctx context.Context, log *slog.Logger, s server, client string) {
 	pending := s.Addresses
 	var lastErr error

@@ -23,7 +23,7 @@ const (
 	statusMonitor = "rpc.statd"  // stores the NFS 3 clients that hold locks
 )
 
-// pipeDir is the agent's mount of rpc_pipefs. Distributions have theirs in different places.
+// pipeDir is the agent's mount of rpc_pipefs. Distributions mount rpc_pipefs in different places.
 func (a *Agent) pipeDir() string { return filepath.Join(a.dir, "rpc_pipefs") }
 
 // trackerPipe exists while the kernel uses nfsdcld.
@@ -41,11 +41,12 @@ func (a *Agent) startDaemons(ctx context.Context, c *agents.Call, s server) (map
 		{mountDaemon},
 		{idMapper, "-S", "-p", a.pipeDir()},
 	}
-	if rpcbind.ping(ctx) == nil { // a server for NFS 4 only may have none
+	if rpcbind.ping(ctx) == nil { // a server for NFS 4 only may have no rpcbind
 		commands = append(commands, []string{statusMonitor, "--no-notify", "-P", a.state().path(statdDir)})
 	}
 
-	// With a common parent they are in one systemd scope. They start side by side; one that fails is missed below.
+	// With a common parent the daemons are in one systemd scope. They start side by side; the check below notices a
+	// daemon that has failed.
 	var script []string
 	for _, command := range commands {
 		script = append(script, process.Quote(command...)+" &")
@@ -75,8 +76,8 @@ func (a *Agent) startDaemons(ctx context.Context, c *agents.Call, s server) (map
 	return daemons, awaitTracker(ctx, daemons[clientTracker])
 }
 
-// awaitTracker waits until nfsdcld watches for the kernel's pipe. Unlike the other daemons it detaches
-// before it is ready, and the kernel waits only a second for it.
+// awaitTracker waits until nfsdcld watches for the kernel's pipe. Unlike the other daemons, nfsdcld detaches before it
+// is ready, and the kernel waits only a second for nfsdcld.
 func awaitTracker(ctx context.Context, id process.ID) error {
 	ready, err := process.Await(ctx, process.Remaining(ctx)/2, func() (bool, error) {
 		if id.Exited() {

@@ -82,8 +82,8 @@ func (a *Agent) fingerprint(p plan) []byte {
 	return sum[:]
 }
 
-// applyExports makes the planned exports the active ones in one step, so that clients of unchanged ones
-// notice nothing. If some are faulty, it applies the others and returns an error.
+// applyExports makes the planned exports the active ones in one step, so that clients of unchanged exports notice
+// nothing. If some exports are faulty, it applies the others and returns an error.
 func (a *Agent) applyExports(ctx context.Context, c *agents.Call, s server, p plan) error {
 	var usable []export
 	var faulty error
@@ -125,8 +125,8 @@ func (a *Agent) linkExports() error {
 	return os.Symlink(a.exportsFile(), link)
 }
 
-// prepareDirectory checks that an export is on one of the volumes. If its directory is missing, it is created
-// so that root on a client can write to it.
+// prepareDirectory checks that an export is on one of the volumes. A missing directory is created so that root on a
+// client can write to it.
 func prepareDirectory(e export, volumes []string) error {
 	existing := e.Directory
 	for !exists(existing) {
@@ -195,7 +195,7 @@ func anonymousID(e export, option string) int {
 }
 
 // checkExports applies the exports if they were changed, in the configuration or with exportfs, and retries the names
-// that have not resolved. It returns an error for one that a client cannot use, now or after a failover.
+// that have not resolved. It returns an error for an export that a client cannot use, now or after a failover.
 func (a *Agent) checkExports(ctx context.Context, c *agents.Call, s server) error {
 	applied, _ := os.ReadFile(a.appliedFile())
 	p := plan{exports: effectiveExports(c.Resource)}
@@ -206,7 +206,7 @@ func (a *Agent) checkExports(ctx context.Context, c *agents.Call, s server) erro
 	compare := func() error { return compareExports(p.exports, a.activeExports(), s.Volumes, loadHosts(a.dir)) }
 	if bytes.Equal(applied, a.fingerprint(p)) {
 		err := a.withVolume(ctx, compare)
-		if !errors.Is(err, errMisplaced) && !errors.Is(err, errIgnored) { // those must be withdrawn, and retried
+		if !errors.Is(err, errMisplaced) && !errors.Is(err, errIgnored) { // such exports must be withdrawn, and retried
 			return cmp.Or(err, p.unresolved)
 		}
 	}

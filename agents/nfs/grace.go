@@ -15,28 +15,30 @@ import (
 	"haven/internal/tcp"
 )
 
-// A new server begins with a grace period, in which nobody gets a new open or lock. It ends early when all clients that
-// nfsdcld has recorded are back. An idle one comes back only to renew its lease, and NFS 4.1 has no way to call it.
+// A new server begins with a grace period, in which nobody gets a new open or lock. The grace period ends early when
+// all clients that nfsdcld has recorded are back. An idle client comes back only to renew its lease, and NFS 4.1 has no
+// way to call the client.
 //
-// So a stop removes the records of the clients that have no state. After a power cut they remain. Nothing can stand in
-// for that step: a client may lock a file just after any look at a server that it can reach, and then stay silent.
-// Only a shorter lease brings it back sooner.
+// So a stop removes the records of the clients that have no state. After a power cut the records remain. Nothing can
+// replace that step: while the server is reachable, a client may lock a file just after any check of its state, and
+// then stay silent. Only a shorter lease brings an idle client back sooner.
 
 const (
 	leaseParam = "lease_time"
-	// defaultLease is a compromise. A client renews after two thirds, so an idle one delays the others for at most 20 s
-	// after a power cut, and any client can be unreachable for 10 s without risk.
+	// defaultLease is a compromise. A client renews after two thirds of the lease, so an idle client delays the others
+	// for at most 20 s after a power cut, and any client can be unreachable for 10 s without risk.
 	defaultLease = 30 * time.Second
-	// unrecordedLease is the lease of a state that records none. It is the default of the kernel, and of version 0.3.0,
-	// which has recorded only other values. It must not change: the grace period would be too short for their clients.
+	// unrecordedLease is the lease of a state that records no lease. It is the default of the kernel, and of version
+	// 0.3.0, which has recorded only other values. The value must not change: the grace period would be too short for
+	// the clients of those servers.
 	unrecordedLease = 90 * time.Second
 	minLease        = 10 * time.Second // the limit of nfsd
 	maxLease        = 4 * time.Minute  // the limit of lockd's grace period
 	// minGrace leaves time for the virtual IP to follow the server, and for an NFS 4 client's delay between two
 	// reconnects, which Linux limits by the lease.
 	minGrace = 30 * time.Second
-	// minLockdGrace replaces it while NFS 3 clients may hold locks. NFS 3 has no leases, and after a long outage Linux
-	// waits up to a minute between two attempts to reach lockd.
+	// minLockdGrace replaces minGrace while NFS 3 clients may hold locks. NFS 3 has no leases, and after a long outage
+	// Linux waits up to a minute between two attempts to reach lockd.
 	minLockdGrace = 90 * time.Second
 	// expiryBudget limits what the removal of clients may add to a stop. Each takes a synchronous write.
 	expiryBudget = 10 * time.Second
@@ -56,7 +58,7 @@ func leaseOf(r config.Resource) (time.Duration, error) {
 }
 
 // beginGrace returns the length of the grace period for a server with that lease time. Until they have reclaimed,
-// clients go by the lease of an earlier server, so the longest one stays saved until a grace period has ended.
+// clients go by the lease of an earlier server, so the longest lease stays saved until a grace period has ended.
 func (s state) beginGrace(lease time.Duration) (time.Duration, error) {
 	longest := max(lease, s.lease())
 	shortest := minGrace
@@ -113,8 +115,8 @@ func (s server) expireIdleClients(ctx context.Context, k kernel) error {
 	return k.expireStateless(ctx)
 }
 
-// isReachable reports whether clients may still reach the server: it has no virtual IP, one of them is up, or somebody
-// is connected to an address of the node itself.
+// isReachable reports whether clients may still reach the server: the server has no virtual IP, a virtual IP is up, or
+// somebody is connected to an address of the node itself.
 func (s server) isReachable() (bool, error) {
 	if len(s.Addresses) == 0 {
 		return true, nil
@@ -129,7 +131,7 @@ func (s server) isReachable() (bool, error) {
 		if err != nil || slices.Contains(s.Addresses, prefix.Addr()) {
 			return true, err
 		}
-		if !prefix.Addr().IsLoopback() { // the monitor's
+		if !prefix.Addr().IsLoopback() { // the monitor itself connects over the loopback interface
 			own.Addresses = append(own.Addresses, prefix.Addr())
 		}
 	}

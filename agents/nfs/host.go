@@ -22,8 +22,8 @@ import (
 	"haven/problem"
 )
 
-// Debian starts its own NFS server at the installation, at each boot and at each upgrade. The kernel has only
-// one, so the agent stops those units, and makes systemd skip them while its own server runs.
+// Debian starts its own NFS server at the installation, at each boot and at each upgrade. The kernel has only one NFS
+// server, so the agent stops Debian's units, and makes systemd skip them while the agent's server runs.
 
 const (
 	trackerUnit = "nfsdcld.service"
@@ -94,7 +94,7 @@ func (a *Agent) missingPrerequisite(ctx context.Context, c *agents.Call) (part, 
 	return "", ""
 }
 
-// checkForeignServer returns an error if a server that Haven has not started exports something. It may have
+// checkForeignServer returns an error if a server that Haven has not started exports something. Such a server may have
 // clients, and is never stopped.
 func (a *Agent) checkForeignServer() error {
 	if exists(a.recordFile()) || !a.kernel().nfsdRuns() {
@@ -114,13 +114,13 @@ func (*Agent) HasStandby(config.Resource) bool { return true }
 // Standby does all of a start that needs no storage, to shorten the failover.
 func (a *Agent) Standby(ctx context.Context, c *agents.Call) error {
 	if _, reason := a.missingPrerequisite(ctx, c); reason != "" {
-		return nil // it is in the status already
+		return nil // the missing prerequisite is in the status already
 	}
 	if err := a.prepareHost(ctx, c); err != nil {
 		return err
 	}
 	if a.hasOwnExports() {
-		return nil // the distribution's server may be about to serve them
+		return nil // the distribution's server may be about to serve the node's own exports
 	}
 	if a.checkClientMounts() != nil {
 		return a.stopUnits(ctx, c, serverUnits)
@@ -139,7 +139,7 @@ func (a *Agent) hasOwnExports() bool {
 	return err != nil
 }
 
-// Retire removes the drop-ins, unless another group's server needs them. The rest ends with a reboot.
+// Retire removes the drop-ins, unless another group's server needs them. The other preparations last until a reboot.
 func (a *Agent) Retire(ctx context.Context, c *agents.Call) error {
 	if exists(a.recordFile()) || !exists(a.dropInFile(statdUnit)) {
 		return nil
@@ -148,7 +148,7 @@ func (a *Agent) Retire(ctx context.Context, c *agents.Call) error {
 		if err := removeIfExists(a.dropInFile(unit)); err != nil {
 			return err
 		}
-		_ = os.Remove(filepath.Dir(a.dropInFile(unit))) // it may have the administrator's drop-ins
+		_ = os.Remove(filepath.Dir(a.dropInFile(unit))) // the directory may have the administrator's drop-ins
 	}
 	return run(ctx, c, "systemctl", "daemon-reload")
 }
@@ -161,7 +161,8 @@ func (a *Agent) prepareHost(ctx context.Context, c *agents.Call) error {
 	if err := mountOnce("nfsd", a.path(nfsdDir)); err != nil {
 		return err
 	}
-	// The last unmount of that file system stops the server, and an upgrade of nfs-common remounts it.
+	// The last unmount of the nfsd file system stops the server, and an upgrade of nfs-common remounts the file system.
+	// So the agent keeps a second mount.
 	if err := mountOnce("nfsd", filepath.Join(a.dir, "nfsd")); err != nil {
 		return err
 	}
@@ -177,7 +178,7 @@ func (a *Agent) prepareHost(ctx context.Context, c *agents.Call) error {
 	return a.startRPCBind(ctx, c)
 }
 
-// mountOnce mounts a file system of the kernel, unless it is there.
+// mountOnce mounts a file system of the kernel, unless dir already has entries.
 func mountOnce(fstype, dir string) error {
 	if entries, _ := os.ReadDir(dir); len(entries) > 0 {
 		return nil
@@ -230,7 +231,7 @@ func (a *Agent) stopUnits(ctx context.Context, c *agents.Call, units []string) e
 		return nil
 	}
 	c.Log.Info("stopping the distribution's NFS server, which exports nothing", "group", c.Group)
-	if isActive(trackerUnit) { // after nfsd it would spin; see killTrackerAfterPipe
+	if isActive(trackerUnit) { // nfsdcld would spin once nfsd has stopped; see killTrackerAfterPipe
 		if err := run(ctx, c, "systemctl", "stop", trackerUnit); err != nil {
 			return err
 		}

@@ -19,9 +19,9 @@ import (
 	"haven/internal/process"
 )
 
-// The recovery state is in a small file system of its own, in a fully allocated file on the exported volume.
-// So it fails over with the data, and stays writable when clients fill the volume. A plain directory would not:
-// nfsdcld and statd create a file for each change.
+// The recovery state is in a small file system of its own, in a fully allocated file on the exported volume. So the
+// state fails over with the data, and stays writable when clients fill the volume. A plain directory would not: nfsdcld
+// and statd create a file for each change.
 
 const (
 	imageName = ".haven-nfs-state"
@@ -32,7 +32,8 @@ const (
 	releaseTimeout = 5 * time.Second
 )
 
-// findImage returns the path of the image, which need not exist. An existing one stays in use when the exports change.
+// findImage returns the path of the image, which need not exist. An existing image stays in use when the exports
+// change.
 func findImage(c *agents.Call, volumes []string) (string, error) {
 	for _, volume := range volumes {
 		if image := filepath.Join(volume, imageName); isImage(image) {
@@ -47,8 +48,8 @@ func findImage(c *agents.Call, volumes []string) (string, error) {
 	return filepath.Join(volume, imageName), nil
 }
 
-// isImage reports whether path is a file that only root can have written. The kernel must not mount
-// what a client has put there.
+// isImage reports whether path is a file that only root can have written. The kernel must not mount what a client has
+// put at that path.
 func isImage(path string) bool {
 	var info unix.Stat_t
 	if err := unix.Lstat(path, &info); err != nil {
@@ -88,7 +89,7 @@ func (a *Agent) openState(ctx context.Context, c *agents.Call, image string, lea
 
 // createImage creates an empty file system.
 func (a *Agent) createImage(ctx context.Context, c *agents.Call, image string) error {
-	// mkfs leaves holes, so it writes to another file, of which every byte is copied.
+	// mkfs leaves holes, so mkfs writes to another file, of which every byte is copied.
 	sparse := filepath.Join(a.dir, "new-image")
 	defer os.Remove(sparse)
 	err := run(ctx, c, "mkfs.ext4", "-q", "-F", "-m", "0", "-b", "1024", "-N", imageInodes,

@@ -53,8 +53,8 @@ func (k kernel) servesVersion(version string) bool {
 func (k kernel) nfsdInGrace() bool  { return strings.HasPrefix(k.read(nfsdGraceFile), "N") }
 func (k kernel) lockdInGrace() bool { return strings.HasPrefix(k.read(lockdGraceFile), "N") }
 
-// allowDelegations switches the file leases of the node, on which nfsd builds its delegations. A client keeps one
-// for minutes after it has closed the file, and the next server would have to wait for that client.
+// allowDelegations switches the file leases of the node, on which nfsd builds its delegations. A client keeps a
+// delegation for minutes after it has closed the file, and the next server would have to wait for that client.
 func (k kernel) allowDelegations(allowed bool) error {
 	value := "0\n"
 	if allowed {
@@ -63,9 +63,9 @@ func (k kernel) allowDelegations(allowed bool) error {
 	return os.WriteFile(filepath.Join(k.root, leasesFile), []byte(value), 0)
 }
 
-// expireStateless removes the NFS 4 clients that have nothing to reclaim, from the kernel and from nfsdcld. A delegation
-// counts as state, because it lets a client open and lock without telling the server.
-// No client may be able to reach the server: it would lose a lock that it gets between the look and the removal.
+// expireStateless removes the NFS 4 clients that have nothing to reclaim, from the kernel and from nfsdcld. A
+// delegation counts as state, because it lets a client open and lock without telling the server. No client may be able
+// to reach the server: a client would lose a lock acquired between the check and the removal.
 func (k kernel) expireStateless(ctx context.Context) error {
 	clients, err := filepath.Glob(filepath.Join(k.root, clientsDir, "*"))
 	if err != nil {
@@ -82,7 +82,7 @@ func (k kernel) expireStateless(ctx context.Context) error {
 	return err
 }
 
-// isEmpty reports whether a file is known to have no content. Those of the kernel have no size.
+// isEmpty reports whether a file is known to have no content. The kernel's files report no size.
 func isEmpty(path string) bool {
 	file, err := os.Open(path)
 	if err != nil {
@@ -112,7 +112,7 @@ const (
 
 // loadModules loads the missing modules. The kernel answers "Device or resource busy" if another load of the module
 // fails meanwhile, or has failed and left something registered. SIGKILL makes a load fail halfway, so modprobe is not
-// interrupted when ctx ends, as it does for Standby whenever an operation begins.
+// interrupted when ctx ends, which happens for Standby whenever an operation begins.
 func (k kernel) loadModules(ctx context.Context, c *agents.Call) error {
 	load := func() error {
 		modules := k.unloadedModules()

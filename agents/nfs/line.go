@@ -9,8 +9,9 @@ import (
 	"haven/config"
 )
 
-// AddExport returns the line of the group that mounts directory, such that it exports that to clients with options. Both
-// are lists with commas, and options may be empty. Other clients keep their options, and the directory keeps its fsid.
+// AddExport returns the line of the group that mounts directory, such that the line exports the directory to clients
+// with options. clients and options are comma-separated lists, and options may be empty. Other clients keep their
+// options, and the directory keeps its fsid.
 func AddExport(c *config.Cluster, directory, clients, options string) (group, line string, err error) {
 	word := Word + "::" + directory + "::" + clients
 	if options != "" {
@@ -46,8 +47,8 @@ func AddExport(c *config.Cluster, directory, clients, options string) (group, li
 	return g.Name, strings.Join(slices.Concat(earlier, []string{added.String()}, words[end:]), " "), nil
 }
 
-// RemoveExport returns the line of the group that mounts directory, without its export to clients, a list with commas.
-// If that is empty, it means all clients.
+// RemoveExport returns the line of the group that mounts directory, without its export to clients, a comma-separated
+// list. An empty list means all clients.
 func RemoveExport(c *config.Cluster, directory, clients string) (group, line string, err error) {
 	directory = filepath.Clean(directory)
 	g, err := groupOf(c, directory)
@@ -95,7 +96,8 @@ func exportIn(word string) (export, bool) {
 	return e, err == nil && strings.HasPrefix(word, Word+"::")
 }
 
-// withoutClients removes clients, or all if there are none, from the exports of a directory. Other words stay as written.
+// withoutClients removes the given clients, or all clients if the list is empty, from the exports of a directory. Other
+// words stay as written.
 func withoutClients(words []string, directory string, clients []string) (kept []string) {
 	isRemoved := func(client string) bool { return len(clients) == 0 || slices.Contains(clients, client) }
 	for _, word := range words {

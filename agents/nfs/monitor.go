@@ -15,8 +15,8 @@ import (
 	"haven/internal/process"
 )
 
-// Monitor calls the server as a client would, and applies changed exports. A server that is gone has failed.
-// One that is silent is only reported: its threads may all be waiting for a slow or frozen disk.
+// Monitor calls the server as a client would, and applies changed exports. A server that is gone has failed. A server
+// that does not answer is only reported: its threads may all be waiting for a slow or frozen disk.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	s, err := a.load()
 	if err != nil {
@@ -113,8 +113,8 @@ func (a *Agent) checkState(ctx context.Context, group string, s server) error {
 	})
 }
 
-// Wait returns when a helper daemon has exited. Meanwhile it helps the clients to recover, which needs the
-// virtual IP and so cannot be a part of the start.
+// Wait returns when a helper daemon has exited. Meanwhile Wait helps the clients to recover, which needs the virtual IP
+// and so cannot be a part of the start.
 func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 	s, err := a.load()
 	if err != nil {

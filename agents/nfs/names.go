@@ -19,8 +19,8 @@ import (
 )
 
 // exportfs and rpc.mountd look up the host names in the exports one by one, without a time limit, and serve nobody
-// meanwhile. So they get only those that have just resolved. Any other is replaced by its last known addresses,
-// because a client that is refused after a failover gets errors and loses its locks.
+// meanwhile. So these programs get only the names that have just resolved. Any other name is replaced by its last known
+// addresses, because a client that is refused after a failover gets errors and loses its locks.
 
 const (
 	// startLookupLimit is what a hanging name server adds to a start.
@@ -29,7 +29,7 @@ const (
 	surveyLookupLimit = 7 * time.Second
 )
 
-// host is what a client's name resolves to. That of a netgroup is empty.
+// host is what a client's name resolves to. A netgroup resolves to an empty host.
 type host struct {
 	Canonical string   `json:"canonical"`
 	Addresses []string `json:"addresses"`
@@ -125,8 +125,8 @@ func (known hosts) replace(list []export, failed []string) []export {
 	return result
 }
 
-// includes reports whether one of the clients is the same as client to exportfs, which lists a host under its
-// canonical name, or under that of an earlier client with which it shares an address.
+// includes reports whether one of the clients is the same as client to exportfs, which lists a host under its canonical
+// name, or under the name of an earlier client with which the host shares an address.
 func (known hosts) includes(clients []string, client string) bool {
 	own := known.spellings(client)
 	return slices.ContainsFunc(clients, func(other string) bool {
@@ -148,7 +148,7 @@ func (known hosts) spellings(client string) []string {
 	return all
 }
 
-// unresolvedError tells what the failed lookups mean for the clients. It returns nil if there are none.
+// unresolvedError tells what the failed lookups mean for the clients. It returns nil if no lookup has failed.
 func (known hosts) unresolvedError(failed []string) error {
 	if len(failed) == 0 {
 		return nil
@@ -169,7 +169,7 @@ func loadHosts(dir string) hosts {
 	return known
 }
 
-// save remembers the hosts until the next boot, if it can. They are only a fallback.
+// save remembers the hosts until the next boot, if it can. The saved hosts are only a fallback.
 func (known hosts) save(dir string) {
 	b, err := json.Marshal(known)
 	if err == nil && len(known) > 0 {

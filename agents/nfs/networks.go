@@ -8,7 +8,7 @@ import (
 	"haven/internal/diag"
 )
 
-// exportfs lists some addresses and networks that rpc.mountd never matches. They are not syntax errors, because
+// exportfs lists some addresses and networks that rpc.mountd never matches. Such entries are not syntax errors, because
 // a configuration that has one must still load, and serve its other clients.
 
 // halves has a replacement for each network of all addresses. nfs-utils computes a wrong mask for the prefix length 0.
@@ -18,8 +18,9 @@ var halves = map[netip.Prefix][]string{
 	netip.MustParsePrefix("::/0"):      {"::/1", "8000::/1"},
 }
 
-// effectiveExports returns the exports of a server in the form that nfs-utils needs. The halves come last: a client gets
-// the options of the first network that it is in (exports(5)), and those of a smaller network must prevail.
+// effectiveExports returns the exports of a server in the form that nfs-utils needs. The halves come last: a client
+// gets the options of the first network that contains the client (exports(5)), and those of a smaller network must
+// prevail.
 func effectiveExports(r config.Resource) []export {
 	var list, last []export
 	for _, e := range exportsOf(r) {
@@ -48,7 +49,8 @@ func effectiveExports(r config.Resource) []export {
 	return list
 }
 
-// checkNetworks returns an error for the first address or network in the exports that does not admit whom it seems to.
+// checkNetworks returns an error for the first address or network in the exports that does not admit the clients that
+// it seems to name.
 func checkNetworks(list ...export) error {
 	for _, e := range list {
 		for _, client := range e.Clients {

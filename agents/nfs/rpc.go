@@ -52,7 +52,7 @@ type peer struct {
 	source  net.Addr // nil: any
 }
 
-// ping calls the service on this node. The error wraps errDown if it is not there.
+// ping calls the service on this node. The error wraps errDown if the service is not running.
 func (s service) ping(ctx context.Context) error {
 	_, err := peer{network: "tcp", host: "127.0.0.1"}.call(ctx, s, procedureNull, nil)
 	return err
@@ -110,7 +110,7 @@ func (p peer) portOf(ctx context.Context, s service) (uint16, error) {
 	args = appendNumbers(args, 0, 0) // no address, no owner
 	result, err := p.call(ctx, rpcbind, procedureGetAddr, args)
 	if errors.Is(err, errDown) {
-		// An upgrade of its package stops it for a while. That says nothing about the service.
+		// An upgrade of the package stops rpcbind for a while. That says nothing about the service.
 		return 0, diag.New("rpcbind is not running, and NFS 3 needs it: systemctl start rpcbind")
 	}
 	if err != nil {

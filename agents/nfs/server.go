@@ -79,8 +79,8 @@ func (a *Agent) start(ctx context.Context, c *agents.Call) error {
 	s.Image = image
 	s.Restart = restart
 
-	// Exports come before nfsd, which would answer "stale file handle" without them. One faulty export
-	// or client must not take the others down; the monitor reports it.
+	// Exports come before nfsd, which would answer "stale file handle" without the exports. One faulty export or client
+	// must not take the others down; the monitor reports the fault.
 	err = a.applyExports(ctx, c, s, resolveExports(ctx, c, a.dir))
 	if err != nil && len(a.activeExports()) == 0 {
 		return err
@@ -128,8 +128,8 @@ func (a *Agent) startNFSD(ctx context.Context, c *agents.Call, s server) error {
 		return diag.Errorf("start nfsd: %w", err)
 	}
 
-	// If nfsdcld is slow to answer, the kernel removes their pipe and silently uses a local list of clients.
-	// None has connected yet, so a failed start loses no lock.
+	// If nfsdcld is slow to answer, the kernel removes the pipe to nfsdcld and silently uses a local list of clients.
+	// No client has connected yet, so a failed start loses no lock.
 	if a.kernel().servesVersion("4") && !exists(a.trackerPipe()) {
 		return diag.New("the kernel did not connect to nfsdcld, so NFS 4 clients would lose their locks; see journalctl -t nfsdcld")
 	}
@@ -142,13 +142,13 @@ func (a *Agent) startNFSD(ctx context.Context, c *agents.Call, s server) error {
 }
 
 // runNFSD runs rpc.nfsd under the server's name. The kernel takes the server's scope and owner from the host name of
-// whoever sets the number of threads. If they change, clients do not reclaim (RFC 8881, 2.10.4).
+// whoever sets the number of threads. If the scope or the owner changes, clients do not reclaim (RFC 8881, 2.10.4).
 func runNFSD(ctx context.Context, c *agents.Call, name string, args ...string) error {
 	const script = `echo "$0" >/proc/sys/kernel/hostname && exec rpc.nfsd "$@"`
 	return run(ctx, c, "unshare", append([]string{"--uts", "sh", "-c", script, name}, args...)...)
 }
 
-// Stop stops the server and releases its file systems. It also succeeds if they have failed.
+// Stop stops the server and releases its file systems. It also succeeds if the file systems have failed.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	s, err := a.load()
 	if err != nil {
@@ -206,7 +206,8 @@ func (a *Agent) stopNFSD(ctx context.Context, s server) error {
 		go a.killTrackerAfterPipe(ctx, tracker)
 	}
 	stopped := make(chan error, 1)
-	go func() { stopped <- os.WriteFile(a.path(threadsFile), []byte("0\n"), 0) }() // it waits for the threads' I/O
+	// The write waits for the threads' I/O.
+	go func() { stopped <- os.WriteFile(a.path(threadsFile), []byte("0\n"), 0) }()
 	select {
 	case err := <-stopped:
 		if err != nil && a.kernel().nfsdRuns() {

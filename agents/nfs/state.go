@@ -67,8 +67,8 @@ func (s state) beginRestart(lease time.Duration) (restartState, error) {
 	return restartState{Name: name, StateNumber: number, Clients: known, Grace: grace}, s.resetStatd(number)
 }
 
-// serverName returns the server's identity. It is random, because a client takes two servers of one name
-// for the same (RFC 8881, 2.10.5), and so that it survives the renaming of a group.
+// serverName returns the server's identity. The name is random, because a client takes two servers of one name for the
+// same server (RFC 8881, 2.10.5), and so that the name survives the renaming of a group.
 func (s state) serverName() (string, error) {
 	name, err := os.ReadFile(s.path(nameFile))
 	if !errors.Is(err, os.ErrNotExist) {
@@ -144,7 +144,7 @@ func (s state) monitoredClients() ([]string, error) {
 
 // clients lists the clients to notify after a failover.
 type clients struct {
-	// Locking are the NFS 3 clients that may hold locks. statd's own records are not enough: it deletes them when
+	// Locking are the NFS 3 clients that may hold locks. statd's own records are not enough: statd deletes them when
 	// lockd stops, and lacks the clients that have yet to reclaim.
 	Locking []string `json:"locking,omitempty"`
 }

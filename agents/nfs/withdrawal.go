@@ -65,8 +65,8 @@ func withdrawn(r *config.Resource, g *config.Group, next *config.Cluster) (lost 
 	return lost
 }
 
-// successorOf returns the group of next that has an export of g, preferably the one with the same name. If there is none,
-// it returns the group of that name, which is the zero Group if that has been deleted.
+// successorOf returns the group of next that has an export of g, preferably the one with the same name. If no group has
+// such an export, it returns the group of that name, which is the zero Group if the group has been deleted.
 func successorOf(g *config.Group, next *config.Cluster) config.Group {
 	wasExported := func(directory string) bool { return slices.Contains(Directories(g), directory) }
 	same, _ := next.Group(g.Name)
@@ -129,15 +129,16 @@ func lostRights(was, now export) []string {
 	for _, option := range []string{"anonuid", "anongid"} {
 		before := anonymousID(was, option)
 		after := anonymousID(now, option)
-		if before != after && before != 0 && after != 0 { // root loses no file, and rights covers its own loss
+		// A client that becomes root loses no file, and the method rights covers the loss of root access.
+		if before != after && before != 0 && after != 0 {
 			lost = append(lost, fmt.Sprintf("access as %s=%d", option, before))
 		}
 	}
 	return lost
 }
 
-// exportFor returns the export that applies to a client, by the precedence of exports(5): its own address or name, the
-// first network that contains it, the network of all addresses (see effectiveExports), and last *.
+// exportFor returns the export that applies to a client, by the precedence of exports(5): the client's own address or
+// name, the first network that contains the client, the network of all addresses (see effectiveExports), and last *.
 // Names are not resolved.
 func (s share) exportFor(client string) (export, bool) {
 	own, isNumeric := networkOf(client)

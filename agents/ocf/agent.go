@@ -39,7 +39,7 @@ func (a *Agent) name() string { return scheme + a.Provider + ":" + a.Type }
 // key returns the agent's key in this package's tables.
 func (a *Agent) key() string { return a.Provider + ":" + a.Type }
 
-// Metadata returns the agent's own description. It runs the agent unless that is cached.
+// Metadata returns the agent's own description. It runs the agent unless the description is cached.
 func (a *Agent) Metadata(config.Resource) agents.Metadata {
 	m := agents.Metadata{
 		Name:      a.name(),
@@ -76,9 +76,8 @@ func (a *Agent) Metadata(config.Resource) agents.Metadata {
 	return m
 }
 
-// timing returns agents.ScriptTiming, raised to the meta-data's suggestions. The catalog
-// takes precedence, so that all nodes get the same values whichever version they have, or
-// none.
+// timing returns agents.ScriptTiming, raised to the meta-data's suggestions. The catalog takes precedence, so that all
+// nodes get the same values whichever version of the agent they have, if any.
 func (a *Agent) timing() agents.Timing {
 	if a.wrapped != nil {
 		return agents.ScriptTiming // other nodes may still have the script
@@ -189,7 +188,7 @@ func (a *Agent) Check(r config.Resource) error {
 func (a *Agent) validate(r config.Resource) (found []problem.Problem) {
 	given, err := a.params(r)
 	if err != nil {
-		return nil // Check reports it
+		return nil // Check reports the error
 	}
 	m, err := a.tree.Metadata(context.Background(), a.Provider, a.Type)
 	if err != nil {
@@ -216,7 +215,7 @@ func (a *Agent) validate(r config.Resource) (found []problem.Problem) {
 		})
 	}
 	if len(found) > 0 {
-		return found // one of them may be a required one, misspelled
+		return found // an unknown parameter may be a misspelling of a required parameter
 	}
 
 	for _, p := range m.Params {
@@ -253,7 +252,7 @@ func (a *Agent) checkSupported(given map[string]string) error {
 	return nil
 }
 
-// Diagnose reports an agent that cannot be executed, and what it reports itself. A review also finds invalid
+// Diagnose reports an agent that cannot be executed, and what the agent itself reports. A review also finds invalid
 // parameters, address agents, unreadable meta-data, short timeouts and unsafe iSCSI disks.
 func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem {
 	found := agents.Finding(agents.MissingPrerequisite, c.CheckProgram(a.path()))
@@ -308,8 +307,8 @@ func (a *Agent) warning(r config.Resource) string {
 	return ""
 }
 
-// instanceName returns OCF_RESOURCE_INSTANCE. Agents use it to name files, processes and
-// devices, so it must be stable, and unique on this node.
+// instanceName returns OCF_RESOURCE_INSTANCE. Agents use the value to name files, processes and devices, so the value
+// must be stable, and unique on this node.
 func instanceName(c *agents.Call) string {
 	clean := func(s string) string {
 		return strings.Map(func(r rune) rune {
@@ -322,7 +321,7 @@ func instanceName(c *agents.Call) string {
 	id := c.ID()
 	group := clean(id.Group)
 	name := clean(id.Name)
-	instance := name + "_" + group // resource first: some agents truncate it
+	instance := name + "_" + group // resource first: some agents truncate the name
 	if group == id.Group && name == id.Name {
 		return instance
 	}
@@ -464,9 +463,8 @@ func parseExitReason(out process.Output) diag.Output {
 	return out.Tail()
 }
 
-// Start runs the start action, which succeeds once the service is usable. A missing
-// dependency yields Unable only if the monitor detects it too and so would notice its
-// return; otherwise the start has failed.
+// Start runs the start action, which succeeds once the service is usable. A missing dependency yields Unable only if
+// the monitor detects the lack too, and so would notice when the dependency is back; otherwise the start has failed.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	result, text, err := a.run(ctx, c, "start")
 	switch {

@@ -27,9 +27,9 @@ type physicalVolumes struct {
 
 var _ agents.DiskUser = (*Agent)(nil)
 
-// Disks returns the active logical volumes of an LVM agent. A standby has none, so there it returns the physical volumes.
-// On the owner those do not count, because one may be unused, or a failed part of a mirror. The disks of other agents
-// are not known.
+// Disks returns the active logical volumes of an LVM agent. A standby has none, so on a standby Disks returns the
+// physical volumes. On the owner the physical volumes do not count, because one may be unused, or a failed part of a
+// mirror. The disks of other agents are not known.
 func (a *Agent) Disks(ctx context.Context, c *agents.Call) ([]string, error) {
 	param, isLVM := volumeGroupParams[a.key()]
 	if !isLVM {

@@ -63,7 +63,7 @@ func (a *Agent) diagnoseExtensions(ctx context.Context, c *agents.Call) []proble
 	defer cancel()
 	m, _ := a.tree.Metadata(ctx, a.Provider, a.Type) // a review warns of an error
 
-	if word := m.unknownExtension(); word != "" { // it may be a misspelt "storage"
+	if word := m.unknownExtension(); word != "" { // the word may be a misspelt "storage"
 		p := agents.Rejection(fmt.Errorf("%s declares the unknown extension %.40q", a.name(), word))
 		p.Fix = "correct <?haven …?> in its meta-data: the extensions are " + strings.Join(agents.Extensions, ", ")
 		return []problem.Problem{p}
@@ -98,7 +98,7 @@ func (a *Agent) diagnoseExtensions(ctx context.Context, c *agents.Call) []proble
 	}
 
 	reported, err := a.askProblems(ctx, c)
-	if err != nil { // doubt, which must not keep the resource from running
+	if err != nil { // a failed diagnosis proves nothing, and must not keep the resource from running
 		p := agents.Warningf(agents.ExtensionDiagnose, "%s has not answered the action diagnose properly", a.name())
 		p.Output = diag.Output(err.Error())
 		return append(found, p)
@@ -206,7 +206,8 @@ func (a *Agent) askCopyState(ctx context.Context, c *agents.Call) (agents.CopySt
 	return parseCopyState(text)
 }
 
-// parseCopyState parses RANK [unfit] [sole] [in-sync]. It has no free text, because read-only users see all of it.
+// parseCopyState parses RANK [unfit] [sole] [in-sync]. The line has no free text, because read-only users see the whole
+// line.
 func parseCopyState(text string) (agents.CopyState, error) {
 	invalid := diag.Errorf("%.80q is not RANK [unfit] [sole] [in-sync], with a rank from 0 to %d", text, agents.RankUnknown)
 	words := strings.Fields(text)
@@ -238,7 +239,7 @@ func parseCopyState(text string) (agents.CopyState, error) {
 	return s, nil
 }
 
-// noteResult remembers whether a resource is running here, for CopyState.
+// noteResult remembers whether a resource is running on this node, for CopyState.
 func (t *Tree) noteResult(key, action string, result exitCode) {
 	succeeded := result == exitSuccess || result == exitDegraded
 	switch {

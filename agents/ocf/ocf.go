@@ -34,7 +34,7 @@ type Tree struct {
 	mu    sync.Mutex
 	cache map[string]*cachedMetadata // by path
 
-	running         sync.Map // the agents.Key of each resource that was last seen running here
+	running         sync.Map // the agents.Key of each resource that was last seen running on this node
 	physicalVolumes sync.Map // by volume group; see Agent.Disks
 }
 
@@ -99,7 +99,7 @@ func (t *Tree) parseName(name string) (provider, kind string, err error) {
 	provider, kind, full := strings.Cut(strings.TrimPrefix(name, scheme), ":")
 	switch {
 	case !full && unsupportedReason(heartbeatProvider, provider) != "":
-		return heartbeatProvider, provider, nil // its full name would be bad advice
+		return heartbeatProvider, provider, nil // suggesting the full name of an unsupported agent would be bad advice
 	case !full && validPart(provider):
 		suggestions := t.Suggest(provider)
 		if len(suggestions) == 0 {

@@ -89,7 +89,7 @@ func (w *wrapper) params(r config.Resource) (map[string]string, error) {
 		all[w.names[i]] = arg
 	}
 	if port := all["config"]; r.Agent == "WAS" && port != "" && strings.Trim(port, "0123456789") == "" {
-		all = map[string]string{"port": port} // the script took either
+		all = map[string]string{"port": port} // the script took a configuration file or a port
 	}
 	return all, nil
 }

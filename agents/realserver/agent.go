@@ -1,7 +1,6 @@
-// Package realserver is the agent for nodes that act as a real server while they are not the
-// director. On the group's owner the resource runs, which keeps the virtual addresses off lo
-// so that an address resource can add them to another interface. The group's other nodes
-// have them on lo and do not answer ARP for them.
+// Package realserver is the agent for nodes that act as a real server while they are not the director. On the group's
+// owner the resource runs, which keeps the virtual addresses off lo so that an address resource can add them to another
+// interface. The group's other nodes have the addresses on lo and do not answer ARP for them.
 package realserver
 
 import (
@@ -45,7 +44,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 	}
 }
 
-// Syntax tells validation the addresses. Where the resource runs it only keeps them off lo.
+// Syntax tells validation the addresses. A running resource only keeps the addresses off lo.
 func (*Agent) Syntax() config.Syntax {
 	describe := func(r *config.Resource) config.Description {
 		addresses, _ := parseAddresses(*r) // Check reports the error
@@ -145,7 +144,7 @@ func (a *Agent) Standby(_ context.Context, c *agents.Call) error {
 	return err
 }
 
-// Retire removes the addresses from lo, unless another resource needs them there.
+// Retire removes the addresses from lo, unless another resource needs the addresses on lo.
 func (a *Agent) Retire(_ context.Context, c *agents.Call) error {
 	changed, err := a.Host.Release(c.Key())
 	address.LogLoopbackChanges(c, changed)

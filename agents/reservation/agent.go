@@ -1,5 +1,5 @@
 // Package reservation is the agent that takes the SCSI-3 persistent reservation of shared disks. The disks then reject
-// the writes of every other node, even of a former owner that was paused and does not know it.
+// the writes of every other node, even of a former owner that was paused and does not know that it has lost the group.
 //
 // A stop leaves the reservation in place. So no other node can write before the next start, and the disk remembers the
 // latest grant. Whether the resource runs is therefore recorded on the node, until its next boot.
@@ -27,7 +27,7 @@ import (
 
 // Agent reserves disks for this node. It must not be copied after its first use.
 type Agent struct {
-	Dir  string // for the keys of the running resources; it must be empty after a boot
+	Dir  string // for the keys of the running resources; the directory must be empty after a boot
 	Node string // this node's name; empty: unknown
 	// Programs runs sg_persist, outside of any operation. If it is nil, the agent can only check definitions.
 	Programs process.Runner
@@ -86,7 +86,7 @@ func (a *Agent) disk(path string) *disk {
 	return d.(*disk)
 }
 
-// kernelName returns the name of a disk in /sys/class/block. It fails unless that is a SCSI disk with one path.
+// kernelName returns the name of a disk in /sys/class/block. It fails unless the disk is a SCSI disk with one path.
 func (a *Agent) kernelName(path string) (string, error) {
 	device, err := filepath.EvalSymlinks(a.root + path)
 	if err != nil {
@@ -99,7 +99,7 @@ func (a *Agent) kernelName(path string) (string, error) {
 	return name, nil
 }
 
-// Diagnose looks for the disks. Beyond Routine it asks them whether a reservation would protect them.
+// Diagnose looks for the disks. Beyond Routine it also asks each disk whether a reservation would protect that disk.
 func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) (found []problem.Problem) {
 	report := func(code problem.Code, path string, err error) {
 		m := diag.Of(err)
@@ -191,7 +191,8 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Stopped}
 }
 
-// Monitor fails if a disk says that this node has lost it. A disk that does not answer causes only a warning.
+// Monitor fails if a disk says that this node has lost the reservation. A disk that does not answer causes only a
+// warning.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	ctx, cancel := context.WithTimeout(ctx, process.Remaining(ctx)/2)
 	defer cancel()
@@ -218,7 +219,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	return report
 }
 
-// Footprint lists the disks. A start on any other node preempts this one, or fails.
+// Footprint lists the disks. A start on any other node preempts this node, or fails.
 func (a *Agent) Footprint(_ context.Context, c *agents.Call) (agents.Footprint, error) {
 	var f agents.Footprint
 	for _, path := range c.Resource.Args {

@@ -54,8 +54,8 @@ type disk struct {
 	gate   blocking.Gate // for the commands
 }
 
-// take gets the reservation for a key. It is safe to pause it at any point, because a preemption names the key that it
-// removes: if a later owner has come in between, it has no effect.
+// take gets the reservation for a key. A pause at any point is safe, because a preemption names the key to remove: if a
+// later owner has come in between, the preemption has no effect.
 func (d *disk) take(ctx context.Context, own key, checkUnused func(path string) error) error {
 	for range maxAttempts {
 		holder, err := d.holder(ctx)
@@ -74,7 +74,8 @@ func (d *disk) take(ctx context.Context, own key, checkUnused func(path string) 
 			return err
 		}
 
-		// A new session, as after a boot, has no registration. That of the holder only gets the new key.
+		// A new session, as after a boot, has no registration. The holder's existing registration only gets the new
+		// key.
 		if _, err := d.run(ctx, "--out", "--register-ignore", "--param-aptpl", "--param-sark="+own.String()); err != nil {
 			return err
 		}
@@ -94,8 +95,8 @@ func (d *disk) take(ctx context.Context, own key, checkUnused func(path string) 
 	return errConflict
 }
 
-// isHeldHere reports whether the holder is this node's connection. If that has another node's key, the storage sees
-// both nodes as one initiator, and the reservation would stop neither.
+// isHeldHere reports whether the holder is this node's connection. If this connection has another node's key, the
+// storage sees both nodes as one initiator, and the reservation would stop neither.
 func (d *disk) isHeldHere(ctx context.Context, holder, own key) (bool, error) {
 	if holder == noKey {
 		return false, nil
@@ -112,8 +113,8 @@ func (d *disk) isHeldHere(ctx context.Context, holder, own key) (bool, error) {
 	return false, nil
 }
 
-// isHeldBy reports whether this node can still write. The key alone does not tell: after a new login, it belongs to a
-// session that is gone.
+// isHeldBy reports whether this node can still write. The key alone does not tell: after a new login, the key belongs
+// to a session that is gone.
 func (d *disk) isHeldBy(ctx context.Context, own key) (bool, error) {
 	holder, err := d.holder(ctx)
 	if err != nil || holder != own {
@@ -122,8 +123,8 @@ func (d *disk) isHeldBy(ctx context.Context, own key) (bool, error) {
 	return d.reserve(ctx, own)
 }
 
-// reserve takes a free disk, and reports whether this connection now holds it with that key. On a reserved disk it
-// changes nothing.
+// reserve takes a free disk, and reports whether this connection now holds the disk with that key. On a reserved disk,
+// the command changes nothing.
 func (d *disk) reserve(ctx context.Context, k key) (bool, error) {
 	_, err := d.run(ctx, "--out", "--reserve", writeExclusive, "--param-rk="+k.String())
 	if errors.Is(err, errConflict) {
@@ -173,8 +174,8 @@ func (d *disk) read(ctx context.Context, action string) ([]byte, error) {
 }
 
 // run runs the program, and returns its output. A disk reports events such as a preemption by rejecting the next
-// command with a unit attention, so that command is repeated. So is one that the connection has lost: the next waits
-// for the connection.
+// command with a unit attention, so that command is repeated. A command that the connection has lost is repeated too,
+// because the next attempt waits for the connection.
 func (d *disk) run(ctx context.Context, args ...string) (string, error) {
 	// Closing a disk that was opened for writing would make udev scan it.
 	command := process.Command{Path: process.Find(program), Args: append(args, "--no-inquiry", "--readonly", d.path), SeparateStdout: true}
@@ -206,8 +207,9 @@ func isRepeatable(out process.Output) bool {
 	return out.Exit == exitUnitAttention || out.Exit == exitTransportError || out.Exit == 0 && hasComplained
 }
 
-// runDetached runs a command that may outlive the context. While the storage is unreachable, not even SIGKILL ends
-// one, and as a program of the operation it would get a healthy group blocked. The next command waits for it.
+// runDetached runs a command that may outlive the context. While the storage is unreachable, not even SIGKILL ends a
+// command, and as a program of the operation, the command would get a healthy group blocked. The next command waits for
+// the previous command to end.
 func (d *disk) runDetached(ctx context.Context, command process.Command) (process.Output, error) {
 	out, err := blocking.CallGated(ctx, &d.gate, func(ctx context.Context) (process.Output, error) {
 		detached, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandLifetime)
@@ -220,8 +222,8 @@ func (d *disk) runDetached(ctx context.Context, command process.Command) (proces
 	return out, err
 }
 
-// checkUnused returns an error if a file system, a volume or an array is on the disk. What those have cached is from
-// before another node's writes, and they would write it back. It also empties the disk's own cache.
+// checkUnused returns an error if a file system, a volume or an array is on the disk. Their cached data is from before
+// another node's writes, and they would write that data back. checkUnused also empties the disk's own cache.
 func checkUnused(path string) error {
 	f, err := os.OpenFile(path, os.O_RDONLY|os.O_EXCL, 0)
 	if errors.Is(err, unix.EBUSY) {

@@ -9,7 +9,7 @@ import (
 )
 
 // key is a reservation key. In hexadecimal it has five digits for the cluster, eight for the grant and three for the
-// node. So of two keys of one cluster, the later grant has the greater.
+// node. So of two keys of one cluster, the later grant has the greater key.
 type key uint64
 
 // noKey stands for a disk without a reservation. SCSI does not allow it as a key.
@@ -40,8 +40,8 @@ func (k key) String() string { return fmt.Sprintf("%#016x", uint64(k)) }
 
 // checkSuccessor returns an error unless k may preempt the holder.
 //
-// A node that was paused cannot tell that its grant has ended, so the disk has to: a later grant is never preempted.
-// Nor is a key that this cluster has not made, because nothing is known about its owner.
+// A node that was paused cannot tell that its grant has ended, so the disk has to enforce the order: a later grant is
+// never preempted. Nor is a key that this cluster has not made, because nothing is known about its owner.
 func (k key) checkSuccessor(holder key) error {
 	switch {
 	case holder == noKey:

@@ -28,8 +28,8 @@ type activeRoutes struct {
 type activeRoute struct {
 	Route
 	log     *slog.Logger
-	routes  []network.Route // those that it may have added
-	problem error           // why one of them is missing
+	routes  []network.Route // the routes that the resource may have added
+	problem error           // why one of the routes is missing
 }
 
 func definitionKey(r *config.Resource) string { return fmt.Sprint(r.Agent, r.Args, r.Params) }
@@ -59,7 +59,7 @@ func (s *activeRoutes) register(c *agents.Call, x Route) *activeRoute {
 func (s *activeRoutes) adopt(v *network.View, c *agents.Call, x Route) *activeRoute {
 	h := s.register(c, x)
 	if h.routes == nil {
-		h.routes, _ = planRoutes(v, x) // without their interface there are none
+		h.routes, _ = planRoutes(v, x) // if the interface is missing, no routes exist
 		for _, r := range h.routes {
 			s.users[r]++
 		}
@@ -146,7 +146,7 @@ func (s *activeRoutes) keepOnly(v *network.View, h *activeRoute, keep []network.
 	return nil
 }
 
-// remove removes a route. The kernel treats a missing source or metric as a wildcard, so it may remove a
+// remove removes a route. The kernel treats a missing source or metric as a wildcard, so the kernel may remove a
 // similar route of another resource instead, which is then restored.
 func (s *activeRoutes) remove(v *network.View, r network.Route) error {
 	var similar []network.Route
@@ -161,7 +161,7 @@ func (s *activeRoutes) remove(v *network.View, r network.Route) error {
 		err = v.RemoveRoute(r)
 	}
 	for _, o := range similar {
-		_, _ = v.PreferRoute(o, nil) // if that fails, its own monitor says so
+		_, _ = v.PreferRoute(o, nil) // if that fails, the other resource's monitor says so
 	}
 	return err
 }

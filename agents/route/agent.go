@@ -1,10 +1,10 @@
 // Package route has the agents that add routes: route and IPsrcaddr.
 //
-// They never change a route of the node. They add their own, marked with network.Protocol, which take
+// The agents never change a route of the node. They add their own routes, marked with network.Protocol, which take
 // precedence. So whatever happens to the daemon, the node keeps the routes that it had.
 //
-// The kernel silently removes IPv4 routes when their interface goes down or their source address is removed.
-// The agents restore them after each change of the network, and report no failure meanwhile.
+// The kernel silently removes IPv4 routes when their interface goes down or their source address is removed. The agents
+// restore the routes after each change of the network, and report no failure meanwhile.
 package route
 
 import (
@@ -117,8 +117,8 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Stopped}
 }
 
-// Monitor reports a missing route as Soft: Arm restores it as soon as the kernel allows that, and a
-// restart would not help.
+// Monitor reports a missing route as Soft: Arm restores the route as soon as the kernel allows that, and a restart
+// would not help.
 func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	x, v, err := parseCall(c)
 	if err != nil {
@@ -141,9 +141,9 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Running}
 }
 
-// probe handles the routes of an earlier daemon. A route does not show which group has added it, and the
-// kernel cannot be queried for a single IPv6 route. So a route counts as running if this node has an
-// earlier address of its group, and Arm adds what is missing. Otherwise it is removed as a leftover.
+// probe handles the routes of an earlier daemon. A route does not show which group has added it, and the kernel cannot
+// be queried for a single IPv6 route. So a route counts as running if this node has an earlier address of its group,
+// and Arm adds what is missing. Otherwise the route is removed as a leftover.
 func (a *Agent) probe(v *network.View, c *agents.Call, x Route) agents.Report {
 	var followsAddress, running bool
 	for i := range c.Earlier {

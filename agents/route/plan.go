@@ -69,8 +69,8 @@ func splitDefault(r network.Route, parts []netip.Prefix) (all []network.Route) {
 	return append(all, r)
 }
 
-// inheritRoutes returns copies of the node's routes with r's source: of the one to r.To, and for a default route
-// also of the one to the source's subnet.
+// inheritRoutes returns copies of the node's routes with r's source. It copies the route to r.To and, for a default
+// route, also the route to the source's subnet.
 func inheritRoutes(v *network.View, r network.Route) (all []network.Route, err error) {
 	destination := r.To.Addr()
 	var parts []netip.Prefix // only for a default route

@@ -95,8 +95,8 @@ func isRoute(r config.Resource) bool {
 	return r.Agent == Name || r.Agent == sourceName || r.Agent == ocfSourceName
 }
 
-// Parse returns the definition of a resource of either agent. earlier are the resources before
-// it in its group, which give it a default source.
+// Parse returns the definition of a resource of either agent. earlier are the resources that come before r in the
+// group, and give the route a default source.
 func Parse(r config.Resource, earlier []config.Resource) (Route, error) {
 	if r.Agent != Name {
 		return sourceRoute(r)
@@ -200,8 +200,8 @@ func (route *Route) defaultSource(earlier []config.Resource) netip.Addr {
 	return netip.Addr{}
 }
 
-// sourceRoute reads a definition of sourceName. cidr_netmask, proto and metric tell the OCF agent which of
-// the node's routes to change, and have no effect here.
+// sourceRoute reads a definition of sourceName. cidr_netmask, proto and metric tell the OCF agent which of the node's
+// routes to change, and have no effect in Haven.
 func sourceRoute(r config.Resource) (route Route, err error) {
 	p, err := namedArgs(r, []string{"ipaddress"}, "destination", "cidr_netmask", "proto", "metric", "table")
 	if err != nil {

@@ -21,8 +21,8 @@ func (a *Agent) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
 	return found
 }
 
-// missingPrerequisite reports what would make a start fail: a missing interface or source, or a gateway in no
-// subnet. So a typo is found before the group is stopped for it. An earlier script may provide any of these.
+// missingPrerequisite reports what would make a start fail: a missing interface or source, or a gateway in no subnet.
+// So a typo is found before the group is stopped to apply the change. An earlier script may provide any of these.
 func (a *Agent) missingPrerequisite(c *agents.Call) (part, reason string) {
 	x, v, err := parseCall(c)
 	if err != nil || len(c.InterfaceCreators()) > 0 {
@@ -78,7 +78,8 @@ func mayReachGateway(v *network.View, x Route, earlier []config.Resource) bool {
 	return leadsToGateway(v, x, link, earlier) || x.Table != 0
 }
 
-// leadsToGateway reports whether an earlier address or route may put the gateway on link, or on any if that is nil.
+// leadsToGateway reports whether an earlier address or route may put the gateway on link, or on any interface if link
+// is nil.
 func leadsToGateway(v *network.View, x Route, link *network.Interface, earlier []config.Resource) bool {
 	for i := range earlier {
 		r := &earlier[i]

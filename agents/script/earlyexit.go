@@ -15,13 +15,12 @@ import (
 //
 //	[ -x "$DAEMON" ] || exit 0
 //
-// If the program is missing, such a script exits with 0 for every action, and for "status"
-// that means "running". So Haven analyses a script before trusting it. It considers only
-// tests with a certain result: tests of files and of variables with known values, outside
-// functions, branches and loops.
+// If the program is missing, such a script exits with 0 for every action, and for "status" that means "running". So
+// Haven analyses a script before trusting it. The analysis considers only tests with a certain result: tests of files
+// and of variables with known values, outside functions, branches and loops.
 
-// findEarlyExit explains why a script exits on this node regardless of its action. reason is empty
-// if no such exit is found. missing is the absent file that causes it, if any.
+// findEarlyExit explains why a script exits on this node regardless of its action. reason is empty if no such exit is
+// found. missing is the absent file that causes the exit, if any.
 func findEarlyExit(path string) (missing, reason string) {
 	b, err := safefile.Read(path, maxScriptSize)
 	if err != nil || !shebangPattern.Match(b) {
@@ -121,8 +120,8 @@ func (r *analyzer) forget(text string) {
 	}
 }
 
-// include processes a sourced file. Its values count if the script sources it
-// unconditionally, or whenever it exists. within holds the enclosing conditions.
+// include processes a sourced file. Its values count if the script sources the file unconditionally, or whenever the
+// file exists. within holds the enclosing conditions.
 func (r *analyzer) include(word string, within []string) {
 	words, ok := r.splitWords(word)
 	if !ok || len(words) != 1 {

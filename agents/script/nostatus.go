@@ -7,8 +7,8 @@ import (
 	"haven/internal/safefile"
 )
 
-// Heartbeat ran the status action only before a start, and ignored its exit code. So scripts that were
-// written for it have bugs that were harmless there.
+// Heartbeat ran the status action only before a start, and ignored its exit code. So scripts that were written for
+// Heartbeat have bugs that were harmless under Heartbeat.
 
 var (
 	commentPattern = regexp.MustCompile(`(?m)^\s*#.*`)

@@ -200,7 +200,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	r, out := a.status(ctx, c)
 	switch {
 	case a.Kind == agents.LSB && r.Outcome == agents.Failed:
-		hasExited := ctx.Err() == nil && !out.Killed // the silence of one that has timed out means nothing
+		hasExited := ctx.Err() == nil && !out.Killed // the silence of a script that has timed out means nothing
 		if hasExited && isUsage(out) {
 			return noStatus
 		}
@@ -219,8 +219,8 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 // statusLag is how long the status may lag behind a successful start.
 const statusLag = time.Second
 
-// Start runs the start action unless the service is running. If the status is still
-// "stopped" after a successful start, it returns Unmonitored.
+// Start runs the start action unless the service is running. If the status is still "stopped" after a successful start,
+// Start returns Unmonitored.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	before, statusOutput := a.status(ctx, c)
 	if before.Outcome == agents.Running || before.Outcome == agents.Unable {

@@ -11,9 +11,10 @@ import (
 	"haven/problem"
 )
 
-// A difference is a default of a native agent that is not what the replaced program did, and that no word can restore.
+// A difference is a default of a native agent that is not what the replaced program did, and that no setting in a
+// group's line can restore.
 type difference struct {
-	from      string // the only program to which it applies; empty: all
+	from      string // the only program to which the difference applies; empty: all
 	applies   func(*config.Group, *config.Resource) bool
 	what, fix string
 }
@@ -91,8 +92,8 @@ func nativeAddress(r *config.Resource) (address.Spec, bool) {
 	return spec, err == nil && config.IsAddressAgent(r.Agent)
 }
 
-// hadAlias reports whether Heartbeat gave an address to IPaddr, as it does a bare one, and that chose its label.
-// Only a service's scripts can miss it.
+// hadAlias reports whether Heartbeat gave an address to the script IPaddr, as Heartbeat does with a bare address, and
+// IPaddr chose the address's label. Only a service's scripts can depend on that label.
 func hadAlias(g *config.Group, r *config.Resource) bool {
 	spec, ok := nativeAddress(r)
 	namesIPaddr2 := slices.Contains(strings.Fields(g.Text), "IPaddr2::"+strings.Join(r.Args, "::"))
@@ -100,7 +101,8 @@ func hadAlias(g *config.Group, r *config.Resource) bool {
 	return byIPaddr && spec.Label == "" && g.HasService()
 }
 
-// isGlobalIPv6 reports whether a resource is an address that the kernel could choose as a source, unless it is deprecated.
+// isGlobalIPv6 reports whether a resource is an address that the kernel could choose as a source, unless the address is
+// deprecated.
 func isGlobalIPv6(_ *config.Group, r *config.Resource) bool {
 	spec, ok := nativeAddress(r)
 	return ok && spec.Addr.Is6() && spec.Addr.IsGlobalUnicast()

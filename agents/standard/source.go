@@ -71,12 +71,12 @@ func (s Source) Read() (*Reading, error) {
 	for _, p := range agents.Complete(&r.Loaded.Cluster, r.Registry) {
 		if p.Code == agents.MissingPrerequisite && r.Node != "" {
 			if g, _ := r.Loaded.Cluster.Group(p.Group); !slices.Contains(g.Nodes, r.Node) {
-				continue // it never runs here
+				continue // the group never runs on this node
 			}
 			r.MissingPrerequisites = append(r.MissingPrerequisites, agents.Lack(p.Group, r.Node, p.Resource+": "+agents.Describe(p)))
 		}
 		p.Place = consistency.ResourcePlace(&r.Loaded.Cluster, r.Loaded.At, p.Group, p.Resource)
-		// Agents begin with their own name, which is often the resource's too.
+		// An agent begins its messages with its own name, which is often the resource's too.
 		p.Headline = p.Group + "/" + p.Resource + ": " + strings.TrimPrefix(p.Headline, p.Resource+": ")
 		if p.Level == problem.Crit {
 			errs = append(errs, p)

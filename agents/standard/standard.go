@@ -54,7 +54,7 @@ type Options struct {
 	Witness bool
 }
 
-// The words in a line mean the same in every part of a program, whichever registry that has.
+// The words in a line mean the same in every part of a program, whichever registry that part uses.
 func init() {
 	for _, a := range NewSet(Options{}).natives {
 		parser, ok := a.(agents.Parser)

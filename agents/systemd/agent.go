@@ -1,14 +1,13 @@
-// Package systemd is the agent for systemd units. An Agent starts, stops and watches one
-// unit, over D-Bus or systemd's private socket. If the unit does its work through others,
-// its members, it is waited for and watched through them.
+// Package systemd is the agent for systemd units. An Agent starts, stops and watches one unit, over D-Bus or systemd's
+// private socket. If the unit does its work through other units, called its members, the agent waits for the members
+// and watches them.
 //
-// While havend runs, each unit of its groups has a drop-in below /run/systemd/system, and
-// all share one target. These keep systemd from restarting the units, and make it stop
-// havend first at shutdown.
+// While havend runs, each unit of its groups has a drop-in below /run/systemd/system, and all share one target. These
+// keep systemd from restarting the units, and make systemd stop havend first at shutdown.
 //
-// An operation is complete when systemd has no job left for the unit. If its context has no deadline, the unit's
-// own timeouts apply; see jobWatch. After a timeout the unit is stopped and, if it allows that, killed. A stop after
-// which it is still busy is Unfinished.
+// An operation is complete when systemd has no job left for the unit. If the operation's context has no deadline, the
+// unit's own timeouts apply; see jobWatch. After a timeout the unit is stopped and, if the unit allows that, killed. A
+// stop after which the unit is still busy is Unfinished.
 package systemd
 
 import (
@@ -59,7 +58,7 @@ func (a *Agent) Check(r config.Resource) error {
 	return nil
 }
 
-// queryTimeout limits the queries of MissingPrerequisite and Verify.
+// queryTimeout limits the queries of Diagnose.
 const queryTimeout = 2 * time.Second
 
 // Diagnose reports a unit that is missing, masked or invalid. It reports nothing if systemd is unreachable.
@@ -81,7 +80,7 @@ func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem 
 	return a.review(ctx, t, c.Resource)
 }
 
-// review warns if something other than Haven starts the unit, or if it may stop too slowly.
+// review warns if something other than Haven starts the unit, or if the unit may stop too slowly.
 func (a *Agent) review(ctx context.Context, t *session, r config.Resource) (warnings []problem.Problem) {
 	s, err := t.inspect(ctx, a.unit)
 	if err != nil {
@@ -166,7 +165,7 @@ func (a *Agent) Prepare(ctx context.Context) error {
 		return diag.Errorf("prepare %s: %w", a.unit, err)
 	}
 	if a.unusableReason(s) != "" {
-		return nil // Start reports it
+		return nil // Start reports the problem
 	}
 	members, err := t.members(ctx, s, nil)
 	if err != nil {

@@ -63,24 +63,24 @@ type state struct {
 	Load             string // loaded, masked, not-found, bad-setting, error
 	LoadError        string
 	UnitFileState    string // enabled, disabled, static, …; empty: there is no file
-	Source           string // the file from which a generator has made it
+	Source           string // the file from which a generator has made the unit
 	Active           string // active, reloading, inactive, failed, activating, deactivating
 	Sub              string // finer, and different for each type
 	Job              uint32 // the queued or running job; 0: none
 	DropIns          []string
-	TriggeredBy      []string // units whose events start it
+	TriggeredBy      []string // units whose events start this unit
 	NeedDaemonReload bool     // its files have changed since systemd has read them
-	ConditionFailed  bool     // a condition of its last start was not met, so it was not started
-	StartAttempted   bool     // systemd has tried to start it since it was loaded
+	ConditionFailed  bool     // a condition of the last start was not met, so the unit was not started
+	StartAttempted   bool     // systemd has tried to start the unit since it was loaded
 
-	Dependencies     []string // units that start with it
-	StartedBy        []string // units that pull it in or trigger it
-	Activates        []string // units that its events start
-	ConsistsOf       []string // units that are PartOf= it
-	PropagatesStopTo []string // other units that stop with it
-	After            []string // units that it is ordered after
-	Before           []string // units that it is ordered before
-	StopWhenUnneeded bool     // it stops when no active unit pulls it in
+	Dependencies     []string // units that start with this unit
+	StartedBy        []string // units that pull in or trigger this unit
+	Activates        []string // units that this unit's events start
+	ConsistsOf       []string // units that are PartOf= this unit
+	PropagatesStopTo []string // other units that stop with this unit
+	After            []string // units that this unit is ordered after
+	Before           []string // units that this unit is ordered before
+	StopWhenUnneeded bool     // the unit stops when no active unit pulls it in
 
 	Changed time.Duration // when Active or Sub last changed, on CLOCK_MONOTONIC
 
@@ -96,7 +96,7 @@ type state struct {
 	SendSIGKILL     bool      // its processes may be killed with SIGKILL
 	ControlGroup    string    // its control group, kept while it has processes
 	Start           execStart // how a service is started
-	RuntimeFiles    []string  // the paths that systemd removes when it stops
+	RuntimeFiles    []string  // the paths that systemd removes when the unit stops
 	Steps           []step    // the commands of a start that must succeed
 	HasOwnRoot      bool      // its programs may be at other paths than on the node
 
@@ -113,7 +113,8 @@ func (s state) isUp() bool {
 	return s.Active == "active" || s.Active == "reloading" || s.Active == "refreshing"
 }
 
-// oneshot reports whether the unit is a service that is inactive once it has done its work. It needs Inspect.
+// oneshot reports whether the unit is a service that is inactive once it has done its work. The state must come from
+// Inspect.
 func (s state) oneshot() bool {
 	return s.Type == "oneshot" && !s.RemainAfterExit && strings.HasSuffix(s.ID, ".service")
 }
@@ -221,7 +222,7 @@ func (c *connection) PeekMain(ctx context.Context, unit string) (state, error) {
 	service := parseState(properties)
 	s.Type = service.Type
 	s.MainPID = service.MainPID
-	if s.isUp() && s.MainPID == 0 && s.Type != "oneshot" { // it may have started between the reads
+	if s.isUp() && s.MainPID == 0 && s.Type != "oneshot" { // the service may have started between the reads
 		return c.Inspect(ctx, unit)
 	}
 	return s, err

@@ -46,7 +46,7 @@ func parseExecStart(p map[string]any) (e execStart) {
 	e.Environment, _ = p["Environment"].([]string)
 	e.User, _ = p["User"].(string)
 	dir, _ := p["WorkingDirectory"].(string)
-	e.Dir = strings.TrimLeft(dir, "!-") // the prefix means that it may be missing
+	e.Dir = strings.TrimLeft(dir, "!-") // the prefix means that the directory may be missing
 	return e
 }
 
@@ -76,7 +76,7 @@ func (s *Service) StartCommand() (Command, error) {
 // RefreshCommand makes the next call of Processes read the unit, even if the same main process is running.
 func (s *Service) RefreshCommand() { s.main.Store(nil) }
 
-// storeCommand caches the command of an inspected unit. After an error the previous one stays.
+// storeCommand caches the command of an inspected unit. After an error the previous command stays cached.
 func (s *Service) storeCommand(current state) (Command, error) {
 	if len(current.Start.Args) == 0 {
 		return Command{}, diag.Errorf("the unit %s is not installed, or has no ExecStart=", s.agent.unit)
@@ -105,7 +105,7 @@ func (e execStart) resolve(skip string) (Command, error) {
 		if pattern == skip {
 			continue
 		}
-		files, _ := filepath.Glob(pattern) // systemd has validated it
+		files, _ := filepath.Glob(pattern) // systemd has validated the pattern
 		for _, file := range files {
 			text, err := os.ReadFile(file)
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -162,7 +162,7 @@ func (c Command) Find(names ...string) (args []string, env map[string]string) {
 
 	for _, words := range commands {
 		if slices.Contains([]string{".", "source", "cd", "eval"}, words[0]) {
-			return nil, nil // its effect on the server is unknown
+			return nil, nil // this command's effect on the server is unknown
 		}
 		for i, word := range words {
 			if name, value, ok := cutAssignment(word); ok {

@@ -25,7 +25,8 @@ func (s state) describe() string {
 	return text
 }
 
-// describeFailure continues the sentence what with the result of the start, and quotes the unit's journal since then.
+// describeFailure continues the sentence in the parameter what with the result of the start, and quotes the unit's
+// journal from the time since.
 func (a *Agent) describeFailure(ctx context.Context, runner process.Runner, what string, s state, since time.Time) diag.Message {
 	var b strings.Builder
 	b.WriteString(what)

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// watchInterval is the time between two looks at the jobs of an operation.
+	// watchInterval is the time between two checks of the jobs of an operation.
 	watchInterval = 5 * time.Second
 	// stallTimeout is how long units without a timeout may do no work. Type=oneshot has no start timeout unless its
 	// author sets one, so a single command that hangs would otherwise keep the group down forever.
@@ -20,7 +20,7 @@ const (
 	// script that polls stay below both.
 	minWorkBytes = 256 << 10
 	minWorkCPU   = 250 * time.Millisecond
-	// maxWatched bounds the number of units that one look asks about.
+	// maxWatched bounds the number of units that one check asks about.
 	maxWatched = 1024
 )
 
@@ -38,7 +38,7 @@ const (
 // cannot compute that deadline: systemd applies a timeout to each command of a unit, does not count the time in its
 // queue, and does not publish what a service has added with EXTEND_TIMEOUT_USEC (sd_notify(3)).
 //
-// Units that are working always get more time. Idle ones get it
+// Units that are working always get more time. Idle units get more time
 //   - until their own timeout, or for stallTimeout if they have none;
 //   - not at all during an urgent stop, or while systemd stops them after a failed start. They probably hang, and
 //     clients are waiting for another node to take over.
@@ -47,10 +47,10 @@ type jobWatch struct {
 	roots []string // the unit and its members
 	kind  transition
 
-	usage    process.Usage // at the last look
+	usage    process.Usage // at the last check
 	lastWork time.Time
 
-	expired atomic.Bool // the last look has found units that are entitled to no more time
+	expired atomic.Bool // the last check has found units that are entitled to no more time
 	end     func()      // ends the watch, and restarts the timeout for what follows, such as the wait for a check
 }
 
@@ -85,7 +85,7 @@ func (a *Agent) watchJobs(ctx context.Context, s state, members []member, kind t
 // hasExpired reports whether the watch has stopped extending the timeout although units were still busy.
 func (w *jobWatch) hasExpired() bool { return w.expired.Load() }
 
-// look reports whether the units are entitled to more time. They are not if systemd does not respond.
+// look reports whether the units are entitled to more time. It returns false if systemd does not respond.
 func (w *jobWatch) look(ctx context.Context) bool {
 	busy, err := w.busyUnits(ctx)
 	if err != nil || len(busy) == 0 {

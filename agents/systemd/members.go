@@ -14,11 +14,11 @@ import (
 	"haven/internal/process"
 )
 
-// A member is a unit through which another does its work. Debian's postgresql.service, for example,
-// runs /bin/true, and the server is postgresql@15-main.service.
+// A member is a unit through which another unit does its work. Debian's postgresql.service, for example, runs
+// /bin/true, and the server is postgresql@15-main.service.
 //
-// To be wanted or required is not enough: network.target is, and it belongs to the whole machine. A
-// member must also end with the unit, or exist only to start it, or be started by it.
+// Being wanted or required by a unit is not enough: network.target is wanted too, but belongs to the whole machine. A
+// member must also end with the unit, or exist only to start the unit, or be started by the unit.
 type member struct {
 	state
 	role role
@@ -28,10 +28,10 @@ type member struct {
 type role int
 
 const (
-	roleRequired role = iota // it starts and stops with the unit, and must run
-	roleOnDemand             // the unit is a socket that starts it: it need not run, but must not fail
-	roleTask                 // a timer, a path or a single connection starts it: it only has to end with the unit
-	rolePartOf               // somebody else starts it, and systemd stops it with the unit
+	roleRequired role = iota // the member starts and stops with the unit, and must run
+	roleOnDemand             // the unit is a socket that starts the member, which need not run but must not fail
+	roleTask                 // a timer, a path or one connection starts the member, which must end with the unit
+	rolePartOf               // somebody else starts the member, and systemd stops it with the unit
 )
 
 // isMonitored reports whether a member's state counts for the health of the resource.
@@ -96,7 +96,7 @@ func anyMemberActive(members []member) bool {
 	})
 }
 
-// roleOf returns the role of a unit that s names, and whether that makes it a member.
+// roleOf returns the role of a unit that s names, and whether that role makes the unit a member.
 func (s state) roleOf(name string) (r role, member bool) {
 	switch {
 	case slices.Contains(s.Activates, name) && strings.HasSuffix(s.ID, ".socket") && !strings.Contains(name, "@"):
@@ -126,7 +126,7 @@ func earlierUnits(c *agents.Call) (names []string) {
 func managedUnits(s state, members []member) []state {
 	all := []state{s}
 	for _, m := range members {
-		perConnection := m.role == roleTask && strings.Contains(m.ID, "@") // it has a new name each time
+		perConnection := m.role == roleTask && strings.Contains(m.ID, "@") // such a unit has a new name each time
 		if m.role != rolePartOf && !perConnection {
 			all = append(all, m.state)
 		}
@@ -162,9 +162,9 @@ func findDeadMember(members []member) (member, bool) {
 		case m.Active == "failed":
 			return m, true
 		case m.role != roleRequired, m.ConditionFailed, m.StartAttempted && m.oneshot():
-		// It need not run, or has done its work.
+		// The member need not run, or has done its work.
 		case !m.StartAttempted && anyMemberActive(members):
-			// It was installed after the start, which is no reason to restart the others.
+			// The member was installed after the start, which is no reason to restart the others.
 		default:
 			return m, true
 		}
@@ -201,12 +201,12 @@ func (a *Agent) awaitMembers(ctx context.Context, t *session, s state, c *agents
 	return t.members(ctx, s, c)
 }
 
-// stopAll stops a unit and its members, and returns the worst of their reports. Each waits for those
-// that systemd would stop before it, because at a shutdown Haven has to ask for stops that ignore the order.
-// Each is killed on its own, so that one that hangs does not use up the time of the others.
+// stopAll stops a unit and its members, and returns the worst of their reports. Each unit waits for the units that
+// systemd would stop before it, because at a shutdown Haven has to ask for stops that ignore the order. Each unit is
+// killed on its own, so that a hanging unit does not use up the time of the others.
 func (a *Agent) stopAll(ctx, graceful context.Context, c *agents.Call, s state, members []member) agents.Report {
 	all := slices.DeleteFunc(append([]member{{s, roleRequired}}, members...), func(m member) bool {
-		return m.role == rolePartOf && s.isDown() // systemd would not stop it now either
+		return m.role == rolePartOf && s.isDown() // systemd would not stop the member now either
 	})
 	reports := make([]agents.Report, len(all))
 	done := make([]chan struct{}, len(all))
@@ -242,8 +242,8 @@ func (a *Agent) stopAll(ctx, graceful context.Context, c *agents.Call, s state, 
 	})
 }
 
-// stopsBefore reports whether a unit has to stop before another. A socket goes first, whatever its
-// order: it would start its service again.
+// stopsBefore reports whether a unit has to stop before another. A socket goes first, whatever its order: the socket
+// would start its service again.
 func (s state) stopsBefore(other state) bool {
 	if slices.Contains(s.Activates, other.ID) {
 		return true

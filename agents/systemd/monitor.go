@@ -49,9 +49,10 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Stopped}
 }
 
-// unsettledOutcome returns the outcome of a monitor that has timed out while a unit was starting or stopping. A job means
-// that an administrator or an upgrade is restarting the unit. That is no failure as long as the unit's own timeouts
-// apply, and recovery would only interrupt it. The unit may have none, so stallTimeout is the limit.
+// unsettledOutcome returns the outcome of a monitor that has timed out while a unit was starting or stopping. A job
+// means that an administrator or an upgrade is restarting the unit. That is not a failure as long as the unit's own
+// timeouts apply, and recovery would only interrupt the restart. The unit may have no timeout, so stallTimeout is the
+// limit.
 func unsettledOutcome(c *agents.Call, s state) agents.Outcome {
 	expectedToRun := !c.Probe && !c.Idle
 	if expectedToRun && c.Resource.OwnStartTimeout && s.Job != 0 && s.changedWithin(stallTimeout) {
@@ -60,8 +61,8 @@ func unsettledOutcome(c *agents.Call, s state) agents.Outcome {
 	return agents.Failed
 }
 
-// monitorRunning checks a resource that is at least partly active. If it is expected to be stopped, it is
-// reported as Running whatever its health, so that it is stopped here before it starts elsewhere.
+// monitorRunning checks a resource that is at least partly active. A resource that is expected to be stopped is
+// reported as Running whatever its health, so that this node stops the resource before another node starts it.
 func (a *Agent) monitorRunning(ctx context.Context, t *session, c *agents.Call, s state, members []member) agents.Report {
 	if c.Probe {
 		return agents.Report{Outcome: agents.Running}

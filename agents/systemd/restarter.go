@@ -51,9 +51,9 @@ const (
 	runningPollInterval = 5 * time.Second
 )
 
-// KeepRunning keeps a unit running until the context ends, and never stops it. The first start is
-// immediate; restarts back off from 1 s to 1 min. It yields to systemd's own actions, such
-// as Restart=, and to a shutdown, at which the unit stops after havend.
+// KeepRunning keeps a unit running until the context ends, and never stops it. The first start is immediate; restarts
+// back off from minBackoff to maxBackoff. KeepRunning yields to systemd's own actions, such as Restart=, and to a
+// shutdown, at which the unit stops after havend.
 //
 // runner runs journalctl to get the unit's last log lines.
 func (u *Units) KeepRunning(ctx context.Context, name string, runner process.Runner, log *slog.Logger) {
@@ -78,8 +78,8 @@ type restarter struct {
 	log    *slog.Logger
 
 	ordered    bool          // the shutdown ordering is installed
-	lastReason string        // the last logged reason why it cannot start
-	backoff    time.Duration // before the next start; 0: it has neither run nor been started yet
+	lastReason string        // the last logged reason why the unit cannot start
+	backoff    time.Duration // before the next start; 0: the unit has neither run nor been started yet
 	upSince    time.Time     // first seen running; zero: not running
 	nextStart  time.Time     // next start; zero: not scheduled
 }
@@ -132,7 +132,7 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 		defer cancel()
 		_ = rs.Wait(limited, nil)
 		return 0
-	case !s.isDown(): // systemd is starting or stopping it
+	case !s.isDown(): // systemd is starting or stopping the unit
 		rs.upSince = time.Time{}
 		rs.nextStart = time.Time{}
 		return stoppedPollInterval
@@ -156,7 +156,7 @@ func (rs *restarter) start(ctx context.Context, t *session, s state) {
 	rs.log.Info("this unit is not active: starting it", "was", rs.describeFailure(ctx, rs.runner, s.describe(), s, time.Time{}).String())
 	rs.backoff = min(max(2*rs.backoff, minBackoff), maxBackoff)
 	rs.nextStart = time.Time{}
-	// It may have failed too often for systemd to start it.
+	// The unit may have failed too often for systemd to start it.
 	t.resetFailed(ctx, s.ID)
 	began := time.Now()
 	s, result, err := rs.launch(ctx, t, s.ID)

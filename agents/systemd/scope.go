@@ -20,9 +20,9 @@ func Supervised(service string) bool {
 	return err == nil && strings.Contains(string(groups), "/"+service+"\n")
 }
 
-// Scope moves a process that has not begun its work yet, and so all its future children,
-// into its own scope (systemd.scope(5)). systemd then shows it separately from havend. A
-// scope ends with its last process. At shutdown it stops after havend.
+// Scope moves a process that has not begun its work yet, and so all its future children, into its own scope
+// (systemd.scope(5)). systemd then shows the process separately from havend. A scope ends with its last process. At
+// shutdown the scope stops after havend.
 func (u *Units) Scope(ctx context.Context, group, resource string, pid int) error {
 	if err := u.checkRunning(); err != nil {
 		return err

@@ -22,9 +22,9 @@ import (
 // Script wraps a, the agent of the script at path. The wrapper preserves the group's stop order at
 // shutdown if the script delegates to systemctl, as Debian's init scripts and some OCF agents do.
 //
-// systemd would stop such units at once. So each resource that has started any gets a holder: an idle
-// transient service that is ordered after them and before havend. Unlike a drop-in it needs no
-// daemon-reload, and it can be removed during the shutdown, when the script is due to stop.
+// systemd would stop such units at once. So each resource that has started units gets a holder: an idle transient
+// service that is ordered after those units and before havend. Unlike a drop-in, a holder needs no daemon-reload, and
+// can be removed during the shutdown, when the script is due to stop.
 func (u *Units) Script(a agents.Agent, path string) agents.Agent {
 	return &script{Agent: a, units: u, unit: strings.TrimSuffix(filepath.Base(path), ".sh") + ".service"}
 }
@@ -32,7 +32,7 @@ func (u *Units) Script(a agents.Agent, path string) agents.Agent {
 type script struct {
 	agents.Agent
 	units *Units
-	unit  string // the one with the script's name
+	unit  string // the unit with the script's name
 }
 
 // holderTimeout limits each systemd request around a script. If systemd does not answer, the script runs anyway.
@@ -89,7 +89,7 @@ func (s *script) activeUnits(ctx context.Context) (names []string, err error) {
 	return names, err
 }
 
-// hold starts the holder, unless it runs or the script has no units.
+// hold starts the holder, unless the holder already runs or the script has no units.
 func (s *script) hold(ctx context.Context, c *agents.Call, started []string) {
 	ctx, cancel := holderContext(ctx)
 	defer cancel()
@@ -147,7 +147,7 @@ func (u *Units) startHolder(ctx context.Context, t *session, c *agents.Call, uni
 	if err := u.activateTarget(ctx, t); err != nil {
 		return err
 	}
-	// Its job is not waited for: it waits for those of the units.
+	// The holder's job is not awaited, because that job waits for the jobs of the units.
 	err := t.retry(ctx, func(ctx context.Context, b bus) error {
 		return b.Hold(ctx, holderName(c), "Haven: stop order of "+c.Resource.Name+" of group "+c.Group, units)
 	})
@@ -157,7 +157,7 @@ func (u *Units) startHolder(ctx context.Context, t *session, c *agents.Call, uni
 	return err
 }
 
-// release stops the holder. If that fails it stays, which only delays its units at a shutdown.
+// release stops the holder. If that fails, the holder stays, which only delays its units at a shutdown.
 func (s *script) release(ctx context.Context, t *session, c *agents.Call) {
 	_, _ = t.runJob(ctx, holderName(c), bus.StopNow)
 }
@@ -205,9 +205,9 @@ func (s *script) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	return r
 }
 
-// releaseDuringShutdown stops the holder during a shutdown, where the script's systemctl would wait for havend
-// to exit. It does so when that systemctl runs, because the script may have work to do before; or
-// after half of the time, for a script that asks systemd in another way.
+// releaseDuringShutdown stops the holder during a shutdown, where the script's systemctl would wait for havend to exit.
+// The holder is stopped only once that systemctl runs, because the script may have other work to do first. For a script
+// that asks systemd in another way, the holder is stopped after half of the time.
 func (s *script) releaseDuringShutdown(ctx context.Context, c *agents.Call) {
 	t := s.units.session()
 	defer t.close()

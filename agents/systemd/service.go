@@ -18,8 +18,8 @@ import (
 	"haven/internal/process"
 )
 
-// Service is a service that another agent starts and stops. It gets the same drop-in as a resource: systemd
-// does not restart it, and stops it after havend. It is safe for concurrent use.
+// Service is a service that another agent starts and stops. It gets the same drop-in as a resource: systemd does not
+// restart the service, and stops it after havend. A Service is safe for concurrent use.
 type Service struct {
 	agent   Agent
 	main    atomic.Pointer[process.ID] // cached main process; saves a query while it is alive
@@ -36,7 +36,7 @@ func (u *Units) Service(name string) (*Service, error) {
 type Processes struct {
 	Main     int  // 0: there is none
 	Any      int  // Main, or else another one; 0: no process is left
-	Starting bool // systemd does not count it as started yet
+	Starting bool // systemd does not count the service as started yet
 }
 
 // ErrLingers means that processes remain after SIGKILL. They are blocked in the kernel and will never run again.
@@ -116,7 +116,7 @@ func (s *Service) Start(ctx context.Context, env ...string) error {
 	})
 }
 
-// setEnvironment writes the file that the drop-in names. systemd reads it at each start.
+// setEnvironment writes the file that the drop-in names. systemd reads the file at each start.
 func (s *Service) setEnvironment(env []string) error {
 	path := s.agent.units.environmentFile(s.agent.unit)
 	if len(env) == 0 {
@@ -162,8 +162,8 @@ func (s *Service) isFullyStopped(now state) bool {
 	return now.isDown() && s.agent.units.anyProcess(now) == 0
 }
 
-// Kill ends all processes with SIGKILL, whatever SendSIGKILL= says, and returns when none is left. If the context
-// ends while the killed ones are still there, the error wraps ErrLingers.
+// Kill ends all processes with SIGKILL, whatever SendSIGKILL= says, and returns when none is left. If the context ends
+// while killed processes still exist, the error wraps ErrLingers.
 func (s *Service) Kill(ctx context.Context) error {
 	unit := s.agent.unit
 	return s.withSession(func(t *session) error {
@@ -267,7 +267,8 @@ func (s *Service) Enabled(ctx context.Context) (enabled bool, err error) {
 	return enabled, err
 }
 
-// Launch runs a command as a transient service of this name, and returns when it has begun. It outlives havend.
+// Launch runs a command as a transient service of this name, and returns when the command has begun. The command
+// outlives havend.
 func (s *Service) Launch(ctx context.Context, description string, command ...string) error {
 	return s.withSession(func(t *session) error {
 		// The previous instance may not be unloaded yet.

@@ -162,9 +162,8 @@ const jobResultTimeout = 200 * time.Millisecond
 // jobPollInterval is the polling interval for a job without a result.
 const jobPollInterval = 500 * time.Millisecond
 
-// runJob queues a job and waits for the end of exactly that one. The result is one
-// of done, canceled, timeout, failed, dependency, skipped (JobRemoved of
-// org.freedesktop.systemd1(5)).
+// runJob queues a job and waits for the end of exactly that job. The result is one of done, canceled, timeout, failed,
+// dependency, skipped (JobRemoved of org.freedesktop.systemd1(5)).
 func (t *session) runJob(ctx context.Context, unit string, queue jobFunc) (result string, err error) {
 	var id uint32
 	var done chan string

@@ -15,8 +15,8 @@ import (
 // exec and idle.
 const minUptime = 300 * time.Millisecond
 
-// cleanupTimeout limits the cleanup after a timeout. It must end before package resources gives up
-// on the agent.
+// cleanupTimeout limits the cleanup after a timeout. The cleanup must end before package resources gives up on the
+// agent.
 const cleanupTimeout = 4 * time.Second
 
 // Start installs the unit's drop-in, starts the unit and waits for the job and for its members. A successful
@@ -67,7 +67,8 @@ func (a *Agent) startAdopted(ctx context.Context, t *session, c *agents.Call, be
 	case err != nil:
 		return undo(err)
 	case result == "canceled" && s.Job != 0:
-		// A stop has replaced the start, as at a shutdown of the machine. The Stop that follows waits for it.
+		// A stop has replaced the start, as at a shutdown of the machine. The Stop that follows waits for that stop
+		// job.
 		return agents.Fail("start %s: %s", a.unit, diag.Own(a.notRunningReason(s, result)))
 	case s.isDown() && s.ConditionFailed && len(members) == 0:
 		return agents.Fail("start %s: %s", a.unit, diag.Own(a.notRunningReason(s, result))).Because(agents.NotExecuted)
@@ -145,7 +146,7 @@ func (a *Agent) adopt(ctx context.Context, t *session, units []state, c *agents.
 	return nil
 }
 
-// hasNoReadinessSignal reports whether "active" only means that its process was started.
+// hasNoReadinessSignal reports whether "active" only means that the unit's process was started.
 func hasNoReadinessSignal(s state) bool {
 	switch s.Type {
 	case "simple", "exec", "idle":
@@ -160,13 +161,13 @@ func (a *Agent) awaitEarlyExit(ctx context.Context, t *session, s state) (state,
 	defer cancel()
 	if p, err := process.Read(s.MainPID); err == nil {
 		if err := p.Wait(limited); err != nil {
-			return s, nil // it is still alive
+			return s, nil // the main process is still alive
 		}
 	}
 	if ctx.Err() != nil {
 		return s, context.Cause(ctx)
 	}
-	// It has ended, and systemd will know in a moment.
+	// The main process has ended, and systemd will know in a moment.
 	main := s.MainPID
 	return t.pollUntil(ctx, t.inspect, s.ID, func(s state) bool { return s.MainPID != main || !s.isUp() })
 }

@@ -10,7 +10,7 @@ import (
 // step is a command of a service's start.
 type step struct {
 	Path       string
-	BeforeMain bool // it is an ExecCondition or an ExecStartPre
+	BeforeMain bool // the command is an ExecCondition or an ExecStartPre
 	Status     int  // its exit code or signal; 0 if it has succeeded, or has not ended
 }
 
@@ -52,7 +52,7 @@ func failureOfExit(code int) agents.FailureKind {
 	return agents.FailureOfExit(code)
 }
 
-// failure says why a unit does not run. It needs Inspect.
+// failure says why a unit does not run. The state must come from Inspect.
 func (s state) failure() agents.FailureKind {
 	switch {
 	case s.Result == "timeout":

@@ -16,7 +16,8 @@ import (
 // minGrace is the time in which a stop job is queued even if the grace period is over.
 const minGrace = 300 * time.Millisecond
 
-// withGrace returns a context that ends with ctx, or else with graceful, but then not before minGrace has passed.
+// withGrace returns a context that ends when ctx or graceful ends. The end of graceful takes effect only after minGrace
+// has passed.
 func withGrace(ctx, graceful context.Context) (context.Context, context.CancelFunc) {
 	limited, cancel := context.WithCancel(ctx)
 	go func() {
@@ -138,8 +139,8 @@ func (a *Agent) stop(ctx, graceful context.Context, t *session, c *agents.Call) 
 		a.unit, diag.Own(s.describe()), formatDuration(time.Since(began)), formatDuration(s.StopTimeout)))
 }
 
-// finishStop completes the stop of a unit that is down. If systemd gave up on the unit, it waits
-// for the remaining processes.
+// finishStop completes the stop of a unit that is down. If systemd gave up on the unit, finishStop waits for the
+// remaining processes.
 func (a *Agent) finishStop(ctx context.Context, t *session, s state, reason string) agents.Report {
 	if s.Active == "failed" {
 		s, err := t.pollUntil(ctx, t.inspect, a.unit, func(s state) bool { return !a.units.hasAbandonedProcesses(s) })

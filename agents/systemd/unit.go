@@ -217,8 +217,8 @@ func (u *Units) environmentFile(unit string) string {
 	return u.path("run/systemd/system", "haven-"+unit+".env")
 }
 
-// writeDropIn writes the target and a unit's drop-in, and reports whether either changed. A kept
-// unit retains its Restart= setting.
+// writeDropIn writes the target and a unit's drop-in, and reports whether either changed. A unit of KeepRunning retains
+// its Restart= setting.
 func (a *Agent) writeDropIn(unit string) (written bool, err error) {
 	u := a.units
 	text := unitText
@@ -286,6 +286,6 @@ func (u *Units) removeDropIn(unit string) error {
 			return diag.Errorf("remove its drop-in: %w", err)
 		}
 	}
-	_ = os.Remove(filepath.Dir(u.dropIn(unit))) // fails if it holds other drop-ins
+	_ = os.Remove(filepath.Dir(u.dropIn(unit))) // fails if the directory holds other drop-ins
 	return nil
 }

@@ -20,8 +20,8 @@ func cutAssignment(word string) (name, value string, ok bool) {
 func SplitWords(text string) []string { return slices.Concat(splitScript(text, nil)...) }
 
 // splitScript returns the simple commands of a shell script, none of them empty. It expands variables from env, and
-// records assignments there; a command substitution expands to nothing. If env is nil, only quoting is interpreted.
-// A complete shell parser would be too large for the daemon, which locks its code in memory.
+// records assignments in env; a command substitution expands to nothing. If env is nil, only quoting is interpreted. A
+// complete shell parser would be too large for the daemon, which locks its code in memory.
 func splitScript(text string, env map[string]string) [][]string {
 	s := &scanner{rest: text, env: env}
 	for s.rest != "" {

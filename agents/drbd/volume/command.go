@@ -48,7 +48,7 @@ type Command struct {
 // Result is the outcome of a successful command.
 type Result struct {
 	Copies  [2]*Copy // in the order of Command.Nodes
-	Changed bool     // it has taken a step
+	Changed bool     // the command has taken a step
 	Resized bool     // one of its steps has grown the DRBD device
 }
 
@@ -98,7 +98,7 @@ func (c *Command) Run(ctx context.Context, goal Goal) (Result, error) {
 	}
 }
 
-// confirm has the questions answered, and records that.
+// confirm asks the operator the questions, and records the confirmations.
 func (c *Command) confirm(ctx context.Context, s *situation, questions []Overwrite) error {
 	for _, question := range questions {
 		s.confirmed = append(s.confirmed, question.Target)
@@ -124,7 +124,7 @@ func (c *Command) observe(ctx context.Context, s *situation) error {
 		return err
 	}
 
-	// A new machine has no file yet, so its peer's says which disk it is to use.
+	// A new machine has no file yet, so the peer's file says which disk the new machine is to use.
 	for i, own := range s.copies {
 		if own.Busy != "" || own.isDefined() || own.Disk.Path != "" {
 			continue
@@ -163,9 +163,9 @@ func (c *Command) FileOn(ctx context.Context, node string) (File, error) {
 	}
 }
 
-// take takes a step, or returns errChanged. It first claims the other node. That checks the other half of what
-// the decision rests on, and of two commands that have seen the same state it lets only one proceed. Unlike a
-// lock, it leaves nothing behind when a command is killed.
+// take takes a step, or returns errChanged. It first claims the other node. The claim checks that the other node is
+// also still as observed. If two commands have seen the same state, the claim lets only one proceed. Unlike a lock, a
+// claim leaves nothing behind when a command is killed.
 func (c *Command) take(ctx context.Context, s *situation, step Step) error {
 	own, peer := s.copies[0], s.copies[1]
 	if own.Node != step.Node {
@@ -215,7 +215,7 @@ func (c *Command) send(ctx context.Context, seen *Copy, peer string, step Step) 
 	}
 }
 
-// waiter paces the polling, reports progress, and notices when there is none.
+// waiter paces the polling, reports progress, and notices when progress has stalled.
 type waiter struct {
 	text             string
 	changed, printed time.Time

@@ -15,7 +15,7 @@ const NoFilesystem = "none"
 // Filesystems lists the values of Create.Filesystem.
 var Filesystems = []string{"ext4", "xfs", NoFilesystem}
 
-// minSize has the smallest volume for each file system, in bytes. That of xfs is enforced by mkfs.xfs.
+// minSize has the smallest volume for each file system, in bytes. The minimum of xfs is enforced by mkfs.xfs.
 var minSize = map[string]int64{"ext4": 4 << 20, "xfs": 300 << 20, NoFilesystem: 1 << 20}
 
 // Create is the goal of a new, empty volume that is connected and UpToDate on both nodes.
@@ -24,7 +24,8 @@ type Create struct {
 	Filesystem string // one of Filesystems
 	// Link has the networks or addresses over which the nodes replicate. The default is the cluster's first link.
 	Link []netip.Prefix
-	// Secret authenticates the nodes to each other: at most 63 letters and digits. An existing file keeps its own.
+	// Secret authenticates the nodes to each other: at most 63 letters and digits. An existing file keeps its own
+	// secret.
 	Secret string
 }
 
@@ -76,7 +77,7 @@ func (g Create) check(s *situation) error {
 
 // build returns the next step towards a volume that has never had data.
 func (g Create) build(s *situation, files [2]string) decision {
-	// Once a resource file names a disk, old metadata on it would pass for this volume's.
+	// Once a resource file names a disk, old metadata on that disk would be mistaken for this volume's metadata.
 	for _, c := range s.copies {
 		if c.content() != "" {
 			return do(c, wipe)

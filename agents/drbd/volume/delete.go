@@ -13,7 +13,8 @@ import (
 // deletedSuffix is appended to the name of a deleted resource's file, so that drbd.conf no longer includes it.
 const deletedSuffix = ".deleted"
 
-// Delete is the goal that neither node has the resource. It writes to no disk. Its question's Target is the resource.
+// Delete is the goal that neither node has the resource. It writes to no disk. The Target that the operator must
+// confirm is the resource.
 type Delete struct{ Cluster *config.Cluster }
 
 func (g Delete) decide(s *situation) (decision, error) {

@@ -33,7 +33,7 @@ func openDisk(path string, flag int) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if info.Mode().Type() != os.ModeDevice { // merely opening a watchdog would arm it
+	if info.Mode().Type() != os.ModeDevice { // merely opening a watchdog would arm the watchdog
 		return nil, errors.New("it is not a block device")
 	}
 	f, err := os.OpenFile(path, flag, 0)
@@ -43,8 +43,8 @@ func openDisk(path string, flag int) (*os.File, error) {
 	return f, err
 }
 
-// read fills in what the disk's ends show. formerSize is the size at which DRBD last saw it, or 0: the metadata
-// stays at the former end of an enlarged disk until DRBD moves it.
+// read fills in what the disk's ends show. formerSize is the size at which DRBD last saw the disk, or 0: the metadata
+// stays at the former end of an enlarged disk until DRBD moves the metadata.
 func (d *Disk) read(f *os.File, formerSize int64) (err error) {
 	d.Size, err = f.Seek(0, io.SeekEnd)
 	if err != nil {
@@ -82,8 +82,8 @@ func (d *Disk) read(f *os.File, formerSize int64) (err error) {
 	return nil
 }
 
-// parseSuperblock reads DRBD's superblock. wipefs cannot replace this: it overlooks the metadata of a node that
-// has crashed.
+// parseSuperblock reads DRBD's superblock. wipefs cannot replace this function, because wipefs overlooks the metadata
+// of a node that has crashed.
 func parseSuperblock(block [blockSize]byte) (Metadata, []uint64) {
 	const (
 		magicOffset   = 60
@@ -139,7 +139,7 @@ func zeroEdges(f *os.File, size int64) error {
 }
 
 // zeroQuickly zeroes as much of a disk as the device can by itself within zeroTimeout. Without an initial sync,
-// leftovers in unused blocks differ between the nodes. They are harmless, but drbdadm verify reports them.
+// leftovers in unused blocks differ between the nodes. The differences are harmless, but drbdadm verify reports them.
 // Writing all zeros would take as long as the sync.
 func zeroQuickly(f *os.File, size int64) {
 	const chunk = 256 << 20

@@ -21,8 +21,9 @@ const (
 // fileTemplate is a resource file. With DRBD's default rates a resync can stay at 250 KiB/s. Without
 // socket-check-timeout, every connection attempt would pause for ping-timeout.
 //
-// A peer whose disk hangs still answers pings, so only ko-count times timeout ends the wait for it. 15 s are well above
-// the latency of a saturated disk, and leave the fence-peer handler time before clients have waited for 30 s.
+// A peer whose disk hangs still answers pings, so only ko-count times timeout ends the wait for that peer. 15 s are
+// well above the latency of a saturated disk, and leave the fence-peer handler time before clients have waited for 30
+// s.
 const fileTemplate = `# Written by haven drbd create. After an edit on both nodes, run on each: drbdadm adjust %[1]s
 resource "%[1]s" {
 	device /dev/drbd%[2]d minor %[2]d;
@@ -94,7 +95,7 @@ func (g Create) resourceFiles(s *situation) (files [2]string, err error) {
 	return files, nil
 }
 
-// pingTimeout returns DRBD's ping-timeout in tenths of a second. With the second of ping-int, DRBD gives up on a
+// pingTimeout returns DRBD's ping-timeout in tenths of a second. With ping-int's one second added, DRBD gives up on a
 // dead peer when the cluster does: later would delay the promotion, and earlier gains nothing.
 func pingTimeout(deadtime time.Duration) int {
 	timeout := min(max(deadtime-time.Second, time.Second), 10*time.Second)
@@ -129,7 +130,8 @@ func (g Create) hostSections(s *situation, port int) (text string, err error) {
 	return text, nil
 }
 
-// replicationAddress returns a node's address on the link. One in [nodes] is preferred, and a virtual IP never counts.
+// replicationAddress returns a node's address on the link. An address in [nodes] is preferred, and a virtual IP never
+// counts.
 func (g Create) replicationAddress(c *Copy) (netip.Addr, error) {
 	node, _ := g.Cluster.Node(c.Node)
 	for _, endpoint := range node.Endpoints(0) {
@@ -166,8 +168,8 @@ func checkVersions(a, b *Copy) error {
 	return nil
 }
 
-// filesWithDisk returns the resource files of source and target, such that both name the target's disk.
-// A target without a file gets the source's.
+// filesWithDisk returns the resource files of source and target, such that both name the target's disk. A target
+// without a file gets the source's file.
 func filesWithDisk(source, target *Copy) (files [2]string, err error) {
 	files = [2]string{source.File.Text, target.File.Text}
 	if target.ownsDisk() {
@@ -239,13 +241,13 @@ func setDisk(text, host, disk string) (edited string, ok bool) {
 		if at := diskStatement.FindStringIndex(old); at != nil {
 			return old[:at[0]+1] + statement + old[at[1]:]
 		}
-		return strings.Replace(old, "{", "{ "+statement, 1) // overrides that of the resource
+		return strings.Replace(old, "{", "{ "+statement, 1) // overrides the resource's disk statement
 	})
 	return edited, diskOf(edited, host) == disk
 }
 
-// replaceAddress puts a new machine's address into the files, unless it has that of the old machine. It takes it
-// from the cluster link on which the source replicates.
+// replaceAddress puts a new machine's address into the files, unless the new machine has the old machine's address. The
+// new address is taken from the cluster link on which the source replicates.
 func replaceAddress(files *[2]string, cluster *config.Cluster, source, target *Copy) error {
 	old := addressOf(files[0], target.Host.Name)
 	if !old.IsValid() || slices.Contains(target.Host.Addresses, old.Addr()) {

@@ -29,7 +29,7 @@ type situation struct {
 type decision struct {
 	step       Step
 	confirm    []Overwrite
-	checkBlank *Copy  // its small disk is to be read
+	checkBlank *Copy  // the copy whose small disk is to be read
 	wait       string // what DRBD is doing
 }
 
@@ -118,7 +118,7 @@ func (s *situation) isRepetition(step Step) bool {
 // targetOf returns NODE:DEVICE, by which the operator confirms that a copy may be overwritten.
 func targetOf(c *Copy) string { return c.Node + ":" + storageOf(c) }
 
-// storageOf returns the path of a copy's disk or, if it has no single one, that of the DRBD device.
+// storageOf returns the path of a copy's disk or, if the copy has no single disk, the path of the DRBD device.
 func storageOf(c *Copy) string { return cmp.Or(c.Disk.Path, c.DevicePath()) }
 
 // unconfirmed returns the question about overwriting a copy, or nil if the operator has answered it.
@@ -154,7 +154,7 @@ func (s *situation) next(goal Goal) (decision, error) {
 		if c.Busy == "" {
 			continue
 		}
-		// If the peer has lost power during mkfs, DRBD has frozen the writes until it is back.
+		// If the peer has lost power during mkfs, DRBD has frozen the writes until the peer is back.
 		peer := s.copies[1-i]
 		isPeerDown := peer.ownsDisk() && peer.Disk.Metadata == usedMetadata && peer.Device.State == ""
 		if c.Busy == format && isPeerDown {

@@ -29,7 +29,7 @@ func (Grow) decide(s *situation) (decision, error) {
 		}
 		return do(primary, resize), nil
 	}
-	// Growing a file system to the size that it has does nothing, so an interrupted run needs no record.
+	// Growing a file system to its current size does nothing, so an interrupted run needs no record.
 	if growCommand(primary) != nil && !s.hasTaken(primary, growFilesystem) {
 		return do(primary, growFilesystem), nil
 	}
@@ -64,7 +64,7 @@ func checkGrow(s *situation) (primary *Copy, err error) {
 	return primary, nil
 }
 
-// growCommand returns the command that grows the mounted file system, or nil if there is none.
+// growCommand returns the command that grows the mounted file system, or nil if Grow cannot grow that file system.
 func growCommand(c *Copy) []string {
 	switch c.Device.Filesystem {
 	case "ext3", "ext4":

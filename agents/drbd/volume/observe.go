@@ -66,7 +66,7 @@ func (m *system) observe(ctx context.Context, resource, disk string) (c Copy, er
 }
 
 func (m *system) observeHost(ctx context.Context) (h Host, err error) {
-	// Without the module, drbdadm may assume the wrong version, and create metadata for that.
+	// Without the module, drbdadm may assume the wrong version, and create metadata for that version.
 	if !exists("/proc/drbd") {
 		if err := m.run(ctx, "modprobe", "drbd"); err != nil {
 			return h, err
@@ -95,7 +95,7 @@ func (m *system) observeHost(ctx context.Context) (h Host, err error) {
 
 // observeUsage fills in the addresses, and the minors and ports that are configured or in use.
 func (h *Host) observeUsage(conf *drbd.Conf) {
-	addresses, _ := net.InterfaceAddrs() // without them, that of [nodes] is used
+	addresses, _ := net.InterfaceAddrs() // after an error, the address in [nodes] is used
 	for _, a := range addresses {
 		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
 			h.Addresses = append(h.Addresses, prefix.Addr())
@@ -115,7 +115,7 @@ func (h *Host) observeUsage(conf *drbd.Conf) {
 	}
 	for port := firstPort; port <= lastPort; port++ {
 		if slices.Contains(h.UsedPorts, port) {
-			continue // DRBD must be able to bind to it at any time
+			continue // DRBD must be able to bind to the port at any time
 		}
 		listener, err := net.ListenTCP("tcp", &net.TCPAddr{Port: port})
 		if err != nil {
@@ -186,7 +186,7 @@ func deviceOf(s *drbd.Status) Device {
 func (m *system) findMount(ctx context.Context, c *Copy) error {
 	out, err := m.output(ctx, "findmnt", "--json", "--first-only", "--output", "TARGET,FSTYPE", "--source", c.DevicePath())
 	if out.Exit == 1 && out.All == "" {
-		return nil // it is not mounted
+		return nil // the device is not mounted
 	}
 	if err != nil {
 		return err
@@ -204,7 +204,7 @@ func (m *system) findMount(ctx context.Context, c *Copy) error {
 	return nil
 }
 
-// otherUser returns another resource that has the copy's disk, under any path, or "". It may be down.
+// otherUser returns another resource that has the copy's disk, under any path, or "". That resource may be down.
 func otherUser(conf *drbd.Conf, resource string, c *Copy) string {
 	disk, err := os.Stat(c.Disk.Path)
 	if err != nil {

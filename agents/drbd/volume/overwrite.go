@@ -17,11 +17,12 @@ import (
 // maxSmallDisk is the size in bytes up to which a disk can be read within seconds.
 const maxSmallDisk = 1 << 30
 
-// protectData decides what must happen before the disks of these copies are overwritten. ok means that nothing must.
+// protectData decides what must happen before the disks of these copies are overwritten. ok means that the disks may be
+// overwritten now.
 //
 // Data need not have a signature, nor begin in the first block: an archive, plain dm-crypt, a raw database. Samples
-// would miss it, and reading a whole disk takes hours. So the operator confirms every disk. The only exception is for
-// scripts, which cannot be asked: a small disk needs no confirmation if all of it is zero.
+// would miss such data, and reading a whole disk takes hours. So the operator confirms every disk. The only exception
+// is for scripts, which cannot be asked: a small disk needs no confirmation if every byte is zero.
 func protectData(s *situation, copies ...*Copy) (d decision, ok bool) {
 	var unread *Copy
 	for _, c := range copies {
@@ -80,7 +81,7 @@ func isBlank(ctx context.Context, disk string, size int64) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	defer func() { _ = unix.Munmap(buffer) }() // it fails only for memory that is not mapped
+	defer func() { _ = unix.Munmap(buffer) }() // Munmap fails only for memory that is not mapped
 
 	zeros := make([]byte, chunkSize)
 	for left := size; left > 0; left -= chunkSize {

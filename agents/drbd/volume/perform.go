@@ -18,9 +18,9 @@ import (
 // demoteTimeout is how long udev may keep a device open after mkfs.
 const demoteTimeout = 30 * time.Second
 
-// mkfs has the package and the options of each mkfs program. They do not discard: zeroQuickly has done that, and
-// through DRBD it may mean writing the whole disk. The inode tables of ext4, 16 GiB for each TiB, are left to the kernel,
-// whatever mke2fs.conf says.
+// mkfs has the package and the options of each mkfs program. The options turn discarding off: zeroQuickly has done
+// that, and through DRBD discarding may mean writing the whole disk. The inode tables of ext4, 16 GiB for each TiB, are
+// left to the kernel, whatever mke2fs.conf says.
 var mkfs = map[string]struct {
 	pkg     string
 	options []string
@@ -94,7 +94,7 @@ func (m *system) wipe(ctx context.Context, resource string, c *Copy) error {
 	}
 	defer f.Close()
 
-	// The metadata goes first: after a crash it must not vouch for damaged data.
+	// The metadata is erased first, so that a crash cannot leave valid metadata with damaged data.
 	if c.ownsDisk() {
 		if err := removeSynced(lastKnownSizePath(c)); err != nil {
 			return err
@@ -128,7 +128,8 @@ func (m *system) writeFile(ctx context.Context, resource string, c *Copy, text s
 	return atomicfile.WriteSynced(cmp.Or(c.File.Path, filePath(resource)), []byte(text), mode, 0, 0)
 }
 
-// removeFile makes DRBD forget a resource that is down. A later one with its name or minor must inherit nothing.
+// removeFile makes DRBD forget a resource that is down. A later resource with the same name or minor must inherit
+// nothing.
 func (m *system) removeFile(resource string, c *Copy) error {
 	if err := errors.Join(removeSynced(lastKnownSizePath(c)), removeSynced(m.formatMarker(resource))); err != nil {
 		return err
@@ -143,7 +144,7 @@ func (m *system) createMetadata(ctx context.Context, resource string, c *Copy) e
 	if c.Disk.Unusable != "" || c.content() != "" || !c.ownsDisk() {
 		return fmt.Errorf("%s is not a blank disk for %s", c.Disk.Path, resource)
 	}
-	if err := removeSynced(m.formatMarker(resource)); err != nil { // it is about an earlier disk
+	if err := removeSynced(m.formatMarker(resource)); err != nil { // the marker is about an earlier disk
 		return err
 	}
 	f, err := openDisk(c.Disk.Path, os.O_WRONLY|os.O_EXCL)
@@ -164,7 +165,7 @@ func (m *system) createMetadata(ctx context.Context, resource string, c *Copy) e
 }
 
 // format declares both empty copies UpToDate, and makes the file system. From then on only the marker tells an
-// unfinished volume from a raw one with data. It is all one step, so that only a crash leaves the marker behind.
+// unfinished volume from a raw one with data. All of this is one step, so that only a crash leaves the marker behind.
 func (m *system) format(ctx context.Context, resource string, c *Copy, filesystem string) error {
 	if err := atomicfile.WriteSynced(m.formatMarker(resource), nil, 0o600, 0, 0); err != nil {
 		return err
@@ -175,7 +176,7 @@ func (m *system) format(ctx context.Context, resource string, c *Copy, filesyste
 		if err := m.run(ctx, "drbdsetup", "new-current-uuid", c.DevicePath(), "--clear-bitmap"); err != nil {
 			return err
 		}
-	case c.Device.State == drbd.Inconsistent: // a crash has interrupted that, and DRBD allows it only once
+	case c.Device.State == drbd.Inconsistent: // a crash has interrupted new-current-uuid, which DRBD allows only once
 		promote = append(promote, "--force")
 	}
 	if err := m.run(ctx, "drbdadm", promote...); err != nil {

@@ -12,7 +12,7 @@ import (
 type Resync struct {
 	Cluster *config.Cluster
 	Target  string // the node whose copy is overwritten
-	// Newest is the node that alone has the newest data, by the cluster's record; empty if there is none.
+	// Newest is the node that alone has the newest data, by the cluster's record; empty if no such node is recorded.
 	Newest string
 }
 
@@ -22,7 +22,7 @@ func (g Resync) decide(s *situation) (decision, error) {
 		source, target = target, source
 	}
 	if source.Device.State == "" && source.Disk.Metadata == usedMetadata {
-		return do(source, bringUp), nil // only the kernel can tell the state of its data
+		return do(source, bringUp), nil // only the kernel can tell the state of the source's data
 	}
 	if !source.Device.isComplete() {
 		return decision{}, fmt.Errorf("%s has no complete replica of %s to resync from (it is %s): "+
@@ -40,7 +40,8 @@ func (g Resync) decide(s *situation) (decision, error) {
 		return g.overwrite(s, source, target)
 	}
 
-	// Somebody may have created the metadata by hand, behind data. Connecting overwrites that.
+	// Somebody may have created the metadata by hand, at the end of a disk that has data. Connecting overwrites the
+	// data.
 	isNew := target.Disk.Metadata == freshMetadata && !target.Device.Connected
 	if isNew && !s.hasTaken(target, createMetadata) {
 		if d, ok := protectData(s, target); !ok {
@@ -81,7 +82,7 @@ func needsOverwrite(s *situation, source, target *Copy) bool {
 	case target.Disk.Metadata == freshMetadata:
 		return target.content() != ""
 	case s.hasTaken(target, bringUp) && !source.Device.StandAlone && !target.Device.StandAlone:
-		return false // it is about to connect
+		return false // the target is about to connect
 	}
 	return target.Device.isComplete() || target.Disk.isUnrelatedTo(&source.Disk)
 }
@@ -98,8 +99,8 @@ func (g Resync) overwrite(s *situation, source, target *Copy) (decision, error) 
 		return decision{confirm: question}, nil
 	}
 
-	// When two Secondaries connect, DRBD 9 resyncs from the one with the later generation, even if that was invalidated.
-	// Then neither copy is usable. Only new metadata makes the direction certain.
+	// When two Secondaries connect, DRBD 9 resyncs from the one with the later generation, even if that copy was
+	// invalidated. Then neither copy is usable. Only new metadata makes the direction certain.
 	mayReverse := !source.Device.Primary && !target.Host.isVersion8()
 	switch {
 	case !target.Device.Connected && (mayReverse || target.Disk.isUnrelatedTo(&source.Disk)):
@@ -142,7 +143,7 @@ func (g Resync) attach(s *situation, source, target *Copy) (decision, error) {
 	case question != nil && stale != "":
 		return decision{confirm: question}, nil
 	case question != nil && isOwnCopy && !s.hasTaken(target, bringUp):
-		return do(target, bringUp), nil // DRBD sends what it has missed, and discards nothing
+		return do(target, bringUp), nil // DRBD sends what the target has missed, and discards nothing
 	}
 	if d, ok := protectData(s, target); !ok {
 		return d, nil

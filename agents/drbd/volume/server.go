@@ -24,10 +24,11 @@ const (
 // errChanged means that a step was not taken, because the node is no longer as the command has seen it.
 var errChanged = errors.New("the node's state has changed since it was checked")
 
-// Request asks a node for its Copy or, if it has a Step or CheckBlank, to do that.
+// Request asks a node for its Copy or, if Step or CheckBlank is set, asks the node to take that step or to check the
+// disk.
 type Request struct {
 	Resource string `json:"resource"`
-	Disk     string `json:"disk,omitempty"` // default: that in the resource file
+	Disk     string `json:"disk,omitempty"` // default: the disk in the resource file
 	Step     Step   `json:"step,omitzero"`
 	// CheckBlank asks whether the disk begins with that many zero bytes: at most 1 GiB.
 	CheckBlank int64 `json:"check_blank,omitempty"`
@@ -42,7 +43,7 @@ type Reply struct {
 	Copy    Copy `json:"copy,omitzero"`
 	Blank   bool `json:"blank,omitempty"`   // the answer to CheckBlank
 	Running bool `json:"running,omitempty"` // the step has not ended yet
-	Changed bool `json:"changed,omitempty"` // the node is not as seen: observe it again
+	Changed bool `json:"changed,omitempty"` // the node differs from Seen, and must be observed again
 }
 
 func (r *Request) check() error {
@@ -79,8 +80,8 @@ type Server struct {
 	machine machine
 	isBlank func(ctx context.Context, disk string, size int64) (bool, error) // tests replace it too
 	log     *slog.Logger
-	// latest holds the latest job. Receiving it locks the server; unlike with a mutex, a request can give up
-	// when another hangs on a dead disk.
+	// latest holds the latest job. Receiving the job locks the server; unlike with a mutex, a request can give up when
+	// another request hangs on a dead disk.
 	latest chan *job
 }
 
@@ -120,7 +121,7 @@ func (s *Server) Serve(ctx context.Context, r Request) (Reply, error) {
 	if err := r.check(); err != nil {
 		return Reply{}, err
 	}
-	if r.CheckBlank > 0 { // it only reads, so it needs no lock
+	if r.CheckBlank > 0 { // the check only reads, and needs no lock
 		blank, err := s.isBlank(ctx, r.Disk, r.CheckBlank)
 		if err != nil {
 			return Reply{}, fmt.Errorf("cannot check that %s is blank: %w", r.Disk, err)

@@ -1,9 +1,9 @@
 // Package volume creates, resyncs, grows and deletes a DRBD resource on two nodes.
 //
-// A [Command] repeats three things: it observes both nodes, lets its [Goal] decide on one step, and has a
-// node's [Server] take it. Goals are pure functions of what was observed, so a command that was interrupted
-// continues when it is run again. A server takes a step only if its node still is as observed, so a decision
-// never applies to a disk that has changed since.
+// A [Command] repeats three things: it observes both nodes, lets its [Goal] decide on one step, and has a node's
+// [Server] take that step. Goals are pure functions of what was observed, so a command that was interrupted continues
+// when it is run again. A server takes a step only if its node still is as observed, so a decision never applies to a
+// disk that has changed since.
 package volume
 
 import (
@@ -42,7 +42,7 @@ type Host struct {
 	Name        string   `json:"name"`                  // as in uname -n
 	Version     string   `json:"version"`               // of DRBD's kernel module
 	Haven       string   `json:"haven"`                 // the path of the command
-	Filesystems []string `json:"filesystems,omitempty"` // those that it can make
+	Filesystems []string `json:"filesystems,omitempty"` // the types that the machine can make
 
 	// These are set only if the node does not have the resource.
 	Addresses  []netip.Addr `json:"addresses,omitempty"`
@@ -50,7 +50,7 @@ type Host struct {
 	UsedPorts  []int        `json:"used_ports,omitempty"`
 }
 
-// File is the file that defines the resource. It is the zero value if there is none.
+// File is the file that defines the resource. It is the zero value if the node has no such file.
 type File struct {
 	Path  string `json:"path,omitempty"`
 	Text  string `json:"text,omitempty"`
@@ -62,14 +62,15 @@ type File struct {
 // Disk is a backing device.
 type Disk struct {
 	Path string `json:"path,omitempty"`
-	// Unusable says why it must not be written, even with a confirmation: it is missing, unreadable or in use.
+	// Unusable says why the disk must not be written, even with a confirmation: the disk is missing, unreadable or in
+	// use.
 	Unusable string `json:"unusable,omitempty"`
 	Size     int64  `json:"size,omitempty"` // bytes
 	// Signatures has the types that wipefs finds, except DRBD's.
 	Signatures []string `json:"signatures,omitempty"`
-	// Written means that its first block is not all zeros.
+	// Written means that the disk's first block is not all zeros.
 	Written bool `json:"written,omitempty"`
-	// PartialXFS means that mkfs.xfs was interrupted on it.
+	// PartialXFS means that mkfs.xfs was interrupted on the disk.
 	PartialXFS bool     `json:"partial_xfs,omitempty"`
 	Metadata   Metadata `json:"metadata,omitempty"`
 	// Generations has the current and earlier data generation UUIDs.
@@ -115,10 +116,11 @@ func (d *Device) isComplete() bool {
 // ownsDisk reports whether the node's resource file names the observed disk.
 func (c *Copy) ownsDisk() bool { return c.isDefined() && c.File.Disk == c.Disk.Path }
 
-// content lists the signatures and metadata on the disk. One without any can still have data; see protectData.
+// content lists the signatures and metadata on the disk. A disk without any can still have data; see protectData.
 func (c *Copy) content() string {
 	found := slices.Clone(c.Disk.Signatures)
-	// An interrupted command leaves fresh metadata only on a disk that it has zeroed and put into the file.
+	// An interrupted command leaves fresh metadata only on a disk that the command has zeroed and put into the resource
+	// file.
 	isPrepared := c.Disk.Metadata == freshMetadata && c.ownsDisk() && !c.Disk.Written
 	if c.Disk.Metadata != noMetadata && !isPrepared {
 		found = append(found, "DRBD metadata")
@@ -138,7 +140,7 @@ func (c *Copy) checkDisk(size int64) error {
 	return nil
 }
 
-// capacity returns the bytes that internal metadata leaves for data. That consists of a superblock, the
+// capacity returns the bytes that internal metadata leaves for data. The metadata consists of a superblock, the
 // activity log, and a bitmap with one bit for each block.
 func (d *Disk) capacity() int64 {
 	const activityLog = 32 << 10
