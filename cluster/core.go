@@ -189,7 +189,7 @@ func (c *Core) runMachines() {
 	c.advanceLeave()
 	c.consensus.ProcessReady()
 	c.consensus.AnnounceSettings()
-	c.noteGossip()
+	c.publish(c.gossipHistory.Due(c.step.Now, c.hasLeft)) // needs no timer: these notices can wait for the next heartbeat
 	c.status.RefreshView()
 	if c.coordinator != nil {
 		c.coordinator.UpdateWitnesses()

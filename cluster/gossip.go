@@ -18,10 +18,6 @@ func (c *Core) handleGossip(ev protocol.Gossip) {
 	c.publish(c.gossipHistory.Update(c.step.Gossip, c.step.Now))
 }
 
-// noteGossip adds the lasting findings of the gossip to this node's history. The findings can wait for the next
-// heartbeat, so no timer is set for them.
-func (c *Core) noteGossip() { c.publish(c.gossipHistory.Due(c.step.Now, c.hasLeft)) }
-
 func (c *Core) publish(notices []api.Notice) {
 	for _, n := range notices {
 		c.step.Publish(n, "%s", n.Text)

@@ -3,8 +3,7 @@ package cluster
 // startLeaving begins a clean shutdown: the groups stop, and then advanceLeave ends the daemon. requested is false if the
 // cause is this node's removal from the cluster.
 func (c *Core) startLeaving(requested bool) {
-	first := c.local.BeginLeave(requested)
-	if first {
+	if first := c.local.BeginLeave(requested); first {
 		c.contactNow(true)
 	}
 }

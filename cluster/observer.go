@@ -115,9 +115,9 @@ func (c observer) Opened() {
 func (c observer) LineageAbandoned() {
 	c.status.DropView()
 	c.local.LineageAbandoned()
-	for _, w := range c.pending {
-		w.sent = clock.Instant{}
-		w.applied = nil
+	for _, pending := range c.pending {
+		pending.sent = clock.Instant{}
+		pending.applied = nil
 	}
 }
 

@@ -51,82 +51,82 @@ func (c *Core) reply(id string, r api.RequestResult) {
 // advanceRequests submits pending requests to the coordinator, retries them, and times them out.
 func (c *Core) advanceRequests() {
 	for _, id := range c.pendingIDs() {
-		w := c.pending[id]
+		pending := c.pending[id]
 		if c.step.Leaving {
 			c.reply(id, api.RequestResult{Code: api.CodeAgain, Text: c.step.Self + " is shutting down: run the command on another node"})
 			continue
 		}
-		if w.applied != nil {
-			c.replyWhenPermanent(w)
+		if pending.applied != nil {
+			c.replyWhenPermanent(pending)
 			continue
 		}
-		if w.request.Verb == api.RequestConfirm && c.leader() == "" {
-			handled := c.confirmWithoutCoordinator(id, w)
+		if pending.request.Verb == api.RequestConfirm && c.leader() == "" {
+			handled := c.confirmWithoutCoordinator(id, pending)
 			if handled {
 				continue
 			}
 		}
-		if c.step.SurelyElapsed(w.since, requestTimeout) {
-			c.reply(id, c.noCoordinator(w.request.Verb))
+		if c.step.SurelyElapsed(pending.since, requestTimeout) {
+			c.reply(id, c.noCoordinator(pending.request.Verb))
 			continue
 		}
 		interval := c.consensus.Deadtime()
-		if w.again {
+		if pending.again {
 			interval = forcedMoveInterval
 		}
-		if w.sent.IsZero() || c.step.SurelyElapsed(w.sent, interval) {
-			c.submit(w)
+		if pending.sent.IsZero() || c.step.SurelyElapsed(pending.sent, interval) {
+			c.submit(pending)
 		}
 	}
 }
 
 // submit hands a request to the coordinator, if there is one.
-func (c *Core) submit(w *pendingRequest) {
+func (c *Core) submit(pending *pendingRequest) {
 	if c.consensus.Active() {
-		w.sent = c.step.Now
-		w.again = false
-		if res := c.coordinator.Accept(w.request); res != nil {
-			c.handleResult(w, *res)
+		pending.sent = c.step.Now
+		pending.again = false
+		if res := c.coordinator.Accept(pending.request); res != nil {
+			c.handleResult(pending, *res)
 		}
 		c.consensus.ProcessReady()
 		return
 	}
 	if leader := c.leader(); leader != "" && leader != c.step.Self {
-		c.forward(w, leader)
+		c.forward(pending, leader)
 	}
 }
 
 // handleResult handles the coordinator's answer to a request that did not go into the log.
-func (c *Core) handleResult(w *pendingRequest, res api.RequestResult) {
-	if res.Code == api.CodeAgain && w.request.IsForcedMove() && c.step.Now.Longest(w.since) < forcedMoveTimeout {
-		w.sent = c.step.Now
-		w.again = true
+func (c *Core) handleResult(pending *pendingRequest, res api.RequestResult) {
+	if res.Code == api.CodeAgain && pending.request.IsForcedMove() && c.step.Now.Longest(pending.since) < forcedMoveTimeout {
+		pending.sent = c.step.Now
+		pending.again = true
 		c.step.WakeIn(forcedMoveInterval)
 		return
 	}
-	c.reply(w.request.ID, res)
+	c.reply(pending.request.ID, res)
 }
 
-func (c *Core) forward(w *pendingRequest, to string) {
-	w.sent = c.step.Now
-	w.again = false
-	request := w.request
+func (c *Core) forward(pending *pendingRequest, to string) {
+	pending.sent = c.step.Now
+	pending.again = false
+	request := pending.request
 	c.consensus.Send(to, protocol.Message{Forward: &request})
 }
 
 // replyWhenPermanent answers a committed maintenance or unmanage request once the affected virtual IPs no longer expire,
 // because the operator may stop the daemon next. After requestTimeout the request is answered with a warning.
-func (c *Core) replyWhenPermanent(w *pendingRequest) {
-	where, ok := c.addressesPermanent(&w.request)
-	if !ok && !c.step.SurelyElapsed(w.since, requestTimeout) {
+func (c *Core) replyWhenPermanent(pending *pendingRequest) {
+	where, ok := c.addressesPermanent(&pending.request)
+	if !ok && !c.step.SurelyElapsed(pending.since, requestTimeout) {
 		return
 	}
-	res := *w.applied
+	res := *pending.applied
 	res.NotPermanent = !ok
 	if res.NotPermanent {
 		res.Warn("; but the virtual IPs of " + where + " are not confirmed to be permanent: do not stop havend there yet")
 	}
-	c.reply(w.request.ID, res)
+	c.reply(pending.request.ID, res)
 }
 
 // leader returns raft's leader as far as this node knows, or "".
@@ -161,9 +161,9 @@ func (c *Core) noCoordinator(verb api.Verb) api.RequestResult {
 // handleForward handles a request from another node. It replies only if the request does not go into
 // the log.
 func (c *Core) handleForward(m *protocol.Message, late bool) {
-	if o := m.Forward; o.Verb == api.RequestConfirm && c.leader() == "" && !late {
-		c.consensus.ConfirmLost(o, func(res api.RequestResult) {
-			c.consensus.Send(m.From, protocol.Message{Refusal: &api.Refusal{ID: o.ID, Result: res}})
+	if req := m.Forward; req.Verb == api.RequestConfirm && c.leader() == "" && !late {
+		c.consensus.ConfirmLost(req, func(res api.RequestResult) {
+			c.consensus.Send(m.From, protocol.Message{Refusal: &api.Refusal{ID: req.ID, Result: res}})
 		})
 	}
 	if !c.consensus.Active() {
@@ -184,20 +184,20 @@ func (c *Core) handleForward(m *protocol.Message, late bool) {
 }
 
 func (c *Core) handleRefusal(m *protocol.Message) {
-	if w, ok := c.pending[m.Refusal.ID]; ok {
-		c.handleResult(w, m.Refusal.Result)
+	if pending, ok := c.pending[m.Refusal.ID]; ok {
+		c.handleResult(pending, m.Refusal.Result)
 	}
 }
 
 // RequestApplied answers a committed request if the request was made on this node.
 func (c observer) RequestApplied(req *api.Request) {
-	w, ok := c.pending[req.ID]
+	pending, ok := c.pending[req.ID]
 	if !ok {
 		return
 	}
 	switch req.Verb {
 	case api.RequestMaintenance, api.RequestUnmanage:
-		w.applied = c.consensus.Log.RequestResult(req) // answered when addresses are permanent
+		pending.applied = c.consensus.Log.RequestResult(req) // answered when addresses are permanent
 	default:
 		c.reply(req.ID, *c.consensus.Log.RequestResult(req))
 	}
@@ -212,17 +212,17 @@ func (c *Core) reload(req api.Request) {
 		c.reply(req.ID, api.RequestResult{Text: "the file was loaded; the cluster has not formed yet"})
 	case r.Log.OfWitness() && req.Config.Public().Digest() == r.Config().Digest():
 		c.reply(req.ID, api.RequestResult{Text: "nothing has changed for this witness; change groups and other cluster settings on a node", Unchanged: true})
-	case req.Digest == r.Log.State.Digest && !req.Force && !c.hasPendingConfig():
+	case req.Digest == r.Log.State.Digest && !req.Force && !c.hasUnansweredConfig():
 		c.reply(req.ID, *r.Log.State.RejectConfig(&req))
 	default:
 		c.handleRequest(req)
 	}
 }
 
-// hasPendingConfig reports whether this node still awaits the answer to a request for another configuration.
-func (c *Core) hasPendingConfig() bool {
-	for _, w := range c.pending {
-		if w.request.Verb == api.RequestConfig {
+// hasUnansweredConfig reports whether this node still awaits the answer to a request for another configuration.
+func (c *Core) hasUnansweredConfig() bool {
+	for _, pending := range c.pending {
+		if pending.request.Verb == api.RequestConfig {
 			return true
 		}
 	}
@@ -232,7 +232,7 @@ func (c *Core) hasPendingConfig() bool {
 // confirmWithoutCoordinator handles confirm-fenced while there is no coordinator. The confirmation lets one of two nodes
 // continue without its peer, lets a cluster form without the confirmed node, or recovers the cluster from quorum loss.
 // The result is true if advanceRequests has nothing more to do for the request in this step.
-func (c *Core) confirmWithoutCoordinator(id string, w *pendingRequest) bool {
+func (c *Core) confirmWithoutCoordinator(id string, pending *pendingRequest) bool {
 	if c.consensus.DiskBehind() {
 		c.reply(id, api.RequestResult{Code: api.CodeNoQuorum, Text: c.status.WaitingFor()})
 		return true
@@ -240,9 +240,9 @@ func (c *Core) confirmWithoutCoordinator(id string, w *pendingRequest) bool {
 	if c.consensus.DiskBusy() {
 		return true
 	}
-	accepted := c.consensus.ConfirmFenced(&w.request, func(res api.RequestResult) { c.reply(id, res) })
+	accepted := c.consensus.ConfirmFenced(&pending.request, func(res api.RequestResult) { c.reply(id, res) })
 	if !accepted {
-		return c.confirmAfterQuorumLoss(id, w)
+		return c.confirmAfterQuorumLoss(id, pending)
 	}
 	delete(c.pending, id) // the reply may wait for the disk, and must not time out
 	return true
@@ -250,14 +250,14 @@ func (c *Core) confirmWithoutCoordinator(id string, w *pendingRequest) bool {
 
 // confirmAfterQuorumLoss handles confirm-fenced after quorum loss, and reports whether the request has been answered. If
 // another survivor is to recover the log, the request is forwarded to that node.
-func (c *Core) confirmAfterQuorumLoss(id string, w *pendingRequest) bool {
-	to := c.consensus.ConfirmLost(&w.request, func(res api.RequestResult) {
+func (c *Core) confirmAfterQuorumLoss(id string, pending *pendingRequest) bool {
+	to := c.consensus.ConfirmLost(&pending.request, func(res api.RequestResult) {
 		if c.pending[id] != nil {
 			c.reply(id, res)
 		}
 	})
-	if to != "" && (w.sent.IsZero() || c.step.SurelyElapsed(w.sent, c.consensus.Keepalive())) {
-		c.forward(w, to)
+	if to != "" && (pending.sent.IsZero() || c.step.SurelyElapsed(pending.sent, c.consensus.Keepalive())) {
+		c.forward(pending, to)
 	}
 	return c.pending[id] == nil
 }

@@ -16,10 +16,10 @@ type BootAlone string
 const (
 	// BootWait waits for the peer: the stored state may be older than the peer's.
 	BootWait BootAlone = "wait"
-	// BootTakeover takes over after initdead, as Heartbeat does; orders that
+	// BootTakeover takes over after initdead, as Heartbeat does; requests that
 	// only the peer has stored can be lost.
 	BootTakeover BootAlone = "takeover"
-	// BootFence fences the peer after initdead and continues; orders that only the peer has stored can
+	// BootFence fences the peer after initdead and continues; requests that only the peer has stored can
 	// be lost.
 	BootFence BootAlone = "fence"
 )

@@ -6,6 +6,5 @@
 // So JSON names and the values of constants must not change. The package makes no decisions, and clients can
 // import it without the core.
 //
-// A text may quote an agent, and so contain a password. The Public methods return what a witness may see. They list
-// the fields that they copy, so a new field stays private until it is added there.
+// Text that quotes an agent may contain a password, and belongs in a field of type [Output].
 package api

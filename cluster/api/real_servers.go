@@ -51,14 +51,6 @@ func ServerName(s netip.AddrPort) string {
 	return netip.AddrPortFrom(s.Addr().Unmap(), s.Port()).String()
 }
 
-// addressOf returns the server's address without its port.
-func addressOf(server string) string {
-	if ap, err := netip.ParseAddrPort(server); err == nil {
-		return ap.Addr().String()
-	}
-	return server
-}
-
 // covers reports whether o applies to every server that x applies to.
 func (o ServerOverride) covers(x ServerOverride) bool {
 	return (o.Director == "" || o.Director == x.Director) && o.Matches(x.Server)
@@ -103,7 +95,11 @@ func (l ServerOverrides) Changes(o ServerOverride) bool {
 
 // Matches reports whether the override names the server, or the server's address without a port.
 func (o ServerOverride) Matches(server string) bool {
-	return o.Server == server || o.Server == addressOf(server)
+	if o.Server == server {
+		return true
+	}
+	withPort, err := netip.ParseAddrPort(server)
+	return err == nil && o.Server == withPort.Addr().String()
 }
 
 // UndoServer returns the command line that undoes a RequestDrain or RequestDisable.

@@ -58,7 +58,7 @@ type Status struct {
 	Maintenance bool `json:"maintenance,omitempty"`
 	// Stopped means that an operator has stopped the whole cluster.
 	Stopped bool `json:"stopped,omitempty"`
-	// Overrides says who made the requests that are still in force, and when. The keys come from RequestKey.
+	// Overrides says who made the requests that are still in force, and when. The keys come from OverrideKey.
 	Overrides map[string]OverrideOrigin `json:"overrides,omitempty"`
 	// ServerOverrides lists the requests in force about real servers.
 	ServerOverrides ServerOverrides `json:"server_overrides,omitempty"`
@@ -174,9 +174,9 @@ type OverrideOrigin struct {
 	Automatic bool   `json:"automatic,omitempty"` // see Request.Automatic
 }
 
-// RequestKey returns the key of a request in Status.Overrides: the verb and the group, or the node if there
+// OverrideKey returns the key of a request in Status.Overrides: the verb and the group, or the node if there
 // is no group.
-func RequestKey(v Verb, group, node string) string {
+func OverrideKey(v Verb, group, node string) string {
 	return strings.TrimSpace(string(v) + " " + cmp.Or(group, node))
 }
 

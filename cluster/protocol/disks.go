@@ -46,8 +46,8 @@ const DiskSlowTime = 2 * time.Second
 // Works reports whether the disk has completed I/O lately.
 func (p DiskPhase) Works() bool { return p == DiskAnswers || p == DiskSlow }
 
-// LeavesRequestsWaiting reports whether I/O has waited for at least DiskSlowTime, and none has completed.
-func (p DiskPhase) LeavesRequestsWaiting() bool { return p == DiskSlow || p >= DiskSilent }
+// LeavesIOWaiting reports whether I/O has waited for at least DiskSlowTime, and none has completed.
+func (p DiskPhase) LeavesIOWaiting() bool { return p == DiskSlow || p >= DiskSilent }
 
 // IsStuck reports whether the disk is stalled or hung.
 func (p DiskPhase) IsStuck() bool { return p >= DiskStalled }

@@ -42,7 +42,7 @@ func LimitProblems(node string, found []problem.Problem) []problem.Problem {
 		if isFull || size > maxProblemBytes {
 			return append(kept, problem.Problem{
 				Code:     moreProblems,
-				Subject:  problem.Subject{Node: node, Part: partOf(found[i:])},
+				Subject:  problem.Subject{Node: node, Part: identifyOmitted(found[i:])},
 				Level:    p.Level,
 				Headline: fmt.Sprintf("node %s has more problems than the status can show", node),
 				Fix:      "to see all of them: haven doctor",
@@ -53,8 +53,8 @@ func LimitProblems(node string, found []problem.Problem) []problem.Problem {
 	return kept
 }
 
-// partOf identifies the problems that are left out, so that an acknowledgement does not cover further ones.
-func partOf(omitted []problem.Problem) string {
+// identifyOmitted returns a Part for the omitted problems, so that an acknowledgement does not cover further ones.
+func identifyOmitted(omitted []problem.Problem) string {
 	var keys []string
 	for _, p := range omitted {
 		keys = append(keys, p.Key().String())

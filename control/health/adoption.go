@@ -11,7 +11,7 @@ import (
 var (
 	groupUnadopted = declare("group-unadopted",
 		"A group that another manager has started is not adopted yet, and would not fail over.")
-	resourceContested = declare("resource-contested",
+	resourceInterference = declare("resource-contested",
 		"Another program keeps starting a resource, or keeps removing a virtual IP.")
 )
 
@@ -46,7 +46,7 @@ func (a *assessment) unadopted(g api.GroupStatus) bool {
 func (a *assessment) assessInterference(g api.GroupStatus) {
 	for _, x := range g.Interference {
 		p := problem.Problem{
-			Code:     resourceContested,
+			Code:     resourceInterference,
 			Subject:  problem.Subject{Resource: x.Resource, Node: x.Node},
 			Level:    problem.Crit,
 			Headline: headline("another program keeps starting %s/%s on %s", g.Name, x.Resource, x.Node),

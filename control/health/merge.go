@@ -10,7 +10,7 @@ import (
 )
 
 // Merge returns the problems as people should read them: one that several groups or nodes have is said once, so that
-// 200 consequences do not hide their cause. A Verdict lists them one by one, for programs. The request stays.
+// 200 consequences do not hide their cause. A Verdict lists them one by one, for programs. The order is preserved.
 func Merge(problems []problem.Problem) []problem.Problem {
 	var sets [][]problem.Problem
 	for _, p := range joinParts(problems) {

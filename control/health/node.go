@@ -352,7 +352,7 @@ func (a *assessment) reportAbsent(n api.NodeStatus, p problem.Problem) {
 
 // assessAutomaticStandby warns of a standby that no operator has chosen. Nothing else shows the failure behind it.
 func (a *assessment) assessAutomaticStandby(n api.NodeStatus) {
-	origin := a.status.Overrides[api.RequestKey(api.RequestStandby, "", n.Name)]
+	origin := a.status.Overrides[api.OverrideKey(api.RequestStandby, "", n.Name)]
 	if !n.Standby || !origin.Automatic {
 		return
 	}

@@ -7,12 +7,12 @@ import (
 	"haven/problem"
 )
 
-// ActiveOverride is an operator's override that is still in force.
+// ActiveOverride is an operator's request that is still in force.
 type ActiveOverride struct {
 	Verb    api.Verb        // empty for a ban or an override about a server
 	Subject problem.Subject // its group or node, if it has a Verb
 
-	Text      string // what was overridden
+	Text      string // what was requested
 	Expiry    string // how it expires, printed after By; often empty
 	By        string // empty: not known any more
 	Timestamp int64  // when, in Unix milliseconds
@@ -31,7 +31,7 @@ func ActiveOverrides(s api.Status) []ActiveOverride {
 		all = append(all, ActiveOverride{Text: text, By: h.By, Timestamp: h.Timestamp, Undo: undo})
 	}
 	addRequest := func(v api.Verb, group, node, text string) {
-		add(s.Overrides[api.RequestKey(v, group, node)], api.Request{Verb: v, Group: group, Node: node}.Undo(), text)
+		add(s.Overrides[api.OverrideKey(v, group, node)], api.Request{Verb: v, Group: group, Node: node}.Undo(), text)
 		all[len(all)-1].Verb = v
 		all[len(all)-1].Subject = problem.Subject{Group: group, Node: node}
 	}

@@ -15,7 +15,7 @@ var rebootOverdue = declare("reboot-overdue", "A node has begun `haven node rebo
 // overdueReboots returns a problem for each reboot that keeps the other nodes waiting for too long.
 func overdueReboots(s api.Status) (problems []problem.Problem) {
 	for _, n := range s.Nodes {
-		began := s.Overrides[api.RequestKey(api.RequestReboot, "", n.Name)].Timestamp
+		began := s.Overrides[api.OverrideKey(api.RequestReboot, "", n.Name)].Timestamp
 		lasted := time.Duration(s.Timestamp-began) * time.Millisecond
 		if !n.Rebooting || began == 0 || lasted < rebootTimeout {
 			continue

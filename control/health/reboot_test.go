@@ -12,7 +12,7 @@ func TestUnfinishedRebootIsShown(t *testing.T) {
 	s := api.Status{
 		Quorum:    true,
 		Nodes:     []api.NodeStatus{{Name: "n1", State: api.NodeStandby, Rebooting: true}},
-		Overrides: map[string]api.OverrideOrigin{api.RequestKey(api.RequestReboot, "", "n1"): {Timestamp: began}},
+		Overrides: map[string]api.OverrideOrigin{api.OverrideKey(api.RequestReboot, "", "n1"): {Timestamp: began}},
 	}
 	const cancel = "haven node reboot --cancel n1"
 	if requests := ActiveOverrides(s); len(requests) != 1 || requests[0].Undo != cancel {

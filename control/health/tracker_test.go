@@ -240,15 +240,15 @@ func TestForgottenOverrides(t *testing.T) {
 	for name, request := range map[string]func(*api.Status) string{
 		"standby-forgotten n2": func(s *api.Status) string {
 			s.Nodes[1].Standby = true
-			return api.RequestKey(api.RequestStandby, "", "n2")
+			return api.OverrideKey(api.RequestStandby, "", "n2")
 		},
 		"maintenance-forgotten maintenance": func(s *api.Status) string {
 			s.Maintenance = true
-			return api.RequestKey(api.RequestMaintenance, "", "")
+			return api.OverrideKey(api.RequestMaintenance, "", "")
 		},
 		"maintenance-forgotten web unmanage": func(s *api.Status) string {
 			s.Groups[0].Unmanaged = true
-			return api.RequestKey(api.RequestUnmanage, "web", "")
+			return api.OverrideKey(api.RequestUnmanage, "web", "")
 		},
 	} {
 		s := pair()

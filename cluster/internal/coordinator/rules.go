@@ -20,7 +20,7 @@ type Predictor interface {
 	WhyNeeded(r Rules, node string) string
 	// DryRun returns what requests, which have passed their checks, would do together.
 	DryRun(r Rules, requests []api.Request) *api.RequestResult
-	// Preview returns what an RequestConfig would do to groups and nodes.
+	// Preview returns what a RequestConfig would do to groups and nodes.
 	Preview(r Rules, req *api.Request) []api.Transition
 }
 

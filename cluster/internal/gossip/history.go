@@ -48,12 +48,12 @@ func (h *History) Update(v View, now clock.Instant) (notices []api.Notice) {
 	return notices
 }
 
-// Due returns the notices for the findings that have lasted long enough by now. left reports whether a member has shut
+// Due returns the notices for the findings that have lasted long enough by now. hasLeft reports whether a member has shut
 // down cleanly, which is not a failure.
-func (h *History) Due(now clock.Instant, left func(member string) bool) (notices []api.Notice) {
+func (h *History) Due(now clock.Instant, hasLeft func(member string) bool) (notices []api.Notice) {
 	for i := range h.findings {
 		f := &h.findings[i]
-		if f.reported || now.Shortest(f.since) < settleTime || f.kind == api.NoticeMemberFailed && left(f.peer) {
+		if f.reported || now.Shortest(f.since) < settleTime || f.kind == api.NoticeMemberFailed && hasLeft(f.peer) {
 			continue
 		}
 		f.reported = true

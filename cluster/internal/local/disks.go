@@ -50,7 +50,7 @@ func (ln *Node) updateDisk(lg *localGroup) {
 //
 // A slow disk counts too, because a health check fails before the disk counts as stuck.
 func (ln *Node) diskExplainsFailure(lg *localGroup) bool {
-	return lg.disk.Phase.LeavesRequestsWaiting() || !ln.Now.Reached(lg.disk.settlesAt)
+	return lg.disk.Phase.LeavesIOWaiting() || !ln.Now.Reached(lg.disk.settlesAt)
 }
 
 // ignoresMonitor reports whether a stuck disk explains the outcome of a monitor. A stuck disk explains neither a
@@ -69,7 +69,7 @@ func (lr *localResource) awaitsDisk() bool {
 
 // reprobeAfterHang lets the resources that await their disk be probed again, once the disk answers.
 func (ln *Node) reprobeAfterHang(lg *localGroup) {
-	if lg.disk.Phase.LeavesRequestsWaiting() {
+	if lg.disk.Phase.LeavesIOWaiting() {
 		return
 	}
 	for _, lr := range lg.resources {

@@ -168,7 +168,7 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		if len(lg.stoppedBefore(lr)) > 0 {
 			lr.probe.on(failedWithoutEarlier)
 		}
-		if lg.disk.Phase.LeavesRequestsWaiting() && !lr.def.PlainAddress() {
+		if lg.disk.Phase.LeavesIOWaiting() && !lr.def.PlainAddress() {
 			lr.probe.on(failedOnStuckDisk)
 		}
 		ln.noteResource(api.LevelWarn, api.NoticeProbeFailed, lg, lr, ": probe failed: "+ev.Reason)

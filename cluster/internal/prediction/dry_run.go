@@ -14,7 +14,7 @@ import (
 // DryRun applies the requests to a copy of the state, and runs the coordinator's rules on that copy. The simulator checks
 // the result (TestDryRunHolds).
 func (p Predictor) DryRun(c coordinator.Rules, requests []api.Request) *api.RequestResult {
-	s := c.State.WithOverrides(c.Member.Log.Applied+1, requests)
+	s := c.State.WithRequests(c.Member.Log.Applied+1, requests)
 	after := prediction{c.WithState(s, nil)}
 	for _, req := range requests {
 		if req.Shutdown {

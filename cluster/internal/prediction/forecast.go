@@ -34,7 +34,7 @@ func (f Forecast) lossOf(node string) *loss {
 // DescribeFailover adds to the status of a running group which node would take it over, at what risk, and which
 // loss it would not survive.
 func (f Forecast) DescribeFailover(out *api.GroupStatus, g *state.Group) {
-	out.Stranded = f.stranded(g)
+	out.Stranded = f.whyStranded(g)
 	if f.rules.PresenceOf(g.Owner) != coordinator.Present {
 		return
 	}
@@ -45,8 +45,8 @@ func (f Forecast) DescribeFailover(out *api.GroupStatus, g *state.Group) {
 		out.Evidence = f.rules.ReportOf(x.To, g).Evidence
 	}
 	needsOperator := x.What == api.TransitionWait && x.After != nil && x.After.Operator
-	isChosen := len(f.rules.State.DevicesOf(g.Owner)) > 0 // manual fencing is configured
-	out.ManualFailover = needsOperator && !isChosen
+	hasManualFencing := len(f.rules.State.DevicesOf(g.Owner)) > 0
+	out.ManualFailover = needsOperator && !hasManualFencing
 }
 
 // decisiveNodes returns the nodes whose loss may affect a group. The list may contain duplicates, absent nodes and empty
@@ -54,9 +54,9 @@ func (f Forecast) DescribeFailover(out *api.GroupStatus, g *state.Group) {
 func (f Forecast) decisiveNodes(g *state.Group) []string {
 	c := f.rules
 	nodes := []string{g.Owner}
-	for _, first := range config.Reachable(c.State.Prerequisites, g) {
-		if first.Owner != "" && !slices.Contains(nodes, first.Owner) {
-			nodes = append(nodes, first.Owner)
+	for _, prerequisite := range config.Reachable(c.State.Prerequisites, g) {
+		if prerequisite.Owner != "" && !slices.Contains(nodes, prerequisite.Owner) {
+			nodes = append(nodes, prerequisite.Owner)
 		}
 	}
 	if f.fragile() {
@@ -68,8 +68,8 @@ func (f Forecast) decisiveNodes(g *state.Group) []string {
 	return nodes
 }
 
-// stranded returns why a running group would not survive the loss of one node, or "".
-func (f Forecast) stranded(g *state.Group) string {
+// whyStranded returns why a running group would not survive the loss of one node, or "".
+func (f Forecast) whyStranded(g *state.Group) string {
 	for _, n := range f.decisiveNodes(g) {
 		if n == "" || f.rules.PresenceOf(n) != coordinator.Present {
 			continue

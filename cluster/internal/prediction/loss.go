@@ -40,7 +40,7 @@ func predictLoss(c coordinator.Rules, node string) *loss {
 	l.AssumeCutOff(cutOff)
 	voter := s.IsVoter(s.Node(node).RaftID)
 	pair := voter && len(cfg.Voters()) == 2
-	left := slices.DeleteFunc(cfg.Voters(), func(n string) bool {
+	remainingVoters := slices.DeleteFunc(cfg.Voters(), func(n string) bool {
 		lacksVote := !pair && !s.IsVoter(s.Node(n).RaftID)
 		return n == node || lacksVote
 	})
@@ -57,7 +57,7 @@ func predictLoss(c coordinator.Rules, node string) *loss {
 		}
 	}
 
-	onlyWitnessesLeft := !slices.ContainsFunc(left, func(n string) bool { return !cfg.IsWitness(n) })
+	onlyWitnessesLeft := !slices.ContainsFunc(remainingVoters, func(n string) bool { return !cfg.IsWitness(n) })
 	switch {
 	case len(cutOff) > 0 && l.SpareVoters() < 0:
 		l.noQuorum = fmt.Sprintf("there is no quorum, because %s cannot reach %s", leader, phrase.And(cutOff))
@@ -67,7 +67,7 @@ func predictLoss(c coordinator.Rules, node string) *loss {
 		if !l.IsFenceable(node) {
 			l.noQuorum = "it cannot be fenced"
 		}
-		delay := c.Member.RaceDelay(left[0], s.Node(left[0]).Boot, node)
+		delay := c.Member.RaceDelay(remainingVoters[0], s.Node(remainingVoters[0]).Boot, node)
 		l.resumes.Min += delay
 		l.resumes.Max += delay + delay/50
 		l.resumes.Fencing = config.FencingTime(s.DevicesOf(node))
@@ -77,7 +77,7 @@ func predictLoss(c coordinator.Rules, node string) *loss {
 	case l.elects && !pair:
 		l.headStart = c.Member.Deadtime() - c.Member.CampaignDelay()
 		// The voter that campaigns last may be the only one with the newest entry.
-		l.resumes.Max += time.Duration(cfg.Rank(left[len(left)-1])) * c.Member.Pace() / 4
+		l.resumes.Max += time.Duration(cfg.Rank(remainingVoters[len(remainingVoters)-1])) * c.Member.Pace() / 4
 	}
 	return l
 }
@@ -280,7 +280,7 @@ func (l *loss) predictFailover(g *state.Group, target string) api.Transition {
 		return starts(off, fmt.Sprintf(", once %s has been fenced for %s", l.lost, group))
 	case group != "" && !off.Operator && off.Min < w.Min:
 		w.Min = off.Min
-		return starts(w, fmt.Sprintf(", once %s has been fenced for %s or must have stopped it", l.lost, group))
+		return starts(w, fmt.Sprintf(", once %s has been fenced for %s, or its lease or watchdog has expired", l.lost, group))
 	case ok:
 		return starts(w, "")
 	case l.RequiredProof(g) == config.RequiresQuorum && l.State.Node(l.lost).Watchdog == 0:
@@ -370,14 +370,14 @@ func (l *loss) timeToFence(node, group string) config.Wait {
 // withDatabase adds to a prediction what the loss of a node means for the group's database.
 func (l *loss) withDatabase(g *state.Group, x api.Transition) api.Transition {
 	res, ok := g.Spec.Database()
-	last := slices.Equal(l.State.DatabaseOf(g).InSync, []string{l.lost})
+	losesLastReplica := slices.Equal(l.State.DatabaseOf(g).InSync, []string{l.lost})
 	switch {
 	case !ok || g.Owner == "":
 	case x.What == api.TransitionMove && g.Owner == l.lost && res.Replication == config.Asynchronous:
 		x.Text += ", losing writes that were not yet replicated"
-	case x.What == api.TransitionStay && last && res.Replication == config.Strict:
+	case x.What == api.TransitionStay && losesLastReplica && res.Replication == config.Strict:
 		x.Text += ", but no commit would be acknowledged until a replica is back"
-	case x.What == api.TransitionStay && last:
+	case x.What == api.TransitionStay && losesLastReplica:
 		x.Text += ", without a replica"
 	}
 	return x

@@ -19,11 +19,11 @@ func (l *loss) afterPrerequisites(g *state.Group, x api.Transition) api.Transiti
 	if undecided || untouched || down {
 		return x
 	}
-	for _, first := range s.Prerequisites(g) {
-		prior := l.predict(first)
-		name := first.Spec.Name
+	for _, prerequisite := range s.Prerequisites(g) {
+		prior := l.predict(prerequisite)
+		name := prerequisite.Spec.Name
 		switch {
-		case prior.What == api.TransitionStay && prior.To != "", s.Frozen(first) && x.What == api.TransitionStay:
+		case prior.What == api.TransitionStay && prior.To != "", s.Frozen(prerequisite) && x.What == api.TransitionStay:
 		case g.Owner == "" && (prior.What == api.TransitionStay || prior.What == api.TransitionStop):
 			return transition(api.TransitionStay, "", "is not running, and would stay stopped")
 		case prior.What == api.TransitionStay, prior.What == api.TransitionStop:
@@ -33,14 +33,14 @@ func (l *loss) afterPrerequisites(g *state.Group, x api.Transition) api.Transiti
 			x = transition(api.TransitionWait, x.To, "would wait: it depends on %s, and %s", name, prior.Text)
 			x.After = prior.After
 		default:
-			x = l.startsAfter(g, x, first, prior)
+			x = l.startsAfter(g, x, prerequisite, prior)
 		}
 	}
 	return x
 }
 
 // startsAfter delays x, the prediction for a group, until a prerequisite has started again as prior predicts.
-func (l *loss) startsAfter(g *state.Group, x api.Transition, first *state.Group, prior api.Transition) api.Transition {
+func (l *loss) startsAfter(g *state.Group, x api.Transition, prerequisite *state.Group, prior api.Transition) api.Transition {
 	own := *cmp.Or(x.After, &l.resumes)
 	theirs := *cmp.Or(prior.After, &l.resumes)
 	step := l.Member.Keepalive() + l.Member.Slack()
@@ -48,14 +48,14 @@ func (l *loss) startsAfter(g *state.Group, x api.Transition, first *state.Group,
 		map[*state.Group]time.Duration{})
 	w := config.Wait{
 		Min: own.Min, Fencing: max(own.Fencing, theirs.Fencing),
-		Max: max(own.Max, theirs.Max+first.Spec.StartBudget(), stopped) + step,
+		Max: max(own.Max, theirs.Max+prerequisite.Spec.StartBudget(), stopped) + step,
 	}
 	if x.To == g.Owner {
 		x = transition(api.TransitionRestart, x.To,
-			"would stop on %s, and restart there once %s is running: %s", x.To, first.Spec.Name, prior.Text)
+			"would stop on %s, and restart there once %s is running: %s", x.To, prerequisite.Spec.Name, prior.Text)
 	} else {
 		x = transition(api.TransitionMove, x.To,
-			"would start on %s once %s is running: %s", x.To, first.Spec.Name, prior.Text)
+			"would start on %s once %s is running: %s", x.To, prerequisite.Spec.Name, prior.Text)
 	}
 	x.After = &w
 	return x
@@ -68,10 +68,10 @@ func (c prediction) predictInOrder(g *state.Group, known map[*state.Group]api.Tr
 		return x
 	}
 	x = c.predictGroup(g)
-	for _, first := range c.State.Prerequisites(g) {
+	for _, prerequisite := range c.State.Prerequisites(g) {
 		runs := x.What == api.TransitionStart || g.Owner != "" && x.What != api.TransitionStop
 		if runs {
-			x = followPrerequisite(g, x, first, c.predictInOrder(first, known))
+			x = followPrerequisite(g, x, prerequisite, c.predictInOrder(prerequisite, known))
 		}
 	}
 	if x.What != "" {
@@ -84,22 +84,22 @@ func (c prediction) predictInOrder(g *state.Group, known map[*state.Group]api.Tr
 }
 
 // followPrerequisite adjusts x, the prediction for a group that would run, to prior, the prediction for a prerequisite.
-func followPrerequisite(g *state.Group, x api.Transition, first *state.Group, prior api.Transition) api.Transition {
+func followPrerequisite(g *state.Group, x api.Transition, prerequisite *state.Group, prior api.Transition) api.Transition {
 	name := g.Spec.Name
 	down := prior.What == api.TransitionStop || prior.What == api.TransitionNowhere || prior.Deferred
-	disturbed := prior.What == api.TransitionChange && first.Change().Disturbs()
-	restarts := first.Owner == "" || prior.StopsAndStarts() || disturbed
+	disturbed := prior.What == api.TransitionChange && prerequisite.Change().Disturbs()
+	restarts := prerequisite.Owner == "" || prior.StopsAndStarts() || disturbed
 	switch {
-	case prior.Deferred && first.Owner != "": // the prerequisite keeps running for now
+	case prior.Deferred && prerequisite.Owner != "": // the prerequisite keeps running for now
 	case down && g.Owner == "":
 		return transition(api.TransitionNowhere, "",
-			"%s cannot start: it depends on %s, which is not running", name, first.Spec.Name)
+			"%s cannot start: it depends on %s, which is not running", name, prerequisite.Spec.Name)
 	case down:
 		return transition(api.TransitionStop, "",
-			"%s will stop on %s: it depends on %s, and %s", name, g.Owner, first.Spec.Name, prior.Text)
+			"%s will stop on %s: it depends on %s, and %s", name, g.Owner, prerequisite.Spec.Name, prior.Text)
 	case restarts && g.Owner != "" && !x.StopsAndStarts():
 		return transition(api.TransitionRestart, g.Owner,
-			"%s will stop on %s, and restart after %s", name, g.Owner, first.Spec.Name)
+			"%s will stop on %s, and restart after %s", name, g.Owner, prerequisite.Spec.Name)
 	}
 	return x
 }

@@ -9,9 +9,9 @@ import (
 	"haven/config"
 )
 
-// WithOverrides returns a deep copy of the state in which the requests have been applied, from the entry index on.
+// WithRequests returns a deep copy of the state in which the requests have been applied, from the entry index on.
 // A fencing counts as successful.
-func (s *State) WithOverrides(index uint64, requests []api.Request) *State {
+func (s *State) WithRequests(index uint64, requests []api.Request) *State {
 	short := *s // without the parts that are large, and that no decision reads
 	short.History = nil
 	short.Source = ""

@@ -272,8 +272,8 @@ func (s *State) regroup(index uint64, scope Scope, next *config.Cluster) {
 		s.Groups[name] = created[name]
 		for _, origin := range slices.Backward(plan.Origins) {
 			for _, verb := range []api.Verb{api.RequestStop, api.RequestMove, api.RequestMaintenance, api.RequestUnmanage} {
-				if by, ok := requestedBy[api.RequestKey(verb, origin, "")]; ok {
-					s.Overrides[api.RequestKey(verb, name, "")] = by
+				if by, ok := requestedBy[api.OverrideKey(verb, origin, "")]; ok {
+					s.Overrides[api.OverrideKey(verb, name, "")] = by
 				}
 			}
 		}

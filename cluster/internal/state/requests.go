@@ -40,7 +40,7 @@ func (r *RequestRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		if s.Overrides == nil {
 			s.Overrides = map[string]api.OverrideOrigin{}
 		}
-		s.Overrides[api.RequestKey(req.Verb, req.Group, req.Node)] = api.OverrideOrigin{By: req.By, Timestamp: at.timestamp, Automatic: req.Automatic}
+		s.Overrides[api.OverrideKey(req.Verb, req.Group, req.Node)] = api.OverrideOrigin{By: req.By, Timestamp: at.timestamp, Automatic: req.Automatic}
 	}
 	apply := requestAppliers[req.Verb]
 	if apply == nil || v.NeedsGroup(req.Request) && req.group == nil {
@@ -250,7 +250,7 @@ func Refuse(code api.Code, format string, a ...any) *api.RequestResult {
 // ends with a failover, a standby with a reboot, and all of a group's requests with its deletion.
 func (s *State) dropEndedOrigins() {
 	maps.DeleteFunc(s.Overrides, func(key string, _ api.OverrideOrigin) bool {
-		verb, name, _ := strings.Cut(key, " ") // see api.RequestKey
+		verb, name, _ := strings.Cut(key, " ") // see api.OverrideKey
 		return !s.isInForce(api.Verb(verb), name)
 	})
 }

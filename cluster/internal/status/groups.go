@@ -161,25 +161,25 @@ func hookFailures(g *state.Group, node string, rep protocol.GroupReport) (failur
 // report of an owner that runs the group, then that of a node where it is blocked, then the owner's.
 func mergeReports(g *api.GroupStatus, reports map[string]protocol.GroupReport) {
 	nodes := slices.Sorted(maps.Keys(reports))
-	seen := g.Owner
+	shown := g.Owner
 	ownerRuns := reports[g.Owner].State == api.GroupRunning // the owner's resources must never be shown as the duplicates
 	for _, node := range nodes {
-		hasOwnersReport := seen != "" && seen == g.Owner && reports[seen].State != ""
+		hasOwnersReport := shown != "" && shown == g.Owner && reports[shown].State != ""
 		r := reports[node]
 		outranksOwner := !hasOwnersReport || r.State == api.GroupBlocked && !ownerRuns
 		if r.State != api.GroupStopped && outranksOwner {
-			seen = node
+			shown = node
 		}
 	}
 
 	g.State = api.GroupUnknown
-	if r, ok := reports[seen]; ok {
+	if r, ok := reports[shown]; ok {
 		g.State = r.State
 		g.Resources = r.Resources // no copy is needed, because a report never changes
 	}
 	for _, node := range nodes {
 		g.Interference = append(g.Interference, reports[node].Interference...)
-		if node == seen {
+		if node == shown {
 			continue
 		}
 		for _, r := range reports[node].Resources {

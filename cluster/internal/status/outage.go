@@ -56,8 +56,8 @@ func (rep *Reporter) stoppedUnplanned(g *api.GroupStatus, logged *state.Group, b
 	isChanging := func(r api.ResourceStatus) bool { return r.Changing }
 	resized := ran && len(before.Resources) != len(g.Resources)
 	reconfigured := logged.LineChanged() || resized || slices.ContainsFunc(g.Resources, isChanging)
-	ordered := logged.Restart || rep.consensus.Log.State.Frozen(logged) || rep.coordinator.IsLeaving(g.Owner)
-	return !reconfigured && !ordered
+	requested := logged.Restart || rep.consensus.Log.State.Frozen(logged) || rep.coordinator.IsLeaving(g.Owner)
+	return !reconfigured && !requested
 }
 
 // viewedGroup returns the status of a group in the newest view, or a zero status. position is a hint that saves a search.

@@ -368,8 +368,8 @@ func isSameProbe(a, b *config.ResourceCheck) bool {
 	return peers.JSON(a) == peers.JSON(rescheduled)
 }
 
-// whyUnrunnable objects to a group that no node can run. missing has the answers of the nodes. A node that has not answered
-// may be able to: that is enough for a group that is down anyway, but not for a protected one, whose p is not nil.
+// whyUnrunnable objects to a group that no node can run. missing has the answers of the nodes. For a stopped group, a
+// silent node is assumed to be able to run it. A running group, for which p is not nil, needs an answer.
 func whyUnrunnable(s *api.Status, g config.Group, missing map[string]string, p *protection) problem.List {
 	var causes []string
 	for _, node := range g.Nodes {
