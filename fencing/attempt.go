@@ -17,8 +17,8 @@ import (
 type attempt struct {
 	fencer *Fencer
 	fence  protocol.Fence
-	// poweredOff lists the devices that switched the target off, in order, for
-	// switching it on again.
+	// poweredOff lists the devices that switched the target off, in order, so that powerOn can switch the target on
+	// again.
 	poweredOff []config.FenceDevice
 }
 
@@ -55,8 +55,8 @@ func hasAgent(d config.FenceDevice) bool {
 	return !builtin
 }
 
-// powerOff turns the target off and names the devices that did it, or the failure
-// at each level.
+// powerOff turns the target off and reports whether that has succeeded. The message names the devices that were used,
+// or the failure at each level.
 func (a *attempt) powerOff(ctx context.Context) (bool, diag.Message) {
 	if len(a.fence.Devices) == 0 {
 		return false, diag.Message{Cause: "there is no fence device for " + a.fence.Target}
@@ -86,9 +86,8 @@ func (a *attempt) powerOff(ctx context.Context) (bool, diag.Message) {
 	return false, diag.Message{Cause: strings.Join(failures, "; "), Output: output}
 }
 
-// powerOffLevel switches the target off at all devices of a level, in sequence.
-// Nothing is switched on in between: redundant power supplies must all be off
-// at once. It returns "" on success.
+// powerOffLevel switches the target off at all devices of a level, in sequence. Nothing is switched on in between:
+// redundant power supplies must all be off at once. The result is empty on success.
 func (a *attempt) powerOffLevel(ctx context.Context, devices []config.FenceDevice) (failure diag.Message) {
 	for _, d := range devices { // fail early if the level cannot succeed
 		if reason, ok := builtinReason(d, a.fence.Target); ok {
@@ -111,7 +110,7 @@ func joinNames(devices []config.FenceDevice) string {
 	return strings.Join(list, " and ")
 }
 
-// powerOffDevice switches the target off at one device and verifies that.
+// powerOffDevice switches the target off at one device and verifies that the target is off.
 func (a *attempt) powerOffDevice(ctx context.Context, d config.FenceDevice) error {
 	release := a.fencer.reserveDevice(d.Name)
 	defer release()

@@ -30,9 +30,8 @@ type request struct {
 	secrets []string // values to mask in output
 }
 
-// newRequest builds a request. Agents use the last of two lines with the same
-// name, and reboot by default. So the action comes last, and no parameter can
-// override it or the target.
+// newRequest builds a request. Agents use the last of two lines with the same name, and reboot by default. So the
+// action comes last, and no parameter can override the action or the target.
 func newRequest(d config.FenceDevice, m *agentMetadata, action, target string) (request, error) {
 	var r request
 	var b strings.Builder
@@ -127,8 +126,7 @@ func (p *Programs) call(ctx context.Context, d config.FenceDevice, action, targe
 	if err != nil {
 		return 0, "", err
 	}
-	// Call the agent even without metadata. Programs.Check reports why there is
-	// none.
+	// Call the agent even without metadata. Programs.Check reports why the metadata is missing.
 	m, err := p.metadata(ctx, d.Agent)
 	if err != nil && ctx.Err() != nil {
 		return 0, "", context.Cause(ctx)

@@ -176,8 +176,8 @@ func (k *checker) suggest(name string) string {
 	return "similar parameters: " + strings.Join(near, ", ")
 }
 
-// checkTargets checks that a device for several nodes can distinguish them.
-// Otherwise it could switch off the wrong node and report success.
+// checkTargets checks that a device for several nodes can distinguish its targets. Otherwise the device could switch
+// off the wrong node and report success.
 func (k *checker) checkTargets() {
 	d, m := k.device, k.metadata
 	plug, hasPlug := m.plug()

@@ -3,9 +3,8 @@
 // fence_apc, …), programs that get name=value lines on their standard input,
 // and it monitors the devices.
 //
-// The package makes no decisions. Fencing succeeds only if, for every device
-// of one level, "off" succeeds and "status" then confirms it. Anything else
-// is a failure, especially a timeout.
+// The package makes no decisions. Fencing succeeds only if, for every device of one level, "off" succeeds and "status"
+// then confirms that the target is off. Anything else is a failure, especially a timeout.
 package fencing
 
 import (
@@ -28,8 +27,8 @@ type Options struct {
 	Runner  process.Runner       // runs the agents' programs
 	Deliver func(protocol.Event) // takes FenceResult and FenceHealth; never blocks
 	Now     func() clock.Instant // reads the clocks
-	// Notify notifies the operator of a target that could not be switched on again;
-	// no event covers that. Nil: it is only logged.
+	// Notify notifies the operator of a target that could not be switched on again; no event covers that. If Notify is
+	// nil, the failure is only logged.
 	Notify func(node, text string, output diag.Output)
 	Log    *slog.Logger
 
@@ -119,9 +118,9 @@ func (f *Fencer) Fence(e protocol.Fence) {
 	f.start(func() { f.fence(ctx, e) })
 }
 
-// Cancel kills the agent of the attempt with that ID, and calls no further device. A command that a device has
-// accepted may still take effect. Devices that have switched the target off switch it on again, as after a success.
-// The FenceResult is still delivered. An unknown ID is ignored.
+// Cancel kills the agent of the attempt with that ID, and calls no further device. A command that a device has accepted
+// may still take effect. Devices that have switched the target off switch the target on again, as after a success. The
+// FenceResult is still delivered. An unknown ID is ignored.
 func (f *Fencer) Cancel(id uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -159,7 +158,7 @@ func (f *Fencer) fence(ctx context.Context, e protocol.Fence) {
 	}
 }
 
-// restorePower switches a fenced target on again, unless another attempt wants it off.
+// restorePower switches a fenced target on again, unless another attempt for that target is waiting.
 func (f *Fencer) restorePower(a *attempt, queue *targetQueue) {
 	e := a.fence
 	ctx, cancel := context.WithCancel(f.ctx)

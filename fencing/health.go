@@ -17,13 +17,12 @@ import (
 type monitor struct {
 	device    config.FenceDevice
 	stop      context.CancelFunc
-	interrupt context.CancelFunc // of the check in progress; nil: there is none
+	interrupt context.CancelFunc // cancels the check in progress; nil between checks
 	ended     chan struct{}      // closed at the end of that check
 }
 
-// Configure sets the fence devices. Each one that has a program and can fence
-// another node is checked soon, and then at its interval. Unchanged devices
-// keep their schedule.
+// Configure sets the fence devices. Each device that has a fence agent and can fence another node is checked soon, and
+// then at its interval. Unchanged devices keep their schedule.
 func (f *Fencer) Configure(c config.Cluster) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -80,8 +79,8 @@ func (f *Fencer) watch(ctx context.Context, m *monitor) {
 	}
 }
 
-// check tests a device, with up to Retries retries. It returns false if
-// fencing needs the device, ctx has ended, or its agent cannot start for lack of system resources.
+// check tests a device, with up to Retries retries. It returns false if fencing needs the device, ctx has ended, or the
+// fence agent cannot start for lack of system resources.
 func (f *Fencer) check(ctx context.Context, m *monitor) (protocol.FenceHealth, bool) {
 	d := m.device
 	health := protocol.FenceHealth{Device: d.Name}
@@ -128,8 +127,8 @@ func (f *Fencer) check(ctx context.Context, m *monitor) (protocol.FenceHealth, b
 	return health, true
 }
 
-// monitorDevice calls the agent's monitor action. If there is none, it calls status for
-// the first target other than this node.
+// monitorDevice calls the agent's monitor action. If the agent lacks that action, monitorDevice calls status for the
+// first target other than this node.
 func (f *Fencer) monitorDevice(ctx context.Context, d config.FenceDevice) error {
 	action := "monitor"
 	target := ""

@@ -21,15 +21,15 @@ type agentMetadata struct {
 type agentParam struct {
 	Name       string
 	Required   bool
-	Deprecated bool   // an older name of another one
-	Obsoletes  string // the older name of this one
+	Deprecated bool   // the name is an older name of another parameter
+	Obsoletes  string // the older name of this parameter
 	Default    string
 }
 
 // agentAction is something a fence agent can do.
 type agentAction struct {
 	Name     string
-	OnTarget bool // it has to run on the target itself
+	OnTarget bool // the action has to run on the target itself
 	// Automatic marks an "on" that every node needs when it joins: the agent cuts
 	// a node off from its storage or network and leaves it running.
 	Automatic bool

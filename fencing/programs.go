@@ -38,8 +38,8 @@ const metadataTimeout = 10 * time.Second
 // errNotFound means that no fence agent of that name is on this machine.
 var errNotFound = diag.New("there is no fence agent")
 
-// agentPrefix starts the name of every fence agent. Requiring it keeps a
-// configuration from running other programs.
+// agentPrefix starts the name of every fence agent. Requiring the prefix keeps a configuration from running other
+// programs.
 const agentPrefix = "fence_"
 
 var agentNamePattern = regexp.MustCompile(`^` + agentPrefix + `[a-zA-Z0-9_.+-]+$`)
@@ -51,8 +51,7 @@ func validateAgentName(name string) error {
 	return nil
 }
 
-// find returns the path of a fence agent. The error wraps errNotFound when it
-// is not here.
+// find returns the path of a fence agent. The error wraps errNotFound if the agent is not installed.
 func (p *Programs) find(name string) (string, error) {
 	if err := validateAgentName(name); err != nil {
 		return "", err
@@ -110,8 +109,7 @@ func (p *Programs) metadata(ctx context.Context, name string) (*agentMetadata, e
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, metadataTimeout, diag.Errorf("timed out after %s", metadataTimeout))
 	defer cancel()
-	// Try standard input first, like every other call. Some agents only know the
-	// option.
+	// Try standard input first, like every other call. Some agents understand only the option -o.
 	m, err := p.readMetadata(ctx, process.Command{Path: path, Stdin: "action=metadata\n", SeparateStdout: true})
 	if err != nil && ctx.Err() == nil {
 		withOption := process.Command{Path: path, Args: []string{"-o", "metadata"}, SeparateStdout: true}

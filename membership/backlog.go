@@ -9,18 +9,19 @@ import (
 	"haven/internal/process"
 )
 
-// When a partition heals, two nodes may run the same group until their cores have talked. Left to the
-// heartbeats, that would begin up to a keepalive later. So while messages go to a silent peer, it is
-// probed more often, and it gets the newest messages again as soon as it is heard.
+// When a partition heals, two nodes may run the same group until their cores have talked. With heartbeats alone, the
+// cores would make contact up to a keepalive later. So while messages go to a silent peer, the peer is probed more
+// often, and gets the newest messages again as soon as it is heard.
 //
-// To the receiver those are delayed packets like any other: it drops duplicates, and takes nothing
-// from a daemon that is not known to be alive (replay.go).
+// The receiver treats the repeated messages like any delayed packets. It drops duplicates, and takes nothing from a
+// daemon that is not known to be alive (replay.go).
 const (
 	searchesPerKeepalive = 5
 	// searchBackoff is the ratio of the silence to the minimum pause. Each probe may cost an ARP broadcast, and the
 	// peer may be off for weeks. The search ends when resolveSilent is as fast, after eight minutes.
 	searchBackoff = 2000
-	// searchIdleRatio is the ratio of the minimum pause to the work before it, which may wait for the kernel's network lock.
+	// searchIdleRatio is the ratio of the minimum pause to the duration of the preceding probes, which may wait for the
+	// kernel's network lock.
 	searchIdleRatio = 20
 	maxBacklog      = 8 // frames kept for each peer
 )
@@ -47,14 +48,14 @@ func (u *backlog) add(sealed []byte, now int64) {
 	u.frames = append(u.frames, backlogFrame{now, slices.Clone(sealed)})
 }
 
-// addedSince reports whether a frame from after that time is kept.
+// addedSince reports whether a frame that was added after since is kept.
 func (u *backlog) addedSince(since int64) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return len(u.frames) > 0 && u.frames[len(u.frames)-1].at > since
 }
 
-// take drops all frames, and returns those from after that time.
+// take drops all frames, and returns those that were added after since.
 func (u *backlog) take(since int64) []backlogFrame {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -66,7 +67,7 @@ func (u *backlog) take(since int64) []backlogFrame {
 // addToBacklog keeps a message that went to a silent peer, and starts to search for that peer.
 func (t *transport) addToBacklog(sealed []byte, p *peer) {
 	if p.lastHeard.Load() == 0 {
-		return // no partition: they have never met
+		return // this is no partition, because the peer has never been heard
 	}
 	p.backlog.add(sealed, t.now())
 	if t.searchInterval(p) >= resolveInterval {

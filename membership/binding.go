@@ -37,10 +37,9 @@ func (t *transport) setRoster(r *roster) {
 	t.retryBinding(t.bindLinks())
 }
 
-// bindLinks gives each link the socket of its address, and returns why it could not. A socket
-// belongs to its address, so it stays open when its link gets another number. A link stays at
-// its old address until the new one is open, unless the old one has another use now.
-// It is called with t.bindMu held.
+// bindLinks gives each link the socket of its address, and returns an error for each link that cannot be bound. A
+// socket belongs to an address, and stays open when the link gets another number. A link keeps its old address until
+// the new address is open, unless another link now uses the old address. The caller holds t.bindMu.
 func (t *transport) bindLinks() (errs [maxLinks]error) {
 	r := t.roster.Load()
 	var before, after [maxLinks]*socket

@@ -11,13 +11,15 @@ import (
 
 // ciphers are derived from one cluster key, for the frames and messages to one node.
 //
-// They depend on nothing that a frame says, so a receiver makes them once. Otherwise each forged frame would cost
-// it a key derivation. A rate limit is no way out: only the tag tells a peer that has restarted from a forger.
+// The ciphers do not depend on the content of a frame, so a receiver derives them once. Otherwise each forged frame
+// would cost a key derivation. A rate limit would not help, because only the tag distinguishes a peer that has
+// restarted from a forger.
 type ciphers struct {
 	// common comes from the witness key. It makes tags, and encrypts what goes to or comes from a witness.
 	common *siv
-	// private comes from the node key; nil without one. It makes proofs, and encrypts messages between two
-	// holders of that key. It depends on the receiver, so a relay cannot pass a frame to another node.
+	// private comes from the node key; it is nil on a machine without that key. This cipher makes proofs, and encrypts
+	// messages between two holders of that key. It depends on the receiver, so a relay cannot pass a frame to another
+	// node.
 	private *siv
 }
 
@@ -30,8 +32,8 @@ func newCiphers(k key.Key, to string) ciphers {
 }
 
 // siv is AES-256-SIV (RFC 5297), which needs no nonce. No source of nonces is safe in a virtual machine that is
-// reverted to a memory snapshot: counters and clocks go back, and the kernel repeats its random numbers unless
-// the hypervisor tells it of the revert. With SIV, a repetition reveals only that the same input was sealed twice.
+// reverted to a memory snapshot: counters and clocks go back, and the kernel repeats its random numbers unless the
+// hypervisor reports the revert. With SIV, a repetition reveals only that the same input was sealed twice.
 type siv struct{ cipher *subtle.AESSIV }
 
 func newSIV(k key.Key, purpose string) *siv {
@@ -66,8 +68,9 @@ func (s *siv) open(sealed, associated []byte) (plain []byte, ok bool) {
 	return plain, err == nil
 }
 
-// messageContext returns the associated data of a message. It binds the ciphertext to the daemon that has sent it,
-// and makes that of equal messages differ. It never begins like a frame, so no ciphertext is the tag of one.
+// messageContext returns the associated data of a message. The data binds the ciphertext to the sending daemon, and
+// gives equal messages different ciphertexts. The data never begins like a frame, so no ciphertext can serve as the tag
+// of a frame.
 func messageContext(from string, daemon instance, id uint64) []byte {
 	const prefix = "message"
 	b := make([]byte, 0, len(prefix)+instanceSize+messageIDSize+len(from))

@@ -59,8 +59,8 @@ func (t *transport) recordRejection(source netip.Addr, reason DownReason) {
 	}
 }
 
-// diagnoseLinks connects to the TCP port of a peer over each link that is down, to find out why it is.
-// Nothing is sent, and nothing but the advice to the operator depends on it.
+// diagnoseLinks connects to the TCP port of a peer over each link that is down, to find out the cause. Nothing is sent,
+// and nothing but the advice to the operator depends on the result.
 func (t *transport) diagnoseLinks(p *peer) {
 	for process.Pause(p.ctx, probeInterval/2) == nil {
 		if !slices.ContainsFunc(p.links, func(l *peerLink) bool { return !l.up.Load() }) {

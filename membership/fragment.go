@@ -71,7 +71,7 @@ type partialFrame struct {
 	missing   int
 }
 
-// add stores a fragment. It returns the whole frame once that is complete.
+// add stores a fragment. It returns the whole frame once all fragments have arrived.
 func (a *defragmenter) add(f *frame) []byte {
 	if len(f.body) < fragmentHeaderSize || len(f.body) > safePacket {
 		return nil

@@ -17,8 +17,8 @@ import (
 //	proof                         16 bytes, under the node key; zeros if the sender has none
 //	tag                           16 bytes, under the witness key
 //
-// Proof and tag are AES-SIV with all that precedes them as associated data (ciphers.go). Nothing is encrypted
-// here; a message is encrypted as a whole.
+// Proof and tag are AES-SIV with all that precedes them as associated data (ciphers.go). Nothing is encrypted at the
+// level of frames; a message is encrypted as a whole.
 //
 // Without any key, an attacker cannot forge a heartbeat, have a frame relayed, or make the real frame look
 // like a duplicate. A witness can make tags but no proofs, so it cannot do any of that in the name of a node.
@@ -57,8 +57,8 @@ var (
 	errTruncated = errors.New("truncated packet")
 )
 
-// flagNeedsRelay is a flag in the frame kind: the sender does not hear the receiver
-// directly. Messages to the sender need a relay even though its own arrive.
+// flagNeedsRelay is a flag in the frame kind: the sender does not hear the receiver directly. Messages to the sender
+// need a relay even though the sender's own messages arrive directly.
 const flagNeedsRelay frameKind = 0x80
 
 type instance [instanceSize]byte
@@ -159,7 +159,7 @@ func (p probe) append(b []byte) []byte {
 }
 
 func parseProbe(body []byte) (probe, error) {
-	// Longer is allowed: an MTU probe is padded, and a later version may add fields.
+	// A longer body is allowed: an MTU probe is padded, and a later version may add fields.
 	if len(body) < probeSize {
 		return probe{}, errTruncated
 	}

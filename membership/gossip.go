@@ -37,7 +37,8 @@ const rejoinInterval = time.Second
 
 // gossip runs memberlist, and turns its callbacks into protocol.Gossip (docs/internals/membership.md).
 //
-// The callbacks run with memberlist's node lock held: they must not call memberlist, wait, or keep its pointers.
+// The callbacks run with memberlist's node lock held: they must not call memberlist, wait, or keep memberlist's
+// pointers.
 type gossip struct {
 	transport *transport
 	list      *memberlist.Memberlist
@@ -76,12 +77,12 @@ func (g *gossip) config(interval time.Duration) *memberlist.Config {
 	c.Name = t.node
 	c.Transport = t
 	c.RequireNodeNames = true
-	c.EnableCompression = false // and it gets no keyring and no label: the transport encrypts, and checks the cluster
+	c.EnableCompression = false // nor is there a keyring or a label: the transport encrypts, and checks the cluster
 	c.UDPBufferSize = safePacket - ipUDPHeaderSize - t.sealer.overhead() - messageIDSize - tagSize
 	c.TCPTimeout = streamTimeout
 
 	c.ProbeInterval = interval
-	c.ProbeTimeout = min(interval, probeInterval) / 2 // then it pings over a stream, which survives packet loss
+	c.ProbeTimeout = min(interval, probeInterval) / 2 // then memberlist pings over a stream, which survives packet loss
 	c.IndirectChecks = 0                              // the transport relays instead, so that a witness cannot answer for a node
 	c.SuspicionMult = 3
 	c.SuspicionMaxTimeoutMult = 1 // else two nodes dying together take six times as long
@@ -100,7 +101,7 @@ func (g *gossip) config(interval time.Duration) *memberlist.Config {
 func (g *gossip) NodeMeta(int) []byte {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	b, _ := json.Marshal(g.own) // it has no type that can fail
+	b, _ := json.Marshal(g.own) // meta has no field that can fail to encode
 	return b
 }
 
@@ -113,7 +114,7 @@ func (g *gossip) NotifyJoin(n *memberlist.Node)   { g.update(n, true) }
 func (g *gossip) NotifyUpdate(n *memberlist.Node) { g.update(n, true) }
 func (g *gossip) NotifyLeave(n *memberlist.Node)  { g.update(n, false) }
 
-// NotifyAlive refuses members that are not configured. One that is about to be will be joined then.
+// NotifyAlive refuses members that are not configured. A member that is configured later is joined at that time.
 func (g *gossip) NotifyAlive(n *memberlist.Node) error {
 	if n.Name != g.transport.node && g.transport.roster.Load().peers[n.Name] == nil {
 		return errors.New("not configured")
@@ -172,9 +173,10 @@ func (g *gossip) publish() {
 	g.deliver(view)
 }
 
-// isReachable reports whether this node hears a member, or a relay that has a path to it. Otherwise the member counts as
-// failed, which memberlist would take about half a minute to find out. A witness that withholds its path gains nothing:
-// that matters only if it is the last relay, and then it could drop the packets. It is called with g.mu held.
+// isReachable reports whether this node hears a member, or a relay that has a path to the member. Otherwise the member
+// counts as failed, which memberlist would take about half a minute to find out. A witness that withholds its path
+// gains nothing: the path matters only if the witness is the last relay, which could drop the packets anyway. The
+// caller holds g.mu.
 func (g *gossip) isReachable(r *roster, name string) bool {
 	if name == g.transport.node {
 		return true
@@ -211,7 +213,7 @@ func (g *gossip) rosterChanged() {
 	defer g.mu.Unlock()
 	r := g.transport.roster.Load()
 	for name, m := range g.members {
-		// memberlist would not announce a live member again if that were added back.
+		// Live members are kept, because memberlist would not announce such a member again if it were added back.
 		if !m.alive && !slices.Contains(r.names, name) {
 			delete(g.members, name)
 		}
@@ -237,7 +239,7 @@ func (g *gossip) announcePaths() {
 		return
 	}
 
-	_ = g.list.UpdateNode(time.Nanosecond) // it would only wait for the next rounds of gossip
+	_ = g.list.UpdateNode(time.Nanosecond) // a longer timeout would only wait for the next rounds of gossip
 	for _, p := range t.roster.Load().order {
 		signal(p.resync)
 	}
@@ -282,13 +284,13 @@ func (g *gossip) join(p *peer) error {
 // leave tells the live members that this node leaves, and waits until they know or ctx ends. It must not be
 // called after memberlist's Shutdown.
 func (g *gossip) leave(ctx context.Context) error {
-	_ = g.list.Leave(time.Nanosecond) // it would only wait for the next rounds of gossip
+	_ = g.list.Leave(time.Nanosecond) // a longer timeout would only wait for the next rounds of gossip
 	peers := slices.DeleteFunc(slices.Clone(g.transport.roster.Load().order), func(p *peer) bool {
 		return !g.isAlive(p.name)
 	})
 	results := make(chan error, len(peers))
 	for _, p := range peers {
-		go func() { results <- g.join(p) }() // it ends with the transport at the latest
+		go func() { results <- g.join(p) }() // the goroutine ends with the transport at the latest
 	}
 
 	var errs []error

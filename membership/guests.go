@@ -28,8 +28,7 @@ type Guests interface {
 	// HandleConn is called in its own goroutine for each incoming TLS connection,
 	// and must close it. The connection has a deadline and a read limit of 8 KiB.
 	HandleConn(conn net.Conn)
-	// HandleDatagram sees every datagram first and reports whether it consumed it. It must
-	// not block.
+	// HandleDatagram sees every datagram first and reports whether it has consumed the datagram. It must not block.
 	HandleDatagram(link int, datagram []byte) bool
 }
 
@@ -47,8 +46,7 @@ func (m *Membership) Admit(g Guests) {
 	t.bindLinks() // a TCP port that was taken may be free now
 }
 
-// listen opens the TCP port at the address of a socket. The link works without it.
-// It is called with t.bindMu held.
+// listen opens the TCP port at the address of a socket. The link works without that port. The caller holds t.bindMu.
 func (t *transport) listen(s *socket) {
 	if s.listener != nil {
 		return
@@ -75,7 +73,7 @@ func (t *transport) accept(listener net.Listener) {
 			continue
 		}
 		if t.guestConns.Add(1) <= maxGuests {
-			go t.serveGuest(conn) // it may outlive the transport by a moment
+			go t.serveGuest(conn) // the goroutine may outlive the transport by a moment
 		} else {
 			t.guestConns.Add(-1)
 			conn.Close()
@@ -86,7 +84,7 @@ func (t *transport) accept(listener net.Listener) {
 // clientHello is the first byte of a connection that speaks TLS.
 const clientHello = 22
 
-// serveGuest passes a connection to the guest handler if it speaks TLS, or to onBackup. Others, such as
+// serveGuest passes a TLS connection to the guest handler, and a backup stream to onBackup. Other connections, such as
 // those of diagnoseLinks, must not look like attempts to join.
 func (t *transport) serveGuest(conn net.Conn) {
 	defer t.guestConns.Add(-1)

@@ -15,8 +15,8 @@ import (
 // probeInterval is how often every pair of nodes probes every link.
 const probeInterval = time.Second
 
-// busyRounds is the number of rounds between two probes of a link that carries heartbeats. They show
-// that it is up, so the probes only measure it.
+// busyRounds is the number of rounds between two probes of a link that carries heartbeats. The heartbeats show that the
+// link is up, so the probes only measure its quality.
 const busyRounds = mtuProbeRounds
 
 // loadTestRounds is the number of rounds between two bursts of probes on a link that carries no heartbeats. A failover
@@ -28,8 +28,8 @@ type LinkStatus struct {
 	Peer   string
 	Link   int    // 0, 1 or 2: the position of the address in [nodes]
 	Local  string // this node's address on the link
-	Remote string // the peer's; behind NAT, the one that it was last found at
-	Port   int    // the peer's, likewise
+	Remote string // the peer's address; behind NAT, the address at which the peer was last found
+	Port   int    // the peer's port; behind NAT, the port at which the peer was last found
 	// Up is true if something was received over the link in the last three
 	// seconds. It covers this direction only; unanswered probes are counted in
 	// Lost.
@@ -42,7 +42,7 @@ type LinkStatus struct {
 	// PathMTU is the largest packet that reaches the peer, in bytes including the
 	// IP header; 0: not measured yet. MTU is the kernel's path MTU.
 	PathMTU, MTU int
-	DownReason   DownReason // why it is down, as far as that is known
+	DownReason   DownReason // why the link is down, as far as that is known
 }
 
 // peerLink is one link to one peer.
@@ -71,7 +71,7 @@ type peerLink struct {
 	skipped      int   // rounds since the newest probe
 	idleRounds   int   // rounds without a message since the last burst
 	probePending bool  // the newest probe is not answered yet
-	probeSentAt  int64 // when it was sent last
+	probeSentAt  int64 // when the newest probe was last sent
 	responsive   bool  // the previous probe was answered
 	mtuSearch    mtuSearch
 	reducedMTU   bool // the link was reported to carry less than the MTU
@@ -79,8 +79,8 @@ type peerLink struct {
 	dialed       observation
 }
 
-// recordFrame records a received frame. It reports whether the link is marked down, so that the
-// monitor should be woken, and whether it had been quiet for longer than silence.
+// recordFrame records a received frame. It reports whether the link is marked down, so that the monitor should be
+// woken, and whether the link had been quiet for longer than silence.
 func (l *peerLink) recordFrame(now, silence int64) (down, recovered bool) {
 	previous := l.lastHeard.Swap(now)
 	recovered = now-previous > silence
@@ -90,8 +90,8 @@ func (l *peerLink) recordFrame(now, silence int64) (down, recovered bool) {
 	return !l.up.Load(), recovered
 }
 
-// skipRound counts a round, and reports whether the link needs no probe in it: its last probes were
-// answered, and it has carried a message since the given time.
+// skipRound counts a round, and reports whether the link needs no probe in this round. That is so if the last probes
+// were answered, and the link has carried a message since the given time.
 func (l *peerLink) skipRound(since int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -58,7 +58,7 @@ func (a *asyncLog) run(ctx context.Context) {
 	}
 }
 
-// Write logs one line from memberlist, for debugging only. It warns of every lost ping and of every restart,
+// Write logs one line from memberlist, for debugging only. memberlist warns of every lost ping and of every restart,
 // while the core reports what lasts.
 func (a *asyncLog) Write(line []byte) (int, error) {
 	a.log(slog.LevelDebug, strings.TrimSpace(string(line)), slog.String("from", "memberlist"))
@@ -82,7 +82,8 @@ type rejection struct {
 const (
 	rejectionLogInterval = time.Minute
 	maxRejections        = 1024 // addresses can be forged: no more than this many are remembered
-	// sweepInterval keeps a flood from forged addresses from costing a search of all those for each packet.
+	// sweepInterval keeps a flood from forged addresses from costing a search of all remembered rejections for each
+	// packet.
 	sweepInterval = time.Second
 )
 
@@ -134,8 +135,8 @@ func (r *rejectionLog) wrongKey(address netip.Addr) {
 		"rejected node at %s, which uses a different key: compare /etc/haven/key on both nodes", address)
 }
 
-// invalidProof reports a frame without a valid proof. One that has a proof was made for another name of this
-// node, for example the one that it had before it left and joined again.
+// invalidProof reports a frame without a valid proof. A frame that has a proof was made for another name of this node,
+// for example the name that this node had before it left and joined again.
 func (r *rejectionLog) invalidProof(address netip.Addr, name string, hasProof bool) {
 	if hasProof {
 		r.report(address, reasonOtherName, slog.LevelInfo,

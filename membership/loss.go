@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// One probe per second would take minutes to tell packet loss from chance, and could not tell it from a short
-// outage at all. So a link that has lost a probe gets bursts: loss takes a part of each, an outage all of it.
+// One probe per second would take minutes to tell packet loss from chance, and could not tell loss from a short outage
+// at all. So a link that has lost a probe gets bursts of probes. Packet loss takes a part of each burst, while an
+// outage takes the whole burst.
 const (
 	burstSize = 20
 
 	lossWindow     = 10 // rounds from which the loss is computed
-	minLossyRounds = 3  // among them, before loss is reported: a stalled machine spoils one or two
+	minLossyRounds = 3  // lossy rounds in the window before loss is reported; a stalled machine spoils one or two
 	minLoss        = 5  // percent; less is not reported
 	lossStep       = 10 // percentage points by which the loss must differ from the reported one to replace it
 
@@ -19,11 +20,11 @@ const (
 	// happens by chance once in e^10 = 22,000 times.
 	missingLosses = 10
 
-	// An outage of this many rounds ends the measurement, because the link that comes back may be a better one. A shorter
-	// one does not: behind a policer, the peer's bursts can displace a few whole rounds.
+	// An outage of this many rounds ends the measurement, because the link that comes back may be a better one. A
+	// shorter outage does not: behind a policer, the peer's bursts can displace a few whole rounds.
 	longOutage = 10
 
-	rttWindow = 8 // rounds of which the shortest round trip counts; a busy machine only adds to it
+	rttWindow = 8 // rounds of which the shortest round trip counts; a busy machine only adds delay
 )
 
 // probeRound counts the probes that were sent over a link at one time.

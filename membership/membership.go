@@ -11,8 +11,8 @@
 // Everything goes over UDP: short messages in one frame (message.go), long messages in
 // acknowledged chunks (transfer.go), and memberlist's streams as long messages (streams.go).
 //
-// A witness has only the witness key. It can take part and relay, but can neither read the
-// messages between two nodes nor impersonate one (frame.go, ciphers.go), nor gossip about one (witness.go).
+// A witness has only the witness key. It can take part and relay, but can neither read the messages between two nodes
+// nor impersonate a node (frame.go, ciphers.go), nor gossip about a node (witness.go).
 //
 // The daemon passes every Send effect to Send, turns Messages and the gossip into events,
 // and calls Goodbye (or Close) at the end.
@@ -49,18 +49,18 @@ type Options struct {
 
 	// Listen overrides where the first link is opened.
 	Listen config.Listen
-	// OnLink is called when a link comes up or goes down, from one goroutine,
-	// which probes the links too: it must not block. May be nil.
+	// OnLink is called when a link comes up or goes down. OnLink must not block, because the one goroutine that calls
+	// it also probes the links. It may be nil.
 	OnLink func(LinkStatus)
 	// OnGossip is called with memberlist's view after each change, in order. It must neither block nor call a
 	// method of Membership. May be nil.
 	OnGossip func(protocol.Gossip)
-	// OnUnknownNode is called for packets with the cluster's key from a node that is not in Nodes, at
-	// most 20 times a second. They may be replays. It must not block. May be nil.
+	// OnUnknownNode is called for packets with the cluster's key from a node that is not in Nodes, at most 20 times a
+	// second. The packets may be replays. The function must not block. May be nil.
 	OnUnknownNode func(node string)
-	// OnReverted is called when a peer has shown that this machine was reverted to a memory snapshot. The
-	// peers drop this daemon's packets as replays, so it has to restart. It may be called repeatedly, and from any
-	// goroutine. It must not block. May be nil.
+	// OnReverted is called when a peer has shown that this machine was reverted to a memory snapshot. The peers drop
+	// this daemon's packets as replays, so the daemon has to restart. The function may be called repeatedly, and from
+	// any goroutine. It must not block. May be nil.
 	OnReverted func(peer string)
 	// OnBackup is called in its own goroutine for each TCP connection that has begun with backupstream.Marker. The
 	// connection has a deadline and a read limit of 8 KiB, and is closed afterwards. May be nil.
@@ -190,13 +190,11 @@ func validateOptions(o *Options) error {
 	return validateNodes(o.Node, o.Nodes)
 }
 
-// Send sends a message to a node, best effort: it never waits and never
-// fails. It works from the moment Start returns, whether or not the node is
-// known to be alive. The message may be lost, duplicated, delayed or
-// reordered. It goes over every link, and through other nodes if its target has
-// been silent. A message of more than one packet, up to 20 MiB, is repeated until
-// it has arrived, or the node has acknowledged nothing for five seconds. At most
-// 32 of these wait for a node; a copy of one that waits is not sent again.
+// Send sends a message to a node, best effort: it never waits and never fails. It works from the moment Start returns,
+// whether or not the node is known to be alive. The message may be lost, duplicated, delayed or reordered. It goes over
+// every link, and through other nodes if its target has been silent. A message of more than one packet, up to 20 MiB,
+// is repeated until it has arrived, or the node has acknowledged nothing for five seconds. At most 32 such messages
+// wait for a node; a copy of a waiting message is not sent again.
 func (m *Membership) Send(to string, payload []byte) { m.SendLatest(to, "", payload) }
 
 // SendLatest is like Send, for a message that supersedes earlier ones of its topic.
@@ -231,9 +229,8 @@ func (m *Membership) receive(message Message) {
 // slices. The channel is always the same and is never closed.
 func (m *Membership) Messages() <-chan *Message { return m.inbox }
 
-// DropQueued discards undelivered messages, in this process and in the
-// kernel. They are stale after the process was paused. One that is just
-// being read may still arrive.
+// DropQueued discards undelivered messages, in this process and in the kernel. Such messages are stale after the
+// process was paused. A message that is just being read may still arrive.
 func (m *Membership) DropQueued() {
 	m.transport.dropQueued()
 	for {

@@ -7,7 +7,7 @@ import "encoding/binary"
 //	id                             8 bytes, counted together with those of long messages
 //	tag and payload                AES-SIV (ciphers.go), with the sender and the id as associated data
 //
-// It bypasses memberlist, which would pass it through two more goroutines.
+// A short message bypasses memberlist, which would involve two more goroutines.
 const messageIDSize = 8
 
 // appendMessage encrypts a short message, and appends it to b.

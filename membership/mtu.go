@@ -24,11 +24,11 @@ const (
 // mtuSearch searches for the largest packet that a link carries to the peer. A network with a smaller MTU than the
 // interfaces drops packets silently, so only probing can find out (as in RFC 8899).
 //
-// An unanswered probe only steers the search, because it may be packet loss. A limit counts once probes that
-// exceed it by one byte have been sent together with small control probes, in random order, and mtuEvidence
-// control probes were answered but not one large probe. If loss does not depend on size, each answer is as likely
-// to be for a large probe as for a small one. So it passes that test once in 2^mtuEvidence times at most,
-// whatever its rate and pattern.
+// An unanswered probe only steers the search, because the cause may be packet loss. A limit counts once probes that
+// exceed it by one byte have been sent together with small control probes, in random order, and mtuEvidence control
+// probes were answered but not one large probe. If loss does not depend on size, each answer is as likely to be for a
+// large probe as for a small one. So packet loss passes that test once in 2^mtuEvidence times at most, whatever its
+// rate and pattern.
 type mtuSearch struct {
 	mtu     int // the kernel's path MTU; 0: not known yet
 	carried int // the result of the last search; 0: none yet
@@ -36,9 +36,9 @@ type mtuSearch struct {
 
 	// The current search.
 	arrived  int // the largest size that has arrived
-	missed   int // the smallest size above that which has not; 0: none
+	missed   int // the smallest size above arrived whose probe was lost; 0: none
 	pending  int // the size of the last round
-	evidence int // control probes that were answered while no probe of one byte more than arrived was
+	evidence int // answered control probes, while no probe of the size arrived+1 was answered
 }
 
 const (
@@ -48,7 +48,7 @@ const (
 	controlProbe   = 0  // the size of a probe without padding
 )
 
-// due counts a round, and reports whether to probe in it.
+// due counts a round, and reports whether to probe in this round.
 func (s *mtuSearch) due() bool {
 	s.pause = max(s.pause-1, 0)
 	return s.pause == 0
@@ -79,7 +79,8 @@ func (s *mtuSearch) next(mtu int) []int {
 	return sizes
 }
 
-// atLimit reports whether no size is left between the one that has arrived and the one that has not.
+// atLimit reports whether no size is left between the largest size that has arrived and the smallest size that was
+// lost.
 func (s *mtuSearch) atLimit() bool { return s.missed == s.arrived+1 }
 
 // candidate returns the next size of a binary search that tries the likely limits first.
@@ -106,7 +107,7 @@ func (s *mtuSearch) recordAck(size int) {
 	s.arrived = size
 	s.evidence = 0
 	if size >= s.missed {
-		s.missed = 0 // that was packet loss
+		s.missed = 0 // the earlier miss was packet loss
 	}
 	if size == s.mtu {
 		s.finish()
@@ -153,7 +154,7 @@ func (t *transport) probeMTU(l *peerLink, p *peer) {
 func (t *transport) sendMTUProbe(s *socket, size int, l *peerLink, p *peer) {
 	body := size - ipUDPHeaderSize
 	if l.remote.Addr().Is4() {
-		body += 20 // its header is that much shorter
+		body += 20 // the IPv4 header is that much shorter
 	}
 	sealed := t.sealer.begin(make([]byte, 0, size), kindProbe)
 	sealed = probe{link: uint8(l.index), seq: mtuProbeFlag | uint64(size), sent: t.now()}.append(sealed)
@@ -187,8 +188,8 @@ func (t *transport) logPathMTU(s LinkStatus) {
 	t.asyncLog.log(level, text, slog.String("local", s.Local), slog.String("remote", s.Remote))
 }
 
-// pathMTU returns the kernel's path MTU: that of the interface, or less if a
-// router asked for it. It returns 0 if there is no route.
+// pathMTU returns the kernel's path MTU: that of the interface, or less if a router has reported a smaller MTU. It
+// returns 0 if there is no route.
 func pathMTU(local netip.Addr, remote netip.AddrPort) (mtu int) {
 	conn, err := net.DialUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(local, 0)), net.UDPAddrFromAddrPort(remote))
 	if err != nil {

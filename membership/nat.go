@@ -8,11 +8,11 @@ import (
 	"sync/atomic"
 )
 
-// A node behind NAT initiates contact, and its peers reply to the address and port that its router has
-// chosen. A frame from a new source proves nothing: anybody can replay one from anywhere.
-// So the source only gets a probe, whose number is a hash of that source. The link moves there when
-// the node's echo of this probe comes from it (path validation, as in RFC 9000, section 8.2).
-// Nothing is stored before that, so replays cannot crowd the real node out.
+// A node behind NAT initiates contact, and its peers reply to the address and port that its router has chosen. A frame
+// from a new source proves nothing: anybody can replay one from anywhere. So the source only gets a probe, whose number
+// is a hash of that source. The link moves to the new source when the node's echo of this probe comes from that source
+// (path validation, as in RFC 9000, section 8.2). Nothing is stored before that, so replays cannot crowd the real node
+// out.
 
 // natState is what a link knows about a peer behind NAT.
 type natState struct {
@@ -42,8 +42,8 @@ func (l *peerLink) target() netip.AddrPort {
 	return l.remote
 }
 
-// validatePath validates the source of an authentic frame. It reports whether the link has moved there, which
-// also proves that the sender is alive. Only the reader of the link's socket calls it.
+// validatePath validates the source of an authentic frame. It reports whether the link has moved to that source, which
+// also proves that the sender is alive. Only the reader of the link's socket calls validatePath.
 func (t *transport) validatePath(f *frame, source netip.AddrPort, l *peerLink, p *peer) (moved bool) {
 	if l.nat == nil || source == l.target() {
 		return false
@@ -61,11 +61,11 @@ func (t *transport) validatePath(f *frame, source netip.AddrPort, l *peerLink, p
 		t.asyncLog.log(slog.LevelInfo, fmt.Sprintf("%s (behind NAT) is now reachable at %s", p.name, source))
 		return true
 	}
-	// An echo gets no probe: if a router changed the port of every packet, the two would never stop.
+	// An echo gets no probe: if a router changed the port of every packet, probes and echoes would alternate forever.
 	if s := t.sockets[l.index].Load(); s != nil && f.kind != kindEcho {
 		request := probe{link: uint8(l.index), seq: number, sent: now}
 		unsealed := request.append(t.sealer.begin(nil, kindProbe))
-		_ = s.send(t.sealer.seal(unsealed, p.name), source) // the next frame repeats it
+		_ = s.send(t.sealer.seal(unsealed, p.name), source) // the next frame causes another probe
 	}
 	return false
 }

@@ -17,8 +17,8 @@ const protocolVersion = 1
 type meta struct {
 	Protocol int    `json:"v"`
 	Version  string `json:"r"`
-	// Paths has pathSize bytes for each member that it reaches directly: the CRC-32 of the name, the loss in one
-	// byte, and the round-trip time in two. Names would not fit into memberlist.MetaMaxSize.
+	// Paths has pathSize bytes for each member that this member reaches directly: the CRC-32 of the name, the loss in
+	// one byte, and the round-trip time in two. Names would not fit into memberlist.MetaMaxSize.
 	Paths []byte `json:"p"`
 }
 

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// The rate limit of a witness. Its messages share the inbox and the daemon's loop with those of the nodes.
-// If it could crowd those out, the nodes would lose contact, and it could give each of them a majority.
+// These constants limit the rate of a witness's messages, which share the inbox and the daemon's loop with those of the
+// nodes. If a witness could crowd out the nodes' messages, the nodes would lose contact, and the witness could give
+// each node a majority.
 const (
 	witnessMessageCost = time.Millisecond        // 1,000 messages a second
 	witnessByteCost    = time.Second / (8 << 20) // or 8 MiB

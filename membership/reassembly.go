@@ -22,8 +22,8 @@ const (
 	flagCompressed contentType = 0x80 // a flag
 )
 
-// compressAbove is the length from which messages are compressed. Those of a large cluster
-// repeat the same words for each group, and shrink to a tenth or less.
+// compressAbove is the length from which messages are compressed. The messages of a large cluster repeat the same words
+// for each group, and shrink to a tenth or less.
 const compressAbove = 8 << 10
 
 var compressors = sync.Pool{New: func() any {
@@ -33,7 +33,7 @@ var compressors = sync.Pool{New: func() any {
 
 // pack compresses and encrypts a long message, and gives it an id.
 func (s *sealer) pack(c contentType, payload []byte, p *peer) (id uint64, packed []byte) {
-	var plain bytes.Buffer // writing to it never fails
+	var plain bytes.Buffer // writing to a buffer never fails
 	if len(payload) <= compressAbove || s.ring.IsWitness() {
 		plain.WriteByte(byte(c))
 		plain.Write(payload)
@@ -69,7 +69,7 @@ func (s *sender) unpack(id uint64, packed []byte) (c contentType, payload []byte
 	return c &^ flagCompressed, payload, err
 }
 
-// Only chunks of a live daemon that has the key get here. Even so the memory for one node is bounded.
+// Only chunks of a live daemon that has the key reach the reassembly. Even so the memory for one node is bounded.
 const (
 	maxIncoming      = 2 * maxTransfers // transfers that are remembered, complete or not
 	maxIncomingBytes = 2 * maxMessage
@@ -84,8 +84,8 @@ type incoming struct {
 	deliveries []func() // deliveries, in order; one goroutine runs them
 }
 
-// reassembly is an incoming transfer. It is remembered when it is complete, because its
-// last acknowledgement may be lost.
+// reassembly is an incoming transfer. A transfer is remembered even after its completion, because its last
+// acknowledgement may be lost.
 type reassembly struct {
 	from      origin
 	id        uint64
@@ -96,7 +96,8 @@ type reassembly struct {
 	lastChunk int64
 }
 
-// add stores a chunk. It returns how many are missing, and the packed message if this chunk has completed it.
+// add stores a chunk. It returns how many chunks are missing, and the packed message if this chunk has completed the
+// message.
 func (in *incoming) add(from origin, h chunkHeader, data []byte, now int64) (missing uint32, packed []byte) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

@@ -5,11 +5,9 @@ import (
 	"time"
 )
 
-// Relaying: a message for a node that has been silent on every link for 1.25
-// keepalives, or that says it does not hear this one, is sent a second time
-// through every other node that is heard. A relay forwards the sealed frame
-// unchanged, and a message passes at most one relay. The receiver drops
-// duplicates by the original sender's sequence.
+// Relaying: a message for a node that has been silent on every link for 1.25 keepalives, or that says it does not hear
+// this node, is sent a second time through every other node that is heard. A relay forwards the sealed frame unchanged,
+// and a message passes at most one relay. The receiver drops duplicates by the original sender's sequence.
 
 // relayedLink is the link number of a frame that came through a relay.
 const relayedLink = -1
@@ -49,8 +47,8 @@ func (t *transport) recordRelayFlag(f *frame, p *peer) {
 	}
 }
 
-// needsRelay reports whether the peer recently signalled that it does not hear
-// this node directly: the path to it is cut one way.
+// needsRelay reports whether the peer recently signalled that it does not hear this node directly: the path to the peer
+// is cut one way.
 func (t *transport) needsRelay(p *peer) bool {
 	since := p.relayRequested.Load()
 	return since != 0 && t.now()-since < 3*t.keepalive.Load()
@@ -63,9 +61,10 @@ func (t *transport) relaySilenceLimit() int64 {
 	return 3 * max(t.keepalive.Load(), int64(probeInterval))
 }
 
-// mayRelay reports whether a frame for the peer may go through relays now. For a peer that has not been heard in any way
-// for a while, that is one frame per idleLimit, which is enough to find it again. It has probably failed, and copies
-// of all its messages would double the traffic between the survivors just when they have to take over.
+// mayRelay reports whether a frame for the peer may go through relays now. For a peer that has not been heard in any
+// way for a while, only one frame per idleLimit is relayed, which is enough to find the peer again. Such a peer has
+// probably failed, and copies of all its messages would double the traffic between the survivors just when they have to
+// take over.
 func (t *transport) mayRelay(p *peer) bool {
 	now := t.now()
 	if now-max(p.lastHeard.Load(), p.lastRelayed.Load()) <= t.relaySilenceLimit() {
@@ -121,8 +120,8 @@ func (t *transport) forward(f *frame, from *peer) {
 	t.counts.relayed.Add(1)
 }
 
-// receiveForwarded handles a relayed packet. That does not show that a link
-// to its sender works. relay is nil for a frame from the pending queue.
+// receiveForwarded handles a relayed packet. Such a packet does not show that a link to its sender works. relay is nil
+// for a frame from the pending queue.
 func (t *transport) receiveForwarded(b []byte, relay *sender, source netip.Addr) {
 	f, sender, ok := t.authenticate(b, source)
 	if !ok || !f.kind.relayable() {

@@ -7,15 +7,13 @@ import (
 	"time"
 )
 
-// Replay protection. A recorded packet stays authentic forever, so packets
-// are accepted only from a daemon that is known to be alive: it has answered
-// one of this daemon's probes, which a recording cannot do, and has not been
-// silent for longer than proofLifetime since. Earlier packets are queued until it
-// answers.
+// Replay protection. A recorded packet stays authentic forever, so packets are accepted only from a daemon that is
+// known to be alive: it has answered one of this daemon's probes, which a recording cannot do, and has not been silent
+// for longer than proofLifetime since. Earlier packets are queued until the daemon answers.
 //
-// A relay vouches for the original sender, so nodes without a direct path can
-// also meet. But a witness could pass on recordings, so it cannot vouch for a node. That
-// node gets a challenge through the relays, which only it can answer.
+// A relay vouches for the original sender, so nodes without a direct path can also meet. But a witness could pass on
+// recordings, so it cannot vouch for a node. That node gets a challenge through the relays, which only the node can
+// answer.
 const (
 	proofLifetime      = 3 * probeInterval
 	minReprobeInterval = 5 * time.Millisecond // a probe may have been sent before the peer could hear it
@@ -93,8 +91,8 @@ type pendingQueue struct {
 	mu     sync.Mutex
 	frames []pendingFrame
 	size   int
-	// counts has the number of frames of each daemon. Replays can fill the queue, and each echo of a live peer
-	// would otherwise search all of it.
+	// counts has the number of frames of each daemon. Replays can fill the queue, and each echo of a live peer would
+	// otherwise search the whole queue.
 	counts map[instance]int
 }
 
@@ -116,7 +114,7 @@ func (w *pendingQueue) add(f pendingFrame) {
 func dropOldest(w *pendingQueue) {
 	oldest := w.frames[0]
 	w.frames[0] = pendingFrame{}
-	w.frames = w.frames[1:] // moving thousands for each packet would keep a processor busy
+	w.frames = w.frames[1:] // moving thousands of frames for each packet would keep a processor busy
 	w.size -= len(oldest.datagram)
 	w.counts[oldest.instance]--
 	if w.counts[oldest.instance] == 0 {

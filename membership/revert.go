@@ -5,16 +5,17 @@ import (
 	"slices"
 )
 
-// A virtual machine that is reverted to a memory snapshot repeats its sequence numbers, so its peers take its
-// frames for replays. They must go on doing so: if they lowered their replay window, recordings would pass too.
-// Nor is the transport alone in this: the whole daemon repeats numbers and times that the others have seen.
+// A virtual machine that is reverted to a memory snapshot repeats its sequence numbers, so its peers take its frames
+// for replays. The peers must go on doing so: if they lowered their replay window, recordings would pass too. The
+// problem is not limited to the transport: the whole daemon repeats numbers and times that the others have seen.
 //
-// So a peer that gets only old frames from a daemon returns the newest frame that it has from it. A daemon that
-// receives a frame of its own which it has not sent yet knows that it was reverted, and has to restart
-// (Options.OnReverted). The frame is the whole evidence, so a witness can return one, but cannot make one up.
+// So a peer that gets only old frames from a daemon returns the newest frame that it has received from that daemon. A
+// daemon that receives a frame of its own which it has not sent yet knows that it was reverted, and has to restart
+// (Options.OnReverted). The frame is the whole evidence, so a witness can return such a frame, but cannot forge one.
 
-// detectRevert does both parts of that for an authentic frame. It reports whether it has consumed the frame.
-// It comes before the replay protection, because both machines may have been reverted.
+// detectRevert takes an authentic frame. It checks a returned frame for a revert of this machine, and returns the
+// newest frame to a sender that seems to have been reverted. The result reports whether the frame was consumed. This
+// check comes before the replay protection, because both machines may have been reverted.
 func (t *transport) detectRevert(f *frame, from *sender, p *peer) (consumed bool) {
 	if f.kind == kindReturned {
 		if t.sealer.hasForgotten(f.body, p.name) && t.onReverted != nil {
@@ -57,7 +58,8 @@ func (s *sender) keepIfNewest(f *frame, now int64) {
 	}
 }
 
-// hasForgotten reports whether this instance has sealed a frame for the node at a time that now lies ahead of it.
+// hasForgotten reports whether this instance has sealed the frame for the named node, although the frame's sequence or
+// age lies in the instance's future.
 func (s *sealer) hasForgotten(sealed []byte, to string) bool {
 	f, err := parseFrame(sealed)
 	if err != nil || f.instance != s.id {

@@ -25,7 +25,7 @@ type roster struct {
 	witness bool // this machine is a witness
 }
 
-// isWitness reports whether one of names is a witness.
+// isWitness reports whether a member that is listed in r.names is a witness.
 func (r *roster) isWitness(name string) bool {
 	if p := r.peers[name]; p != nil {
 		return p.witness.Load()
@@ -38,16 +38,16 @@ func (r *roster) isWitness(name string) bool {
 type peer struct {
 	name           string
 	links          []*peerLink
-	relayRequested atomic.Int64 // when it last set flagNeedsRelay, in nanoseconds since epoch; 0: it hears this node
-	lastHeard      atomic.Int64 // when it was last heard directly, in nanoseconds since epoch; 0: never
-	lastRelayed    atomic.Int64 // when it was last heard through a relay, likewise
-	lastSought     atomic.Int64 // when a frame last went through relays although it was not heard at all, likewise
+	relayRequested atomic.Int64 // when the peer last set flagNeedsRelay, in nanoseconds since epoch; 0: not set
+	lastHeard      atomic.Int64 // when the peer was last heard directly, in nanoseconds since epoch; 0: never
+	lastRelayed    atomic.Int64 // when the peer was last heard through a relay, likewise
+	lastSought     atomic.Int64 // when a frame last went through relays although the peer was not heard, likewise
 	fragments      defragmenter
 	resync         chan struct{} // wakes syncWith
 	down           chan struct{} // signalled in each round in which a link is down
 
-	witness atomic.Bool // it is configured as a witness
-	proved  atomic.Bool // its newest frame had a proof of the node key
+	witness atomic.Bool // the peer is configured as a witness
+	proved  atomic.Bool // the peer's newest frame had a proof of the node key
 
 	backlog   backlog
 	rateLimit rateLimiter
@@ -165,11 +165,10 @@ func (r *roster) uses(a netip.AddrPort) bool {
 	})
 }
 
-// SetNodes replaces the list of nodes at run time. New nodes are contacted
-// and accepted; removed nodes are forgotten and rejected; links appear, move
-// and vanish with the addresses, this node's own included. Unchanged links
-// are not disturbed. Addresses of this node that do not exist yet are bound
-// as soon as they do. It does not wait for any of that.
+// SetNodes replaces the list of nodes at run time. New nodes are contacted and accepted; removed nodes are forgotten
+// and rejected; links appear, move and vanish with the addresses, this node's own included. Unchanged links are not
+// disturbed. Addresses of this node that do not exist yet are bound as soon as they do. SetNodes does not wait for any
+// of that.
 //
 // The nodes learn of a new address at different times. So this node keeps its
 // old address until it can open the new one, and sends to both addresses of a
@@ -217,9 +216,9 @@ func (m *Membership) SetNodes(nodes []config.Node) error {
 	return nil
 }
 
-// startPeer starts the goroutines of a peer. They end with its context.
+// startPeer starts the goroutines of a peer. The goroutines end with the peer's context.
 func (m *Membership) startPeer(p *peer) {
-	go m.gossip.syncWith(p) // Close does not wait for it: nothing interrupts memberlist's ping
+	go m.gossip.syncWith(p) // Close does not wait for this goroutine: nothing interrupts memberlist's ping
 	m.wg.Go(func() { m.transport.diagnoseLinks(p) })
 }
 

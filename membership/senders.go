@@ -31,8 +31,8 @@ type senders struct {
 	clock uint64 // counts uses, to find the least recently used
 }
 
-// origin identifies the sender of a frame. Anybody with the witness key can copy a name and an instance, so
-// frames without a proof never count for the sender of those that have one.
+// origin identifies the sender of a frame. Anybody with the witness key can copy a name and an instance, so frames with
+// a proof and frames without a proof count as coming from different senders.
 type origin struct {
 	name     string
 	instance instance
@@ -45,14 +45,14 @@ type sender struct {
 	keys     atomic.Pointer[acceptedKeys]
 	lastUsed uint64
 	seen     replayWindow
-	age      uint32 // of its newest frame
+	age      uint32 // the age in the sender's newest frame
 	// Highest sequence received on each link. Only higher ones count as
 	// heartbeats, so a replayed frame does not.
 	highestSeq [maxLinks]uint64
-	lastHeard  int64 // when it was last heard, in nanoseconds since the transport's epoch
+	lastHeard  int64 // when the sender was last heard, in nanoseconds since the transport's epoch
 
-	newest   []byte // its newest frame, sealed; see revert.go
-	newestAt int64  // when that came, or was last returned
+	newest   []byte // the sender's newest frame, sealed; see revert.go
+	newestAt int64  // when the newest frame arrived, or was last returned
 }
 
 // acceptedKeys has the receiver's ciphers for each key. It never changes.
@@ -90,7 +90,8 @@ func (s *senders) authenticate(f *frame) (*sender, error) {
 	return nil, errWrongKey
 }
 
-// currentKeys returns the ciphers for the keys of the ring. It derives them only if those have changed.
+// currentKeys returns the ciphers for the keys of the ring. The ciphers are derived again only if the keys have
+// changed.
 func (s *senders) currentKeys() *acceptedKeys {
 	keys := s.ring.Keys()
 	if last := s.keys.Load(); last != nil && slices.Equal(last.keys, keys) {
@@ -104,7 +105,7 @@ func (s *senders) currentKeys() *acceptedKeys {
 	return accepted
 }
 
-// decrypt undoes sealer.encrypt, into a new slice. The key may be another than that of the frame.
+// decrypt undoes sealer.encrypt, into a new slice. The key may differ from the key of the frame.
 func (s *sender) decrypt(id uint64, ciphertext []byte) (plain []byte, ok bool) {
 	associated := messageContext(s.name, s.instance, id)
 	for _, c := range s.keys.Load().ciphers {
@@ -128,7 +129,7 @@ func (s *senders) isLive(from *sender, now int64) bool {
 	return known != nil && now-known.lastHeard < int64(proofLifetime)
 }
 
-// recordFrame records a frame from a live sender. It reports whether this is its first copy, and whether it is
+// recordFrame records a frame from a live sender. It reports whether this is the frame's first copy, and whether it is
 // the newest frame on the link, which counts as a heartbeat. link may be relayedLink.
 func (s *senders) recordFrame(from *sender, f *frame, link int, now int64) (first, alive bool) {
 	s.mu.Lock()

@@ -20,7 +20,7 @@ type socket struct {
 	ops  sync.Pool
 
 	addr     netip.AddrPort
-	link     atomic.Int32 // its number may change
+	link     atomic.Int32 // the number of the socket's link, which may change
 	reading  sync.Once
 	listener net.Listener // for guests; may be nil
 }
@@ -38,8 +38,8 @@ func (s *socket) close() {
 const socketBuffer = 1 << 20
 
 func listenUDP(ctx context.Context, at netip.AddrPort) (*socket, error) {
-	// No SO_REUSEADDR: on UDP it would let a second daemon take our packets. A
-	// killed daemon's address is free at once without it.
+	// No SO_REUSEADDR: on UDP it would let a second daemon take our packets. A killed daemon's address is free at once
+	// even without that option.
 	var config net.ListenConfig
 	family := "udp6"
 	if at.Addr().Is4() {

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// memberlist joins a node, compares its members with it, and repeats a lost ping, over a stream: one
-// side writes its state, and then reads the other's. Here each direction is one long message,
+// memberlist uses a stream to join a node, to compare member lists with a node, and to repeat a lost ping. One side
+// writes its state, and then reads the other side's state. This transport carries each direction as one long message,
 // which begins with the number of the stream.
 
 const (
@@ -68,7 +68,7 @@ func (t *transport) handleStream(c contentType, b []byte, from *sender, p *peer)
 	case c == contentRequest:
 		t.acceptStream(number, body, p)
 	default:
-		// The number is random and encrypted, so no witness knows that of a stream between two nodes.
+		// The number is random and encrypted, so no witness knows the number of a stream between two nodes.
 		if reply, waits := t.replies.LoadAndDelete(number); waits {
 			reply.(chan []byte) <- body
 		}
@@ -123,7 +123,7 @@ func (s *stream) Close() error {
 func (s *stream) RemoteAddr() net.Addr { return memberAddress }
 func (s *stream) LocalAddr() net.Addr  { return &net.UDPAddr{} }
 
-// Only Read waits, so only it needs a deadline.
+// SetReadDeadline sets the stream's only deadline, because only Read waits.
 func (s *stream) SetReadDeadline(t time.Time) error {
 	s.deadline = t
 	return nil

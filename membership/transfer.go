@@ -21,7 +21,7 @@ const (
 
 	minWindow     = 2 // chunks
 	initialWindow = 4
-	maxWindow     = 64 // the receiver's socket buffer holds those of several senders
+	maxWindow     = 64 // the receiver's socket buffer holds the windows of several senders
 
 	maxQueueDelay = 25 * time.Millisecond // what chunks may add to the round trip
 	minTimeout    = 10 * time.Millisecond // added to two round trips
@@ -65,10 +65,10 @@ type transfer struct {
 	topic   string // see Membership.SendLatest; may be empty
 	payload []byte
 	queued  int64
-	started bool // nothing replaces it any more
+	started bool // a newer message can no longer replace this transfer
 
 	id     uint64
-	chunks [][]byte // nil until it is packed
+	chunks [][]byte // nil until the payload is packed
 	acked  []bool
 	unsent []uint32 // the chunks to send
 }
@@ -91,7 +91,7 @@ type outgoing struct {
 	inFlight  []sentChunk // oldest first
 
 	window       float64
-	threshold    float64 // of slow start: below it the window doubles in each round trip, above it grows by one
+	threshold    float64 // ends slow start; the window doubles per round trip below this size, and grows by one above
 	reducedAt    int64   // when the window was last reduced
 	rtt          int64   // smoothed
 	minRTT       int64   // since the queue was last empty; 0: not measured
@@ -154,10 +154,10 @@ func (t *transport) sendTransfers(name string, o *outgoing) {
 	for {
 		p := t.roster.Load().peers[name]
 		if p == nil || p.outgoing != o {
-			return // it is no longer configured
+			return // the node is no longer configured
 		}
 		for n := o.startNext(); n != nil; n = o.startNext() {
-			id, packed := t.sealer.pack(n.content, n.payload, p) // without the lock: it takes milliseconds
+			id, packed := t.sealer.pack(n.content, n.payload, p) // without the lock: packing takes milliseconds
 			o.split(n, id, packed, t.chunkSize(p))
 		}
 		bodies, wait, done := o.nextChunks(t.now())
@@ -182,7 +182,7 @@ func (t *transport) chunkSize(p *peer) int {
 	return max(p.packetLimit()-ipUDPHeaderSize-2*t.sealer.overhead()-1-len(p.name)-chunkHeaderSize, minFragment)
 }
 
-// startNext starts a waiting transfer, if none of its topic is in progress. It returns nil if there is none.
+// startNext starts a waiting transfer, if none of its topic is in progress. It returns nil if no transfer can start.
 func (o *outgoing) startNext() *transfer {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -293,7 +293,7 @@ func (o *outgoing) reduceWindow(sent, now int64) {
 	}
 }
 
-// handleAck records that a chunk has arrived, and ends its transfer if that is complete.
+// handleAck records that a chunk has arrived, and ends the transfer if no chunk is missing.
 func (o *outgoing) handleAck(h chunkHeader, now int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -306,7 +306,7 @@ func (o *outgoing) handleAck(h chunkHeader, now int64) {
 	o.sampleRTT(h.sent, now)
 	n.acked[h.number] = true
 	o.inFlight = slices.DeleteFunc(o.inFlight, func(f sentChunk) bool { return f.transfer == n && f.number == h.number })
-	o.markLost(h.sent, now) // a later chunk has overtaken them
+	o.markLost(h.sent, now) // this chunk has overtaken the chunks that were sent earlier
 	if h.count == 0 {
 		o.remove(func(m *transfer) bool { return m == n })
 	} else if !slices.Contains(n.acked, false) {

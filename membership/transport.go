@@ -37,7 +37,7 @@ type transport struct {
 	predecessors atomic.Pointer[map[string][]string] // see SetFormerAddresses
 
 	onUnknownNode   func(node string)
-	lastUnknownNode atomic.Int64 // when it was called last
+	lastUnknownNode atomic.Int64 // when onUnknownNode was last called
 	onReverted      func(peer string)
 	onBackup        func(conn net.Conn)
 
@@ -49,7 +49,7 @@ type transport struct {
 	counts     counters
 	guests     atomic.Pointer[Guests] // nil: no invitation is open
 	guestConns atomic.Int32
-	epoch      time.Time // link times are counted from here
+	epoch      time.Time // link times are counted from this instant
 	dropPacket func(direction direction, link int, peer string, size int) bool
 
 	sockets [maxLinks]atomic.Pointer[socket]
@@ -65,7 +65,7 @@ type transport struct {
 	deliver      func(Message) // takes a message
 	linksChanged chan struct{} // a link has come up, or was bound
 
-	resolveNeeded chan struct{} // a link is silent, or a peer is heard again over it
+	resolveNeeded chan struct{} // a link is silent, or a peer is heard again over a silent link
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -218,7 +218,7 @@ func (t *transport) handleData(f *frame, from *sender, p *peer) {
 	}
 }
 
-// recordHeartbeat records that a new frame came from the peer over the link. reconnected means that its daemon
+// recordHeartbeat records that a new frame came from the peer over the link. reconnected means that the peer's daemon
 // is new, or was unreachable.
 func (t *transport) recordHeartbeat(p *peer, link int, source netip.AddrPort, reconnected bool) {
 	if l := p.links[link]; l.confirmsNewAddress(source) {
@@ -357,7 +357,7 @@ func (t *transport) sendOver(link int, sealed []byte, p *peer) {
 	if err := s.send(sealed, l.target()); err != nil {
 		t.counts.unsent.Add(1)
 	}
-	// A witness cannot tell whom a frame is meant for, so it must not reach the address's next owner.
+	// A witness cannot tell whom a frame is meant for, so the frame must not reach the address's next owner.
 	if former := l.previousRemote.Load(); former != nil && !t.roster.Load().uses(*former) {
 		_ = s.send(sealed, *former) // the address may be gone
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// memberlist trusts its members. Each can declare another one dead, replace its metadata, answer a ping for it,
-// or make the receiver allocate a hundred megabytes. A witness may be stolen, so memberlist never gets its bytes:
-// its messages are decoded here, and those that it may send are encoded again.
+// memberlist trusts its members. Each member can declare another member dead, replace that member's metadata, answer a
+// ping in its place, or make the receiver allocate a hundred megabytes. A witness may be stolen, so memberlist never
+// gets a witness's bytes. The filter in this file decodes the witness's messages, and encodes the permitted ones again.
 //
 // memberlist has no hook for that, because it does not know who has sent a message. The format below is that of
 // its protocol versions 2 to 5. The tests run the filter against the library itself.
@@ -55,8 +55,8 @@ type pushPullHeader struct {
 }
 
 const (
-	// maxIncarnation leaves a member room to refute a witness's claim. Beyond the largest number it would start
-	// again at zero, and the others would ignore it from then on.
+	// maxIncarnation leaves a member room to refute a witness's claim. Beyond the largest number the incarnation would
+	// start again at zero, and the others would ignore the member from then on.
 	maxIncarnation = math.MaxUint32 / 2
 
 	maxWitnessStream = 128 << 10 // bytes
@@ -73,17 +73,17 @@ var (
 
 // witnessFilter is the state of the filter for one witness. It is safe for concurrent use.
 type witnessFilter struct {
-	rateLimit rateLimiter // of its own, so that gossip never delays a vote
+	rateLimit rateLimiter // separate from the limit on messages, so that gossip never delays a vote
 
 	mu    sync.Mutex
-	pings []uint32 // the numbers of the newest pings to it
+	pings []uint32 // the numbers of the newest pings to the witness
 }
 
 // isWitness reports whether a peer's gossip needs the filter. A witness may have been given the node key.
 func isWitness(from *sender, p *peer) bool { return !from.trusted || p.witness.Load() }
 
-// notePings remembers the pings in a packet to a witness. memberlist takes an ack from anybody, and its
-// numbers are easy to guess.
+// notePings remembers the pings in a packet to a witness. memberlist takes an ack from anybody, and the numbers of
+// pings are easy to guess.
 func (f *witnessFilter) notePings(packet []byte) {
 	const remembered = 4
 	for _, part := range splitPacket(packet) {
@@ -118,14 +118,16 @@ func (t *transport) admitPacket(packet []byte, p *peer) (admitted [][]byte) {
 	return admitted
 }
 
-// admitMessage returns a witness's message with only the fields that it may choose, and whether it may send that.
-// A claim about the receiver does no harm: the receiver refutes it, and the witness learns only from that.
+// admitMessage returns a witness's message with only the fields that a witness may choose, and whether the message is
+// permitted. A claim about the receiver does no harm: the receiver refutes the claim, and only that refutation corrects
+// the witness's view.
 func (t *transport) admitMessage(kind messageType, m gossipMessage, p *peer) (gossipMessage, bool) {
 	claim := gossipMessage{Node: m.Node, Incarnation: m.Incarnation}
 	mayClaim := (m.Node == p.name || m.Node == t.node) && m.Incarnation <= maxIncarnation
 	switch kind {
 	case typePing:
-		// An ack to another node would answer that node's ping of a third one.
+		// The ack must go to the witness. An ack to another node could pass for the answer to that node's ping of a
+		// third member.
 		return gossipMessage{SeqNo: m.SeqNo, Node: t.node, SourceNode: p.name}, true
 	case typeAck:
 		return gossipMessage{SeqNo: m.SeqNo}, p.filter.wasPinged(m.SeqNo)
@@ -188,7 +190,7 @@ func (t *transport) admitPushPull(b []byte, p *peer) []byte {
 
 // splitPacket returns the messages in a packet of memberlist. None is empty. It does not unpack nested ones.
 func splitPacket(b []byte) (parts [][]byte) {
-	const checksumSize = 1 + 4 // the frame has a better one
+	const checksumSize = 1 + 4 // the checksum is skipped, because the frame is authenticated
 	if len(b) >= checksumSize && messageType(b[0]) == typeChecksum {
 		b = b[checksumSize:]
 	}

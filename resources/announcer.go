@@ -29,7 +29,7 @@ type announcer struct {
 	log  *slog.Logger
 	wake chan struct{}
 
-	sending sync.Mutex // held from the choice of a batch until it is sent
+	sending sync.Mutex // held from the choice of a batch until the batch is sent
 
 	mu        sync.Mutex
 	addresses map[string]*announcement
@@ -94,7 +94,7 @@ func (an *announcer) restartGroup(group string) {
 	wakeUp(an.wake)
 }
 
-// forget ends the announcements of an address. One may still be in flight: see wait.
+// forget ends the announcements of an address. An announcement may still be in flight: see wait.
 func (an *announcer) forget(key string) {
 	an.mu.Lock()
 	defer an.mu.Unlock()
@@ -123,7 +123,7 @@ func (an *announcer) enqueue(x *announcement, step int) {
 }
 
 func (an *announcer) dequeue(step int) {
-	an.queues[step][0] = nil // let the garbage collector have it
+	an.queues[step][0] = nil // let the garbage collector free the entry
 	an.queues[step] = an.queues[step][1:]
 }
 

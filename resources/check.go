@@ -19,19 +19,19 @@ import (
 	"haven/internal/process"
 )
 
-// A resource's health check runs from its start to its stop. Only the agent says whether the resource is
-// active here: a check can turn "running" into "unhealthy", and nothing else. So a service that hangs is
-// never taken for stopped, and an answer from another machine never for a running resource.
+// A resource's health check runs from its start to its stop. Only the agent says whether the resource is active on this
+// node: a check can turn "running" into "unhealthy", and nothing else. So a service that hangs is never taken for
+// stopped, and an answer from another machine never for a running resource.
 
 // check is the running check of one resource. It has an engine of its own, because each start
 // begins with no result.
 type check struct {
 	resource        protocol.Suspect
 	name            string // for messages: its http check
-	target          string // its key in the engine
+	target          string // the check's key in the engine
 	engine          *checks.Engine
-	changed         chan struct{} // its health has changed
-	warmup          time.Duration // from the start until it passed; 0: unknown. Only operations use this
+	changed         chan struct{} // signals that the check's health has changed
+	warmup          time.Duration // from the start until the check passed; 0: unknown. Only operations use this
 	failureReported bool          // the last monitor has reported its last failed probe; only operations use this
 }
 
@@ -55,8 +55,8 @@ func (c *check) probeNow(ctx context.Context) checks.Health {
 	}
 }
 
-// CheckTarget returns what a resource's check probes. Without an address of its own, that is where
-// clients find the service: the nearest address before it in the line, or else 127.0.0.1.
+// CheckTarget returns what a resource's check probes. A check without an address of its own probes where clients find
+// the service: the nearest address before the resource in its group, or else 127.0.0.1.
 func CheckTarget(op protocol.Operation) checks.Target {
 	def := op.Resource.Check
 	t := checks.Target{Check: def.HealthCheck, Subject: def.Subject}
@@ -75,8 +75,8 @@ func CheckTarget(op protocol.Operation) checks.Target {
 	return t
 }
 
-// newCheck starts a check. If running is set, the check is assumed up until it reaches its failure threshold.
-// changed is called whenever it goes up or down.
+// newCheck starts a check. If running is set, the check is assumed up until it reaches its failure threshold. changed
+// is called whenever the check goes up or down.
 func (m *Manager) newCheck(op protocol.Operation, running bool, changed func(protocol.Suspect)) *check {
 	t := CheckTarget(op)
 	c := &check{
@@ -138,8 +138,8 @@ func (m *Manager) stopCheck(ctx context.Context, key string) {
 	<-ctx.Done()
 }
 
-// stopLaterChecks ends the checks of the resources after an expired address: probes fail while it is missing. The next
-// monitor of each resource starts its check again.
+// stopLaterChecks ends the checks of the resources after an expired address: probes fail while the address is missing.
+// The next monitor of each resource starts its check again.
 func (m *Manager) stopLaterChecks(ctx context.Context, op protocol.Operation) {
 	for i := range op.Later {
 		if op.Later[i].Check != nil {
@@ -180,8 +180,8 @@ func (m *Manager) operateChecked(
 	return outcome, reason
 }
 
-// isKnownToRun reports whether the outcome of an agent's call shows that the resource runs. Otherwise a failing check may
-// mean that it is dead, and it has to be started again.
+// isKnownToRun reports whether the outcome of an agent's call shows that the resource runs. Otherwise a failing check
+// may mean that the resource is dead, and has to be started again.
 func isKnownToRun(outcome api.Outcome) bool { return outcome == api.Running || outcome == api.Soft }
 
 // awaitCheck completes a start for which the agent has returned started and reason.
@@ -203,12 +203,12 @@ func (m *Manager) awaitCheck(
 		c.warmup = max(time.Since(began), time.Millisecond)
 		return m.applyDirtyMark(op, started, reason)
 	case c.health().Unable != "":
-		return api.Late, diag.Of(err) // no failure: it is stopped, and started again
+		return api.Late, diag.Of(err) // no failure: the resource is stopped, and started again
 	case !errors.Is(context.Cause(ctx), errTimeout) || !isKnownToRun(started):
 		return api.Failed, diag.Of(err)
 	}
 	m.applyDirtyMark(op, started, reason)
-	m.scheduleMonitor(firstMonitorDelay, op) // it may have exited since the agent was last asked
+	m.scheduleMonitor(firstMonitorDelay, op) // the resource may have exited since the agent was last asked
 	return api.Unhealthy, c.describeFailure()
 }
 
@@ -227,9 +227,9 @@ func (m *Manager) warmupOf(op protocol.Operation, outcome api.Outcome) time.Dura
 	return 0
 }
 
-// await waits until the check of a resource that has just been started passes. Until the first
-// good probe it probes more often than its interval, so that a failover is not slowed down.
-// verifyRunning returns an error if the resource is gone, and waiting is useless.
+// await waits until the check of a resource that has just been started passes. Until the first good probe it probes
+// more often than the check's interval, so that a failover is not slowed down. verifyRunning returns an error if the
+// resource is gone, and waiting is useless.
 func (c *check) await(ctx context.Context, verifyRunning func() error) error {
 	for wait := 25 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		select {
@@ -277,7 +277,7 @@ func (m *Manager) checkOutcome(ctx context.Context, op protocol.Operation) (api.
 		return api.Failed, diag.Of(err)
 	}
 	if reason != "" {
-		m.stopCheck(ctx, operationKey(op)) // its failures say nothing about the resource
+		m.stopCheck(ctx, operationKey(op)) // the check's failures say nothing about the resource
 		m.inspectNow(op.Group)
 		return api.Soft, diag.Message{Cause: reason} // not Unable: the resource can still be stopped
 	}
@@ -285,7 +285,7 @@ func (m *Manager) checkOutcome(ctx context.Context, op protocol.Operation) (api.
 	c := m.ensureCheck(ctx, op)
 	h := c.health()
 	if !h.Up && (c.failureReported || h.Probes == 0) {
-		h = c.probeNow(ctx) // an operator may have repaired it since the last probe
+		h = c.probeNow(ctx) // an operator may have repaired the service since the last probe
 	}
 	c.failureReported = false
 	if h.Unable != "" {
@@ -307,7 +307,7 @@ func (m *Manager) checkOutcome(ctx context.Context, op protocol.Operation) (api.
 }
 
 // missingCheckFile returns the file that this node is missing to run the resource's check, as a reason, or "". No start
-// can complete without it. A file that one of the providers may mount is not missing.
+// can complete without that file. A file that one of the providers may mount is not missing.
 func missingCheckFile(r config.Resource, providers []config.Resource) string {
 	if r.Check == nil {
 		return ""
@@ -329,8 +329,8 @@ func missingCheckFile(r config.Resource, providers []config.Resource) string {
 	return ""
 }
 
-// missingCheckFileContext is missingCheckFile for a running resource. It returns an error if the check's files hang, and
-// with them its probe.
+// missingCheckFileContext is missingCheckFile for a running resource. It returns an error if the check's files hang,
+// because the probe then hangs too.
 func missingCheckFileContext(ctx context.Context, r config.Resource) (string, error) {
 	if ctx.Err() != nil {
 		return "", nil // the agent has used up the time
@@ -345,8 +345,8 @@ func missingCheckFileContext(ctx context.Context, r config.Resource) (string, er
 	}
 }
 
-// restartedSince reports whether an administrator or an upgrade has restarted or reloaded the
-// resource after t. That is no failure: like a start, it has the start timeout to pass its check.
+// restartedSince reports whether an administrator or an upgrade has restarted or reloaded the resource after t. That is
+// no failure: as after a start, the resource has the start timeout to pass its check.
 func (m *Manager) restartedSince(ctx context.Context, op protocol.Operation, t time.Time) bool {
 	a, ok := m.agent(op.Resource.Agent).(agents.Restartable)
 	return ok && a.ChangedWithin(ctx, time.Since(t))

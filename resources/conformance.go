@@ -30,8 +30,9 @@ type ConformanceStep struct {
 }
 
 // CheckConformance starts and stops the last resource of a line on this node, and returns how its agent has kept the
-// contract. The earlier ones are assumed to be running. It returns ErrInUse if the resource is running, or one of them
-// may be the cluster's. Once it has begun it also stops the resource and kills its processes, even if the context ends.
+// contract. The earlier resources are assumed to be running. The error is ErrInUse if the resource is running, or if
+// any resource of the line may be the cluster's. A run that has begun always stops the resource and kills its
+// processes, even if the context ends.
 func CheckConformance(ctx context.Context, reg *agents.Registry, c *config.Cluster, line ...config.Resource) ([]ConformanceStep, error) {
 	line = slices.Clone(line)
 	for i := range line {
@@ -58,7 +59,7 @@ func CheckConformance(ctx context.Context, reg *agents.Registry, c *config.Clust
 	if probe.outcome == api.Running {
 		return nil, diag.Errorf("%w, and this one is running", ErrInUse)
 	}
-	if probe.outcome != api.Stopped { // it may be running, so it is not touched
+	if probe.outcome != api.Stopped { // the resource may be running, so it is not touched
 		return run.steps, nil
 	}
 
@@ -79,7 +80,7 @@ type conformance struct {
 	created []string        // the mounts and addresses that have appeared during a start
 }
 
-// exercise plays the life of a resource. It ends early if the later steps would mean nothing.
+// exercise takes a resource through its life cycle. It ends early if the later steps would mean nothing.
 func (run *conformance) exercise(ctx context.Context) {
 	run.checkInterface(ctx, "metadata and exit codes", false)
 	run.expect(ctx, "stop when never started", api.Stop, api.Stopped)
@@ -104,7 +105,8 @@ func (run *conformance) exercise(ctx context.Context) {
 // cleanUp removes the resource, in whatever state it is.
 func (run *conformance) cleanUp(ctx context.Context) {
 	run.expect(ctx, "final stop", api.Stop, api.Stopped)
-	if standby := agents.StandbyOf(run.found.Agent, run.resource); standby != nil { // its stop leaves settings on purpose
+	if standby := agents.StandbyOf(run.found.Agent, run.resource); standby != nil {
+		// The agent's stop leaves the standby settings in place on purpose.
 		run.inScope(ctx, "removal of the standby settings", func(ctx context.Context, c *agents.Call) []string {
 			if err := standby.Retire(ctx, c); err != nil {
 				return []string{err.Error()}
@@ -125,7 +127,8 @@ func (run *conformance) expect(ctx context.Context, name string, action api.Acti
 		return trial{}
 	}
 	call := run.newCall()
-	call.Foreign = action == api.Probe && want == api.Stopped // also look where something else would have put it
+	// Also look for an instance that was started outside Haven.
+	call.Foreign = action == api.Probe && want == api.Stopped
 	before := mountsAndAddresses()
 	began := time.Now()
 	t, err := runStandalone(ctx, run.registry, call, action)
@@ -133,7 +136,8 @@ func (run *conformance) expect(ctx context.Context, name string, action api.Acti
 	switch {
 	case t.outcome == api.Soft:
 		t.outcome = api.Running
-	case t.outcome == api.Undetectable && run.found.Kind == agents.Native: // it sees, and stops, only its own instances
+	case t.outcome == api.Undetectable && run.found.Kind == agents.Native:
+		// The agent sees, and stops, only its own instances.
 		t.outcome = api.Stopped
 	}
 
@@ -167,7 +171,7 @@ func (run *conformance) keep(s *scope) {
 		return
 	}
 	processes := s.Processes()
-	members, _ := processes.Members() // the variable still finds most of them
+	members, _ := processes.Members() // after an error, the environment variable still finds most processes
 	processes.Known = idsOf(members)
 	run.starts = append(run.starts, processes)
 }

@@ -17,8 +17,8 @@ const (
 	copyTimeout = 5 * time.Second
 	// copyInterval is the normal interval between CopyState calls.
 	copyInterval = 3 * time.Second
-	// soleCopyInterval applies while only one node has the newest data. The other cannot take over
-	// until both report that it has caught up.
+	// soleCopyInterval applies while only one node has the newest data. The other node cannot take over until both
+	// nodes report that its copy has caught up.
 	soleCopyInterval = time.Second
 )
 
@@ -52,7 +52,7 @@ func (m *Manager) reportCopies(ctx context.Context, v View) {
 					m.options.Deliver(protocol.Suspect{Group: g.Name, Resource: r.Name})
 				}
 				wasSole[key] = s.Sole != ""
-				// Report it even if unchanged: the core may not have known the group before. But without a free
+				// Report the state even if unchanged: the core may not have known the group before. But without a free
 				// descriptor the state cannot be read, and a healthy copy would look bad.
 				if ok && process.CheckDescriptors() == nil {
 					m.options.Deliver(protocol.CopyReported{

@@ -20,8 +20,8 @@ import (
 // a failed start or stop is unknown too. The mark stays until a stop succeeds or the status
 // reports "running". It survives a daemon restart, but not a reboot.
 //
-// Other agents are marked only once a stop has failed, or a start or stop could not be ended. The block for
-// that ends with a report of "stopped", which a restarted daemon must not make on the word of a status.
+// Other agents are marked only once a stop has failed, or a start or stop could not be ended. The resulting block ends
+// with a report of "stopped", which a restarted daemon must not make merely because the agent's status says so.
 //
 // A start that still waits for its check is recorded in the same way.
 type dirtyMark struct {

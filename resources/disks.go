@@ -32,7 +32,7 @@ type watchedStorage struct {
 	stop  context.CancelFunc
 }
 
-// watchDisks delivers the condition of this node's disks whenever that changes, until the context ends.
+// watchDisks delivers the condition of this node's disks whenever the condition changes, until the context ends.
 func (m *Manager) watchDisks(ctx context.Context, v View) {
 	watcher := disk.NewWatcher()
 	defer watcher.Close()
@@ -103,8 +103,8 @@ func (m *Manager) updateWatchedStorage(ctx context.Context, v View, watched map[
 	}
 }
 
-// lookUpDisks keeps the disks of a resource up to date, until the context ends. In maintenance the resource has none,
-// because a probe would get in the way of an administrator who removes a device.
+// lookUpDisks keeps the disks of a resource up to date, until the context ends. In maintenance the resource has no
+// watched disks, because a probe would get in the way of an administrator who removes a device.
 func (m *Manager) lookUpDisks(ctx context.Context, v View, s *watchedStorage) {
 	for ctx.Err() == nil {
 		call := s.call.Load()
@@ -136,7 +136,7 @@ func (m *Manager) disksOf(ctx context.Context, call *agents.Call) ([]disk.Disk, 
 	return disks, nil
 }
 
-// sampleDisks returns the worst disk of each resource that has one, by its storage name.
+// sampleDisks returns the worst disk of each resource that has disks, by its storage name.
 func sampleDisks(watcher *disk.Watcher, watched map[string]*watchedStorage, c *config.Cluster) map[string]protocol.DiskReport {
 	byStorage := map[string][]disk.Disk{}
 	var all []disk.Disk

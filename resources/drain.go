@@ -20,9 +20,9 @@ import (
 // completes within that time.
 const drainTime = 500 * time.Millisecond
 
-// limitDrain watches the stop of a service that is to start again, here or on another node. Every drainTime it resets the
-// connections to the group's virtual IPs on the ports that the service has closed. A service that keeps listening keeps
-// its connections too. The caller must call the result when the stop has ended.
+// limitDrain watches the stop of a service that is to start again, on this node or another. Every drainTime it resets
+// the connections to the group's virtual IPs on the ports that the service has closed. A service that keeps listening
+// keeps its connections too. The caller must call the returned function when the stop has ended.
 func (m *Manager) limitDrain(ctx context.Context, op protocol.Operation) (end func()) {
 	if op.Action != api.Stop || !op.Resumes || op.Resource.Address {
 		return func() {}

@@ -30,9 +30,8 @@ type gate struct {
 	open *os.File // the pipe that the shell waits on
 }
 
-// newGate prepares the gate for a command. Only the shell inherits the optional file
-// execPipe, and closes it just before the exec. Every program of the daemon passes here, so this is
-// where an unsafe one is refused.
+// newGate prepares the gate for a command. Only the shell inherits the optional file execPipe, and closes it just
+// before the exec. Every program of the daemon passes through newGate, which therefore refuses unsafe programs.
 func newGate(c process.Command, env []string, execPipe *os.File) (*gate, error) {
 	if err := c.CheckSafe(); err != nil {
 		return nil, err
@@ -84,8 +83,8 @@ func viaEnv(env, program []string) (kept, with []string) {
 	return kept, program
 }
 
-// start starts the shell at the daemon's priority. At a lower one, the daemon would have to
-// wait for it on a busy machine.
+// start starts the shell at the daemon's priority. At a lower priority, the daemon would have to wait for the shell on
+// a busy machine.
 func (g *gate) start() error {
 	// Descriptors that a library opened without O_CLOEXEC would leak into the program.
 	_ = unix.CloseRange(3, ^uint(0)>>1, unix.CLOSE_RANGE_CLOEXEC)
@@ -94,8 +93,8 @@ func (g *gate) start() error {
 	return err
 }
 
-// pass resets scheduling and OOM score, then releases the program. The resets are best
-// effort: a daemon that may not reset them has not changed them.
+// pass resets scheduling and OOM score, then releases the program. The resets are best effort: a daemon that may not
+// reset these settings has not changed its own either.
 func (g *gate) pass() error {
 	pid := g.cmd.Process.Pid
 	_ = unix.SchedSetAttr(pid, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL}, 0)

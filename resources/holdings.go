@@ -20,7 +20,7 @@ func holdingPath(runDir, group string) string {
 }
 
 // SaveHolding writes a holding to the run directory, for the next daemon of this boot. If that fails, it removes the
-// previous one, which may say that a running group has stopped.
+// previous holding, which may say that a running group has stopped.
 func SaveHolding(dir, boot string, h protocol.Holding) error {
 	path := holdingPath(dir, h.Group)
 	b, err := json.Marshal(holdingFile{boot, h})
@@ -28,7 +28,7 @@ func SaveHolding(dir, boot string, h protocol.Holding) error {
 		err = replaceFile(path, b)
 	}
 	if err != nil {
-		_ = os.Remove(path) // there may be none
+		_ = os.Remove(path) // the file may not exist
 	}
 	return err
 }

@@ -12,8 +12,8 @@ import (
 	"haven/internal/process"
 )
 
-// RunHook runs a hook of a group. At the timeout, or when the context ends, all its processes are killed.
-// If it exits by itself, its background processes keep running.
+// RunHook runs a hook of a group. At the timeout, or when the context ends, all its processes are killed. If the hook
+// exits by itself, its background processes keep running.
 func (m *Manager) RunHook(ctx context.Context, h protocol.RunHook) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, h.Timeout, diag.Errorf("timed out after %s",
 		config.FormatDuration(h.Timeout)))

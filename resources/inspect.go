@@ -19,7 +19,7 @@ const (
 	// inspectTimeout limits the inspection of one group. An inspection that hangs, for example
 	// on a dead file server, has no result.
 	inspectTimeout = 2 * time.Second
-	// inspectOverdue is how long it may hang before that is reported.
+	// inspectOverdue is how long an inspection may hang before the hang is reported.
 	inspectOverdue = 90 * time.Second
 	// inspectInterval is the normal interval.
 	inspectInterval = 30 * time.Second
@@ -37,11 +37,11 @@ type inspection struct {
 	due      time.Time
 	reported bool
 	resource string // the resource with a missing prerequisite, if any
-	part     string // which of its prerequisites
+	part     string // which prerequisite of that resource is missing
 	reason   string
 	pending  chan inspection // result of an inspection that is still running
-	began    time.Time       // of that one
-	overdue  bool            // it has been reported as overdue
+	began    time.Time       // when the pending inspection began
+	overdue  bool            // the pending inspection has been reported as overdue
 }
 
 // inspectGroups checks that this node has its groups' prerequisites, periodically and after
@@ -108,8 +108,8 @@ func (m *Manager) inspectDue(ctx context.Context, all []*inspection, digest stri
 	running.Wait()
 }
 
-// inspectNow triggers an inspection of a group. Once that finds something missing, it repeats
-// every second and so notices the return quickly.
+// inspectNow triggers an inspection of a group. While a prerequisite is missing, the inspection repeats every second,
+// and so notices a repair quickly.
 func (m *Manager) inspectNow(group string) {
 	select {
 	case m.inspectRequests <- group:
@@ -117,8 +117,8 @@ func (m *Manager) inspectNow(group string) {
 	}
 }
 
-// inspect checks one group and delivers the result if it changed. The next inspection is scheduled from
-// the start of the round, so that its groups stay due together.
+// inspect checks one group and delivers the result if it changed. The next inspection is scheduled from the start of
+// the round, so that the groups of a round stay due together.
 func (m *Manager) inspect(ctx context.Context, x *inspection, digest string, round time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()

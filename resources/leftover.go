@@ -9,14 +9,13 @@ import (
 	"haven/internal/process"
 )
 
-// A leftover is what remains of an operation that could not be ended. While it exists the
-// resource's state is unknown: a hung mount, for example, may complete right after a check
-// found nothing.
+// A leftover is what remains of an operation that could not be ended. While a leftover exists, the resource's state is
+// unknown: a hung mount, for example, may complete right after a check found nothing.
 type leftover struct {
 	scope    process.Scope
-	record   string               // removed when it has ended
+	record   string               // the path of the operation's record, which is removed when the leftover has ended
 	returned <-chan agents.Report // nil: the agent has returned
-	// readOnly is a probe or monitor that the previous daemon left. It changes nothing and was not
+	// readOnly marks a probe or monitor that the previous daemon left. Such an operation changes nothing and was not
 	// overdue, so only a start or stop waits for it.
 	readOnly bool
 }

@@ -2,12 +2,12 @@
 // agent operations, each with a deadline and a process scope that is cleaned up afterwards.
 // It also renews the kernel lifetime of addresses and reports unexpected changes.
 //
-// It never starts or stops a resource on its own. When a Manager is closed, all resources
-// keep running for the next daemon to adopt.
+// The package never starts or stops a resource on its own. When a Manager is closed, all resources keep running for the
+// next daemon to adopt.
 //
-// All that it remembers about a resource is keyed by the resource's identity (config.ResourceID). When a group is
-// renamed, merged or split, the core probes the running resources under their new group, and from then on their events
-// carry the new names.
+// All that a Manager remembers about a resource is keyed by the resource's identity (config.ResourceID). When a group
+// is renamed, merged or split, the core probes the running resources under their new group, and from then on their
+// events carry the new names.
 package resources
 
 import (
@@ -46,9 +46,9 @@ type Options struct {
 	// Grace is the length of a new lease. Below 2.4 s an address may outlive the lease by
 	// 1.2 s, which the core allows for. Zero: inferred from each SetNodeLease.
 	Grace time.Duration
-	// BeforeAddress is called before a group's address starts here, to set up anything that must exist
-	// before clients can reach it. It should take a few milliseconds, and cannot prevent the
-	// start: it must return when ctx ends, which is after half of the start's timeout.
+	// BeforeAddress is called before a group's address starts on this node, to set up anything that must exist before
+	// clients can reach the address. The function should take a few milliseconds, and cannot prevent the start: it must
+	// return when ctx ends, which is after half of the start's timeout.
 	BeforeAddress func(ctx context.Context, group string)
 	// Detach moves a process out of the daemon's systemd unit before it execs a long-lived
 	// program, such as a service. The program starts even if Detach fails. group and resource are the
@@ -158,7 +158,7 @@ func (m *Manager) Run(op protocol.Operation) {
 		outcome, reason := m.operateChecked(limited, op, standbyDone)
 		selfFencing := checkSelfFencing(limited, &m.options, op, outcome)
 		if outcome == api.NoResult {
-			_ = process.Pause(ctx, shortageInterval) // the core repeats it at once
+			_ = process.Pause(ctx, shortageInterval) // the core repeats the operation at once
 		}
 		m.standbys.end(key, op.Action, outcome)
 		m.mu.Lock()
@@ -212,7 +212,8 @@ func (m *Manager) hasOwnTimeout(ctx context.Context, op protocol.Operation) bool
 	return err == nil && found.Kind == agents.Systemd
 }
 
-// yieldsTimeout reports whether the configuration leaves the timeout of an action to the resource, if that is a unit.
+// yieldsTimeout reports whether the configuration leaves the timeout of an action to the resource, provided that the
+// resource is a systemd unit.
 func yieldsTimeout(r config.Resource, action api.Action) bool {
 	return action == api.Start && r.OwnStartTimeout || action == api.Stop && r.OwnStopTimeout
 }
@@ -234,7 +235,7 @@ func withTimeout(ctx context.Context, op protocol.Operation, reg *agents.Registr
 // reportsProgress reports whether the start of a resource restarts its timeout while it works.
 func reportsProgress(reg *agents.Registry, r config.Resource) bool {
 	if r.Address {
-		return false // thousands may start at once, so spare them the lookup
+		return false // thousands of addresses may start at once, so skip the lookup
 	}
 	agent := reg.Native(r.Agent)
 	return r.Replication != "" || agent != nil && agent.Metadata(r).ReportsProgress
@@ -242,7 +243,7 @@ func reportsProgress(reg *agents.Registry, r config.Resource) bool {
 
 // resultLevel returns the level at which the result of an operation is logged.
 func resultLevel(op protocol.Operation, outcome api.Outcome, cancelled bool) slog.Level {
-	obsolete := op.Watch || op.Action == api.Monitor && cancelled // the core ignores its failure
+	obsolete := op.Watch || op.Action == api.Monitor && cancelled // the core ignores the failure of such an operation
 	switch {
 	case outcome == api.Unfinished, (outcome == api.Failed || outcome == api.Unhealthy) && !obsolete && !op.CheckFailing:
 		return slog.LevelWarn
@@ -277,13 +278,13 @@ func (m *Manager) Cancel(id uint64) {
 	}
 }
 
-// SetNodeLease sets the time until which this node may keep its addresses, or Forever. The Manager
-// sets no lifetime beyond that time, and removes nothing when it passes.
+// SetNodeLease sets the time until which this node may keep its addresses, or Forever. The Manager sets no lifetime
+// beyond that time, and removes nothing when the time passes.
 func (m *Manager) SetNodeLease(until clock.Instant) { m.renewer.setLease(until) }
 
-// SetLifetime selects the kernel lifetime of a group's addresses: until the latest SetNodeLease (the
-// default), while this daemon lives, or forever. LifetimeSet is delivered once all addresses
-// have it, including those being started; at once if there are none.
+// SetLifetime selects the kernel lifetime of a group's addresses: until the latest SetNodeLease (the default), while
+// this daemon lives, or forever. LifetimeSet is delivered once all addresses have that lifetime, including those being
+// started; at once if the group has no addresses.
 //
 // A permanent address is not restored if it is removed.
 func (m *Manager) SetLifetime(group string, kind protocol.Lifetime) { m.renewer.setKind(group, kind) }

@@ -12,20 +12,19 @@ import (
 	"haven/internal/process"
 )
 
-// Virtual IPs have no monitor interval. The Manager remembers the last monitor result of each one, and asks
-// the agent again after each network change. The core is told only of groups whose result has changed, so
-// an unrelated change costs it nothing.
+// Virtual IPs have no monitor interval. The Manager remembers the last monitor result of each address, and asks the
+// agent again after each network change. The core is told only of groups whose result has changed, so an unrelated
+// change costs the core nothing.
 
-// debounce is how long further changes are collected after one is handled, because a network
-// change is a dozen events. While changes continue, as on a container host, it doubles up to
-// maxDebounce.
+// debounce is how long further changes are collected after one is handled, because a network change is a dozen events.
+// While changes continue, as on a container host, the time doubles up to maxDebounce.
 const (
 	debounce    = 50 * time.Millisecond
 	maxDebounce = time.Second
 )
 
 // recheckDelay is the delay after which addresses are restored a second time, at the start of a burst of changes.
-// Another address manager that shuts down removes them one by one.
+// Another address manager that shuts down removes the addresses one by one.
 const recheckDelay = 3 * time.Millisecond
 
 // networkWatch tracks the agents and addresses that network changes may affect.
@@ -52,7 +51,7 @@ func (w *networkWatch) notify() {
 	wakeUp(w.pending)
 }
 
-// wakeUp leaves a token for the goroutine that reads c, which holds one. It never blocks.
+// wakeUp leaves a token for the goroutine that reads c, a channel with a capacity of one. It never blocks.
 func wakeUp(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -60,8 +59,8 @@ func wakeUp(c chan<- struct{}) {
 	}
 }
 
-// watchAddress is called when an operation on an address begins; the returned function must be called with
-// its result. It starts the agent's Watch, unless that is already running.
+// watchAddress is called when an operation on an address begins; the returned function must be called with its result.
+// It starts the agent's Watch, unless Watch is already running.
 func (m *Manager) watchAddress(a agents.Agent, action api.Action, c *agents.Call) (ended func(api.Outcome, string)) {
 	w := &m.networkWatch
 	key := c.Key()
@@ -78,7 +77,7 @@ func (m *Manager) watchAddress(a agents.Agent, action api.Action, c *agents.Call
 
 	return func(outcome api.Outcome, reason string) {
 		if action != api.Monitor {
-			return // the core follows it with a monitor
+			return // the core follows any other operation with a monitor
 		}
 		m.mu.Lock()
 		w.results[key] = &monitorResult{a, call, outcome, reason}
@@ -89,7 +88,7 @@ func (m *Manager) watchAddress(a agents.Agent, action api.Action, c *agents.Call
 	}
 }
 
-// watchNetwork runs the agent's Watch until the Manager is closed. While it fails, each try counts as a change.
+// watchNetwork runs the agent's Watch until the Manager is closed. While Watch fails, each try counts as a change.
 func (m *Manager) watchNetwork(e agents.Expiring) {
 	for {
 		err := e.Watch(m.base, m.networkWatch.notify)

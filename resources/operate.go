@@ -82,10 +82,11 @@ func (m *Manager) operate(
 	outcome, reason = m.execute(ctx, op, found, call)
 	endDrain()
 	if op.Action == api.Probe && outcome == api.Soft {
-		outcome = api.Running // a probe only asks whether the resource is here
+		outcome = api.Running // a probe only asks whether the resource is active on this node
 	}
 	if foundShared(m.options.Registry, m.view.Load(), op, outcome) {
-		// The standby of each group would keep stopping what the owner of the other runs.
+		// Otherwise a node that is the standby of one group would keep stopping the resource that it runs for the other
+		// group.
 		return api.Stopped, diag.Message{Cause: "it is running, but another group has it too"}
 	}
 	m.track(op, found.Agent, call, outcome)
@@ -108,7 +109,8 @@ func foundShared(reg *agents.Registry, view *View, op protocol.Operation, outcom
 	return c != nil && agents.IsShared(reg, c, op.Group, op.Resource)
 }
 
-// whyExpired returns why the lifetime of an address that a monitor has missed ran out, or "" if it did not.
+// whyExpired returns why the lifetime of an address ran out, if a monitor has found the address missing for that
+// reason. Otherwise it returns "".
 func (m *Manager) whyExpired(op protocol.Operation, key string, outcome api.Outcome) string {
 	lostAddress := op.Resource.Address && op.Action == api.Monitor && !op.Idle && outcome == api.Stopped
 	if !lostAddress {
@@ -117,8 +119,8 @@ func (m *Manager) whyExpired(op protocol.Operation, key string, outcome api.Outc
 	return m.renewer.expiryCause(key)
 }
 
-// beforeStart prepares a start. It returns why it is too late for it, or "". expiring means that the
-// resource gets a lifetime in the kernel.
+// beforeStart prepares a start. It returns why the start is too late, or "". expiring means that the resource gets a
+// lifetime in the kernel.
 func (m *Manager) beforeStart(ctx context.Context, op protocol.Operation, call *agents.Call, expiring bool) (late string) {
 	if !op.Before.IsZero() && m.options.Now().Reached(op.Before) {
 		return fmt.Sprintf("not started: the permission to start had expired on %s", m.options.Node)
@@ -149,11 +151,11 @@ func (m *Manager) findAgent(ctx context.Context, op protocol.Operation) (agents.
 		if err == nil {
 			err = found.Agent.Check(op.Resource)
 		} else if errors.Is(err, agents.ErrNotFound) {
-			err = diag.OwnError(err) // it quotes only the agent's name
+			err = diag.OwnError(err) // the error quotes only the agent's name
 		}
 		ended <- err
 	}
-	if agents.IsAddress(op.Resource.Agent) { // its agent is built in
+	if agents.IsAddress(op.Resource.Agent) { // the agent of an address is built in
 		search()
 		return found, <-ended
 	}
@@ -179,8 +181,8 @@ func (m *Manager) wrap(found agents.Found) agents.Agent {
 	return found.Agent
 }
 
-// prepareCall writes the records that the next daemon needs, and ends the leftovers of earlier
-// operations. It fails if one of them is still alive.
+// prepareCall writes the records that the next daemon needs, and ends the leftovers of earlier operations. It fails if
+// a leftover is still alive.
 func (m *Manager) prepareCall(op protocol.Operation, found agents.Found, key string) error {
 	changes := op.Action == api.Start || op.Action == api.Stop
 	if a := agents.StandbyOf(found.Agent, op.Resource); a != nil && changes {
@@ -216,7 +218,7 @@ func (m *Manager) detacher(group string, r config.Resource) func(ctx context.Con
 		}
 		cgroup := process.Cgroup(pid)
 		if cgroup == process.Cgroup(os.Getpid()) {
-			return "" // it has not moved yet, and the daemon's other programs are not part of the service
+			return "" // the process has not moved yet, and the daemon's other programs are not part of the service
 		}
 		return cgroup
 	}

@@ -17,8 +17,8 @@ import (
 // wait for them. Call it before any probe, because an orphan could still start a resource. Operations
 // on that resource wait for the orphan, and are Unfinished for as long as it survives.
 //
-// wait waits for those of one group or Programs.Purpose, or with "" for all, about three seconds at
-// most. Its error names the processes that survive.
+// The returned function waits for the orphans of one group or Programs.Purpose, or with "" for all orphans, for about
+// three seconds at most. Its error names the processes that survive.
 func (m *Manager) KillOrphans() (wait func(group string) error) {
 	dir := filepath.Join(m.options.Dir, "operations")
 	entries, readErr := os.ReadDir(dir)
@@ -77,6 +77,6 @@ func (m *Manager) killOrphan(r record, path string) (wait func() error) {
 		m.leftovers[key] = slices.DeleteFunc(m.leftovers[key], func(x leftover) bool { return x.record == path })
 		return nil
 	})
-	go func() { _ = wait() }() // its callers get the error
+	go func() { _ = wait() }() // the other callers of wait get the error
 	return wait
 }

@@ -125,7 +125,7 @@ func (c *collector) output(exit int) process.Output {
 func (m *Manager) BoundLogs(ctx context.Context) {
 	dirs := []string{filepath.Join(m.options.Dir, "output"), filepath.Join(m.options.Dir, "exec")}
 	for _, dir := range dirs {
-		_ = os.Mkdir(dir, 0o755) // so that it can be watched before its first log; one that is missing is polled
+		_ = os.Mkdir(dir, 0o755) // so that the directory can be watched before its first log; a missing one is polled
 	}
 	logs := func() (all []string) {
 		for _, dir := range dirs {

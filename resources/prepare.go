@@ -19,7 +19,7 @@ type preparations struct {
 
 	// Prepared agents by name.
 	configured map[string]agents.Preparer // in the active configuration
-	removed    map[string]agents.Preparer // no longer in it; released once they have stopped
+	removed    map[string]agents.Preparer // no longer configured; released once they have stopped
 }
 
 // Timeouts for preparing and releasing all agents, and the retry interval for releasing.

@@ -44,7 +44,7 @@ func (p Programs) Run(ctx context.Context, c process.Command) (process.Output, e
 	}
 	var left *unkillableError
 	if !errors.As(err, &left) {
-		s.close() // otherwise the next daemon retries
+		s.close() // otherwise the record stays, and the next daemon retries
 	}
 	return out, err
 }

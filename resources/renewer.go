@@ -24,7 +24,7 @@ var Forever = clock.Instant{Boot: math.MaxInt64, Raw: math.MaxInt64}
 // addresses change (measured; config.AddressExpiry allows for that). Lifetimes are whole seconds.
 const (
 	minExpiry      = 1200 * time.Millisecond // the time within which a lifetime of 1 s usually expires
-	finalHeadStart = 100 * time.Millisecond  // head start for the final renewals: a busy machine wakes us late
+	finalHeadStart = 100 * time.Millisecond  // head start for the final renewals: a busy machine wakes the renewer late
 	finalInterval  = 20 * time.Millisecond   // interval of the final renewals
 	renewInterval  = 600 * time.Millisecond  // shortest normal interval; above most keepalives, since a heartbeat also renews
 	shortInterval  = 250 * time.Millisecond  // interval while 1 s is armed until the lease expires
@@ -75,7 +75,7 @@ type renewal struct {
 	batches []batch                 // all members; nil after they have changed
 	armed   time.Time               // zero: not yet
 	length  time.Duration
-	recheck bool // the network has changed since then
+	recheck bool // the network has changed since the last renewal
 	refused bool // at the last pass the lease was too short for a renewal
 }
 
@@ -173,8 +173,7 @@ func (rn *renewer) setLease(until clock.Instant) {
 	}
 }
 
-// setKind sets the lifetime kind of a group's addresses. LifetimeSet is delivered once they
-// all have it.
+// setKind sets the lifetime kind of a group's addresses. LifetimeSet is delivered once all addresses have that kind.
 func (rn *renewer) setKind(group string, kind protocol.Lifetime) {
 	rn.leaseMu.Lock()
 	if kind == protocol.LifetimeNodeLease {
@@ -188,9 +187,9 @@ func (rn *renewer) setKind(group string, kind protocol.Lifetime) {
 	wakeUp(rn.wake)
 }
 
-// setLine takes note of the resources that the group of a probe has. Addresses that another group had until now
-// move to this group with the next pass, so that they get its lifetime kind even if their own probes come late.
-// It never blocks.
+// setLine takes note of the resources that the group of a probe has. Addresses that another group had until now move to
+// this group with the next pass, so that they get this group's lifetime kind even if their own probes come late.
+// setLine never blocks.
 func (rn *renewer) setLine(probe protocol.Operation) {
 	rn.leaseMu.Lock()
 	rn.probes = slices.DeleteFunc(rn.probes, func(p protocol.Operation) bool { return p.Group == probe.Group })
@@ -225,8 +224,9 @@ func (rn *renewer) endStart(group string) {
 	}
 }
 
-// setGrace sets the length of future leases. A short length applies at once, because the current lease is not
-// renewed until it is as short. A long one applies from the next lease, because the current one is still short.
+// setGrace sets the length of future leases. A short length applies at once, because the current lease is not renewed
+// until its remaining time is that short. A longer length applies from the next lease, because the current lease is
+// still short.
 func (rn *renewer) setGrace(d time.Duration) {
 	rn.leaseMu.Lock()
 	rn.grace = d
@@ -247,8 +247,8 @@ func (rn *renewer) leaseLeft() time.Duration {
 	return timeLeft(rn.until, rn.options.Now())
 }
 
-// lifetime returns the lifetime that the lease allows now: whole seconds or network.Forever.
-// The error explains why it allows none.
+// lifetime returns the lifetime that the lease allows now: whole seconds or network.Forever. The error explains why the
+// lease allows no lifetime.
 func (rn *renewer) lifetime() (time.Duration, error) {
 	rn.leaseMu.Lock()
 	defer rn.leaseMu.Unlock()
@@ -407,7 +407,7 @@ func (rn *renewer) runDue(ctx context.Context) time.Duration {
 	rn.mu.Lock()
 	defer rn.mu.Unlock()
 	rn.reassign()
-	delay := time.Hour // add wakes us
+	delay := time.Hour // add wakes the renewer
 
 	// Permanent addresses are armed once and then left alone, so that an operator can remove them during maintenance.
 	const forever = protocol.LifetimeForever
@@ -422,7 +422,7 @@ func (rn *renewer) runDue(ctx context.Context) time.Duration {
 	return delay
 }
 
-// regroup gives the addresses the group and the name that the lines of the latest probes have for them.
+// regroup updates the group and the name of each address from the resources that the latest probes list.
 func (rn *renewer) regroup() {
 	rn.leaseMu.Lock()
 	probes := rn.probes
@@ -446,8 +446,8 @@ func (rn *renewer) regroup() {
 // moveToGroup moves an address to another group without interrupting its renewal.
 func (rn *renewer) moveToGroup(x *heldAddress, group string) {
 	if x.kind == protocol.LifetimeForever {
-		// A permanent address needs no renewal, and arming it again would restore it if an operator has removed it
-		// during maintenance. Its probe adds it again if it is still there.
+		// A permanent address needs no renewal, and arming would restore an address that an operator has removed during
+		// maintenance. If the address is still present, its probe adds it to the renewer again.
 		rn.forget(x.key)
 		return
 	}
@@ -517,7 +517,7 @@ func (rn *renewer) renew(ctx context.Context, kind protocol.Lifetime) time.Durat
 		l.length = life
 		recheck := l.recheck || len(l.pending) == len(l.members)
 		l.recheck = false
-		rn.arm(ctx, l.all(), kind, allowed, recheck) // those that fail become pending
+		rn.arm(ctx, l.all(), kind, allowed, recheck) // addresses that fail become pending
 	}
 	if len(l.pending) > 0 {
 		allArmed = rn.arm(ctx, byAgent(l.pending), kind, allowed, true)
@@ -537,8 +537,8 @@ func (rn *renewer) renew(ctx context.Context, kind protocol.Lifetime) time.Durat
 	return delay
 }
 
-// shorten corrects the lifetime that has just been armed. If this process was paused during the renewal, it is
-// now too long. After the lease has expired it sets the minimum of one second.
+// shorten corrects the lifetime that has just been armed. If this process was paused during the renewal, the lifetime
+// is now too long. After the lease has expired, shorten sets the minimum of one second.
 func (rn *renewer) shorten(ctx context.Context, armed time.Duration) {
 	if armed <= time.Second || armed == network.Forever || rn.leaseLeft()+finalHeadStart >= armed/5*6 {
 		return
@@ -577,9 +577,9 @@ func (rn *renewer) reportLifetimes() {
 	}
 }
 
-// dropExpired drops the addresses of a renewal if their lifetime has run out. The kernel may have removed them, and
-// another node may have them. Restoring them would be a start, which only the core may permit. Those still present
-// are renewed again once a monitor finds them.
+// dropExpired drops the addresses of a renewal if their lifetime has run out. The kernel may have removed the
+// addresses, and another node may be using them. Restoring an address would be a start, which only the core may permit.
+// Addresses that are still present are renewed again once a monitor finds them.
 func (rn *renewer) dropExpired(l *renewal) {
 	if l.armed.IsZero() || l.length == network.Forever || time.Since(l.armed) < l.length-expiryTolerance {
 		return
@@ -603,8 +603,8 @@ func (rn *renewer) expiryCause(key string) string {
 	return rn.expired[key]
 }
 
-// handleMissing handles an address that a monitor found missing: it restores one that another program has removed,
-// or stops renewing it. It reports whether the monitor must run again.
+// handleMissing handles an address that a monitor found missing. It restores an address that another program has
+// removed, and otherwise stops the renewal. The result reports whether the monitor must run again.
 func (rn *renewer) handleMissing(ctx context.Context, key string) bool {
 	rn.mu.Lock()
 	defer rn.mu.Unlock()
@@ -662,7 +662,7 @@ func (rn *renewer) arm(
 func (rn *renewer) reportRepair(x *heldAddress, a agents.Armed) {
 	// Watch does not report the agent's own changes, and the address may now be on a link that is down.
 	suspect := protocol.Suspect{Group: x.group, Resource: x.resource.Name}
-	if cause := rn.expired[x.key]; cause != "" && a.Restored { // it was still there at its last monitor
+	if cause := rn.expired[x.key]; cause != "" && a.Restored { // the last monitor still found the address
 		rn.options.Log.Warn("restored a virtual IP whose kernel lifetime had expired",
 			"group", x.group, "resource", x.resource.Name, "because", cause)
 	} else {

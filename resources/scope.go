@@ -57,7 +57,7 @@ type record struct {
 	Resource  string            `json:"resource"`
 	ID        config.ResourceID `json:"id,omitzero"` // see config.Resource.ID
 	Action    string            `json:"action"`
-	Processes []process.ID      `json:"processes"`        // leaders of its sessions
+	Processes []process.ID      `json:"processes"`        // leaders of the operation's sessions
 	Cgroup    string            `json:"cgroup,omitempty"` // to which Options.Detach has moved its long-lived programs
 }
 
@@ -263,7 +263,7 @@ func (s *scope) release(ctx context.Context, g *gate, longLived bool) (process.I
 	if longLived && s.detach != nil {
 		cgroup = s.detach(ctx, p.PID)
 	}
-	if cgroup != "" && s.file.Action == string(api.Start) { // a hook shares it with what its earlier runs have left
+	if cgroup != "" && s.file.Action == string(api.Start) { // a hook shares its cgroup with processes of earlier runs
 		s.mu.Lock()
 		s.file.Cgroup = cgroup
 		s.mu.Unlock()
@@ -344,8 +344,8 @@ func (s *scope) runDaemonizing(ctx context.Context, c process.Command) (process.
 	return process.Output{Exit: -1, All: readHeadTail(f)}, err
 }
 
-// Spawn starts a long-lived program. It returns only when the gate shell execs it, so that a
-// slow shell does not count as the program's uptime.
+// Spawn starts a long-lived program. It returns only when the gate shell execs the program, so that a slow shell does
+// not count as the program's uptime.
 func (s *scope) Spawn(ctx context.Context, c process.Command) (int, error) {
 	if _, err := os.Stat(c.Path); err != nil {
 		return 0, err // clearer than the shell's message
@@ -366,7 +366,7 @@ func (s *scope) Spawn(ctx context.Context, c process.Command) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	go func() { // reap it; callers wait by process.ID
+	go func() { // reap the process; callers wait by process.ID
 		// cmd.Wait alone would hold one of the threads that the daemon keeps for a shortage of processes.
 		_ = id.Wait(context.Background())
 		_ = cmd.Wait()

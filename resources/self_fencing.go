@@ -9,7 +9,8 @@ import (
 	"haven/internal/diag"
 )
 
-// checkSelfFencing inspects the group of a monitor that asks for it, and has found its resource running.
+// checkSelfFencing checks whether a group's storage fences itself. It does so only after a monitor that asks for the
+// check and has found its resource running.
 func checkSelfFencing(ctx context.Context, options *Options, op protocol.Operation, outcome api.Outcome) protocol.SelfFencing {
 	if !op.CheckSelfFencing || outcome != api.Running && outcome != api.Soft {
 		return protocol.SelfFencing{}

@@ -14,12 +14,13 @@ import (
 	"haven/internal/process"
 )
 
-// A service is the processes that the starts of a script, an OCF agent or a command have left running. Such an
-// agent knows its main process at best. If that is killed, it reports "stopped" while the workers keep their ports and
-// files, and the next start fails. So the resource counts as stopped only when they are gone too.
+// A service is the processes that the starts of a script, an OCF agent or a command have left running. Such an agent
+// knows its main process at best. If the main process is killed, the agent reports "stopped" while the workers keep
+// their ports and files, and the next start fails. So the resource counts as stopped only when the workers are gone
+// too.
 //
-// They are recorded in the run directory, so the next daemon knows them. All methods do nothing on a nil service, or
-// for another action than they name.
+// The processes are recorded in the run directory for the next daemon. All methods do nothing on a nil service, or for
+// another action than they name.
 type service struct {
 	options *Options
 	op      protocol.Operation
@@ -33,7 +34,7 @@ type serviceRecord struct {
 }
 
 // serviceOf returns the service of an operation's resource, or nil. The other built-in agents manage their processes
-// themselves, and some leave one on purpose, such as a mail in delivery.
+// themselves, and some leave a process on purpose, such as a mail in delivery.
 func serviceOf(o *Options, op protocol.Operation, found agents.Found) *service {
 	if !isExternal(found) && op.Resource.Describe().Command == "" {
 		return nil
@@ -63,11 +64,11 @@ func (s *service) remember(start *scope, outcome agents.Outcome) {
 
 	processes := start.Processes()
 	if processes.Cgroup == "" {
-		// Without a control group, some can be recognized only now, by their session or parent.
-		members, _ := processes.Members() // the variable still finds most of them
+		// Without a control group, some processes can be recognized only now, by their session or parent.
+		members, _ := processes.Members() // after an error, the environment variable still finds most processes
 		processes.Known = idsOf(members)
 	}
-	processes.Sessions = nil // their IDs may be reused long before the stop
+	processes.Sessions = nil // session IDs may be reused long before the stop
 
 	b, err := json.Marshal(serviceRecord{Boot: s.options.Boot, Starts: append(s.starts(), processes)})
 	if err == nil {
@@ -79,8 +80,8 @@ func (s *service) remember(start *scope, outcome agents.Outcome) {
 	}
 }
 
-// endAfterStop ends the processes that a successful stop has missed, and returns the final outcome. They may be
-// shutting down already, so they get SIGTERM and a quarter of the remaining time before SIGKILL.
+// endAfterStop ends the processes that a successful stop has missed, and returns the final outcome. The processes may
+// be shutting down already, so they get SIGTERM and a quarter of the remaining time before SIGKILL.
 func (s *service) endAfterStop(
 	ctx context.Context, stop *scope, outcome api.Outcome, reason diag.Message,
 ) (api.Outcome, diag.Message) {
@@ -95,7 +96,7 @@ func (s *service) endAfterStop(
 		if len(left) > 0 {
 			s.options.Log.Warn("terminating processes that the stop of their service has left running",
 				"group", s.op.Group, "resource", s.op.Resource.Name, "processes", describeProcesses(left))
-			processes.Known = slices.Concat(processes.Known, idsOf(left)) // they may have lost their parents
+			processes.Known = slices.Concat(processes.Known, idsOf(left)) // the processes may have lost their parents
 			err = kill(processes)
 		}
 		if err != nil {

@@ -195,7 +195,7 @@ func (m *Manager) adjustForShortage(
 	reason = noResult(op, cmp.Or(cause, nodeShortage))
 	if op.Action == api.Start && (s.started() || !m.onlyRunsPrograms(op)) {
 		_ = process.Pause(m.base, shortageInterval)
-		return api.Late, reason // it may be partly done, so it is stopped first
+		return api.Late, reason // the start may be partly done, so the resource is stopped first
 	}
 	return api.NoResult, reason
 }
@@ -238,7 +238,7 @@ func (s shortageScope) Spawn(ctx context.Context, c process.Command) (int, error
 	return pid, err
 }
 
-// noteShortage remembers err if it is a shortage, and returns the first one, or nil.
+// noteShortage remembers err if it is a shortage, and returns the first shortage, or nil.
 func (s *scope) noteShortage(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -178,7 +178,7 @@ func (m *Manager) callStandby(ctx context.Context, s standbyResource, permits fu
 	defer leave()
 	err = do(ctx, a, call)
 	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
-		return false, err // an operation has interrupted it
+		return false, err // an operation has interrupted the call
 	}
 	return true, err
 }

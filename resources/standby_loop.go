@@ -141,11 +141,11 @@ func (s *standbyLoop) reconcile(ctx context.Context, wanted, recorded []standbyR
 
 func (s *standbyLoop) apply(ctx context.Context, w standbyResource) {
 	if s.Frozen(w.Group) {
-		return // an operator may have undone it on purpose
+		return // an operator may have undone the settings on purpose
 	}
 	done, err := s.standBy(ctx, w.Group, w.Resource)
 	if ctx.Err() != nil || !done {
-		return // an operation may have interrupted it
+		return // an operation may have interrupted the call
 	}
 	s.logOnce(keyOf(w), err, "cannot apply the standby settings of a stopped resource",
 		"group", w.Group, "resource", w.Resource.Name)

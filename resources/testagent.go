@@ -19,10 +19,10 @@ import (
 	"haven/internal/process"
 )
 
-// TestAgent runs one operation outside any cluster and returns its outcome and the output of
-// the agent's programs. An address gets a lifetime of one minute and is not renewed. The
-// timeout is the resource's own, or the agent's default. Group and name identify the state
-// of a resource that already runs here. Failed, Unfinished and Unable also yield an error.
+// TestAgent runs one operation outside any cluster and returns its outcome and the output of the agent's programs. An
+// address gets a lifetime of one minute and is not renewed. The timeout is the resource's own, or the agent's default.
+// Group and name identify the state of a resource that already runs on this node. Failed, Unfinished and Unable also
+// yield an error.
 func TestAgent(ctx context.Context, reg *agents.Registry, group string, r config.Resource, action api.Action) (api.Outcome, string, error) {
 	reg.SetTraits(&r)
 	t, err := runStandalone(ctx, reg, &agents.Call{Group: group, Resource: r}, action)
@@ -89,7 +89,7 @@ func runStandalone(ctx context.Context, reg *agents.Registry, call *agents.Call,
 	report, late := m.call(ctx, found.Agent, action, call)
 	t := trial{scope: s}
 	if late == nil && (action == api.Probe || action == api.Monitor) {
-		t.lingering, _ = m.drain(ctx, s, op) // finishOperation reports those that survive
+		t.lingering, _ = m.drain(ctx, s, op) // finishOperation reports the processes that survive
 	}
 	outcome, reason := m.finishOperation(ctx, s, op, report, late)
 	if outcome == api.Stopped && call.Foreign && report.Inconclusive {

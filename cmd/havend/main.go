@@ -56,7 +56,7 @@ func run(args []string) int {
 		}
 		return exitOK
 	}
-	realtime.ReserveThreads() // early: their stacks then get pages that have never been used, and stay out of memory
+	realtime.ReserveThreads() // call this early, so that the threads' stacks get unused pages, which stay out of memory
 	realtime.CalmMonitor()
 	log := slog.New(logging.NewHandler(stderr, s.Verbose))
 	if err := daemon.Run(context.Background(), s, log); err != nil {

@@ -72,7 +72,7 @@ func (f finder) openSoftdog() (*Watchdog, error) {
 }
 
 // devices returns the path of each watchdog. /dev/watchdog is an alias of watchdog0, unless an old driver such as
-// ipmi_watchdog has it; the numbers then begin with 1.
+// ipmi_watchdog owns that path; the numbers then begin with 1.
 func (f finder) devices() []string {
 	first := filepath.Join(f.root, "dev/watchdog")
 	all, _ := filepath.Glob(first + "*") // the pattern is valid
@@ -82,7 +82,8 @@ func (f finder) devices() []string {
 	return slices.DeleteFunc(all, func(device string) bool { return device == first+"0" })
 }
 
-// isSoftdog asks sysfs, because opening a device would start it. It returns false if sysfs does not tell.
+// isSoftdog reports whether a device is softdog. It asks sysfs, because opening the device would start the countdown.
+// The result is false if sysfs has no answer.
 func (f finder) isSoftdog(device string) bool {
 	name := filepath.Base(device)
 	if name == "watchdog" {
@@ -95,7 +96,7 @@ func (f finder) isSoftdog(device string) bool {
 func (f finder) run(program string, args ...string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), programTimeout)
 	defer cancel()
-	path := cmp.Or(process.Find(program), "/sbin/"+program) // if it is missing, the error says so
+	path := cmp.Or(process.Find(program), "/sbin/"+program) // if the program is missing, the error says so
 	_, err := process.RunChecked(ctx, f.programs, process.Command{Path: path, Args: args})
 	return err
 }

@@ -40,7 +40,7 @@ type Guard struct {
 
 	mu       sync.Mutex
 	until    clock.Instant
-	recorded clock.Instant // the deadline written to the mark, or queued for it
+	recorded clock.Instant // the deadline written to the mark, or queued to be written
 	watchdog *Watchdog
 }
 
@@ -104,13 +104,12 @@ func (g *Guard) setCurrent(w *Watchdog) {
 	defer g.mu.Unlock()
 	g.watchdog = w
 	if w != nil && !g.until.IsZero() {
-		w.Feed(g.until) // a Feed arrived while it was being opened
+		w.Feed(g.until) // a Feed arrived while the device was being opened
 	}
 }
 
-// Arm opens the watchdog and delivers WatchdogArmed. An open watchdog is left
-// unchanged: other nodes rely on its timeout.
-// After a failure it keeps trying, at least once a minute, and delivers a later success too.
+// Arm opens the watchdog and delivers WatchdogArmed. An open watchdog is left unchanged: other nodes rely on its
+// timeout. After a failure the Guard keeps trying, at least once a minute, and delivers a later success too.
 func (g *Guard) Arm(c config.Watchdog) {
 	g.work <- func() {
 		if err := g.arm(c); err != nil {
@@ -163,7 +162,7 @@ func (g *Guard) takeOver() {
 }
 
 // openConfigured opens the configured device. If a watchdog is required, the default device stands for the best one
-// that this machine has or can load. There is no choice if the previous daemon has left one counting.
+// that this machine has or can load. There is no choice if the previous daemon has left a watchdog counting.
 func (g *Guard) openConfigured(c config.Watchdog) (*Watchdog, error) {
 	if g.armed != nil || c.Device != config.DefaultWatchdog || c.Mode != config.WatchdogRequired {
 		return g.openDevice(c)
@@ -240,9 +239,9 @@ func (g *Guard) clearMark() {
 // markWriteTimeout is how long Feed waits for the mark. The run directory is in memory, so a write takes far less.
 const markWriteTimeout = 100 * time.Millisecond
 
-// Feed sets the deadline until which the watchdog may be fed. If that is earlier than before, it waits
-// up to markWriteTimeout until the mark has it: the other nodes are about to rely on it, and the next daemon
-// begins with the mark's deadline. Otherwise it never blocks.
+// Feed sets the deadline until which the watchdog may be fed. If the deadline is earlier than before, Feed waits up to
+// markWriteTimeout for the mark to be written, because the other nodes are about to rely on the new deadline, and the
+// next daemon begins with the deadline in the mark. Otherwise Feed never blocks.
 func (g *Guard) Feed(until clock.Instant) {
 	recorded := g.setDeadline(until)
 	if recorded == nil {
@@ -270,7 +269,7 @@ func (g *Guard) setDeadline(until clock.Instant) <-chan struct{} {
 		return nil // an older mark only makes a restarted daemon more careful
 	}
 	if len(g.work) >= cap(g.work)/2 {
-		return nil // the goroutine is busy, and the next Feed writes it. In a full queue, Disarm would block.
+		return nil // the goroutine is busy, so the next Feed writes the mark; a full queue would block Disarm
 	}
 	recorded := make(chan struct{})
 	g.work <- func() {
@@ -284,8 +283,7 @@ func (g *Guard) setDeadline(until clock.Instant) <-chan struct{} {
 	return recorded
 }
 
-// Disarm stops and closes the watchdog. If that fails it keeps counting, and
-// the next daemon takes it over.
+// Disarm stops and closes the watchdog. If that fails, the watchdog keeps counting, and the next daemon takes it over.
 func (g *Guard) Disarm() {
 	g.work <- func() {
 		g.retry = retry{}
@@ -314,7 +312,7 @@ func (g *Guard) isUnused() bool {
 // watchdog that the core has used and not disarmed stays armed.
 func (g *Guard) Close(ctx context.Context) {
 	if g.isUnused() {
-		g.Disarm() // it may have been armed just as the core ended
+		g.Disarm() // the watchdog may have been armed just as the core ended
 	}
 	select {
 	case g.work <- nil:

@@ -34,8 +34,8 @@ type hardware struct {
 	noWayOut bool
 }
 
-// openHardware opens the device, which starts its countdown. The kernel lets
-// one process have it at a time.
+// openHardware opens the device, which starts its countdown. The kernel lets only one process at a time open a
+// watchdog.
 func openHardware(o *Options) (device, error) {
 	fd, err := unix.Open(o.Device, unix.O_WRONLY|unix.O_CLOEXEC|unix.O_NOCTTY|unix.O_NONBLOCK, 0)
 	switch {

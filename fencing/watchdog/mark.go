@@ -16,8 +16,8 @@ import (
 type Mark struct {
 	Boot    string        `json:"boot_id"`
 	Device  string        `json:"device"`
-	Timeout time.Duration `json:"timeout"` // as read back; zero: it was being opened
-	Until   clock.Instant `json:"until"`   // the newest Feed, or one a little before; zero: none yet
+	Timeout time.Duration `json:"timeout"` // as read back from the device; zero while the device is being opened
+	Until   clock.Instant `json:"until"`   // the deadline of the newest or a recent Feed; zero: none yet
 }
 
 // overdue returns how long ago the mark's deadline passed.
@@ -28,9 +28,8 @@ func (m *Mark) overdue(now clock.Instant) time.Duration {
 	return now.Longest(m.Until)
 }
 
-// Write stores the mark for the next daemon. The daemon may be killed at any
-// moment, so the mark must exist from before the device is opened until it is
-// disarmed.
+// Write stores the mark for the next daemon. The daemon may be killed at any moment, so the mark must exist from before
+// the device is opened until the device is disarmed.
 func (m *Mark) Write(path string) error {
 	b, err := json.Marshal(m)
 	if err == nil {

@@ -14,8 +14,8 @@ import (
 	"haven/internal/clock"
 )
 
-// device is an open watchdog. The feeder calls feed and setTimeout from one
-// goroutine; close comes when that has ended.
+// device is an open watchdog. The feeder calls feed and setTimeout from one goroutine; close is called after that
+// goroutine has ended.
 type device interface {
 	String() string // identity and path, for the log
 	// setTimeout asks for a timeout and feeds. The device may choose a different
@@ -23,7 +23,7 @@ type device interface {
 	setTimeout(time.Duration) error
 	timeout() (time.Duration, error)
 	feed() error
-	// close releases the device. Without disarm it keeps counting.
+	// close releases the device. Without disarm the device keeps counting.
 	close(disarm bool) error
 }
 
@@ -33,12 +33,10 @@ var errGone = errors.New("the watchdog has disappeared")
 // Options configures Open. Timeout may be zero, Inherited, Log and Lost nil.
 type Options struct {
 	Device  string        // path; see the package's description
-	Timeout time.Duration // asked of the device, rounded up to whole seconds by most; zero: its own
-	// Inherited is the mark of the previous daemon, if that left the watchdog
-	// armed. Device and Timeout are then ignored: the other nodes rely on what
-	// that daemon announced. Opening the device feeds it, even if Until has
-	// passed. In that case the timeout is shortened to keep the original reset
-	// time, unless Feed is called first.
+	Timeout time.Duration // the requested timeout, which most devices round up to seconds; zero keeps the device's own
+	// Inherited is the mark of the previous daemon, if that daemon left the watchdog armed. Device and Timeout are then
+	// ignored: the other nodes rely on what that daemon announced. Opening the device feeds it, even if Until has
+	// passed. In that case the timeout is shortened to keep the original reset time, unless Feed is called first.
 	Inherited *Mark
 	Now       func() clock.Instant
 	Log       *slog.Logger
@@ -62,16 +60,14 @@ type Watchdog struct {
 	ended chan struct{}
 
 	// Used only by the feeder.
-	expired   bool // it is not fed any more
-	shortened bool // its timeout was made shorter after a feed that came too late
+	expired   bool // the device is no longer fed
+	shortened bool // the device's timeout was made shorter after a feed that came too late
 	failed    bool // the newest feed failed
 }
 
-// Open opens the device, sets its timeout, reads it back and feeds it once.
-// From then on it has to be fed: see Feed. A busy device is retried for a
-// second, because the previous daemon may still be exiting. If Open fails
-// after the device had begun to count it is stopped again, unless it was
-// inherited.
+// Open opens the device, sets the timeout, reads the timeout back and feeds once. From then on the watchdog has to be
+// fed: see Feed. A busy device is retried for a second, because the previous daemon may still be exiting. If Open fails
+// after the countdown has begun, it stops the countdown again, unless the watchdog was inherited.
 func Open(o Options) (*Watchdog, error) {
 	var d device
 	var err error
@@ -109,7 +105,7 @@ func start(o Options, d device) (*Watchdog, error) {
 	}
 	if o.Timeout > 0 {
 		if err := d.setTimeout(o.Timeout); err != nil {
-			// It still has a timeout, which is read back and announced.
+			// The device still has a timeout, which is read back and announced.
 			o.Log.Warn("the watchdog rejected the requested timeout", "watchdog", d.String(), "asked", o.Timeout, "error", err)
 		}
 	}
@@ -141,8 +137,7 @@ func (w *Watchdog) isSoftdog() bool {
 	return ok && namesSoftdog(h.identity)
 }
 
-// Timeout returns how long after the newest feed it resets the machine, as read back
-// from the device.
+// Timeout returns how long after the newest feed the watchdog resets the machine, as read back from the device.
 func (w *Watchdog) Timeout() time.Duration { return w.timeout }
 
 // Feed feeds at once, and from then on about every quarter of the timeout
@@ -268,8 +263,7 @@ func (w *Watchdog) correctLateFeed(until clock.Instant) {
 	w.shortenTimeout(late)
 }
 
-// shortenTimeout shortens the timeout to compensate for a late feed. The next
-// allowed feed restores it.
+// shortenTimeout shortens the timeout to compensate for a late feed. The next allowed feed restores the full timeout.
 func (w *Watchdog) shortenTimeout(late time.Duration) {
 	w.shortened = true
 	remaining := max((w.timeout - late).Truncate(minTimeout), minTimeout)

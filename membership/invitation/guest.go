@@ -22,17 +22,17 @@ import (
 // Guest is a machine that wants to be a node.
 type Guest struct {
 	Name      string   // as in uname -n
-	Addresses []string // one for each link; empty: those from which it reaches the host
+	Addresses []string // one for each link; empty selects the addresses from which the guest reaches the host
 	Witness   bool
-	// Ports are those that it may use, of which it takes the first that is free; empty: the cluster's.
+	// Ports lists the ports that the guest may use. The guest takes the first free port. If the list is empty, the
+	// guest uses the cluster's port.
 	Ports    []int
-	Listen   config.Listen // as for its daemon
+	Listen   config.Listen // the --listen setting of the guest's daemon
 	Version  string
 	Progress func(format string, a ...any) // prints progress for the operator
 }
 
-// Grant holds the keys and the configuration from the host. It is not yet
-// written to disk.
+// Grant holds the keys and the configuration from the host. Neither has been written to disk.
 type Grant struct {
 	Cluster string
 	Host    string
@@ -229,7 +229,7 @@ func (g *Guest) nodeConfig(hello *welcome, host config.Node) (config.Node, Probl
 		switch {
 		case err == nil && !slices.Contains(n.Addresses, address):
 			n.Addresses = append(n.Addresses, address)
-		case g.Witness && link > 0: // it need not be on every link
+		case g.Witness && link > 0: // a witness need not be on every link
 			return n, problems
 		default:
 			problems = append(problems, fmt.Sprintf("this machine has no address in the subnet of %s, which is link %d of the cluster: "+

@@ -35,15 +35,15 @@ const joinTimeout = time.Minute
 type Options struct {
 	Version string
 	Node    string
-	Keys    *key.Ring // a guest gets those in use when it is admitted
+	Keys    *key.Ring // a guest gets the keys in use when it is admitted
 	Listen  config.Listen
 	// Configuration returns the active configuration.
 	Configuration func() *config.Cluster
 	// Admit starts or stops accepting guests. It is called with the Host locked.
 	Admit func(open bool)
-	// Add applies a configuration with the new node. Once that is stored, it
-	// calls sendFile to send the node its file. Any error, including one from sendFile,
-	// undoes the change. A guest with the name of a node replaces it, if that is dead.
+	// Add applies a configuration with the new node. Once the configuration is stored, Add calls sendFile to send the
+	// node its file. Any error, including one from sendFile, undoes the change. A guest with the name of a dead node
+	// replaces that node.
 	Add func(ctx context.Context, n config.Node, by string, sendFile func(file string) error) error
 	Log *slog.Logger
 }
@@ -53,12 +53,12 @@ type Options struct {
 type Host struct {
 	options   Options
 	slots     chan struct{}
-	linkProbe atomic.Pointer[linkProbe] // of the last guest; nil: there was none
+	linkProbe atomic.Pointer[linkProbe] // the last guest's link probe; nil before the first guest
 
 	mu         sync.Mutex
 	token      string // empty: no invitation is open
 	terms      Terms
-	joining    chan struct{} // not nil while a guest that has proved the token is joining; closed when it has ended
+	joining    chan struct{} // not nil while a guest that has proved the token is joining; closed when the attempt ends
 	server     *tls.Config
 	expiry     *time.Timer
 	lastLogged time.Time // when an unauthenticated peer was last logged
@@ -104,8 +104,7 @@ func (h *Host) Invite(terms Terms) (token string, until time.Time, err error) {
 	return token, until, nil
 }
 
-// expire invalidates a token. A guest that has already proved it may finish
-// joining.
+// expire invalidates a token. A guest that has already proved the token may finish joining.
 func (h *Host) expire(token string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -207,8 +206,7 @@ func (h *Host) authenticate(conn net.Conn) (s *session, secure *tls.Conn, terms 
 	return s, secure, terms, err
 }
 
-// exchangeProofs checks the guest's proof, reserves the token for it, and answers
-// with the host's proof.
+// exchangeProofs checks the guest's proof, reserves the token for that guest, and answers with the host's proof.
 func (h *Host) exchangeProofs(s *session, guest io.ReadWriter) error {
 	if err := s.verifyProof(guest, guestProof); err != nil {
 		return err
@@ -225,8 +223,8 @@ func (h *Host) exchangeProofs(s *session, guest io.ReadWriter) error {
 	return nil
 }
 
-// reserve reserves the token for a guest that has proved it. A guest that has failed may be back before its
-// last attempt has ended here, so it waits a moment for that.
+// reserve reserves the token for a guest that has proved it. A guest that has failed may return before the host has
+// ended the previous attempt, so reserve waits a moment for that attempt to end.
 func (h *Host) reserve(token string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -89,7 +89,7 @@ func (s *session) verifyProof(r io.Reader, purpose string) error {
 // grant is the wire form of Grant.
 type grant struct {
 	Keys key.Keys `json:"keys"`
-	File string   `json:"file"` // the text of its haven.toml
+	File string   `json:"file"` // the text of the guest's haven.toml
 }
 
 func (s *session) cipher() cipher.AEAD {
@@ -136,7 +136,7 @@ type welcome struct {
 	OnlyWitness bool `json:"only_witness,omitempty"` // see Terms
 }
 
-// candidate is the guest's answer; it listens at these addresses.
+// candidate is the guest's answer to the welcome. The guest listens at the addresses in Node.
 type candidate struct {
 	Version string      `json:"version"`
 	Node    config.Node `json:"node"`
@@ -164,7 +164,7 @@ type jsonConn struct {
 	decoder *json.Decoder
 }
 
-// newJSONConn returns a wire that reads at most limit bytes in total.
+// newJSONConn returns a connection that reads at most limit bytes in total.
 func newJSONConn(conn net.Conn, limit int64) *jsonConn {
 	return &jsonConn{conn, json.NewDecoder(io.LimitReader(conn, limit))}
 }

@@ -19,7 +19,7 @@ type Keeper struct {
 	Ready func(members []string) error
 	Read  func() (key.Keys, error) // the key file
 	Write func(key.Keys) error     // returns when the key file is on the disk
-	// Changed is called after each change of the ring, before anybody is told of it.
+	// Changed is called after each change of the ring, before anybody is told of the change.
 	Changed func(before key.Keys)
 
 	mu     sync.Mutex
@@ -75,8 +75,8 @@ func (k *Keeper) advance(r Request) (key.Keys, error) {
 			return nil, fmt.Errorf("the new key cannot be used: %w", err)
 		}
 		k.newKey = newKey
-		// Failed rotations must not pile up keys. The first two always stay: the second may be the previous key,
-		// which is still needed to decrypt what it has encrypted.
+		// Failed rotations must not pile up keys. The first two always stay: the second may be the previous key, which
+		// is still needed to decrypt older data.
 		own := min(2, len(keys))
 		inUse := slices.DeleteFunc(keys[own:], func(old key.Key) bool { return !slices.Contains(r.Keep, old.ID()) })
 		return slices.Concat(keys[:own], inUse, newKey), nil

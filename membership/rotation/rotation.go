@@ -1,15 +1,14 @@
 // Package rotation replaces the cluster's key while every daemon runs.
 //
-// The invariant is that every machine accepts the key that any other sends with. So
-// there are three steps, and each is on every machine's disk before the next begins anywhere: all accept
-// the new key, all send with it, all drop the others. A rotation may end at any point. The next one
-// starts from whatever it finds, with a new key of its own.
+// The invariant is that every machine accepts the key that any other sends with. So there are three steps, and each is
+// on every machine's disk before the next begins anywhere: all accept the new key, all send with it, all drop the
+// others. A rotation may end at any point. The next rotation starts from whatever it finds, with a new key of its own.
 //
 // A rotation first claims every machine, and a machine obeys only its newest claim. Nothing changes before
 // all have confirmed the claim. So of two concurrent rotations, the earlier fails once the later has begun.
 //
-// The new key travels under a key pair that each machine makes for the claim, and keeps only in memory (HPKE
-// with X25519, RFC 9180). The old key and a recording of the traffic do not reveal it.
+// The new key travels under a key pair that each machine makes for the claim, and keeps only in memory (HPKE with
+// X25519, RFC 9180). The old key and a recording of the traffic do not reveal the new key.
 package rotation
 
 import (
@@ -32,8 +31,8 @@ const (
 	Claim   Step = "claim"   // obey this rotation only
 	Confirm Step = "confirm" // write the keys in use: the claim still holds, and the file can be written
 	Accept  Step = "accept"  // accept the new key too
-	Send    Step = "send"    // send with it
-	Drop    Step = "drop"    // drop all others
+	Send    Step = "send"    // send with the new key
+	Drop    Step = "drop"    // drop all other keys
 )
 
 // Request is one step for one machine. Its transport must be authenticated.
@@ -55,16 +54,16 @@ type Answer struct {
 // Machine is a node or a witness that takes part.
 type Machine struct {
 	Name    string
-	Witness bool // it gets only the witness key
+	Witness bool // the machine gets only the witness key
 }
 
 // Rotation is one attempt to replace the key.
 type Rotation struct {
 	Machines []Machine
-	Members  []string // see Request; it includes those that are left out
+	Members  []string // see Request; includes the machines that do not take part
 	// Call has a machine's Keeper handle a request. It must have a deadline, and is called concurrently.
 	Call func(ctx context.Context, machine string, r Request) (Answer, error)
-	// Done is called when all machines have taken a step. An error ends the rotation there.
+	// Done is called when all machines have taken a step. An error ends the rotation after that step.
 	Done func(ctx context.Context, s Step) error
 }
 

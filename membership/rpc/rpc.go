@@ -1,10 +1,9 @@
 // Package rpc carries requests from one daemon to another, and their replies. They bypass the core,
 // and need no quorum.
 //
-// The transport is the caller's. It may lose, repeat and reorder packets, but it must have
-// authenticated their sender. An untrusted sender, a witness, may call only the methods in Options.Open.
-// A request is retransmitted until its reply arrives; the receiver remembers it for a minute, and runs
-// its handler only once in that time.
+// The transport is the caller's. It may lose, repeat and reorder packets, but it must have authenticated their sender.
+// An untrusted sender, a witness, may call only the methods in Options.Open. A request is retransmitted until its reply
+// arrives; the receiver remembers the request for a minute, and runs its handler only once in that time.
 package rpc
 
 import (
@@ -17,11 +16,11 @@ import (
 	"time"
 )
 
-// packetPrefix is the first byte of a packet, and JSON follows. No packet of the core starts with it.
+// packetPrefix is the first byte of a packet, and JSON follows. No packet of the core starts with this byte.
 const packetPrefix = 0x01
 
-// format is the format of messages that this version knows. It refuses a request in a newer
-// format, and ignores a reply in one.
+// format is the format of messages that this version knows. A request in a newer format is refused, and a reply in a
+// newer format is ignored.
 const format = 1
 
 const (
@@ -29,7 +28,7 @@ const (
 	handlerTimeout = 20 * time.Second
 	maxIDLength    = 64          // bytes
 	cacheTTL       = time.Minute // how long a request is remembered
-	cacheSize      = 256         // requests remembered for each sender; more are dropped, and it retries
+	cacheSize      = 256         // requests remembered for each sender; more are dropped, and the sender retries
 )
 
 // CodeRefused is the code of the reply to an unknown method, a newer format, or a witness. No method may use it
@@ -121,7 +120,7 @@ func (e *Endpoint) Call(ctx context.Context, to, method, arg string) (Reply, err
 	}
 }
 
-// Notify sends a request once, and waits for no reply. It may be lost.
+// Notify sends a request once, and waits for no reply. The request may be lost.
 func (e *Endpoint) Notify(to, method, arg string) {
 	e.send(to, message{ID: rand.Text(), Method: method, Arg: arg})
 }
@@ -138,8 +137,8 @@ func (e *Endpoint) send(to string, m message) {
 // IsPacket reports whether a packet belongs to this protocol, and not to the core.
 func IsPacket(packet []byte) bool { return len(packet) > 0 && packet[0] == packetPrefix }
 
-// Receive takes a request or a reply, and drops anything else. It does not wait for a handler. from is the
-// sender that the transport has authenticated, and trusted says whether it has the node key.
+// Receive takes a request or a reply, and drops anything else. It does not wait for a handler. from is the sender that
+// the transport has authenticated, and trusted says whether the sender has the node key.
 func (e *Endpoint) Receive(from string, trusted bool, packet []byte) {
 	if !IsPacket(packet) {
 		return

@@ -93,8 +93,7 @@ func allocate(path string, flag int, size int64, mode uint32) error {
 	return err
 }
 
-// tryWrite writes into preallocated space, to detect a read-only or missing
-// disk before a decision depends on it.
+// tryWrite writes into preallocated space, to detect a read-only or missing disk before a decision depends on the disk.
 func tryWrite(path string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {

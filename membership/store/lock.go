@@ -19,8 +19,8 @@ import (
 // lockTimeout is how long Open waits for the previous daemon to exit.
 const lockTimeout = 500 * time.Millisecond
 
-// lockDir takes the lock of the state directory itself (flock(2)): it covers
-// the creation of the file as well. Children do not inherit it.
+// lockDir takes the lock of the state directory itself (flock(2)), so that the lock covers the creation of the file as
+// well. Children do not inherit the lock.
 func lockDir(dir string) (*os.File, error) {
 	f, err := os.Open(dir)
 	if err != nil {

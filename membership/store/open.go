@@ -16,10 +16,9 @@ import (
 	"haven/internal/atomicfile"
 )
 
-// Open opens the store in a directory, or creates it, and reads all
-// of it. The directory is made with mode 0700, the file with 0600. It is
-// locked until Close; a process that dies gives the lock up. Open succeeds on
-// a read-only file system; Flush then returns the error.
+// Open opens the store in a directory, or creates it, and reads all of it. The directory is made with mode 0700, the
+// file with 0600. The directory is locked until Close; a process that dies gives the lock up. Open succeeds on a
+// read-only file system; Flush then returns the error.
 //
 // Errors: ErrInUse (naming the process if /proc/locks shows it),
 // ErrNewerFormat, ErrOlderFormat, ErrDamaged, and file system errors.
@@ -66,7 +65,7 @@ func Peek(dir, scratch string) (stored protocol.Stored, err error) {
 	return stored, fmt.Errorf("read a copy of the store in %s: %w", dir, err)
 }
 
-// openCopy copies the store in dir to scratch, and opens it there.
+// openCopy copies the store in dir to scratch, and opens the copy.
 func openCopy(dir, scratch string) (*Store, protocol.Stored, error) {
 	content, err := os.ReadFile(filepath.Join(dir, FileName))
 	if err != nil {

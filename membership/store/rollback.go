@@ -10,9 +10,8 @@ import (
 	"haven/cluster/protocol"
 )
 
-// bootCopy is a copy of the store in /run, which survives a restart of the
-// daemon but not a reboot. It detects and undoes the restore of an old backup
-// on a running machine. It is a list of transactions; the first holds all
+// bootCopy is a copy of the store in /run, which survives a restart of the daemon but not a reboot. The copy detects
+// and undoes the restore of an old backup on a running machine. The file is a list of transactions; the first holds all
 // earlier state.
 type bootCopy struct {
 	path, boot string
@@ -26,11 +25,10 @@ type transaction struct {
 	Store protocol.Store `json:"store"`
 }
 
-// RecoverRollback compares the store with the copy that a daemon of the same boot left
-// at path, and returns the store's content. If the store was rolled back, or
-// replaced by another node's, the copy replaces it and restored is true; the
-// other node's is archived. An empty store is left alone: an operator moved
-// the old one away. From then on the copy is kept up to date.
+// RecoverRollback compares the store with the copy that a daemon of the same boot left at path, and returns the store's
+// content. If the store was rolled back, or replaced by another node's, the copy replaces the store and restored is
+// true; the other node's store is archived. An empty store is left alone: an operator moved the old one away. From then
+// on the copy is kept up to date.
 //
 // It returns the file system's error if the store cannot be written.
 func (s *Store) RecoverRollback(path, boot string) (stored protocol.Stored, restored bool, err error) {
@@ -58,9 +56,9 @@ func (s *Store) RecoverRollback(path, boot string) (stored protocol.Stored, rest
 	return stored, restored, err
 }
 
-// FromCopy returns the store in dir as the copy at path has it, or nil if no daemon of this boot has
-// left a cluster's log there. It is for a file that Open cannot read: the copy has all that was
-// ever acknowledged. It does not touch the disk; the next Save or Flush replaces the file.
+// FromCopy returns a store for dir with the content of the copy at path, or nil if no daemon of this boot has left a
+// cluster's log in that copy. Use it when Open cannot read the store's file: the copy has everything that was ever
+// acknowledged. FromCopy does not touch the disk; the next Save or Flush replaces the file.
 func FromCopy(dir, path, boot string) *Store {
 	s := &Store{dir: dir, path: filepath.Join(dir, FileName), copy: bootCopy{path: path, boot: boot}}
 	s.state, s.count = s.copy.read()
@@ -68,13 +66,13 @@ func FromCopy(dir, path, boot string) *Store {
 		return nil
 	}
 	if s.state.Identity.Format != protocol.StoreFormat {
-		return nil // under this version's file header, neither version could read it
+		return nil // under this version's file header, neither version could read the content
 	}
 	return s
 }
 
-// read returns the content of the copy; count is 0 if there is none from this
-// boot. A transaction torn by a crash is skipped: it was never acknowledged.
+// read returns the content of the copy; count is 0 if there is no copy from this boot. A transaction torn by a crash is
+// skipped: it was never acknowledged.
 func (c *bootCopy) read() (stored protocol.Stored, count uint64) {
 	f, err := os.Open(c.path)
 	if err != nil {

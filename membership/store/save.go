@@ -129,7 +129,7 @@ func applyInMemory(stored *protocol.Stored, w protocol.Store) {
 	if w.HardState != nil {
 		stored.HardState = w.HardState
 	}
-	countBefore := func(index uint64) int { // how many entries there are before it
+	countBefore := func(index uint64) int { // counts the entries before index
 		if log := spanOf(stored.Entries); !log.empty() && index > log.first {
 			return int(min(index-log.first, uint64(len(stored.Entries))))
 		}

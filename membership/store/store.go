@@ -1,9 +1,8 @@
 // Package store keeps a node's part of the cluster's log on its disk, in one
 // bbolt file.
 //
-// Everything given to Save in one call is one transaction: after a crash or a
-// power cut at any moment, the store holds all of it or nothing of it. Each
-// record carries a checksum, because bbolt does not checksum its data.
+// Everything given to Save in one call is one transaction: after a crash or a power cut at any moment, the store holds
+// either the whole transaction or none of it. Each record carries a checksum, because bbolt does not checksum its data.
 package store
 
 import (
@@ -113,8 +112,8 @@ func (s *Store) read(tx *bbolt.Tx) (protocol.Stored, error) {
 	return stored, nil
 }
 
-// checkLayout reads the format before all else. A newer one may have other buckets, and must not
-// count as damaged: the daemon would replace the file.
+// checkLayout reads the format before all else. A newer format may have other buckets, and must not count as damaged:
+// the daemon would replace the file.
 func (s *Store) checkLayout(tx *bbolt.Tx) error {
 	if header := tx.Bucket(bucketMeta); header != nil {
 		var decoded fileHeader

@@ -10,9 +10,9 @@ import (
 
 // span is the first and the last index of the log; zero for an empty log.
 //
-// It is stored separately instead of being read with a cursor: a bbolt cursor moved
-// in a transaction that deletes skips keys, and Cursor.Last of v1.5.0 never
-// returns when all keys of a bucket of several pages were deleted in it.
+// The span is stored separately instead of being read with a cursor: a bbolt cursor moved in a transaction that deletes
+// skips keys, and Cursor.Last of v1.5.0 never returns when all keys of a bucket of several pages were deleted in the
+// same transaction.
 type span struct{ first, last uint64 }
 
 func (l span) empty() bool { return l.first == 0 }

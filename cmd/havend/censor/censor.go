@@ -54,7 +54,7 @@ func (c *Censor) CleanOutput(output api.Output) api.Output {
 	return api.Output(c.Clean(string(output)))
 }
 
-// CleanProblem cleans the texts of a problem. Those with several lines keep them.
+// CleanProblem cleans the texts of a problem. The cause and the fix keep their line breaks.
 func (c *Censor) CleanProblem(p problem.Problem) problem.Problem {
 	p.Headline = c.Clean(p.Headline)
 	p.Cause = c.cleanLines(p.Cause)

@@ -29,7 +29,8 @@ import (
 	"haven/problem"
 )
 
-// retryInterval is how often a file that is not in order is checked again, and a failed write is retried.
+// retryInterval is how often a file that differs from the active configuration is checked again, and a failed write is
+// retried.
 const retryInterval = time.Second
 
 // diskTimeout is how long a caller waits for the goroutine that accesses the disk.
@@ -38,7 +39,7 @@ const diskTimeout = 3 * time.Second
 // Options says where this node's configuration is.
 type Options struct {
 	Path               string // of haven.toml
-	HeartbeatDir       string // if set, ha.cf and haresources in it are used instead, and never written
+	HeartbeatDir       string // if set, ha.cf and haresources in this directory are used instead, and never written
 	SplitBrainAccepted bool   // for Heartbeat's files
 	StateDir           string
 }
@@ -58,13 +59,13 @@ type File struct {
 
 	// Only Run uses the remaining fields.
 	lastActive string // the digest that was active at the last check
-	lastText   string // and its text
+	lastText   string // the text that was active at the last check
 	replaceDue bool   // a missing or outdated file is to be replaced, whatever the cause
 	// origin is the digest that the file had when it was last active: the base of an edit. It
 	// is kept in the state directory, because the edit may be reloaded after a reboot.
 	origin  string
 	content string  // of the file at the last check
-	digest  string  // of that content; empty if it is invalid
+	digest  string  // the digest of content; empty if content is invalid
 	discard bool    // an operator has asked to replace that content
 	stamp   stamp   // of the file with that content
 	refusal refusal // of a reload of that content
@@ -111,7 +112,7 @@ func (f *File) Status() Status { return *f.lastStatus.Load() }
 
 // Run checks the file until ctx ends.
 func (f *File) Run(ctx context.Context) {
-	b, _ := os.ReadFile(f.originFile()) // if it is lost, the file counts as unedited
+	b, _ := os.ReadFile(f.originFile()) // without this record, the configuration file counts as unedited
 	f.origin = string(b)
 	f.check()
 	edited := filewatch.Ticks(ctx, filewatch.Edits, f.watchedPaths()...)
@@ -128,11 +129,11 @@ func (f *File) Run(ctx context.Context) {
 		case call := <-f.calls:
 			call()
 		}
-		f.check() // also when ctx has ended: the file of a removed node changes just before
+		f.check() // also when ctx has ended: the file of a removed node changes just before the daemon exits
 	}
 }
 
-// watchedPaths returns where an edit shows. The file may be a link into another directory.
+// watchedPaths returns the paths to watch for edits. The file may be a link into another directory.
 func (f *File) watchedPaths() []string {
 	if f.options.HeartbeatDir != "" {
 		return []string{f.options.HeartbeatDir}
@@ -180,13 +181,13 @@ func (f *File) MarkAccepted(ctx context.Context, digest string) {
 	})
 }
 
-// MarkRefused records why a reload has failed. The status shows that until the file changes. Read-only users see
-// the headline, so it must not quote the file.
+// MarkRefused records why a reload has failed. The status shows the reason until the file changes. Read-only users see
+// the headline, so the headline must not quote the file.
 func (f *File) MarkRefused(ctx context.Context, headline string, details api.Output) {
 	_ = f.do(ctx, func() { f.refusal = refusal{headline, details} })
 }
 
-// Base returns the digest of the configuration that the file is, or is an edit of.
+// Base returns the digest of the configuration that the file contains, or contained before it was edited.
 func (f *File) Base(ctx context.Context) (string, error) {
 	var origin string
 	if err := f.do(ctx, func() { origin = f.origin }); err != nil {
@@ -273,8 +274,9 @@ func (f *File) isStale(state api.FileState) bool {
 	return false
 }
 
-// hasOldComments reports whether the file differs from the active configuration only in comments and layout, because
-// a new version has changed those: just now, or while the file still had an earlier version.
+// hasOldComments reports whether the file differs from the active configuration only in comments and layout, because a
+// new version has changed only comments and layout. That is so if the active text has just changed, or if the file has
+// the text of a stored version.
 func (f *File) hasOldComments(in protocol.Configured) bool {
 	if f.digest != in.Digest || f.content == in.Text {
 		return false
@@ -403,7 +405,7 @@ func (f *File) isManual(in protocol.Configured) bool {
 	return f.options.HeartbeatDir != "" || in.Text == ""
 }
 
-// FirstError describes a load error in one line, without an excerpt: that may hold a password.
+// FirstError describes a load error in one line, without an excerpt, because an excerpt may hold a password.
 func FirstError(err error) string {
 	var problems problem.List
 	if errors.As(err, &problems) && len(problems) > 0 {

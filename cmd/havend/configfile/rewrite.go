@@ -46,7 +46,8 @@ func replaceConfig(file, text string, backup bool) (old string, err error) {
 
 	if backup {
 		old = path + backupSuffix
-		if saved, _ := config.ReadLimited(old); saved == nil || !bytes.Equal(saved, before) { // a retry need not write it again
+		if saved, _ := config.ReadLimited(old); saved == nil || !bytes.Equal(saved, before) {
+			// A retry need not write the backup again.
 			err = writePrivate(old, string(before))
 		}
 	}
@@ -59,9 +60,9 @@ func replaceConfig(file, text string, backup bool) (old string, err error) {
 	return old, nil
 }
 
-// writePrivate replaces a file atomically, even across a power cut, by one that only the daemon's user can read.
-// The old mode, owner and ACL were chosen for the old content. The new one may have secrets, and no search finds
-// them all: any command, URL or comment can hold one.
+// writePrivate replaces a file atomically, even across a power cut, by one that only the daemon's user can read. The
+// old mode, owner and ACL were chosen for the old content. The new content may have secrets, and no search finds them
+// all: any command, URL or comment can hold one.
 func writePrivate(path, text string) error {
 	return atomicfile.WriteSynced(path, []byte(text), 0o600, os.Geteuid(), os.Getegid())
 }

@@ -9,7 +9,7 @@ import (
 	"haven/problem"
 )
 
-// Status says how the file differs from the active configuration. It is zero if it does not.
+// Status says how the file differs from the active configuration. The zero value means that the two match.
 type Status struct {
 	State   api.FileState
 	Reason  api.Output // the error, in FileBroken and FileUnwritten

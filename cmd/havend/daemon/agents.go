@@ -33,7 +33,7 @@ func (s *agentService) Agents(context.Context) ([]control.AgentSummary, error) {
 	for _, name := range s.self.registry.Names() {
 		found, err := s.self.registry.Find(name)
 		if err != nil {
-			continue // it was removed meanwhile
+			continue // the agent was removed meanwhile
 		}
 		text := found.Path
 		if found.Kind != agents.OCF { // an OCF summary needs a run of the agent, and there are a hundred

@@ -12,8 +12,8 @@ import (
 	"haven/internal/clock/sysclock"
 )
 
-// controlAPI combines the components that answer requests on the control socket. Requests never touch the
-// core: requests go in as events, and readers get copies.
+// controlAPI combines the components that answer requests on the control socket. Requests never touch the core: changes
+// are submitted as events, and readers get copies of the status.
 type controlAPI struct {
 	*daemon
 	*requestQueue
@@ -41,7 +41,8 @@ func (d *daemon) newControlAPI() controlAPI {
 	}
 }
 
-// Status inspects the hostname and the key file first: whoever has just changed them asks next whether that was right.
+// Status inspects the hostname and the key file before it returns the status, because an operator who has just changed
+// either will look at the status next.
 func (c controlAPI) Status() api.Status {
 	c.inspect()
 	return c.daemon.Status()
@@ -64,7 +65,7 @@ func (d *daemon) Status() api.Status {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		if n.Name == d.self.node {
-			n.Problems = d.problems.List() // the core may not have got them yet
+			n.Problems = d.problems.List() // the core may not have received the newest problems yet
 		}
 		if n.SilentSince > 0 {
 			n.Silent = max(time.Now().UnixMilli()-n.SilentSince, 0)
@@ -85,7 +86,7 @@ func (d *daemon) Links() []health.Link {
 	nodes := d.view.Status().Nodes
 	for _, l := range d.members.Links() {
 		if !slices.ContainsFunc(nodes, func(n api.NodeStatus) bool { return n.Name == l.Peer }) {
-			continue // a removed node that is being told so
+			continue // the link remains only to tell a removed node of its removal
 		}
 		link := health.Link{
 			Peer: l.Peer, Link: l.Link, Local: l.Local, Remote: l.Remote, Up: l.Up, RTT: l.RTT, Sent: l.Sent,

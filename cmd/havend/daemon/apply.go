@@ -51,7 +51,8 @@ type configurator struct {
 func (cf *configurator) Apply(ctx context.Context, by string, a control.ApplyRequest) (control.Applied, error) {
 	switch {
 	case cf.self.witness:
-		r, err := cf.requests.Request(ctx, api.Request{Verb: api.RequestConfig}) // the core refuses it, and says where to go
+		// The core refuses, and says where to run the command.
+		r, err := cf.requests.Request(ctx, api.Request{Verb: api.RequestConfig})
 		return control.Applied{RequestResult: r}, err
 	case cf.settings.HeartbeatDir != "":
 		return control.Applied{}, &control.Error{Code: api.CodeError, Text: fmt.Sprintf(
@@ -63,7 +64,8 @@ func (cf *configurator) Apply(ctx context.Context, by string, a control.ApplyReq
 		return refusal(api.CodeBadConfig, "%s is too large: %d bytes (limit %d)",
 			a.File, len(a.Text), config.MaxFileSize), nil
 	}
-	// The operator has seen what the file changes, so it may be an earlier one, or leave a group without a node.
+	// The operator has seen what the file changes, so the request is forced: the file may be an earlier version, or may
+	// leave a group without a node.
 	req := api.Request{By: by, Base: cmp.Or(a.Base, cf.view.Active().Digest), Force: true, DryRun: a.DryRun, Verbatim: a.Verbatim}
 	req.BaseVersion = a.BaseVersion
 	req.Stopped = a.Stopped
@@ -78,8 +80,8 @@ func refusal(code api.Code, format string, args ...any) control.Applied {
 	return control.Applied{RequestResult: api.RequestResult{Code: code, Text: fmt.Sprintf(format, args...)}}
 }
 
-// Reload offers this node's own file to the cluster. Its base is the configuration that the file
-// was before it was edited. It reads the key file too.
+// Reload offers this node's own file to the cluster. The base of the change is the configuration that the file
+// contained before it was edited. Reload reads the key file too.
 func (cf *configurator) Reload(ctx context.Context, by string, force bool) (control.Reloaded, error) {
 	keyNote := cf.keys.ReloadKeys(ctx)
 	r, err := cf.reloadConfig(ctx, by, force)
@@ -215,9 +217,9 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, req 
 // preparationTimeout bounds the time for which a reload waits until the nodes have prepared its configuration.
 const preparationTimeout = 20 * time.Second
 
-// submitReload is submit for this node's own file, which replaces the configuration in. It waits while the nodes prepare
-// the change, because the caller's next command may rely on it, and must learn of a cancellation. It does not wait for
-// new voters, whose daemons may be started only afterwards.
+// submitReload is submit for this node's own file, and takes the configuration that is being replaced as the parameter
+// in. It waits while the nodes prepare the change, because the caller's next command may rely on the change, and must
+// learn of a cancellation. It does not wait for new voters, whose daemons may be started only afterwards.
 func (cf *configurator) submitReload(ctx context.Context, req api.Request, in *view.ActiveConfig, out control.Applied) (control.Applied, error) {
 	out, err := cf.submit(ctx, req.ID, protocol.Reload{Request: req}, out)
 	isPending := out.Changed && !out.Active && out.Index > 0
@@ -279,13 +281,13 @@ func (cf *configurator) read(ctx context.Context, files standard.Source) (*stand
 	return files.Read()
 }
 
-// Limits of a version's summary. The cluster state holds many of them.
+// Limits of a version's summary. The cluster state holds many summaries.
 const (
 	maxSummaryLines = 8
 	maxSummaryWidth = 200 // bytes
 )
 
-// summarize shortens the changes of a configuration for its version.
+// summarize shortens the changes of a configuration to the summary that is stored with the version.
 func summarize(diff []config.Change) (lines []string) {
 	for i, change := range diff {
 		if i == maxSummaryLines {
@@ -354,7 +356,7 @@ func (cf *configurator) Configuration(ctx context.Context) (control.Configuratio
 	}
 	c.File = &src.Loaded.Cluster
 	if configfile.DigestFor(src.Loaded, cf.self.node) == c.Digest {
-		c.File = &f.Config // includes the defaults filled in when it was applied
+		c.File = &f.Config // includes the defaults filled in when the file was applied
 		if text := src.Loaded.Source.Text; text != c.Text && c.FileState != api.FileUnwritten {
 			c.FileText = text
 		}

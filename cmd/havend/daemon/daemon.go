@@ -1,8 +1,8 @@
 // Package daemon connects the cluster core to the network, the disk, the resources and the control socket.
 //
-// The core is a state machine without I/O. The event loop (loop.go) feeds it events, and hands its effects to
-// parts that run concurrently (parts.go). The loop never blocks, because it also sends the heartbeats. Other
-// goroutines read what it publishes (package view), and reach the core only through its inbox.
+// The core is a state machine without I/O. The event loop (loop.go) feeds events to the core, and hands the effects to
+// parts that run concurrently (parts.go). The loop never blocks, because it also sends the heartbeats. Other goroutines
+// read what the loop publishes (package view), and reach the core only through the inbox.
 package daemon
 
 import (
@@ -63,7 +63,7 @@ type daemon struct {
 	boot        string         // the kernel's boot ID
 	start       string         // see startID
 	startConfig config.Cluster // the configuration that the parts were started with
-	fromStore   bool           // it has started without reading its file
+	fromStore   bool           // the daemon has started without reading its configuration file
 	log         *slog.Logger
 	censor      *censor.Censor
 
@@ -80,7 +80,7 @@ type daemon struct {
 	leases    chan clock.Instant
 	failed    chan error // fatal errors of the parts
 
-	// These execute the core's effects, or observe for it.
+	// These parts execute the core's effects, or report their observations to the core.
 	members      *membership.Membership
 	manager      *resources.Manager
 	store        *store.Store
@@ -121,7 +121,7 @@ func Run(ctx context.Context, s *startup.Settings, log *slog.Logger) error {
 		return err
 	}
 
-	// Not earlier: a signal must terminate a daemon that still waits for its store or key.
+	// Signals are not caught earlier, because a signal must terminate a daemon that still waits for its store or key.
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	return d.run(ctx, signals)
@@ -206,11 +206,11 @@ func (d *daemon) leaseFile() string { return filepath.Join(d.settings.RunDir, "l
 
 func (d *daemon) historyFile() string { return filepath.Join(d.settings.StateDir, "history") }
 
-// run starts the parts, runs the loop until it ends, and stops them.
+// run starts the parts, runs the loop until it ends, and stops the parts.
 func (d *daemon) run(ctx context.Context, signals <-chan os.Signal) error {
 	if d.startConfig.Realtime {
 		err := realtime.Enable(d.log)
-		if err != nil && !d.self.witness { // a late witness costs nothing while both nodes run
+		if err != nil && !d.self.witness { // delays on a witness do no harm while both nodes run
 			d.log.Warn("cannot raise havend's priority: heartbeats may be delayed under load", "denied", err.Error())
 		}
 	}
@@ -230,7 +230,7 @@ func (d *daemon) run(ctx context.Context, signals <-chan os.Signal) error {
 	sdnotify.Send(sd.SdNotifyReady + "\nSTATUS=")
 	err = d.eventLoop.run(ctx, signals)
 	if errors.As(err, new(startup.PermanentError)) {
-		d.keys.SaveForRestart(nil) // it was removed
+		d.keys.SaveForRestart(nil) // this node was removed from the cluster
 	} else if err != nil {
 		d.exits.announce(err)
 	} else if _, unusable := d.settings.ReadKeys(); unusable == nil {

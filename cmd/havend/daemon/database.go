@@ -20,7 +20,7 @@ const DatabaseJobCommand = "database-job"
 
 // attachDatabases connects the agent "primary" to this daemon. It starts nothing.
 func (d *daemon) attachDatabases() {
-	program, _ := os.Executable() // without it the start of a job fails, and says so
+	program, _ := os.Executable() // without the path, the start of a job fails with an error
 	d.agents.Databases.Attach(database.Host{
 		StateDir: d.settings.StateDir, JobCommand: []string{program, DatabaseJobCommand}, Log: d.log,
 		Runner: resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "database"},
@@ -38,7 +38,8 @@ func (d *daemon) attachDatabases() {
 }
 
 // withoutHandovers removes the dismissal of each database server that gets a new task in the same step, as happens when
-// its group is renamed, merged or split. Such a server is managed without interruption. It may modify effects.
+// its group is renamed, merged or split. Such a server is managed without interruption. The function may modify
+// effects.
 func withoutHandovers(effects []protocol.Effect) []protocol.Effect {
 	var assigned []config.ResourceID
 	for _, e := range effects {

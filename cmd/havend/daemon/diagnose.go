@@ -102,7 +102,7 @@ func (d *daemon) handleDiagnose(ctx context.Context, r rpc.Request) rpc.Reply {
 	return rpc.Reply{Code: int(api.CodeOK), Text: string(b)}
 }
 
-// newMachine returns this machine for the doctor's checks. purpose names its programs.
+// newMachine describes this machine for the doctor's checks. purpose labels the programs that the checks run.
 func (d *daemon) newMachine(purpose string) *doctor.Machine {
 	programs := resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: purpose}
 	m := doctor.Local(programs)
@@ -123,7 +123,8 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 	m := d.newMachine("doctor")
 	m.Observed = health.LocalProblems(d.Status(), d.Links())
 
-	// What counts is the active configuration, whatever the file has. Only heartbeat's files are not stored.
+	// The doctor checks the active configuration, whatever the file contains. Only Heartbeat's files are read from the
+	// disk, because the cluster does not store them.
 	source := standard.Source{File: d.settings.ConfigFile, Text: d.file.Active().Text}
 	if source.Text == "" {
 		source.Heartbeat = d.settings.HeartbeatDir
@@ -161,7 +162,8 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 	return doctor.Diagnose(ctx, m, version.Number(), files)
 }
 
-// sanitizeDiagnosis returns a witness's diagnosis under its own name, and without anything that a terminal or tar would act on.
+// sanitizeDiagnosis returns a witness's diagnosis under the witness's real name, and without anything that a terminal
+// or tar would act on.
 func sanitizeDiagnosis(witness string, e control.Diagnosis) control.Diagnosis {
 	plain := process.Printable
 	out := control.Diagnosis{

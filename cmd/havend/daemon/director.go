@@ -88,8 +88,8 @@ func (x *directorSet) run(ctx context.Context) {
 	x.engine.Close()
 }
 
-// configureDirectors gives the directors the active configuration and the operators' requests, until
-// ctx ends. This could block the loop: it searches for files, and needs a lock that is held during writes.
+// configureDirectors gives the directors the active configuration and the operators' requests, until ctx ends. It runs
+// outside the event loop, because it searches for files, and needs a lock that is held during writes.
 func (x *directorSet) configureDirectors(ctx context.Context) {
 	var seen *view.ActiveConfig
 	for ctx.Err() == nil {
@@ -110,7 +110,7 @@ func (x *directorSet) configureDirectors(ctx context.Context) {
 
 // openLdirectord reads an ldirectord.cf for the directors, and registers its mail alerts.
 func (x *directorSet) openLdirectord(path string) (director.File, error) {
-	if err := safefile.CheckProtected(path); err != nil { // it names programs that run as root
+	if err := safefile.CheckProtected(path); err != nil { // the file names programs that run as root
 		return director.File{}, err
 	}
 	f, err := ldirectord.Load(path, nil)
@@ -147,7 +147,7 @@ func (x *directorSet) fileOf(group string, r config.Resource) string {
 	}
 	path := x.files[id]
 	if path == "" && x.Recorded(id) {
-		path = a.ExpectedPath(r) // the previous daemon ran it: keep its table until the probe
+		path = a.ExpectedPath(r) // the previous daemon ran this director, so keep its table until the probe
 	}
 	return path
 }

@@ -23,7 +23,8 @@ const (
 	diskRetryInterval = time.Second
 	// diskCheckInterval is the interval between checks of the disk: its free space, and a test write.
 	diskCheckInterval = 10 * time.Second
-	// slowDiskCheckInterval replaces it after a slow test write, until the disk is known to be slow or is fast again.
+	// slowDiskCheckInterval replaces diskCheckInterval after a slow test write, until the disk is known to be slow or
+	// is fast again.
 	slowDiskCheckInterval = 5 * time.Second
 	// diskCheckOverdue is how long a check may hang before that is reported. A disk may have to spin up first.
 	diskCheckOverdue = 10 * time.Second
@@ -40,7 +41,7 @@ func (d *daemon) openStore() (stored protocol.Stored, delay time.Duration, err e
 		return stored, 0, err
 	}
 	if err != nil {
-		// The previous daemon's services still run, so this one must not wait for the disk.
+		// The previous daemon's services still run, so this daemon must not wait for the disk.
 		d.store = store.FromCopy(d.settings.StateDir, copyPath, d.boot)
 		if d.store == nil {
 			return stored, 0, err
@@ -84,8 +85,8 @@ type logWriter struct {
 	latency  commitLatency
 }
 
-// write executes Store effects in order until ctx ends. It retries a failing disk indefinitely,
-// while the core copes without it. It returns only errors that a retry cannot fix.
+// write executes Store effects in order until ctx ends. It retries a failing disk indefinitely, while the core copes
+// without the disk. It returns only errors that a retry cannot fix.
 func (l *logWriter) write(ctx context.Context, stores *queue[protocol.Store]) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -234,7 +235,8 @@ func (d *daemon) startLogWriter(ctx context.Context) (func(), error) {
 	})(ctx)
 }
 
-// setNodeLease passes a new lease to the resource manager and to writeLeases, replacing an unwritten one.
+// setNodeLease passes a new lease to the resource manager and to writeLeases, replacing a lease that has not been
+// written yet.
 func (d *daemon) setNodeLease(until clock.Instant) {
 	d.manager.SetNodeLease(until)
 	select {
@@ -255,7 +257,7 @@ func (d *daemon) writeLeases(ctx context.Context) {
 			return
 		case until := <-d.leases:
 			if d.self.witness {
-				continue // it has no groups to keep, and its run directory may be on a memory card
+				continue // a witness has no groups to keep, and its run directory may be on a memory card
 			}
 			err := file.Write(until)
 			if err != nil && !warned {

@@ -43,15 +43,15 @@ func (d *daemon) startFencing(ctx context.Context) (func(), error) {
 	return d.fencer.Close, nil
 }
 
-// fencePrograms runs fence agents once those of the previous daemon are gone: one of them could switch
-// a node on again.
+// fencePrograms runs fence agents only after the previous daemon's fence agents have exited, because an old agent could
+// switch a node on again.
 type fencePrograms struct {
 	resources.Programs
 	awaitOrphans func(group string) error
 }
 
 func (p fencePrograms) Run(ctx context.Context, c process.Command) (process.Output, error) {
-	_ = p.awaitOrphans(p.Purpose) // one that survives has SIGKILL pending, and does nothing more
+	_ = p.awaitOrphans(p.Purpose) // an agent that survives has SIGKILL pending, and does nothing more
 	return p.Programs.Run(ctx, c)
 }
 

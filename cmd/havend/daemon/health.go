@@ -12,8 +12,8 @@ import (
 	"haven/problem"
 )
 
-// watchProblems has the lasting problems alerted. It reads the same report as `haven status`, so it misses none. That
-// report assesses every group, so it is read only after a change, or when something is due.
+// watchProblems sends alerts for the problems that last. It reads the same report as `haven status`, and so misses no
+// problem. The report assesses every group, so it is read only after a change, or when an alert may be due.
 func (d *daemon) watchProblems(ctx context.Context) {
 	var assessed *api.Status
 	var own []problem.Problem
@@ -47,15 +47,16 @@ const (
 	problemPollInterval = 5 * time.Second
 )
 
-// problemsWithoutGroups includes the problems that come without a new status: of the links, the directors and the loop.
+// problemsWithoutGroups assesses everything but the groups. The result includes the problems that arise without a new
+// status, which are those of the links, the directors and the event loop.
 func (d *daemon) problemsWithoutGroups() []problem.Problem {
 	s := d.Status()
 	s.Groups = nil
 	return health.Assess(s, d.Links(), d.Directors()...).Problems
 }
 
-// lastAlive returns when the previous daemon was last known to run, in Unix milliseconds, or 0.
-// server.Journal.Persist keeps the time of its file current.
+// lastAlive returns when the previous daemon was last known to run, in Unix milliseconds, or 0. server.Journal.Persist
+// keeps the modification time of the history file current.
 func (d *daemon) lastAlive() int64 {
 	info, err := os.Stat(d.historyFile())
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"haven/resources"
 )
 
-// runHooks carries out the effects RunHook, KeepRole and KeepHolding in their order, until ctx ends.
-// At a Configured it removes the records of deleted groups.
+// runHooks carries out the effects RunHook, KeepRole and KeepHolding in their order, until ctx ends. For a Configured
+// effect it removes the records of deleted groups.
 func (d *daemon) runHooks(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -53,8 +53,8 @@ func (d *daemon) runHooks(ctx context.Context) {
 type groupRecords map[string]groupRecord
 
 type groupRecord struct {
-	held    bool // its resources may run here
-	deleted bool // it was missing from the previous configuration
+	held    bool // the group's resources may be running on this node
+	deleted bool // the group was missing from the previous configuration
 }
 
 func (r groupRecords) addRole(role protocol.Role) {
@@ -65,9 +65,9 @@ func (r groupRecords) addHolding(h protocol.Holding) {
 	r[h.Group] = groupRecord{held: h.Definition != nil}
 }
 
-// expire returns the stopped groups that are missing from both c and the previous configuration, and forgets them.
-// One change is not enough: the stored commit index lags by a write, so a restarted daemon could still find its
-// grant in the log, and only the holding would tell it that the group has stopped. c may be nil.
+// expire returns the stopped groups that are missing from both c and the previous configuration, and forgets them. One
+// change is not enough: the stored commit index lags by a write, so a restarted daemon could still find its grant in
+// the log, and only the holding would show that the group has stopped. c may be nil.
 func (r groupRecords) expire(c *config.Cluster) (expired []string) {
 	if c == nil {
 		return nil

@@ -93,8 +93,8 @@ func membershipObstacle(s *api.Status) string {
 	return ""
 }
 
-// configText returns the text of the active configuration, and its digest. It fails unless the cluster
-// can change it.
+// configText returns the text of the active configuration, and its digest. It fails unless the cluster can change its
+// members.
 func (ad *admission) configText() (text, digest string, err error) {
 	if ad.settings.HeartbeatDir != "" {
 		return "", "",
@@ -107,7 +107,7 @@ func (ad *admission) configText() (text, digest string, err error) {
 
 	in := ad.file.Active()
 	if file, err := haventoml.Load(ad.settings.ConfigFile); err == nil && file.Digest == in.Digest {
-		in.Text = file.Source.Text // it may have newer comments
+		in.Text = file.Source.Text // the file may have newer comments
 	}
 	if in.Text == "" {
 		return "", "", fmt.Errorf("%s differs from the active configuration (see haven configure diff): apply the correct one first",
@@ -116,8 +116,8 @@ func (ad *admission) configText() (text, digest string, err error) {
 	return in.Text, in.Digest, nil
 }
 
-// applyText applies text, which was derived from the configuration with digest base. It ignores
-// cancellation: a sent request is executed anyway, and the caller needs the result to undo it.
+// applyText applies text, which was derived from the configuration with digest base. It ignores cancellation: a sent
+// request is executed anyway, and the caller needs the result to undo the change.
 func (ad *admission) applyText(ctx context.Context, by, text, base string) (control.Applied, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer cancel()
@@ -131,9 +131,9 @@ func (ad *admission) applyText(ctx context.Context, by, text, base string) (cont
 	return a, err
 }
 
-// add applies a configuration with one more node. Once that is stored, sendFile gives the node its
-// file. The configuration comes into force when the new node has stored it too; until then add can
-// undo it.
+// add applies a configuration with one more node. Once the cluster has stored the configuration, sendFile gives the new
+// node its file. The configuration becomes active when the new node has stored it too. Until then add can undo the
+// change.
 func (ad *admission) add(ctx context.Context, n config.Node, by string, sendFile func(file string) error) error {
 	before, base, err := ad.configText()
 	if err != nil {
@@ -187,8 +187,8 @@ func refuseSecondWitness(c *config.Cluster, guest config.Node) error {
 	return nil
 }
 
-// redactError redacts an error for a joining witness. Validation errors quote the file, and the witness can
-// provoke one with its name.
+// redactError redacts an error for a joining witness. Validation errors quote the file, and the witness can provoke
+// such an error by its choice of name.
 func (ad *admission) redactError(guest config.Node, err error) error {
 	if !guest.Witness || !errors.As(err, new(problem.List)) {
 		return err
@@ -216,8 +216,8 @@ func (ad *admission) awaitJoin(ctx context.Context, joined func(*api.Status) boo
 	return nil
 }
 
-// Leave asks another node to remove this one from the configuration. It succeeds only when this node has
-// been told of its removal. Until then it may have a vote, without which the other nodes lose their quorum.
+// Leave asks another node to remove this node from the configuration. It succeeds only when this node has been told of
+// its removal. Until then this node may have a vote, without which the other nodes lose their quorum.
 func (ad *admission) Leave(ctx context.Context, by string) (api.RequestResult, error) {
 	ad.log.Info("asking another node to remove this node from the configuration", "by", by)
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -267,7 +267,7 @@ func (ad *admission) handleLeave(ctx context.Context, r rpc.Request) rpc.Reply {
 	return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
 }
 
-// remove applies a configuration without a node, for the operator by on that node.
+// remove applies a configuration without the given node. by is the operator who has asked for the removal on that node.
 func (ad *admission) remove(ctx context.Context, node, by string) error {
 	before, base, err := ad.configText()
 	if err != nil {

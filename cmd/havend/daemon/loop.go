@@ -26,7 +26,7 @@ func (d *daemon) configure() {
 
 	d.view.SetActive(c, digest)
 	d.agents.Databases.Configure(&c)
-	if !d.self.witness { // its connectivity decides nothing, and it may lack the privilege
+	if !d.self.witness { // a witness's connectivity decides nothing, and it may lack the privilege to ping
 		d.pinger.Configure(c.Ping)
 	}
 	if d.fencer != nil {
@@ -130,7 +130,8 @@ type pendingReply struct {
 // statusTimeout is how long a reply waits for the status.
 const statusTimeout = 2 * time.Second
 
-// publishIntervalPerGroup is the minimum interval between two statuses, per group. It limits their share of the loop's time.
+// publishIntervalPerGroup is the minimum interval between two statuses, per group. It limits the share of the loop's
+// time that is spent on publishing.
 const publishIntervalPerGroup = 25 * time.Microsecond
 
 // flush ends a round: it sends messages, logs, publishes the status, and only then answers requests,
@@ -287,7 +288,7 @@ func (l *eventLoop) publish() {
 	l.backfillJournal(s.Index)
 	d.exits.clearOnline(s)
 	d.reporter.alertStatus(s)
-	if !s.Quorum || s.Version > 0 { // the first view may be older than what this node knows by itself
+	if !s.Quorum || s.Version > 0 { // the coordinator's first view may be older than this node's own knowledge
 		d.reporter.record(l.outages.Observe(s, time.Now(), d.view.Deadtime()))
 	}
 	d.view.NotifyChange()

@@ -26,7 +26,8 @@ var (
 const (
 	// machineInterval is the time between two inspections of the machine while it has a problem, or the status changes.
 	machineInterval = time.Second
-	// idleMachineInterval applies otherwise.
+	// idleMachineInterval is the time between two inspections while the machine has no problem and the status is
+	// unchanged.
 	idleMachineInterval = 10 * time.Second
 )
 
@@ -55,8 +56,8 @@ func (d *daemon) watchMachine(ctx context.Context) {
 	}
 }
 
-// inspectMachine looks for the problems that cause no event, and reports whether there is one. It may run every second,
-// so it must not read files or run programs.
+// inspectMachine looks for the problems that cause no event, and reports whether it has found any. It may run every
+// second, so it must not read files or run programs.
 func (d *daemon) inspectMachine() bool {
 	node := d.self.node
 	active := &d.view.Active().Config
@@ -74,8 +75,8 @@ func inspectIdentity(d *daemon) {
 	d.keys.Inspect()
 }
 
-// missingAddresses finds the node's addresses that this machine lacks. The links do not show that: a running daemon
-// keeps a former address until it has the new one.
+// missingAddresses finds the node's addresses that this machine lacks. The links do not reveal a missing address: a
+// running daemon keeps a former address until it has the new one.
 func missingAddresses(s *startup.Settings, c *config.Cluster, node string) []problem.Problem {
 	own, _ := c.Node(node)
 	var needed []string
@@ -98,8 +99,8 @@ func missingAddresses(s *startup.Settings, c *config.Cluster, node string) []pro
 	}}
 }
 
-// changedHostname finds a hostname that is not the node's name. Haven does not need it any more, so this alone leaves
-// the status OK. An agent that needs it reports that itself.
+// changedHostname finds a hostname that is not the node's name. Haven no longer needs the hostname, so the mismatch
+// alone leaves the status OK. An agent that depends on the hostname reports a problem of its own.
 func changedHostname(s *startup.Settings, node string) []problem.Problem {
 	host := s.MismatchedHostName(node)
 	if host == "" {
@@ -113,7 +114,7 @@ func changedHostname(s *startup.Settings, node string) []problem.Problem {
 	}}
 }
 
-// closedPort finds a port that cannot listen. key is its name in the configuration.
+// closedPort finds a port that cannot listen. key is the port's name in the configuration.
 func closedPort(node, key string, port *server.Port) []problem.Problem {
 	reason := port.Problem()
 	if reason == "" {

@@ -14,8 +14,8 @@ const packetSize = 1050
 // longView is the number of groups from which a view is encoded outside the loop.
 const longView = 200
 
-// outbox batches the messages of one round of the loop. Most come in pairs for the same node, and
-// each packet costs both nodes some wakeups.
+// outbox batches the messages of one round of the loop. Most messages come in pairs for the same node, and each packet
+// costs both nodes some wakeups.
 type outbox struct {
 	send     func(to, topic string, packet []byte) // safe for concurrent use; it does not keep the packet
 	log      *slog.Logger

@@ -20,7 +20,8 @@ import (
 // part is a component of the daemon that runs concurrently with the loop.
 type part struct {
 	name string
-	// start starts the part. stop is called after ctx is cancelled; it stops the part and waits for it.
+	// start starts the part. The returned function is called after ctx is canceled, and waits until the part has
+	// stopped.
 	start func(ctx context.Context) (stop func(), err error)
 }
 
@@ -79,19 +80,20 @@ func backgroundWithin(limit time.Duration, run func(context.Context)) func(conte
 // waits for every start, so no start may wait for anything (docs/internals/daemon.md).
 func (d *daemon) parts() []part {
 	return []part{
-		// Stops last, so that the reason for the shutdown is still sent.
+		// The alerts stop last, so that the reason for the shutdown is still sent.
 		{"alerts", d.reporter.startAlerts},
-		// Stops after the watchdog, which must not wait for the agents.
+		// This part stops after the watchdog, which must not wait for the agents.
 		{"agents' shutdown", func(context.Context) (func(), error) { return d.prepareShutdown, nil }},
-		// A watchdog armed by the previous daemon resets this machine unless it is fed soon. During
-		// shutdown it is fed for as long as the core allows.
+		// A watchdog that the previous daemon has armed must be fed soon, or the machine is reset. During shutdown the
+		// watchdog is fed for as long as the core allows.
 		{"watchdog", d.startWatchdog},
-		// Before the control socket, whose first status configures the ping hosts.
+		// The pings start before the control socket, whose first status configures the ping hosts.
 		{"pings", d.startPings},
-		// The control socket needs it to show links and to ask other nodes.
+		// The control socket needs the membership to show links and to ask other nodes.
 		{"membership", d.startMembership},
 		{"long packets", background(d.receiver.decodeLongPackets)},
-		// Before operations: a second daemon ends here, and must not stop those of the first.
+		// The control socket starts before the operations. A second daemon fails to open the socket, and so exits
+		// before it can stop the operations of the first.
 		{"control socket", d.startControl},
 		{"hardware", d.identifyHardware},
 		// The later parts run programs or probe resources.
@@ -107,24 +109,24 @@ func (d *daemon) parts() []part {
 		{"logs of services", backgroundWithin(0, func(ctx context.Context) { d.manager.BoundLogs(ctx) })},
 		{"needs", background(d.runNeeds)},
 		{"hooks", backgroundWithin(diskCloseTimeout, d.runHooks)},
-		// Stops after resources, so that Prometheus sees their shutdown.
+		// The metrics stop after the resources, so that Prometheus sees the shutdown of the resources.
 		{"metrics", d.startMetrics},
 		{"page", d.startPage},
 		{"problems", backgroundWithin(time.Second, d.watchProblems)},
 		{"inhibitor", backgroundWithin(time.Second, func(ctx context.Context) { inhibitShutdown(ctx, d) })},
 		{"incidents", backgroundWithin(time.Second, d.incidents.Share)},
-		// Its shutdown may take 20 seconds to undo preparations.
+		// The shutdown of this part may take 20 seconds to undo preparations.
 		{"resources", background(func(ctx context.Context) { d.manager.Follow(ctx, d.view) })},
-		// Stops before resources: after the loop has ended, fencing must not continue for those 20 seconds.
+		// Fencing stops before the resources: after the loop has ended, fencing must not continue for those 20 seconds.
 		{"fencing", d.startFencing},
-		// These write for the loop, which starts after them and ends before them.
+		// The next parts write to the disk for the event loop, which starts later and ends earlier than any part.
 		{"log", d.startLogWriter},
 		{"deadline", backgroundWithin(diskCloseTimeout, d.writeLeases)},
 		{"configuration file", backgroundWithin(diskCloseTimeout, d.file.Run)},
 		{"survey", backgroundWithin(time.Second, func(ctx context.Context) { d.survey.run(ctx) })},
 		{"evidence", backgroundWithin(time.Second, d.evidence.Run)},
 		{"files in use", backgroundWithin(time.Second, d.files.Observe)},
-		{"files", backgroundWithin(0, d.files.Watch)}, // a file may hang
+		{"files", backgroundWithin(0, d.files.Watch)}, // reading a file may hang
 		{"machine", backgroundWithin(0, d.watchMachine)},
 		{"key file", poll(problemPollInterval, func() { inspectIdentity(d) })},
 		{"connections", backgroundWithin(0, d.connections.Run)},
@@ -145,7 +147,7 @@ func (d *daemon) startWatchdog(context.Context) (func(), error) {
 	}, nil
 }
 
-// identifyHardware tells the core which machine this is. Heartbeats do not wait for that.
+// identifyHardware tells the core which machine this is. Heartbeats do not wait for the answer.
 func (d *daemon) identifyHardware(ctx context.Context) (func(), error) {
 	own, _ := (&config.Cluster{Nodes: d.core.Members()}).Node(d.self.node)
 	identify := func(context.Context) {
@@ -238,8 +240,8 @@ func (d *daemon) persistHistory(ctx context.Context) {
 	d.reporter.journal.Persist(ctx, d.historyFile())
 }
 
-// startOperations begins to stop the operations left by the previous daemon. After that this daemon may
-// run programs, including those of alerts: earlier, they would be taken for the previous one's.
+// startOperations begins to stop the operations left by the previous daemon. After that this daemon may run programs,
+// including those of alerts. A program that started earlier would be mistaken for one of the previous daemon.
 func (d *daemon) startOperations(context.Context) (func(), error) {
 	d.awaitOrphans = d.manager.KillOrphans()
 	go func() {

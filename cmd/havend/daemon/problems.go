@@ -13,8 +13,8 @@ import (
 	"haven/problem"
 )
 
-// problemCollector gathers the problems that the parts of the daemon observe on this node. The core carries its list
-// to the status of every node. It is safe for concurrent use.
+// problemCollector gathers the problems that the parts of the daemon observe on this node. The core carries the list to
+// the status of every node. The collector is safe for concurrent use.
 type problemCollector struct {
 	node    string
 	censor  *censor.Censor
@@ -25,8 +25,9 @@ type problemCollector struct {
 	reported []problem.Problem // never modified
 }
 
-// Set replaces the problems of a source, which is any name that no other caller uses. It costs little if they are
-// unchanged, so their texts should not have figures that keep changing. It fills in Subject.Node, and does not block.
+// Set replaces the problems of a source, which is any name that no other caller uses. A call costs little if the
+// problems are unchanged, so their texts should not have figures that keep changing. Set fills in Subject.Node, and
+// does not block.
 func (c *problemCollector) Set(source string, found ...problem.Problem) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -48,7 +49,7 @@ func (c *problemCollector) Set(source string, found ...problem.Problem) {
 	c.deliver(protocol.Observed{Problems: c.reported})
 }
 
-// List returns what the node reports. Callers must not modify it.
+// List returns the problems that this node reports. Callers must not modify the slice.
 func (c *problemCollector) List() []problem.Problem {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -60,8 +61,8 @@ func (c *problemCollector) setter(source string) func(...problem.Problem) {
 	return func(found ...problem.Problem) { c.Set(source, found...) }
 }
 
-// poll returns the start function of a part that calls inspect at an interval. Shutdown does not wait for it, because
-// it may hang on a file.
+// poll returns the start function of a part that calls inspect at an interval. Shutdown does not wait for the part,
+// because inspect may hang on a file.
 func poll(interval time.Duration, inspect func()) func(context.Context) (func(), error) {
 	return backgroundWithin(0, func(ctx context.Context) {
 		for process.Tick(ctx, interval) == nil {
@@ -73,7 +74,8 @@ func poll(interval time.Duration, inspect func()) func(context.Context) (func(),
 // inspectTimeout is how long a status waits for an inspection.
 const inspectTimeout = 200 * time.Millisecond
 
-// onDemand returns a function that runs inspect, and waits briefly for it. At most one runs, because it may hang on a file.
+// onDemand returns a function that runs inspect, and waits briefly for the result. At most one inspection runs at a
+// time, because inspect may hang on a file.
 func onDemand(inspect func()) func() {
 	busy := make(chan struct{}, 1)
 	return func() {

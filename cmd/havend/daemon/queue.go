@@ -9,7 +9,7 @@ import (
 type queue[T any] struct {
 	mu    sync.Mutex
 	items []T
-	ready chan struct{} // holds one token when there is something
+	ready chan struct{} // holds one token while items are queued
 }
 
 func newQueue[T any]() *queue[T] { return &queue[T]{ready: make(chan struct{}, 1)} }

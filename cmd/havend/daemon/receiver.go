@@ -24,7 +24,7 @@ type receiver struct {
 	view  *view.View
 	peers *peers.Client
 
-	members        *membership.Membership // set when that part starts
+	members        *membership.Membership // set when the membership starts
 	longPackets    chan *membership.Message
 	witnessGarbled atomic.Bool // a message from a witness could not be decoded
 }
@@ -40,7 +40,7 @@ func (r *receiver) drain(events []protocol.Event) []protocol.Event {
 // unpack passes a packet to the RPC endpoint or to the decoder of long packets, or appends its messages to events.
 func (r *receiver) unpack(packet *membership.Message, events []protocol.Event) []protocol.Event {
 	if rpc.IsPacket(packet.Payload) {
-		if r.view.Active() != nil { // before that the daemon is not up, and the sender retries
+		if r.view.Active() != nil { // otherwise the daemon is not up yet, and the sender retries
 			r.peers.Endpoint.Receive(packet.From, packet.Trusted, packet.Payload)
 		}
 		return events
@@ -50,12 +50,12 @@ func (r *receiver) unpack(packet *membership.Message, events []protocol.Event) [
 	}
 	select {
 	case r.longPackets <- packet:
-	default: // as if the network had lost it
+	default: // drop the packet, as if the network had lost it
 	}
 	return events
 }
 
-// decodeLongPackets decodes for the loop, until ctx ends.
+// decodeLongPackets decodes long packets outside the event loop, until ctx ends.
 func (r *receiver) decodeLongPackets(ctx context.Context) {
 	for {
 		select {

@@ -46,7 +46,7 @@ func (rep *reporter) startAlerts(context.Context) (func(), error) {
 	}, nil
 }
 
-// alertNotice sends the alerts for a local notice. Those for log entries follow in alertStatus.
+// alertNotice sends the alerts for a local notice. The alerts for log entries follow in alertStatus.
 func (rep *reporter) alertNotice(n api.Notice) {
 	for _, e := range rep.notices.FromNotice(n) {
 		rep.alerts.Send(e)

@@ -13,7 +13,7 @@ func (d *daemon) newEndpoint(node string) *rpc.Endpoint {
 		Node:    node,
 		Version: version.Number(),
 		Send:    func(to string, packet []byte) { d.members.Send(to, packet) },
-		// No other method may be added here that runs, reads or writes anything on a node.
+		// A witness may call these methods. Never add a method that runs, reads or writes anything on a node.
 		Open: []string{peers.MethodEnded, peers.MethodKeyIDs},
 		Handlers: map[string]rpc.Handler{
 			peers.MethodLeave:       d.admission.handleLeave,

@@ -8,8 +8,8 @@ import (
 	"haven/config/redact"
 )
 
-// watchSecrets tells the censor the passwords of the active configuration. It reads their files again
-// every minute, because they may change without a reload.
+// watchSecrets tells the censor the passwords of the active configuration. It reads the password files again every
+// minute, because the files may change without a reload.
 func (d *daemon) watchSecrets(ctx context.Context) {
 	refresh := time.NewTicker(time.Minute)
 	defer refresh.Stop()

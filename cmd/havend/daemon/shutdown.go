@@ -29,8 +29,8 @@ func (d *daemon) fail(err error) {
 	}
 }
 
-// restartAfterRevert ends a daemon whose machine was reverted to a memory snapshot. To the other nodes, all its
-// counters and times are old. The next daemon has new ones, and adopts the services as after a crash.
+// restartAfterRevert ends a daemon whose machine was reverted to a memory snapshot. To the other nodes, all of this
+// daemon's counters and times are old. The next daemon has new ones, and adopts the services as after a crash.
 func (d *daemon) restartAfterRevert(peer string) {
 	d.fail(fmt.Errorf("this host was reverted to a memory snapshot (%s has received packets that this daemon has not sent "+
 		"yet): havend must restart to rejoin, which systemd does automatically", peer))
@@ -43,7 +43,8 @@ const exitTimeout = 2 * time.Minute
 func (d *daemon) shutDown(reason string) error {
 	d.log.Info("havend is stopping", "reason", reason)
 	sdnotify.Stopping(exitTimeout)
-	// The departure that counts is in the log. This message only spares the gossip some seconds.
+	// The cluster's log records the departure. The goodbye only lets the gossip notice the departure some seconds
+	// sooner.
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
 	defer cancel()
 	if err := d.members.Goodbye(ctx); err != nil {
@@ -99,8 +100,8 @@ func (d *daemon) prepareShutdown() {
 	}
 }
 
-// inhibitShutdown has logind refuse a shutdown that would cause an outage. Only the machine's own daemon may do that:
-// any other, as in a demo, has no say about the machine.
+// inhibitShutdown has logind refuse a shutdown that would cause an outage. Only the machine's own daemon may do that.
+// Another daemon, such as one in a demo, must not affect the machine.
 func inhibitShutdown(ctx context.Context, d *daemon) {
 	if os.Geteuid() == 0 && systemd.Supervised("havend.service") {
 		inhibitor.Run(ctx, d.view, inhibitor.Logind, d.log)

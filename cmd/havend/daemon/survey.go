@@ -22,7 +22,8 @@ import (
 const (
 	// surveyInterval is the time between two surveys of this machine.
 	surveyInterval = 30 * time.Second
-	// surveyDelay is the pause after the daemon's start, a new configuration or a move. Groups that start then come first.
+	// surveyDelay is the pause after the daemon's start, a new configuration or a move. The pause gives priority to the
+	// groups that are starting.
 	surveyDelay = 3 * time.Second
 )
 
@@ -62,17 +63,18 @@ func (s *survey) run(ctx context.Context) {
 		if s.surveyor.HasFreshFault() || process.Pause(ctx, surveyDelay) != nil {
 			continue
 		}
-		s.compare(ctx, owners) // after a start or a new configuration, the owners have surveyed at the same time
+		s.compare(ctx, owners) // compare again: after a start or a new configuration, the owners were surveying too
 		s.awaitChange(ctx, m.Cluster, owners)
 	}
 }
 
-// reportsDifference reports whether a node differs from an owner. The remedy should be noticed soon.
+// reportsDifference reports whether a node has found that it differs from the owner of a group. The survey should then
+// notice a repair soon.
 func reportsDifference(n api.NodeStatus) bool {
 	return slices.ContainsFunc(n.Problems, doctor.IsDifference)
 }
 
-// owners returns the other nodes that own groups, by group. It is empty if there is nothing to compare with them.
+// owners returns the other nodes that own groups, by group. The result is empty if this node has no facts to compare.
 func (s *survey) owners(status *api.Status) map[string]string {
 	if len(s.surveyor.Facts()) == 0 {
 		return nil
@@ -108,7 +110,8 @@ func (s *survey) handleFacts(context.Context, rpc.Request) rpc.Reply {
 	return rpc.Reply{Text: peers.JSON(s.facts.Load())}
 }
 
-// awaitChange waits until the next survey is due or an agent asks for it, or the configuration or the owners are no longer those given.
+// awaitChange waits until the next survey is due or an agent asks for a survey, or the configuration or the owners
+// differ from the arguments.
 func (s *survey) awaitChange(ctx context.Context, old *config.Cluster, owners map[string]string) {
 	ctx, cancel := context.WithTimeout(ctx, surveyInterval-2*surveyDelay)
 	defer cancel()

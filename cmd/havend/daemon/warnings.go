@@ -9,8 +9,9 @@ import (
 	"haven/problem"
 )
 
-// readFile logs what is wrong with this node's file, and gives it to the core. digest is in force.
-// The file's agents may hang, so a daemon that has started from its store does this in the background.
+// readFile logs what is wrong with this node's file, and passes the file's configuration to the core. digest identifies
+// the active configuration. The file's agents may hang, so a daemon that has started from its store does this in the
+// background.
 func (d *daemon) readFile(digest string) {
 	r, err := d.settings.ConfigSource().Read()
 	if err != nil {

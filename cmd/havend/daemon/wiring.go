@@ -128,7 +128,8 @@ func (d *daemon) makeConfigFile() {
 	d.file = configfile.New(options, d.self.node, d.log, d.problems.setter("file"))
 }
 
-// makeServices creates what answers operators and other daemons. It needs the resource manager and the directors.
+// makeServices creates the parts that answer operators and other daemons. It needs the resource manager and the
+// directors.
 func (d *daemon) makeServices() {
 	d.exits = &peerExits{
 		self:     d.self,

@@ -28,16 +28,17 @@ type Gate struct {
 	inFlight map[uint64]bool // the IDs of the starts and stops
 	lastEnd  time.Time
 	started  map[string]bool  // the groups whose start has begun, until takeStart
-	probes   map[uint64]probe // those in progress, by ID
+	probes   map[uint64]probe // the probes in progress, by ID
 
-	rehearsed map[*config.Group]context.CancelCauseFunc // the groups that have a sandbox now, and what ends it
+	rehearsed map[*config.Group]context.CancelCauseFunc // cancels the rehearsal of each group that has a sandbox now
 }
 
-// probe is a probe, or the monitor of a stopped resource. Addresses need none: the sandbox has its own network.
+// probe is a probe, or the monitor of a stopped resource. Probes of addresses are not tracked, because the sandbox has
+// its own network.
 type probe struct {
 	group      string
 	resource   config.ResourceID
-	overlapped bool // with a rehearsal of the resource that has ended
+	overlapped bool // the probe has overlapped with a rehearsal of the resource that has ended since
 }
 
 // maySee reports whether the probe may find the processes of a rehearsal of g. The probed resource
@@ -71,7 +72,7 @@ func (g *Gate) OperationStarted(op protocol.Operation) {
 	}
 }
 
-// startsAllServices reports whether op is a start after which no service of its group is left from an earlier one.
+// startsAllServices reports whether op is a start after which no service of its group is left from an earlier start.
 // Such a service would not have read the files as they are now.
 func startsAllServices(op protocol.Operation) bool {
 	isService := func(r config.Resource) bool { return !r.Address }
@@ -120,8 +121,8 @@ func (g *Gate) takeStart(group string) bool {
 	return started
 }
 
-// enter waits until there has been no start or stop for quietTime. The next one then calls cancel. Only one
-// rehearsal of a group may be inside at a time.
+// enter waits until there has been no start or stop for quietTime. The next start or stop then calls cancel. Only one
+// rehearsal of a group may be between enter and leave at a time.
 func (g *Gate) enter(ctx context.Context, group *config.Group, cancel context.CancelCauseFunc) error {
 	entered, err := process.Await(ctx, busyTimeout, func() (bool, error) {
 		g.mu.Lock()
@@ -141,7 +142,7 @@ func (g *Gate) enter(ctx context.Context, group *config.Group, cancel context.Ca
 	return err
 }
 
-// leave follows a successful enter, when the sandbox is gone.
+// leave must be called after a successful enter, once the sandbox is gone.
 func (g *Gate) leave(group *config.Group) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -22,30 +22,33 @@ import (
 )
 
 const (
-	// answerTime is how long a request waits for the end of a rehearsal. Then the answer is that it is pending, and the
-	// caller repeats the request. So no call is longer than peers.SlowTimeout, however long a rehearsal takes.
+	// answerTime is how long a request waits for the end of a rehearsal. Then the answer is that the rehearsal is
+	// pending, and the caller repeats the request. So no call is longer than peers.SlowTimeout, however long a
+	// rehearsal takes.
 	answerTime = 10 * time.Second
-	// jobTimeout limits a rehearsal together with its control, and the wait for those of other groups.
+	// jobTimeout limits a rehearsal together with its control, and the wait for the rehearsals of other groups.
 	jobTimeout = time.Hour
 )
 
 // request is the argument of peers.MethodRehearse.
 type request struct {
 	control.RehearsalRequest
-	// Line makes it a control: the node must have this definition, and need not repeat a control that still holds.
+	// Line, if set, asks for a control: a rehearsal on the group's owner, with which a standby compares its own
+	// failure. Line is the digest of the definition that the owner must have. The owner need not repeat a control that
+	// is still valid.
 	Line string `json:"line,omitempty"`
 }
 
 // job is one rehearsal of a group, with its control.
 type job struct {
-	id      string // of the request; empty for an automatic one
-	stamp   string // of the files when it began
+	id      string // the ID of the request; empty for an automatic rehearsal
+	stamp   string // the stamp of the files when the job began
 	cancel  context.CancelCauseFunc
 	done    chan struct{}
 	outcome control.Rehearsal // valid after done
 }
 
-// isRunning reports whether there is a job, and it has not ended.
+// isRunning reports whether j is not nil and has not ended.
 func (j *job) isRunning() bool {
 	if j == nil {
 		return false
@@ -100,7 +103,8 @@ func (k *Keeper) HandleRehearse(ctx context.Context, call rpc.Request) rpc.Reply
 	return rpc.Reply{Code: int(api.CodeOK), Text: peers.JSON(k.answer(ctx, r))}
 }
 
-// answer rehearses on this node. It does not settle for a rehearsal that is in progress: that may predate a repair.
+// answer rehearses on this node. It does not settle for a rehearsal that is in progress, because that rehearsal may
+// have begun before a repair.
 func (k *Keeper) answer(ctx context.Context, r request) control.Rehearsal {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
@@ -135,8 +139,9 @@ func (k *Keeper) answer(ctx context.Context, r request) control.Rehearsal {
 	}
 }
 
-// reuseControl reports whether the newest rehearsal can serve as a control again. A failed one may take a whole start
-// timeout, so it does even if it is old, and is then repeated for the next request.
+// reuseControl reports whether the newest rehearsal can serve as a control again. A failing control may take a whole
+// start timeout. So even an old failure is reused, and the control is then repeated in the background for the next
+// request.
 func (k *Keeper) reuseControl(e *entry, was entry) bool {
 	t := was.Trial
 	if !t.Outcome.Control || t.Boot != k.options.Boot || !t.holdsFor(was.stamp(k.systemStamp, was.Footprint)) {
@@ -178,7 +183,8 @@ func (k *Keeper) begin(e *entry, id string) *job {
 	return j
 }
 
-// postpone notes a rehearsal that has no verdict. Real operations end by themselves. Any other cause may return each time.
+// postpone notes a rehearsal that has no verdict. The cause is kept for the status because it may recur, unless the
+// cause is a real operation, which ends by itself.
 func (e *entry) postpone(cause error) {
 	e.notBefore = time.Now().Add(postponeTime)
 	if !errors.Is(cause, errBusy) {
@@ -186,7 +192,8 @@ func (e *entry) postpone(cause error) {
 	}
 }
 
-// try rehearses a group, and has a failure checked by its owner. An error means that it is postponed.
+// try rehearses a group, and compares a failure with a control on the group's owner. An error means that the rehearsal
+// is postponed.
 func (k *Keeper) try(ctx context.Context, was entry) (trial, rehearsal.Footprint, error) {
 	t, result, err := k.runSandbox(ctx, was)
 	if err != nil || t.Outcome.Failure == nil {
@@ -282,7 +289,7 @@ func (k *Keeper) runSandbox(ctx context.Context, was entry) (t trial, result reh
 		result.Footprint = was.Footprint
 	}
 	system := sync.OnceValue(k.systemStamp)
-	if was.stamp(system, was.Footprint) == before && !result.Outdated { // otherwise it has expired already
+	if was.stamp(system, was.Footprint) == before && !result.Outdated { // otherwise the result has expired already
 		t.Stamp = was.stamp(system, result.Footprint)
 	}
 	return t, result, nil
@@ -302,7 +309,7 @@ func (k *Keeper) planOf(d *definition) rehearsal.Plan {
 	return plan
 }
 
-// checkReport rejects a result that does not fit the plan. The services in a sandbox can forge its report.
+// checkReport rejects a result that does not fit the plan. The services in a sandbox can forge the sandbox's report.
 func checkReport(plan rehearsal.Plan, result rehearsal.Result) error {
 	for _, failure := range result.Failures {
 		isFailed := func(r config.Resource) bool { return r.Name == failure.Resource }
@@ -354,7 +361,7 @@ func (k *Keeper) conclude(e *entry, t trial, footprint rehearsal.Footprint) cont
 	k.locked(func() {
 		e.add(t)
 		e.Footprint = footprint
-		if ranHolds { // a new footprint is no change of the files
+		if ranHolds { // a new footprint changes the stamp, although no file has changed
 			e.Ran.Stamp = stamp
 		}
 		e.current = stamp

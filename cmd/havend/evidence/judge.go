@@ -14,7 +14,7 @@ import (
 // a service at the same point in the owner's sandbox is missing from the sandbox, not from the standby.
 type comparison struct {
 	group *config.Group
-	own   control.Rehearsal // has Failures
+	own   control.Rehearsal // the standby's rehearsal, which has Failures
 	owner control.Rehearsal // the control; zero if there is no owner
 }
 
@@ -34,7 +34,7 @@ func (c comparison) judge() control.Rehearsal {
 	isLevel := true
 	for _, failure := range c.own.Failures {
 		found, reason := c.compare(failure)
-		// After an undecided failure a service may only be missing the earlier one.
+		// After an undecided failure a later service may fail merely because the earlier service is not running.
 		if found == behind && (isLevel || failure.Progress == api.ProgressNotInstalled) {
 			outcome.Verdict = control.RehearsalFailed
 			outcome.Failure = &failure
@@ -58,7 +58,7 @@ func (c comparison) compare(own api.RehearsalFailure) (found standing, reason st
 	i := slices.IndexFunc(failures, func(f api.RehearsalFailure) bool { return c.stepOf(f) == c.stepOf(own) })
 	switch {
 	case own.Program != "" && c.lacksProgram(own):
-		return behind, "" // even if the owner lacks it too, since a process outlives the removal of its program
+		return behind, "" // even if the owner lacks the program too: a process outlives the removal of its program
 	case i < 0 && c.ownerHasPassed(own):
 		return behind, ""
 	case i >= 0 && (own.Action == api.Stop || own.Progress.Known() && failures[i].Progress.Known()):
@@ -109,7 +109,8 @@ func mightEndAlike(own, owner api.RehearsalFailure) bool {
 	return mayBeAhead && 3*own.Waited >= 2*owner.Waited
 }
 
-// withoutControl judges a step that no control can try: the group has no owner, or fails there before the stop.
+// withoutControl judges a step that no control can try: the group has no owner, or fails in the owner's sandbox before
+// the stop.
 func (c comparison) withoutControl(own api.RehearsalFailure) (found standing, reason string) {
 	switch {
 	case own.Network == api.NetworkTried, own.Network == api.NetworkUnclear:
@@ -120,7 +121,7 @@ func (c comparison) withoutControl(own api.RehearsalFailure) (found standing, re
 	return behind, ""
 }
 
-// lacksProgram reports whether something is not installed that the storage which was left out cannot provide.
+// lacksProgram reports whether a program is missing, and cannot be on the storage that the rehearsal has omitted.
 func (c comparison) lacksProgram(own api.RehearsalFailure) bool {
 	call := agents.Call{Earlier: c.omittedBefore(own.Resource)}
 	return own.Progress == api.ProgressNotInstalled && !call.MayProvide(own.Program)

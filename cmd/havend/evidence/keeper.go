@@ -1,7 +1,7 @@
-// Package evidence keeps what a node knows from experience about whether its groups start on it: that they have run
-// there, or have been rehearsed. It decides when to rehearse, and what a failure in the sandbox means.
+// Package evidence keeps the evidence that groups can start on this node: each group's last real run and last
+// rehearsal. The package decides when to rehearse, and what a failure in the sandbox means.
 //
-// All of this only informs the status. It never stops, moves or excludes anything.
+// The evidence only informs the status. It never stops, moves or excludes anything.
 package evidence
 
 import (
@@ -29,8 +29,8 @@ import (
 )
 
 const (
-	// inspectInterval is the time between two inspections of the files. It is multiplied for each further
-	// groupsPerInterval groups with services.
+	// inspectInterval is the time between two inspections of the files. The time grows by another inspectInterval for
+	// every groupsPerInterval groups with services.
 	inspectInterval   = 10 * time.Second
 	groupsPerInterval = 100
 	// settleTime is how long a change of the files, or an obstacle, must last before it counts.
@@ -61,7 +61,7 @@ type Options struct {
 	Sandbox func(context.Context, rehearsal.Plan, func()) (rehearsal.Result, error) // rehearsal.Run
 	Call    func(ctx context.Context, to, method, arg string) (rpc.Reply, error)
 	Deliver func(protocol.Event)     // must not block
-	Report  func(...problem.Problem) // likewise
+	Report  func(...problem.Problem) // must not block
 }
 
 // Keeper keeps a node's evidence. It is safe for concurrent use.
@@ -70,7 +70,7 @@ type Keeper struct {
 	ctx     context.Context // of all rehearsals
 	stop    context.CancelFunc
 	slots   chan struct{} // has an element for each sandbox
-	turns   chan struct{} // and for each that is not yet idle
+	turns   chan struct{} // has an element for each sandbox that is not yet idle
 	wake    chan struct{}
 
 	// Tests replace these.
@@ -111,23 +111,24 @@ func ownPartOf(stamp string) string {
 	return own
 }
 
-// entry is the state of a group that may run on this node. A new line gets a new entry. Keeper.mu guards it.
+// entry is the state of a group that may run on this node. A group gets a new entry when its resources change.
+// Keeper.mu guards the fields.
 type entry struct {
 	*definition
 	record
 	unsaved bool
 
 	current   string // the stamp at the last inspection
-	unsettled int    // how many inspections in a row have found it changed
+	unsettled int    // how many inspections in a row have found the stamp changed
 	runsHere  bool
 
 	suspected []problem.Problem // the obstacles at the last inspection
-	obstacles []problem.Problem // those that the one before has found too
+	obstacles []problem.Problem // the suspected obstacles that the previous inspection has found too
 
-	job       *job      // the newest; may be nil
+	job       *job      // the newest job; may be nil
 	postponed string    // why the rehearsals since Trial have had no verdict; may be empty
-	notBefore time.Time // of the next automatic rehearsal
-	spent     time.Time // until when the automatic ones have used up the refills
+	notBefore time.Time // the earliest time of the next automatic rehearsal
+	spent     time.Time // when the reserve of automatic rehearsals will be full again
 	published api.Evidence
 }
 
@@ -193,7 +194,7 @@ func (k *Keeper) locked(f func()) {
 	f()
 }
 
-// configure follows a new configuration, and forgets the definitions that it does not have.
+// configure follows a new configuration, and forgets the definitions that are no longer configured.
 func (k *Keeper) configure(c *config.Cluster) {
 	o := &k.options
 	machine := machineID(o.Node)
@@ -229,8 +230,8 @@ func (k *Keeper) configure(c *config.Cluster) {
 	store(o.Dir).keepOnly(lines)
 }
 
-// noteRuns records which groups run here. Only a start by this daemon counts: nobody knows with which files a service
-// has been started that was found running.
+// noteRuns records which groups run on this node. Only a start by this daemon counts: a service that was found running
+// may have been started with other files.
 func (k *Keeper) noteRuns() {
 	system := sync.OnceValue(k.systemStamp)
 	now := time.Now()
@@ -274,7 +275,8 @@ func (k *Keeper) inspect() time.Duration {
 			services++
 		}
 		var found []problem.Problem
-		isStale := !was.cluster.Rehearse && !was.Trial.holdsFor(stamp) // and nothing will renew the footprint
+		// Without automatic rehearsals, nothing renews the footprint.
+		isStale := !was.cluster.Rehearse && !was.Trial.holdsFor(stamp)
 		if was.canRehearse && !isStale {
 			found = k.findObstacles(status, g, was.Footprint)
 		}
@@ -283,7 +285,7 @@ func (k *Keeper) inspect() time.Duration {
 		})
 
 		k.mu.Lock()
-		if e.Trial.At.Equal(was.Trial.At) { // otherwise a rehearsal has just inspected it, with a newer footprint
+		if e.Trial.At.Equal(was.Trial.At) { // otherwise a rehearsal has just inspected the group with a newer footprint
 			e.observe(stamp)
 			e.cancelObsoleteJob()
 			e.suspected = found
@@ -306,8 +308,9 @@ func (e *entry) observe(stamp string) {
 	e.current = stamp
 }
 
-// findObstacles returns what the sandbox hides, and would keep a group from starting here. It looks only while the
-// group runs elsewhere and nothing that it would displace runs here, since those have the ports by right.
+// findObstacles returns the obstacles that would keep a group from starting on this node, but that the sandbox hides.
+// It looks only while the group runs elsewhere and this node owns no group that would be displaced, because otherwise
+// the ports are legitimately in use.
 func (k *Keeper) findObstacles(s *api.Status, g api.GroupStatus, footprint rehearsal.Footprint) []problem.Problem {
 	node := k.options.Node
 	displaces := slices.ContainsFunc(g.Apart, func(name string) bool {
@@ -326,8 +329,8 @@ func standsBy(s *api.Status, g api.GroupStatus, node string) bool {
 	return g.State == api.GroupRunning && isCandidate(g, node) && !isActiveHere && s.IsManaged(g, node)
 }
 
-// isCandidate reports whether it matters if a group would start on a node. The status reports a missing prerequisite
-// already.
+// isCandidate reports whether a node might have to take over a group. A node that lacks a prerequisite does not count,
+// because the status reports that already.
 func isCandidate(g api.GroupStatus, node string) bool {
 	isBanned := slices.ContainsFunc(g.Bans, func(b api.Ban) bool { return b.Node == node })
 	isUnable := slices.ContainsFunc(g.Why, func(r api.Reason) bool {
@@ -359,7 +362,7 @@ func (k *Keeper) publish() {
 }
 
 func (e *entry) toPublish() api.Evidence {
-	if e.runsHere { // nobody asks, and its time keeps changing
+	if e.runsHere { // the owner needs no evidence, and the time of the run keeps changing
 		return api.Evidence{}
 	}
 	evidence := e.evidence(e.current)

@@ -40,7 +40,7 @@ func systemStamp() systemState {
 	}
 }
 
-// machineID tells this machine from one with a copy of its disk, on which nothing has been tried.
+// machineID distinguishes this machine from a machine with a copy of its disk, on which nothing has been tried.
 func machineID(node string) string { return node + " " + membership.Hardware(config.Node{}).UUID }
 
 func digest(values ...any) string {
@@ -55,7 +55,7 @@ type store string
 // load returns the record of a definition, or an empty one.
 func (dir store) load(machine, line string) record {
 	var r record
-	data, _ := os.ReadFile(filepath.Join(string(dir), line)) // nothing is not valid JSON
+	data, _ := os.ReadFile(filepath.Join(string(dir), line)) // after a read error, Unmarshal fails too
 	err := json.Unmarshal(data, &r)
 	if err != nil || r.Machine != machine || r.Line != line || !r.Trial.isWellFormed() {
 		return record{Machine: machine, Line: line}
@@ -63,7 +63,7 @@ func (dir store) load(machine, line string) record {
 	return r
 }
 
-// save writes a record. If it cannot, it removes the previous one, which may no longer be true.
+// save writes a record. If the write fails, save removes the previous record, which may no longer be true.
 func (dir store) save(r record) error {
 	name := filepath.Join(string(dir), r.Line)
 	err := os.MkdirAll(string(dir), 0o700)
@@ -78,7 +78,7 @@ func (dir store) save(r record) error {
 
 // keepOnly removes the records of all other definitions.
 func (dir store) keepOnly(lines map[string]bool) {
-	files, _ := os.ReadDir(string(dir)) // it may not exist yet
+	files, _ := os.ReadDir(string(dir)) // the directory may not exist yet
 	for _, f := range files {
 		if !lines[f.Name()] {
 			_ = os.Remove(filepath.Join(string(dir), f.Name()))

@@ -17,17 +17,17 @@ var rehearsalFailed = problem.Declare("rehearsal-failed", problem.Kind{
 	EndangersFailover: true,
 })
 
-// When a rehearsal is repeated although nothing is known to have changed. A repair may create a file that no stamp
-// includes, so a failed one is repeated soon. The shorter intervals double each time.
+// These are the intervals at which a rehearsal is repeated although nothing is known to have changed. A repair may
+// create a file that no stamp includes, so a failed rehearsal is repeated soon. The shorter intervals double each time.
 const (
 	repeatPassed       = 24 * time.Hour
-	repeatUnwatched    = time.Hour // if the kernel has not told which files it has read, as in most containers
+	repeatUnwatched    = time.Hour // if the kernel has not reported which files were read, as in most containers
 	firstRepeatFailed  = 30 * time.Second
 	lastRepeatFailed   = 15 * time.Minute
 	firstRepeatUnknown = 5 * time.Minute
 )
 
-// maxNotRehearsed limits api.Evidence.NotRehearsed, in characters. Each group has it in each node's report.
+// maxNotRehearsed limits api.Evidence.NotRehearsed, in characters. Each node's report has such a text for each group.
 const maxNotRehearsed = 160
 
 // record is what a node keeps about one definition of a group. Its slices are never modified.
@@ -40,7 +40,7 @@ type record struct {
 	Footprint rehearsal.Footprint `json:"footprint"` // of the newest rehearsal that had a sandbox
 }
 
-// mark is a time, and the stamp of the node's files that it holds for.
+// mark is the time of a run or a rehearsal, and the stamp of the files with which that took place.
 type mark struct {
 	At    time.Time `json:"at"`
 	Stamp string    `json:"stamp"`
@@ -53,8 +53,8 @@ type trial struct {
 	mark
 	Boot    string            `json:"boot"`
 	Outcome control.Rehearsal `json:"outcome"`
-	Repeats int               `json:"repeats"`         // how many before it had the same verdict and stamp
-	Fault   string            `json:"fault,omitempty"` // tells a failed one from those with other faults
+	Repeats int               `json:"repeats"`         // counts the preceding trials with the same verdict and stamp
+	Fault   string            `json:"fault,omitempty"` // identifies the fault of a failed rehearsal; see faultOf
 }
 
 // isUnjudged reports whether the group has failed on the owner, as a control. That says nothing about the node as a standby.
@@ -86,7 +86,7 @@ func extentOf(r control.Rehearsal) (text string) {
 }
 
 // faultOf returns the Subject.Part of a failed rehearsal. Most errors in a configuration end in the same exit, so only
-// settings, a digest of the group's files, tells them apart.
+// settings, a digest of the group's files, tells such errors apart.
 func faultOf(r control.Rehearsal, settings string) string {
 	isUnexplained := func(f api.RehearsalFailure) bool { return f.Program == "" }
 	if slices.ContainsFunc(r.Failures, isUnexplained) {
@@ -127,8 +127,8 @@ func (r *record) isOld(now time.Time) bool {
 	return now.Before(t.At) || now.Sub(t.At) >= interval
 }
 
-// evidence returns what the record proves for the node's files as they are now. A failure does not expire with them:
-// that something has changed does not show that it was the cause.
+// evidence returns what the record proves for the node's files as they are now. A failure does not expire when the
+// files change, because a change does not prove that the cause has been repaired.
 func (r *record) evidence(stamp string) (e api.Evidence) {
 	t := r.Trial
 	if t.Outcome.Verdict == control.RehearsalFailed {
@@ -177,7 +177,8 @@ func namesOf(omitted []api.Omission) string {
 	return phrase.Shorten(phrase.And(names), maxNotRehearsed)
 }
 
-// problemOf returns the problem of a failed rehearsal. differsFrom is the owner if the group's files differ from its.
+// problemOf returns the problem of a failed rehearsal. differsFrom is the owner if the group's files differ from the
+// owner's, and otherwise empty.
 func problemOf(t trial, differsFrom string) problem.Problem {
 	r := t.Outcome
 	p := problem.Problem{

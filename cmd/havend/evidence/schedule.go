@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// A rehearsal mostly waits, above all one that fails. So a sandbox has a turn only while it is working, and other groups
-// are rehearsed beside it afterwards.
+// A rehearsal spends most of its time waiting, especially if it fails. So a sandbox holds one of the few turns only
+// while it is busy. Once the sandbox is idle, other groups are rehearsed at the same time.
 const (
 	maxTurns    = 2
-	maxTurnTime = 20 * time.Second // for a service that never stops working
+	maxTurnTime = 20 * time.Second // limits the turn of a service that never becomes idle
 	// maxSandboxes keeps the sandboxes' systemds well below the kernel's default limit on inotify instances.
 	maxSandboxes = 10
 	// A routine repeat begins only while there are fewer sandboxes than this, which leaves room for groups that change.
@@ -29,7 +29,7 @@ var (
 type urgency int
 
 const (
-	filesChanged urgency = iota // the group's own files
+	filesChanged urgency = iota // the group's own files have changed
 	noEvidence                  // as after a boot, or the installation of any package
 	routine
 )
@@ -56,7 +56,7 @@ func (k *Keeper) schedule() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if next.job.isRunning() {
-		return // somebody has just asked for one
+		return // somebody has just asked for a rehearsal
 	}
 	if next.spent.Before(now) {
 		next.spent = now
@@ -101,8 +101,9 @@ func (e *entry) isDue(now time.Time, boot string) bool {
 	return isPossible && isSettled && isAllowed && e.isOutdated(now, e.current, boot)
 }
 
-// cancelObsoleteJob ends an automatic rehearsal whose files have changed, so that the next one need not wait for its
-// timeouts. It spares one that follows a postponed rehearsal, because files that keep changing must get a verdict too.
+// cancelObsoleteJob ends an automatic rehearsal whose files have changed, so that the next rehearsal need not wait for
+// timeouts. It spares a rehearsal that follows a postponed one, because files that keep changing must get a verdict
+// too.
 func (e *entry) cancelObsoleteJob() {
 	if e.job.isRunning() && e.job.id == "" && e.job.stamp != e.current && e.postponed == "" {
 		e.job.cancel(errChanged)
@@ -110,7 +111,7 @@ func (e *entry) cancelObsoleteJob() {
 }
 
 // awaitTurn waits until a job that counts in k.starting may make its sandbox. The job calls yield when the sandbox is
-// idle, and leave when it is gone.
+// idle, and leave when the sandbox is gone.
 func (k *Keeper) awaitTurn(ctx context.Context) (yield, leave func(), err error) {
 	started := func() {
 		k.locked(func() { k.starting-- })

@@ -20,7 +20,7 @@ import (
 	"haven/servicefiles"
 )
 
-// CopyFiles passes an operator's request to the nodes that it would change.
+// CopyFiles passes an operator's request to the nodes whose files would change.
 func (s *Service) CopyFiles(ctx context.Context, r control.FilesRequest) ([]control.FilesCopy, error) {
 	cluster, _ := s.opts.View.Config()
 	g, err := s.find(cluster, r.Group, r.From)
@@ -157,7 +157,8 @@ func (s *Service) plan(ctx context.Context, group, from string) (*servicefiles.P
 	})
 }
 
-// backUp stores what a plan replaces where no service looks for its configuration, and returns the path.
+// backUp archives the files that a plan replaces, and returns the archive's path. The archive is in the state
+// directory, where no service looks for its configuration.
 func (s *Service) backUp(plan *servicefiles.Plan) (string, error) {
 	archive, err := plan.Backup()
 	if err != nil {

@@ -51,7 +51,7 @@ type Service struct {
 
 	// scanning guards the fields below. Unlike with a mutex, calls do not pile up behind a file system that hangs.
 	scanning  chan struct{}
-	manifests map[string]servicefiles.Manifest // this node's newest, by group
+	manifests map[string]servicefiles.Manifest // this node's newest manifests, by group
 	answered  map[pairing]answered
 }
 
@@ -71,10 +71,10 @@ func New(o Options) *Service {
 // query asks a node about the files of a group.
 type query struct {
 	Set   string   `json:"set"`             // the fingerprint of the caller's servicefiles.Set
-	Known string   `json:"known,omitempty"` // that of the inventory which the caller has already
-	Read  []string `json:"read,omitempty"`  // the files whose contents it wants
+	Known string   `json:"known,omitempty"` // the fingerprint of the inventory which the caller has already
+	Read  []string `json:"read,omitempty"`  // the files whose contents the caller wants
 
-	Usage servicefiles.Usage `json:"usage,omitzero"` // the caller's
+	Usage servicefiles.Usage `json:"usage,omitzero"` // the files that the group has used on the caller
 }
 
 // inventory has a group's files on one node.
@@ -93,15 +93,16 @@ type answered struct {
 	selected time.Time
 }
 
-// selectInterval is how long a selection lasts while no selected file changes. A path that it has skipped may appear.
+// selectInterval is how long a selection lasts while no selected file changes. The selection is then repeated, because
+// a path that was skipped may have appeared.
 const selectInterval = time.Minute
 
 // answer is the reply to a query.
 type answer struct {
-	inventory                    // its Manifest is nil if it is the known one
+	inventory                    // Manifest is nil if the caller knows this inventory already
 	Contents   map[string][]byte `json:"contents,omitempty"`
 	Error      string            `json:"error,omitempty"`
-	Installing bool              `json:"installing,omitempty"` // a package manager is at work there
+	Installing bool              `json:"installing,omitempty"` // a package manager is running on the answering node
 }
 
 func fingerprint(v any) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(peers.JSON(v)))) }
@@ -156,8 +157,9 @@ func (s *Service) scan(ctx context.Context, group string, set servicefiles.Set) 
 	return m, err
 }
 
-// takeInventory selects and scans a group's files for another node. A selection reads the configuration, so it is repeated
-// only if something has changed, if it is old, or if the other node begins anew, as for a copy.
+// takeInventory selects and scans a group's files for another node. A selection reads the configuration, so it is
+// repeated only if something has changed, if the last selection is old, or if the other node begins anew, as for a
+// copy.
 func (s *Service) takeInventory(ctx context.Context, p pairing, set servicefiles.Set, q query, machine servicefiles.Machine) (inventory, error) {
 	unlock, err := s.lockScanning(ctx)
 	if err != nil {

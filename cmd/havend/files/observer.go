@@ -25,8 +25,8 @@ import (
 )
 
 const (
-	// maxObserved limits the paths that are kept for one service. Written ones may exceed it by as many, and those in
-	// /etc by as many again, so that served documents crowd out neither.
+	// maxObserved limits the paths that are kept for one service. The limit is doubled for written paths and tripled
+	// for paths in /etc, so that served documents crowd out neither.
 	maxObserved = 2000
 	// maxInspected limits the processes of one service whose open files are looked at. The others are mostly alike.
 	maxInspected    = 8
@@ -52,7 +52,7 @@ type observedService struct {
 	group string
 }
 
-// keyOf returns the name under which the files of a service are kept. It outlasts the renaming of the group.
+// keyOf returns the name under which the files of a service are kept. The key outlasts the renaming of the group.
 func keyOf(s servicefiles.Service) string { return agents.Key(s.ID) }
 
 func newObserver(o Options) *observer {
@@ -77,7 +77,8 @@ func (o *observer) run(ctx context.Context) {
 		}
 		if now := o.ownedGroups(); !maps.Equal(now, owned) {
 			owned = now
-			inspected = time.Now().Add(time.Second - inspectInterval) // soon, but a failover needs the machine now
+			// Inspect soon, but not at once, because a failover needs the machine now.
+			inspected = time.Now().Add(time.Second - inspectInterval)
 		}
 		if time.Since(inspected) >= inspectInterval {
 			o.forget(owned)
@@ -107,7 +108,7 @@ func (o *observer) ownedGroups() map[string]string {
 	return owned
 }
 
-// configure observes the services of c that may run here. A standby watches too, so as not to miss a start.
+// configure observes the services of c that may run on this node. A standby watches too, so as not to miss a start.
 func (o *observer) configure(ctx context.Context, c *config.Cluster) {
 	services := map[string]observedService{}
 	var storage []string
@@ -163,7 +164,7 @@ func ownAddresses(c *config.Cluster) (own []string) {
 			virtual[a] = true
 		}
 	}
-	all, _ := net.InterfaceAddrs() // after an error, those in [nodes] still count
+	all, _ := net.InterfaceAddrs() // after an error, the addresses in [nodes] still count
 	for _, a := range all {
 		prefix, err := netip.ParsePrefix(a.String())
 		if err == nil && prefix.Addr().IsGlobalUnicast() && !virtual[prefix.Addr()] && len(own) < maxAddresses {
@@ -175,7 +176,7 @@ func ownAddresses(c *config.Cluster) (own []string) {
 
 // machine returns this node's addresses and present mounts.
 func (o *observer) machine() servicefiles.Machine {
-	mounts, _ := mountinfo.Read(mountinfo.Self) // the groups' own mount points are known without it
+	mounts, _ := mountinfo.Read(mountinfo.Self) // the groups' own mount points are known even after an error
 	m := servicefiles.MachineWith(mounts)
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -187,7 +188,7 @@ func (o *observer) machine() servicefiles.Machine {
 // have. It returns "" if the process has exited.
 func (o *observer) unitOf(pid int) string {
 	if o.opts.HasScopes {
-		// The first unit counts: below it may be those of a container or of a rehearsal.
+		// The first unit counts: the cgroups below may be units of a container or of a rehearsal.
 		for name := range strings.SplitSeq(process.Cgroup(pid), "/") {
 			if suffix := path.Ext(name); suffix == ".service" || suffix == ".scope" {
 				return withoutSuffix(name)
@@ -195,7 +196,7 @@ func (o *observer) unitOf(pid int) string {
 		}
 		return ""
 	}
-	text, _ := process.Environment(pid) // empty if it has exited
+	text, _ := process.Environment(pid) // empty if the process has exited
 	variables := map[string]string{}
 	for entry := range strings.SplitSeq(string(text), "\x00") {
 		name, value, _ := strings.Cut(entry, "=")
@@ -274,8 +275,9 @@ func (o *observer) inspect(owned map[string]string) {
 	}
 }
 
-// forget drops what the services of other nodes' groups have read here, because their next start may read other files.
-// What they have written stays on this node, and is remembered until the service is deleted.
+// forget drops the paths that a service has read on this node once the node no longer owns the group, because the next
+// start may read other files. Written files stay on this node, so their paths are remembered until the service is
+// deleted.
 func (o *observer) forget(owned map[string]string) {
 	if !o.opts.View.Status().Quorum { // the owners may not be known yet
 		return
@@ -339,13 +341,15 @@ func (o *observer) usedBy(services []servicefiles.Service) (read, written []stri
 	return read, written
 }
 
-// file keeps the observations for the next daemon, which does not see the services start.
+// file returns the path of the file that keeps the observations for the next daemon, which does not see the services
+// start.
 func (o *observer) file() string { return filepath.Join(o.opts.StateDir, "used-files.json") }
 
-// load reads the file. If that is missing or damaged, fewer files are compared until the services restart.
+// load reads the saved observations. If the file is missing or damaged, fewer files are compared until the services
+// restart.
 func (o *observer) load() {
 	var used map[string]map[string]bool
-	text, _ := os.ReadFile(o.file()) // nothing is not valid JSON
+	text, _ := os.ReadFile(o.file()) // after a read error, Unmarshal fails too
 	if json.Unmarshal(text, &used) != nil {
 		return
 	}

@@ -34,7 +34,7 @@ var (
 // reporter makes the problems of a comparison of a group's files on node with those on reference.
 type reporter struct{ group, node, reference string }
 
-// fault is a difference, and if that is a missing directory, those below it.
+// fault is one difference. For a missing directory, the fault also includes the differences below that directory.
 type fault []servicefiles.Difference
 
 // part identifies a fault. An acknowledgement of a file's content does not cover the loss of the file.
@@ -133,7 +133,7 @@ func (r reporter) fix(differences []servicefiles.Difference) string {
 	return strings.Join(append(steps, "if they should differ, exclude them: haven configure set "+setting), "\n")
 }
 
-// describe says how a path differs, and when each side has changed. Read-only users and witnesses see that.
+// describe says how a path differs, and when each side has changed. Read-only users and witnesses see the text.
 func (r reporter) describe(d servicefiles.Difference) string {
 	name := process.Printable(d.Path)
 	switch {

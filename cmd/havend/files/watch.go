@@ -25,11 +25,11 @@ const (
 // comparison is what a round knows about a group.
 type comparison struct {
 	reference string           // the node to compare with
-	set       servicefiles.Set // at the time of there
-	there     inventory        // the reference's; zero if it has not answered yet
-	known     string           // the fingerprint of there, or empty
+	set       servicefiles.Set // the set for which the reference's inventory was taken
+	there     inventory        // the reference's inventory; zero until the reference has answered
+	known     string           // the fingerprint of that inventory, or empty
 	found     []problem.Problem
-	reported  []problem.Problem // found, if something was wrong in the round before too
+	reported  []problem.Problem // found, without open problems unless the previous round had some too
 }
 
 // Watch reports the files that differ between this node and the owners of its groups, until ctx ends.
@@ -53,7 +53,8 @@ func (s *Service) Watch(ctx context.Context) {
 	}
 }
 
-// referenceOf returns a group's owner or, without one, its first node that is online. It returns "" if that is unknown.
+// referenceOf returns a group's owner or, without one, its first node that is online. It returns "" if no such node is
+// online.
 func referenceOf(status *api.Status, g *config.Group) string {
 	candidates := g.Nodes
 	if state, ok := status.FindGroup(g.Name); ok && state.Owner != "" {
@@ -67,7 +68,8 @@ func referenceOf(status *api.Status, g *config.Group) string {
 	return ""
 }
 
-// compareAll is one round.
+// compareAll compares the files of each group once, reports the lasting problems, and returns the state for the next
+// round.
 func (s *Service) compareAll(ctx context.Context, previous map[string]*comparison) map[string]*comparison {
 	cluster, _ := s.opts.View.Config()
 	sets := servicefiles.Of(cluster)

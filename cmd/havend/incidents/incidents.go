@@ -1,7 +1,7 @@
 // Package incidents connects a node's health.Tracker to the alerts, to its disk and to the other nodes. So an incident
 // is alerted once and resolved once, also across restarts and a change of coordinator.
 //
-// Incidents are not in the cluster's log, because those that matter most come when it cannot be written.
+// Incidents are not in the cluster's log, because the most important incidents occur when the log cannot be written.
 package incidents
 
 import (
@@ -46,13 +46,14 @@ type Keeper struct {
 	encoded string // the tracker's incidents as JSON
 }
 
-// New returns a Keeper. It does not read the file, which Share does.
+// New returns a Keeper. The file is not read until Share is called.
 func New(o Options) *Keeper {
 	return &Keeper{options: o, changed: make(chan struct{}, 1), loaded: make(chan struct{})}
 }
 
 const (
-	// loadTimeout is how long an alert waits for a disk that hangs. After that it may be a repetition.
+	// loadTimeout is how long an alert waits for a disk that hangs. An alert that is sent after the timeout may repeat
+	// one of the previous daemon.
 	loadTimeout = 2 * time.Second
 	// maxIdle is the longest time between two calls of Observe: some problems arise by the clock alone.
 	maxIdle = time.Minute
@@ -153,8 +154,8 @@ func (k *Keeper) HandleExchange(_ context.Context, r rpc.Request) rpc.Reply {
 	return rpc.Reply{Code: int(api.CodeOK), Text: k.current()}
 }
 
-// Share reads the file. Until ctx ends it then writes each change to the file, and exchanges it with each node that is
-// present or returns. A witness sends no alerts, and learns of none.
+// Share reads the file. Until ctx ends it then writes each change to the file, and exchanges the incidents with each
+// node that is present or returns. A witness sends no alerts, and learns of none.
 func (k *Keeper) Share(ctx context.Context) {
 	saves := make(chan struct{}, 1)
 	go k.keepFile(ctx, saves)     // the disk may hang

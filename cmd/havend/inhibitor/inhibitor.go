@@ -1,6 +1,7 @@
 // Package inhibitor has systemd-logind refuse a shutdown of the machine while that would cause an outage.
 //
-// The lock only concerns requests to logind. A fence device or a watchdog does not ask it, and it ends with the daemon.
+// The lock only concerns requests to logind. A fence device or a watchdog does not ask logind. The lock ends with the
+// daemon.
 package inhibitor
 
 import (
@@ -53,8 +54,8 @@ func Run(ctx context.Context, v *view.View, lock LockFunc, log *slog.Logger) {
 	}
 }
 
-// obstacle returns the reason against a shutdown, or "". A trial has none, even without quorum. A witness does not know
-// the groups, and relies on the coordinator for that.
+// obstacle returns the reason against a shutdown, or "". A trial cluster, which only observes, has no such reason even
+// without quorum. A witness does not know the groups, and relies on the coordinator to recognize a trial.
 func obstacle(v *view.View) string {
 	cfg, _ := v.Config()
 	isTrial := cfg != nil && len(cfg.Groups) > 0 && cfg.Inert()
@@ -72,8 +73,8 @@ type holder struct {
 	reason string
 }
 
-// hold replaces the lock by one with this reason, without a gap; "" only releases it. After an error there is no lock:
-// the old one would outlast its reason.
+// hold replaces the lock by one with this reason, without a gap; an empty reason only releases the lock. After an error
+// there is no lock: the old lock would outlast its reason.
 func (h *holder) hold(ctx context.Context, reason string) error {
 	if reason == h.reason {
 		return nil

@@ -74,14 +74,16 @@ func (k *Manager) keysChanged(before key.Keys) {
 	}
 	k.SaveForRestart(keys)
 	k.options.Log.Info("the active keys have changed; the first is used for sending", "ids", keys.IDs())
-	if keys.IsWitness() && !before.IsWitness() { // nodes encrypt with the node key until a packet comes without its proof
+	if keys.IsWitness() && !before.IsWitness() {
+		// Nodes use the node key until they get a packet that lacks the proof of that key.
 		for _, n := range k.options.View.Status().Nodes {
 			k.options.Peers.Endpoint.Notify(n.Name, peers.MethodKeyIDs, "")
 		}
 	}
 }
 
-// CheckWitnessKey warns of a witness that is as dangerous to lose as a node.
+// CheckWitnessKey warns of a witness that has the nodes' key, because a break-in on that witness is as dangerous as on
+// a node.
 func (k *Manager) CheckWitnessKey() []problem.Problem {
 	if !k.options.Witness || k.options.Ring.IsWitness() {
 		return nil

@@ -66,7 +66,8 @@ func (k *Manager) keyFileProblem(file, inUse key.Keys, err error) problem.Proble
 		if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o077 != 0 {
 			p.Fix = "on " + node + ": chmod 600 " + path
 		}
-	case key.Compatible(file.IDs(), inUse.IDs()), k.isLockedOut(): // then somebody has copied the cluster's key here
+	case key.Compatible(file.IDs(), inUse.IDs()), k.isLockedOut():
+		// On a locked-out node, the file is probably a copy of the cluster's key.
 		p.Headline = "the key file on " + node + " has changed, but havend has not reloaded it"
 		p.Plural = "have a changed key file that havend has not reloaded"
 		p.Impact = ""
@@ -75,7 +76,8 @@ func (k *Manager) keyFileProblem(file, inUse key.Keys, err error) problem.Proble
 	return p
 }
 
-// onANode prefixes a command that a witness refuses with a node on which to run it.
+// onANode prefixes a command with the name of a full node on which to run it, because a witness would refuse the
+// command.
 func (k *Manager) onANode(command string) string {
 	for _, n := range k.options.View.Status().Nodes {
 		if !n.Witness && n.IsPresent() {

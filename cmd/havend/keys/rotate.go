@@ -62,7 +62,7 @@ func (k *Manager) RotateKey(ctx context.Context, by string, force bool, progress
 		return out, control.Errorf(api.CodeAgain, "%v\n%s; fix the cause, then run haven key rotate again", err, state)
 	}
 
-	// A script may read the status next. The key is replaced even if that lags.
+	// A script may read the status next. The key is replaced even if the status lags.
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	_ = k.options.View.AwaitStatus(ctx, func(s *api.Status) bool {
@@ -111,11 +111,11 @@ func memberNames(s *api.Status) (names []string) {
 }
 
 // readyToRotate implements rotation.Keeper.Ready. A joining machine gets its keys only when the inviting node's status
-// lists it or a pending configuration. The quorum keeps two partitions from getting different keys.
+// lists the machine or a pending configuration. The quorum keeps two partitions from getting different keys.
 func (k *Manager) readyToRotate(members []string) error {
 	switch s := k.options.View.Status(); {
 	case k.options.Witness:
-		return nil // it invites nobody, and its status lags
+		return nil // a witness invites nobody, and its status lags
 	case !s.Quorum:
 		return errors.New("cannot rotate the key without quorum: see haven status")
 	case s.Pending != "" || !slices.Equal(members, memberNames(s)):
@@ -136,7 +136,8 @@ func (k *Manager) callKeeper(
 ) (answer rotation.Answer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, peers.SlowTimeout)
 	defer cancel()
-	reply, err := k.options.Peers.Call(ctx, machine, peers.MethodRotate, peers.JSON(r)) // also to itself: its disk may hang too
+	// The call has a timeout even if it goes to this node, whose disk may hang too.
+	reply, err := k.options.Peers.Call(ctx, machine, peers.MethodRotate, peers.JSON(r))
 	switch {
 	case err != nil:
 		return answer, fmt.Errorf("no response within %s", peers.SlowTimeout)

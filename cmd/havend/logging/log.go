@@ -62,8 +62,8 @@ func (h *journalHandler) Handle(_ context.Context, r slog.Record) error {
 	return send(fields)
 }
 
-// journalSocket is unconnected, so that it survives a restart of journald. It is opened at once:
-// later there may be no free descriptor. Without it every send fails.
+// journalSocket is unconnected, so that it survives a restart of journald. The socket is opened at startup, because no
+// descriptor may be free later. If opening fails, every send fails.
 var journalSocket, _ = unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 
 // send drops the record if journald's queue is full. journal.Send would block the caller instead,

@@ -10,7 +10,7 @@ import (
 
 const (
 	spoolLength  = 4096        // writes that may wait
-	flushTimeout = time.Second // how long the daemon's exit waits for them
+	flushTimeout = time.Second // how long the daemon's exit waits for the queued writes
 )
 
 // spool is a writer that never blocks. A goroutine passes the writes on, in order. If the reader
@@ -25,8 +25,8 @@ type spool struct {
 	dropped int
 }
 
-// NewSpool returns a writer to w. gap is the format, with one %d, of the line that reports dropped writes.
-// If it is empty, they are not reported.
+// NewSpool returns a writer to w. gap is the format, with one %d, of the line that reports dropped writes. If gap is
+// empty, dropped writes are not reported.
 func NewSpool(w io.Writer, gap string) *spool {
 	s := &spool{writes: make(chan []byte, spoolLength), gap: gap, flushed: make(chan struct{}, 1)}
 	go func() {
@@ -34,7 +34,7 @@ func NewSpool(w io.Writer, gap string) *spool {
 			if b == nil {
 				s.flushed <- struct{}{}
 			} else {
-				_, _ = w.Write(b) // there is nowhere to report it
+				_, _ = w.Write(b) // there is nowhere to report an error
 			}
 		}
 	}()

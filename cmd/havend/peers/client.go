@@ -29,7 +29,7 @@ type Client struct {
 	Endpoint *rpc.Endpoint // its replies are not filtered
 }
 
-// Call is rpc.Endpoint.Call for a reply that may be displayed. It strips escape sequences from that of a witness.
+// Call is rpc.Endpoint.Call for a reply that may be displayed. It strips escape sequences from the reply of a witness.
 func (p *Client) Call(ctx context.Context, to, method, arg string) (rpc.Reply, error) {
 	r, err := p.Endpoint.Call(ctx, to, method, arg)
 	if p.View.IsUntrusted(to) {
@@ -80,7 +80,7 @@ func (p *Client) CallAll(
 	return replies
 }
 
-// maxWitnessValues limits the lists in a witness's reply. Decoded, they take thirty times their size.
+// maxWitnessValues limits the lists in a witness's reply. A decoded list takes thirty times the size of its encoding.
 const maxWitnessValues = 1 << 17
 
 // JSON encodes an argument or a reply.

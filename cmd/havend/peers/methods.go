@@ -27,15 +27,15 @@ const (
 	// MethodRehearse has the node rehearse a group. The argument is a control.RehearsalRequest as JSON, and on success
 	// the reply's text a control.Rehearsal.
 	MethodRehearse = "rehearse"
-	// MethodRepair has the node replace its file if that is missing or an earlier configuration.
+	// MethodRepair has the node replace its file if the file is missing or an earlier configuration.
 	MethodRepair = "repair"
 	// MethodIncidents exchanges what has been alerted. The argument and the reply's text are lists of health.Incident
 	// as JSON.
 	MethodIncidents = "incidents"
-	// MethodConnections reports a change of the TCP connections to the caller's virtual IPs: see package tickle. It has
-	// the addresses of clients, so it is never called on a witness.
+	// MethodConnections reports a change of the TCP connections to the caller's virtual IPs: see package tickle. The
+	// argument has the addresses of clients, so the method is never called on a witness.
 	MethodConnections = "connections"
-	// MethodEnded reports the caller's fatal error, which is the argument. Unlike after a goodbye, its
+	// MethodEnded reports the caller's fatal error, which is the argument. Unlike after a goodbye, the caller's
 	// resources keep running.
 	MethodEnded = "ended"
 	// MethodRotate has the machine take a step of a key rotation. The argument is a rotation.Request as JSON,

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockExecutable reads the whole program into memory and locks it. Much of the code of a failover has never
-// run before, and the disk that holds it may be the reason for the failover.
+// lockExecutable reads the whole program into memory and locks it. Much of the code of a failover has never run before,
+// and the disk that holds the program may be the reason for the failover.
 func lockExecutable() error {
 	executable, err := os.Readlink("/proc/self/exe")
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// raisePriority sets every thread to nice -20; later threads inherit it (sched(7)). It avoids
-// real-time policies: under them a spinning thread of Go's runtime blocks the thread it waits for
-// during a whole time slice of 100 ms (docs/internals/daemon.md).
+// raisePriority sets every thread to nice -20; later threads inherit the value (sched(7)). It avoids real-time
+// policies, under which a spinning thread of Go's runtime blocks the thread it waits for during a whole time slice of
+// 100 ms (docs/internals/daemon.md).
 func raisePriority() error {
 	// Since Linux 6.12, a thread with a short slice is scheduled sooner. Older kernels ignore this.
 	const slice = 100 * time.Microsecond
@@ -40,8 +40,8 @@ func raisePriority() error {
 	return nil
 }
 
-// hasOwnSession reports whether this process leads a session that has no other member, as a systemd service
-// does. Agents and services do not join it later: each is started in a new session.
+// hasOwnSession reports whether this process leads a session that has no other member, as a systemd service does.
+// Agents and services do not join the session later: each is started in a new session.
 func hasOwnSession() bool {
 	self := os.Getpid()
 	if !inSession(self, self) {

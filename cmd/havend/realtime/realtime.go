@@ -46,8 +46,8 @@ func Enable(log *slog.Logger) error {
 // also uses one for each processor.
 const spareThreads = 24
 
-// ReserveThreads creates threads that Go's runtime keeps for later. The runtime ends the daemon if it
-// needs another thread while the machine has no process left.
+// ReserveThreads creates threads that Go's runtime keeps for later. The runtime ends the daemon if another thread is
+// needed while the machine has reached its limit of processes.
 func ReserveThreads() {
 	var locked sync.WaitGroup
 	threads := spareThreads + runtime.GOMAXPROCS(0)

@@ -17,7 +17,7 @@ import (
 // and needs a free descriptor for each message: without one, systemd would abort this daemon.
 var notifications = openNotifications(os.Getenv("NOTIFY_SOCKET"))
 
-// Send sends a state to systemd, if that has started the daemon. It never blocks.
+// Send sends a state to systemd, if systemd has started the daemon. It never blocks.
 func Send(state string) { _, _ = io.WriteString(notifications, state) }
 
 // Stopping announces a clean shutdown, during which nothing feeds systemd's watchdog. It sets the watchdog's timeout
@@ -30,7 +30,7 @@ func openNotifications(path string) io.Writer {
 	if path == "" {
 		return io.Discard
 	}
-	fd, _ := unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0) // without it every send fails
+	fd, _ := unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0) // after an error every send fails
 	return logging.NewSpool(datagrams{fd, path}, "")
 }
 

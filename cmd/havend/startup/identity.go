@@ -17,8 +17,8 @@ import (
 	"haven/membership/store"
 )
 
-// MismatchedHostName returns this machine's name if that does not stand for the node, and "" if it does
-// or --node has replaced it.
+// MismatchedHostName returns this machine's name if the name does not match the node. It returns "" if the name
+// matches, or if --node was given.
 func (s *Settings) MismatchedHostName(node string) string {
 	host, err := os.Hostname()
 	if s.HeartbeatDir != "" {
@@ -30,7 +30,7 @@ func (s *Settings) MismatchedHostName(node string) string {
 	return host
 }
 
-// HasAddress reports whether an IP address is configured on this machine. After an error that is unknown.
+// HasAddress reports whether an IP address is configured on this machine. After an error the answer is unknown.
 func HasAddress(text string) (bool, error) {
 	a, err := netip.ParseAddr(text)
 	if err != nil {
@@ -51,7 +51,7 @@ func hasAddressOf(node string, nodes []config.Node) bool {
 // RemovedFile returns the path of the file that marks this node as removed from its cluster.
 func (s *Settings) RemovedFile() string { return filepath.Join(s.StateDir, control.RemovedFile) }
 
-// CheckRemoved returns the error with which the daemon of a removed node has ended, if its store is still there.
+// CheckRemoved returns the error with which the daemon of a removed node has ended, if the node's store still exists.
 func (s *Settings) CheckRemoved() error {
 	text, err := os.ReadFile(s.RemovedFile())
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"haven/internal/atomicfile"
 )
 
-// UsesAuthkeys reports whether the keys come from Heartbeat's authkeys. One that selects crc has no secret, so
-// the daemon then needs its own key file.
+// UsesAuthkeys reports whether the keys come from Heartbeat's authkeys. An authkeys file that selects crc has no
+// secret, so the daemon then needs its own key file.
 func (s *Settings) UsesAuthkeys() bool {
 	if s.HeartbeatDir == "" {
 		return false
@@ -69,15 +69,15 @@ func (s *Settings) readPredecessor(boot, node string) *predecessor {
 	return p
 }
 
-// SaveKeys leaves keys in the run directory for the next daemon of this boot. Without any, or after an error,
-// that daemon reads the key file.
+// SaveKeys leaves keys in the run directory for the next daemon of this boot. If keys is empty, or after an error, that
+// daemon reads the key file.
 func (s *Settings) SaveKeys(boot, node string, keys key.Keys) error {
 	b, err := json.Marshal(predecessor{Boot: boot, Node: node, Keys: keys})
 	if err == nil {
 		err = atomicfile.Write(s.predecessorFile(), b, 0o600)
 	}
 	if err != nil {
-		_ = os.Remove(s.predecessorFile()) // it may have older keys
+		_ = os.Remove(s.predecessorFile()) // the file may have older keys
 	}
 	return err
 }

@@ -1,7 +1,7 @@
 // Package startup decides what a daemon starts from: which node it is, with which configuration and keys.
 //
-// A node that has a store starts from it, whatever its file says. A daemon that refused to start would leave
-// its services running while the other nodes start them too. Only a node without a cluster needs its file.
+// A node that has a store starts from the store, whatever its file says. A daemon that refused to start would leave its
+// services running while the other nodes start them too. Only a node without a cluster needs its file.
 package startup
 
 import (
@@ -24,7 +24,7 @@ type State struct {
 	Node string
 	Core *cluster.Core
 	Keys *key.Ring
-	File *Files // nil: it was not needed
+	File *Files // nil if the daemon starts from its store
 }
 
 // IsWitness reports whether the node is a witness.
@@ -32,7 +32,7 @@ func (b State) IsWitness() bool {
 	return (&config.Cluster{Nodes: b.Core.Members()}).IsWitness(b.Node)
 }
 
-// Resume makes the core from the store in o or, if that has no cluster, from the file. file may be nil.
+// Resume makes the core from the store in o or, if the store has no cluster, from the file. file may be nil.
 func (s *Settings) Resume(file *Files, o protocol.Options) (State, error) {
 	o.Random = func(n int) []byte {
 		b := make([]byte, n)
@@ -78,8 +78,8 @@ func (s *Settings) Resume(file *Files, o protocol.Options) (State, error) {
 	return State{Node: o.Node, Core: core, Keys: keys, File: file}, err
 }
 
-// LoadFirst is Load for a machine without a store. A missing haven.toml is then a PermanentError: no restart can fix
-// it, and haven init and haven join start the daemon themselves.
+// LoadFirst is Load for a machine without a store. A missing haven.toml is then a PermanentError: no restart can create
+// the file, and haven init and haven join start the daemon themselves.
 func (s *Settings) LoadFirst() (*Files, error) {
 	file, err := s.Load()
 	if s.HeartbeatDir != "" || err == nil {
@@ -91,8 +91,8 @@ func (s *Settings) LoadFirst() (*Files, error) {
 	return nil, err
 }
 
-// loadWithoutLog reads the files of a node whose store has no log, but may have its name. The host name may differ,
-// by mistake. Either name then counts only if the machine has an address of that node.
+// loadWithoutLog reads the files of a node whose store has no log, but may have the node's name. The host name may
+// differ, by mistake. Either name then counts only if the machine has an address of that node.
 func (s *Settings) loadWithoutLog(node string) (*Files, error) {
 	file, err := s.Load()
 	hostNameDiffers := node != "" && s.MismatchedHostName(node) != ""
@@ -129,7 +129,7 @@ func (s *Settings) DryRun() error {
 		return fmt.Errorf("a new daemon would not start: %w", err)
 	}
 
-	// After a clean shutdown the next daemon takes the key file, if that is usable.
+	// After a clean shutdown the next daemon takes the key file, if the file is usable.
 	next, err := s.ReadKeys()
 	usable := err == nil
 	if usable && next.IsWitness() && !state.IsWitness() {

@@ -12,7 +12,7 @@ import (
 // kernel is what a Tracker needs of its node. Tests replace it. Only tickle and forgetTickles are called concurrently.
 type kernel interface {
 	counters() (tcp.Counters, error)
-	// each calls visit for the connections to the addresses that depend on this node, and may stop once that returns
+	// each calls visit for the connections to the addresses that depend on this node, and may stop once visit returns
 	// false. After an error the list is incomplete.
 	each(addresses []netip.Addr, visit func(tcp.Connection) bool) error
 	has(address netip.Addr) bool

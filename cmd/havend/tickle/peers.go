@@ -19,16 +19,17 @@ const (
 	updateInterval = 500 * time.Millisecond
 )
 
-// update is the argument of peers.MethodConnections: a change of the sender's list. The next one is sent only after the
-// reply, whose text is the receiver's instance.
+// update is the argument of peers.MethodConnections: a change of the sender's list. The next update is sent only after
+// the reply, whose text is the receiver's instance.
 //
-// A daemon begins with an update that has no receiver and no change. So the peers learn that it has lost their lists.
+// A daemon begins with an update that has no receiver and no change. So the peers learn that the sender has lost their
+// lists.
 type update struct {
 	From    string `json:"from"`              // the instance of the sender
 	To      string `json:"to,omitempty"`      // the instance that has got the earlier updates; any other ignores the change
 	Number  uint64 `json:"number"`            // rises with each update, so that a late copy is recognized
 	Added   []byte `json:"added,omitempty"`   // see set.encode
-	Removed []byte `json:"removed,omitempty"` // likewise
+	Removed []byte `json:"removed,omitempty"` // see set.encode
 }
 
 // peer is another node that is no witness. Tracker.mu protects its fields.
@@ -37,10 +38,10 @@ type peer struct {
 	changed chan struct{}      // wakes share
 	cancel  context.CancelFunc // ends share
 
-	instance string // of its daemon; empty: not known yet
-	listed   set    // its list, which is kept while the node is away
-	number   uint64 // of its last update
-	sent     set    // this node's list, as it has it
+	instance string // the instance of the peer's daemon; empty if not known yet
+	listed   set    // the peer's list, which is kept while the peer is away
+	number   uint64 // the number of the peer's last update
+	sent     set    // the peer's copy of this node's list
 }
 
 // followNodes shares this node's list with each other node that is no witness.
@@ -80,7 +81,7 @@ func (t *Tracker) share(ctx context.Context, p *peer) {
 	}
 }
 
-// sendUpdate sends the next update, and reports whether there was one that the peer has accepted.
+// sendUpdate sends the next update, and reports whether an update was due and the peer has accepted it.
 func (t *Tracker) sendUpdate(ctx context.Context, p *peer, number uint64) bool {
 	if t.awaitPresence(ctx, p.name) != nil {
 		return false
@@ -98,7 +99,7 @@ func (t *Tracker) sendUpdate(ctx context.Context, p *peer, number uint64) bool {
 		added = listed.without(sent)
 		added, u.Added = added[:min(len(added), max(room, 0))].encode(maxUpdateSize - len(u.Removed))
 		if len(added)+len(removed) == 0 {
-			t.setSent(p, u.To, listed) // the same connections, so one copy is enough
+			t.setSent(p, u.To, listed) // both sets are equal, so they can share their memory
 			return false
 		}
 	}
@@ -114,7 +115,7 @@ func (t *Tracker) sendUpdate(ctx context.Context, p *peer, number uint64) bool {
 	return true
 }
 
-// setSent records what an instance of the peer has got, unless another one has replaced it.
+// setSent records what an instance of the peer has got, unless the peer's daemon has restarted meanwhile.
 func (t *Tracker) setSent(p *peer, instance string, sent set) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -123,8 +124,8 @@ func (t *Tracker) setSent(p *peer, instance string, sent set) {
 	}
 }
 
-// deliver repeats an update until the node replies, because the next update depends on whether it has arrived. It fails
-// only when ctx ends.
+// deliver repeats an update until the node replies, because the next update depends on whether this update has arrived.
+// deliver fails only when ctx ends.
 func (t *Tracker) deliver(ctx context.Context, node, arg string) (rpc.Reply, error) {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, peers.SlowTimeout)
@@ -147,8 +148,9 @@ func (t *Tracker) awaitPresence(ctx context.Context, node string) error {
 	})
 }
 
-// meet notes the instance of a peer's daemon. A new one has lost all lists. So it gets this node's list again, which now
-// includes that of its predecessor: after a quick reboot it may own the addresses again. The caller holds mu.
+// meet notes the instance of a peer's daemon. A new instance has lost all lists, and so gets this node's list again.
+// That list now includes the connections of the previous instance, because after a quick reboot the peer may own the
+// addresses again. The caller holds mu.
 func (t *Tracker) meet(p *peer, instance string) {
 	if p.instance == instance {
 		return

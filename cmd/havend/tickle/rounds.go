@@ -17,9 +17,11 @@ import (
 
 const (
 	// serviceWait is how long the tickles wait for the resources that follow the address. A client that is reset
-	// reconnects at once, and many give up or back off if that is refused. After a longer time an error serves it better.
+	// reconnects at once, and many give up or back off if the connection is refused. After serviceWait, an error serves
+	// the client better than further waiting.
 	serviceWait = time.Second
-	// roundInterval is the pause between two tickles of a connection. Linux answers one in 500 ms (tcp_invalid_ratelimit).
+	// roundInterval is the pause between two tickles of a connection. Linux answers one tickle in 500 ms
+	// (tcp_invalid_ratelimit).
 	roundInterval = 300 * time.Millisecond
 	// tickleTime allows for lost packets, and for a client that learns the new MAC address only from the announcement
 	// after 3 s.
@@ -54,7 +56,7 @@ func (t *Tracker) tickle(ctx context.Context, lost set) {
 	}
 }
 
-// sendRounds sends rounds of tickle ACKs for that long, and at least one round of each variant.
+// sendRounds sends rounds of tickle ACKs for the given length of time, and at least one round of each variant.
 func (t *Tracker) sendRounds(ctx context.Context, lost set, length time.Duration) error {
 	var sendErr, forgetErr error
 	end := time.Now().Add(length)

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// scanInterval is how often an owner reads the kernel's counters. It scans only if they have changed.
+	// scanInterval is how often an owner reads the kernel's counters. The owner scans only if the counters have
+	// changed.
 	scanInterval = time.Second
 	// scanPauseFactor is the pause after a scan, as a multiple of its CPU time. So scans take at most 5 % of a processor.
 	scanPauseFactor = 20
@@ -71,7 +72,8 @@ func (t *Tracker) list(addresses []netip.Addr) set {
 	t.scanner.counters, _ = t.kernel.counters() // scanIfChanged handles the error
 	keys := make([]key, 0, len(t.open)+len(t.open)/16)
 	err := t.kernel.each(addresses, func(c tcp.Connection) bool {
-		isOwnClient := c.Remote.Addr() == c.Local.Addr() // such as a health check; it fails together with this node
+		// A local client, such as a health check, fails together with this node and needs no tickle.
+		isOwnClient := c.Remote.Addr() == c.Local.Addr()
 		if !isOwnClient && len(keys) < maxConnections {
 			keys = append(keys, keyOf(c))
 		}

@@ -43,7 +43,7 @@ func compareKeys(a, b key) int { return bytes.Compare(a[:], b[:]) }
 // set is a sorted list of distinct connections. It is never modified, so its users share it without copies or locks.
 type set []key
 
-// newSet takes over the keys.
+// newSet makes a set of the keys. It reuses the slice, which the caller must not use afterwards.
 func newSet(keys []key) set {
 	slices.SortFunc(keys, compareKeys)
 	return slices.Compact(keys)

@@ -2,9 +2,9 @@
 // connection has ended with the owner of the virtual IP.
 //
 // Each node lists the connections of its virtual IPs (scan.go), and sends the changes of that list to the other nodes
-// (peers.go). The node that starts an address sends tickle ACKs for the connections that others have listed for it
-// (rounds.go). A tickle ACK resets nothing. It makes the client send a segment, which the new owner's kernel answers
-// with a reset only if it does not know the connection.
+// (peers.go). The node that starts an address sends tickle ACKs for the connections that other nodes have listed for
+// that address (rounds.go). A tickle ACK resets nothing. It makes the client send a segment, which the new owner's
+// kernel answers with a reset only if it does not know the connection.
 //
 // The package follows the status, and no part of the daemon waits for it. The lists exist only in the memory of the
 // nodes: they are not in the log, in the gossip, on a disk or on a witness.
@@ -121,8 +121,8 @@ func phasesOf(node string, s *api.Status, c *config.Cluster) phases {
 }
 
 func phaseOf(g *api.GroupStatus, resource string) phase {
-	// The start of an address announces it before it reports success. Just after a grant, the resources may still be
-	// those of the previous owner.
+	// The start of an address sends the announcement before reporting success. Just after a grant, the resources may
+	// still be those of the previous owner.
 	isAnnounced := slices.ContainsFunc(g.Resources, func(r api.ResourceStatus) bool {
 		return r.Name == resource && r.Node == g.Owner && r.State == api.ResourceRunning
 	})
@@ -240,7 +240,7 @@ func (t *Tracker) strand(s set) {
 	t.stranded = t.stranded.with(s[:min(len(s), room)])
 }
 
-// publish has the peers updated if this node's list has changed. The caller holds mu.
+// publish wakes the goroutines that update the peers, if this node's list has changed. The caller holds mu.
 func (t *Tracker) publish() {
 	listed := t.open.with(t.stranded)
 	if slices.Equal(listed, t.listed) {

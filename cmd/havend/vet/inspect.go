@@ -20,7 +20,7 @@ import (
 
 // Inspection is the part of a new configuration that only each node can check for itself.
 type Inspection struct {
-	Addresses map[string][]string `json:"addresses,omitempty"` // by node: those that are new to it
+	Addresses map[string][]string `json:"addresses,omitempty"` // the new addresses of each node
 	Groups    []config.Group      `json:"groups,omitempty"`    // new or changed
 }
 
@@ -31,14 +31,15 @@ type Findings struct {
 	Problems problem.List `json:"problems,omitempty"`
 }
 
-// inspectLimit bounds the groups of one request, in bytes of JSON, because it is retransmitted until it is answered.
+// inspectLimit bounds the groups of one request, in bytes of JSON, because a request is retransmitted until the answer
+// arrives.
 const inspectLimit = 64 << 10
 
 // inspected is what the nodes have found about a new configuration.
 type inspected struct {
-	objections problem.List // those that hold whatever the other nodes have found
-	// missing has, by group and node, what is missing there to run the group, or "". Only new and changed groups are
-	// in it, and only the nodes that have answered.
+	objections problem.List // the objections that hold whatever the other nodes have found
+	// missing has, by group and node, what the node lacks to run the group, or "". Only new and changed groups are
+	// included, and only the nodes that have answered.
 	missing map[string]map[string]string
 	// obstacles is like missing, but also has the starts that would fail.
 	obstacles map[string]map[string]string
@@ -56,12 +57,12 @@ func (found inspected) missingDependencies() (all problem.List) {
 	return all
 }
 
-// inspect has the online nodes check a new configuration. If one does not answer, its periodic
-// inspections report later what it is missing.
+// inspect has the online nodes check a new configuration. If a node does not answer, its periodic inspections report
+// later what it is missing.
 func (v *Vetter) inspect(ctx context.Context, old, next *config.Cluster, diff []config.Change) inspected {
 	found := inspected{missing: map[string]map[string]string{}, obstacles: map[string]map[string]string{}}
 	if v.Witness {
-		return found // it cannot change anything
+		return found // a witness cannot change the configuration
 	}
 	for _, request := range inspections(old, next, diff) {
 		for _, g := range request.Groups {
@@ -156,7 +157,7 @@ func (in Inspection) requestFor(n api.NodeStatus) (arg string, asked bool) {
 	return peers.JSON(Inspection{Addresses: map[string][]string{n.Name: own}}), len(own) > 0
 }
 
-// fromWitness filters a witness's answer. It may object only to its own new addresses.
+// fromWitness filters a witness's answer. A witness may object only to its own new addresses.
 func (in Inspection) fromWitness(name string, f Findings) Findings {
 	reported := strings.Split(f.NoAddress, ", ")
 	missing := slices.DeleteFunc(slices.Clone(in.Addresses[name]), func(a string) bool { return !slices.Contains(reported, a) })
@@ -171,7 +172,7 @@ func (v *Vetter) HandleInspect(ctx context.Context, r rpc.Request) rpc.Reply {
 	}
 	node := v.Node
 	var f Findings
-	if !v.Listen.Address.IsValid() { // otherwise its address in [nodes] is not meant to be its own
+	if !v.Listen.Address.IsValid() { // with --listen, the address in [nodes] need not be on this machine
 		f.NoAddress = startup.MissingAddresses(request.Addresses[node])
 	}
 	for _, g := range request.Groups {
@@ -186,7 +187,8 @@ func (v *Vetter) HandleInspect(ctx context.Context, r rpc.Request) rpc.Reply {
 	return rpc.Reply{Text: peers.JSON(f)}
 }
 
-// predictStart returns why the resources of g that are new to this node would not start here, or must not be added.
+// predictStart returns why the resources of g that are new to this node would not start on this node, or must not be
+// added.
 func (v *Vetter) predictStart(ctx context.Context, g config.Group) (found problem.List) {
 	active := &v.View.Active().Config
 	status := v.View.Status()
@@ -204,7 +206,8 @@ func (v *Vetter) predictStart(ctx context.Context, g config.Group) (found proble
 				}
 			}
 		}
-		// What the running resources provide, the owner has already. If that is not enough there, it is not on a standby either.
+		// A running resource is not pending, because the owner already has whatever the resource provides. If that is
+		// not enough for a start on the owner, it is not enough on a standby either.
 		isRunning := status != nil && slices.Contains(g.Nodes, activeOwner(status, was.Name))
 		if !isKnown || !isRunning {
 			pending = append(pending, r)

@@ -21,7 +21,8 @@ import (
 // A trial is the part of a change that the owner of running groups tries before it is applied.
 type trial struct {
 	Checks []trialCheck `json:"checks,omitempty"`
-	// Addresses are groups that consist of their new virtual IPs. If another host has one, it cannot start on any node.
+	// Addresses are groups that have been reduced to their new virtual IPs. An address that another host has cannot
+	// start on any node.
 	Addresses []config.Group `json:"addresses,omitempty"`
 }
 
@@ -30,7 +31,7 @@ type trialCheck struct {
 	Name     string            `json:"name"` // for messages
 	Group    string            `json:"group"`
 	Resource config.Resource   `json:"resource"`          // with the check
-	Earlier  []config.Resource `json:"earlier,omitempty"` // the running resources before it
+	Earlier  []config.Resource `json:"earlier,omitempty"` // the running resources before Resource
 }
 
 // add adds what has to be tried before g, of the configuration next, is applied.
@@ -46,7 +47,7 @@ func (t *trial) add(s *api.Status, p protection, old, next *config.Cluster, g co
 		t.Addresses = append(t.Addresses, added)
 	}
 	if p.owner == "" {
-		return // its checks cannot pass before it runs
+		return // the checks cannot pass before the group runs
 	}
 	canProbe := func(a netip.Addr) bool { return !slices.Contains(added.Addresses(), a) }
 
@@ -92,7 +93,8 @@ func changedCheck(old, next *config.Cluster, g config.Group, r config.Resource) 
 	return check, len(earlier) < i || !isSameProbe(was.Resources[i].Check, r.Check)
 }
 
-// neededProbe returns the check of a need if it is new to the running group was, or has changed, and can be tried.
+// neededProbe returns the check of a need if the check is new to the group or has changed, and can be tried. The
+// parameter was is the running group's old definition.
 func neededProbe(owner string, old, next *config.Cluster, was config.Group, need config.Need) *config.ResourceCheck {
 	before, _ := old.ServiceCheck(need.Check)
 	s, _ := next.ServiceCheck(need.Check)
@@ -100,9 +102,9 @@ func neededProbe(owner string, old, next *config.Cluster, was config.Group, need
 	wasNeeded := slices.Contains(was.Needs, need) && before.AppliesTo(owner)
 	switch {
 	case need.Weight != 0, !s.AppliesTo(owner):
-		return nil // its failure does not exclude the owner
+		return nil // a failure of the check does not exclude the owner
 	case s.Type == config.CheckReplica, s.Everywhere != "" && !(old.RunsCheck(owner, s.Name) && s.Everywhere == before.Everywhere):
-		return nil // it can pass only once the configuration is active
+		return nil // the check can pass only once the configuration is active
 	case wasNeeded && isSameProbe(&config.ResourceCheck{HealthCheck: before.HealthCheck, Subject: before.Subject}, probe):
 		return nil
 	}
@@ -116,7 +118,8 @@ const (
 	trialProbes = 2
 )
 
-// try has the owners run their trials. No answer is no objection: an owner that is unreachable loses its groups anyway.
+// try has the owners run their trials. A missing answer does not count as an objection, because an owner that is
+// unreachable loses its groups anyway.
 func (v *Vetter) try(ctx context.Context, trials map[string]*trial) (all problem.List) {
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout+peers.Timeout)
 	defer cancel()
@@ -170,10 +173,10 @@ func (v *Vetter) runTrial(ctx context.Context, t *trial) problem.List {
 	return append(taken, slices.Concat(found...)...)
 }
 
-// tryCheck objects to a check that fails. One that is too slow for the trial gets the benefit of the doubt.
+// tryCheck objects to a check that fails. A check that is too slow for the trial is accepted.
 func (v *Vetter) tryCheck(ctx context.Context, c trialCheck) problem.List {
 	if g, _ := v.View.Status().FindGroup(c.Group); g.State != api.GroupRunning {
-		return nil // the check may be right
+		return nil // a correct check may fail while the group is not running
 	}
 	var failure error
 	for range trialProbes {

@@ -65,8 +65,8 @@ type Vetter struct {
 
 // Verdict is what the nodes have found about a change.
 type Verdict struct {
-	Objections problem.List // why it would do harm
-	Missing    problem.List // what the nodes are missing for its groups
+	Objections problem.List // why the change would do harm
+	Missing    problem.List // what the nodes are missing for the new and changed groups
 	Warnings   problem.List
 	Withdrawn  []string // what clients lose beyond Withdrawals, in the same form
 }
@@ -85,8 +85,9 @@ func (v *Vetter) Vet(ctx context.Context, old, next *config.Cluster, diff []conf
 	return verdict
 }
 
-// addRestart announces the restart of a resource that is in use, unless it is adopted. Its group must be new for that,
-// and need nothing started before it. On a node other than the first, an adoption depends on the others.
+// addRestart announces the restart of a resource that is in use, unless the resource will be adopted. An adoption
+// requires that the group is new, and that nothing has to start before the resource. On a node other than the first, an
+// adoption depends on the other nodes.
 func (v *Verdict) addRestart(old, next *config.Cluster, p problem.Problem, inStandby bool) {
 	g, _ := next.Group(p.Group)
 	_, existed := old.Group(p.Group)
@@ -157,7 +158,8 @@ func (v *Vetter) object(ctx context.Context, old, next *config.Cluster, found in
 		if !isProtected {
 			was, _ := old.Group(g.Name)
 			if len(g.After) > 0 {
-				obstacles = found.missing[g.Name] // the groups before it may provide what a start needs, such as a subnet
+				// The groups in g.After may provide what a start needs, such as a subnet.
+				obstacles = found.missing[g.Name]
 			}
 			if asked && !force && mayBecomeUnrunnable(next, was, g, "") {
 				objections = append(objections, whyUnrunnable(status, g, obstacles, nil)...)
@@ -185,13 +187,14 @@ func (v *Vetter) object(ctx context.Context, old, next *config.Cluster, found in
 
 // A protection says why a group of a new configuration must be able to run.
 type protection struct {
-	was    config.Group // what it replaces: its old definition, or the group that it takes resources from
-	owner  string       // where was is running; empty if it is not
-	tester string       // the node that runs its trial; empty: none
+	was    config.Group // the group's old definition, or the group from which it takes resources
+	owner  string       // the node that runs the old group, or empty
+	tester string       // the node that runs the trial, or empty
 }
 
-// protectedGroups returns the groups of next that a service depends on: those that are running or only suspended by a stop
-// of the cluster, new ones that take over their resources, and all that these run after.
+// protectedGroups returns the groups of next that a service depends on: those that are running or only suspended by a
+// stop of the cluster, new groups that take over resources from such groups, and every group that a protected group
+// runs after.
 func protectedGroups(s *api.Status, old, next *config.Cluster) map[string]protection {
 	protected := map[string]protection{}
 	var queue []config.Group
@@ -315,8 +318,8 @@ func mayBecomeUnrunnable(next *config.Cluster, was, g config.Group, owner string
 	return slices.ContainsFunc(was.Nodes, isDropped)
 }
 
-// activeOwner returns the node on which a change of the group would disturb a running service, or "". In maintenance
-// it would not, which lets an operator apply a change first and prepare the nodes afterwards.
+// activeOwner returns the node on which a change of the group would disturb a running service, or "". In maintenance a
+// change disturbs nothing, which lets an operator apply a change first and prepare the nodes afterwards.
 func activeOwner(s *api.Status, group string) string {
 	g, _ := s.FindGroup(group)
 	if !g.Wanted || !s.IsManaged(g, "") {
@@ -341,8 +344,8 @@ func origin(old *config.Cluster, group string, r config.Resource) (from config.G
 	return config.Group{}, 0, false
 }
 
-// isSameService reports whether b is a, and so keeps running when it replaces it. The names do not count, because they
-// depend on the rest of the line.
+// isSameService reports whether a and b define the same service, which then keeps running when one definition replaces
+// the other. The names do not count, because they depend on the rest of the line.
 func isSameService(a, b config.Resource) bool {
 	return a.Agent == b.Agent && slices.Equal(a.Args, b.Args) && maps.Equal(a.Params, b.Params)
 }
@@ -404,7 +407,7 @@ func whyUnrunnable(s *api.Status, g config.Group, missing map[string]string, p *
 	}}
 }
 
-// whyExcluded returns why a node cannot take over a group however that is defined, or "".
+// whyExcluded returns why a node cannot take over a group, whatever the group's definition, or "".
 func whyExcluded(s *api.Status, group, node string) string {
 	switch n, _ := s.FindNode(node); {
 	case n.Standby:

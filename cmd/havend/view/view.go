@@ -41,7 +41,8 @@ func (v *View) Status() *api.Status { return v.status.Load() }
 // SetStatus publishes a status. Like the other setters, it leaves NotifyChange to the caller.
 func (v *View) SetStatus(s *api.Status) { v.status.Store(s) }
 
-// Active returns the active configuration, or nil before the first status. A new one is another pointer.
+// Active returns the active configuration, or nil before the first status. The pointer changes whenever the
+// configuration does.
 func (v *View) Active() *ActiveConfig { return v.active.Load() }
 
 // SetActive publishes a configuration.
