@@ -319,19 +319,19 @@ func (g *Group) forgetFailedStarts(resource, node string) {
 // matches reports whether name passes a filter. An empty filter matches every name.
 func matches(filter, name string) bool { return filter == "" || filter == name }
 
-// displacingRetries is how many retries of a failed group may evict a group of lower priority that must be apart. A
+// evictingRetries is how many retries of a failed group may evict a group of lower priority that must be apart. A
 // permanently broken group must not stop a healthy one every minute.
-const displacingRetries = 3
+const evictingRetries = 3
 
 // NextRetry returns the node on which to retry a group that only failures keep down, or "". Among the nodes that
 // placement excludes for failures, the node with the oldest failure is chosen. A node that is planned for a conflicting
-// group is chosen only if no other is left, and only as far as displacingRetries allows.
+// group is chosen only if no other is left, and only as far as evictingRetries allows.
 func (g *Group) NextRetry(p placement.Decision, tries int) string {
 	if p.Node != "" || p.Wait != "" || len(g.Blocks) > 0 {
 		return ""
 	}
 	node := g.oldestFailure(p, func(node string) bool { return !slices.Contains(p.Taken, node) })
-	if node == "" && tries < displacingRetries {
+	if node == "" && tries < evictingRetries {
 		node = g.oldestFailure(p, func(node string) bool { return slices.Contains(p.Outranked, node) })
 	}
 	return node
