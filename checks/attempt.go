@@ -11,8 +11,8 @@ import (
 	"haven/internal/process"
 )
 
-// attempt records why one probe did not reach its server. It travels in the probe's context,
-// because the protocols and their libraries flatten errors to strings.
+// attempt records why one probe did not reach its server. The record travels in the probe's context, because the
+// protocols and their libraries flatten errors to strings.
 type attempt struct {
 	noListener       atomic.Bool // nothing listens at the address, or the source address is not on this node
 	resourceShortage atomic.Bool // see process.IsShortage
@@ -32,7 +32,7 @@ func noteError(ctx context.Context, err error) {
 	}
 }
 
-// runAttempt runs one probe. absent is true if it failed because nothing listens at its address.
+// runAttempt runs one probe. absent is true if the probe failed because nothing listens at its address.
 func runAttempt(ctx context.Context, p Probe) (v Result, absent bool) {
 	var a attempt
 	v = p.Probe(context.WithValue(ctx, attemptKey{}, &a))
@@ -57,7 +57,7 @@ func prepareTarget(t Target, o Options, prepare func(Target, Options) (Probe, er
 		one.Server = netip.AddrPortFrom(a, 0)
 		one.Local = nil
 		if !one.Check.Source.IsValid() {
-			one.Check.Source = a // so that it fails here if another machine has the address
+			one.Check.Source = a // so that the probe fails if another machine has the address
 		}
 		p, err := prepare(one, o)
 		if err != nil {

@@ -15,9 +15,8 @@ const maxResponseBytes = 1 << 20
 // errResponseTooLarge aborts an answer that exceeds maxResponseBytes.
 var errResponseTooLarge = diag.New("the server's response exceeds 1 MiB")
 
-// dial connects to a target over TCP. The connection has the deadline of ctx, and
-// reading from it fails after maxResponseBytes bytes: a hostile server can only
-// use up its own timeout. The caller closes it.
+// dial connects to a target over TCP. The connection has the deadline of ctx, and reading from it fails after
+// maxResponseBytes bytes: a hostile server can only use up its own timeout. The caller closes the connection.
 func dial(ctx context.Context, t Target) (net.Conn, error) {
 	to, err := endpoint(t)
 	if err != nil {

@@ -15,11 +15,9 @@ import (
 // datagrams are truncated.
 const maxDatagram = 8 << 10
 
-// exchangeDatagram sends a UDP packet and waits for an answer. In case of loss it
-// resends after one and two thirds of the time that ctx has left; the first
-// answer decides. accept gets each datagram and returns answer = false for an
-// unrelated one, such as a late or forged reply. Its error is reported if no
-// real answer arrives.
+// exchangeDatagram sends a UDP packet and waits for an answer. In case of loss it resends after one and two thirds of
+// the time that ctx has left; the first answer decides. accept gets each datagram and returns answer = false for an
+// unrelated datagram, such as a late or forged reply. The error from accept is reported if no real answer arrives.
 func exchangeDatagram(ctx context.Context, conn net.Conn, packet []byte, accept func([]byte) (answer bool, err error)) error {
 	start := time.Now()
 	timeout := process.Remaining(ctx)

@@ -52,9 +52,8 @@ type reply struct {
 	text string // the first line, whole
 }
 
-// readReply reads a reply, which may have several lines (RFC 5321, 4.2.1; RFC
-// 959, 4.2): "220-…" begins one that "220 …" ends. The lines between are
-// skipped.
+// readReply reads a reply, which may have several lines (RFC 5321, 4.2.1; RFC 959, 4.2): "220-…" begins a reply that
+// "220 …" ends. The lines between are skipped.
 func (d *dialogue) readReply(what string) (reply, error) {
 	line, err := d.readLine(what)
 	if err != nil {
@@ -114,7 +113,7 @@ func (d *dialogue) expect(what string, code int) error {
 	return nil
 }
 
-// dialFunc connects to the server of a check; its result is limited as dial's.
+// dialFunc connects to the server of a check; the connection has the same limits as a connection from dial.
 type dialFunc func(context.Context) (net.Conn, error)
 
 // dialogueProbe returns a probe that connects over TCP, calls talk and closes.
@@ -146,7 +145,7 @@ func withLogin(talk func(d *dialogue, login, pass string) error) Constructor {
 	}
 }
 
-// dialerFor returns the dialer for a check, with implicit TLS if its type has that.
+// dialerFor returns the dialer for a check, with implicit TLS if the check's type requires TLS.
 func dialerFor(t Target) (dialFunc, error) {
 	to, err := endpoint(t)
 	if err != nil {

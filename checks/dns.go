@@ -20,9 +20,8 @@ func init() { register(config.CheckDNS, prepareDNS) }
 // up if it answers NOERROR with a matching record of the requested type.
 // The probe uses UDP, and TCP if the answer is truncated.
 //
-// Unless the check sets record, it asks for the
-// PTR of an address, the A of a name, or without
-// either the SOA of ".".
+// Unless the check sets record, the probe asks for the PTR of an address, the A of a name, or without either the SOA of
+// ".".
 type dnsProbe struct {
 	to     netip.AddrPort
 	source netip.Addr

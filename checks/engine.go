@@ -21,7 +21,8 @@ const (
 
 // Engine probes a set of targets. Its methods may be called from any goroutine.
 //
-// Each target has a timer, and a goroutine only while it is due: the daemon locks its memory, and may have thousands.
+// Each target has a timer, and a goroutine only while its probe is due: the daemon locks its memory, and may have
+// thousands of targets.
 type Engine struct {
 	options Options
 	prepare func(Target, Options) (Probe, error)
@@ -29,7 +30,7 @@ type Engine struct {
 
 	network   slots // for probes, except those of exec checks
 	program   slots // for probes of exec checks
-	reporting slots // one, for the call of Options.Changed
+	reporting slots // a single slot, for the call of Options.Changed
 
 	mu           sync.Mutex
 	closed       bool
@@ -38,8 +39,8 @@ type Engine struct {
 	stats        Stats
 }
 
-// target is the state of one Target. The engine's lock guards it, except for
-// the probes, which belong to the probing goroutine.
+// target is the state of one Target. The engine's lock guards the fields, except for the probes, which belong to the
+// probing goroutine.
 type target struct {
 	Target
 	key    string
@@ -49,13 +50,13 @@ type target struct {
 	ctx    context.Context // ends when the target is removed
 	cancel context.CancelFunc
 
-	timer    *time.Timer // calls Engine.run, which sets it again at its end
-	due      time.Time   // when it is probed next
-	nextSlot time.Time   // its next regular slot
+	timer    *time.Timer // calls Engine.run, which sets the timer again before returning
+	due      time.Time   // when the target is probed next
+	nextSlot time.Time   // the target's next regular slot
 	hurry    bool        // Retry was called during Engine.run
 }
 
-// slots limits concurrent work to its capacity. Those who wait get their turn in order.
+// slots limits concurrent work to its capacity. Goroutines that wait get their turn in order.
 type slots chan struct{}
 
 // take waits for a free slot. It returns false if the context ends first.
@@ -95,8 +96,7 @@ func newEngine(o Options, prepare func(Target, Options) (Probe, error)) *Engine 
 	}
 }
 
-// Close ends all probes and waits for them. It also waits for
-// Options.Changed, so do not call it from there.
+// Close ends all probes and waits for them. It also waits for Options.Changed, so do not call Close from that callback.
 func (e *Engine) Close() {
 	e.mu.Lock()
 	e.closed = true
@@ -107,12 +107,10 @@ func (e *Engine) Close() {
 	e.running.Wait()
 }
 
-// Set replaces the targets. Equal targets count once. An existing target
-// keeps its state and schedule. A removed one is dropped at once, with the
-// result of any running probe. New targets are probed within a second, at
-// most 4,000 a second, and then at their interval. A target whose check
-// changes only in times and counts inherits the health of the one it
-// replaces.
+// Set replaces the targets. Equal targets count once. An existing target keeps its state and schedule. A removed target
+// is dropped at once, with the result of any running probe. New targets are probed within a second, at most 4,000 a
+// second, and then at their interval. A target whose check changes only in times and counts inherits the health of the
+// replaced target.
 func (e *Engine) Set(targets []Target) {
 	keys := make([]string, len(targets))
 	for i, t := range targets {
@@ -181,8 +179,7 @@ func (e *Engine) remove(t *target) {
 	t.cancel()
 }
 
-// Health returns the health of the target with that Target.Key, and whether
-// it exists.
+// Health returns the health of the target with that Target.Key, and whether the target exists.
 func (e *Engine) Health(key string) (Health, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -316,7 +313,7 @@ func (e *Engine) record(t *target, result Result, d depth, began time.Time) bool
 	case undecided && !changed:
 		t.due = now.Add(firstProbeWithin / time.Duration(max(check.Fall, 1)))
 	case mayHang:
-		// Do not wait another interval to confirm that it hangs.
+		// Do not wait another interval to confirm that the server hangs.
 		t.due = now
 	default:
 		t.due = t.nextSlot

@@ -18,7 +18,7 @@ func init() { register(config.CheckExec, prepareExec) }
 type execProbe struct {
 	programs   process.Runner
 	command    process.Command
-	setsWeight bool // its exit code may ask for a weight
+	setsWeight bool // the program's exit code may ask for a weight
 }
 
 func prepareExec(t Target, o Options) (Probe, error) {

@@ -16,9 +16,8 @@ import (
 
 func init() { register(config.CheckFTP, prepareFTP) }
 
-// ftpProbe logs in to an FTP server (RFC 959), anonymously if the check
-// has no login. If send names a file, it fetches that in passive mode: the whole
-// file must arrive (226) and match.
+// ftpProbe logs in to an FTP server (RFC 959), anonymously if the check has no login. If send names a file, the probe
+// fetches that file in passive mode: the whole file must arrive (226) and match.
 type ftpProbe struct {
 	t     Target
 	dial  dialFunc

@@ -370,7 +370,7 @@ func (p *httpProbe) followRedirect(ctx context.Context, from page, location stri
 		return to, err
 	}
 	if from.proxy && !to.secure {
-		return to, nil // the proxy finds it
+		return to, nil // the proxy resolves the host
 	}
 	to.to, err = resolve(ctx, u.Hostname(), port)
 	return to, err

@@ -32,8 +32,7 @@ var (
 // readResponse reads the header of the final response to a request with the given method. It
 // resets buf to read from conn; the response's body then reads from buf.
 //
-// The caller must close the connection instead of the body, because closing the body would read
-// it to its end.
+// The caller must close the connection instead of the body, because closing the body would read the body to its end.
 func readResponse(conn io.Reader, buf *bufio.Reader, method string) (*http.Response, error) {
 	limiter := &headerLimiter{r: conn, remaining: maxHeaderBytes}
 	buf.Reset(limiter)
@@ -143,7 +142,7 @@ func (p *httpProbe) validate(body io.Reader) error {
 // hashes the data.
 type bodyScanner struct {
 	r      io.Reader
-	err    error // how it ended
+	err    error // how the reading ended
 	start  []byte
 	wanted []byte
 	found  bool

@@ -21,10 +21,9 @@ func init() { register(config.CheckMySQL, prepareMySQL) }
 // match; its columns are separated by tabs. With behind the replication has
 // to run.
 //
-// Without a login the check tries to log in as haven without a password, and
-// a server that refuses that (or lets it in) is up. Hanging up after the
-// greeting would be simpler, but the server counts that as an
-// error, and blocks the node after max_connect_errors (100).
+// Without a login the check tries to log in as haven without a password, and a server that refuses or accepts that
+// login is up. Hanging up after the greeting would be simpler, but the server counts that as an error, and blocks the
+// node after max_connect_errors (100).
 //
 // With verify the connection uses TLS and the server's certificate must be
 // valid. Otherwise nothing is encrypted: give the check its own user
@@ -66,8 +65,8 @@ func prepareMySQL(t Target, _ Options) (Probe, error) {
 	}
 	c.Net = "tcp"
 	c.Addr = to.String()
-	c.MaxAllowedPacket = maxResponseBytes // else the server would be asked for its own
-	c.Logger = &mysql.NopLogger{}         // what it would print is in the reason
+	c.MaxAllowedPacket = maxResponseBytes // else the server would be asked for its own limit
+	c.Logger = &mysql.NopLogger{}         // what the driver would print is in the reason
 	c.CheckConnLiveness = false           // no connection is used a second time
 	if t.Check.Verify {
 		c.TLS, err = tlsConfig(t, "")
@@ -99,7 +98,7 @@ func (p *mysqlProbe) Probe(ctx context.Context) Result {
 	p.replication.detail = ""
 	err := p.loginAndQuery(ctx, conf)
 	if wire != nil {
-		_ = wire.Close() // the driver may not close it after an error
+		_ = wire.Close() // the driver may not close the connection after an error
 	}
 
 	// The driver's error hides why the connection broke.
@@ -206,9 +205,8 @@ func matchRows(m matcher, next func() (string, error)) error {
 	}
 }
 
-// mysqlConn checks the announced packet sizes, because the driver allocates
-// them (up to 16 MiB) before the data arrives. It also records how the
-// connection ended.
+// mysqlConn checks the announced packet sizes, because the driver allocates that much memory (up to 16 MiB) before the
+// data arrives. It also records how the connection ended.
 type mysqlConn struct {
 	net.Conn
 	usesTLS       bool // TLS follows the greeting

@@ -28,9 +28,8 @@ func init() { register(config.CheckPgSQL, preparePgSQL) }
 // server is up. A server that is starting, stopping, recovering or out of connections
 // reports that instead, and is down.
 //
-// With verify the connection uses TLS and the server's certificate must be
-// valid. Otherwise a login uses TLS where the server has it, and any
-// certificate will do.
+// With verify the connection uses TLS and the server's certificate must be valid. Otherwise a login uses TLS where the
+// server offers TLS, and any certificate will do.
 type pgsqlProbe struct {
 	t     Target
 	to    netip.AddrPort
@@ -113,8 +112,8 @@ func pgRequestTLS(conn io.ReadWriter) (bool, error) {
 	return false, diag.Errorf("the server answered the TLS request with %q, not S or N: it does not speak the protocol of PostgreSQL", b[0])
 }
 
-// pgStartup starts a login. It returns nil if the server asks for credentials,
-// or refuses in a way that shows it works.
+// pgStartup starts a login. It returns nil if the server asks for credentials, or refuses in a way that shows that the
+// server works.
 func pgStartup(conn io.ReadWriter, database string) (err error) {
 	defer recoverAsError(&err)
 	client := pgproto3.NewFrontend(conn, conn)

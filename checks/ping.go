@@ -82,10 +82,10 @@ var ErrPingSocket = diag.New("open a socket for pings")
 // sent or is rejected, and with the error of ctx if that ends first.
 func Ping(ctx context.Context, to netip.Addr) error { return ping(ctx, netip.Addr{}, to) }
 
-// ping is Ping with a source address. If that is the zero Addr, the kernel chooses one.
+// ping is Ping with a source address. If the source is the zero Addr, the kernel chooses the source.
 //
-// Each request has its own socket. In a shared one, the requests to dead servers would fill the send buffer while they
-// wait for ARP, and those to healthy ones would fail.
+// Each request has its own socket. In a shared socket, the requests to dead servers would fill the send buffer while
+// they wait for ARP, and the requests to healthy servers would fail.
 func ping(ctx context.Context, from, to netip.Addr) error {
 	request := icmp.Type(ipv4.ICMPTypeEcho)
 	reply := icmp.Type(ipv4.ICMPTypeEchoReply)
@@ -123,7 +123,7 @@ func ping(ctx context.Context, from, to netip.Addr) error {
 	}
 }
 
-// pingCount numbers the requests. Some firewalls drop one that repeats a sequence number.
+// pingCount numbers the requests. Some firewalls drop a request that repeats a sequence number.
 var pingCount atomic.Uint32
 
 // isReply reports whether a packet is the echo of a token. It looks at the end, because only a raw IPv4 socket delivers
@@ -138,8 +138,8 @@ func isReply(packet []byte, reply icmp.Type, token string) bool {
 	return err == nil && message.Type == reply
 }
 
-// dialICMP opens a raw socket, or the kernel's ping socket (icmp(7)) where that is not allowed. It is connected, so it
-// receives only what that host sends.
+// dialICMP opens a raw socket, or the kernel's ping socket (icmp(7)) where raw sockets are not allowed. The socket is
+// connected, so it receives only what the destination sends.
 func dialICMP(from, to netip.Addr) (*os.File, error) {
 	const flags = unix.SOCK_CLOEXEC | unix.SOCK_NONBLOCK
 	family := unix.AF_INET
@@ -168,7 +168,8 @@ func dialICMP(from, to netip.Addr) (*os.File, error) {
 	return os.NewFile(uintptr(fd), "ping"), nil
 }
 
-// socketAddress converts an address. Its zone is the name or the index of an interface; the kernel refuses an unknown one.
+// socketAddress converts an address. Its zone is the name or the index of an interface; the kernel refuses an unknown
+// zone.
 func socketAddress(a netip.Addr) unix.Sockaddr {
 	if a.Is4() {
 		return &unix.SockaddrInet4{Addr: a.As4()}

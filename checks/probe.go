@@ -22,8 +22,8 @@ type Result struct {
 	Cause string
 	// Weight is the weight requested by an exec check, or NoWeight.
 	Weight int
-	// Unable means that the probe could not begin on this node (see process.IsShortage). It has neither
-	// failed nor passed.
+	// Unable means that the probe could not begin on this node (see process.IsShortage). The probe has neither failed
+	// nor passed.
 	Unable bool
 }
 
@@ -33,13 +33,13 @@ const NoWeight = -1
 // passed returns the result of a server that works.
 func passed() Result { return Result{OK: true, Weight: NoWeight} }
 
-// failed returns the result of a server that does not.
+// failed returns the result of a server that does not work.
 func failed(format string, args ...any) Result {
 	err := diag.Errorf(format, args...)
 	return Result{Reason: err.Error(), Cause: diag.Of(err).Cause, Weight: NoWeight}
 }
 
-// resultOf passes without an error, and fails with it.
+// resultOf returns a passing result if err is nil, and otherwise a failure that describes err.
 func resultOf(err error) Result {
 	if err != nil {
 		return failed("%s", describeError(err))
@@ -78,9 +78,8 @@ type Options struct {
 	MaxConcurrent int
 	// Types adds check types to the built-in ones.
 	Types map[config.CheckType]Constructor
-	// Eager probes a new target at once and, if it answers promptly, decides
-	// within a second: after one good probe regardless of Rise, or after Fall
-	// failures in quick succession.
+	// Eager probes a new target at once and, if the target answers promptly, decides within a second: after one good
+	// probe regardless of Rise, or after Fall failures in quick succession.
 	Eager bool
 	// AssumeUp counts a new target as up until it fails by the rules of its check.
 	AssumeUp bool
@@ -97,7 +96,7 @@ func defaultMaxConcurrent() int {
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {
 		return 256
 	}
-	const maxFiles = 10922 // three quarters of it are just under 8192
+	const maxFiles = 10922 // three quarters of this number are just under 8192
 	available := max(r.Cur, 400) - 256
 	return int(min(available, maxFiles)) * 3 / 4
 }
@@ -106,8 +105,8 @@ func defaultMaxConcurrent() int {
 // access. Its error describes a mistake in the check's configuration.
 type Constructor func(t Target, o Options) (Probe, error)
 
-// constructors maps each check type to its Constructor. A protocol's file adds its
-// own in an init function with register.
+// constructors maps each check type to its Constructor. A protocol's file adds its Constructor in an init function with
+// register.
 var constructors = map[config.CheckType]Constructor{}
 
 // register adds a type of check. It is for init functions only.

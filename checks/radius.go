@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/hmac"
-	"crypto/md5" // RADIUS has no other
+	"crypto/md5" // RADIUS has no other hash function
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -21,10 +21,9 @@ func init() { register(config.CheckRadius, prepareRadius) }
 // or, where the check has no login, for its status (RFC 5997). The server is
 // up if it answers Access-Accept, signed with the shared secret.
 //
-// Requests carry a Message-Authenticator (RFC 3579, 3.2) as their first
-// attribute, without which servers hardened against forged answers
-// (CVE-2024-3596) stay silent. In an answer it is verified where there is
-// one.
+// Requests carry a Message-Authenticator (RFC 3579, 3.2) as their first attribute, without which servers hardened
+// against forged answers (CVE-2024-3596) stay silent. If an answer has that attribute, the probe verifies the
+// attribute.
 type radiusProbe struct {
 	t     Target
 	to    netip.AddrPort
@@ -120,8 +119,7 @@ func (p *radiusProbe) validate(a radiusReply) error {
 	return diag.Errorf("an answer with the code %d, not Access-Accept%s", a.code, text)
 }
 
-// radiusPacket builds a request. It is resent unchanged, so the server
-// recognises duplicates.
+// radiusPacket builds a request. The request is resent unchanged, so the server recognises duplicates.
 func radiusPacket(login, pass string, secret []byte, from netip.Addr) ([]byte, error) {
 	b := make([]byte, radiusHeader, 256)
 	rand.Read(b[1:2])

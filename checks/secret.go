@@ -5,8 +5,7 @@ import (
 	"haven/internal/diag"
 )
 
-// password returns the check's password. It is read for each probe, so a
-// change needs no reload.
+// password returns the check's password. The password is read for each probe, so a change needs no reload.
 func password(c config.HealthCheck) (string, error) {
 	return secretOf(c.Password, c.PasswordFile)
 }

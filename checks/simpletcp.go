@@ -20,9 +20,8 @@ func init() {
 }
 
 const (
-	// Up to matchAlways bytes, the answer is matched after every read. A longer
-	// one is matched when it has grown by an eighth, after matchInterval, and at its
-	// end. Otherwise an answer in single bytes would take quadratic time.
+	// Up to matchAlways bytes, the answer is matched after every read. A longer answer is matched when it has grown by
+	// an eighth, after matchInterval, and at its end. Otherwise an answer in single bytes would take quadratic time.
 	matchAlways   = 4 << 10
 	matchInterval = 100 * time.Millisecond
 )

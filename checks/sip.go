@@ -119,8 +119,7 @@ func (p *sipProbe) buildRequest(local, id string) []byte {
 	return []byte(b.String())
 }
 
-// validate reports whether an answer is the final one to our request, and if so
-// what is wrong with it.
+// validate reports whether an answer is the final one to our request, and if so what is wrong with the answer.
 func (p *sipProbe) validate(a sipResponse, id string) (answer bool, err error) {
 	switch {
 	case a.callID != id:

@@ -23,10 +23,10 @@ const (
 	connectOnly       // see config.HealthCheck.Connects
 )
 
-// nextDepth returns the depth of the next probe. That only connects if the server is up and has passed its last probe:
-// a connection alone must not bring a server back or clear a failure.
+// nextDepth returns the depth of the next probe. The probe only connects if the server is up and has passed its last
+// probe: a connection alone must not bring a server back or clear a failure.
 func (s *state) nextDepth(c config.HealthCheck) depth {
-	// A ping in place of a connection would pass for a dead daemon, and fail for a healthy one behind a firewall.
+	// A ping in place of a connection would pass for a dead daemon, and fail for a healthy daemon behind a firewall.
 	canConnect := c.Protocol() == "tcp" && c.Proxy == ""
 	lastProbePassed := s.failures == 0 && s.retries == 0 && s.successes > 0
 	if canConnect && s.health.Up && lastProbePassed && s.connects < c.Connects {

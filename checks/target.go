@@ -18,8 +18,8 @@ import (
 // Target is one server under one check. Services that have the same server
 // with the same check share one target, and one probe.
 type Target struct {
-	// Server is the server's address and port: the virtual service's port where the
-	// server has none of its own, zero for a firewall mark's.
+	// Server is the server's address and port: the virtual service's port where the server has none of its own, zero
+	// for the service of a firewall mark.
 	Server netip.AddrPort
 	// Virtual is the service that is passed to the program of an exec check. It is left
 	// empty for every other type, so that services can share the target.

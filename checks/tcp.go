@@ -18,8 +18,7 @@ func init() {
 	})
 }
 
-// tcpProbe only connects. It then resets the connection, so that neither side
-// keeps it in TIME_WAIT.
+// tcpProbe only connects. It then resets the connection, so that neither side keeps the connection in TIME_WAIT.
 type tcpProbe struct {
 	to     netip.AddrPort
 	source netip.Addr

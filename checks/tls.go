@@ -41,9 +41,8 @@ func tlsConfig(t Target, name string) (*tls.Config, error) {
 // maxCAFileBytes is the size in bytes of the largest file of certificates. Debian's whole bundle has 0.2 MiB.
 const maxCAFileBytes = 8 << 20
 
-// startTLS runs the TLS handshake on a connection from dial, directly
-// or after STARTTLS. The result shares conn's read limit, and closing it
-// closes conn.
+// startTLS runs the TLS handshake on a connection from dial, directly or after STARTTLS. The result shares conn's read
+// limit, and closing the result closes conn.
 func startTLS(ctx context.Context, conn net.Conn, c *tls.Config) (net.Conn, error) {
 	secured := tls.Client(conn, c)
 	if err := secured.HandshakeContext(ctx); err != nil {

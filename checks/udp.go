@@ -17,8 +17,7 @@ func init() { register(config.CheckUDP, prepareUDP) }
 // That error comes at once or never.
 const icmpErrorTimeout = time.Second
 
-// udpProbe sends a packet. A server that refuses it is down. An answer is
-// required only with expect or match.
+// udpProbe sends a packet. A server that refuses the packet is down. An answer is required only with expect or match.
 type udpProbe struct {
 	to      netip.AddrPort
 	source  netip.Addr

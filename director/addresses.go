@@ -30,8 +30,8 @@ func FirstInterface(c *config.Cluster, node string) (string, error) {
 	return "", fmt.Errorf("no interface has this node's first address %s", want)
 }
 
-// Present returns a test for whether this machine has an address. One on lo does not count: a real server
-// has the virtual address there.
+// Present returns a test for whether this machine has an address. An address on lo does not count: a real server has
+// the virtual address on lo.
 func Present() (func(netip.Addr) bool, error) {
 	v, err := network.Current()
 	return func(a netip.Addr) bool {

@@ -1,6 +1,5 @@
-// Package director makes the virtual services of [ipvs.NAME] follow the
-// health of their real servers and the overrides of operators. Directors is the
-// entry point. It combines which groups run here with the server health from
+// Package director makes the virtual services of [ipvs.NAME] follow the health of their real servers and the overrides
+// of operators. Directors is the entry point. It combines which groups run on this node with the server health from
 // checks.Engine, and updates the kernel's IPVS table to match.
 package director
 
@@ -67,10 +66,9 @@ type Options struct {
 	Tune func()
 }
 
-// Unit is one director resource, ipvs::NAME or ldirectord::FILE, of a group
-// that this node may run. A unit without a group is a director with
-// everywhere = true; the node that has its address, by whatever means,
-// reports its events.
+// Unit is one director resource, ipvs::NAME or ldirectord::FILE, of a group that this node may run. A unit without a
+// group is a director with everywhere = true; the node that has the director's address, by whatever means, reports the
+// director's events.
 type Unit struct {
 	Group, Resource string
 	// ID is the identity of the resource, if that is not Group and Resource. A unit keeps its services and their
@@ -79,8 +77,8 @@ type Unit struct {
 	Directors []config.Director
 	// Addresses are those that the group removes when it stops.
 	Addresses []netip.Addr
-	// File is the ldirectord.cf that the directors come from; empty: they are the
-	// configuration's.
+	// File is the ldirectord.cf that the directors come from; it is empty if the directors come from Haven's
+	// configuration.
 	File string
 }
 
@@ -103,10 +101,9 @@ type unitKey struct {
 // has to be running; all methods may be called at any time and from many
 // goroutines.
 //
-// A node that may run a group checks its servers all the time. The table is
-// in the kernel where the group runs: from just before the group's addresses
-// are added until they are removed, so clients never reach an address without
-// it.
+// A node that may run a group checks the group's servers all the time. The table is in the kernel where the group runs:
+// from just before the group's addresses are added until they are removed, so clients never reach an address without
+// the table.
 type Directors struct {
 	options Options
 	record  *record
@@ -140,25 +137,22 @@ type unit struct {
 	pools map[string][]*pool // by director's name
 	file  *watchedFile
 
-	// known is set once a probe or an operation has shown whether the unit runs
-	// here. Until then its services stay: the previous daemon may have added
-	// them.
+	// known is set once a probe or an operation has shown whether the unit runs on this node. Until then its services
+	// stay: the previous daemon may have added them.
 	known  bool
 	active bool
-	// addressHere is set if the unit has no group, and its address is here or it has
-	// none.
+	// addressHere is set if the unit has no group, and either has no address or has its address on this node.
 	addressHere bool
-	// retired is set if the unit was removed from the configuration. It stays
-	// unchanged until it is stopped, because its addresses are still here.
+	// retired is set if the unit was removed from the configuration. The unit stays unchanged until it is stopped,
+	// because its addresses are still on this node.
 	retired bool
-	// A start was announced at announced; the table is kept for it until preinstalledUntil.
+	// A start was announced at announced; the table is kept for that start until preinstalledUntil.
 	preinstalledUntil, announced time.Time
-	// The unit stoppedAt at stoppedAt; the table is kept until lingerUntil for addresses
-	// that are still here.
+	// The unit stopped at stoppedAt; the table is kept until lingerUntil for addresses that are still on this node.
 	lingerUntil, stoppedAt time.Time
 
-	// becameActive is set when the unit becomes active here. This node must then
-	// report the existing problems, which another node reported so far.
+	// becameActive is set when the unit becomes active on this node. This node must then report the existing problems,
+	// which another node reported so far.
 	becameActive bool
 
 	repaired time.Time
@@ -171,8 +165,8 @@ const (
 	reconcileInterval   = time.Second      // between two checks of the table
 	kernelTimeout       = 5 * time.Second  // of one change of the table
 	preinstallTimeout   = 30 * time.Second // how long a table waits for its announced start
-	lingerTimeout       = 3 * time.Second  // how long it waits for addresses to go
-	slowGroupTimeout    = 10 * time.Minute // limit for both while a slow group has an address here
+	lingerTimeout       = 3 * time.Second  // how long a table waits for addresses to go
+	slowGroupTimeout    = 10 * time.Minute // limit for both while a slow group has an address on this node
 	lingerPollInterval  = 20 * time.Millisecond
 	maxConnectionDelay  = time.Second            // how long new connections wait at the most
 	handshakeGrace      = 150 * time.Millisecond // for handshakes in progress
@@ -217,9 +211,8 @@ func (d *Directors) lockWork(ctx context.Context) error {
 
 func (d *Directors) unlockWork() { <-d.work }
 
-// Configure sets the units that this node may run. It does not block. A
-// removed unit stays in the table until it is stopped: its group's addresses
-// are still here, and clients would be refused.
+// Configure sets the units that this node may run. It does not block. A removed unit stays in the table until it is
+// stopped: its group's addresses are still on this node, and clients would be refused.
 func (d *Directors) Configure(units []Unit) {
 	now := time.Now()
 	d.mu.Lock()
@@ -347,16 +340,15 @@ func (d *Directors) Run(ctx context.Context) {
 	d.finalReconcile(ctx)
 }
 
-// unused reports whether this node has no director, and nothing of one is left in the kernel.
+// unused reports whether this node has no director, and nothing of a former director is left in the kernel.
 func (d *Directors) unused() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.units) == 0 && len(d.record.services()) == 0 && len(d.record.daemons()) == 0
 }
 
-// finalReconcile removes the table of a stopped group that was waiting for its
-// addresses to go. An exiting daemon must not leave it on a node that is now
-// a real server.
+// finalReconcile removes the table of a stopped group that was waiting for its addresses to go. An exiting daemon must
+// not leave the table on a node that is now a real server.
 func (d *Directors) finalReconcile(ctx context.Context) {
 	d.mu.Lock()
 	leaving := false

@@ -84,7 +84,7 @@ func applyDifference(found, old, want ipvs.Service) ipvs.Service {
 	return found
 }
 
-// reportDrift reports external changes. Called with mu.
+// reportDrift reports external changes. The caller holds mu.
 func (d *Directors) reportDrift(drift []ipvs.Change) {
 	if len(drift) == 0 {
 		return

@@ -11,9 +11,8 @@ import (
 type Event struct {
 	Kind  EventKind
 	Level config.AlertLevel
-	// Active is set if the director's group runs here or, without a group, its
-	// address is here. Every node that checks the servers sees the events; only
-	// the active one reports them and runs the hooks.
+	// Active is set if this node runs the director's group or, without a group, has the director's address. Every node
+	// that checks the servers sees the events; only the active node reports them and runs the hooks.
 	Active   bool
 	Group    string
 	Resource string
@@ -41,8 +40,7 @@ const (
 	EventFallbackOut EventKind = "fallback-out"
 	// EventDrifted: an external change to the table was undone.
 	EventDrifted EventKind = "drift"
-	// EventTrouble: the table could not be updated. EventRecovered: it could
-	// again.
+	// EventTrouble means that the table could not be updated, and EventRecovered that updates work again.
 	EventTrouble   EventKind = "trouble"
 	EventRecovered EventKind = "recovered"
 	// EventRefused: a file is invalid, and its previous content stays in force.

@@ -25,9 +25,8 @@ type File struct {
 	Autoreload bool
 	// Callback is run with the file's path after a change; empty: nothing.
 	Callback []string
-	// MaintenanceDir holds a file for each server that is to count as down;
-	// empty: there is none. InMaintenance reports whether one of the files' names
-	// is for a server.
+	// MaintenanceDir holds a file for each server that is to count as down; the directory is optional. InMaintenance
+	// reports whether one of the files' names is for a server.
 	MaintenanceDir string
 	InMaintenance  func(d config.Director, s config.RealServer, files []string) bool
 }
@@ -35,15 +34,15 @@ type File struct {
 // watchedFile is the state of a unit's file.
 type watchedFile struct {
 	path        string
-	forceReload bool // read it, whether it has changed or not
-	loaded      bool // it could be read at least once
+	forceReload bool // read the file even if unchanged
+	loaded      bool // the file could be read at least once
 	err         error
 	file        File
 	// lock is the lock for reading the file.
 	lock chan struct{}
 
-	modTime     time.Time // its modification time when it was last read
-	lastAttempt time.Time // when that was
+	modTime     time.Time // the file's modification time at the last read
+	lastAttempt time.Time // when a read of the file was last attempted
 	text        []byte
 	// maintenance are the names in the maintenance directory.
 	maintenance []string
@@ -96,7 +95,7 @@ func (d *Directors) readFile(ctx context.Context, u *unit) error {
 	}
 	d.mu.Lock()
 	w = *from
-	from.forceReload = false // a Reload during this read causes another one
+	from.forceReload = false // a Reload during this read causes another read
 	d.mu.Unlock()
 
 	due := w.forceReload || !w.loaded || w.file.Autoreload
@@ -129,8 +128,7 @@ func (d *Directors) readFile(ctx context.Context, u *unit) error {
 	return nil
 }
 
-// loadFile reads and applies the file, unless its text is unchanged or it no
-// longer belongs to the unit.
+// loadFile reads and applies the file, unless its text is unchanged or the file no longer belongs to the unit.
 func (d *Directors) loadFile(u *unit, from, w *watchedFile, changed time.Time) {
 	first := !w.loaded && w.err == nil
 	text, err := config.ReadLimited(w.path)
@@ -250,5 +248,5 @@ func (w *watchedFile) inMaintenance(d config.Director, s config.RealServer) bool
 	return len(w.maintenance) > 0 && w.file.InMaintenance != nil && w.file.InMaintenance(d, s, w.maintenance)
 }
 
-// fileError stands before the error in a file. That counts as output, since it may quote a password.
+// fileError stands before the error in a file. The error itself counts as output, since it may quote a password.
 const fileError = "ldirectord.cf cannot be used"

@@ -62,10 +62,10 @@ func (h *hooks) enqueue(argv []string) {
 	}
 }
 
-// handleEvent runs the director's hook for an event, if it has one.
+// handleEvent runs the director's hook for an event, if such a hook is configured.
 func (h *hooks) handleEvent(d config.Director, e Event) {
 	if e.adopted {
-		return // nothing has changed for the server, and whoever added it has run the hook
+		return // nothing has changed for the server, and whoever added the server has run the hook
 	}
 	all := d.Hooks
 	var argv []string

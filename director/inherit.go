@@ -8,8 +8,7 @@ import (
 	"haven/director/ipvs"
 )
 
-// Recorded reports whether a unit ran here under the previous daemon, or runs
-// here.
+// Recorded reports whether a unit runs on this node, or did so under the previous daemon.
 func (d *Directors) Recorded(id config.ResourceID) bool {
 	return d.record.hasUnit(keyOf(id))
 }
@@ -42,7 +41,7 @@ func (d *Directors) inherit(ctx context.Context) error {
 	return nil
 }
 
-// poolsToInherit returns the pools that inherit has not seen yet. Called with mu.
+// poolsToInherit returns the pools that inherit has not seen yet. The caller holds mu.
 func (d *Directors) poolsToInherit() []*pool {
 	var fresh []*pool
 	for _, u := range d.units {
@@ -74,7 +73,7 @@ func (p *pool) adopt(s ipvs.Service) {
 			m.adoptedWeight = found.Weight
 			if found.Weight > 0 {
 				m.wasUp = true
-				m.known = true // it was already reported as up
+				m.known = true // the server was already reported as up
 			}
 		}
 		// A fallback that is also a member may be in the table as a member.

@@ -12,8 +12,8 @@ import (
 	"haven/internal/process"
 )
 
-// Preinstall installs the tables of a group that is about to start here, before
-// its addresses are added. It takes at most five seconds, and ends with ctx.
+// Preinstall installs the tables of a group that is about to start on this node, before its addresses are added. It
+// takes at most five seconds, and ends with ctx.
 func (d *Directors) Preinstall(ctx context.Context, group string) {
 	ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
 	defer cancel()
@@ -54,7 +54,8 @@ func (d *Directors) errorOfUnits(err error, units ...*unit) error {
 	return tableError(err, services)
 }
 
-// tableError is errorOfServices for an operation. All of it is the cause, as in the status: it describes the kernel's table.
+// tableError is errorOfServices for an operation. The whole message counts as the cause, as in the status, because the
+// message only describes the kernel's table.
 func tableError(err error, services []config.Virtual) error {
 	err = errorOfServices(err, services)
 	if err == nil {
@@ -97,7 +98,7 @@ func (d *Directors) await(ctx context.Context, key unitKey) (*unit, error) {
 			timeout = ctx.Done() // nothing is known yet, not even that there is no such unit
 		}
 		if u != nil && u.retired && !u.active {
-			u = nil // it only waits for its addresses to go
+			u = nil // the unit only waits for its addresses to go
 		}
 		ready := u != nil && (u.file == nil || u.file.loaded)
 		d.mu.Unlock()
@@ -122,7 +123,7 @@ func (d *Directors) await(ctx context.Context, key unitKey) (*unit, error) {
 	}
 }
 
-// retryFile reads a file that has never been valid without waiting for the next retry: it may have been fixed.
+// retryFile reads a file that has never been valid without waiting for the next retry: the file may have been fixed.
 func (d *Directors) retryFile(ctx context.Context, u *unit) error {
 	d.mu.Lock()
 	if u.file != nil {
@@ -142,8 +143,8 @@ func (d *Directors) retryFile(ctx context.Context, u *unit) error {
 	return nil
 }
 
-// Start makes this node the active one: it returns when the table is in the
-// kernel. The string is a warning for the operator, or empty.
+// Start makes this node the active director, and returns when the table is in the kernel. The string is a warning for
+// the operator, or empty.
 func (d *Directors) Start(ctx context.Context, id config.ResourceID) (string, error) {
 	u, err := d.await(ctx, keyOf(id))
 	if err != nil {
@@ -173,7 +174,7 @@ func (d *Directors) Start(ctx context.Context, id config.ResourceID) (string, er
 	}
 	d.mu.Unlock()
 	if err != nil {
-		d.wake() // remove its services again
+		d.wake() // remove the unit's services again
 		return "", err
 	}
 	return d.warning(u), nil
@@ -227,7 +228,7 @@ func (d *Directors) Stop(ctx context.Context, id config.ResourceID) error {
 	u.known = true
 	u.preinstalledUntil = time.Time{}
 	if installed {
-		// Set this before the pause below: a reconcile may run during it.
+		// Set this before the pause below: a reconcile may run during the pause.
 		u.keepTable(time.Now(), handshakeGrace)
 	}
 	d.mu.Unlock()
@@ -241,7 +242,7 @@ func (d *Directors) Stop(ctx context.Context, id config.ResourceID) error {
 			if err != nil {
 				d.options.Log.Debug("cannot delay new connections", "error", err)
 			} else {
-				_ = process.Pause(ctx, handshakeGrace) // an ended context only shortens it
+				_ = process.Pause(ctx, handshakeGrace) // an ended context only shortens the pause
 			}
 		}
 		d.mu.Lock()
@@ -285,9 +286,9 @@ func (d *Directors) foreignServices() []config.Virtual {
 	return slices.DeleteFunc(d.record.services(), func(v config.Virtual) bool { return slices.Contains(all, v) })
 }
 
-// ownsAllServices reports whether new connections may be delayed for a group. The delay
-// affects all services in the kernel, so all must belong to the group. The
-// first of its directors to stop delays them for all of them. Called with mu.
+// ownsAllServices reports whether new connections may be delayed for a group. The delay affects all services in the
+// kernel, so all must belong to the group. The first of the group's directors to stop delays new connections for all of
+// those directors. The caller holds mu.
 func (d *Directors) ownsAllServices(group string) bool {
 	var own []config.Virtual
 	for _, u := range d.units {
@@ -306,15 +307,14 @@ func (d *Directors) ownsAllServices(group string) bool {
 	return true
 }
 
-// keepTable keeps the table for a while, for the addresses that are still here.
+// keepTable keeps the table for a while, for the addresses that are still on this node.
 func (u *unit) keepTable(now time.Time, more time.Duration) {
 	u.stoppedAt = now
 	u.lingerUntil = now.Add(lingerTimeout + more)
 }
 
-// hasAddress reports whether one of the unit's virtual addresses is on this node,
-// and whether the group takes one of these away when it stops. If addresses
-// cannot be listed they count as here, which only causes a bounded wait.
+// hasAddress reports whether one of the unit's virtual addresses is on this node, and whether the group takes one of
+// these away when it stops. If addresses cannot be listed they count as present, which only causes a bounded wait.
 func (d *Directors) hasAddress(u *unit) (here, awaited bool) {
 	present, err := d.present()
 	d.mu.Lock()
@@ -356,8 +356,8 @@ func (u *unit) addresses() []netip.Addr {
 // isServing reports whether clients reach the unit on this node.
 func (u *unit) isServing() bool { return u.active || u.addressHere }
 
-// updateAddressHere records which directors without a group have their address here. One
-// with only firewall marks counts as here on every node.
+// updateAddressHere records which directors without a group have their address on this node. A director with only
+// firewall marks counts as present on every node.
 func (d *Directors) updateAddressHere() {
 	d.mu.Lock()
 	var groupless []*unit
@@ -372,7 +372,7 @@ func (d *Directors) updateAddressHere() {
 	}
 	present, err := d.present()
 	if err != nil {
-		return // they stay as they were
+		return // the previous values stay
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -390,8 +390,8 @@ func (u *unit) inTable(now time.Time) bool {
 	return u.active || now.Before(u.preinstalledUntil) || now.Before(u.lingerUntil)
 }
 
-// Monitor reports whether the unit runs here. A probe also finds a unit that
-// the previous daemon left running, and takes it over.
+// Monitor reports whether the unit runs on this node. A probe also finds a unit that the previous daemon left running,
+// and takes it over.
 func (d *Directors) Monitor(ctx context.Context, id config.ResourceID, probe bool) (running bool, warning string, err error) {
 	key := keyOf(id)
 	d.mu.Lock()
@@ -421,7 +421,7 @@ func (d *Directors) Monitor(ctx context.Context, id config.ResourceID, probe boo
 		return false, "", nil
 	}
 	if !active {
-		// The previous daemon ran it. Take it over with its connections.
+		// The previous daemon ran the unit. Take the unit over with its connections.
 		d.mu.Lock()
 		u.active = true
 		u.known = true

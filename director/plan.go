@@ -18,7 +18,7 @@ import (
 type plan struct {
 	want   []ipvs.Service
 	owned  []config.Virtual // ours in the kernel, wanted or not
-	keep   []config.Virtual // ours, and not to be touched: it is not known yet whether they run here
+	keep   []config.Virtual // ours, and not to be touched: it is not known yet whether their units run on this node
 	units  []unitKey
 	frozen map[config.Virtual]bool // services in want whose external changes are kept
 	sync   ipvs.Sync
@@ -46,8 +46,7 @@ func (d *Directors) plan(now time.Time) (_ plan, ok bool) {
 
 	unreadable := func(u *unit) bool { return !u.known && u.file != nil && !u.file.loaded }
 	if slices.ContainsFunc(slices.Collect(maps.Values(d.units)), unreadable) {
-		// The previous daemon ran a unit whose file cannot be read now. Any
-		// recorded service may belong to it.
+		// The previous daemon ran a unit whose file cannot be read now. Any recorded service may belong to that unit.
 		p.keep = slices.DeleteFunc(slices.Clone(p.recorded), func(v config.Virtual) bool { return p.wantedBy[v] != "" })
 	}
 	for _, v := range p.recorded {
@@ -73,13 +72,13 @@ func (d *Directors) plan(now time.Time) (_ plan, ok bool) {
 	return p, true
 }
 
-// planUnit adds one unit to the plan. Called with mu.
+// planUnit adds one unit to the plan. The caller holds mu.
 func (d *Directors) planUnit(p *plan, u *unit, now time.Time) {
 	installed := u.inTable(now)
 	if installed && !u.active {
 		p.wakeBy(u.preinstalledUntil)
 		if now.Before(u.lingerUntil) {
-			p.wakeBy(now.Add(max(lingerPollInterval, now.Sub(u.stoppedAt)/20))) // poll less often the longer it takes
+			p.wakeBy(now.Add(max(lingerPollInterval, now.Sub(u.stoppedAt)/20))) // poll less often the longer the wait takes
 		}
 	}
 	if u.active {
@@ -91,9 +90,8 @@ func (d *Directors) planUnit(p *plan, u *unit, now time.Time) {
 		}
 		p.idle = cmp.Or(p.idle, def.Timeouts)
 		if def.Sync != nil {
-			// The previous daemon's master keeps running until it is known
-			// whether the group runs here. Without a group an address may be on
-			// several nodes, so all of them listen.
+			// The previous daemon's master keeps running until it is known whether the group runs on this node. Without
+			// a group an address may be on several nodes, so all nodes listen.
 			sends := u.isServing() || installed || !u.known
 			listens := !sends || u.Group == ""
 			if err := d.wantSync(p, *def.Sync, sends, listens); err != nil {
@@ -104,7 +102,7 @@ func (d *Directors) planUnit(p *plan, u *unit, now time.Time) {
 	u.becameActive = false
 }
 
-// planPool adds one virtual service to the plan. Called with mu.
+// planPool adds one virtual service to the plan. The caller holds mu.
 func (d *Directors) planPool(p *plan, u *unit, def config.Director, pool *pool, now time.Time) {
 	d.updateServers(u, def, pool)
 	if u.becameActive {

@@ -27,7 +27,7 @@ type pool struct {
 	settled      bool      // every server's health is known, or the wait has timed out
 	lossReported bool      // a loss of quorum has been reported
 	reportAgain  bool      // report the current problems again
-	inherited    bool      // inherit has seen it
+	inherited    bool      // inherit has seen the pool
 	shadowedBy   string    // another director that has installed the same service; empty: none
 }
 
@@ -37,18 +37,17 @@ type member struct {
 	address  netip.AddrPort // with its real port
 	target   string         // the key of its check
 	health   checks.Health
-	override api.ServerOverride // Want is empty where there is none
-	// inMaintenance is set if a file in ldirectord's maintenance directory names it.
+	override api.ServerOverride // Want is empty without an override
+	// inMaintenance is set if a file in ldirectord's maintenance directory names the server.
 	inMaintenance bool
-	// adopted is set if the server is in the table with unknown health: the
-	// previous daemon left it there, or its check has changed. It keeps
-	// adoptedWeight until its health is known.
+	// adopted is set if the server is in the table with unknown health: the previous daemon left the server in the
+	// table, or its check has changed. The server keeps adoptedWeight until its health is known.
 	adopted       bool
 	adoptedWeight int
 
-	wasUp bool // it was up when the pool last decided
-	known bool // it has been decided before
-	// slowStart is when a slow start began; zero: there is none.
+	wasUp bool // the server was up when the pool last decided
+	known bool // the server's state has been decided before
+	// slowStart is when a slow start began, or zero if no slow start is under way.
 	slowStart time.Time
 }
 
@@ -93,7 +92,7 @@ func (m *member) carryOver(old member) {
 	m.adopted = old.adopted
 	m.adoptedWeight = old.adoptedWeight
 	if old.wasUp && !old.adopted {
-		// It keeps serving until the new check has a result.
+		// The server keeps serving until the new check has a result.
 		m.adopted = true
 		m.adoptedWeight = m.def.Weight
 		if old.health.Weight >= 0 {
@@ -255,7 +254,7 @@ func (p *pool) service(now time.Time, w *wakeup) ipvs.Service {
 			weight = 0
 		case m.up() && !yield:
 		case m.adopted && m.adoptedWeight == 0 && !m.health.Known && !m.inMaintenance:
-			weight = 0 // it may be draining, or still have connections
+			weight = 0 // the server may be draining, or still have connections
 		case p.def.Quiescent:
 			weight = 0
 		default:

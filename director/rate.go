@@ -9,7 +9,7 @@ import (
 	"haven/director/status"
 )
 
-// rateKey is a service, or one server of it.
+// rateKey is a service, or one server of a service.
 type rateKey struct {
 	virtual config.Virtual
 	server  netip.AddrPort // zero: the service
@@ -25,7 +25,7 @@ type rate struct {
 // sampleInterval is the minimum time between two samples.
 const sampleInterval = time.Second
 
-// sample stores the kernel's table for Status. Called with mu.
+// sample stores the kernel's table for Status. The caller holds mu.
 func (d *Directors) sample(found map[config.Virtual]ipvs.Service) {
 	now := time.Now()
 	d.observed = found
@@ -77,9 +77,9 @@ func (r rate) next(s ipvs.Stats, now time.Time) rate {
 	return rate{at: now, stats: s, traffic: t}
 }
 
-// counterIncrease returns the increase of a counter. A lower value means that it
-// wrapped at 32 bits, if it was close to that. Otherwise it was zeroed
-// (ipvsadm -Z), or its entry was removed and added again.
+// counterIncrease returns the increase of a counter. A lower value means that the counter wrapped at 32 bits, if the
+// old value was close to that limit. Otherwise the counter was zeroed (ipvsadm -Z), or its entry was removed and added
+// again.
 func counterIncrease(was, is uint64, bits int) uint64 {
 	switch {
 	case is >= was:

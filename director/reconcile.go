@@ -95,7 +95,7 @@ func (d *Directors) apply(ctx context.Context, p plan) error {
 	before, err := d.list(ctx)
 	if isIPVSMissing(err) {
 		d.mu.Lock()
-		d.tuned = false // the kernel's settings have gone with it
+		d.tuned = false // the kernel's settings have gone with the module
 		d.mu.Unlock()
 		if len(p.want) == 0 {
 			return d.forget(p)
@@ -218,8 +218,8 @@ func (d *Directors) expireTables() {
 		here, awaited := d.hasAddress(u)
 		d.mu.Lock()
 		if !u.lingerUntil.IsZero() && (!here || !now.Before(u.lingerUntil)) {
-			// Keep waiting for an address that the group will remove. Another
-			// resource may be slow to stop, and clients arrive here until then.
+			// Keep waiting for an address that the group will remove. Another resource may be slow to stop, and clients
+			// arrive at this node until then.
 			u.lingerUntil = now.Add(reconcileInterval)
 			if !awaited || now.Sub(u.stoppedAt) > slowGroupTimeout {
 				u.lingerUntil = time.Time{}
@@ -275,7 +275,7 @@ func errorLine(err error) string {
 	return strings.ReplaceAll(err.Error(), "\n", "; ")
 }
 
-// emit passes events on, and runs the hooks of those that have one.
+// emit passes events on, and runs the hooks of the events that have a hook.
 func (d *Directors) emit(events []Event) {
 	for _, e := range events {
 		d.options.Notify(e)

@@ -22,11 +22,11 @@ type record struct {
 
 	mu       sync.Mutex
 	Services []config.Virtual `json:"services"`
-	Units    []unitKey        `json:"units"`   // whose group runs here
+	Units    []unitKey        `json:"units"`   // whose group runs on this node
 	Daemons  []ipvs.Daemon    `json:"daemons"` // of the synchronisation
 }
 
-// openRecord reads the record; there is none after a boot.
+// openRecord reads the record. No record exists after a boot.
 func openRecord(dir string) (*record, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, diag.Errorf("create the directors' state directory: %w", err)
@@ -57,7 +57,7 @@ func (r *record) services() []config.Virtual {
 	return slices.Clone(r.Services)
 }
 
-// drop forgets that a unit's group runs here.
+// drop forgets that a unit's group runs on this node.
 func (r *record) drop(k unitKey) {
 	r.mu.Lock()
 	units := slices.DeleteFunc(slices.Clone(r.Units), func(u unitKey) bool { return u == k })
@@ -66,9 +66,8 @@ func (r *record) drop(k unitKey) {
 	_ = r.write(services, units) // the next write reports the error
 }
 
-// write replaces the record if it has changed. It is written before a service
-// is added to the table and after one has left it, so that none is ever there
-// unrecorded.
+// write replaces the record if it has changed. The record is written before a service is added to the table and after a
+// service has been removed, so that the table never has an unrecorded service of Haven's.
 func (r *record) write(services []config.Virtual, units []unitKey) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -105,7 +104,7 @@ func (r *record) writeDaemons(d []ipvs.Daemon) error {
 	return nil
 }
 
-// save replaces the file. No fsync: a power cut takes the table too.
+// save replaces the file. The file is not synced, because a power cut erases the table too.
 func (r *record) save(content *record) error {
 	b, err := json.Marshal(content)
 	if err != nil {

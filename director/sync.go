@@ -8,8 +8,8 @@ import (
 	"haven/director/ipvs"
 )
 
-// wantSync adds a director's connection synchronisation to the plan. The node
-// that runs the group sends; nodes that could run it listen.
+// wantSync adds a director's connection synchronisation to the plan. The node that runs the group sends; nodes that
+// could run the group listen.
 func (d *Directors) wantSync(p *plan, s config.ConnectionSync, sends, listens bool) error {
 	name := s.Interface
 	if name == "" {
@@ -30,9 +30,8 @@ func (d *Directors) wantSync(p *plan, s config.ConnectionSync, sends, listens bo
 	return nil
 }
 
-// applySync starts and stops the synchronisation of connections. A failure
-// only loses connections in a failover, so it is shown in the status and does
-// not stop the director.
+// applySync starts and stops the synchronisation of connections. A failure only loses connections in a failover, so the
+// failure is shown in the status and does not stop the director.
 func (d *Directors) applySync(ctx context.Context, p plan) {
 	mine := d.record.daemons()
 	if p.sync == (ipvs.Sync{}) && len(mine) == 0 {

@@ -6,9 +6,8 @@ import (
 	"haven/config"
 )
 
-// Units returns the directors of the groups that a node may run, and the
-// everywhere directors without a group. file returns the path of a resource's
-// ldirectord.cf, or "" if it has none.
+// Units returns the directors of the groups that a node may run, and the everywhere directors without a group. file
+// returns the path of a resource's ldirectord.cf, or "" if the resource has no such file.
 func Units(c *config.Cluster, node string, file func(group string, r config.Resource) string) []Unit {
 	var units []Unit
 	for _, g := range c.Groups {
@@ -40,8 +39,8 @@ func Units(c *config.Cluster, node string, file func(group string, r config.Reso
 	return units
 }
 
-// syncOf returns the synchronisation that a resource of LVSSyncDaemonSwap asks for. The kernel has only one,
-// so that of a director wins.
+// syncOf returns the synchronisation that a resource of LVSSyncDaemonSwap asks for. The kernel has only one such setup,
+// so a director's setting wins.
 func syncOf(c *config.Cluster, r *config.Resource) *config.ConnectionSync {
 	if i := slices.IndexFunc(c.Directors, func(d config.Director) bool { return d.Sync != nil }); i >= 0 {
 		return c.Directors[i].Sync

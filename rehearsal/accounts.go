@@ -8,14 +8,15 @@ import (
 	"strings"
 )
 
-// Every service reads the lists of users and groups, and the kernel does not tell which entries it has looked up. It
-// cannot have used an account that did not exist, though, so only the accounts at the time of the rehearsal count.
+// Every service reads the lists of users and groups, and the kernel does not tell which entries a service has looked
+// up. A service cannot have used an account that did not exist, though, so only the accounts at the time of the
+// rehearsal count.
 var (
 	accountFiles  = []string{"/etc/passwd", "/etc/group"}
 	passwordFiles = []string{"/etc/shadow", "/etc/gshadow"}
 )
 
-// groupFields is the number of fields in an entry of group(5). The last one lists the members.
+// groupFields is the number of fields in an entry of group(5). The last field lists the members.
 const groupFields = 4
 
 // readAccounts returns the fields of each user and group.

@@ -26,7 +26,7 @@ type waits struct {
 }
 
 // The owner is held to a stricter standard. So a service that exits or becomes ready at about one of these times does
-// not pass there and fail on the standby by chance.
+// not pass on the owner and fail on the standby by chance.
 var (
 	standbyWaits = waits{settleChecked: 2 * time.Second, settleUnchecked: 6 * time.Second, patience: 30 * time.Second}
 	controlWaits = waits{settleChecked: 5 * time.Second, settleUnchecked: 10 * time.Second, patience: 20 * time.Second}
@@ -56,7 +56,7 @@ type attempt struct {
 	startupAttempts uint64 // to reach the network, until the service first came to rest
 
 	hasNoStatus bool // the agent cannot tell whether the resource runs
-	probes      int  // how often its check has run
+	probes      int  // how often the resource's check has run
 }
 
 func (g *groupRun) newAttempt(index int) *attempt {
@@ -280,8 +280,9 @@ func (a *attempt) fail(action api.Action, progress api.Progress, m diag.Message)
 	return failure
 }
 
-// withJournal adds the last lines of the journal to an agent's output, unless the agent has quoted them. An agent does not
-// wait for journald, which would delay a failover, and does not read the messages of a unit's dependencies.
+// withJournal adds the last lines of the journal to an agent's output, unless the agent has quoted those lines. An
+// agent does not wait for journald, which would delay a failover, and does not read the messages of a unit's
+// dependencies.
 func withJournal(output diag.Output, lines []string) diag.Output {
 	isQuoted := func(line string) bool {
 		return strings.Contains(string(output), string(process.Output{All: line}.Tail()))
@@ -293,16 +294,16 @@ func withJournal(output diag.Output, lines []string) diag.Output {
 	return diag.Combine("journal: "+tail, output)
 }
 
-// checkTriesNetwork reports whether the check of a service that has exited counts as an attempt to reach the network, as
-// one over UDP does. Whether the check ran before that exit is a matter of chance.
+// checkTriesNetwork reports whether the check of a service that has exited counts as an attempt to reach the network,
+// as a check over UDP does. Whether the check ran before that exit is a matter of chance.
 func (a *attempt) checkTriesNetwork() bool {
 	before := a.group.networkAttempts()
-	_ = a.probe() // only its packets matter
+	_ = a.probe() // only the probe's packets matter
 	return a.group.networkAttempts() > before
 }
 
 // inspectPrograms looks at the programs that a failed start may not have come to, as behind a command that waits for a
-// database. If one cannot be executed, that becomes the failure.
+// database. If such a program cannot be executed, that becomes the failure.
 func (a *attempt) inspectPrograms(failure *api.RehearsalFailure) {
 	found, _ := a.group.registry.Find(a.resource.Agent) // the failure names a missing agent already
 	lister, ok := found.Agent.(agents.ProgramLister)
@@ -321,7 +322,7 @@ func (a *attempt) inspectPrograms(failure *api.RehearsalFailure) {
 			continue
 		}
 		if failure.Progress != api.ProgressNotInstalled {
-			failure.Output = "" // it is about another command
+			failure.Output = "" // the output is about another command
 		}
 		failure.Progress = api.ProgressNotInstalled
 		failure.Program = file

@@ -12,8 +12,8 @@ import (
 	"haven/problem"
 )
 
-// Footprint is what a group has used in its rehearsal. It was observed, so it needs no knowledge of the services. Its
-// methods look at the node as it is now. They are cheap, but may block on a disk that hangs.
+// Footprint is what a group has used in its rehearsal. A footprint comes from observation, and so needs no knowledge of
+// the services. Its methods look at the node as it is now. The methods are cheap, but may block on a disk that hangs.
 type Footprint struct {
 	Read    []string `json:"read,omitempty"`    // files and directories: programs, libraries, units, configuration
 	Written []string `json:"written,omitempty"` // files, and directories in which files or sockets were created
@@ -39,7 +39,8 @@ func isBelow(path string, dirs []string) bool {
 	return slices.ContainsFunc(dirs, func(dir string) bool { return strings.HasPrefix(path, dir+"/") })
 }
 
-// setPaths keeps those paths from the sandbox that exist on the node. A new file counts as the directory that would get it.
+// setPaths keeps those paths from the sandbox that exist on the node. A new file counts as the directory in which the
+// file would be created.
 func (f *Footprint) setPaths(opened, written []string) {
 	for _, path := range written {
 		if !exists(path) {
@@ -63,8 +64,8 @@ func (f *Footprint) setPaths(opened, written []string) {
 	}
 }
 
-// socketDirs returns the directories of the Unix sockets in the text of /proc/net/unix. Binding a socket opens no file, so
-// fanotify does not report them.
+// socketDirs returns the directories of the Unix sockets in the text of /proc/net/unix. Binding a socket opens no file,
+// so fanotify does not report sockets.
 func socketDirs(table string) (dirs []string) {
 	for line := range strings.Lines(table) {
 		_, path, isAbsolute := strings.Cut(line, " /")
@@ -98,8 +99,9 @@ func isForeign(path string) bool {
 	return unix.Lstat(path, &file) == nil && unix.Stat(filepath.Dir(path), &dir) == nil && file.Uid != dir.Uid
 }
 
-// Obstacles returns what would keep the group from starting on the node, although its sandbox has not shown it: a port that is
-// taken, or a file system that takes no writes. It is only meaningful while the group is not active on the node.
+// Obstacles returns what would keep the group from starting on the node, although its sandbox has not shown the
+// obstacle: a port that is taken, or a file system that takes no writes. The result is only meaningful while the group
+// is not active on the node.
 func (f Footprint) Obstacles(group string) []problem.Problem {
 	return slices.Concat(takenPorts(group, f.Ports), unwritable(group, f.Written))
 }

@@ -53,7 +53,8 @@ func listsHost(hosts, name string) bool {
 	return false
 }
 
-// addHostsLines extends the hosts file inside the sandbox. If the file is read-only, the rehearsal goes on without them.
+// addHostsLines extends the hosts file inside the sandbox. If the file is read-only, the rehearsal goes on without the
+// additional lines.
 func addHostsLines(lines string) {
 	if lines == "" {
 		return

@@ -34,7 +34,7 @@ type Node struct {
 }
 
 // Main is the program inside the sandbox, and returns its exit code. Call it before anything else if the first argument
-// is [Command], with the second.
+// is [Command], and pass the second argument as stage.
 func Main(stage string, n Node) int {
 	return sandbox.Main(stage, func(input json.RawMessage) (any, error) {
 		var p task
@@ -80,7 +80,8 @@ type groupRun struct {
 	networkAttempts func() uint64 // see sandbox.NetworkAttempts
 
 	lastFailure agents.FailureKind // of the newest operation; valid once its result has arrived
-	// isNetworkBusy is true if a running service keeps trying the network, so that further attempts may be its own.
+	// isNetworkBusy is true if a running service keeps trying the network, so that further attempts may come from that
+	// service.
 	isNetworkBusy bool
 	report        report
 }
@@ -94,11 +95,12 @@ func (g *groupRun) deliver(event protocol.Event) {
 // report is what leaves the sandbox.
 type report struct {
 	Result
-	SocketDirs []string // as the sandbox has them; the node may not
+	SocketDirs []string // directories in the sandbox, which the node may lack
 	Programs   []string // that the failed resources need
 }
 
-// rehearse starts all resources, even after a failure: one that fails in every sandbox must not hide the later ones.
+// rehearse starts all resources, even after a failure: a resource that fails in every sandbox must not hide the later
+// resources.
 func (g *groupRun) rehearse() report {
 	var attempts []*attempt
 	for i := range g.plan.Resources {
@@ -107,7 +109,7 @@ func (g *groupRun) rehearse() report {
 		g.note(a.run())
 	}
 	g.report.Footprint.Ports = servicePorts()
-	sockets, _ := os.ReadFile("/proc/net/unix") // without them the footprint is only smaller
+	sockets, _ := os.ReadFile("/proc/net/unix") // without the sockets the footprint is only smaller
 	g.report.SocketDirs = socketDirs(string(sockets))
 
 	for _, a := range attempts {

@@ -21,7 +21,7 @@ import (
 type Port struct {
 	Protocol string         `json:"protocol"` // tcp or udp
 	Address  netip.AddrPort `json:"address"`
-	Unit     string         `json:"unit,omitempty"` // the systemd service that has it, or "systemd" for a socket unit
+	Unit     string         `json:"unit,omitempty"` // the systemd service that has the port, or "systemd" for a socket unit
 
 	inode string // of the socket
 }

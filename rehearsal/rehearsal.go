@@ -1,5 +1,5 @@
 // Package rehearsal tries whether a group starts on this node, without any effect on the node or the network. It starts
-// the group with its real agents in a sandbox, runs its health checks, and stops it again.
+// the group with its real agents in a sandbox, runs its health checks, and stops the group again.
 //
 // A rehearsal only informs: no decision of the cluster reads its result. docs/internals/rehearsal.md has the design.
 package rehearsal
@@ -26,16 +26,18 @@ const (
 // Plan is what one rehearsal does. It can be encoded as JSON.
 type Plan struct {
 	Node         string
-	HeartbeatDir string // where the node has Heartbeat's files; empty if it does not run from them
+	HeartbeatDir string // where the node has Heartbeat's files; empty if the node does not use those files
 	Group        string
 	Resources    []config.Resource // those that can be rehearsed, in start order
 	Omitted      []api.Omission
 	// Control is true on the owner, whose rehearsal is only for comparison with a standby's.
 	Control bool
-	// Monitored names the resources whose status is known to work. If that says "stopped" after a start, they have exited.
+	// Monitored names the resources whose status is known to work. If the status is "stopped" after a start, the
+	// resource has exited.
 	Monitored []string
 
-	// The sandbox hides what any group may have started, so that it looks the same on a standby and on the owner.
+	// The sandbox hides what any group may have started, so that the sandbox looks the same on a standby and on the
+	// owner.
 	MountPoints []string // as the kernel lists them
 	VirtualIPs  []netip.Addr
 }
@@ -66,10 +68,11 @@ func Coverage(g *config.Group, reg *agents.Registry) (omitted []api.Omission, ha
 
 // divide returns the resources of a group that can be rehearsed, and the others.
 //
-// A service after a mount is tried without its data, which still finds a missing user or program. That is not possible after
-// storage that has no known mount point: the owner's sandbox would show its data, and so be no control.
+// A service after a mount is tried without its data, which still finds a missing user or program. That is not possible
+// after storage that has no known mount point: the owner's sandbox would show that storage's data, and so could not
+// serve for comparison.
 func divide(g *config.Group, reg *agents.Registry) (rehearsed []config.Resource, omitted []api.Omission) {
-	storage := "" // the last one, unless a mount point is known
+	storage := "" // the last storage resource, unless a mount point is known
 	for _, r := range g.Resources {
 		reason := ""
 		switch {
@@ -115,8 +118,8 @@ type Result struct {
 // Run rehearses the plan. It needs root, and a program that calls [Main]. It takes a few seconds, and at most ten minutes.
 // When ctx ends, the sandbox is killed at once. onIdle is as in [sandbox.Options].
 //
-// An error is no verdict on the node: there is no sandbox here, the group has exceeded its limits, or ctx has ended. It is
-// safe for concurrent use.
+// An error is no verdict on the node: the node cannot create a sandbox, the group has exceeded its limits, or ctx has
+// ended. Run is safe for concurrent use.
 func Run(ctx context.Context, p Plan, onIdle func()) (Result, error) {
 	began := time.Now()
 	hosts := missingHostsLines(ctx)
@@ -148,7 +151,7 @@ func Run(ctx context.Context, p Plan, onIdle func()) (Result, error) {
 		return Result{}, err
 	}
 	confirmPrograms(r.Failures)
-	// A directory that the service makes for itself comes and goes with it.
+	// A directory that the service makes for itself comes and goes with the service.
 	needed := slices.DeleteFunc(r.SocketDirs, func(dir string) bool { return !exists(dir) })
 	if hosts != "" {
 		outcome.Written = slices.DeleteFunc(outcome.Written, func(path string) bool { return path == hostsFile })

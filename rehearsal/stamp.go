@@ -56,7 +56,7 @@ func (f *Footprint) setWatched(opened, programs []string) {
 	// The kernel reports the file that a symbolic link leads to, and not the link.
 	used := f.withParents()
 	for _, dir := range existingSharedDirs() {
-		entries, _ := os.ReadDir(dir) // without them the footprint is only smaller
+		entries, _ := os.ReadDir(dir) // without the entries the footprint is only smaller
 		for _, entry := range entries {
 			if entry.Type() != os.ModeSymlink {
 				continue
@@ -94,9 +94,9 @@ func optionalFilesOf(path string) []string {
 	return nil
 }
 
-// AwaitingRepair returns the footprint of a failed rehearsal, with a Stamp that changes with whatever may be the repair. A
-// service cannot open what it lacks, so that includes the paths of the earlier footprint, any user, and the directories
-// that all services share.
+// AwaitingRepair returns the footprint of a failed rehearsal, with a Stamp that changes with whatever may be the
+// repair. A service cannot open what it lacks, so the footprint includes the paths of the earlier footprint, any user,
+// and the directories that all services share.
 func (f Footprint) AwaitingRepair(earlier Footprint) Footprint {
 	lost := slices.DeleteFunc(slices.Concat(earlier.Read, earlier.Written), func(path string) bool {
 		return slices.Contains(f.Read, path) || slices.Contains(f.Written, path)
@@ -107,7 +107,8 @@ func (f Footprint) AwaitingRepair(earlier Footprint) Footprint {
 	return f
 }
 
-// withParents returns the paths that were read or written, and the directories above them. Those that were read are true.
+// withParents returns the paths that were read or written, and the directories above them. The value is true for the
+// paths that were read.
 func (f Footprint) withParents() map[string]bool {
 	read := map[string]bool{}
 	for _, path := range slices.Concat(f.Written, f.Read) {
@@ -121,10 +122,10 @@ func (f Footprint) withParents() map[string]bool {
 	return read
 }
 
-// Stamp returns a digest that changes when a file that was read or is watched changes, when a directory of the group's own
-// configuration gains or loses an entry, or when any of the paths or the directories above them gets another owner, mode
-// or mount options. It also changes with the Accounts, and when a file that the group would create is there as another
-// user's. Apart from the accounts it reads no content.
+// Stamp returns a digest that changes when a file that was read or is watched changes, when a directory of the group's
+// own configuration gains or loses an entry, or when any of the paths or the directories above them gets another owner,
+// mode or mount options. The digest also changes with the Accounts, and when a file that the group would create already
+// exists and belongs to another user. Apart from the accounts, Stamp reads no content.
 func (f Footprint) Stamp() string {
 	digest := sha256.New()
 	read := f.withParents()

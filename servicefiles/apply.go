@@ -34,7 +34,7 @@ func (p *Plan) Backup() ([]byte, error) {
 			return nil, err
 		}
 		header.Name = d.Path[1:]
-		header.ModTime = info.ModTime().Truncate(time.Second) // rounded, it may be in the future
+		header.ModTime = info.ModTime().Truncate(time.Second) // a rounded time could be in the future
 		if err := archive.WriteHeader(header); err != nil {
 			return nil, err
 		}
@@ -52,12 +52,13 @@ type transaction struct {
 	dirs    map[string]*os.Root // by path
 	commits []func() error
 	undos   []func() error // run backwards after an error
-	tidy    []func() error // run backwards in the end, whatever comes of them
-	// obsolete removes the directories that the other node lacks. One stays if it has files that are specific to this node.
+	tidy    []func() error // run backwards in the end, and their errors are ignored
+	// obsolete removes the directories that the other node lacks. A directory stays if it has files that are specific
+	// to this node.
 	obsolete []func() error
 }
 
-// Apply carries the plan out. After an error the files are as before. After a power cut, each is whole.
+// Apply carries the plan out. After an error the files are as before. After a power cut, each file is whole.
 func (p *Plan) Apply() error {
 	t := &transaction{dirs: map[string]*os.Root{}}
 	err := t.run(p)
@@ -180,12 +181,12 @@ func update(dir *os.Root, name string, flag int, change func(*os.File) error) er
 	return errors.Join(change(f), f.Close())
 }
 
-// inheritLabels gives a file the SELinux label and the ACL of the one that it replaces. Both are specific to a node.
+// inheritLabels gives a file the SELinux label and the ACL of the file that it replaces. Both are specific to a node.
 func inheritLabels(f *os.File, d Difference) error {
 	if d.Here.Kind != File {
 		return nil
 	}
-	_ = unix.Fremovexattr(int(f.Fd()), accessACL) // that of its directory, if there is one
+	_ = unix.Fremovexattr(int(f.Fd()), accessACL) // the ACL inherited from the directory, if any
 
 	value := make([]byte, 64<<10) // the kernel's limit
 	for _, attribute := range []string{"security.selinux", accessACL} {
@@ -207,7 +208,7 @@ func (e Entry) applyTo(f *os.File) error {
 		return err
 	}
 	if _, err := unix.Fgetxattr(int(f.Fd()), accessACL, nil); err != nil && e.HasACL {
-		// The whole group would get what the ACL grants to a few, and those would not.
+		// The whole group would get what the ACL grants to a few users, and those users would lose their access.
 		return errors.New("it has an ACL on the source node, and none on this one: copy it by hand, as with rsync -aA")
 	}
 	if err := f.Chown(uid, gid); err != nil {
@@ -216,8 +217,8 @@ func (e Entry) applyTo(f *os.File) error {
 	return f.Chmod(e.Mode)
 }
 
-// ids returns the numbers of the entry's user and group on this node. A number that has no name on the other node
-// must have none here, or a stranger would get the file.
+// ids returns the numbers of the entry's user and group on this node. A number that has no name on the other node must
+// have no name on this node, or a stranger would get the file.
 func (e Entry) ids() (uid, gid int, err error) {
 	if u, err := user.LookupId(e.User); err == nil {
 		return 0, 0, fmt.Errorf("its user ID %s is unassigned on the source node, and is %s on this one: change its owner at the source", e.User, u.Username)

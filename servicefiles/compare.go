@@ -18,7 +18,7 @@ import (
 	"haven/internal/process"
 )
 
-// maxCopied limits the contents of one copy, on each side. They and their diff travel in one message each.
+// maxCopied limits the contents of one copy, on each side. The contents and their diff travel in one message each.
 const maxCopied = 4 << 20
 
 // Difference is a path that is not the same on this node and on another.
@@ -29,7 +29,7 @@ type Difference struct {
 	ByHand bool
 }
 
-// Compare returns the differences, each directory before what is in it.
+// Compare returns the differences, each directory before its contents.
 func (s Set) Compare(here, there Manifest) (found []Difference) {
 	all := Manifest{}
 	maps.Copy(all, here)
@@ -50,7 +50,7 @@ func (s Set) Compare(here, there Manifest) (found []Difference) {
 }
 
 // mayBeData reports whether only this node has a path among programs and documents. Clients may have uploaded the file
-// while the group ran here, and a copy would remove it.
+// while the group ran on this node, and a copy would remove the file.
 func (s Set) mayBeData(d Difference) bool {
 	where := placeOf(d.Path)
 	isConfiguration := where != placeSite && where != placeState || matches(includedDirs, path.Dir(d.Path))
@@ -80,7 +80,8 @@ func (d Difference) canBeCopied() bool {
 }
 
 // isConfigurationDir reports whether the path is a directory in /etc on the other node. A copy creates such a directory
-// for the files in it. Elsewhere that would make an application or a site seem installed of which only a part is known.
+// for the files in it. Elsewhere a new directory would make an application or a site seem installed, although only some
+// of its files are known.
 func (d Difference) isConfigurationDir() bool {
 	return d.There.Kind == Directory && placeOf(d.Path) == placeConfiguration
 }
@@ -173,8 +174,8 @@ func (e Entry) String() string {
 	return fmt.Sprintf("%s %s:%s %s", e.Kind, e.User, e.Group, e.Mode)
 }
 
-// Read returns the contents of those names that are files in m, this node's manifest. It fails if one has changed since,
-// or if they are too large together.
+// Read returns the contents of those names that are files in m, this node's manifest. It fails if a file has changed
+// since, or if the files are too large together.
 func (s Set) Read(m Manifest, names []string) (map[string][]byte, error) {
 	contents := map[string][]byte{}
 	room := maxCopied
@@ -202,13 +203,13 @@ func (s Set) Read(m Manifest, names []string) (map[string][]byte, error) {
 	return contents, nil
 }
 
-// Plan is what a copy from another node would do on this one.
+// Plan is what a copy from another node would do on this node.
 type Plan struct {
-	Differences []Difference // what it changes
+	Differences []Difference // what the copy changes
 	Remaining   []Difference // what the operator has to do afterwards; each has ByHand
 	// ToReview are the files that get a new line with a node's name, address or number, which may be the wrong node's.
 	ToReview    []string
-	here, there map[string][]byte // the contents of their files, before and after
+	here, there map[string][]byte // the contents of the differing files, before and after
 }
 
 // Plan prepares a copy, and changes nothing. read has the other node Read some of its files. The error says why the
@@ -313,7 +314,7 @@ func (s Set) checkCopy(d Difference, there Manifest) error {
 	return err
 }
 
-// checkLink refuses a link that works on the other node, and would lead nowhere on this one.
+// checkLink refuses a link that works on the other node, and would lead nowhere on this node.
 func (s Set) checkLink(d Difference, there Manifest) error {
 	destination := destinationOf(d.Path, d.There)
 	_, err := os.Stat(destination)

@@ -21,7 +21,7 @@ func sourceOf(name string) string {
 	return strings.TrimSuffix(name, suffix)
 }
 
-// relativesOf returns the possible source of a file, or the files that may be derived from it.
+// relativesOf returns the possible source of a file, or the files that may be derived from that file.
 func relativesOf(name string) (paths []string) {
 	if source := sourceOf(name); source != "" {
 		return []string{source}

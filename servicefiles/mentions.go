@@ -7,17 +7,18 @@ import (
 	"strings"
 )
 
-// A service opens some files only when a client asks, and no client may have asked yet. But its configuration usually
-// has their paths, which can be found without knowing its syntax.
+// A service opens some files only when a client asks, and no client may have asked yet. But the service's configuration
+// usually has the paths of those files, which can be found without knowing the configuration's syntax.
 
 // maxSearched is the size of the largest file in which paths are looked for, in bytes.
 const maxSearched = 256 << 10
 
 var (
-	// absolutePath matches a path that begins a word. systemd allows some punctuation before one; see systemd.service(5).
+	// absolutePath matches a path that begins a word. systemd allows some punctuation before a path; see
+	// systemd.service(5).
 	absolutePath = regexp.MustCompile(`(?:^|[\s"'=:<>(\[,])[-+!@]*(/[\pL\pN_.@+~-][\pL\pN_.@+~/-]*)`)
 	comment      = regexp.MustCompile(`(?m)^[ \t]*(?:;|//|--[ \t]).*|(?:^|[ \t])#.*|(?s:<!--.*?-->)`)
-	// unitInput matches the settings of a unit that say what it runs or reads.
+	// unitInput matches the settings of a unit that say what the unit runs or reads.
 	unitInput = regexp.MustCompile(`(?m)^[ \t]*(?:ExecStart|Environment|WorkingDirectory|LoadCredential=)(?:.*\\\n)*.*`)
 )
 

@@ -26,7 +26,7 @@ var generated = strings.Fields(`
 var localLines = map[string]*regexp.Regexp{
 	// Postfix's installer writes the name of its host.
 	"main.cf": regexp.MustCompile(`(?m)^(myhostname|mydestination)[ \t]*=.*\n([ \t].*\n)*`),
-	// Each node appends and checks the lines for Haven's replicas by itself. An old node has some for former members.
+	// Each node appends and checks the lines for Haven's replicas by itself. An old node has lines for former members.
 	"pg_hba.conf": regexp.MustCompile(`(?m)^host(ssl)? replication,postgres haven\S* \S+ scram-sha-256\n`),
 }
 
@@ -35,8 +35,8 @@ func (s Set) digest(name string, content []byte) string {
 	return fmt.Sprintf("%x", sha256.Sum256(s.withLocalLines(name, content, nil)))
 }
 
-// withLocalLines returns content with the localLines of own in place of its own. A file that the group lists by name has
-// none.
+// withLocalLines returns content with the localLines of own in place of content's localLines. A file that the group
+// lists by name has no localLines.
 func (s Set) withLocalLines(name string, content, own []byte) []byte {
 	pattern := localLines[path.Base(name)]
 	if pattern == nil || slices.Contains(s.Listed, name) {
@@ -52,7 +52,7 @@ func (s Set) withLocalLines(name string, content, own []byte) []byte {
 	return append(slices.Concat(lines...), content...) // the end may lack a newline
 }
 
-// wordPattern returns a pattern for any of the words, or nil if there is none.
+// wordPattern returns a pattern for any of the words, or nil if words is empty.
 func wordPattern(words []string) *regexp.Regexp {
 	var quoted []string
 	for _, word := range words {
@@ -97,8 +97,8 @@ func withoutTimestamps(text []byte) []byte {
 	return timestampComment.ReplaceAll(text, []byte("#\n"))
 }
 
-// withOwnNames returns another node's version of a file, but keeps each line of own that differs from one of its lines
-// only in a node's name or address. Otherwise a copy would make this node listen on the other's address.
+// withOwnNames returns another node's version of a file, but keeps each line of own that differs from a line of that
+// version only in a node's name or address. Otherwise a copy would make this node listen on the other's address.
 func (s Set) withOwnNames(content, own []byte) []byte {
 	if len(content) > maxSearched || len(own) > maxSearched {
 		return content
@@ -115,7 +115,8 @@ func (s Set) withOwnNames(content, own []byte) []byte {
 
 	var merged []byte
 	for line := range bytes.Lines(content) {
-		// If such a line was added or removed, they are a list of nodes, and nobody knows which corresponds to which.
+		// If such a line was added or removed, the lines are a list of nodes, and nobody knows which line corresponds
+		// to which.
 		if key := string(s.neutral(line)); counts[key] == len(ownLines[key]) {
 			line, ownLines[key] = ownLines[key][0], ownLines[key][1:]
 			counts[key]--
@@ -138,7 +139,8 @@ func (s Set) gainsNodeLine(before, after []byte) bool {
 	return false
 }
 
-// nodeCredential is the Entry.Neutral of a certificate that was issued for the node that has it, and of its key.
+// nodeCredential is the Entry.Neutral of a certificate that was issued for the node that holds the certificate, and of
+// its key.
 const nodeCredential = "node-credential"
 
 // credentialIn returns the public key of the first certificate or private key in a PEM file (RFC 7468), or "".

@@ -11,8 +11,9 @@ import (
 // a package is unpacked but not configured.
 var packageLocks = []string{"/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock", "/var/lib/rpm/.rpm.lock"}
 
-// IsInstalling reports whether a package manager is at work on this node. Until it has finished, services may be broken, and
-// their files incomplete. It takes no lock, and so is never in the package manager's way.
+// IsInstalling reports whether a package manager is at work on this node. Until the package manager has finished,
+// services may be broken, and their files incomplete. IsInstalling takes no lock, and so is never in the package
+// manager's way.
 func IsInstalling() bool { return slices.ContainsFunc(packageLocks, isLocked) }
 
 // isLocked reports whether a file has a write lock of fcntl(2). A file that cannot be opened has none.

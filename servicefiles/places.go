@@ -10,15 +10,15 @@ import (
 	"haven/config"
 )
 
-// place says what the location of a file tells about it; see hier(7).
+// place says what the location of a file tells about the file; see hier(7).
 type place int
 
 const (
-	placeNode          place = iota // it describes the machine, or is temporary: it is never compared
+	placeNode          place = iota // files that describe the machine or are temporary, and are never compared
 	placeConfiguration              // /etc
 	placePackages                   // /usr, whose versions differ during an upgrade
 	placeState                      // /var, where services keep what they have written
-	placeSite                       // /opt, /srv, /usr/local, /var/www and all others: an administrator has put it there
+	placeSite                       // /opt, /srv, /usr/local, /var/www and all others, whose files come from an administrator
 )
 
 // WatchedDirs are the directories in which it is worth observing a running service, the most important first.
@@ -32,7 +32,8 @@ var nodeDirs = strings.Fields(`
 	/usr/share/ca-certificates /usr/share/dbus-1 /usr/share/fonts /usr/share/locale /usr/share/zoneinfo
 	/usr/bin/haven /usr/sbin/havend /usr/local/bin/haven /usr/local/sbin/havend`)
 
-// nodeConfiguration matches what configures the machine and not a service. Almost every program reads some of it.
+// nodeConfiguration matches what configures the machine and not a service. Almost every program reads some of these
+// files.
 var nodeConfiguration = belowEtc(`
 	passwd group shadow gshadow subuid subgid shells login.defs security sudo* pam.d/common-* authselect sssd userdb
 	hostname hostid machine-* mailname adjtime localtime timezone locale.* default/locale *-release debian_version issue* motd
@@ -68,8 +69,8 @@ func isSpare(name string) bool {
 	return config.IsWithin(name, "/etc") && spareSuffix.MatchString(path.Base(name)) && !matches(includedDirs, path.Dir(name))
 }
 
-// incidental matches what a program opens in /usr only because it is installed. It also matches shared libraries: their
-// names change with upgrades, and a program that lacks one cannot be executed in a rehearsal.
+// incidental matches the files in /usr that a program opens only because they are installed. It also matches shared
+// libraries: their names change with upgrades, and a program that lacks a library cannot be executed in a rehearsal.
 var incidental = []string{"*.pth", "*.dist-info", "*.egg-info", "_distutils_hack", "*.so.*"}
 
 // placeOf returns the place of a path. What is not a clean, absolute path has placeNode.
@@ -97,7 +98,8 @@ func placeOf(name string) place {
 // MayBeCompared reports whether the use of a path by a service is worth recording. It does no I/O.
 func MayBeCompared(name string) bool { return placeOf(name) != placeNode }
 
-// isShared reports whether a directory has the files of unrelated services, so that using one says nothing about the others.
+// isShared reports whether a directory has the files of unrelated services, so that using one file says nothing about
+// the others.
 func isShared(dir string) bool {
 	switch path.Dir(dir) {
 	case "/", "/home", "/usr/local":

@@ -14,7 +14,7 @@ import (
 )
 
 // The machine's own tables differ between healthy nodes, so they are not compared as files. But a service depends on a
-// few of their records, and a sandbox without a network and without data does not miss those.
+// few of their records, and a sandbox without a network and without data does not reveal that such a record is missing.
 
 // The tables that have records.
 const (
@@ -33,7 +33,7 @@ type Record struct {
 	Value string `json:"value,omitempty"` // the user's ID, or the name of the group
 }
 
-// String returns the name that the record has in a Manifest, and by which an administrator can exclude it.
+// String returns the name that the record has in a Manifest, and by which an administrator can exclude the record.
 func (r Record) String() string {
 	switch r.Table {
 	case passwdFile:

@@ -37,7 +37,8 @@ const (
 	File      Kind = "file"
 	Directory Kind = "directory"
 	Link      Kind = "link"
-	// Unknown is a device, a pipe, or anything unreadable. It is neither compared nor copied, nor is what is below it.
+	// Unknown is a device, a pipe, or anything unreadable. Such an entry is neither compared nor copied, nor is
+	// anything below that path.
 	Unknown Kind = "unknown"
 )
 
@@ -47,15 +48,15 @@ type Rule string
 // The rules of entries.
 const (
 	MustBeEqual   Rule = ""
-	MustExist     Rule = "exist"   // its content is a package's or the node's own
-	MustBeCurrent Rule = "current" // it is derived from another file, and must not be older than that
+	MustExist     Rule = "exist"   // the file's content is a package's or the node's own
+	MustBeCurrent Rule = "current" // the file is derived from another file, and must not be older than its source
 )
 
 // Entry describes a path on one node.
 type Entry struct {
 	Kind    Kind        `json:"kind"`
 	Content string      `json:"content,omitempty"` // a file's digest, or a link's destination
-	User    string      `json:"user,omitempty"`    // a name if it has one, because numbers differ between nodes
+	User    string      `json:"user,omitempty"`    // a name if the user has one, because numbers differ between nodes
 	Group   string      `json:"group,omitempty"`
 	Mode    fs.FileMode `json:"mode,omitempty"`
 	Changed int64       `json:"changed,omitempty"` // content, owner or mode, in Unix seconds
@@ -80,7 +81,8 @@ type summary struct {
 	isNodeCertificate bool
 }
 
-// Manifest has a node's entries by path. Whoever has it can test guesses at the contents, so it is as secret as those.
+// Manifest has a node's entries by path. Whoever has a manifest can test guesses at the contents, so a manifest is as
+// secret as the files.
 type Manifest map[string]Entry
 
 // scan is one walk through a set.
@@ -171,7 +173,7 @@ func (w *scan) visitRequired(name string) {
 		return
 	}
 	e := Entry{Kind: File, Rule: MustExist}
-	if err == nil && info.IsDir() { // a copy may have to create it
+	if err == nil && info.IsDir() { // a copy may have to create the directory
 		e.Kind = Directory
 		_, err = unix.Getxattr(name, accessACL, nil)
 		e.HasACL = err == nil
@@ -191,7 +193,7 @@ func (w *scan) visit(dir *os.Root, name string) {
 	if err == nil {
 		e, err = w.describe(dir, name, info)
 	}
-	if err != nil || !utf8.ValidString(e.Content) { // JSON would alter it
+	if err != nil || !utf8.ValidString(e.Content) { // JSON would alter invalid UTF-8
 		e = Entry{Kind: Unknown}
 	}
 	w.found[name] = e
@@ -208,7 +210,7 @@ func (w *scan) describe(dir *os.Root, name string, info fs.FileInfo) (e Entry, e
 	case fs.ModeDir:
 		e.Kind = Directory
 		return e, w.visitChildren(dir, name, info)
-	case fs.ModeSymlink: // its owner and mode mean nothing
+	case fs.ModeSymlink: // a link's owner and mode mean nothing
 		e = Entry{Kind: Link, Changed: e.Changed}
 		if w.set.isListed(name) || placeOf(name) == placeConfiguration { // a link among documents may lead to a dead NFS server
 			_, err = os.Stat(name)

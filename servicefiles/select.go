@@ -16,21 +16,22 @@ import (
 const (
 	// maxSelected limits the files and directories that are compared without being listed.
 	maxSelected = 3000
-	// A directory that exceeds one of these has data rather than configuration. Only what was read in it is compared.
+	// A directory that exceeds one of these limits has data rather than configuration. Only what was read in such a
+	// directory is compared.
 	maxTreeEntries = 1000
 	maxTreeBytes   = 256 << 20
 	// maxOwnConfiguration is the number of entries of /etc beyond which a service is not reading its own configuration.
 	maxOwnConfiguration = 30
 )
 
-// Selection has the paths that a group's services use. The node that is compared with makes it, and both nodes scan it.
-// Its lists of paths are sorted.
+// Selection has the paths that a group's services use. The node that serves as the reference for a comparison makes the
+// selection, and both nodes scan the selected paths. The lists of paths are sorted.
 type Selection struct {
 	Compared []string `json:"compared,omitempty"` // files, links, and directories with all below them
 	Required []string `json:"required,omitempty"` // what only has to exist, such as a program or a node's own key
-	Skipped  []string `json:"skipped,omitempty"`  // what the services write below Compared, and mount points there
+	Skipped  []string `json:"skipped,omitempty"`  // what the services write below Compared, and mount points below Compared
 	Records  []Record `json:"records,omitempty"`  // what the services need from the machine's own tables
-	// NodeWords are the names and addresses of the group's nodes. Files may differ in them.
+	// NodeWords are the names and addresses of the group's nodes. Files may differ in these words.
 	NodeWords []string `json:"node_words,omitempty"`
 }
 
@@ -38,7 +39,7 @@ type Selection struct {
 type use int
 
 const (
-	useOpened     use = iota // the service has opened it
+	useOpened     use = iota // the service has opened the path
 	useConfigured            // a configuration file has the path
 	useCommand               // a unit, a command line or a parameter has the path
 	useScript                // a script has the path, and may well test for it or create it
@@ -56,7 +57,7 @@ type selector struct {
 	rehearsal Rehearsal
 	offLimits []string        // mount points
 	written   map[string]bool // by the services, on either node
-	dataDirs  map[string]bool // the directories of those
+	dataDirs  map[string]bool // the directories of the written files
 
 	queue              []usedPath
 	seen               map[usedPath]bool
@@ -70,9 +71,9 @@ type selector struct {
 	records        []Record
 }
 
-// Select returns what the group's services use on this node, by what this node and another one have observed, and by the
-// paths in the services' units and configuration. It selects only what exists here. It reads files, and may hang on a
-// local disk, but it touches neither a group's storage nor a network file system.
+// Select returns what the group's services use on this node, by what this node and another node have observed, and by
+// the paths in the services' units and configuration. It selects only what exists on this node. It reads files, and may
+// hang on a local disk, but it touches neither a group's storage nor a network file system.
 func (s Set) Select(here, there Usage) Selection { return s.selectIn("/", here, there) }
 
 func (s Set) selectIn(root string, here, there Usage) Selection {
@@ -209,7 +210,7 @@ func (x *selector) consider(p usedPath) {
 // isLeftOut reports whether a path belongs to the node, is written by a service, or was excluded by the administrator.
 func (x *selector) isLeftOut(name string) bool {
 	return placeOf(name) == placeNode || slices.ContainsFunc(lineage(name), func(name string) bool {
-		isByproduct := x.set.isByproduct(name) && name != "/var/cache" // Debian's BIND has its zones there
+		isByproduct := x.set.isByproduct(name) && name != "/var/cache" // Debian's BIND has its zones in /var/cache
 		return x.written[name] || isByproduct || matches(x.set.Local, name) || matches(leftovers, name)
 	})
 }
@@ -235,8 +236,8 @@ func (x *selector) considerConfiguration(name string, info fs.FileInfo) {
 	x.compareFile(name, info, useOpened)
 }
 
-// considerPackaged selects a path in /usr. It is required under the name that the service uses, because the alternatives
-// system may lead that name elsewhere on another node.
+// considerPackaged selects a path in /usr. The path is required under the name that the service uses, because the
+// alternatives system may lead that name elsewhere on another node.
 func (x *selector) considerPackaged(p usedPath, resolved string, info fs.FileInfo) {
 	switch p.use {
 	case useCommand:
@@ -247,7 +248,7 @@ func (x *selector) considerPackaged(p usedPath, resolved string, info fs.FileInf
 	case useConfigured:
 		x.require(p.name)
 	case useOpened:
-		// A rehearsal that passes has shown that the other node has all that it needs.
+		// A rehearsal that passes has shown that the other node has all that the service needs.
 		if x.rehearsal == RehearsalIncomplete && !info.IsDir() && !matchesLineage(incidental, resolved) && !x.isAlternative(resolved) {
 			x.require(resolved)
 		}
@@ -260,13 +261,14 @@ func (x *selector) isAlternative(name string) bool {
 		return false
 	}
 	return slices.ContainsFunc(x.children("/etc/alternatives"), func(link string) bool {
-		destination, _ := os.Readlink(path.Join(x.root, link)) // empty if it is no link
+		destination, _ := os.Readlink(path.Join(x.root, link)) // empty if the entry is no link
 		return destination == name
 	})
 }
 
-// considerState selects a path in /var, if there is a sign that no service has made it: it is a certificate, or it is the
-// administrator's in a directory of a service, like a web application or a zone file.
+// considerState selects a path in /var, if there is a sign that no service has created the file: the file is a
+// certificate, or belongs to the administrator and is in a directory of a service, like a web application or a zone
+// file.
 func (x *selector) considerState(name string, info fs.FileInfo, u use) {
 	if x.isInstalled(name, info, u) {
 		x.compareFile(name, info, u)
@@ -374,7 +376,7 @@ const (
 	lastPerson  = 60000
 )
 
-// isServices reports whether a file belongs to the user of a service, or may be written by one.
+// isServices reports whether a file belongs to the user of a service, or may be written by such a user.
 func isServices(info fs.FileInfo) bool {
 	isServiceID := func(id uint32) bool { return id != 0 && (id < firstPerson || id > lastPerson) }
 	st := info.Sys().(*syscall.Stat_t)
@@ -398,7 +400,7 @@ func (x *selector) isCompared(name string) bool {
 	return false
 }
 
-// compareFile selects a file, and adds the paths in it.
+// compareFile selects a file, and adds the paths that the file mentions.
 func (x *selector) compareFile(name string, info fs.FileInfo, u use) {
 	if !x.isCompared(name) {
 		x.compared[name] = true
@@ -467,7 +469,7 @@ func (x *selector) compareTree(dir string) {
 
 	x.compared[dir] = true
 	x.room -= entries
-	for name := range x.written { // also those that only the other node has
+	for name := range x.written { // also the paths that only the other node has
 		if isWithinAny(name, dir) {
 			x.skipped[name] = true
 		}
@@ -494,8 +496,8 @@ func (x *selector) addIncluded(files []string) {
 }
 
 // resolve follows the symbolic links in a path. It returns the path without links, the links on the way, and the file.
-// That is nil if the path leads nowhere, or onto a file system that is off limits. It is also nil if a user's link leads to
-// the file of another: a service must not be able to have any file of the node compared and copied.
+// The file is nil if the path leads nowhere, or onto a file system that is off limits. The file is also nil if a user's
+// link leads to another user's file: a service must not be able to have any file of the node compared and copied.
 func (x *selector) resolve(name string) (resolved string, links []string, info fs.FileInfo) {
 	var linkOwners []uint32
 	resolved = "/"

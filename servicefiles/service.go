@@ -16,12 +16,12 @@ import (
 // Service is a resource that runs a program: a unit, a script, an outside agent or a command.
 type Service struct {
 	ID         config.ResourceID
-	Unit       string // the name that it has if it is a systemd unit, with its suffix; empty for a command
+	Unit       string // the name of the service as a systemd unit, with its suffix; empty for a command
 	Parameters string // its command line, arguments and parameters, one on each line
-	HasStorage bool   // its group mounts a file system before it starts
+	HasStorage bool   // the group mounts a file system before the service starts
 }
 
-// serviceOf returns the service of a resource, if it has one. Storage and replicated databases have none: their
+// serviceOf returns the service of a resource, if it has one. Storage and replicated databases have no service: their
 // configuration describes the node.
 func serviceOf(group string, r *config.Resource) (Service, bool) {
 	runsProgram := r.Provides == config.ProvidesAnything || r.Provides == config.ProvidesInterfaces

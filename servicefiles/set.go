@@ -1,8 +1,8 @@
 // Package servicefiles finds the files that must be the same on all nodes of a group, compares them, and replaces them
 // with those of another node. No decision to start or stop a group reads any of this.
 //
-// A group's files are those that it lists, and those that its services use. [Set.Select] finds the latter;
-// docs/internals/service-files.md has its rules.
+// A group's files are the files that the group lists, and those that its services use. [Set.Select] finds the latter;
+// docs/internals/service-files.md has the rules.
 package servicefiles
 
 import (
@@ -36,7 +36,7 @@ var leftovers = []string{
 type Set struct {
 	Listed   []string // the paths in the group's key files
 	Defaults []string // the paths that follow from the definitions of its resources
-	// Local has the patterns of what is specific to a node. One without a slash matches a name in any directory.
+	// Local has the patterns of what is specific to a node. A pattern without a slash matches a name in any directory.
 	Local []string
 	// Storage has the mount points of all groups. Their files move with a group, and are absent on its standbys.
 	Storage []string
@@ -140,7 +140,8 @@ func (s Set) Paths() []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Listed, s.Defaults, s.used.Compared))))
 }
 
-// roots returns the Paths that are compared. A default yields to the exclusion of any directory above it.
+// roots returns the Paths that are compared. A default path is left out if that path or any directory above it is
+// excluded.
 func (s Set) roots() []string {
 	return slices.DeleteFunc(s.Paths(), func(name string) bool {
 		if slices.Contains(s.Listed, name) {
@@ -172,7 +173,7 @@ func (s Set) excludes(name string) bool {
 // isListed reports whether the administrator has listed a path, or a directory above it.
 func (s Set) isListed(name string) bool { return isWithinAny(name, s.Listed...) }
 
-// isByproduct reports whether the last part of a path shows that each node has its own.
+// isByproduct reports whether the last part of a path shows that each node has its own version of the file.
 func (s Set) isByproduct(name string) bool {
 	return matches(byproducts, name) || s.namesNode([]byte(path.Base(name)))
 }
@@ -202,9 +203,9 @@ func (s Set) isOnStorage(name string) bool {
 	return isWithinAny(name, s.Storage...)
 }
 
-// Stamp returns a value that changes when a file of the set changes on this node, also one that is specific to the
-// node, or that a symbolic link points to. It includes the paths in more. It reads no file, and so tells nothing about
-// contents. It may hang on an unresponsive file system.
+// Stamp returns a value that changes when a file of the set changes on this node, including a file that is specific to
+// the node, or that a symbolic link points to. It includes the paths in more. It reads no file, and so tells nothing
+// about contents. It may hang on an unresponsive file system.
 func (s Set) Stamp(more ...string) string {
 	sum := sha256.New()
 	entries := 0
@@ -241,7 +242,7 @@ func (s Set) stampOf(name string) string {
 		return ""
 	}
 	if st.Mode&unix.S_IFMT != unix.S_IFREG { // the times of a directory change with its leftovers
-		resolved, _ := filepath.EvalSymlinks(name) // empty if it has just vanished
+		resolved, _ := filepath.EvalSymlinks(name) // empty if the path has just vanished
 		return fmt.Sprint(resolved, st.Mode, st.Uid, st.Gid)
 	}
 	return fmt.Sprint(st.Ino, st.Size, st.Ctim)

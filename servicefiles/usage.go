@@ -16,19 +16,19 @@ const (
 	RehearsalPassed     Rehearsal = "passed"
 )
 
-// Usage is what one node has observed of a group's services, while they ran there or were rehearsed.
+// Usage is what one node has observed of a group's services, while they ran on that node or were rehearsed.
 type Usage struct {
-	Read      []string  `json:"read,omitempty"`    // the files and directories that they have opened
-	Written   []string  `json:"written,omitempty"` // the files that they have written, and the directories that they have made
+	Read      []string  `json:"read,omitempty"`    // the files and directories that the services have opened
+	Written   []string  `json:"written,omitempty"` // the files that the services have written, and the directories that they have made
 	Rehearsal Rehearsal `json:"rehearsal,omitempty"`
 	Machine
 }
 
 // Machine has the facts about a node that decide which files can be expected to be the same on another.
 type Machine struct {
-	Addresses   []string `json:"addresses,omitempty"`    // its own, without virtual IPs
+	Addresses   []string `json:"addresses,omitempty"`    // the node's own, without virtual IPs
 	LocalMounts []string `json:"local_mounts,omitempty"` // the mount points of its disks
-	OtherMounts []string `json:"other_mounts,omitempty"` // those of network file systems and the like
+	OtherMounts []string `json:"other_mounts,omitempty"` // the mount points of network file systems and the like
 }
 
 // diskTypes are the types of the file systems in Machine.LocalMounts.
@@ -53,7 +53,7 @@ func MachineWith(mounts []mountinfo.Mount) (m Machine) {
 	return m
 }
 
-// unequalMounts returns the mount points below which two nodes need not have the same files. What only one of them has
+// unequalMounts returns the mount points below which two nodes need not have the same files. What only one node has
 // mounted may be storage that a script or a mount unit moves with the group.
 func unequalMounts(a, b Usage) []string {
 	isCommon := func(dir string) bool {

@@ -9,8 +9,8 @@ import (
 	"haven/cluster/replication"
 )
 
-// A copy takes long, loads the primary, and leaves the old data on the disk. So it is advised without a condition only
-// if it displaces nothing unique, and has not just been tried.
+// A copy takes long, loads the primary, and leaves the old data on the disk. So Haven advises a copy unconditionally
+// only if the local server has no writes of its own, and no copy has just been tried.
 
 // copyProbation is how long after a copy a new fault suggests that the copy has not removed the cause.
 const copyProbation = time.Hour
@@ -21,7 +21,8 @@ func (rc *reconciler) lastCopy() (o jobStatus, ok bool) {
 	return o, o.Role == replication.RoleCopying && !o.EndedAt.IsZero() && rc.task.Primary.Is(o.Primary)
 }
 
-// forgetOldCopy is called for a replica that works. After the probation, its last copy says nothing about a new fault.
+// forgetOldCopy discards the result of a working replica's last copy after copyProbation. Such an old copy says nothing
+// about a new fault.
 func (rc *reconciler) forgetOldCopy() {
 	if o, ok := rc.lastCopy(); ok && time.Since(o.EndedAt) > copyProbation {
 		_ = os.Remove(rc.runtimeFile("outcome")) // the next step retries
@@ -34,7 +35,8 @@ func (rc *reconciler) adviseCopyAfter(first, why string) {
 	rc.report.NeedsCopy = true
 }
 
-// reportNeedsCopy reports a problem that only a new copy of the data can fix, and why the last one has failed, if it has.
+// reportNeedsCopy reports a problem that only a new copy of the data can fix. If the last copy failed, the report says
+// why.
 func (rc *reconciler) reportNeedsCopy(format string, args ...any) {
 	if o, ok := rc.lastCopy(); ok && o.Error != "" {
 		rc.reportFailedCopy(format+"; the last copy failed: %s", append(args, o.Error)...)

@@ -98,7 +98,7 @@ func (a *Agent) Metadata(r config.Resource) agents.Metadata {
 		Summary:      "the primary of a replicated database; on the group's other nodes its server runs as a replica",
 		Usage:        "primary::unit",
 		Params:       params,
-		FaultsFollow: true, // a move would only shift its load
+		FaultsFollow: true, // a move would only shift the server's load
 		Timing: agents.Timing{
 			Start:    10 * time.Minute,
 			Stop:     30 * time.Second,
@@ -280,7 +280,7 @@ func (a *Agent) Configure(c *config.Cluster) { a.cluster.Store(c) }
 // Assign gives a group's server a new task, which is carried out in the background. It does not block.
 func (a *Agent) Assign(group string, r config.Resource, task replication.Task) {
 	d, err := a.database(r)
-	if err != nil { // a newer version has accepted it
+	if err != nil { // a newer version of Haven has accepted the definition
 		a.host.Report(group, replication.Report{Index: task.Index, Error: "invalid definition", Output: diag.Output(err.Error())})
 		return
 	}
@@ -316,7 +316,7 @@ func (a *Agent) Close() {
 	a.reconcilers.Wait()
 }
 
-// database returns the server of a resource. There is one for each unit, whatever group names it.
+// database returns the server of a resource. Each unit has one server, whichever group names the unit.
 func (a *Agent) database(r config.Resource) (*database, error) {
 	def, err := a.parseDefinition(r)
 	if err != nil {

@@ -24,7 +24,8 @@ func (a *Agent) ServeBackup(conn net.Conn) {
 	})
 }
 
-// answerBackup ends the backup when the server is no longer the primary, so that its locks cannot hinder the new role.
+// answerBackup ends the backup when the server is no longer the primary, so that the backup's locks cannot hinder the
+// new role.
 func (d *database) answerBackup(ctx context.Context, request backupstream.Request, pipe *os.File) error {
 	source, ok := d.server().Server.(BackupSource)
 	if !ok {

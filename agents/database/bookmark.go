@@ -33,16 +33,16 @@ func (d *database) dropBookmark() error {
 }
 
 // renewBookmark moves the bookmark forward. It returns ErrRolledBack, and keeps the bookmark, if the server no longer
-// has it.
+// has the bookmarked history.
 func (d *database) renewBookmark(ctx context.Context) error {
 	server := d.server()
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	_, err := blocking.Call(ctx, func(ctx context.Context) (any, error) {
-		previous, _ := os.ReadFile(d.bookmarkFile()) // without the file there is none
+		previous, _ := os.ReadFile(d.bookmarkFile()) // a missing file means no bookmark
 		next, err := server.Bookmark(ctx, string(previous))
 		if err == nil && next != string(previous) && ctx.Err() == nil {
-			_ = atomicfile.Write(d.bookmarkFile(), []byte(next), 0o600) // an older bookmark holds too
+			_ = atomicfile.Write(d.bookmarkFile(), []byte(next), 0o600) // an older bookmark is still valid
 		}
 		return nil, err
 	})
@@ -69,7 +69,7 @@ func (rc *reconciler) trackPrimaryHistory(ctx context.Context, newTask bool) {
 		return
 	}
 	state.rolledBack = errors.Is(rc.renewBookmark(ctx), ErrRolledBack)
-	state.bookmarkedAt = time.Now() // after the call, so that a slow one does not delay every step
+	state.bookmarkedAt = time.Now() // after the call, so that a slow call does not delay every step
 	if !state.rolledBack || !rc.task.MayBeRestored {
 		return
 	}
@@ -78,7 +78,7 @@ func (rc *reconciler) trackPrimaryHistory(ctx context.Context, newTask bool) {
 		return
 	}
 	state.rolledBack = false
-	rc.observe(ctx) // its identity may be a new one
+	rc.observe(ctx) // the server may have a new identity
 }
 
 // trackReplicaHistory renews a replica's bookmark. It returns ErrRolledBack while the log counts on writes that the
@@ -93,7 +93,7 @@ func (rc *reconciler) trackReplicaHistory(ctx context.Context) error {
 	return rc.dropBookmark()
 }
 
-// holdReplica keeps a replica from reconnecting to a primary that may have been restored. It would mix the two
+// holdReplica keeps a replica from reconnecting to a primary that may have been restored. The replica would mix the two
 // histories before they are compared: PostgreSQL overwrites its last WAL segment, and MariaDB takes reused GTIDs for
 // its own.
 func (rc *reconciler) holdReplica(ctx context.Context) {
@@ -103,8 +103,8 @@ func (rc *reconciler) holdReplica(ctx context.Context) {
 	rc.holdPending = err != nil && !errors.Is(err, ErrIncomplete)
 }
 
-// watchReplica is all that is done to a read-only server in maintenance. It is detached only once: the operator may
-// have other plans for it.
+// watchReplica is all that is done to a read-only server in maintenance. The server is detached only once: the operator
+// may have other plans for the server.
 func (rc *reconciler) watchReplica(ctx context.Context) {
 	if rc.task.Primary.IsZero() || rc.task.Primary.Is(rc.Node) {
 		return
@@ -120,8 +120,8 @@ func (rc *reconciler) isOverwritten(ctx context.Context) bool {
 	return errors.Is(rc.renewBookmark(ctx), ErrOverwritten)
 }
 
-// checkCandidateHistory returns ErrIncomplete if a detached server has lost writes that the log counts on. Its position
-// would hide that from an election in which the other servers are missing, or have less.
+// checkCandidateHistory returns ErrIncomplete if a detached server has lost writes that the log counts on. The server's
+// position would hide the loss from an election in which the other servers are missing, or have less.
 func (rc *reconciler) checkCandidateHistory(ctx context.Context) error {
 	task := rc.task
 	counted := slices.Contains(task.InSync, rc.Node) || task.Primary.Is(rc.Node) && !task.MayBeRestored
@@ -144,8 +144,8 @@ func (rc *reconciler) handleDivergence(ctx context.Context, primary Peer, s obse
 	rc.rewind(ctx, primary, s.Port, reason)
 }
 
-// refuseForeign stops the replication of a server that has another database than the primary, or it could acknowledge
-// commits.
+// refuseForeign stops the replication of a server that has another database than the primary. Otherwise the server
+// could acknowledge commits.
 func (rc *reconciler) refuseForeign(ctx context.Context, s observation) error {
 	if s.Role == replication.RoleReplica {
 		_, _ = rc.server().Detach(ctx, false) // the next step sees the result

@@ -31,7 +31,7 @@ import (
 // database is this node's server of one database.
 type database struct {
 	*Agent
-	name    string // of its unit
+	name    string // the name of the server's unit
 	unit    Unit
 	jobUnit Unit // runs a copy or a rewind
 	log     *slog.Logger
@@ -128,7 +128,8 @@ type serverHandle struct {
 	serial  uint64 // of the assignment
 }
 
-// server returns the Server for the active configuration. It reopens it if the parameters or peers have changed.
+// server returns the Server for the active configuration. It reopens the Server if the parameters or peers have
+// changed.
 func (d *database) server() serverHandle {
 	c := d.cluster.Load()
 	d.stateMu.Lock()
@@ -138,7 +139,7 @@ func (d *database) server() serverHandle {
 		return old
 	}
 
-	def, _ := d.parseDefinition(d.assigned.resource) // it has been checked
+	def, _ := d.parseDefinition(d.assigned.resource) // the definition has already been validated
 	current := serverHandle{
 		Server:     old.Server,
 		definition: def,
@@ -208,8 +209,8 @@ func peers(c *config.Cluster, group string) (all []Peer) {
 	return all
 }
 
-// password returns the replication password. It has 32 characters, which is MySQL's limit. Each database has its
-// own, because its server can read it.
+// password returns the replication password. The password has 32 characters, which is MySQL's limit. Each database has
+// a different password, because a database's server can read the password.
 func (d *database) password() string {
 	if d.host.Secret == nil { // outside the daemon
 		return ""
@@ -227,7 +228,7 @@ func (d *database) runtimeFile(kind string) string { return filepath.Join(d.Dir,
 
 func (d *database) makeDir() error { return os.MkdirAll(filepath.Join(d.Dir, d.name), 0o700) }
 
-// mark records whether the server may be accepting writes. It is kept in a file, because a restarted daemon must
+// mark records whether the server may be accepting writes. The mark is kept in a file, because a restarted daemon must
 // know this even if the server does not respond.
 type mark string
 
@@ -239,7 +240,7 @@ const (
 )
 
 func (d *database) mark() mark {
-	b, _ := os.ReadFile(d.runtimeFile("role")) // without the file it is unknown
+	b, _ := os.ReadFile(d.runtimeFile("role")) // a missing file means markUnknown
 	return mark(b)
 }
 
@@ -262,7 +263,7 @@ type observation struct {
 	State
 	systemd.Processes
 	err          error // why the server did not respond; nil with RoleStopped
-	unidentified bool  // it must be left running; see identify.go
+	unidentified bool  // the server must be left running; see identify.go
 	lasting      bool  // see Server.IsLastingError
 }
 
@@ -309,7 +310,7 @@ var (
 	errUnitStateUnknown = diag.New("systemd is not responding")
 )
 
-// provesAlive reports whether an error is the server's own response, which shows that it is alive.
+// provesAlive reports whether an error is the server's own response, which shows that the server is alive.
 func provesAlive(err error) bool { return errors.Is(err, ErrBusy) || errors.Is(err, ErrStarting) }
 
 func (s observation) stopped() bool { return s.Role == replication.RoleStopped }

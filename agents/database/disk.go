@@ -18,8 +18,8 @@ import (
 	"haven/internal/diag"
 )
 
-// storage probes the server's directories. Any access may block forever, so it runs in a goroutine of its own, with at
-// most one read and one write in flight.
+// storage probes the server's directories. Any access may block forever, so each access runs in a goroutine of its own,
+// with at most one read and one write in flight.
 type storage struct {
 	reading, writing blocking.Gate
 	archiving        blocking.Gate // for Housekeeper.TrackArchive
@@ -113,7 +113,8 @@ func (k *storage) blocksWrites(ctx context.Context, s Server) bool {
 	return k.probe(ctx, s, true) != nil && ctx.Err() != nil
 }
 
-// Disks returns the directories to which the server writes. They are cached, so a call usually reads nothing from them.
+// Disks returns the directories to which the server writes. The list is cached, so a call usually reads nothing from
+// those directories.
 func (a *Agent) Disks(ctx context.Context, c *agents.Call) ([]string, error) {
 	d, err := a.database(c.Resource)
 	if err != nil {
@@ -131,7 +132,7 @@ func (a *Agent) Disks(ctx context.Context, c *agents.Call) ([]string, error) {
 // recordedDirectories is like directories, but also records the result in a file for the next daemon. Finding the
 // directories reads the data directory, so a daemon that starts during a hang could not learn which disks to watch.
 func (k *storage) recordedDirectories(ctx context.Context, s Server, file string) []string {
-	recorded, _ := os.ReadFile(file) // there is none after a boot
+	recorded, _ := os.ReadFile(file) // the file is missing after a boot
 	if k.cache.Load() == nil && len(recorded) > 0 {
 		return strings.Split(string(recorded), "\n")
 	}

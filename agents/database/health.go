@@ -16,8 +16,8 @@ import (
 	"haven/internal/process"
 )
 
-// A failover under load only moves the load, and adds an outage. So a timeout alone is never a failure: the server
-// must stay unresponsive, and a second symptom must show that it does no work.
+// A failover under load only moves the load, and adds an outage. So a timeout alone is never a failure: the server must
+// stay unresponsive, and a second symptom must show that the server does no work.
 
 const (
 	// failureGrace is how long the symptoms of a failure must last.
@@ -43,7 +43,7 @@ func (d *database) monitor(ctx context.Context, s observation) agents.Report {
 		return agents.Reportf(agents.Stopped, "the server is read-only: it has been restarted or demoted")
 	case errors.Is(s.err, ErrWiped) && !s.unidentified:
 		r := reportImpaired(d.assignment(), s.err)
-		d.hung.Store(r.Outcome == agents.Failed) // it cannot shut down cleanly
+		d.hung.Store(r.Outcome == agents.Failed) // the server cannot shut down cleanly
 		return r
 	case s.Role == replication.RoleStarting && d.recoveryStalled.Load():
 		d.hung.Store(true)
@@ -53,7 +53,7 @@ func (d *database) monitor(ctx context.Context, s observation) agents.Report {
 	}
 
 	err := d.checkDisks(ctx)
-	if ctx.Err() == nil { // the stop cancels a monitor, and needs the result of the previous one
+	if ctx.Err() == nil { // the stop cancels a monitor, and needs the result of the previous monitor
 		d.writesBlocked.Store(errors.Is(err, errWritesBlocked))
 	}
 	if errors.Is(err, errWritesBlocked) {
@@ -77,7 +77,7 @@ func reportImpaired(task assignment, reason error) agents.Report {
 	return agents.Reportf(agents.Soft, "%v; no replica could take over", reason)
 }
 
-// failureGraceFor returns failureGrace, or less if the monitor timeout is too short for it.
+// failureGraceFor returns failureGrace, or less if the monitor timeout is too short for the full grace period.
 func failureGraceFor(ctx context.Context) time.Duration {
 	return min(failureGrace, process.Remaining(ctx)/2)
 }
@@ -141,7 +141,7 @@ func (d *database) detectHang(ctx context.Context, s observation) (last observat
 // threadActivity counts samples of a server's threads.
 type threadActivity struct {
 	samples   int
-	suspended int // its main process was stopped by a signal or a debugger
+	suspended int // the server's main process was stopped by a signal or a debugger
 	working   int // a thread ran, or waited for a processor or a disk
 }
 
@@ -188,7 +188,7 @@ func isSuspended(pid int) bool {
 func hasActiveThread(pid int) bool {
 	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid)) // the pattern is valid
 	for _, path := range threads {
-		b, _ := os.ReadFile(path) // it may have ended
+		b, _ := os.ReadFile(path) // the thread may have ended
 		stat := string(b)
 		state := stat[strings.LastIndexByte(stat, ')')+1:]
 		if strings.HasPrefix(state, " R") || strings.HasPrefix(state, " D") {
@@ -201,7 +201,8 @@ func hasActiveThread(pid int) bool {
 // errWritesBlocked is only a warning. The cluster compares the disks of all nodes, and decides whether a failover helps.
 var errWritesBlocked = diag.New("the server cannot write: its file system is frozen, or its disk is slow or hung")
 
-// diskFullGrace is how long a disk must be full: a query may fill it with a temporary file, and fail.
+// diskFullGrace is how long a disk must be full to count as failed. A query may briefly fill the disk with a temporary
+// file, and fail.
 const diskFullGrace = 3 * time.Second
 
 // checkDisks returns an error if a disk of the primary is full, fails or blocks writes.

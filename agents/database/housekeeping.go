@@ -17,7 +17,7 @@ type Housekeeper interface {
 	// Housekeep counts as a method that changes the server. It writes to the disk only to change the server's settings.
 	Housekeep(ctx context.Context, primary Peer) error
 	// TrackArchive does the work that writes files, which cannot be canceled. A call that is late continues beside all
-	// other methods, so it must not change the server's role. Two calls never overlap.
+	// other methods, so TrackArchive must not change the server's role. Two calls never overlap.
 	TrackArchive(ctx context.Context, primary Peer) error
 }
 
@@ -45,7 +45,7 @@ func (rc *reconciler) housekeep(ctx context.Context) {
 		return
 	}
 	if err != nil {
-		return // follow has reported it
+		return // follow has reported the error
 	}
 
 	ctx, stop := rc.untilWoken(ctx)

@@ -12,9 +12,9 @@ import (
 )
 
 // Haven stops or kills a server because it may be accepting writes as the cluster's primary. That cannot be true of a
-// server that Haven has neither started nor queried since the node booted: Haven has not promoted it, and a former
-// primary restarts read-only. If such a server cannot be located, or rejects Haven's connection, it is unidentified.
-// It then counts as a missing prerequisite of its node, and is left running.
+// server that Haven has neither started nor queried since the node booted: Haven has not promoted such a server, and a
+// former primary restarts read-only. If such a server cannot be located, or rejects Haven's connection, it is
+// unidentified. An unidentified server counts as a missing prerequisite of its node, and is left running.
 
 // isIdentified reports whether Haven has started or queried the server since the node booted.
 func (d *database) isIdentified() bool { return d.responded.Load() || d.mark() != markUnknown }
@@ -50,8 +50,8 @@ func (d *database) awaitIdentification(ctx context.Context) (unidentified bool, 
 	return false, nil
 }
 
-// identify returns an error if the server's files cannot be located or managed, or if it is running and unidentified.
-// It closes the connection afterwards.
+// identify returns an error if the server's files cannot be located or managed, or if the server is running and
+// unidentified. It closes the connection afterwards.
 func (d *database) identify(ctx context.Context) error {
 	defer d.dropServer()
 	if _, err := blocking.Call(ctx, d.server().Directories); errors.Is(err, ErrUnidentified) {
@@ -84,7 +84,7 @@ func (a *Agent) WhyUnidentified(ctx context.Context, r config.Resource) string {
 		return ""
 	}
 	if err := d.identify(ctx); err != nil {
-		return diag.Cause(err) // read-only users see it
+		return diag.Cause(err) // read-only users see this text
 	}
 	return ""
 }

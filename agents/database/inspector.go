@@ -50,7 +50,7 @@ func (d *database) addInspected(r *replication.Report) {
 		d.inspected = inspected{version: d.inspected.version} // the next server process may have other settings
 	}
 	r.Version = d.inspected.version
-	if r.Role != replication.RoleStopped { // else they say why it does not start
+	if r.Role != replication.RoleStopped { // a stopped server's findings say why the server does not start
 		r.Findings = d.inspected.findings
 	}
 	r.Received = replication.Position{}
@@ -61,17 +61,17 @@ func (d *database) addInspected(r *replication.Report) {
 	r.CommitsHang = d.inspected.commitsHang && r.Role == replication.RolePrimary
 }
 
-// inspector keeps asking the running server what endangers a failover. It has a goroutine of its own and changes
-// nothing, so it never delays the reconciler, and also reports while that is stuck.
+// inspector keeps asking the running server what endangers a failover. The inspector has a goroutine of its own and
+// changes nothing, so it never delays the reconciler, and also reports while the reconciler is stuck.
 type inspector struct {
 	*database
 	waitingSince map[string]time.Time // by the names in Commits.Waits
-	validatedKey string               // Validation.Key of invalid
+	validatedKey string               // the Validation.Key for which invalid was computed
 	invalid      []problem.Problem
 	volatile     volatileWatch
 	position     replication.Position // the last Inspection.Received
 	failingSince time.Time            // zero if the last inspection was complete
-	failure      error                // the first since then: a finding must not change with every attempt
+	failure      error                // the first error since failingSince: a finding must not change with every attempt
 }
 
 func (in *inspector) run(ctx context.Context) {
@@ -97,12 +97,12 @@ func (d *database) publishInspected(result inspected) {
 	d.stateMu.Lock()
 	defer d.stateMu.Unlock()
 	d.inspected = result
-	if d.reportedSerial == d.assigned.serial { // else the first report on the new task brings it
+	if d.reportedSerial == d.assigned.serial { // otherwise the first report on the new task includes the result
 		d.publishLocked(d.assigned, d.reported)
 	}
 }
 
-// inspect asks the server once. What it cannot find out stays as it has been published.
+// inspect asks the server once. Anything that cannot be determined keeps its last published value.
 func (in *inspector) inspect(ctx context.Context) (result inspected, changed bool) {
 	in.stateMu.Lock()
 	published := in.inspected
@@ -122,7 +122,7 @@ func (in *inspector) inspect(ctx context.Context) (result inspected, changed boo
 	in.validate(ctx, found.Validation)
 	task := in.assignment()
 	result.received = in.watchReceived(found.Received, task)
-	if task.Primary.IsZero() { // another manager may still run it
+	if task.Primary.IsZero() { // another manager may still run the server
 		found.Unfit = nil
 	}
 	findings := slices.Concat(unprotected, in.invalid, found.Findings, unfitFindings(task.group, found.Unfit), in.watchFailure(err))
@@ -141,8 +141,8 @@ func (in *inspector) inspect(ctx context.Context) (result inspected, changed boo
 	return result, !reflect.DeepEqual(result, published)
 }
 
-// watchFailure notes the outcome of an inspection. It returns a finding if they keep failing, because the promise of no
-// loss rests on them.
+// watchFailure notes the outcome of an inspection. It returns a finding if inspections keep failing, because the
+// guarantee that no write is lost relies on inspections.
 func (in *inspector) watchFailure(err error) []problem.Problem {
 	if err == nil {
 		in.failingSince = time.Time{}
@@ -166,8 +166,8 @@ func (in *inspector) watchFailure(err error) []problem.Problem {
 	}}
 }
 
-// watchCommits notes what a primary's commits wait for. It returns a finding if they do not wait although the cluster
-// counts on that.
+// watchCommits notes what a primary's commits wait for. It returns a finding if commits do not wait although the
+// cluster counts on synchronous replication.
 func (in *inspector) watchCommits(ctx context.Context, server serverHandle) ([]problem.Problem, error) {
 	if in.lastReport().Role != replication.RolePrimary {
 		in.waitingSince = nil
@@ -228,7 +228,7 @@ func (in *inspector) validate(ctx context.Context, v Validation) {
 	in.invalid = invalid
 }
 
-// bound makes findings fit for a heartbeat: few, short, and without the password. Of those with the same text, the
+// bound makes findings fit for a heartbeat: few, short, and without the password. Of findings with the same text, the
 // first stays.
 func (d *database) bound(findings []problem.Problem) (bounded []problem.Problem) {
 	replication.SortFindings(findings)
@@ -246,7 +246,7 @@ func (d *database) bound(findings []problem.Problem) (bounded []problem.Problem)
 	return bounded
 }
 
-// unfitFindings turns settings into findings. All that haven database prepare fixes make one.
+// unfitFindings turns settings into findings. All settings that haven database prepare can fix share one finding.
 func unfitFindings(group string, settings []Setting) (findings []problem.Problem) {
 	var fixable []problem.Problem
 	var lines []string

@@ -19,8 +19,8 @@ import (
 	"haven/internal/process"
 )
 
-// A copy or a rewind can take hours, so it is a job: a process in a unit of its own, which outlives the
-// daemon. The two talk through files. This file is the daemon's side.
+// A copy or a rewind can take hours, so each runs as a job: a process in a unit of its own, which outlives the daemon.
+// The job and the daemon communicate through files. This file is the daemon's side.
 
 // job describes a copy or rewind. Its file exists from the launch until the daemon has seen the job exit.
 type job struct {
@@ -40,7 +40,7 @@ type jobStatus struct {
 	Primary   string
 	Progress  string
 	Ended     bool
-	EndedAt   time.Time `json:",omitzero"` // zero if it was interrupted
+	EndedAt   time.Time `json:",omitzero"` // zero if the job was interrupted
 	Error     string
 	NeedsCopy bool
 }
@@ -238,7 +238,7 @@ func (rc *reconciler) killStalledJob(ctx context.Context, o jobStatus) {
 // rewindRetryInterval is the time between two tries of a rewind that has changed nothing.
 const rewindRetryInterval = 30 * time.Second
 
-// rewind launches a rewind, unless the last one has shown that it does not help.
+// rewind launches a rewind, unless the last attempt has shown that rewinding does not help.
 func (rc *reconciler) rewind(ctx context.Context, primary Peer, port uint16, reason error) {
 	o := rc.readJobStatus()
 	tried := !rc.asReplica.rewoundAt.IsZero() || o.NeedsCopy && o.Primary == primary.Node
@@ -260,8 +260,8 @@ func (rc *reconciler) rewind(ctx context.Context, primary Peer, port uint16, rea
 	}
 }
 
-// Copy begins to replace the data of a group's server with the primary's, unless a job runs already. The old data
-// is moved aside. It waits for an election to end, but at most until the context does.
+// Copy begins to replace the data of a group's server with the primary's, unless a job runs already. The old data is
+// moved aside. Copy waits for an election to end, but at most until the context does.
 func (a *Agent) Copy(ctx context.Context, group string) error {
 	d, err := a.databaseOfGroup(group)
 	if err != nil {
@@ -293,7 +293,7 @@ func (a *Agent) Copy(ctx context.Context, group string) error {
 	return d.launchJob(ctx, replication.RoleCopying, primary, s.Port)
 }
 
-// Progress returns the newest report of a group's server. failure is why its last copy has failed, if it has.
+// Progress returns the newest report of a group's server. failure is the error of the server's last copy, or empty.
 func (a *Agent) Progress(group string) (r replication.Report, failure string, err error) {
 	d, err := a.databaseOfGroup(group)
 	if err != nil {
@@ -305,8 +305,8 @@ func (a *Agent) Progress(group string) (r replication.Report, failure string, er
 	return d.lastReport(), failure, nil
 }
 
-// Restart restarts a group's server so that new settings take effect: a replica now, a primary at its next stop.
-// It returns the server's duty. If that is Watch, it has done nothing.
+// Restart restarts a group's server so that new settings take effect: a replica now, a primary at its next stop. It
+// returns the server's duty. If the duty is Watch, Restart has done nothing.
 func (a *Agent) Restart(ctx context.Context, group string) replication.Duty {
 	d, err := a.databaseOfGroup(group)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"haven/internal/process"
 )
 
-// Start promotes the server that has won the election. It never boots one: a server that has been
-// restarted since may have less than the position for which it was chosen.
+// Start promotes the server that has won the election. It never boots a server: a server that has been restarted since
+// may have less than the position for which it was chosen.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	d, err := a.database(c.Resource)
 	if err != nil {
@@ -43,7 +43,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("%w", err)
 	}
 	if d.jobLaunched() {
-		return agents.Report{Outcome: agents.Stopped} // it began with a read-only server
+		return agents.Report{Outcome: agents.Stopped} // the job began with a read-only server
 	}
 
 	gracefulCtx, cancel := context.WithTimeout(ctx, process.Remaining(ctx)/2)
@@ -105,12 +105,12 @@ func (d *database) stopForRestart(ctx context.Context, s observation) error {
 	return d.unit.Stop(ctx)
 }
 
-// killTimeout is how long to wait for a killed server to exit. A large one needs longer to free its memory, but does
+// killTimeout is how long to wait for a killed server to exit. A large server needs longer to free its memory, but does
 // nothing else meanwhile.
 const killTimeout = 2 * time.Second
 
-// kill kills the server's processes. One that is blocked on a hung disk lingers, but can never answer a client again.
-// An unidentified server is left running.
+// kill kills the server's processes. A process that is blocked on a hung disk lingers, but can never answer a client
+// again. An unidentified server is left running.
 func (d *database) kill(ctx context.Context, reason error) error {
 	if unidentified, err := d.awaitIdentification(ctx); unidentified || err != nil {
 		return err
@@ -151,7 +151,7 @@ func (d *database) recordStop(how stopKind) {
 	d.stoppedAt = time.Now()
 }
 
-// Monitor reports whether this node's server is the primary, and whether that is healthy.
+// Monitor reports whether this node's server is the primary, and whether the primary is healthy.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	d, err := a.database(c.Resource)
 	if err != nil {
@@ -204,8 +204,8 @@ func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	if err != nil {
-		return nil // it has just ended
+		return nil // the process has just ended
 	}
-	defer d.wakeReconciler() // in maintenance, only its report tells the cluster
+	defer d.wakeReconciler() // in maintenance, only the reconciler's report tells the cluster
 	return main.Wait(ctx)
 }

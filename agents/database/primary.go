@@ -23,7 +23,7 @@ const (
 // primaryState is what the reconciler remembers while the server is the primary.
 type primaryState struct {
 	serial        uint64 // of the assignment that was last applied
-	index         uint64 // of its task
+	index         uint64 // of that assignment's task
 	password      string
 	enforcedAt    time.Time
 	probedAt      time.Time
@@ -105,7 +105,7 @@ func (rc *reconciler) confirmPrimary(ctx context.Context) bool {
 		return false
 	}
 	if rc.asPrimary.last.Role == "" {
-		rc.publishReport() // the first report on its replicas takes longer
+		rc.publishReport() // the first report on the replicas takes longer
 	}
 	rc.asPrimary.probedAt = time.Now()
 	rc.asPrimary.last.Role = replication.RolePrimary
@@ -150,8 +150,8 @@ func (rc *reconciler) reportReplicas(ctx context.Context, server serverHandle, p
 	}
 	var pollSoon bool
 	rc.report.Replicas, pollSoon = state.replicas.evaluate(now, others, connected, rc.task.WaitFor)
-	// A primary whose disk blocks may send no heartbeats, so that its replicas disconnect. They still have every
-	// acknowledged write. Reporting their loss would release no commit, and would prevent the failover.
+	// A primary whose disk blocks may send no heartbeats, so that its replicas disconnect. The replicas still have
+	// every acknowledged write. Reporting their loss would release no commit, and would prevent the failover.
 	if !advanced && rc.losesReplica() && !rc.awaitWriteTest(ctx, server) {
 		rc.report = state.last
 		return fastPollInterval
@@ -175,14 +175,14 @@ func (rc *reconciler) losesReplica() bool {
 	})
 }
 
-// writeTest is a test write to the primary's disks. It outlasts the reconciler's steps, so that it ends on any disk that
-// is only slow. Otherwise commits on such a disk would wait for a dead replica forever.
+// writeTest is a test write to the primary's disks. The test outlasts the reconciler's steps, so that the write
+// completes on any disk that is only slow. Otherwise commits on such a disk would wait for a dead replica forever.
 type writeTest struct {
 	ended  <-chan struct{}
 	cancel context.CancelFunc
 }
 
-// awaitWriteTest begins a writeTest unless there is one, and reports whether it ends within pollInterval.
+// awaitWriteTest begins a writeTest unless a test is under way, and reports whether the test ends within pollInterval.
 func (rc *reconciler) awaitWriteTest(ctx context.Context, server Server) bool {
 	state := &rc.asPrimary
 	if state.writeTest == nil {

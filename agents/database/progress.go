@@ -13,18 +13,19 @@ import (
 	"haven/internal/process"
 )
 
-// A crash recovery, or the replay of a backlog, may take hours, and a restart would only begin it again. So no fixed
-// timeout ends it. A recovering server answers no query, so its progress is the work that the kernel has counted for it.
+// A crash recovery, or the replay of a backlog, may take hours, and a restart would only begin the work again. So no
+// fixed timeout ends a recovery. A recovering server answers no query, so its progress is the work that the kernel has
+// counted for its processes.
 
 const (
 	// progressInterval is the time between two samples of a server's work.
 	progressInterval = time.Second
-	// Within progressWindow, a server that makes progress reads or writes minProgressBytes, or uses minProgressCPU. An idle
-	// one stays below both.
+	// Within progressWindow, a server that makes progress reads or writes minProgressBytes, or uses minProgressCPU. An
+	// idle server stays below both limits.
 	progressWindow   = 2 * time.Minute
 	minProgressBytes = 4096
 	minProgressCPU   = 2 * time.Second
-	// maxStallDoublings limits how often a stalled recovery doubles the time that the next one gets.
+	// maxStallDoublings limits how often a stalled recovery doubles the time that the next recovery gets.
 	maxStallDoublings = 5
 	// progressReportDelay keeps an ordinary start out of the status.
 	progressReportDelay = 3 * time.Second
@@ -63,7 +64,7 @@ func (w *progressWatch) sample(ctx context.Context, d *database) {
 	dir := w.dataDir
 	pid, _ := d.unit.PID(ctx)
 	usage, err := blocking.Call(ctx, func(context.Context) (process.Usage, error) { return process.UsageIn(dir, pid) })
-	if err != nil { // doubt must not end a recovery
+	if err != nil { // a failed measurement must not end a recovery
 		usage = w.last
 		usage.CPU += minProgressCPU
 	}
@@ -110,7 +111,8 @@ func (w *progressWatch) describe(what string) string {
 // watchRecovery samples a server that is starting, and returns Report.Progress. It sets recoveryStalled.
 func (rc *reconciler) watchRecovery(ctx context.Context) string {
 	rc.recovery.sample(ctx, rc.database)
-	// After a stall the next attempt gets longer. So a recovery succeeds at last even if a phase of it shows no work.
+	// After a stall the next attempt gets longer. So a recovery succeeds at last even if one of its phases shows no
+	// work.
 	rc.recoveryStalled.Store(rc.recovery.idle >= progressWindow<<min(rc.stalls, maxStallDoublings))
 	return rc.recovery.describe("recovering")
 }
@@ -126,8 +128,8 @@ func (rc *reconciler) endRecovery(responds bool) {
 	rc.recovery = progressWatch{}
 }
 
-// bootWhileProgressing boots the server, and waits for as long as its recovery makes progress. It leaves a stalled one
-// running, and returns ErrStarting.
+// bootWhileProgressing boots the server, and waits for as long as its recovery makes progress. It leaves a stalled
+// server running, and returns ErrStarting.
 func (rc *reconciler) bootWhileProgressing(ctx context.Context, superseded bool) error {
 	rc.endRecovery(false)
 	ctx, cancel := context.WithCancel(ctx)
@@ -148,12 +150,12 @@ func (rc *reconciler) bootWhileProgressing(ctx context.Context, superseded bool)
 
 // Applier is the part of a server that applies a primary's writes.
 type Applier struct {
-	Position uint64 // what it has applied, as an offset of replication.Position
+	Position uint64 // what the applier has applied, as an offset of replication.Position
 	Threads  []int  // the kernel's IDs of its threads or processes; one long statement shows only as their work
 }
 
-// applierWatch follows the work of an Applier. That of the whole server would not show that a promotion is stuck, because
-// it includes the answers to Haven's own queries.
+// applierWatch follows the work of an Applier. The work of the whole server would not show that a promotion is stuck,
+// because that work includes the answers to Haven's own queries.
 type applierWatch struct {
 	position uint64
 	work     progressWatch
@@ -186,7 +188,7 @@ func (d *database) watchPromotion(ctx context.Context) (stop func()) {
 	return repeat(ctx, func(ctx context.Context) {
 		w.sample(ctx, d)
 		advanced, err := applier.sample(ctx, d.server())
-		if err != nil { // doubt must not end a promotion, and a server that hangs does no work
+		if err != nil { // a failed measurement must not end a promotion, and a server that hangs does no work
 			advanced = w.idle == 0
 		}
 		if advanced {

@@ -19,8 +19,8 @@ type Promotion struct {
 	WaitFor []string
 	// Forced lets the server drop what it has received and cannot apply. Otherwise that is an error.
 	Forced bool
-	// Commit is called once all is applied, just before the server can become writable. If it fails, the server must stay
-	// read-only. A promotion that fails before that is withdrawn, so the former primary can return.
+	// Commit is called once all is applied, just before the server can become writable. If Commit fails, the server
+	// must stay read-only. A promotion that fails before Commit is withdrawn, so the former primary can return.
 	Commit func() error
 }
 
@@ -31,7 +31,7 @@ func (d *database) promote(ctx context.Context) error {
 		return diag.New("the cluster has not selected this node's server as primary; use haven resource move")
 	}
 	if task.Unconfirmed && d.mark() == markReadOnly {
-		// Without the file, as on a full disk, a failed promotion is only not withdrawn.
+		// Without the file, as on a full disk, the only consequence is that a failed promotion cannot be withdrawn.
 		if err := d.unpromotedFile.create(); err == nil {
 			d.reportUnpromoted(true)
 		}
@@ -104,7 +104,7 @@ func (f unpromotedFile) exists() bool {
 
 func (f unpromotedFile) create() error { return os.WriteFile(string(f), nil, 0o600) }
 
-// remove removes the file durably. If there is none, it succeeds even on a read-only file system.
+// remove removes the file durably. If the file is missing, remove succeeds even on a read-only file system.
 func (f unpromotedFile) remove() error {
 	path := string(f)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {

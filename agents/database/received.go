@@ -11,8 +11,9 @@ import (
 	"haven/internal/blocking"
 )
 
-// A position is only a count. A former primary can have a higher one than any replica, from writes that its successor
-// never got, and yet lack all that the successor has written. So each node records whose history its server has.
+// A position is only a count. A former primary can have a higher position than any replica, from writes that its
+// successor never got, and yet lack all that the successor has written. So each node records whose history its server
+// has.
 
 func (d *database) originFile() string { return filepath.Join(d.host.StateDir, d.name+".origin") }
 
@@ -23,7 +24,7 @@ func primaryTerm(node string, promotedAt replication.Position) string {
 
 // origin returns the primaryTerm whose history the server was last known to have, or "".
 func (d *database) origin() string {
-	term, _ := os.ReadFile(d.originFile()) // without the file it is unknown
+	term, _ := os.ReadFile(d.originFile()) // without the file the origin is unknown
 	return string(term)
 }
 

@@ -16,7 +16,8 @@ import (
 	"haven/problem"
 )
 
-// reconciler brings the server into the state of its task, step by step, and reports. Only its goroutine uses it.
+// reconciler brings the server into the state of its task, step by step, and reports. A reconciler is used only by its
+// own goroutine.
 type reconciler struct {
 	*database
 	task      assignment
@@ -55,7 +56,7 @@ const (
 	// stepTimeout limits a request that changes the server.
 	stepTimeout = 30 * time.Second
 	// interruptGrace is how long a step may continue once there is a new task. An interrupted request could take effect
-	// in the server after the next one.
+	// in the server after the next request.
 	interruptGrace = 300 * time.Millisecond
 	// reportTimeout is how long an election waits for this server's position.
 	reportTimeout = 4 * time.Second
@@ -65,7 +66,7 @@ const (
 
 var errRemoved = diag.New("the database was removed from the configuration")
 
-// assign hands a task to the reconciler, and starts that if need be.
+// assign hands a task to the reconciler, and starts the reconciler if necessary.
 func (d *database) assign(group string, r config.Resource, task replication.Task) {
 	d.stateMu.Lock()
 	defer d.stateMu.Unlock()
@@ -83,8 +84,8 @@ func (d *database) assign(group string, r config.Resource, task replication.Task
 	time.AfterFunc(reportTimeout, func() { d.reportOnTimeout(given) })
 }
 
-// startReconcilerLocked starts a reconciler. It begins its work when the previous one has ended, because that one may
-// still be removing the drop-in of the server's unit.
+// startReconcilerLocked starts a reconciler. The new reconciler begins its work when the previous reconciler has ended,
+// because the previous reconciler may still be removing the drop-in of the server's unit.
 func (d *database) startReconcilerLocked() {
 	ctx, stop := context.WithCancelCause(context.Background())
 	previous := d.reconcilerEnded
@@ -132,7 +133,7 @@ func (d *database) publishLocked(task assignment, r replication.Report) {
 		return
 	}
 	d.addInspected(&r)
-	r.Unpromoted = d.reported.Unpromoted // only reportUnpromoted changes it
+	r.Unpromoted = d.reported.Unpromoted // only reportUnpromoted changes this field
 	if task.Duty == replication.Detach && d.reportedSerial == task.serial {
 		r.Index = max(r.Index, d.reported.Index) // an answer to an election is never withdrawn
 	}
@@ -211,7 +212,7 @@ func (rc *reconciler) runStep(ctx context.Context) time.Duration {
 	rc.cancelStep = cancel
 	rc.stateMu.Unlock()
 	if yield || task.group == "" {
-		return stepInterval // the operation wakes it
+		return stepInterval // the operation wakes the reconciler
 	}
 
 	if rc.task.serial == 0 { // an earlier daemon may have begun a promotion
@@ -329,7 +330,7 @@ func (rc *reconciler) observe(ctx context.Context) observation {
 		rc.standalone = s.Standalone
 	}
 	if s.Role == replication.RolePrimary {
-		_ = rc.commitPromotion() // an operator may have promoted it; the next step retries
+		_ = rc.commitPromotion() // an operator may have promoted the server; the next step retries
 	}
 	return s
 }

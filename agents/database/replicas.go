@@ -14,7 +14,8 @@ const (
 	stallTimeout = 2 * time.Second
 	// maxJoinLag is how far a replica may be behind when commits begin to wait for it.
 	maxJoinLag = 750 * time.Millisecond
-	// maxProbation caps the time for which a replica must stay within maxJoinLag after a stall. Each stall doubles it.
+	// maxProbation caps the time for which a replica must stay within maxJoinLag after a stall. Each stall doubles that
+	// time.
 	maxProbation = time.Minute
 	// maxSamples bounds the history of positions.
 	maxSamples = 1024
@@ -38,12 +39,12 @@ type sample struct {
 type trackedReplica struct {
 	replication.Replica
 	connected    bool
-	missed       bool // it was not connected at the last poll
+	missed       bool // the replica was not connected at the last poll
 	received     uint64
 	advancedAt   time.Time // when received last grew
 	stalledPolls int       // polls since then
-	lowLagSince  time.Time // since when it has been within maxJoinLag; zero if it is not
-	droppedAt    time.Time // when it last stalled
+	lowLagSince  time.Time // since when the replica has been within maxJoinLag; zero while the lag is greater
+	droppedAt    time.Time // when the replica last stalled
 	probation    time.Duration
 }
 
@@ -53,7 +54,7 @@ func (rs *replicaTracker) advance(now time.Time, position uint64) bool {
 	if n > 0 && position == rs.history[n-1].position {
 		return false
 	}
-	if n > 0 && position < rs.history[n-1].position { // somebody has reset it
+	if n > 0 && position < rs.history[n-1].position { // somebody has reset the position
 		rs.history = nil
 		n = 0
 	}
@@ -102,7 +103,8 @@ func (rs *replicaTracker) evaluate(
 				pollSoon = true
 			}
 		case r.connected && !r.missed:
-			// Tolerate one miss: a dying primary loses its replicas first, and must not be reported as having none.
+			// Tolerate one miss: a dying primary loses its replicas first, and must not be reported as having no
+			// replicas.
 			r.missed = true
 			r.CaughtUp = r.CaughtUp && r.received >= rs.target
 			pollSoon = true
@@ -178,7 +180,7 @@ func (rs *replicaTracker) update(now time.Time, r *trackedReplica, seen Replica)
 	r.CaughtUp = seen.Received >= rs.target
 }
 
-// roundLag rounds a lag down, so that a growing one does not change the report every second.
+// roundLag rounds a lag down, so that a growing lag does not change the report every second.
 func roundLag(lag time.Duration) time.Duration {
 	switch {
 	case lag >= 10*time.Minute:

@@ -22,9 +22,10 @@ import (
 type Dialect struct {
 	// Units are patterns (path.Match) for the names of its systemd units, without ".service".
 	Units []string
-	// IdleBytes bounds what its server reads and writes in two minutes if it is stuck in a recovery; 0: next to nothing.
+	// IdleBytes bounds what the dialect's server reads and writes in two minutes if it is stuck in a recovery; 0: next
+	// to nothing.
 	IdleBytes uint64
-	// Params are those that only this dialect takes.
+	// Params are the parameters that only this dialect takes.
 	Params []agents.Param
 	// Open returns the server of an instance. It touches nothing, so it works for a server that is not installed.
 	Open func(Instance) Server
@@ -36,10 +37,10 @@ type Instance struct {
 	Params      map[string]string // of the resource
 	Replication config.Replication
 	Node        string // the local node
-	Peers       []Peer // the group's nodes in their order, this one included
+	Peers       []Peer // the group's nodes in their order, the local node included
 	// Password returns the password of the account with which the servers log in to each other, and from which
-	// backupstream derives its key. It is the same on all nodes, has only letters and digits, and changes with the
-	// cluster's key.
+	// backupstream derives its key. The password is the same on all nodes, has only letters and digits, and changes
+	// with the cluster's key.
 	Password func() string
 	Root     string // is prepended to the distribution's paths; empty: "/"
 	Dir      string // existing runtime directory for the dialect's files; root only, cleared by a reboot
@@ -54,9 +55,9 @@ type Peer struct {
 	Node      string
 	Number    int          // from 1; differs between the nodes
 	Addresses []netip.Addr // one for each link
-	// Port is 0 unless it differs from that of the local server.
+	// Port is 0 unless the peer's server uses a different port than the local server.
 	Port uint16
-	// ClusterPort is the TCP port of its daemon.
+	// ClusterPort is the TCP port of the peer's daemon.
 	ClusterPort uint16
 }
 
@@ -68,21 +69,23 @@ func IsPeer(peers []Peer, host string) bool {
 
 // Service runs the server's processes.
 type Service interface {
-	// Start returns when the service manager counts it as started. env is added to its environment for this start only.
+	// Start returns when the service manager counts the server as started. env is added to the server's environment for
+	// this start only.
 	Start(ctx context.Context, env ...string) error
-	// Stop stops it in the distribution's way, and returns when no process is left.
+	// Stop stops the server in the distribution's way, and returns when no process is left.
 	Stop(ctx context.Context) error
-	// Kill ends all its processes with SIGKILL, and returns when none is left.
+	// Kill ends all the server's processes with SIGKILL, and returns when none is left.
 	Kill(ctx context.Context) error
-	// PID returns its main process, or 0 if no process is left.
+	// PID returns the server's main process, or 0 if no process is left.
 	PID(ctx context.Context) (int, error)
-	// StartCommand returns how the server is started. It is cached, so it is cheap and does not depend on systemd.
+	// StartCommand returns how the server is started. The result is cached, so the call is cheap and does not depend on
+	// systemd.
 	StartCommand() (systemd.Command, error)
 }
 
-// Server controls the local server. All methods are idempotent, return soon after the context ends, and keep
-// nothing in memory that a new daemon would need. Those that change the server are called one at a time;
-// those that only read at any time. One that is an io.Closer is closed after its last use.
+// Server controls the local server. All methods are idempotent, return soon after the context ends, and keep nothing in
+// memory that a new daemon would need. Methods that change the server are called one at a time; methods that only read
+// may be called at any time. A Server that is an io.Closer is closed after its last use.
 type Server interface {
 	// Observe asks a running server for its state, over a new connection. An error that wraps ErrBusy or
 	// ErrStarting shows that the server is alive.
@@ -95,11 +98,11 @@ type Server interface {
 	// be dropped. It returns ErrNoData if the data directory is empty.
 	Boot(ctx context.Context, superseded bool) error
 	// Detach ends the replication permanently, also across a restart, and returns the final position. It returns
-	// ErrStarting while that is still growing, and ErrIncomplete if the server may have lost what it had acknowledged.
-	// wasPrimary means that this node had the primary last, or that none has had it yet.
+	// ErrStarting while the position is still growing, and ErrIncomplete if the server may have lost what it had
+	// acknowledged. wasPrimary means that this node had the primary last, or that no node has had the primary yet.
 	Detach(ctx context.Context, wasPrimary bool) (replication.Position, error)
-	// Promote applies all that a detached server has received, and then makes it writable. If the server restarts by
-	// itself, it is read-only again.
+	// Promote applies all that a detached server has received, and then makes the server writable. If the server
+	// restarts by itself, it is read-only again.
 	Promote(ctx context.Context, p Promotion) error
 	// Applier describes what applies the backlog. It is called every second, during Promote. After an error all work of the
 	// server counts as progress.
@@ -123,23 +126,24 @@ type Server interface {
 	// ErrNeedsCopy if that cannot work. It is called repeatedly, and changes nothing if the server already follows. It
 	// succeeds only if the server has the primary's history, also if the server has connected by itself.
 	Follow(ctx context.Context, primary Peer) error
-	// Rewind undoes a stopped server's divergent writes, after saving them in the new directory aside.
-	// It returns ErrNeedsCopy if it cannot. Unless the error also wraps ErrUnchanged, the data counts as damaged.
+	// Rewind undoes a stopped server's divergent writes, after saving them in the new directory aside. It returns
+	// ErrNeedsCopy if a rewind is impossible. Unless the error also wraps ErrUnchanged, the data counts as damaged.
 	Rewind(ctx context.Context, primary Peer, aside string, progress Progress) error
 	// PlanCopy returns what a copy from the primary replaces, or an error if the copy cannot work. It changes no data,
 	// and the server may be running.
 	PlanCopy(ctx context.Context, primary Peer) (datadir.CopyPlan, error)
 	// Copy fills the emptied or missing directories of the plan from the primary. The server is stopped before and after.
 	Copy(ctx context.Context, primary Peer, plan datadir.CopyPlan, progress Progress) error
-	// Bookmark returns a short text that identifies a recent point in the history of a running server, or "" if there is
-	// none to keep. It returns ErrRolledBack if the history no longer has the point previous, which may be empty.
-	// A server that is not the primary can be sure of that only after Detach, unless the error is ErrOverwritten.
+	// Bookmark returns a short text that identifies a recent point in the history of a running server, or "" if there
+	// is no point worth recording. It returns ErrRolledBack if the history no longer has the point previous, which may
+	// be empty. A server that is not the primary can be sure of that only after Detach, unless the error is
+	// ErrOverwritten.
 	Bookmark(ctx context.Context, previous string) (string, error)
-	// AcceptRollback is called on a server that is to be the primary despite ErrRolledBack. Afterwards no server that has
-	// the lost part of the history can follow it.
+	// AcceptRollback is called on a server that is to be the primary despite ErrRolledBack. Afterwards no server that
+	// has the lost part of the history can follow this primary.
 	AcceptRollback(ctx context.Context) error
-	// Validate reads the files anew, and returns the errors in them with which the server cannot start. The server may
-	// be running or stopped. It changes nothing. An error means that the result is unknown.
+	// Validate reads the files anew, and returns the errors that would keep the server from starting. The server may be
+	// running or stopped. Validate changes nothing. An error means that the result is unknown.
 	Validate(ctx context.Context) ([]problem.Problem, error)
 	// Settings returns the settings that are unsuitable for failover. It reads files, and needs no running server.
 	Settings(ctx context.Context) ([]Setting, error)
@@ -159,7 +163,7 @@ type BackupSource interface {
 	AnswerBackup(ctx context.Context, request backupstream.Request, pipe *os.File) error
 }
 
-// Checker is a Server with requirements that must hold before Haven takes control of it.
+// Checker is a Server with requirements that must hold before Haven takes control of the server.
 type Checker interface {
 	// CheckManageable returns an error, with its fix, if Haven could not restart the server. It changes nothing.
 	CheckManageable() error
@@ -187,7 +191,7 @@ type State struct {
 	Source     string           // see replication.Report
 	Empty      bool             // see replication.Report
 	Standalone bool             // see replication.Report
-	Port       uint16           // on which it listens for the other nodes
+	Port       uint16           // on which the server listens for the other nodes
 }
 
 // Inspection is the result of Server.Inspect.
@@ -196,7 +200,7 @@ type Inspection struct {
 	Findings []problem.Problem
 	// Received is the position that a read-only server would have after a forced promotion. It is unknown for a primary.
 	Received replication.Position
-	// Unfit is the result of Server.Settings, without those that an operator may well have chosen.
+	// Unfit is the result of Server.Settings, without the settings that an operator may well have chosen.
 	Unfit []Setting
 	// Settings are those that must agree between the servers.
 	Settings   []replication.Setting
@@ -211,31 +215,31 @@ type Validation struct {
 
 // Commits is the state of a primary's commits.
 type Commits struct {
-	Synchronous bool // they wait for a replica
-	// Waits names what commits are waiting for now. A name must change when they make progress: one that stays means
-	// that they hang.
+	Synchronous bool // commits wait for a replica
+	// Waits names what commits are waiting for now. A name must change when the commits make progress: a name that
+	// persists means that the commits hang.
 	Waits []string
 }
 
 // Replica is a replica that is connected to the local primary. Positions are offsets, as in replication.Position.
 type Replica struct {
 	Node     string
-	Received uint64 // it has acknowledged everything up to here
-	Applied  uint64 // its readers see everything up to here
+	Received uint64 // the replica has acknowledged everything up to this position
+	Applied  uint64 // the replica's readers see everything up to this position
 }
 
 // Setting is a server setting that is unsuitable for failover, with its fix.
 type Setting struct {
 	Name    string // identifies the finding, if Line is empty
-	Reason  string // what is wrong, and what follows from it
+	Reason  string // what is wrong, and the consequence
 	File    string // Line is to be appended to this file, which may not exist yet
 	Line    string // empty if the operator must decide
 	Replace bool   // Line replaces the file's contents
 	Restart bool   // the fix takes effect only after a restart of the server
-	// Preamble means that Line only makes the following ones possible, as a section header does.
+	// Preamble means that Line only makes the following lines possible, as a section header does.
 	Preamble bool
 	Fix      string       // what the operator has to do, if Line is empty
-	Code     problem.Code // empty: replication.Degrades; Prepare ignores an Advisory one without Line
+	Code     problem.Code // empty: replication.Degrades; Prepare ignores an Advisory setting without Line
 }
 
 // Progress receives the progress of a copy or a rewind. totalBytes is 0 if it is unknown.

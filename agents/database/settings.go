@@ -36,7 +36,7 @@ func (a *Agent) openLocal(c *config.Cluster, group string, r config.Resource) (d
 	return def, unit, a.open(def, peers(c, group), unit, func() string { return "" }), nil
 }
 
-// review warns of each unsuitable setting of this node's server, with the line that fixes it. Everything that
+// review warns of each unsuitable setting of this node's server, with the line that fixes the setting. Everything that
 // haven database prepare fixes is combined into one warning.
 func (a *Agent) review(ctx context.Context, c *agents.Call) (warnings []problem.Problem) {
 	if a.Runner == nil || !slices.Contains(c.Definition.Nodes, a.Node) {
@@ -128,13 +128,14 @@ type PrepareResult struct {
 	Restart  bool      // the server runs, and needs a restart for what has been written
 }
 
-// Prepare configures this node's server of a group for failover: it writes the lines that Verify names, and keeps the
+// Prepare configures this node's server of a group for failover: it writes the lines that review names, and keeps the
 // unit from starting at boot. It needs no daemon, and restarts nothing.
 func (a *Agent) Prepare(ctx context.Context, c *config.Cluster, g *config.Group) (PrepareResult, error) {
 	return a.prepare(ctx, c, g, false)
 }
 
-// PreviewPrepare returns what Prepare would do, and changes nothing. It misses a line whose need another uncovers.
+// PreviewPrepare returns what Prepare would do, and changes nothing. It misses a line that turns out to be needed only
+// after another line has been written.
 func (a *Agent) PreviewPrepare(ctx context.Context, c *config.Cluster, g *config.Group) (PrepareResult, error) {
 	return a.prepare(ctx, c, g, true)
 }
@@ -187,7 +188,7 @@ func (p *PrepareResult) fixSettings(ctx context.Context, server Server, dryRun b
 		written := len(p.Written)
 		p.Manual = nil
 		for _, s := range settings {
-			if s.Line == "" && s.Code == replication.Advisory { // a review mentions it, but the server is prepared
+			if s.Line == "" && s.Code == replication.Advisory { // a review mentions the setting, but the server is prepared
 				continue
 			}
 			alreadyWritten := slices.ContainsFunc(p.Written, func(w Setting) bool {

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// supersedeDelay is how long a primary that has crashed stays down if a replica may take over. Once that has
-	// happened, its start can drop the writes that were never acknowledged, and it needs no rewind.
+	// supersedeDelay is how long a primary that has crashed stays down if a replica may take over. Once a replica has
+	// taken over, the former primary's start can drop the writes that were never acknowledged, and no rewind is needed.
 	supersedeDelay = 2 * time.Second
-	// offlinePositionValidity is how long after a demotion the files of a stopped server are trusted. Later somebody may
-	// have restored them, and only a running server can be checked against its bookmark.
+	// offlinePositionValidity is how long after a demotion the files of a stopped server are trusted. Later somebody
+	// may have restored the files, and only a running server can be checked against its bookmark.
 	offlinePositionValidity = time.Second
 	// maxBootBackoff caps the exponential backoff between two boots.
 	maxBootBackoff = time.Minute
@@ -83,8 +83,8 @@ func (rc *reconciler) reportPosition(ctx context.Context, wasPrimary bool) time.
 	return stepInterval / 2
 }
 
-// reportOfflinePosition puts the position of a stopped server into the report, which its boot publishes. So in a
-// planned move the successor is promoted meanwhile. If this node wins instead, its Start waits for the boot.
+// reportOfflinePosition puts the position of a stopped server into the report, which the server's boot publishes. So in
+// a planned move the successor is promoted meanwhile. If this node wins instead, its Start waits for the boot.
 func (rc *reconciler) reportOfflinePosition(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
@@ -108,8 +108,8 @@ func (d *database) lastReport() replication.Report {
 	return d.reported
 }
 
-// ensureReadOnly demotes or boots the server as needed. ok reports whether it is now read-only and responsive. If not,
-// next is the time until the next step.
+// ensureReadOnly demotes or boots the server as needed. ok reports whether the server is now read-only and responsive.
+// If not, next is the time until the next step.
 func (rc *reconciler) ensureReadOnly(ctx context.Context, s observation) (_ observation, next time.Duration, ok bool) {
 	if s.unidentified {
 		rc.report.Index = rc.task.Index
@@ -128,7 +128,7 @@ func (rc *reconciler) ensureReadOnly(ctx context.Context, s observation) (_ obse
 				return s, rc.backOffAfter("cannot stop the server", err), false
 			}
 		}
-		if !writes { // it was only stopped for a restart
+		if !writes { // the server was only stopped for a restart
 			return s, minBackoff, false
 		}
 		return s, rc.backOffAfter("the server does not stay read-only", diag.New("check its settings with haven doctor")), false
@@ -154,7 +154,7 @@ func (rc *reconciler) ensureReadOnly(ctx context.Context, s observation) (_ obse
 	return s, rc.handleUnresponsive(ctx, s), false
 }
 
-// handleUnresponsive waits for a server that has not answered, and kills one that hangs.
+// handleUnresponsive waits for a server that has not answered, and kills a server that hangs.
 func (rc *reconciler) handleUnresponsive(ctx context.Context, s observation) time.Duration {
 	if s.err == nil {
 		return minBackoff
@@ -162,16 +162,16 @@ func (rc *reconciler) handleUnresponsive(ctx context.Context, s observation) tim
 	if s.Role == replication.RoleStarting && !isSuspended(s.Main) {
 		return rc.awaitRecovery(ctx, s)
 	}
-	if last := rc.lastReport(); last.Role == replication.RoleUnknown { // it still holds during the next probes
+	if last := rc.lastReport(); last.Role == replication.RoleUnknown { // the last error still holds during the next probes
 		rc.report.Error = last.Error
 		rc.report.Output = last.Output
 	}
 	rc.publishReport()
 	s, hung := rc.detectHang(ctx, s)
-	if s.mainExited() { // its unit may wait an hour for the rest
+	if s.mainExited() { // the unit may wait an hour for the remaining processes
 		hung = errMainExited
 	}
-	if errors.Is(s.err, ErrWiped) && rc.task.Duty == replication.Follow { // without a primary, it may have the last copy open
+	if errors.Is(s.err, ErrWiped) && rc.task.Duty == replication.Follow { // without a primary, the server may have the last copy open
 		hung = s.err
 	}
 	if hung != nil {
@@ -181,7 +181,7 @@ func (rc *reconciler) handleUnresponsive(ctx context.Context, s observation) tim
 	if hung != nil || s.err == nil {
 		return minBackoff
 	}
-	if s.Role == replication.RoleUnknown && !s.conclusive() { // it has failed every probe of detectHang
+	if s.Role == replication.RoleUnknown && !s.conclusive() { // the server has failed every probe of detectHang
 		rc.setError("cannot query the server: %v", s.err)
 	}
 	return rc.backOffAfter("cannot query the server", s.err)
@@ -251,7 +251,7 @@ type replicaState struct {
 func (rc *reconciler) follow(ctx context.Context) time.Duration {
 	s := rc.observe(ctx)
 	if s.stopped() && rc.task.Unconfirmed {
-		return stepInterval // the next task tells whether its boot may drop unacknowledged writes, which saves a copy
+		return stepInterval // the next task tells whether the server's boot may drop unacknowledged writes, which saves a copy
 	}
 	s, next, ok := rc.ensureReadOnly(ctx, s)
 	if !ok {

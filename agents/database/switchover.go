@@ -17,11 +17,12 @@ import (
 var ErrLargeStatement = diag.New("a running statement has changed many rows")
 
 const (
-	// switchoverLag is the lag at which a successor has caught up. One that gets no closer may lag by maxSwitchoverLag.
+	// switchoverLag is the lag at which a successor has caught up. A successor that gets no closer may lag by
+	// maxSwitchoverLag.
 	switchoverLag    = 250 * time.Millisecond
 	maxSwitchoverLag = 2 * time.Second
-	// A checkpoint is repeated if it is older than maxCheckpointAge when the successor has caught up, because the writes
-	// since then are left for the demotion. Each one is shorter than the one before.
+	// A checkpoint is repeated if it is older than maxCheckpointAge when the successor has caught up, because the
+	// writes since then are left for the demotion. Each checkpoint is shorter than the one before.
 	maxCheckpointAge  = time.Second
 	maxCheckpoints    = 3
 	checkpointTimeout = 10 * time.Minute
@@ -40,10 +41,10 @@ type switchover struct {
 	mu         sync.Mutex // guards the rest
 	step       replication.SwitchoverStep
 	applied    uint64    // the successor's position
-	advancedAt time.Time // when that or the step last changed
+	advancedAt time.Time // when the position or the step last changed
 }
 
-// setSuccessorLocked begins or cancels the preparation for a planned move. node is empty if there is none.
+// setSuccessorLocked begins or cancels the preparation for a planned move. node is empty if no move is planned.
 func (d *database) setSuccessorLocked(node string) {
 	if d.switchover != nil && d.switchover.successor != node {
 		d.switchover.cancel()
@@ -142,7 +143,8 @@ func (s *switchover) catchUp(ctx context.Context) {
 	}
 }
 
-// awaitApplied waits until the successor has applied what the primary has now, and reports whether it did so within limit.
+// awaitApplied waits until the successor has applied what the primary has now, and reports whether the successor did so
+// within limit.
 func (s *switchover) awaitApplied(ctx context.Context, limit time.Duration) bool {
 	goal := uint64(math.MaxUint64)
 	done, _ := process.Await(ctx, limit, func() (bool, error) {
@@ -151,7 +153,7 @@ func (s *switchover) awaitApplied(ctx context.Context, limit time.Duration) bool
 		position, replicas, err := s.db.server().Replicas(limited)
 		i := slices.IndexFunc(replicas, func(r Replica) bool { return r.Node == s.successor })
 		if err != nil || i < 0 {
-			return false, nil // the monitor and the reconciler report that
+			return false, nil // the monitor and the reconciler report the problem
 		}
 		goal = min(goal, position)
 		s.noteApplied(replicas[i].Applied)

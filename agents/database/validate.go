@@ -30,7 +30,8 @@ func validateFiles(ctx context.Context, server Server) ([]problem.Problem, error
 	return blocking.Call(ctx, server.Validate)
 }
 
-// diagnoseBoot looks for the cause of a failed boot in the configuration files. The service manager does not know it.
+// diagnoseBoot looks for the cause of a failed boot in the configuration files. The service manager does not know the
+// cause.
 func (rc *reconciler) diagnoseBoot(ctx context.Context) []problem.Problem {
 	invalid, err := validateFiles(ctx, rc.server().Server)
 	if err != nil {

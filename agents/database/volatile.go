@@ -16,7 +16,7 @@ import (
 
 // Volatile names the tables whose rows the promise of a failover does not cover.
 type Volatile struct {
-	// Emptied lose all their rows when Haven restarts the server, or promotes another.
+	// Emptied tables lose all their rows when Haven restarts the server, or promotes another server.
 	Emptied []string
 	// Memory tables are emptied by a restart too. But their changes are replicated, and stop a replica that lacks the rows.
 	Memory []string
@@ -79,7 +79,8 @@ func (v Volatile) findings() (found []problem.Problem) {
 const (
 	// minVolatileInterval is the shortest time between two searches for volatile tables.
 	minVolatileInterval = 5 * time.Second
-	// volatilePause is how many times as long as a search the pause after it is. A large catalog makes it expensive.
+	// volatilePause is the pause after a search, as a multiple of the search's duration. A large catalog makes a search
+	// expensive.
 	volatilePause   = 100
 	volatileTimeout = 10 * time.Second
 )

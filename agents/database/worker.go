@@ -84,8 +84,8 @@ func (w *worker) run(ctx context.Context) error {
 // connectTimeout is how long a job waits for the primary, which may just be restarting.
 const connectTimeout = 20 * time.Second
 
-// reachPrimary moves an address at which the primary listens to the front. If there is none, the job fails before it
-// has touched the data.
+// reachPrimary moves an address at which the primary listens to the front. If no address answers, the job fails before
+// touching the data.
 func (w *worker) reachPrimary(ctx context.Context) (err error) {
 	p := &w.job.Primary
 	port := w.job.Port
@@ -143,7 +143,7 @@ func (w *worker) reportProgress(step string, done, total uint64) {
 	w.status.Progress = text
 	if done == 0 || time.Since(w.writtenAt) >= time.Second {
 		w.writtenAt = time.Now()
-		_ = writeJSON(w.runtimeFile("outcome"), w.status) // the job does not depend on it
+		_ = writeJSON(w.runtimeFile("outcome"), w.status) // the job does not depend on the status file
 	}
 }
 
@@ -295,8 +295,8 @@ func (u unfinishedMarker) explain(err error) error {
 	return diag.Errorf("%w; the old data is in %s", err, u.Aside)
 }
 
-// discardInterruptedCopy empties the directories of an unfinished copy, and returns its marker. It returns nil if
-// there is none, or if somebody has put the old data back.
+// discardInterruptedCopy empties the directories of an unfinished copy, and returns its marker. It returns nil if no
+// copy is unfinished, or if somebody has put the old data back.
 func (w *worker) discardInterruptedCopy(ctx context.Context) (*unfinishedMarker, error) {
 	u := w.readUnfinished()
 	if u == nil || u.Role != replication.RoleCopying {
@@ -331,7 +331,7 @@ func (w *worker) clearDirectories(ctx context.Context, u unfinishedMarker) error
 			return diag.Errorf("move the old data to %s: %w", aside, err)
 		}
 	}
-	// Across file systems the old files are still here. If the power fails before they are deleted, they are moved
+	// Across file systems the old files are still in place. If the power fails before they are deleted, they are moved
 	// aside again.
 	u.Filling = time.Now().Add(-time.Second)
 	if err := w.setUnfinished(u); err != nil {

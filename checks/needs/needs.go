@@ -1,6 +1,5 @@
-// Package needs reports which services work on this node. It runs the checks
-// (config.ServiceCheck) of all groups that may run here, and keeps the units with everywhere
-// = true running.
+// Package needs reports which services work on this node. It runs the checks (config.ServiceCheck) of all groups that
+// may run on this node, and keeps the units with everywhere = true running.
 package needs
 
 import (
@@ -28,7 +27,7 @@ type Options struct {
 	Programs process.Runner
 	// Active returns nil if a systemd unit is active, and otherwise its state as an error.
 	Active func(ctx context.Context, unit string) error
-	// KeepRunning keeps a systemd unit running until the context ends, and never stops it.
+	// KeepRunning keeps a systemd unit running until the context ends, and never stops the unit.
 	KeepRunning func(ctx context.Context, unit string)
 	// Status returns the newest status, which is not changed afterwards.
 	Status func() *api.Status
@@ -109,7 +108,7 @@ type runner struct {
 
 type check struct {
 	config.ServiceCheck
-	target string // its key in the engine
+	target string // the check's key in the engine
 }
 
 // Target returns what a check probes: by default the node itself.
@@ -139,8 +138,8 @@ func (r *runner) applyConfig(c *config.Cluster) {
 	r.engine.Set(targets)
 }
 
-// mayKeepRunning reports whether a check's unit may be started. A newly added unit waits while resources stop: it may
-// be one of them, and restarting it would make that stop fail, which blocks the group or fences the node.
+// mayKeepRunning reports whether a check's unit may be started. A newly added unit waits while resources stop: the unit
+// may be one of those resources, and a restart would make that stop fail, which blocks the group or fences the node.
 func (r *runner) mayKeepRunning(unit string, v View) bool {
 	if v.InMaintenanceOrStandby() {
 		return false
@@ -176,7 +175,7 @@ func (r *runner) syncTasks(ctx context.Context, v View) {
 	}
 }
 
-// report delivers changed results. With reasons it includes those where only the reason changed.
+// report delivers changed results. If reasons is set, it includes results where only the reason changed.
 func (r *runner) report(reasons bool) {
 	for _, c := range r.checks {
 		h, _ := r.engine.Health(c.target)

@@ -146,9 +146,9 @@ const routeSamples = 64
 
 // routeExists returns nil if the node has a usable route to exactly this prefix, or to "default".
 //
-// A router has too many routes to list them, and the kernel answers only for single addresses. So it asks for
-// addresses all over the prefix, until one has no more specific route. If they all have one that works,
-// the route is hidden and not needed, and the check passes.
+// A router has too many routes to list, and the kernel answers only for single addresses. So routeExists asks for
+// addresses all over the prefix, until an address has no more specific route. If every address has a more specific
+// route that works, the wanted route is hidden and not needed, and the check passes.
 func routeExists(to string) error {
 	if to == "default" {
 		to = "0.0.0.0/0"
@@ -169,7 +169,7 @@ func routeExists(to string) error {
 		switch {
 		case err != nil:
 			return err
-		case !found: // or a more specific route rejects it
+		case !found: // or a more specific route rejects the address
 			gap = true
 		case r.Type != unix.RTN_UNICAST: // such as the node's own address
 		case r.To.Bits() < prefix.Bits():

@@ -23,8 +23,8 @@ type replicaProbe struct {
 	maxLag      time.Duration
 	status      func() *api.Status
 
-	began      time.Time // when the check began; zero once it has passed
-	lastInSync time.Time // its data were current at that time; zero: never, or it has failed since
+	began      time.Time // when the check began; zero once the check has passed
+	lastInSync time.Time // when the server's data was last current; zero if never, or after a later failure
 	primary    string    // the node that had the primary then
 }
 
@@ -85,8 +85,8 @@ func (p *replicaProbe) evaluate(now time.Time) (ok bool, reason string) {
 	return false, fmt.Sprintf("its server of %s is not known to be replicating from the primary", p.group)
 }
 
-// server returns what the cluster knows of the database, and of this node's server. Without quorum that may
-// be old, so it counts as nothing.
+// server returns what the cluster knows of the database, and of this node's server. Without quorum that knowledge may
+// be outdated, and is ignored.
 func (p *replicaProbe) server() (d api.DatabaseStatus, x api.DatabaseServer) {
 	s := p.status()
 	if g, _ := s.FindGroup(p.group); s.Quorum && g.Database != nil {

@@ -15,7 +15,7 @@ type state struct {
 
 	known        bool // up is valid
 	up           bool
-	differsSince time.Time // since when the replies contradict up; zero: they do not
+	differsSince time.Time // since when the replies contradict up; zero while the replies agree
 }
 
 type host struct {
@@ -24,7 +24,8 @@ type host struct {
 	err       error // why the newest request could not be sent
 }
 
-// update takes over the first result, and any change that has lasted long enough. It reports whether it did.
+// update accepts the first result, and any change that has lasted long enough. It reports whether the state has
+// changed.
 func (s *state) update(now time.Time) bool {
 	up := s.newest != nil && now.Sub(s.newest.lastReply) < maxReplyAge
 	changed := false

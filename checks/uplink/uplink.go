@@ -76,7 +76,7 @@ func (m *Monitor) Configure(hosts []string) {
 	go m.run(ctx, m.hosts)
 }
 
-// Close stops the monitor. Deliver is not called after it returns.
+// Close stops the monitor. Deliver is not called after Close returns.
 func (m *Monitor) Close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

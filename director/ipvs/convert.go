@@ -179,8 +179,7 @@ func fromDestination(d *moby.Destination) (Server, error) {
 			PacketsOut: uint64(d.Stats.PacketsOut),
 			BytesIn:    d.Stats.BytesIn, BytesOut: d.Stats.BytesOut},
 	}
-	// Other programs may use methods that Haven never writes. They only get a
-	// name.
+	// Other programs may use methods that Haven never writes. Such methods only get a name.
 	switch f := d.ConnectionFlags & moby.ConnFwdMask; f {
 	case moby.ConnFwdMasq:
 		r.Forward = config.ForwardNAT

@@ -17,9 +17,8 @@ const sysctlDir = "/proc/sys/net/ipv4/vs"
 // kernel drops their first packet, so clients retry a second later and reach
 // the other node. Existing connections and handshakes in progress continue.
 //
-// It uses the kernel's low-memory defence: drop_packet = 3 drops one in
-// am_droprate new connections. The old settings are saved first, so that the
-// next daemon can restore them with ReleaseStale if this one is killed.
+// It uses the kernel's low-memory defence: drop_packet = 3 drops one in am_droprate new connections. The old settings
+// are saved first, so that the next daemon can restore them with ReleaseStale if this daemon is killed.
 type ConnectionDelay struct {
 	// File is where the old settings are saved.
 	File string
@@ -109,9 +108,8 @@ func (d *ConnectionDelay) ReleaseStale() error {
 	return nil
 }
 
-// EnableExpiry makes the kernel drop state that points to a removed server. Its
-// connections end instead of hanging, and persistent clients of a server with
-// weight 0 are rescheduled. It returns the sysctls that it changed.
+// EnableExpiry makes the kernel drop state that points to a removed server. That server's connections end instead of
+// hanging, and persistent clients of a server with weight 0 are rescheduled. It returns the sysctls that it changed.
 func EnableExpiry() ([]string, error) {
 	var changed []string
 	var failed error

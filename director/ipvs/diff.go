@@ -9,8 +9,7 @@ import (
 	"haven/config"
 )
 
-// Change is one difference between the kernel's table and the wanted one, and
-// what was done about it.
+// Change is one difference between the kernel's table and the wanted table, and what was done about the difference.
 type Change struct {
 	Kind    Kind
 	Service Service // the wanted service; for deletions, the one found
@@ -154,7 +153,7 @@ func Diff(have, want []Service, mine ...config.Virtual) []Change {
 		v = identity(v)
 		if _, there := found[v]; there && !stays[v] {
 			gone = append(gone, v)
-			stays[v] = true // delete it only once, even if it is listed twice
+			stays[v] = true // delete the service only once, even if listed twice
 		}
 	}
 	slices.SortFunc(gone, compareVirtual)

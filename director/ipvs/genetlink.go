@@ -32,12 +32,14 @@ const (
 
 // generic is this package's use of generic netlink beside moby/ipvs. One goroutine at a time uses it.
 //
-// Own messages: neither moby/ipvs nor vishvananda/netlink has the synchronisation daemons.
+// This package builds the messages itself, because neither moby/ipvs nor vishvananda/netlink has the synchronisation
+// daemons.
 type generic struct {
 	socket *rawnetlink.Socket
 }
 
-// openNamespace opens the file of a network namespace; empty: none, which means the thread's. The caller closes it.
+// openNamespace opens the file of a network namespace. For an empty path it returns netns.None, which stands for the
+// thread's namespace. The caller closes the handle.
 func openNamespace(path string) (netns.NsHandle, error) {
 	if path == "" {
 		return netns.None(), nil
@@ -75,7 +77,7 @@ func lookUpFamily(namespace string) (uint16, error) {
 	return family.ID, nil
 }
 
-// openGeneric opens the socket in a network namespace; empty: in the thread's.
+// openGeneric opens the socket in a network namespace, or in the thread's namespace if the path is empty.
 func openGeneric(namespace string) (*generic, error) {
 	ns, err := openNamespace(namespace)
 	if err != nil {
@@ -151,7 +153,7 @@ func (g *generic) startDaemon(family uint16, r Role, d Daemon) error {
 }
 
 // stopDaemon gets no answer if the daemon's thread has not run yet: the result is EINTR, which netlink does not
-// acknowledge. The list of daemons then shows whether it stopped.
+// acknowledge. The list of daemons then shows whether the daemon stopped.
 func (g *generic) stopDaemon(family uint16, r Role) error {
 	err := g.socket.Execute(newRequest(family, cmdDelDaemon, unix.NLM_F_ACK, daemonAttr(r)), nil)
 	if !errors.Is(err, rawnetlink.ErrNoReply) {

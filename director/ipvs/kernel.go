@@ -34,7 +34,7 @@ type Kernel interface {
 	StartDaemon(context.Context, Role, Daemon) error
 	StopDaemon(context.Context, Role) error
 
-	// SetTimeouts sets those that are not zero, for all services.
+	// SetTimeouts sets the timeouts that are not zero, for all services.
 	SetTimeouts(context.Context, config.IdleTimeouts) error
 }
 

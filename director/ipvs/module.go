@@ -19,7 +19,7 @@ const Module = "ip_vs"
 // changed.
 type MissingError struct {
 	Module string // ip_vs, ip_vs_mh
-	Reason error  // why it could not be loaded; nil: loading succeeded, but it is still missing
+	Reason error  // why the module could not be loaded; nil: loading succeeded, but the module is still missing
 }
 
 // Error names the missing module and says how to get it.

@@ -123,12 +123,12 @@ func (s Service) validate() error {
 	return nil
 }
 
-// serverName leaves out the port that a mark's server does not have.
 func isKnown(f config.Forward) bool {
 	_, known := forwards[f]
 	return known
 }
 
+// serverName leaves out the port that a mark's server does not have.
 func serverName(a netip.AddrPort) string { return config.RealServer{Address: a}.String() }
 
 const (

@@ -13,11 +13,9 @@ import (
 
 var roles = []Role{Master, Backup}
 
-// SetSync configures the kernel's synchronisation daemons and reads them
-// back. A matching daemon is left alone. It is restarted if its interface or
-// id differs, or if the interface has changed since it started. An unwanted
-// daemon is stopped only if this Table started it or it is in mine, the
-// daemons that Haven wanted earlier.
+// SetSync configures the kernel's synchronisation daemons and reads them back. A matching daemon is left alone. A
+// daemon is restarted if its interface or id differs, or if the interface has changed since the daemon started. An
+// unwanted daemon is stopped only if it was started by this Table or is in mine, the daemons that Haven wanted earlier.
 //
 // Wanted daemons start before unwanted ones stop.
 func (t *Table) SetSync(ctx context.Context, want Sync, mine ...Daemon) error {
@@ -129,7 +127,7 @@ func interfaceState(name string) string {
 	return state
 }
 
-// restart starts a daemon. The kernel has one of each role: another one has to stop first.
+// restart starts a daemon. The kernel has one daemon for each role, so a running daemon has to stop first.
 func (t *Table) restart(ctx context.Context, r Role, d Daemon, running bool) error {
 	if running {
 		if err := t.kernel.StopDaemon(ctx, r); err != nil && !errors.Is(err, ErrMissing) {

@@ -33,12 +33,10 @@ type Options struct {
 // System is the running kernel's table, through moby/ipvs. Its methods can be
 // called from many goroutines; one call at a time goes to the kernel.
 //
-// moby/ipvs looks up the netlink family once per process. If the kernel has
-// no IPVS then, every later change seems to succeed and does nothing. So
-// System checks first, loads the module, and uses moby/ipvs only when IPVS
-// answers. The library also waits forever for a lost answer. So each call
-// runs in its own goroutine, the socket is closed at the deadline, and the
-// next call opens a new one.
+// moby/ipvs looks up the netlink family once per process. If the kernel has no IPVS then, every later change seems to
+// succeed and does nothing. So System checks first, loads the module, and uses moby/ipvs only when IPVS answers. The
+// library also waits forever for a lost answer. So each call runs in its own goroutine, the socket is closed at the
+// deadline, and the next call opens a new socket.
 type System struct {
 	options Options
 	token   chan struct{} // holds one token; guards the fields below
@@ -72,7 +70,7 @@ func NewSystem(o Options) *System {
 	return k
 }
 
-// Close closes the sockets. The table stays as it is, and a later call opens them again.
+// Close closes the sockets. The table stays as it is, and a later call opens the sockets again.
 func (k *System) Close() {
 	<-k.token
 	k.closeSession()
@@ -86,7 +84,7 @@ func (k *System) closeSession() {
 	}
 }
 
-// do runs f with exclusive use of the sockets, and waits for it until the deadline.
+// do runs f with exclusive use of the sockets, and waits for f until the deadline.
 func (k *System) do(ctx context.Context, what string, f func(*session) error) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -126,8 +124,8 @@ func query[T any](ctx context.Context, k *System, what string, f func(*session) 
 	return <-result, nil
 }
 
-// callWithDeadline runs a call to the kernel, which cannot be interrupted. One that does
-// not return in time is abandoned, and its sockets are closed.
+// callWithDeadline runs a call to the kernel, which cannot be interrupted. A call that does not return in time is
+// abandoned, and its sockets are closed.
 func callWithDeadline[T any](ctx context.Context, k *System, f func() (T, error)) (T, error) {
 	type result struct {
 		value T
@@ -301,8 +299,8 @@ func (k *System) UpdateService(ctx context.Context, s Service) error {
 	})
 }
 
-// withScheduler runs a change that names a scheduler. If the kernel cannot load
-// the scheduler's module itself, it loads the module and retries.
+// withScheduler runs a change that names a scheduler. If the kernel cannot load the scheduler's module itself,
+// withScheduler loads the module and retries.
 func (k *System) withScheduler(ctx context.Context, what string, s Service, f func(*session, *moby.Service) error) error {
 	s = s.Normalize()
 	if err := s.validate(); err != nil {

@@ -180,9 +180,8 @@ func (l liveServers) set(v config.Virtual, r Server, there bool) {
 	}
 }
 
-// applyChanges makes the changes one by one. After a failure, a service that should
-// have servers keeps its last one: the failed change may have been adding its
-// replacement.
+// applyChanges makes the changes one by one. After a failure, a service that should have servers keeps its last server:
+// the failed change may have been adding that server's replacement.
 func (t *Table) applyChanges(ctx context.Context, have, want []Service, todo []Change) (made []Change, failed ServiceErrors) {
 	serving, wanted := liveServers{}, liveServers{}
 	for _, s := range have {

@@ -1,17 +1,13 @@
-// Package realserver makes a machine a real server of a director that
-// forwards by direct routing: it gives the machine the virtual address on its
-// loopback interface and keeps the kernel from announcing it by ARP.
+// Package realserver makes a machine a real server of a director that forwards by direct routing: it gives the machine
+// the virtual address on its loopback interface and keeps the kernel from announcing that address by ARP.
 //
-// The address on lo lets the kernel take packets that the director passes on
-// with their destination unchanged. Linux would answer ARP for it on every
-// interface, and the real server would draw the clients' packets away from
-// the director; arp_ignore = 1 makes an interface answer only for its own
-// addresses. arp_announce = 2 keeps the address out of the ARP requests that
-// the machine sends while it answers a client. The kernel uses the larger of
-// the values of "all" and of the interface, so that raising "all" is enough;
-// "lo" is raised too, for administrators who check there. IPv6 needs none of
-// it: its neighbour discovery answers only for addresses of the interface
-// that was asked.
+// The address on lo lets the kernel take packets that the director passes on with their destination unchanged. Linux
+// would answer ARP for that address on every interface, and the real server would draw the clients' packets away from
+// the director; arp_ignore = 1 makes an interface answer only for its own addresses. arp_announce = 2 keeps the address
+// out of the ARP requests that the machine sends while it answers a client. The kernel uses the larger of the values of
+// "all" and of the interface, so that raising "all" is enough; "lo" is raised too, for administrators who check that
+// interface. IPv6 needs neither setting: its neighbour discovery answers only for addresses of the interface that was
+// asked.
 //
 // While the machine is the director itself the address is taken off lo and
 // put on an interface by package agents/address. Both settings stay as they
@@ -38,8 +34,8 @@ type Host struct {
 	Dir string
 }
 
-// Suspend takes the addresses off lo, whoever has put them there, while this
-// machine is the director. Only the same owner can put them back.
+// Suspend takes the addresses off lo, whoever has added them, while this machine is the director. Only the same owner
+// can put them back.
 func (h *Host) Suspend(owner string, addrs ...netip.Addr) (changed []string, err error) {
 	changed, err = h.transact(func(c *transaction) error {
 		for _, a := range addrs {
@@ -59,10 +55,8 @@ func (h *Host) Suspend(owner string, addrs ...netip.Addr) (changed []string, err
 	return changed, wrap(err, "remove %s from lo", joinAddresses(addrs))
 }
 
-// Release drops an owner's claims.
-// An address without owners is removed from lo, unless it was there
-// before the first claim. The ARP settings are restored with the last IPv4
-// address.
+// Release drops an owner's claims. An address without owners is removed from lo, unless the address was on lo before
+// the first claim. The ARP settings are restored with the last IPv4 address.
 func (h *Host) Release(owner string) (changed []string, err error) {
 	if _, err := os.Stat(h.file()); errors.Is(err, os.ErrNotExist) {
 		return nil, nil // there are no claims
@@ -180,8 +174,8 @@ func (c *transaction) claim(a netip.Addr) (*claim, error) {
 // the changes can be undone after a crash.
 func (c *transaction) commit() error {
 	var gone []netip.Addr
-	// The ARP settings are raised for addresses on lo. They stay raised while an
-	// address is suspended: it will come back, and they do not harm a director.
+	// The ARP settings are raised for addresses on lo. The settings stay raised while an address is suspended: the
+	// address will come back, and the settings do not harm a director.
 	var suppressARP, keepSettings bool
 	for a, x := range c.state.Addresses {
 		if len(x.Owners) == 0 {

@@ -41,8 +41,8 @@ func (k kernel) onLoopback(a netip.Addr) []network.Address {
 	return slices.DeleteFunc(slices.Clone(k.Find(a)), func(x network.Address) bool { return x.Index != loopbackIndex })
 }
 
-// add puts a permanent address on lo. Host scope keeps the kernel from choosing it as the source of
-// new connections. IPv6 has no host scope; that the address is deprecated has the same effect.
+// add puts a permanent address on lo. Host scope keeps the kernel from choosing the address as the source of new
+// connections. IPv6 has no host scope; that the address is deprecated has the same effect.
 func (k kernel) add(a netip.Addr) error {
 	x := network.Address{IP: a, Bits: a.BitLen(), Index: loopbackIndex}
 	if a.Is4() {

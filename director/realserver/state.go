@@ -24,7 +24,7 @@ type state struct {
 	Addresses map[netip.Addr]*claim `json:"addresses"`
 	// Settings are those that were raised, with the values found.
 	Settings map[string]int `json:"settings,omitempty"`
-	written  []byte         // as it is in the file
+	written  []byte         // the state as stored in the file
 }
 
 // claim records the owners of one address.
@@ -32,7 +32,7 @@ type claim struct {
 	Owners []string `json:"owners"`
 	// Found is set if the address was on lo before the first claim.
 	Found bool `json:"found,omitempty"`
-	// SuspendedBy is the owner for whom it is off lo.
+	// SuspendedBy is the owner that has taken the address off lo.
 	SuspendedBy string `json:"suspended_by,omitempty"`
 }
 
@@ -100,7 +100,7 @@ func (h *Host) load() (*state, error) {
 			return nil, fmt.Errorf("%s cannot be read: %w; the addresses on lo stay unchanged until you fix or remove the file", h.file(), err)
 		}
 	}
-	boot, _ := sysclock.BootID() // without it, all state counts as of this boot
+	boot, _ := sysclock.BootID() // without the boot ID, all state counts as of this boot
 	if s.Boot != boot {
 		s = &state{Boot: boot}
 	}

@@ -15,8 +15,7 @@ import (
 // is a copy: the caller may keep it. Times are Unix milliseconds.
 type Director struct {
 	Name string `json:"name"` // of [ipvs.NAME], or FILE/VIRTUAL of an ldirectord.cf
-	// Group and Resource identify the resource that runs the director; empty: no
-	// group names it.
+	// Group and Resource identify the resource that runs the director; empty: no group names the director.
 	Group    string `json:"group,omitempty"`
 	Resource string `json:"resource,omitempty"`
 	Role     Role   `json:"role"`
@@ -28,22 +27,21 @@ type Director struct {
 	// what had been changed; 0: never.
 	Repaired int64  `json:"repaired,omitempty"`
 	Drift    string `json:"drift,omitempty"`
-	// Error explains why the kernel's table is wrong, and what to do; empty: it
-	// is correct.
+	// Error explains why the kernel's table is wrong, and what to do; empty: the table is correct.
 	Error  string      `json:"error,omitempty"`
-	Output diag.Output `json:"output,omitempty"` // the error in an ldirectord.cf, which may quote it
+	Output diag.Output `json:"output,omitempty"` // the error in an ldirectord.cf, which may quote the file
 }
 
 // Role is what a node does for a director.
 type Role string
 
 const (
-	// RoleActive: the group runs here, and so the table is here.
+	// RoleActive means that this node runs the group, and therefore has the table.
 	RoleActive Role = "active"
-	// RoleStandby: the servers are checked here, so that the table is right at
-	// once after a failover; there is no table.
+	// RoleStandby means that this node has no table, but checks the servers, so that the table is correct immediately
+	// after a failover.
 	RoleStandby Role = "standby"
-	// RoleEverywhere: the table is here although the group runs elsewhere (everywhere = true).
+	// RoleEverywhere means that this node has the table although the group runs elsewhere (everywhere = true).
 	RoleEverywhere Role = "everywhere"
 )
 
@@ -63,7 +61,7 @@ type Service struct {
 	Weight     int  `json:"weight"`
 	Quorum     int  `json:"quorum"`
 	QuorumLost bool `json:"quorum_lost,omitempty"`
-	// Fallback is the fallback server, where there is one; FallbackInUse: it serves now.
+	// Fallback is the fallback server, if any. FallbackInUse is set while that server is serving.
 	Fallback      string `json:"fallback,omitempty"`
 	FallbackInUse bool   `json:"fallback_in_use,omitempty"`
 
@@ -78,7 +76,7 @@ type ServerState string
 const (
 	ServerUp       ServerState = "up"
 	ServerDown     ServerState = "down"
-	ServerUnproven ServerState = "unproven" // not decided yet; it counts as down
+	ServerUnproven ServerState = "unproven" // not decided yet; the server counts as down
 )
 
 // Server is one real server of a service.
@@ -102,8 +100,8 @@ type Server struct {
 	Inactive int      `json:"inactive"`
 	Traffic  *Traffic `json:"traffic,omitempty"` // nil: not in this node's table
 
-	// Override is the operator's override: drain, disable, or empty. OverrideBy and
-	// OverrideAt record who gave it and when.
+	// Override is the operator's override: drain, disable, or empty. OverrideBy and OverrideAt record who set the
+	// override and when.
 	Override   string `json:"override,omitempty"`
 	OverrideBy string `json:"override_by,omitempty"`
 	OverrideAt int64  `json:"override_at,omitempty"`
@@ -131,7 +129,7 @@ type Sync struct {
 	State     string `json:"state"` // master, backup, off
 	Interface string `json:"interface,omitempty"`
 	ID        int    `json:"id"`
-	Error     string `json:"error,omitempty"` // why it does not run as configured
+	Error     string `json:"error,omitempty"` // why the synchronisation does not run as configured
 }
 
 // Count summarises a director's servers. A server in several services counts

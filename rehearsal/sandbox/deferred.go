@@ -13,9 +13,10 @@ import (
 	"haven/internal/process"
 )
 
-// An overlay keeps its device busy even after the machine has unmounted it, and nobody knows beforehand which file systems
-// a service uses. So the mount of a further device is deferred: the sandbox has a symbolic link in place of the mount point.
-// Any path that leads through the link changes its access time. Run then begins again, and shows that mount.
+// An overlay keeps its device busy even after the machine has unmounted the device, and nobody knows beforehand which
+// file systems a service uses. So the mount of a further device is deferred: the sandbox has a symbolic link in place
+// of the mount point. Any path that leads through the link changes the link's access time. Run then begins again, and
+// shows that mount.
 
 const (
 	linkInterval = 50 * time.Millisecond // between two looks at the links
@@ -26,8 +27,8 @@ const (
 // systemDirs are used by nearly every service or by systemd. To defer their mounts would only cost time.
 var systemDirs = []string{"/etc", "/run", "/tmp", "/usr/local", "/var/lib", "/var/log/journal", "/var/tmp"}
 
-// deferMounts divides the visible mounts into those that get an overlay and those that get a link. needed has the mount points
-// that earlier attempts have used. A mount below a deferred one is in neither list.
+// deferMounts divides the visible mounts into those that get an overlay and those that get a link. needed has the mount
+// points that earlier attempts have used. A mount below a deferred mount is in neither list.
 func deferMounts(visible []mountinfo.Mount, needed []string) (shown []mountinfo.Mount, deferred []string) {
 	busy := map[string]bool{} // by device
 	for _, m := range visible {
@@ -51,7 +52,7 @@ func deferMounts(visible []mountinfo.Mount, needed []string) (shown []mountinfo.
 // releaseMounts unmounts the supervisor's copies of the mounts that are not shown. Unless the machine's mounts are shared,
 // such a copy would outlast the original.
 func releaseMounts(all, shown []mountinfo.Mount) {
-	var points []string // once for each mount, since they may be stacked
+	var points []string // once for each mount, since mounts may be stacked
 	for _, m := range all {
 		hasSamePoint := func(other mountinfo.Mount) bool { return other.Point == m.Point }
 		if !isWithin(m.Point, kernelDirs...) && !slices.ContainsFunc(shown, hasSamePoint) {
@@ -65,8 +66,8 @@ func releaseMounts(all, shown []mountinfo.Mount) {
 	}
 }
 
-// secondLink returns the link to which that of the i-th deferred mount leads. A read-only mount records no access time, and
-// with ProtectSystem=strict a service has few writable mounts other than /dev/shm.
+// secondLink returns the link to which the first link of the i-th deferred mount leads. A read-only mount records no
+// access time, and with ProtectSystem=strict a service has few writable mounts other than /dev/shm.
 func secondLink(i int) string {
 	return "/dev/shm/.deferred-" + strconv.Itoa(i)
 }
@@ -74,7 +75,7 @@ func secondLink(i int) string {
 // placeLinks replaces the i-th deferred mount point by its links. It runs inside the sandbox.
 func placeLinks(i int, point string) error {
 	if os.Rename(point, point+coveredSuffix) != nil {
-		return nil // the mount has just gone, or another one covers it
+		return nil // the mount has just gone, or another mount covers the mount point
 	}
 	for link, target := range map[string]string{point: secondLink(i), secondLink(i): ".nowhere"} {
 		if err := os.Symlink(target, link); err != nil {

@@ -19,7 +19,8 @@ const (
 	drainTime = 100 * time.Millisecond
 )
 
-// fileWatcher records which files the sandbox opens; see fanotify(7). If the kernel does not allow that, it records nothing.
+// fileWatcher records which files the sandbox opens; see fanotify(7). If the kernel does not allow fanotify, the
+// watcher records nothing.
 type fileWatcher struct {
 	events  *os.File        // nil if there is no fanotify
 	written map[string]bool // by each path that was opened
@@ -40,8 +41,8 @@ func newFileWatcher() *fileWatcher {
 // watcherFD is the descriptor of the supervisor's fileWatcher in init.
 const watcherFD = 3
 
-// startWatching makes the supervisor's fileWatcher record. Init calls it once it has prepared the sandbox, so that only
-// the files of the services are recorded.
+// startWatching makes the supervisor's fileWatcher record. Init calls this function after preparing the sandbox, so
+// that only the files of the services are recorded.
 func startWatching(overlays []overlay) {
 	defer unix.Close(watcherFD)
 	const events = unix.FAN_OPEN | unix.FAN_CLOSE_WRITE | unix.FAN_ONDIR
@@ -68,7 +69,7 @@ func (w *fileWatcher) read() {
 	}
 }
 
-// record notes the file of an event, and closes it.
+// record notes the file of an event, and closes the event's descriptor.
 func (w *fileWatcher) record(fd int, written bool) {
 	defer unix.Close(fd)
 	path, err := os.Readlink("/proc/self/fd/" + strconv.Itoa(fd))
@@ -96,8 +97,8 @@ func (w *fileWatcher) finish() (opened, written []string) {
 	return opened, written
 }
 
-// newPaths returns what the services have left in the upper layers of the overlays. A rename or a new directory opens no
-// file, so a fileWatcher misses it.
+// newPaths returns what the services have left in the upper layers of the overlays. A rename or a new directory opens
+// no file, so a fileWatcher misses such changes.
 func newPaths(s spec) (paths []string) {
 	for _, o := range s.Overlays {
 		_ = filepath.WalkDir(o.Upper, func(upper string, entry fs.DirEntry, err error) error {
@@ -114,7 +115,7 @@ func newPaths(s spec) (paths []string) {
 	return paths
 }
 
-// isOwnPath reports whether the sandbox creates a path for itself, whatever runs in it.
+// isOwnPath reports whether the sandbox creates a path for itself, whatever runs in the sandbox.
 func (s spec) isOwnPath(path string) bool {
 	if slices.Contains(s.Deferred, strings.TrimSuffix(path, coveredSuffix)) {
 		return true
@@ -123,15 +124,16 @@ func (s spec) isOwnPath(path string) bool {
 	return isWithin(path, systemdStateDirs...) || slices.ContainsFunc(s.HiddenMounts, isBelowPath)
 }
 
-// isNew reports whether an entry of an upper layer has a new name or new content. The kernel also copies an entry there
-// when its owner or mode changes, or something below it, and tells these cases apart by extended attributes.
+// isNew reports whether an entry of an upper layer has a new name or new content. The kernel also copies an entry to
+// the upper layer when the entry's owner or mode changes, or when something below the entry changes, and tells these
+// cases apart by extended attributes.
 func isNew(upper string, kind fs.FileMode) bool {
 	has := func(attribute string) bool {
 		_, err := unix.Lgetxattr(upper, "trusted.overlay."+attribute, nil)
 		return err == nil
 	}
 	switch {
-	case has("redirect"): // it was renamed
+	case has("redirect"): // the entry was renamed
 		return true
 	case kind.IsRegular():
 		return !has("metacopy")

@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// runInit is process 1 of the sandbox. It still has the machine's privileges, and uses them for the mounts that protect the
-// kernel. The payload gets a copy of those in its user namespace, where they can be neither unmounted nor made writable;
-// see "Restrictions on mount namespaces" in mount_namespaces(7).
+// runInit is process 1 of the sandbox. It still has the machine's privileges, and uses them for the mounts that protect
+// the kernel. The payload gets a copy of those mounts in its user namespace, where they can be neither unmounted nor
+// made writable; see "Restrictions on mount namespaces" in mount_namespaces(7).
 func runInit(s spec) error {
 	if err := enterRoot(); err != nil {
 		return fmt.Errorf("enter the root of a sandbox: %w", err)
@@ -79,7 +79,7 @@ func prepareFiles(s spec) error {
 }
 
 // mountEmpty mounts an empty directory, whether the machine lacks the mount point or has files below it. Every user may
-// write there, because only the real storage knows its owner.
+// write to the directory, because only the real storage knows its owner.
 func mountEmpty(point string) error {
 	if os.MkdirAll(point, 0o755) != nil {
 		return nil // such as the mount of a single file, which must not prevent every rehearsal
@@ -120,8 +120,8 @@ func enterRoot() error {
 	return protectProc()
 }
 
-// protectProc makes all of /proc read-only, except for the processes and the sandbox's own network. Much of it asks only for
-// user ID 0, not for a capability. With these mounts on top, the kernel also refuses to mount another /proc.
+// protectProc makes all of /proc read-only, except for the processes and the sandbox's own network. Much of /proc asks
+// only for user ID 0, not for a capability. With these mounts on top, the kernel also refuses to mount another /proc.
 func protectProc() error {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
@@ -151,7 +151,8 @@ func protectProc() error {
 // readyFD is the pipe that the payload closes when its namespaces are set up.
 const readyFD = 3
 
-// startPayload starts the payload in the remaining namespaces, and returns its PID when it has set them up.
+// startPayload starts the payload in the remaining namespaces, and returns its PID when the payload has set up those
+// namespaces.
 func startPayload(s spec) (pid int, err error) {
 	cmd := stageCommand(context.Background(), stagePayload)
 	cmd.Stdout = os.Stdout
@@ -160,7 +161,7 @@ func startPayload(s spec) (pid int, err error) {
 		Cloneflags:                 unix.CLONE_NEWUSER | unix.CLONE_NEWNS | unix.CLONE_NEWNET | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC,
 		GidMappingsEnableSetgroups: true,
 	}
-	if s.Scope != "" { // otherwise this would let it mount the caller's control group
+	if s.Scope != "" { // otherwise this would let the payload mount the caller's control group
 		cmd.SysProcAttr.Cloneflags |= unix.CLONE_NEWCGROUP
 	}
 	cmd.SysProcAttr.UidMappings, err = identityMap("/proc/self/uid_map")

@@ -16,8 +16,8 @@ const journalTimeout = 15 * time.Second
 // LastMessages returns the last lines that were logged since a time by processes that have ended, oldest first. Call it inside
 // a sandbox. It returns nothing if there is no journal.
 //
-// It does not ask for a unit, because journald often cannot tell the unit of a process that exits at once. Nor does it have
-// to: the journal of a sandbox has no unrelated services.
+// LastMessages does not ask for a unit, because journald often cannot tell the unit of a process that exits at once.
+// Nor is a unit needed: the journal of a sandbox has no unrelated services.
 func LastMessages(since time.Time) (lines []string) {
 	if _, err := os.Stat("/run/systemd/system"); err != nil {
 		return nil // any journal files are the machine's

@@ -25,8 +25,9 @@ const (
 	scopeTimeout   = 10 * time.Second
 )
 
-// slice contains the scopes of all sandboxes, so that the kernel limits their sum. It remains when it is empty, because
-// stopping it would race with the start of the next sandbox. A further dash in its name would add a level of slices.
+// slice contains the scopes of all sandboxes, so that the kernel limits their sum. The slice remains when empty,
+// because stopping the slice would race with the start of the next sandbox. A further dash in its name would add a
+// level of slices.
 const slice = "system-haven_sandboxes.slice"
 
 // availableMemory returns MemAvailable of proc_meminfo(5), in bytes.
@@ -43,8 +44,8 @@ func availableMemory() (uint64, error) {
 	return kibibytes << 10, nil
 }
 
-// confine takes the caller's privileges in scheduling from a process group that has not begun its work. With systemd, it
-// moves the process into a scope with limits, and returns the scope's name.
+// confine resets the scheduling privileges that a process group has inherited from the caller, before the group begins
+// its work. With systemd, it moves the process into a scope with limits, and returns the scope's name.
 func confine(ctx context.Context, pid int, memory uint64, timeout time.Duration) (scope string, err error) {
 	_ = unix.Setpriority(unix.PRIO_PGRP, pid, 0) // fails only if the caller is nicer than that
 	if err := os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", pid), []byte("1000"), 0); err != nil {
@@ -116,8 +117,8 @@ func startScope(ctx context.Context, name string, memory uint64, properties []sd
 	}
 }
 
-// newCgroup makes the control group that the sandbox's systemd manages. It is below the scope's, so that nothing inside
-// can raise the limits, and systemd removes it with the scope.
+// newCgroup makes the control group that the sandbox's systemd manages. The new group is below the scope's group, so
+// that nothing inside can raise the limits, and systemd removes the new group with the scope.
 func newCgroup(scope string, mounts []mountinfo.Mount) (*os.File, error) {
 	text, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {

@@ -109,7 +109,7 @@ func (n networkCopy) create() error {
 	return nil
 }
 
-// create makes the interface as a veth pair, whose other end gives it a carrier and answers nothing.
+// create makes the interface as a veth pair, whose other end provides a carrier and answers nothing.
 func (i interfaceCopy) create(h *netlink.Handle, otherEnd string) error {
 	link, err := h.LinkByName(i.Name) // lo, and the fallback devices of tunnels, exist in every namespace
 	if err != nil {
@@ -122,7 +122,8 @@ func (i interfaceCopy) create(h *netlink.Handle, otherEnd string) error {
 		return err
 	}
 
-	// Some addresses exist already, and not every gateway is valid here. A service that misses one fails on every node.
+	// Some addresses exist already, and not every gateway is valid in the sandbox. A service that needs a missing
+	// address or gateway fails on every node.
 	for _, prefix := range i.Addresses {
 		ipNet := &net.IPNet{IP: prefix.Addr().AsSlice(), Mask: net.CIDRMask(prefix.Bits(), prefix.Addr().BitLen())}
 		_ = h.AddrAdd(link, &netlink.Addr{IPNet: ipNet, Flags: unix.IFA_F_NODAD})

@@ -17,7 +17,8 @@ func runPayload(s spec, f Func) (json.RawMessage, error) {
 	if err := s.Network.create(); err != nil {
 		return nil, fmt.Errorf("create the network of a sandbox: %w", err)
 	}
-	// This /sys has the sandbox's interfaces. The kernel allows it only read-only, as the one beneath it is.
+	// This /sys has the sandbox's interfaces. The kernel allows only a read-only mount, because the /sys underneath is
+	// read-only.
 	const restricted = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
 	if err := mount("sysfs", "/sys", "sysfs", restricted|unix.MS_RDONLY, ""); err != nil {
 		return nil, err
@@ -26,8 +27,8 @@ func runPayload(s spec, f Func) (json.RawMessage, error) {
 		if err := mount("cgroup2", "/sys/fs/cgroup", "cgroup2", restricted, ""); err != nil {
 			return nil, err
 		}
-		// systemd mounts a unit's credentials in another mount namespace, and needs that to propagate back. In a container
-		// it does not arrange that itself. These mounts have no peers outside the sandbox.
+		// systemd mounts a unit's credentials in another mount namespace, and needs those mounts to propagate back. In
+		// a container systemd does not set up the propagation itself. These mounts have no peers outside the sandbox.
 		if err := mount("", "/", "", unix.MS_REC|unix.MS_SHARED, ""); err != nil {
 			return nil, err
 		}

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// staging is where the supervisor mounts the tmpfs that takes all writes. It covers a directory that every machine has
-	// and the sandbox does not show, so that nothing has to be created on the machine.
+	// staging is where the supervisor mounts the tmpfs that takes all writes. The tmpfs covers a directory that every
+	// machine has and the sandbox does not show, so that nothing has to be created on the machine.
 	staging = "/dev/shm"
 	newRoot = staging + "/root"
 )
@@ -59,8 +59,8 @@ func visibleMounts(all []mountinfo.Mount, hidden []string) (visible []mountinfo.
 	return visible
 }
 
-// bindMountsOf returns the mount points at which parts of the given mounts were mounted again. A second mount of the whole
-// is not among them: it may be the source of a bind mount, which every node has.
+// bindMountsOf returns the mount points at which parts of the given mounts were mounted again. A second mount of the
+// whole file system is left out, because such a mount may be the source of a bind mount, which every node has.
 func bindMountsOf(all []mountinfo.Mount, points []string) (found []string) {
 	for _, original := range all {
 		if !slices.Contains(points, original.Point) {
@@ -84,8 +84,8 @@ type overlay struct {
 
 // buildRoot mounts the sandbox's file systems below newRoot.
 //
-// It must not write below newRoot by a path from the machine: until init has made that its root, an absolute symbolic
-// link there leads to the machine's files.
+// buildRoot must not write below newRoot by a path from the machine: until init has made newRoot its root, an absolute
+// symbolic link below newRoot leads to the machine's files.
 func buildRoot(mounts []mountinfo.Mount, writeLimit uint64) (overlays []overlay, err error) {
 	if err := mount("tmpfs", staging, "tmpfs", 0, fmt.Sprintf("mode=755,size=%d", writeLimit)); err != nil {
 		return nil, err
@@ -101,7 +101,7 @@ func buildRoot(mounts []mountinfo.Mount, writeLimit uint64) (overlays []overlay,
 			return nil, fmt.Errorf("a sandbox needs an overlay of the root file system: %w", err)
 		}
 		if err != nil || !isDir {
-			continue // such as a mount that has just gone; a service that misses it fails on every node
+			continue // such as a mount that has just gone; a service that needs the mount fails on every node
 		}
 		readOnly := mountinfo.HasOption(m.Options, "ro") || mountinfo.HasOption(m.SuperOptions, "ro")
 		overlays = append(overlays, overlay{Point: m.Point, Upper: layers + "/upper", ReadOnly: readOnly})
@@ -109,9 +109,9 @@ func buildRoot(mounts []mountinfo.Mount, writeLimit uint64) (overlays []overlay,
 	return overlays, buildDev()
 }
 
-// copyMount shows a mount in the sandbox. layers is a new directory for what is written to it.
+// copyMount shows a mount in the sandbox. layers is a new directory for what is written to that mount.
 func copyMount(m mountinfo.Mount, layers string) (isDir bool, err error) {
-	// The options of an overlay name it by its descriptor, because its path could have commas or colons.
+	// The options of an overlay name the lower layer by its descriptor, because its path could have commas or colons.
 	lower, err := unix.Open(m.Point, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return false, err
@@ -199,7 +199,7 @@ func mount(source, target, fsType string, flags uintptr, options string) error {
 	return nil
 }
 
-// bindReadOnly mounts source on target. If that cannot be made read-only, it is unmounted again.
+// bindReadOnly mounts source on target. If the mount cannot be made read-only, it is unmounted again.
 func bindReadOnly(source, target string) error {
 	if err := mount(source, target, "", unix.MS_BIND, ""); err != nil {
 		return err

@@ -11,9 +11,9 @@ import (
 	"haven/internal/process"
 )
 
-// running describes the machine's processes. A sandbox has none of them, and so must not have their sockets and PID files: a
-// service would refuse to start there only because it runs on the machine. What a dead process has left behind stays, since a
-// real start would find that too.
+// running describes the machine's processes. A sandbox has none of these processes, and so must not have their sockets
+// and PID files: a service would refuse to start in the sandbox only because the same service runs on the machine. What
+// a dead process has left behind stays, since a real start would find that too.
 type running struct {
 	PIDs    []int
 	Sockets []string // the paths of the Unix sockets that are bound
@@ -22,7 +22,8 @@ type running struct {
 // maxPIDFileSize is the size in bytes above which a file is not taken for a PID file.
 const maxPIDFileSize = 256
 
-// findRunning looks at the machine. The supervisor can call it, because it still has the machine's /proc and network.
+// findRunning looks at the machine. The supervisor can call this function, because the supervisor still has the
+// machine's /proc and network.
 func findRunning() (r running, err error) {
 	table, err := os.ReadFile("/proc/net/unix")
 	if err != nil {

@@ -1,5 +1,5 @@
 // Package sandbox runs a function in a throw-away copy of this machine. The copy has the machine's files, users, units,
-// host name and addresses, and its own systemd if the machine has one. Nothing in it reaches the machine:
+// host name and addresses, and its own systemd if the machine has one. Nothing in the copy reaches the machine:
 //
 //   - Each local file system that is used is the lower layer of an overlay whose upper layer is in memory. Sockets and
 //     FIFOs do not work through an overlay. Network file systems and devices are absent.
@@ -9,9 +9,9 @@
 //
 // That guards against accidents, not against a hostile program: the user IDs are the machine's own.
 //
-// The calling program executes itself three times, and must pass each of them to [Main]. The supervisor watches the
-// sandbox from outside, init becomes its process 1, and the payload runs the function. See namespaces(7),
-// user_namespaces(7) and Documentation/filesystems/overlayfs.rst of Linux.
+// The calling program executes itself three times, and must pass each of these invocations to [Main]. The supervisor
+// watches the sandbox from outside, init becomes the sandbox's process 1, and the payload runs the function. See
+// namespaces(7), user_namespaces(7) and Documentation/filesystems/overlayfs.rst of Linux.
 package sandbox
 
 import (
@@ -54,8 +54,8 @@ type Options struct {
 	OnIdle func() `json:"-"`
 }
 
-// Outcome is what a run has produced. The paths are sorted. They are incomplete if there are thousands, and none
-// is on one of the HiddenMounts. Opened is empty if the kernel does not allow fanotify(7).
+// Outcome is what a run has produced. The paths are sorted. The lists are incomplete if there are thousands of paths.
+// No path is on one of the HiddenMounts. Opened is empty if the kernel does not allow fanotify(7).
 type Outcome struct {
 	Output  json.RawMessage // of the function
 	Opened  []string        // files and directories
@@ -87,12 +87,13 @@ type reply struct {
 	Needed []string // deferred mount points that the sandbox has tried to use; then there is no outcome
 }
 
-// Run makes a sandbox, runs the function that the program passes to [Main] in it, and removes it. It needs root.
-// The function is interrupted, and begins again in a new sandbox, when it first uses a file system on a further device.
+// Run makes a sandbox, runs the function that the program passes to [Main] in the sandbox, and removes the sandbox. It
+// needs root. The function is interrupted, and begins again in a new sandbox, when it first uses a file system on a
+// further device.
 //
-// When ctx ends, the sandbox is killed at once. It also ends with the calling process. An error means that the function
-// has no result: the sandbox could not be made, has exceeded a limit, or was shut down from within. Run is safe for
-// concurrent use, and concurrent sandboxes share one limit on memory; see [ErrCrowded].
+// When ctx ends, the sandbox is killed at once. The sandbox also ends with the calling process. An error means that the
+// function has no result: the sandbox could not be made, has exceeded a limit, or was shut down from within. Run is
+// safe for concurrent use, and concurrent sandboxes share one limit on memory; see [ErrCrowded].
 func Run(ctx context.Context, o Options) (Outcome, error) {
 	if os.Geteuid() != 0 {
 		return Outcome{}, errors.New("a sandbox needs root")
@@ -122,8 +123,8 @@ func Run(ctx context.Context, o Options) (Outcome, error) {
 	}
 }
 
-// runSupervisor starts the supervisor as process 1 of a PID namespace, so that the kernel ends all others with it. Its mounts
-// go with its mount namespace.
+// runSupervisor starts the supervisor as process 1 of a PID namespace, so that the kernel ends all other processes when
+// the supervisor exits. The supervisor's mounts go with its mount namespace.
 func runSupervisor(ctx context.Context, s spec, memoryLimit uint64) (reply, error) {
 	var stdout bytes.Buffer
 	cmd := stageCommand(ctx, stageSupervisor)
@@ -174,7 +175,7 @@ func stageCommand(ctx context.Context, stage string) *exec.Cmd {
 }
 
 // Main runs a stage, and returns the exit code of the process. Call it before anything else if the program's first
-// argument is [Command], with the second.
+// argument is [Command], and pass the second argument as stage.
 func Main(stage string, f Func) int {
 	var s spec
 	var r reply

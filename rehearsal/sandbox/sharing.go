@@ -17,8 +17,8 @@ var ErrCrowded = errors.New("other rehearsals are using the memory")
 // machineMemory is the budget of all sandboxes of this process.
 var machineMemory = memoryBudget{measure: availableMemory}
 
-// memoryBudget lets overlapping sandboxes together take half of the memory that was available before the first of them.
-// It is safe for concurrent use.
+// memoryBudget lets overlapping sandboxes together take half of the memory that was available before the first sandbox
+// started. It is safe for concurrent use.
 type memoryBudget struct {
 	measure func() (available uint64, err error)
 
@@ -83,7 +83,8 @@ func (m *memoryShare) watch(ctx context.Context) error {
 	return nil
 }
 
-// check returns an error if the sandbox must end. The younger ones end first, so that the oldest can use the whole budget.
+// check returns an error if the sandbox must end. The younger sandboxes end first, so that the oldest can use the whole
+// budget.
 func (m *memoryShare) check(available uint64) error {
 	m.budget.mu.Lock()
 	defer m.budget.mu.Unlock()

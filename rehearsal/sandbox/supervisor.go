@@ -26,7 +26,7 @@ func supervise(s spec) (reply, error) {
 	_ = unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{Cur: 1, Max: 1})
 	unix.Umask(0o022)
 
-	// No mount from here reaches the machine.
+	// No mount made in this namespace reaches the machine.
 	if err := mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
 		return reply{}, err
 	}

@@ -18,8 +18,9 @@ import (
 	"haven/internal/process"
 )
 
-// The sandbox runs the machine's own systemd, so units have their real settings and dependencies. It must not boot,
-// though: a boot would start other services, and would create users and directories that a failover finds missing.
+// The sandbox runs the machine's own systemd, so units have their real settings and dependencies. That systemd must not
+// boot, though: a boot would start other services, and would create users and directories that a failover finds
+// missing.
 
 const (
 	target      = "haven-rehearsal.target"
@@ -85,11 +86,11 @@ func prepareSystemd(deferred []string) error {
 	return os.WriteFile("/run/systemd/system/"+target, []byte(targetUnit), 0o644)
 }
 
-// replaceMountUnits gives each deferred mount a unit whose start only follows its link. So a service that requires the mount
-// counts as using it.
+// replaceMountUnits gives each deferred mount a unit whose start only follows its link. So a service that requires the
+// mount counts as using the mount.
 func replaceMountUnits(deferred []string) error {
 	const (
-		dir  = "/run/systemd/system.control" // it takes precedence over /etc/systemd/system
+		dir  = "/run/systemd/system.control" // this directory takes precedence over /etc/systemd/system
 		text = "[Unit]\nDefaultDependencies=no\nConditionPathExists=%f\n[Mount]\nWhat=none\n"
 	)
 	if err := os.MkdirAll(dir, 0o755); err != nil {

@@ -8,8 +8,8 @@ import (
 )
 
 // InUse returns the files that a process has open or mapped now, such as its program, its modules and its logs. That
-// needs no Watcher, and so also works for a process that is older than this one. It reads only /proc; see proc_pid_fd(5)
-// and proc_pid_maps(5).
+// needs no Watcher, and so also works for a process that is older than the calling process. It reads only /proc; see
+// proc_pid_fd(5) and proc_pid_maps(5).
 func InUse(pid int) (events []Event) {
 	dir := "/proc/" + strconv.Itoa(pid)
 	add := func(name string, written bool) {

@@ -27,7 +27,7 @@ const (
 	maxChildren = 2000
 
 	// A process can be identified only while it lives, so events are read at once. After promptReads reads within
-	// promptPeriod, they are read once per batchInterval. The kernel then merges equal events, and drops the excess.
+	// promptPeriod, events are read once per batchInterval. The kernel then merges equal events, and drops the excess.
 	promptReads   = 1000
 	promptPeriod  = 30 * time.Second
 	batchInterval = 250 * time.Millisecond
@@ -48,7 +48,7 @@ var self = os.Getpid()
 type Event struct {
 	PID     int
 	Path    string
-	Written bool // it has written or created it
+	Written bool // the process has written or created the file
 }
 
 // Watcher watches trees of directories with fanotify(7). It is safe for concurrent use.
@@ -61,7 +61,7 @@ type Watcher struct {
 	skip  func(dir string) bool
 }
 
-// NewWatcher returns a Watcher without directories. It needs root and Linux 5.9. Most containers do not allow it.
+// NewWatcher returns a Watcher without directories. It needs root and Linux 5.9. Most containers do not allow fanotify.
 func NewWatcher() (*Watcher, error) {
 	// With file descriptors instead of names, each event would break the leases of Samba and NFS, and hold its mount.
 	fd, err := unix.FanotifyInit(unix.FAN_CLASS_NOTIF|unix.FAN_REPORT_DFID_NAME|unix.FAN_CLOEXEC|unix.FAN_NONBLOCK, unix.O_RDONLY)
@@ -71,8 +71,9 @@ func NewWatcher() (*Watcher, error) {
 	return &Watcher{file: os.NewFile(uintptr(fd), "fanotify"), dirs: map[string]string{}}, nil
 }
 
-// Watch replaces the watched directories by the roots and those below them, also future ones. In a large tree it leaves
-// out the deepest. It follows no link, and does not touch a directory for which skip is true. It may hang on a disk.
+// Watch replaces the watched directories by the roots and their subdirectories, including future subdirectories. In a
+// large tree it leaves out the deepest directories. It follows no link, and does not touch a directory for which skip
+// is true. It may hang on a disk.
 func (w *Watcher) Watch(roots []string, skip func(dir string) bool) {
 	w.mu.Lock()
 	w.skip = skip
@@ -112,7 +113,7 @@ func (w *Watcher) addTree(root string, skip func(dir string) bool) (ids []string
 			continue
 		}
 		id, err := w.add(dir)
-		if err != nil { // it is gone, or its file system has no IDs
+		if err != nil { // the directory is gone, or its file system has no IDs
 			continue
 		}
 		ids = append(ids, id)
@@ -136,7 +137,7 @@ func list(dir string) []os.DirEntry {
 		return nil
 	}
 	defer f.Close()
-	entries, _ := f.ReadDir(maxChildren) // after an error it has those before
+	entries, _ := f.ReadDir(maxChildren) // after an error, the entries read so far are returned
 	return entries
 }
 
@@ -254,8 +255,8 @@ type record struct {
 	dirID, name string
 }
 
-// decode returns the events in what was read. Each is a struct fanotify_event_metadata, a struct fanotify_event_info_fid
-// and a name. It leaves out the event of an overflow, which has only the first.
+// decode returns the events in what was read. Each is a struct fanotify_event_metadata, a struct
+// fanotify_event_info_fid and a name. It leaves out the event of an overflow, which has only the metadata.
 func decode(data []byte) (records []record) {
 	const (
 		maskAt       = 8

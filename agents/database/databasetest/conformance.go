@@ -43,7 +43,7 @@ type scenario struct {
 	t                *testing.T
 	f                Fixture
 	primary, replica *Node
-	rows             []int // those that must survive
+	rows             []int // the rows that must survive
 }
 
 // Rows that must not survive.
@@ -105,7 +105,7 @@ func (l *scenario) writeBlocked(row int) <-chan error {
 	return answer
 }
 
-// pair makes the replica follow, and the primary wait for it.
+// pair makes the replica follow, and the primary wait for the replica.
 func (l *scenario) pair() {
 	l.t.Helper()
 	l.replica.must(l.replica.Join(l.primary))

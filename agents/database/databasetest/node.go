@@ -45,7 +45,7 @@ type Fixture struct {
 type Node struct {
 	database.Server
 	Instance database.Instance
-	// Address has a loopback address and a port of its own. Connections to it come from 127.0.0.1.
+	// Address has a loopback address and a port of its own. Connections to this address come from 127.0.0.1.
 	Address netip.AddrPort
 	Peer    database.Peer
 	Service *Service
@@ -307,7 +307,7 @@ func (n *Node) CopyFrom(primary *Node) {
 			return err
 		}
 		for _, dir := range plan.Directories {
-			entries, _ := os.ReadDir(dir.Path) // it may be missing
+			entries, _ := os.ReadDir(dir.Path) // the directory may be missing
 			for _, e := range entries {
 				if dir.Owns(e.Name()) {
 					n.must(os.RemoveAll(filepath.Join(dir.Path, e.Name())))

@@ -20,9 +20,9 @@ import (
 
 // Service is a database.Service of plain child processes. Set its fields before the first Start.
 type Service struct {
-	// Command runs the server in the foreground. To use the environment of Start, run it by sh -c 'exec …'.
+	// Command runs the server in the foreground. To use the environment of Start, run the server by sh -c 'exec …'.
 	Command []string
-	// User runs it, if the test runs as root; empty: the test's user.
+	// User runs the server, if the test runs as root; empty: the test's user.
 	User string
 	// StopSignal goes to the main process at Stop; zero: SIGTERM.
 	StopSignal syscall.Signal
@@ -35,8 +35,8 @@ type Service struct {
 	last *processSet
 }
 
-// processSet is the processes of one start. They all inherit one pipe as descriptor 3. That finds them even
-// if they have a session of their own or have lost their parent, and the pipe ends when the last one does.
+// processSet is the processes of one start. They all inherit one pipe as descriptor 3. The pipe identifies even a
+// process that has its own session or has lost its parent, and closes when the last process exits.
 type processSet struct {
 	main   *os.Process
 	pipe   string // as in /proc/PID/fd
@@ -134,7 +134,7 @@ func (s *Service) Stop(ctx context.Context) error {
 	if r == nil {
 		return nil
 	}
-	_ = r.main.Signal(cmp.Or(s.StopSignal, syscall.SIGTERM)) // it may just have ended
+	_ = r.main.Signal(cmp.Or(s.StopSignal, syscall.SIGTERM)) // the process may just have ended
 	select {
 	case <-r.exited:
 		return nil
@@ -146,7 +146,7 @@ func (s *Service) Stop(ctx context.Context) error {
 // Kill implements database.Service.
 func (s *Service) Kill(ctx context.Context) error {
 	for r := s.running(); r != nil; r = s.running() {
-		_ = r.main.Kill() // it may have ended
+		_ = r.main.Kill() // the process may have ended
 		files, _ := filepath.Glob("/proc/[0-9]*/fd/3")
 		for _, file := range files {
 			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(filepath.Dir(file))))

@@ -61,7 +61,7 @@ func WithAside(data string, f func(aside string) error) error {
 	if err != nil {
 		return err
 	}
-	defer unix.Rmdir(path) //nolint:errcheck // it stays unless it is empty
+	defer unix.Rmdir(path) //nolint:errcheck // only an empty directory is removed
 	defer d.Close()
 	return f(d.Path(""))
 }
@@ -81,8 +81,8 @@ func makeAside(path string) (directory, error) {
 	return d, nil
 }
 
-// withContents calls f with the server's names in the directory, if it has any. It fails unless the directory belongs
-// to the UID owner.
+// withContents calls f with the names of the server's files in the directory, if any exist. It fails unless the
+// directory belongs to the UID owner.
 func (dir Directory) withContents(owner int, f func(d directory, names []string) error) error {
 	d, err := openDirectory(dir.Path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -112,7 +112,7 @@ func (dir Directory) MoveAside(ctx context.Context, runner process.Runner, owner
 		if err != nil {
 			return err
 		}
-		defer unix.Rmdir(aside) //nolint:errcheck // it stays unless it is empty
+		defer unix.Rmdir(aside) //nolint:errcheck // only an empty directory is removed
 		defer to.Close()
 		return moveEntries(ctx, runner, from, to, names)
 	})

@@ -1,5 +1,5 @@
 // Package datadir handles a database server's directories as root: it reads their files, plans a copy, and moves data
-// aside. The server's user controls these directories, so no link there may lead root to another file.
+// aside. The server's user controls these directories, so no link inside them may lead root to another file.
 package datadir
 
 import (
@@ -20,9 +20,10 @@ import (
 type CopyPlan struct {
 	// Directories has the data directory first. None is inside another that has no Patterns.
 	Directories []Directory
-	// Owner is the UID of the server's user. That user can choose the paths, so root empties only its directories.
+	// Owner is the UID of the server's user. That user can choose the paths, so root empties only directories that the
+	// user owns.
 	Owner int
-	Group int // the GID of that user; only MakeDataDirectory, WithScratch and WriteFile need it
+	Group int // the GID of that user; only MakeDataDirectory, WithScratch and WriteFile need the GID
 	// Keep has this node's own files in the data directory, parents first. Server.Copy puts them back with RestoreKept.
 	Keep []KeptFile
 }
@@ -101,14 +102,14 @@ type KeptFile struct {
 	Name     string // relative to the data directory
 	Mode     fs.FileMode
 	UID, GID int
-	Content  []byte // of a link: its target
+	Content  []byte // for a symbolic link, the link's target
 }
 
 // errNotOwned is openData's error for a directory of another user.
 var errNotOwned = diag.New("not owned by the server's user")
 
-// openData opens the data directory. The server's user can replace it with a link, and chooses the names of the kept
-// files, so root follows no link and accepts only that user's directory.
+// openData opens the data directory. The server's user can replace the directory with a link, and chooses the names of
+// the kept files, so root follows no link and accepts only that user's directory.
 func (p CopyPlan) openData() (*os.Root, error) {
 	path := p.Directories[0].Path
 	d, err := openDirectory(path)
@@ -122,9 +123,10 @@ func (p CopyPlan) openData() (*os.Root, error) {
 	return os.OpenRoot(d.Path("."))
 }
 
-// MakeDataDirectory creates the data directory if it is missing, and gives it to Owner if it is empty, as a new
-// file system is. configured is its path as the server's settings spell it. If that has a link which Owner could have
-// made, the directory must belong to Owner already: otherwise that user could get any empty or missing directory.
+// MakeDataDirectory creates the data directory if it is missing, and gives it to Owner if it is empty, as a new file
+// system is. configured is the directory's path as written in the server's settings. If that path has a link which
+// Owner could have made, the directory must belong to Owner already: otherwise that user could get any empty or missing
+// directory.
 func (p CopyPlan) MakeDataDirectory(configured string) error {
 	data := p.Directories[0]
 	if owner := statx(data.Path); owner.Mask != 0 && int(owner.Uid) == p.Owner {
@@ -153,8 +155,8 @@ func (p CopyPlan) MakeDataDirectory(configured string) error {
 	return d.Chown(p.Owner, p.Group)
 }
 
-// WithScratch calls f with a new directory of Owner inside the data directory, and then deletes it. Only Owner's
-// programs should write there.
+// WithScratch calls f with a new directory of Owner inside the data directory, and then deletes the new directory. Only
+// Owner's programs should write to that directory.
 func (p CopyPlan) WithScratch(f func(dir string) error) error {
 	const name = ".haven-copy"
 	root, err := p.openData()
@@ -181,8 +183,8 @@ func (p CopyPlan) WriteFile(name, text string) error {
 }
 
 // ReadKept returns the value for Keep: those of the paths that exist inside the data directory, with their parents.
-// data is that directory as the paths spell it. It does not read the contents of a directory. A data directory that is
-// missing or belongs to another user has nothing to keep.
+// data is that directory as written in the paths. ReadKept does not read the contents of a directory. A data directory
+// that is missing or belongs to another user has nothing to keep.
 func (p CopyPlan) ReadKept(data string, paths []string) (kept []KeptFile, err error) {
 	root, err := p.openData()
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errNotOwned) {

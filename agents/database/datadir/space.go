@@ -75,7 +75,7 @@ func measure(d directory, names []string) (size int64, err error) {
 type spaceNeeds map[uint64]spaceNeed
 
 type spaceNeed struct {
-	dir   string // the first on that device
+	dir   string // the first of the directories on the device
 	bytes int64
 }
 

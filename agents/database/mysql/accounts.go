@@ -15,8 +15,8 @@ import (
 // a per-node account, and the primary has such accounts only for the replicas that may acknowledge. The others
 // replicate with the shared account.
 
-// sharedAccount is the account that all nodes share. They also use it to query each other's positions and to make a
-// copy.
+// sharedAccount is the account that all nodes share. The nodes also use this account to query each other's positions
+// and to make a copy.
 const sharedAccount = "haven"
 
 var nodeAccountPattern = database.LazyRegexp(`^` + sharedAccount + `_\d+$`)
@@ -88,13 +88,14 @@ func (s *server) accountWorks(ctx context.Context) (bool, error) {
 	if c.maria {
 		return true, nil
 	}
-	// An earlier version of Haven has not granted this.
+	// An earlier version of Haven has not granted this privilege.
 	granted, err := c.row(ctx, "select 1 from information_schema.user_privileges where grantee = ? and privilege_type = 'BACKUP_ADMIN'",
 		"'"+sharedAccount+"'@'%'")
 	return granted != nil, err
 }
 
-// createAccount creates the account under a temporary name first, so that it never exists without its privileges.
+// createAccount creates the account under a temporary name first, so that the account never exists without its
+// privileges.
 func (c *session) createAccount(ctx context.Context, user, password string) error {
 	const draft = sharedAccount + "_new@'%'"
 	privileges := "replication slave"
@@ -113,7 +114,7 @@ func (c *session) createAccount(ctx context.Context, user, password string) erro
 	if err := c.exec(ctx, "create user "+draft+" identified by ? password expire never", password); err != nil {
 		return err
 	}
-	// Not translated: MySQL has kept the privilege's name.
+	// The statement is not translated, because MySQL has kept the privilege's name.
 	if _, err := c.conn.ExecContext(ctx, "grant "+privileges+" on *.* to "+draft); err != nil {
 		return diag.Errorf("cannot grant the account %s its privileges: %w", user, err)
 	}
@@ -135,7 +136,8 @@ func (c *session) killSessions(ctx context.Context, match func(user, command str
 }
 
 // checkAnonymous reports anonymous accounts for remote hosts, such as the one that mariadb-install-db creates for the
-// node's name. The server prefers a specific host to Haven's %. It returns nil if the server does not respond.
+// node's name. The server prefers a specific host to Haven's %. checkAnonymous returns nil if the server does not
+// respond.
 func checkAnonymous(ctx context.Context, o *options) []database.Setting {
 	accounts := o.peek(ctx, "select concat(quote(''), '@', quote(host)) from mysql.user where user = '' and host not in ('localhost', '%')")
 	if len(accounts) == 0 {

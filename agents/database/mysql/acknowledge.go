@@ -8,10 +8,11 @@ import (
 	"strconv"
 )
 
-// A replica acknowledges a transaction only as it arrives. One that came over an earlier connection is not sent again,
-// so its commit waits although the replica has it. A later write cannot be relied on to release it: only two group
-// commits fit into the binary log at a time. But when a replica requests the log from a file and an offset, the primary
-// treats that as an acknowledgement of everything before it. So Haven makes that request on the replica's behalf.
+// A replica acknowledges a transaction only as it arrives. A transaction that came over an earlier connection is not
+// sent again, so its commit waits although the replica has the transaction. A later write cannot be relied on to
+// release the commit: only two group commits fit into the binary log at a time. But when a replica requests the log
+// from a file and an offset, the primary treats that as an acknowledgement of everything before that position. So Haven
+// makes that request on the replica's behalf.
 
 // waitingCommits returns the number of commits that wait for a replica.
 func waitingCommits(semi map[string]string) int {
@@ -20,8 +21,8 @@ func waitingCommits(semi map[string]string) int {
 }
 
 // acknowledge releases the commits that a replica has received, if none has been released since the semi-sync status
-// before was read. Only a replica that may acknowledge counts, and only up to the position that it has reported.
-// It returns the accounts that those commits waited for.
+// before was read. Only a replica that may acknowledge counts, and only up to the position that the replica has
+// reported. acknowledge returns the accounts that those commits waited for.
 func (s *server) acknowledge(ctx context.Context, before map[string]string, replicas []replica) (counted []string, err error) {
 	err = s.withSession(ctx, func(c *session, _ status) error {
 		const released = "rpl_semi_sync_master_yes_tx"

@@ -8,7 +8,8 @@ import (
 	"haven/agents/database"
 )
 
-// Applier implements database.Server. MySQL is not supported: it hands the work of an ALTER TABLE to other threads.
+// Applier implements database.Server. MySQL is not supported: its applier hands the work of an ALTER TABLE to other
+// threads.
 func (s *server) Applier(ctx context.Context) (applier database.Applier, err error) {
 	err = s.withSession(ctx, func(c *session, st status) error {
 		if !c.maria {

@@ -12,9 +12,9 @@ import (
 // commitPatience is how long waiting commits may go without an acknowledgement before they count as stuck.
 const commitPatience = 100 * time.Millisecond
 
-// binlogStatus returns SHOW MASTER STATUS, or errCommitsWait while commits are stuck. The statement needs the lock of the
-// binary log, which a group commit holds while it queues behind one that waits for a replica. It would block until they
-// are released, and keep its connection even after its client has given up.
+// binlogStatus returns SHOW MASTER STATUS, or errCommitsWait while commits are stuck. The statement needs the lock of
+// the binary log, which a group commit holds while it queues behind another group commit that waits for a replica. The
+// statement would block until the commits are released, and keep its connection even after its client has given up.
 func (c *session) binlogStatus(ctx context.Context) (map[string]string, error) {
 	const released = "rpl_semi_sync_master_yes_tx"
 	before, err := c.semiSyncStatus(ctx)
@@ -32,7 +32,8 @@ func (c *session) binlogStatus(ctx context.Context) (map[string]string, error) {
 		return nil, errCommitsWait
 	}
 
-	// In capitals it is not translated: MySQL had this statement until 8.4, and has never had SHOW SOURCE STATUS.
+	// A statement in capitals is not translated: MySQL had this statement until 8.4, and has never had SHOW SOURCE
+	// STATUS.
 	row, err := c.row(ctx, "SHOW MASTER STATUS")
 	if hasErrorNumber(err, errSyntax) {
 		return c.row(ctx, "show binary log status")
@@ -40,8 +41,8 @@ func (c *session) binlogStatus(ctx context.Context) (map[string]string, error) {
 	return row, err
 }
 
-// binlogEnd returns the current binary log, without its directory, and the offset after its last commit. MariaDB tells
-// them without the log's lock. For MySQL it may return errCommitsWait.
+// binlogEnd returns the current binary log, without its directory, and the offset after its last commit. MariaDB
+// reports both without the log's lock. For MySQL, binlogEnd may return errCommitsWait.
 func (c *session) binlogEnd(ctx context.Context) (file string, offset int64, err error) {
 	var end map[string]string
 	var prefix string

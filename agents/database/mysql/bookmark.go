@@ -14,21 +14,22 @@ import (
 	"haven/internal/diag"
 )
 
-// bookmark is a point in a primary's history. GTIDs do not identify one: after a restore or RESET MASTER, the server
-// gives the same GTIDs to other transactions.
+// bookmark is a point in a primary's history. GTIDs do not identify such a point: after a restore or RESET MASTER, the
+// server gives the same GTIDs to other transactions.
 type bookmark struct {
 	file   string // a binary log, without its directory
 	offset int64  // in file
 	digest string // of the bytes before offset
-	// redo is InnoDB's durable log sequence number, or 0. It shows a restore of the data directory if the binary logs are
-	// elsewhere, and have stayed.
+	// redo is InnoDB's durable log sequence number, or 0. The number reveals a restore of the data directory if the
+	// binary logs are elsewhere, and were not restored.
 	redo uint64
 }
 
 // bookmarkFormat has the fields of a bookmark in their order.
 const bookmarkFormat = "%q %d %q %d"
 
-// Bookmark implements database.Server. A replica needs none: Detach does not trust one that has been restarted.
+// Bookmark implements database.Server. A replica needs no bookmark: Detach does not trust a replica that has been
+// restarted.
 func (s *server) Bookmark(ctx context.Context, previous string) (next string, err error) {
 	err = s.withSession(ctx, func(c *session, st status) error {
 		if !st.on("log_bin") {
@@ -56,8 +57,8 @@ func (s *server) Bookmark(ctx context.Context, previous string) (next string, er
 	return next, err
 }
 
-// bookmark returns the end of the server's history, and the directory of its binary logs. The file is empty if
-// the server cannot tell it now.
+// bookmark returns the end of the server's history, and the directory of its binary logs. The file is empty if the
+// server cannot report its current binary log now.
 func (c *session) bookmark(ctx context.Context) (b bookmark, dir string, err error) {
 	base, err := c.row(ctx, "select @@log_bin_basename name")
 	if err != nil {
@@ -69,10 +70,10 @@ func (c *session) bookmark(ctx context.Context) (b bookmark, dir string, err err
 	if err != nil && !errors.Is(err, errCommitsWait) { // an earlier bookmark can still be checked
 		return b, "", err
 	}
-	b.digest, _ = digestBefore(filepath.Join(dir, b.file), b.offset) // without it, the other fields still count
+	b.digest, _ = digestBefore(filepath.Join(dir, b.file), b.offset) // without a digest, the other fields still count
 
 	redo, err := c.variables(ctx, "show global status where variable_name in ('innodb_lsn_flushed', 'innodb_redo_log_flushed_to_disk_lsn')")
-	for _, value := range redo { // each kind of server has one of them
+	for _, value := range redo { // each kind of server has one of the two variables
 		b.redo, _ = strconv.ParseUint(value, 10, 64)
 	}
 	return b, dir, err
@@ -111,8 +112,8 @@ func isPurged(missing, current string) bool {
 	return name != oldName || number > oldNumber
 }
 
-// digestBefore returns a digest of the end of the last events before an offset. These have timestamps and checksums.
-// It leaves out the head of the file, which changes when the server closes it.
+// digestBefore returns a digest of the end of the last events before an offset. Events have timestamps and checksums.
+// The digest leaves out the head of the file, which changes when the server closes the file.
 func digestBefore(file string, offset int64) (string, error) {
 	const (
 		headSize = 32

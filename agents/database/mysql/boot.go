@@ -18,8 +18,8 @@ import (
 // Boot implements database.Server.
 //
 // After a crash MariaDB 10.6 and later can truncate the uncommitted transactions from its binary log, which are those
-// that waited for a replica. It then follows without a new copy. The last primary must never do that: its replicas
-// may have them (MDEV-33465).
+// that waited for a replica. The server then follows without a new copy. The last primary must never do that: its
+// replicas may have those transactions (MDEV-33465).
 func (s *server) Boot(ctx context.Context, superseded bool) error {
 	o, err := s.readOptions()
 	if err != nil {
@@ -78,8 +78,8 @@ func (s *server) start(ctx context.Context, o *options, as login, flags ...strin
 	return connectErr
 }
 
-// startTruncating starts the server in the replica role. On a former primary it keeps a copy of each binary log that the
-// recovery truncates. A replica loses only what it was applying, and fetches that again.
+// startTruncating starts the server in the replica role. On a former primary startTruncating keeps a copy of each
+// binary log that the recovery truncates. A replica loses only what it was applying, and fetches that again.
 func (s *server) startTruncating(ctx context.Context, o *options, logs, flags []string) error {
 	flags = append(flags, "--init-rpl-role=SLAVE", "--rpl-semi-sync-slave-enabled=1")
 	if o.wasReplica() {
@@ -136,7 +136,7 @@ func (o *options) crashedLogs() []string {
 		return nil
 	}
 	defer last.Close()
-	// The magic number has 4 bytes, and the flags of the first event are at 17. The lowest is
+	// The magic number has 4 bytes, and the flags of the first event are at 17. The lowest bit is
 	// LOG_EVENT_BINLOG_IN_USE_F.
 	var flags [1]byte
 	if _, err := last.ReadAt(flags[:], 4+17); err != nil || flags[0]&1 == 0 {

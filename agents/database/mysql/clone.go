@@ -15,8 +15,8 @@ import (
 	"haven/internal/process"
 )
 
-// MySQL is copied by its clone plugin. That needs a running server as the recipient, so an empty one is created first,
-// which also gives the replica a server_uuid of its own.
+// MySQL is copied by its clone plugin. That needs a running server as the recipient, so an empty server is created
+// first, which also gives the replica a server_uuid of its own.
 
 // donorHost returns the primary's host for CLONE, which does not accept an IPv6 address.
 func (from source) donorHost() string {
@@ -38,7 +38,8 @@ func checkDonor(ctx context.Context, remote *session, from source) error {
 	if plugin == nil {
 		return diag.Errorf("the server on %s runs without the clone plugin; run haven database prepare there", from.Node)
 	}
-	// An empty MEMORY table is no exception: at its first use the replica logs its truncation, an errant transaction.
+	// An empty MEMORY table is no exception: at the table's first use the replica logs a truncation, which is an errant
+	// transaction.
 	tables, err := remote.column(ctx, "select concat(table_schema, '.', table_name, ' (', engine, ')')"+userTables+
 		" and engine not in ('InnoDB', 'BLACKHOLE', 'FEDERATED') limit 5")
 	if len(tables) > 0 {
@@ -117,11 +118,11 @@ func (c *copier) prepareRecipient(ctx context.Context, recipient *session) error
 	return recipient.exec(ctx, "set global clone_valid_donor_list = ?", fmt.Sprint(c.from.donorHost(), ":", c.from.address.Port()))
 }
 
-// confirmClone restarts the server, which puts the cloned files in place only if all have arrived. Only then does it have
-// an identity.
+// confirmClone restarts the server, which puts the cloned files in place only if all have arrived. Only then does the
+// server have an identity.
 func (c *copier) confirmClone(ctx context.Context) error {
 	c.progress("starting the server", 0, 0)
-	if err := c.Service.Stop(ctx); err != nil { // some units restart it by themselves
+	if err := c.Service.Stop(ctx); err != nil { // some units restart the server by themselves
 		return err
 	}
 	if err := c.start(ctx, c.options, c.options.login); err != nil {

@@ -55,7 +55,8 @@ func (s *server) Copy(ctx context.Context, primary database.Peer, plan datadir.C
 	return s.Service.Stop(ctx)
 }
 
-// toolErrors matches the lines in which a server's tool reports errors. Its last lines are usually about its shutdown.
+// toolErrors matches the lines in which a server's tool reports errors. A tool's last lines are usually about its
+// shutdown.
 var toolErrors = database.LazyRegexp(`(?im)^.*(\berror\b|\bfailed\b|errno).*$`)
 
 // runTool runs a program that must succeed. An error quotes the program's first complaints.
@@ -110,11 +111,11 @@ func (c *copier) watch(ctx context.Context, transfer func(context.Context) error
 	}
 }
 
-// blockageTimeout is how long the primary may keep a copy from reaching a consistent point. Meanwhile the copy's request
-// for a lock can block other sessions. Tests shorten it.
+// blockageTimeout is how long the primary may keep a copy from reaching a consistent point. Meanwhile the copy's
+// request for a lock can block other sessions. Tests shorten the timeout.
 var blockageTimeout = 30 * time.Second
 
-// errCommitsBlockCopy is a deadlock that only the operator can resolve, because the ways out have a price.
+// errCommitsBlockCopy is a deadlock that only the operator can resolve, because each remedy has a cost.
 var errCommitsBlockCopy = diag.New("commits on the primary wait for a replica, and a copy cannot end while they do; " +
 	"bring another replica back, or set replication=synchronous until the copy is done")
 
@@ -124,8 +125,8 @@ type blockageDetector struct {
 	since    time.Time
 }
 
-// checkPrimary returns an error if the primary has blocked the copy for too long. If it does not answer, the transfer
-// fails by itself.
+// checkPrimary returns an error if the primary has blocked the copy for too long. If the primary does not answer, the
+// transfer fails by itself.
 func (c *copier) checkPrimary(ctx context.Context, d *blockageDetector) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -142,7 +143,7 @@ func (c *copier) checkPrimary(ctx context.Context, d *blockageDetector) error {
 	if time.Since(d.since) >= blockageTimeout {
 		return errCommitsBlockCopy
 	}
-	// A longer limit, because waiting commits are the more specific cause.
+	// This check has a longer limit, because waiting commits are the more specific cause.
 	const waiting = "select 1 from information_schema.processlist where user = ? and info like 'BACKUP STAGE%' and time >= ?"
 	if row, _ := remote.row(ctx, waiting, sharedAccount, 2*blockageTimeout.Seconds()); row != nil {
 		return diag.Errorf("the backup cannot get its lock on %s; wait for LOCK TABLES or a long statement to end "+

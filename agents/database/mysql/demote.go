@@ -23,8 +23,8 @@ var errCommitsWait = diag.New("commits are waiting for an unresponsive replica")
 // largeStatementRows is the number of changed rows whose rollback takes a good part of a second.
 const largeStatementRows = 50_000
 
-// PrepareDemotion implements database.Server. A demotion needs no checkpoint, because the server keeps running.
-// But it cannot become read-only until the statements that Demote kills are rolled back. An idle transaction is rolled
+// PrepareDemotion implements database.Server. A demotion needs no checkpoint, because the server keeps running. But the
+// server cannot become read-only until the statements that Demote kills are rolled back. An idle transaction is rolled
 // back in the background.
 func (s *server) PrepareDemotion(ctx context.Context) error {
 	return s.withSession(ctx, func(c *session, _ status) error {
@@ -63,7 +63,8 @@ func (s *server) Demote(ctx context.Context, drain []string) error {
 }
 
 // stopWrites makes the server read-only and disconnects its clients, whose locks would block replication. If that times
-// out, it kills the server: then no client gets a response, and Boot can truncate the commits that were waiting.
+// out, stopWrites kills the server: then no client gets a response, and Boot can truncate the commits that were
+// waiting.
 func (s *server) stopWrites(ctx context.Context) (killed bool, err error) {
 	demoteCtx, cancel := context.WithTimeout(ctx, demoteTimeout)
 	defer cancel()

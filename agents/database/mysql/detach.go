@@ -17,13 +17,13 @@ import (
 
 // lastConnect is what a replica knew when it last connected to its primary.
 //
-// A replica acknowledges a transaction when it is in the relay log, which is not synced. MariaDB also discards that log
-// at each start, and whenever replication is set up again. So a replica can be trusted only when it has again received
-// all that it may have acknowledged.
+// A replica acknowledges a transaction once the transaction is in the relay log, which is not synced. MariaDB also
+// discards that log at each start, and whenever replication is set up again. So a replica can be trusted only when it
+// has again received all that it may have acknowledged.
 type lastConnect struct {
 	Server          process.ID `json:"server"` // the record is valid only while this process runs
-	MaxAcknowledged uint64     `json:"needs"`  // it has acknowledged nothing beyond this position
-	OwnTransactions uint64     `json:"own"`    // gtidSet.countFrom for its own origin; more are errant transactions
+	MaxAcknowledged uint64     `json:"needs"`  // the replica has acknowledged nothing beyond this position
+	OwnTransactions uint64     `json:"own"`    // gtidSet.countFrom for the replica's own origin; more are errant transactions
 	LoginDigest     string     `json:"login"`  // a digest of the password
 }
 
@@ -58,7 +58,8 @@ func (s *server) saveLastConnect(ctx context.Context, m lastConnect) error {
 	return atomicfile.Write(s.lastConnectFile(), text, 0o600)
 }
 
-// Detach implements database.Server. A former primary is known by having no primary of its own: Promote resets that.
+// Detach implements database.Server. A former primary is known by having no primary of its own: Promote removes the
+// replication setup.
 func (s *server) Detach(ctx context.Context, _ bool) (p replication.Position, err error) {
 	err = s.withSession(ctx, func(_ *session, st status) error { return s.quiesce(ctx, st) })
 	if err != nil {
@@ -91,7 +92,7 @@ func (s *server) detach(ctx context.Context, c *session) (uint64, error) {
 		return 0, diag.Errorf("%w: it has stopped applying the transactions that it received; see SHOW SLAVE STATUS",
 			database.ErrIncomplete)
 	}
-	if !isHavenAccount(st.slave["master_user"]) { // it has acknowledged nothing that the cluster counts on
+	if !isHavenAccount(st.slave["master_user"]) { // the server has acknowledged nothing that the cluster counts on
 		return h.received(), nil
 	}
 
@@ -118,8 +119,8 @@ func (c *session) stopReceiving(ctx context.Context) error {
 	return errors.Join(err, c.run(ctx, "stop slave io_thread"))
 }
 
-// drainRelayLog stops receiving, and lets the server apply what it has received. MySQL still has that after a restart,
-// which leaves its SQL thread stopped.
+// drainRelayLog stops receiving, and lets the server apply what it has received. MySQL still has the relay log after a
+// restart, which leaves the SQL thread stopped.
 func (c *session) drainRelayLog(ctx context.Context) error {
 	if err := c.stopReceiving(ctx); err != nil || c.maria {
 		return err
@@ -134,7 +135,8 @@ func (c *session) drainRelayLog(ctx context.Context) error {
 	return nil
 }
 
-// awaitApplied waits until a server that receives nothing has applied its relay log, and reports whether it has.
+// awaitApplied waits until a server that receives nothing has applied its relay log, and reports whether the server has
+// finished.
 func (c *session) awaitApplied(ctx context.Context, limit time.Duration) (applied bool, err error) {
 	_, err = process.Await(ctx, limit, func() (bool, error) {
 		st, h, err := c.readState(ctx)

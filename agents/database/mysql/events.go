@@ -16,8 +16,9 @@ import (
 )
 
 // A replica marks every event that it receives as disabled on the replica side, whatever its status on the primary
-// (MariaDB, "Events Overview"). After a promotion none would run, and nobody would know which should. So a replica
-// keeps the status of its events as it is on the primary. It runs none of them, because its scheduler is off.
+// (MariaDB, "Events Overview"). After a promotion no event would run, and nobody would know which should. So a replica
+// gives each event the status that the event has on the primary. The replica runs no events, because its scheduler is
+// off.
 
 const (
 	eventEnabled  = "ENABLED"
@@ -57,12 +58,13 @@ func (c *session) events(ctx context.Context) (events []event, err error) {
 	return events, err
 }
 
-// alter returns the statement that enables or disables the event. Without the definer it would get a new one.
+// alter returns the statement that enables or disables the event. The statement names the definer, because the event
+// would otherwise get a new definer.
 func (e event) alter(action string) string {
 	definer := quoteName(e.definer)
 	if at := strings.LastIndexByte(e.definer, '@'); at >= 0 {
 		definer = quoteName(e.definer[:at])
-		if host := e.definer[at+1:]; host != "" { // a role has none
+		if host := e.definer[at+1:]; host != "" { // a role has no host
 			definer += "@" + quoteName(host)
 		}
 	}
@@ -104,7 +106,8 @@ func (s *server) remoteEvents(ctx context.Context, at netip.AddrPort) ([]event, 
 	return c.events(ctx)
 }
 
-// copyEventStatus enables no one-time event: the primary may run it just before it fails, and it must not run twice.
+// copyEventStatus enables no one-time event: the primary may run the event just before failing, and the event must not
+// run twice.
 func (c *session) copyEventStatus(ctx context.Context, own, wanted []event) error {
 	for _, e := range own {
 		i := slices.IndexFunc(wanted, func(w event) bool { return w.name == e.name })
@@ -124,7 +127,7 @@ func (c *session) copyEventStatus(ctx context.Context, own, wanted []event) erro
 }
 
 // alterEvent leaves the session with the event's character set, because the event takes over the session's. The
-// statement is not translated, which could change a name.
+// statement is not translated, because translation could change a name.
 func (c *session) alterEvent(ctx context.Context, e event, action string) error {
 	if err := c.exec(ctx, "set character_set_client = ?, collation_connection = ?", e.charset, e.collation); err != nil {
 		return err

@@ -12,9 +12,9 @@ import (
 )
 
 // A filter leaves no trace in the GTIDs, so a replica that has missed writes looks complete. A server with a filter is
-// therefore refused: it is not taken over, follows no primary, has no replica, and is not promoted.
+// therefore refused: the server is not taken over, follows no primary, has no replica, and is not promoted.
 
-// filters are the options that keep writes from a replica, or make it skip them.
+// filters are the options that keep writes from a replica, or make a replica skip writes.
 var filters = []string{
 	"binlog_do_db", "binlog_ignore_db", "replicate_do_db", "replicate_ignore_db", "replicate_rewrite_db",
 	"replicate_do_table", "replicate_ignore_table", "replicate_wild_do_table", "replicate_wild_ignore_table",
@@ -63,13 +63,13 @@ var _ database.Checker = (*server)(nil)
 func (s *server) CheckManageable() error {
 	o, err := s.readOptions()
 	if err != nil {
-		return nil // Settings reports that
+		return nil // Settings reports the error
 	}
 	return o.checkNoFilter()
 }
 
-// refuseFilters returns an error if the running server has a filter. It then stops its replication, so that the server
-// acknowledges nothing that it drops.
+// refuseFilters returns an error if the running server has a filter. In that case it also stops the replication, so
+// that the server acknowledges nothing that it drops.
 func (c *session) refuseFilters(ctx context.Context, st status) error {
 	running, err := c.runningOptions(ctx, st)
 	if err != nil {
@@ -89,7 +89,7 @@ func (c *session) refuseFilters(ctx context.Context, st status) error {
 func (c *session) refuseBinlogFilters(ctx context.Context) error {
 	binlog, err := c.binlogStatus(ctx)
 	if errors.Is(err, errCommitsWait) {
-		return nil // they may wait for the very replica that asks; the primary's own inspection reports its filters
+		return nil // the commits may wait for the very replica that asks; the primary's own inspection reports its filters
 	}
 	if err != nil {
 		return err

@@ -25,11 +25,12 @@ type source struct {
 	version      string
 	serverID     string
 	transactions transactions
-	account      string // the one that this replica is to use
+	account      string // the account that this replica is to use
 	tls          bool
 }
 
-// Follow implements database.Server. No server can be rewound, so it returns ErrNeedsCopy for one that has diverged.
+// Follow implements database.Server. No server can be rewound, so Follow returns ErrNeedsCopy for a server that has
+// diverged.
 func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 	if err := s.replicate(ctx, primary); err != nil {
 		return err
@@ -61,10 +62,10 @@ func (s *server) replicate(ctx context.Context, primary database.Peer) error {
 		from, err := s.queryPrimary(ctx, primary, st.port())
 		followsOther := st.isReceiving() && !st.pointsAt(primary) && isHavenAccount(st.slave["master_user"])
 		switch {
-		case follows && (err != nil || from.account == sharedAccount): // it may not acknowledge yet
+		case follows && (err != nil || from.account == sharedAccount): // the replica is not yet allowed to acknowledge
 			return nil
 		case err != nil && followsOther:
-			return errors.Join(err, c.stopReceiving(ctx)) // it must not acknowledge the commits of a former primary
+			return errors.Join(err, c.stopReceiving(ctx)) // the replica must not acknowledge the commits of a former primary
 		case errors.Is(err, syscall.ECONNREFUSED):
 			return errors.Join(err, c.stopReceiving(ctx)) // the primary is stopped, and may come back with other data
 		case err != nil:
@@ -79,7 +80,7 @@ func (s *server) replicate(ctx context.Context, primary database.Peer) error {
 	})
 }
 
-// isFollowing reports whether the replication runs as attach has left it, and nobody else has written since.
+// isFollowing reports whether the replication runs as attach configured it, and nobody else has written since.
 func (s *server) isFollowing(st status, h transactions, primary database.Peer) bool {
 	m, connected := s.readLastConnect()
 	if !connected || !st.isStreaming() || !st.pointsAt(primary) || st.holdsBack() {
@@ -104,7 +105,7 @@ func (st status) holdsBack() bool {
 }
 
 // dropNamedConnections removes MariaDB's connections for multi-source replication. A replica gets all its transactions
-// from the primary, and a leftover connection to that server would keep Haven's from being made.
+// from the primary, and a leftover connection to that server would keep Haven's connection from being made.
 func (s *server) dropNamedConnections(ctx context.Context, c *session) error {
 	if !c.maria {
 		return nil
@@ -139,8 +140,8 @@ func (st status) pointsAtAny(p database.Peer, hosts ...string) bool {
 	return false
 }
 
-// queryPrimary reads the primary's state. It fails if the primary is not promoted yet: it may still be applying, so
-// nothing can be compared with it.
+// queryPrimary reads the primary's state. It fails if the primary is not promoted yet: that server may still be
+// applying transactions, so its state cannot be compared.
 func (s *server) queryPrimary(ctx context.Context, primary database.Peer, port uint16) (from source, err error) {
 	from = source{Peer: primary, address: endpoint(primary, 0, port), account: sharedAccount}
 	c, err := s.connectRemote(ctx, from.address)
@@ -202,7 +203,7 @@ func (s *server) attach(ctx context.Context, c *session, from source) error {
 	if _, err := c.awaitApplied(ctx, time.Second); err != nil { // the rest is fetched again
 		return err
 	}
-	if st.on("rpl_semi_sync_master_enabled") { // it would wait for replicas of its own
+	if st.on("rpl_semi_sync_master_enabled") { // the server would wait for replicas of its own
 		if err := c.disconnectClients(ctx); err != nil {
 			return err
 		}
@@ -244,8 +245,9 @@ func (c *session) forgetMissingRelayLog(ctx context.Context) error {
 	return c.run(ctx, "stop slave", "reset slave")
 }
 
-// maxAcknowledged bounds what the server may have acknowledged and no longer has. One that only changes its account
-// has lost nothing since it last connected. It must not depend on more: a primary that fails now may never send that.
+// maxAcknowledged bounds what the server may have acknowledged and no longer has. A replica that only changes its
+// account has lost nothing since it last connected. Its bound must not rise: a primary that fails now may never send
+// the additional transactions.
 func (s *server) maxAcknowledged(st status, h transactions, from source) uint64 {
 	m, _ := s.readLastConnect()
 	if s.isFollowing(st, h, from.Peer) {
@@ -257,8 +259,9 @@ func (s *server) maxAcknowledged(st status, h transactions, from source) uint64 
 // withDiskFullGuard runs do, which makes MariaDB create a table's file: setting gtid_slave_pos truncates a table.
 //
 // If that fails on a full disk, 10.11 leaves a redo log that it cannot recover. After the next crash, however much
-// later, it does not start again ("Missing FILE_CREATE"). So do is not run on a full disk. After an error a checkpoint
-// makes such a log obsolete, also if a client's statement failed in this way while the server was the primary.
+// later, the server does not start again ("Missing FILE_CREATE"). So do is not run on a full disk. After an error a
+// checkpoint makes such a log obsolete, also if a client's statement failed in this way while the server was the
+// primary.
 func (s *server) withDiskFullGuard(ctx context.Context, c *session, do func() error) error {
 	if !c.maria {
 		return do()
@@ -299,8 +302,8 @@ func (s *server) ensureCompatible(ctx context.Context, c *session, st status, h 
 		return diag.Errorf("the server has the same server_id as the one on %s; change its server_id and restart it", from.Node)
 	}
 
-	// MySQL lists a commit only when its wait is over, so the primary's own transactions are left out here. The primary
-	// itself checks that a replica has no more of those.
+	// MySQL lists a commit only when its wait is over, so the primary's own transactions are left out of this
+	// comparison. The primary itself checks that a replica has no more of those.
 	fromPrimary := func(s gtidRange) bool { return s.isFrom(from.transactions.self) }
 	local := h.executed.latestPerDomain().union(h.retrieved)
 	errant := local.notIn(from.transactions.executed).without(fromPrimary)
@@ -313,7 +316,8 @@ func (s *server) ensureCompatible(ctx context.Context, c *session, st status, h 
 	return c.setIdentity(ctx, from.identity)
 }
 
-// explainSurplus returns the error for a server that has transactions which the primary lacks, and says where they are from.
+// explainSurplus returns the error for a server that has transactions which the primary lacks, and says where those
+// transactions are from.
 func explainSurplus(surplus gtidSet, st status, h transactions, from source) error {
 	if surplus.countFrom(h.self) > 0 && st.slave != nil {
 		return diag.Errorf("%w: it has errant transactions (up to GTID %s), which were written on this server; stop any client that still writes to it",
@@ -326,7 +330,7 @@ func explainSurplus(surplus gtidSet, st status, h transactions, from source) err
 // permanentError returns the error that has stopped the thread "io" or "sql", if another attempt would not help.
 func (st status) permanentError(thread string) error {
 	number := st.slave["last_"+thread+"_errno"]
-	permanent := !slices.Contains([]string{"", "0", "1205", "1213", "1317", "1927"}, number) // not a lock, not killed
+	permanent := !slices.Contains([]string{"", "0", "1205", "1213", "1317", "1927"}, number) // a lock conflict or a kill is transient
 	if thread == "io" {
 		permanent = number == "1236" || number == "13114" // the primary does not have what comes next
 	}
@@ -337,9 +341,10 @@ func (st status) permanentError(thread string) error {
 	return nil
 }
 
-// adjustServerID lets a former primary fetch its own transactions that Boot has truncated. MariaDB silently skips those
-// with its server_id. So until its next start it gets an ID that none of the missing transactions has. These may have
-// several of its earlier IDs, because a session keeps the server_id that it began with.
+// adjustServerID lets a former primary fetch its own transactions that Boot has truncated. MariaDB silently skips
+// transactions that have the server's own server_id. So until its next start the server gets an ID that none of the
+// missing transactions has. The missing transactions may have several of the server's earlier IDs, because a session
+// keeps the server_id that it began with.
 func (c *session) adjustServerID(ctx context.Context, h transactions, from source) error {
 	if !c.maria {
 		return nil
@@ -352,7 +357,7 @@ func (c *session) adjustServerID(ctx context.Context, h transactions, from sourc
 		return diag.Errorf("read its server_id: %w", err)
 	}
 
-	for high := range uint64(256) { // the low bytes keep it distinct from the other servers
+	for high := range uint64(256) { // the low bytes keep the ID distinct from the other servers
 		id := own ^ (high << 24)
 		text := strconv.FormatUint(id, 10)
 		if id != 0 && text != from.serverID && missing.countFrom(text) == 0 {
@@ -374,9 +379,10 @@ func (c *session) changeMaster(ctx context.Context, from source, password string
 		if err != nil {
 			return err
 		}
-		// To stop, the I/O thread connects to the primary once more. If that has lost power, a failover waits for this
-		// timeout. And STOP SLAVE interrupts the thread every 2 s, but during its login the thread repeats an interrupted
-		// read net_retry_count times. With the default of 10, a primary that fails just then delays the failover by 23 s.
+		// To stop, the I/O thread connects to the primary once more. If the primary has lost power, a failover waits
+		// for this timeout. And STOP SLAVE interrupts the thread every 2 s, but during its login the thread repeats an
+		// interrupted read net_retry_count times. With the default of 10, a primary that fails just then delays the
+		// failover by 23 s.
 		const statement = "set global gtid_slave_pos = ?, global rpl_semi_sync_slave_kill_conn_timeout = 1, global net_retry_count = 1"
 		if err := c.exec(ctx, statement, h.executed.latestPerDomain().String()); err != nil {
 			return err
@@ -400,7 +406,8 @@ func (c *session) changeMaster(ctx context.Context, from source, password string
 	return c.run(ctx, "start slave")
 }
 
-// awaitStream waits for the primary to accept or reject the start position, which it does only after the login.
+// awaitStream waits for the primary to accept or reject the start position, which the primary does only after the
+// login.
 func (c *session) awaitStream(ctx context.Context, startPosition uint64, from source) error {
 	var last status
 	_, err := process.Await(ctx, 2*time.Second, func() (bool, error) {

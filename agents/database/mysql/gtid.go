@@ -48,7 +48,7 @@ func parseGTIDRanges(word string) (spans []gtidRange, err error) {
 	for _, part := range parts[1:] {
 		from, to, _ := strings.Cut(part, "-")
 		first, err := strconv.ParseUint(from, 10, 64)
-		if err != nil { // not a range, so it is a tag
+		if err != nil { // a part that is not a range is a tag
 			origin = parts[0] + ":" + part
 			continue
 		}
@@ -136,8 +136,8 @@ func (h gtidSet) String() string {
 
 // transactions are what one server has applied and received.
 type transactions struct {
-	self      string  // the origin of its own transactions
-	executed  gtidSet // has been applied, or written here; for MariaDB with the last GTID of each origin
+	self      string  // the origin of the server's own transactions
+	executed  gtidSet // applied or written on this server; for MariaDB with the last GTID of each origin
 	retrieved gtidSet // has been received in full, and perhaps not been applied
 }
 
@@ -145,8 +145,9 @@ func (h transactions) received() uint64 { return h.executed.union(h.retrieved).s
 
 func (h transactions) applied() uint64 { return h.executed.size() }
 
-// upToGap leaves out the primary's own transactions while one of a former primary is missing. MySQL continues after a
-// transaction that it has skipped. A position is a count of transactions, so the later ones would hide the gap.
+// upToGap leaves out the primary's own transactions while a transaction of a former primary is missing. MySQL continues
+// after a transaction that it has skipped. A position is a count of transactions, so the later transactions would hide
+// the gap.
 func (h transactions) upToGap(primary transactions) transactions {
 	fromPrimary := func(s gtidRange) bool { return s.isFrom(primary.self) }
 	missing := primary.executed.without(fromPrimary).notIn(h.executed.union(h.retrieved))

@@ -198,8 +198,8 @@ func (s *server) changedAtRunTime(files, running *options) (findings []problem.P
 	return findings
 }
 
-// runTimeRules returns the requirements that a running server's variables must meet too. MySQL's own cannot be
-// broken while it replicates.
+// runTimeRules returns the requirements that a running server's variables must meet too. MySQL's own requirements
+// cannot be broken while the server replicates.
 func (s *server) runTimeRules(o *options) []rule {
 	rules := s.commonRules(o)
 	if o.maria {
@@ -248,8 +248,9 @@ func (s *server) Validate(ctx context.Context) ([]problem.Problem, error) {
 	return s.validateOptions(ctx, o, plugins)
 }
 
-// validateOptions lets the server's program parse the option files. It gets no data directory, so that it cannot touch
-// the running server's. It then does not know the installed plugins and their options, so it is told to load them.
+// validateOptions lets the server's program parse the option files. The program gets no data directory, so that it
+// cannot touch the running server's. Without a data directory the program does not know the installed plugins and their
+// options, so the command line loads the plugins.
 func (s *server) validateOptions(ctx context.Context, o *options, plugins []string) ([]problem.Problem, error) {
 	if !o.maria { // MySQL does not check its options for its help text
 		return nil, nil
@@ -277,7 +278,7 @@ func (s *server) validateOptions(ctx context.Context, o *options, plugins []stri
 
 	var said []string
 	for line := range strings.Lines(out.All) {
-		if _, message, ok := strings.Cut(line, "[ERROR] "); ok { // without its time, and without the help text
+		if _, message, ok := strings.Cut(line, "[ERROR] "); ok { // without the timestamp, and without the help text
 			said = append(said, strings.TrimSpace(message))
 		} else if strings.HasPrefix(line, "error: ") {
 			said = append(said, strings.TrimSpace(line))

@@ -19,8 +19,9 @@ import (
 	"haven/internal/process"
 )
 
-// MariaDB is copied by mariadb-backup, which reads the primary's files. So the primary's daemon runs it, and streams its
-// output to the replica's job. All programs run as the server's user, who controls the links in the directories.
+// MariaDB is copied by mariadb-backup, which reads the primary's files. So the primary's daemon runs that program, and
+// streams its output to the replica's job. All programs run as the server's user, who controls the links in the
+// directories.
 
 const installBackup = "install the package mariadb-backup"
 
@@ -39,12 +40,12 @@ func (o *options) tool(name string, args ...string) process.Command {
 	return command
 }
 
-// backupCommand reads only the given option file, or none. The node's may be set up for the operator's own backups, which
-// can be partial.
+// backupCommand reads only the given option file, or none. The node's option files may be set up for the operator's own
+// backups, which can be partial.
 func (o *options) backupCommand(optionFile string, args ...string) process.Command {
 	var files syscall.Rlimit
 	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) // zero leaves the limit as it is
-	// It keeps the files of all tables open.
+	// mariadb-backup keeps the files of all tables open.
 	common := []string{"--no-defaults", fmt.Sprint("--open-files-limit=", files.Max)}
 	if optionFile != "" {
 		common[0] = "--defaults-file=" + optionFile
@@ -66,7 +67,7 @@ func (s *server) AnswerBackup(ctx context.Context, request backupstream.Request,
 		return err
 	}
 
-	// It logs in as a replica does: at the socket, an anonymous account would take precedence.
+	// mariadb-backup logs in as a replica does: at the socket, an anonymous account would take precedence.
 	command := o.backupCommand("", "--backup", "--stream=mbstream", "--databases-exclude=lost+found",
 		"--user="+sharedAccount, "--protocol=tcp", "--host="+self.address.Addr().String(), fmt.Sprint("--port=", self.address.Port()),
 		fmt.Sprint("--ssl=", self.tls), "--skip-ssl-verify-server-cert")
@@ -166,9 +167,9 @@ func (c *copier) extract(ctx context.Context, dir string) error {
 
 // backupPosition returns the transactions that a backup has.
 //
-// The backup records gtid_current_pos, which overlooks transactions that were written under another server_id, as
-// after adjustServerID. So the primary translates the position in its binary log too. That alone would lack the domains
-// that it has replicated without logging them.
+// The backup records gtid_current_pos, which overlooks transactions that were written under another server_id, as after
+// adjustServerID. So the primary translates the position in its binary log too. The translated position alone would
+// lack the domains that the primary has replicated without logging them.
 func (c *copier) backupPosition(ctx context.Context, dir string) (gtidSet, error) {
 	text, err := datadir.ReadFile(filepath.Join(dir, "mariadb_backup_binlog_info"))
 	if errors.Is(err, fs.ErrNotExist) { // before 11.1
@@ -198,7 +199,7 @@ func (c *copier) backupPosition(ctx context.Context, dir string) (gtidSet, error
 	return position.latestPerDomain(), err
 }
 
-// moveBackCommand moves the files of a prepared backup to where this node's options want them.
+// moveBackCommand moves the files of a prepared backup to the locations that this node's options specify.
 func (o *options) moveBackCommand(dir string) process.Command {
 	args := []string{"--move-back", "--force-non-empty-directories", "--target-dir=" + dir, "--datadir=" + o.dataDir()}
 	for _, name := range []string{"innodb_data_home_dir", "innodb_log_group_home_dir", "innodb_undo_directory", "aria_log_dir_path"} {
@@ -212,7 +213,7 @@ func (o *options) moveBackCommand(dir string) process.Command {
 	return o.backupCommand("", args...)
 }
 
-// recordVersion writes the file that says which version the system tables have. A backup lacks it, and without it
+// recordVersion writes the file that says which version the system tables have. A backup lacks this file, without which
 // Debian's unit would rebuild those tables while the server begins to replicate.
 func (c *copier) recordVersion() error {
 	name := "mariadb_upgrade_info"

@@ -28,14 +28,14 @@ type options struct {
 	root      string
 	values    map[string][]string // in the order read, by MariaDB's names; the last one counts
 	lastFile  string              // the file with the highest precedence
-	section   string              // the one for Haven's lines
-	inSection map[string]bool     // for each file with a section: whether lines appended to it would be in the right one
+	section   string              // the section for Haven's lines
+	inSection map[string]bool     // for each file with a section: whether appended lines would be in the right section
 	login     login
 	filesRead []string
 }
 
-// readOptions reads what the server reads at its start: the files that its unit or its executable names, and then its
-// command line. It runs a program only once for each executable.
+// readOptions reads what the server reads at its start: the files that its unit or its executable names, and then the
+// server's command line. readOptions runs a program only once for each executable.
 func (s *server) readOptions() (*options, error) {
 	in, err := s.readInvocation()
 	if err != nil {
@@ -218,8 +218,8 @@ func isOn(value string) bool {
 
 func (o *options) on(name string) bool { return isOn(o.get(name)) }
 
-// wantsEvents reports whether the primary should run events. The last line must turn the scheduler off for the boot,
-// so any line that turns it on counts.
+// wantsEvents reports whether the primary should run events. The last line must turn the scheduler off for the boot, so
+// any line that turns the scheduler on counts.
 func (o *options) wantsEvents() bool {
 	values := o.values["event_scheduler"]
 	return slices.ContainsFunc(values, isOn) || !o.maria && len(values) == 0

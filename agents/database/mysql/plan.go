@@ -35,8 +35,8 @@ func (s *server) Directories(context.Context) (dirs []string, err error) {
 	return append(dirs, o.externalSchemas()...), nil
 }
 
-// externalSchemas returns the directories of MySQL's tables with DATA DIRECTORY. Unlike MariaDB it leaves no link to them
-// in the data directory, but it allows them only below innodb_directories.
+// externalSchemas returns the directories of MySQL's tables with DATA DIRECTORY. Unlike MariaDB, MySQL leaves no link
+// to such tables in the data directory, but allows the tables only below innodb_directories.
 func (o *options) externalSchemas() (dirs []string) {
 	for parent := range strings.FieldsFuncSeq(o.get("innodb_directories"), func(r rune) bool { return r == ';' }) {
 		tables, _ := filepath.Glob(filepath.Join(o.inDataDir(parent), "*", "*.ibd"))
@@ -75,7 +75,7 @@ func (o *options) filePatterns() (patterns []string) {
 		}
 	}
 
-	// A table with DATA DIRECTORY leaves a file with its path.
+	// A table with DATA DIRECTORY leaves a file with the table's path.
 	links, _ := filepath.Glob(o.inDataDir("*/*.isl"))
 	for _, link := range links {
 		text, _ := datadir.ReadFile(link) // the table may have been dropped
@@ -134,7 +134,7 @@ func (o *options) planDirectories(total uint64, external map[string]uint64) (pla
 			keep = append(keep, dir)
 		} else {
 			plan.Add(dir, bytes, filepath.Base(pattern))
-			keep = append(keep, filepath.Dir(pattern)) // it may be a link in the data directory
+			keep = append(keep, filepath.Dir(pattern)) // the directory may be a link in the data directory
 			if !o.maria {                              // a backup is first extracted in the data directory
 				total -= min(total, bytes)
 			}
@@ -188,7 +188,7 @@ func (s *server) checkReplaceable(ctx context.Context, o *options) error {
 
 	c, err := s.connect(ctx)
 	if err != nil {
-		return nil // it is stopped
+		return nil // the server is stopped
 	}
 	defer c.close()
 	vars, err := c.variables(ctx, "show global variables like 'datadir'")
@@ -198,7 +198,7 @@ func (s *server) checkReplaceable(ctx context.Context, o *options) error {
 	return err
 }
 
-// checkSource returns an error if the primary's files cannot be had, or this node's server could not use them.
+// checkSource returns an error if the primary's files cannot be fetched, or this node's server could not use them.
 func (s *server) checkSource(ctx context.Context, o *options, remote *session, from source) error {
 	if !canReadFiles(o.release, releaseOf(from.version)) {
 		return diag.Errorf("the server has version %s on %s, but %s here, which cannot use a copy of its files; install the same version",
@@ -303,8 +303,8 @@ func (c *session) dataSize(ctx context.Context) (uint64, error) {
 	return size, err
 }
 
-// externalTables returns the sizes of the server's table files outside its data directory, by path. A copy has them at
-// the same paths.
+// externalTables returns the sizes of the server's table files outside its data directory, by path. A copy has these
+// files at the same paths.
 func (c *session) externalTables(ctx context.Context) (map[string]uint64, error) {
 	files := "select filename path, file_size size from information_schema.innodb_sys_tablespaces"
 	if !c.maria {

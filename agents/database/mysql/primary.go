@@ -36,7 +36,8 @@ func (s *server) Promote(ctx context.Context, p database.Promotion) error {
 	})
 }
 
-// restoreRetryCount gives net_retry_count its configured value. changeMaster has lowered it, which affects all clients.
+// restoreRetryCount gives net_retry_count its configured value. changeMaster has lowered the variable, which affects
+// all clients.
 func (s *server) restoreRetryCount(ctx context.Context, c *session) error {
 	o, err := s.readOptions()
 	if err != nil || !c.maria {
@@ -48,7 +49,7 @@ func (s *server) restoreRetryCount(ctx context.Context, c *session) error {
 	return c.run(ctx, "set global net_retry_count = default")
 }
 
-// runEvents starts the event scheduler if the files ask for it.
+// runEvents starts the event scheduler if the option files enable events.
 func (s *server) runEvents(ctx context.Context, c *session, st status) error {
 	o, err := s.readOptions()
 	if err != nil || !o.wantsEvents() || st.vars["event_scheduler"] == "DISABLED" {
@@ -106,7 +107,7 @@ func (s *server) configurePrimary(ctx context.Context, c *session, st status, p 
 	return s.enableSemiSync(ctx, c, st)
 }
 
-// otherPeers returns the other nodes that have one of these names, or all if there are none.
+// otherPeers returns the other nodes that have one of these names, or all other nodes if names is empty.
 func (s *server) otherPeers(names []string) []database.Peer {
 	return slices.DeleteFunc(slices.Clone(s.Peers), func(p database.Peer) bool {
 		return p.Node == s.Node || len(names) > 0 && !slices.Contains(names, p.Node)
@@ -114,7 +115,7 @@ func (s *server) otherPeers(names []string) []database.Peer {
 }
 
 // resetReplication removes the replication setup. It first applies the relay log, which RESET SLAVE discards. If the
-// server cannot apply it all, that is an error unless forced is set.
+// server cannot apply the whole relay log, that is an error unless forced is set.
 func (s *server) resetReplication(ctx context.Context, c *session, forced bool) error {
 	if err := c.drainRelayLog(ctx); err != nil {
 		return err
@@ -144,7 +145,7 @@ func (s *server) enableSemiSync(ctx context.Context, c *session, st status) erro
 		return err
 	}
 
-	// At the timeout the server would acknowledge without a replica, so it is set to 31 years.
+	// At the timeout the server would acknowledge without a replica, so the timeout is set to 31 years.
 	settings := []string{"set global rpl_semi_sync_master_timeout = 1000000000000"}
 	semi, err := c.semiSyncStatus(ctx)
 	if err != nil {
@@ -179,8 +180,8 @@ func (c *session) semiSyncStatus(ctx context.Context) (map[string]string, error)
 // replicaQueryTimeout is how long a replica may take to report its position.
 const replicaQueryTimeout = time.Second
 
-// Replicas implements database.Server. A primary does not know its replicas' positions, so this queries them.
-// It also releases the commits that they have received and will not acknowledge.
+// Replicas implements database.Server. A primary does not know its replicas' positions, so Replicas queries each
+// replica. It also releases the commits that the replicas have received and will not acknowledge.
 func (s *server) Replicas(ctx context.Context) (position uint64, replicas []database.Replica, err error) {
 	var st status
 	var written transactions
@@ -211,7 +212,8 @@ func (s *server) Replicas(ctx context.Context) (position uint64, replicas []data
 	}
 
 	for _, r := range answers {
-		// A replica that a commit waits for does not count as having everything. If that lasts, it has stalled.
+		// A replica that a commit waits for does not count as having everything. If the wait lasts, the replica has
+		// stalled.
 		peer := s.otherPeers([]string{r.Node})[0]
 		if slices.Contains(awaited, nodeAccount(peer)) {
 			r.Received = min(r.Received, position-1)

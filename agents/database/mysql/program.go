@@ -22,12 +22,12 @@ type builtIn struct {
 	maria                         bool
 	release                       string   // such as 10.11.6
 	files                         []string // the option files, in the order read
-	groups                        []string // the sections that it reads in them
+	groups                        []string // the sections that the server reads in those files
 	defaultDataDir, defaultSocket string
 	modified                      time.Time // of the executable
 }
 
-// builtIns caches the defaults by executable, because they are needed for every connection.
+// builtIns caches the defaults by executable, because the defaults are needed for every connection.
 var builtIns sync.Map
 
 const helpTimeout = 30 * time.Second
@@ -142,7 +142,7 @@ func listeningSocket(pid int) string {
 	descriptors, _ := filepath.Glob(dir + "/fd/*")
 	open := map[string]bool{}
 	for _, descriptor := range descriptors {
-		target, _ := os.Readlink(descriptor) // it may have been closed
+		target, _ := os.Readlink(descriptor) // the descriptor may have been closed
 		open[target] = true
 	}
 	table, _ := os.ReadFile(dir + "/net/unix") // the process may have exited
@@ -159,7 +159,7 @@ func listeningSocket(pid int) string {
 // checkNotWiped returns ErrWiped if the data directory of the running server, its working directory, has been deleted
 // or emptied. The server itself does not notice, and continues with its open files.
 func (s *server) checkNotWiped() error {
-	command, _ := s.Service.StartCommand() // without it there is no process to check
+	command, _ := s.Service.StartCommand() // without the command there is no process to check
 	p, err := process.Read(command.Main.PID)
 	if err != nil || p.ID != command.Main || p.Command != "mariadbd" && p.Command != "mysqld" {
 		return nil

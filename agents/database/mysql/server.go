@@ -1,8 +1,8 @@
 // Package mysql is the dialect for MariaDB 10.5 and MySQL 8.0.26, and later ones.
 //
-// Replication uses GTIDs. It is semi-synchronous with the wait point AFTER_SYNC, and never falls back by itself.
-// Statements and names are written in MariaDB's syntax, which a session translates for MySQL.
-// Nothing that Haven writes goes into the binary log, so it never waits for a replica and never moves a position.
+// Replication uses GTIDs. Replication is semi-synchronous with the wait point AFTER_SYNC, and never falls back by
+// itself. Statements and names are written in MariaDB's syntax, which a session translates for MySQL. Nothing that
+// Haven writes goes into the binary log, so such a write never waits for a replica and never moves a position.
 package mysql
 
 import (
@@ -28,7 +28,8 @@ var Dialect = database.Dialect{
 
 type server struct {
 	database.Instance
-	// plugins are the libraries that the server had loaded when it was last asked. Validate needs them while it is stopped.
+	// plugins are the libraries that the server had loaded when it was last asked. Validate needs the list while the
+	// server is stopped.
 	plugins atomic.Value // []string
 	tables  tableWatch
 }
@@ -73,7 +74,7 @@ func (s *server) Observe(ctx context.Context) (database.State, error) {
 // status is a snapshot of a server's variables and replication status.
 type status struct {
 	vars  map[string]string // those of statusVariables that the server has
-	slave map[string]string // SHOW SLAVE STATUS; nil if it has no primary
+	slave map[string]string // SHOW SLAVE STATUS; nil if the server has no primary
 }
 
 const statusVariables = `'read_only', 'super_read_only', 'event_scheduler', 'port', 'server_id', 'log_bin', 'log_slave_updates',
@@ -99,7 +100,7 @@ func (st status) isReceiving() bool { return st.slave != nil && st.slave["slave_
 
 func (st status) isApplying() bool { return st.slave["slave_sql_running"] == "Yes" }
 
-// isStreaming reports whether a replica is connected as Haven has set it up, and applies what it gets.
+// isStreaming reports whether a replica is connected with Haven's settings, and applies what it gets.
 func (st status) isStreaming() bool {
 	user := st.slave["master_user"]
 	configured := isHavenAccount(user) && (user == sharedAccount || st.on("rpl_semi_sync_slave_enabled"))
@@ -107,7 +108,7 @@ func (st status) isStreaming() bool {
 }
 
 // role returns the server's role. A replica that predates Haven counts as a replica even if it is writable, as many
-// are: it must not be adopted as the primary.
+// are: such a server must not be adopted as the primary.
 func (st status) role() replication.Role {
 	switch {
 	case st.isReceiving() && (st.on("read_only") || !isHavenAccount(st.slave["master_user"])):
@@ -135,7 +136,7 @@ func (st status) checkBinlog() error {
 // from another, and two that were set up alike even have the same GTIDs.
 const identityTable = "mysql.haven_identity"
 
-// identity returns "" if the server has none.
+// identity returns the database's identifier, or "" if the server has no identifier.
 func (c *session) identity(ctx context.Context) (string, error) {
 	row, err := c.row(ctx, "select id from "+identityTable)
 	if hasErrorNumber(err, errNoTable) {

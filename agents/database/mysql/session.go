@@ -53,7 +53,7 @@ func isAccessDenied(err error) bool {
 	return hasErrorNumber(err, errDenied, errNoPassword, errHostRefused, errNoPlugin)
 }
 
-// session is one connection to a server. Its writes are not logged if it is a local one.
+// session is one connection to a server. The writes of a local session do not go into the binary log.
 type session struct {
 	db      *sql.DB
 	conn    *sql.Conn
@@ -126,10 +126,10 @@ func (s *server) connectAs(ctx context.Context, o *options, as login) (*session,
 	c, err := open(ctx, "unix", o.socket(), as.user, as.password)
 	if _, closed := errors.AsType[*net.OpError](err); closed && ctx.Err() == nil {
 		pid, _ := s.Service.PID(ctx)
-		socket := listeningSocket(pid) // the options may have changed since its start
+		socket := listeningSocket(pid) // the options may have changed since the server started
 		if socket != "" {
 			c, err = open(ctx, "unix", socket, as.user, as.password)
-		} else if pid != 0 { // it creates its socket only after crash recovery
+		} else if pid != 0 { // the server creates its socket only after crash recovery
 			return nil, diag.Errorf("%w: %w", database.ErrStarting, err)
 		}
 	}
@@ -172,7 +172,7 @@ func (s *server) connectRemote(ctx context.Context, at netip.AddrPort) (*session
 	return open(ctx, "tcp", at.String(), sharedAccount, s.password())
 }
 
-// endpoint returns where a peer's server listens. port is that of the local one.
+// endpoint returns where a peer's server listens. port is the local server's port.
 func endpoint(p database.Peer, link int, port uint16) netip.AddrPort {
 	return netip.AddrPortFrom(p.Addresses[link], cmp.Or(p.Port, port))
 }

@@ -13,12 +13,12 @@ import (
 	"haven/problem"
 )
 
-// rule is a requirement on the option files, with the line that satisfies it.
+// rule is a requirement on the option files, with the line that satisfies the requirement.
 type rule struct {
 	satisfied    bool
 	line, reason string
-	atBoot       bool         // it matters only when the server starts
-	dynamic      bool         // SET GLOBAL can satisfy it
+	atBoot       bool         // the rule matters only when the server starts
+	dynamic      bool         // SET GLOBAL can satisfy the rule
 	code         problem.Code // see database.Setting
 }
 
@@ -154,7 +154,7 @@ func (o *options) bootRules() []rule {
 			reason:    "a server started outside the cluster's control would replicate from a former primary",
 			atBoot:    true,
 		},
-		// MySQL's default is made explicit, or the next line would hide it from wantsEvents.
+		// MySQL's default is made explicit, or the next line would hide the default from wantsEvents.
 		{
 			satisfied: o.maria || o.get("event_scheduler") != "",
 			line:      "event_scheduler = ON",

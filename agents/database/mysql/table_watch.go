@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// tableBudget is how long one inspection opens tables. The next one continues with the others.
+	// tableBudget is how long one inspection opens tables. The next inspection continues with the remaining tables.
 	tableBudget = 200 * time.Millisecond
 	// listPause is the time before the next attempt to list the tables, which is expensive in a large catalog.
 	listPause = time.Minute
-	// crashPause is how long no table is opened after one may have crashed the server.
+	// crashPause is how long no table is opened after opening a table may have crashed the server.
 	crashPause = time.Hour
 )
 
@@ -31,7 +31,8 @@ const watchedTables = `select table_schema db, table_name name from information_
 type tableName struct{ schema, name string }
 
 // tableWatch opens the tables of a MariaDB replica once after each start, which is when the server loads its keys and
-// plugins. Without one of them, the server still replicates until a table that needs it changes.
+// plugins. If a key or plugin is missing, the server still replicates until a table that needs the missing part
+// changes.
 type tableWatch struct {
 	mu          sync.Mutex
 	startedAt   int64            // of the server whose tables have been listed, in Unix seconds
@@ -95,7 +96,8 @@ func (w *tableWatch) listAfterStart(ctx context.Context, c *session) error {
 	return nil
 }
 
-// openPending opens tables for at most tableBudget. One that fails stays pending, because it may be repaired or dropped.
+// openPending opens tables for at most tableBudget. A table that fails to open stays pending, because it may be
+// repaired or dropped.
 func (w *tableWatch) openPending(ctx context.Context, s *server, c *session) {
 	began := time.Now()
 	for left := len(w.pending); left > 0 && time.Since(began) < tableBudget && ctx.Err() == nil; left-- {

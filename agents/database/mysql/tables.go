@@ -9,8 +9,8 @@ import (
 	"haven/internal/diag"
 )
 
-// refuseMemoryTables returns an error if the server has a MEMORY table. An empty one is no exception, because it can get
-// rows during the copy.
+// refuseMemoryTables returns an error if the server has a MEMORY table. An empty table is no exception, because it can
+// get rows during the copy.
 func (c *session) refuseMemoryTables(ctx context.Context) error {
 	tables, err := c.column(ctx, "select concat(table_schema, '.', table_name, ' (MEMORY)')"+userTables+" and engine = 'MEMORY' order by 1")
 	if len(tables) > 0 {

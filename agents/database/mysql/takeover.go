@@ -8,12 +8,13 @@ import (
 	"time"
 )
 
-// A server that Haven has not managed yet has no identity. Only its replication setup shows whose copy it is.
+// A server that Haven has not managed yet has no identity. Only its replication setup shows which server it is a copy
+// of.
 
 // lookupTimeout keeps a slow name server from making the database server look unresponsive.
 const lookupTimeout = 500 * time.Millisecond
 
-// sourceHosts returns the addresses of the server's master_host, or nil if it has never replicated.
+// sourceHosts returns the addresses of the server's master_host, or nil if the server has never replicated.
 func (st status) sourceHosts(ctx context.Context) []string {
 	if st.slave["master_log_file"] == "" {
 		return nil
@@ -45,7 +46,7 @@ func (s *server) hasFollowed(ctx context.Context, st status, h transactions, fro
 	if st.pointsAtAny(from.Peer, hosts...) {
 		return true
 	}
-	// The primary may have an address that the cluster does not know it by, such as the virtual IP.
+	// The primary may have an address that is unknown to the cluster, such as the virtual IP.
 	return slices.ContainsFunc(hosts, func(host string) bool {
 		return s.identityAt(ctx, host, st.slave["master_port"]) == from.identity
 	})

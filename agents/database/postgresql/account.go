@@ -48,8 +48,8 @@ func (s *server) ensureAccount(ctx context.Context, c *session) error {
 }
 
 // scramVerifier returns what the server stores for a password (RFC 5803), so that the password itself appears in no
-// statement or log. The password is random, so the salt can be derived from it. That makes the result comparable with
-// what the server already has.
+// statement or log. The password is random, so the salt can be derived from the password. That makes the result
+// comparable with what the server already has.
 func scramVerifier(password string) (string, error) {
 	const rounds = 4096
 	mac := func(key []byte, text string) []byte {

@@ -19,14 +19,16 @@ import (
 // not the primary has archived it (PostgreSQL, "Continuous Archiving in Standby"). So by itself the archive loses the
 // primary's backlog at every promotion.
 //
-// Here the new primary inherits that backlog. Every server records how far the primary's archiver has come, and keeps
-// the WAL from there on. Its promotion queues that WAL for its own archiver. Nothing is needed from the former primary,
-// so a move does not wait for its backlog, it need not return, and its divergent WAL is never queued.
+// With Haven, the new primary inherits that backlog. Every server records how far the primary's archiver has come, and
+// keeps the WAL from that point on. A promotion queues that WAL for the server's own archiver. Nothing is needed from
+// the former primary, so a move does not wait for that server's backlog, that server need not return, and its divergent
+// WAL is never queued.
 //
 // With archive_mode = always every server archives by itself, and none of this applies.
 
 const (
-	// archiveMarkFile has an archiveMark. It is in the data directory, so a copy or a rewind brings the primary's.
+	// archiveMarkFile has an archiveMark. The file is in the data directory, so a copy or a rewind brings the primary's
+	// mark.
 	archiveMarkFile = "haven.archived"
 	// backlogDir, in pg_wal, has a replica's copies of unarchived segments that are not in pg_wal itself: they precede
 	// its base backup, or a restartpoint has recycled them.
@@ -99,7 +101,7 @@ func (l *layout) forgetArchive() error {
 
 func (l *layout) removeBacklog() error {
 	if !exists(l.dataPath("pg_wal", backlogDir)) {
-		return nil // even then the removal would block on a frozen file system
+		return nil // removing even a missing directory would block on a frozen file system
 	}
 	return l.owner.RunAs(func() error { return os.RemoveAll(l.dataPath("pg_wal", backlogDir)) })
 }
@@ -167,7 +169,7 @@ func (w walState) start(segment string) uint64 {
 // hasReceived reports whether a standby's WAL reaches to the end of a segment.
 func (w walState) hasReceived(segment string) bool { return w.start(segment)+w.segmentSize <= w.end }
 
-// trackOwnArchiver records a primary's progress, for its own next promotion and for copies of it.
+// trackOwnArchiver records a primary's progress, for that server's next promotion and for copies of that server.
 func (s *server) trackOwnArchiver(ctx context.Context, c *session) error {
 	wal, err := c.walState(ctx)
 	if err != nil {
@@ -183,7 +185,8 @@ func (s *server) trackOwnArchiver(ctx context.Context, c *session) error {
 	return errors.Join(c.writeArchiveMark(q.mark), c.removeBacklog(), s.skipDuplicates(ctx, c, q))
 }
 
-// trackPrimaryArchiver records the primary's progress on a replica, and makes sure that it has the primary's backlog.
+// trackPrimaryArchiver records the primary's progress on a replica, and makes sure that the replica has the primary's
+// backlog.
 func (s *server) trackPrimaryArchiver(ctx context.Context, c *session, primary database.Peer) error {
 	wal, err := c.walState(ctx)
 	if err != nil {
@@ -216,8 +219,9 @@ func (s *server) trackPrimaryArchiver(ctx context.Context, c *session, primary d
 	return c.mirrorBacklog(ctx, up, q, wal)
 }
 
-// mirrorBacklog updates backlogDir. The primary keeps a segment until it is archived, so it can be fetched even after
-// the replica has recycled its own. A slot would keep it instead, but would fill the disk whenever Haven is not running.
+// mirrorBacklog updates backlogDir. The primary keeps a segment until it is archived, so the segment can be fetched
+// even after the replica has recycled its own file. A slot would keep the segment instead, but would fill the disk
+// whenever Haven is not running.
 func (l *layout) mirrorBacklog(ctx context.Context, up *session, q archiveQueue, wal walState) error {
 	copies, _ := filepath.Glob(l.dataPath("pg_wal", backlogDir, "*"))
 	for _, file := range copies {
@@ -325,9 +329,9 @@ func (c *session) inheritBacklog(ctx context.Context) error {
 	return err
 }
 
-// inheritSwitchedSegment completes inheritBacklog after the promotion. If the standby had received a segment switch, but
-// not the padding behind it, that segment has only now turned out to be complete. The server would not archive it until
-// it is recycled.
+// inheritSwitchedSegment completes inheritBacklog after the promotion. If the standby had received a segment switch,
+// but not the padding behind it, that segment has only now turned out to be complete. The server would not archive the
+// segment until the segment is recycled.
 func (c *session) inheritSwitchedSegment(ctx context.Context) error {
 	wal, err := c.walState(ctx)
 	if err != nil || !wal.archivesAsPrimary {
@@ -370,7 +374,8 @@ func (m archiveMark) backlog(h history, wal walState) (names []string) {
 	return slices.DeleteFunc(names, m.covers)
 }
 
-// enqueue hands a file to the archiver. It returns fs.ErrNotExist if the server does not have it. Call it as the owner.
+// enqueue hands a file to the archiver. It returns fs.ErrNotExist if the server does not have the file. The caller must
+// run as the server's user.
 func (l *layout) enqueue(name string) error {
 	file := l.dataPath("pg_wal", name)
 	if !exists(file) {
@@ -382,7 +387,7 @@ func (l *layout) enqueue(name string) error {
 }
 
 // dequeueArchived takes out of the queue what another primary has archived since this server was the primary, or was
-// rewound. Call it as the owner.
+// rewound. The caller must run as the server's user.
 func (l *layout) dequeueArchived(m archiveMark) error {
 	files, err := os.ReadDir(l.dataPath("pg_wal", "archive_status"))
 	for _, file := range files {
@@ -399,7 +404,7 @@ func (l *layout) archiveStatusPath(file string) string {
 }
 
 // setArchiveStatus replaces the status of a file. The size of the status file, which the server ignores, counts how
-// often the archive has refused it. Call it as the owner.
+// often the archive has refused the file. The caller must run as the server's user.
 func (l *layout) setArchiveStatus(name, status string, refusals int64) error {
 	err := os.WriteFile(l.archiveStatusPath(name+status), make([]byte, refusals), 0o600)
 	if err != nil {

@@ -14,11 +14,12 @@ import (
 )
 
 // gapFile exists while the WAL archive may have a gap, and has the reason. Haven cannot tell whether a base backup has
-// reached its repository, so the operator removes the file. It is outside the data directory, or that backup would have it.
+// reached its repository, so the operator removes the file. The file is outside the data directory, so that the base
+// backup does not include the file.
 func (s *server) gapFile() string { return filepath.Join(s.StateDir, s.Unit+".archive-gap") }
 
-// recordGap records why the archive may have a gap, unless reason is nil. That must not prevent or delay a failover, so
-// the file is not synced.
+// recordGap records why the archive may have a gap, unless reason is nil. Recording must not prevent or delay a
+// failover, so the file is not synced.
 func (s *server) recordGap(reason error) {
 	if reason == nil {
 		return
@@ -32,8 +33,9 @@ func (s *server) recordGap(reason error) {
 	}
 }
 
-// confirmDuplicate checks that the archive has an inherited file that it keeps refusing. Without an answer from
-// restore_command that is assumed: a plain copy command refuses a duplicate after many failovers.
+// confirmDuplicate checks that the archive has an inherited file that archive_command keeps refusing. Without an answer
+// from restore_command, the file is assumed to be archived: a plain copy command refuses a duplicate after many
+// failovers.
 func (s *server) confirmDuplicate(ctx context.Context, c *session, name string) {
 	if err := s.probeArchive(ctx, c, name); errors.Is(err, errNotInArchive) {
 		s.recordGap(diag.Errorf("archive_command keeps refusing %s, and restore_command does not find it", name))

@@ -69,7 +69,7 @@ func (q archiveQueue) nextStatus(file os.FileInfo, a archiverState) (status stri
 		return statusRefused, refusals + 1
 	case status == statusQueued || !a.archivedAt.After(file.ModTime()):
 		return status, refusals
-	case failedSince && !q.inherited(a.failed): // the archive has refused a new file too, so it was an outage
+	case failedSince && !q.inherited(a.failed): // the archive has refused a new file too, so the cause was an outage
 		return statusQueued, 0
 	case refusals < refusalsOfDuplicate:
 		return statusQueued, refusals
@@ -91,7 +91,7 @@ func (s *server) skipDuplicates(ctx context.Context, c *session, q archiveQueue)
 	for _, file := range q.files {
 		info, err := os.Stat(c.archiveStatusPath(file))
 		if err != nil || !q.inherited(file) {
-			continue // it has just been archived
+			continue // the file has just been archived
 		}
 		status, refusals := q.nextStatus(info, a)
 		if status == filepath.Ext(file) {
@@ -107,7 +107,7 @@ func (s *server) skipDuplicates(ctx context.Context, c *session, q archiveQueue)
 		changed = true
 	}
 	if changed {
-		return c.signal(a.pid, syscall.SIGUSR1) // otherwise it sleeps for up to a minute
+		return c.signal(a.pid, syscall.SIGUSR1) // otherwise the archiver sleeps for up to a minute
 	}
 
 	queued := func(file string) bool { return filepath.Ext(file) == statusQueued }

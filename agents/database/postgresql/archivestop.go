@@ -16,8 +16,8 @@ import (
 // A planned stop must not kill an archive command, which can leave half a file in the archive, and must tell the next
 // primary exactly what has been archived, because a plain copy command refuses a duplicate.
 //
-// So it pauses the archiver first. After SIGTERM that finishes its current file and starts no other (pgarch.c). If no
-// shutdown follows, it exits after a minute and the postmaster starts another.
+// So a planned stop pauses the archiver first. After SIGTERM the archiver finishes its current file and starts no other
+// (pgarch.c). If no shutdown follows, the archiver exits after a minute and the postmaster starts another.
 
 // archiverTimeout is how long the archiver may take for its current file.
 const archiverTimeout = 30 * time.Second
@@ -25,7 +25,8 @@ const archiverTimeout = 30 * time.Second
 // archiverTitle matches the archiver's process title, with or without a cluster_name.
 var archiverTitle = database.LazyRegexp(`^postgres: (\S+: )?archiver( +(archiving|last was|failed on) \S+)?[ \x00]*$`)
 
-// findArchiver returns the archiver's process, if there is one. pid is 0 if pg_stat_activity does not show it.
+// findArchiver returns the archiver's process, if there is one. pid is 0 if pg_stat_activity does not show the
+// archiver.
 func (l *layout) findArchiver(pid int) (process.ID, bool) {
 	if pid != 0 {
 		return l.process(pid)
@@ -47,8 +48,8 @@ func (l *layout) findArchiver(pid int) (process.ID, bool) {
 	return process.ID{}, false
 }
 
-// finishArchiving pauses a primary's archiver for a move, waits for its current file, and tells the replicas how far it
-// has come.
+// finishArchiving pauses a primary's archiver for a move, waits for its current file, and tells the replicas how far
+// the archiver has come.
 func (s *server) finishArchiving(ctx context.Context, c *session) error {
 	a, err := c.archiverState(ctx)
 	if err != nil || !a.enabled {
@@ -74,11 +75,11 @@ func (s *server) finishArchiving(ctx context.Context, c *session) error {
 func (s *server) isHungArchiver(pid int) bool { return s.hungArchiver.Load() == int64(pid) }
 
 // publishedMarkSQL is the beginning of the comment that publishArchiveMark writes. A dump takes the comment to other
-// database systems, where it is not true.
+// database systems, where the comment is not true.
 const publishedMarkSQL = `'WAL of ' || (pg_control_system()).system_identifier || ' is archived before '`
 
-// publishArchiveMark sends a primary's mark to the replicas through the WAL, as the comment on Haven's account. Their
-// own marks are up to two seconds old, and a move does not wait that long.
+// publishArchiveMark sends a primary's mark to the replicas through the WAL, as the comment on Haven's account. The
+// replicas' own marks are up to two seconds old, and a move does not wait that long.
 func (c *session) publishArchiveMark(ctx context.Context) error {
 	q, err := c.archiveQueue(ctx)
 	if err != nil {
@@ -105,7 +106,7 @@ func (c *session) publishedArchiveMark(ctx context.Context) archiveMark {
 	return parseArchiveMark(text)
 }
 
-// archiverStop is what a shutdown knows of the archiver. The zero value means that there is none.
+// archiverStop is what a shutdown knows of the archiver. The zero value means that no archiver is running.
 type archiverStop struct {
 	process process.ID
 	paused  bool
@@ -113,7 +114,8 @@ type archiverStop struct {
 	end archiveMark
 }
 
-// pauseArchiver keeps a shutdown from making the archiver start on the last segment. The next primary archives that.
+// pauseArchiver keeps a shutdown from making the archiver start on the last segment. The next primary archives that
+// segment.
 func (c *session) pauseArchiver(ctx context.Context) (stop archiverStop) {
 	a, err := c.archiverState(ctx)
 	if err != nil || !a.enabled {
@@ -124,12 +126,12 @@ func (c *session) pauseArchiver(ctx context.Context) (stop archiverStop) {
 		stop.paused = id.Signal(syscall.SIGTERM) == nil
 	}
 	if wal, err := c.walState(ctx); err == nil && wal.archivesAsPrimary {
-		stop.end, _, _ = c.currentArchiveMark(ctx) // without it, the last mark stays
+		stop.end, _, _ = c.currentArchiveMark(ctx) // after an error, the last mark stays
 	}
 	return stop
 }
 
-// archiverExitLimit is how long a shutdown waits for the archiver. One that is idle exits right after the checkpoint.
+// archiverExitLimit is how long a shutdown waits for the archiver. An idle archiver exits right after the checkpoint.
 func (s *server) archiverExitLimit(ctx context.Context, stop archiverStop) time.Duration {
 	if s.isHungArchiver(stop.process.PID) {
 		return exitTimeout

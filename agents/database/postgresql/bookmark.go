@@ -8,13 +8,13 @@ import (
 	"haven/internal/diag"
 )
 
-// bookmarkFormat has a position at which a WAL record ends, and a digest of the WAL before it. The timeline alone would
-// not do: a base backup that is started without recovery.signal continues on its timeline.
+// bookmarkFormat has a position at which a WAL record ends, and a digest of the WAL before that position. The timeline
+// alone would not do: a base backup that is started without recovery.signal continues on its timeline.
 const bookmarkFormat = "%d %q"
 
-// bookmarkSQL returns the end of the local WAL, a position for the next bookmark, the size of a segment, and a primary's
-// timeline. A primary's flush position may be inside a record that a crash discards, so it takes what a replica has
-// replayed.
+// bookmarkSQL returns the end of the local WAL, a position for the next bookmark, the size of a segment, and a
+// primary's timeline. A primary's flush position may be inside a record that a crash discards, so the query takes what
+// a replica has replayed.
 const bookmarkSQL = `select
 	case when pg_is_in_recovery() then greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
 		else pg_current_wal_flush_lsn() end - '0/0',

@@ -16,8 +16,8 @@ import (
 	"haven/internal/process"
 )
 
-// errNoHotStandby means that a standby has replayed its WAL and still refuses connections. It is waiting for
-// WAL that shows which transactions are open, because one of them had very many subtransactions.
+// errNoHotStandby means that a standby has replayed its WAL and still refuses connections. The standby is waiting for
+// WAL that shows which transactions are open, because one transaction had very many subtransactions.
 var errNoHotStandby = diag.New("PostgreSQL has recovered, but is not accepting connections as a standby")
 
 // Boot implements database.Server. It drops no writes: only a rewind does.
@@ -49,8 +49,8 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 	}
 
 	// Some servers can start as a primary, but not as a standby: see errNoHotStandby and limits. A clean shutdown fixes
-	// that. It extends the WAL, so it is not for a replica, whose position would then claim writes that it does not
-	// have.
+	// that. But the shutdown extends the WAL, and is therefore unsuitable for a replica, whose position would then
+	// claim writes that the replica does not have.
 	s.Log.Info("starting PostgreSQL again", "reason", err)
 	if err := s.stop(ctx, l, shutdown{}); err != nil {
 		return err
@@ -67,8 +67,8 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 	return s.start(ctx, l, false)
 }
 
-// start starts the server and waits until it accepts connections. It does not wait for the unit: Debian's sleeps for
-// two more seconds.
+// start starts the server and waits until it accepts connections. It does not wait for the unit, because Debian's unit
+// sleeps for two more seconds.
 func (s *server) start(ctx context.Context, l *layout, crashedPrimary bool) error {
 	started := make(chan error, 1)
 	go func() {
@@ -112,22 +112,23 @@ func (s *server) start(ctx context.Context, l *layout, crashedPrimary bool) erro
 	return err
 }
 
-// isReplaying reports whether a crashed primary may still be replaying its WAL. It enters archive recovery at the end of
-// that, but at the beginning if it has crashed soon after its promotion. bytesRead is updated whenever it has read on.
+// isReplaying reports whether a crashed primary may still be replaying its WAL. The server enters archive recovery at
+// the end of the replay, but at the beginning if it has crashed soon after its promotion. bytesRead is updated whenever
+// the server has read further.
 func (l *layout) isReplaying(bytesRead *uint64) bool {
 	if c, _ := l.readControl(); c.State != stateArchiveRecovery {
 		return true
 	}
 	usage, _ := process.UsageIn(l.data, 0)
-	if usage.Bytes < *bytesRead+16*walPageSize { // at the end it rereads a few pages
+	if usage.Bytes < *bytesRead+16*walPageSize { // at the end of the WAL the server rereads a few pages
 		return false
 	}
 	*bytesRead = usage.Bytes
 	return true
 }
 
-// recoverSingleUser runs the server in single-user mode, which replays its WAL and shuts down. It accepts no clients,
-// and removes no WAL.
+// recoverSingleUser runs the server in single-user mode, which replays its WAL and shuts down. In that mode the server
+// accepts no clients, and removes no WAL.
 func (s *server) recoverSingleUser(ctx context.Context, l *layout, settings ...string) error {
 	args := []string{"--single", "-D", l.data}
 	for name, option := range l.options {

@@ -21,7 +21,7 @@ import (
 
 // A syntax error or an unknown name in any file makes the server ignore a whole reload (PostgreSQL,
 // "pg_file_settings"). Haven needs a reload to stop replication, to promote, and to release commits. The files are the
-// administrator's, so Haven reports such a line, and changes no role until it is corrected.
+// administrator's, so Haven reports such a line, and changes no role until the line is corrected.
 
 // fileEntry is a row of pg_file_settings.
 type fileEntry struct {
@@ -78,7 +78,7 @@ func (c *session) checkReload(ctx context.Context) error {
 // part identifies an error in the entry: by its setting if the line could be parsed, since lines move.
 func (e fileEntry) part() string { return e.file + ":" + cmp.Or(e.name, strconv.Itoa(e.line)) }
 
-// findings reports the errors in postgresql.conf and the files that belong to it.
+// findings reports the errors in postgresql.conf and the related files.
 func (entries fileEntries) findings(running runningSettings) (findings []problem.Problem) {
 	blockers := entries.blockers()
 	for _, e := range blockers {
@@ -120,7 +120,7 @@ var (
 	identMappings = authenticationFile{"ident_file", "pg_ident_file_mappings", "map_name", "its mappings are lost at the next start", 15}
 )
 
-// inspectAuthentication reports the errors in these files. The server keeps its earlier rules then.
+// inspectAuthentication reports the errors in these files. The server keeps its earlier rules if a file has an error.
 func (c *session) inspectAuthentication(ctx context.Context, running runningSettings,
 	files ...authenticationFile) (findings []problem.Problem, err error) {
 	for _, file := range files {
@@ -160,7 +160,7 @@ func (c *session) inspectAuthentication(ctx context.Context, running runningSett
 }
 
 // pg_file_settings accepts any name of a library or a certificate. That the file is missing shows only when the server
-// loads it, which may be months later.
+// loads the file, which may be months later.
 
 // inspectTLSFiles reports the TLS files without which the next start would fail.
 func inspectTLSFiles(ctx context.Context, c *session) (findings []problem.Problem, err error) {
@@ -252,8 +252,8 @@ func (c *session) hasLibrary(ctx context.Context, name, searchPath string) (bool
 	return c.canReadAny(ctx, paths...)
 }
 
-// canReadAny reports whether the server can open one of these files. Only the server can tell: it has other groups
-// than the daemon, and may have other mounts. A path may be relative to the data directory.
+// canReadAny reports whether the server can open one of these files. Only the server can tell: the server has other
+// groups than the daemon, and may have other mounts. A path may be relative to the data directory.
 func (c *session) canReadAny(ctx context.Context, paths ...string) (bool, error) {
 	for _, path := range paths {
 		found, err := c.queryBool(ctx, "pg_read_binary_file("+quoteLiteral(path)+", 0, 0, true) is not null")

@@ -36,7 +36,8 @@ var superuserSettings = map[string]string{
 	"session_preload_libraries": "",
 }
 
-// newerTimeouts returns the timeouts of a major version that older ones lack. They would refuse a login that names one.
+// newerTimeouts returns the timeouts of a major version that older versions lack. An older server would refuse a login
+// that names such a timeout.
 func newerTimeouts(major int) (names []string) {
 	if major >= 14 {
 		names = append(names, "idle_session_timeout")

@@ -15,12 +15,13 @@ import (
 const (
 	// extensionInterval is the time between two readings of one database's extensions, each of which needs a login.
 	extensionInterval = 30 * time.Second
-	// extensionBudget is how long one inspection reads extensions. The next one continues with the other databases.
+	// extensionBudget is how long one inspection reads extensions. The next inspection continues with the other
+	// databases.
 	extensionBudget = 500 * time.Millisecond
 )
 
-// extensionWatch finds the extensions that a standby's databases use, and that its node lacks. A standby replays their
-// tables without the libraries, but cannot read them.
+// extensionWatch finds the extensions that a standby's databases use, and that its node lacks. A standby replays the
+// extensions' tables without the libraries, but cannot read those tables.
 type extensionWatch struct {
 	mu        sync.Mutex
 	databases map[string]extensionList // by name
@@ -32,7 +33,7 @@ type extensionList struct {
 	readAt    time.Time
 }
 
-// inspect is a check.
+// inspect reports the missing extensions. It has the signature of a check.
 func (w *extensionWatch) inspect(ctx context.Context, c *session) (findings []problem.Problem, err error) {
 	databases, err := c.rows(ctx, "select datname from pg_database where datallowconn and not datistemplate and pg_is_in_recovery()")
 	if err != nil {

@@ -18,8 +18,8 @@ import (
 )
 
 // From version 17 on, a standby can synchronize the primary's logical slots that have failover = true (PostgreSQL,
-// "Replication Slot Synchronization"). For that it needs a physical slot and hot_standby_feedback, which hold back WAL
-// and vacuum on the primary. So Haven sets this up only while there is a failover slot.
+// "Replication Slot Synchronization"). For that, the standby needs a physical slot and hot_standby_feedback, which hold
+// back WAL and vacuum on the primary. So Haven sets this up only while there is a failover slot.
 
 const (
 	minSlotSyncVersion = 17
@@ -46,7 +46,7 @@ const slotRoleSQL = `current_setting('primary_slot_name'),
 
 func parseSlotRole(r row) slotRole { return slotRole{own: r[0], sync: r.isTrue(1), awaited: r[2]} }
 
-// addTo adds the role's settings. An older server would reject their names, but never gets such a role.
+// addTo adds the role's settings. An older server would reject the names of these settings, but never gets such a role.
 func (r slotRole) addTo(settings map[string]string) map[string]string {
 	settings["primary_slot_name"] = r.own
 	if r.own != "" {
@@ -72,7 +72,7 @@ func ownSlotName(node string) string {
 
 func (c *session) supportsSlotSync() bool {
 	var major int
-	_, _ = fmt.Sscanf(c.conn.ParameterStatus("server_version"), "%d", &major) // 0 if it is unknown
+	_, _ = fmt.Sscanf(c.conn.ParameterStatus("server_version"), "%d", &major) // 0 if the version is unknown
 	return major >= minSlotSyncVersion
 }
 
@@ -98,8 +98,9 @@ func (c *session) ensureOwnSlot(ctx context.Context, node string) error {
 	return err
 }
 
-// primarySlotRole makes the consumers of failover slots wait for the replicas that may take over, so that none is ever
-// ahead of the next primary. They are released together with the commits, when the cluster gives up on a replica.
+// primarySlotRole makes the consumers of failover slots wait for the replicas that may take over, so that no consumer
+// is ever ahead of the next primary. The consumers are released together with the commits, when the cluster gives up on
+// a replica.
 func (c *session) primarySlotRole(ctx context.Context, nodes []string) (slotRole, error) {
 	if !c.supportsSlotSync() || len(nodes) == 0 {
 		return slotRole{}, nil
@@ -110,7 +111,7 @@ func (c *session) primarySlotRole(ctx context.Context, nodes []string) (slotRole
 	}
 	var names []string
 	for _, node := range nodes {
-		_ = c.ensureOwnSlot(ctx, node) // commits must not depend on it; the replica fails too, and reports that
+		_ = c.ensureOwnSlot(ctx, node) // commits must not depend on the slot; the replica fails too, and reports that
 		names = append(names, ownSlotName(node))
 	}
 	// A missing or invalid slot would block the consumers forever.
@@ -162,7 +163,7 @@ func (c *session) hasLogicalWAL(ctx context.Context) (bool, error) {
 }
 
 // replicaSlotRole prepares both servers for the synchronization of the primary's failover slots, and returns the
-// replica's settings for it.
+// replica's synchronization settings.
 func (s *server) replicaSlotRole(ctx context.Context, c *session, primary database.Peer) (slotRole, error) {
 	if !c.supportsSlotSync() {
 		return slotRole{}, nil
@@ -179,11 +180,12 @@ func (s *server) replicaSlotRole(ctx context.Context, c *session, primary databa
 	s.primarySlots.set(wanted)
 
 	// A former primary has its replicas' slots, and the originals of the failover slots. The server would not replace
-	// those, and would stop synchronizing all others too.
+	// the originals, and would stop synchronizing all other slots too.
 	if err := c.dropSlots(ctx, isOwnSlotSQL+" or not synced and failover and slot_name = any("+quoteArray(wanted)+")"); err != nil {
 		return slotRole{}, err
 	}
-	// Only the synchronization can drop a synchronized slot, so it continues until the last one is gone.
+	// Only the synchronization can drop a synchronized slot, so synchronization continues until the last such slot is
+	// gone.
 	synchronized, err := c.slotNames(ctx, "synced")
 	if err != nil || len(wanted)+len(synchronized) == 0 {
 		return slotRole{}, err
@@ -198,7 +200,7 @@ func (s *server) replicaSlotRole(ctx context.Context, c *session, primary databa
 		_, _ = up.rows(ctx, `select pg_log_standby_snapshot()
 			where exists (select from pg_replication_slots where active and slot_name = any(`+quoteArray(pending)+`))`) // only a speedup
 	}
-	// Without logical WAL the replica still uses its physical slot, because the primary's consumers wait for that.
+	// Without logical WAL the replica still uses its physical slot, because the primary's consumers wait for that slot.
 	logical, levelErr := c.hasLogicalWAL(ctx)
 	return slotRole{own: ownSlotName(s.Node), sync: logical}, errors.Join(err, levelErr)
 }
@@ -225,8 +227,8 @@ func (s *server) tendReplicaSlots(ctx context.Context, c *session, primary datab
 	return s.applyRole(ctx, c, current)
 }
 
-// stopSlotSync ends a detached standby's worker. One that is waiting for a dead primary ignores the reload, and the
-// promotion would wait for it.
+// stopSlotSync ends a detached standby's slot synchronization worker. A worker that is waiting for a dead primary
+// ignores the reload, and the promotion would wait for the worker.
 func (c *session) stopSlotSync(ctx context.Context) error {
 	if !c.supportsSlotSync() {
 		return nil

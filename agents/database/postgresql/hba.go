@@ -18,7 +18,7 @@ type hbaRule struct {
 	line             int
 	kind             string // local, host, hostssl and so on
 	databases, users []string
-	from             []netip.Prefix // empty if only the server can resolve it, as with a host name
+	from             []netip.Prefix // empty if only the server can resolve the address, as with a host name
 	method           string
 	clientCert       bool // the client must also present a certificate
 }
@@ -97,8 +97,8 @@ func networkRules(rules []hbaRule, tls bool) []hbaRule {
 }
 
 // admitsReplica reports whether a replica can stream and rewind from an address. If not, refusal is the first line that
-// refuses it, or 0 if a line is only missing. tls tells whether the server offers TLS: a replica prefers that, and
-// retries without it.
+// refuses the replica, or 0 if a line is only missing. tls tells whether the server offers TLS: a replica prefers TLS,
+// and retries without TLS.
 func admitsReplica(rules []hbaRule, from netip.Addr, tls bool) (ok bool, refusal int) {
 	ok = true
 	for _, db := range []string{"replication", "postgres"} {
@@ -115,8 +115,8 @@ func admitsReplica(rules []hbaRule, from netip.Addr, tls bool) (ok bool, refusal
 	return ok, refusal
 }
 
-// checkHBA checks that Haven can log in, and that the replicas can over each link. It includes this node, so that
-// the file suits all nodes.
+// checkHBA checks that Haven can log in, and that the replicas can log in over each link. The check includes this node,
+// so that the file suits all nodes.
 func (s *server) checkHBA(l *layout) (problems []database.Setting, err error) {
 	file := l.hbaFile()
 	text, err := datadir.ReadFile(file)
@@ -140,7 +140,7 @@ func (s *server) checkHBA(l *layout) (problems []database.Setting, err error) {
 		add("Haven", "local postgres "+l.owner.Name+" peer", r.line)
 	}
 
-	// A host line would open a server that accepts only TLS to connections without it.
+	// A host line would open a server that accepts only TLS to unencrypted connections.
 	tls := l.settings.On("ssl")
 	kind := "host"
 	if tls {

@@ -59,7 +59,8 @@ func (l *layout) segments(id uint32) []string {
 	return files
 }
 
-// parseHistory reads the history file of a timeline. Each line has an ancestor, and where it ends.
+// parseHistory reads the history file of a timeline. Each line has an ancestor, and the position where that ancestor
+// ends.
 func parseHistory(id uint32, text string) (history, error) {
 	var h history
 	var begin uint64
@@ -112,7 +113,7 @@ func (l *layout) newestHistory() (history, error) {
 var minRecoveryPoint = database.LazyRegexp(`Minimum recovery ending location: +(\S+)\s+Min recovery ending loc's timeline: +(\d+)`)
 
 // ownHistory returns the history of the WAL that the server has written or replayed. The files in pg_wal do not tell:
-// with restore_command, a former primary fetches those of its successor. So this leaves out the timelines that
+// with restore_command, a former primary fetches the files of its successor. So this leaves out the timelines that
 // contradict pg_control.
 func (s *server) ownHistory(ctx context.Context, l *layout) (history, error) {
 	c, err := l.readControl()
@@ -145,11 +146,12 @@ func (s *server) ownHistory(ctx context.Context, l *layout) (history, error) {
 	return l.history(reached)
 }
 
-// removeForeignTimelines removes the files of newer timelines that are not part of the server's history. They have come
-// from the archive or from another server, and the server would refuse to start with them, or skip its own last WAL.
+// removeForeignTimelines removes the files of newer timelines that are not part of the server's history. Such files
+// have come from the archive or from another server, and the server would refuse to start with them, or skip its own
+// last WAL.
 func (s *server) removeForeignTimelines(ctx context.Context, l *layout) error {
 	if exists(l.dataPath("backup_label")) {
-		return nil // pg_control does not say where its recovery begins
+		return nil // pg_control does not say where the server's recovery begins
 	}
 	own, err := s.ownHistory(ctx, l)
 	if err != nil {

@@ -41,8 +41,8 @@ func (s *server) Inspect(ctx context.Context) (result database.Inspection, err e
 	return result, err
 }
 
-// inspectReplay reports a paused replay. Haven resumes it only for a role change, because an operator may have paused it
-// on purpose. At a recovery target, resuming would end the restore.
+// inspectReplay reports a paused replay. Haven resumes the replay only for a role change, because an operator may have
+// paused the replay on purpose. At a recovery target, resuming would end the restore.
 func inspectReplay(ctx context.Context, c *session) ([]problem.Problem, error) {
 	st, err := c.standbyStatus(ctx)
 	if errors.Is(err, errPrimary) {

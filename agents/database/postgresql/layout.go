@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	minVersion  = 13 // the first that changes primary_conninfo without a restart
+	minVersion  = 13 // the first version that changes primary_conninfo without a restart
 	defaultPort = 5432
 )
 
@@ -89,7 +89,7 @@ func (s *server) readLayout(command systemd.Command) (*layout, error) {
 	return l, err
 }
 
-// readSettings reads the files in the server's order. Those in the data directory may be missing, until a copy.
+// readSettings reads the files in the server's order. The files in the data directory may be missing, until a copy.
 func (l *layout) readSettings() (err error) {
 	l.settings = pgconf.Settings{}
 	l.included, err = l.settings.Read(l.config, 0)
@@ -114,7 +114,7 @@ func (l *layout) readSettings() (err error) {
 }
 
 // followProcess switches to the data directory of the running server, if the unit or the settings have been changed
-// since its start. The server works in that directory.
+// since the server started. The server works in that directory.
 func (l *layout) followProcess(main process.ID) error {
 	if exists(l.dataPath("postmaster.pid")) || main.PID == 0 || main.Exited() {
 		return nil
@@ -134,7 +134,7 @@ func (l *layout) followProcess(main process.ID) error {
 	return l.readSettings()
 }
 
-// dataVersion returns the major version of the data, or 0 if there is none.
+// dataVersion returns the major version of the data, or 0 if the data directory has no database.
 func (l *layout) dataVersion() int {
 	text, _ := datadir.ReadFile(l.dataPath("PG_VERSION"))
 	major, _, _ := strings.Cut(strings.TrimSpace(string(text)), ".")

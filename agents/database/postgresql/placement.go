@@ -11,13 +11,14 @@ import (
 	"haven/internal/atomicfile"
 )
 
-// placement is the part of a server's layout that only its data directory records. Haven keeps a copy outside it,
-// so that a server whose data directory has been emptied is rebuilt on the same disks and with the same port.
+// placement is the part of a server's layout that only its data directory records. Haven keeps a copy outside that
+// directory, so that a server whose data directory has been emptied is rebuilt on the same disks and with the same
+// port.
 type placement struct {
 	Data        string
 	Identity    uint64 // of the database, within which the OIDs are valid
 	Port        string
-	WAL         string            // the target of pg_wal; empty: it is no link
+	WAL         string            // the target of pg_wal; empty if pg_wal is not a link
 	Tablespaces map[string]string // locations by OID
 }
 
@@ -28,14 +29,14 @@ func (s *server) savedPlacement(l *layout) (p placement) {
 	if s.StateDir == "" {
 		return p
 	}
-	text, _ := os.ReadFile(s.placementFile()) // there is none before the first start
+	text, _ := os.ReadFile(s.placementFile()) // the file is missing before the first start
 	if json.Unmarshal(text, &p) != nil || p.Data != l.data {
 		return placement{}
 	}
 	return p
 }
 
-// readPlacement reads the placement from the data directory. complete is false if that holds no database.
+// readPlacement reads the placement from the data directory. complete is false if the directory holds no database.
 func (l *layout) readPlacement() (p placement, complete bool) {
 	p = placement{Data: l.data, Port: l.settings["port"].Value, Tablespaces: map[string]string{}}
 	links, _ := os.ReadDir(l.dataPath("pg_tblspc"))

@@ -131,8 +131,8 @@ func (s *server) PlanCopy(ctx context.Context, primary database.Peer) (plan data
 // versionDirs returns the pattern for a server's own directory in the location of a tablespace.
 func versionDirs(major string) string { return "PG_" + major + "_*" }
 
-// prepareTablespaces checks that pg_rewind can write to the primary's tablespaces. It would fail halfway at a missing
-// directory, and delete files that are not the server's.
+// prepareTablespaces checks that pg_rewind can write to the primary's tablespaces. pg_rewind would fail halfway at a
+// missing directory, and delete files that are not the server's.
 func (s *server) prepareTablespaces(ctx context.Context, l *layout, primary database.Peer) error {
 	own, _ := l.readPlacement()
 	from, err := s.querySource(ctx, primary, own)
@@ -149,7 +149,7 @@ func (s *server) prepareTablespaces(ctx context.Context, l *layout, primary data
 }
 
 // removeLostAndFound removes the empty lost+found of each of the server's directories that is a mount point. The
-// server's user cannot read it, so it would make pg_rewind fail, on the primary as well as on its target.
+// server's user cannot read lost+found, which would make pg_rewind fail, on the primary as well as on the target.
 func (l *layout) removeLostAndFound() error {
 	p, _ := l.readPlacement()
 	return l.owner.RunAs(func() (all error) {
@@ -186,7 +186,8 @@ func prepareTarget(owner pguser.User, dir datadir.Directory, all []datadir.Direc
 		}
 	}
 
-	// The owner chooses the path, so root must not create it. A missing one may also be a disk that is not mounted.
+	// The owner chooses the path, so root must not create the directory. A missing directory may also be a disk that is
+	// not mounted.
 	err := owner.RunAs(func() error {
 		if err := os.MkdirAll(dir.Path, 0o700); err != nil {
 			return err
@@ -213,7 +214,7 @@ func prepareTarget(owner pguser.User, dir datadir.Directory, all []datadir.Direc
 	return err
 }
 
-// lostAndFound is the directory that mkfs leaves in a mount point. fsck creates it again if it needs one.
+// lostAndFound is the directory that mkfs leaves in a mount point. fsck creates the directory again when necessary.
 const lostAndFound = "lost+found"
 
 func isEmptyDir(path string) bool {

@@ -26,10 +26,10 @@ var Dialect = database.Dialect{
 type server struct {
 	database.Instance
 	extensions extensionWatch
-	// port is that of the running server, or else the last configured one. It is remembered because a copy removes
-	// settings that are in the data directory.
+	// port is the port of the running server, or else the last configured port. The port is remembered because a copy
+	// removes settings that are in the data directory.
 	port  atomic.Uint32
-	saved atomic.Pointer[placement] // the last that savePlacement has seen in its file
+	saved atomic.Pointer[placement] // the last placement that savePlacement has seen in its file
 	// verifiedReceiver is the PID of the WAL receiver whose history has last been compared with the primary's.
 	verifiedReceiver atomic.Int64
 	// hungArchiver is the PID of the archiver that has last exceeded archiverTimeout.

@@ -70,7 +70,7 @@ type controlData struct {
 	State      uint32
 	_          uint32
 	_          uint64
-	Checkpoint uint64 // where its record begins
+	Checkpoint uint64 // where the last checkpoint's record begins
 	_          uint64
 	Timeline   uint32 // of the last checkpoint
 }
@@ -85,7 +85,7 @@ const (
 	stateProduction
 )
 
-// isStandby reports whether the server is in archive recovery, or has stopped in it.
+// isStandby reports whether the server is in archive recovery, or has stopped during archive recovery.
 func (c controlData) isStandby() bool {
 	return c.State == stateArchiveRecovery || c.State == stateShutDownInRecovery
 }

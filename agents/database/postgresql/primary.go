@@ -31,7 +31,7 @@ func (s *server) Promote(ctx context.Context, p database.Promotion) error {
 	if err != nil {
 		return err
 	}
-	return s.applyPrimaryRole(ctx, c, p.WaitFor) // it also puts standby.signal back
+	return s.applyPrimaryRole(ctx, c, p.WaitFor) // this call also puts standby.signal back
 }
 
 // endRecovery promotes a standby.
@@ -79,8 +79,8 @@ func (c *session) awaitReplay(ctx context.Context) error {
 }
 
 // expediteCheckpoint runs until the checkpoint that follows a promotion is done, which may take minutes. It requests an
-// immediate checkpoint only if a rewind waits for it: during one the checkpointer reloads no settings, so commits that
-// wait for a lost replica could not be released.
+// immediate checkpoint only if a rewind waits for the checkpoint. During an immediate checkpoint the checkpointer
+// reloads no settings, so commits that wait for a lost replica could not be released.
 func (s *server) expediteCheckpoint(ctx context.Context) {
 	l, err := s.locate()
 	if err != nil {
@@ -107,7 +107,7 @@ func (s *server) expediteCheckpoint(ctx context.Context) {
 	}
 }
 
-// syncStandbys returns the nodes that commits wait for. The task names some even if replication is asynchronous.
+// syncStandbys returns the nodes that commits wait for. The task names nodes even if replication is asynchronous.
 func (s *server) syncStandbys(nodes []string) []string {
 	if s.Replication == config.Asynchronous {
 		return nil
@@ -153,7 +153,8 @@ func (s *server) applyPrimaryRole(ctx context.Context, c *session, waitFor []str
 		return err
 	}
 
-	// Each WAL sender decides by itself whether its replica's reply releases commits, and shows that here.
+	// Each WAL sender decides by itself whether its replica's reply releases commits, and shows the decision in
+	// pg_stat_replication.
 	others := "from pg_stat_replication where sync_priority > 0 and application_name <> all(" +
 		quoteArray(standbyNames(nodes)) + ")"
 	err = await(ctx, "the WAL senders to load the settings", func() (bool, error) {
@@ -169,8 +170,8 @@ func (s *server) applyPrimaryRole(ctx context.Context, c *session, waitFor []str
 }
 
 // enableSyncCommits makes commits wait, and returns once they do. A reload is not enough: commits check a flag in
-// shared memory, which the checkpointer sets some time later. No view shows the flag, and a fast replica hides its
-// effect. So this briefly names a standby that does not exist, and watches a commit of its own.
+// shared memory, which the checkpointer sets some time later. No view shows the flag, and a fast replica hides the
+// flag's effect. So this function briefly names a standby that does not exist, and watches a commit of its own.
 func (s *server) enableSyncCommits(ctx context.Context, c *session) error {
 	probe, err := c.connect(ctx)
 	if err != nil {
@@ -182,7 +183,7 @@ func (s *server) enableSyncCommits(ctx context.Context, c *session) error {
 		return err
 	}
 
-	// The probe's last commit ends like any other, when a replica has it or Haven releases it.
+	// The probe's last commit ends like any other, when a replica has received the commit or Haven releases the commit.
 	probing, cancel := context.WithCancel(ctx)
 	defer cancel()
 	failed := make(chan error, 1)

@@ -16,10 +16,11 @@ import (
 )
 
 // Every server starts as a standby, so it obeys recovery settings that a plain primary would ignore (PostgreSQL,
-// "Archive Recovery" and "Recovery Target"). Haven overrides them, except while an operator's own restore is under way.
+// "Archive Recovery" and "Recovery Target"). Haven overrides these settings, except while an operator's own restore is
+// under way.
 
 // recoveryTargets make a standby pause, stop or promote itself. The other recovery_target_… settings have no effect
-// without one of them.
+// without one of these targets.
 var recoveryTargets = []string{
 	"recovery_target", "recovery_target_lsn", "recovery_target_name", "recovery_target_time", "recovery_target_xid",
 }
@@ -27,8 +28,8 @@ var recoveryTargets = []string{
 // recoveryHooks let a standby delete from the archive that the primary's backups need, or delay its promotion.
 var recoveryHooks = []string{"archive_cleanup_command", "recovery_end_command"}
 
-// clearedSettings returns the recovery settings that a role sets to the empty string. These are only the ones that some
-// file has: newer versions do not know all of them, and an operator's next restore must be able to set the others.
+// clearedSettings returns the recovery settings that a role sets to the empty string. These are only the settings that
+// some file has: newer versions do not know all of them, and an operator's next restore must be able to set the others.
 // For the same reason a primary keeps only the hooks cleared.
 func (r role) clearedSettings(set pgconf.Settings) []string {
 	names := slices.Clone(recoveryHooks)
@@ -67,14 +68,15 @@ func (r role) editAutoLine(line string, own map[string]string) string {
 	return line
 }
 
-// hasArchive reports whether some file has restore_command. It may be empty: Haven's own file hides its value.
+// hasArchive reports whether some file has restore_command. The setting may appear empty: Haven's own file hides the
+// value.
 func (l *layout) hasArchive() bool {
 	_, isSet := l.settings[restoreCommand]
 	return isSet || l.settings[parkedPrefix+restoreCommand].Value != ""
 }
 
 // restorePending reports whether an operator has set up a recovery from the archive that has not ended. A
-// recovery.signal can also be a leftover: the server removes only standby.signal if it finds both.
+// recovery.signal can also be a leftover: the server removes only standby.signal if both files exist.
 func (l *layout) restorePending(c controlData) bool {
 	recovering := c.isStandby() || exists(l.dataPath("backup_label"))
 	return recovering && exists(l.dataPath("recovery.signal"))
@@ -96,7 +98,7 @@ func (l *layout) hasSegment(name string) bool {
 }
 
 // checkNotRestoring returns ErrStarting while a server in recovery is still on its way to the end of an operator's
-// restore. A new role would change where that ends.
+// restore. A new role would change where the restore ends.
 func (c *session) checkNotRestoring(ctx context.Context) error {
 	if !exists(c.dataPath("recovery.signal")) {
 		return nil
@@ -113,7 +115,8 @@ func (c *session) checkNotRestoring(ctx context.Context) error {
 }
 
 // leaveTarget deals with a running standby that has a recovery target, which only a restart removes. The last primary
-// has paused where its operator wants it, so its recovery is ended there. The result is always an error.
+// has paused at the point that the operator has chosen, so its recovery is ended at that point. The result is always an
+// error.
 func (s *server) leaveTarget(ctx context.Context, c *session, st standbyStatus, wasPrimary bool) error {
 	if wasPrimary && st.paused {
 		_, err := c.rows(ctx, "select pg_wal_replay_resume()")
@@ -130,7 +133,8 @@ func (s *server) leaveTarget(ctx context.Context, c *session, st standbyStatus, 
 const archiveTimeout = 10 * time.Second
 
 // catchUpFromArchive lets a detached server replay from the archive what its primary no longer has. It returns missing
-// if that brings it no further. Follow compares the histories afterwards, so the archive need not be trusted.
+// if the archive brings the server no further. Follow compares the histories afterwards, so the archive need not be
+// trusted.
 func (s *server) catchUpFromArchive(ctx context.Context, c *session, replayed uint64, missing error) error {
 	if err := s.applyRole(ctx, c, archiveRole); err != nil {
 		return err
@@ -160,7 +164,7 @@ var (
 // probeArchive runs restore_command for one file, as the server would, and discards the result. It returns nil if there
 // is no such command. The server must not be using the archive meanwhile.
 func (s *server) probeArchive(ctx context.Context, c *session, name string) error {
-	const maxOrdinaryExit = 125 // above it are signals and the shell's own errors (PostgreSQL, "restore_command")
+	const maxOrdinaryExit = 125 // higher codes are signals and the shell's own errors (PostgreSQL, "restore_command")
 	rows, err := c.rows(ctx, `select setting from pg_file_settings
 		where name in ('`+restoreCommand+`', '`+parkedPrefix+restoreCommand+`') and setting <> '' order by seqno desc limit 1`)
 	if err != nil || len(rows) == 0 {
@@ -197,9 +201,10 @@ func (s *server) probeNextTimeline(ctx context.Context, c *session) error {
 	return s.probeArchive(ctx, c, historyName(h.newest()+1))
 }
 
-// promotesWithArchive reports whether restore_command should be in effect during a promotion. The server needs it only to
-// skip timeline IDs that the archive already has. Otherwise it is a cost and a risk: the server runs it several times, has
-// no timeout for it, and exits if it is missing or killed. pgBackRest alone retries for a minute if its repository is down.
+// promotesWithArchive reports whether restore_command should be in effect during a promotion. The server needs the
+// command only to skip timeline IDs that the archive already has. Otherwise the command is a cost and a risk: the
+// server runs the command several times without a timeout, and exits if the command is missing or killed. pgBackRest
+// alone retries for a minute if its repository is down.
 func (s *server) promotesWithArchive(ctx context.Context, c *session) bool {
 	err := s.probeNextTimeline(ctx, c)
 	if err != nil && !errors.Is(err, errNotInArchive) {

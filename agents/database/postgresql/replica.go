@@ -11,11 +11,11 @@ import (
 	"haven/internal/diag"
 )
 
-// stepTimeout limits each wait in Detach and Follow. After it they return an error, and are retried.
+// stepTimeout limits each wait in Detach and Follow. After the timeout these methods return an error, and are retried.
 var stepTimeout = 2 * time.Second
 
-// terminateConflictsSQL terminates the readers' transactions if replay is waiting for one, which it would otherwise do
-// for max_standby_streaming_delay.
+// terminateConflictsSQL terminates the readers' transactions if replay is waiting for a reader. The replay would
+// otherwise wait for max_standby_streaming_delay.
 const terminateConflictsSQL = `select pg_terminate_backend(pid) from pg_stat_activity
 	where backend_type = 'client backend' and xact_start is not null and application_name <> '` + agentAppName + `'
 	and exists (select from pg_stat_activity where backend_type = 'startup'
@@ -23,13 +23,13 @@ const terminateConflictsSQL = `select pg_terminate_backend(pid) from pg_stat_act
 
 // standbyStatus is the state of a server in recovery.
 type standbyStatus struct {
-	received  uint64 // 0 if it has not streamed since its start
+	received  uint64 // 0 if the server has not streamed since its start
 	replayed  uint64
 	receiver  int // process ID; 0: none
 	streaming bool
-	idle      bool // it has replayed all its WAL, and no receiver runs
+	idle      bool // the server has replayed all its WAL, and no receiver runs
 	paused    bool
-	hasTarget bool // it was started with a recovery target
+	hasTarget bool // the server was started with a recovery target
 }
 
 // position returns the end of the standby's WAL, as far as the standby has found it.
@@ -82,8 +82,8 @@ func (s *server) Detach(ctx context.Context, wasPrimary bool) (replication.Posit
 		return replication.Position{}, s.leaveTarget(ctx, c, st, wasPrimary)
 	}
 
-	// A server streams only when it has replayed its own WAL. So if it has received more than it has replayed, that is
-	// the end of its WAL. After a restart only the replay finds the end.
+	// A server streams only when it has replayed its own WAL. So if it has received more than it has replayed, the
+	// received position is the end of its WAL. After a restart only the replay finds the end.
 	st, err = s.detach(ctx, c, func(st standbyStatus) bool { return st.idle || st.received > st.replayed })
 	if err != nil {
 		return replication.Position{}, err
@@ -119,8 +119,8 @@ func (s *server) detach(ctx context.Context, c *session, replayedEnough func(sta
 		return st, err
 	}
 
-	// A receiver that is still running is hung. Killing it makes the server restart, with all the WAL that it has
-	// acknowledged.
+	// A receiver that is still running is hung. Killing the receiver makes the server restart, with all the WAL that
+	// the server has acknowledged.
 	killErr := c.signal(st.receiver, syscall.SIGKILL)
 	return st, errors.Join(diag.Errorf("%w: it has replayed up to %s", database.ErrStarting, lsn(st.replayed)), killErr)
 }
@@ -155,7 +155,7 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 	if err != nil {
 		return err
 	}
-	want.slots = current.slots // Housekeep changes them without a detach
+	want.slots = current.slots // Housekeep changes the slot settings without a detach
 	st, err := c.standbyStatus(ctx)
 	if err != nil {
 		return err
@@ -183,7 +183,7 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 	if err := s.verify(ctx, c, primary, st); err != nil {
 		return err
 	}
-	want.slots, _ = s.replicaSlotRole(ctx, c, primary) // replication works without them, and Housekeep retries
+	want.slots, _ = s.replicaSlotRole(ctx, c, primary) // replication works without the slot settings, and Housekeep retries
 	return s.stream(ctx, c, primary, want)
 }
 
@@ -197,7 +197,7 @@ func (s *server) verify(ctx context.Context, c *session, primary database.Peer, 
 	}
 	switch {
 	case errors.Is(err, errWALRemoved) && st.streaming && st.received > st.replayed:
-		return s.checkCanFollow(ctx, c.layout, primary, st.received) // only its replay is far behind
+		return s.checkCanFollow(ctx, c.layout, primary, st.received) // only the server's replay is far behind
 	case errors.Is(err, errWALRemoved) && c.hasArchive():
 		if broken := s.probeNextTimeline(ctx, c); errors.Is(broken, errRestoreFatal) {
 			return errors.Join(err, broken, s.applyRole(ctx, c, detachedRole))
@@ -225,7 +225,7 @@ func (s *server) checkNoGap(ctx context.Context, l *layout, primary database.Pee
 	return nil
 }
 
-// stream gives a verified server the role of a replica, and waits until it receives WAL.
+// stream gives a verified server the role of a replica, and waits until the server receives WAL.
 func (s *server) stream(ctx context.Context, c *session, primary database.Peer, want role) error {
 	if err := s.applyRole(ctx, c, want); err != nil {
 		return err
@@ -266,7 +266,7 @@ func (s *server) checkCanFollow(ctx context.Context, l *layout, primary database
 	}
 
 	// If the local WAL ends at a timeline switch, the replica continues in a segment of the next timeline. That file
-	// has not been compared, and a later promotion may have renamed it (see checkNoGap).
+	// has not been compared, and a later promotion may have renamed the file (see checkNoGap).
 	next := up.history.timelineAt(end)
 	if next == up.history.timelineAt(end-1) || next == up.history.newest() {
 		return nil

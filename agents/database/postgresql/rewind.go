@@ -18,8 +18,8 @@ const (
 	// checkpointedSQL is true on a primary that has had a checkpoint since its promotion. Before version 16 pg_rewind
 	// takes the timeline from that checkpoint.
 	checkpointedSQL = "(pg_control_checkpoint()).timeline_id = ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int"
-	// rewindAppName is the application_name by which a rewind asks the primary for that checkpoint. Its account is not
-	// allowed to run CHECKPOINT.
+	// rewindAppName is the application_name by which a rewind asks the primary for that checkpoint. The rewind's
+	// account is not allowed to run CHECKPOINT.
 	rewindAppName = "haven rewind"
 )
 
@@ -93,7 +93,7 @@ func (s *server) rewind(
 	}
 
 	// pg_rewind relies on the history files alone. If they hide the fork, let the local timeline begin a little later:
-	// it takes the earlier of the two positions.
+	// pg_rewind takes the earlier of the two positions.
 	if shared < min(len(own), len(up.history)) && own[shared] == up.history[shared] {
 		own[shared].begin++
 		if err := l.owner.Write(l.dataPath("pg_wal", historyName(own.newest())), own.String()); err != nil {
@@ -118,9 +118,9 @@ func (s *server) rewind(
 	return s.catchUp(ctx, l, primary)
 }
 
-// forkTimeline ends the local WAL with a checkpoint on a new timeline whose ID differs from avoid, and returns its
-// history. It accepts no clients. pg_rewind says "no rewind required" or misses changes if both servers have the same
-// timeline ID, or if a standby's last checkpoint is on an older timeline.
+// forkTimeline ends the local WAL with a checkpoint on a new timeline whose ID differs from avoid, and returns the new
+// timeline's history. The server accepts no clients meanwhile. pg_rewind says "no rewind required" or misses changes if
+// both servers have the same timeline ID, or if a standby's last checkpoint is on an older timeline.
 func (s *server) forkTimeline(ctx context.Context, l *layout, avoid uint32) (h history, err error) {
 	defer func() { err = errors.Join(err, l.owner.Remove(l.dataPath("recovery.signal"))) }()
 	for len(h) == 0 || h.newest() == avoid {
@@ -162,7 +162,7 @@ func (s *server) saveWAL(l *layout, h history, fork, segmentSize uint64, aside s
 		return err
 	}
 	var commands string
-	for i, t := range h[:len(h)-1] { // the last one was created by forkTimeline
+	for i, t := range h[:len(h)-1] { // the last timeline was created by forkTimeline
 		from := max(fork, t.begin)
 		end := h[i+1].begin
 		if from >= end {
@@ -213,7 +213,7 @@ func (l *layout) dropSegments(abandoned history, up *upstream) (err error) {
 	for _, t := range abandoned {
 		first := "Z" // sorts after all segment names
 		if i := slices.IndexFunc(up.history, func(theirs timeline) bool { return theirs.id == t.id }); i >= 0 {
-			first = segmentName(t.id, up.history[i].begin, up.segmentSize) // from here on the files are the primary's
+			first = segmentName(t.id, up.history[i].begin, up.segmentSize) // from this segment on the files are the primary's
 		}
 		for _, file := range l.segments(t.id) {
 			if filepath.Base(file) < first {
@@ -226,8 +226,8 @@ func (l *layout) dropSegments(abandoned history, up *upstream) (err error) {
 
 var firstSegment = database.LazyRegexp(`\b[0-9A-F]{24}\b`)
 
-// catchUp lets a rewound server replay until it is consistent. Until then it accepts no connections, so Follow could
-// not configure it.
+// catchUp lets a rewound server replay until it is consistent. Until then the server accepts no connections, so Follow
+// could not configure the server.
 func (s *server) catchUp(ctx context.Context, l *layout, primary database.Peer) error {
 	label, err := datadir.ReadFile(l.dataPath("backup_label"))
 	if err != nil {
@@ -238,7 +238,7 @@ func (s *server) catchUp(ctx context.Context, l *layout, primary database.Peer) 
 		return diag.Errorf("%s no longer has the WAL segment %s; increase wal_keep_size to retain WAL longer",
 			primary.Node, name)
 	}
-	if err := s.saveRole(l, s.replicaRole(l, primary, agentAppName)); err != nil { // under this name it releases no commit
+	if err := s.saveRole(l, s.replicaRole(l, primary, agentAppName)); err != nil { // under this name the replica releases no commit
 		return err
 	}
 

@@ -27,9 +27,9 @@ type role struct {
 	usesArchive bool
 }
 
-// noStandby is a value of synchronous_standby_names that makes commits wait forever. Every standby has it, so one that
-// is promoted manually acknowledges nothing. It also sets the flag in shared memory that makes commits wait long before
-// a promotion; that flag cannot be checked on a standby.
+// noStandby is a value of synchronous_standby_names that makes commits wait forever. Every standby has this value, so a
+// standby that is promoted manually acknowledges nothing. The value also sets the flag in shared memory that makes
+// commits wait long before a promotion; that flag cannot be checked on a standby.
 const noStandby = `"(none)"`
 
 var (
@@ -39,12 +39,12 @@ var (
 
 const (
 	roleFile = "conf.d/zz-haven.conf"
-	// passwordFile has the password while the server follows. In primary_conninfo it would reach the log at each
-	// reload.
+	// passwordFile has the password while the server follows. In primary_conninfo the password would reach the log at
+	// each reload.
 	passwordFile = "haven.pgpass"
 )
 
-// standbyName returns the application_name of a node's replica. The server would truncate it after 63 bytes.
+// standbyName returns the application_name of a node's replica. The server would truncate the name after 63 bytes.
 func standbyName(node string) string {
 	if len(node) > 63 {
 		return fmt.Sprintf("%.46s-%.8x", node, sha256.Sum256([]byte(node)))
@@ -68,8 +68,8 @@ func primaryRole(nodes []string) role {
 	return role{usesArchive: true, standbys: `ANY 1 ("` + strings.Join(standbyNames(nodes), `", "`) + `")`}
 }
 
-// replicaRole returns the role of a replica with this application_name. The primary drops it after ten silent seconds.
-// Only the synchronization of slots uses dbname.
+// replicaRole returns the role of a replica with this application_name. The primary drops the replica after ten silent
+// seconds. Only the synchronization of slots uses dbname.
 func (s *server) replicaRole(l *layout, primary database.Peer, name string) role {
 	conninfo := fmt.Sprintf("%s dbname=postgres application_name='%s' passfile='%s' options='-c wal_sender_timeout=10s'",
 		s.conninfo(primary), name, l.configPath(passwordFile))
@@ -115,7 +115,8 @@ func (s *server) saveRole(l *layout, r role) error {
 // standaloneSetting is a custom setting that keeps the result of isStandalone while the server is detached.
 const standaloneSetting = "haven.standalone"
 
-// isStandalone implements replication.Report.Standalone. The server's own files show that only until Haven gives it a role.
+// isStandalone implements replication.Report.Standalone. The server's own files show that only until Haven gives the
+// server a role.
 func (l *layout) isStandalone() bool {
 	if hasRole := l.settings[usesArchiveSetting].Value != ""; hasRole {
 		return l.settings.On(standaloneSetting)
@@ -154,7 +155,7 @@ func (s *server) writeRoleFiles(l *layout, r role) error {
 }
 
 // ensurePrecedence ensures that no other file overrides Haven's. It removes these settings from postgresql.auto.conf,
-// which the server reads last, and includes Haven's file at the end of postgresql.conf if it must.
+// which the server reads last, and includes Haven's file at the end of postgresql.conf if necessary.
 func (s *server) ensurePrecedence(l *layout, r role, own map[string]string) error {
 	text, _ := l.owner.Read(l.autoFile())
 	var rest string
@@ -194,13 +195,14 @@ func (c *session) role(ctx context.Context) (_ role, stale bool, _ error) {
 	if err != nil {
 		return role{}, false, err
 	}
-	info, err := os.Stat(c.hbaFile()) // it gets lines when a node joins
+	info, err := os.Stat(c.hbaFile()) // the file gets lines when a node joins
 	stale = err == nil && info.ModTime().UnixMicro() > int64(r.number(2))
 	return role{conninfo: r[0], standbys: r[1], usesArchive: r.isTrue(3), slots: parseSlotRole(r[4:])}, stale, nil
 }
 
-// applyRole gives the running server a role. On return the postmaster has loaded it and signalled all its processes: it
-// does both before it forks the next session. Some of them may not have acted on it yet.
+// applyRole gives the running server a role. On return the postmaster has loaded the role and signalled all its
+// processes: the postmaster does both before forking the next session. Some processes may not have acted on the signal
+// yet.
 func (s *server) applyRole(ctx context.Context, c *session, r role) error {
 	if err := s.saveRole(c.layout, r); err != nil {
 		return err

@@ -20,7 +20,7 @@ type runningSetting struct {
 	value, byDefault string
 	pendingRestart   bool
 	onCommandLine    bool
-	perSession       bool // it comes from a setting for this session's role or database
+	perSession       bool // the value comes from a setting for this session's role or database
 }
 
 // runningSettings has the settings of a running server, by their names in lower case.
@@ -122,7 +122,7 @@ func (c *session) sharedSettings(ctx context.Context, entries fileEntries, runni
 	if running["archive_mode"].value != "off" && running["archive_command"].value+running["archive_library"].value != "" {
 		archiving = "on"
 	}
-	// Haven's session overrides this one. The files count anyway, because a promotion reloads them.
+	// Haven's session overrides this setting. The files count anyway, because a promotion reloads the files.
 	readOnly := "off"
 	if c.settings.On("default_transaction_read_only") {
 		readOnly = "on"
@@ -182,8 +182,8 @@ func (s *server) inspectCommitOverrides(ctx context.Context, c *session) (findin
 	return findings, err
 }
 
-// Commits implements database.Server. Commits hang if the replicas flush nothing, even though clients give up
-// and try again; or if one stays, as it can with remote_apply.
+// Commits implements database.Server. Commits hang if the replicas flush nothing, even though clients give up and try
+// again; or if a single commit keeps waiting, as can happen with remote_apply.
 func (s *server) Commits(ctx context.Context) (database.Commits, error) {
 	c, err := s.borrowSession(ctx)
 	if err != nil {

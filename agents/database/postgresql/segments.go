@@ -12,8 +12,8 @@ import (
 // The segment in which a timeline begins exists twice: under that timeline, and under its parent. The server reads
 // only the former, even for the WAL before the fork. If that file is incomplete, the server never finishes starting.
 
-// removeUnfinishedSegments removes the first segment of a timeline if the server stopped while receiving it, before it
-// had reached the fork. WAL arrives in order, so the file contains nothing that is not in the parent's.
+// removeUnfinishedSegments removes the first segment of a timeline if the server stopped while receiving that segment,
+// before reaching the fork. WAL arrives in order, so the file contains nothing that is not in the parent's.
 func (l *layout) removeUnfinishedSegments() error {
 	h, err := l.newestHistory()
 	if err != nil {

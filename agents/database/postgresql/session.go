@@ -77,7 +77,7 @@ func (l *layout) connectDatabase(ctx context.Context, name string, keep ...strin
 	if err != nil {
 		return nil, err
 	}
-	if p.status != statusReady { // a login would only add a line to its log
+	if p.status != statusReady { // a login would only add a line to the server's log
 		return nil, database.ErrStarting
 	}
 

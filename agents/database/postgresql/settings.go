@@ -15,16 +15,16 @@ import (
 	"haven/problem"
 )
 
-// Settings implements database.Server. What Haven sets by itself is not among them: see role.settings.
+// Settings implements database.Server. What Haven sets by itself is not among the results: see role.settings.
 func (s *server) Settings(ctx context.Context) ([]database.Setting, error) {
 	l, err := s.locate()
-	if err != nil || !exists(l.config) { // then a copy brings the primary's
+	if err != nil || !exists(l.config) { // a copy will bring the primary's files
 		return nil, err
 	}
 	set := l.settings
 	checksums := false
 	if !set.On("wal_log_hints") {
-		_, checksums, _ = s.rewindSupport(ctx, l) // without data there are none
+		_, checksums, _ = s.rewindSupport(ctx, l) // without data there are no checksums
 	}
 
 	var problems []database.Setting
@@ -58,7 +58,7 @@ func (s *server) Settings(ctx context.Context) ([]database.Setting, error) {
 	return slices.Concat(problems, access, l.checkStartConf()), err
 }
 
-// settingRule is a requirement on one setting, with the value that satisfies it.
+// settingRule is a requirement on one setting, with the value that satisfies the requirement.
 type settingRule struct {
 	broken      bool
 	name, value string

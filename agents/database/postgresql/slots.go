@@ -12,13 +12,13 @@ import (
 	"haven/problem"
 )
 
-// A slot keeps WAL until its consumer has confirmed it. The consumer follows the virtual IP to the new primary, and the
-// slot stays behind.
+// A slot keeps WAL until its consumer has confirmed that WAL. The consumer follows the virtual IP to the new primary,
+// and the slot stays behind.
 
-// How long a slot may be unused until it is reported. A consumer that restarts or polls stays below these.
+// How long a slot may be unused until it is reported. A consumer that restarts or polls stays below these limits.
 const (
 	standbySlotGrace = 15 * time.Second // on a standby, where few consumers belong
-	growingSlotGrace = 30 * time.Second // on a primary, if it retains growingSlotBytes
+	growingSlotGrace = 30 * time.Second // on a primary, if the slot retains growingSlotBytes
 	primarySlotGrace = 10 * time.Minute // on a primary otherwise
 
 	growingSlotBytes = 64 << 20
@@ -32,7 +32,7 @@ type slot struct {
 	active   bool
 	position string // changes whenever its consumer confirms something
 	retained uint64 // bytes of WAL
-	standby  bool   // the server is one
+	standby  bool   // the server is a standby
 }
 
 // slotWatch measures how long slots have been unused. The server tells that only from version 17 on, and only since its

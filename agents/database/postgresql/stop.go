@@ -71,7 +71,7 @@ func (s *server) OfflinePosition(context.Context) (p replication.Position) {
 		return p
 	}
 
-	// Records are aligned to eight bytes. If this one reaches into the next page, the boot finds its end.
+	// Records are aligned to eight bytes. If the checkpoint record reaches into the next page, the boot finds its end.
 	end := c.Checkpoint + (uint64(length)+7)&^7
 	if length == 0 || c.Checkpoint/walPageSize != end/walPageSize {
 		return p
@@ -150,7 +150,8 @@ func (s *server) awaitShutdown(ctx context.Context, l *layout, p postmaster, pla
 		{"the sessions", sessionsTimeout, sessionsEnded},
 		{"the last checkpoint", process.Remaining(ctx) / 2, checkpointDone},
 		{"the replicas", drainTimeout, sendersExited},
-		// After the replicas, so that an isolated node does not wait for an archive that it cannot reach either.
+		// The archiver comes after the replicas, so that an isolated node does not wait for an archive that it cannot
+		// reach either.
 		{"the archiver", s.archiverExitLimit(ctx, plan.archiver), archiverExited},
 		{"other replicas", exitTimeout, p.Exited},
 	}

@@ -9,8 +9,8 @@ import (
 	"haven/agents/database"
 )
 
-// A standby that Haven takes over must not miss WAL that its primary removes meanwhile. So it keeps streaming with its
-// old account until Haven's works, and the primary gets its wal_keep_size before any restart.
+// A standby that Haven takes over must not miss WAL that its primary removes meanwhile. So the standby keeps streaming
+// with its old account until Haven's account works, and the primary gets its wal_keep_size before any restart.
 
 // checkAccountReady returns an error if the server streams with an account other than Haven's, and Haven's cannot log
 // in to the primary yet.

@@ -23,7 +23,7 @@ type upstream struct {
 	*session
 	node        string
 	history     history
-	end         uint64 // of its WAL
+	end         uint64 // of the primary's WAL
 	segmentSize uint64
 }
 
@@ -95,8 +95,8 @@ func (up *upstream) identify(ctx context.Context, l *layout) error {
 // findFork returns how many of the local timelines are also the primary's, and the position up to which their WAL is
 // identical. The connection is unusable afterwards.
 //
-// History files do not settle that. Two servers that are promoted at the same position, one after the other, make
-// timelines with the same number and the same file. So fork compares the last WAL that both should have.
+// History files do not settle that question. Two servers that are promoted at the same position, one after the other,
+// make timelines with the same number and the same file. So findFork compares the last WAL that both should have.
 func (up *upstream) findFork(ctx context.Context, l *layout, own history, end uint64) (shared int, fork uint64, err error) {
 	shared, fork = own.commonPrefix(up.history, end)
 	if shared == 0 {
@@ -157,7 +157,8 @@ func (up *upstream) walMatchesBefore(ctx context.Context, l *layout, h history, 
 	return false, diag.Errorf("%w: it no longer has its own WAL from %s on", database.ErrNeedsCopy, lsn(from))
 }
 
-// readWAL returns a range of the primary's WAL, without acknowledging it. It returns errWALRemoved if its file is gone.
+// readWAL returns a range of the primary's WAL, without acknowledging that WAL. It returns errWALRemoved if the segment
+// is gone.
 func (up *upstream) readWAL(ctx context.Context, id uint32, from, length uint64) ([]byte, error) {
 	const header = 25 // of XLogData
 	query := fmt.Sprintf("START_REPLICATION PHYSICAL %s TIMELINE %d", lsn(from), id)

@@ -8,8 +8,9 @@ import (
 	"haven/agents/database"
 )
 
-// Volatile implements database.Server. Each database has its own catalog, so it logs in only to those whose files show
-// an unlogged relation: that has an initialization fork (PostgreSQL, "Database File Layout").
+// Volatile implements database.Server. Each database has its own catalog, so Volatile logs in only to the databases
+// whose files show an unlogged relation. Such a relation has an initialization fork (PostgreSQL, "Database File
+// Layout").
 func (s *server) Volatile(ctx context.Context) (database.Volatile, error) {
 	found := database.Volatile{Fix: "run ALTER TABLE … SET LOGGED"}
 	c, err := s.connect(ctx)
@@ -41,7 +42,7 @@ func hasUnlogged(dataDir, databaseOID string) bool {
 	})
 }
 
-// unloggedTables also returns the sequences that belong to no table. They start over.
+// unloggedTables also returns the sequences that belong to no table. Such sequences start over.
 func (l *layout) unloggedTables(ctx context.Context, name string) (tables []string, err error) {
 	c, err := l.connectDatabase(ctx, name)
 	if err != nil {

@@ -21,15 +21,14 @@ import (
 type Kernel struct {
 	// Schedulers are those this kernel has; nil: all of Linux 6.1.
 	Schedulers []string
-	// Before, if not nil, is called before each change with the call's name
-	// ("add service", "start daemon", …), the service and the server; the call
-	// fails with its error. It may use the kernel.
+	// Before, if not nil, is called before each change with the call's name ("add service", "start daemon", …), the
+	// service and the server; the call fails with the error that Before returns. Before may use the kernel.
 	Before func(call string, v config.Virtual, server netip.AddrPort) error
 	// After, if not nil, is called after each successful change.
 	After func(call string, v config.Virtual, server netip.AddrPort)
 
 	mu       sync.Mutex
-	unloaded error // if not nil, every call returns it
+	unloaded error // if not nil, every call returns this error
 	services []ipvs.Service
 	sync     ipvs.Sync
 	idle     config.IdleTimeouts

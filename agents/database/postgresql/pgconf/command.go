@@ -14,7 +14,7 @@ import (
 	"haven/internal/process"
 )
 
-// commandLine stands for the file of a setting that the unit passes as an option. It overrides all files.
+// commandLine stands for the file of a setting that the unit passes as an option. Such an option overrides all files.
 const commandLine = "the unit's command line"
 
 const unitHint = "name the unit of a single server; on Debian that is postgresql@VERSION-NAME, as pg_lsclusters lists it"
@@ -25,7 +25,7 @@ type invocation struct {
 	Dir     string   // -D or PGDATA: has postgresql.conf unless config_file is set, and the data unless data_directory is
 	Options Settings // of the command line
 	Port    string   // PGPORT, which the files override
-	Debian  bool     // it goes through pg_ctlcluster
+	Debian  bool     // the unit's command goes through pg_ctlcluster
 }
 
 // ParseInvocation follows a unit's command through pg_ctlcluster and pg_ctl. root is prefixed to Debian's paths.
@@ -60,7 +60,7 @@ func ParseInvocation(c systemd.Command, unit, root string) (*invocation, error) 
 	return in, nil
 }
 
-// setProgram takes the directory of the server's tools from one of them, which may be a link in /usr/bin.
+// setProgram takes the directory of the server's tools from the path of one tool, which may be a link in /usr/bin.
 func (in *invocation) setProgram(path string) {
 	if !filepath.IsAbs(path) {
 		path = process.Find(path)
@@ -140,7 +140,7 @@ func (in *invocation) parseCtl(args []string) {
 
 var debianCluster = database.LazyRegexp(`^(?:start )?(\d+)[-/ ](\S+)(?: start)?$`)
 
-// parseCtlCluster reads the options of Debian's pg_ctlcluster(1), and the files that add to them.
+// parseCtlCluster reads the options of Debian's pg_ctlcluster(1), and the files that add further options.
 func (in *invocation) parseCtlCluster(args []string, root, confRoot string) error {
 	var ctlArgs, words, postgresArgs []string
 	if i := slices.Index(args, "--"); i >= 0 {

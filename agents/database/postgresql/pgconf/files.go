@@ -1,5 +1,5 @@
-// Package pgconf reads the settings of a PostgreSQL server without asking it: from its configuration files, and from the
-// command line of its unit.
+// Package pgconf reads the settings of a PostgreSQL server without asking the server: from its configuration files, and
+// from the command line of its unit.
 package pgconf
 
 import (
@@ -47,8 +47,8 @@ func ParseLine(line string) (name, value string) {
 // FormatLine returns the line that sets a value, without a newline.
 func FormatLine(name, value string) string { return name + " = '" + Escape(value) + "'" }
 
-// Read adds a file, and those that it includes. It continues after an include that fails. It returns the paths of all
-// these files and directories, whether or not they exist.
+// Read adds a file, and the files that the file includes. Read continues after an include that fails. It returns the
+// paths of all these files and directories, whether or not they exist.
 func (s Settings) Read(file string, depth int) (paths []string, err error) {
 	paths = []string{file}
 	if depth > maxIncludeDepth {
@@ -97,10 +97,10 @@ func (s Settings) include(directive, path string, depth int) (paths []string, er
 	return paths, err
 }
 
-// On reports whether a setting has been given a true value. It is false for one that has its default.
+// On reports whether a setting has been given a true value. It is false for a setting that has its default.
 func (s Settings) On(name string) bool { return s.IsOneOf(name, "on", "true", "t", "yes", "y", "1") }
 
-// Off reports whether a setting has been given a false value. It is false for one that has its default.
+// Off reports whether a setting has been given a false value. It is false for a setting that has its default.
 func (s Settings) Off(name string) bool {
 	return s.IsOneOf(name, "off", "of", "false", "f", "no", "n", "0")
 }

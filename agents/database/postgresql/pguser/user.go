@@ -20,7 +20,7 @@ import (
 	"haven/internal/diag"
 )
 
-// User is the account that runs the server. Its superuser has the same name.
+// User is the account that runs the server. The server's superuser has the same name.
 type User struct {
 	Name     string
 	UID, GID int
@@ -101,7 +101,7 @@ func setThreadUser(uid int) error {
 	return unix.Capset(&header, &sets[0])
 }
 
-// setThreadID sets an effective ID. The functions of package syscall would set it for all threads.
+// setThreadID sets an effective ID. The functions of package syscall would set the ID for all threads.
 func setThreadID(call uintptr, id int) error {
 	const keep = ^uintptr(0)
 	if _, _, errno := syscall.RawSyscall(call, keep, uintptr(id), keep); errno != 0 {
@@ -120,7 +120,7 @@ func (o User) Read(file string) (text []byte, err error) {
 	return text, err
 }
 
-// SaveCopy is datadir.SaveCopy for a file that it opens as the owner.
+// SaveCopy is datadir.SaveCopy for a file that is opened as the owner.
 func (o User) SaveCopy(path, file string) error {
 	var from *os.File
 	err := o.RunAs(func() (err error) {
@@ -135,7 +135,7 @@ func (o User) SaveCopy(path, file string) error {
 	return err
 }
 
-// Write replaces a file atomically and durably, unless it already has that text. A new file gets mode 0600.
+// Write replaces a file atomically and durably, unless the file already has that text. A new file gets mode 0600.
 func (o User) Write(file, text string) error {
 	return o.RunAs(func() error {
 		if old, err := datadir.ReadFile(file); err == nil && string(old) == text {
