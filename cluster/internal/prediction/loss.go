@@ -65,7 +65,7 @@ func predictLoss(c coordinator.Rules, node string) *loss {
 		l.noQuorum = "there is no quorum"
 	case pair && cfg.UsesTwoNodeFencing():
 		if !l.IsFenceable(node) {
-			l.noQuorum = "it cannot be fenced"
+			l.noQuorum = "there is no quorum, because " + node + " cannot be fenced"
 		}
 		delay := c.Member.RaceDelay(remainingVoters[0], s.Node(remainingVoters[0]).Boot, node)
 		l.resumes.Min += delay

@@ -157,17 +157,13 @@ func hookFailures(g *state.Group, node string, rep protocol.GroupReport) (failur
 	return failures
 }
 
-// mergeReports fills in the state and the resources from the nodes' reports. It prefers the
-// report of an owner that runs the group, then that of a node where it is blocked, then the owner's.
+// mergeReports fills in the state and the resources from the nodes' reports.
 func mergeReports(g *api.GroupStatus, reports map[string]protocol.GroupReport) {
 	nodes := slices.Sorted(maps.Keys(reports))
 	shown := g.Owner
-	ownerRuns := reports[g.Owner].State == api.GroupRunning // the owner's resources must never be shown as the duplicates
 	for _, node := range nodes {
-		hasOwnersReport := shown != "" && shown == g.Owner && reports[shown].State != ""
-		r := reports[node]
-		outranksOwner := !hasOwnersReport || r.State == api.GroupBlocked && !ownerRuns
-		if r.State != api.GroupStopped && outranksOwner {
+		rank := rankOfReport(reports[node].State, node == g.Owner)
+		if rank > 0 && rank >= rankOfReport(reports[shown].State, shown == g.Owner) {
 			shown = node
 		}
 	}
@@ -190,6 +186,23 @@ func mergeReports(g *api.GroupStatus, reports map[string]protocol.GroupReport) {
 	}
 	g.Permanent = reports[g.Owner].Permanent
 	g.Pinned = reports[g.Owner].CopyState.Sole
+}
+
+// rankOfReport says how well a node's report describes a group. The status shows the report with the highest rank.
+func rankOfReport(reported api.GroupState, isOwner bool) int {
+	switch {
+	case reported == "":
+		return 0
+	case isOwner && reported == api.GroupRunning:
+		return 4 // the owner's resources must never be shown as the duplicates
+	case reported == api.GroupBlocked:
+		return 3
+	case isOwner:
+		return 2
+	case reported != api.GroupStopped:
+		return 1
+	}
+	return 0
 }
 
 // fencingReason says that a group waits for the fencing of a node.
