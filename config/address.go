@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// A virtual IP is part of the grammar of a line, where it needs no agent's name. So its syntax is here.
+// A virtual IP is part of the grammar of a line, where it needs no agent's name. So this package defines the syntax of
+// virtual IPs.
 
 // IsAddressAgent reports whether the agent manages one IP address.
 func IsAddressAgent(agent string) bool {
@@ -143,8 +144,8 @@ func (r *Resource) ServiceAddress() (netip.Addr, bool) {
 	return a, ok
 }
 
-// SubnetAndInterface returns the subnet and the interface of an address. Each is zero if the definition leaves it
-// to the node.
+// SubnetAndInterface returns the subnet and the interface of an address. Each is zero if the definition leaves the
+// choice to the node.
 func (r *Resource) SubnetAndInterface() (subnet netip.Prefix, nic string) {
 	a, _ := r.ServiceAddress()
 	fields := []string{"", r.Params["cidr_netmask"], r.Params["nic"]}
@@ -156,7 +157,7 @@ func (r *Resource) SubnetAndInterface() (subnet netip.Prefix, nic string) {
 		fields[1] = strconv.Itoa(bits)
 	}
 	subnet, _ = netip.ParsePrefix(a.WithZone("").String() + "/" + fields[1])
-	if _, err := netip.ParseAddr(fields[2]); err != nil { // else it is the broadcast address
+	if _, err := netip.ParseAddr(fields[2]); err != nil { // otherwise the field is the broadcast address
 		nic, _, _ = strings.Cut(fields[2], ":")
 	}
 	return subnet, nic

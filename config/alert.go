@@ -25,14 +25,14 @@ type Alert struct {
 	TLS          MailTLS `json:"tls,omitempty"`
 	User         string  `json:"user,omitempty"`          // empty: no login
 	PasswordFile string  `json:"password_file,omitempty"` // read for every mail with ReadSecret
-	// Webhook is a URL that gets each event as JSON. It is a secret. WebhookFile has it instead, and is read for
-	// every event.
+	// Webhook is a URL that gets each event as JSON. The URL is a secret. Alternatively WebhookFile holds the URL, and
+	// is read for every event.
 	Webhook     string `json:"webhook,omitempty"`
 	WebhookFile string `json:"webhook_file,omitempty"`
 
 	Events []AlertKind `json:"events,omitempty"` // empty: all
-	// Director limits the alert to the events of one director; empty: no limit. Only an ldirectord.cf
-	// sets it, because its mails belong to a virtual service.
+	// Director limits the alert to the events of one director; empty: no limit. Only an ldirectord.cf sets this field,
+	// because its mails belong to a virtual service.
 	Director string     `json:"director,omitempty"`
 	Level    AlertLevel `json:"level"` // the lowest level that is sent; warn by default
 	// Repeat is the interval of reminders that a real server is still down; zero: none.

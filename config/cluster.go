@@ -5,8 +5,8 @@
 // plain data: the cluster's log stores it as JSON, and two nodes that read the same file get equal
 // values. It is safe for concurrent reads.
 //
-// Package haventoml reads, validates, formats and edits haven.toml. The cluster's core does not import it,
-// so a new validation rule cannot change a decision of a running cluster.
+// Package haventoml reads, validates, formats and edits haven.toml. The cluster's core does not import haventoml, so a
+// new validation rule cannot change a decision of a running cluster.
 package config
 
 import (
@@ -66,7 +66,7 @@ type Node struct {
 	Votes     int      `json:"votes"` // 1, or 0 for a node that follows without voting; not beside two voters
 	// Port is where the others reach this node, on every link; 0: the cluster's port.
 	Port int `json:"port,omitempty"`
-	// NAT means that its address is a router's. The others follow when address or port change.
+	// NAT means that the node's address is a router's. The other nodes follow when address or port change.
 	NAT bool `json:"nat,omitempty"`
 }
 

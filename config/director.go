@@ -16,8 +16,8 @@ type Director struct {
 	Scheduler string `json:"scheduler"` // the kernel's name: rr, wrr, lc, wlc, lblc, lblcr, dh, sh, mh, sed, nq, fo, ovf, twos
 	// Flags of the scheduler: fallback and port (of sh and mh), flag-1, flag-2, flag-3.
 	Flags []string `json:"flags,omitempty"`
-	// Persistence sends a client to the same server until it has been idle that long, in whole
-	// seconds; zero: every connection is scheduled.
+	// Persistence sends a client to the same server until the client has been idle that long, in whole seconds; zero:
+	// every connection is scheduled.
 	Persistence time.Duration `json:"persistence,omitempty"`
 	// PersistenceBits is the length of the prefix within which clients count as one; zero: each
 	// address is a separate client.
@@ -25,28 +25,27 @@ type Director struct {
 	OnePacket       bool `json:"one_packet,omitempty"` // each UDP packet is scheduled separately
 
 	Servers []RealServer `json:"servers"`
-	// Fallback serves while the pool is below its quorum. It is not checked.
+	// Fallback serves while the pool is below its quorum. The fallback is not checked.
 	Fallback *RealServer `json:"fallback,omitempty"`
 	Check    HealthCheck `json:"check"`
 
 	// Quiescent keeps a failed server in the table with weight zero, so that its connections continue.
 	// Otherwise the server is removed.
 	Quiescent bool `json:"quiescent,omitempty"`
-	// Quorum is the total weight that the pool needs to serve (1 by default). It is gained at Quorum +
-	// Hysteresis and lost below Quorum - Hysteresis, or when no server is left.
+	// Quorum is the total weight that the pool needs to serve (1 by default). Quorum is gained at Quorum + Hysteresis
+	// and lost below Quorum - Hysteresis, or when no server is left.
 	Quorum     int `json:"quorum"`
 	Hysteresis int `json:"hysteresis,omitempty"`
 	// SlowStart is the time over which a recovered server's weight rises to its full value.
 	SlowStart time.Duration `json:"slow_start,omitempty"`
 
-	// Everywhere keeps the table on every node that may run the group, not only
-	// where it runs.
+	// Everywhere keeps the table on every node that may run the group, not only where the group runs.
 	Everywhere bool `json:"everywhere,omitempty"`
 	// Sync keeps established connections across a failover; nil: off.
 	Sync *ConnectionSync `json:"sync,omitempty"`
 	// Leave keeps the services in the table when the group stops (ldirectord's cleanstop = no).
 	Leave bool `json:"leave,omitempty"`
-	// Timeouts apply to all of IPVS on a node, so the directors that have them must agree.
+	// Timeouts apply to all of IPVS on a node, so the directors that set timeouts must agree.
 	Timeouts IdleTimeouts `json:"timeouts,omitzero"`
 
 	Hooks DirectorHooks `json:"hooks,omitzero"`
@@ -97,7 +96,7 @@ type RealServer struct {
 	Weight  int            `json:"weight"`          // 0 to 65535; 0: no new connections
 	Upper   uint32         `json:"upper,omitempty"` // gets no new connections at this many; 0: no limit
 	Lower   uint32         `json:"lower,omitempty"` // gets new ones again below this many; 0: three quarters of Upper
-	Check   *HealthCheck   `json:"check,omitempty"` // its own; nil: the pool's
+	Check   *HealthCheck   `json:"check,omitempty"` // the server's own check; nil: the pool's check
 }
 
 // String returns the server's address, with the port if it has one.
@@ -124,18 +123,17 @@ type IdleTimeouts struct {
 	UDP    time.Duration `json:"udp,omitempty"`
 }
 
-// DirectorHooks are programs that run when a director's servers change state. Each is a program with its
-// first arguments. Haven appends the director, the virtual service and, except for quorum hooks,
-// the server. A node runs one hook at a time across all directors, in event order. Nothing else
-// waits for them.
+// DirectorHooks are programs that run when a director's servers change state. Each is a program with its first
+// arguments. Haven appends the director, the virtual service and, except for quorum hooks, the server. A node runs one
+// hook at a time across all directors, in event order. Nothing else waits for the hooks.
 type DirectorHooks struct {
 	ServerUp   []string `json:"server_up,omitempty"`
 	ServerDown []string `json:"server_down,omitempty"`
 	QuorumUp   []string `json:"quorum_up,omitempty"`
 	QuorumDown []string `json:"quorum_down,omitempty"`
-	// Fallback is ldirectord's fallbackcommand. Haven appends "start" or "stop", the virtual service
-	// (address:port or mark) and the protocol. It runs when the fallback starts or stops serving or,
-	// without a fallback, when the quorum is lost or regained.
+	// Fallback is ldirectord's fallbackcommand. Haven appends "start" or "stop", the virtual service (address:port or
+	// mark) and the protocol. The hook runs when the fallback starts or stops serving or, without a fallback, when the
+	// quorum is lost or regained.
 	Fallback []string `json:"fallback,omitempty"`
 }
 
@@ -161,7 +159,7 @@ var Schedulers = []string{"rr", "wrr", "lc", "wlc", "lblc", "lblcr", "dh", "sh",
 
 // Defaults of a director.
 const (
-	// DefaultScheduler is the kernel's and ipvsadm's. Without weights it is lc.
+	// DefaultScheduler is the kernel's and ipvsadm's. Without weights wlc behaves like lc.
 	DefaultScheduler = "wlc"
 	// DefaultForward is ipvsadm's.
 	DefaultForward = ForwardRoute

@@ -26,8 +26,8 @@ type Listen struct {
 	Port    uint16
 }
 
-// BindAddresses returns the addresses that a node binds to, one for each link. port is the cluster's. A node
-// behind NAT binds to the wildcard address, since it does not have the one in [nodes].
+// BindAddresses returns the addresses that a node binds to, one for each link. port is the cluster's. A node behind NAT
+// binds to the wildcard address, since the node does not have its address in [nodes].
 func (l Listen) BindAddresses(n *Node, port int) []netip.AddrPort {
 	locals := n.Endpoints(port)
 	if len(locals) == 0 {

@@ -10,9 +10,9 @@ import (
 type FenceDevice struct {
 	Name    string   `json:"name"`
 	Agent   string   `json:"agent"`   // a fence agent's program such as fence_ipmilan; manual; watchdog
-	Targets []string `json:"targets"` // the nodes it can fence
-	// Ports maps a target to the device's name for it, such as an outlet number or a virtual machine.
-	// The default is the node's name.
+	Targets []string `json:"targets"` // the nodes the device can fence
+	// Ports maps a target to the device's name for that node, such as an outlet number or a virtual machine. The
+	// default is the node's name.
 	Ports  map[string]string `json:"ports,omitempty"`
 	Params map[string]string `json:"params,omitempty"` // sent to the agent as they are
 	// Level is 1 to MaxFenceLevel. All devices of a target's lowest level must succeed; if one fails, the next
@@ -43,7 +43,7 @@ func (d *FenceDevice) UsesBMC() bool {
 const (
 	// FenceManual waits for an operator's confirmation (`haven node confirm-fenced`).
 	FenceManual = "manual"
-	// FenceWatchdog waits until the target's watchdog has certainly reset it.
+	// FenceWatchdog waits until the target's watchdog has certainly reset the target.
 	FenceWatchdog = "watchdog"
 )
 
@@ -57,12 +57,11 @@ const (
 	WatchdogRequired  WatchdogMode = "required"  // a node without one starts no exclusive resource
 )
 
-// Watchdog is the device that resets a node whose daemon no longer feeds it.
-// The zero value is off.
+// Watchdog is the device that resets a node whose daemon no longer feeds the device. The zero value is off.
 type Watchdog struct {
 	Device  string        `json:"device,omitempty"` // /dev/watchdog
 	Mode    WatchdogMode  `json:"mode,omitempty"`
-	Timeout time.Duration `json:"timeout,omitempty"` // the driver may round it; zero: the driver's default
+	Timeout time.Duration `json:"timeout,omitempty"` // the driver may round the timeout; zero: the driver's default
 	// StopTime is how long a node whose lease has expired keeps feeding the watchdog while it stops
 	// its groups. Zero: MinStopTime.
 	StopTime time.Duration `json:"stop_time,omitempty"`
@@ -129,8 +128,8 @@ func (c *Cluster) Unfenceable(nodes []string) []string {
 	return unfenceable
 }
 
-// FencingTime returns the longest time for one attempt to fence a node with its devices. It is zero
-// if none of them can switch the node off.
+// FencingTime returns the longest time for one attempt to fence a node with its devices. The time is zero if no device
+// can switch the node off.
 func FencingTime(devices []FenceDevice) (total time.Duration) {
 	for _, d := range devices {
 		if d.Agent != FenceManual && d.Agent != FenceWatchdog {

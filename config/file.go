@@ -44,8 +44,8 @@ func ReadSecret(path string) (string, error) {
 	if !filepath.IsAbs(path) {
 		return "", fmt.Errorf("read %s: the path must be absolute", path)
 	}
-	// safefile rejects untrusted symbolic links. Otherwise a database's user could point the file at the cluster's
-	// key, and receive that as a password.
+	// safefile rejects untrusted symbolic links. Otherwise a database's user could point the file at the cluster's key,
+	// and receive the key as a password.
 	f, err := safefile.Open(path, os.O_RDONLY, 0)
 	if err != nil {
 		return "", err

@@ -22,7 +22,7 @@ const (
 // Group is an ordered list of resources that run together on one node.
 type Group struct {
 	Name         string     `json:"name"`
-	Nodes        []string   `json:"nodes"`     // every node that may run it, most preferred first
+	Nodes        []string   `json:"nodes"`     // every node that may run the group, most preferred first
 	Preferred    int        `json:"preferred"` // how many of Nodes the line names as preferred: 1 or more
 	Resources    []Resource `json:"resources"` // in start order
 	AutoFailback bool       `json:"auto_failback"`
@@ -30,9 +30,9 @@ type Group struct {
 	SplitBrain   bool       `json:"split_brain,omitempty"` // the operator accepted storage without fencing
 	Needs        []Need     `json:"needs,omitempty"`       // checks, in the order of the file
 	Hooks        GroupHooks `json:"hooks,omitzero"`
-	Apart        []Apart    `json:"apart,omitempty"` // groups that it does not share a node with, as this group names them
-	After        []string   `json:"after,omitempty"` // groups that must run, on whatever node, while it does
-	Files        []string   `json:"files,omitempty"` // paths that must be the same on its nodes; after "!", patterns of those that need not
+	Apart        []Apart    `json:"apart,omitempty"` // groups that this group names as not to share its node
+	After        []string   `json:"after,omitempty"` // groups that must run, on whatever node, while this group runs
+	Files        []string   `json:"files,omitempty"` // paths that must match on the nodes; "!" excludes a pattern
 	Text         string     `json:"text"`            // the line as written, for messages
 
 	// MoveByWeight moves the running group to a node whose failing checks weigh less, also without AutoFailback.
@@ -61,7 +61,7 @@ func (g *Group) StartBudget() time.Duration {
 const OverrunAllowance = 10 * time.Minute
 
 // MayOverrun reports whether a start or stop may take longer than its budget, because the timeouts of a unit apply.
-// Only the node that runs the unit knows those.
+// Only the node that runs the unit knows the unit's timeouts.
 func (g *Group) MayOverrun() bool {
 	return slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.OwnStartTimeout || r.OwnStopTimeout })
 }
@@ -81,8 +81,8 @@ func (g *Group) budget(timeout func(*Resource) time.Duration) time.Duration {
 	return earlier + stage
 }
 
-// AddressesOnly reports whether the group has only addresses and resources that have no effect
-// without them. The kernel removes the addresses if the daemon dies.
+// AddressesOnly reports whether the group has only addresses and resources that have no effect without the addresses.
+// The kernel removes the addresses if the daemon dies.
 func (g *Group) AddressesOnly() bool {
 	addresses := false
 	for _, r := range g.Resources {

@@ -12,8 +12,8 @@ type HealthCheck struct {
 
 	Interval time.Duration `json:"interval"` // from the start of one probe to the next
 	Timeout  time.Duration `json:"timeout"`  // for a whole probe
-	Fall     int           `json:"fall"`     // failed probes in a row until it is down (1 by default; 2 for a resource)
-	Rise     int           `json:"rise"`     // good ones in a row until it is up (1 by default)
+	Fall     int           `json:"fall"`     // failures in a row until the server is down (default 1; 2 for a resource)
+	Rise     int           `json:"rise"`     // good probes in a row until the server is up (1 by default)
 	// Retry is how often a failed probe of a healthy server is repeated, RetryDelay apart, before it
 	// counts as one failure.
 	Retry      int           `json:"retry,omitempty"`
@@ -24,9 +24,9 @@ type HealthCheck struct {
 
 	Address netip.Addr `json:"address,omitzero"` // where the probe goes; empty: the server
 	Port    int        `json:"port,omitempty"`   // zero: the server's
-	Source  netip.Addr `json:"source,omitzero"`  // where it comes from; empty: the kernel's choice
+	Source  netip.Addr `json:"source,omitzero"`  // where the probe comes from; empty: the kernel's choice
 
-	// Addresses replaces Address in a ping check that passes if any of them answers. They are of one family.
+	// Addresses replaces Address in a ping check that passes if any address answers. All addresses are of one family.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 
 	// http and https.
@@ -40,7 +40,7 @@ type HealthCheck struct {
 	Verify     bool     `json:"verify,omitempty"`      // the TLS certificate must be valid
 	ServerName string   `json:"server_name,omitempty"` // for TLS; empty: Host
 	CA         string   `json:"ca,omitempty"`          // file of CA certificates; empty: the system's
-	// Also are further pages of the same server. A probe asks for them in turn, and all must pass.
+	// Also are further pages of the same server. A probe asks for the pages in turn, and all must pass.
 	Also []Page `json:"also,omitempty"`
 
 	// Expect and Match apply to the body of http and https, the reply of simpletcp and udp, the rows
@@ -66,7 +66,8 @@ type HealthCheck struct {
 	// Convention is one of Conventions; empty: ConventionPlain.
 	Convention string `json:"convention,omitempty"`
 	User       string `json:"user,omitempty"` // empty: the user nobody
-	// Daemonizes lets the processes stay that the program leaves behind, such as a service that it has restarted.
+	// Daemonizes lets the processes stay that the program leaves behind, such as a service that the program has
+	// restarted.
 	Daemonizes bool `json:"daemonizes,omitempty"`
 }
 
@@ -184,15 +185,16 @@ func DefaultCheck(kind CheckType) HealthCheck {
 		c.Method = "GET"
 	case CheckExec:
 		c.Convention = ConventionPlain
-	case CheckReplica: // it only reads the status
+	case CheckReplica: // this check only reads the status
 		c.Interval = time.Second
 		c.Timeout = time.Second
 	}
 	return c
 }
 
-// DefaultResourceCheck is DefaultCheck for the check of a resource. Its failure restarts the service, which costs more
-// than taking a server out of a pool. So it tolerates a single failed probe, and a redirect as Kubernetes does.
+// DefaultResourceCheck is DefaultCheck for the check of a resource. A failure of such a check restarts the service,
+// which costs more than taking a server out of a pool. So the check tolerates a single failed probe, and a redirect as
+// Kubernetes does.
 func DefaultResourceCheck(kind CheckType) HealthCheck {
 	c := DefaultCheck(kind)
 	c.Fall = 2

@@ -14,10 +14,10 @@ type Hook string
 // The hooks of a group.
 const (
 	HookStart    Hook = "start"    // all of the group has been started on this node; an adoption does not count
-	HookStop     Hook = "stop"     // it has stopped there, for any reason
+	HookStop     Hook = "stop"     // the group has stopped on this node, for any reason
 	HookStandby  Hook = "standby"  // the node could run the group, but does not
-	HookFailed   Hook = "failed"   // the node cannot run it: it has failed there, a needed check fails, or the link is down
-	HookShutdown Hook = "shutdown" // its daemon shuts down cleanly, whether or not it had the group
+	HookFailed   Hook = "failed"   // the node cannot run the group: the group, a needed check or the link has failed
+	HookShutdown Hook = "shutdown" // the node's daemon shuts down cleanly, whether or not the node had the group
 )
 
 // AllHooks lists the hooks of a group.

@@ -148,7 +148,7 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 				})
 			}
 		}
-		// A resource whose word is its name keeps it, whatever its position.
+		// A resource whose word is its name keeps that name, whatever its position.
 		if r.Name == word {
 			used[word] = true
 			named[len(g.Resources)] = true
@@ -238,8 +238,8 @@ func IsInterfaceName(name string) bool {
 	return name != "" && len(name) <= 15 && !strings.ContainsFunc(name, isInvalid)
 }
 
-// ResourceName returns the name of the resource that a word without arguments stands for. An address
-// has the same name with and without a table, or adding one would restart it.
+// ResourceName returns the name of the resource that a word without arguments stands for. An address has the same name
+// with and without a table, or adding a table would restart the address.
 func ResourceName(word string) string {
 	if a, ok := parseZonedAddress(word); ok {
 		return a.String()

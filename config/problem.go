@@ -14,8 +14,8 @@ var (
 	Consequence = problem.Declare("config-consequence", problem.Kind{
 		Meaning: "What follows from a valid choice in the configuration. There is nothing to fix.",
 	})
-	// Unusable leaves the file valid for other nodes. But Haven must not take over from another cluster manager until it
-	// is fixed.
+	// Unusable leaves the file valid for other nodes. But Haven must not take over from another cluster manager until
+	// the problem is fixed.
 	Unusable = problem.Declare("config-unusable", problem.Kind{
 		Meaning:           "A node lacks something that a check or a hook needs.",
 		EndangersFailover: true,
@@ -24,7 +24,7 @@ var (
 
 // WordProblem is an error in a word of a line, without a place. The file's reader adds the place with At.
 type WordProblem struct {
-	Word     string // the word that is wrong, empty: all of it
+	Word     string // the word that is wrong; empty: the whole text
 	Headline string
 	Fix      string
 }

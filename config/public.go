@@ -2,9 +2,9 @@ package config
 
 import "slices"
 
-// Public returns the part of the configuration that a witness gets: who the nodes are, and the timing.
-// It has no password and no command, because it copies only an allowlist of fields. It is a valid
-// configuration, and its own public part.
+// Public returns the part of the configuration that a witness gets: who the nodes are, and the timing. The result has
+// no password and no command, because Public copies only an allowlist of fields. The result is a valid configuration,
+// and its own public part.
 func (c *Cluster) Public() *Cluster {
 	p := &Cluster{
 		Name:      c.Name,

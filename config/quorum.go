@@ -24,8 +24,8 @@ const (
 	BootFence BootAlone = "fence"
 )
 
-// DefaultTwoNode returns the default two_node: none with three or more voters, where only a majority decides.
-// Otherwise it is fence if there are fence devices, and takeover if not.
+// DefaultTwoNode returns the default two_node: none with three or more voters, where only a majority decides. Otherwise
+// the default is fence if there are fence devices, and takeover if not.
 func DefaultTwoNode(c *Cluster) TwoNode {
 	switch {
 	case len(c.Voters()) > 2:

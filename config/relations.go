@@ -1,11 +1,11 @@
 package config
 
-// Apart is an anti-affinity rule: it keeps two groups on different nodes. It holds for both, whichever of
+// Apart is an anti-affinity rule: it keeps two groups on different nodes. The rule holds for both groups, whichever of
 // them names the other.
 type Apart struct {
 	Group string `json:"group"`
-	// Weight 0 never lets them share a node: if only one node is left, the group that is listed first in [groups] runs.
-	// Otherwise the other group's node only ranks lower, by this weight.
+	// Weight 0 never lets the two groups share a node: if only one node is left, the group that is listed first in
+	// [groups] runs. Otherwise the other group's node only ranks lower, by this weight.
 	Weight int `json:"weight,omitempty"`
 }
 

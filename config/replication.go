@@ -11,8 +11,8 @@ import (
 type Replication string
 
 const (
-	// Synchronous commits wait for a replica. When the last one is lost they continue, but only
-	// after the cluster's log has recorded that the primary is alone.
+	// Synchronous commits wait for a replica. When the last replica is lost, commits continue, but only after the
+	// cluster's log has recorded that the primary is alone.
 	Synchronous Replication = "synchronous"
 	// Strict commits wait for a replica, even while there is none.
 	Strict Replication = "strict"
@@ -68,8 +68,9 @@ func (r Resource) DatabaseUnit() string {
 	return strings.TrimSuffix(unit, ".service")
 }
 
-// StorageName names the data that a resource uses, such as "drbddisk::r0". It does not depend on the resource's name or
-// group. Nor does it depend on parameters that leave the data the same, if the resource is a database or has Claims.
+// StorageName names the data that a resource uses, such as "drbddisk::r0". The result does not depend on the resource's
+// name or group. Nor does the result depend on parameters that leave the data the same, if the resource is a database
+// or has Claims.
 func (r *Resource) StorageName() string {
 	switch {
 	case r.Replication != "":

@@ -13,12 +13,12 @@ type OnFailure string
 
 // The values of on_failure.
 const (
-	FailRestart OnFailure = "restart" // restart it and the later ones; move at failure_limit
+	FailRestart OnFailure = "restart" // restart the resource and the later ones; move at failure_limit
 	FailMove    OnFailure = "move"    // move the group at the first failure
 	FailStop    OnFailure = "stop"    // stop the group and leave it stopped
-	FailIgnore  OnFailure = "ignore"  // report it only
+	FailIgnore  OnFailure = "ignore"  // only report the failure
 	FailBlock   OnFailure = "block"   // touch nothing until cleanup
-	FailFence   OnFailure = "fence"   // fence the node it failed on
+	FailFence   OnFailure = "fence"   // fence the node where the resource has failed
 )
 
 // Resource is a service, address or storage that an agent starts, stops and monitors.
@@ -31,7 +31,7 @@ type Resource struct {
 	Args   []string          `json:"args,omitempty"` // the words after ::
 	Params map[string]string `json:"params,omitempty"`
 	// ID is set by the cluster, and never by a file, when the identity of the resource is not its present group and
-	// name. Read it with IDIn.
+	// name. Read the identity with IDIn.
 	ID ResourceID `json:"id,omitzero"`
 	// Items are the words of a resource that has several in its line; see ItemSyntax. Unlike Args and Params, they
 	// change without a restart: the next monitor puts them into force.
@@ -43,11 +43,11 @@ type Resource struct {
 	MonitorTimeout  time.Duration `json:"monitor_timeout,omitempty"`
 	// OwnStartTimeout and OwnStopTimeout are true if the file does not set that timeout, and the resource may be a
 	// systemd unit. A unit's own timeout then applies. StartTimeout or StopTimeout still has the default, which limits
-	// the rest of the operation, such as the wait for the check, or all of it if the resource is a script.
+	// the rest of the operation, such as the wait for the check, or the whole operation if the resource is a script.
 	OwnStartTimeout bool `json:"own_start_timeout,omitempty"`
 	OwnStopTimeout  bool `json:"own_stop_timeout,omitempty"`
 
-	// Check probes the running service; nil: only its agent monitors it.
+	// Check probes the running service; nil: only the agent monitors the service.
 	Check *ResourceCheck `json:"check,omitempty"`
 
 	OnFailure      OnFailure     `json:"on_failure"`
@@ -66,16 +66,17 @@ type Resource struct {
 	// Claims lists the storage that the resource uses exclusively, such as a file system's device and
 	// mount point. Two resources that share a claim are the same storage.
 	Claims []string `json:"claims,omitempty"`
-	// Provides is what the resource may create for those after it.
+	// Provides is what the resource may create for the later resources of its group.
 	Provides Provision `json:"provides,omitempty"`
-	// FaultsFollow is true if moving the group does not help the resource when it is degraded.
+	// FaultsFollow is true if moving the group does not help a degraded resource.
 	FaultsFollow bool `json:"faults_follow,omitempty"`
 	// Details is the command that explains the resource when it is degraded, if there is one.
 	Details string `json:"details,omitempty"`
-	// WithAddress is true if the resource has no effect without the group's addresses, like a director
-	// whose virtual addresses are all in the group, or a route that expires with them. consistency.DefaultRequires sets it.
+	// WithAddress is true if the resource has no effect without the group's addresses, like a director whose virtual
+	// addresses are all in the group, or a route that expires with them. consistency.DefaultRequires sets this field.
 	WithAddress bool `json:"with_address,omitempty"`
-	// Implied is what the resource takes from earlier ones, such as a route's source address. A change restarts it.
+	// Implied is what the resource takes from earlier ones, such as a route's source address. A change restarts the
+	// resource.
 	Implied string `json:"implied,omitempty"`
 
 	Line int `json:"-"` // line number, for messages
@@ -98,7 +99,8 @@ func (r *Resource) IDIn(group string) ResourceID {
 	return ResourceID{Group: group, Name: r.Name}
 }
 
-// Provision is what a resource may create when it starts. Until then, a later resource of its group does not miss that.
+// Provision is what a resource may create when it starts. Until then, its absence is not a problem for the later
+// resources of the group.
 type Provision string
 
 // What a resource may provide.
@@ -146,8 +148,8 @@ func (r *Resource) Param(key string) (string, bool) {
 	return "", false
 }
 
-// ResourceCheck is the check of a resource: it tests that the resource serves, on the node where
-// it runs. It has the types and keys of a ServiceCheck.
+// ResourceCheck is the check of a resource: it tests that the resource serves, on the node where the resource runs. The
+// check has the types and keys of a ServiceCheck.
 type ResourceCheck struct {
 	HealthCheck
 	// Subject is the unit, process and so on that one of NodeCheckTypes checks; otherwise empty.

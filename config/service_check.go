@@ -2,8 +2,8 @@ package config
 
 import "slices"
 
-// ServiceCheck is one [checks.NAME]: a periodic check that something works on a node. It runs on
-// every node that may own a group that needs it. If none does, one with Everywhere runs on all nodes.
+// ServiceCheck is one [checks.NAME]: a periodic check that something works on a node. It runs on every node that may
+// own a group that needs the check. If no group does, a check with Everywhere runs on all nodes.
 //
 // Its HealthCheck probes the node itself (127.0.0.1) by default.
 type ServiceCheck struct {
@@ -14,7 +14,7 @@ type ServiceCheck struct {
 	Subject string `json:"subject,omitempty"`
 	// Everywhere is the systemd unit that Haven keeps running on all these nodes; empty: none.
 	Everywhere string `json:"everywhere,omitempty"`
-	// Nodes are the only nodes where it runs; on the others it counts as passed. Empty: all.
+	// Nodes are the only nodes where the check runs; on the others the check counts as passed. Empty: all.
 	Nodes []string `json:"nodes,omitempty"`
 
 	Line int `json:"-"` // line number, for messages
@@ -28,7 +28,7 @@ const (
 	CheckInterface CheckType = "interface" // a network interface is up and has a carrier
 	CheckRoute     CheckType = "route"     // the node has this route: default, ::/0, or a prefix such as 10.1.0.0/16
 	CheckFile      CheckType = "file"      // this absolute path exists
-	CheckReplica   CheckType = "replica"   // its server of this group's database is the primary, or follows it closely
+	CheckReplica   CheckType = "replica"   // the node has the primary of this group's database, or a close follower
 )
 
 // NodeCheckTypes lists the types that inspect the node itself. A director cannot use them.
@@ -40,7 +40,8 @@ type Need struct {
 	// Weight 0 keeps the group off a node where the check fails, as long as another node can run it.
 	// Otherwise the node only ranks lower, by the total weight of its failing checks.
 	Weight int `json:"weight,omitempty"`
-	// Strict keeps the group off a node where the check fails even if it can then run nowhere. It excludes a Weight.
+	// Strict keeps the group off a node where the check fails even if the group can then run nowhere. Strict excludes a
+	// Weight.
 	Strict bool `json:"strict,omitempty"`
 }
 

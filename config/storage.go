@@ -16,8 +16,8 @@ func (c *Cluster) EffectiveStorageTimeout() time.Duration {
 	return cmp.Or(c.StorageTimeout, DefaultStorageTimeout)
 }
 
-// StorageStallTime is how long a disk may complete no request before the status warns of it, and its node no longer
-// counts as a standby. It is a third of the storage timeout, and at most 10 s.
+// StorageStallTime is how long a disk may complete no request before the status warns of the disk, and its node no
+// longer counts as a standby. The time is a third of the storage timeout, and at most 10 s.
 func (c *Cluster) StorageStallTime() time.Duration {
 	return min(c.EffectiveStorageTimeout(), DefaultStorageTimeout) / 3
 }

@@ -19,8 +19,8 @@ func SuggestNode(nodes []Node, name string) string {
 	return Suggest(name, names, nil, "use one of these nodes:")
 }
 
-// Suggest returns the fix for an unknown word: the closest of the known words, then head and a list of all.
-// foreign maps other programs' words, in lower case, to known ones; it may be nil.
+// Suggest returns the fix for an unknown word: the closest of the known words, then head and a list of all. foreign
+// maps other programs' words, in lower case, to known words, and may be nil.
 func Suggest(word string, known []string, foreign map[string]string, head string) string {
 	list := head + " " + strings.Join(known, ", ")
 	suggestion := foreign[strings.ToLower(word)]

@@ -43,17 +43,17 @@ type ItemSyntax struct {
 
 // Description is what validation and haven doctor know about a resource without running its agent.
 type Description struct {
-	MountPoint string       // the clean directory on which it mounts a file system
-	Command    string       // the operator's command line that it runs
-	Ports      []int        // the ports that the definition tells it to listen on
-	Unit       string       // the systemd unit that it manages, if the definition names one
+	MountPoint string       // the clean directory on which the resource mounts a file system
+	Command    string       // the operator's command line that the resource runs
+	Ports      []int        // the ports that the definition tells the resource to listen on
+	Unit       string       // the systemd unit that the resource manages, if the definition names one
 	Files      []string     // the files and directories of its settings, which all nodes should have alike
-	Loopback   []netip.Addr // the addresses that it puts on lo of the nodes where the group does not run
+	Loopback   []netip.Addr // the addresses that the resource puts on lo of the nodes where the group does not run
 	// Database is true for the primary role of a replicated database. It is known before Resource.Replication.
 	Database bool
-	// SyncsConnections is true if it synchronises the connections of all directors, as their key sync does.
+	// SyncsConnections is true if the resource synchronises the connections of all directors, as their key sync does.
 	SyncsConnections bool
-	// Inert is true if it serves no client, and changes nothing on its node.
+	// Inert is true if the resource serves no client, and changes nothing on its node.
 	Inert bool
 }
 
@@ -70,7 +70,8 @@ func BoundToAddresses(g *Group, _ int) Relation { return Relation{WithAddress: l
 var syntaxes = map[string]Syntax{}
 
 // RegisterSyntax makes s the syntax of the agent with these names. It may be called only while the program is
-// initialized. Package agents/standard registers those of Haven's agents, so a program that reads groups must link it.
+// initialized. Package agents/standard registers the syntaxes of Haven's agents, so a program that reads groups must
+// link that package.
 func RegisterSyntax(s Syntax, names ...string) {
 	for _, name := range names {
 		syntaxes[name] = s

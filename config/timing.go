@@ -47,7 +47,8 @@ func (t Timing) Grace(slack time.Duration) time.Duration {
 	return g + g/100
 }
 
-// DefaultKeepalive returns the profile's keepalive, or a quarter of deadtime if that is too short for it.
+// DefaultKeepalive returns the profile's keepalive, or a quarter of deadtime if deadtime is too short for that
+// keepalive.
 func DefaultKeepalive(ofProfile, deadtime time.Duration) time.Duration {
 	if deadtime >= 3*ofProfile {
 		return ofProfile

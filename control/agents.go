@@ -38,13 +38,13 @@ type AgentInfo struct {
 	Kind      string           `json:"kind"`
 	Path      string           `json:"path,omitempty"` // the script or unit; empty for a native agent
 	Text      string           `json:"text,omitempty"`
-	Usage     string           `json:"usage,omitempty"` // how it is written in a group's line
+	Usage     string           `json:"usage,omitempty"` // how the agent is written in a group's line
 	Params    []AgentParam     `json:"params,omitempty"`
 	Address   bool             `json:"address,omitempty"`   // an IP address with a kernel lifetime
 	Exclusive bool             `json:"exclusive,omitempty"` // storage: never in two places
 	Timeouts  map[string]int64 `json:"timeouts,omitempty"`  // action → milliseconds
 	Interval  int64            `json:"interval,omitempty"`  // of the monitor, milliseconds; 0: not monitored
-	Warning   string           `json:"warning,omitempty"`   // what an operator should know before using it
+	Warning   string           `json:"warning,omitempty"`   // what an operator should know before using the agent
 }
 
 // AgentParam is one parameter of an agent.
@@ -55,8 +55,8 @@ type AgentParam struct {
 	Text     string `json:"text,omitempty"`
 }
 
-// Conformance is the action of an AgentCall that tests the whole agent. If that could disturb a service, it is refused
-// with api.CodeUnsafe. Its outcome is api.Failed if a step has a violation, and otherwise api.Stopped.
+// Conformance is the action of an AgentCall that tests the whole agent. If the test could disturb a service, the call
+// is refused with api.CodeUnsafe. Its outcome is api.Failed if a step has a violation, and otherwise api.Stopped.
 const Conformance api.Action = "conformance"
 
 // AgentCall is one operation to run by hand.
@@ -70,7 +70,7 @@ type AgentCall struct {
 type AgentRun struct {
 	Outcome api.Outcome   `json:"outcome"`
 	Reason  string        `json:"reason,omitempty"`
-	Output  string        `json:"output,omitempty"` // what it printed
+	Output  string        `json:"output,omitempty"` // what the agent printed
 	Took    time.Duration `json:"took"`             // nanoseconds
 	Steps   []AgentStep   `json:"steps,omitempty"`  // of a Conformance run
 }

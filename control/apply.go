@@ -13,16 +13,16 @@ import (
 
 // ApplyRequest is a request to apply a configuration file to every node.
 type ApplyRequest struct {
-	File string `json:"file"` // its name, for messages
+	File string `json:"file"` // the file's name, for messages
 	Text string `json:"text"`
-	// DryRun only asks what it would change.
+	// DryRun only asks what the file would change.
 	DryRun bool `json:"dry_run,omitempty"`
 	// Base is the digest of the configuration that the file replaces; empty: the one in force on this
 	// node. If another has come into force meanwhile, the request fails with api.CodeAgain.
 	Base string `json:"base,omitempty"`
 	// BaseVersion is the same as a version, which also tells apart files with one digest; 0: any.
 	BaseVersion int `json:"base_version,omitempty"`
-	// Force accepts a group that no node can run, unless it is running.
+	// Force accepts a group that no node can run, unless the group is running.
 	Force bool `json:"force,omitempty"`
 	// Verbatim makes a new version even if only comments or layout change.
 	Verbatim bool `json:"verbatim,omitempty"`
@@ -42,16 +42,18 @@ type Applied struct {
 	Diff     []config.Change `json:"diff,omitempty"`    // in the configuration; Changes is what becomes of the groups
 	Errors   problem.List    `json:"errors,omitempty"`
 	Warnings problem.List    `json:"warnings,omitempty"`
-	// Lines are the lines of the file that a command has changed; see editor.ChangedLines. The daemon leaves it empty.
+	// Lines are the lines of the file that a command has changed; see editor.ChangedLines. The daemon leaves Lines
+	// empty.
 	Lines []string `json:"lines,omitempty"`
 	// Withdrawn is what clients would lose, such as an export or a virtual IP. The caller must have that confirmed.
 	Withdrawn []string `json:"withdrawn,omitempty"`
-	// Redefined lists the resources that the file removes or defines differently, as GROUP/RESOURCE. The caller must have the
-	// stop of any other running resource confirmed, unless its command names that; see package bystander.
+	// Redefined lists the resources that the file removes or defines differently, as GROUP/RESOURCE. The caller must
+	// have the stop of any other running resource confirmed, unless its command names that resource; see package
+	// bystander.
 	Redefined []string `json:"redefined,omitempty"`
 	// Objections are the reasons to refuse a valid file. Text has them too.
 	Objections problem.List `json:"objections,omitempty"`
-	// MissingDependencies lists the groups that some node cannot run at present. Until the file is in force, it
+	// MissingDependencies lists the groups that some node cannot run at present. Until the file is in force, the list
 	// covers only the node that checked the file.
 	MissingDependencies problem.List `json:"missing_dependencies,omitempty"`
 }
@@ -70,9 +72,8 @@ type Reloaded struct {
 	Warnings problem.List `json:"warnings,omitempty"` // about the file
 }
 
-// Apply sends a configuration file to the daemon, which checks it and, unless
-// it is a dry run, applies it on every node. It is in force once the status
-// has the file's Digest and nothing is Pending.
+// Apply sends a configuration file to the daemon, which checks the file and, except in a dry run, applies the file on
+// every node. The file is in force once the status has the file's Digest and nothing is Pending.
 func (c *Client) Apply(ctx context.Context, a ApplyRequest) (Applied, error) {
 	return call[Applied](ctx, c, wire.RequestTimeout, http.MethodPost, "/v1/config", a)
 }
@@ -102,7 +103,7 @@ func (c *Client) Configuration(ctx context.Context) (Configuration, error) {
 type Configuration struct {
 	Active config.Cluster `json:"active"`
 	Digest string         `json:"digest"`         // of the source Active was read from
-	Text   string         `json:"text,omitempty"` // of that source; empty if it was heartbeat's files
+	Text   string         `json:"text,omitempty"` // of that source; empty if the source was heartbeat's files
 	Source string         `json:"source"`         // this node's file, or the directory of Heartbeat's files
 	// Version is the ApplyRequest.BaseVersion for an edit of Text or FileText; 0: unknown.
 	Version int `json:"version,omitempty"`
@@ -112,7 +113,7 @@ type Configuration struct {
 	// read, File is nil and FileError has the reason.
 	File      *config.Cluster `json:"file,omitempty"`
 	FileError string          `json:"file_error,omitempty"`
-	// FileState says how Source differs from the active configuration; empty if it does not.
+	// FileState says how Source differs from the active configuration; empty if there is no difference.
 	FileState api.FileState `json:"file_state,omitempty"`
 	// FileBase is the digest of the configuration that Source is, or is an edit of.
 	FileBase string `json:"file_base,omitempty"`

@@ -24,7 +24,7 @@ import (
 	"haven/control/internal/wire"
 )
 
-// LogCommand shows the end of the log of havend.service. The errors of a Client recommend it.
+// LogCommand shows the end of the log of havend.service. The errors of a Client recommend this command.
 const LogCommand = "journalctl -u havend -n 20"
 
 // Client talks to a daemon. It is safe for concurrent use. Every error it returns is an *Error,
@@ -226,7 +226,7 @@ func (c *Client) connectionError(ctx context.Context, err error) *Error {
 	}
 }
 
-// isBusy reports whether a running daemon closed the connection because it or the client was too slow.
+// isBusy reports whether a running daemon closed the connection because the daemon or the client was too slow.
 func isBusy(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && e.busy
@@ -264,7 +264,7 @@ func follow[T any](ctx context.Context, c *Client, path func() string) iter.Seq2
 	}
 }
 
-// readStream yields the events of one connection, and finally the error that ended it.
+// readStream yields the events of one connection, and finally the error that ended the connection.
 func readStream[T any](ctx context.Context, c *Client, path string) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var none T

@@ -29,10 +29,10 @@ type DatabaseRequest struct {
 // DatabaseAnswer is the state of that server after the request.
 type DatabaseAnswer struct {
 	Server api.DatabaseServer `json:"server"`
-	// Failure is why its last copy has failed.
+	// Failure is why the server's last copy has failed.
 	Failure string `json:"failure,omitempty"`
-	// Primary and Unmanaged explain why a restart has not happened: the server is the primary, and restarts when
-	// its group stops; or the cluster does not manage it at present.
+	// Primary and Unmanaged explain why a restart has not happened: the server is the primary, and restarts when its
+	// group stops; or the cluster does not manage the server at present.
 	Primary   bool `json:"primary,omitempty"`
 	Unmanaged bool `json:"unmanaged,omitempty"`
 }

@@ -13,7 +13,7 @@ type FilesRequest struct {
 	From  string `json:"from"`
 	// Plans has, by node, each Plan that an operator has confirmed. Without any, nothing is changed.
 	Plans map[string]string `json:"plans,omitempty"`
-	By    string            `json:"by,omitempty"` // the server sets it
+	By    string            `json:"by,omitempty"` // set by the server
 }
 
 // FilesCopy is what a FilesRequest would do on a node, or has done.

@@ -19,8 +19,8 @@ type Invitation struct {
 	Until   int64  `json:"until"`   // Unix milliseconds
 }
 
-// CheckLeave returns an error if the cluster would not have quorum once the node has left. voters
-// are those of the active configuration.
+// CheckLeave returns an error if the cluster would not have quorum once the node has left. voters are the voters of the
+// active configuration.
 func CheckLeave(s *api.Status, voters []string, node string) error {
 	var online int
 	var offline []string
@@ -50,7 +50,7 @@ func (c *Client) Invite(ctx context.Context, witness bool) (Invitation, error) {
 		"/v1/invitations?witness="+strconv.FormatBool(witness), nil)
 }
 
-// Leave asks another node to remove this one from the configuration. The caller must then stop the daemon.
+// Leave asks another node to remove this node from the configuration. The caller must then stop the daemon.
 func (c *Client) Leave(ctx context.Context) (api.RequestResult, error) {
 	return call[api.RequestResult](ctx, c, wire.RequestTimeout, http.MethodPost, "/v1/leave", nil)
 }

@@ -12,9 +12,9 @@ import (
 
 // Rotated is the result of a key rotation.
 type Rotated struct {
-	Key      string   `json:"key"`               // its ID, which is no secret
-	Machines []string `json:"nodes"`             // those that use it
-	Skipped  []string `json:"skipped,omitempty"` // those that were offline, and need a copy now
+	Key      string   `json:"key"`               // the new key's ID, which is no secret
+	Machines []string `json:"nodes"`             // the machines that use the new key
+	Skipped  []string `json:"skipped,omitempty"` // the machines that were offline, and need a copy now
 }
 
 // RotateEvent is one line of the response to a key rotation, which is JSON Lines.

@@ -16,7 +16,7 @@ const RemovedFile = "removed"
 
 // DaemonPID returns the process that listens at a socket, or 0.
 func DaemonPID(socket string) int {
-	c, err := net.Dial("unix", socket) // it fails at once if the backlog is full
+	c, err := net.Dial("unix", socket) // Dial fails at once if the backlog is full
 	if err != nil {
 		return 0
 	}

@@ -11,17 +11,17 @@ import (
 )
 
 const (
-	// settleTime is how long a service must run before a wait reports success. It is monitored within
-	// that time: many scripts report a successful start of a process that exits at once.
+	// settleTime is how long a service must run before a wait reports success. The service is monitored within that
+	// time: many scripts report a successful start of a process that exits at once.
 	settleTime = 2 * time.Second
-	// quietTime is how long a wait may be without a step before it says what it waits for.
+	// quietTime is how long a wait may be without a step before the Waiter shows what is pending.
 	quietTime = 2 * time.Second
 
 	// IdleTimeout ends a wait that has no deadline, if nothing has happened for that long. An operation
 	// in progress counts as something happening, so a slow resource gets all of its own timeouts.
 	IdleTimeout = time.Minute
-	// MaxWait ends such a wait although things happen, because a group can be retried forever. It begins again if a
-	// start is showing its progress then, such as the check of a large file system.
+	// MaxWait ends such a wait even if steps continue, because a group can be retried forever. The period begins again
+	// if a start is showing its progress then, such as the check of a large file system.
 	MaxWait = time.Hour
 )
 
@@ -38,8 +38,8 @@ type update struct {
 	err    error
 }
 
-// NewWaiter begins to watch the status. Call it before the requests are given, so that it sees all of their
-// steps and downtime, and Close it afterwards.
+// NewWaiter begins to watch the status. Call NewWaiter before the requests are sent, so that the Waiter sees all of
+// their steps and downtime, and call Close afterwards.
 func (c *Client) NewWaiter(ctx context.Context) (*Waiter, error) {
 	w := c.newWaiter(ctx)
 	select {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Code names a kind of problem, such as "node-offline". Scripts, dashboards and acknowledgements depend on it, so it
-// never changes its meaning.
+// Code names a kind of problem, such as "node-offline". Scripts, dashboards and acknowledgements depend on codes, so a
+// code never changes its meaning.
 type Code string
 
 // Kind is what all problems with one code have in common.
@@ -17,8 +17,8 @@ type Kind struct {
 	Meaning string
 	// Delay is how long a problem must last before it is alerted. Zero means CritDelay or WarnDelay, by its level.
 	Delay time.Duration
-	// Hold is how long it must be gone before it counts as resolved, so that flapping is one incident. Zero means
-	// DefaultHold.
+	// Hold is how long a problem must be gone before it counts as resolved, so that flapping is one incident. Zero
+	// means DefaultHold.
 	Hold time.Duration
 	// EndangersFailover means that a group may not work on the problem's node. Until the problem is resolved or
 	// acknowledged, a failover to that node does not count as ready.

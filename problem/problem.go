@@ -80,7 +80,8 @@ func (k Key) String() string {
 	return strings.Join(append([]string{string(k.Code)}, k.Names()...), " ")
 }
 
-// MaxHeadline is the longest headline in the status, in characters. With its level it fits a line of 100.
+// MaxHeadline is the longest headline in the status, in characters. With its level the headline fits a line of 100
+// characters.
 const MaxHeadline = 100 - len("CRIT: ")
 
 // Problem is one fault, with its cause and its fix. In the status only Output quotes other programs: everything else is
@@ -94,14 +95,14 @@ type Problem struct {
 	Headline string `json:"text"`             // what is wrong, in one short line without a full stop
 	Cause    string `json:"cause,omitempty"`  // why, if that is known; one line per cause
 	Output   Output `json:"output,omitempty"` // what an agent, a script or a server has printed
-	Impact   string `json:"impact,omitempty"` // what follows from it, unless that is obvious
+	Impact   string `json:"impact,omitempty"` // what follows from the problem, unless that is obvious
 	// Fix has one line per step or alternative. A command ends its line, so that it can be pasted.
 	Fix string `json:"fix,omitempty"`
-	// Plural is what a headline says of several groups or nodes that have this problem, such as "are DOWN".
-	// If it is empty, the problem is not merged with others for display.
+	// Plural is what a headline says of several groups or nodes that have this problem, such as "are DOWN". If Plural
+	// is empty, the problem is not merged with others for display.
 	Plural string `json:"plural,omitempty"`
 
-	Since int64 `json:"since,omitempty"` // its newest occurrence, in Unix milliseconds, where that is known
+	Since int64 `json:"since,omitempty"` // the problem's newest occurrence, in Unix milliseconds, where that is known
 	Retry int64 `json:"retry,omitempty"` // next automatic retry, in Unix milliseconds
 }
 
@@ -129,7 +130,7 @@ func (p Problem) String() string {
 	for cause := range strings.Lines(p.Cause) {
 		b.WriteString("\n  cause: " + strings.TrimSuffix(cause, "\n"))
 	}
-	// The others stay in one piece: a fix may be a file to paste.
+	// The other details stay in one piece: a fix may be a file to paste.
 	for _, detail := range [][2]string{{"output", string(p.Output)}, {"impact", p.Impact}, {"fix", p.Fix}} {
 		if label, text := detail[0], detail[1]; text != "" {
 			b.WriteString("\n  " + label + ": " + text)

@@ -9,8 +9,9 @@ import (
 	"haven/problem"
 )
 
-// validateDatabase checks a group with a replicated database. It needs neither fencing nor a watchdog: a
-// partitioned primary acknowledges nothing, because it cannot continue without its replicas unless the log allows it.
+// validateDatabase checks a group with a replicated database. Such a group needs neither fencing nor a watchdog: a
+// partitioned primary acknowledges nothing, because it cannot continue without its replicas unless the log permits
+// that.
 func (v *validator) validateDatabase(g *config.Group) {
 	for i := range g.Resources {
 		r := &g.Resources[i]

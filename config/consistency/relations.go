@@ -85,7 +85,7 @@ func (r *relationValidator) resolve(i int, key string, names []string, j int) (p
 	return 0, where, false
 }
 
-// validateApart checks the entries of one group. weights has those of the pairs so far.
+// validateApart checks the entries of one group. weights has the weights of the pairs seen so far.
 func (r *relationValidator) validateApart(i int, weights map[[2]int]int) {
 	g := &r.cluster.Groups[i]
 	var names []string
@@ -245,7 +245,8 @@ func (r *relationValidator) apartPlace(set []int) problem.Place {
 	return r.at("groups", r.name(set[len(set)-1]))
 }
 
-// validatePriorities reports a group that could take the last node from one that it runs after. Then neither would run.
+// validatePriorities reports a group that could take the last node from one of its prerequisites. Then neither would
+// run.
 func (r *relationValidator) validatePriorities(set []int) {
 	for _, i := range set {
 		for _, first := range r.cluster.Prerequisites(&r.cluster.Groups[i], r.position) {

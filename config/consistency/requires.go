@@ -120,7 +120,7 @@ func (v *validator) validateDevices() {
 	v.warnSharedPower()
 }
 
-// warnSharedPower warns about nodes whose only fence device loses power together with them.
+// warnSharedPower warns about nodes whose only fence device loses power together with the node.
 func (v *validator) warnSharedPower() {
 	c := v.cluster
 	for i := range c.Fencing {

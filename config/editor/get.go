@@ -14,21 +14,21 @@ import (
 	"haven/config/redact"
 )
 
-// A Key is a setting of a haven.toml, or a table of settings. The file need not have it.
+// A Key is a setting of a haven.toml, or a table of settings. The file need not have the key.
 type Key struct {
-	// Path names it for Set and Unset. A member of a list goes by its name or address.
+	// Path names the key for Set and Unset. A member of a list goes by its name or address.
 	Path []string
 
 	haventoml.Schema
 
-	place   []string // its path for tomltext, where a member of a list goes by its index
-	written any      // its decoded value in the file, or nil
+	place   []string // the key's path for tomltext, where a member of a list goes by its index
+	written any      // the key's decoded value in the file, or nil
 	parent  *Key
 }
 
 // FindKey returns the key of text with a name such as resources.nginx.service.start, or the top level for "". c is the
-// configuration of text, which supplies the defaults. A name with dots in it needs quotes only if it is new and could
-// mean something else. The error lists the valid keys.
+// configuration of text, which supplies the defaults. A name with dots needs quotes only if it is new and could mean
+// something else. The error lists the valid keys.
 func FindKey(text string, c *config.Cluster, name string) (Key, error) {
 	var values map[string]any
 	if _, err := toml.Decode(text, &values); err != nil {
@@ -45,7 +45,7 @@ func FindKey(text string, c *config.Cluster, name string) (Key, error) {
 }
 
 // Complete returns candidates for a word that begins a key's name, or a KEY=VALUE. A table ends in a dot, and any other
-// key in suffix. Not all of them begin with word.
+// key in suffix. Not all candidates begin with word.
 func Complete(text string, c *config.Cluster, word, suffix string) (candidates []string) {
 	if name, _, ok := strings.Cut(word, "="); ok {
 		k, _ := FindKey(text, c, name) // an unknown key has no choices
@@ -69,7 +69,8 @@ func Complete(text string, c *config.Cluster, word, suffix string) (candidates [
 // String returns the name that FindKey accepts, such as groups.web.line.
 func (k Key) String() string { return strings.Join(k.Path, ".") }
 
-// DefaultMembers returns what a list has because the file does not set it, as Set accepts it. Otherwise it returns "".
+// DefaultMembers returns the default members of a list that the file does not set and that defaults to all members, in
+// the form that Set accepts. For any other key it returns "".
 func (k Key) DefaultMembers() string {
 	if k.written != nil || !k.DefaultsToAll {
 		return ""
@@ -113,7 +114,7 @@ func (k Key) names() []string {
 // children returns the keys directly below k.
 func (k Key) children() []Key {
 	return mapSlice(k.names(), func(name string) Key {
-		child, _ := k.child(name) // it is known
+		child, _ := k.child(name) // k has a child for each of its names
 		return child
 	})
 }
@@ -146,7 +147,7 @@ func (k Key) child(name string) (Key, error) {
 	return child, nil
 }
 
-// suggest returns the fix for a key that k does not have. Often the table before it was left out.
+// suggest returns the fix for a key that k does not have. Often the name of the enclosing table was left out.
 func (k Key) suggest(name string) string {
 	for _, table := range k.children() {
 		if slices.Contains(table.names(), name) {
@@ -168,7 +169,7 @@ func (k Key) nameOfMember(member any) string {
 	return fmt.Sprint(member)
 }
 
-// table returns the keys that the file has below k, also if it uses a short form.
+// table returns the keys that the file has below k, even if the file uses a short form.
 func (k Key) table() map[string]any {
 	switch value := k.written.(type) {
 	case map[string]any:
@@ -199,13 +200,13 @@ func serverTable(text string) map[string]any {
 // A Value is the value of one setting. Secrets are replaced by REMOVED.
 type Value struct {
 	Key     string `json:"key"`
-	Value   any    `json:"value"`             // a string, number, boolean or list; nil: it has none
-	Default bool   `json:"default,omitempty"` // the file does not set it
+	Value   any    `json:"value"`             // a string, number, boolean or list; nil: the key has no value
+	Default bool   `json:"default,omitempty"` // the file does not set the key
 	Text    string `json:"-"`                 // Value as Set accepts it
 }
 
-// Values returns the settings at and below k that have a value, be it the default. It fails if k is in a group, resource
-// or other entry that does not exist.
+// Values returns the settings at and below k that have a value, including defaults. It fails if k is in a group,
+// resource or other entry that does not exist.
 func (k Key) Values() ([]Value, error) {
 	for at := &k; at.parent != nil; at = at.parent {
 		if len(at.Keys) > 0 && !slices.Contains(at.parent.names(), at.Name) {
@@ -224,7 +225,7 @@ func (k Key) values() (all []Value) {
 	if k.isTableList() {
 		value = mapSlice(k.names(), toAny)
 	} else if k.Kind == haventoml.KindTable || k.Short != "" && !isSwitch {
-		value = nil // its keys have it
+		value = nil // the keys below k show the value
 	}
 
 	if text := k.formatTyped(value); text != "" {

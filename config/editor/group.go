@@ -30,8 +30,8 @@ func SetGroup(text, name, line string) (string, error) {
 // A Position is a place in a group's line: before or after a resource, given by its word or name. The zero value is the end.
 type Position struct{ Before, After string }
 
-// AddResource adds a word to a group's line. If the line has it elsewhere than at says, it is moved.
-// It fails if there is no such group or position.
+// AddResource adds a word to a group's line. If the line has the word at another position than at, the word is moved.
+// AddResource fails if there is no such group or position.
 func AddResource(text, group, word string, at Position) (string, error) {
 	words, err := wordsOf(text, group)
 	if err != nil {
@@ -60,8 +60,9 @@ func AddResource(text, group, word string, at Position) (string, error) {
 	return SetGroup(text, group, strings.Join(slices.Insert(words, index, word), " "))
 }
 
-// RemoveResource removes a resource, given by its word or name, from a group's line if it is there. Its [resources.NAME]
-// stays if that has an agent or is still used. It fails if there is no such group, or several resources have the name.
+// RemoveResource removes a resource, given by its word or name, from a group's line, if present. The resource's
+// [resources.NAME] stays if that table has an agent or is still used. RemoveResource fails if there is no such group,
+// or several resources have the name.
 func RemoveResource(text, group, name string) (string, error) {
 	words, err := wordsOf(text, group)
 	if err != nil {
@@ -82,7 +83,7 @@ func RemoveResource(text, group, name string) (string, error) {
 	if tomltext.Value(text, "resources", table, "agent") != "" {
 		return text, nil
 	}
-	text, _, err = removeUnused(text, table) // haventoml.Parse would take it for a typo
+	text, _, err = removeUnused(text, table) // haventoml.Parse would take an unused table for a typo
 	return text, err
 }
 
@@ -126,7 +127,7 @@ func tableNames(line ...string) []string {
 	return group.ResourceWords()
 }
 
-// findResource returns the index of a word in a line, or else those of the words with that agent or address.
+// findResource returns the index of a word in a line, or else the indexes of the words with that agent or address.
 // Numbered names such as Filesystem-2 do not count: a repeated removal would take another resource.
 func findResource(words []string, name string) (found []int) {
 	for i := 1; i < len(words); i++ {
@@ -140,8 +141,8 @@ func findResource(words []string, name string) (found []int) {
 	return found
 }
 
-// RemoveGroup removes a group if it is there. It also removes each [resources.NAME] that only this group has used, and
-// returns their names. It fails if the text is not TOML.
+// RemoveGroup removes a group if the group exists. It also removes each [resources.NAME] that only this group has used,
+// and returns their names. It fails if the text is not TOML.
 func RemoveGroup(text, name string) (edited string, resources []string, err error) {
 	group, err := keyAt(text, []string{"groups", name})
 	if err != nil {

@@ -26,7 +26,7 @@ func Set(text, typed string, path ...string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if k.parent.isTableList() || k.namesMember() { // under another name, a repeated command would add it again
+	if k.parent.isTableList() || k.namesMember() { // under another name, a repeated command would add the member again
 		return "", fmt.Errorf("%s names a member of a list: change the list with += and -=", k)
 	}
 	return k.set(text, value)
@@ -43,7 +43,7 @@ func (k Key) set(text string, value any) (string, error) {
 	if k.has(value) {
 		return text, nil
 	}
-	if isTable(k.written) && len(k.Path) <= entryDepth { // it would lose its comments, and its place in the order
+	if isTable(k.written) && len(k.Path) <= entryDepth { // the table would lose its comments and its position
 		return "", fmt.Errorf("%s exists: set its keys one by one, or unset it first", k)
 	}
 	return k.write(text, value), nil
@@ -78,8 +78,8 @@ func Unset(text string, path ...string) (string, error) {
 	return text, nil
 }
 
-// Add appends members, typed as for Set, to the list at path. One with the name or address of an existing member replaces that,
-// unless it says nothing else.
+// Add appends members, typed as for Set, to the list at path. A member with the name or address of an existing member
+// replaces the existing member, unless only the name or address is given.
 func Add(text, typed string, path ...string) (string, error) {
 	return editMembers(text, typed, path, Key.addMember)
 }
@@ -151,9 +151,9 @@ func (k Key) removeMember(text, name string) string {
 	case len(asList(k.written)) > 1:
 		return tomltext.Delete(text, tomltext.Member(k.place, i)...)
 	case k.Short != "" || k.isRequired() || k.DefaultsToAll:
-		return k.write(text, []any{}) // without the key it would mean something else
+		return k.write(text, []any{}) // a missing key would not mean an empty list
 	}
-	text, _ = Unset(text, k.Path...) // it has been found
+	text, _ = Unset(text, k.Path...) // the key has been found
 	return text
 }
 

@@ -41,8 +41,8 @@ func encode(value any) string {
 	return tomltext.Quote(fmt.Sprint(value))
 }
 
-// replace changes the value at place from old to next. A table or list of several lines is edited member by member,
-// so that those that stay keep their comments.
+// replace changes the value at place from old to next. A table or list of several lines is edited member by member, so
+// that the members that stay keep their comments.
 func replace(text string, place []string, old, next any) string {
 	written := tomltext.Value(text, place...) // empty for a table with a header
 	isOneLine := written != "" && !strings.Contains(written, "\n")

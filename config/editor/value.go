@@ -12,7 +12,7 @@ import (
 
 // This file converts between a value as it is typed on a command line, and as it is decoded from TOML.
 
-// parseTyped returns the value that an operator has typed for k. haventoml.Parse judges whether it is a valid one.
+// parseTyped returns the value that an operator has typed for k. haventoml.Parse judges whether the value is valid.
 func (k Key) parseTyped(typed string) (any, error) {
 	isScalar := len(k.Keys) == 0 && (k.Kind == haventoml.KindText || k.Kind == haventoml.KindLiteral)
 	isList := strings.HasPrefix(typed, "[") && strings.HasSuffix(typed, "]")
@@ -101,7 +101,7 @@ func parseLiteral(typed string) any {
 	if n, err := strconv.ParseInt(typed, 10, 64); err == nil {
 		return n
 	}
-	switch strings.ToLower(typed) { // Ansible writes True, and Heartbeat's users on
+	switch strings.ToLower(typed) { // Ansible writes True, and Heartbeat's users write "on"
 	case "true", "yes", "on":
 		return true
 	case "false", "no", "off":

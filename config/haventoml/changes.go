@@ -9,7 +9,7 @@ import (
 // A Change sets or removes one key of a haven.toml, or removes a table.
 type Change struct {
 	Path  []string
-	Value string // as TOML; empty: remove it
+	Value string // as TOML; empty: remove the key
 }
 
 // Changes returns what Format would write differently for next than for old, in groups, resources, checks and fence

@@ -59,8 +59,8 @@ type versions[T any] struct {
 	old, new *T
 }
 
-// matchByName pairs the entries of two lists by name: those of new first, then the removed ones.
-// reordered describes a change in the order of the common entries, under the given label.
+// matchByName pairs the entries of two lists by name: the entries of new first, then the removed ones. reordered
+// describes a change in the order of the common entries, under the given label.
 func matchByName[T any](old, new []T, name func(T) string, label string) (all []versions[T], reordered []string) {
 	before := mapSlice(old, name)
 	after := mapSlice(new, name)

@@ -21,7 +21,7 @@ func InitialFile(cluster, node string, addresses []string, service string) strin
 	return text
 }
 
-// HasKey reports whether the text of a haven.toml sets a key of the top level, be it to its default.
+// HasKey reports whether the text of a haven.toml sets a key of the top level, even to its default.
 func HasKey(text, key string) bool {
 	_, ok := tomltext.Find(text, key)
 	return ok
@@ -65,8 +65,8 @@ func verifyEdit(text string) (string, error) {
 	return text, nil
 }
 
-// WithTiming adds a profile and a deadtime to the result of InitialFile. An empty one is left out.
-// Parse checks them.
+// WithTiming adds a profile and a deadtime to the result of InitialFile. An empty value is left out. Parse checks the
+// values.
 func WithTiming(first, profile, deadtime string) string {
 	if profile != "" {
 		first = tomltext.Set(first, tomltext.Quote(profile), "profile")

@@ -42,7 +42,7 @@ func (t table) pingHosts(key string) []string {
 	return hosts
 }
 
-// readWatchdog reads [watchdog]. Its presence alone means that one is required.
+// readWatchdog reads [watchdog]. The table's presence alone means that a watchdog is required.
 func (f *fileReader) readWatchdog() config.Watchdog {
 	t, ok := f.subtable("watchdog", "add [watchdog] with device, mode, timeout or stop_time below it")
 	if !ok {
@@ -253,7 +253,7 @@ func (v *validator) validatePing() {
 		}
 		seen[a] = true
 		for _, n := range v.cluster.Nodes {
-			if !n.NAT && slices.Contains(n.Addresses, a.String()) { // behind NAT it is the router's
+			if !n.NAT && slices.Contains(n.Addresses, a.String()) { // behind NAT the address is the router's
 				v.fail(where, fmt.Sprintf("ping: %s is node %q's own address, which that node always reaches", a, n.Name),
 					"use a host outside the cluster, such as the router or an essential server")
 			}

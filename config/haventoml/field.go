@@ -28,7 +28,7 @@ type field[T, V any] struct {
 	compare                func(a, b V) []string         // nil: "name a → b"
 	writeDefault, skipZero bool
 
-	// For describe.
+	// These fields are used by describe.
 	choices              []string
 	zeroUnset, isCommand bool
 }

@@ -11,10 +11,10 @@ import (
 	"haven/config/internal/tomltext"
 )
 
-// Format returns a configuration as the haven.toml that a person would write: no key has its default, a group is
-// one line wherever that suffices, and long lines are broken. There are no comments.
-// Equal values give equal text. If the configuration came from a haven.toml, parsing the result
-// restores it. Additions by agents.Complete are omitted if there is no key for them.
+// Format returns a configuration as the haven.toml that a person would write: no key has its default, a group is one
+// line wherever that suffices, and long lines are broken. There are no comments. Equal values give equal text. If the
+// configuration came from a haven.toml, parsing the result restores the configuration. Additions by agents.Complete are
+// omitted if there is no key for them.
 func Format(c *config.Cluster) string {
 	w := writer{failback: formatCommonFailback(c) != ""}
 	w.WriteString(clusterKeys.write(c).join("\n") + "\n")
@@ -33,11 +33,11 @@ func Format(c *config.Cluster) string {
 	return w.String()
 }
 
-// FormatAddition returns the tables that follow [nodes], to be appended to another haven.toml.
-// If that file has a [watchdog], it is kept.
+// FormatAddition returns the tables that follow [nodes], to be appended to another haven.toml. If that file has a
+// [watchdog], that table is kept.
 func FormatAddition(c *config.Cluster, to *Loaded) string {
 	w := writer{failback: to.AutoFailback}
-	w.WriteByte('\n') // so that the first table has an empty line before it, too
+	w.WriteByte('\n') // so that an empty line precedes the first table too
 	w.writeFencing(c, to.Cluster.Watchdog.Mode == "")
 	w.writeAlerts(c)
 	if to.At("groups").Line > 0 || len(to.Cluster.Groups) > 0 { // TOML has each table once
@@ -145,7 +145,7 @@ func (w *writer) writeResources(c *config.Cluster) {
 	}
 }
 
-// resourceSettings returns the keys of [resources.NAME], without those that NAME says already as a word of a line.
+// resourceSettings returns the keys of [resources.NAME], without the keys that NAME says already as a word of a line.
 func resourceSettings(name string, r *config.Resource) settings {
 	all := resourceKeys.write(r)
 	word, errs := config.ParseWord(name)
@@ -169,8 +169,8 @@ func (w *writer) writeChecksAndDirectors(c *config.Cluster) {
 	}
 }
 
-// needsOwnTable reports whether a resource needs a [resources.NAME], because its word alone does not
-// describe it.
+// needsOwnTable reports whether a resource needs a [resources.NAME], because its word alone does not describe the
+// resource.
 func needsOwnTable(word string, r *config.Resource) bool {
 	if r.Name != word && r.Name != config.ResourceName(word) || strings.Contains(word, "::") {
 		return false
@@ -185,7 +185,7 @@ func needsOwnTable(word string, r *config.Resource) bool {
 	plain.Replication = r.Replication
 	plain.Claims = r.Claims
 	plain.WithAddress = r.WithAddress
-	if len(r.Items) > 0 { // they are in the line
+	if len(r.Items) > 0 { // the items are in the line
 		plain.Agent = r.Agent
 		plain.Items = r.Items
 	}
@@ -202,7 +202,8 @@ func formatNode(n config.Node) setting {
 	return setting{tomltext.QuoteKey(n.Name), nodeKeys.write(&n).short()}
 }
 
-// formatCommonFailback writes auto_failback at the top if all groups have it, so that each can stay one line.
+// formatCommonFailback writes auto_failback at the top if all groups have that setting, so that each group can stay one
+// line.
 func formatCommonFailback(c *config.Cluster) string {
 	if len(c.Groups) == 0 || slices.ContainsFunc(c.Groups, func(g config.Group) bool { return !g.AutoFailback }) {
 		return ""
@@ -220,7 +221,7 @@ func (w *writer) groupSettings(c *config.Cluster, g *config.Group) settings {
 	return slices.DeleteFunc(groupKeys.write(g), func(s setting) bool { return omit[s.key] })
 }
 
-// hasDefaultRequires reports whether DefaultRequires certainly gives a group what it has.
+// hasDefaultRequires reports whether DefaultRequires certainly gives a group its present value of requires.
 func hasDefaultRequires(c *config.Cluster, g *config.Group) bool {
 	switch {
 	case !g.HoldsData():

@@ -347,7 +347,7 @@ var checkKeys = section[config.HealthCheck]{
 	onlyFor(boolKey("daemonizes", func(c *config.HealthCheck) *bool { return &c.Daemonizes }), config.CheckExec),
 }
 
-// serviceCheckKeys is the rest of [checks.NAME]. table.validateServiceCheck reads the subjects and everywhere together.
+// serviceCheckKeys is the rest of [checks.NAME]. table.serviceCheck reads the subjects and everywhere together.
 var serviceCheckKeys = section[config.ServiceCheck]{
 	subjectKey(config.CheckProcess),
 	subjectKey(config.CheckInterface),

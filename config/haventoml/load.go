@@ -45,7 +45,7 @@ type Loaded struct {
 	// At locates parts of the configuration in its files, for problems found after loading.
 	At config.Locate
 
-	// Node is this node's name if the files or the reader's options set it; empty means the host name.
+	// Node is this node's name if the files or the reader's options set one; empty means the host name.
 	Node string
 	// AutoFailback is the value of auto_failback at the top of a haven.toml, which is the default of its groups.
 	AutoFailback bool
@@ -66,8 +66,8 @@ var profiles = map[string]struct{ keepalive, deadtime time.Duration }{
 
 var profileNames = []string{"normal", "fast", "classic"}
 
-// Load reads a haven.toml. If the file is readable but invalid, the error is of type Problems and
-// lists every error.
+// Load reads a haven.toml. If the file is readable but invalid, the error is of type problem.List and lists every
+// error.
 func Load(path string) (*Loaded, error) {
 	text, err := config.ReadLimited(path)
 	if err != nil {
@@ -191,10 +191,10 @@ func (r *reader) validateRawKeys() map[string][]string {
 		}
 		exact[key] = first{e, p.Line}
 		if slices.ContainsFunc(parents(e.Path), func(p string) bool { return r.skip[p] }) {
-			continue // its table has been reported
+			continue // the key's table has been reported
 		}
 		fold := strings.ToLower(key)
-		// A header of a sub-table names its tables again.
+		// A header of a sub-table names the enclosing tables again.
 		if before, ok := folded[fold]; ok && !isListMember {
 			r.fail(p,
 				fmt.Sprintf("%s and %s (line %d) differ only in case", strings.Join(e.Path, "."),
@@ -379,7 +379,7 @@ func (f *fileReader) readNodes() []config.Node {
 	return nodes
 }
 
-// readQuorum runs after the nodes and fence devices are read, because its defaults depend on them.
+// readQuorum runs after the nodes and fence devices are read, because the defaults of [quorum] depend on both.
 func (f *fileReader) readQuorum(c *config.Cluster) {
 	t, _ := f.subtable("quorum", "add [quorum] with two_node, boot_alone or fence_delay below it")
 	refuseRemovedQuorumSettings(t, c)
@@ -496,7 +496,7 @@ func (f *fileReader) readGroups(c *config.Cluster, failback bool) []config.Group
 			f.restrictNodes(nested, &g, c.Nodes)
 		}
 		if len(errs) > 0 {
-			// Let Validate see the rest of it.
+			// Let Validate see the rest of the group.
 			if len(g.Nodes) == 0 || len(g.Resources) == 0 {
 				continue
 			}

@@ -88,10 +88,10 @@ var foreignChecks = map[string]string{
 	"postgres": "pgsql", "postgresql": "pgsql", "mariadb": "mysql", "none": "on", "script": "exec", "ssl": "https",
 }
 
-// checkDefaults returns a check of the given type with all defaults. They depend on what it checks.
+// checkDefaults returns a check of the given type with all defaults. The defaults depend on what is checked.
 type checkDefaults func(config.CheckType) config.HealthCheck
 
-// check reads a check's keys on top of base. Setting type resets it to that type's defaults.
+// check reads a check's keys on top of base. Setting type resets the check to that type's defaults.
 func (t table) check(base config.HealthCheck, types []config.CheckType, defaults checkDefaults) config.HealthCheck {
 	c := base
 	c.Status = slices.Clone(c.Status)

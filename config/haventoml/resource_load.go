@@ -12,8 +12,8 @@ import (
 	"haven/config/services"
 )
 
-// reportUnused reports resources that no line names. A table without an agent can only be meant for a
-// word of a line. If it is misspelt, that resource would run without its check.
+// reportUnused reports resources that no line names. A table without an agent can only be meant for a word of a line.
+// If the table's name is misspelt, that resource would run without its check.
 func (f *fileReader) reportUnused(names map[string]bool, groups []config.Group) {
 	var words []string
 	for _, g := range groups {
@@ -80,14 +80,14 @@ func (f *fileReader) readResource(name string, t table) config.Resource {
 	case !t.has("agent"): // the table refines what its name means in a line
 		word, errs := config.ParseWord(name)
 		for _, m := range errs {
-			if !config.IsAddressAgent(word.Agent) { // validateAddressResource reports those
+			if !config.IsAddressAgent(word.Agent) { // validateAddressResource reports the errors of an address
 				f.errs = append(f.errs, m.At(t.at()))
 			}
 		}
 		r.Agent = word.Agent
 		r.Args = withoutEmpty(append(word.Args, r.Args...))
 	case r.Agent == "" && t.values["agent"] != "":
-		// It is not a string, which has been reported.
+		// The value of agent is not a string, which has been reported.
 	case strings.Contains(r.Agent, "::"):
 		agent, rest, _ := strings.Cut(r.Agent, "::")
 		t.fail(t.at("agent"), fmt.Sprintf("agent = %q has arguments in it", r.Agent),
@@ -147,7 +147,8 @@ func withoutEmpty(args []string) []string {
 
 // timeoutKey is start or stop.
 func timeoutKey(name string, field func(*config.Resource) (timeout *time.Duration, own bool)) row[config.Resource] {
-	// A default that yields to a unit's own timeout counts as unset. In a file, it would override that timeout.
+	// A default that yields to a unit's own timeout counts as unset. In a file, the default would override that
+	// timeout.
 	at := func(r *config.Resource) *time.Duration {
 		timeout, own := field(r)
 		if own {

@@ -11,8 +11,8 @@ import (
 	"haven/config/internal/ipvstext"
 )
 
-// This file joins the tables of keys.go into one tree, for package editor. It adds what the tables leave to their
-// readers: how they nest, their short forms, and the types of the custom keys.
+// This file joins the tables of keys.go into one tree, for package editor. The tree adds what the tables leave to their
+// readers: how the tables nest, their short forms, and the types of the custom keys.
 
 // Kind says how a value is typed on a command line.
 type Kind int
@@ -20,10 +20,10 @@ type Kind int
 // The kinds of values.
 const (
 	KindText    Kind = iota
-	KindLiteral      // a number or a boolean, if it looks like one
+	KindLiteral      // a number or a boolean, if the text looks like one
 	KindList         // members with commas between them
 	KindCommand      // a program and its arguments, with spaces between them
-	KindTable        // it has only keys
+	KindTable        // a table, which has keys but no value
 )
 
 // Schema describes a key of haven.toml, and the keys below it.
@@ -31,7 +31,7 @@ type Schema struct {
 	Name    string
 	Kind    Kind
 	Choices []string // the valid values, if they are few
-	Value   string   // as TOML: what applies if the file does not set it; empty: nothing
+	Value   string   // as TOML: what applies if the file does not set the key; empty: nothing
 
 	Keys []Schema
 	// Entry describes the keys whose names the operator chooses. The members of a list count as such.
@@ -226,7 +226,7 @@ func resourceSchema(r config.Resource) Schema {
 	if r.Check != nil {
 		check = *asServiceCheck(r.Check, "check")
 	}
-	if r.Agent != r.Name { // they are in the file, or the name is an address
+	if r.Agent != r.Name { // agent and args are in the file, or the name is an address
 		r.Agent = ""
 		r.Args = nil
 	}
@@ -262,7 +262,7 @@ func directorSchema(d config.Director) Schema {
 
 	id := Schema{Name: "id", Kind: KindLiteral, Value: strconv.Itoa(orZero(d.Sync).ID)}
 	sync := tableOf("sync", Schema{Name: "interface"}, id).shortFor("interface").enabling(d.Sync != nil)
-	sync.Kind = KindLiteral // it may also be true
+	sync.Kind = KindLiteral // sync may also be true
 	sync.Choices = booleans
 
 	return directorKeys.describe(d.Name, &d, fallback, sync,

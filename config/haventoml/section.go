@@ -20,8 +20,8 @@ type row[T any] interface {
 	read(t table, v *T)
 	// write returns the value as TOML, or "" to omit the key.
 	write(v *T) string
-	// check validates the value, whichever file format it came from; what is "" if it is
-	// valid. owner names v in the message and may be empty.
+	// check validates the value, whichever file format is the source; what is "" if the value is valid. owner names v
+	// in the message and may be empty.
 	check(v *T, owner string) (what, fix string)
 	// diff describes the changes from a to b, calling the key label.
 	diff(label string, a, b *T) []string
@@ -76,8 +76,8 @@ func (s section[T]) diff(a, b *T, suffix string) []string {
 	return changes
 }
 
-// custom is a key that does not map to one plain field. A function is nil if the step
-// does not apply, or if it is done together with another key.
+// custom is a key that does not map to one plain field. A function is nil if the step does not apply, or if the step is
+// done together with another key.
 type custom[T any] struct {
 	name    string
 	kind    Kind

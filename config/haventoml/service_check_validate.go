@@ -117,7 +117,7 @@ func (v *validator) validateServiceCheck(s *config.ServiceCheck, place config.Lo
 	}
 }
 
-// subjectFix returns a fix for an invalid subject, or "" if it is valid.
+// subjectFix returns a fix for an invalid subject, or "" if the subject is valid.
 func subjectFix(kind config.CheckType, subject string) string {
 	example := fmt.Sprintf("use %s = %q", kind, subjectExamples[kind])
 	switch kind {
@@ -238,8 +238,8 @@ func (v *validator) validateNeedWeight(where problem.Place, g *config.Group, n c
 
 // validateNeedTarget reports a need that can only pass on the group's owner.
 //
-// A needed check must pass on a node before the group moves there. If it probes something that the group
-// itself provides, it fails on every standby, and no planned move or failback is possible.
+// A needed check must pass on a node before the group moves to that node. If the check probes something that the group
+// itself provides, the check fails on every standby, and no planned move or failback is possible.
 func (v *validator) validateNeedTarget(where problem.Place, g *config.Group, s *config.ServiceCheck) {
 	for i := range g.Resources {
 		r := &g.Resources[i]
@@ -273,7 +273,7 @@ func (v *validator) validateNeedTarget(where problem.Place, g *config.Group, s *
 // validateReplicaCheck checks the subject of a check of type replica.
 func (v *validator) validateReplicaCheck(s *config.ServiceCheck) {
 	where := v.at("checks", s.Name, "replica")
-	if s.Line > 0 && where.Line == 0 { // it comes from reads
+	if s.Line > 0 && where.Line == 0 { // the check comes from a group's key reads
 		where.Line = s.Line
 	}
 	g, known := v.cluster.Group(s.Subject)

@@ -298,7 +298,7 @@ func (t table) references(key, noun, entry, example string, options ...string) i
 	}
 }
 
-// weight reads the weight of a reference; 0: it has none.
+// weight reads the weight of a reference, or returns 0 if none is set.
 func (t table) weight() int {
 	if !t.has("weight") {
 		return 0
@@ -350,7 +350,7 @@ func describeValue(v any) string {
 	switch v := v.(type) {
 	case string:
 		if strings.Contains(v, "://") {
-			return "a URL" // it may be a secret
+			return "a URL" // a URL may be a secret
 		}
 		return fmt.Sprintf("the string %q", v)
 	case int64:

@@ -20,8 +20,8 @@ import (
 
 const maxFailureLimit = 1000000
 
-// Validate validates a configuration, whatever file format it came from. Every reader calls it last.
-// Warnings do not prevent the configuration's use.
+// Validate validates a configuration, whatever file format it came from. Every reader calls Validate last. Warnings do
+// not prevent the configuration's use.
 func Validate(c *config.Cluster, at config.Locate) (errs, warnings problem.List) {
 	v := validator{cluster: c, at: at}
 	v.validateName()
@@ -114,7 +114,7 @@ func (v *validator) validateTiming() {
 	if slices.Min(all) < 0 || slices.Max(all) > config.MaxDuration {
 		return // already reported as out of range
 	}
-	// The other times default to multiples of these, so one error is enough.
+	// The other times default to multiples of keepalive and deadtime, so one error is enough.
 	if !v.validateAtMost("keepalive", c.Keepalive, config.MaxDeadtime/3) || !v.validateAtMost("deadtime", c.Deadtime, config.MaxDeadtime) {
 		return
 	}
@@ -152,7 +152,8 @@ func (v *validator) validateTiming() {
 	}
 }
 
-// validateAtMost reports whether a time that delays failovers is within its limit. If not, it suspects the unit.
+// validateAtMost reports whether a time that delays failovers is within its limit. If not, the fix points out that
+// minutes may have been meant as milliseconds.
 func (v *validator) validateAtMost(key string, d, limit time.Duration) bool {
 	if d <= limit {
 		return true
@@ -514,8 +515,8 @@ func (v *validator) validateListenAddress(key, address string, defaultValue int)
 	}
 }
 
-// validateNAT checks a node behind NAT. The others cannot reach it until it contacts them, which is
-// acceptable only for a witness.
+// validateNAT checks a node behind NAT. The other nodes cannot reach such a node until that node makes contact, which
+// is acceptable only for a witness.
 func (v *validator) validateNAT(n config.Node) {
 	if !n.NAT {
 		return

@@ -58,7 +58,7 @@ func parseAuthkeys(file, text string) *authkeys {
 	var secrets []keyLine
 	for t := range strings.SplitSeq(text, "\n") {
 		line++
-		p := problem.Place{File: file, Line: line} // no excerpt: it may hold a secret
+		p := problem.Place{File: file, Line: line} // no excerpt: the line may hold a secret
 		words := strings.Fields(t)
 		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
 			continue

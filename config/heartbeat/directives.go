@@ -19,8 +19,8 @@ type setter func(cf *haCF, args []string, p problem.Place) error
 type directive struct {
 	advice     config.Advice
 	wholeLine  bool                  // commas do not separate
-	perNode    bool                  // it normally differs between the nodes, so a conversion combines the lines of all
-	note       string                // why it is ignored or refused
+	perNode    bool                  // normally differs between nodes, so a conversion combines all nodes' lines
+	note       string                // why the directive is ignored or refused
 	fix        string                // a suggested correction
 	isDisabled func(arg string) bool // matches the one accepted value of a refused directive
 	set        setter                // called per argument, or per line if wholeLine

@@ -66,7 +66,8 @@ func (l *link) interfaceOf(node string) string { return cmp.Or(l.ifaces[node], l
 type peer struct {
 	host  string
 	place problem.Place
-	// senders are the nodes whose file has this line, but not one for each node. So the line is not about them.
+	// senders are the nodes whose file has this line, but does not have a ucast line for every node. So host is not one
+	// of the senders.
 	senders []string
 }
 
@@ -130,7 +131,7 @@ func (cf *haCF) applyDirective(name string, args []string, p problem.Place) {
 	}
 	if strings.HasPrefix(name, "stonith") {
 		p.Excerpt = ""
-		p.Column = 0 // it may hold a password
+		p.Column = 0 // the line may hold a password
 	}
 
 	cf.places[name] = p

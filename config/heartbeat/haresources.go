@@ -63,7 +63,7 @@ func (rs *haresources) splitLines(text string) []logicalLine {
 		p := rs.place(number, line)
 		l.places = append(l.places, p)
 		line, _, _ = strings.Cut(line, "#")
-		if word := config.Placeholder(line); word != "" { // it would pass for the name of a script
+		if word := config.Placeholder(line); word != "" { // a placeholder would pass for the name of a script
 			rs.warn(p.On(word), "the line is used literally", "use the rendered file, as each node has it in /etc/ha.d")
 		}
 		line, joined := strings.CutSuffix(line, `\`)

@@ -34,9 +34,8 @@ type Options struct {
 	Timeout time.Duration
 }
 
-// Load reads ha.cf, haresources and authkeys in dir. The error is of type
-// problem.List if the files could be read but are wrong; it then holds
-// every error of all three.
+// Load reads ha.cf, haresources and authkeys in dir. The error is of type problem.List if the files could be read but
+// are wrong; the list then holds every error of all three files.
 func Load(dir string, o Options) (*haventoml.Loaded, error) {
 	node, err := LocalName(dir, o.Node)
 	if err != nil {
@@ -129,7 +128,7 @@ func (cf *haCF) configureGroups(groups []config.Group, c *config.Cluster, o Opti
 	}
 }
 
-// validate checks c, and collects the problems of the files that it was built from.
+// validate checks c, and collects the problems of the files that c was built from.
 func validate(c config.Cluster, cf *haCF, rs *haresources, node string, others ...*reader) (*haventoml.Loaded, error) {
 	var paths []string
 	var errs, warnings problem.List
@@ -244,8 +243,8 @@ func (r *reader) warn(p problem.Place, what, fix string) {
 	r.warnings = append(r.warnings, problem.Problem{Place: p, Headline: what, Fix: fix})
 }
 
-// note warns about something that does not change where and when services run. A conversion omits that, so that it
-// does not hide the warnings that matter.
+// note warns about something that does not change where and when services run. A conversion omits such notes, which
+// would hide the warnings that matter.
 func (r *reader) note(p problem.Place, what, fix string) {
 	if !r.partial {
 		r.warn(p, what, fix)

@@ -64,10 +64,10 @@ type resolver struct {
 	names      map[string][]netip.Addr
 }
 
-// resolveLinks fills in the addresses of the nodes. All nodes must get the same result from the
-// same file, so an address comes from the first of these that has it: a ucast line; the name's
-// addresses that lie in the network of the interface, lowest first; for the local node, the
-// interface's own first address. An address that remains unknown is empty.
+// resolveLinks fills in the addresses of the nodes. All nodes must get the same result from the same file, so an
+// address comes from the first of these sources that has one: a ucast line; the name's addresses that lie in the
+// network of the interface, lowest first; for the local node, the interface's own first address. An address that
+// remains unknown is empty.
 func (cf *haCF) resolveLinks(ctx context.Context, c *config.Cluster, local string, network Network) {
 	r := &resolver{
 		haCF:       cf,
@@ -96,7 +96,7 @@ func (cf *haCF) resolveLinks(ctx context.Context, c *config.Cluster, local strin
 	}
 }
 
-// reportUnknown reports an address that the daemon would need. A conversion has other ways to find it.
+// reportUnknown reports an address that the daemon would need. A conversion has other ways to find the address.
 func (r *resolver) reportUnknown(p problem.Place, l *link, what, fix string) {
 	if !r.partial {
 		r.fail(p, fmt.Sprintf("%s %s: %s", l.media, l.iface, what), fix)
@@ -133,7 +133,8 @@ func (r *resolver) resolveLink(l *link) map[string]netip.Addr {
 	return found
 }
 
-// resolvePeers returns the addresses in the ucast lines of a link, by node. prefixes are this node's addresses on it.
+// resolvePeers returns the addresses in the ucast lines of a link, by node. prefixes are this node's addresses on the
+// link.
 func (r *resolver) resolvePeers(l *link, prefixes []netip.Prefix) map[string]netip.Addr {
 	found := map[string]netip.Addr{}
 	var unowned []unownedAddress
@@ -171,11 +172,11 @@ func (r *resolver) resolvePeers(l *link, prefixes []netip.Prefix) map[string]net
 type unownedAddress struct {
 	peer
 	addr       netip.Addr
-	candidates []string // the nodes that may have it
+	candidates []string // the nodes that may have the address
 }
 
-// assignByElimination gives addresses to the nodes that still have none, and that do not send to them. If as many
-// addresses as nodes remain, a conversion assumes that the ucast lines have the order of the nodes.
+// assignByElimination gives addresses to the nodes that still have none, and that do not send to those addresses. If as
+// many addresses as nodes remain, a conversion assumes that the ucast lines have the order of the nodes.
 func (r *resolver) assignByElimination(l *link, unowned []unownedAddress, found map[string]netip.Addr) {
 	for i, u := range unowned {
 		unowned[i].candidates = slices.DeleteFunc(slices.Clone(r.nodes), func(node string) bool {
@@ -244,7 +245,7 @@ func (r *resolver) reportUnresolved(name string, l *link, network netip.Prefix) 
 func (r *resolver) resolve(name string, l *link) []netip.Addr {
 	all, ok := r.names[name]
 	if !ok {
-		// A name without an address is not an error here: another source may know it.
+		// A name without an address is not an error here: another source may know the address.
 		all, _ = r.network.Resolve(r.ctx, name)
 		for i := range all {
 			all[i] = all[i].Unmap()

@@ -23,7 +23,7 @@ type NodeFiles struct {
 	Source
 	// HaCF and Haresources are the texts of these files.
 	HaCF, Haresources string
-	// Groups are those of this haresources.
+	// Groups are the groups of this haresources.
 	Groups []config.Group
 	// Respawns lists the supervised commands, except Heartbeat's own daemons.
 	Respawns []Respawn
@@ -146,8 +146,8 @@ func (cf *haCF) settingsMissingIn(other *haCF) []setting {
 	})
 }
 
-// mergeLinks joins each link with the link of another node that is most likely its other end. A link that only
-// one of them has carried no heartbeats.
+// mergeLinks joins each link with the link of another node that is most likely its other end. A link that only one of
+// the two nodes has carried no heartbeats.
 func (cf *haCF) mergeLinks(theirs []*link, node string) {
 	ours := cf.links
 	unpaired := slices.Clone(ours)
@@ -195,8 +195,8 @@ func (l *link) join(end *link, node string) {
 	}
 }
 
-// reportUnsupported reports a Heartbeat feature that Haven does not have. That is an error for Load.
-// LoadPartial only records it, because the rest is still worth converting.
+// reportUnsupported reports a Heartbeat feature that Haven does not have. That is an error for Load. LoadPartial only
+// records the feature, because the rest is still worth converting.
 func (cf *haCF) reportUnsupported(p problem.Place, what, fix string) {
 	if cf.partial {
 		cf.omitted = append(cf.omitted, problem.Problem{Place: p, Headline: what, Fix: fix})

@@ -94,8 +94,8 @@ func (cf *haCF) pingCheck() config.HealthCheck {
 	}
 }
 
-// pingAddresses resolves the hosts of a ping node. It leaves out those of the cluster itself, which say
-// nothing about a node's connectivity to the clients.
+// pingAddresses resolves the hosts of a ping node. It leaves out the addresses of the cluster itself, which say nothing
+// about a node's connectivity to the clients.
 func (cf *haCF) pingAddresses(ctx context.Context, c *config.Cluster, n pingNode, network Network) (all []netip.Addr) {
 	for _, host := range n.hosts {
 		place := n.place.On(host)

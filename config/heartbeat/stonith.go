@@ -18,7 +18,7 @@ import (
 // plugin describes how one of Heartbeat's stonith plugins is translated. Its parameters are
 // positional.
 type plugin struct {
-	params []string // their names, for messages; those in brackets are optional
+	params []string // the parameters' names, for messages; those in brackets are optional
 	device func(p map[string]string) (config.FenceDevice, error)
 }
 
@@ -192,9 +192,9 @@ func addPluginFile(cf *haCF, args []string, p problem.Place) error {
 	return nil
 }
 
-// readPlugins reads the parameters of each stonith line from its file: the first line that is
-// neither empty nor a comment. A copy next to ha.cf is used if the file is missing, and comes first in a
-// conversion, where it may be that of another node.
+// readPlugins reads the parameters of each stonith line from its file: the first line that is neither empty nor a
+// comment. A copy next to ha.cf is used if the file is missing, and comes first in a conversion, where the configured
+// path may hold the file of another node.
 func (cf *haCF) readPlugins() {
 	for _, f := range cf.plugins {
 		text, err := config.ReadLimited(f.path)
@@ -256,7 +256,7 @@ func (cf *haCF) configureFencing(c *config.Cluster) {
 	c.FenceDelay = config.DefaultFenceDelay(c)
 }
 
-// setWatchdog is the setter of watchdog. Heartbeat continued if it could not open the device. Its
+// setWatchdog is the setter of watchdog. Heartbeat continued if it could not open the device. Heartbeat's watchdog
 // timeout was deadtime plus 10 ms, in whole seconds.
 func setWatchdog(cf *haCF, args []string, _ problem.Place) error {
 	cf.watchdog = args[0]

@@ -20,10 +20,9 @@ const maxKeys = 16
 // maxFileSize is large enough for comments.
 const maxFileSize = 4096
 
-// Read reads a key file: a line with 32 bytes in base64 for every key, after the word "witness" for a
-// witness key; blank lines and lines that begin with # are ignored.
-// The file must be a regular file of mode 0600 or stricter that belongs to root or to the caller;
-// the error names the command that fixes it.
+// Read reads a key file: a line with 32 bytes in base64 for every key, after the word "witness" for a witness key;
+// blank lines and lines that begin with # are ignored. The file must be a regular file of mode 0600 or stricter that
+// belongs to root or to the caller; the error names the command that corrects the mode or the owner.
 func Read(path string) (Keys, error) {
 	// Open first, then stat, so that the checks apply to the file that is read.
 	f, err := safefile.Open(path, os.O_RDONLY, 0)
@@ -66,8 +65,7 @@ func Read(path string) (Keys, error) {
 	return k, nil
 }
 
-// Parse reads the text of a key file. It never panics, whatever the text, and
-// its errors never quote it.
+// Parse reads the text of a key file. It never panics, whatever the text, and its errors never quote the text.
 func Parse(text []byte) (Keys, error) {
 	var ks Keys
 	number := 0
@@ -109,8 +107,8 @@ func (ks Keys) Text() []byte {
 	return text
 }
 
-// Generate writes a new random key to a file that must not exist yet, mode
-// 0600, and returns when it is on the disk.
+// Generate writes a new random key to a file that must not exist yet, mode 0600, and returns when the file is on the
+// disk.
 func Generate(path string) error {
 	if err := (Keys{New()}).Write(path); err != nil {
 		return fmt.Errorf("generate key: %w", err)
@@ -118,8 +116,8 @@ func Generate(path string) error {
 	return nil
 }
 
-// Replace replaces the key file atomically, and returns when it is on the disk. It follows a symbolic
-// link, and creates the file if it is missing. Comments are lost.
+// Replace replaces the key file atomically, and returns when the file is on the disk. It follows a symbolic link, and
+// creates the file if it is missing. Comments are lost.
 func (ks Keys) Replace(path string) error {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target

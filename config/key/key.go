@@ -1,7 +1,7 @@
 // Package key holds the cluster's secrets: the node key, and the witness key that is derived from it.
 //
-// Whoever has the node key can act as a node. The witness key is enough to take part in the cluster and
-// to vote, but not to read or forge what nodes tell each other or seal. Nobody can compute the node key from it.
+// Whoever has the node key can act as a node. The witness key is enough to take part in the cluster and to vote, but
+// not to read or forge what nodes tell each other or seal. Nobody can compute the node key from the witness key.
 package key
 
 import (
@@ -22,8 +22,8 @@ const Size = 32
 // witnessPrefix precedes a witness key in a key file.
 const witnessPrefix = "witness "
 
-// Key is a node key or a witness key. Keys can be compared with ==. Printing one shows only its ID;
-// in JSON it is the secret, as in a key file.
+// Key is a node key or a witness key. Keys can be compared with ==. Printing one shows only its ID; in JSON a key is
+// written as the secret, as in a key file.
 type Key struct {
 	secret  [Size]byte
 	witness bool

@@ -16,8 +16,8 @@ import (
 //	tag         16 bytes: HMAC-SHA256 of the context and the plain text
 //	ciphertext  AES-256-CTR, with the tag as the counter's first value
 //
-// That is the SIV construction (RFC 5297) with HMAC as its pseudorandom function. It needs no random
-// numbers, so the same input gives the same output; it reveals only that, and the length.
+// That is the SIV construction (RFC 5297) with HMAC as its pseudorandom function. It needs no random numbers, so the
+// same input gives the same output; the output reveals only whether two inputs are equal, and their length.
 
 // Overhead is the number of bytes by which a sealed text is longer than the plain one.
 const Overhead = aes.BlockSize

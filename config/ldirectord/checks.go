@@ -168,7 +168,7 @@ func (c *checkBuilder) useExternal(kind string) {
 			"add checkcommand = /path/of/the/program")
 		return
 	}
-	// ldirectord ran it as root, and the program may rely on that.
+	// ldirectord ran the program as root, and the program may rely on that.
 	c.pool.Type = config.CheckExec
 	c.pool.Convention = config.ConventionLdirectord
 	c.pool.User = "root"

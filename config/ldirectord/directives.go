@@ -27,7 +27,7 @@ const (
 type directive struct {
 	advice config.Advice
 	scope  scope
-	note   string // why it is ignored, mapped or refused
+	note   string // why the directive is ignored, mapped or refused
 	fix    string // a suggested correction
 	set    func(v *value)
 }

@@ -31,7 +31,7 @@ const (
 // Bounds of a file, beyond config.MaxFileSize.
 const (
 	maxServers     = 1024  // of one virtual service, with ranges expanded
-	maxTotal       = 16384 // of all of them
+	maxTotal       = 16384 // of all of the virtual services together
 	maxVirtuals    = 4096
 	maxProblems    = 200
 	maxLine        = 8192
@@ -51,8 +51,8 @@ type File struct {
 	Directors []config.Director
 	// Autoreload asks for the file to be read again when its text has changed.
 	Autoreload bool
-	// Callback is a program that is run with the file's path after it has changed,
-	// with or without Autoreload; nil: none.
+	// Callback is a program that is run with the file's path after the file has changed, with or without Autoreload;
+	// nil: none.
 	Callback []string
 	// MaintenanceDir holds a file for each server in maintenance; empty: there is
 	// none. See InMaintenance.

@@ -23,7 +23,7 @@ type line struct {
 // opensBlock reports whether the line begins a virtual service.
 func (l *line) opensBlock() bool { return l.key == "virtual" || l.key == "virtual6" }
 
-// block is a virtual service as written: its line and those that belong to it.
+// block is a virtual service as written: its line and the lines of its settings.
 type block struct {
 	line
 	options
@@ -68,7 +68,7 @@ func (r *reader) read(text string) {
 					ended.key, ended.number, current.key, current.value, current.number),
 					fmt.Sprintf("put line %d above line %d if it is a global directive, or indent it too", ended.number,
 						current.number))
-				ended = nil // report it only once
+				ended = nil // report the mistake only once
 			}
 			if l.hasQuotedHash {
 				r.warnOnce(l.place, "the # between quotes is kept; ldirectord truncated the line there", "")

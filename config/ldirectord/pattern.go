@@ -32,7 +32,7 @@ func translatePattern(perl string, lines bool) (expect, match string, err error)
 	isMultiline := multiline.MatchString(perl)
 	match = dollarToken.ReplaceAllStringFunc(perl, func(token string) string {
 		if token == `\Z` || token == "$" && !isMultiline {
-			return `(?:\n?\z)` // in Perl they also match before a final newline
+			return `(?:\n?\z)` // in Perl these anchors also match before a final newline
 		}
 		return token
 	})

@@ -92,7 +92,7 @@ func HidePasswords(text string) string {
 // minPasswordLength is the minimum length in bytes of what findPasswords returns: -p5432 is a port.
 const minPasswordLength = 6
 
-// findPasswords returns the passwords in a command. Its program may repeat them in any wording.
+// findPasswords returns the passwords in a command. The command's program may print the passwords in any wording.
 func findPasswords(command string) (found []string) {
 	for _, s := range patternsFor(command) {
 		for _, m := range s.FindAllStringSubmatch(command, -1) {

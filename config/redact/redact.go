@@ -108,7 +108,7 @@ func collectSecrets(c *config.Cluster, allFenceParams bool) []string {
 		panic("config: a Cluster is always marshallable: " + err.Error())
 	}
 	var all any
-	_ = json.Unmarshal(b, &all) // it has just been written
+	_ = json.Unmarshal(b, &all) // the JSON has just been written
 	found := secretsInJSON("", all)
 
 	for _, d := range c.Fencing {
@@ -152,7 +152,7 @@ func HasSecretFiles(c *config.Cluster) bool {
 	return err != nil || strings.Contains(string(b), `_file":`)
 }
 
-// secretsIn returns the secrets in the value of a key, or in the file that it names.
+// secretsIn returns the secrets in the value of a key, or in the file that the value names.
 func secretsIn(key, value string) []string {
 	switch {
 	case strings.HasSuffix(key, "_file"):

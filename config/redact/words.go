@@ -11,8 +11,7 @@ func IsSecretKey(key string) bool {
 	return secretKeyPattern.MatchString(key) && !isPathKey(key)
 }
 
-// isPathKey reports whether a key has the path of a file that holds a secret, or of a program
-// that prints it.
+// isPathKey reports whether a key has the path of a file that holds a secret, or of a program that prints a secret.
 func isPathKey(key string) bool {
 	return strings.HasSuffix(key, "_file") || strings.HasSuffix(key, "_script")
 }

@@ -28,7 +28,7 @@ func FilesOf(r *config.Resource) []string {
 var postgresUnit = regexp.MustCompile(`^postgresql(?:@(\d+)-([\w.-]+)|-(\d+))?$`)
 
 // accessRules returns the files that say who may log in to the PostgreSQL server of a unit. Replication does not carry
-// them. The other settings may rightly differ between a primary and its replicas.
+// these files. The other settings may rightly differ between a primary and its replicas.
 func accessRules(unit string) []string {
 	m := postgresUnit.FindStringSubmatch(unit)
 	if m == nil {

@@ -38,7 +38,7 @@ var wellKnownServices = []struct {
 	{"smbd smb", "smbd", []int{445}},
 }
 
-// ProvidedTarget describes the target of check s if only resource r provides it; otherwise it returns "".
+// ProvidedTarget describes the target of check s if only resource r provides that target; otherwise it returns "".
 func ProvidedTarget(g *config.Group, r *config.Resource, s *config.ServiceCheck) string {
 	if a, ok := r.ServiceAddress(); ok {
 		plain := a.WithZone("")
@@ -57,7 +57,7 @@ func ProvidedTarget(g *config.Group, r *config.Resource, s *config.ServiceCheck)
 		return "the file system of " + s.Subject
 	case s.Type == config.CheckExec && len(s.Command) > 0 && mounts(r, s.Command[0]):
 		return "the file system of " + s.Command[0]
-	case s.Everywhere != "": // it probes the unit that runs on every node
+	case s.Everywhere != "": // the check probes the unit that runs on every node
 	case s.Type == config.CheckProcess && slices.Contains(processesOf(r), filepath.Base(s.Subject)):
 		return "process " + s.Subject
 	case port != 0 && slices.Contains(portsOf(g, r), port):
@@ -122,8 +122,8 @@ func WellKnownPortsOf(r *config.Resource) []int {
 	return ports
 }
 
-// listenPattern finds the ports that a command line tells a server to open. HOST:PORT alone may be a
-// server that it connects to, so the host is returned too.
+// listenPattern finds the ports that a command line tells a server to open. HOST:PORT alone may be a server that the
+// program connects to, so the host is returned too.
 var listenPattern = regexp.MustCompile(`(?i)(?:listen[\w-]*[\s=:]+(?:\S*:)?|\s--port[\s=]|http\.server\s+|[\s=]([\d.*]*|\[[\da-f:]*\]):)(\d+)\b`)
 
 // portsOf returns the ports that the resource listens on. Configured ports override well-known ones.

@@ -65,8 +65,8 @@ func (a *Alerter) Configure(c *config.Cluster) {
 	a.configure()
 }
 
-// SetFileAlerts adds the alerts of a local file, an ldirectord.cf. It replaces those
-// of an earlier call for the same file.
+// SetFileAlerts adds the alerts of a local file, an ldirectord.cf. It replaces the alerts of an earlier call for the
+// same file.
 func (a *Alerter) SetFileAlerts(file string, alerts []config.Alert) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -146,7 +146,8 @@ func (a *Alerter) stopAlert(x *alert) {
 
 func (x *alert) wants(e Event) bool {
 	directorMatches := x.config.Director == "" || x.config.Director == e.Fields["director"]
-	// Whoever asks for the events of groups must learn of the loss of their node, into which those are folded.
+	// An alert that asks for group events must also get the loss of a node, because that event includes the node's
+	// groups.
 	isAboutGroups := e.Kind == config.AlertNode && len(e.Groups) > 0 && slices.Contains(x.config.Events, config.AlertGroup)
 	isFencing := (e.Code == "node-fencing" || e.Code == "node-fenced") && slices.Contains(x.config.Events, config.AlertFencing)
 	kindMatches := len(x.config.Events) == 0 || slices.Contains(x.config.Events, e.Kind) || isAboutGroups || isFencing
@@ -172,8 +173,8 @@ func (a *Alerter) Send(e Event) {
 	}
 }
 
-// Remind takes the events of the open incidents, and repeats each at the repeat interval of each alert. It returns when
-// to call it again, or zero if nothing is to be repeated.
+// Remind takes the events of the open incidents, and repeats each at the repeat interval of each alert. It returns the
+// time of the next call, or zero if nothing is to be repeated.
 func (a *Alerter) Remind(open []Event, now time.Time) (next time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -6,7 +6,7 @@ import (
 )
 
 // FromDirector converts a one-off event of a director on this node. ok is false for the beginning or the end of a
-// condition, such as a server that is down: the tracker alerts those.
+// condition, such as a server that is down: the tracker sends the alerts for conditions.
 func FromDirector(d director.Event, node string) (e Event, ok bool) {
 	if d.Kind != director.EventDrifted && d.Kind != director.EventReread {
 		return e, false

@@ -17,8 +17,9 @@ import (
 type Event struct {
 	Kind  config.AlertKind  `json:"kind"`
 	What  string            `json:"event"` // keyword for programs: moved, failed, down, …
-	Level config.AlertLevel `json:"level"` // empty: info. Of a recovery: that of the problem
-	// Code is that of the problem, and Incident is the same in an alert and in its RESOLVED. A one-off event has neither.
+	Level config.AlertLevel `json:"level"` // empty: info. A recovery has its problem's level
+	// Code is the code of the problem, and Incident is the same in an alert and in its RESOLVED message. A one-off
+	// event has neither.
 	Code     problem.Code `json:"code,omitempty"`
 	Incident string       `json:"incident,omitempty"`
 	// Groups are all groups that the incident affects.
@@ -26,13 +27,13 @@ type Event struct {
 
 	Group    string    `json:"group,omitempty"`
 	Resource string    `json:"resource,omitempty"`
-	Node     string    `json:"node,omitempty"` // where it happened, or the node that it is about
+	Node     string    `json:"node,omitempty"` // the node where the event happened, or that the event is about
 	By       string    `json:"by,omitempty"`   // the operator
 	Text     string    `json:"text"`           // the headline
-	At       time.Time `json:"time"`           // zero: when it is sent
+	At       time.Time `json:"time"`           // zero: the time of sending
 	// Resolved marks a recovery. It is labelled RESOLVED, and goes to the alerts that got the problem.
 	Resolved bool `json:"resolved"`
-	// These explain Text, as in a problem.Problem.
+	// These fields explain Text, as in a problem.Problem.
 	Cause  string            `json:"cause,omitempty"`
 	Output api.Output        `json:"output,omitempty"`
 	Impact string            `json:"impact,omitempty"`

@@ -24,7 +24,7 @@ func (e Event) label() string {
 	return strings.ToUpper(string(e.Level))
 }
 
-// headline returns Text, with its group and its operator unless it names them.
+// headline returns Text, with the event's group and operator unless Text names them.
 func (e Event) headline() string {
 	text := e.Text
 	subject := strings.Trim(e.Group+"/"+e.Resource, "/")

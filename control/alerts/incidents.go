@@ -10,11 +10,11 @@ import (
 	"haven/problem"
 )
 
-// conditionName is how the alert of a problem and its recovery are called.
+// conditionName has the event names for the alert of a problem and for its recovery.
 type conditionName struct {
 	kind         config.AlertKind
 	begins, ends string
-	// level replaces that of the problem, if it is set.
+	// level, if set, replaces the level of the problem.
 	level config.AlertLevel
 	// part is the field that has the problem's Part, if there is one.
 	part string
@@ -46,7 +46,7 @@ var conditionNames = map[problem.Code]conditionName{
 	"director-no-sync":     {kind: config.AlertDirector},
 }
 
-// FromIncident returns the alert of an incident or, if it is resolved, its RESOLVED.
+// FromIncident returns the alert of an incident or, for a resolved incident, the RESOLVED message.
 func FromIncident(x health.Incident) Event {
 	p := x.Problem
 	own := conditionNames[p.Code]

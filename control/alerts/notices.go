@@ -12,12 +12,10 @@ import (
 	"haven/config"
 )
 
-// Notices turns the core's notices about one-off events into alerts, so that only one node reports
-// each. A node reports its own observations; the coordinator reports the
-// entries of the cluster's log. Without a coordinator, entries wait for the
-// next one. So an event can be sent twice when the coordinator changes, and
-// is lost only if the machine about to send it fails. It is safe for
-// concurrent use.
+// Notices turns the core's notices about one-off events into alerts, so that only one node reports each. A node reports
+// its own observations; the coordinator reports the entries of the cluster's log. Without a coordinator, entries wait
+// for the next coordinator. So an event can be sent twice when the coordinator changes, and is lost only if the machine
+// about to send the event fails. Notices is safe for concurrent use.
 type Notices struct {
 	node  string
 	moved func(group string)
@@ -49,8 +47,8 @@ func (s *Notices) FromStatus(st *api.Status) []Event {
 	return s.flushPending(st.Coordinator)
 }
 
-// flushPending returns the waiting log events if this node must send them. A
-// coordinator that has just stepped down still sends those of its own term.
+// flushPending returns the waiting log events if this node must send them. A coordinator that has just stepped down
+// still sends the events of its own term.
 func (s *Notices) flushPending(coordinator string) []Event {
 	was := s.coordinator
 	s.coordinator = coordinator
@@ -145,7 +143,7 @@ type name struct {
 	what string
 }
 
-// eventNames has the events that are not called as their notice, or are not of the kind group or node.
+// eventNames has the events that are not named after their notice, or are not of the kind group or node.
 var eventNames = map[api.NoticeKind]name{
 	api.NoticeGrant:         {what: "starts"},
 	api.NoticeRelease:       {what: "released"},

@@ -20,8 +20,8 @@ import (
 // maxRetryAfter limits the pause that a receiver can ask for: all later events wait too.
 const maxRetryAfter = 5 * time.Minute
 
-// webhook posts each event as JSON. Whoever knows the URL can post too, so its errors name only the host. They
-// quote nothing of an answer, which may repeat the request.
+// webhook posts each event as JSON. Whoever knows the URL can post too, so errors name only the host. Errors quote
+// nothing of an answer, which may repeat the request.
 type webhook struct {
 	sender
 	alert config.Alert
@@ -63,7 +63,7 @@ func (h *webhook) post(ctx context.Context, u *url.URL, body []byte) error {
 		TLSClientConfig:        &tls.Config{RootCAs: h.roots},
 		TLSHandshakeTimeout:    h.alert.Timeout,
 	}
-	defer transport.CloseIdleConnections() // it also ends a dial that has timed out
+	defer transport.CloseIdleConnections() // this also ends a dial that has timed out
 	response, err := transport.RoundTrip(r)
 	switch {
 	case err == nil:

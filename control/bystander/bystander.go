@@ -1,5 +1,5 @@
-// Package bystander finds the running resources that a command would stop or move although it does not name them. Every
-// command that changes the cluster has such a stop confirmed first. The package decides from the coordinator's prediction
+// Package bystander finds the running resources that a command would stop or move without naming them. Every command
+// that changes the cluster has such a stop confirmed first. The package decides from the coordinator's prediction
 // alone, and does no I/O.
 package bystander
 
@@ -16,7 +16,7 @@ import (
 type Named struct {
 	Groups    []string // with all their resources
 	Resources []string // each as returned by ID
-	Nodes     []string // with the groups that run there, or would move there
+	Nodes     []string // with the groups that run on these nodes, or would move to them
 }
 
 // ID identifies a resource by the group that it has before the command. A name is unique only within a group.
@@ -30,8 +30,9 @@ func NodesOf(requests []api.Request) (named Named) {
 	return named
 }
 
-// Redefined returns the IDs of the resources that a new configuration removes, or gives another agent, other arguments or
-// other parameters. A configuration names these: whoever has written it knows that they stop.
+// Redefined returns the IDs of the resources that a new configuration removes, or gives another agent, other arguments
+// or other parameters. These resources count as named, because the author of the configuration knows that they will
+// stop.
 func Redefined(old, next *config.Cluster) (ids []string) {
 	for _, g := range old.Groups {
 		for _, r := range g.Resources {
@@ -87,8 +88,8 @@ func (n Named) covers(g api.GroupStatus, resource, to string) bool {
 		slices.Contains(n.Nodes, g.Owner) || slices.Contains(n.Nodes, to)
 }
 
-// Holder returns the group that has a resource before the transition x, which stops it. That is another group than
-// the one of x if the resource changes groups.
+// Holder returns the group that has a resource before the transition x, which stops the resource. The result differs
+// from the group of x if the resource changes groups.
 func Holder(before api.Status, x api.Transition, resource string) api.GroupStatus {
 	own, _ := before.FindGroup(x.Group)
 	for _, g := range slices.Concat([]api.GroupStatus{own}, before.Groups) {
@@ -99,8 +100,8 @@ func Holder(before api.Status, x api.Transition, resource string) api.GroupStatu
 	return api.GroupStatus{Name: x.Group, Owner: x.From}
 }
 
-// mayBeServing reports whether clients could notice the stop of a resource. Without evidence to the contrary they could.
-// What runs on a lost node fails over regardless of the command.
+// mayBeServing reports whether clients could notice the stop of a resource. Without evidence to the contrary the answer
+// is yes. What runs on a lost node fails over regardless of the command.
 func mayBeServing(s api.Status, g api.GroupStatus, resource string) bool {
 	if owner, known := s.FindNode(g.Owner); known && !owner.IsPresent() {
 		return false

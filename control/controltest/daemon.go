@@ -230,32 +230,32 @@ func (d *Daemon) testAlerts(ctx context.Context, name, by string) ([]control.Ale
 	return d.TestAlertsFunc(ctx, name, by)
 }
 
-// Database fails. A test that needs it embeds the Daemon in a type that has its own.
+// Database fails. A test that needs this method embeds the Daemon in a type that overrides the method.
 func (d *Daemon) Database(context.Context, control.DatabaseRequest) (control.DatabaseAnswer, error) {
 	return control.DatabaseAnswer{}, missing("Database")
 }
 
-// Invite fails. A test that needs it embeds the Daemon in a type that has its own.
+// Invite fails. A test that needs this method embeds the Daemon in a type that overrides the method.
 func (d *Daemon) Invite(context.Context, string, bool) (control.Invitation, error) {
 	return control.Invitation{}, missing("Invite")
 }
 
-// Leave fails. A test that needs it embeds the Daemon in a type that has its own.
+// Leave fails. A test that needs this method embeds the Daemon in a type that overrides the method.
 func (d *Daemon) Leave(context.Context, string) (api.RequestResult, error) {
 	return api.RequestResult{}, missing("Leave")
 }
 
-// Volume fails. A test that needs it embeds the Daemon in a type that has its own.
+// Volume fails. A test that needs this method embeds the Daemon in a type that overrides the method.
 func (d *Daemon) Volume(context.Context, control.VolumeRequest) (json.RawMessage, error) {
 	return nil, missing("Volume")
 }
 
-// CopyFiles fails. A test that needs it embeds the Daemon in a type that has its own.
+// CopyFiles fails. A test that needs this method embeds the Daemon in a type that overrides the method.
 func (d *Daemon) CopyFiles(context.Context, control.FilesRequest) ([]control.FilesCopy, error) {
 	return nil, missing("CopyFiles")
 }
 
-// RotateKey fails. A test that needs it embeds the Daemon in a type that has its own.
+// RotateKey fails. A test that needs this method embeds the Daemon in a type that overrides the method.
 func (d *Daemon) RotateKey(context.Context, string, bool, func(string)) (control.Rotated, error) {
 	return control.Rotated{}, missing("RotateKey")
 }
@@ -268,7 +268,7 @@ var Now = time.Date(2026, 3, 14, 3, 0, 0, 0, time.UTC)
 // Serve serves a daemon on a socket until the test ends, and returns its path.
 func Serve(t testing.TB, d server.Daemon, j *server.Journal) string {
 	t.Helper()
-	// t.TempDir has the test's name in it, and a socket's path has 107 bytes.
+	// The path of t.TempDir contains the test's name, and a socket's path is limited to 107 bytes.
 	dir, err := os.MkdirTemp("", "haven")
 	if err != nil {
 		t.Fatal(err)

@@ -42,7 +42,7 @@ func checkNetworkd(ctx context.Context, m *Machine) (found []problem.Problem) {
 		fix := fmt.Sprintf(`mkdir -p %s; printf '[Network]\nKeepConfiguration=yes\n' > %[1]s/haven.conf; then, %s: networkctl reload`, dir, whileIdle)
 		section := netplanSections[m.setting("DEVTYPE", "/sys/class/net/"+i.Name+"/uevent")]
 		if id, ok := strings.CutPrefix(strings.TrimSuffix(path.Base(file), ".network"), "10-netplan-"); ok && section != "" {
-			// Use a separate file, because cloud-init overwrites the one it made.
+			// Use a separate file, because cloud-init overwrites its own file.
 			fix = fmt.Sprintf(`(umask 077; echo 'network: {%s: {%s: {critical: true}}}' > /etc/netplan/zz-haven-%[2]s.yaml); then, %s: netplan apply`,
 				section, id, whileIdle)
 		}
@@ -71,8 +71,8 @@ func checkNetworkManager(ctx context.Context, m *Machine) []problem.Problem {
 		"NetworkManager removes the addresses of %s on carrier loss", strings.Join(managed, ", "))
 }
 
-// clouds are the platforms that ignore ARP, each with its DMI signature and the resource that
-// moves an address there.
+// clouds are the platforms that ignore ARP, each with its DMI signature and the resource that moves an address on that
+// platform.
 var clouds = []struct{ file, text, name, page, mover string }{
 	{"chassis_asset_tag", "7783-7084-3265-9085-8269-3286-77", "Azure", "/usr/share/doc/haven/how-to/clouds.md", "answer"},
 	{"product_name", "Google Compute Engine", "Google Cloud", "/usr/share/doc/haven/how-to/clouds.md", "answer"},

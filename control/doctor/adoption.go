@@ -15,8 +15,8 @@ import (
 	"haven/resources"
 )
 
-// The daemon adopts a group only if all of it runs on one node, and restarts it otherwise. This file finds that out
-// while the old cluster manager still serves.
+// The daemon adopts a group only if the whole group runs on one node, and restarts the group otherwise. This file
+// predicts such restarts while the old cluster manager still serves.
 
 var notAdoptable = problem.Declare("adoption", problem.Kind{
 	Meaning: "Before a migration, a group is only partially running, or is running on two nodes.",
@@ -45,7 +45,7 @@ func (m *Machine) ProbeResources(ctx context.Context, facts map[string]string) {
 func (m *Machine) canProbe(r config.Resource) bool {
 	found, err := m.registry.Find(r.Agent)
 	if err != nil {
-		return false // verify reports it
+		return false // verify reports the error
 	}
 	_, isVirtualIP := r.ServiceAddress()
 	return found.Kind != agents.Native || isVirtualIP || r.MountPoint() != ""
@@ -84,7 +84,7 @@ func (m *Machine) CheckAdoption(all []control.Diagnosis) (found []problem.Proble
 			}
 		}
 		if len(finders) == 0 {
-			continue // Haven starts it
+			continue // Haven starts the group
 		}
 
 		slices.SortStableFunc(finders, func(a, b probed) int { return len(a.missing) - len(b.missing) })
@@ -105,8 +105,8 @@ func (m *Machine) CheckAdoption(all []control.Diagnosis) (found []problem.Proble
 
 const statusRule = "a script in resource.d must print running or stopped, and one in init.d must exit with 0 or 3"
 
-// runsElsewhere returns the finding for resources on another node than the owner. Only a unit is harmless there.
-// A script may merely claim to be running, and would then never be started, and fail each stop.
+// runsElsewhere returns the finding for resources on another node than the owner. Only a unit is harmless on such a
+// node. A script may merely claim to be running, and would then never be started, and fail each stop.
 func (m *Machine) runsElsewhere(g *config.Group, owner string, other probed) problem.Problem {
 	harmless := len(other.missing) > 0
 	var names []string

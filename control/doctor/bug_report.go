@@ -48,7 +48,7 @@ func collectFiles(ctx context.Context, m *Machine) map[string]string {
 }
 
 // routes returns the routes to the nodes, and to two addresses that usually take the default routes. A router has too
-// many to list them all.
+// many routes for a full list.
 func routes(ctx context.Context, m *Machine) string {
 	targets := []string{"192.0.2.1", "2001:db8::1"}
 	if m.Cluster != nil {

@@ -13,7 +13,7 @@ import (
 type kind struct {
 	code   problem.Code
 	level  problem.Level // Crit: a failover, or the next boot, takes a service down
-	impact string        // what people see when it goes wrong
+	impact string        // what people see when the problem takes effect
 }
 
 // declared has the codes of this package.
@@ -25,7 +25,7 @@ func warns(code problem.Code, meaning, impact string) kind {
 	return kind{problem.Declare(code, problem.Kind{Meaning: meaning}), problem.Warn, impact}
 }
 
-// endangers declares a kind of problem that may break a failover. The daemon looks for it too; see Surveyor.
+// endangers declares a kind of problem that may break a failover. The daemon looks for such problems too; see Surveyor.
 func endangers(code problem.Code, level problem.Level, meaning, impact string) kind {
 	declared[code] = true
 	return kind{problem.Declare(code, problem.Kind{Meaning: meaning, EndangersFailover: true}), level, impact}
@@ -46,11 +46,12 @@ type check struct {
 	// find returns what is wrong on a machine, with a fix for its system. It reports nothing that it cannot determine.
 	// Several problems must differ in their Subject.
 	find func(ctx context.Context, m *Machine) []problem.Problem
-	// affects narrows the groups that a Surveyor runs it for to those that it would harm; nil: all.
+	// affects selects the groups that the findings would harm. A Surveyor runs the check only for those groups, or for
+	// all groups if affects is nil.
 	affects func(m *Machine, g *config.Group) bool
-	// cheap means that each survey can afford it.
+	// cheap means that each survey can afford to run the check.
 	cheap bool
-	// readsFirewall means that it depends on the answers of the firewallPrograms.
+	// readsFirewall means that the check depends on the answers of the firewallPrograms.
 	readsFirewall bool
 }
 

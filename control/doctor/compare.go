@@ -98,7 +98,8 @@ func comparisonOf(key string) (comparison, bool) {
 	return comparisons[i], true
 }
 
-// run returns the problem that own has with a fact, given that of other. There is none unless both have the fact.
+// run returns the problem that own has with a fact, given the same fact on the node other. There is none unless both
+// have the fact.
 func (c comparison) run(key string, own, other control.Diagnosis) (problem.Problem, bool) {
 	here, hasOwn := own.Facts[key]
 	there, hasOther := other.Facts[key]

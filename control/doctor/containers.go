@@ -25,7 +25,7 @@ type containerUnit struct {
 // engineCommand matches a command line that runs an engine, and that engine.
 var engineCommand = regexp.MustCompile(`^(?:\S*/)?(docker|podman)(?:-compose)? `)
 
-// containerUnits returns those that this node may run. It does not see a container that a script starts.
+// containerUnits returns the container units that this node may run. It does not see a container that a script starts.
 func (m *Machine) containerUnits(ctx context.Context) (found []containerUnit) {
 	units := m.units(ctx, m.services(false)...)
 	for _, name := range slices.Sorted(maps.Keys(units)) {
@@ -41,7 +41,7 @@ func (m *Machine) containerUnits(ctx context.Context) (found []containerUnit) {
 	return found
 }
 
-// queryEngine runs a query. It leaves a stopped Docker alone, whose socket would start it.
+// queryEngine runs a query. It leaves a stopped Docker alone, whose socket would start the Docker daemon.
 func (m *Machine) queryEngine(ctx context.Context, engine string, args ...string) (string, bool) {
 	if engine == "docker" && !m.units(ctx, engine)[engine].active() {
 		return "", false
@@ -139,7 +139,7 @@ func (u containerUnit) project() string {
 	return cmp.Or(u.option("--project-directory"), path.Dir(file))
 }
 
-// imageFacts records for each unit which of the images that it names are on this node.
+// imageFacts records for each unit which of the images that the unit names are on this node.
 func imageFacts(ctx context.Context, m *Machine, known map[string]string) {
 	for _, u := range m.containerUnits(ctx) {
 		words, ok := m.namedImages(ctx, u)

@@ -18,7 +18,7 @@ import (
 	"haven/problem"
 )
 
-// oneFinding returns a single problem whose headline says it all.
+// oneFinding returns a single problem whose headline needs no further cause.
 func oneFinding(fix, format string, a ...any) []problem.Problem {
 	return []problem.Problem{{Headline: fmt.Sprintf(format, a...), Fix: fix}}
 }
@@ -80,7 +80,7 @@ func checkConfiguration(_ context.Context, m *Machine) (found []problem.Problem)
 			f.Level = problem.Crit
 		}
 		if m.Cluster != nil && m.Cluster.IsWitness(m.Node) {
-			f.Impact = "the witness may expose secrets, or not work as intended" // it runs no groups
+			f.Impact = "the witness may expose secrets, or not work as intended" // a witness runs no groups
 		}
 		found = append(found, f)
 	}
@@ -88,7 +88,7 @@ func checkConfiguration(_ context.Context, m *Machine) (found []problem.Problem)
 }
 
 // configurationFinding converts a problem that verify reports. Its text can have any length, because agents and other
-// programs contribute to it. If it is too long for a headline, it becomes the first cause.
+// programs write parts of the text. A text that is too long for a headline becomes the first cause.
 func configurationFinding(p problem.Problem) problem.Problem {
 	f := problem.Problem{
 		Code:     p.Code,
@@ -115,7 +115,7 @@ func checkMonitoring(_ context.Context, m *Machine) []problem.Problem {
 	if m.Cluster == nil || m.Cluster.IsWitness(m.Node) { // a witness does not know the alerts
 		return nil
 	}
-	if m.Replaces != "" { // it has no bearing on a migration, and its fix needs a running daemon
+	if m.Replaces != "" { // monitoring has no bearing on a migration, and the fix needs a running daemon
 		return nil
 	}
 	if len(m.Cluster.Alerts) > 0 || m.Cluster.Metrics != "" {

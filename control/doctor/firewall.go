@@ -14,7 +14,7 @@ import (
 // filter is a set of firewall rules that an incoming packet has to pass.
 type filter struct {
 	name      string // the subject of "blocks"
-	afterBoot bool   // it is in force only after the next boot or reload
+	afterBoot bool   // the filter is in force only after the next boot or reload
 	// passes reports whether the rules may accept a packet. If not, rule is as in packet.
 	passes func(p packet) (ok bool, rule string)
 	// explain returns the finding for dropped packets of peers.
@@ -65,7 +65,7 @@ type packet struct {
 	to       netip.Prefix // this node's address or a virtual IP, with the length of its network
 	protocol string
 	port     int
-	rule     string // the rule that drops it; empty: no rule accepts it
+	rule     string // the rule that drops the packet; empty: no rule accepts the packet
 }
 
 func (p packet) String() string {

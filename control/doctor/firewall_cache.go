@@ -16,8 +16,8 @@ var storedFirewallRules = []string{
 	"/etc/firewalld/zones/*.xml", "/etc/firewalld/firewalld.conf", "/etc/ufw/user*.rules", "/etc/ufw/ufw.conf", "/etc/default/ufw",
 }
 
-// firewallCache keeps the answers of the firewallPrograms from one survey to the next, so that they run only after a
-// change of the rules. The zero value is empty.
+// firewallCache keeps the answers of the firewallPrograms from one survey to the next, so that the programs run only
+// after a change of the rules. The zero value is empty.
 type firewallCache struct {
 	fingerprint [sha256.Size]byte        // of the rules that the answers describe
 	answers     map[string]programAnswer // by command line
@@ -47,7 +47,7 @@ func (c firewallCache) renew(m *Machine, isDue bool) (next firewallCache, change
 	return next, changed
 }
 
-// attach makes m take the answers of the firewallPrograms from the cache, and add new ones to it.
+// attach makes m take the answers of the firewallPrograms from the cache, and add new answers to the cache.
 func (c firewallCache) attach(m *Machine) {
 	run := m.Run
 	m.Run = func(ctx context.Context, program string, args ...string) (string, bool) {

@@ -29,7 +29,7 @@ func readFirewalld(ctx context.Context, m *Machine) []filter {
 	return []filter{now, later}
 }
 
-// firewalld caches what has been looked up about it.
+// firewalld caches what has been looked up about the firewalld service.
 type firewalld struct {
 	machine   *Machine
 	drifts    bool

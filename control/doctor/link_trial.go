@@ -36,8 +36,8 @@ type LinkTrial struct {
 	echoing sync.WaitGroup
 }
 
-// OpenLinks binds this node's port. The trial has no links if Heartbeat or havend holds the port: that proves it
-// to be open, and they must get no strange packets. Call Close.
+// OpenLinks binds this node's port. The trial has no links if Heartbeat or havend holds the port: that proves the port
+// to be open, and those programs must get no foreign packets. Call Close.
 func (m *Machine) OpenLinks(ctx context.Context) (*LinkTrial, []problem.Problem) {
 	t := &LinkTrial{m: m}
 	for _, a := range m.linkAddresses() {
@@ -108,7 +108,7 @@ func (t *LinkTrial) Probe(node string) (found []problem.Problem) {
 func answers(socket *net.UDPConn, to netip.AddrPort) bool {
 	packet := make([]byte, maxLinkPacket)
 	for range linkProbeTimeout / linkProbeInterval {
-		_, _ = socket.WriteToUDPAddrPort([]byte(linkProbe), to) // an outgoing filter makes it fail, which is a lost packet too
+		_, _ = socket.WriteToUDPAddrPort([]byte(linkProbe), to) // a filtered write counts as a lost packet
 		_ = socket.SetReadDeadline(time.Now().Add(linkProbeInterval))
 		n, _, err := socket.ReadFromUDPAddrPort(packet)
 		if err == nil && string(packet[:n]) == linkAnswer {

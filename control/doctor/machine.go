@@ -30,7 +30,7 @@ type Machine struct {
 	Unit       string // of the daemon; empty: havend
 
 	Cluster  *config.Cluster   // nil: there is none yet
-	Node     string            // this machine in Cluster; empty: it is not in it
+	Node     string            // this machine's name in Cluster; empty if the machine is not a node
 	Problems problem.List      // errors and warnings in its configuration
 	Observed []problem.Problem // health.LocalProblems, where a daemon runs
 	Daemon   *Daemon           // nil: this program is not the daemon
@@ -41,7 +41,7 @@ type Machine struct {
 	Replaces string
 	// Scripts are the paths of resource scripts, and of others that Cluster does not name.
 	Scripts []string
-	// Directors are those of each group, including those that an ldirectord.cf defines.
+	// Directors are the directors of each group, including those that an ldirectord.cf defines.
 	Directors map[string][]config.Director
 
 	system       systemReader
@@ -69,7 +69,7 @@ type Interface struct {
 func Local(r process.Runner) *Machine {
 	m := &Machine{system: localSystem{}, timeout: runTimeout}
 	m.Run = runner(r, m)
-	m.Host, _ = os.Hostname() // on error it stays empty, and its check is skipped
+	m.Host, _ = os.Hostname() // on error Host stays empty, and its check is skipped
 	v, err := network.Current()
 	if err != nil {
 		return m // the checks of interfaces are skipped
@@ -89,8 +89,8 @@ func Local(r process.Runner) *Machine {
 // runTimeout is the timeout of one program while an operator waits. firewall-cmd takes seconds on a busy machine.
 const runTimeout = 8 * time.Second
 
-// limitPrograms sets the timeout of one program. One that exceeds it is added to m.hanging, and is not run again. To a
-// check it looks like a missing program, so the caller must not take the results for complete.
+// limitPrograms sets the timeout of one program. A program that exceeds the timeout is added to m.hanging, and is not
+// run again. To a check such a program seems to be missing, so the caller must not take the results for complete.
 func limitPrograms(m *Machine, timeout time.Duration) {
 	m.timeout = timeout
 	run := m.Run
@@ -214,7 +214,7 @@ func (m *Machine) linkAddresses() (own []netip.Addr) {
 	return own
 }
 
-// groups returns those that this node may run.
+// groups returns the groups that this node may run.
 func (m *Machine) groups() (all []*config.Group) {
 	if m.Cluster == nil {
 		return nil
@@ -227,7 +227,7 @@ func (m *Machine) groups() (all []*config.Group) {
 	return all
 }
 
-// resources returns those of the groups that this node may run.
+// resources returns the resources of the groups that this node may run.
 func (m *Machine) resources() (all []config.Resource) {
 	for _, g := range m.groups() {
 		all = append(all, g.Resources...)

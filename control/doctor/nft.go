@@ -13,7 +13,7 @@ var (
 	nftTable = regexp.MustCompile(`(?ms)^table (ip|ip6|inet) (\S+) \{(.*?)^\}`)
 	nftBlock = regexp.MustCompile(`(?ms)^\t(chain|set|map) (\S+) \{$(.*?)^\t\}$`)
 	nftSet   = regexp.MustCompile(`elements = (\{[^}]*\})`)
-	// nftNoise matches what neither selects a packet nor decides about it.
+	// nftNoise matches what neither selects a packet nor decides the packet's fate.
 	nftNoise = regexp.MustCompile(
 		` (counter( packets \d+ bytes \d+| name \S+)?|comment "[^"]*"|log\b( prefix "[^"]*"| (level|group|flags) \S+)*|(xt match |# xt_)"?comment"?)`)
 	nftVerdict   = regexp.MustCompile(`^(.*?) (?:xt target "?|# xt_)?(accept|drop|reject|REJECT|return|queue|NFQUEUE|jump|goto|vmap)"?(?: (.*))?$`)
@@ -161,8 +161,8 @@ func (t table) elements(value string) []string {
 	return strings.Split(strings.Trim(value, "{ }"), ",")
 }
 
-// walk reports whether a chain may accept p, and whether p may return from it. If neither, by is
-// the rule that drops p. The kernel allows no loops among chains.
+// walk reports whether a chain may accept p, and whether p may return from the chain. If neither, by is the rule that
+// drops p. The kernel allows no loops among chains.
 func (t table) walk(chain string, p packet) (accepts, returns bool, by string) {
 	rules, known := t.chains[chain]
 	for _, r := range rules {

@@ -13,15 +13,15 @@ import (
 	"haven/problem"
 )
 
-// A closed port is no fault by itself: a check may probe a port that no client needs. It is one if the port is open on
-// another node of the group.
+// A closed port is not a fault by itself: a check may probe a port that no client needs. A closed port is a fault if
+// the port is open on another node of the group.
 
 // portState says whether the firewall lets clients reach one port of a group.
 type portState struct {
 	Name    string `json:"name"`
 	Value   string `json:"value"`
 	Blocked string `json:"blocked,omitempty"` // what blocks which port of which group
-	Open    string `json:"open,omitempty"`    // the command that opens it
+	Open    string `json:"open,omitempty"`    // the command that opens the port
 }
 
 // The values of a portState.
@@ -68,8 +68,8 @@ func (m *Machine) packetTo(e services.Endpoint) (packet, bool) {
 	return packet{}, false
 }
 
-// neighbourOf returns the address of an imaginary client beside a virtual IP. It is no node's, because nodes often trust
-// each other.
+// neighbourOf returns the address of an imaginary client beside a virtual IP. The address belongs to no node, because
+// nodes often trust each other.
 func (m *Machine) neighbourOf(vip netip.Addr) netip.Addr {
 	a := vip.Next()
 	isNode := func(n config.Node) bool { return slices.Contains(parseAddresses(n.Addresses), a) }

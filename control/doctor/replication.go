@@ -16,7 +16,7 @@ import (
 )
 
 // checkReplicationPort finds a firewall that keeps a database's other nodes from this node's server. Unlike another
-// service's port, this one is needed even if it is closed on all nodes alike, as it is by firewalld's defaults.
+// service's port, the replication port is needed even if all nodes block it alike, as with firewalld's defaults.
 func checkReplicationPort(ctx context.Context, m *Machine) (found []problem.Problem) {
 	for _, g := range m.groups() {
 		r, isDatabase := g.Database()
@@ -36,7 +36,7 @@ func checkReplicationPort(ctx context.Context, m *Machine) (found []problem.Prob
 					Cause:    fmt.Sprintf("%s cannot connect from %s: %s", peer.Name, dropped.from, dropped.droppingRule()),
 					Fix:      f.open(dropped),
 				})
-				break // the fix opens it for all
+				break // the fix opens the port for all peers
 			}
 		}
 	}
@@ -64,7 +64,7 @@ func (m *Machine) listeningPorts(ctx context.Context, unit string) (ports []int)
 }
 
 // readListeners returns the ports of the listening sockets in a table such as /proc/net/tcp (proc_pid_net(5)), by the
-// target of their links in /proc/PID/fd. The kernel lists them first, and many connections may follow.
+// target of their links in /proc/PID/fd. The kernel lists listening sockets first, and many connections may follow.
 func readListeners(table string) map[string]int {
 	const (
 		localColumn, stateColumn, inodeColumn = 1, 3, 9

@@ -12,8 +12,8 @@ import (
 	"haven/problem"
 )
 
-// checkSourceRoutes finds routes of the node that the kernel deletes together with a group's address. It leaves out
-// those of routing daemons, which are many and are added again.
+// checkSourceRoutes finds routes of the node that the kernel deletes together with a group's address. It leaves out the
+// routes of routing daemons, which are many and are added again.
 func checkSourceRoutes(_ context.Context, m *Machine) (found []problem.Problem) {
 	vips := m.virtualIPs()
 	if len(vips) == 0 {
@@ -56,8 +56,8 @@ func (r route) describe() string {
 	return text + " src " + r.Source.String()
 }
 
-// servesOwnAddress reports whether a connected route is also that of one of the node's own addresses. Otherwise it has
-// come with an adopted virtual IP, and is meant to go with it.
+// servesOwnAddress reports whether a connected route is also the route of one of the node's own addresses. Otherwise
+// the route has come with an adopted virtual IP, and is meant to go with that address.
 func servesOwnAddress(m *Machine, r route, vips []netip.Addr) bool {
 	for _, i := range m.Interfaces {
 		for _, p := range i.Prefixes {
@@ -70,8 +70,8 @@ func servesOwnAddress(m *Machine, r route, vips []netip.Addr) bool {
 	return false
 }
 
-// checkMasquerade finds a firewall that copies its connections to its peer, but gives them an address that does
-// not move.
+// checkMasquerade finds a firewall that copies its connections to its peer, but gives the connections an address that
+// does not move.
 func checkMasquerade(ctx context.Context, m *Machine) (found []problem.Problem) {
 	vips := m.virtualIPs()
 	if len(vips) == 0 || !strings.Contains(m.read("/etc/conntrackd/conntrackd.conf"), "Sync") {

@@ -30,7 +30,7 @@ func (m *Machine) LookUpAgents(registry *agents.Registry) {
 		for _, r := range g.Resources {
 			found, err := registry.Find(r.Agent)
 			if err != nil {
-				continue // verify reports it
+				continue // verify reports the error
 			}
 			if found.Kind == agents.Heartbeat || found.Kind == agents.LSB {
 				m.Scripts = append(m.Scripts, found.Path)
@@ -159,11 +159,11 @@ type script struct{ path, text string }
 var (
 	absolutePath = regexp.MustCompile(`(?:/[\w.+-]+)+`)
 	scriptName   = regexp.MustCompile(`\.(?:sh|py|pl)$`)
-	// ownScript matches the names of the old managers' own scripts, which do stop them.
+	// ownScript matches the names of the old managers' own scripts, which do stop those managers.
 	ownScript = regexp.MustCompile(`^(?:keepalived|heartbeat|pacemaker|hb_\w+|ResourceManager)$`)
 )
 
-// scriptsOf returns the scripts that a command names. It does not follow what they call in turn.
+// scriptsOf returns the scripts that a command names. It does not follow what the scripts call in turn.
 func (m *Machine) scriptsOf(argv []string) (all []script) {
 	paths := absolutePath.FindAllString(m.ownPart(strings.Join(argv, " ")), -1)
 	if filepath.Base(argv[0]) == "env" && len(argv) > 1 {
@@ -192,7 +192,8 @@ func (m *Machine) readScript(path string) (text string, ok bool) {
 }
 
 // Many scripts stop keepalived or Heartbeat to force a failover. Under Haven that does nothing, and the script
-// succeeds. No search can prove that a script does not, so the operator reviews them. Only the obvious lines are found.
+// succeeds. No search can prove that a script never stops the old manager, so the operator reviews the scripts. Only
+// the obvious lines are found.
 
 const ignoreMark = "haven: ignore"
 

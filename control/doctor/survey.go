@@ -16,13 +16,14 @@ import (
 const (
 	// surveyMaxAge is how long a Surveyor keeps what is costly to find out, unless it sees a sign of a change.
 	surveyMaxAge = 10 * time.Minute
-	// firstSurveyMaxAge replaces it after a new configuration, whose services may not have started yet.
+	// firstSurveyMaxAge replaces surveyMaxAge after a new configuration, whose services may not have started yet.
 	firstSurveyMaxAge = time.Minute
 	// freshFault is for how long a new fault is likely to be repaired at any moment.
 	freshFault = time.Minute
 	// surveyTimeout is the timeout of one program. Nobody waits for a survey, and a slow machine is not a broken one.
 	surveyTimeout = 20 * time.Second
-	// surveyAttempts is how many surveys in a row may time out before that is reported. One or two do on a busy machine.
+	// surveyAttempts is how many surveys in a row may time out before that is reported. One or two timeouts are normal
+	// on a busy machine.
 	surveyAttempts = 3
 )
 
@@ -34,18 +35,18 @@ type Surveyor struct {
 	expires  time.Time // of all that is costly
 	found    time.Time // when a check last began to report a fault
 	timeouts int       // of consecutive surveys
-	hanging  string    // the program that has caused the last of them
+	hanging  string    // the program that has caused the last timeout
 
 	// A survey replaces these maps, and never modifies them.
 	faults   map[problem.Code][]problem.Problem
 	facts    map[string]string
 	costly   map[string]string // the facts of imageFacts
-	ports    map[string]string // those of addPortFacts
+	ports    map[string]string // the facts of addPortFacts
 	firewall firewallCache
 }
 
 // Survey examines m, which must be a new Machine with a Cluster. If recheck is set, it also renews the facts that are
-// costly to collect. If a program times out, the previous results are the best there are.
+// costly to collect. If a program times out, the previous results are kept.
 func (s *Surveyor) Survey(ctx context.Context, m *Machine, recheck bool) {
 	limitPrograms(m, surveyTimeout)
 	next := *s
@@ -74,7 +75,7 @@ func (s *Surveyor) collect(ctx context.Context, m *Machine, recheck bool) {
 		due = false
 	}
 
-	// An element of a set can expire without a sign, and that may be the remedy.
+	// An element of a firewall's set can expire unnoticed, and that expiry may resolve the reported problem.
 	if recheck || s.reportsFirewall() {
 		s.firewall = firewallCache{}
 	}
@@ -106,7 +107,7 @@ func (s *Surveyor) runChecks(ctx context.Context, m *Machine, due bool) {
 	previous := s.faults
 	s.faults = map[problem.Code][]problem.Problem{}
 	for _, c := range append(slices.Clip(checks), agentRisks) {
-		isReported := len(previous[c.code]) > 0 // its remedy should be noticed soon
+		isReported := len(previous[c.code]) > 0 // the repair of a reported fault should be noticed soon
 		if c.code.Kind().EndangersFailover && (due || c.cheap || isReported) {
 			s.faults[c.code] = c.run(ctx, m.affectedBy(c))
 		}
@@ -129,9 +130,9 @@ func (s *Surveyor) reportsFirewall() bool {
 // Facts returns the facts of the newest survey, for the other nodes. They are never modified.
 func (s *Surveyor) Facts() map[string]string { return s.facts }
 
-// Problems returns what endangers a failover to node, for the status: its faults, and the facts in which it differs
-// from a group's owner. One that both share cannot matter, since the group works with it. ownerOf returns the name and
-// the Facts of a group's owner, or the zero value.
+// Problems returns what endangers a failover to node, for the status: the node's faults, and the facts in which the
+// node differs from a group's owner. A fact that both nodes share cannot matter, since the group works on its owner.
+// ownerOf returns the name and the Facts of a group's owner, or the zero value.
 func (s *Surveyor) Problems(node string, ownerOf func(group string) control.Diagnosis) []problem.Problem {
 	var found []problem.Problem
 	for _, code := range slices.Sorted(maps.Keys(s.faults)) {
@@ -175,7 +176,7 @@ func forStatus(found []problem.Problem) (adapted []problem.Problem) {
 		seen[p.Key()] = true
 		p.Level = problem.Warn
 
-		// Read-only users must not see the rules, routes and scripts that these quote.
+		// Read-only users must not see the rules, routes and scripts that these problems quote.
 		if declared[p.Code] {
 			p.Output = problem.Output(strings.ReplaceAll(p.Cause, "\n", "; "))
 			p.Cause = ""
@@ -189,7 +190,8 @@ func forStatus(found []problem.Problem) (adapted []problem.Problem) {
 	return adapted
 }
 
-// IsDifference reports whether a problem comes from a comparison of two nodes, so that either may remedy it.
+// IsDifference reports whether a problem comes from a comparison of two nodes, so that a change on either node may
+// resolve the problem.
 func IsDifference(p problem.Problem) bool {
 	return slices.ContainsFunc(comparisons, func(c comparison) bool { return c.code == p.Code })
 }

@@ -39,7 +39,7 @@ func checkOtherManagers(ctx context.Context, m *Machine) (found []problem.Proble
 		}
 		f := problem.Problem{Subject: problem.Subject{Part: name},
 			Headline: name + " " + how, Fix: "systemctl disable --now " + name + ", once Haven has adopted its groups"}
-		if m.Daemon == nil { // there is no conflict yet, and stopping it would stop its services
+		if m.Daemon == nil { // there is no conflict yet, and stopping the other manager would stop its services
 			f.Level = problem.Warn
 			f.Fix = "to take over its services, follow the plan that haven convert prints; otherwise run systemctl disable --now " + name
 		}
@@ -71,7 +71,7 @@ func checkDaemon(ctx context.Context, m *Machine) []problem.Problem {
 	switch {
 	case u.activeState == "failed":
 		return oneFinding(log+", then run systemctl restart "+unit, "havend has exited with an error and was not restarted")
-	case u.activeState == "activating" && u.restarts > 0: // with Restart=always it is never "failed"
+	case u.activeState == "activating" && u.restarts > 0: // with Restart=always the unit is never "failed"
 		return oneFinding(log, "havend is not running, and has been restarted %d times", u.restarts)
 	case u.active() && u.fileState == "disabled":
 		return oneFinding("systemctl enable "+unit, "havend is not enabled at boot")
@@ -113,7 +113,7 @@ func checkHostname(_ context.Context, m *Machine) []problem.Problem {
 			Cause:    "[nodes] has " + strings.Join(names, ", "),
 			Fix:      fix,
 		}}
-	case short(afterBoot) == short(m.Node): // the next boot would repair it
+	case short(afterBoot) == short(m.Node): // the next boot would repair the host name
 	case afterBoot != "" && afterBoot != "localhost" && short(afterBoot) != short(m.Host):
 		return []problem.Problem{{
 			Headline: "the host name will change at the next boot",

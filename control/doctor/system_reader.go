@@ -15,8 +15,8 @@ import (
 	"haven/internal/process"
 )
 
-// systemReader asks systemd and the kernel what no file tells. It starts no program, so that a Surveyor can use it on an
-// idle node. What it cannot find out, it leaves out.
+// systemReader asks systemd and the kernel what no file tells. It starts no program, so that a Surveyor can use it on
+// an idle node. The results omit whatever cannot be determined.
 type systemReader interface {
 	// units returns those of the services that are loaded, by the given names, which lack .service.
 	units(ctx context.Context, names []string) map[string]unit
@@ -72,7 +72,7 @@ func (localSystem) units(ctx context.Context, names []string) map[string]unit {
 
 	units := map[string]unit{}
 	for _, name := range names {
-		// Most of the names are no units. All properties are several hundred, so that is found out first.
+		// Most of the names are not units. A unit has several hundred properties, so first ask whether the unit exists.
 		listed, err := conn.ListUnitsByNamesContext(ctx, []string{name + ".service"})
 		if err != nil || len(listed) != 1 || listed[0].LoadState != "loaded" {
 			continue

@@ -23,7 +23,7 @@ import (
 // trial is a health check, and what its failure would mean.
 type trial struct {
 	name    string                // for messages: "check web"
-	targets []healthchecks.Target // it fails if all of them do
+	targets []healthchecks.Target // the trial fails if all targets fail
 	level   problem.Level
 	impact  string
 }
@@ -78,7 +78,7 @@ func (m *Machine) trials() (all []trial) {
 		return nil
 	}
 	for _, c := range m.Cluster.ChecksOn(m.Node) {
-		if c.Type == config.CheckReplica { // it needs the cluster's status
+		if c.Type == config.CheckReplica { // this type of check needs the cluster's status
 			continue
 		}
 		level, impact := m.impactOfCheck(c.Name)
@@ -92,8 +92,8 @@ func (m *Machine) trials() (all []trial) {
 	return all
 }
 
-// impactOfCheck says what follows if a check fails here. Only a strict check on the owner takes a service down: on a
-// standby, the service that it monitors is often stopped.
+// impactOfCheck says what follows if a check fails on this node. Only a strict check on the owner takes a service down:
+// on a standby, the service that the check monitors is often stopped.
 func (m *Machine) impactOfCheck(name string) (problem.Level, string) {
 	impact := "this node is a standby, and is avoided in a failover; that is normal if the service is stopped here"
 	for _, g := range m.groups() {

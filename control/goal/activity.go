@@ -27,7 +27,7 @@ type Activity struct {
 type groupActivity struct {
 	last     api.GroupStatus
 	changed  bool
-	updated  bool // it has got a new definition in place
+	updated  bool // the group has got a new definition in place
 	downtime time.Duration
 	atMost   bool // downtime is an upper bound: no status fell between a stop and the start
 }
@@ -129,8 +129,8 @@ func (a *Activity) Outcomes() (outcomes []api.GroupOutcome) {
 	return outcomes
 }
 
-// Remarks returns clauses about a group that has been started and is running: its downtime, and the checks
-// that it needs and that fail on its node. Each begins with a semicolon.
+// Remarks returns clauses about a group that has been started and is running: its downtime, and the checks that the
+// group needs and that fail on its node. Each clause begins with a semicolon.
 func (a *Activity) Remarks(group string) string {
 	x := a.groups[group]
 	if x == nil || !x.changed || x.last.State != api.GroupRunning {
@@ -188,8 +188,8 @@ func unhealthyRemark(x api.GroupStatus) (text string) {
 	return text
 }
 
-// describeGroup returns a sentence about the state of a group, with the operations that are in progress or the
-// reasons why it is not running.
+// describeGroup returns a sentence about the state of a group, with the operations that are in progress or the reasons
+// why the group is not running.
 func describeGroup(x api.GroupStatus) string {
 	if names, node := operationsOf(x); len(names) > 0 {
 		return fmt.Sprintf("%s is %s%s (%s)%s", x.Name, x.State, phrase.On(node), strings.Join(names, ", "), progressRemark(x))

@@ -33,8 +33,8 @@ func New(req api.Request, accepted api.RequestResult) *Goal {
 // Progress is the result of comparing one status with a Goal.
 type Progress struct {
 	Final bool     // the goal is reached, or cannot be
-	Fresh bool     // it may not last: a service that has just started may still exit
-	Busy  bool     // if not Final: it waits for an operation, which has a timeout of its own
+	Fresh bool     // the result may not last: a service that has just started may still exit
+	Busy  bool     // if not Final: the goal waits for an operation, which has a timeout of its own
 	Code  api.Code // if Final: api.CodeOK, or why the goal cannot be reached
 	Text  string   // the new state, the failure, or what is pending
 }
@@ -51,7 +51,7 @@ func pending(format string, a ...any) Progress {
 	return Progress{Text: fmt.Sprintf(format, a...)}
 }
 
-// runningProgress returns the progress of a running group. The grant shows whether it started after the request.
+// runningProgress returns the progress of a running group. The grant shows whether the group started after the request.
 func (g *Goal) runningProgress(x api.GroupStatus) Progress {
 	if _, recovering := x.Recovery(); recovering && g.changed(x) {
 		return pending("%s%s", describeGroup(x), recoveryRemark(x))
@@ -218,7 +218,7 @@ func (g *Goal) checkPlacement(s api.Status, group api.GroupStatus) Progress {
 	return g.checkRunning(group)
 }
 
-// checkConfigured is the goal of a configuration for one group: it runs with its new line, unless a request
+// checkConfigured is the goal of a configuration for one group: the group runs with its new line, unless a request
 // prevents that. A removed group is no longer wanted, and leaves the status once it has stopped.
 func (g *Goal) checkConfigured(s api.Status, x api.GroupStatus) Progress {
 	switch {
@@ -280,7 +280,7 @@ func stopped(x api.GroupStatus) Progress {
 
 func (g *Goal) checkMoved(x api.GroupStatus) Progress {
 	to := g.node()
-	if to == "" { // anywhere else: only a newer grant shows it
+	if to == "" { // the move has no target, so only a newer grant shows that the group has moved
 		return g.checkRunning(x)
 	}
 	before := g.moved
@@ -352,7 +352,8 @@ func (g *Goal) checkCleared(x api.GroupStatus) Progress {
 	}
 	progress := g.checkSettled(x)
 	if progress.Code == api.CodeUnsatisfied && x.IsExcludedEverywhere() && x.HasReason(placement.ReasonOlder) {
-		// The status advises this request as the step before a forced move, so it is not expected to start the group.
+		// The status advises this request as the step before a forced move, so the request is not expected to start the
+		// group.
 		return done("%s has no move or ban%s any more, but is still DOWN%s", x.Name, phrase.On(node), health.ReasonSuffix(x))
 	}
 	return progress
@@ -472,7 +473,7 @@ func (g *Goal) checkFenced(s api.Status) Progress {
 	}
 	switch x := n.Fencing; {
 	case g.request.Verb == api.RequestConfirm && g.accepted.Index == 0 && !g.accepted.Bare:
-		return done("%s", g.accepted.Text) // it was accepted without quorum, and says what follows
+		return done("%s", g.accepted.Text) // the answer to a confirmation without quorum says what follows
 	case n.Fenced:
 		return done("node %s is fenced", n.Name)
 	case x == nil && n.Boot != g.boot:

@@ -12,7 +12,7 @@ import (
 )
 
 // A request affects more than its subject: dependents restart, groups make room for each other, fail over and fail
-// back. A goal is reached only when those have come to rest too.
+// back. A goal is reached only when those other groups have come to rest too.
 
 // staysRunning reports whether a group runs, and is neither released nor about to be.
 func staysRunning(x api.GroupStatus) bool {
@@ -41,13 +41,13 @@ func (g *Goal) movesGroups() bool {
 	switch g.request.Verb {
 	case api.RequestMaintenance, api.RequestUnmanage, api.RequestDrain, api.RequestDisable, api.RequestEnable:
 		return false
-	case api.RequestConfirm: // while a cluster is being formed, it may wait for further nodes
+	case api.RequestConfirm: // a cluster that is being formed may still wait for further nodes
 		return g.accepted.Index > 0 || g.accepted.Alone || g.accepted.Recovered
 	}
 	return true
 }
 
-// affected returns the groups that the request may start or stop: all, unless it names one.
+// affected returns the groups that the request may start or stop: all groups, unless the request names one.
 func (g *Goal) affected(s api.Status) []api.GroupStatus {
 	i := slices.IndexFunc(s.Groups, func(x api.GroupStatus) bool { return x.Name == g.request.Group })
 	switch {
@@ -102,11 +102,11 @@ func (g *Goal) inTransit(s api.Status, x api.GroupStatus) bool {
 	case x.State == api.GroupFailed:
 		return x.Owner != ""
 	}
-	return g.changed(x) || !waitsForOthers(s, x) // a wait from before the request is not its business
+	return g.changed(x) || !waitsForOthers(s, x) // ignore a wait that began before the request
 }
 
-// waitsForOthers reports whether a group, or one that it runs after, waits for an offline node or for another
-// cluster manager.
+// waitsForOthers reports whether a group, or one of its prerequisites, waits for an offline node or for another cluster
+// manager.
 func waitsForOthers(s api.Status, x api.GroupStatus) bool {
 	waits := func(w api.Reason) bool {
 		switch w.Code {
@@ -137,7 +137,7 @@ func (g *Goal) busy(s api.Status) bool {
 	})
 }
 
-// afterHooks delays a goal that is reached until the group's hooks have ended, and names those that have failed.
+// afterHooks delays a goal that is reached until the group's hooks have ended, and names the hooks that have failed.
 func afterHooks(g api.GroupStatus, reached Progress) Progress {
 	if g.AwaitHooks {
 		return pending("%s, but its hooks have not ended", reached.Text)

@@ -26,7 +26,7 @@ func (a *assessment) unadopted(g api.GroupStatus) bool {
 		if n, ok := a.status.FindNode(w.Node); ok && !n.IsPresent() {
 			fix = lines(runOn(n.Name, startDaemon), confirmIfOff(n.Name))
 			if w.Code == placement.ReasonFound {
-				level = problem.Crit // nobody knows whether it still runs
+				level = problem.Crit // nobody knows whether the group still runs
 				break
 			}
 		}

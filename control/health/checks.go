@@ -96,8 +96,8 @@ func (a *assessment) reportCheck(f checkFailure, nodes []string) {
 }
 
 // reportUnhealthy reports a resource that keeps running although its check fails. The problem belongs to no node, so
-// that it stays one incident while the group is tried on one node after the other. It has the usual delay, so that a
-// fault which a restart or a move cures pages nobody.
+// that there is only one incident while the group is tried on one node after the other. The problem has the usual
+// delay, so that a fault which a restart or a move cures pages nobody.
 func (a *assessment) reportUnhealthy(g api.GroupStatus, r api.ResourceStatus) {
 	p := problem.Problem{
 		Code:     resourceDegraded,
@@ -140,8 +140,8 @@ func (a *assessment) passesOnlyWith(check string) string {
 	return ""
 }
 
-// checkEffect returns the level and the impact, as a format for the node and the groups, of a check that a
-// group needs and that fails on node. The level is OK if the group would not run there anyway.
+// checkEffect returns the level and the impact, as a format for the node and the groups, of a check that a group needs
+// and that fails on node. The level is OK if the group would not run on that node anyway.
 func (a *assessment) checkEffect(g api.GroupStatus, need config.Need, node string) (problem.Level, string) {
 	var here api.Reason
 	if i := slices.IndexFunc(g.Why, func(w api.Reason) bool { return w.Node == node }); i >= 0 {

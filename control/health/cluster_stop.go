@@ -11,8 +11,8 @@ var clusterStopped = problem.Declare("cluster-stopped", problem.Kind{
 	Hold:    shortHold,
 })
 
-// assessClusterStop warns while the whole cluster is stopped. Unlike the stop of one group it is not a lasting
-// choice, and monitoring must not say OK about a cluster that serves nothing.
+// assessClusterStop warns while the whole cluster is stopped. Unlike the stop of one group, such a stop is not a
+// lasting choice, and monitoring must not say OK about a cluster that serves nothing.
 func (a *assessment) assessClusterStop() {
 	if a.status.Stopped {
 		a.problems = append(a.problems, problem.Problem{

@@ -19,7 +19,7 @@ var (
 	// paralysis lists the codes that say that nothing can be decided. Anything may follow from them.
 	paralysis = []problem.Code{noQuorum, notFormed, stateStalled, stateUnwritable, daemonStuck}
 
-	// lessRedundancy lists what a group has while it misses a node, or has just moved.
+	// lessRedundancy lists the problems of a group that lacks a node, or has just moved.
 	lessRedundancy = []problem.Code{noFailover, noCarrier, noReplica, serverUnhealthy, resourceDegraded}
 	unreachable    = []problem.Code{linkDown, pathDown, pathUnknown, packetLoss, nodeSuspected, nodeLagging}
 	waiting        = []problem.Code{runningAlone, configPending, changePending, groupChanging, groupUnadopted}
@@ -87,7 +87,7 @@ func isConcealed(s *api.Status, k problem.Key) bool {
 	switch {
 	case !s.Quorum:
 		return true
-	case k.Code == fencingFailed: // it is over when the node is known to be off, and must not hide what goes wrong then
+	case k.Code == fencingFailed: // ends when the node is known to be off, and must not hide later problems
 		return false
 	case isAbsent(k.Node), isAbsent(k.Peer):
 		return true

@@ -27,16 +27,16 @@ var (
 	rolesChanged = declare("database-roles-changed", "The role of a database server has changed during maintenance.")
 )
 
-// lagLimit is the lag at which a synchronous replica is a problem. It has every write, but must apply
-// them all before it can take over. An asynchronous one has a limit of its own, max_lag.
+// lagLimit is the lag at which a synchronous replica is a problem. Such a replica has every write, but must apply them
+// all before taking over. An asynchronous replica has a limit of its own, max_lag.
 const lagLimit = 10 * time.Second
 
 // serverFault is what is wrong with one server of a database.
 type serverFault struct {
 	node             string // set by serverFaults
 	text, cause, fix string
-	offline          bool // its node is absent, which is a problem of that node
-	transient        bool // it should end by itself within seconds, as after a move
+	offline          bool // the server's node is absent, which is a problem of that node
+	transient        bool // the fault should end by itself within seconds, as after a move
 	output           api.Output
 }
 
@@ -152,8 +152,8 @@ func RateExposure(g api.GroupStatus) (problem.Level, string) {
 	return problem.OK, ""
 }
 
-// serverFaults returns the faults of a running database: the primary's first, since the replicas' may
-// follow from it, and those of absent nodes last.
+// serverFaults returns the faults of a running database: the primary's first, since the replicas' faults may be
+// consequences, and the faults of absent nodes last.
 func serverFaults(s api.Status, g api.GroupStatus) []serverFault {
 	var primary, replicas, offline []serverFault
 	for _, x := range g.Database.Servers {
@@ -243,7 +243,7 @@ func reportedFault(x api.DatabaseServer, role string) serverFault {
 	return f
 }
 
-// noteUnmanaged adds to a replica's fault that Haven does not fix it during maintenance.
+// noteUnmanaged adds to a replica's fault that Haven does not repair the replica during maintenance.
 func noteUnmanaged(s api.Status, g api.GroupStatus, n api.NodeStatus, x api.DatabaseServer, f serverFault) serverFault {
 	g.Owner = n.Name
 	a := assessment{status: s}
@@ -278,8 +278,8 @@ func isDataReason(w api.Reason) bool {
 	return w.Code == placement.ReasonOlder || w.Code == placement.ReasonUnfit
 }
 
-// ineligibleAnyway reports whether a node could not take over whatever its data, as in standby. Commits then
-// wait for another replica, and this one is not in sync by design.
+// ineligibleAnyway reports whether a node could not take over whatever its data, as in standby. Commits then wait for
+// another replica, and this node's replica is not in sync by design.
 func ineligibleAnyway(g api.GroupStatus, node string) bool {
 	excluded := slices.ContainsFunc(g.Why, func(w api.Reason) bool {
 		return w.Node == node && w.Excludes() && !isDataReason(w)

@@ -12,7 +12,7 @@ import (
 // assessFindings reports the findings of a database's servers.
 func (a *assessment) assessFindings(g api.GroupStatus) {
 	for _, x := range g.Database.Servers {
-		if x.Role == replication.RoleStopped && x.Error != "" { // its fault is reported with the finding's cause and fix
+		if x.Role == replication.RoleStopped && x.Error != "" { // the server's fault includes the finding
 			continue
 		}
 		for _, p := range findingProblems(g, x) {
@@ -75,7 +75,7 @@ func blockingFinding(x api.DatabaseServer) (problem.Problem, bool) {
 }
 
 // findingFix returns the fix for a database without a primary if a finding keeps a server with every acknowledged write
-// out of the election, or "". It loses nothing, so it comes before all other advice.
+// out of the election, or "". This fix loses no data, and so comes before all other advice.
 func findingFix(g api.GroupStatus) string {
 	if g.Database == nil {
 		return ""

@@ -23,8 +23,8 @@ func lastResort(s api.Status, g api.GroupStatus) string {
 	return forceBestReplica(s, g, lastResortCondition)
 }
 
-// forceBestReplica returns the commands that promote the most advanced replica, after this condition, and a line on each
-// replica that differs from it.
+// forceBestReplica returns the commands that promote the most advanced replica, prefixed by the text condition, and a
+// line on each replica that differs from the most advanced one.
 func forceBestReplica(s api.Status, g api.GroupStatus, condition string) string {
 	replicas := rankReplicas(g)
 	candidates := slices.DeleteFunc(slices.Clone(replicas), func(x api.DatabaseServer) bool { return !mayBeForced(s, g, x) })
@@ -77,7 +77,7 @@ func rankReplicas(g api.GroupStatus) []api.DatabaseServer {
 	})
 	obstacles := func(x api.DatabaseServer) int {
 		n := 2 * len(stepsBeforeForce(g, x.Node))
-		if x.Error != "" { // it counts less, because the loss of the primary causes errors too
+		if x.Error != "" { // an error counts less, because the loss of the primary causes errors too
 			n++
 		}
 		return n
@@ -88,8 +88,8 @@ func rankReplicas(g api.GroupStatus) []api.DatabaseServer {
 	return replicas
 }
 
-// mayBeForced reports whether a replica is a candidate for a forced move. One that is in sync and has only failed is not:
-// its own fix comes first, and the last resort is for the case that this does not help.
+// mayBeForced reports whether a replica is a candidate for a forced move. A replica that is in sync and has only failed
+// is not: its own fix comes first, and the last resort is for the case that this does not help.
 func mayBeForced(s api.Status, g api.GroupStatus, x api.DatabaseServer) bool {
 	n, _ := s.FindNode(x.Node)
 	if !n.IsPresent() || x.Role == replication.RoleCopying || x.Role == replication.RoleRewind {

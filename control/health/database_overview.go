@@ -22,7 +22,7 @@ type Database struct {
 // Server is one server of a Database.
 type Server struct {
 	api.DatabaseServer
-	// CanTakeOver means that it is a replica that could be promoted now. Otherwise WhyNot is set, except for
+	// CanTakeOver means that the server is a replica that could be promoted now. Otherwise WhyNot is set, except for
 	// the owner's server.
 	CanTakeOver bool   `json:"can_take_over"`
 	WhyNot      string `json:"why_not,omitempty"`

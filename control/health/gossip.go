@@ -114,8 +114,8 @@ func (a *assessment) reportsPath(n api.NodeStatus, peer string) bool {
 	return n.Name < peer && n.IsPresent() && other.IsPresent()
 }
 
-// hasLinkDown reports whether this node is one end of a path, and reports a link of it as down, which says more. A
-// link that only receives is up, and yet no path.
+// hasLinkDown reports whether this node is one end of a path, and reports a link of that path as down, which is more
+// specific. A link that only receives is up, but does not make a working path.
 func (a *assessment) hasLinkDown(one, other string) bool {
 	self := a.status.Node
 	return slices.ContainsFunc(a.links, func(l Link) bool {

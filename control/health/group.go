@@ -83,7 +83,7 @@ func (a *assessment) assessGroup(g api.GroupStatus) {
 	a.assessSwitchover(g)
 	switch {
 	case g.State == api.GroupBlocked && a.fencingOf(g.BlockedOn()) != nil:
-		// Reported with the node: fencing it ends the block.
+		// The block is reported as a problem of the node, because fencing the node ends the block.
 	case g.State == api.GroupBlocked:
 		a.assessBlocked(g)
 	case g.State == api.GroupFailed:
@@ -177,7 +177,8 @@ func isRetriedInPlace(g api.GroupStatus) bool {
 
 const retriesAutomatically = "correct the cause; Haven retries automatically"
 
-// assessTransition reports a wanted group that is starting or stopping. That is critical if it follows a fault.
+// assessTransition reports a wanted group that is starting or stopping. That is critical if the transition follows a
+// fault.
 func (a *assessment) assessTransition(g api.GroupStatus) {
 	phase := string(g.State) + phrase.On(g.Owner)
 	progress, advice := a.progressOf(g)
@@ -408,9 +409,9 @@ func missingPart(g api.GroupStatus, node string) string {
 
 const detectedAutomatically = "correct the cause; Haven detects that automatically"
 
-// assessFailover reports a running group that would not fail over because of a fault that is not reported
-// elsewhere, or only with an operator's help. If a request or the choice of nodes leaves it no standby, only the
-// summary mentions that.
+// assessFailover reports a running group that would not fail over because of a fault that is not reported elsewhere, or
+// only with an operator's help. If a request or the choice of nodes leaves the group no standby, only the summary
+// mentions that.
 func (a *assessment) assessFailover(g api.GroupStatus) {
 	if g.Stranded == "" {
 		return
@@ -482,8 +483,8 @@ func (a *assessment) assessUnconfirmedHosts(g api.GroupStatus) {
 	}
 }
 
-// assessStrayResources reports resources found on nodes other than the owner. Those nodes stop them
-// automatically, unless a request forbids it.
+// assessStrayResources reports resources found on nodes other than the owner. Those nodes stop the resources
+// automatically, unless a request forbids the stop.
 func (a *assessment) assessStrayResources(g api.GroupStatus, unmanaged, undo string) {
 	if len(g.Elsewhere) == 0 || g.State == api.GroupBlocked { // a blocked group reports its failed stop
 		return

@@ -44,7 +44,7 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 
 	for _, n := range s.Nodes {
 		a.subject = problem.Subject{Node: n.Name}
-		a.assessFencing(n) // before the groups that wait for it
+		a.assessFencing(n) // before the groups that wait for the fencing
 	}
 	for _, g := range s.Groups {
 		a.subject = problem.Subject{Group: g.Name}
@@ -171,7 +171,8 @@ func (a *assessment) assessRemoval() {
 	}
 }
 
-// assessDuplicateNodes reports names that two machines use. It comes first: other problems may follow from it.
+// assessDuplicateNodes reports names that two machines use. This step comes first, because a duplicate name may cause
+// other problems.
 func (a *assessment) assessDuplicateNodes() {
 	for _, name := range a.status.DuplicateNodes {
 		a.report(problem.Problem{

@@ -10,17 +10,18 @@ import (
 )
 
 // Incident is what one alert and one RESOLVED stand for: one or more problems with the same code that have begun
-// together, and whatever follows from them. The nodes exchange their incidents, so that none alerts what another has.
+// together, and whatever follows from them. The nodes exchange their incidents, so that no node repeats the alert of
+// another.
 type Incident struct {
 	ID      string `json:"id"`
 	Version int    `json:"version"` // rises with each change; of two copies the higher one counts
-	Sender  string `json:"sender"`  // the node that has alerted it
+	Sender  string `json:"sender"`  // the node that has sent the alert
 	// Problem and More are what the alert has said: its causes, merged for display.
 	Problem problem.Problem   `json:"problem"`
 	More    []problem.Problem `json:"more,omitempty"`
-	// Causes are those of its problems that have not cleared.
+	// Causes are the incident's problems that have not cleared.
 	Causes []problem.Key `json:"causes,omitempty"`
-	// Groups are all groups that it has affected.
+	// Groups are all groups that the incident has affected.
 	Groups []string `json:"groups,omitempty"`
 	// Opened and Resolved are in Unix milliseconds. Resolved is 0 while the incident is open.
 	Opened   int64 `json:"opened"`
@@ -34,8 +35,8 @@ const maxMore = 10
 // begins later has more likely a cause of its own.
 const consequenceWindow = 2 * time.Minute
 
-// explains reports whether p, which has begun at that time, is a consequence of the incident. What is more severe
-// than the incident is never one: its recipients may be others.
+// explains reports whether p, which has begun at that time, is a consequence of the incident. A problem that is more
+// severe than the incident is never a consequence, because its alert may have other recipients.
 func (x *Incident) explains(p problem.Problem, began time.Time) bool {
 	if x.Resolved != 0 || p.Level > x.Problem.Level || !mayCause(x.Problem.Code, p.Code) {
 		return false
@@ -89,7 +90,8 @@ func (x *Incident) add(s *api.Status, problems []problem.Problem) {
 	x.Groups = slices.Compact(x.Groups)
 }
 
-// remove takes the cleared causes from the incident, so that a recurrence is alerted. The last one resolves it.
+// remove takes the cleared causes from the incident, so that a recurrence is alerted. Removing the last cause resolves
+// the incident.
 func (x *Incident) remove(cleared map[problem.Key]bool, now time.Time) {
 	left := slices.DeleteFunc(slices.Clone(x.Causes), func(k problem.Key) bool { return cleared[k] })
 	if len(left) == len(x.Causes) {
@@ -102,7 +104,8 @@ func (x *Incident) remove(cleared map[problem.Key]bool, now time.Time) {
 	}
 }
 
-// ResolvedPrefix begins the text of a notice about the end of an incident. A display with a label of its own leaves it out.
+// ResolvedPrefix begins the text of a notice about the end of an incident. A display with a label of its own leaves the
+// prefix out.
 const ResolvedPrefix = "resolved: "
 
 // Notice returns the entry in the history for the beginning or, if it is resolved, the end of the incident.

@@ -35,8 +35,8 @@ type Link struct {
 	// measured yet. MTU is the largest packet this machine sends: the path MTU that the kernel knows.
 	PathMTU int `json:"path_mtu,omitempty"`
 	MTU     int `json:"mtu,omitempty"`
-	// DownReason is why it is down, as far as that is known: key, unproved, cluster, newer, name, own,
-	// nat, refused, udp, silence, unreachable. Explain puts it in words.
+	// DownReason is why the link is down, as far as that is known: key, unproved, cluster, newer, name, own, nat,
+	// refused, udp, silence, unreachable. Explain puts the reason in words.
 	DownReason string `json:"down_reason,omitempty"`
 }
 
@@ -108,8 +108,8 @@ func (l Link) rank() int {
 	return slices.IndexFunc(downReasons, func(t downReason) bool { return t.code == l.DownReason && !l.Up })
 }
 
-// withMissingAddresses returns a copy of the links in which those that are down for lack of this node's own address say so.
-// The transport cannot tell that from the silence of the peer.
+// withMissingAddresses returns a copy of the links, and sets the reason of each link that is down because this node
+// lacks its own address. The transport cannot tell that from the silence of the peer.
 func withMissingAddresses(s api.Status, links []Link) []Link {
 	self, _ := s.FindNode(s.Node)
 	i := slices.IndexFunc(self.Problems, func(p problem.Problem) bool { return p.Code == api.ProblemAddressMissing })
@@ -185,7 +185,8 @@ func (a *assessment) assessDownLinks() {
 	}
 }
 
-// subject returns the subject of a link of this node. It is the same at both ends, so that only one of them alerts.
+// subject returns the subject of a link of this node. The subject is the same at both ends, so that only one end
+// alerts.
 func (l Link) subject(self string) problem.Subject {
 	return problem.Subject{Node: min(self, l.Peer), Peer: max(self, l.Peer), Part: "link-" + strconv.Itoa(l.Link)}
 }

@@ -9,8 +9,9 @@ import (
 	"haven/problem"
 )
 
-// Merge returns the problems as people should read them: one that several groups or nodes have is said once, so that
-// 200 consequences do not hide their cause. A Verdict lists them one by one, for programs. The order is preserved.
+// Merge returns the problems as people should read them: a problem that several groups or nodes have is listed once, so
+// that 200 consequences do not hide their cause. A Verdict lists the problems one by one, for programs. The order is
+// preserved.
 func Merge(problems []problem.Problem) []problem.Problem {
 	var sets [][]problem.Problem
 	for _, p := range joinParts(problems) {
@@ -53,8 +54,8 @@ func findSet(sets [][]problem.Problem, p problem.Problem) int {
 	return -1
 }
 
-// joinParts makes one problem of those that share a headline: a check that fails on several nodes, or the servers of a
-// director that are down. They are apart in a Verdict so that each can be alerted and acknowledged.
+// joinParts combines the problems that share a headline: a check that fails on several nodes, or the servers of a
+// director that are down. The parts are separate in a Verdict so that each can be alerted and acknowledged.
 func joinParts(problems []problem.Problem) []problem.Problem {
 	type whole struct {
 		code                      problem.Code
@@ -96,7 +97,7 @@ func joinParts(problems []problem.Problem) []problem.Problem {
 // nameOf returns the group or node that a problem is about.
 func nameOf(p problem.Problem) string { return cmp.Or(p.Group, p.Node) }
 
-// combine makes one problem of those of several groups, or of several nodes. It keeps the Group or Node of the first.
+// combine merges the problems of several groups, or of several nodes. It keeps the Group or Node of the first.
 func combine(set []problem.Problem) problem.Problem {
 	p := set[0]
 	if len(set) == 1 {
@@ -132,8 +133,8 @@ func combine(set []problem.Problem) problem.Problem {
 	return p.Fit()
 }
 
-// attribute joins the texts of several groups or nodes. If they differ, each line says whose it is, if that has
-// a name.
+// attribute joins the texts of several groups or nodes. If the texts differ, each line begins with the name of its
+// group or node, if any.
 func attribute[T ~string](names []string, texts []T) T {
 	if !slices.ContainsFunc(texts, func(text T) bool { return text != texts[0] }) {
 		return texts[0]

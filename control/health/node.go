@@ -87,7 +87,7 @@ func NodeState(n api.NodeStatus) string {
 	return strings.Join(words, ", ")
 }
 
-// stateWord names a node's state, or returns "" if the rest of NodeState implies it.
+// stateWord names a node's state, or returns "" if the rest of NodeState implies the state.
 func stateWord(n api.NodeStatus) string {
 	switch n.State {
 	case api.NodeOnline, api.NodeMaintenance, api.NodeFenced:
@@ -297,7 +297,7 @@ func (a *assessment) assessClock(n api.NodeStatus) {
 	}
 }
 
-// rejectedNode reports a node that counts as off, but whose daemon sends packets that are rejected: it may have
+// rejectedNode reports a node that counts as off, but whose daemon sends packets that are rejected: the node may have
 // missed a change of the key.
 func (a *assessment) rejectedNode(n api.NodeStatus) bool {
 	declaredOff := (n.Fenced || n.Forgotten) && !n.IsPresent()
@@ -326,7 +326,7 @@ func (a *assessment) assessOffline(n api.NodeStatus) {
 		Plural:   "are OFFLINE",
 	}
 	if n.Boot == "" {
-		p.Code = nodeJoining // it has never been heard: machines are set up one after the other
+		p.Code = nodeJoining // the node has never been heard: machines are set up one after the other
 	}
 	p.Cause, p.Fix = a.explainSilence([]string{n.Name})
 	if n.Ended != "" {
@@ -350,7 +350,8 @@ func (a *assessment) reportAbsent(n api.NodeStatus, p problem.Problem) {
 	a.report(p)
 }
 
-// assessAutomaticStandby warns of a standby that no operator has chosen. Nothing else shows the failure behind it.
+// assessAutomaticStandby warns of a standby that no operator has chosen. Nothing else shows the failure that has caused
+// the standby.
 func (a *assessment) assessAutomaticStandby(n api.NodeStatus) {
 	origin := a.status.Overrides[api.OverrideKey(api.RequestStandby, "", n.Name)]
 	if !n.Standby || !origin.Automatic {

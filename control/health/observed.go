@@ -8,7 +8,7 @@ import (
 )
 
 // LocalProblems returns what the node that has made the status knows of its own machine, disk, database servers and
-// links. Unlike a Verdict, it includes the links to nodes that are offline, since those may be the cause.
+// links. Unlike a Verdict, it includes the links to nodes that are offline, since those links may be the cause.
 func LocalProblems(s api.Status, links []Link) []problem.Problem {
 	self, _ := s.FindNode(s.Node)
 	found := slices.Clone(self.Problems)

@@ -21,18 +21,18 @@ type Outages struct {
 
 // availability is what has been seen of one group.
 type availability struct {
-	node      string // where it runs; empty: nowhere, or not seen yet
-	downSince int64  // when it stopped although it is wanted, in Unix milliseconds; 0: not known
+	node      string // where the group runs; empty: nowhere, or not seen yet
+	downSince int64  // when the group stopped although wanted, in Unix milliseconds; 0: not known
 	// watched means that the last status had quorum, and the group did not run or its node has been silent since.
 	// A node that was cut off cannot tell how long an outage has lasted.
 	watched      bool
-	startUnknown bool   // its state became unknown without quorum, so it may have stopped long before downSince
-	quorum       bool   // the last status had it
+	startUnknown bool   // the group's state became unknown without quorum, so downSince may be far too late
+	quorum       bool   // the last status had quorum
 	round        uint64 // of the last status that had the group
-	// partitionGrant is the grant under which it stopped while this node had no quorum, or 0. If the others have made
-	// another since, it may have run there meanwhile.
+	// partitionGrant is the grant under which the group stopped while this node had no quorum, or 0. If the other nodes
+	// have made another grant since, the group may have run on one of them meanwhile.
 	partitionGrant uint64
-	// served has the resources that it had when it last ran completely.
+	// served has the resources that the group had when it last ran completely.
 	served []api.ResourceStatus
 
 	firstSeen int64  // in Unix milliseconds
@@ -160,7 +160,7 @@ func (x *availability) observeDatabase(g *api.GroupStatus, now int64) (notices [
 			}
 			x.keptAside[key] = true
 			if changed, known := server.BackupTimes[path]; known && changed < x.firstSeen {
-				continue // it was reported before this daemon started, and the status still lists it
+				continue // the backup was reported before this daemon started, and is still in the status
 			}
 			notices = append(notices, api.Notice{Timestamp: now, Level: api.LevelWarn, Kind: api.NoticeKeptAside, Group: g.Name, Node: server.Node,
 				Text: fmt.Sprintf("%s has moved its old data of %s aside to %s; it may contain writes that the primary is missing, "+
@@ -211,8 +211,8 @@ func runsOn(g *api.GroupStatus) (node string, known bool) {
 	return node, node != ""
 }
 
-// noNodesLeft reports whether groups should run, but every node that could run them is leaving or offline.
-// That is reported at once, because soon no daemon may be left to do it.
+// noNodesLeft reports whether groups should run, but every node that could run them is leaving or offline. That is
+// reported at once, because soon no daemon may be left to send the report.
 func noNodesLeft(s *api.Status) bool {
 	if s.Maintenance {
 		return false

@@ -10,13 +10,13 @@ import (
 // ActiveOverride is an operator's request that is still in force.
 type ActiveOverride struct {
 	Verb    api.Verb        // empty for a ban or an override about a server
-	Subject problem.Subject // its group or node, if it has a Verb
+	Subject problem.Subject // the group or node, if Verb is set
 
 	Text      string // what was requested
-	Expiry    string // how it expires, printed after By; often empty
+	Expiry    string // how the override expires, printed after By; often empty
 	By        string // empty: not known any more
 	Timestamp int64  // when, in Unix milliseconds
-	Undo      string // the command that undoes it; empty: nothing does
+	Undo      string // the command that undoes the override; empty: nothing does
 }
 
 // wasPutInStandby reports whether a node is in standby for another reason than a reboot, which implies standby.

@@ -9,7 +9,7 @@ import (
 	"haven/problem"
 )
 
-// headline formats a headline. If it is too long, the names in it are shortened, and not what it says about them.
+// headline formats a headline. If the result is too long, only the names are shortened.
 func headline(format string, names ...any) string {
 	const shortestName = 10
 	text := fmt.Sprintf(format, names...)

@@ -69,7 +69,7 @@ func describeEvidence(e api.Evidence, now int64) string {
 	return text
 }
 
-// addRisks adds the risks of the takeovers whose cause is not reported already. So it must come last.
+// addRisks adds the risks of the takeovers whose cause is not reported already. So addRisks must run last.
 func (a *assessment) addRisks() {
 	reported := map[problem.Key]bool{}
 	for _, p := range a.problems {
@@ -91,7 +91,7 @@ func asWarningOfGroup(p problem.Problem) problem.Problem {
 	if p.Group == "" || !p.Code.Kind().EndangersFailover {
 		return p
 	}
-	if isShortened := strings.HasSuffix(p.Headline, "…"); !isShortened { // otherwise the cause has it in full
+	if isShortened := strings.HasSuffix(p.Headline, "…"); !isShortened { // otherwise the cause has the headline in full
 		p.Cause = lines(p.Headline, p.Cause)
 	}
 	p.Headline = headline("%s may not work after a failover to %s", p.Group, p.Node)

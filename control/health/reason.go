@@ -53,7 +53,7 @@ func outputOf(g api.GroupStatus) api.Output {
 	return attribute(nodes, outputs)
 }
 
-// clause is a reason that may hold on several nodes. Without nodes, what is all of it.
+// clause is a reason that may hold on several nodes. Without nodes, the field what is the whole clause.
 type clause struct {
 	what, cause string
 	nodes       []string

@@ -14,7 +14,7 @@ var storageHung = problem.Declare("storage-hung", problem.Kind{
 })
 
 // assessStuckDisks reports the disks of a group that do not respond. It returns whether the group is waiting for one of
-// them. That explains the state of the group, and the usual advice to restart or move it would not work.
+// those disks. That explains the state of the group, and the usual advice to restart or move the group would not work.
 func (a *assessment) assessStuckDisks(g api.GroupStatus) (waits bool) {
 	for _, d := range g.StuckDisks {
 		p := problem.Problem{

@@ -12,7 +12,8 @@ import (
 	"haven/problem"
 )
 
-// maxOKSummary is the longest summary of a healthy cluster, in characters. With its level it fits a line of 100.
+// maxOKSummary is the longest summary of a healthy cluster, in characters. With its level the summary fits a line of
+// 100 characters.
 const maxOKSummary = 100 - len("OK: ")
 
 func summary(s api.Status, problems []problem.Problem) string {
@@ -77,7 +78,7 @@ func countMembers(nodes []api.NodeStatus) string {
 	return text
 }
 
-// isInDoubt reports whether the gossip misses a member. It does so before the deadtime has passed.
+// isInDoubt reports whether the gossip misses a member. The gossip notices an absence before the deadtime has passed.
 func isInDoubt(nodes []api.NodeStatus, n api.NodeStatus) bool {
 	misses := func(peer api.NodeStatus) bool {
 		return peer.IsPresent() && slices.Contains(peer.Member.Unreached, n.Name)
@@ -102,7 +103,7 @@ func countGroups(groups []api.GroupStatus) string {
 	return text
 }
 
-// countFailoverLimits is failoverLimits without names, for when those are too long.
+// countFailoverLimits is failoverLimits without names, for when the names are too long.
 func countFailoverLimits(s api.Status) (text string) {
 	stranded := 0
 	for _, g := range s.Groups {

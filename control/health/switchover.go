@@ -53,7 +53,8 @@ func DescribeSwitchover(g api.GroupStatus) string {
 	return text
 }
 
-// assessSwitchover reports a planned move that is waiting. The command that has caused it may have ended long ago.
+// assessSwitchover reports a planned move that is waiting. The command that has caused the move may have ended long
+// ago.
 func (a *assessment) assessSwitchover(g api.GroupStatus) {
 	cause := SwitchoverWait(g)
 	if cause == "" {

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// turnDelay is how much longer than the one before it each node waits with an alert. That is time to hear of it.
+	// turnDelay is how much longer each node waits with an alert than the previous node. That leaves time to learn that
+	// the previous node has sent the alert.
 	turnDelay = 3 * time.Second
 	// settleTime is how long a node that has just started or returned may need to find its problems again.
 	settleTime = 30 * time.Second
@@ -22,14 +23,15 @@ const (
 // Tracker follows the verdicts of one node, and makes incidents of the problems that last. It is the only source of
 // alerts about conditions. The zero value is ready for use. It is not safe for concurrent use.
 //
-// Every node has one, and passes its Incidents to the others' Merge. Whoever sees a problem that no incident covers
-// alerts it, when its turn has come. The sender also resolves the incident; while it is absent, the coordinator does.
+// Every node has a Tracker, and passes its Incidents to the others' Merge. A node that sees a problem that no incident
+// covers sends an alert, when its turn has come. The sender also resolves the incident; while the sender is absent, the
+// coordinator does.
 type Tracker struct {
 	incidents []*Incident // oldest first
 	started   time.Time
 	seen      map[problem.Key]*sighting // the problems of the last verdict
-	// clearsAt has, for each problem of an open incident or an acknowledgement, when it counts as cleared unless it
-	// is seen again.
+	// clearsAt has, for each problem of an open incident or an acknowledgement, when the problem counts as cleared
+	// unless seen again.
 	clearsAt map[problem.Key]time.Time
 	next     time.Time // see Next
 }
@@ -37,10 +39,11 @@ type Tracker struct {
 // sighting is a problem that has been in each verdict since some time.
 type sighting struct {
 	since time.Time
-	// waitsFrom is when its delay has begun: at first since, then whenever it has become more severe.
+	// waitsFrom is when the problem's delay has begun: initially the value of since, and later the time at which the
+	// problem last became more severe.
 	waitsFrom time.Time
 	level     problem.Level
-	covered   bool // an incident has covered it meanwhile
+	covered   bool // an incident has covered the problem meanwhile
 }
 
 // Changes is what a Tracker has concluded from a verdict.
@@ -91,7 +94,7 @@ func expired(s *api.Status, v Verdict, cleared map[problem.Key]bool) (keys []pro
 	return keys
 }
 
-// Next returns when Observe may have something new to say about the same verdict, or zero if it will not.
+// Next returns when Observe may have something new to say about the same verdict, or zero if there is no such time.
 func (t *Tracker) Next() time.Time { return t.next }
 
 func (t *Tracker) wakeAt(at time.Time) {
@@ -155,7 +158,8 @@ func (t *Tracker) findCleared(s *api.Status, now time.Time) map[problem.Key]bool
 	return cleared
 }
 
-// concealed is the value in Tracker.clearsAt of a problem that the status could not show. That of a visible one is zero.
+// concealed is the value in Tracker.clearsAt of a problem that the status could not show. The value of a visible
+// problem is zero.
 var concealed = time.Unix(0, 0)
 
 // isResponsible reports whether this node acts for what has begun on the named node. A witness acts only for itself.
@@ -201,7 +205,7 @@ func (t *Tracker) open(s *api.Status, waiting []problem.Problem, now time.Time) 
 
 		x := &Incident{ID: fmt.Sprintf("%s-%d-%d", s.Node, now.UnixMilli(), len(opened)), Sender: s.Node, Opened: now.UnixMilli()}
 		if j := slices.IndexFunc(t.incidents, func(x *Incident) bool { return slices.Contains(x.Causes, p.Key()) }); j >= 0 {
-			x = t.incidents[j] // it has become more severe
+			x = t.incidents[j] // the problem has become more severe
 		} else {
 			t.incidents = append(t.incidents, x)
 		}
@@ -221,7 +225,8 @@ func (t *Tracker) isDue(s *api.Status, p problem.Problem, now time.Time) bool {
 	return !now.Before(due)
 }
 
-// awaitsCause reports whether p may follow from another waiting problem. It then waits for the alert of that one.
+// awaitsCause reports whether p may follow from another waiting problem. If so, p waits until the other problem has
+// been alerted.
 func awaitsCause(s *api.Status, p problem.Problem, waiting []problem.Problem) bool {
 	return slices.ContainsFunc(waiting, func(cause problem.Problem) bool {
 		if !mayCause(cause.Code, p.Code) || mayCause(p.Code, cause.Code) {
@@ -237,7 +242,7 @@ func awaitsCause(s *api.Status, p problem.Problem, waiting []problem.Problem) bo
 func (t *Tracker) isConsequence(p problem.Problem) bool {
 	began := t.seen[p.Key()].since
 	if began.Before(t.started.Add(settleTime)) {
-		began = time.Time{} // it may be older than this daemon
+		began = time.Time{} // the problem may be older than this daemon
 	}
 	return slices.ContainsFunc(t.incidents, func(x *Incident) bool { return x.explains(p, began) })
 }
@@ -254,7 +259,7 @@ func isExpected(s *api.Status, p problem.Problem) bool {
 	return !s.Quorum && !isOwn // the rest of its status may be stale
 }
 
-// delayOf returns how long a problem must last. One that has outlived an incident gets the operator's usual time.
+// delayOf returns how long a problem must last. A problem that has outlived an incident gets the operator's usual time.
 func delayOf(p problem.Problem, seen *sighting) time.Duration {
 	usual := problem.WarnDelay
 	if p.Level == problem.Crit {
@@ -267,8 +272,8 @@ func delayOf(p problem.Problem, seen *sighting) time.Duration {
 	return delay
 }
 
-// turnOf returns how long this node leaves a problem to others. The coordinator comes first. The rest follow, because they
-// may see what it does not, such as their own links.
+// turnOf returns how long this node leaves a problem to other nodes. The coordinator comes first. The rest follow,
+// because they may see what the coordinator does not, such as their own links.
 func turnOf(s *api.Status) time.Duration {
 	var order []string
 	add := func(name string) {
@@ -317,8 +322,8 @@ func (t *Tracker) Incidents() []Incident {
 	return all
 }
 
-// Unresolved returns the open incidents that this node should remind of: those that it is responsible for, unless all
-// their problems are acknowledged.
+// Unresolved returns the open incidents that this node should remind of: the incidents that this node is responsible
+// for, unless all their problems are acknowledged.
 func Unresolved(s *api.Status, v Verdict, incidents []Incident) (open []Incident) {
 	counts := map[problem.Key]bool{}
 	for _, p := range v.Problems {
@@ -332,7 +337,8 @@ func Unresolved(s *api.Status, v Verdict, incidents []Incident) (open []Incident
 	return open
 }
 
-// Merge takes the incidents of another node. It returns those that it has not known to be alerted or resolved.
+// Merge takes the incidents of another node. It returns the incidents that this node did not know to be alerted or
+// resolved.
 func (t *Tracker) Merge(incidents []Incident) (news []Incident) {
 	for _, x := range incidents {
 		i := slices.IndexFunc(t.incidents, func(own *Incident) bool { return own.ID == x.ID })

@@ -14,7 +14,7 @@ import (
 
 const (
 	maxEvents  = 30
-	moveWindow = 60_000 // a grant within so many milliseconds of a release belongs to it
+	moveWindow = 60_000 // a grant within so many milliseconds of a release belongs to the same move
 	clockSkew  = 3000   // tolerated between the timestamps of observations and decisions, in milliseconds
 )
 

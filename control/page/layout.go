@@ -48,7 +48,8 @@ func (l *layout) head() {
 	l.add(`<link rel="icon" href="data:,"><style>%s</style></head>`, markup{style})
 }
 
-// header has the link that pauses the refresh, so that a screen reader gets there before the page is loaded again.
+// header has the link that pauses the refresh, so that a screen reader reaches the link before the page is loaded
+// again.
 func (l *layout) header() {
 	l.add(`<p class="old" hidden>This page is more than 30 seconds old.`)
 	if !l.Choice.Still {

@@ -14,7 +14,7 @@ import (
 type markup struct{ html string }
 
 // pattern is HTML with a %s for each value, either between tags or inside a double-quoted attribute. Only a constant
-// converts to it implicitly, so the compiler refuses data in its place.
+// converts to a pattern implicitly, so the compiler refuses data in its place.
 type pattern string
 
 // fill puts values into a pattern. It escapes each that is not markup.

@@ -16,7 +16,7 @@ import (
 // column is a node that can run groups.
 type column struct {
 	member
-	More int // groups that run there and are not shown
+	More int // groups that run on the node and are not shown
 }
 
 // row is a group, with a cell for each column.
@@ -46,7 +46,7 @@ type item struct {
 	Tone        tone
 }
 
-// fillMatrix makes the columns and the rows. Groups with problems come first. If not all fit, those that have
+// fillMatrix makes the columns and the rows. Groups with problems come first. If not all fit, the groups that have
 // changed most recently follow.
 func (v *view) fillMatrix(records []control.Record) {
 	rows := make([]row, len(v.Groups))
@@ -133,7 +133,7 @@ func (v *view) fillRow(r *row) {
 		it := resourceItem(x, r.Owner)
 		if x.Name == db.Resource {
 			if it.Tone == good && v.Quorum {
-				continue // its server stands for it
+				continue // the item of the database server represents this resource
 			}
 			it.Name = "database"
 		}
@@ -258,7 +258,7 @@ var obstacles = map[placement.ReasonCode]string{
 	placement.ReasonReady:       "ready",
 }
 
-// eligibility says whether a node that runs nothing of a group could run it.
+// eligibility says whether a node that runs nothing of a group could run the group.
 func eligibility(h health.Verdict, g *api.GroupStatus, node string) string {
 	if node == g.Takeover && len(h.Risks(*g)) == 0 {
 		return "failover target"

@@ -1,6 +1,6 @@
-// Package page is the read-only status page for the browser: the problems, the groups by nodes, and
-// recent events. It works without JavaScript; page.js only keeps details open across a refresh.
-// The daemon serves it on its socket and, if configured, on a TCP port.
+// Package page is the read-only status page for the browser: the problems, the groups by nodes, and recent events. It
+// works without JavaScript; page.js only keeps details open across a refresh. The daemon serves the page on its socket
+// and, if configured, on a TCP port.
 package page
 
 import (
@@ -43,7 +43,7 @@ type Source struct {
 	Report    func() control.Report
 	History   func() []control.Record // oldest first
 	Directors func() []status.Director
-	Now       func() time.Time // its location is that of the times shown
+	Now       func() time.Time // the result's time zone is used for all times on the page
 }
 
 // New returns the handler of the whole page, for the control socket. See also Public.
@@ -68,8 +68,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(html) // fails only if the client has gone
 }
 
-// rendered is a rendered page, cached for maxAge. The daemon runs at top priority, so readers
-// must not be able to keep it busy.
+// rendered is a rendered page, cached for maxAge. The daemon runs at top priority, so readers must not be able to keep
+// the daemon busy.
 type rendered struct {
 	made time.Time
 	html []byte

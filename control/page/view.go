@@ -74,7 +74,7 @@ func (v *view) problems() excerpt[problem.Problem] {
 	return e
 }
 
-// member is a node, with this node's links to it.
+// member is a node, with this node's links to that node.
 type member struct {
 	api.NodeStatus
 	Words string
@@ -82,7 +82,7 @@ type member struct {
 	Links []health.Link
 }
 
-// tone is how good a state is. It names a class in page.css, which gives it a colour and a sign.
+// tone is how good a state is. It names a class in page.css, which gives the state a colour and a sign.
 type tone string
 
 const (
@@ -95,7 +95,7 @@ const (
 func toneOf(l problem.Level) tone { return [...]tone{good, warning, bad}[l] }
 
 func (v *view) member(n api.NodeStatus) member {
-	n.Silent = 0 // its problem says for how long
+	n.Silent = 0 // the node's problem shows the duration of the silence
 	m := member{NodeStatus: n, Words: cmp.Or(health.NodeState(n), "online"), Tone: warning}
 	switch {
 	case !v.Quorum && n.Name != v.Node && n.IsPresent():

@@ -51,10 +51,10 @@ type Daemon interface {
 	Diagnose(ctx context.Context, files bool) []control.Diagnosis
 	// Rehearse has a node rehearse a group. If that takes long, the verdict is control.RehearsalPending.
 	Rehearse(ctx context.Context, r control.RehearsalRequest) control.Rehearsal
-	// Invite creates a token for one machine, and invalidates the previous token. With witness, that can only
+	// Invite creates a token for one machine, and invalidates the previous token. With witness, the machine can only
 	// become a witness.
 	Invite(ctx context.Context, by string, witness bool) (control.Invitation, error)
-	// Leave asks another node to remove this one from the configuration.
+	// Leave asks another node to remove this node from the configuration.
 	Leave(ctx context.Context, by string) (api.RequestResult, error)
 	// Volume has a node do a step of haven drbd create, resync or grow. It asks until the node answers,
 	// at most until ctx ends.

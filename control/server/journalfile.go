@@ -21,8 +21,8 @@ const maxFileSize = 512 << 10
 // touchInterval is how often Persist sets the modification time of its file.
 const touchInterval = 10 * time.Second
 
-// Restore loads the notices that Persist wrote in earlier daemons. It skips lines truncated by a power cut.
-// They go before the notices that the journal has already, which get new sequence numbers.
+// Restore loads the notices that Persist wrote in earlier daemons. It skips lines truncated by a power cut. The loaded
+// notices go before the notices that the journal has already, which get new sequence numbers.
 func (j *Journal) Restore(path string) error {
 	old := NewJournal(j.size)
 	for _, file := range []string{path + ".old", path} {

@@ -20,15 +20,15 @@ import (
 // ErrInUse means that another process has the socket.
 var ErrInUse = errors.New("is already listening there")
 
-// groupLookupTimeout is how long Listen waits for the socket's group, which is looked up in /etc. After that the
-// socket gets its group whenever it is found.
+// groupLookupTimeout is how long Listen waits for the socket's group, which is looked up in /etc. After that the socket
+// gets its group whenever the lookup succeeds.
 const groupLookupTimeout = 100 * time.Millisecond
 
-// Listen creates the daemon's socket with mode 0660, owned by group "haven" if that exists. It
-// creates a missing directory with mode 0755. It replaces a stale socket, but fails if another
-// process listens there. The listener holds a flock(2) on PATH.lock, so that two daemons starting
-// at once cannot both replace a stale socket. It does the same at ReaderSocket, for group
-// "haven-read", unless that path is too long; Server.Serve answers there too. Close removes both sockets.
+// Listen creates the daemon's socket with mode 0660, owned by group "haven" if that exists. It creates a missing
+// directory with mode 0755. It replaces a stale socket, but fails if another process listens on the socket. The
+// listener holds a flock(2) on PATH.lock, so that two daemons starting at once cannot both replace a stale socket.
+// Listen does the same at ReaderSocket, for group "haven-read", unless that path is too long; Server.Serve answers on
+// both sockets. Close removes both sockets.
 func Listen(path string) (net.Listener, error) {
 	if err := makeDir(filepath.Dir(path)); err != nil {
 		return nil, fmt.Errorf("listen on %s: create its directory: %w", path, err)

@@ -39,7 +39,8 @@ func (s *Server) serveProfile(w http.ResponseWriter, r *http.Request) {
 	case "heap":
 		runtime.GC() // the profile is that of the last collection, which may be minutes ago
 		err = pprof.WriteHeapProfile(&b)
-		// Writing it takes megabytes. A garbage collection meanwhile would leave them in the metric of the live heap.
+		// Writing the profile takes megabytes. A garbage collection meanwhile would leave that memory in the metric of
+		// the live heap.
 		runtime.GC()
 	case "goroutine":
 		err = pprof.Lookup(kind).WriteTo(&b, 0)

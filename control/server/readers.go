@@ -79,8 +79,8 @@ func serveReaders(l net.Listener, h http.Handler) io.Closer {
 	return server
 }
 
-// publicEncoder returns an encoder that redacts. It is throttled to one response at a time, with pauses:
-// the daemon runs at top priority, so readers must not be able to keep it busy.
+// publicEncoder returns an encoder that redacts. It is throttled to one response at a time, with pauses: the daemon
+// runs at top priority, so readers must not be able to keep the daemon busy.
 func publicEncoder() encoder {
 	p := newThrottle()
 	return func(ctx context.Context, get func() (any, error)) (b []byte, err error) {

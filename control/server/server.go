@@ -162,7 +162,7 @@ func (s *Server) Report() control.Report {
 	h := health.Assess(status, links, directors...)
 	status.Groups = slices.Clone(status.Groups)
 	for i, g := range status.Groups {
-		if line := string(g.Line); strings.Contains(line, "::") { // it has arguments
+		if line := string(g.Line); strings.Contains(line, "::") { // a resource has arguments
 			status.Groups[i].Line = api.Output(redact.HidePasswords(line))
 		}
 	}

@@ -77,7 +77,8 @@ func (c *Conversion) findAddresses(ctx context.Context, site Site) {
 }
 
 // guessFirstLink fills in the first link from the nodes' names and this machine's interfaces. A name may stand for
-// another network than the link's, so it counts only if it is in the network of an address that is already known.
+// another network than the link's, so the name counts only if its address is in the network of an address that is
+// already known.
 func (c *Conversion) guessFirstLink(ctx context.Context, site Site) {
 	known := c.linkAddresses(0)
 	nodes := c.Cluster.Nodes

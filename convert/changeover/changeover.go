@@ -25,8 +25,8 @@ type Conversion struct {
 	// Cluster is the configuration that Text formats. Until Complete is called, a node's addresses may
 	// be missing, or empty where the files do not specify them.
 	Cluster config.Cluster
-	// Interfaces has each node's interface on each link, where the old manager's files name it. The plan then
-	// reads an IPv4 address that is still unknown from that interface.
+	// Interfaces has each node's interface on each link, where the old manager's files name the interface. The plan
+	// then reads an IPv4 address that is still unknown from that interface.
 	Interfaces map[string][]string
 	// Errors lists what makes the result unusable, such as a main resource that is left out. Neither Text nor Plan may
 	// be shown then.
@@ -47,14 +47,14 @@ type Conversion struct {
 	existing *haventoml.Loaded // the haven.toml that Text is appended to; nil: Text is a whole file
 }
 
-// Warn adds a warning, unless it is there already.
+// Warn adds a warning, unless the same warning exists.
 func (c *Conversion) Warn(at problem.Place, what, fix string) {
 	if p := (problem.Problem{Place: at, Headline: what, Fix: fix}); !slices.Contains(c.Warnings, p) {
 		c.Warnings = append(c.Warnings, p)
 	}
 }
 
-// Omit adds a setting to Unsupported, unless it is there already.
+// Omit adds a setting to Unsupported, unless the setting is listed already.
 func (c *Conversion) Omit(at problem.Place, what, fix string) {
 	if text := (problem.Problem{Place: at, Headline: what, Fix: fix}).String(); !slices.Contains(c.Unsupported, text) {
 		c.Unsupported = append(c.Unsupported, text)
@@ -92,7 +92,7 @@ func SetDeadtime(c *config.Cluster, d time.Duration) {
 type Site struct {
 	// Addresses are given by the operator, per node and link. They override those in the files.
 	Addresses map[string][]string
-	// Node is this machine's name in the cluster; empty: it is none of the nodes.
+	// Node is this machine's name in the cluster; empty if this machine is not a node.
 	Node string
 	// LocalAddresses are the addresses of this machine's interfaces.
 	LocalAddresses []netip.Prefix

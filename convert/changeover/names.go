@@ -20,9 +20,9 @@ var helpers = []string{
 	"nfsnotify", "portblock", "portmap", "raid1", "rbd", "route", "rpcbind", "sendarp", "serveraid", "symlink", "winpopup",
 }
 
-// GroupName returns a short name, of letters, digits, dots, dashes and underscores, for a group that has none.
-// It is "nfs" for an NFS server; otherwise that of the first service, such as "nginx"; otherwise that of a mount point; otherwise
-// "vip-100" for the virtual IP 10.0.0.100. A name that one of the other groups has gets a number.
+// GroupName returns a short name, of letters, digits, dots, dashes and underscores, for a group that has none. The name
+// is "nfs" for an NFS server; otherwise that of the first service, such as "nginx"; otherwise that of a mount point;
+// otherwise "vip-100" for the virtual IP 10.0.0.100. A name that one of the other groups has gets a number.
 func GroupName(resources []config.Resource, others []config.Group) string {
 	name := config.SanitizeName(subject(resources))
 	name = strings.TrimRight(name[:min(len(name), maxGroupName)], "-._")
@@ -35,7 +35,7 @@ func GroupName(resources []config.Resource, others []config.Group) string {
 func subject(resources []config.Resource) string {
 	servesNFS := func(r config.Resource) bool { return agents.IsNFSServer(r.Agent) || agentWord(&r) == "exportfs" }
 	if slices.ContainsFunc(resources, servesNFS) {
-		return "nfs" // the other services accompany it, such as dhcpd for diskless clients
+		return "nfs" // the other services accompany the NFS server, such as dhcpd for diskless clients
 	}
 	for _, describe := range []func(*config.Resource) string{serviceWord, mountWord, addressWord, agentWord} {
 		for i := range resources {

@@ -20,8 +20,8 @@ const (
 	Pacemaker  = "pacemaker"
 )
 
-// OldManager is what a converter knows about the cluster manager that Haven replaces. The plan's preflight
-// compares it with each node.
+// OldManager is what a converter knows about the cluster manager that Haven replaces. The plan's preflight compares
+// this information with each node.
 type OldManager struct {
 	Name string // Keepalived, Heartbeat or Pacemaker
 	// Files are the configuration files that were converted. The preflight stops if a node has another content,
@@ -36,7 +36,7 @@ type OldManager struct {
 // File is a configuration file of the old manager.
 type File struct {
 	Node    string // empty: the conversion assumes this content on every node that has no File of its own at Path
-	Path    string // where the node has it, such as /etc/ha.d/haresources; not the path of the copy that was read
+	Path    string // where the node has the file, such as /etc/ha.d/haresources; not the path of the copy that was read
 	Content string
 }
 
@@ -115,7 +115,8 @@ func CheckFile(arg, node string) problem.List {
 var comment = regexp.MustCompile(`^\s*[#!].*|\s#.*`)
 
 // Checksum returns a short checksum of a configuration file that ignores comments and spacing. It also ignores
-// Heartbeat's ucast lines: each node lists its peers there, and the preflight checks the nodes' addresses anyway.
+// Heartbeat's ucast lines: each node lists its peers in those lines, and the preflight checks the nodes' addresses
+// anyway.
 func Checksum(content string) string {
 	hash := sha256.New()
 	for line := range strings.Lines(content) {

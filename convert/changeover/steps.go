@@ -97,7 +97,7 @@ func OnAllNodes(c *config.Cluster, description, command string) Step {
 	s := Step{Description: description, Nodes: FirstNode(c)}
 	remote := command
 	var parts []string
-	if strings.ContainsAny(command, `'"$;&|<>`) { // it needs quoting, and is too long to repeat
+	if strings.ContainsAny(command, `'"$;&|<>`) { // the command needs quoting, and is too long to repeat
 		parts = []string{"c=" + process.Quote(command)}
 		remote = `"$c"`
 		command = `sh -c "$c"`
@@ -123,8 +123,8 @@ func WaitCommand(condition string) string {
 
 const startHaven = "systemctl enable --now havend"
 
-// AdoptionSteps returns the steps that start Haven and show that it has adopted the groups. Before them, the
-// old cluster manager must have released the groups without stopping them.
+// AdoptionSteps returns the steps that start Haven and show that it has adopted the groups. Before these steps, the old
+// cluster manager must have released the groups without stopping them.
 func AdoptionSteps(c *config.Cluster) []Step {
 	start := Step{
 		Description: "Start Haven. Once all nodes are up, it adopts each group where it is running.",
@@ -176,8 +176,8 @@ func UsesAgent(c *config.Cluster, agent string) bool {
 	})
 }
 
-// StopHaven returns the first steps of the rollback. After them havend is stopped, disabled and without
-// a store on all nodes, and the groups still run, with addresses that do not expire.
+// StopHaven returns the first steps of the rollback. After these steps, havend is stopped, disabled and without a store
+// on all nodes, and the groups still run, with addresses that do not expire.
 func StopHaven(c *config.Cluster) []Step {
 	return []Step{
 		{
@@ -194,11 +194,11 @@ func StopHaven(c *config.Cluster) []Step {
 	}
 }
 
-// ReleaseSteps is StopHaven for a program that takes over the addresses that it finds. The agent IPaddr2 knows
-// an address only with its mask, and would leave the /32 that Haven adds behind at the next failover.
-// aliases is for the agent IPaddr, which uses ifconfig: that shows a secondary IPv4 address only if it has a label.
+// ReleaseSteps is StopHaven for a program that takes over the addresses that it finds. The agent IPaddr2 knows an
+// address only with its mask, and would leave the /32 that Haven adds behind at the next failover. aliases is for the
+// agent IPaddr, which uses ifconfig: ifconfig shows a secondary IPv4 address only if the address has a label.
 func ReleaseSteps(c *config.Cluster, aliases bool) []Step {
-	const firstAlias = 100 // above those that the agent and the operator choose
+	const firstAlias = 100 // above the alias numbers that the agent and the operator choose
 	masks := Step{
 		Description: "Restore the netmask that the old agent expects: Haven adds virtual IPs as /32 or /128.",
 		Nodes:       NodeNames(c),
@@ -230,8 +230,8 @@ func ReleaseSteps(c *config.Cluster, aliases bool) []Step {
 	return append(StopHaven(c), masks)
 }
 
-// ForAddress returns a loop for a Script that runs the code do for each interface that has the address, except
-// lo, where a real server has it. In that code $dev is the interface, and $a the address with its mask.
+// ForAddress returns a loop for a Script that runs the code do for each interface that has the address, except lo,
+// where a real server has the address. In that code $dev is the interface, and $a the address with its mask.
 func ForAddress(ip, do string) string {
 	return fmt.Sprintf("ip -o address show to %s | while read -r _ dev _ a _; do [ $dev != lo ] || continue; %s; done", ip, do)
 }

@@ -30,7 +30,7 @@ func Convert(sources []heartbeat.Source, o heartbeat.Options) (*changeover.Conve
 		Interfaces:  source.Interfaces,
 		Old:         oldManager(source.Nodes),
 	}}
-	c.Cluster.Profile = "normal" // the output then states the timing by the names that ha.cf has for it
+	c.Cluster.Profile = "normal" // the output then states the timing with the names that ha.cf uses
 	c.Cluster.Groups = c.combineGroups(source.Nodes)
 
 	if changeover.UsesAgent(&c.Cluster, "ldirectord") {

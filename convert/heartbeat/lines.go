@@ -19,9 +19,9 @@ import (
 // Each Heartbeat follows its own haresources, and the files may differ. Haven has one line per group for all
 // nodes, so that line gets the resources of all files.
 
-// line is a group as the nodes' files have it together.
+// line is a group merged from the files of all nodes.
 type line struct {
-	group    config.Group // as in the first file that has it
+	group    config.Group // as in the first file that has the group
 	words    []string     // the resources, in start order
 	listedBy map[string][]string
 	nodes    []string // whose files have this line
@@ -85,7 +85,7 @@ func isSameResource(a, b string) bool {
 	return x.Name == y.Name
 }
 
-// addToLine adds the resources of a node's group to the line, each after the one that it follows in that file.
+// addToLine adds the resources of a node's group to the line, each after its predecessor in that node's file.
 func (c *converter) addToLine(l *line, g config.Group, f heartbeat.NodeFiles) {
 	file := problem.Place{File: filepath.Join(f.Dir, "haresources")}
 	l.nodes = append(l.nodes, f.Node)
@@ -131,8 +131,8 @@ func (c *converter) reconcile(l *line, i int, word string, file problem.Place) {
 		word, known, l.nodes[0], l.words[i]), "")
 }
 
-// restrictToNodes keeps a resource from running on the nodes whose files do not list it. A script can be replaced
-// there by one that does nothing, because resource.d is searched first.
+// restrictToNodes keeps a resource from running on the nodes whose files do not list it. A script can be replaced on
+// those nodes by one that does nothing, because resource.d is searched first.
 func (c *converter) restrictToNodes(word string, listedBy []string, files []heartbeat.NodeFiles) {
 	r, _ := config.ParseWord(word)
 	found, _ := standard.New(standard.Options{}).Find(r.Agent) // a script need not be on this machine

@@ -12,9 +12,9 @@ import (
 	"haven/internal/process"
 )
 
-// Heartbeat rereads haresources for each start and stop. With an empty file it therefore shuts down
-// cleanly and releases nothing: it closes its watchdog and notifies the peer, which then does not
-// fence it. SIGKILL would risk both a watchdog reset and fencing.
+// Heartbeat rereads haresources for each start and stop. With an empty file Heartbeat therefore shuts down cleanly and
+// releases nothing: it closes its watchdog and notifies the peer, which then does not fence the node. SIGKILL would
+// risk both a watchdog reset and fencing.
 const (
 	resourcesFile    = "/etc/ha.d/haresources"
 	hideResources    = "mv -n " + resourcesFile + " " + resourcesFile + ".hidden && touch " + resourcesFile
@@ -99,7 +99,7 @@ func adoptionSteps(c *config.Cluster) []changeover.Step {
 }
 
 // rollbackSteps returns the steps from Haven back to Heartbeat. When all its nodes start together, Heartbeat starts
-// each group on its preferred node without probing the others, so the group must be there already.
+// each group on its preferred node without probing the others, so the group must be on that node already.
 func rollbackSteps(c *config.Cluster, endUnits []changeover.Step) []changeover.Step {
 	failback := changeover.Step{
 		Description: "Move each group to its preferred node, or Heartbeat will start it a second time. If Haven is not running, " +
@@ -142,8 +142,8 @@ func isIPaddr(word string) bool {
 	return r.Agent == "IPaddr" || r.Agent == "IPaddr2" && !strings.HasPrefix(word, "IPaddr2")
 }
 
-// respawnSteps returns the steps that start and stop a systemd unit for each respawn line.
-// They are for the nodes that have the line; a node without files of its own has those of the first.
+// respawnSteps returns the steps that start and stop a systemd unit for each respawn line. The steps are for the nodes
+// that have the line; a node without files of its own uses the files of the first node.
 func respawnSteps(files []heartbeat.NodeFiles, all []string) (start, end []changeover.Step) {
 	var respawns []heartbeat.Respawn
 	for _, f := range files {

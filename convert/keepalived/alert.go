@@ -49,8 +49,8 @@ func (r *reader) readAlert(global, top *statement) *config.Alert {
 	return a
 }
 
-// mailEnabled reports whether keepalived sends mails about any instance, and about any virtual or real
-// server. Only real servers have them by default.
+// mailEnabled reports whether keepalived sends mails about any instance, and about any virtual or real server. By
+// default keepalived sends mails only about real servers.
 func mailEnabled(global, top *statement) (instances, servers bool) {
 	// The most specific setting wins.
 	enabled := func(s *statement, globalKeyword string, byDefault bool) bool {

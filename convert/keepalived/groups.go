@@ -136,8 +136,8 @@ func (all router) nodes() []string {
 	return names
 }
 
-// findAddress returns the index of an instance's address among those of other nodes, or -1. A link-local
-// address on an interface of another name is the same one, unless the instance has it on both.
+// findAddress returns the index of an instance's address among the addresses of other nodes, or -1. A link-local
+// address on an interface of another name is the same address, unless the instance has the address on both interfaces.
 func findAddress(a address, i *instance, others []address) int {
 	is := func(a address) func(address) bool { return func(b address) bool { return a.id() == b.id() } }
 	if at := slices.IndexFunc(others, is(a)); at >= 0 {

@@ -160,7 +160,8 @@ func differOnlyInLast(a, b []string) bool {
 	return len(a) == len(b) && slices.Equal(a[:last], b[:last]) && a[last] != b[last]
 }
 
-// warnFixedPriority warns that a notify script gets one node's priority on all, unless it is known not to read that.
+// warnFixedPriority warns that a notify script gets one node's priority on all nodes, unless the script is known not to
+// read the priority.
 func (r *reader) warnFixedPriority(p *program, node string) {
 	texts := r.scriptTexts(p)
 	if len(texts) == 0 || slices.ContainsFunc(texts, readsPriority.MatchString) {

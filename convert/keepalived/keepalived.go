@@ -193,7 +193,7 @@ func (r *reader) fail(p problem.Place, what, fix string) {
 	}
 }
 
-// skip warns about a mistake that keepalived logs, and runs the rest of the file without.
+// skip warns about a mistake that keepalived logs and ignores.
 func (r *reader) skip(p problem.Place, what, fix string) {
 	r.warn(p, what+": it is omitted, as in keepalived", fix)
 }

@@ -34,7 +34,7 @@ func (p *program) bareCommand() string {
 func (p *program) native() config.ServiceCheck {
 	command := p.bareCommand()
 	if strings.HasPrefix(command, "killall") && p.user != "root" {
-		return config.ServiceCheck{} // it finds only that user's processes
+		return config.ServiceCheck{} // killall finds only that user's processes
 	}
 	for _, n := range nativeCommands {
 		if m := n.pattern.FindStringSubmatch(command); m != nil {

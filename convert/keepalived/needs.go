@@ -16,8 +16,8 @@ func (g *group) tracks(node string) []track {
 	for _, i := range g.instancesOn(node) {
 		interfaces = append(interfaces, i.interfaces()...)
 	}
-	// Haven follows a group's only interface without a check. With several, a node that loses the link of its
-	// heartbeats would keep the virtual IPs on the others, while its peer takes them over.
+	// Haven follows a group's only interface without a check. With several interfaces, a node that loses the link of
+	// its heartbeats would keep the virtual IPs on the other interfaces, while its peer takes the addresses over.
 	interfaces = slices.Compact(interfaces)
 	for _, i := range g.instancesOn(node) {
 		for _, t := range i.tracks {
@@ -78,7 +78,7 @@ func (r *reader) convertTracks(nodes []candidate, plain bool) []config.Need {
 	return needs
 }
 
-// addCheck adds a check to the cluster, unless an equal one is there, and returns its name.
+// addCheck adds a check to the cluster, unless an equal check exists, and returns its name.
 func (r *reader) addCheck(s config.ServiceCheck) string {
 	for _, other := range r.checks {
 		if sameCheck(other, s) {

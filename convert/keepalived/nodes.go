@@ -33,7 +33,8 @@ func newCluster(nodes []*node) config.Cluster {
 	return c
 }
 
-// ownAddress returns the source of a node's adverts, or else the one peer that the others have and it has not.
+// ownAddress returns the source of a node's adverts, or else the one peer that the other nodes list and this node does
+// not.
 func ownAddress(n *node, nodes []*node, family func(netip.Addr) bool) netip.Addr {
 	own, peers := n.endpoints(family)
 	if own.IsValid() {

@@ -45,8 +45,8 @@ var (
 	include    = regexp.MustCompile(`^include([rmwba]?)[ \t]+(.+)$`)
 	password   = regexp.MustCompile(`(?i)([a-z_]*pass[a-z_]*[ \t]+|\bkey[ \t]+).*`)
 	secret     = regexp.MustCompile(`(?i)^auth|pass|^key$`)
-	// commandStatement matches a line with a command. Braces in it may be the command's own, as in
-	// docker inspect -f '{{.State.Running}}'.
+	// commandStatement matches a line with a command. Braces in such a line may be the command's own, as in docker
+	// inspect -f '{{.State.Running}}'.
 	commandStatement = regexp.MustCompile(`^(?:@\S+\s+)?(?:script|misc_path|notify\w*|quorum_up|quorum_down)\s+"`)
 )
 
@@ -137,7 +137,7 @@ func (p *parser) repeat(place problem.Place, line string) {
 	}
 }
 
-// detectTemplate reports a placeholder in a line, and returns whether it proves the file a template.
+// detectTemplate reports a placeholder in a line, and returns whether the placeholder proves the file a template.
 func (p *parser) detectTemplate(place problem.Place, line string) bool {
 	const fix = "use the rendered file, as each node has it in /etc/keepalived"
 	word := config.Placeholder(line)
@@ -198,7 +198,7 @@ func (p *parser) include(place problem.Place, pattern string, required bool) {
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(filepath.Dir(place.File), path)
 	}
-	// A copy beside the node's own file comes first: the path itself may have another node's.
+	// A copy beside the node's own file comes first: the path itself may hold another node's file.
 	copyDir := filepath.Dir(p.stack[0].place.File)
 	files, err := filepath.Glob(filepath.Join(copyDir, strings.TrimPrefix(pattern, configDir)))
 	if len(files) == 0 || !filepath.IsAbs(pattern) {
@@ -304,7 +304,7 @@ func (p *parser) openBlock(place problem.Place) {
 	block := p.stack[len(p.stack)-1]
 	if len(block.block) == 0 || block.block[len(block.block)-1].opened {
 		p.warn(place, "there is a { without a keyword: its block is omitted", "use KEYWORD {")
-		// Parse it anyway, so that its } does not end another block.
+		// Parse the block anyway, so that its } does not end another block.
 		block.block = append(block.block, &statement{place: place, words: []string{"{"}, used: true})
 	}
 	last := block.block[len(block.block)-1]
@@ -321,7 +321,7 @@ func (p *parser) closeBlock(place problem.Place) {
 		p.warn(place, "there is a } without a matching {: it is ignored, as keepalived does", "check that no block ends too early")
 		return
 	}
-	p.previous.opened = true // its block cannot follow any more
+	p.previous.opened = true // the previous statement can no longer get a block
 	p.stack = p.stack[:len(p.stack)-1]
 }
 

@@ -45,17 +45,17 @@ func (h *planner) hasSingleMaster() bool { return len(h.Groups) == 1 && len(h.ma
 
 const dropIn = "/etc/systemd/system/keepalived.service.d/haven.conf"
 
-// dropInContent is the content of dropIn. On SIGTERM keepalived removes addresses, routes and virtual servers,
-// and runs its scripts, so it gets SIGKILL instead. Its children are killed first, because they would get
-// SIGTERM when the parent dies; the parent is frozen meanwhile, so that it cannot respawn them.
+// dropInContent is the content of dropIn. On SIGTERM keepalived removes addresses, routes and virtual servers, and runs
+// its scripts, so keepalived gets SIGKILL instead. Its children are killed first, because they would get SIGTERM when
+// the parent dies; the parent is frozen meanwhile, so that it cannot respawn them.
 //
 // Services that a script has started are in keepalived's cgroup and have become its children, but survive
 // because they have other process groups. RefuseManualStart keeps old scripts from restarting keepalived.
 const dropInContent = `[Unit]\nRefuseManualStart=yes\n[Service]\nExecStop=\nExecStop=-/bin/kill -STOP $MAINPID\n` +
 	`ExecStop=-/usr/bin/pkill -KILL -P $MAINPID -g $MAINPID\nKillMode=process\nKillSignal=SIGKILL\nSuccessExitStatus=SIGKILL\n`
 
-// stopKeepalived returns the steps that end keepalived. A backup must not outlive its master: it would add
-// the addresses too.
+// stopKeepalived returns the steps that end keepalived. A backup must not outlive its master: the backup would add the
+// addresses too.
 func (h *planner) stopKeepalived() []changeover.Step {
 	all := changeover.NodeNames(h.Cluster)
 	stop := "systemctl stop keepalived"
@@ -106,7 +106,7 @@ func (h *planner) removeLeftovers() []changeover.Step {
 	}
 	if h.has("vrrp_strict", "strict_mode", "no_accept") {
 		s.Description += " If iptables has rules that drop packets to the virtual IPs, delete them too."
-		for _, family := range []string{"ip", "ip6"} { // adding it first lets the deletion succeed if there is no such table
+		for _, family := range []string{"ip", "ip6"} { // add the table first, so that the deletion cannot fail
 			s.Commands = append(s.Commands,
 				fmt.Sprintf("if command -v nft; then nft 'add table %[1]s keepalived; delete table %[1]s keepalived'; fi", family))
 		}

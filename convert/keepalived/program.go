@@ -83,7 +83,7 @@ func splitCommand(text string) []string {
 	if len(argv) > 0 && filepath.IsAbs(argv[0]) {
 		return argv
 	}
-	return append([]string{"/usr/bin/env"}, argv...) // unlike a shell, it is never seen by ps or pgrep -f
+	return append([]string{"/usr/bin/env"}, argv...) // unlike a shell, env is never seen by ps or pgrep -f
 }
 
 // unquote takes off the single quotes around a whole text.

@@ -26,14 +26,14 @@ var routeKeys = map[string]string{
 	"metric": "metric",
 }
 
-// keepalivedProtocols mark its routes and rules: 112 if it was built before Linux 5.8.
+// keepalivedProtocols mark keepalived's routes and rules: 112 if keepalived was built before Linux 5.8.
 var keepalivedProtocols = []int{18, 112}
 
 // routeDefaults are options that the agent needs no word for.
 var routeDefaults = []string{"table main", "metric 0", "scope link", "scope global", "scope universe", "proto static",
 	"protocol static"}
 
-// routeWord returns a line of virtual_routes as a resource, or "" if the agent cannot express it.
+// routeWord returns a line of virtual_routes as a resource, or "" if the agent cannot express the route.
 func routeWord(words []string) string {
 	p := map[string]string{}
 	ipv6 := false
@@ -64,7 +64,7 @@ func formatRoute(p map[string]string) string {
 		p["to"] += "/128"
 	}
 	if p["src"] == "" && !strings.Contains(p["to"]+p["via"], ":") {
-		p["src"] = "none" // keepalived leaves it to the kernel, whereas the agent would take the virtual IP
+		p["src"] = "none" // keepalived lets the kernel choose; the agent would take the virtual IP
 	}
 	word := routeagent.Name + "::" + p["to"] + "::" + cmp.Or(p["via"], p["dev"])
 	for _, key := range []string{"dev", "src", "table", "metric"} {
@@ -133,8 +133,8 @@ func (r *reader) convertRoutes(g *group) (words []string) {
 	return words
 }
 
-// notifier returns the command of ip(8) with that verb. It never replaces a route of the node's, and
-// its protocol keeps it from removing one.
+// notifier returns the command of ip(8) with that verb. The command never replaces one of the node's own routes, and
+// cannot remove one, because the command names Haven's route protocol.
 func (x route) notifier(to state, verb string) notifier {
 	argv := append([]string{"/usr/bin/env"}, x.command(verb, network.Protocol)...)
 	return notifier{program: &program{place: x.place, argv: argv, user: "root"}, state: to}
@@ -172,7 +172,8 @@ func (x route) command(verb string, protocol int) []string {
 func (r *reader) routeSteps(s changeover.Step, protocols []int, afterwards func(route) string) []changeover.Step {
 	for _, x := range r.hookRoutes {
 		for _, protocol := range protocols {
-			// Only the node that has had the group has it, so that one error is expected.
+			// Only the node that has had the group has the route, so the error "No such …" is expected on the other
+			// nodes.
 			line := fmt.Sprintf(`if err=$(%s 2>&1); then %s; else echo "$err" | grep 'No such'; fi`,
 				process.Quote(x.command("del", protocol)...), afterwards(x))
 			if !slices.Contains(s.Commands, line) && !x.hasProtocol() {

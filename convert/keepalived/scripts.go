@@ -12,8 +12,8 @@ import (
 	"haven/config"
 )
 
-// A script runs as it is. Its text is only searched for hints, in whichever copies are at hand: the nodes' own
-// may differ, and it is the plan's preflight that examines those.
+// A script runs unchanged. Its text is only searched for hints, in whichever copies are at hand: the nodes' own copies
+// may differ, and are examined by the plan's preflight.
 
 // readScript converts a vrrp_script. It becomes a native check only if its command means exactly the same.
 func (r *reader) readScript(s *statement, t *tracker) bool {
@@ -60,7 +60,7 @@ const restartAllowance = 3 * time.Second
 func (r *reader) setExecCheck(p *program, c *config.HealthCheck) {
 	c.User = p.user
 	c.Command = p.argv
-	c.Daemonizes = p.shell || len(p.scripts()) > 0 // it may restart a service
+	c.Daemonizes = p.shell || len(p.scripts()) > 0 // the script may restart a service
 	if sleeps := r.totalSleep(p); sleeps >= c.Timeout {
 		before := c.Timeout
 		c.Timeout = min(c.Timeout+sleeps+restartAllowance, config.MaxCheckTimeout)

@@ -15,7 +15,7 @@ import (
 type serverHook struct {
 	*program
 	keyword string
-	server  netip.AddrPort // invalid: it is for the quorum
+	server  netip.AddrPort // invalid for a quorum hook
 }
 
 func (r *reader) serverHooks(virtual *statement) (all []serverHook) {

@@ -19,8 +19,8 @@ type statement struct {
 	number int // counts the statements of a node's files, in the order in which keepalived reads them
 	words  []string
 	block  []*statement
-	opened bool // it has a block
-	used   bool // the conversion has used it
+	opened bool // the statement has a block
+	used   bool // the conversion has used the statement
 }
 
 // word returns the nth value, counting from 1, or "".
@@ -31,7 +31,7 @@ func (s *statement) word(n int) string {
 	return s.words[n]
 }
 
-// precedes reports whether the statement exists, and keepalived has read it when it comes to another.
+// precedes reports whether the statement exists, and keepalived reads the statement before other.
 func (s *statement) precedes(other *statement) bool { return s != nil && s.number < other.number }
 
 // all returns the block's statements that have one of the keywords, and marks them as read.

@@ -22,7 +22,7 @@ type tracker struct {
 	native              config.ServiceCheck // the same test as a native check; without a Type: there is none
 	keyword             string
 	place               problem.Place
-	definition          *statement // nil: it needs none
+	definition          *statement // nil if the tracker needs no definition
 	weight              int
 	reverse             bool // the result is inverted
 	tracked, unusable   bool
@@ -34,7 +34,7 @@ type track struct {
 	check  config.ServiceCheck
 	place  problem.Place
 	weight int // how much the priority is lower while the check fails; 0: the instance is in FAULT then
-	bonus  int // how much it is above the configured one while the check passes
+	bonus  int // how much the priority is raised while the check passes
 }
 
 // trackKinds pairs each block that refers to trackers with the block that defines them.
@@ -225,7 +225,7 @@ func (r *reader) readTracks(s *statement, known map[string][]*tracker, i *instan
 	return all
 }
 
-// lookupTracker returns the tracker that a line names, or nil if it needs no check.
+// lookupTracker returns the tracker that a line names, or nil if the line needs no check.
 func (r *reader) lookupTracker(line *statement, keyword string, known map[string][]*tracker, i *instance) *tracker {
 	name := line.words[0]
 	if keyword == "track_interface" {

@@ -10,8 +10,8 @@ import (
 	"haven/internal/process"
 )
 
-// defaultUser runs the scripts for which the file names no user. Where it does not exist, keepalived runs
-// them as root; with enable_script_security it does not run them at all.
+// defaultUser runs the scripts for which the file names no user. Where that user does not exist, keepalived runs them
+// as root; with enable_script_security keepalived does not run them at all.
 const defaultUser = "keepalived_script"
 
 // chooseUser returns the user that keepalived runs a statement's command as. words are its own USER [GROUP], if any.

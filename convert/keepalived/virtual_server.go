@@ -154,7 +154,7 @@ func (r *reader) parseVirtual(place problem.Place, words []string, protocol stri
 	return all
 }
 
-// parseAddressPort reads ADDRESS [PORT]; without a port it is every port.
+// parseAddressPort reads ADDRESS [PORT]; without a port the result stands for every port.
 func (r *reader) parseAddressPort(place problem.Place, words []string) (netip.AddrPort, bool) {
 	line := statement{words: words}
 	at, err := netip.ParseAddrPort(net.JoinHostPort(line.word(0), cmp.Or(line.word(1), "0")))
@@ -306,7 +306,7 @@ func (r *reader) readQuorum(s *statement, d *config.Director) {
 	}
 }
 
-// readQuiescent reads inhibit_on_failure. In Haven it applies to all servers of a director.
+// readQuiescent reads inhibit_on_failure. In Haven the setting applies to all servers of a director.
 func (r *reader) readQuiescent(s *statement) bool {
 	all, some := true, false
 	inherited := s.flag("inhibit_on_failure")
@@ -322,7 +322,8 @@ func (r *reader) readQuiescent(s *statement) bool {
 	return some
 }
 
-// hoistPoolCheck makes the first server's check the pool's, and removes it from the servers that share it.
+// hoistPoolCheck makes the first server's check the pool's, and removes the check from the servers that have the same
+// one.
 func hoistPoolCheck(d *config.Director) {
 	d.Check = newCheck(config.CheckOn)
 	if len(d.Servers) > 0 {
@@ -339,7 +340,7 @@ func hoistPoolCheck(d *config.Director) {
 // address.
 func (r *reader) mergeDirectors(nodes []*node, groups []*group) []config.Director {
 	var all []director
-	on := map[string][]string{} // the nodes that have it
+	on := map[string][]string{} // the nodes that have each director
 	for _, n := range nodes {
 		for _, d := range n.directors {
 			if at := slices.IndexFunc(all, d.overlaps); at >= 0 {

@@ -18,7 +18,7 @@ import (
 type instance struct {
 	node, name string
 	place      problem.Place
-	sync       string // the vrrp_sync_group that it is in; empty: none
+	sync       string // the vrrp_sync_group that the instance is in; empty: none
 	routerID   int    // virtual_router_id
 	priority   int
 	master     bool
@@ -125,7 +125,8 @@ func (r *reader) readInstances(node string, top *statement, known map[string][]*
 	return all
 }
 
-// trackOwnInterface adds the tracks that keepalived implies for the interfaces of its adverts and routes. They override weights.
+// trackOwnInterface adds the tracks that keepalived implies for the interfaces of its adverts and routes. These tracks
+// override weights.
 func (r *reader) trackOwnInterface(s *statement, i *instance) {
 	exempt := s.last("dont_track_primary")
 	switch {

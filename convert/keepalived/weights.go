@@ -24,7 +24,7 @@ const (
 type candidate struct {
 	*instance
 	tracks      []track
-	maxPriority int // its priority while all checks pass
+	maxPriority int // the node's priority while all checks pass
 }
 
 // candidates returns the group's nodes, the best first.
@@ -85,8 +85,8 @@ func (k placementPolicy) havenOwner(owner int, failing []int) int {
 	return owner
 }
 
-// candidatePolicies returns the policies to compare, the simplest first. A need without a weight moves a group
-// at once, however often; but it would run the hook for a fault, and it cannot wait for a delay.
+// candidatePolicies returns the policies to compare, the simplest first. A need without a weight moves a group at once,
+// however often; but such a need would run the hook for a fault, and cannot wait for a delay.
 func candidatePolicies(nodes []candidate, plain bool) []placementPolicy {
 	var all []placementPolicy
 	if plain {

@@ -109,7 +109,8 @@ func (c *converter) dropNeedlessSettings(r *config.Resource) {
 	}
 }
 
-// setWord chooses a resource's word in its line. Where no word says all, it is the id, which gets a table.
+// setWord chooses a resource's word in its line. If no word can express the whole definition, the word is the
+// resource's id, and the resource gets a table.
 func (c *converter) setWord(p *primitive) {
 	r := &p.resource
 	p.word = p.id
@@ -280,13 +281,13 @@ func (c *converter) convertOperations(p *primitive, r *config.Resource) {
 		case isPlainMonitor && parseBool(e.get("enabled"), true) && c.readDuration(e, "interval") > 0:
 			c.dropElement(e, fmt.Sprintf("an additional monitor operation of %s", p.id),
 				"add a check for a deeper test: a resource has only one monitor")
-		default: // Haven never calls it
+		default: // Haven never calls this operation
 			e.consume()
 		}
 	}
 }
 
-// onFailure returns the reaction to a failed monitor. Those to a failed start and stop are fixed in Haven.
+// onFailure returns the reaction to a failed monitor. The reactions to a failed start and stop are fixed in Haven.
 func (c *converter) onFailure(p *primitive, start, stop, monitor operation) config.OnFailure {
 	differs := func(o operation, usual, instead string) {
 		if reaction := o.value("on-fail"); reaction != "" && reaction != usual {

@@ -33,12 +33,12 @@ func sensorOf(p *primitive) sensorAttribute {
 	return g
 }
 
-// scoredCheck is a check that a group needs, with the scores of a node where it passes and fails.
+// scoredCheck is a check that a group needs, with the scores of a node where the check passes and fails.
 type scoredCheck struct {
 	*element
 	check       string
 	pass, fails int
-	ranks       bool // it is one of several that count hosts
+	ranks       bool // the check is one of several that count hosts
 }
 
 // convertSensorRule converts a rule about a sensor, by evaluating it for each number of failed hosts.
@@ -100,7 +100,7 @@ func (c *converter) convertScoredChecks(l *havenGroup) {
 	}
 }
 
-// addNeed adds a need, or makes it stronger.
+// addNeed adds a need, or makes an existing need stronger.
 func (l *havenGroup) addNeed(n config.Need) {
 	if i := slices.IndexFunc(l.Needs, func(o config.Need) bool { return o.Check == n.Check }); i >= 0 {
 		l.Needs[i].Strict = l.Needs[i].Strict || n.Strict

@@ -41,7 +41,7 @@ var databaseHowTos = map[string]string{
 	"valkey":  "redis.md",
 }
 
-// classifyPromotable classifies a primitive with two roles. It counts as running where it is promoted.
+// classifyPromotable classifies a primitive with two roles. The primitive counts as running where it is promoted.
 func (c *converter) classifyPromotable(p *primitive) {
 	switch {
 	case p.promotedMax() > 1:
@@ -67,7 +67,7 @@ func (p *primitive) promotedMax() int {
 
 func isPromoted(role string) bool { return strings.EqualFold(role, "Master") || role == "Promoted" }
 
-// isColocatedWithSingleton reports whether a clone must be colocated with something that runs on one node. It then
+// isColocatedWithSingleton reports whether a clone must be colocated with something that runs on one node. Such a clone
 // has one instance.
 func (c *converter) isColocatedWithSingleton(p *primitive) bool {
 	for _, e := range c.cib.first("constraints").peek("rsc_colocation") {

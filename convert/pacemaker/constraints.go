@@ -25,7 +25,7 @@ type side struct {
 func (c *converter) readConstraints() {
 	for i, p := range c.primitives {
 		if i > 0 && p.group != nil && p.group == c.primitives[i-1].group {
-			// Relate it to all earlier members, since some may be omitted.
+			// Relate the primitive to all earlier members, since some may be omitted.
 			first := slices.IndexFunc(c.primitives, func(q *primitive) bool { return q.group == p.group })
 			for _, base := range c.primitives[first:i] {
 				colocation := relation{element: p.group, base: base, dependent: p, score: infinity}
@@ -99,7 +99,7 @@ func (c *converter) readColocation(e *element) {
 	}
 	// In a set the later member follows the earlier one, but an earlier set follows the later one.
 	c.walkSets(e, "role", join, func(earlier, later side) { join(later, earlier) })
-	e.get("score") // mark it as read, even if no pair has used it
+	e.get("score") // mark the score as read, even if no pair has used the score
 }
 
 func (c *converter) readOrder(e *element) {

@@ -24,17 +24,17 @@ type Definition struct {
 	Text      string   // the new haven.toml, which is yet to be validated
 	Notes     []string // where the effect differs from Pacemaker's
 	Regrouped []string // the groups whose resources have gone to another group, or to a check
-	Heirs     []string // the groups that they have gone to
+	Heirs     []string // the groups that those resources have gone to
 	Disabled  string   // the group that must not start, which Text cannot say; empty: none
 	Clone     string   // the check that stands for a new clone; empty: none
 
 	// Subjects are the resources that the command is about, each as GROUP/RESOURCE with its old group.
 	Subjects []string
-	// Anchor is the old group that a colocation must leave on its node, and Follower one that it may move. Both are empty
-	// for other commands.
+	// Anchor is the old group that a colocation must leave on its node, and Follower a group that the colocation may
+	// move. Both are empty for other commands.
 	Anchor, Follower string
-	// Final is set if no single file would move the dependent resource of a colocation instead of the other one. Text is
-	// then only a first step that does, and Final replaces it when the resource has moved.
+	// Final is set if no single file would move the dependent resource of a colocation instead of the other one. Text
+	// is then only a first step that makes this move, and Final replaces Text when the resource has moved.
 	Final string
 	// Unprotected says why a cluster would refuse new storage, and what to do. A file may still get its protection later.
 	Unprotected error
@@ -297,7 +297,7 @@ func setDefault(d *draft, value string, names ...string) error {
 			unset := m.Resource
 			_ = set(&unset, "") // no row refuses that
 			if m.isNamed() && reflect.DeepEqual(unset, m.Resource) {
-				_ = set(&m.Resource, value) // it is valid
+				_ = set(&m.Resource, value) // the value is valid
 			}
 		}
 	}

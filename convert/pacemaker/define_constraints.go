@@ -74,8 +74,8 @@ func isSensorOf(rule string, s config.ServiceCheck) bool {
 	return pings && (slices.Contains(words, "pingd") || slices.Contains(words, "ping"))
 }
 
-// scoreNode gives a node its place in a line. The group's preference keeps the score of the first node, so that
-// a later location or stickiness can be compared with it.
+// scoreNode gives a node its place in a line. The group's preference keeps the score of the first node, so that a later
+// location or stickiness can be compared with that score.
 func scoreNode(d *draft, l *line, node, text string) error {
 	score, isScore := readScore(text)
 	switch {
@@ -99,7 +99,7 @@ func scoreNode(d *draft, l *line, node, text string) error {
 	case node == preferred[0] && preference == l.Preference:
 	case node == preferred[0] || preference >= l.Preference:
 		if l.Preference == 0 && l.Preferred == 1 {
-			preferred = nil // it is first only because a line needs a node
+			preferred = nil // the node is first only because a line needs a node
 		}
 		preferred = appendNew([]string{node}, preferred...)
 		l.Preference = preference
@@ -197,7 +197,7 @@ func addColocation(d *draft, operands []string) error {
 	if err != nil {
 		return err
 	}
-	if len(c.names) == 2 && operands[0] != "set" { // the first of a pair follows the second; in a set it leads
+	if len(c.names) == 2 && operands[0] != "set" { // the first of a pair follows the second; in a set the first leads
 		slices.Reverse(c.names)
 	}
 	d.assignRoles(c.names)
@@ -261,7 +261,7 @@ func colocate(d *draft, base, dependent *member, score int) error {
 	return nil
 }
 
-// giveWay keeps a group from displacing base, from which it is to be apart. It has priority, being earlier in [groups].
+// giveWay keeps group l from displacing base, when the two must run apart. l has priority, being earlier in [groups].
 func (d *draft) giveWay(l, base *line) error {
 	if base.owner == "" || l.owner != base.owner {
 		return nil

@@ -13,7 +13,7 @@ import (
 // line is a group of a draft. A resource that Pacemaker would leave ungrouped has a group of its own name.
 type line struct {
 	config.Group
-	members []*member // they replace Resources
+	members []*member // used instead of Resources
 	owner   string    // the node on which the group runs; empty: none
 }
 
@@ -203,7 +203,7 @@ func (l *line) inherit(from *line) error {
 	return l.exclude(excluded...)
 }
 
-// removeLine removes a group. References to it go to its heir, or are removed if that is "".
+// removeLine removes a group. References to the group go to its heir, or are removed if heir is "".
 func (d *draft) removeLine(old *line, heir string) {
 	d.lines = without(d.lines, old)
 	for _, l := range d.lines {
@@ -244,7 +244,7 @@ func (d *draft) remove(m *member) error {
 	return d.releaseName(l, m.Name)
 }
 
-// releaseName names a group after its first resource, if it has the name of one that has left it.
+// releaseName names a group after its first resource, if the group has the name of a resource that has left.
 func (d *draft) releaseName(l *line, name string) error {
 	if l.Name != name || len(l.members) == 0 {
 		return nil
@@ -283,8 +283,8 @@ func (d *draft) merge(base, dependent *line) error {
 			parts = append(parts, l)
 		}
 	}
-	// As in orderMembers, storage starts first unless an order says otherwise. Among equals base stays first: it would
-	// restart if a resource from another node came before it.
+	// As in orderMembers, storage starts first unless an order says otherwise. Among equals base stays first: base
+	// would restart if a resource from another node came first.
 	slices.SortStableFunc(parts, func(a, b *line) int { return d.layer(a) - d.layer(b) })
 	parts = topologicalSort(parts, after)
 
@@ -384,8 +384,8 @@ func addToGroup(d *draft, operands []string) error {
 	return applySettings(d, members, o.settings)
 }
 
-// extendGroup is addToGroup for crmsh's modgroup. That creates no group: if an earlier command has failed to, the new
-// resource would start without the ones that it builds on.
+// extendGroup is addToGroup for crmsh's modgroup. modgroup creates no group: if an earlier command has failed to create
+// the group, the new resource would start without the resources that it depends on.
 func extendGroup(d *draft, operands []string) error {
 	if d.line(operands[0]) == nil {
 		return fmt.Errorf("%w: there is no group %s to add to\n    fix: create it first: haven configure group %[2]s RESOURCE…",
@@ -429,8 +429,8 @@ func joinGroup(d *draft, members []*member, o options) error {
 	return nil
 }
 
-// checkSeparable refuses to let a service run without the storage of its line. Pacemaker might still have a
-// colocation for it, of which the line is all that Haven knows.
+// checkSeparable refuses to let a service run without the storage of its line. Pacemaker might still have a colocation
+// for the service, but Haven records colocations only as lines.
 func (d *draft) checkSeparable(m *member) error {
 	if config.IsAddressAgent(m.Agent) || len(m.line.members) == 1 || !slices.ContainsFunc(m.line.members, d.holdsData) {
 		return nil

@@ -17,7 +17,7 @@ type options struct {
 	names                []string
 	params               map[string]string
 	settings             map[string]string // meta attributes, and "OPERATION ATTRIBUTE"
-	clone                map[string]string // the clone's meta attributes; nil: it is no clone
+	clone                map[string]string // the clone's meta attributes; nil: the resource is not a clone
 	group, before, after string
 }
 
@@ -71,7 +71,7 @@ func qualifyAgent(d *draft, typed string) string {
 		_, err := d.agents.Find(name)
 		return err == nil
 	}
-	typed = strings.Replace(typed, "::", ":", 1) // as the status prints it
+	typed = strings.Replace(typed, "::", ":", 1) // Pacemaker's status prints a double colon
 	if unit, isService := strings.CutPrefix(typed, "service:"); isService {
 		return "systemd:" + unit
 	}
@@ -116,7 +116,7 @@ func createResource(d *draft, operands []string) error {
 	case p.isSensor():
 		return defineSensor(d, p)
 	case d.check(p.id) != nil && d.check(p.id).Everywhere == unitOf(d, newResource(p.id, p.agent, o.params)):
-		return nil // it has been cloned since
+		return nil // the same primitive exists, and has been cloned
 	}
 
 	m, err := addResource(d, p, o.group)
@@ -161,7 +161,8 @@ func (d *draft) checkProtected(m *member) error {
 	return refusal(why, "%s\n         or add a witness and a watchdog: see %s", fence, howTo+"watchdog.md")
 }
 
-// addResource adds a resource to a group, by default a new one. If the same resource exists, it returns that.
+// addResource adds a resource to a group, by default a new one. If the same resource exists, addResource returns the
+// existing one.
 func addResource(d *draft, p *primitive, group string) (*member, error) {
 	r := newResource(p.id, p.agent, p.params.toMap())
 	if p.isOCF() && p.agentType() == "drbd" {
@@ -241,7 +242,8 @@ func applySettings(d *draft, members []*member, settings map[string]string) erro
 	return nil
 }
 
-// otherOperations lists the operations of OCF agents. Of those that Haven calls, resourceSettings has what can be set.
+// otherOperations lists the operations of OCF agents. For the operations that Haven calls, resourceSettings has what
+// can be set.
 var otherOperations = strings.Fields("start stop monitor status promote demote notify reload migrate_to migrate_from")
 
 func applySetting(d *draft, m *member, name, value string) error {
@@ -326,10 +328,10 @@ func cloneResource(d *draft, operands []string) error {
 	}
 	resource, clone := names[0], names[len(names)-1]
 	if withoutCloneSuffix(clone) == resource {
-		clone = resource // find knows it by both names
+		clone = resource // find knows the clone by both names
 	}
 	members, err := d.find(resource)
-	if err != nil { // it may be a clone already
+	if err != nil { // the resource may be a clone already
 		if d.check(resource) != nil || d.check(clone) != nil {
 			return nil
 		}

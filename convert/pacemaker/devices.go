@@ -16,7 +16,7 @@ import (
 	"haven/internal/phrase"
 )
 
-// nonPowerAgents lists the fence agents that do not power a node off, or cannot tell whether it is off.
+// nonPowerAgents lists the fence agents that do not power a node off, or cannot tell whether the node is off.
 var nonPowerAgents = strings.Fields(`fence_scsi fence_mpath fence_brocade fence_cisco_mds fence_sanbox2 fence_ifmib fence_kdump fence_heuristics_ping
 	fence_compute fence_evacuate fence_legacy`)
 
@@ -38,7 +38,7 @@ func (d *device) take(names ...string) (value string) {
 	return value
 }
 
-// convertDevice converts a fence device. The error says why Haven cannot use it.
+// convertDevice converts a fence device. The error says why Haven cannot use the device.
 func (c *converter) convertDevice(d *device) error {
 	p := d.primitive
 	listed := splitHosts(d.take("pcmk_host_list"))
@@ -150,7 +150,7 @@ func (c *converter) replacePlugin(d *device) error {
 	return nil
 }
 
-// setTargets sets the nodes that a device fences, and its ports for them. As in Pacemaker, it fences a node that
+// setTargets sets the nodes that a device fences, and its ports for them. As in Pacemaker, a device fences a node that
 // either the list or the map names. A wrong target would power off the wrong machine, so every inference is reported.
 func (c *converter) setTargets(d *device, listed []string) error {
 	p := d.primitive
@@ -202,7 +202,7 @@ func (c *converter) inferTarget(d *device, mapped map[string]string, port string
 	hinted := slices.DeleteFunc(slices.Clone(d.Targets), func(node string) bool {
 		isPort := port != "" && (strings.EqualFold(port, node) || port == mapped[strings.ToLower(node)])
 		inLevel := slices.Contains(slices.Concat(c.fencingLevels(node)...), d.Name)
-		// Of two nodes only the other may use the device, and that has nobody else to fence.
+		// With two nodes, only the peer may use the device, and the peer has no other node to fence.
 		onlyPeerUses := len(c.resourceNodes()) == 2 && d.primitive.isBannedFrom(node)
 		return !isPort && !inLevel && !onlyPeerUses
 	})

@@ -119,7 +119,7 @@ func (e *element) walkUnread(report func(e *element, attr string)) {
 	}
 }
 
-// readCIB returns the <configuration> of a CIB. The rest of it is Pacemaker's state.
+// readCIB returns the <configuration> of a CIB. The rest of the CIB is Pacemaker's state.
 func readCIB(file File) (*element, error) {
 	newError := func(line int, what string) error {
 		return problem.List{{Place: problem.Place{File: file.Name, Line: line}, Headline: what,
@@ -224,7 +224,7 @@ func readXML(name string, text []byte) (root *element, line int, err error) {
 			}
 			at.get("description") // a comment
 		case xml.EndElement:
-			if at.kind == "configuration" { // Pacemaker accepts a file that is damaged after it
+			if at.kind == "configuration" { // Pacemaker accepts a file that is damaged after the configuration
 				return root, 0, nil
 			}
 			at = at.parent
@@ -317,7 +317,7 @@ func parseScore(text string) int {
 	return score
 }
 
-// readScore reads a score, also as crmsh writes it, and reports whether the text is one.
+// readScore reads a score, also as crmsh writes it, and reports whether the text is a score.
 func readScore(text string) (int, bool) {
 	switch strings.ToUpper(strings.TrimPrefix(text, "+")) {
 	case "INFINITY", "INF", "MANDATORY":

@@ -148,7 +148,8 @@ func (c *converter) levelAppliesTo(e *element, node string) bool {
 	return strings.EqualFold(e.get("target"), node)
 }
 
-// addDevice lets a device fence a node. In Haven a device has one level and fixed parameters, so a copy of it may be needed.
+// addDevice lets a device fence a node. In Haven a device has one level and fixed parameters, so a copy of the device
+// may be needed.
 func (c *converter) addDevice(d device, node string, level int) {
 	all := &c.Cluster.Fencing
 	port := d.Ports[node]

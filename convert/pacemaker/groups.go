@@ -180,8 +180,9 @@ func (c *converter) inheritMeta(l *havenGroup, p *primitive) {
 	}
 }
 
-// sortGroups puts the groups into the order in which Pacemaker places them, because the earlier group wins in Haven.
-// A prerequisite comes before its dependent in any case: a dependent that displaced it could not run either.
+// sortGroups puts the groups into the order in which Pacemaker places them, because the earlier group wins in Haven. A
+// prerequisite comes before its dependent in any case: a dependent that displaced its prerequisite could not run
+// either.
 func (c *converter) sortGroups() {
 	slices.SortStableFunc(c.groups, func(a, b *havenGroup) int { return b.priority - a.priority })
 	waits := map[*havenGroup][]*havenGroup{}
@@ -255,7 +256,7 @@ func (c *converter) convertAntiColocation(t relation) {
 	l.Apart = append(l.Apart, apart)
 }
 
-// convertGroupOrder converts an order between two groups. edges has those that are converted already.
+// convertGroupOrder converts an order between two groups. edges has the orders that are converted already.
 func (c *converter) convertGroupOrder(t relation, edges map[*havenGroup][]*havenGroup) {
 	base, dependent := t.base.havenGroup, t.dependent.havenGroup
 	switch {

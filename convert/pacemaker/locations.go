@@ -119,7 +119,7 @@ func (c *converter) isPlaced(e *element, s side) bool {
 	return slices.ContainsFunc(s.primitives, func(p *primitive) bool { return p.use != omitted })
 }
 
-// locationScores returns what a location adds for the nodes to which it applies. A rule about a sensor
+// locationScores returns what a location adds for the nodes to which the location applies. A rule about a sensor
 // becomes a need; the scores are those of healthy nodes.
 func (c *converter) locationScores(e *element, subjects []side) map[string]int {
 	scores := map[string]int{}
@@ -287,7 +287,7 @@ func (c *converter) placeGroups() {
 	c.groups = placed
 }
 
-// setPreferredNodes decides how many of a group's nodes are preferred, and whether it fails back to them.
+// setPreferredNodes decides how many of a group's nodes are preferred, and whether the group fails back to them.
 func (c *converter) setPreferredNodes(l *havenGroup) {
 	failsBack := func(to, from string) bool { return l.scores[to] > addScores(l.scores[from], l.stickiness) }
 	last := l.Nodes[len(l.Nodes)-1]

@@ -32,7 +32,7 @@ func (c *converter) convertNodes() error {
 				"if it should run groups, install Haven there and add it to [nodes]")
 			continue
 		}
-		if !hostName.MatchString(name) { // it goes into the commands of the plan
+		if !hostName.MatchString(name) { // the name goes into the commands of the plan
 			return problem.List{{
 				Place:    e.Place,
 				Headline: fmt.Sprintf("%q is not a host name", name),
@@ -125,7 +125,7 @@ func (c *converter) convertNodeState(node string) {
 // followUp is a command that must be given once Haven runs.
 type followUp struct {
 	command   string
-	unmanages bool // it stops Haven from managing a node or a group
+	unmanages bool // the command stops Haven from managing a node or a group
 }
 
 // addFollowUp adds a command to the plan, and warns about it.
@@ -209,7 +209,8 @@ func (c *converter) convertQuorum() {
 	}
 }
 
-// convertTwoNode sets whether one of two nodes continues without its peer at boot. Otherwise it always does.
+// convertTwoNode sets whether one of two nodes continues without its peer at boot. At any other time a node continues
+// without its peer.
 func (c *converter) convertTwoNode(votes settings, policy string) {
 	twoNode := parseBool(votes.get("two_node"), c.corosync == nil)
 	waits := parseBool(votes.get("wait_for_all"), true)

@@ -1,6 +1,6 @@
 // Package pacemaker converts a Pacemaker cluster: the output of cibadmin --query, and corosync.conf.
 //
-// Both files become trees of elements, which note what the converter reads. Whatever it has not read in the
+// Both files become trees of elements, which note what the converter reads. Whatever the converter has not read in the
 // end is reported, so nothing is dropped in silence. The meanings are those of "Pacemaker Explained" 2.1,
 // corosync.conf(5) and votequorum(5).
 //
@@ -37,7 +37,7 @@ type converter struct {
 	byID       map[string][]*primitive // what an id in a constraint stands for
 	relations  []relation
 	groups     []*havenGroup
-	groupNames map[string]bool // those in use, in lower case
+	groupNames map[string]bool // the names in use, in lower case
 
 	followUps []followUp // commands that restore what Haven keeps in its state, and not in its file
 	sbd       bool       // the nodes run sbd, which holds their watchdog
@@ -143,7 +143,7 @@ func (c *converter) reportUnread(e *element, attr string) {
 		return
 	}
 	if name == "utilization" && !c.options.differs("placement-strategy", "default") {
-		return // Pacemaker ignores it too
+		return // Pacemaker ignores utilization too
 	}
 	if !isIgnored(name, value) {
 		c.reportUnsupported(e, what+" has no equivalent in Haven", adviceOn(name))

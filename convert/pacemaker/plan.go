@@ -10,9 +10,9 @@ import (
 // buildPlan returns the handover from Pacemaker, and the rollback.
 //
 // In maintenance mode Pacemaker neither starts nor stops anything, also when it ends. Its unit has KillMode=process, so
-// services that its agents have started keep running in its control group. The drop-ins that it has written for
-// units are below /run. They set Restart=no, as Haven's do, and the rollback needs them. So they stay until
-// the next boot.
+// services that its agents have started keep running in its control group. The drop-ins that Pacemaker has written for
+// units are below /run. They set Restart=no, as Haven's do, and the rollback needs them. So the drop-ins stay until the
+// next boot.
 func (c *converter) buildPlan() changeover.Plan {
 	nodes := c.resourceNodes()
 	drbdHandover, drbdRollback := c.drbdSteps()
@@ -28,7 +28,7 @@ const (
 )
 
 // stopPacemaker returns the steps that end the cluster. Corosync ends last: no Pacemaker may see a loss of quorum,
-// which makes it fence, and makes sbd reset the node.
+// which makes Pacemaker fence, and makes sbd reset the node.
 func (c *converter) stopPacemaker(nodes []string) []changeover.Step {
 	release := changeover.Step{
 		Description: "Wait for Pacemaker to settle, then put it in maintenance mode. The resources keep running.",
@@ -92,8 +92,8 @@ func (c *converter) drbdSteps() (steps, rollback []changeover.Step) {
 	return steps, rollback
 }
 
-// adoptionSteps returns changeover.AdoptionSteps with the follow-up commands. Those that keep something from
-// running come as early as possible. The others come last, because they make the status a warning.
+// adoptionSteps returns changeover.AdoptionSteps with the follow-up commands. Commands that keep something from running
+// come as early as possible. The others come last, because they make the status a warning.
 func (c *converter) adoptionSteps() []changeover.Step {
 	first := changeover.FirstNode(&c.Cluster)
 	early := changeover.Step{

@@ -17,7 +17,7 @@ type use int
 const (
 	omitted       use = iota
 	asGroupMember     // a resource of a group
-	asSensor          // a check in place of the node attribute that it sets
+	asSensor          // a check in place of the node attribute that the primitive sets
 	asFenceDevice     // a fence device
 )
 
@@ -26,7 +26,7 @@ type primitive struct {
 	*element
 	id     string
 	agent  string   // class:provider:type, or class:type
-	group  *element // the group around it, if any
+	group  *element // the enclosing group, if any
 	clone  *element // likewise
 	meta   settings
 	params settings
@@ -36,12 +36,12 @@ type primitive struct {
 	resource   config.Resource
 	word       string         // the resource in a group's line
 	scores     map[string]int // of its location constraints, by node
-	havenGroup *havenGroup    // if it is in one
-	lost       bool           // Pacemaker may run it, but Haven will not
-	checked    bool           // a check stands for it
+	havenGroup *havenGroup    // nil if the primitive is in no group
+	lost       bool           // Pacemaker may run the primitive, but Haven will not
+	checked    bool           // a check replaces the primitive
 }
 
-// displayID returns the id by which an operator knows it.
+// displayID returns the id by which an operator knows the primitive.
 func (p *primitive) displayID() string { return cmp.Or(p.group, p.element).get("id") }
 
 // agentType returns the agent's name without class and provider.
@@ -58,7 +58,7 @@ func (p *primitive) isSensor() bool {
 
 func (p *primitive) isBannedFrom(node string) bool { return p.scores[node] < 0 }
 
-// isDisabled reports whether an operator has stopped it. A stopped group or clone stops all that is in it.
+// isDisabled reports whether an operator has stopped the primitive. A stopped group or clone stops all its members.
 func (p *primitive) isDisabled() bool {
 	stopped := func(role string) bool {
 		role = strings.ToLower(role)
@@ -231,8 +231,8 @@ func (p *primitive) consumeAll() {
 	p.consumeRuntimeSettings()
 }
 
-// consumeRuntimeSettings consumes the settings for placing and running a primitive. They do not apply to
-// one that Haven does not run in a group.
+// consumeRuntimeSettings consumes the settings for placing and running a primitive. They do not apply to a primitive
+// that Haven does not run in a group.
 func (p *primitive) consumeRuntimeSettings() {
 	for _, e := range p.ops {
 		e.consume()

@@ -1,9 +1,9 @@
 // Package atomicfile replaces files in one step: a reader finds the old content or the new, even if
 // the writer is killed or another one writes at the same time.
 //
-// The content goes to a hidden file in the same directory, whose name ends in ".new". That file is
-// then renamed; a killed writer leaves it behind. The directory must exist. A symbolic link is
-// replaced, not followed. The umask does not apply.
+// The content goes to a hidden file in the same directory, whose name ends in ".new". That file is then renamed; a
+// killed writer leaves the hidden file behind. The directory must exist. A symbolic link is replaced, not followed. The
+// umask does not apply.
 package atomicfile
 
 import (
@@ -13,8 +13,8 @@ import (
 	"path/filepath"
 )
 
-// Write replaces a file without waiting for the disk, so a power cut can leave it empty. That suits
-// files that matter only until the next boot. On error the file is unchanged.
+// Write replaces a file without waiting for the disk, so a power cut can leave the file empty. That suits files that
+// matter only until the next boot. On error the file is unchanged.
 func Write(path string, data []byte, mode fs.FileMode) error {
 	return replace(path, data, func(f *os.File) error { return f.Chmod(mode) })
 }

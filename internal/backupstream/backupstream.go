@@ -48,12 +48,13 @@ const (
 
 const (
 	connectTimeout = 5 * time.Second
-	// refusalDelay keeps a refused connection open. Their number is limited, so this limits the rate of handshakes.
+	// refusalDelay keeps a refused connection open. The number of connections is limited, so this limits the rate of
+	// handshakes.
 	refusalDelay = time.Second
 )
 
 // stallTimeout is how long each side waits for the other. A backup that cannot write may be blocking the primary's
-// commits. Tests shorten it.
+// commits. Tests shorten the timeout.
 var stallTimeout = 20 * time.Second
 
 // newConfig returns the TLS configuration for both sides.
@@ -82,7 +83,8 @@ func newConfig(unit, password string) (*tls.Config, error) {
 	}, nil
 }
 
-// Fetch sends a request to the daemon at an address, and writes the answer to w. It returns nil only if that is complete.
+// Fetch sends a request to the daemon at an address, and writes the answer to w. It returns nil only if the answer is
+// complete.
 func Fetch(ctx context.Context, at netip.AddrPort, unit, password string, request Request, w io.Writer) error {
 	dialer := net.Dialer{Timeout: connectTimeout}
 	raw, err := dialer.DialContext(ctx, "tcp", at.String())
@@ -183,7 +185,7 @@ func Serve(ctx context.Context, raw net.Conn, find func(unit string) (Source, bo
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
-		_, _ = conn.Read(make([]byte, 1)) // the client sends no more, so this returns when it is gone
+		_, _ = conn.Read(make([]byte, 1)) // the client sends no more, so Read returns when the client is gone
 		cancel()
 	}()
 
@@ -191,10 +193,10 @@ func Serve(ctx context.Context, raw net.Conn, find func(unit string) (Source, bo
 	if err := send(ctx, conn, source, Request(request[0])); err != nil {
 		frame = append(frame, err.Error()...)
 	}
-	_ = writeFrame(conn, frameEnd, frame) // without it the client fails too
+	_ = writeFrame(conn, frameEnd, frame) // without the last frame, the client fails too
 }
 
-// send passes on what the source writes. When it returns, the source has ended.
+// send passes on what the source writes. When send returns, the source has ended.
 func send(ctx context.Context, conn net.Conn, source Source, request Request) error {
 	r, w, err := os.Pipe()
 	if err != nil {

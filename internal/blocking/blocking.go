@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// Call returns f's result, or the context's cause as soon as that is done.
+// Call returns f's result, or the context's cause as soon as the context is done.
 func Call[T any](ctx context.Context, f func(context.Context) (T, error)) (T, error) {
 	type result struct {
 		value T

@@ -1,4 +1,4 @@
-// Package clock defines readings of the monotonic clocks as plain values. Package sysclock takes them.
+// Package clock defines readings of the monotonic clocks as plain values. Package sysclock takes the readings.
 package clock
 
 import (
@@ -52,7 +52,7 @@ func ReachedByMajority(times []Instant) Instant {
 	if len(times) == 0 {
 		return Instant{}
 	}
-	// The capacity keeps these on the stack; a coordinator calls this in every step.
+	// The capacity keeps the slices on the stack; a coordinator calls this function in every step.
 	boot := make([]time.Duration, 0, 8)
 	raw := make([]time.Duration, 0, 8)
 	wall := make([]int64, 0, 8)

@@ -1,7 +1,7 @@
 // Package diag keeps Haven's own words apart from the output of other programs.
 //
-// Output may contain a secret, and no pattern can find every secret. So it has a type of its own and travels in
-// fields of its own, and Hide removes it for read-only users and witnesses.
+// Output may contain a secret, and no pattern can find every secret. So output has a type of its own and travels in
+// fields of its own, and Hide removes output for read-only users and witnesses.
 //
 // An error says what has happened first, and quotes others after that. Errorf remembers where Haven's own part, the
 // cause, ends. Text of unknown origin, such as that of any other error, counts as Output.
@@ -78,7 +78,7 @@ func Of(err error) Message {
 // Sprintf formats a Message as Errorf formats an error.
 func Sprintf(format string, args ...any) Message { return Of(Errorf(format, args...)) }
 
-// Or returns the message with the given cause if it has only output.
+// Or returns the message with the given cause if the message has only output.
 func (m Message) Or(cause string) Message {
 	if m.Cause == "" && m.Output != "" {
 		m.Cause = cause

@@ -86,7 +86,7 @@ func (sys Sysfs) deviceOf(path string, info *unix.Stat_t) string {
 // device numbers that belong to no device.
 func btrfsSource(path string) (source string) {
 	path, _ = filepath.EvalSymlinks(path)       // an empty path is in no mount but the root
-	mounts, _ := mountinfo.Read(mountinfo.Self) // without it, the device is unknown
+	mounts, _ := mountinfo.Read(mountinfo.Self) // without the mounts, the device is unknown
 	var deepest mountinfo.Mount
 	for _, m := range mounts {
 		contains := strings.HasPrefix(path+"/", strings.TrimSuffix(m.Point, "/")+"/")
@@ -120,7 +120,7 @@ func (sys Sysfs) localDevices(name string) (local []string) {
 	return local
 }
 
-// below returns the block devices that one is built on directly. For a partition, that is the whole disk.
+// below returns the block devices that the named device is built on directly. For a partition, that is the whole disk.
 func (sys Sysfs) below(name string) (names []string) {
 	if whole := sys.wholeDisk(name); whole != name {
 		return []string{whole}
@@ -176,8 +176,9 @@ func (sys Sysfs) Label(d Disk) string {
 
 // completions returns a text that changes when a block device completes requests, even with an error.
 //
-// It consists of the milliseconds that the completed requests have taken. Their numbers would not do: the device mapper
-// of Linux 6.1 counts a request when it is submitted. A very quick request may add no time, which only causes a probe.
+// The text consists of the milliseconds that the completed requests have taken. The number of requests would not do:
+// the device mapper of Linux 6.1 counts a request when it is submitted. A very quick request may add no time, which
+// only causes a probe.
 func (sys Sysfs) completions(name string) string {
 	const reads, writes, discards, flushes = 3, 7, 14, 16
 	var times []string
@@ -189,7 +190,7 @@ func (sys Sysfs) completions(name string) string {
 	return strings.Join(times, " ")
 }
 
-// completionsBelow is completions for all devices that one is built on.
+// completionsBelow is completions for all devices that the named device is built on.
 func (sys Sysfs) completionsBelow(name string) string {
 	var all []string
 	for _, lower := range sys.stack(name)[1:] {
@@ -207,7 +208,7 @@ func (sys Sysfs) isWriting(name string) bool {
 	}
 	whole := sys.wholeDisk(name)
 	if sys.read(whole, "queue/iostats") == "0" {
-		return false // their completion would not be counted
+		return false // completed requests would not be counted
 	}
 	return sys.has(whole, "mq") || sys.has(whole, "dm")
 }

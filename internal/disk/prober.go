@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// proberName is the name of the child process that runs the probes. A thread that waits for a hung disk cannot be killed,
-// so in the daemon it would prevent a restart.
+// proberName is the name of the child process that runs the probes. A thread that waits for a hung disk cannot be
+// killed, so in the daemon such a thread would prevent a restart.
 const proberName = "haven-disk-test"
 
 // init makes any program that contains this package act as its prober.
@@ -29,7 +29,7 @@ type probePhase int
 
 const (
 	probeNone      probePhase = iota
-	probeRequested            // the prober has not begun it, which says nothing about the disk
+	probeRequested            // the prober has not begun the probe, which says nothing about the disk
 	probeWaiting
 	probeAnswered
 	probeFailed
@@ -133,7 +133,7 @@ func (p *childProber) startChild() error {
 	return nil
 }
 
-// followChild records the child's updates until it exits. Its unfinished probes then have no result.
+// followChild records the child's updates until the child exits. Its unfinished probes then have no result.
 func (p *childProber) followChild(cmd *exec.Cmd, updates *json.Decoder) {
 	var update probeUpdate
 	for updates.Decode(&update) == nil {

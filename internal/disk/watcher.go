@@ -7,7 +7,7 @@ const (
 	Interval = time.Second
 	// failedProbePause is the pause after a probe has failed. The kernel logs each I/O error.
 	failedProbePause = 10 * time.Second
-	// answerLifetime is how long the last answer of a disk counts as evidence, if no probe can renew it.
+	// answerLifetime is how long the last answer of a disk counts as evidence, if no probe can get a new answer.
 	answerLifetime = 10 * time.Second
 	// pathProbeDelay is how long a multipath device must leave requests waiting before its paths are probed.
 	pathProbeDelay = 3 * time.Second
@@ -37,7 +37,7 @@ type Watcher struct {
 // history is what the previous samples have shown about a disk.
 type history struct {
 	completions string
-	below       string     // the completions of the devices that it is built on
+	below       string     // the completions of the devices that the disk is built on
 	lastResult  probePhase // of the newest probe that has ended
 	sinceResult time.Duration
 	sinceAnswer time.Duration // since the disk has completed any request
@@ -121,7 +121,8 @@ func (w *Watcher) advance(d Disk, h *history) *history {
 	return h
 }
 
-// needsProbe reports whether the counters leave in doubt that the disk works. They include requests that have failed.
+// needsProbe reports whether the counters leave in doubt that the disk works. The counters include requests that have
+// failed.
 func (h *history) needsProbe() bool {
 	switch h.lastResult {
 	case probeAnswered:

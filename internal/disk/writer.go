@@ -57,7 +57,7 @@ type writerChild struct {
 func (w *Writer) TryWrite(dir string) error {
 	child, err := w.ensureChild()
 	if err != nil {
-		return errors.New("cannot start " + proberName + ": " + err.Error()) // its error number is not the directory's
+		return errors.New("cannot start " + proberName + ": " + err.Error()) // not wrapped: the errno is not about dir
 	}
 	_ = json.NewEncoder(child.requests).Encode(dir) // a child that has exited gives no answer
 	var errno unix.Errno

@@ -1,4 +1,5 @@
-// Package filewatch tells a poll of files when to look at them, so that it rarely wakes up while they do not change.
+// Package filewatch tells a program that polls files when to look, so that the program rarely wakes up while the files
+// do not change.
 package filewatch
 
 import (
@@ -81,7 +82,7 @@ func open(events Events, paths []string) *watcher {
 }
 
 func (w *watcher) close() {
-	_ = w.file.Close() // it may be nil or closed already
+	_ = w.file.Close() // the file may be nil or closed already
 }
 
 // arm watches each path for its next event, and reports whether that has worked. A lasting watch would wake the process

@@ -1,5 +1,5 @@
-// Package instance defines where a daemon's files are, so that haven and havend agree on it. A machine
-// may have several daemons, each for another cluster.
+// Package instance defines where a daemon's files are, so that haven and havend agree on the paths. A machine may have
+// several daemons, each for another cluster.
 package instance
 
 import (
@@ -23,8 +23,8 @@ const templateDir = "/var/lib/haven@"
 // validName matches names that need no escaping in a unit name, and are a valid user name after "haven-".
 var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,24}$`)
 
-// Choose returns the instance with the name, or else the one in dir or in $HAVEN_DIR. Without any of
-// these it is the user's own, if that has a key, and otherwise the default instance.
+// Choose returns the instance with the name, or else the one in dir or in $HAVEN_DIR. Without any of these it returns
+// the user's own instance, if that instance has a key, and otherwise the default instance.
 func Choose(name, dir string) (Instance, error) {
 	switch {
 	case name != "" && dir != "":
@@ -66,10 +66,10 @@ func ListNamed() (all []Instance) {
 	return all
 }
 
-// IsDefault reports whether it is havend.service, with its files in /etc, /var/lib and /run.
+// IsDefault reports whether the instance is havend.service, with its files in /etc, /var/lib and /run.
 func (i Instance) IsDefault() bool { return i == Instance{} }
 
-// Unit returns its systemd unit, or "" if haven run supervises it.
+// Unit returns the instance's systemd unit, or "" if haven run supervises the daemon.
 func (i Instance) Unit() string {
 	switch {
 	case i.IsDefault():
@@ -80,7 +80,7 @@ func (i Instance) Unit() string {
 	return ""
 }
 
-// TemplateUnit returns havend@NAME without ".service", or "" if it is not an instance of that template.
+// TemplateUnit returns havend@NAME without ".service", or "" if i is not an instance of that template.
 func (i Instance) TemplateUnit() string {
 	if i.Name == "" {
 		return ""
@@ -88,7 +88,7 @@ func (i Instance) TemplateUnit() string {
 	return "havend@" + i.Name
 }
 
-// Flags returns the flags that make haven and havend choose it.
+// Flags returns the flags that make haven and havend choose the instance.
 func (i Instance) Flags() []string {
 	switch {
 	case i.IsDefault():
@@ -101,7 +101,7 @@ func (i Instance) Flags() []string {
 
 func (i Instance) configDir() string { return cmp.Or(i.Dir, "/etc/haven") }
 
-// MakeDir makes the directory of its configuration and its key.
+// MakeDir makes the directory of the instance's configuration and key.
 func (i Instance) MakeDir() error {
 	if i.IsDefault() {
 		return os.MkdirAll(i.configDir(), 0o755)
@@ -116,29 +116,29 @@ func (i Instance) MakeDir() error {
 	return os.Chown(i.Dir, 0, 0)
 }
 
-// Config returns the path of its haven.toml.
+// Config returns the path of the instance's haven.toml.
 func (i Instance) Config() string { return filepath.Join(i.configDir(), "haven.toml") }
 
-// Key returns the path of its key file.
+// Key returns the path of the instance's key file.
 func (i Instance) Key() string { return filepath.Join(i.configDir(), "key") }
 
 // Listen returns the path of a file that may hold the default of havend --listen.
 func (i Instance) Listen() string { return filepath.Join(i.configDir(), "listen") }
 
-// SetupMarker returns the path of a file that exists while init or join makes it a node. The command keeps it
-// locked, so an unlocked file was left by an interrupted command.
+// SetupMarker returns the path of a file that exists while init or join makes the instance a node. The command keeps
+// the file locked, so an unlocked file was left by an interrupted command.
 func (i Instance) SetupMarker() string { return filepath.Join(i.configDir(), "unfinished") }
 
-// Log returns the path of its log, if haven join has started it without systemd.
+// Log returns the path of the daemon's log, if haven join has started the daemon without systemd.
 func (i Instance) Log() string { return filepath.Join(i.Dir, "log") }
 
-// HasStore reports whether it has a cluster's log, from which its daemon starts without a file.
+// HasStore reports whether the instance has a cluster's log, from which its daemon starts without a file.
 func (i Instance) HasStore() bool {
 	_, err := os.Stat(filepath.Join(i.StateDir(), "haven.db"))
 	return err == nil
 }
 
-// StateDir returns the directory of its copy of the cluster's log.
+// StateDir returns the directory of the instance's copy of the cluster's log.
 func (i Instance) StateDir() string {
 	if i.IsDefault() {
 		return "/var/lib/haven"
@@ -146,7 +146,8 @@ func (i Instance) StateDir() string {
 	return filepath.Join(i.Dir, "state")
 }
 
-// RunDir returns the directory of its runtime files. They record the boot ID, so it need not be emptied at boot.
+// RunDir returns the directory of the instance's runtime files. The files record the boot ID, so the directory need not
+// be emptied at boot.
 func (i Instance) RunDir() string {
 	switch {
 	case i.IsDefault():
@@ -157,5 +158,5 @@ func (i Instance) RunDir() string {
 	return filepath.Join(i.Dir, "run")
 }
 
-// Socket returns the path of its control socket.
+// Socket returns the path of the instance's control socket.
 func (i Instance) Socket() string { return filepath.Join(i.RunDir(), "haven.sock") }

@@ -83,7 +83,7 @@ func NewMessage(from, to, subject, body string) (*mail.Msg, error) {
 	}
 	m.Subject(subject)
 	m.SetDateWithValue(time.Now())
-	m.SetGenHeader("Auto-Submitted", "auto-generated") // so that no vacation program answers it (RFC 3834)
+	m.SetGenHeader("Auto-Submitted", "auto-generated") // so that no vacation program answers the mail (RFC 3834)
 	m.SetBodyString(mail.TypeTextPlain, body)
 	return m, nil
 }

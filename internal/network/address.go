@@ -23,7 +23,7 @@ type Address struct {
 	Peer      netip.Addr // the other end of a point-to-point link, if any
 	Broadcast netip.Addr // IPv4 only; may be zero
 	Label     string     // IPv4 only: the interface's name, or such as eth0:web; empty in a request: the name
-	Flags     uint32     // IFA_F_NOPREFIXROUTE and the others of rtnetlink(7); a request uses only that one
+	Flags     uint32     // IFA_F_NOPREFIXROUTE and the others of rtnetlink(7); a request uses only IFA_F_NOPREFIXROUTE
 	Metric    uint32     // of its prefix route
 	Scope     uint8      // RT_SCOPE_UNIVERSE (0) or another
 }
@@ -80,7 +80,7 @@ func (v *View) Select(test func(Address) bool) (found []Address) {
 	return found
 }
 
-// IsLocal reports whether the IP is this node's own. One that no interface has may still be, as 127.0.0.2 is.
+// IsLocal reports whether the IP is this node's own. An IP that no interface has may still be local, as 127.0.0.2 is.
 // An IPv6 address counts only after its duplicate address detection.
 func IsLocal(ip netip.Addr) (bool, error) {
 	v, err := Shared()
@@ -114,11 +114,11 @@ type Lifetime = func() (time.Duration, error)
 // Forever is the lifetime of an address that never expires.
 const Forever time.Duration = math.MaxInt64
 
-// AddAddress adds an address, or sets its lifetime if it is there. The view shows it when the call returns.
-// An IPv6 address works at once, without duplicate address detection. It is deprecated from the start, so
-// the node prefers other source addresses.
+// AddAddress adds an address, or sets its lifetime if the address exists. The view shows the address when the call
+// returns. An IPv6 address works at once, without duplicate address detection. An IPv6 address is also deprecated from
+// the start, so the node prefers other source addresses.
 //
-// It is a renewal, and so an own message: see Renew.
+// The request is the same as a renewal, so this package builds the netlink message itself: see Renew.
 func (v *View) AddAddress(a Address, lifetime Lifetime) (err error) {
 	v.expect(a, false)
 	v.Renew([]Address{a}, lifetime, func(_ int, refusal error) { err = refusal })
@@ -157,7 +157,7 @@ func (v *View) expect(a Address, removal bool) {
 func (v *View) applyOwnChange(a Address, removal, succeeded bool) {
 	v.reading.Lock()
 	defer v.reading.Unlock()
-	_ = v.catchUp() // on error the view stays stale, and the next Sync reports it
+	_ = v.catchUp() // on error the view stays stale, and the next Sync reports the error
 	at := addressKey{a.IP, a.Index}
 	v.mu.Lock()
 	_, eventPending := v.expected[at]
@@ -182,7 +182,7 @@ func (v *View) applyOwnChange(a Address, removal, succeeded bool) {
 
 // parseAddress reads a struct ifaddrmsg. The IP is zero for families other than IPv4 and IPv6.
 //
-// Own parser: that of package netlink is not exported, and omits the metric.
+// The message is parsed by hand, because the parser of package netlink is not exported, and omits the metric.
 func parseAddress(b []byte) Address {
 	if len(b) < unix.SizeofIfAddrmsg || b[0] != unix.AF_INET && b[0] != unix.AF_INET6 {
 		return Address{}

@@ -59,14 +59,15 @@ func (v *View) publish(c Change) {
 	}
 }
 
-// eventQueueSize is the size of the kernel's queue of events, in bytes. It holds those of about 5,000
-// addresses, and takes memory only while they wait.
+// eventQueueSize is the size of the kernel's queue of events, in bytes. The queue holds the events of about 5,000
+// addresses, and takes memory only while events wait.
 const eventQueueSize = 2 << 20
 
 // openEvents opens the socket that receives events.
 //
-// Own socket: the subscriptions of package netlink take no filter, so each renewal and each route of a routing daemon
-// would wake the process. They also deliver through channels, so Sync could not tell when it has all events.
+// This package opens the socket itself, because the subscriptions of package netlink take no filter, so each renewal
+// and each route of a routing daemon would wake the process. The subscriptions also deliver through channels, so Sync
+// could not tell when it has all events.
 func (v *View) openEvents() (err error) {
 	v.events, err = rawnetlink.Open(unix.NETLINK_ROUTE, netns.None())
 	if err != nil {
@@ -81,7 +82,7 @@ func (v *View) openEvents() (err error) {
 		unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR, unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV6_ROUTE)
 }
 
-// program is classic BPF, which the kernel runs for each event before it queues it (socket(7), SO_ATTACH_FILTER).
+// program is classic BPF, which the kernel runs for each event before queuing the event (socket(7), SO_ATTACH_FILTER).
 type program = []bpf.Instruction
 
 var (

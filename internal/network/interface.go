@@ -13,13 +13,13 @@ import (
 	"haven/internal/rawnetlink"
 )
 
-// Interface is a network interface at one moment. It must not be modified. The index identifies it:
-// a renamed interface keeps its index, and one that is made again usually gets another.
+// Interface is a network interface at one moment. It must not be modified. The index identifies the interface: a
+// renamed interface keeps its index, and one that is made again usually gets another.
 type Interface struct {
 	Index    int
 	Name     string
 	AltNames []string
-	MAC      net.HardwareAddr // empty if it has none
+	MAC      net.HardwareAddr // empty if the interface has none
 	MTU      int
 	Flags    uint32 // IFF_UP and the others of netdevice(7)
 }
@@ -71,7 +71,8 @@ func (v *View) Settled(index int) *Interface {
 // It waits for a change that the kernel has begun. So an answer that the kernel gave in between was about this state.
 func (v *View) Unchanged(i *Interface) bool { return v.queryInterface(i.Index) == i }
 
-// queryInterface asks the kernel about an interface, and returns it as the events up to then show it.
+// queryInterface asks the kernel about an interface, and returns the interface's state after all events up to that
+// moment.
 func (v *View) queryInterface(index int) *Interface {
 	// Any change arrives as an event, even if the query fails.
 	_ = v.library.do(func(h *netlink.Handle) error {

@@ -15,7 +15,7 @@ func (v *View) RetryNeighbour(f Flow) bool {
 		return false
 	}
 
-	// Own message: package netlink cannot ask for one entry, only list the whole table.
+	// The message is built by hand, because package netlink cannot ask for one entry, only list the whole table.
 	query := nl.NewNetlinkRequest(unix.RTM_GETNEIGH, 0)
 	query.AddData(&netlink.Ndmsg{Family: family(f.To), Index: uint32(r.Index)})
 	query.AddData(nl.NewRtAttr(unix.NDA_DST, f.To.AsSlice()))

@@ -12,11 +12,11 @@ import (
 	"haven/internal/rawnetlink"
 )
 
-// Renew sets the lifetime of addresses as AddAddress does, a hundred with each system call. It allocates
-// nothing and wakes no subscriber. It calls failed, which must not use the view, for each that it could not renew.
+// Renew sets the lifetime of addresses as AddAddress does, a hundred with each system call. It allocates nothing and
+// wakes no subscriber. It calls failed, which must not use the view, for each address that could not be renewed.
 //
-// Own messages: package netlink would reset an address's metric, and has no batches. It takes nine times as long for
-// 1,000 addresses (BenchmarkRenew, BenchmarkRenewByLibrary).
+// The messages are built by hand, because package netlink would reset an address's metric, and has no batches. That
+// package takes nine times as long for 1,000 addresses (BenchmarkRenew, BenchmarkRenewByLibrary).
 func (v *View) Renew(addresses []Address, lifetime Lifetime, failed func(i int, err error)) {
 	v.changing.Lock()
 	defer v.changing.Unlock()

@@ -29,7 +29,7 @@ type Route struct {
 	Index    int        // of the interface; 0 in a request: the kernel chooses
 	Table    uint32     // 0 in a request: the main table
 	Metric   uint32
-	Protocol uint8 // who has added it; requests always use the constant Protocol
+	Protocol uint8 // who has added the route; requests always use the constant Protocol
 	Type     uint8 // RTN_UNICAST, RTN_LOCAL or another; requests always use RTN_UNICAST
 	Dead     bool  // no next hop has a carrier
 }
@@ -38,14 +38,15 @@ type Route struct {
 type Flow struct {
 	To    netip.Addr
 	From  netip.Addr // one of the node's addresses; may be zero
-	Index int        // the interface that they must leave by; 0: any. With From, IPv6 only prefers it.
+	Index int        // the outgoing interface; 0: any. With From, IPv6 treats Index only as a preference.
 }
 
 // RouteTo asks the kernel which route it takes for a flow, as ip route get fibmatch does. Policy rules
 // apply, and the size of the tables does not matter. found is false if there is none, or one that rejects.
 //
-// Own message: a failover asks several times for each address. With netlink.RouteGetWithOptions, 1,000 addresses take
-// nearly twice as long to start (BenchmarkManyAddresses in agents/address).
+// The message is built by hand, because a failover asks several times for each address. With
+// netlink.RouteGetWithOptions, 1,000 addresses take nearly twice as long to start (BenchmarkManyAddresses in
+// agents/address).
 func (v *View) RouteTo(f Flow) (r Route, found bool, err error) {
 	header := &nl.RtMsg{RtMsg: unix.RtMsg{
 		Family: family(f.To), Dst_len: uint8(f.To.BitLen()), Src_len: uint8(f.From.BitLen()),
@@ -94,7 +95,8 @@ func (v *View) InterfaceTo(to netip.Addr) string {
 
 // MainRoutes returns the IPv4 routes of the main table that have a protocol, such as RTPROT_STATIC.
 //
-// Own message: package netlink filters in the process, and a router may have a million other routes.
+// The message is built by hand, because package netlink filters in the process, and a router may have a million other
+// routes.
 func MainRoutes(protocol uint8) (routes []Route, err error) {
 	socket, err := rawnetlink.Open(unix.NETLINK_ROUTE, netns.None())
 	if err != nil {
@@ -117,8 +119,8 @@ func MainRoutes(protocol uint8) (routes []Route, err error) {
 	return routes, nil
 }
 
-// AddRoute adds a route behind any others with its destination and metric, so it never replaces one.
-// added is false if it is there already.
+// AddRoute adds a route behind any others with its destination and metric, so it never replaces one. added is false if
+// the route exists already.
 func (v *View) AddRoute(r Route) (added bool, err error) {
 	return v.createRoute(unix.NLM_F_APPEND, r, nil)
 }
@@ -134,8 +136,8 @@ func (v *View) createRoute(flags int, r Route, lifetime Lifetime) (added bool, e
 // maxRouteLifetime stands for Forever: a route that is permanent cannot be given a lifetime later.
 const maxRouteLifetime = 200 * 24 * time.Hour
 
-// PreferRoute is like AddRoute, but puts an IPv4 route before the others with its destination and metric. An IPv6
-// route gets the lifetime, also if it is there already. IPv4 routes have none.
+// PreferRoute is like AddRoute, but puts an IPv4 route before the others with its destination and metric. An IPv6 route
+// gets the lifetime, even if the route exists already. IPv4 routes have no lifetime.
 func (v *View) PreferRoute(r Route, lifetime Lifetime) (added bool, err error) {
 	if r.To.Addr().Is4() {
 		lifetime = nil
@@ -143,13 +145,14 @@ func (v *View) PreferRoute(r Route, lifetime Lifetime) (added bool, err error) {
 	return v.createRoute(0, r, lifetime)
 }
 
-// HasRoute reports whether exactly that IPv4 route of Haven's is there and could be added now. It asks to add the
-// route without permission to create it, so the size of the table does not matter. IPv6 would create it all the same.
+// HasRoute reports whether exactly that IPv4 route of Haven's exists and could be added now. It asks to add the route
+// without permission to create it, so the size of the table does not matter. For IPv6 the kernel would create the route
+// anyway.
 func (v *View) HasRoute(r Route) bool {
 	return r.To.Addr().Is4() && errors.Is(v.changeRoute(unix.RTM_NEWROUTE, 0, r, nil), unix.EEXIST)
 }
 
-// RemoveRoute removes a route that Haven has added, and never another. One that is not there is no error.
+// RemoveRoute removes a route that Haven has added, and never another. A missing route is not an error.
 func (v *View) RemoveRoute(r Route) error {
 	err := v.changeRoute(unix.RTM_DELROUTE, 0, r, nil)
 	if errors.Is(err, unix.ESRCH) || errors.Is(err, unix.ENODEV) {
@@ -158,8 +161,8 @@ func (v *View) RemoveRoute(r Route) error {
 	return err
 }
 
-// RemoveLocalRoute removes the route by which the node receives the packets for one of its addresses. The kernel makes
-// it again only when the address is added.
+// RemoveLocalRoute removes the route by which the node receives the packets for one of its addresses. The kernel
+// creates the route again only when the address is added.
 func (v *View) RemoveLocalRoute(ip netip.Addr, index int) error {
 	local := &netlink.Route{
 		Dst: ipNet(ip, ip.BitLen()), LinkIndex: index,
@@ -170,8 +173,8 @@ func (v *View) RemoveLocalRoute(ip netip.Addr, index int) error {
 
 // changeRoute adds or removes one of Haven's routes.
 //
-// Own message: package netlink can neither give a route a lifetime nor send the request of HasRoute. It also hides the
-// port of its socket, by which eventFilter drops the events of these changes.
+// The message is built by hand, because package netlink can neither give a route a lifetime nor send the request of
+// HasRoute. That package also hides the port of its socket, by which eventFilter drops the events of these changes.
 func (v *View) changeRoute(kind, flags int, r Route, lifetime Lifetime) error {
 	header := nl.NewRtMsg()
 	header.Family = family(r.To.Addr())
@@ -211,7 +214,7 @@ const deadHop = unix.RTNH_F_DEAD | unix.RTNH_F_LINKDOWN
 
 // parseRoute reads a struct rtmsg. To is zero for families other than IPv4 and IPv6.
 //
-// Own parser: that of package netlink is not exported.
+// The message is parsed by hand, because the parser of package netlink is not exported.
 func parseRoute(b []byte) Route {
 	if len(b) < unix.SizeofRtMsg || b[0] != unix.AF_INET && b[0] != unix.AF_INET6 {
 		return Route{}

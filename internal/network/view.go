@@ -1,9 +1,9 @@
-// Package network is the daemon's view of this node's interfaces and addresses, and its way to change
-// addresses and routes. It uses vishvananda/netlink; each message that it builds or reads itself says why.
+// Package network is the daemon's view of this node's interfaces and addresses, and its way to change addresses and
+// routes. It uses vishvananda/netlink; wherever a message is built or parsed by hand instead, a comment says why.
 //
-// A [View] reads interfaces and addresses once, and then follows the kernel's events. If events are lost,
-// it reads them again. So a lookup costs no system call, and may be a moment behind the kernel.
-// Call [View.Sync] first if a decision depends on the answer.
+// A [View] reads interfaces and addresses once, and then follows the kernel's events. If events are lost, the view
+// reads everything again. So a lookup costs no system call, and may be a moment behind the kernel. Call [View.Sync]
+// first if a decision depends on the answer.
 //
 // Routes are not kept, because a router has a million. [View.RouteTo] asks the kernel for one.
 package network
@@ -35,12 +35,13 @@ type View struct {
 	stale   bool     // events were lost, and the tables are not read again yet
 	closed  bool
 
-	// changing is held from the choice of a lifetime until the kernel has it, so that a waiting request does not
-	// carry an old one. It is also held during dumps, so that the view's own changes never interrupt them.
+	// changing is held from the choice of a lifetime until the kernel has the request, so that a waiting request does
+	// not carry an old lifetime. The lock is also held during dumps, so that the view's own changes never interrupt a
+	// dump.
 	changing sync.Mutex
 	library  *client
-	changes  *rawnetlink.Socket // for own messages that make changes, and for dumps
-	queries  *rawnetlink.Socket // for the others, so that a renewal never waits behind them
+	changes  *rawnetlink.Socket // for hand-built messages that make changes, and for dumps
+	queries  *rawnetlink.Socket // for other hand-built messages, so that a renewal never waits behind a query
 
 	mu sync.Mutex
 	tables
@@ -53,8 +54,8 @@ var shared struct {
 	view *View
 }
 
-// Shared returns the view that all parts of this process use. The first call that succeeds opens it, and
-// nobody closes it.
+// Shared returns the view that all parts of this process use. The first call that succeeds opens the view, which is
+// never closed.
 func Shared() (v *View, err error) {
 	shared.Lock()
 	defer shared.Unlock()
@@ -109,7 +110,7 @@ func (v *View) Close() {
 	v.reading.Lock()
 	v.closed = true
 	v.reading.Unlock()
-	_ = v.poller.Close() // nothing is written to it
+	_ = v.poller.Close() // nothing is written to the poller
 	v.events.Close()
 	v.changes.Close()
 	v.queries.Close()
@@ -131,7 +132,7 @@ func (v *View) follow() {
 	}
 }
 
-// maxDumps is how often one Sync reads the tables, if changes keep interrupting it.
+// maxDumps is how often one Sync reads the tables, if changes keep interrupting the dump.
 const maxDumps = 8
 
 // Sync makes the view at least as new as the moment of the call. It usually takes one system call. After an
@@ -169,8 +170,8 @@ func (v *View) catchUp() error {
 		case dumps == maxDumps:
 			return errors.New("read interfaces and addresses: they change faster than they can be read")
 		default:
-			// Only now, with an empty queue, does the kernel deliver events again. Those that come during
-			// the dumps are applied afterwards, and in their order lead to the same state.
+			// Only now, with an empty queue, does the kernel deliver events again. Events that come during the dumps
+			// are applied afterwards, and in their order lead to the same state.
 			dumps++
 			if err := v.readTables(); err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
 				return fmt.Errorf("read interfaces and addresses: %w", err)
@@ -181,8 +182,8 @@ func (v *View) catchUp() error {
 
 // dumpTables reads all interfaces and addresses.
 //
-// Own messages: netlink.AddrList omits an address's metric. netlink.LinkList always asks for the virtual functions of
-// each interface, and the reply for one with hundreds of them does not fit into an attribute.
+// The messages are built by hand, because netlink.AddrList omits an address's metric. netlink.LinkList always asks for
+// the virtual functions of each interface, and the reply for one with hundreds of them does not fit into an attribute.
 func (v *View) dumpTables() (tables, error) {
 	const skipStatistics = 1 << 3 // RTEXT_FILTER_SKIP_STATS
 	links := nl.NewNetlinkRequest(unix.RTM_GETLINK, unix.NLM_F_DUMP)
@@ -222,7 +223,7 @@ func (v *View) readTables() error {
 	return nil
 }
 
-// apply applies an event, and tells the subscribers what it has changed.
+// apply applies an event, and tells the subscribers what the event has changed.
 func (v *View) apply(m syscall.NetlinkMessage) {
 	v.mu.Lock()
 	c, changed := v.tables.apply(m.Header.Type, m.Data)
@@ -230,7 +231,7 @@ func (v *View) apply(m syscall.NetlinkMessage) {
 		at := addressKey{c.Prefix.Addr(), c.Index}
 		removal, expected := v.expected[at]
 		c.Own = expected && removal == c.Removed
-		if c.Own || changed || c.Removed { // else it is the late event of an address that is being removed
+		if c.Own || changed || c.Removed { // otherwise this is the late event of an address that is being removed
 			delete(v.expected, at)
 		}
 	}

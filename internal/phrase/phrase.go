@@ -113,7 +113,7 @@ func Truncate(text string, limit int) string {
 	return strings.ToValidUTF8(text[:limit], "") + "…"
 }
 
-// Shorten puts a text on one line of at most n characters. It ends with an ellipsis if it was cut.
+// Shorten puts a text on one line of at most n characters. A text that was cut ends with an ellipsis.
 func Shorten(text string, n int) string {
 	r := []rune(strings.Join(strings.Fields(text), " "))
 	if len(r) <= n {

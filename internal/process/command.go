@@ -24,8 +24,8 @@ type Command struct {
 	Stdin string
 	// StdinFile and StdoutFile, if not nil, are the program's standard input and output, for streams. The caller closes them.
 	StdinFile, StdoutFile *os.File
-	// Daemonizes means that the program's children are meant to stay, as after a start. The output
-	// then goes to a file, which they can keep open.
+	// Daemonizes means that the program's children are meant to stay, as after a start. The output then goes to a file,
+	// which the children can keep open.
 	Daemonizes bool
 	// SeparateStdout captures standard output separately, in Output.Stdout. The interleaving with
 	// standard error in Output.All is then approximate.
@@ -38,8 +38,8 @@ type Command struct {
 
 // Output is the result of a finished program.
 type Output struct {
-	Exit   int    // exit code; 128 + n when signal n ended it
-	Killed bool   // a signal has ended it
+	Exit   int    // exit code; 128 + n when signal n ended the program
+	Killed bool   // a signal has ended the program
 	Stdout string // at most the first and last 32 KiB; set only with Command.SeparateStdout
 	All    string // standard output and error in the order written, cut the same way
 }

@@ -13,9 +13,9 @@ import (
 // execTimeout is how long a process may take to load a program before its environment counts as empty.
 const execTimeout = time.Second
 
-// Environment returns the variables with which a process has started its program, each ended by a zero byte. They
-// read as empty during execve(2), so it waits up to a second for the end of that. Errors are those of reading
-// /proc.
+// Environment returns the variables with which a process has started its program, each ended by a zero byte. The
+// variables read as empty during execve(2), so Environment waits up to a second for the end of that call. Errors are
+// those of reading /proc.
 func Environment(pid int) ([]byte, error) {
 	dir := "/proc/" + strconv.Itoa(pid)
 	begin := time.Now()

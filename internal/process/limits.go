@@ -26,7 +26,7 @@ func IsNearForkLimit() bool {
 
 // lacksTasks compares the number of the machine's tasks (proc_loadavg(5)) with the kernel's limits.
 func lacksTasks(root string) bool {
-	load, _ := os.ReadFile(path.Join(root, "proc/loadavg")) // without it nothing is known
+	load, _ := os.ReadFile(path.Join(root, "proc/loadavg")) // without the file, nothing is known
 	_, rest, _ := strings.Cut(string(load), "/")
 	total, _, _ := strings.Cut(rest, " ")
 	tasks, err := strconv.Atoi(total)
@@ -58,9 +58,10 @@ func controlGroupLacksTasks(root string) bool {
 	}
 }
 
-// pidsControlGroup returns where the controller pids is usually mounted, and this process's absolute path in it.
+// pidsControlGroup returns where the controller pids is usually mounted, and this process's absolute path in that
+// hierarchy.
 func pidsControlGroup(root string) (mount, group string) {
-	memberships, _ := os.ReadFile(path.Join(root, "proc/self/cgroup")) // without it only the topmost group is checked
+	memberships, _ := os.ReadFile(path.Join(root, "proc/self/cgroup")) // on error only the topmost group is checked
 	for line := range strings.Lines(string(memberships)) {
 		_, rest, _ := strings.Cut(strings.TrimSpace(line), ":")
 		controllers, name, _ := strings.Cut(rest, ":")
@@ -81,11 +82,11 @@ func lacksMemory() bool {
 	if err != nil {
 		return IsShortage(err)
 	}
-	_ = unix.Munmap(mapping) // it has just been mapped
+	_ = unix.Munmap(mapping) // the memory has just been mapped
 	return false
 }
 
-// readNumber reads a file with one number. ok is false if it is missing or has a word, such as "max".
+// readNumber reads a file with one number. ok is false if the file is missing or has a word, such as "max".
 func readNumber(file string) (n int, ok bool) {
 	text, _ := os.ReadFile(file)
 	n, err := strconv.Atoi(strings.TrimSpace(string(text)))

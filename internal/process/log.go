@@ -12,9 +12,9 @@ import (
 // LogLimit is the size in bytes above which a service's log is emptied.
 const LogLimit = 4 << 20
 
-// BoundLogs truncates each file that paths returns whenever it exceeds LogLimit, until the context
-// ends. It looks once a second, and far more often while a file keeps filling. If it is given the directories of the
-// files, it waits for a write in them instead; see filewatch.Ticks. The writers must append. It blocks if a file
+// BoundLogs truncates each file that paths returns whenever it exceeds LogLimit, until the context ends. It looks once
+// a second, and far more often while a file keeps filling. If dirs has the directories of the files, BoundLogs waits
+// for a write in those directories instead; see filewatch.Ticks. The writers must append. BoundLogs blocks if a file
 // system hangs.
 //
 // A pipe would be an exact bound, but it breaks when the daemon ends, and services outlive the daemon.

@@ -33,8 +33,8 @@ func Await(ctx context.Context, limit time.Duration, done func() (bool, error)) 
 	}
 }
 
-// UntilTick returns the time until the next multiple of period on the wall clock that is at least half a period
-// away. Periodic work that waits for it runs together, also on different nodes: a wake-up costs more than most such
+// UntilTick returns the time until the next multiple of period on the wall clock that is at least half a period away.
+// Periodic work that waits for such a tick runs together, also on different nodes: a wake-up costs more than most such
 // work. A step of the clock changes only the phase.
 func UntilTick(period time.Duration) time.Duration {
 	now := time.Now()

@@ -13,7 +13,7 @@ func Quote(words ...string) string {
 	quoted := make([]string, len(words))
 	for i, w := range words {
 		switch {
-		case plainWord.MatchString(w) && (i > 0 || !strings.Contains(w, "=")): // else it would set a variable
+		case plainWord.MatchString(w) && (i > 0 || !strings.Contains(w, "=")): // a leading a=b would set a variable
 			quoted[i] = w
 		case strings.Contains(w, "'") && !strings.ContainsAny(w, "\"$`\\!"):
 			quoted[i] = `"` + w + `"`

@@ -66,7 +66,7 @@ func WhyNotRunnableAs(path, user string) (where, reason string) {
 		return path, err.Error()
 	}
 
-	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0) // it may have become a pipe
+	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0) // the file may have become a pipe
 	if err != nil {
 		return "", ""
 	}
@@ -87,7 +87,7 @@ func WhyNotRunnableAs(path, user string) (where, reason string) {
 func checkInterpreter(path, line, user string) (where, reason string) {
 	words := strings.Fields(line)
 	if len(words) == 0 {
-		return "", "" // the shell runs it
+		return "", "" // the shell runs the script
 	}
 	// Perl and others tolerate a carriage return after an argument; shells do not.
 	if strings.HasSuffix(line, "\r") && (len(words) == 1 || strings.HasSuffix(words[0], "sh")) {

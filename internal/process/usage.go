@@ -16,8 +16,8 @@ type Usage struct {
 	CPU   time.Duration
 }
 
-// UsageIn sums up the Usage of the processes whose working directory is dir, and of the process pid. Either may be zero.
-// It fails if it may not read that of pid, which needs CAP_SYS_PTRACE for another user's process.
+// UsageIn sums up the Usage of the processes whose working directory is dir, and of the process pid. Either may be
+// zero. It fails if it may not read the usage of pid, which needs CAP_SYS_PTRACE for another user's process.
 func UsageIn(dir string, pid int) (sum Usage, err error) {
 	pids, err := PIDs()
 	if err != nil {
@@ -36,7 +36,7 @@ func UsageIn(dir string, pid int) (sum Usage, err error) {
 		if errors.Is(err, os.ErrPermission) || IsShortage(err) {
 			return sum, err
 		}
-		sum.Bytes += usage.Bytes // it is zero if the process has just ended
+		sum.Bytes += usage.Bytes // usage is zero if the process has just ended
 		sum.CPU += usage.CPU
 	}
 	return sum, nil

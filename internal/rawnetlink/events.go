@@ -33,7 +33,7 @@ func (s *Socket) Subscribe(filter []bpf.Instruction, groups ...int) error {
 	return nil
 }
 
-// SetQueueSize sets the size of the kernel's queue, in bytes. Without CAP_NET_ADMIN, net.core.rmem_max limits it.
+// SetQueueSize sets the size of the kernel's queue, in bytes. Without CAP_NET_ADMIN, net.core.rmem_max limits the size.
 func (s *Socket) SetQueueSize(size int) {
 	if err := unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, size); err != nil {
 		_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, size) // a short queue only loses events sooner
@@ -49,7 +49,7 @@ func (s *Socket) Receive() ([]syscall.NetlinkMessage, error) {
 }
 
 // Poller returns a duplicate of the socket, on which the caller can wait for events without receiving them. The caller
-// closes it.
+// closes the duplicate.
 func (s *Socket) Poller() (*os.File, error) {
 	fd, err := unix.FcntlInt(uintptr(s.fd), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {

@@ -71,14 +71,14 @@ func (s *Socket) Close() {
 func (s *Socket) Port() uint32 { return s.port }
 
 // FilterDumps makes the kernel apply the filters in the header of a dump request (NETLINK_GET_STRICT_CHK). Kernels
-// before 4.20 ignore them, so the caller must filter too.
+// before 4.20 ignore the filters, so the caller must filter too.
 func (s *Socket) FilterDumps() {
 	_ = unix.SetsockoptInt(s.fd, unix.SOL_NETLINK, unix.NETLINK_GET_STRICT_CHK, 1)
 }
 
-// Execute sends a request, and passes the body of each reply to each until that returns false. each may be nil, and
-// must not keep the body. A request without a reply needs NLM_F_ACK. The kernel's refusal is a unix.Errno; a dump may
-// also fail with nl.ErrDumpInterrupted.
+// Execute sends a request, and passes the body of each reply to the function each, until each returns false. each may
+// be nil, and must not keep the body. A request without a reply needs NLM_F_ACK. The kernel's refusal is a unix.Errno;
+// a dump may also fail with nl.ErrDumpInterrupted.
 func (s *Socket) Execute(request *nl.NetlinkRequest, each func(body []byte) bool) error {
 	body := request.Serialize()[unix.SizeofNlMsghdr:]
 	result := ErrNoReply
@@ -109,7 +109,7 @@ func (s *Socket) Execute(request *nl.NetlinkRequest, each func(body []byte) bool
 const MaxBatch = 100
 
 // Batch sends n requests of one type with one system call, and allocates nothing while they succeed. appendBody appends
-// what follows the header of the i-th. refused is called for each that the kernel refuses.
+// what follows the header of the i-th request. refused is called for each request that the kernel refuses.
 func (s *Socket) Batch(
 	kind, flags uint16, n int, appendBody func(b []byte, i int) []byte, refused func(i int, err error),
 ) error {

@@ -75,12 +75,12 @@ func hasACL(path string) bool {
 
 // resolvedPath is a path, split at the first directory that another user can change.
 type resolvedPath struct {
-	safe string   // that directory, or else the whole path; without links
-	rest []string // the names after it
+	safe string   // the directory of the split, or else the whole path; without links
+	rest []string // the names after safe
 	exposure
 }
 
-// follow follows a path for as long as only root can change where it leads.
+// follow follows a path for as long as only root can change where the path leads.
 func follow(path string) (resolvedPath, error) {
 	if !filepath.IsAbs(path) {
 		dir, err := os.Getwd()
@@ -127,8 +127,8 @@ func follow(path string) (resolvedPath, error) {
 	return r, nil
 }
 
-// protectedByStickyBit reports whether an entry belongs to root in a sticky directory such as /tmp, where others
-// cannot replace it.
+// protectedByStickyBit reports whether an entry belongs to root in a sticky directory such as /tmp, where others cannot
+// replace the entry.
 func protectedByStickyBit(dir, entry *unix.Stat_t) bool {
 	sticky := dir.Mode&unix.S_ISVTX != 0 && ownedByRoot(dir)
 	hardLinked := entry.Mode&unix.S_IFMT != unix.S_IFDIR && entry.Nlink != 1
@@ -162,8 +162,8 @@ func CheckProtected(path string) error {
 	return nil
 }
 
-// Resolve returns path without its symbolic links. The path need not exist. exposed is true if another
-// user can still change where it leads; then only Open is free of races.
+// Resolve returns path without its symbolic links. The path need not exist. exposed is true if another user can still
+// change where the path leads; then only Open is free of races.
 func Resolve(path string) (real string, exposed bool, err error) {
 	r, err := follow(path)
 	if err != nil {
@@ -199,11 +199,11 @@ func Open(path string, flag int, mode fs.FileMode) (*os.File, error) {
 	if err != nil {
 		return nil, &fs.PathError{Op: "open", Path: path, Err: err}
 	}
-	_ = unix.SetNonblock(fd, false) // a program may inherit it; fails only with O_PATH
+	_ = unix.SetNonblock(fd, false) // a program may inherit the descriptor; fails only with O_PATH
 	return os.NewFile(uintptr(fd), path), nil
 }
 
-// open opens the rest name by name, so that none can be exchanged between its check and its use.
+// open opens the rest of the path name by name, so that no entry can be exchanged between its check and its use.
 func (r resolvedPath) open(flag int, mode uint32) (int, error) {
 	fd, err := unix.Open(r.safe, unix.O_PATH|unix.O_CLOEXEC, 0)
 	path := r.safe
@@ -242,7 +242,7 @@ func describeUnsafeEntry(dir int, name string, fd int) string {
 	var named unix.Stat_t
 	err := unix.Fstatat(dir, name, &named, unix.AT_SYMLINK_NOFOLLOW)
 	if fd >= 0 && (err != nil || !isSameFile(fd, &named)) {
-		return "being replaced" // perhaps it was a hard link a moment ago
+		return "being replaced" // perhaps the entry was a hard link a moment ago
 	}
 	switch kind := named.Mode & unix.S_IFMT; {
 	case err != nil, kind == unix.S_IFDIR:

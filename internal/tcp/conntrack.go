@@ -20,7 +20,7 @@ import (
 // peers have had the time to reply. Such an entry takes this host for the client, so a firewall would drop the peer's
 // next SYN from the same port as invalid, for 10 s to 5 min. NFS clients reconnect from the same port.
 //
-// Own messages: package netlink deletes an entry only by reading the whole table.
+// The messages are built by hand, because package netlink deletes an entry only by reading the whole table.
 func ForgetTickles(connections []Connection) error {
 	if trackedConnections() == 0 {
 		return nil
@@ -32,7 +32,7 @@ func ForgetTickles(connections []Connection) error {
 	defer socket.Close()
 
 	for _, c := range connections {
-		// The kernel finds an entry by either direction. One that the peer has begun belongs to a live connection.
+		// The kernel finds an entry by either direction. An entry that the peer has begun belongs to a live connection.
 		begunHere := false
 		err := socket.Execute(c.entryRequest(nl.IPCTNL_MSG_CT_GET), func(message []byte) bool {
 			source, _ := parseTuple(trackedEntry(message)[nl.CTA_TUPLE_ORIG])
@@ -87,7 +87,7 @@ func trackedConnections() uint64 {
 	return count
 }
 
-// parseTuple returns the ends of one direction of a tracked connection. They are invalid if it is malformed.
+// parseTuple returns the ends of one direction of a tracked connection. Both are invalid if b is malformed.
 func parseTuple(b []byte) (source, destination netip.AddrPort) {
 	tuple := attributes(b)
 	addresses, ports := attributes(tuple[nl.CTA_TUPLE_IP]), attributes(tuple[nl.CTA_TUPLE_PROTO])

@@ -16,10 +16,10 @@ import (
 )
 
 // EachPublished calls visit for the established connections that destination NAT forwards to a container on this host,
-// as for a port that Docker or Podman has published, until it returns false. Local is the address that the client has
-// connected to. Connections to other machines are left out, because they can outlive this host.
+// as for a port that Docker or Podman has published, until visit returns false. Local is the address that the client
+// has connected to. Connections to other machines are left out, because they can outlive this host.
 //
-// Own message: netlink.ConntrackTableList has no filter, and keeps the whole table in memory.
+// The message is built by hand, because netlink.ConntrackTableList has no filter, and keeps the whole table in memory.
 func EachPublished(visit func(Connection) bool) error {
 	if trackedConnections() == 0 {
 		return nil
@@ -83,7 +83,7 @@ func containerSubnets() ([]netip.Prefix, error) {
 	return subnets, nil
 }
 
-// parseTracked returns an established TCP connection as its client sees it, and the address that answers it.
+// parseTracked returns an established TCP connection as its client sees it, and the address that answers the client.
 func parseTracked(message []byte) (c Connection, server netip.Addr, ok bool) {
 	entry := trackedEntry(message)
 	state := attributes(attributes(entry[nl.CTA_PROTOINFO])[nl.CTA_PROTOINFO_TCP])[nl.CTA_PROTOINFO_TCP_STATE]

@@ -19,9 +19,9 @@ const MaxIPVSEntries = 20_000
 // ErrTruncated means that the IPVS connection table has more than MaxIPVSEntries.
 var ErrTruncated = errors.New("the IPVS connection table is too long to be read completely")
 
-// EachIPVS calls visit for the established connections that IPVS forwards with NAT, until it returns false. Local is the
-// virtual service. Direct routing and tunnels are left out, because such a real server answers without its director.
-// A kernel without IPVS has no connections.
+// EachIPVS calls visit for the established connections that IPVS forwards with NAT, until visit returns false. Local is
+// the virtual service. Direct routing and tunnels are left out, because such a real server answers without its
+// director. A kernel without IPVS has no connections.
 func EachIPVS(visit func(Connection) bool) error {
 	servers, _, err := natServers()
 	if err != nil || len(servers) == 0 {

@@ -26,7 +26,7 @@ type Connection struct {
 // Socket is this host's end of a connection.
 type Socket struct {
 	Connection
-	Interface int // index of the interface that it is bound to; 0: none
+	Interface int // index of the interface that the socket is bound to; 0: none
 
 	family uint8
 	id     socketID
@@ -67,8 +67,8 @@ func OpenTable() (*Table, error) {
 // Close releases the table.
 func (t *Table) Close() { t.socket.Close() }
 
-// Each calls visit for the sockets in those states that have one of the local addresses, which need no
-// longer exist. If visit returns false, the rest of that address family is skipped.
+// Each calls visit for the sockets in the given states that have one of the local addresses, which need no longer
+// exist. If visit returns false, the rest of that address family is skipped.
 func (t *Table) Each(local []netip.Addr, states States, visit func(Socket) bool) error {
 	wanted := map[netip.Addr]bool{}
 	byFamily := map[uint8][]netip.Addr{}

@@ -17,12 +17,12 @@ import (
 const TickleVariants = 4
 
 // MaxTickles is the largest number of connections for one call of Tickle. A packet for a peer that does not answer ARP
-// occupies the socket's buffer for seconds, and this many fit into it.
+// occupies the socket's buffer for seconds, and this many packets fit into the buffer.
 const MaxTickles = 200
 
 // Tickle sends the remote end of each connection an acknowledgement that is out of sequence. The peer replies with its
-// true sequence numbers (RFC 9293, 3.10.7.4). If this host does not know the connection, its kernel then resets it, and
-// the peer reconnects without waiting for a timeout. A live connection is not affected.
+// true sequence numbers (RFC 9293, 3.10.7.4). If this host does not know the connection, its kernel then resets the
+// connection, and the peer reconnects without waiting for a timeout. A live connection is not affected.
 //
 // The connections must have the same local address. variant is taken modulo TickleVariants. Tickle never blocks, and
 // ignores peers that cannot be reached. It needs CAP_NET_RAW. The error is EADDRNOTAVAIL if this host does not have the

@@ -68,8 +68,8 @@ func agentInfoCommand(env *cli.Env) *cobra.Command {
 	}
 }
 
-// findAgent looks up an agent. Of a name such as ocf:heartbeat:IPaddr2 that is not installed, it tries the last
-// part: Haven has built-in versions of the common OCF agents.
+// findAgent looks up an agent. For a name such as ocf:heartbeat:IPaddr2 that is not installed, it tries the last part:
+// Haven has built-in versions of the common OCF agents.
 func findAgent(ctx context.Context, client *control.Client, name string) (control.AgentInfo, error) {
 	info, err := client.Agent(ctx, strings.Replace(name, "ocf::", "ocf:", 1))
 	lastColon := strings.LastIndex(name, ":")
@@ -252,7 +252,7 @@ Exit codes: 0 success, 7 not running, 1 failed.`,
 	return cmd
 }
 
-// previewTest is the dry run of haven agent test. The cluster has no part in the operation, so it predicts nothing.
+// previewTest is the dry run of haven agent test. The cluster has no part in the operation, so there is no prediction.
 func previewTest(ctx context.Context, env *cli.Env, client *control.Client, name string, action api.Action) error {
 	report, err := client.Status(ctx)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // A Clone is a systemd unit that Haven keeps running on every node. It is configured as a check with everywhere, and so
-// is no group, but users of crmsh and pcs look for it among the resources.
+// is not a group, but users of crmsh and pcs look for a clone among the resources.
 type Clone struct {
 	Name   string // of the check
 	Unit   string

@@ -23,7 +23,7 @@ func (env *Env) ParentCommand(cmd *cobra.Command, verbs ...*cobra.Command) *cobr
 	cmd.AddCommand(verbs...)
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.DisableFlagsInUseLine = true
-	cmd.FParseErrWhitelist.UnknownFlags = true // they belong to the unknown verb
+	cmd.FParseErrWhitelist.UnknownFlags = true // unknown flags belong to the unknown verb
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return subcommandError(cmd, args) }
 	cmd.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		if rest := cmd.Flags().Args(); cmd.HasSubCommands() && len(rest) > 0 {
@@ -114,7 +114,7 @@ func NoArgs(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// Name returns a command as it is typed after the program's name, with which every error already begins.
+// Name returns a command as typed, without the program's name. Every error already begins with the program's name.
 func Name(cmd *cobra.Command) string {
 	return strings.Join(strings.Fields(cmd.CommandPath())[1:], " ")
 }

@@ -11,8 +11,8 @@ import (
 	"haven/cluster/api"
 )
 
-// ConfirmFlags holds the options that skip a confirmation. --yes does only that. --force, which crmsh and pcs have for
-// it, may also override a command's safety checks.
+// ConfirmFlags holds the options that skip a confirmation. --yes does only that. --force, which crmsh and pcs use for
+// the same purpose, may also override a command's safety checks.
 type ConfirmFlags struct{ Yes, Force bool }
 
 // Confirmed reports whether the operator need not be asked.

@@ -14,7 +14,8 @@ import (
 // DryRunText ends the output of a dry run.
 const DryRunText = "dry run: nothing was changed"
 
-// Predict asks the coordinator what the requests would do together. If it would refuse one, that is the error.
+// Predict asks the coordinator what the requests would do together. If the coordinator would refuse a request, Predict
+// returns the refusal as an error.
 func Predict(ctx context.Context, client *control.Client, requests ...api.Request) ([]api.Transition, error) {
 	r, err := client.Request(ctx, api.DryRunOf(requests...))
 	if err != nil {
@@ -128,8 +129,8 @@ func mayStopGroups(verb api.Verb) bool {
 	return verb != api.RequestMaintenance && verb != api.RequestUnmanage
 }
 
-// ConfirmLoss says what a forced move would lose, before it is sent. At a terminal it also asks. g is the group as
-// the command has last seen it.
+// ConfirmLoss says what a forced move would lose, before the request is sent. At a terminal it also asks. g is the
+// group in the last status that the command has read.
 func (env *Env) ConfirmLoss(ctx context.Context, client *control.Client, w *WaitFlags, f ForceFlags, req api.Request, g api.GroupStatus) error {
 	if w.DryRun || !req.Force || req.Verb != api.RequestMove {
 		return nil
@@ -151,8 +152,8 @@ func (env *Env) ConfirmLoss(ctx context.Context, client *control.Client, w *Wait
 	return nil
 }
 
-// confirmWhileUnchanged asks about a loss of data, and fails if the group has been started or stopped before the answer.
-// It may then have data that the question did not cover.
+// confirmWhileUnchanged asks about a loss of data, and fails if the group has been started or stopped before the
+// answer. The group may then have data that the question did not cover.
 func (env *Env) confirmWhileUnchanged(ctx context.Context, client *control.Client, g api.GroupStatus, text string) error {
 	if err := env.Confirm(ctx, &ConfirmFlags{}, "yes", text); err != nil {
 		return err

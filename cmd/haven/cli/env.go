@@ -52,7 +52,8 @@ type Host struct {
 	CheckDaemonStart func(context.Context) error
 	// Reboot asks systemd to reboot this machine, and does not wait for that.
 	Reboot func(context.Context) error
-	// Diagnose examines this machine when no daemon answers. With files it also collects those for a report.
+	// Diagnose examines this machine when no daemon answers. If files is set, Diagnose also collects the files for a
+	// report.
 	Diagnose func(ctx context.Context, files bool) (control.Diagnosis, error)
 	// Site returns what this machine knows about the nodes of a converted cluster. It may be nil.
 	Site func(*config.Cluster) changeover.Site
@@ -60,7 +61,7 @@ type Host struct {
 	PollInterval time.Duration
 }
 
-// Dial returns the client for the selected daemon. The whole invocation shares it, and Close closes it.
+// Dial returns the client for the selected daemon. The whole invocation shares one client, which Close closes.
 func (env *Env) Dial() *control.Client {
 	if env.client == nil {
 		env.client = control.Dial(env.Socket)

@@ -15,7 +15,7 @@ func (env *Env) RemovalMessage() string {
 	if env.Socket != env.Instance.Socket() {
 		return ""
 	}
-	text, _ := os.ReadFile(filepath.Join(env.Instance.StateDir(), control.RemovedFile)) // it is missing otherwise
+	text, _ := os.ReadFile(filepath.Join(env.Instance.StateDir(), control.RemovedFile)) // exists only after a removal
 	return strings.TrimSpace(string(text))
 }
 

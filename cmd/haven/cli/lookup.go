@@ -68,8 +68,8 @@ func FindGroup(s api.Status, word string) (group api.GroupStatus, resource strin
 	return group, "", unknownGroupError(s, word)
 }
 
-// IsNamedAfterMember reports whether a group has only the name of one of its resources, as when commands of crmsh or pcs
-// have formed it. In a command that name then stands for the resource.
+// IsNamedAfterMember reports whether a group has only the name of one of its resources, as when commands of crmsh or
+// pcs have formed the group. In a command that name then stands for the resource.
 func IsNamedAfterMember(g api.GroupStatus) bool {
 	isNamesake := func(r api.ResourceStatus) bool { return r.Name == g.Name }
 	isUnnamed := func(r api.ResourceStatus) bool { return r.Name == r.Agent || agents.IsAddress(r.Name) }

@@ -22,7 +22,7 @@ func (env *Env) printOverrides(before api.Status, requests []api.Request, accept
 	}
 }
 
-// describeOverride returns "" for a request whose result says it all.
+// describeOverride returns "" for a request whose result needs no further explanation.
 func describeOverride(before api.Status, req api.Request) string {
 	switch {
 	case req.Verb == api.RequestBan:

@@ -75,8 +75,8 @@ func (env *Env) wrapText(label, line string) string { return env.Wrap(label+line
 // shellPattern matches what prose does not have: an option, a path, an assignment, a pipe, or a well-known command.
 var shellPattern = regexp.MustCompile(`(?:^| )(?:--?\w|['"$]|haven |systemctl )|[/=|&]`)
 
-// wrapFix wraps only the prose before the first clause that may be a command. The terminal folds the rest, which
-// keeps it one line when it is copied.
+// wrapFix wraps only the prose before the first clause that may be a command. The terminal folds the rest, which keeps
+// the command on one line for copying.
 func (env *Env) wrapFix(label, line string) string {
 	found := shellPattern.FindStringIndex(line)
 	if found == nil {

@@ -83,7 +83,7 @@ func (w *WaitFlags) Limit(ctx context.Context) (context.Context, context.CancelF
 	return ctx, cancel, nil
 }
 
-// TimeoutText returns the message for a wait that has timed out. pending is what it was waiting for.
+// TimeoutText returns the message for a wait that has timed out. pending is what the command was waiting for.
 func (w *WaitFlags) TimeoutText(pending string) string {
 	limit := "gave up waiting"
 	if w.Timeout > 0 {
@@ -169,7 +169,7 @@ func (env *Env) awaitRequests(ctx context.Context, waiter *control.Waiter, w *Wa
 }
 
 // predictLater returns what the requests will do after the command has returned: everything with --no-wait, and
-// otherwise a delayed failback. It is only information, so it returns nothing after an error.
+// otherwise a delayed failback. The prediction is only informative, so predictLater returns nothing after an error.
 func predictLater(ctx context.Context, client *control.Client, w *WaitFlags, requests []api.Request) []api.Transition {
 	allowsFailback := func(req api.Request) bool { return req.Verb == api.RequestClear || req.Verb == api.RequestOnline }
 	if w.Wait && !slices.ContainsFunc(requests, allowsFailback) {

@@ -44,7 +44,7 @@ func (env *Env) columns() int {
 	return 0
 }
 
-// wordPattern matches what is not broken, with the spaces before it: a word, or a command within a sentence.
+// wordPattern matches text that must stay on one line, with its leading spaces: a word, or a command within a sentence.
 var wordPattern = regexp.MustCompile(" *(?:\\(?`[^`]*`\\S*|\\(?(?:haven|systemctl|journalctl|drbdadm) [^,;()]*[^,;() ][,;)]*|[^ ]+)")
 
 // Wrap breaks a line at the terminal's width, and indents the continuation lines by that many spaces.

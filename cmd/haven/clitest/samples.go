@@ -218,7 +218,7 @@ func Pool() status.Director {
 			ID: 1}, Repaired: Now3am - 90*Minute, Drift: "service tcp 10.0.0.100:80 was gone"}
 }
 
-// Balanced is the office with a director in it.
+// Balanced is the cluster of Office with a director.
 func Balanced() api.Status {
 	s := Office()
 	web := Group(&s, "web")

@@ -183,7 +183,7 @@ func (in *invocation) warnOfOfflineNodes(ctx context.Context) {
 	}
 }
 
-// bootCommand returns enable or disable. They are hidden because systemctl is the documented way.
+// bootCommand returns the command enable or disable. Both are hidden because systemctl is the documented way.
 func bootCommand(env *cli.Env, action, short string) *cobra.Command {
 	return &cobra.Command{
 		Use:    action,

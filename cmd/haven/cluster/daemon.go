@@ -103,7 +103,7 @@ func (in *invocation) predictShutdown(ctx context.Context, s api.Status) (change
 		return nil, warnings, nil
 	}
 
-	// A shutdown is never refused, hence Force. But unlike a forced standby it does not move a pinned group.
+	// A shutdown is never refused, hence Force. But unlike a forced standby, a shutdown does not move a pinned group.
 	changes, err = cli.Predict(ctx, in.client, api.Request{Verb: api.RequestStandby, Node: s.Node, Force: true, Shutdown: true})
 	for i, x := range changes {
 		g, _, _ := cli.FindGroup(s, x.Group) // an unknown group is not pinned
@@ -155,8 +155,8 @@ func voteIsNeeded(s api.Status) bool {
 	return !isLastVoter && !othersHaveMajority && !givesUpVote
 }
 
-// follow shows each stop and start of a group for as long as the daemon reports them. finish ends that, and returns the
-// last known state of the groups that have changed.
+// follow shows each stop and start of a group for as long as the daemon reports them. The function finish ends the
+// display, and returns the last known state of the groups that have changed.
 func (in *invocation) follow(ctx context.Context, before control.Report) (finish func() []api.GroupOutcome) {
 	var activity goal.Activity
 	waits := map[string]string{} // by group: the last line about its switchover
@@ -187,7 +187,7 @@ func (in *invocation) follow(ctx context.Context, before control.Report) (finish
 	return func() []api.GroupOutcome {
 		stop()
 		<-done
-		// A restarted daemon knows the rest, once it has rejoined.
+		// A restarted daemon knows the remaining changes, once it has rejoined.
 		if report, err := in.client.Status(ctx); err == nil && report.Quorum {
 			observe(report)
 		}

@@ -59,26 +59,27 @@ type applier struct {
 	client *control.Client
 	verb   string   // such as "configure apply"
 	args   []string // as typed
-	lines  []string // of the file, that the command changes; nil if it applies a whole file
+	lines  []string // the lines that the command changes; nil if the command applies a whole file
 	// redefined names the groups whose line the command changes.
 	redefined []string
 	// change is what the command has made of the file. It is empty if the command applies a whole file.
 	change Change
-	// isRollback means that the operator has not written the file, and may not know which resources it redefines.
+	// isRollback means that the operator has not written the file, and may not know which resources the file redefines.
 	isRollback bool
 	// asks is set once the preview has shown that the change needs confirmation.
 	asks bool
-	// interim hides the warnings, such as that there are no groups: the step that adds the group shows those that remain.
+	// interim hides the warnings, such as that there are no groups: the step that adds the group shows the remaining
+	// warnings.
 	interim bool
 	// review, if set, returns further reasons to ask for confirmation.
 	review func(preview control.Applied) []string
 	// alwaysAsk asks at a terminal even if the change has no risk.
 	alwaysAsk bool
-	// cancels is the digest of the pending configuration, if the command only takes that back.
+	// cancels is the digest of the pending configuration, if the command only cancels that configuration.
 	cancels string
 	// submitted is when the change was sent to the cluster. --timeout counts from then.
 	submitted time.Time
-	// waiter watches the groups from before the change, or is nil. stopWatching ends it.
+	// waiter watches the groups from before the change, or is nil. stopWatching ends the watch.
 	waiter *control.Waiter
 }
 
@@ -119,7 +120,8 @@ An unchanged file is not an error: exit code 0, and with --json "changed": false
 	})
 }
 
-// applyOwnFile applies the file that this node's daemon reads. Its base is the configuration that it is an edit of.
+// applyOwnFile applies the file that this node's daemon reads. The base of the change is the configuration that the
+// file had before being edited.
 func (ap *applier) applyOwnFile(ctx context.Context) error {
 	report, err := ap.client.Status(ctx)
 	if err != nil {
@@ -129,7 +131,7 @@ func (ap *applier) applyOwnFile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The daemon must read the files itself if they are not a cluster's haven.toml. With nothing to apply, it
+	// The daemon must read the files itself if they are not a cluster's haven.toml. With nothing to apply, the daemon
 	// still reads its key file and the directors' files again.
 	isPreviewable := !current.Heartbeat && !report.OnWitness() && report.Index > 0
 	needsPreview := ap.dryRun || ap.from != "" || ap.to != ""
@@ -179,8 +181,8 @@ func (ap *applier) applyAndFinish(ctx context.Context, request control.ApplyRequ
 // codeChanged is the exit code of `configure apply --exit-code` after a change.
 const codeChanged = 2
 
-// readFile reads the file to apply. The daemon may see another file system, so it gets the text,
-// and uses the name only in messages.
+// readFile reads the file to apply. The daemon may see another file system, so the daemon gets the text, and uses the
+// name only in messages.
 func readFile(env *cli.Env, name string) (file, text string, err error) {
 	var b []byte
 	if name == "-" {
@@ -199,7 +201,7 @@ func readFile(env *cli.Env, name string) (file, text string, err error) {
 	return name, string(b), nil
 }
 
-// apply shows a dry run, then applies the file and waits until it is active. A refusal by the cluster is
+// apply shows a dry run, then applies the file and waits until the configuration is active. A refusal by the cluster is
 // a result, which finish prints.
 func (ap *applier) apply(ctx context.Context, request control.ApplyRequest) (control.Applied, error) {
 	env, client := ap.env, ap.client
@@ -265,7 +267,8 @@ func (ap *applier) submit(ctx context.Context, request control.ApplyRequest, pre
 	return result, nil
 }
 
-// questions returns the effects of a previewed change that need confirmation. It fails if the command must not have them at all.
+// questions returns the effects of a previewed change that need confirmation. It fails if the command must not have
+// those effects at all.
 func (ap *applier) questions(ctx context.Context, file string, preview control.Applied) ([]string, error) {
 	if preview.Code != api.CodeOK {
 		return nil, nil
@@ -330,7 +333,7 @@ func (ap *applier) finish(result control.Applied) error {
 	if result.DryRun {
 		options := []string{"--from", result.Base, "--to", result.Digest}
 		if ap.asks {
-			options = append(options, "--yes") // the digests limit it to what was shown
+			options = append(options, "--yes") // the digests limit the confirmation to what was shown
 		}
 		ap.progress("to apply exactly this: %s", ap.commandLine(options...))
 	}
@@ -380,8 +383,8 @@ func risks(file string, a control.Applied) (texts []string) {
 	return texts
 }
 
-// stoppedPermanently returns the running groups that a change removes. Of a group that is merged or renamed, it returns
-// the resources that no other group takes.
+// stoppedPermanently returns the running groups that a change removes. For a group that is merged or renamed, it
+// returns the resources that no other group takes.
 func stoppedPermanently(a control.Applied) (names []string) {
 	for _, x := range a.Changes {
 		if x.What != api.TransitionStop || !removesGroup(a, x.Group) {
@@ -398,8 +401,8 @@ func stoppedPermanently(a control.Applied) (names []string) {
 	return names
 }
 
-// hasSuccessor reports whether the group of a transition is removed, and other groups take over its running resources, or
-// start all that it stops.
+// hasSuccessor reports whether the group of a transition is removed, and other groups take over its running resources,
+// or start all resources that the transition stops.
 func hasSuccessor(a control.Applied, x api.Transition) bool {
 	isMerged := len(x.Stops) > 0 && len(leftOut(a, x)) == 0
 	return removesGroup(a, x.Group) && (isMerged || len(x.Keeps) > 0)
@@ -446,7 +449,8 @@ func (ap *applier) printPreview(file string, a control.Applied) {
 	printEffects(ap.env, a)
 }
 
-// printEdit describes the change to the file once: by its lines if the command has made it, and otherwise by its meaning.
+// printEdit describes the change to the file once: as changed lines if the command has made the edit, and otherwise as
+// changed settings.
 func (ap *applier) printEdit(file string, a control.Applied) {
 	env := ap.env
 	verb := "changes"

@@ -80,7 +80,7 @@ func awaitActive(ctx context.Context, env *cli.Env, client *control.Client, a co
 		case report.Index < a.Index:
 			continue
 		case report.Pending == "" && report.Digest == a.Digest,
-			a.Active && report.Digest != a.Base: // a later change, based on this one, has superseded it
+			a.Active && report.Digest != a.Base: // a later change has been built on this change
 			return r
 		case a.Active:
 			continue
@@ -104,7 +104,7 @@ func awaitActive(ctx context.Context, env *cli.Env, client *control.Client, a co
 
 // findCancellation returns what the history says about the cancellation of a pending configuration, or "".
 func findCancellation(ctx context.Context, client *control.Client, a control.Applied) string {
-	records, _ := client.History(ctx, "", 0) // without them, the caller reports the failure without its reason
+	records, _ := client.History(ctx, "", 0) // without the records, the caller reports the failure without its reason
 	for _, r := range records {
 		if r.Kind == api.NoticeCanceled && r.Digest == a.Digest && r.Index > a.Index {
 			return r.Text
@@ -113,8 +113,8 @@ func findCancellation(ctx context.Context, client *control.Client, a control.App
 	return ""
 }
 
-// awaitVersion returns the version of a configuration that has become active, or 0 if that is not known. One that was
-// pending has got its number only now.
+// awaitVersion returns the version of a configuration that has become active, or 0 if that is not known. A
+// configuration that was pending has got its number only now.
 func awaitVersion(ctx context.Context, client *control.Client, a control.Applied) int {
 	number := a.Version
 	if number > 0 || a.Active {
@@ -168,7 +168,7 @@ func (ap *applier) awaitEffects(ctx context.Context, a control.Applied, groups [
 		}
 		lines = append(lines, outcome.Text)
 		code = cmp.Or(code, outcome.Code)
-		a.Groups = outcome.Groups // the last one has them
+		a.Groups = outcome.Groups // the last outcome lists the changed groups
 	}
 	if code != api.CodeOK && a.Changed {
 		lines = append(lines, "  fix: see haven status; to undo the change: haven configure rollback")
@@ -233,8 +233,8 @@ func (ap *applier) awaitGroups(ctx context.Context, a control.Applied, groups []
 	return ap.waiter.Wait(ctx, requests, slices.Repeat([]api.RequestResult{a.RequestResult}, len(requests)), func(step string) { ap.progress("%s", step) })
 }
 
-// affectedGroups returns the groups that a configuration is predicted to start, change or stop. If it stops one, the groups
-// that cannot start count too: they may be its replacement.
+// affectedGroups returns the groups that a configuration is predicted to start, change or stop. If the configuration
+// stops a group, the groups that cannot start count too: they may replace the stopped group.
 func affectedGroups(a control.Applied) (names []string) {
 	stopsGroup := slices.ContainsFunc(a.Changes, func(x api.Transition) bool { return x.What == api.TransitionStop })
 	for _, x := range a.Changes {
@@ -242,7 +242,7 @@ func affectedGroups(a control.Applied) (names []string) {
 		case api.TransitionStart, api.TransitionRestart, api.TransitionMove, api.TransitionChange:
 			names = append(names, x.Group)
 		case api.TransitionStop:
-			if !hasSuccessor(a, x) { // its outcome is that of the group that gets its resources
+			if !hasSuccessor(a, x) { // otherwise the successor's outcome counts
 				names = append(names, x.Group)
 			}
 		case api.TransitionNowhere:

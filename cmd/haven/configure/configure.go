@@ -60,8 +60,8 @@ func showConfigCommand(env *cli.Env) *cobra.Command {
 	}
 }
 
-// defines reports whether name is a group, resource or check. crmsh users name one to see its definition, and get the whole
-// file, since that may be in several tables.
+// defines reports whether name is a group, resource or check. crmsh users name one to see its definition, and get the
+// whole file, since a definition may be in several tables.
 func defines(c *config.Cluster, name string) bool {
 	_, isGroup := c.Group(name)
 	_, _, isResource := c.FindResource(name)

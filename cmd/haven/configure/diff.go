@@ -54,7 +54,7 @@ Exit codes as for diff(1): 0 equal, 1 different; others are errors.`,
 				d.File = s.path()
 				file = &loaded.Cluster
 				if loaded.Digest == configuration.Digest {
-					file = &configuration.Active // includes the defaults filled in when it was applied
+					file = &configuration.Active // includes the defaults filled in when the file was applied
 				}
 			}
 			if file == nil {

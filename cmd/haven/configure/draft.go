@@ -46,17 +46,18 @@ Until the cluster has accepted it, your edit stays in ~/.local/state/haven-edits
 	return cmd
 }
 
-// A draft is the file that the editor works on. It is all that has to survive a crash, so its name has the digest of
-// the configuration that it is a copy of.
+// A draft is the file that the editor works on. The file is all that has to survive a crash, so its name has the digest
+// of the configuration from which the draft was copied.
 type draft struct {
 	path   string
-	base   string // that digest
-	copied string // the text that this command has put there; empty if it is resumed
+	base   string // the digest in the file's name
+	copied string // the text that this command has written to the file; empty for a resumed draft
 }
 
 var draftName = regexp.MustCompile(`^haven-([0-9a-f]+)-\d+\.toml$`)
 
-// draftDir returns the directory for drafts, which survives a reboot. Without a home it is the temporary directory.
+// draftDir returns the directory for drafts, which survives a reboot. Without a home directory it returns the temporary
+// directory.
 func draftDir() string {
 	own, err := instance.ForUser()
 	dir := own.Dir + "-edits"
@@ -76,7 +77,7 @@ func newDraft(dir string, current *control.Configuration) (draft, error) {
 	d.path = f.Name()
 	_, err = f.WriteString(d.copied)
 	if err := errors.Join(err, f.Close()); err != nil {
-		_ = os.Remove(d.path) // it has no edits yet
+		_ = os.Remove(d.path) // the draft has no edits yet
 		return d, fmt.Errorf("create a copy of the configuration: %w", err)
 	}
 	return d, nil
@@ -99,7 +100,7 @@ func (ap *applier) openDraft(path string, current *control.Configuration) (draft
 	return draft{path: path, base: name[1]}, nil
 }
 
-// mentionDrafts tells of this user's unfinished edits. A command that was killed could not.
+// mentionDrafts mentions this user's unfinished edits. A command that was killed had no chance to mention its draft.
 func (ap *applier) mentionDrafts(dir string) {
 	entries, _ := os.ReadDir(dir) // newDraft reports a bad directory
 	for _, e := range entries {
@@ -111,7 +112,7 @@ func (ap *applier) mentionDrafts(dir string) {
 	}
 }
 
-// editInteractively runs haven configure edit. It deletes the draft only if nothing in it can be lost.
+// editInteractively runs haven configure edit. It deletes the draft only if no edit can be lost.
 func (ap *applier) editInteractively(ctx context.Context, resume string) error {
 	current, err := ap.editable(ctx)
 	if err != nil {
@@ -128,7 +129,7 @@ func (ap *applier) editInteractively(ctx context.Context, resume string) error {
 	accepted := err == nil && result.Code == api.CodeOK && (!result.DryRun || result.Unchanged)
 	isSaved := !accepted && !d.isUnedited()
 	if !isSaved {
-		_ = os.Remove(d.path) // at worst the next edit mentions it
+		_ = os.Remove(d.path) // at worst the next edit mentions the draft
 	}
 	if err == nil {
 		err = ap.finish(ap.awaitEffects(ctx, result, affectedGroups(result)))
@@ -205,7 +206,7 @@ func (ap *applier) applyDraft(ctx context.Context, d draft) (control.Applied, er
 
 // changesSince describes the versions after the newest one with that digest, each change on a new line.
 func (ap *applier) changesSince(ctx context.Context, digest string) (text string) {
-	versions, _ := ap.client.ConfigVersions(ctx) // they are only details
+	versions, _ := ap.client.ConfigVersions(ctx) // the versions are only details
 	for _, v := range slices.Backward(versions) {
 		if v.Digest == digest {
 			break

@@ -24,8 +24,8 @@ import (
 // An editFunc returns a changed copy of text, the haven.toml of c.
 type editFunc func(text string, c *config.Cluster) (string, error)
 
-// An Editor returns a changed copy of text, the haven.toml of c, for a command's arguments. An error is a mistake in those.
-// It is called again if another change comes first.
+// An Editor returns a changed copy of text, the haven.toml of c, for a command's arguments. An error is a mistake in
+// the arguments. The Editor is called again if another change comes first.
 type Editor func(text string, c *config.Cluster, args []string) (string, error)
 
 // Edits makes cmd apply a change as haven configure apply does, with the same flags, and print the lines that it changes.
@@ -37,20 +37,20 @@ func Edits(env *cli.Env, cmd *cobra.Command, edit Editor) *cobra.Command {
 	})
 }
 
-// A Change is a new haven.toml, and what the command knows about it.
+// A Change is a new haven.toml, and what the command knows about the change.
 type Change struct {
 	Text    string
-	Stopped bool // the groups that it adds do not start
+	Stopped bool // the groups that the change adds do not start
 	// Named is what may stop or move without confirmation, besides the resources that Text redefines.
 	Named bystander.Named
 	// Check returns an error if the command must not have the predicted effects, even with --yes. It may be nil.
 	Check func(before api.Status, predicted []api.Transition) error
 	// Clone is the check that keeps a unit running on every node from now on, in place of a resource; empty: none.
 	Clone string
-	// OnlyEffects leaves out the changed lines if there are effects, because those say the same.
+	// OnlyEffects leaves out the changed lines if there are effects, because the effects say the same.
 	OnlyEffects bool
-	// Final, if set, replaces Text as soon as the groups have followed that. Text then only takes resources to the nodes
-	// that they need, and Final stops nothing.
+	// Final, if set, replaces Text as soon as the groups have reached the state that Text asks for. Text then only
+	// takes resources to the nodes that they need, and Final stops nothing.
 	Final string
 }
 
@@ -113,7 +113,7 @@ func (ap *applier) editAndFinish(ctx context.Context, change editFunc, groups ..
 // Change.Final. It does that after a failed start too, because the first step is not meant to last.
 func (ap *applier) applyFinal(ctx context.Context, first control.Applied, groups []string) error {
 	second := applier{applyFlags: ap.applyFlags, env: ap.env, client: ap.client, verb: ap.verb, args: ap.args}
-	second.from, second.to = "", "" // they are the digests of the first step
+	second.from, second.to = "", "" // these digests apply only to the first step
 	second.change.Check = ap.change.Check
 	ap.wait.Wait = true
 	first = ap.awaitEffects(ctx, first, groups)
@@ -137,12 +137,12 @@ func (ap *applier) applyFinal(ctx context.Context, first control.Applied, groups
 	return nil
 }
 
-// redefinedGroups returns the groups of c that have another line in text. A new NFS export starts and stops nothing,
-// so affectedGroups misses it, but a script may mount it next.
+// redefinedGroups returns the groups of c that have another line in text. A new NFS export starts and stops nothing, so
+// affectedGroups misses the group, but a script may mount the export next.
 func redefinedGroups(c *config.Cluster, text string) (names []string) {
 	next, err := haventoml.Parse("", []byte(text))
 	if err != nil {
-		return nil // the daemon reports it
+		return nil // the daemon reports the error
 	}
 	for _, g := range next.Cluster.Groups {
 		if old, ok := c.Group(g.Name); ok && old.Text != g.Text {
@@ -155,8 +155,8 @@ func redefinedGroups(c *config.Cluster, text string) (names []string) {
 // catchUpTimeout bounds the wait for this node to learn of a configuration that the coordinator has activated.
 const catchUpTimeout = 2 * time.Second
 
-// edit applies a change to the active configuration. If another change comes first, the cluster refuses this one,
-// and it is made again on top of the other: neither is lost.
+// edit applies a change to the active configuration. If another change comes first, the cluster refuses the edit, which
+// is then repeated on top of the other change. So neither change is lost.
 func (ap *applier) edit(ctx context.Context, change editFunc) (control.Applied, error) {
 	deadline := time.Now().Add(ap.stepTimeout())
 	for {
@@ -194,7 +194,7 @@ func (ap *applier) prepare(ctx context.Context, change editFunc) (control.ApplyR
 	if err != nil {
 		return control.ApplyRequest{}, err
 	}
-	// A new comment is no change to the cluster, so only this node's file has it.
+	// A new comment is no change to the cluster, so only this node's file has the comment.
 	before := cmp.Or(current.FileText, current.Text)
 	text, err := change(before, &current.Active)
 	if err != nil {

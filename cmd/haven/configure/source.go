@@ -20,7 +20,7 @@ import (
 // Source reads a configuration without a daemon, as havend does with the same options.
 type Source struct {
 	File        string
-	Text        string // the content of file; empty: it is read
+	Text        string // the content of File; if empty, File is read
 	Heartbeat   string // directory of Heartbeat's three files; empty: the source is a haven.toml
 	Node        string // this node's name; empty: the host's
 	SplitBrain  string
@@ -50,7 +50,7 @@ func (s *Source) AddHeartbeatFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&s.SplitBrain, "split-brain", "", `"accepted": heartbeat's groups with storage may run without fencing`)
 }
 
-// SelectFile validates the flags, and takes the file from the arguments. Without one it uses defaultFile.
+// SelectFile validates the flags, and takes the file from the arguments. Without an argument it uses defaultFile.
 func (s *Source) SelectFile(args []string, defaultFile string) error {
 	switch {
 	case s.Heartbeat != "" && len(args) > 0:

@@ -40,7 +40,7 @@ Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has error
 				return err
 			}
 			loaded, warnings, err := s.Load()
-			if err == nil && s.Heartbeat != "" { // not in Load: the doctor would repeat them for good
+			if err == nil && s.Heartbeat != "" { // not in Load: the doctor would repeat these warnings forever
 				warnings = append(warnings, standard.Differences(loaded.Cluster.Groups, "heartbeat")...)
 			}
 			v := VerifyResult{Files: []string{s.path()}, Warnings: warnings}

@@ -88,7 +88,7 @@ func isVersion(arg string) bool {
 	return err == nil || arg == activeVersion
 }
 
-// findVersion returns the version that an argument names. It has a text.
+// findVersion returns the version that an argument names. The result always includes the file's text.
 func findVersion(versions []api.ConfigVersion, arg string) (api.ConfigVersion, error) {
 	if !isVersion(arg) {
 		return api.ConfigVersion{}, cli.Usagef("%q is not a version: expected a number from haven configure history, or %s", arg, activeVersion)
@@ -194,8 +194,9 @@ func (ap *applier) rollBack(ctx context.Context) error {
 		return err
 	}
 	pending := report.Pending
-	report.Pending = "" // canceling it is the purpose here
-	// Whoever has unapplied edits, as after a refused reload, probably means to undo those, and not the last good change.
+	report.Pending = "" // a pending change is no obstacle, because this command cancels that change
+	// An operator who has unapplied edits, as after a refused reload, probably means to undo those edits, and not the
+	// last good change.
 	if err := checkEditable(&report.Status, &current); err != nil {
 		return err
 	}
@@ -237,7 +238,7 @@ func (ap *applier) cancelPending(ctx context.Context, pending string, active api
 	if err != nil {
 		return err
 	}
-	// If the change came from this node's file, the next reload would make it pending again.
+	// If the change came from this node's file, the next reload would make the change pending again.
 	fileIsPending := current.FileState == "" && current.File != nil && len(haventoml.Diff(&current.Active, current.File)) > 0
 	if result.Code == api.CodeOK && !result.DryRun && fileIsPending {
 		discarded, err := ap.client.DiscardEdits(ctx)

@@ -16,7 +16,7 @@ import (
 	"haven/internal/phrase"
 )
 
-// watchdogTimeout is the timeout of the offered watchdog, and sbd's default too. Every failover waits for it,
+// watchdogTimeout is the timeout of the offered watchdog, and sbd's default too. Every failover waits for this timeout,
 // and the drivers' own defaults are 30 or 60 s.
 const watchdogTimeout = 5 * time.Second
 
@@ -35,8 +35,8 @@ func AddWatchdogFlag(cmd *cobra.Command, accepted *bool) {
 }
 
 // OfferWatchdog offers the watchdog to a cluster that cannot protect storage yet. Unless the offer is accepted in
-// advance, it asks at a terminal, and otherwise prints a hint. It fails if the offer is accepted and the watchdog
-// is not armed on every running node afterwards. With --json it prints nothing to standard output.
+// advance, OfferWatchdog asks at a terminal, and otherwise prints a hint. It fails if the offer is accepted and the
+// watchdog is not armed on every running node afterwards. With --json it prints nothing to standard output.
 func OfferWatchdog(ctx context.Context, env *cli.Env, client *control.Client, accepted bool) error {
 	current, err := client.Configuration(ctx)
 	if err != nil {
@@ -77,8 +77,8 @@ func addWatchdog(text string, _ *config.Cluster) (string, error) {
 	return editor.RequireWatchdog(text, watchdogTimeout), nil
 }
 
-// protect enables the watchdog if that is accepted in advance, and offers it if a change is only valid with it.
-// It returns the change that is left to apply.
+// protect enables the watchdog if the operator has accepted in advance, and offers the watchdog if a change is invalid
+// without one. It returns the change that is left to apply.
 func (ap *applier) protect(ctx context.Context, change editFunc, accepted bool) (editFunc, error) {
 	current, err := ap.client.Configuration(ctx)
 	if err != nil || !lacksWatchdog(&current.Active) {
@@ -98,7 +98,7 @@ func (ap *applier) protect(ctx context.Context, change editFunc, accepted bool) 
 	case err != nil:
 		return nil, err
 	case !valid && accepted:
-		return both, nil // applying it shows the errors, and changes nothing
+		return both, nil // applying the invalid file shows the errors, and changes nothing
 	case !valid:
 		return change, nil
 	}
@@ -116,9 +116,9 @@ func (ap *applier) protect(ctx context.Context, change editFunc, accepted bool) 
 		return both, nil // the digests describe a single step
 	}
 	if questions, err := ap.questions(ctx, "", preview); err != nil || len(questions) > 0 {
-		return both, err // nothing may change before they are confirmed
+		return both, err // nothing may change before the operator has answered the questions
 	}
-	// The watchdog comes first, or the group would start on whichever node has armed its own first.
+	// The watchdog comes first, or the group would start on whichever node has armed its watchdog first.
 	return change, ap.enableWatchdog(ctx)
 }
 
@@ -145,7 +145,7 @@ func (ap *applier) askForWatchdog(ctx context.Context, accepted bool) (bool, err
 	return ap.askYesNo(ctx, "Enable the watchdog?")
 }
 
-// enableWatchdog adds [watchdog] to the configuration, and waits until it is armed.
+// enableWatchdog adds [watchdog] to the configuration, and waits until the watchdog is armed.
 func (ap *applier) enableWatchdog(ctx context.Context) error {
 	step := *ap
 	step.interim = true

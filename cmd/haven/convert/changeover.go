@@ -67,7 +67,7 @@ func showInputError(env *cli.Env, files string, err error) error {
 	return showConversion(env, v)
 }
 
-// showResult prints v with the converter's messages. Of an unusable result it prints only those.
+// showResult prints v with the converter's messages. For an unusable result it prints only the messages.
 func showResult(env *cli.Env, converted *changeover.Conversion, v Conversion) error {
 	if len(converted.Errors) > 0 {
 		v = Conversion{File: v.File}
@@ -79,14 +79,15 @@ func showResult(env *cli.Env, converted *changeover.Conversion, v Conversion) er
 	return showConversion(env, v)
 }
 
-// verifyConversion adds an error if the output runs nothing, or if haven configure verify would refuse it after the
-// file's existing text. Warnings are left to a verify on the nodes, which have the agents and interfaces. Fence agents
-// are required only if this machine is a node.
+// verifyConversion adds an error if the output runs nothing, or if haven configure verify would refuse the output after
+// the file's existing text. Warnings are left to a verify on the nodes, which have the agents and interfaces. Fence
+// agents are required only if this machine is a node.
 func verifyConversion(converted *changeover.Conversion, before string, onNode bool) {
 	if len(converted.Errors) > 0 {
 		return
 	}
-	// A cluster may have its fence devices before its services. If a service was left out, they are of no use.
+	// A cluster may have its fence devices before its services. If a service was left out, the devices alone are of no
+	// use.
 	onlyFencing := len(converted.Cluster.Fencing) > 0 && len(converted.Unsupported) == 0
 	if len(converted.Cluster.Groups)+len(converted.Cluster.Directors) == 0 && !onlyFencing {
 		converted.Errors = problem.List{{Headline: "found no virtual IP or service that can be converted",
@@ -136,7 +137,7 @@ func readExistingOutput(env *cli.Env, site *changeover.Site) (string, error) {
 	if err != nil {
 		return "", nil // a terminal or a pipe
 	}
-	site.File, _ = os.Readlink(link) // without it the plan asks to save the output
+	site.File, _ = os.Readlink(link) // without the path, the plan asks to save the output
 	if !strings.Contains(string(text), "[nodes") {
 		return "", nil
 	}

@@ -75,8 +75,9 @@ func defineInCluster(env *cli.Env, s *api.Status, text string, args []string) (c
 	}, err
 }
 
-// checkAnchor refuses a colocation that would take the resource that it refers to off its node. The converter avoids that
-// where a file can, but a ban, a move or a failing check may leave the cluster no other choice.
+// checkAnchor refuses a colocation that would take its anchor, the resource that the other one follows, off its node.
+// The converter avoids that where a file can, but a ban, a move or a failing check may leave the cluster no other
+// choice.
 func checkAnchor(before api.Status, predicted []api.Transition, made pacemaker.Definition) error {
 	for _, x := range predicted {
 		for _, resource := range x.Stops {
@@ -110,8 +111,8 @@ func define(env *cli.Env, text string, args []string, owners map[string]string) 
 
 func isStopped(g api.GroupStatus) bool { return !g.Wanted && !g.Suspended }
 
-// staysStopped reports whether the new groups of a definition must not start, because their resources are disabled or stopped.
-// It fails if the definition would start those all the same.
+// staysStopped reports whether the new groups of a definition must not start, because their resources are disabled or
+// stopped. It fails if the definition would start those resources anyway.
 func staysStopped(s *api.Status, made pacemaker.Definition) (bool, error) {
 	isWanted := func(name string) bool {
 		g, exists := s.FindGroup(name)
@@ -164,13 +165,14 @@ func checkOverrides(s *api.Status, regrouped []string, stopped bool) error {
 	return nil
 }
 
-// editFile works on a copy of the configuration, as pcs -f does. The verb "save" creates it, and "show" prints it.
+// editFile works on a copy of the configuration, as pcs -f does. The verb "save" creates the copy, and "show" prints
+// the copy.
 func editFile(cmd *cobra.Command, env *cli.Env, file string, args []string) error {
 	write := func(text string) error {
 		if cmd.Flags().Changed("dry-run") {
 			return nil
 		}
-		if err := atomicfile.Write(file, []byte(text), 0o600); err != nil { // it may have passwords
+		if err := atomicfile.Write(file, []byte(text), 0o600); err != nil { // the file may have passwords
 			return cli.FileError(err)
 		}
 		return nil

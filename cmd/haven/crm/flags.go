@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// sectionFlag matches the flags of crm_mon(8) and pcs status that choose what is shown. Haven's status always has
-// the inactive resources, fail counts and bans. A lone -t is missing: it is the timeout of haven status -s.
+// sectionFlag matches the flags of crm_mon(8) and pcs status that choose what is shown. Haven's status always has the
+// inactive resources, fail counts and bans. A lone -t is not matched, because -t is the timeout of haven status -s.
 var sectionFlag = regexp.MustCompile(`^-([1AbcDfjLmnorRV]|[1AbcDfjLmnorRtV]{2,})$|` +
 	`^--(one-shot|inactive|hide-inactive|failcounts|show-node-attributes|group-by-node|operations|timing-details|` +
 	`show-detail|neg-locations|brief|groups|include=.*|exclude=.*)$`)

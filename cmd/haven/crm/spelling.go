@@ -22,7 +22,7 @@ func expand(root *cobra.Command, words []string) []string {
 	}
 	words[0] = expandLevel(root, words[0])
 	if len(words) > 1 && slices.Contains(abbreviable, words[0]) {
-		level, _, _ := root.Find(words[:1]) // it exists
+		level, _, _ := root.Find(words[:1]) // the command exists
 		words[1] = complete(vocabulary(level), words[1])
 	}
 	return words
@@ -72,7 +72,7 @@ func onlyMatch(known map[string]string, matches func(string) bool) (string, bool
 }
 
 // vocabulary maps each word that may follow a command to its meaning: the name of a subcommand, or the word itself if
-// only the rules know it.
+// only the rules know the word.
 func vocabulary(parent *cobra.Command) map[string]string {
 	known := map[string]string{}
 	path := strings.Fields(parent.CommandPath())[1:]

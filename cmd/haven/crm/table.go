@@ -6,10 +6,10 @@ import "haven/cluster/api"
 type rule struct {
 	// typed matches the first words of a command line. A word may have alternatives, as in "a|b". A final "*" matches
 	// any ending, and a lone "*" any word that is not a flag. As the last word, "$" matches the end of the line, and
-	// "..." discards the rest of it, which is only for commands that change nothing and take no operands.
+	// "..." discards the rest of the line, which is only for commands that change nothing and take no operands.
 	typed string
-	// run replaces the matched words. In it and in fix, $N stands for the Nth word of the line, and ${N:TEXT} for
-	// TEXT if there is no such operand.
+	// run replaces the matched words. In run and in fix, $N stands for the Nth word of the line, and ${N:TEXT} for TEXT
+	// if there is no such operand.
 	run string
 	// flags converts the rest of the line. It may be nil.
 	flags func([]string) []string
@@ -24,7 +24,7 @@ const (
 	noSSH      = "Haven does not log in to other nodes"
 )
 
-// rules are applied in this order, each to the result of those before it. What Haven's own commands accept, such as
+// rules are applied in this order, each to the result of the earlier rules. What Haven's own commands accept, such as
 // `resource migrate web n2 PT5M`, needs no rule. No rule adds --yes: a translated command asks as Haven's own does.
 var rules = []rule{
 	{typed: "version", run: "--version"},

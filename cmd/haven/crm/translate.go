@@ -20,7 +20,7 @@ import (
 
 // Translate returns the arguments that make root do what args asks for. Haven's own commands pass unchanged. For a
 // foreign command that cannot be run, it returns only the global flags, and a usage error that names the alternative.
-// status returns the status of the cluster that the global flags select. It is called only for an ambiguous word.
+// status returns the status of the cluster that the global flags select. status is called only for an ambiguous word.
 func Translate(root *cobra.Command, args []string, status func(global []string) api.Status) ([]string, error) {
 	if slices.Contains(args, cobra.ShellCompRequestCmd) || slices.Contains(args, cobra.ShellCompNoDescRequestCmd) {
 		return args, nil
@@ -56,25 +56,25 @@ func namesGroup(words []string, status func() api.Status) bool {
 
 // namesOtherNode reports whether the third word is not this node. While the daemon is stopped, the host name decides.
 func namesOtherNode(words []string, status func() api.Status) bool {
-	host, _ := os.Hostname() // without one, every name is another node's
+	host, _ := os.Hostname() // without a host name, every name is another node's
 	return words[2] != cmp.Or(status().Node, host)
 }
 
 // setsLine reports whether configure group has a line, and not the name of a resource.
 func setsLine(words []string, _ func() api.Status) bool { return len(strings.Fields(words[3])) != 1 }
 
-// deletesGroup reports whether the third word means a group. If primitives have formed a group with the name of one of them,
-// it means that one.
+// deletesGroup reports whether the third word means a group. If primitives have formed a group with the name of one of
+// them, the word means that primitive.
 func deletesGroup(words []string, status func() api.Status) bool {
 	s := status()
 	g, ok := s.FindGroup(words[2])
 	if !ok {
-		return len(s.Nodes) == 0 // without an answer it may be one
+		return len(s.Nodes) == 0 // without an answer from the daemon, the word may name a group
 	}
 	return !cli.IsNamedAfterMember(g)
 }
 
-// onFile directs a command at the file of pcs -f, if there is one. It must never reach the cluster instead.
+// onFile directs a command at the file of pcs -f, if there is one. Such a command must never reach the cluster instead.
 func onFile(words []string, file string) ([]string, error) {
 	is := func(pattern string) bool {
 		_, ok := rule{typed: pattern}.match(words)
@@ -102,7 +102,7 @@ func flagsFirst(root *cobra.Command, words []string) []string {
 	if len(words) == 0 || words[0] != "define" {
 		return words
 	}
-	cmd, _, _ := root.Find(words[:1]) // it exists
+	cmd, _, _ := root.Find(words[:1]) // the command exists
 	cmd.InitDefaultHelpFlag()
 	flags, operands := cutFlags(cmd.Flags(), words[1:])
 	for i, flag := range flags {
@@ -129,7 +129,7 @@ func cutFlags(known *pflag.FlagSet, args []string) (flags, words []string) {
 			words = append(words, args[0])
 		case flag.NoOptDefVal != "" || hasValue:
 			flags = append(flags, args[0])
-		case len(args) == 1: // its value is missing, which cobra reports
+		case len(args) == 1: // the flag's value is missing, which cobra reports
 			words = append(words, args[0])
 		default:
 			length = 2
@@ -234,7 +234,7 @@ var placeholder = regexp.MustCompile(`\$(\d)|\$\{(\d):(\w+)\}`)
 func fillIn(text string, words []string) string {
 	return placeholder.ReplaceAllStringFunc(text, func(found string) string {
 		parts := placeholder.FindStringSubmatch(found)
-		n, _ := strconv.Atoi(parts[1] + parts[2]) // it is a digit
+		n, _ := strconv.Atoi(parts[1] + parts[2]) // the pattern has matched a digit
 		fallback := parts[3]
 		if fallback != "" && (n > len(words) || strings.HasPrefix(words[n-1], "-")) {
 			return fallback

@@ -111,7 +111,7 @@ func runningPrimary(s api.Status, group string) string {
 	return ""
 }
 
-// findServer returns a group and a node's server in it. They are empty if the status has no such server.
+// findServer returns a group and a node's server in that group. Both are empty if the status has no such server.
 func findServer(status api.Status, group, node string) (api.GroupStatus, api.DatabaseServer) {
 	for _, g := range status.Groups {
 		if g.Name != group || g.Database == nil {
@@ -159,7 +159,7 @@ func followCopy(ctx context.Context, env *cli.Env, client *control.Client, group
 			env.Printf("%s is now a replica of %s\n", s.Node, group)
 			return nil
 		case s.Role == replication.RoleCopying, s.Role == replication.RoleRewind, s.Role == replication.RoleStarting,
-			s.Role == replication.RoleReplica && s.Error == "": // the primary does not list it yet
+			s.Role == replication.RoleReplica && s.Error == "": // the primary does not list the replica yet
 			lastActive = time.Now()
 		case s.Fix != "" || time.Since(lastActive) > primaryTimeout:
 			return cli.Errorf(api.CodeError, "the data was copied, but the server is not a replica yet: %s",
@@ -176,7 +176,7 @@ func followCopy(ctx context.Context, env *cli.Env, client *control.Client, group
 // catchUpTimeout is how long a new replica may fail to reduce its lag. One large transaction can take minutes.
 const catchUpTimeout = 10 * time.Minute
 
-// awaitInSync prints how a new replica catches up, until the status has nothing to report about it.
+// awaitInSync prints how a new replica catches up, until the status has nothing to report about the replica.
 func awaitInSync(ctx context.Context, env *cli.Env, client *control.Client, group, node string) error {
 	var shown string
 	var lag int64

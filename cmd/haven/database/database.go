@@ -26,7 +26,7 @@ func Command(env *cli.Env) *cobra.Command {
 		Use:   "database",
 		Short: "Show and set up replicated databases",
 	}, databaseStatusCommand(env), databasePrepareCommand(env), databaseCopyCommand(env), databaseRestartCommand(env))
-	// Without a verb it is status.
+	// Without a verb the command shows the status.
 	cmd.Args = cli.RangeArgs(0, 1, "which group?")
 	cmd.RunE = func(cmd *cobra.Command, words []string) error { return databaseStatus(env, cmd, words) }
 	cmd.FParseErrWhitelist.UnknownFlags = false
@@ -83,7 +83,7 @@ func localDatabase(ctx context.Context, env *cli.Env, client *control.Client, ar
 	return db, nil
 }
 
-// databaseGroups returns a node's groups with a database; with names, only those.
+// databaseGroups returns a node's groups with a database; with names, only the named groups.
 func databaseGroups(c *config.Cluster, node string, names []string) (groups []*config.Group) {
 	for i := range c.Groups {
 		g := &c.Groups[i]

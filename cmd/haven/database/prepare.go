@@ -98,7 +98,7 @@ func lossOfRestart(ctx context.Context, db localServer, p database.PrepareResult
 
 const (
 	prepareTimeout = time.Minute      // for changing a server's settings
-	restartTimeout = 10 * time.Minute // for restarting it
+	restartTimeout = 10 * time.Minute // for restarting a server
 )
 
 // prepareServer writes the settings, and prints what it has changed and what the operator still has to fix.
@@ -169,8 +169,9 @@ func previewPrepare(ctx context.Context, env *cli.Env, client *control.Client, d
 	return nil
 }
 
-// restartServer restarts the server. If the cluster manages it, the restart goes through the cluster, which
-// would otherwise count it as a failure. inBackground means that the daemon has only begun to restart a replica.
+// restartServer restarts the server. If the cluster manages the server, the restart goes through the cluster, which
+// would otherwise count the restart as a failure. inBackground means that the daemon has only begun to restart a
+// replica.
 func restartServer(ctx context.Context, env *cli.Env, client *control.Client, db localServer, unit string) (inBackground bool, err error) {
 	invalid, err := db.agent.Validate(ctx, db.cluster, db.group)
 	if err != nil { // a server that does not respond is the one that needs a restart most

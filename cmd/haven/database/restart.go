@@ -48,7 +48,8 @@ Exit codes: 0 the server is back, 1 it is not, or the restart was refused.`,
 	})
 }
 
-// confirmRestart asks if the restart of this node's server would stop other groups, which only that of a primary can.
+// confirmRestart asks if the restart of this node's server would stop other groups, which only the restart of a primary
+// can.
 func confirmRestart(ctx context.Context, env *cli.Env, confirm *cli.ConfirmFlags, db localServer) error {
 	if confirm.Confirmed() || !db.isActive {
 		return nil
@@ -65,7 +66,7 @@ func confirmRestart(ctx context.Context, env *cli.Env, confirm *cli.ConfirmFlags
 	return env.ConfirmEffects(ctx, &cli.WaitFlags{}, cli.ForceFlags{}, report.Status, named, api.Request{Verb: api.RequestRestart, Group: g.Name})
 }
 
-// restartAndWait restarts the server, and returns when it has its role again.
+// restartAndWait restarts the server, and returns when the server has its role again.
 func restartAndWait(ctx context.Context, env *cli.Env, client *control.Client, db localServer) error {
 	resource, _ := db.group.Database()
 	name := resource.DatabaseUnit()

@@ -71,7 +71,7 @@ func printWatchdogs(ctx context.Context, env *cli.Env) {
 	}
 }
 
-// printRehearsalHint mentions the key rehearse to those who have services, and have not decided on it.
+// printRehearsalHint mentions the key rehearse to operators who have services, and have not set that key.
 func printRehearsalHint(ctx context.Context, env *cli.Env) {
 	c, err := env.Dial().Configuration(ctx)
 	if err != nil || c.Text == "" || haventoml.HasKey(c.Text, "rehearse") {
@@ -143,7 +143,7 @@ func diagnoseMachine(ctx context.Context, env *cli.Env, m *doctor.Machine, files
 	return doctor.Diagnose(ctx, m, version.Number(), files), nil
 }
 
-// WarnAboutHost prints the doctor's findings on a machine that is about to become a node. They are only
+// WarnAboutHost prints the doctor's findings on a machine that is about to become a node. The findings are only
 // warnings: during a migration, keepalived runs until Haven is ready.
 func WarnAboutHost(ctx context.Context, env *cli.Env) {
 	if env.JSON || !env.Instance.IsDefault() { // the checks are about port 694 and havend.service
@@ -151,15 +151,15 @@ func WarnAboutHost(ctx context.Context, env *cli.Env) {
 	}
 	own, _ := env.Host.Diagnose(ctx, false) // a failed diagnosis has no findings
 	for _, f := range own.Findings {
-		if f.Code == control.DaemonCheck { // the caller is about to enable and start it
+		if f.Code == control.DaemonCheck { // the caller is about to enable and start the daemon
 			continue
 		}
 		PrintFinding(env, f, "")
 	}
 }
 
-// PrintFinding prints a finding with its impact and its fix. where lists the nodes that have it, or is empty.
-// It precedes the headline if there is room.
+// PrintFinding prints a finding with its impact and its fix. where lists the nodes that have the finding, or is empty.
+// The list precedes the headline if there is room.
 func PrintFinding(env *cli.Env, p problem.Problem, where string) {
 	prefixed := where + ": " + p.Headline
 	switch {
@@ -185,8 +185,8 @@ func worstLevel(all []control.Diagnosis) problem.Level {
 	return level
 }
 
-// printFindings shows each finding once, the worst first, with the nodes that have it. It returns the findings, and
-// the nodes that were checked.
+// printFindings shows each finding once, the worst first, with the affected nodes. It returns the findings, and the
+// nodes that were checked.
 func printFindings(env *cli.Env, all []control.Diagnosis) (found []problem.Problem, diagnosed []string) {
 	nodes := map[problem.Problem][]string{}
 	for _, e := range all {
@@ -194,7 +194,7 @@ func printFindings(env *cli.Env, all []control.Diagnosis) (found []problem.Probl
 			diagnosed = append(diagnosed, e.Node)
 		}
 		for _, f := range e.Findings {
-			f.Subject = problem.Subject{} // it is not printed
+			f.Subject = problem.Subject{} // the subject is not printed
 			if slices.Contains(nodes[f], e.Node) {
 				continue
 			}

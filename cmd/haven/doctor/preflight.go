@@ -71,7 +71,7 @@ func preflight(ctx context.Context, env *cli.Env, manager string, files []string
 		}
 	}
 	m.Problems = append(m.Problems, checkOwnAddresses(m)...)
-	if _, err := os.Stat("/run/systemd/system"); err == nil && m.Node != "" { // otherwise it would repeat a finding
+	if _, err := os.Stat("/run/systemd/system"); err == nil && m.Node != "" { // avoids a duplicate finding
 		if err := env.Host.CheckDaemonStart(ctx); err != nil {
 			m.AddProblem(err)
 		}

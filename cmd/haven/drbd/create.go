@@ -116,7 +116,7 @@ func (s *session) assignDisks(devices []string) ([]string, error) {
 	return nodes, nil
 }
 
-// printNextCommand shows how to give the volume to a group, unless one has it.
+// printNextCommand shows how to give the volume to a group, unless a group has the volume already.
 func (s *session) printNextCommand(nodes []string, c *volume.Copy) {
 	name := s.command.Resource
 	if _, _, ok := drbd.GroupOf(&s.cluster, name); ok {

@@ -54,13 +54,13 @@ func (s *session) delete(ctx context.Context, confirm *cli.ConfirmFlags) error {
 	return err
 }
 
-// deleteOn deletes the resource on those of its nodes that are online. The other may have left the cluster.
+// deleteOn deletes the resource on those of its nodes that are online. An offline node may have left the cluster.
 func (s *session) deleteOn(ctx context.Context, nodes []string, confirm *cli.ConfirmFlags) error {
 	name := s.command.Resource
 	copy(s.command.Nodes[:], nodes)
 	s.command.Call = func(ctx context.Context, node string, r volume.Request) (volume.Reply, error) {
 		if node == "" || s.isDown(node) {
-			return volume.Reply{}, nil // as if it did not have the resource
+			return volume.Reply{}, nil // as if the node did not have the resource
 		}
 		return s.call(ctx, node, r)
 	}

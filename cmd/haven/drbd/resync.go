@@ -85,8 +85,9 @@ func (s *session) resync(ctx context.Context, word string) error {
 	return nil
 }
 
-// awaitMovable waits until the cluster has recorded that both replicas are up to date. It lags a few seconds behind
-// DRBD, and refuses a move until then. The result is false if ctx ends first, or the daemon is unreachable.
+// awaitMovable waits until the cluster has recorded that both replicas are up to date. The record lags a few seconds
+// behind DRBD, and the cluster refuses a move until then. The result is false if ctx ends first, or the daemon is
+// unreachable.
 func awaitMovable(ctx context.Context, client *control.Client, group, resource string) bool {
 	for report, err := range client.Watch(ctx) {
 		if err != nil {

@@ -70,7 +70,7 @@ func withSession(ctx context.Context, env *cli.Env, resource string, flags sessi
 		Progress:   func(text string) { s.printf("%s\n", text) },
 	}
 	if flags.dryRun {
-		s.command.Confirmed = nil // so that it names what is on the disks
+		s.command.Confirmed = nil // so that the dry run names what is on the disks
 	}
 	err = run(s)
 	if errors.Is(err, volume.ErrDryRun) {

@@ -1,8 +1,8 @@
 // Package drill implements haven drill, which fails a group over on purpose and measures the outage as a
 // client sees it.
 //
-// A drill first checks that it is safe now, and then acts through the daemon's API. The failback is stored in the
-// cluster before the failure, so it happens even if the drill is killed.
+// A drill first checks that a failover is safe now, and then acts through the daemon's API. The failback is stored in
+// the cluster before the failure, so the group returns even if the drill is killed.
 package drill
 
 import (
@@ -26,13 +26,13 @@ const (
 	byPower = "power" // fence and reboot its owner
 )
 
-// options describes a drill. The fields are the flags of haven drill, and errors name them so.
+// options describes a drill. The fields are the flags of haven drill, and errors use the names of the flags.
 type options struct {
 	How     string        // byMove or byPower
 	Address string        // to probe, ADDRESS[:PORT]; empty: the group's first address
 	Command string        // a shell command to probe with, instead of an address
 	Stay    time.Duration // until the failback; at least a second
-	Timeout time.Duration // of the whole drill; the caller applies it to its context
+	Timeout time.Duration // of the whole drill; the caller applies the timeout to its context
 }
 
 // validate returns a usage error if the options are invalid or contradict each other.
@@ -63,8 +63,8 @@ type drill struct {
 type Result struct {
 	Group     string        `json:"group"`
 	How       string        `json:"how"`
-	Home      string        `json:"home"`           // where it ran
-	To        string        `json:"to,omitempty"`   // where it ran meanwhile
+	Home      string        `json:"home"`           // where the group ran before the drill
+	To        string        `json:"to,omitempty"`   // where the group ran meanwhile
 	Target    string        `json:"target"`         // the address or command probed every 100 ms
 	From      string        `json:"from"`           // the node that probes
 	CanOwn    bool          `json:"can_own"`        // From can run the group, so its probes may bypass the network
@@ -124,7 +124,7 @@ func (d *drill) chooseTarget() error {
 	case d.opts.Address != "":
 		d.prober = tcpProber(d.opts.Address)
 	case len(addresses) > 0:
-		// A link-local address is the last choice: only its own link reaches it.
+		// A link-local address is the last choice: such an address is reachable only from its own link.
 		first := max(slices.IndexFunc(addresses, func(a netip.Addr) bool { return !config.IsIPv6LinkLocal(a) }), 0)
 		d.prober = tcpProber(addresses[first].String())
 	default:

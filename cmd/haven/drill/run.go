@@ -29,9 +29,9 @@ type run struct {
 // progressInterval is the time between lines that say what a drill waits for.
 const progressInterval = 10 * time.Second
 
-// execute causes the failure, waits for the failover and the failback, and measures their outages. It calls onStage
-// for each step that it observes, and now and then while it waits. Call it once. If ctx ends, the cluster still
-// takes the group back.
+// execute causes the failure, waits for the failover and the failback, and measures their outages. It calls onStage for
+// each step that it observes, and now and then while it waits. Call execute once. If ctx ends, the cluster still takes
+// the group back.
 func (d *drill) execute(ctx context.Context, onStage func(Stage)) (Result, error) {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
@@ -87,7 +87,7 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 	var last api.GroupStatus
 	recovered := func(g api.GroupStatus) bool {
 		last = g
-		released := g.Owner == "" // it may still be shown as running
+		released := g.Owner == "" // a released group may still be shown as running
 		if released || g.State != api.GroupRunning {
 			return false
 		}
@@ -131,7 +131,7 @@ func (r *run) await(ctx context.Context, what string, done func(api.GroupStatus)
 
 	var since time.Time // when done became true
 	if r.latest != nil && done(*r.latest) {
-		since = time.Now() // it happened during the previous wait, and the status may not change again
+		since = time.Now() // the awaited change happened during the previous wait, and the status may not change again
 	}
 	for {
 		select {
@@ -218,14 +218,14 @@ func stageText(s api.Status, g api.GroupStatus, home string) string {
 	var parts []string
 	switch g.State {
 	case api.GroupStopping, api.GroupStarting, api.GroupRunning, api.GroupFailed, api.GroupBlocked:
-		if g.State != api.GroupRunning || g.Owner != "" { // else it is released, and about to stop
+		if g.State != api.GroupRunning || g.Owner != "" { // otherwise the group is released, and about to stop
 			parts = append(parts, g.Name+" is "+string(g.State)+phrase.On(g.Owner))
 		}
 	}
 	if wait := health.SwitchoverWait(g); wait != "" {
 		parts = append(parts, wait)
 	}
-	if r, ok := g.Recovery(); ok { // the prober does not notice it
+	if r, ok := g.Recovery(); ok { // the prober does not notice a recovery
 		parts = append(parts, r.Recovering)
 	}
 	for _, n := range s.Nodes {

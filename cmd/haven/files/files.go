@@ -94,7 +94,7 @@ func (c *copier) run(ctx context.Context, status api.Status, word string) error 
 	return nil
 }
 
-// apply asks, has the plans carried out, and updates copies with the results. owner runs the group.
+// apply asks for confirmation, has the plans carried out, and updates copies with the results. owner runs the group.
 func (c *copier) apply(ctx context.Context, request control.FilesRequest, owner string, copies []control.FilesCopy) error {
 	nodes := phrase.And(slices.Sorted(maps.Keys(request.Plans)))
 	if err := c.env.Confirm(ctx, &c.confirm, "yes", "This makes these files on "+nodes+" the same as on "+c.from+"."); err != nil {

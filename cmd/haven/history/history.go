@@ -72,8 +72,8 @@ Local events appear only on the node that observed them.
 	return cmd
 }
 
-// fetchRecords returns the newest records of the group that name stands for, or of all if it is empty. A removed group
-// may still have records, so the name is resolved only if there are none.
+// fetchRecords returns the newest records of the group that name stands for, or of all groups if name is empty. A
+// removed group may still have records, so the name is resolved only if there are none.
 func fetchRecords(ctx context.Context, client *control.Client, name string, limit int) (_ []control.Record, group string, _ error) {
 	records, err := client.History(ctx, name, limit)
 	if err != nil || len(records) > 0 || name == "" {

@@ -192,7 +192,7 @@ func printService(env *cli.Env, d *status.Director, v status.Service) {
 	}
 }
 
-// formatWeight formats a server's current weight, with the configured one if it differs.
+// formatWeight formats a server's current weight, with the configured weight if the two differ.
 func formatWeight(role status.Role, r status.Server) string {
 	switch {
 	case !role.InTable():

@@ -228,7 +228,7 @@ func waitForServer(ctx context.Context, env *cli.Env, client *control.Client, w 
 	}
 }
 
-// timedOut returns the result of a wait that has given up. pending is what it was waiting for.
+// timedOut returns the result of a wait that has given up. pending is what the command was waiting for.
 func timedOut(w *cli.WaitFlags, req api.Request, accepted api.RequestResult, pending string) api.RequestResult {
 	text := w.TimeoutText(cmp.Or(pending, "no status received yet"))
 	if req.Verb == api.RequestDrain {

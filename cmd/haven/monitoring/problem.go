@@ -122,7 +122,7 @@ func unackCommand(env *cli.Env) *cobra.Command {
 	}
 }
 
-// send requests those of the candidates that match the arguments, and shows which problems there are afterwards.
+// send sends a request for each candidate that matches the arguments, and shows which problems there are afterwards.
 func send(ctx context.Context, env *cli.Env, verb api.Verb, args []string, candidates func(control.Report) []api.Acknowledgement) error {
 	client := env.Dial()
 	r, err := client.Status(ctx)
@@ -161,7 +161,7 @@ func send(ctx context.Context, env *cli.Env, verb api.Verb, args []string, candi
 
 // matches reports whether a key has the code in the first argument, and all the names in the others.
 func matches(k problem.Key, args []string) bool {
-	names := append(k.Names(), k.Group+"/"+k.Resource) // as the status spells it
+	names := append(k.Names(), k.Group+"/"+k.Resource) // as the status spells a resource
 	isMissing := func(name string) bool { return !slices.Contains(names, name) }
 	return string(k.Code) == args[0] && !slices.ContainsFunc(args[1:], isMissing)
 }
@@ -180,7 +180,7 @@ func acknowledgedKeys(r control.Report) (keys []problem.Key) {
 	return keys
 }
 
-// completeProblem offers the codes of the keys, and then the names of those that match so far.
+// completeProblem offers the codes of the keys, and then the names of the keys that match so far.
 func completeProblem(env *cli.Env, keys func(control.Report) []problem.Key) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 		var words []string

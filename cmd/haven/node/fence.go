@@ -15,7 +15,7 @@ import (
 	"haven/internal/phrase"
 )
 
-// explainFunc describes the consequences of a request for a node, or returns an error if it must be refused.
+// explainFunc describes the consequences of a request for a node, or returns an error if the request must be refused.
 type explainFunc func(context.Context, *control.Client, control.Report, api.NodeStatus) (string, error)
 
 // irreversibleRequestCommand returns the command for a node request that cannot be undone. It explains the

@@ -43,7 +43,8 @@ func nodeListCommand(env *cli.Env) *cobra.Command {
 	}
 }
 
-// nodeRows returns the table of nodes. It has the columns of the gossip if that knows any of them.
+// nodeRows returns the table of nodes. The table has columns for the version and the paths if the gossip knows any of
+// the nodes.
 func nodeRows(s api.Status, nodes []api.NodeStatus) (rows [][]string) {
 	gossiped := slices.ContainsFunc(nodes, func(n api.NodeStatus) bool { return n.Member.Version != "" })
 	for _, n := range nodes {

@@ -82,8 +82,8 @@ func cutLifetime(s api.Status, words []string) (names []string, lifetime string)
 	return words, ""
 }
 
-// idleNodesFirst lists all nodes but the witnesses. Those without groups come first, so that a standby of all moves no
-// group to them.
+// idleNodesFirst lists all nodes but the witnesses. Nodes without groups come first, so that a standby of all nodes
+// moves no group to an idle node.
 func idleNodesFirst(s api.Status) []string {
 	var idle, owners []string
 	for _, n := range s.Nodes {

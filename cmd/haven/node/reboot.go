@@ -19,8 +19,9 @@ import (
 )
 
 const (
-	// witnessPolls is how many poll intervals a node waits after it has got its turn, if there is a witness. That cannot
-	// write to the log, so it reboots without a turn. If it has just begun to, the status shows that by then.
+	// witnessPolls is how many poll intervals a node waits after it has got its turn, if there is a witness. A witness
+	// cannot write to the log, so it reboots without a turn. If the witness has just begun to reboot, the status shows
+	// the reboot within this time.
 	witnessPolls = 5
 	// finishTimeout limits the last step: the request to systemd, or the end of the turn after a failure.
 	finishTimeout = 30 * time.Second
@@ -74,7 +75,7 @@ type reboot struct {
 	node    string
 
 	awaited   string           // the newest obstacle
-	requested bool             // the node has its turn, or may have it
+	requested bool             // the node has, or may have, its turn to reboot
 	changes   []api.Transition // what the turn is expected to do to the groups
 }
 
@@ -202,8 +203,8 @@ func clusterObstacle(report control.Report) string {
 	return report.RebootObstacle()
 }
 
-// takeoverRisk returns a warning about the node that would get a group of this one, or "". It would not prevent a
-// failover, but a reboot can wait, and an operator can acknowledge it.
+// takeoverRisk returns a warning about the node that would get a group of this node, or "". The risk would not prevent
+// a failover, but a reboot can wait, and an operator can acknowledge the warning.
 func takeoverRisk(report control.Report) string {
 	for _, g := range report.Groups {
 		if risks := report.Health.Risks(g); g.Owner == report.Node && len(risks) > 0 {

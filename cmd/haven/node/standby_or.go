@@ -34,8 +34,8 @@ func addOrFlag(env *cli.Env, cmd *cobra.Command) *cobra.Command {
 }
 
 // standbyOr does under Haven what stopping the old cluster manager did: the node gives up its groups, even if no other
-// node can take them, until an operator or a reboot returns it. Before the migration and after a rollback there is no
-// daemon, and it runs the command that does stop the old manager.
+// node can take them, until an operator or a reboot brings the node back. Before the migration and after a rollback
+// there is no daemon, and standbyOr runs the command that does stop the old manager.
 func standbyOr(ctx context.Context, env *cli.Env, command []string) error {
 	client := env.Dial()
 	report, err := client.Status(ctx)
@@ -57,7 +57,8 @@ func standbyOr(ctx context.Context, env *cli.Env, command []string) error {
 
 // runInShell runs a command as its script would have, and passes on its exit code. kill may exist only in the shell.
 func runInShell(env *cli.Env, command []string) error {
-	// Without a context: stopping the old manager sends SIGTERM to its scripts too, which must not abort that stop.
+	// The command gets no context: stopping the old manager sends SIGTERM to its scripts too, which must not abort that
+	// stop.
 	cmd := exec.Command("/bin/sh", append([]string{"-c", `"$@"`, "sh"}, command...)...)
 	cmd.Stdin = env.In
 	cmd.Stdout = env.Out

@@ -115,7 +115,7 @@ func run(ctx context.Context, env *cli.Env, requests []control.RehearsalRequest)
 // describe lays out an outcome for people.
 func describe(env *cli.Env, r control.Rehearsal) (text string) {
 	switch r.Verdict {
-	case control.RehearsalFailed: // its problem says it all
+	case control.RehearsalFailed: // the rehearsal's problem describes the failure
 	case control.RehearsalPassed:
 		took := phrase.Duration(time.Duration(r.Took) * time.Millisecond)
 		text = fmt.Sprintf("passed on %s: %s started in %s in the sandbox\n", r.Node, r.Group, took)

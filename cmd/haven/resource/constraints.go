@@ -15,7 +15,7 @@ type Constraint struct {
 	Group   string   `json:"group"`
 	Kind    string   `json:"kind"`           // prefers, starts, after, apart, needs, moved or banned
 	Targets []string `json:"targets"`        // nodes, resources, groups or checks
-	Undo    string   `json:"undo,omitempty"` // the command that removes it; empty if it is configured
+	Undo    string   `json:"undo,omitempty"` // the command that removes the constraint, unless it is configured
 }
 
 // constraintTexts describes each kind of Constraint.

@@ -28,7 +28,7 @@ func (s selection) failures() []api.Failure {
 }
 
 // selectResources resolves the words [GROUP[/RESOURCE]…] [NODE]. Without a name it selects all groups; with only a
-// node, those that have failed there. pcs writes the node as node=NAME, and crmsh may append "force".
+// node, the groups that have failed on that node. pcs writes the node as node=NAME, and crmsh may append "force".
 func selectResources(s api.Status, words []string) ([]selection, error) {
 	var selected []selection
 	node := ""
@@ -88,7 +88,7 @@ func cleanupCommand(env *cli.Env) *cobra.Command {
 			var requests []api.Request
 			for _, s := range selected {
 				requests = append(requests, api.Request{Verb: api.RequestCleanup, Group: s.group.Name, Resource: s.resource, Node: s.node})
-				if s.group.State != api.GroupRunning { // to recover what is left of it is the purpose of a cleanup
+				if s.group.State != api.GroupRunning { // a cleanup is meant to recover the whole group
 					named.Groups = append(named.Groups, s.group.Name)
 				}
 			}

@@ -32,7 +32,7 @@ func parseLifetime(word string) (time.Duration, error) {
 		if strings.Trim(text, "0123456789") == "" {
 			text += "s"
 		}
-		lifetime, _ = time.ParseDuration(longUnits.Replace(text)) // it is 0 after an error
+		lifetime, _ = time.ParseDuration(longUnits.Replace(text)) // lifetime is 0 after an error
 	}
 	if lifetime <= 0 {
 		return 0, cli.Usagef("invalid lifetime %q: expected a duration such as 5m, PT5M or P1D", word)

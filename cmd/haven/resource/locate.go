@@ -15,7 +15,7 @@ import (
 type Location struct {
 	Group    string `json:"group"`
 	Resource string `json:"resource,omitempty"`
-	Node     string `json:"node,omitempty"` // empty: it runs nowhere, or that is not known
+	Node     string `json:"node,omitempty"` // empty if the resource runs nowhere, or its node is unknown
 	State    string `json:"state"`
 }
 
@@ -76,7 +76,7 @@ func locate(g api.GroupStatus, resource string) Location {
 		return l
 	}
 	for _, r := range g.Resources {
-		if r.Name == resource && g.State != api.GroupUnknown { // otherwise it may run on another node
+		if r.Name == resource && g.State != api.GroupUnknown { // otherwise the resource may run on another node
 			l.State = string(r.State)
 			if r.State == api.ResourceRunning {
 				l.Node = r.Node

@@ -17,7 +17,7 @@ import (
 )
 
 // findWholeGroup resolves a name to a group. crmsh users often name a resource, but only whole groups start, stop and
-// move, which it then points out.
+// move, which findWholeGroup then points out.
 func findWholeGroup(env *cli.Env, s api.Status, word string) (api.GroupStatus, error) {
 	g, resource, err := cli.FindGroup(s, word)
 	if resource != "" && len(g.Resources) > 1 && !env.JSON {
@@ -29,7 +29,7 @@ func findWholeGroup(env *cli.Env, s api.Status, word string) (api.GroupStatus, e
 // Command returns the command "haven resource".
 func Command(env *cli.Env) *cobra.Command {
 	list := status.ListCommand(env)
-	// crmsh has these too. The documented ways are haven status and haven resource maintenance.
+	// crmsh has these commands too. The documented ways are haven status and haven resource maintenance.
 	status := status.Command(env)
 	status.Aliases = []string{"show"}
 	unmanage := groupRequestCommand(env, api.RequestUnmanage, "unmanage GROUP…", "Keep monitoring a group, but do not start or stop it")
@@ -105,8 +105,9 @@ func groupRequestCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.
 	}))
 }
 
-// checkEarlierMembers refuses to stop or restart a resource unless the members before it are named too. In Pacemaker those
-// keep running, so nobody who names one member expects their stop, but Haven stops only whole groups.
+// checkEarlierMembers refuses to stop or restart a resource unless the earlier members of its group are named too. In
+// Pacemaker the earlier members keep running, so nobody who names one member expects their stop, but Haven stops only
+// whole groups.
 func checkEarlierMembers(s api.Status, verb api.Verb, words []string) error {
 	named := cli.NamedBy(s, words...)
 	for _, word := range words {
@@ -182,8 +183,8 @@ func placementCommand(env *cli.Env, verb api.Verb, use, short string, aliases ..
 
 // parsePlacement fills in a request from the words after the group: [NODE] [LIFETIME] [force].
 //
-// crmsh demands "force" for a move without a node, so its users type it by habit. It is ignored: Haven's --force can
-// accept the loss of data.
+// crmsh demands "force" for a move without a node, so its users type the word by habit. The word is ignored: Haven's
+// --force can accept the loss of data.
 func parsePlacement(s api.Status, req *api.Request, words []string) (err error) {
 	for _, word := range words {
 		switch {
@@ -200,7 +201,7 @@ func parsePlacement(s api.Status, req *api.Request, words []string) (err error) 
 			}
 		case req.Node == "":
 			s.Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), func(n api.NodeStatus) bool { return n.Witness })
-			return cli.CheckNode(s, word) // it offers only nodes that can run groups
+			return cli.CheckNode(s, word) // the error offers only nodes that can run groups
 		default:
 			return cli.Usagef("resource %s: unexpected argument %q", req.Verb, word)
 		}

@@ -177,7 +177,7 @@ func Command(env *cli.Env) *cobra.Command {
 	root.FParseErrWhitelist.UnknownFlags = false
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flagError(err) })
 	root.SetHelpCommand(hidden(&cobra.Command{
-		Use: "help [COMMAND…]", // crm.Translate turns it into --help if it has arguments
+		Use: "help [COMMAND…]", // with arguments, crm.Translate turns this command into --help
 		Run: func(*cobra.Command, []string) { cli.ShowHelp(root) },
 	}))
 	return root

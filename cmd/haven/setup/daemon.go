@@ -23,8 +23,9 @@ func startCommand(env *cli.Env) string {
 	return env.CommandLine("run")
 }
 
-// startDaemon starts the daemon, and returns when it is ready. A unit is enabled first: the others count on this
-// node as soon as its daemon runs, even if this command is killed then. So it has to come back after a reboot.
+// startDaemon starts the daemon, and returns when the daemon is ready. A unit is enabled first: the other nodes count
+// on this node as soon as its daemon runs, even if this command is killed then. So the daemon has to come back after a
+// reboot.
 func (inst *installer) startDaemon(ctx context.Context) (err error) {
 	if at := inst.listen.String(); at != "" {
 		if err := errors.Join(os.RemoveAll(inst.env.Instance.Listen()), writeNew(inst.env.Instance.Listen(), at+"\n")); err != nil {
@@ -50,7 +51,7 @@ func enableAndStart(ctx context.Context, unit string) error {
 	return systemctl(ctx, "start", unit)
 }
 
-// disableDaemon stops the daemon permanently, and returns when it has ended.
+// disableDaemon stops the daemon permanently, and returns when the daemon has ended.
 func disableDaemon(ctx context.Context, env *cli.Env) error {
 	unit := env.Instance.Unit()
 	if unit == "" {
@@ -113,7 +114,7 @@ func CheckStart(ctx context.Context, env *cli.Env) error {
 	return nil
 }
 
-// nextCommand returns the command in a unit's ExecStart, as systemctl shows it. That has neither
+// nextCommand returns the command in a unit's ExecStart, as systemctl shows it. The output of systemctl has neither
 // quotes nor the values of variables, which the command of the running daemon supplies.
 func nextCommand(execStart string, running []string) []string {
 	_, line, _ := strings.Cut(execStart, "argv[]=")

@@ -133,8 +133,8 @@ func validateServiceAddress(_ *cobra.Command, args []string) error {
 
 const reinitHint = "if the address is wrong, run haven leave, then haven init with an unused address in your subnet"
 
-// warnIfDown waits for the first start of a new cluster's group, and says why it has failed. That
-// is only a warning: during a migration, another machine has the address until Haven is ready.
+// warnIfDown waits for the first start of a new cluster's group, and says why the start has failed. A failure is only a
+// warning: during a migration, another machine has the address until Haven is ready.
 func warnIfDown(ctx context.Context, env *cli.Env) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -156,8 +156,8 @@ func warnIfDown(ctx context.Context, env *cli.Env) {
 	}
 }
 
-// outsideNetworks reports whether a service address is in none of this machine's networks, for
-// instance because it was copied from an example. That is only a warning: it may be routed here.
+// outsideNetworks reports whether a service address is in none of this machine's networks, for instance because it was
+// copied from an example. That is only a warning: the address may be routed to this machine.
 func outsideNetworks(service string) bool {
 	service, _, _ = strings.Cut(service, "/")
 	ip, err := netip.ParseAddr(service)
@@ -177,7 +177,7 @@ func defaultAddress(service string) ([]string, error) {
 		if err != nil {
 			continue
 		}
-		// The two are equal if this machine has the service address already.
+		// The two addresses are equal if this machine has the service address already.
 		if own, err := invitation.SourceAddress(to); err == nil && own != far.String() {
 			return []string{own}, nil
 		}

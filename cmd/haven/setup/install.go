@@ -60,8 +60,8 @@ func checkNotANode(ctx context.Context, env *cli.Env) error {
 	return nil
 }
 
-// becomeNode makes this machine a node: it writes the files and starts the daemon. joined waits for
-// the other nodes to agree; it is nil for the first node. On error it removes everything that it created.
+// becomeNode makes this machine a node: it writes the files and starts the daemon. awaitJoined waits for the other
+// nodes to agree, and is nil for the first node. On error becomeNode removes everything that it created.
 func (inst *installer) becomeNode(ctx context.Context, text string, writeKey, awaitJoined func() error) (err error) {
 	if err := checkNotANode(ctx, inst.env); err != nil {
 		return err
@@ -101,7 +101,8 @@ func (inst *installer) becomeNode(ctx context.Context, text string, writeKey, aw
 	case err == nil:
 		err = awaitJoined()
 	case awaitJoined != nil && inst.env.Instance.HasStore() && awaitJoined() == nil:
-		// The daemon exited after the others had admitted it. They count on this node, so its files must stay.
+		// The daemon exited after the cluster had admitted this node. The other nodes count on this node, so its files
+		// must stay.
 		err = nil
 		if restartErr := inst.startDaemon(ctx); restartErr != nil {
 			fmt.Fprintf(inst.env.Err, "warning: this machine has joined, but its daemon has exited: %v\n", restartErr)
@@ -126,7 +127,7 @@ func rollBack(ctx context.Context, env *cli.Env, cause error) error {
 	return cli.Errorf(api.CodeError, "%v\nall changes have been rolled back", cause)
 }
 
-// writeNew writes a file that may hold passwords, and returns when it is on the disk.
+// writeNew writes a file that may hold passwords, and returns when the file is on the disk.
 func writeNew(path, text string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -161,7 +162,7 @@ func removeNodeFiles(env *cli.Env) (err error) {
 		for _, f := range of {
 			paths = append(paths, filepath.Join(env.Instance.StateDir(), f.Name()))
 		}
-	} else { // another user may have put a symbolic link there, which RemoveAll does not follow
+	} else { // another user may have replaced the directory by a symbolic link, which RemoveAll does not follow
 		paths = append(paths, env.Instance.StateDir())
 	}
 	for _, path := range append(paths, env.Instance.SetupMarker()) {

@@ -168,7 +168,7 @@ func (inst *installer) join(ctx context.Context, g *invitation.Guest, address st
 		return err
 	}
 
-	// The node has joined either way, but a status right after this command should not show it as pending.
+	// The node has joined either way, but a status right after this command should not show the node as pending.
 	awaitReport(ctx, inst.env, isOnline)
 	printJoined(inst.env, JoinResult{Cluster: granted.Cluster, Node: g.Name, Changed: true, Replaced: granted.Replaces},
 		g.Witness, granted.File)
@@ -229,8 +229,8 @@ func awaitReport(ctx context.Context, env *cli.Env, done func(control.Report) bo
 	}
 }
 
-// hasJoined reports whether the local daemon joins within joinTimeout, with file in force. It checks
-// once even if ctx is done, because the other nodes then already count on this one.
+// hasJoined reports whether the local daemon joins within joinTimeout, with file in force. It checks once even if ctx
+// is done, because the other nodes then already count on this node.
 func hasJoined(ctx context.Context, env *cli.Env, file string) bool {
 	given, err := haventoml.Parse(env.Instance.Config(), []byte(file))
 	if err != nil {

@@ -114,7 +114,7 @@ func evacuate(ctx context.Context, env *cli.Env, client *control.Client, f *cli.
 	return env.SendRequests(ctx, client, w, *s, standby)
 }
 
-// hasUnmanagedGroup reports whether the daemon would leave a group running when it ends.
+// hasUnmanagedGroup reports whether the daemon would leave a group running on exit.
 func hasUnmanagedGroup(s *api.Status) bool {
 	return slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool { return g.HasReason(placement.ReasonFrozen) })
 }
@@ -136,8 +136,9 @@ func cleanUp(ctx context.Context, env *cli.Env, name, node string) error {
 	return nil
 }
 
-// leaveAsWitness only cleans up, and only if the witness has no cluster: its nodes may be gone permanently,
-// or may have taken it out while it was away. To a cluster that still counts on it, that is a lost disk.
+// leaveAsWitness only cleans up, and only if the witness has no cluster: its nodes may be gone permanently, or may have
+// removed the witness in its absence. To a cluster that still counts on the witness, the cleanup looks like a lost
+// disk.
 func leaveAsWitness(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, s *api.Status) error {
 	if s.Quorum {
 		return cli.Errorf(api.CodeNoPermission,

@@ -21,7 +21,8 @@ import (
 
 // init and join are idempotent: they can be repeated after a success, and after an interruption.
 
-// lockUnfinished opens the instance's setup marker with additional open flags, and locks it until it is closed.
+// lockUnfinished opens the instance's setup marker with additional open flags, and takes a lock that lasts until the
+// file is closed.
 func lockUnfinished(env *cli.Env, flags int) (*os.File, error) {
 	f, err := os.OpenFile(env.Instance.SetupMarker(), os.O_WRONLY|flags, 0o600)
 	if err != nil {
@@ -41,7 +42,7 @@ type member struct {
 	resumed        bool        // this command has completed an interrupted init or join
 }
 
-// findMember returns this machine as a part of its cluster, or nil if it is free to become a node.
+// findMember returns this machine as a part of its cluster, or nil if the machine is free to become a node.
 func (inst *installer) findMember(ctx context.Context) (*member, error) {
 	resumed, err := inst.resume(ctx)
 	if err != nil {
@@ -65,9 +66,8 @@ func (inst *installer) findMember(ctx context.Context) (*member, error) {
 	return &member{now.Active, own, resumed}, nil
 }
 
-// resume handles the files of an interrupted init or join. If they make this machine a node,
-// it reports that. Otherwise it removes them, unless the daemon has a cluster's log: the other nodes
-// may count on its vote.
+// resume handles the files of an interrupted init or join. It reports whether the files make this machine a node. If
+// not, resume removes the files, unless the daemon has a cluster's log: the other nodes may count on this node's vote.
 func (inst *installer) resume(ctx context.Context) (isNode bool, err error) {
 	marker, err := lockUnfinished(inst.env, 0)
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
@@ -78,7 +78,7 @@ func (inst *installer) resume(ctx context.Context) (isNode bool, err error) {
 	}
 	defer marker.Close()
 
-	// it is written last
+	// The configuration file is written last.
 	if _, err := haventoml.Load(inst.env.Instance.Config()); err == nil && inst.env.RemovalMessage() == "" {
 		r, err := inst.startAndAwaitOnline(ctx)
 		switch {
@@ -115,8 +115,8 @@ func isOnline(r control.Report) bool {
 	return r.Quorum && r.Pending == "" && r.IsPresent(r.Node)
 }
 
-// differsFromInit describes how a member differs from what init would create, or returns "". first is the
-// configuration that init would write. Its timing counts only if the operator has chosen it.
+// differsFromInit describes how a member differs from what init would create, or returns "". first is the configuration
+// that init would write. The timing of first counts only if the operator has chosen a timing.
 func (m *member) differsFromInit(first *config.Cluster, timing bool) string {
 	if timing && m.Deadtime != first.Deadtime {
 		return "its deadtime is " + config.FormatDuration(m.Deadtime)
@@ -163,8 +163,8 @@ func (m *member) differsFrom(witness bool, addresses []string) string {
 	return ""
 }
 
-// printMember prints the result of init or join on a machine that is a node already. difference describes how
-// the node differs from the request; if it is not empty, the result is an error.
+// printMember prints the result of init or join on a machine that is a node already. difference describes how the node
+// differs from the request; if difference is not empty, the result is an error.
 func printMember(env *cli.Env, m *member, difference string) error {
 	switch {
 	case difference != "":

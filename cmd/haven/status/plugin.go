@@ -44,7 +44,7 @@ const maxPluginText = 750
 
 var pluginFlag = regexp.MustCompile(`^(-w*s|--simple-status($|=[1tT]))`)
 
-// IsPluginCall reports whether the arguments ask for `status -s`. It works for those that cannot be parsed, too.
+// IsPluginCall reports whether the arguments ask for `status -s`. It works for arguments that cannot be parsed, too.
 func IsPluginCall(args []string) bool {
 	return slices.Contains(args, "status") && slices.ContainsFunc(args, pluginFlag.MatchString)
 }

@@ -60,7 +60,7 @@ func (t *statusText) red(text string) string    { return t.env.Paint(problem.Cri
 // maxRepeated is the length in characters up to which an error is repeated.
 const maxRepeated = 60
 
-// once returns an error in full the first time, and only its beginning if the status has shown it already.
+// once returns an error in full the first time, and only its beginning if the status has shown the error already.
 func (t *statusText) once(reason string, output api.Output) string {
 	text := diag.Join(reason, output)
 	shown := t.shown.String()
@@ -277,7 +277,7 @@ func (t *statusText) writeGroups(s api.Status, verdict health.Verdict) {
 
 	for _, g := range s.Groups {
 		title := g.Name
-		if g.Line != "" { // a witness does not know it
+		if g.Line != "" { // a witness does not know the group's line
 			title += " (" + phrase.Shorten(string(g.Line), 60) + ")"
 		}
 		t.writeLine("  * Group %s:%s", title, t.groupFlags(g))

@@ -19,7 +19,8 @@ import (
 // daemonTimeout is how long Start, Stop and Restart wait for the daemon at most.
 const daemonTimeout = time.Minute
 
-// lockHolder returns the process that holds one of the supervisor's locks. It is 0 in another container.
+// lockHolder returns the process that holds one of the supervisor's locks. The result is 0 if the holder is in another
+// container.
 func lockHolder(i instance.Instance, offset int64) (pid int, held bool) {
 	f, err := os.Open(lockFile(i))
 	if err != nil {
@@ -31,8 +32,8 @@ func lockHolder(i instance.Instance, offset int64) (pid int, held bool) {
 	return int(lock.Pid), err == nil && lock.Type != unix.F_UNLCK
 }
 
-// Start has the supervisor start the daemon, and returns when that listens at socket. If there is no supervisor,
-// it starts one in the background, and reports that.
+// Start has the supervisor start the daemon, and returns when the daemon listens at socket. If there is no supervisor,
+// Start launches one in the background, and spawned is true.
 func Start(ctx context.Context, i instance.Instance, socket string) (spawned bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -71,7 +72,7 @@ func awaitDaemon(ctx context.Context, socket string, old int) error {
 	})
 }
 
-// Stop stops the daemon permanently, and returns when it has ended.
+// Stop stops the daemon permanently, and returns when the daemon has ended.
 func Stop(ctx context.Context, i instance.Instance) error {
 	pid, _ := lockHolder(i, supervisorLock)
 	sendSignal(pid, signalStop)

@@ -1,5 +1,5 @@
-// Package supervisor is haven run: without systemd, it does what the unit does. It is a process apart from the
-// daemon because process 1 of a container has to wait for any child, and would take the exit codes of the
+// Package supervisor is haven run: without systemd, it does what the unit does. The supervisor is a separate process
+// from the daemon because process 1 of a container has to wait for any child, and would take the exit codes of the
 // daemon's own programs.
 package supervisor
 
@@ -24,8 +24,8 @@ import (
 	"haven/internal/instance"
 )
 
-// Other commands tell the supervisor by signals to start and to stop the daemon. They find it by a record
-// lock (fcntl(2)), which names its holder and ends with it.
+// Other commands tell the supervisor by signals to start and to stop the daemon. They find the supervisor by a record
+// lock (fcntl(2)), which names its holder and ends with that process.
 const (
 	signalStart = unix.SIGUSR1
 	signalStop  = unix.SIGUSR2
@@ -47,9 +47,9 @@ type supervisor struct {
 	code         int  // the supervisor's exit code
 }
 
-// supervise runs an instance's daemon, and starts it again when it ends. If the instance is no node yet, it runs
-// haven join with these arguments first. It returns the exit code after SIGTERM, or when no restart can help.
-// It takes over the signals and all children of the process.
+// supervise runs an instance's daemon, and restarts the daemon after each exit. If the instance is not a node yet,
+// supervise runs haven join with these arguments first. It returns the exit code after SIGTERM, or when no restart can
+// help. It takes over the signals and all children of the process.
 func supervise(i instance.Instance, join []string, messages io.Writer) (code int, err error) {
 	s := &supervisor{instance: i, messages: messages}
 	// Install the handlers before taking the lock, through which other commands find and signal this process.
@@ -81,7 +81,7 @@ func supervise(i instance.Instance, join []string, messages io.Writer) (code int
 	return s.code, nil
 }
 
-// begin decides whether to join, start the daemon or wait. An interrupted join is repeated, which completes it.
+// begin decides whether to join, start the daemon or wait. An interrupted join is repeated, which completes the join.
 func (s *supervisor) begin(join []string) error {
 	_, err := os.Stat(s.instance.Config())
 	isNode := err == nil || s.instance.HasStore()
@@ -103,7 +103,7 @@ func (s *supervisor) startJoin(args []string) error {
 		text, err := os.ReadFile(file)
 		token = string(text)
 		if err != nil {
-			fmt.Fprintf(s.messages, "haven: read the token: %v\n", err) // a join that was cut off may need none
+			fmt.Fprintf(s.messages, "haven: read the token: %v\n", err) // a join that was cut off may need no token
 		}
 	}
 	self, err := os.Executable()
@@ -168,8 +168,8 @@ func (s *supervisor) handle(sig os.Signal) {
 	}
 }
 
-// stopSupervising keeps the daemon from being restarted, and lets the supervisor exit. As PID 1 it keeps running,
-// because its exit would kill the command that is cleaning up.
+// stopSupervising keeps the daemon from being restarted, and lets the supervisor exit. As PID 1 the supervisor keeps
+// running, because its exit would kill the command that is cleaning up.
 func (s *supervisor) stopSupervising() {
 	s.wanted = false
 	if os.Getpid() != 1 {
@@ -213,7 +213,7 @@ func (s *supervisor) daemonEnded(code int) {
 		time.Sleep(restartDelay)
 		return
 	}
-	_ = s.setLock(daemonLock, unix.F_UNLCK) // it ends with this process at the latest
+	_ = s.setLock(daemonLock, unix.F_UNLCK) // the lock ends with this process at the latest
 }
 
 func (s *supervisor) setLock(offset int64, kind int16) error {

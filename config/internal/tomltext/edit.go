@@ -17,7 +17,7 @@ func Find(text string, path ...string) (Entry, bool) {
 	return Entry{}, false
 }
 
-// Value returns the value at path as it is written, or "" if there is none or it is a table with a header.
+// Value returns the value at path as it is written, or "" if there is none or path names a table with a header.
 func Value(text string, path ...string) string {
 	e, _ := Find(text, path...)
 	return text[e.Value.Begin:e.Value.End]
@@ -57,8 +57,8 @@ func Set(text, value string, path ...string) string {
 	return appendTable(text, tablePath, pair)
 }
 
-// Append adds a member to the list at path, or a "key = value" to the inline table. It gets a line of its own if
-// the last one has that.
+// Append adds a member to the list at path, or a "key = value" to the inline table. The new member gets a line of its
+// own if the last member has its own line.
 func Append(text, member string, path ...string) string {
 	container, _ := Find(text, path...)
 	last, ok := lastKey(text, path)
@@ -119,8 +119,8 @@ func hasOwnLines(text string, e Entry) bool {
 	return strings.HasSuffix(text[:skipBlanksBack(text, e.Key.Begin)], "\n") && commaEndsLine.MatchString(text[e.end():])
 }
 
-// Delete removes a key, or a table with all its keys and sub-tables, from a valid text. A comment at the end of
-// a removed line goes with it. Comments on lines of their own stay: they may be about something else.
+// Delete removes a key, or a table with all its keys and sub-tables, from a valid text. A comment at the end of a
+// removed line is removed too. Comments on lines of their own stay: they may be about something else.
 func Delete(text string, path ...string) string {
 	// Going backwards keeps the positions valid, and no key slips into another table when its header goes.
 	entries := Scan(text)
@@ -131,7 +131,7 @@ func Delete(text string, path ...string) string {
 		container, inline := containerOf(entries[:i], e)
 		switch {
 		case inline && container.isBelow(path):
-			// It goes with its container.
+			// The entry is removed together with its container.
 		case inline && !hasOwnLines(text, e):
 			text = deleteInline(text, e, container)
 		default:
@@ -159,7 +159,7 @@ func lastKey(text string, table []string) (Entry, bool) {
 	return Entry{}, false
 }
 
-// containerOf returns the innermost inline table or list that holds e, among the entries before it.
+// containerOf returns the innermost inline table or list that holds e, among the entries before e.
 func containerOf(before []Entry, e Entry) (Entry, bool) {
 	for _, outer := range slices.Backward(before) {
 		if outer.Value.End > e.Key.Begin {
@@ -213,7 +213,7 @@ func deleteInline(text string, e, table Entry) string {
 		}
 		return splice(text, Span{begin, s.pos}, "")
 	}
-	// A comma on an earlier line stays. TOML allows it wherever it allows the line break.
+	// A comma on an earlier line stays. TOML allows a trailing comma wherever a line break is allowed.
 	if strings.HasSuffix(text[table.Value.Begin:begin], ",") {
 		begin--
 	}

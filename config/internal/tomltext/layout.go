@@ -47,7 +47,8 @@ func Table(lines []string, path ...string) string {
 	return text + below
 }
 
-// breakList gives the first list in an inline table that does not fit a line of its own. TOML allows no other break there.
+// breakList gives the first list in an inline table that does not fit a line of its own. TOML allows no other break in
+// an inline table.
 func breakList(member string) string {
 	const key = "key = "
 	if Fits("  "+member+",") || member[0] != '{' {

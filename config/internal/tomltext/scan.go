@@ -190,8 +190,7 @@ func (s *scanner) quoted() (string, bool) {
 	return "", false
 }
 
-// unescape undoes the escapes of a TOML basic string. A bad one is left as it
-// is: the decoder rejects it.
+// unescape undoes the escapes of a TOML basic string. A bad escape is left for the decoder to reject.
 func unescape(raw string) string {
 	var b strings.Builder
 	for i := 0; i < len(raw); i++ {

@@ -28,7 +28,7 @@ func readClock(id int32) time.Duration {
 	var ts unix.Timespec
 	// unix.ClockGettime tells the scheduler that the call may block, which wakes another thread.
 	if _, _, err := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, uintptr(id), uintptr(unsafe.Pointer(&ts)), 0); err != 0 {
-		// Both clocks exist since Linux 2.6.39; without them nothing here is safe.
+		// Both clocks exist since Linux 2.6.39; without them Haven cannot run safely.
 		panic(fmt.Sprintf("read clock %d: %v", id, err))
 	}
 	return time.Duration(ts.Nano())
@@ -37,8 +37,8 @@ func readClock(id int32) time.Duration {
 // BootID returns the id of the current boot, from
 // /proc/sys/kernel/random/boot_id (random(4)).
 //
-// The environment variable HAVEN_BOOT_ID overrides it, for tests in which
-// several simulated machines share one kernel.
+// The environment variable HAVEN_BOOT_ID overrides the id, for tests in which several simulated machines share one
+// kernel.
 func BootID() (string, error) {
 	if id := os.Getenv("HAVEN_BOOT_ID"); id != "" {
 		return id, nil

@@ -23,9 +23,9 @@ const (
 	statusTimeout      = 10 * time.Second // of a query to DRBD
 )
 
-// FencePeer decides whether this node may continue without its peer. The answer's Code is the exit
-// code for DRBD. If nothing is known within limit, it is drbd.PeerUnknown; but while a Primary's
-// writes are frozen, FencePeer waits until ctx ends.
+// FencePeer decides whether this node may continue without its peer. The answer's Code is the exit code for DRBD. If
+// nothing is known within limit, the code is drbd.PeerUnknown; but while a Primary's writes are frozen, FencePeer waits
+// until ctx ends.
 func (h Handler) FencePeer(ctx context.Context, call Call, limit time.Duration) drbd.Answer {
 	f := fencePeer{Handler: h, Call: call, mayFence: true}
 	a := f.run(ctx, limit)
@@ -53,9 +53,9 @@ func (f *fencePeer) loadConf(ctx context.Context) {
 	f.conf, _ = conf.Resource(f.Resource)
 }
 
-// run polls until there is an answer. Any doubt gives exit code 1: DRBD then keeps writes frozen
-// until it reconnects, or does not promote. DRBD never calls the handler again, so run gives up
-// only if no writes are frozen. If the peer has reconnected meanwhile, DRBD ignores the answer.
+// run polls until there is an answer. Any doubt gives exit code 1: DRBD then keeps writes frozen until the peer is
+// connected again, or does not promote. DRBD never calls the handler again, so run gives up only if no writes are
+// frozen. If the peer has reconnected meanwhile, DRBD ignores the answer.
 func (f *fencePeer) run(ctx context.Context, limit time.Duration) drbd.Answer {
 	a := f.wait(ctx, limit)
 	frozen := false
@@ -63,7 +63,7 @@ func (f *fencePeer) run(ctx context.Context, limit time.Duration) drbd.Answer {
 		if !frozen {
 			f.Log(fmt.Sprintf("%s: writes stay frozen until the state of %s is known: %s", f.Resource, f.Peer, a.Text))
 		}
-		// A peer that is silent long after it was lost is booting: do not fence it now.
+		// A peer that is silent long after it was lost is booting: the peer must not be fenced now.
 		frozen = true
 		f.mayFence = false
 		if process.Pause(ctx, frozenPollInterval) != nil {
@@ -165,9 +165,9 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 	return d.Text, a, false
 }
 
-// recordNewest records in the cluster that only this node has the newest data, before the peer misses
-// any write. Every answer that lets DRBD continue depends on it: this node's status may be from before a pause,
-// but the log accepts the record only from the latest owner. It also keeps the peer from starting with its old copy.
+// recordNewest records in the cluster that only this node has the newest data, before the peer misses any write. Every
+// answer that lets DRBD continue depends on that record: this node's status may be from before a pause, but the log
+// accepts the record only from the latest owner. The record also keeps the peer from starting with its old copy.
 func (f *fencePeer) recordNewest(ctx context.Context, node string, in *config.Cluster, known drbd.Answer) (text string,
 	a drbd.Answer, ok bool) {
 	_, r, found := drbd.GroupOf(in, f.Resource)

@@ -27,8 +27,8 @@ type Call struct {
 	Peer     string // the other node's name
 }
 
-// CallFromEnvironment reads a handler's environment. DRBD 8.4 sets DRBD_PEER and DRBD_PEERS; DRBD 9
-// sets a node id, and a name for each id. Without them the error has api.CodeUsage.
+// CallFromEnvironment reads a handler's environment. DRBD 8.4 sets DRBD_PEER and DRBD_PEERS; DRBD 9 sets a node id, and
+// a name for each id. Without these variables the error has api.CodeUsage.
 func CallFromEnvironment() (Call, error) {
 	c := Call{Resource: os.Getenv("DRBD_RESOURCE"), Peer: os.Getenv("DRBD_PEER")}
 	if id := os.Getenv("DRBD_PEER_NODE_ID"); c.Peer == "" && id != "" {
