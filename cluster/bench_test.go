@@ -141,7 +141,7 @@ func newRig(b testing.TB, groups int) *rig {
 	}
 	r := &rig{now: time.Hour, cores: map[string]*cluster.Core{}, wakes: map[string]time.Duration{}, runs: map[string]bool{}, groups: groups}
 	for i, n := range nodes {
-		core, err := cluster.New(protocol.Options{Node: n.Name, Boot: "boot", Start: "start", Config: cfg, Digest: "digest",
+		core, err := cluster.New(protocol.Options{Node: n.Name, Boot: "boot", RunID: "start", Config: cfg, Digest: "digest",
 			Sealer: key.NewRing(key.Keys{key.FromSecret([key.Size]byte{})}),
 			Random: func(n int) []byte { return make([]byte, n) }}, r.clock())
 		if err != nil {

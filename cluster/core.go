@@ -41,7 +41,7 @@ type Core struct {
 	pauseLogged   clock.Instant // when a pause was last logged
 	gossipHistory gossip.History
 
-	pending map[string]*pendingRequest // the unanswered requests that were made on this node, by ID
+	unanswered map[string]*unansweredRequest // the requests that were made on this node, by ID
 }
 
 // New creates the Core of a starting daemon, and replays the stored log: Status, Config, Members
@@ -49,7 +49,7 @@ type Core struct {
 // unreadable, or with ErrNeedsFile. The first effects come with the first Step.
 func New(o protocol.Options, now clock.Instant) (*Core, error) {
 	s := &step.Context{Options: o, Self: o.Node, Now: now, Started: now, Awake: now.Boot}
-	c := &Core{step: s, lastStep: now, pending: map[string]*pendingRequest{}}
+	c := &Core{step: s, lastStep: now, unanswered: map[string]*unansweredRequest{}}
 	s.Cache = step.NewCache(func(group string) []string { return c.consensus.Related(group) })
 	var err error
 	c.consensus, err = consensus.New(s, observer{c})

@@ -34,7 +34,7 @@ func TestNewerFormatsAreNamed(t *testing.T) {
 		!strings.Contains(err.Error(), "format 9 is newer") {
 		t.Errorf("a brief: %v", err)
 	}
-	if _, err := New(protocol.Options{Node: "n1", Boot: "boot", Start: "1",
+	if _, err := New(protocol.Options{Node: "n1", Boot: "boot", RunID: "1",
 		Config: config.Cluster{Name: "one", Keepalive: time.Second, Deadtime: 3 * time.Second,
 			Nodes: []config.Node{{Name: "n1", Votes: 1}}}, Stored: protocol.Stored{Identity: protocol.Identity{Format: 9, Node: "n1"}}},
 		clock.Instant{}); err == nil ||
@@ -100,7 +100,7 @@ func TestUnreadableLastEntryPreventsRunningAlone(t *testing.T) {
 			TwoNode: config.Takeover, BootAlone: config.BootTakeover,
 			Nodes: []config.Node{{Name: "n1", Votes: 1}, {Name: "n2", Votes: 1}}}
 		end := consensus.MustMarshal(&pb.Entry{Term: proto.Uint64(1), Index: proto.Uint64(2), Data: []byte(c.end)})
-		core, err := New(protocol.Options{Node: "n1", Boot: "boot", Start: "1", Config: cfg,
+		core, err := New(protocol.Options{Node: "n1", Boot: "boot", RunID: "1", Config: cfg,
 			Random: func(n int) []byte { return make([]byte, n) }, Stored: protocol.Stored{
 				Identity:  protocol.Identity{Format: protocol.StoreFormat, Node: "n1", Lineage: "old", RaftID: 1},
 				Snapshot:  consensus.MustMarshal(consensus.MakeSnapshot(1, 1, state.New(cfg, "digest", "old"))),
@@ -130,7 +130,7 @@ func TestUnreadableLastEntryPreventsRunningAlone(t *testing.T) {
 func TestNewReplaysTheLog(t *testing.T) {
 	cfg := config.Cluster{Name: "one", Keepalive: time.Second, Deadtime: 3 * time.Second, Nodes: []config.Node{{Name: "n1", Votes: 1}}}
 	start := func(data string) (*Core, error) {
-		return New(protocol.Options{Node: "n1", Boot: "boot", Start: "1", Config: cfg, Stored: protocol.Stored{
+		return New(protocol.Options{Node: "n1", Boot: "boot", RunID: "1", Config: cfg, Stored: protocol.Stored{
 			Identity:  protocol.Identity{Format: protocol.StoreFormat, Node: "n1", Lineage: "l", RaftID: 1},
 			Snapshot:  consensus.MustMarshal(consensus.MakeSnapshot(1, 1, state.New(cfg, "digest", "l"))),
 			HardState: consensus.MustMarshal(&pb.HardState{Term: proto.Uint64(1), Commit: proto.Uint64(2)}),

@@ -28,7 +28,7 @@ func lone(t testing.TB, alone bool) (*Core, clock.Instant) {
 		cfg.BootAlone = config.BootWait
 	}
 	now := clock.Instant{}.Add(time.Hour)
-	c, err := New(protocol.Options{Node: "n1", Boot: "b1", Start: "s1", Config: cfg, Digest: "d",
+	c, err := New(protocol.Options{Node: "n1", Boot: "b1", RunID: "s1", Config: cfg, Digest: "d",
 		Random: func(n int) []byte { return make([]byte, n) }}, now)
 	if err != nil {
 		t.Fatal(err)
@@ -61,7 +61,7 @@ func lone(t testing.TB, alone bool) (*Core, clock.Instant) {
 // drop them but must not panic.
 func FuzzReceived(f *testing.F) {
 	add := func(m protocol.Message) {
-		m.From, m.Boot, m.Start, m.Count = "n2", "b2", "s2", 1
+		m.From, m.Boot, m.RunID, m.Count = "n2", "b2", "s2", 1
 		b, err := m.Encode()
 		if err != nil {
 			f.Fatal(err)
@@ -81,11 +81,11 @@ func FuzzReceived(f *testing.F) {
 			},
 		})
 		add(protocol.Message{Lineage: lineage,
-			Echo: &protocol.Echo{Term: 1, Boot: "b1", Start: "s1", Grants: []protocol.GrantIndex{{For: protocol.Permission{Start: "web"}, Index: 3}}}})
+			Echo: &protocol.Echo{Term: 1, Boot: "b1", RunID: "s1", Grants: []protocol.GrantIndex{{For: protocol.Permission{Start: "web"}, Index: 3}}}})
 		add(protocol.Message{Lineage: lineage, Hello: &protocol.Hello{Lead: true, Alone: true, Empty: lineage == "", Meet: zero, LedFor: 1 << 60}})
 		add(protocol.Message{Lineage: lineage, Form: &protocol.Form{Lineage: "x", Digest: "d", Initial: []byte("x")}})
 		for _, id := range []uint64{7, 0, 1<<64 - 1} {
-			add(protocol.Message{Lineage: lineage, Welcome: &protocol.Welcome{RaftID: id, Boot: "b1", Start: "s1"}})
+			add(protocol.Message{Lineage: lineage, Welcome: &protocol.Welcome{RaftID: id, Boot: "b1", RunID: "s1"}})
 		}
 		add(protocol.Message{Lineage: lineage, Forward: &api.Request{ID: "1", Verb: api.RequestMove, Group: "web"}})
 		add(protocol.Message{Lineage: lineage, Forward: &api.Request{ID: "2", Verb: api.RequestConfig, Config: &config.Cluster{}}})

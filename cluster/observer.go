@@ -115,9 +115,9 @@ func (c observer) Opened() {
 func (c observer) LineageAbandoned() {
 	c.status.DropView()
 	c.local.LineageAbandoned()
-	for _, pending := range c.pending {
-		pending.sent = clock.Instant{}
-		pending.applied = nil
+	for _, unanswered := range c.unanswered {
+		unanswered.sent = clock.Instant{}
+		unanswered.applied = nil
 	}
 }
 

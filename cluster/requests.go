@@ -24,8 +24,8 @@ const (
 	forcedMoveTimeout  = 6 * time.Second
 )
 
-// pendingRequest is a request that was made on this node and has not been answered yet.
-type pendingRequest struct {
+// unansweredRequest is a request that was made on this node and has not been answered yet.
+type unansweredRequest struct {
 	request api.Request
 	since   clock.Instant
 	sent    clock.Instant
@@ -40,93 +40,93 @@ func (c *Core) handleRequest(req api.Request) {
 		c.reply(req.ID, c.refuseOnWitness())
 		return
 	}
-	c.pending[req.ID] = &pendingRequest{request: req, since: c.step.Now}
+	c.unanswered[req.ID] = &unansweredRequest{request: req, since: c.step.Now}
 }
 
 func (c *Core) reply(id string, r api.RequestResult) {
-	delete(c.pending, id)
+	delete(c.unanswered, id)
 	c.step.Emit(protocol.Reply{ID: id, Result: r})
 }
 
 // advanceRequests submits pending requests to the coordinator, retries them, and times them out.
 func (c *Core) advanceRequests() {
-	for _, id := range c.pendingIDs() {
-		pending := c.pending[id]
+	for _, id := range c.unansweredIDs() {
+		unanswered := c.unanswered[id]
 		if c.step.Leaving {
 			c.reply(id, api.RequestResult{Code: api.CodeAgain, Text: c.step.Self + " is shutting down: run the command on another node"})
 			continue
 		}
-		if pending.applied != nil {
-			c.replyWhenPermanent(pending)
+		if unanswered.applied != nil {
+			c.replyWhenPermanent(unanswered)
 			continue
 		}
-		if pending.request.Verb == api.RequestConfirm && c.leader() == "" {
-			handled := c.confirmWithoutCoordinator(id, pending)
+		if unanswered.request.Verb == api.RequestConfirm && c.leader() == "" {
+			handled := c.confirmWithoutCoordinator(id, unanswered)
 			if handled {
 				continue
 			}
 		}
-		if c.step.SurelyElapsed(pending.since, requestTimeout) {
-			c.reply(id, c.noCoordinator(pending.request.Verb))
+		if c.step.SurelyElapsed(unanswered.since, requestTimeout) {
+			c.reply(id, c.noCoordinator(unanswered.request.Verb))
 			continue
 		}
 		interval := c.consensus.Deadtime()
-		if pending.again {
+		if unanswered.again {
 			interval = forcedMoveInterval
 		}
-		if pending.sent.IsZero() || c.step.SurelyElapsed(pending.sent, interval) {
-			c.submit(pending)
+		if unanswered.sent.IsZero() || c.step.SurelyElapsed(unanswered.sent, interval) {
+			c.submit(unanswered)
 		}
 	}
 }
 
 // submit hands a request to the coordinator, if there is one.
-func (c *Core) submit(pending *pendingRequest) {
+func (c *Core) submit(unanswered *unansweredRequest) {
 	if c.consensus.Active() {
-		pending.sent = c.step.Now
-		pending.again = false
-		if res := c.coordinator.Accept(pending.request); res != nil {
-			c.handleResult(pending, *res)
+		unanswered.sent = c.step.Now
+		unanswered.again = false
+		if res := c.coordinator.Accept(unanswered.request); res != nil {
+			c.handleResult(unanswered, *res)
 		}
 		c.consensus.ProcessReady()
 		return
 	}
 	if leader := c.leader(); leader != "" && leader != c.step.Self {
-		c.forward(pending, leader)
+		c.forward(unanswered, leader)
 	}
 }
 
 // handleResult handles the coordinator's answer to a request that did not go into the log.
-func (c *Core) handleResult(pending *pendingRequest, res api.RequestResult) {
-	if res.Code == api.CodeAgain && pending.request.IsForcedMove() && c.step.Now.Longest(pending.since) < forcedMoveTimeout {
-		pending.sent = c.step.Now
-		pending.again = true
+func (c *Core) handleResult(unanswered *unansweredRequest, res api.RequestResult) {
+	if res.Code == api.CodeAgain && unanswered.request.IsForcedMove() && c.step.Now.Longest(unanswered.since) < forcedMoveTimeout {
+		unanswered.sent = c.step.Now
+		unanswered.again = true
 		c.step.WakeIn(forcedMoveInterval)
 		return
 	}
-	c.reply(pending.request.ID, res)
+	c.reply(unanswered.request.ID, res)
 }
 
-func (c *Core) forward(pending *pendingRequest, to string) {
-	pending.sent = c.step.Now
-	pending.again = false
-	request := pending.request
+func (c *Core) forward(unanswered *unansweredRequest, to string) {
+	unanswered.sent = c.step.Now
+	unanswered.again = false
+	request := unanswered.request
 	c.consensus.Send(to, protocol.Message{Forward: &request})
 }
 
 // replyWhenPermanent answers a committed maintenance or unmanage request once the affected virtual IPs no longer expire,
 // because the operator may stop the daemon next. After requestTimeout the request is answered with a warning.
-func (c *Core) replyWhenPermanent(pending *pendingRequest) {
-	where, ok := c.addressesPermanent(&pending.request)
-	if !ok && !c.step.SurelyElapsed(pending.since, requestTimeout) {
+func (c *Core) replyWhenPermanent(unanswered *unansweredRequest) {
+	where, ok := c.addressesPermanent(&unanswered.request)
+	if !ok && !c.step.SurelyElapsed(unanswered.since, requestTimeout) {
 		return
 	}
-	res := *pending.applied
+	res := *unanswered.applied
 	res.NotPermanent = !ok
 	if res.NotPermanent {
 		res.Warn("; but the virtual IPs of " + where + " are not confirmed to be permanent: do not stop havend there yet")
 	}
-	c.reply(pending.request.ID, res)
+	c.reply(unanswered.request.ID, res)
 }
 
 // leader returns raft's leader as far as this node knows, or "".
@@ -137,13 +137,13 @@ func (c *Core) leader() string {
 	return c.consensus.Log.Leader()
 }
 
-// pendingIDs returns the ids of the waiting requests, oldest first.
-func (c *Core) pendingIDs() []string {
-	if len(c.pending) == 0 {
+// unansweredIDs returns the ids of the waiting requests, oldest first.
+func (c *Core) unansweredIDs() []string {
+	if len(c.unanswered) == 0 {
 		return nil // the usual case; this runs in every Step
 	}
-	return slices.SortedFunc(maps.Keys(c.pending), func(a, b string) int {
-		return cmp.Or(cmp.Compare(c.pending[a].since.Boot, c.pending[b].since.Boot), strings.Compare(a, b))
+	return slices.SortedFunc(maps.Keys(c.unanswered), func(a, b string) int {
+		return cmp.Or(cmp.Compare(c.unanswered[a].since.Boot, c.unanswered[b].since.Boot), strings.Compare(a, b))
 	})
 }
 
@@ -184,20 +184,20 @@ func (c *Core) handleForward(m *protocol.Message, late bool) {
 }
 
 func (c *Core) handleRefusal(m *protocol.Message) {
-	if pending, ok := c.pending[m.Refusal.ID]; ok {
-		c.handleResult(pending, m.Refusal.Result)
+	if unanswered, ok := c.unanswered[m.Refusal.ID]; ok {
+		c.handleResult(unanswered, m.Refusal.Result)
 	}
 }
 
 // RequestApplied answers a committed request if the request was made on this node.
 func (c observer) RequestApplied(req *api.Request) {
-	pending, ok := c.pending[req.ID]
+	unanswered, ok := c.unanswered[req.ID]
 	if !ok {
 		return
 	}
 	switch req.Verb {
 	case api.RequestMaintenance, api.RequestUnmanage:
-		pending.applied = c.consensus.Log.RequestResult(req) // answered when addresses are permanent
+		unanswered.applied = c.consensus.Log.RequestResult(req) // answered when addresses are permanent
 	default:
 		c.reply(req.ID, *c.consensus.Log.RequestResult(req))
 	}
@@ -221,8 +221,8 @@ func (c *Core) reload(req api.Request) {
 
 // hasUnansweredConfig reports whether this node still awaits the answer to a request for another configuration.
 func (c *Core) hasUnansweredConfig() bool {
-	for _, pending := range c.pending {
-		if pending.request.Verb == api.RequestConfig {
+	for _, unanswered := range c.unanswered {
+		if unanswered.request.Verb == api.RequestConfig {
 			return true
 		}
 	}
@@ -232,7 +232,7 @@ func (c *Core) hasUnansweredConfig() bool {
 // confirmWithoutCoordinator handles confirm-fenced while there is no coordinator. The confirmation lets one of two nodes
 // continue without its peer, lets a cluster form without the confirmed node, or recovers the cluster from quorum loss.
 // The result is true if advanceRequests has nothing more to do for the request in this step.
-func (c *Core) confirmWithoutCoordinator(id string, pending *pendingRequest) bool {
+func (c *Core) confirmWithoutCoordinator(id string, unanswered *unansweredRequest) bool {
 	if c.consensus.DiskBehind() {
 		c.reply(id, api.RequestResult{Code: api.CodeNoQuorum, Text: c.status.WaitingFor()})
 		return true
@@ -240,26 +240,26 @@ func (c *Core) confirmWithoutCoordinator(id string, pending *pendingRequest) boo
 	if c.consensus.DiskBusy() {
 		return true
 	}
-	accepted := c.consensus.ConfirmFenced(&pending.request, func(res api.RequestResult) { c.reply(id, res) })
+	accepted := c.consensus.ConfirmFenced(&unanswered.request, func(res api.RequestResult) { c.reply(id, res) })
 	if !accepted {
-		return c.confirmAfterQuorumLoss(id, pending)
+		return c.confirmAfterQuorumLoss(id, unanswered)
 	}
-	delete(c.pending, id) // the reply may wait for the disk, and must not time out
+	delete(c.unanswered, id) // the reply may wait for the disk, and must not time out
 	return true
 }
 
 // confirmAfterQuorumLoss handles confirm-fenced after quorum loss, and reports whether the request has been answered. If
 // another survivor is to recover the log, the request is forwarded to that node.
-func (c *Core) confirmAfterQuorumLoss(id string, pending *pendingRequest) bool {
-	to := c.consensus.ConfirmLost(&pending.request, func(res api.RequestResult) {
-		if c.pending[id] != nil {
+func (c *Core) confirmAfterQuorumLoss(id string, unanswered *unansweredRequest) bool {
+	to := c.consensus.ConfirmLost(&unanswered.request, func(res api.RequestResult) {
+		if c.unanswered[id] != nil {
 			c.reply(id, res)
 		}
 	})
-	if to != "" && (pending.sent.IsZero() || c.step.SurelyElapsed(pending.sent, c.consensus.Keepalive())) {
-		c.forward(pending, to)
+	if to != "" && (unanswered.sent.IsZero() || c.step.SurelyElapsed(unanswered.sent, c.consensus.Keepalive())) {
+		c.forward(unanswered, to)
 	}
-	return c.pending[id] == nil
+	return c.unanswered[id] == nil
 }
 
 // addressesPermanent reports whether the addresses of all groups that a maintenance or unmanage request covers are known

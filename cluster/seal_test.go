@@ -19,7 +19,7 @@ func TestWitnessIsNotTakenForANode(t *testing.T) {
 	file.Cluster.Nodes = append(file.Cluster.Nodes, config.Node{Name: "n2", Addresses: []string{"10.0.0.2"}, Votes: 1})
 	for want, decode := range map[bool]func([]byte) ([]protocol.Message, error){true: protocol.DecodePacket, false: protocol.DecodeWitnessPacket} {
 		now := clock.Instant{Boot: time.Hour, Raw: time.Hour}
-		c, err := New(protocol.Options{Node: "n1", Boot: "b", Start: "s", Config: file.Cluster}, now)
+		c, err := New(protocol.Options{Node: "n1", Boot: "b", RunID: "s", Config: file.Cluster}, now)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -30,7 +30,7 @@ func (d *database) promote(ctx context.Context) error {
 	if task.Duty != replication.Lead {
 		return diag.New("the cluster has not selected this node's server as primary; use haven resource move")
 	}
-	if task.Unconfirmed && d.mark() == markReadOnly {
+	if task.Provisional && d.mark() == markReadOnly {
 		// Without the file, as on a full disk, the only consequence is that a failed promotion cannot be withdrawn.
 		if err := d.unpromotedFile.create(); err == nil {
 			d.reportUnpromoted(true)

@@ -15,7 +15,7 @@ import (
 // failPromotion elects the server, and lets a method of its promotion fail.
 func (f *fake) failPromotion(method string) {
 	f.assign(replication.Task{Duty: replication.Detach, Primary: replication.On("n2")})
-	f.assign(replication.Task{Duty: replication.Lead, Primary: replication.On("n1"), Unconfirmed: true})
+	f.assign(replication.Task{Duty: replication.Lead, Primary: replication.On("n1"), Provisional: true})
 	f.set(func() { f.errs[method] = errors.New("it fails") })
 	f.operate(f.agent.Start, false, agents.Failed)
 	f.set(func() { f.errs[method] = nil })
@@ -28,7 +28,7 @@ func TestAPromotionThatFailsEarlyIsReportedAlsoByTheNextDaemon(t *testing.T) {
 			f.t.Error("the failure is not reported when Start returns")
 		}
 		f.newDaemon(f.agent.Dir)
-		f.assign(replication.Task{Duty: replication.Lead, Primary: replication.On("n1"), Unconfirmed: true})
+		f.assign(replication.Task{Duty: replication.Lead, Primary: replication.On("n1"), Provisional: true})
 		if !f.report().Unpromoted {
 			f.t.Error("the next daemon does not report it")
 		}
@@ -61,10 +61,10 @@ func TestAManualPromotionCounts(t *testing.T) {
 
 func TestNothingIsDroppedBeforeAPromotionIsConfirmed(t *testing.T) {
 	play(t, replication.RoleStopped, func(f *fake) {
-		f.assign(replication.Task{Duty: replication.Follow, Primary: replication.On("n2"), Unconfirmed: true})
+		f.assign(replication.Task{Duty: replication.Follow, Primary: replication.On("n2"), Provisional: true})
 		f.pass(time.Minute)
 		f.did("")
-		f.assign(replication.Task{Duty: replication.Detach, Primary: replication.On("n2"), Unconfirmed: true})
+		f.assign(replication.Task{Duty: replication.Detach, Primary: replication.On("n2"), Provisional: true})
 		f.did("boot false; detach")
 	})
 }

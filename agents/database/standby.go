@@ -220,7 +220,7 @@ func (rc *reconciler) boot(ctx context.Context) (started bool) {
 	rc.restartPending.Store(false)
 	rc.recordStop(stopUnknown)
 
-	superseded := !rc.task.Primary.IsZero() && !rc.task.Primary.Is(rc.Node) && !rc.task.Unconfirmed
+	superseded := !rc.task.Primary.IsZero() && !rc.task.Primary.Is(rc.Node) && !rc.task.Provisional
 	err := rc.bootWhileProgressing(ctx, superseded)
 	rc.bootBackoff = min(max(2*rc.bootBackoff, time.Second), maxBootBackoff)
 	rc.nextBoot = time.Now().Add(rc.bootBackoff)
@@ -250,7 +250,7 @@ type replicaState struct {
 // follow keeps the server running as a replica.
 func (rc *reconciler) follow(ctx context.Context) time.Duration {
 	s := rc.observe(ctx)
-	if s.stopped() && rc.task.Unconfirmed {
+	if s.stopped() && rc.task.Provisional {
 		return stepInterval // the next task tells whether the server's boot may drop unacknowledged writes, which saves a copy
 	}
 	s, next, ok := rc.ensureReadOnly(ctx, s)

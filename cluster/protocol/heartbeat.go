@@ -104,8 +104,8 @@ func (c *Condition) Differs(d *Condition) bool {
 // lasts for one grace period from that time.
 type Echo struct {
 	Term    uint64        `json:"t"`
-	Boot    string        `json:"b"` // with Start, the daemon that Sent came from
-	Start   string        `json:"d"`
+	Boot    string        `json:"b"` // with RunID, the daemon that Sent came from
+	RunID   string        `json:"d"`
 	Sent    clock.Instant `json:"s"`
 	Version uint64        `json:"r"` // newest report received
 	Grants  []GrantIndex  `json:"g,omitempty"`

@@ -19,7 +19,7 @@ type Hello struct {
 	Term       uint64 `json:"t,omitempty"`
 	StoreDelay int64  `json:"d99,omitempty"`    // 99th percentile of a store commit, nanoseconds
 	Meet       string `json:"m,omitempty"`      // the other lineage that the sender has met
-	MeetStart  string `json:"ms,omitempty"`     // the daemon start of the node that was met
+	MeetRunID  string `json:"ms,omitempty"`     // the run ID of the node that was met
 	LedFor     int64  `json:"led,omitempty"`    // nanoseconds as coordinator from the fork until the meeting
 	Rank       int    `json:"rank"`             // the sender's config.Cluster.Rank
 	Superseded string `json:"p,omitempty"`      // the receiver's lineage, if it was abandoned for the sender's
@@ -40,8 +40,8 @@ type Hello struct {
 
 // HelloStamp identifies a Hello.
 type HelloStamp struct {
-	Boot  string        `json:"b"` // with Start, the daemon that has sent the Hello
-	Start string        `json:"d"`
+	Boot  string        `json:"b"` // with RunID, the daemon that has sent the Hello
+	RunID string        `json:"d"`
 	Sent  clock.Instant `json:"s"`
 }
 
@@ -59,8 +59,8 @@ type Form struct {
 // Welcome gives a node its raft id in this lineage.
 type Welcome struct {
 	RaftID uint64 `json:"id"`
-	Boot   string `json:"b"` // with Start, the daemon that is welcomed
-	Start  string `json:"s"`
+	Boot   string `json:"b"` // with RunID, the daemon that is welcomed
+	RunID  string `json:"s"`
 }
 
 // Introduction answers the Hello of a node without a coordinator. It lists the nodes of the

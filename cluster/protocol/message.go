@@ -20,13 +20,13 @@ var ErrNewerFormat = errors.New("the message format is newer than this version s
 var ErrOlderFormat = errors.New("the message format is older than this version supports")
 
 // Message goes from one core to another. Exactly one of the pointers, or Raft or PublicState, is set.
-// From, Boot, Start and Count identify the sender and the sequence, so late messages can be
+// From, Boot, RunID and Count identify the sender and the sequence, so late messages can be
 // dropped where order matters.
 type Message struct {
 	Format  int    `json:"f"`
 	From    string `json:"from"`
 	Boot    string `json:"boot"`  // the sender's boot id
-	Start   string `json:"start"` // this start of the sender's daemon
+	RunID   string `json:"start"` // this run of the sender's daemon
 	Count   uint64 `json:"n"`     // rises with every message of this start
 	Lineage string `json:"l,omitempty"`
 	Parent  string `json:"p,omitempty"`
@@ -139,7 +139,7 @@ func DecodeMessage(b []byte) (Message, error) {
 			m.From, ErrOlderFormat, m.Format, MessageFormat)
 	case err != nil:
 		return Message{}, fmt.Errorf("decode message: %w", err)
-	case m.Format < 1 || m.From == "" || m.Boot == "" || m.Start == "":
+	case m.Format < 1 || m.From == "" || m.Boot == "" || m.RunID == "":
 		return Message{}, errors.New("decode message: sender missing")
 	}
 	return m, nil

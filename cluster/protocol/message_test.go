@@ -7,7 +7,7 @@ import (
 )
 
 func TestMessageOfAnotherFormatIsRefused(t *testing.T) {
-	m := Message{From: "n2", Boot: "b", Start: "s", Leave: &LeaveMessage{}}
+	m := Message{From: "n2", Boot: "b", RunID: "s", Leave: &LeaveMessage{}}
 	b, err := m.Encode()
 	if err != nil {
 		t.Fatal(err)
@@ -31,7 +31,7 @@ func TestMessageOfAnotherFormatIsRefused(t *testing.T) {
 func TestPacketOfSeveralMessages(t *testing.T) {
 	var packet []byte
 	for i, from := range []string{"n2", "n3"} {
-		m := Message{From: from, Boot: "b", Start: "line\nbreak", Count: uint64(i), Leave: &LeaveMessage{}}
+		m := Message{From: from, Boot: "b", RunID: "line\nbreak", Count: uint64(i), Leave: &LeaveMessage{}}
 		b, err := m.Encode()
 		if err != nil {
 			t.Fatal(err)
@@ -39,7 +39,7 @@ func TestPacketOfSeveralMessages(t *testing.T) {
 		packet = append(append(packet, b...), "\n{}\n"...)
 	}
 	got, err := DecodePacket(packet[:len(packet)-1])
-	if err == nil || len(got) != 2 || got[0].From != "n2" || got[1].From != "n3" || got[1].Start != "line\nbreak" {
+	if err == nil || len(got) != 2 || got[0].From != "n2" || got[1].From != "n3" || got[1].RunID != "line\nbreak" {
 		t.Errorf("got %+v, %v; want the two messages and an error about the others", got, err)
 	}
 }

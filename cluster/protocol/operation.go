@@ -12,7 +12,7 @@ import (
 // Probe of a group in progress at a time, except that addresses go together; a Monitor never overlaps a Start or a
 // Stop of the same resource.
 type Operation struct {
-	ID       uint64          `json:"id"` // unique within this start of the daemon
+	ID       uint64          `json:"id"` // unique within this run of the daemon
 	Action   api.Action      `json:"action"`
 	Group    string          `json:"group"`
 	Resource config.Resource `json:"resource"` // the definition to act on, which may be older than the current one

@@ -9,7 +9,7 @@ import (
 type Options struct {
 	Node   string         // this node's name
 	Boot   string         // boot id
-	Start  string         // identifies this start of the daemon; longer or greater than any earlier Start of this boot
+	RunID  string         // identifies this run of the daemon; longer or greater than any earlier RunID of this boot
 	Config config.Cluster // this node's file, checked and completed; zero if it has not been read
 	Digest string         // of the file as read
 	Source string         // the text of that file; empty for heartbeat's files

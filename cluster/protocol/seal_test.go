@@ -10,7 +10,7 @@ import (
 )
 
 func TestWitnessPacketsAreBounded(t *testing.T) {
-	long := Message{From: "w1", Boot: "b", Start: "s", Handover: &Handover{Entries: slices.Repeat([][]byte{make([]byte, key.Overhead)}, 5000)}}
+	long := Message{From: "w1", Boot: "b", RunID: "s", Handover: &Handover{Entries: slices.Repeat([][]byte{make([]byte, key.Overhead)}, 5000)}}
 	honest, _ := long.Encode()
 	if got, err := DecodeWitnessPacket(honest); err != nil || !reflect.DeepEqual(got[0].Handover, long.Handover) {
 		t.Errorf("a long log does not pass: %v", err)

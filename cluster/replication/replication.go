@@ -57,9 +57,9 @@ type Task struct {
 	MayBeRestored bool
 	// KeepData forbids a rewind, because this server may have acknowledged writes that the primary lacks.
 	KeepData bool
-	// Unconfirmed means that Primary is not known to have become writable since the promotion. The promotion may still
+	// Provisional means that Primary is not known to have become writable since the promotion. The promotion may still
 	// be withdrawn, so no other server may discard data yet.
-	Unconfirmed bool
+	Provisional bool
 	// Forced means that an operator has accepted a loss for this promotion. The server drops what it cannot apply.
 	Forced bool
 }

@@ -372,7 +372,7 @@ func (w *World) preparesSwitchover(group string) bool {
 func (s *server) recordStart(group string) {
 	_, grant := s.n.ownerOf(group)
 	s.agent.start = promotionOrder{waitFor: s.agent.task.WaitFor, lineage: s.n.lineage(), grant: grant}
-	s.unpromoted = s.promotion == 0 && s.agent.task.Unconfirmed
+	s.unpromoted = s.promotion == 0 && s.agent.task.Provisional
 }
 
 // commitPromotion tells the daemon at once that the server may accept writes.

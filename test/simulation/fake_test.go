@@ -70,7 +70,7 @@ func (f *fake) fenceEffect(target string, action string) protocol.Effect {
 }
 
 func (f *fake) send(to string, m protocol.Message) protocol.Effect {
-	m.From, m.Boot, m.Start, m.Count, m.Lineage = f.opts.Node, f.opts.Boot, f.opts.Start, f.id, "l"
+	m.From, m.Boot, m.RunID, m.Count, m.Lineage = f.opts.Node, f.opts.Boot, f.opts.RunID, f.id, "l"
 	return protocol.Send{To: to, Message: m}
 }
 

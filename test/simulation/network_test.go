@@ -20,7 +20,7 @@ func TestCopiesAreWhatTheCodecMakes(t *testing.T) {
 		return clock.Instant{}.Add(time.Duration(rapid.IntRange(1, 1e9).Draw(t, "instant")))
 	})
 	rapid.Check(t, func(t *rapid.T) {
-		m := protocol.Message{From: "n1", Boot: "b", Start: "s", Count: rapid.Uint64Max(99).Draw(t, "count"), Lineage: "l"}
+		m := protocol.Message{From: "n1", Boot: "b", RunID: "s", Count: rapid.Uint64Max(99).Draw(t, "count"), Lineage: "l"}
 		switch rapid.IntRange(0, 4).Draw(t, "kind") {
 		case 0:
 			m.Raft = rapid.SliceOfN(rapid.Byte(), 1, 9).Draw(t, "raft")

@@ -274,7 +274,7 @@ func (n *node) startDaemon() error {
 		Node:          n.nodeName(),
 		AwaitHardware: true,
 		Boot:          n.bootID(),
-		Start:         fmt.Sprintf("%s-s%06d", n.name, n.starts),
+		RunID:         fmt.Sprintf("%s-s%06d", n.name, n.starts),
 		Config:        n.file,
 		Digest:        n.file.Digest(),
 		Source:        sourceOf(n.file.Digest()),
@@ -303,7 +303,7 @@ func (n *node) startDaemon() error {
 	n.daemon = &daemon{
 		core:          core,
 		generation:    w.seq,
-		start:         opts.Start,
+		start:         opts.RunID,
 		startedAt:     w.now,
 		firstLease:    n.nodeLease.IsZero(),
 		lifetimes:     map[string]protocol.Lifetime{},

@@ -44,7 +44,7 @@ func (w *World) recordPacket(from, to *node, m *protocol.Message, arrives bool) 
 		r.heard = map[[2]*node]lastHeard{}
 	}
 	if arrives && to.daemon != nil {
-		r.heard[[2]*node{from, to}] = lastHeard{m.Boot, m.Start, to.daemon.generation, w.now}
+		r.heard[[2]*node{from, to}] = lastHeard{m.Boot, m.RunID, to.daemon.generation, w.now}
 	}
 	fresh := recordedPacket{from: from, to: to, msg: w.copyMessage(m)}
 	if arrives && to.daemon != nil {
@@ -64,7 +64,7 @@ func (w *World) recordPacket(from, to *node, m *protocol.Message, arrives bool) 
 		return
 	}
 	l := r.heard[[2]*node{old.from, to}]
-	sameDaemons := l.by == to.daemon.generation && l.boot == old.msg.Boot && l.start == old.msg.Start
+	sameDaemons := l.by == to.daemon.generation && l.boot == old.msg.Boot && l.start == old.msg.RunID
 	if sameDaemons && w.now-l.at < replayWindow {
 		old.receivedBy = to.daemon.generation
 		w.push(w.transit(old.from, to, 1), event{kind: evPacket, node: to, msg: w.copyMessage(old.msg)})

@@ -62,7 +62,7 @@ func (n *node) beginExtensionAudit(ev protocol.Event) {
 		}
 		audit.gotHello = true
 		stamp := ev.Message.Hello.Extends
-		if stamp.Boot == n.bootID() && stamp.Start == n.daemon.start {
+		if stamp.Boot == n.bootID() && stamp.RunID == n.daemon.start {
 			from := extender{ev.Message.From, ev.Message.Lineage, ev.Message.Applied.Index}
 			audit.returned[from] = later(audit.returned[from], stamp.Sent)
 		}

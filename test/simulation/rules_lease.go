@@ -45,7 +45,7 @@ func newLeaseAudit() leaseAudit {
 // recordEcho is called for an echo that reaches the node's daemon.
 func (n *node) recordEcho(e *protocol.Echo) {
 	d := n.daemon
-	if e.Boot != n.bootID() || e.Start != d.start {
+	if e.Boot != n.bootID() || e.RunID != d.start {
 		return
 	}
 	d.lease.echoed = later(d.lease.echoed, e.Sent)

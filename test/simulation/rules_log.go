@@ -97,8 +97,8 @@ func sameEntry(a, b []byte) bool {
 // checkSend checks the sender of an outgoing message, and I5 if it is an echo.
 func (r *rules) checkSend(n *node, e *protocol.Send) {
 	m := &e.Message
-	if m.From != n.nodeName() || m.Boot != n.bootID() || m.Start != n.daemon.start {
-		r.w.violate("contract", "%s sends a message as %s, boot %s, start %s", n.name, m.From, m.Boot, m.Start)
+	if m.From != n.nodeName() || m.Boot != n.bootID() || m.RunID != n.daemon.start {
+		r.w.violate("contract", "%s sends a message as %s, boot %s, start %s", n.name, m.From, m.Boot, m.RunID)
 		return
 	}
 	if m.Heartbeat != nil && m.Heartbeat.Term > r.term {

@@ -105,7 +105,7 @@ func (c *command) forge() error {
 	m := protocol.Message{
 		From:    sent.From,
 		Boot:    sent.Boot,
-		Start:   sent.Start,
+		RunID:   sent.RunID,
 		Count:   sent.Count + 1,
 		Lineage: sent.Lineage,
 		Parent:  sent.Parent,
@@ -167,7 +167,7 @@ func (n *node) forge(m *protocol.Message, victim *node, kind, group string) erro
 		m.Applied = api.Position{Term: term + 1000, Index: last}
 	case "extension": // of the victim's lease, from a time that is recent on one clock and long ago on the other
 		sent := clock.Instant{Boot: victim.clocks().Boot, Raw: 1}
-		m.Hello = &protocol.Hello{Extends: protocol.HelloStamp{Boot: victim.bootID(), Start: victim.daemon.start, Sent: sent}}
+		m.Hello = &protocol.Hello{Extends: protocol.HelloStamp{Boot: victim.bootID(), RunID: victim.daemon.start, Sent: sent}}
 	default:
 		return fmt.Errorf("%q is not a kind of forged message: see the command forge in command.go", kind)
 	}

@@ -90,7 +90,7 @@ func (m *Member) entryApplied(entry state.Entry) {
 			m.storeCommitFor(&record.Request)
 			m.observer.RequestApplied(&record.Request)
 		case *state.JoinRecord:
-			if record.Node == m.Self && record.Start == m.Options.Start {
+			if record.Node == m.Self && record.RunID == m.Options.RunID {
 				m.healer.finishRejoin()
 			}
 		}

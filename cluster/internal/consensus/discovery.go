@@ -19,7 +19,7 @@ type LastHello struct {
 	Hello   protocol.Hello
 	Lineage string
 	Boot    string
-	Start   string
+	RunID   string
 	at      clock.Instant
 }
 
@@ -90,7 +90,7 @@ func (d *discovery) sendHello(node string) {
 		h.Descendant = slices.Contains(m.Log.State.Ancestors, last.Lineage)
 		if m.Active() {
 			h.Meet = last.Lineage
-			h.MeetStart = last.Start
+			h.MeetRunID = last.RunID
 		}
 		if m.Active() && !m.IsWitness(node) { // a witness leads no lineage, and could name any number of them
 			h.LedFor = m.Lead.ledAtMeeting(last.Lineage, m.Now)
@@ -110,7 +110,7 @@ func (d *discovery) answerOtherLineage(msg *protocol.Message) {
 	}
 	last := d.hellos[msg.From]
 	if last.Lineage != msg.Lineage {
-		last = LastHello{Lineage: msg.Lineage, Boot: msg.Boot, Start: msg.Start}
+		last = LastHello{Lineage: msg.Lineage, Boot: msg.Boot, RunID: msg.RunID}
 		d.hellos[msg.From] = last
 	}
 	if last.at.IsZero() || m.Now.Longest(last.at) >= m.Keepalive()/8 {
@@ -128,7 +128,7 @@ func (d *discovery) handleHello(msg *protocol.Message) {
 		m.heardInLineage[msg.From] = m.Now
 	}
 	old, known := d.hellos[msg.From]
-	d.hellos[msg.From] = LastHello{Hello: *h, Lineage: msg.Lineage, Boot: msg.Boot, Start: msg.Start, at: m.Now}
+	d.hellos[msg.From] = LastHello{Hello: *h, Lineage: msg.Lineage, Boot: msg.Boot, RunID: msg.RunID, at: m.Now}
 	m.extension.handleHello(msg)
 	m.recovery.hellos[msg.From] = d.hellos[msg.From]
 	if m.DiskBusy() || m.Leaving {
@@ -183,7 +183,7 @@ func (d *discovery) handleWelcome(msg *protocol.Message) {
 	if m.identity.Lineage != "" || m.DiskBusy() {
 		return
 	}
-	if w.Boot != m.Options.Boot || w.Start != m.Options.Start || msg.Lineage == "" || !isRaftID(w.RaftID) {
+	if w.Boot != m.Options.Boot || w.RunID != m.Options.RunID || msg.Lineage == "" || !isRaftID(w.RaftID) {
 		return
 	}
 	m.setIdentity(msg.Lineage, w.RaftID)

@@ -19,7 +19,7 @@ type election struct {
 	leader       string        // sender of that heartbeat
 	answered     clock.Instant // newest heartbeat this node answered: its promise not to vote
 	promisedTo   string        // the coordinator that has the promise
-	promiseSeq   messageSeq    // that coordinator's boot and daemon start, and the number of its heartbeat
+	promiseSeq   messageSeq    // that coordinator's boot and run ID, and the number of its heartbeat
 	lastCampaign clock.Instant // newest request for votes: this node's own, or one that it has granted
 	start        clock.Instant // when this daemon started, without knowing the previous daemon's promises
 
@@ -64,7 +64,7 @@ func (e *election) promise(heartbeat *protocol.Message) {
 	e.answered = e.member.Now
 	e.promisedTo = heartbeat.From
 	e.candidacy.failures = 0
-	e.promiseSeq = messageSeq{heartbeat.Boot, heartbeat.Start, heartbeat.Count}
+	e.promiseSeq = messageSeq{heartbeat.Boot, heartbeat.RunID, heartbeat.Count}
 }
 
 // checkCaughtUp records that this node has applied everything that the newest heartbeat announced. It
@@ -322,13 +322,13 @@ func (e *election) endsPromise(msg *protocol.Message) bool {
 	if msg.Leave == nil || e.promisedTo != msg.From {
 		return false
 	}
-	return e.promiseSeq.boot == msg.Boot && e.promiseSeq.start == msg.Start && msg.Count > e.promiseSeq.count
+	return e.promiseSeq.boot == msg.Boot && e.promiseSeq.runID == msg.RunID && msg.Count > e.promiseSeq.count
 }
 
 // releaseIfRestarted ends the promise to a coordinator whose daemon has restarted. Starts are ordered
 // only within one boot.
 func (e *election) releaseIfRestarted(msg *protocol.Message) {
-	if e.promisedTo == msg.From && e.promiseSeq.boot == msg.Boot && StartedBefore(e.promiseSeq.start, msg.Start) {
+	if e.promisedTo == msg.From && e.promiseSeq.boot == msg.Boot && StartedBefore(e.promiseSeq.runID, msg.RunID) {
 		e.releasePromise(msg.From)
 	}
 }

@@ -18,16 +18,16 @@ func TestPromiseToADeadDaemon(t *testing.T) {
 		protocol.Message
 		void bool
 	}{
-		{protocol.Message{From: "n2", Boot: "b", Start: "2"}, false},
-		{protocol.Message{From: "n2", Boot: "b", Start: "1"}, false},
-		{protocol.Message{From: "n2", Boot: "a", Start: "9"}, false},
-		{protocol.Message{From: "n3", Boot: "b", Start: "9"}, false},
-		{protocol.Message{From: "n2", Boot: "b", Start: "10"}, true},
+		{protocol.Message{From: "n2", Boot: "b", RunID: "2"}, false},
+		{protocol.Message{From: "n2", Boot: "b", RunID: "1"}, false},
+		{protocol.Message{From: "n2", Boot: "a", RunID: "9"}, false},
+		{protocol.Message{From: "n3", Boot: "b", RunID: "9"}, false},
+		{protocol.Message{From: "n2", Boot: "b", RunID: "10"}, true},
 	} {
-		e := election{answered: clock.Instant{Boot: 1, Raw: 1}, promisedTo: "n2", promiseSeq: messageSeq{boot: "b", start: "2"}}
+		e := election{answered: clock.Instant{Boot: 1, Raw: 1}, promisedTo: "n2", promiseSeq: messageSeq{boot: "b", runID: "2"}}
 		e.releaseIfRestarted(&msg.Message)
 		if void := e.answered.IsZero(); void != msg.void {
-			t.Errorf("%s, boot %s, start %s: the promise is void: %v", msg.From, msg.Boot, msg.Start, void)
+			t.Errorf("%s, boot %s, start %s: the promise is void: %v", msg.From, msg.Boot, msg.RunID, void)
 		}
 	}
 }

@@ -169,7 +169,7 @@ func (fm *formation) stillOffered(msg *protocol.Message) bool {
 		return false
 	}
 	last, recent := fm.member.RecentHello(msg.From)
-	sameDaemon := recent && last.Start == msg.Start
+	sameDaemon := recent && last.RunID == msg.RunID
 	return sameDaemon && last.Lineage == msg.Form.Lineage && last.Hello.Index == 1
 }
 

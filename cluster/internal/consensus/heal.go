@@ -90,7 +90,7 @@ func (hl *healer) meetCoordinator(msg *protocol.Message) verdict {
 	otherCluster := len(m.Config().Voters()) > 2 && h.Origin != m.Log.State.Origin()
 	formedWithoutOther := m.Log.State.FormedWithout(msg.From)
 	switch {
-	case h.Meet != m.identity.Lineage || h.MeetStart != m.Options.Start:
+	case h.Meet != m.identity.Lineage || h.MeetRunID != m.Options.RunID:
 		return meetAnswer
 	case ofMany && h.Alone && hl.isSibling(msg):
 		return meetAnswer // the other node forked when there were two voters, and will yield
@@ -208,7 +208,7 @@ func (hl *healer) logDiverged(by string, after uint64) {
 // Rejoin is the state of a node that has given up its lineage and is not yet admitted to
 // the winner's.
 type Rejoin struct {
-	pending       bool            // the winner has not decided yet about the groups that run here
+	rejoining     bool            // the winner has not decided yet about the groups that run here
 	Overruled     bool            // the winner has recovered from a lost majority, and keeps none of those groups
 	Dropped       []api.Notice    // requests that were lost with the lineage
 	OwnedAlone    map[string]bool // the groups that this node owned in the abandoned lineage, if this node was alone
@@ -218,7 +218,7 @@ type Rejoin struct {
 }
 
 // Rejoining reports whether this node has given up its lineage, and has not been admitted to the winner's yet.
-func (m *Member) Rejoining() bool { return m.healer.pending }
+func (m *Member) Rejoining() bool { return m.healer.rejoining }
 
 // Rejoin returns what the winner has to know about the lineage that this node has given up. It is the zero
 // value unless this node is Rejoining.
@@ -226,7 +226,7 @@ func (m *Member) Rejoin() Rejoin { return m.healer.Rejoin }
 
 // begin records that the lineage of s is given up, and keeps its lost requests for the winner.
 func (h *Rejoin) begin(at *step.Context, s *state.State, lost func(api.Notice) bool) {
-	h.pending = true
+	h.rejoining = true
 	h.abandonedAt = at.Awake
 	h.abandonedWall = at.Now.Wall
 	for _, n := range s.History {

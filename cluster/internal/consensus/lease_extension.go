@@ -56,10 +56,10 @@ func (x *leaseExtension) handleHello(msg *protocol.Message) {
 	last := extensionHello{
 		lineage: msg.Lineage,
 		applied: msg.Applied,
-		stamp:   protocol.HelloStamp{Boot: msg.Boot, Start: msg.Start, Sent: msg.Hello.Sent},
+		stamp:   protocol.HelloStamp{Boot: msg.Boot, RunID: msg.RunID, Sent: msg.Hello.Sent},
 	}
 	own := msg.Hello.Extends
-	ofThisDaemon := own.Boot == m.Options.Boot && own.Start == m.Options.Start
+	ofThisDaemon := own.Boot == m.Options.Boot && own.RunID == m.Options.RunID
 	if ofThisDaemon && own.Sent.Boot <= m.Now.Boot { // a stolen witness may name any time
 		last.returned = own.Sent
 	}

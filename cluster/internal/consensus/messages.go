@@ -86,7 +86,7 @@ func (m *Member) admit(msg *protocol.Message) (ok, late bool) {
 
 	m.heard[msg.From] = m.Now
 	m.election.observeApplied(msg)
-	m.lastMessage[msg.From] = messageSeq{msg.Boot, msg.Start, msg.Count}
+	m.lastMessage[msg.From] = messageSeq{msg.Boot, msg.RunID, msg.Count}
 	if m.Log != nil {
 		m.election.releaseIfRestarted(msg)
 	}
@@ -145,7 +145,7 @@ func (m *Member) Send(to string, msg protocol.Message) {
 	m.sentCount++
 	msg.From = m.Self
 	msg.Boot = m.Options.Boot
-	msg.Start = m.Options.Start
+	msg.RunID = m.Options.RunID
 	msg.Count = m.sentCount
 	msg.Lineage = m.identity.Lineage
 	msg.ID = m.ownID()
@@ -169,7 +169,7 @@ func (m *Member) Hears(node string) bool {
 
 // messageSeq orders the messages of one boot of a node.
 type messageSeq struct {
-	boot, start string
+	boot, runID string
 	count       uint64
 }
 
@@ -178,8 +178,8 @@ func (seq messageSeq) covers(msg *protocol.Message) bool {
 	if seq.boot != msg.Boot {
 		return false
 	}
-	if seq.start != msg.Start {
-		return StartedBefore(msg.Start, seq.start)
+	if seq.runID != msg.RunID {
+		return StartedBefore(msg.RunID, seq.runID)
 	}
 	return msg.Count <= seq.count
 }
@@ -187,7 +187,7 @@ func (seq messageSeq) covers(msg *protocol.Message) bool {
 // isLate reports whether a message is a duplicate, or was overtaken.
 func (m *Member) isLate(msg *protocol.Message) bool {
 	last := m.lastMessage[msg.From]
-	if last.start != msg.Start && !m.Hears(msg.From) {
+	if last.runID != msg.RunID && !m.Hears(msg.From) {
 		// Starts are ordered by the machine's clock, which a revert to a memory snapshot sets back. So a daemon
 		// that is gone must not shut out one that seems to be earlier.
 		return false
@@ -195,7 +195,7 @@ func (m *Member) isLate(msg *protocol.Message) bool {
 	return last.covers(msg)
 }
 
-// StartedBefore reports whether a is the earlier of two daemon starts in the same boot. Both are decimal numbers.
+// StartedBefore reports whether a is the earlier of two run IDs in the same boot. Both are decimal numbers.
 func StartedBefore(a, b string) bool {
 	if len(a) != len(b) {
 		return len(a) < len(b)

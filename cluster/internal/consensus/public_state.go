@@ -73,7 +73,7 @@ func (m *Member) handlePublicState(msg *protocol.Message, late bool) {
 	if compact > 0 || !bytes.Equal(old.Public(math.MaxUint64).Marshal(), s.Public(math.MaxUint64).Marshal()) {
 		m.storePublicState(compact)
 	}
-	if s.Nodes[m.Self].HasJoined(m.Options.Boot, m.Options.Start) {
+	if s.Nodes[m.Self].HasJoined(m.Options.Boot, m.Options.RunID) {
 		m.healer.finishRejoin()
 	}
 	m.Invalidate()

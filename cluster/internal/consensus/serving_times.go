@@ -93,8 +93,8 @@ func (st *servingTimes) record(storage string, serves, unpinged bool) {
 func (st *servingTimes) noteTogether(msg *protocol.Message) {
 	m := st.member
 	nodes := m.Log.State.Nodes
-	selfJoined := !m.healer.pending && nodes[m.Self].HasJoined(m.Options.Boot, m.Options.Start)
-	if selfJoined && nodes[msg.From].HasJoined(msg.Boot, msg.Start) {
+	selfJoined := !m.healer.rejoining && nodes[m.Self].HasJoined(m.Options.Boot, m.Options.RunID)
+	if selfJoined && nodes[msg.From].HasJoined(msg.Boot, msg.RunID) {
 		st.lastTogether[msg.From] = m.Awake
 	}
 }
@@ -111,7 +111,7 @@ func (m *Member) ServedSinceSplit(on, other string, group *config.Group, report 
 	}
 	until := m.Awake
 	wall := m.Now.Wall
-	if m.healer.pending {
+	if m.healer.rejoining {
 		until = m.healer.abandonedAt
 		wall = m.healer.abandonedWall
 	}

@@ -43,7 +43,7 @@ func (m *Member) HasOtherNodeVoter(node string) bool {
 // filterWitnessMessage returns the part of a witness's message that counts, or nil. Only the listed kinds and fields
 // are copied, so new ones are dropped by default.
 func (m *Member) filterWitnessMessage(msg *protocol.Message) *protocol.Message {
-	ids := msg.Boot + msg.Start + msg.Lineage + msg.Parent
+	ids := msg.Boot + msg.RunID + msg.Lineage + msg.Parent
 	if ids != protocol.SanitizeWord(ids) {
 		return nil // these ids get into the log and the status
 	}
@@ -55,7 +55,7 @@ func (m *Member) filterWitnessMessage(msg *protocol.Message) *protocol.Message {
 	out := &protocol.Message{
 		From:    msg.From,
 		Boot:    msg.Boot,
-		Start:   msg.Start,
+		RunID:   msg.RunID,
 		Count:   msg.Count,
 		Lineage: msg.Lineage,
 		Parent:  msg.Parent,

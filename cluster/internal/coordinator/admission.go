@@ -28,7 +28,7 @@ type admission struct {
 // welcome is a raft id given to one start of a node's daemon.
 type welcome struct {
 	id    uint64
-	start string
+	runID string
 	sent  clock.Instant
 }
 
@@ -53,7 +53,7 @@ func (ad *admission) decideNode(n config.Node) {
 
 	spec, configured := c.consensus.Config().Node(n.Name)
 	shouldVote := configured && spec.Votes > 0 && !p.Leaving
-	joinedAsLearner := ns.RaftID != 0 && !s.IsVoter(ns.RaftID) && ns.HasJoined(p.boot, p.start)
+	joinedAsLearner := ns.RaftID != 0 && !s.IsVoter(ns.RaftID) && ns.HasJoined(p.boot, p.runID)
 	if shouldVote && joinedAsLearner {
 		ad.promoteLearner(n.Name, ns.RaftID)
 	}
@@ -72,7 +72,7 @@ func (ad *admission) decideMembership(node string, ns *state.Node, p *peer) {
 		// The node's newest answer predates the fencing, and is ignored.
 	case ns.FencedBoot != "" && ns.FencedBoot == p.boot && (!p.Probed || p.hasGroup(isNotStopped)):
 	// The node was recorded as fenced but is still up, and must stop all groups before joining again.
-	case ns.HasJoined(p.boot, p.start) && !p.Rejoining && !endsWait:
+	case ns.HasJoined(p.boot, p.runID) && !p.Rejoining && !endsWait:
 		thawing := ad.decideThaw(node, ns, p)
 		if !thawing && p.Probed && p.Watchdog != ns.Watchdog {
 			ad.proposeWatchdog(node, p)
@@ -99,7 +99,7 @@ func (ad *admission) proposeWatchdog(node string, p *peer) {
 func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 	c := ad.coordinator
 	r := &state.JoinRecord{
-		Node: node, Boot: p.boot, Start: p.start, Watchdog: p.Watchdog,
+		Node: node, Boot: p.boot, RunID: p.runID, Watchdog: p.Watchdog,
 		Reason: node + " has joined", Dropped: p.Dropped, AbandonedLineage: p.AbandonedLineage, Former: p.FormerDatabases,
 	}
 	join := c.joinOf(node, p)
@@ -112,10 +112,10 @@ func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 		r.Kept = join.KeptGroups()
 		r.Blocks = append(r.Blocks, blocksOf(node, p)...)
 		r.RanTwice = c.groupsThatRanTwice(node, p)
-	case ns.Joined && ns.Boot == p.boot && ns.Start != p.start:
+	case ns.Joined && ns.Boot == p.boot && ns.RunID != p.runID:
 		r.Reason = node + ": havend was restarted"
 	}
-	if c.pending(aboutNode(node)) {
+	if c.isProposed(aboutNode(node)) {
 		return
 	}
 
@@ -127,7 +127,7 @@ func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 		}
 	}
 	for _, a := range r.Kept {
-		if c.pending(aboutNode(node)) {
+		if c.isProposed(aboutNode(node)) {
 			c.proposed.Set(aboutGroup(a.Group), c.Now)
 		}
 	}
@@ -164,7 +164,7 @@ func (ad *admission) decideLeave(node string, ns *state.Node, p *peer) {
 		return
 	}
 	if ns.Joined {
-		c.proposeOnce(&state.LeaveRecord{Node: node, Boot: ns.Boot, Start: ns.Start, Reason: node + " shut down cleanly"})
+		c.proposeOnce(&state.LeaveRecord{Node: node, Boot: ns.Boot, RunID: ns.RunID, Reason: node + " shut down cleanly"})
 	}
 }
 
@@ -244,7 +244,7 @@ func isActive(s api.GroupState) bool {
 func (ad *admission) mayAppendEntries() bool {
 	c := ad.coordinator
 	if ad.demotionIndex == 0 {
-		return !c.Leaving || !c.pending(aboutVoters) || len(c.log.State.Voters) != 2
+		return !c.Leaving || !c.isProposed(aboutVoters) || len(c.log.State.Voters) != 2
 	}
 	for _, id := range c.log.State.Voters {
 		if p := c.peers[c.log.State.NodeByID(id)]; p != nil && p.applied >= ad.demotionIndex {
@@ -270,7 +270,7 @@ func (ad *admission) assignRaftID(node string) {
 	}
 	// An assigned id is usable only while no entry has been acknowledged under that id.
 	w := ad.welcomed[node]
-	assigned := ns.RaftID != 0 && w.id == ns.RaftID && w.start == hello.Start
+	assigned := ns.RaftID != 0 && w.id == ns.RaftID && w.runID == hello.RunID
 	if assigned && c.log.Match(ns.RaftID) == 0 {
 		ad.sendWelcome(node, w, hello)
 		return
@@ -281,7 +281,7 @@ func (ad *admission) assignRaftID(node string) {
 	if ns.RaftID != 0 {
 		ad.proposeVoters(consensus.ToRemoved, ns.RaftID, node)
 	} else {
-		ad.welcomed[node] = welcome{id: s.NextID, start: hello.Start}
+		ad.welcomed[node] = welcome{id: s.NextID, runID: hello.RunID}
 		ad.proposeVoters(consensus.ToLearner, s.NextID, node)
 	}
 }
@@ -297,7 +297,7 @@ func (ad *admission) sendWelcome(node string, w welcome, from consensus.LastHell
 		w.sent = c.Now
 		ad.welcomed[node] = w
 		c.consensus.Send(node,
-			protocol.Message{Welcome: &protocol.Welcome{RaftID: w.id, Boot: from.Boot, Start: w.start}})
+			protocol.Message{Welcome: &protocol.Welcome{RaftID: w.id, Boot: from.Boot, RunID: w.runID}})
 	}
 }
 

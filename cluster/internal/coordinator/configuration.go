@@ -17,7 +17,7 @@ const aboutConfig = "configuration"
 func (ad *admission) decideConfiguration() {
 	c := ad.coordinator
 	s := c.log.State
-	if p := s.Pending; p != nil && !c.pending(aboutConfig) {
+	if p := s.Pending; p != nil && !c.isProposed(aboutConfig) {
 		prepared := c.decidePreparation(p)
 		if prepared {
 			ad.decideActivation(p)
@@ -77,7 +77,7 @@ func (ad *admission) decideRemoval(name string) {
 	s := c.log.State
 	ns := s.Nodes[name]
 	unwanted := ns.Retired != nil || ns.Forgotten
-	if !unwanted || ad.waitForVoterChange() || c.pending(aboutNode(name)) || name == c.Self {
+	if !unwanted || ad.waitForVoterChange() || c.isProposed(aboutNode(name)) || name == c.Self {
 		return
 	}
 	// A node without a raft id receives no more entries, so its reports cannot catch up. For such a node, the log alone

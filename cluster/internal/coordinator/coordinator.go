@@ -75,7 +75,7 @@ func New(member *consensus.Member, local LocalNode, views ViewSource, predictor 
 		samplings: map[string]sampling{},
 	}
 	c.fencer = fencer{coordinator: c}
-	c.peers[c.Self] = &peer{boot: c.Options.Boot, start: c.Options.Start, report: map[string]protocol.GroupReport{}}
+	c.peers[c.Self] = &peer{boot: c.Options.Boot, runID: c.Options.RunID, report: map[string]protocol.GroupReport{}}
 	c.LocalReportChanged()
 	return c
 }

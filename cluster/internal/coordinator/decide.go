@@ -63,10 +63,10 @@ func (c *Coordinator) decideGroup(name string, g *state.Group) {
 		c.placer.startFailbackDelays(c.placer.place(g)) // the time in maintenance counts
 		return
 	}
-	if c.pending(aboutGroup(name)) {
+	if c.isProposed(aboutGroup(name)) {
 		return
 	}
-	if id, ok := g.DatabaseID(); ok && c.pending(aboutStorage(id)) {
+	if id, ok := g.DatabaseID(); ok && c.isProposed(aboutStorage(id)) {
 		return
 	}
 	if s := c.log.State; s.PendingScope().Regroups(name) {
@@ -138,7 +138,7 @@ func (c *Coordinator) whyReleased(name string, g *state.Group, p placement.Decis
 	case c.needsRestart(g):
 		return fmt.Sprintf("restarting %s", name)
 	case len(g.Blocks) > 0:
-	case c.presenceOf(g.Owner) == Silent || c.presenceOf(g.Owner) == Absent:
+	case c.presenceOf(g.Owner) == Silent || c.presenceOf(g.Owner) == Gone:
 		// The owner cannot be asked to stop.
 	case g.Interrupted != "":
 		return fmt.Sprintf("stopping %s on %s: %s", name, g.Owner, g.Interrupted)
@@ -170,7 +170,7 @@ func (c *Coordinator) needsElection(g *state.Group) bool {
 // decideStopped records which nodes have stopped a group that gets no new owner. Without this record, a later daemon
 // that cannot probe the group would assume that the group is running, and attempt a stop that fails.
 func (c *Coordinator) decideStopped(name string, g *state.Group) {
-	if c.pending(aboutGroup(name)) {
+	if c.isProposed(aboutGroup(name)) {
 		return
 	}
 	for _, n := range g.MayRunOnNodes {

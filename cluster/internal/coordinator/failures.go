@@ -20,10 +20,10 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 		}
 		for i := range p.report[name].Failures {
 			f := &p.report[name].Failures[i]
-			if g.Reported[n.Name+" "+p.start] >= f.Number {
+			if g.Reported[n.Name+" "+p.runID] >= f.Number {
 				continue
 			}
-			r := &state.FailureRecord{Group: name, Node: n.Name, Boot: p.boot, Start: p.start, Failure: *f}
+			r := &state.FailureRecord{Group: name, Node: n.Name, Boot: p.boot, RunID: p.runID, Failure: *f}
 			r.Reset = c.resetsForStop(g, n.Name, p, f)
 			c.proposeOnce(r)
 		}
@@ -40,7 +40,7 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 		}
 		hasStarted := f.Node == g.Owner && slices.ContainsFunc(c.ownersReport(g).Resources, runs)
 		if hasStarted || !configured {
-			c.proposeOnce(&state.ExpireFailuresRecord{Group: name, Node: f.Node, Resource: f.Resource, Start: true})
+			c.proposeOnce(&state.ExpireFailuresRecord{Group: name, Node: f.Node, Resource: f.Resource, FailedStart: true})
 		}
 	}
 }

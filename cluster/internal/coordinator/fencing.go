@@ -102,7 +102,7 @@ func (f *fencer) decideFencing(node string) {
 	if ns == nil || !ns.MayBeRunning(ns.Boot) {
 		return
 	}
-	if c.pending(aboutNode(node)) || c.consensus.FencingPeer() {
+	if c.isProposed(aboutNode(node)) || c.consensus.FencingPeer() {
 		return
 	}
 	if f.resetByWatchdog(node, ns) {
@@ -121,7 +121,7 @@ func (f *fencer) decideFencing(node string) {
 		if reason == "" || !f.fenceable(node) {
 			return
 		}
-		hasProposal := func(n string) bool { return c.pending(aboutNode(n)) }
+		hasProposal := func(n string) bool { return c.isProposed(aboutNode(n)) }
 		if evenIfOnline && slices.ContainsFunc(c.consensus.NodeNames(), hasProposal) {
 			return // the pending entry may fence another node for the same cause
 		}
@@ -205,7 +205,7 @@ func (f *fencer) followAttempt(node string, job *state.FenceJob) bool {
 		return true
 	}
 	executor := c.log.State.Nodes[job.Executor]
-	sameDaemon := executor != nil && executor.Joined && executor.Start == job.Start
+	sameDaemon := executor != nil && executor.Joined && executor.RunID == job.RunID
 	return sameDaemon && c.presenceOf(job.Executor) <= Present
 }
 
@@ -317,7 +317,7 @@ func (f *fencer) chooseExecutor(target string, tries int) string {
 func (f *fencer) confirmFencing(target string) (uint64, bool) {
 	c := f.coordinator
 	ns := c.log.State.Nodes[target]
-	if ns == nil || ns.Fencing == nil || c.pending(aboutNode(target)) {
+	if ns == nil || ns.Fencing == nil || c.isProposed(aboutNode(target)) {
 		return 0, false
 	}
 	if c.log.State.Maintenance || ns.Maintenance {

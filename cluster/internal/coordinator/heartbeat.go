@@ -29,9 +29,6 @@ func (c *Coordinator) LastHeartbeat() clock.Instant { return c.lease.sent }
 // ScheduleHeartbeat makes the next heartbeat due.
 func (c *Coordinator) ScheduleHeartbeat() { c.lease.next = c.Now }
 
-// announceAgain has the next three heartbeats ask a group's owner to announce its addresses.
-func (ls *leaderLease) announceAgain(group string) { ls.announce[group] = 3 }
-
 // Heartbeat sends the heartbeat, once per keepalive.
 func (c *Coordinator) Heartbeat() {
 	ls := &c.lease
@@ -312,7 +309,7 @@ func (ls *leaderLease) echo(node string, p *peer, a *protocol.Answer) {
 		return
 	}
 	e := &protocol.Echo{
-		Term: c.lead.Term, Boot: p.boot, Start: p.start, Sent: a.Sent, Version: p.version,
+		Term: c.lead.Term, Boot: p.boot, RunID: p.runID, Sent: a.Sent, Version: p.version,
 		Stay: p.Leaving && c.VoteNeeded(node),
 	}
 	for _, g := range a.Ask {
@@ -336,7 +333,7 @@ func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 	}
 	group := p.Start
 	g := c.log.State.Groups[group]
-	if g == nil || c.pending(aboutGroup(group)) || c.pending(aboutNode(g.Owner)) {
+	if g == nil || c.isProposed(aboutGroup(group)) || c.isProposed(aboutNode(g.Owner)) {
 		return 0, false
 	}
 	if c.log.State.Frozen(g) || !c.prerequisitesRun(g) {

@@ -247,7 +247,7 @@ func (c *Coordinator) whyIndispensable(node string) string {
 func (c *Coordinator) mayFenceOtherNode(node string) bool {
 	return slices.ContainsFunc(c.consensus.NodeNames(), func(other string) bool {
 		_, marked := c.fencer.hung[other]
-		return other != node && (marked || c.pending(aboutNode(other)))
+		return other != node && (marked || c.isProposed(aboutNode(other)))
 	})
 }
 

@@ -105,7 +105,7 @@ func (c *Coordinator) mayBeAdopted(g *state.Group) bool {
 
 // reportedRunning reports whether the owner has reported the whole group as running, and no newer entry is pending.
 func (c *Coordinator) reportedRunning(g *state.Group) bool {
-	return c.ownersReport(g).State == api.GroupRunning && !c.pending(aboutGroup(g.Spec.Name))
+	return c.ownersReport(g).State == api.GroupRunning && !c.isProposed(aboutGroup(g.Spec.Name))
 }
 
 // prerequisitesRun reports whether all prerequisites of a group are running, so that the owner may start the group's
@@ -125,7 +125,7 @@ func (c *Coordinator) awaitedPrerequisite(g *state.Group) *state.Group {
 		if !c.reportedRunning(prerequisite) || r.AwaitHooks || len(r.Failures) > 0 {
 			return prerequisite
 		}
-		if c.pending(aboutDependents(prerequisite.Spec.Name)) || c.aboutToStop(prerequisite) {
+		if c.isProposed(aboutDependents(prerequisite.Spec.Name)) || c.aboutToStop(prerequisite) {
 			return prerequisite
 		}
 	}
@@ -233,7 +233,7 @@ func (c *Coordinator) activeOn(g *state.Group) (node string, active bool) {
 		}
 	}
 	node = c.nodeRunningHooks(g)
-	return node, node != "" || c.pending(aboutGroup(name))
+	return node, node != "" || c.isProposed(aboutGroup(name))
 }
 
 // isRecovering reports whether a group has failed, or is moving because of a failure on the owner.

@@ -14,7 +14,7 @@ import (
 // peer is what the coordinator has learned about a node in the current term.
 type peer struct {
 	protocol.Condition
-	boot, start     string
+	boot, runID     string
 	count           uint64
 	contact         clock.Instant // when the newest answer arrived
 	answered        clock.Instant // send time of the newest heartbeat that the node has answered
@@ -97,7 +97,7 @@ func (c *Coordinator) HandleAnswer(m *protocol.Message) {
 	p.applied = a.Applied
 	p.appliedInMemory = max(a.Applied, a.AppliedInMemory)
 	c.Stale = c.Stale || c.admission.demotionIndex > 0    // see mayAppendEntries
-	c.Stale = c.Stale || c.log.State.PreparingIndex() > 0 // see unconfirmedNodes
+	c.Stale = c.Stale || c.log.State.PreparingIndex() > 0 // see nodesYetToConfirm
 	if p.Differs(&a.Condition) || len(a.Fencings) > 0 || p.witness.Key != a.WitnessProgress.Key {
 		c.Invalidate()
 	}
@@ -127,14 +127,14 @@ func (c *Coordinator) HandleAnswer(m *protocol.Message) {
 func (c *Coordinator) registerSender(m *protocol.Message) *peer {
 	p := c.peers[m.From]
 	sameBoot := p != nil && p.boot == m.Boot
-	if sameBoot && p.start == m.Start {
+	if sameBoot && p.runID == m.RunID {
 		return p
 	}
-	if sameBoot && consensus.StartedBefore(m.Start, p.start) && !p.lastAnsweredBefore(m.Answer) {
+	if sameBoot && consensus.StartedBefore(m.RunID, p.runID) && !p.lastAnsweredBefore(m.Answer) {
 		return nil
 	}
 
-	fresh := &peer{boot: m.Boot, start: m.Start, report: map[string]protocol.GroupReport{}}
+	fresh := &peer{boot: m.Boot, runID: m.RunID, report: map[string]protocol.GroupReport{}}
 	if p != nil {
 		fresh.silentSince = p.silentSince // the first heartbeat that a new daemon answers may be a replayed one
 	}
@@ -248,7 +248,7 @@ func (c *Coordinator) updateReport(node string, p *peer, rep protocol.Report) {
 		wasFound := known && was.State != api.GroupStopped && was.State != api.GroupUnknown
 		justStopped := r.State == api.GroupStopped && wasFound
 		if ownedElsewhere && justStopped {
-			c.lease.announceAgain(r.Group)
+			c.lease.announce[r.Group] = 3 // the next three heartbeats ask the owner to announce its addresses
 		}
 		c.InvalidateGroup(r.Group)
 	}

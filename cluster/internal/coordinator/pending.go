@@ -111,9 +111,9 @@ func (c *Coordinator) affectedGroups(scope state.Scope) (groups []*state.Group) 
 	return groups
 }
 
-// unconfirmedNodes returns the nodes that have yet to confirm the pending configuration. A confirmation shows that the
+// nodesYetToConfirm returns the nodes that have yet to confirm the pending configuration. A confirmation shows that the
 // node was responding after the request was made, so nothing is stopped for a change that is about to be canceled.
-func (c *Coordinator) unconfirmedNodes(p *state.PendingConfig) []string {
+func (c *Coordinator) nodesYetToConfirm(p *state.PendingConfig) []string {
 	return slices.DeleteFunc(c.joinedNodes(p.Scope), func(node string) bool {
 		hasApplied := c.presenceOf(node) == Present && (node == c.Self || c.peers[node].applied >= p.Index)
 		return hasApplied && (!c.log.State.TimingIsChanging() || c.timing.isUsedBy(node))
@@ -122,7 +122,7 @@ func (c *Coordinator) unconfirmedNodes(p *state.PendingConfig) []string {
 
 // preparationWaitsFor returns what the pending configuration waits for, or "" if its scope is prepared.
 func (c *Coordinator) preparationWaitsFor(p *state.PendingConfig) string {
-	if nodes := c.unconfirmedNodes(p); len(nodes) > 0 {
+	if nodes := c.nodesYetToConfirm(p); len(nodes) > 0 {
 		text := "waiting for " + phrase.And(nodes) + " to confirm the change"
 		if c.consensus.Grace() < c.consensus.LongestGrace() {
 			text += " after the current leases have expired"
@@ -201,7 +201,7 @@ func (c *Coordinator) isKeptDown(scope state.Scope, g *state.Group) bool {
 // decideRegrouped replaces the rest of decideGroup for a group in the scope of the pending configuration. The group
 // stops what cannot keep running, and gets no grant.
 func (c *Coordinator) decideRegrouped(name string, g *state.Group, pending *state.PendingConfig) {
-	if g.Owner == "" || len(c.unconfirmedNodes(pending)) > 0 && !c.IsLeaving(g.Owner) {
+	if g.Owner == "" || len(c.nodesYetToConfirm(pending)) > 0 && !c.IsLeaving(g.Owner) {
 		return
 	}
 	p := c.placer.place(g)

@@ -390,7 +390,7 @@ func (pl *placer) whyExcluded(g *state.Group, node string) api.Reason {
 	switch pl.coordinator.presenceOf(node) {
 	case Silent:
 		return no(placement.ReasonSilent, "no heartbeat from %s within deadtime", node)
-	case Absent:
+	case Gone:
 		return no(placement.ReasonNotIn, "%s %s", node, ns.WhyAbsent())
 	case Awaited:
 		return no(placement.ReasonAwaited, "%s has not responded yet", node)

@@ -20,7 +20,7 @@ const (
 	Awaited Presence = iota // not yet heard or admitted in this term, but not silent either
 	Present                 // in contact, probed and admitted
 	Silent                  // unheard on every link, directly and through others, for deadtime
-	Absent                  // leaving, shut down, fenced, or never joined
+	Gone                    // leaving, shut down, fenced, or never joined
 )
 
 // presenceOf returns the presence of a node for placement.
@@ -33,8 +33,8 @@ func (c *Coordinator) presenceOf(node string) Presence {
 	if node == c.Self {
 		switch {
 		case c.Leaving, c.local.SurvivedFencing():
-			return Absent
-		case ns.HasJoined(c.Options.Boot, c.Options.Start):
+			return Gone
+		case ns.HasJoined(c.Options.Boot, c.Options.RunID):
 			return Present
 		}
 		return Awaited
@@ -42,14 +42,14 @@ func (c *Coordinator) presenceOf(node string) Presence {
 	p := c.peers[node]
 	switch {
 	case p != nil && p.Leaving:
-		return Absent
+		return Gone
 	case c.isOut(node):
-		return Absent
+		return Gone
 	case c.isSilent(node):
 		return Silent
 	case p != nil && ns != nil && ns.FencedBoot != "" && p.boot == ns.FencedBoot:
-		return Absent // the node answers but is recorded as fenced, so no group waits for the node
-	case p.hasAnswered() && ns.HasJoined(p.boot, p.start):
+		return Gone // the node answers but is recorded as fenced, so no group waits for the node
+	case p.hasAnswered() && ns.HasJoined(p.boot, p.runID):
 		return Present
 	}
 	return Awaited
@@ -105,7 +105,7 @@ func (c *Coordinator) timeUntilSilent(node string) time.Duration {
 		return 0
 	}
 	formerLeader := node == c.previousLeader && hello.Lineage == c.consensus.Lineage()
-	if formerLeader && c.log.State.Nodes[node].HasJoined(hello.Boot, hello.Start) {
+	if formerLeader && c.log.State.Nodes[node].HasJoined(hello.Boot, hello.RunID) {
 		// The former leader is up, and gets the same time to answer as all other nodes.
 		return deadtime - c.Now.Shortest(c.since)
 	}

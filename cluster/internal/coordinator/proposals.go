@@ -14,8 +14,8 @@ func aboutNode(n string) string { return "node " + n }
 
 func aboutRequest(id string) string { return "order " + id }
 
-// pending reports whether a proposal about the subject is not committed yet.
-func (c *Coordinator) pending(subject string) bool {
+// isProposed reports whether a proposal about the subject is not committed yet.
+func (c *Coordinator) isProposed(subject string) bool {
 	_, ok := c.proposed[subject]
 	return ok
 }
@@ -25,7 +25,7 @@ func (c *Coordinator) pending(subject string) bool {
 func (c *Coordinator) proposeOnce(r state.Record) {
 	subject := subjectOf(r)
 	c.keepOnAgenda()
-	if c.pending(subject) || !c.admission.mayAppendEntries() || c.logUnwritable() != "" {
+	if c.isProposed(subject) || !c.admission.mayAppendEntries() || c.logUnwritable() != "" {
 		return // a proposal that waits for a disk may be outdated by the time of the commit
 	}
 	if c.batch != nil && state.Batchable(r) {
@@ -97,7 +97,7 @@ func subjectOf(record state.Record) string {
 	case *state.StoppedRecord:
 		return "stopped " + r.Group + " " + r.Node
 	case *state.FailureRecord:
-		return fmt.Sprintf("failure %s %s %s %d", r.Group, r.Node, r.Start, r.Failure.Number)
+		return fmt.Sprintf("failure %s %s %s %d", r.Group, r.Node, r.RunID, r.Failure.Number)
 	case *state.ExpireFailuresRecord:
 		return "expire " + r.Group + " " + r.Resource + " " + r.Node
 	case *state.UnblockRecord:

@@ -75,7 +75,7 @@ func (pl *placer) awaitsInspection(name, node string) bool {
 
 // inspectionKey returns the key in placer.redefined. The timeout restarts with each daemon and each configuration.
 func (c *Coordinator) inspectionKey(name, node string) string {
-	return fmt.Sprintf("%s %d %s", name, c.log.State.ConfigIndex, c.peers[node].start)
+	return fmt.Sprintf("%s %d %s", name, c.log.State.ConfigIndex, c.peers[node].runID)
 }
 
 // changesInPlace reports whether the owner can keep a part of the group running under the new resource list. An owner

@@ -47,7 +47,7 @@ func (c *Coordinator) Accept(req api.Request) *api.RequestResult {
 		res.Index = 0 // the index of a repeated request is not kept
 		return res
 	}
-	if c.pending(aboutRequest(req.ID)) {
+	if c.isProposed(aboutRequest(req.ID)) {
 		// The request has been proposed already, and may be committed whatever a second check would say.
 		if obstacle := c.logUnwritable(); obstacle != "" {
 			return state.Refuse(api.CodeNoQuorum, "%s: the command is queued, and will take effect when that is fixed", obstacle)
@@ -432,7 +432,7 @@ func (c *Coordinator) checkReplace(req *api.Request) *api.RequestResult {
 
 	var unconfirmed []string
 	for _, g := range c.log.State.OrderedGroups() {
-		if c.pending(aboutGroup(g.Spec.Name)) {
+		if c.isProposed(aboutGroup(g.Spec.Name)) {
 			return retryLater // the pending entry may be a grant to the old machine
 		}
 		if c.mayRunOnOldMachine(req.Node, g) {

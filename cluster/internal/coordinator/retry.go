@@ -84,7 +84,7 @@ func (c *Coordinator) keepsWorkingPart(g *state.Group, p placement.Decision) boo
 func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision) {
 	c := pl.coordinator
 	retry := pl.retries[name]
-	ownerPresent := g.Owner != "" && c.presenceOf(g.Owner) != Silent && c.presenceOf(g.Owner) != Absent
+	ownerPresent := g.Owner != "" && c.presenceOf(g.Owner) != Silent && c.presenceOf(g.Owner) != Gone
 	cannotMove := ownerPresent && len(g.Blocks) > 0 && state.OwnerMayStart(g) && g.FailedOn(g.Owner) != nil
 	partlyWorks := ownerPresent && c.keepsWorkingPart(g, p)
 	if ownerPresent && !cannotMove && !partlyWorks {

@@ -14,7 +14,7 @@ func (c *Coordinator) joinOf(node string, p *peer) splitbrain.Join {
 	return splitbrain.Join{
 		Member: c.consensus, Node: node, Overruled: p.Overruled, Databases: p.FormerDatabases,
 		Report:   c.peers.report,
-		Deciding: func(group string) bool { return c.pending(aboutGroup(group)) },
+		Deciding: func(group string) bool { return c.isProposed(aboutGroup(group)) },
 	}
 }
 

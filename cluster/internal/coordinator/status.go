@@ -209,7 +209,7 @@ func (c *Coordinator) DescribeCluster(s *api.Status) {
 	if p := c.log.State.Pending; c.log.State.TimingIsChanging() {
 		s.Timing = &api.TimingChange{
 			Keepalive: p.Config.Keepalive.Milliseconds(), Deadtime: p.Config.Deadtime.Milliseconds(),
-			DeadtimeInUse: c.consensus.LongestDeadtime().Milliseconds(), WaitsFor: c.unconfirmedNodes(p),
+			DeadtimeInUse: c.consensus.LongestDeadtime().Milliseconds(), WaitsFor: c.nodesYetToConfirm(p),
 		}
 	}
 }

@@ -66,7 +66,7 @@ func (db Rules) NextSynchronous(g *state.Group) (_ *state.SynchronousRecord, los
 		record.Reason = describeSet(name, g.Owner, d.Set, next.Set)
 		return record, next.Alone() && !d.Alone()
 	}
-	if d.Unconfirmed {
+	if d.Provisional {
 		return record, false
 	}
 	return nil, false

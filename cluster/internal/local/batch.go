@@ -55,7 +55,7 @@ type batch struct {
 	first     uint64 // the ID of the first operation; the other IDs are consecutive
 	members   []*localResource
 	results   []protocol.Result
-	pending   int // results still to come
+	remaining int // results still to come
 	cancelled bool
 	abandoned bool // the resources belong to another group now; see abandonOperations
 	adoptable bool // these monitors began while the group could be adopted
@@ -66,12 +66,12 @@ func (ln *Node) beginBatch(
 	lg *localGroup, a api.Action, members []int, prepare func(*localResource, *protocol.Operation),
 ) uint64 {
 	b := &batch{
-		group:   lg,
-		action:  a,
-		began:   ln.Now,
-		first:   ln.OpSeq + 1,
-		results: make([]protocol.Result, len(members)),
-		pending: len(members),
+		group:     lg,
+		action:    a,
+		began:     ln.Now,
+		first:     ln.OpSeq + 1,
+		results:   make([]protocol.Result, len(members)),
+		remaining: len(members),
 	}
 	for _, i := range members {
 		lr := lg.resources[i]
@@ -125,8 +125,8 @@ func (ln *Node) collectResult(ev protocol.Result) *batch {
 		return nil
 	}
 	b.results[ev.ID-b.first] = ev
-	b.pending--
-	if b.pending > 0 {
+	b.remaining--
+	if b.remaining > 0 {
 		return nil
 	}
 	for _, result := range b.results {

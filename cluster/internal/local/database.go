@@ -112,7 +112,7 @@ func (ln *Node) taskOf(lg *localGroup, g *state.Group, res config.Resource) (t r
 	t = replication.Task{Primary: d.Primary, Identity: d.Identity, WaitFor: d.WaitFor, InSync: d.InSync}
 	t.MayBeRestored = d.MayBeRestored
 	t.PromotedAt = d.Position
-	t.Unconfirmed = d.Unconfirmed
+	t.Provisional = d.Provisional
 	t.Forced = d.Forced
 	// A replica may notice that the primary was restored from a backup before the log records the restore. The replica
 	// must keep its data if no failover explains the divergence, that is, while the replica is in sync or the group

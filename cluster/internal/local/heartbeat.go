@@ -106,7 +106,7 @@ func (ln *Node) HandleEcho(m *protocol.Message) {
 	if !fromCoordinator || e.Term < ln.consensus.Log.Term() {
 		return
 	}
-	if e.Boot != ln.Options.Boot || e.Start != ln.Options.Start {
+	if e.Boot != ln.Options.Boot || e.RunID != ln.Options.RunID {
 		return // the echo is meant for a previous daemon
 	}
 

@@ -88,11 +88,3 @@ func (lg *localGroup) retire() {
 		lr.on(resourceGivenUp)
 	}
 }
-
-// reinstate resumes managing a retired group that is configured for this node again. All resources are probed.
-func (lg *localGroup) reinstate() {
-	lg.on(groupConfiguredAgain)
-	for _, lr := range lg.resources {
-		lr.reprobe()
-	}
-}

@@ -108,7 +108,7 @@ func (ln *Node) sortedGroups() []*localGroup {
 // then. Otherwise a group would start on whichever node finished these steps first.
 func (ln *Node) readyToJoin() bool {
 	awaitsHardware := ln.Options.AwaitHardware && ln.hardware == nil
-	if ln.watchdog.pending() || awaitsHardware || ln.leaseTooLong() {
+	if ln.watchdog.isArming() || awaitsHardware || ln.leaseTooLong() {
 		return false
 	}
 	if ln.catchUp.behind && !ln.hasJoined() {
@@ -140,7 +140,7 @@ func (ln *Node) hasJoined() bool {
 	if ln.consensus.Log == nil || ln.consensus.Rejoining() {
 		return false
 	}
-	return ln.consensus.Log.State.Nodes[ln.Self].HasJoined(ln.Options.Boot, ln.Options.Start)
+	return ln.consensus.Log.State.Nodes[ln.Self].HasJoined(ln.Options.Boot, ln.Options.RunID)
 }
 
 // loggedGroup returns the log's state of a group, or nil.

@@ -85,7 +85,10 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 		if g.Removed() || !slices.Contains(g.Spec.Nodes, ln.Self) {
 			lg.retire()
 		} else if lg.retired() {
-			lg.reinstate()
+			lg.on(groupConfiguredAgain)
+			for _, lr := range lg.resources {
+				lr.reprobe()
+			}
 		}
 		lg.on(outcome) // this event comes last, because a group that was just reinstated may be superseded too
 		ln.recordHolding(lg)
@@ -96,7 +99,7 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 	// Drop the failures that the log has recorded, whether this node has learned of the record from an entry or a
 	// snapshot.
 	if len(lg.failures) > 0 {
-		stored := g.Reported[ln.Self+" "+ln.Options.Start]
+		stored := g.Reported[ln.Self+" "+ln.Options.RunID]
 		lg.failures = slices.DeleteFunc(lg.failures, func(f api.FailureReport) bool { return f.Number <= stored })
 	}
 	ln.renewBlocks(lg, g)

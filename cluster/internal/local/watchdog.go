@@ -177,8 +177,8 @@ func (w *watchdog) handleArmed(ev protocol.WatchdogArmed) {
 	ln.Invalidate()
 }
 
-// pending reports whether a watchdog is configured, and the result of arming is not known yet.
-func (w *watchdog) pending() bool {
+// isArming reports whether a watchdog is configured, and the result of arming is not known yet.
+func (w *watchdog) isArming() bool {
 	return w.configured(w.local.consensus.Config()) && w.timeout == 0 && w.reason == ""
 }
 

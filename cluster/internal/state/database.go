@@ -28,11 +28,11 @@ type Database struct {
 
 	Position replication.Position `json:"position,omitzero"` // of Primary at its promotion
 
-	// Unconfirmed is set from a promotion until Primary reports being writable. Forced is set during the same time if
+	// Provisional is set from a promotion until Primary reports being writable. Forced is set during the same time if
 	// an operator has accepted that the promotion loses data.
-	Unconfirmed bool `json:"unconfirmed,omitempty"`
+	Provisional bool `json:"unconfirmed,omitempty"`
 	Forced      bool `json:"forced,omitempty"`
-	// Before is the record to return to if the unconfirmed promotion fails, or nil. Before is valid only while
+	// Before is the record to return to if the provisional promotion fails, or nil. Before is valid only while
 	// Before.Index equals Index.
 	Before *Database `json:"before,omitempty"`
 
@@ -143,7 +143,7 @@ func (r *SynchronousRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	d.MayBeRestored = r.MayBeRestored
 	d.Unverified = r.Unverified
 	if r.Writable {
-		d.Unconfirmed = false
+		d.Provisional = false
 		d.Forced = false
 		d.Before = nil
 	}
@@ -154,7 +154,7 @@ func (r *SynchronousRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 // that promotion already.
 func (r *SynchronousRecord) onlyConfirms(d *Database) bool {
 	sameServers := r.Set.Equal(d.Set) && slices.Equal(r.Unverified, d.Unverified)
-	return d.Unconfirmed && r.Writable && sameServers && r.Identity == d.Identity
+	return d.Provisional && r.Writable && sameServers && r.Identity == d.Identity
 }
 
 // SameDatabase reports whether two resources mean the same servers. Their names and parameters may differ.

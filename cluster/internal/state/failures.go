@@ -18,14 +18,14 @@ type FailureRecord struct {
 	Group   string            `json:"g,omitempty"`
 	Node    string            `json:"n,omitempty"`
 	Boot    string            `json:"b,omitempty"`
-	Start   string            `json:"s,omitempty"`
+	RunID   string            `json:"s,omitempty"`
 	Failure api.FailureReport `json:"f,omitzero"`
 	Reset   bool              `json:"r,omitempty"` // Node will be reset by its watchdog because of a failed stop
 }
 
 func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	g := s.Groups[r.Group]
-	key := r.Node + " " + r.Start
+	key := r.Node + " " + r.RunID
 	if g == nil || g.Reported[key] >= r.Failure.Number {
 		return api.Notice{}, false
 	}
@@ -218,8 +218,8 @@ type ExpireFailuresRecord struct {
 	Resource string `json:"m,omitempty"` // empty clears the failures of all resources, and Group.FencedNode too
 	Node     string `json:"n,omitempty"`
 	Reason   string `json:"y,omitempty"`
-	// Start means that the record clears the entry in Group.FailedStarts, and leaves Group.Failures unchanged.
-	Start bool `json:"s,omitempty"`
+	// FailedStart means that the record clears the entry in Group.FailedStarts, and leaves Group.Failures unchanged.
+	FailedStart bool `json:"s,omitempty"`
 }
 
 func (r *ExpireFailuresRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
@@ -227,7 +227,7 @@ func (r *ExpireFailuresRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	if g == nil {
 		return api.Notice{}, false
 	}
-	if r.Start {
+	if r.FailedStart {
 		g.forgetFailedStarts(r.Resource, r.Node)
 		return api.Notice{}, true
 	}

@@ -16,7 +16,7 @@ type FenceJob struct {
 	Index    uint64 `json:"index"`
 	Boot     string `json:"boot"`               // the target's boot id
 	Executor string `json:"executor,omitempty"` // the node that is trying now, if any
-	Start    string `json:"start,omitempty"`    // the executor's daemon start; a restarted daemon does not know the attempt
+	RunID    string `json:"start,omitempty"`    // the executor's run ID; a restarted daemon does not know the attempt
 	Cause    string `json:"why"`                // why the node must be fenced
 	Group    string `json:"group,omitempty"`    // the group whose failure is the reason, if any
 	By       string `json:"by,omitempty"`       // the operator who requested the fencing, if any
@@ -64,7 +64,7 @@ func (r *FenceRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	}
 	next.Index = at.index
 	next.Executor = r.Executor
-	next.Start = executor.Start
+	next.RunID = executor.RunID
 	ns.Fencing = &next
 
 	n := api.Notice{Level: api.LevelWarn, Kind: api.NoticeFencing, Fence: api.FenceDecided, Group: r.Group, Node: r.Node}
@@ -291,7 +291,7 @@ func (s *State) forgetNode(req *appliedRequest) {
 	s.confirmOff(req)
 	if ns := s.Nodes[req.Node]; ns != nil {
 		ns.Forgotten = true
-		ns.Start = ""
+		ns.RunID = ""
 		req.notice.Text = req.Node + " was forgotten: it loses its vote, and rejoins if it returns"
 	}
 }

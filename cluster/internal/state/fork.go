@@ -39,7 +39,7 @@ func (s *State) ConfirmPeerOff(peer string) {
 func (s *State) EvictPeer(peer string) {
 	ns := s.ensureNode(peer)
 	ns.RaftID = 0
-	ns.Start = ""
+	ns.RunID = ""
 }
 
 // Fork begins a new lineage whose only voter is node, with the given raft id.
@@ -86,7 +86,7 @@ func (s *State) Recover(r Recovery) {
 		// The lost majority may have admitted any node. So each node must join again, and report the groups that are
 		// running.
 		ns.Joined = ns.Joined || ns.EverJoined
-		ns.Start = ""
+		ns.RunID = ""
 		if r.ConfirmedOff(name) {
 			s.markOff(name, ns)
 		}

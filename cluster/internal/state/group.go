@@ -83,7 +83,7 @@ type Group struct {
 	FencedBoot  string `json:"fenced_boot,omitempty"`
 	FencedCount int    `json:"fenced_count,omitempty"`
 
-	Reported map[string]int64 `json:"reported,omitempty"` // newest failure number applied, by node and daemon start
+	Reported map[string]int64 `json:"reported,omitempty"` // newest failure number applied, by node and run ID
 	Cleaned  uint64           `json:"cleaned,omitempty"`  // entry of the newest cleanup
 
 	// ForcedMove is nil unless the move to Moved was forced, and still overrides something.

@@ -54,7 +54,7 @@ func (s *State) buildIndex() *groupIndex {
 	for _, g := range idx.order[configured:] {
 		definitions = append(definitions, g.Spec)
 	}
-	idx.related = connectedComponents(definitions, relatedNames)
+	idx.related = connectedComponents(definitions, func(g *config.Group) []string { return append(apartNames(g), g.After...) })
 
 	for _, g := range idx.order {
 		for _, r := range slices.Concat(g.Old, g.Spec.Resources) {
@@ -140,5 +140,3 @@ func apartNames(g *config.Group) (names []string) {
 	}
 	return names
 }
-
-func relatedNames(g *config.Group) []string { return append(apartNames(g), g.After...) }

@@ -9,11 +9,11 @@ import (
 	"haven/cluster/api"
 )
 
-// JoinRecord admits one boot and daemon start of Node to the cluster.
+// JoinRecord admits one boot and run ID of Node to the cluster.
 type JoinRecord struct {
 	Node             string        `json:"n,omitempty"`
 	Boot             string        `json:"b,omitempty"`
-	Start            string        `json:"s,omitempty"`
+	RunID            string        `json:"s,omitempty"`
 	Hardware         api.Hardware  `json:"hw,omitzero"`
 	Watchdog         time.Duration `json:"t,omitempty"` // the timeout of the node's watchdog, if already armed
 	Blocks           []GroupBlock  `json:"c,omitempty"`
@@ -55,13 +55,13 @@ type GroupBlock struct {
 type LeaveRecord struct {
 	Node   string `json:"n,omitempty"`
 	Boot   string `json:"b,omitempty"`
-	Start  string `json:"s,omitempty"`
+	RunID  string `json:"s,omitempty"`
 	Reason string `json:"y,omitempty"`
 }
 
 func (r *LeaveRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	ns := s.Nodes[r.Node]
-	if !ns.HasJoined(r.Boot, r.Start) {
+	if !ns.HasJoined(r.Boot, r.RunID) {
 		return api.Notice{}, false
 	}
 	ns.Joined = false
@@ -92,7 +92,7 @@ func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 	ns.Joined = true
 	ns.EverJoined = true
 	ns.Boot = r.Boot
-	ns.Start = r.Start
+	ns.RunID = r.RunID
 	ns.Watchdog = r.Watchdog // if the node were lost before a later entry said so, its groups would never fail over
 
 	s.updateUnconfirmed(r)

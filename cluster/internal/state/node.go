@@ -12,7 +12,7 @@ type Node struct {
 	RaftID     uint64       `json:"raft_id,omitempty"`
 	Joined     bool         `json:"in"`              // false if the node has left cleanly, is known to be off, or never joined
 	Boot       string       `json:"boot,omitempty"`  // the boot id at the last join
-	Start      string       `json:"start,omitempty"` // the id of the daemon's start at the last join
+	RunID      string       `json:"start,omitempty"` // the daemon's run ID at the last join
 	EverJoined bool         `json:"ever_joined,omitempty"`
 	Standby    bool         `json:"standby,omitempty"`
 	Hardware   api.Hardware `json:"hardware,omitzero"` // as reported at the last join
@@ -78,9 +78,9 @@ func (n *Node) endStandby() {
 	n.StandbyUntilReboot = false
 }
 
-// HasJoined reports whether the log has admitted this boot and daemon start of the node. n may be nil.
-func (n *Node) HasJoined(boot, start string) bool {
-	return n != nil && n.Joined && n.Boot == boot && n.Start == start
+// HasJoined reports whether the log has admitted this boot and run ID of the node. n may be nil.
+func (n *Node) HasJoined(boot, runID string) bool {
+	return n != nil && n.Joined && n.Boot == boot && n.RunID == runID
 }
 
 // WhyAbsent completes the sentence "NODE …" for a node that is not Joined, or is leaving. n may be nil.

@@ -48,7 +48,7 @@ func (r *DetachRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	return n, true
 }
 
-// MayWithdraw reports whether the last promotion is unconfirmed, and the log has learned nothing about the servers since.
+// MayWithdraw reports whether the last promotion is provisional, and the log has learned nothing about the servers since.
 func (d *Database) MayWithdraw() bool { return d.Before != nil && d.Before.Index == d.Index }
 
 // withdraw returns to the record before the last promotion.
@@ -119,7 +119,7 @@ func (s *State) promote(at entryInfo, g *Group, r *GrantRecord) {
 		AloneSince: at.timestamp,
 		Unverified: old.unverifiedAfter(g, r.Node, r.Forced),
 
-		Unconfirmed: !r.Adopted,
+		Provisional: !r.Adopted,
 		Forced:      r.Promotion.Forced,
 	}
 	switch {

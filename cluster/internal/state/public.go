@@ -44,7 +44,7 @@ func (s *State) Public(after uint64) *State {
 			RaftID:      n.RaftID,
 			Joined:      n.Joined,
 			Boot:        n.Boot,
-			Start:       n.Start,
+			RunID:       n.RunID,
 			EverJoined:  n.EverJoined,
 			Standby:     n.Standby,
 			Rebooting:   n.Rebooting,

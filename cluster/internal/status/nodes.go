@@ -24,7 +24,7 @@ func (rep *Reporter) nodeStatus(n config.Node) api.NodeStatus {
 		out.DiskFault = rep.consensus.DiskState().Fault
 	}
 
-	p := coordinator.Absent
+	p := coordinator.Gone
 	if rep.consensus.Active() {
 		p = rep.coordinator.DescribeNode(&out)
 		if out.State == api.NodeLeaving {

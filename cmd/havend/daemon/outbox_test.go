@@ -23,7 +23,7 @@ func TestOutbox(t *testing.T) {
 		sent[to] = append(sent[to], strings.Join(froms, " "))
 	}, slog.Default())
 	say := func(to, name string, m protocol.Message) {
-		m.From, m.Boot, m.Start = name, "boot", "start"
+		m.From, m.Boot, m.RunID = name, "boot", "start"
 		o.put(to, m)
 	}
 	say("n2", "one", protocol.Message{})

@@ -55,7 +55,7 @@ func (d *daemon) initCore(lease clock.Instant) error {
 	d.start = startID(sysclock.Now().Boot)
 	state, err := s.Resume(file, protocol.Options{
 		Boot:          d.boot,
-		Start:         d.start,
+		RunID:         d.start,
 		Stored:        stored,
 		NodeLease:     lease,
 		WatchdogOpen:  d.guard.Inherited(),

@@ -19,7 +19,7 @@ import (
 func TestWitnessSpeaksOnlyForItself(t *testing.T) {
 	d := testDaemon("n1", new(startup.Settings))
 	for from, want := range map[string]int{"w1": 1, "n2": 0} {
-		payload, err := (&protocol.Message{From: from, Boot: "b", Start: "s", Hello: &protocol.Hello{}}).Encode()
+		payload, err := (&protocol.Message{From: from, Boot: "b", RunID: "s", Hello: &protocol.Hello{}}).Encode()
 		if err != nil {
 			t.Fatal(err)
 		}

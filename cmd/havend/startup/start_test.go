@@ -27,7 +27,7 @@ func formed(t *testing.T, address string) Settings {
 	if err := errors.Join(key.Generate(s.Key), os.WriteFile(s.ConfigFile, []byte(text), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	b, err := s.Resume(nil, protocol.Options{Boot: "earlier", Start: "1"})
+	b, err := s.Resume(nil, protocol.Options{Boot: "earlier", RunID: "1"})
 	if err != nil {
 		t.Fatal(err)
 	}
