@@ -82,6 +82,7 @@ type node struct {
 	outOfContactAt time.Duration // see rules.watchContact
 	wokeAt         time.Duration // when the machine last resumed
 
+	knowsOfAbsence bool                     // its newest daemon counts a voter as absent
 	promise        promise                  // it outlasts daemons and boots
 	leaselessSince map[string]time.Duration // by group: since when it runs on without a lease
 }

@@ -101,7 +101,7 @@ type rules struct {
 	hadPrerequisites bool       // some group has had prerequisites
 
 	disturbedAt     time.Duration // the last time anything was broken or healed
-	absentAt        time.Duration // the last time a node counted a voter as absent
+	absentAt        time.Duration // the last time a node without a lease relied on the absence of a voter
 	undecidedSince  time.Duration // since when a healthy majority has decided nothing
 	maintenanceAt   time.Duration // the last time maintenance was requested, or shown by a node
 	policyChangedAt time.Duration // the last change of nodes, quorum, watchdog or fencing, in the file or on a node

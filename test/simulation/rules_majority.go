@@ -91,13 +91,19 @@ const (
 )
 
 // watchAbsent checks that no node counts a voter as absent that is back, and records when a node relies on an absence.
+// Only a node that runs something without a lease does. A majority soon counts any isolated node as absent, and that
+// must not excuse what the isolated node still runs.
 func (r *rules) watchAbsent(n *node) {
 	w := r.w
+	if n.knowsOfAbsence && !n.leaseValid() && slices.ContainsFunc(n.resources, (*resource).present) {
+		r.absentAt = w.now
+	}
 	if !n.responsive() || n.witness {
 		return
 	}
-	for _, name := range n.daemon.publishedStatus().Absent {
-		r.absentAt = w.now
+	absent := n.daemon.publishedStatus().Absent
+	n.knowsOfAbsence = len(absent) > 0
+	for _, name := range absent {
 		voter := w.byName[name]
 		limit := w.settleTimeout()
 		isBack := voter != nil && voter.isHealthyVoter() && voter.upFor(limit) && r.faultFreeFor(limit)
