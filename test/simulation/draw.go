@@ -12,10 +12,10 @@ import (
 // Draw generates a random script from a seed. Each stage after the basic faults
 // uses its own random stream, so adding one does not change the others' draws.
 func Draw(seed uint64) *Script {
-	d := &generator{random: newRandom(seed, 3), script: &Script{}, database: HasDatabase(seed), volume: HasVolume(seed)}
+	d := &generator{random: newRandom(seed, 3), script: &Script{}, mix: mixOf(seed)}
 	switch {
-	case d.volume:
-		d.drawWithVolume(seed)
+	case isBurstSeed(seed):
+		d.drawBursts(seed)
 	case IsLeaseSeed(seed):
 		d.drawForLeases(seed)
 	case IsEditSeed(seed):
@@ -44,10 +44,11 @@ func (d *generator) bootAll() {
 
 func (d *generator) drawAllStages(seed uint64) {
 	d.cluster(seed)
-	d.groups()
+	d.dataGroups(d.groupOptions)
+	d.groups(1 + d.random.IntN(3))
 	d.bootAll()
 	d.faults()
-	d.databases(seed)
+	d.replicationFaults(seed)
 	d.servers(seed)
 	d.directors(seed)
 	d.policies(seed)
@@ -88,7 +89,6 @@ type generator struct {
 	takeover            bool // two voters, takeover
 	links               int
 	names               []string // of groups
-	volumes             []string // of an edit seed
 	keys                []string // GROUP/RESOURCE
 	lines               []string // of groups
 	keepalive, deadtime time.Duration
@@ -100,8 +100,10 @@ type generator struct {
 	selfFencing      bool // they are fence devices
 	pings            bool // there are ping hosts
 
-	database  bool // the first group has one
-	volume    bool // the first group is on one
+	mix     dataMix
+	data    []dataGroup
+	volumes []string
+
 	keptApart bool // some groups have an anti-affinity
 	replaced  bool // no further disk may be replaced
 	resized   bool // a node has been added or removed
@@ -200,7 +202,7 @@ func (d *generator) shape() (two, extra string) {
 		d.voters = n
 	}
 	switch x := d.random.Float64(); {
-	case x < 0.23 && !d.database: // a database needs fencing or a third vote
+	case x < 0.23 && d.mix.databases == 0: // a database needs fencing or a third vote
 		many(2)
 		d.takeover = true
 	case x < 0.47:
@@ -233,11 +235,11 @@ func (d *generator) shape() (two, extra string) {
 // timingOptions draws a profile, or keepalive and deadtime.
 func (d *generator) timingOptions() (line string) {
 	switch x := d.random.Float64(); {
-	case x < 0.58:
+	case x < 0.68:
 		d.keepalive = 500 * time.Millisecond
 		d.deadtime = 2 * time.Second
 		line += " profile=normal"
-	case x < 0.78:
+	case x < 0.78: // rarely, because such a seed costs as much as five others
 		d.keepalive = 50 * time.Millisecond
 		d.deadtime = 200 * time.Millisecond
 		line += " profile=fast"
@@ -344,8 +346,9 @@ func (d *generator) fences() {
 	}
 }
 
-func (d *generator) groups() {
-	for i := range 1 + d.random.IntN(3) {
+// groups adds ordinary groups until the cluster has that many groups in all.
+func (d *generator) groups(total int) {
+	for i := len(d.names); i < total; i++ {
 		name := pick(d, "web", "nfs", "db", "mail") + fmt.Sprint(i+1)
 		d.names = append(d.names, name)
 		line := d.group(name, i)
@@ -356,22 +359,14 @@ func (d *generator) groups() {
 
 func (d *generator) group(name string, i int) string {
 	members, storage := d.resources(i)
-	options := ""
-	if d.database && i == 0 {
-		members, options = d.databaseGroup("10.0.9.1")
-		storage = false
-	}
-	for _, m := range members {
-		m, _, _ = strings.Cut(m, "::")
-		d.keys = append(d.keys, name+"/"+m)
-	}
+	d.addKeys(name, members)
 	preferred := pick(d, d.workers...)
 	if d.chance(0.2) {
 		if second := pick(d, d.workers...); second != preferred {
 			preferred += "," + second
 		}
 	}
-	line := fmt.Sprintf("group %s %q", name, preferred+" "+strings.Join(members, " ")) + options
+	line := fmt.Sprintf("group %s %q", name, preferred+" "+strings.Join(members, " "))
 	// Draw only values that the configuration check accepts.
 	requires := []string{"nothing"}
 	if d.fencing {
@@ -386,6 +381,14 @@ func (d *generator) group(name string, i int) string {
 	}
 	line += " requires=" + pick(d, requires...)
 	return line + d.groupOptions()
+}
+
+// addKeys makes the resources of a group targets of faults.
+func (d *generator) addKeys(group string, members []string) {
+	for _, member := range members {
+		name, _, _ := strings.Cut(member, "::")
+		d.keys = append(d.keys, group+"/"+name)
+	}
 }
 
 // groupOptions draws the options that fit any group.

@@ -13,18 +13,47 @@ func IsDirectedSeed(seed uint64) bool { return seed%directedSeedInterval == 13 }
 
 const directedSeedInterval = 16
 
-// drawDirected takes the sequences in turn, and draws nodes and times. The 300 seeds of `make sim` have room for 18.
+// sequences come in turn. The 300 seeds of `make sim` have room for 18.
+var sequences = []struct {
+	draw   func(d *generator, seed uint64)
+	clones bool // it copies a machine, which the models of DRBD and of a database cannot represent
+}{
+	{draw: (*generator).extensionsByWitness},
+	{draw: (*generator).stopTimeChanges},
+	{draw: (*generator).voterChangeInIsolation},
+	{draw: (*generator).returnWhileFenced},
+	{draw: (*generator).partitionsInFenceRace},
+	{draw: (*generator).silenceBeforeAdoption},
+	{draw: (*generator).silenceDuringAdoption},
+	{draw: (*generator).twinOfOwner, clones: true},
+	{draw: (*generator).twinOfStandby, clones: true},
+	{draw: (*generator).twinOfLastVoter, clones: true},
+	{draw: (*generator).twinLeaves, clones: true},
+	{draw: (*generator).twinReboots, clones: true},
+	{draw: (*generator).watchdogBecomesDevice},
+	{draw: (*generator).requiresRaisedInIsolation},
+	{draw: (*generator).longLeaseAfterRetiming},
+	{draw: (*generator).promiseFromOldStore},
+	{draw: (*generator).soleVoterBootsAlone},
+	{draw: (*generator).partitionsWhileVoterIsAbsent},
+}
+
+// sequenceOf returns the index of a directed seed's sequence.
+func sequenceOf(seed uint64) int { return int(seed / directedSeedInterval % uint64(len(sequences))) }
+
+// directedSeedHasData reports whether a directed seed may have replicated data. The first turn of each sequence has none:
+// it is the only turn in `make sim`, and a reset or a fencing for another group could hide the mutant that it must catch.
+func directedSeedHasData(seed uint64) bool {
+	isFirstTurn := seed/directedSeedInterval < uint64(len(sequences))
+	return !isFirstTurn && !sequences[sequenceOf(seed)].clones
+}
+
+// drawDirected draws the nodes and times of the seed's sequence.
 func (d *generator) drawDirected(seed uint64) {
-	sequences := []func(seed uint64){
-		d.extensionsByWitness, d.stopTimeChanges, d.voterChangeInIsolation, d.returnWhileFenced,
-		d.partitionsInFenceRace, d.silenceBeforeAdoption, d.silenceDuringAdoption,
-		d.twinOfOwner, d.twinOfStandby, d.twinOfLastVoter, d.twinLeaves, d.twinReboots,
-		d.watchdogBecomesDevice, d.requiresRaisedInIsolation, d.longLeaseAfterRetiming, d.promiseFromOldStore,
-		d.soleVoterBootsAlone, d.partitionsWhileVoterIsAbsent,
-	}
 	d.keepalive = 500 * time.Millisecond
 	d.deadtime = 2 * time.Second
-	sequences[seed/directedSeedInterval%uint64(len(sequences))](seed)
+	sequences[sequenceOf(seed)].draw(d, seed)
+	d.dataGroups(d.failback)
 	d.script.Length = d.at
 }
 
@@ -82,10 +111,15 @@ const failingCheckSeedInterval, failingCheckSeed = 64, 41
 func (d *generator) drawFailingChecks(seed uint64) {
 	d.keepalive = 500 * time.Millisecond
 	d.deadtime = 2 * time.Second
-	d.directedCluster(seed, pick(d, "n1 n2", "n1 n2 w1", "n1 n2 n3"), "")
+	shapes := []string{"n1 n2", "n1 n2 w1", "n1 n2 n3"}
+	if d.mix.databases > 0 {
+		shapes = shapes[1:] // a database needs fencing or a third vote
+	}
+	d.directedCluster(seed, pick(d, shapes...), "")
 	d.setUp(`group web "n1 %s" check=tcp failure_timeout=1m limit=%d on_failure=%s %s`,
 		pick(d, "10.0.9.1 apache", "apache 10.0.9.1", "apache 10.0.9.1 proftpd"),
 		1+d.random.IntN(3), pick(d, "restart", "restart", "move"), pick(d, "", "auto_failback"))
+	d.dataGroups(d.failback)
 	d.rounds(4, func(spared string) {
 		for _, n := range d.workers {
 			if n != spared || d.chance(0.7) {

@@ -23,7 +23,7 @@ func (d *generator) drawEdits(seed uint64) {
 	for range editRounds {
 		d.set++
 		pick(d, d.editAtRest, d.editBeforeFault, d.editBeforeFault, d.editBeforeFault, d.editDuringFault, d.editDuringFault,
-			d.editInMaintenance, d.editInMaintenance, d.editAfterRequest, d.editTwice)(l)
+			d.editInMaintenance, d.editInMaintenance, d.editAfterRequest, d.editAfterForcedMove, d.editTwice)(l)
 		if d.chance(0.25) {
 			d.run(d.upTo(5 * d.deadtime))
 			d.then("crash %s", pick(d, d.workers...)) // the new groups must fail over, and know their data
@@ -45,7 +45,11 @@ func (d *generator) editCluster(seed uint64) *layout {
 	d.links = 1
 	l := &layout{strict: "fencing"}
 	var options string
-	switch pick(d, "watchdog", "watchdog", "three with watchdog", "three with fencing", "pair with fencing", "takeover") {
+	shapes := []string{"watchdog", "watchdog", "three with watchdog", "three with fencing", "pair with fencing"}
+	if d.mix.databases == 0 { // a database needs fencing or a third vote
+		shapes = append(shapes, "takeover")
+	}
+	switch pick(d, shapes...) {
 	case "watchdog":
 		d.nodes = []string{"w1"}
 		l.strict = "quorum"
@@ -74,9 +78,7 @@ func (d *generator) editCluster(seed uint64) *layout {
 	lines := [][]string{{"10.0.9.1", "10.0.9.2", "apache"}, {"exim", "spamd"}, {"10.0.9.3"}, {"redis", "10.0.9.4", "haproxy"}}
 	d.random.Shuffle(len(lines), func(i, j int) { lines[i], lines[j] = lines[j], lines[i] })
 	lines = lines[:1+d.random.IntN(3)]
-	if l.strict != "nothing" {
-		lines = slices.Insert(lines, 0, d.linesWithData()...)
-	}
+	lines = slices.Insert(lines, 0, d.linesWithData()...)
 	for _, words := range lines {
 		l.groups = append(l.groups, d.newLayoutGroup(l, words))
 	}
@@ -92,15 +94,11 @@ func (d *generator) editCluster(seed uint64) *layout {
 
 // linesWithData draws the lines of the groups that have DRBD or a database, and sets up their volumes.
 func (d *generator) linesWithData() (lines [][]string) {
-	for i := range pick(d, 0, 1, 1, 2) {
-		name := fmt.Sprintf("r%d", i)
-		d.volumes = append(d.volumes, name)
-		d.setUp("volume %s n1 n2 timeout=%s%s", name, pick(d, "500ms", "2s"), pick(d, " handlers", " handlers", ""))
-		line := []string{"drbddisk::" + name, fmt.Sprintf("Filesystem::/dev/drbd%d::/srv/%s", i, name)}
-		lines = append(lines, append(line, pick(d, nil, []string{fmt.Sprintf("10.0.8.%d", i+1)})...))
+	for i := range d.mix.volumes {
+		lines = append(lines, d.volumeResources(i))
 	}
-	if len(lines) == 0 || d.chance(0.4) {
-		lines = append(lines, pick(d, []string{"primary::db", "10.0.7.1"}, []string{"primary::db", "10.0.7.1", "app"}))
+	for i := range d.mix.databases {
+		lines = append(lines, d.databaseResources(i))
 	}
 	return lines
 }
@@ -189,6 +187,15 @@ func (d *generator) editAfterRequest(l *layout) {
 	}
 }
 
+// editAfterForcedMove leaves the request in place, so that the later rounds meet it too.
+func (d *generator) editAfterForcedMove(l *layout) {
+	n := pick(d, "n1", "n2")
+	d.then("order %s move %s %s force", n, pick(d, l.groups...).name, n)
+	d.run(pick(d, d.upTo(d.deadtime), 10*time.Second))
+	d.editAndApply(l)
+	d.run(10 * time.Second)
+}
+
 // editTwice applies a second edit before the first one is finished.
 func (d *generator) editTwice(l *layout) {
 	d.editAndApply(l)
@@ -235,7 +242,7 @@ func (d *generator) dataFault(l *layout, n string) {
 		d.then("drbd %s %s %s", pick(d, "n1", "n2"), volume, pick(d, "cut", "cut", "disk-error"))
 	}
 	for _, g := range l.groups {
-		if slices.Contains(g.words, "primary::db") {
+		if slices.ContainsFunc(g.words, func(word string) bool { return strings.HasPrefix(word, "primary::") }) {
 			d.then("database %s %s %s", n, g.name, pick(d, "cut", "cut", "kill", "lag=4s"))
 		}
 	}

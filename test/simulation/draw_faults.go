@@ -44,7 +44,7 @@ func (d *generator) faults() {
 		}},
 		{1, 0.2, d.reload},
 		{1, 0.2, d.apply},
-		{1, 0.1, d.resize},
+		{1, 0.25, d.resize},
 		{2, 0.3, d.maintain},
 		{2, 0.4, d.deviceFault},
 		{1, 0.3, d.fenceRequest},
@@ -65,7 +65,7 @@ func (d *generator) faults() {
 	}
 	d.at += 5*time.Second + 6*d.deadtime
 	gap := pick(d, 2*d.deadtime, 8*d.deadtime, 40*d.deadtime)
-	if d.volume {
+	if d.script.Length > 0 {
 		gap = min(gap, 20*time.Second) // the bursts have taken long already
 	}
 	for range 2 + d.random.IntN(24) {
@@ -259,10 +259,6 @@ func (d *generator) request(at string) {
 
 // reload changes a group, adds one or removes one, and reloads one node.
 func (d *generator) reload(n string) {
-	if d.volume {
-		d.editVolumeGroup(n)
-		return
-	}
 	i := d.random.IntN(len(d.names))
 	switch d.random.IntN(3) {
 	case 0:
@@ -285,10 +281,6 @@ func (d *generator) reload(n string) {
 
 // apply offers a changed configuration to the whole cluster.
 func (d *generator) apply(n string) {
-	if d.volume {
-		d.editVolumeGroup(n)
-		return
-	}
 	i := d.random.IntN(len(d.names))
 	switch d.random.IntN(4) {
 	case 0:
@@ -297,6 +289,10 @@ func (d *generator) apply(n string) {
 		d.names = append(d.names, name)
 		d.lines = append(d.lines, "")
 	case 1, 2:
+		if g := d.dataGroupNamed(d.names[i]); g != nil {
+			d.editData(*g, n)
+			return
+		}
 		line := d.group(d.names[i], i)
 		d.add(d.at, "%s", line)
 		d.lines[i] = line
@@ -311,7 +307,7 @@ func (d *generator) apply(n string) {
 
 // resize adds or removes a node, once a run.
 func (d *generator) resize(n string) {
-	if d.resized || d.voters < 3 || d.volume {
+	if d.resized || d.voters < 3 {
 		return
 	}
 	d.resized = true

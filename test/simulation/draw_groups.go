@@ -52,6 +52,10 @@ func (d *generator) foreign(name string, at func(node string) time.Duration, pro
 	}
 	n := pick(d, d.workers...)
 	other := pick(d, d.workers...)
+	if g := d.dataGroupNamed(name); g != nil && g.volume != "" {
+		n = pick(d, g.nodes...)
+		other = n // DRBD refuses a second Primary
+	}
 	d.add(at(n), "foreign %s %s %s", n, name, pick(d, "", "", "", pick(d, members...)))
 	if other != n && d.chance(0.4) {
 		d.add(at(other), "foreign %s %s %s", other, name, pick(d, "", pick(d, members...)))
@@ -162,7 +166,7 @@ func (d *generator) antiAffinities(seed uint64) {
 		for _, other := range earlier {
 			switch {
 			case !some || d.chance(0.2):
-			case d.chance(0.3) || hard == 2 && len(d.workers) == 2:
+			case d.chance(0.3) || hard == 2 && (len(d.workers) == 2 || len(d.volumes) > 0):
 				// A third mandatory one would not fit on two nodes, and the file would be rejected.
 				from = append(from, other+pick(d, ":3", ":10"))
 			default:
@@ -333,5 +337,5 @@ func (d *generator) edit(at time.Duration, lines []string) {
 		parts[2] += pick(d, " start=6s", " monitor=7s", " limit=4")
 	}
 	lines[k] = fmt.Sprintf("%s\"%s %s\"%s", parts[0], node, strings.Join(words, " "), parts[2])
-	d.add(at, "%s", lines[k])
+	d.redefine(at, lines[k])
 }

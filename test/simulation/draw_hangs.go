@@ -17,14 +17,16 @@ func (d *generator) drawHangs(seed uint64) {
 	for range 5 {
 		d.set++
 		d.then("settle")
-		d.then("order n1 start data")                   // the last round may have left it stopped
+		for _, name := range d.names {
+			d.then("order n1 start %s", name) // the last round may have left it stopped
+		}
 		d.runFor(2*lookback, 2*lookback+10*time.Second) // until no earlier failure excuses a stop
 		round := pick(d, d.lastingHang, d.lastingHang, d.commonHang, d.commonHang, d.passingHang, d.disturbedHang)
 		round(pick(d, d.workers...))
 	}
 }
 
-// hangCluster takes a shared disk, DRBD and a database in turn, and draws what protects them.
+// hangCluster draws what protects the data. A cluster without replicated data gets a shared disk.
 func (d *generator) hangCluster(seed uint64) {
 	nodes := pick(d, "n1 n2 w1", "n1 n2 w1", "n1 n2 n3", "n1 n2")
 	requires := "fencing"
@@ -40,16 +42,13 @@ func (d *generator) hangCluster(seed uint64) {
 		d.setUp("fence power targets=%s %s", strings.Join(d.workers, ","), pick(d, "latency=1s", "agent=watchdog"))
 	}
 
-	options := "requires=" + requires + pick(d, "", "", " auto_failback")
-	checks := pick(d, "", "check=tcp monitor=2s", "check=tcp monitor=2s on_failure=move", "stop=60s")
-	switch seed / hangSeedInterval % 3 {
-	case 0:
-		d.setUp(`group data "n1 %sFilesystem::/dev/sdb::/srv smbd 10.0.9.1" %s %s`, pick(d, "", "reservation "), options, checks)
-	case 1:
-		d.setUp("volume r0 n1 n2 handlers")
-		d.setUp(`group data "n1 drbddisk::r0 Filesystem::/dev/drbd0::/srv 10.0.9.1" nodes=n1,n2 %s %s`, options, checks)
-	default:
-		d.setUp(`group data "n1 primary::postgresql 10.0.9.1" replication=synchronous %s`, options)
+	options := func() string {
+		return d.failback() + pick(d, "", " check=tcp monitor=2s", " check=tcp monitor=2s on_failure=move", " stop=60s")
+	}
+	d.dataGroups(options)
+	if len(d.data) == 0 {
+		d.names = []string{"data"}
+		d.setUp(`group data "n1 %sFilesystem::/dev/sdb::/srv smbd 10.0.9.1" requires=%s%s`, pick(d, "", "reservation "), requires, options())
 	}
 	d.setUp(`group web "%s 10.0.9.2 httpd"`, pick(d, d.workers...))
 }
@@ -62,7 +61,7 @@ func (d *generator) runFor(least, most time.Duration) {
 // lastingHang lets the disks of the owner or of a standby hang.
 func (d *generator) lastingHang(n string) {
 	d.then("hangdisk %s%s", n, pick(d, "", " lasting", " state"))
-	d.then("awaitdisk data")
+	d.then("awaitdisk %s", pick(d, d.names...))
 	d.runFor(40*time.Second, time.Minute)
 }
 
@@ -102,16 +101,18 @@ func (d *generator) disturbedHang(n string) {
 // disturb draws what an impatient operator might do to a node.
 func (d *generator) disturb(n string) {
 	commands := pick(d,
-		"order NODE restart data",
-		"order NODE move data NODE; run 25s; order NODE clear data",
-		"order NODE stop data; run 25s; order NODE start data",
-		"order NODE maintenance data; run 25s; order NODE ready data",
-		"order NODE cleanup data",
+		"order NODE restart GROUP",
+		"order NODE move GROUP NODE; run 25s; order NODE clear GROUP",
+		"order NODE stop GROUP; run 25s; order NODE start GROUP",
+		"order NODE maintenance GROUP; run 25s; order NODE ready GROUP",
+		"order NODE cleanup GROUP",
+		"order NODE move GROUP NODE force",
 		"kill NODE; restart NODE",
 		"leave NODE",
 		"crash NODE",
 	)
+	names := strings.NewReplacer("NODE", n, "GROUP", pick(d, d.names...))
 	for command := range strings.SplitSeq(commands, "; ") {
-		d.then("%s", strings.ReplaceAll(command, "NODE", n))
+		d.then("%s", names.Replace(command))
 	}
 }

@@ -30,10 +30,7 @@ type layoutGroup struct {
 
 // begin gives the layout its cluster, and puts the first groups into the file.
 func (l *layout) begin(setup []string) {
-	l.scratch = NewWorld(Options{})
-	for _, line := range setup {
-		_ = l.scratch.Do(line) // the script reports an error when it is played
-	}
+	l.scratch = scratchWorld(setup)
 	for _, g := range l.groups {
 		_ = l.scratch.Do(l.command(g))
 	}

@@ -14,13 +14,15 @@ func IsLeaseSeed(seed uint64) bool { return seed%8 == 7 }
 // drawForLeases draws a cluster in which n1 and n2 each own a group most of the time, and rounds of one fault each.
 func (d *generator) drawForLeases(seed uint64) {
 	d.leaseCluster(seed)
+	d.dataGroups(d.failback)
 	d.bootAll()
 	d.at = 15 * time.Second
-	for range 14 {
+	for range 14 - 3*len(d.data) { // more groups make a round more expensive
 		d.set++
 		round := pick(d, d.isolation, d.isolation, d.staggeredIsolation, d.staggeredIsolation, d.overtakenMove,
 			d.electionWithFullDisk, d.isolationInMaintenance, d.isolationInRetiming, d.isolationWithoutCoordinator,
 			d.isolationsInTurn, d.isolationOfTwo, d.crashInMaintenance, d.isolationInLineChange)
+		d.disturbData()
 		round(pick(d, "n1", "n2"))
 		d.at += d.deadtime
 		d.add(d.at, "endfaults")
@@ -51,7 +53,7 @@ func (d *generator) leaseCluster(seed uint64) {
 	switch {
 	case requires == "fencing":
 		d.fencing = true
-	case requires == "quorum" && d.chance(0.5):
+	case requires == "quorum" && (d.mix.volumes > 0 || d.chance(0.5)):
 		line += " watchdog=required,5s,5s"
 	}
 	d.script.Setup = append(d.script.Setup, line)

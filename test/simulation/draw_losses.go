@@ -106,8 +106,8 @@ func (d *generator) replacement(seed uint64) {
 	d.add(soon, "%s %s", pick(d, "crash", "kill", "cut", "pause"), pick(d, d.nodes...))
 	at += pick(d, 10*time.Millisecond, time.Second, d.faultDuration())
 	d.add(at, "replace %s", n)
-	if d.volume {
-		d.add(at, "drbd %s data new-disk", n)
+	for _, volume := range d.volumes {
+		d.add(at, "drbd %s %s new-disk", n, volume)
 	}
 	d.add(at, "boot %s", n)
 	d.script.Length = max(at, soon) + d.faultDuration()

@@ -17,7 +17,11 @@ func (d *generator) past(seed uint64) {
 	}
 	d.at = d.afterFaults()
 	g := &pastGroup{name: "past", line: d.group("past", 8)}
-	d.then("%s", g.line)
+	if len(d.data) > 0 && d.chance(0.6) {
+		data := pick(d, d.data...)
+		g = &pastGroup{name: data.name, line: data.line}
+	}
+	d.redefine(d.at, g.line)
 	d.then("apply %s", pick(d, d.workers...))
 	d.rest()
 

@@ -272,7 +272,7 @@ func (d *generator) require(at time.Duration, requires string) {
 		before, after, ok := strings.Cut(line, " requires=")
 		if ok && requires != "" && strings.HasPrefix(line, "group ") && d.chance(0.8) {
 			_, after, _ = strings.Cut(after, " ")
-			d.add(at, "%s requires=%s %s", before, requires, after)
+			d.redefine(at, fmt.Sprintf("%s requires=%s %s", before, requires, after))
 		}
 	}
 }

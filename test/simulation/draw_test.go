@@ -71,7 +71,7 @@ func TestDrawnConfigurationsAreAccepted(t *testing.T) {
 func TestSeedsExerciseStorage(t *testing.T) {
 	machine.Slow(t)
 	const seeds = 20
-	c := Campaign{From: 1, Seeds: seeds, Only: HasVolume}
+	c := Campaign{From: 1, Seeds: seeds, Only: func(seed uint64) bool { return isBurstSeed(seed) && HasVolume(seed) }}
 	summary := c.Run()
 	got := &summary.Tally
 	if summary.Failed > 0 {

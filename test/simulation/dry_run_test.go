@@ -86,6 +86,10 @@ func predictAndRequest(w *World, before api.Status, req api.Request) (changes in
 				want, text = expectedGrant(x), x.Text
 			}
 		}
+		losesPrimary := g.Database != nil && req.Verb == api.RequestFence && req.Node == g.Owner
+		if losesPrimary && w.byName[want] != nil && w.byName[grants[g.Name]] != nil {
+			continue // nobody can predict which replica receives the last write
+		}
 		if got := grants[g.Name]; got != want && want != unknown {
 			return 0, fmt.Sprintf("predicted for %s: %s; but its next owner is %q", g.Name, text, got)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/replication"
 )
 
 var whatIfSeeds = flag.Uint64("what-if", 40, "how many clusters TestWhatIfHolds tries")
@@ -107,6 +108,10 @@ func follows(w *World, x api.Transition, after time.Duration, last bool) (done b
 		}
 		begun = begun || n.name == x.To && (n.runs(&def) || n.busyWith(&def) || n.byKey[def.Name+"/"+def.Resources[0].Name] != nil &&
 			n.byKey[def.Name+"/"+def.Resources[0].Name].present())
+	}
+	if db := w.databaseOf[x.Group]; db != nil && x.To != "" {
+		// The failover of a database begins with an election, which takes as long as its servers need to answer.
+		begun = begun || db.serverOn(w.byName[x.To]).agent.task.Duty != replication.Follow
 	}
 	switch {
 	case x.What == api.TransitionStay && runs != x.From,
