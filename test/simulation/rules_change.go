@@ -46,6 +46,9 @@ func (c *command) change() error {
 	w.rules.changeOps = map[string][]*operation{}
 	done := w.apply(n, false)
 	w.Run(changeTimeout + 2*w.file.Keepalive)
+	if before.Keepalive != w.file.Keepalive || before.Deadtime != w.file.Deadtime {
+		w.Run(leaseGrace(config.Timing{Keepalive: before.Keepalive, Deadtime: before.Deadtime})) // the old leases expire first
+	}
 	touched := w.rules.changeOps
 	w.rules.changeOps = nil
 	if !dry.succeeded() || !done.succeeded() {

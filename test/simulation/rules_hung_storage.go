@@ -34,7 +34,8 @@ func (r *rules) watchHangs(n *node) {
 			continue
 		}
 		r.group(def.Name).failedAt[n.name] = r.w.now
-		if r.group(def.Name).hasStorage() {
+		// A database server can be killed, but a service of its group may be stuck on the same disk.
+		if g := r.group(def.Name); g.hasStorage() || g.failedStops[n] != nil {
 			r.fencing.justified[n] = true
 			for _, other := range r.groups {
 				other.failedAt[n.name] = r.w.now

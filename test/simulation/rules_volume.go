@@ -292,11 +292,16 @@ func (c *volumeCopy) reboot() {
 func (v *volume) forceAfterReplacement() {
 	w := v.w
 	replaced := slices.ContainsFunc(w.ops.requests, func(req *issuedRequest) bool { return req.request.Verb == api.RequestReplace })
-	g, _, configured := drbd.GroupOf(&w.file, v.name)
-	if !replaced || !configured || !v.inSync() {
+	if !replaced || !v.inSync() {
 		return
 	}
-	_, gs := w.rules.statusIfShouldRun(&g)
+	s := w.quorateStatus()
+	if s == nil {
+		return
+	}
+	coordinator := w.byName[s.Coordinator]
+	g, _, _ := drbd.GroupOf(coordinator.activeConfig(), v.name) // the operator's newest file may have been refused
+	gs := coordinator.groupStatus(g.Name)
 	for _, c := range v.copies {
 		if gs != nil && gs.Owner == "" && isOlderOn(gs, c.n) && c.n.responsive() {
 			w.request(c.n, api.Request{Verb: api.RequestMove, Group: g.Name, Node: c.n.name, Force: true})
