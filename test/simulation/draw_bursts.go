@@ -76,7 +76,7 @@ func (d *generator) splitBrain() {
 // bursts draws bursts of faults. It takes two to lose data: one leaves a copy behind, and the next one leaves
 // only that copy.
 func (d *generator) bursts() {
-	for range 6 + d.random.IntN(6) {
+	for range 8 - 2*len(d.names) + d.random.IntN(6) { // more groups make a burst more expensive
 		d.at += 10*time.Second + d.upTo(time.Minute)
 		g := pick(d, d.data...)
 		copyFault, move, leaveOldCopy := g.target(d.copyFault), g.target(d.moveData), g.target(d.leaveOldCopy)
