@@ -26,9 +26,7 @@ func (s *State) replaceNode(req *appliedRequest) {
 	for _, g := range s.Groups {
 		g.forgetMachine(req.index, req.Node)
 	}
-	for _, d := range s.databases() {
-		d.markLost(req.index, req.Node)
-	}
+	s.markCopiesLost(req.index, req.Node)
 	s.outdateCopiesOf(req.index, req.Node)
 	s.forgetNode(req)
 
@@ -53,9 +51,12 @@ func (g *Group) forgetMachine(index uint64, node string) {
 	g.forgetFailedStarts("", node)
 }
 
-// outdateCopiesOf records that a replaced node has an empty disk. If only the old machine had the newest data, that
-// data is lost. Otherwise another node counts as the only holder, until the holder reports a second complete copy.
-func (s *State) outdateCopiesOf(index uint64, node string) {
+// markCopiesLost records that the data of a removed or replaced node is gone, so that another machine with the node's
+// name inherits no claim to the newest data.
+func (s *State) markCopiesLost(index uint64, node string) {
+	for _, d := range s.databases() {
+		d.markLost(index, node)
+	}
 	for i := range s.Storage {
 		switch st := &s.Storage[i]; {
 		case st.IsDatabase():
@@ -64,7 +65,16 @@ func (s *State) outdateCopiesOf(index uint64, node string) {
 			st.Newest.Holder.Lost = true
 		case st.Newest.Exists():
 			st.Newest.Index = index // invalidates the holder's reports of a second copy, which may be the lost copy
-		case slices.Contains(st.Nodes, node):
+		}
+	}
+}
+
+// outdateCopiesOf records that a replaced node has an empty disk. Where the copies were in sync, another node counts as
+// the only holder, until the holder reports a second complete copy.
+func (s *State) outdateCopiesOf(index uint64, node string) {
+	for i := range s.Storage {
+		st := &s.Storage[i]
+		if !st.IsDatabase() && !st.Newest.Exists() && slices.Contains(st.Nodes, node) {
 			st.Newest = newestOn(index, s.otherNodeWithCopy(st.StorageID, node))
 		}
 	}
