@@ -293,10 +293,15 @@ func (ln *Node) mayHaveStarted(lg *localGroup, lr *localResource) bool {
 }
 
 // rememberStarts copies the recorded starts from the log, because the next lineage will not have those records.
+// Entries that are not applied yet are included if a previous daemon may have acted on those entries.
 func (ln *Node) rememberStarts() {
+	var stored *state.State
+	if log := ln.consensus.Log; log.HasState() && ln.inheritedLease() {
+		stored, _ = log.StateAtEnd(func(*state.State) bool { return true })
+	}
 	for _, lg := range ln.groups {
 		for _, lr := range lg.resources {
-			lr.started = ln.startRecorded(lg, lr)
+			lr.started = ln.startRecorded(lg, lr) || stored != nil && ln.startRecordedIn(stored, lg, lr)
 		}
 	}
 }
