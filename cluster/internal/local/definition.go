@@ -27,7 +27,7 @@ type firstRunEvent int
 const (
 	listedAsAdded    firstRunEvent = iota // The log has added the resource to the group that this node runs.
 	notListedAsAdded                      // The log no longer lists the resource as added on this node.
-	seenRunning                           // A probe or start has left the resource running.
+	seenRunning                           // The resource has been started, or found running.
 )
 
 // firstRunTransitions lets a new configuration add an address to a running group without a restart of the later

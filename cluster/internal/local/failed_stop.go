@@ -104,6 +104,8 @@ func (r *stopRetry) inProgress() bool {
 // blockAndRetry blocks the group for a resource that may still run, and schedules the first retry.
 func (ln *Node) blockAndRetry(lg *localGroup, lr *localResource, ev protocol.Result) {
 	if lr.lastAttempt {
+		// A stuck probe ends the last attempt too. No stop can run while the probe's process is alive, so the operator
+		// would otherwise have no way to end the block.
 		lr.lastAttempt = false
 		lr.on(resourceGivenUp)
 		ln.noteResource(api.LevelWarn, api.NoticeStopFailed, lg, lr,

@@ -103,6 +103,9 @@ func (lr *localResource) on(event resourceEvent) {
 	if lr.phase != resourceStopFailed {
 		lr.retry.on(retryNeedless)
 	}
+	if lr.phase == resourceRunning {
+		lr.firstRun.on(seenRunning)
+	}
 }
 
 // state returns the state that this node reports for the resource's phase.

@@ -47,9 +47,6 @@ func (ln *Node) batchEnded(b *batch) {
 			continue
 		}
 		ln.operationEnded(b, lr, ev)
-		if lr.phase == resourceRunning {
-			lr.firstRun.on(seenRunning)
-		}
 	}
 }
 
