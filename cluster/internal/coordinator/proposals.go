@@ -163,6 +163,9 @@ func (c *Coordinator) RecordApplied(record state.Record, ok bool) {
 	case *state.ActivateConfigRecord:
 		c.forgetRegrouped()
 	case *state.JoinRecord:
+		if ok {
+			delete(c.placer.ready, r.Node) // failback_delay restarts even if the node was back before it counted as silent
+		}
 		if p := c.peers[r.Node]; p != nil {
 			p.Rejoining = false
 			p.out = false
