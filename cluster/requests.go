@@ -17,11 +17,12 @@ import (
 // requestTimeout is how long a request waits for a coordinator before it fails.
 const requestTimeout = 8 * time.Second
 
-// A forced move that the coordinator has answered with CodeAgain is repeated after forcedMoveInterval, for up to
-// forcedMoveTimeout. That is enough for the election of a database, which waits five seconds for a slow server.
+// A forced move, or a request that declares a node powered off, is repeated after repeatInterval if the coordinator has
+// answered with CodeAgain, for up to repeatTimeout. That is enough for the election of a database, which waits five
+// seconds for a slow server, and for the default deadtime.
 const (
-	forcedMoveInterval = 50 * time.Millisecond
-	forcedMoveTimeout  = 6 * time.Second
+	repeatInterval = 50 * time.Millisecond
+	repeatTimeout  = 6 * time.Second
 )
 
 // unansweredRequest is a request that was made on this node and has not been answered yet.
@@ -72,7 +73,7 @@ func (c *Core) advanceRequests() {
 		}
 		interval := c.consensus.Deadtime()
 		if unanswered.again {
-			interval = forcedMoveInterval
+			interval = repeatInterval
 		}
 		if unanswered.sent.IsZero() || c.step.SurelyElapsed(unanswered.sent, interval) {
 			c.submit(unanswered)
@@ -98,10 +99,12 @@ func (c *Core) submit(unanswered *unansweredRequest) {
 
 // handleResult handles the coordinator's answer to a request that did not go into the log.
 func (c *Core) handleResult(unanswered *unansweredRequest, res api.RequestResult) {
-	if res.Code == api.CodeAgain && unanswered.request.IsForcedMove() && c.step.Now.Longest(unanswered.since) < forcedMoveTimeout {
+	// Without a coordinator, CodeAgain asks the operator to confirm further nodes, so a repetition would not help.
+	repeatable := unanswered.request.IsForcedMove() || unanswered.request.Verb.PowersOff() && c.leader() != ""
+	if res.Code == api.CodeAgain && repeatable && c.step.Now.Longest(unanswered.since) < repeatTimeout {
 		unanswered.sent = c.step.Now
 		unanswered.again = true
-		c.step.WakeIn(forcedMoveInterval)
+		c.step.WakeIn(repeatInterval)
 		return
 	}
 	c.reply(unanswered.request.ID, res)

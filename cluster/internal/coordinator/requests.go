@@ -383,7 +383,7 @@ func (c *Coordinator) checkReboot(req *api.Request) *api.RequestResult {
 	return nil
 }
 
-// checkPoweredOff refuses to record a node as powered off while the node still answers.
+// checkPoweredOff refuses to record a node as powered off while the node still answers, or has had no time to answer.
 func (c *Coordinator) checkPoweredOff(req *api.Request) *api.RequestResult {
 	if req.Node == c.Self {
 		return state.Refuse(api.CodeUnsafe, "%s is the coordinator, so it is not powered off", req.Node)
@@ -397,12 +397,25 @@ func (c *Coordinator) checkPoweredOff(req *api.Request) *api.RequestResult {
 		}
 		return state.Refuse(api.CodeUnsafe, "%s is reachable, so it is not powered off", req.Node)
 	}
+	if c.awaitsFirstAnswer(req.Node) {
+		return state.Refuse(api.CodeAgain, "%s has just become the coordinator, and %s may still answer: if that node is powered off, try again in %v",
+			c.Self, req.Node, c.consensus.Deadtime())
+	}
 	if out && req.Verb == api.RequestConfirm && !c.log.State.Node(req.Node).Unconfirmed {
 		return &api.RequestResult{
 			Text: req.Node + " has already shut down or been fenced, and runs nothing", Unchanged: true,
 		}
 	}
 	return nil
+}
+
+// awaitsFirstAnswer reports whether this coordinator is too new to tell whether a node is running. Unlike isSilent, the
+// wait does not include initdead, which an operator may cut short with a confirmation.
+func (c *Coordinator) awaitsFirstAnswer(node string) bool {
+	if node == c.Self || c.peers[node].hasAnswered() || c.isOut(node) {
+		return false
+	}
+	return !c.SurelyElapsed(c.silentSince(node), c.consensus.Deadtime())
 }
 
 // answeredRecently reports whether a node has answered too recently to be declared off. out is the result of isOut.
@@ -421,13 +434,13 @@ func (c *Coordinator) answeredRecently(node string, out bool) bool {
 func (c *Coordinator) checkReplace(req *api.Request) *api.RequestResult {
 	heard, ever := c.consensus.LastHeard(req.Node)
 	recently := ever && !c.SurelyElapsed(heard, c.consensus.Deadtime())
+	if !recently && c.awaitsFirstAnswer(req.Node) {
+		return retryLater
+	}
 	if c.checkPoweredOff(req) != nil || recently && !c.isOut(req.Node) {
 		return state.Refuse(api.CodeUnsafe,
 			"the cluster already has a reachable node %s: give this host another name, or power off that node and join again",
 			req.Node)
-	}
-	if !c.isOut(req.Node) && !c.SurelyElapsed(c.silentSince(req.Node), c.consensus.Deadtime()) {
-		return retryLater // this coordinator is new, and has not listened for long enough
 	}
 
 	var unconfirmed []string
