@@ -46,7 +46,7 @@ type Coordinator struct {
 	returned       step.Stopwatches // by node: the node is present
 	released       step.Stopwatches // by group: since the running group was released
 	losingReplicas step.Stopwatches // by group: since the heartbeat that tests a primary without replicas; see ownerReceives
-	timedMoves     step.Stopwatches // by group and entry: since a timed move began
+	timedMoves     step.Laps        // by group: since the latest timed move began
 	stalledMoves   step.Stopwatches // by group: since the target replica of a move stopped applying writes
 
 	stopping step.Memo[bool]        // by group; see aboutToStop

@@ -13,10 +13,15 @@ import (
 // startOf returns when a stopwatch was started. One that Decide has yet to start counts from the actual present, also in
 // a sandbox whose clock has advanced.
 func (c *Coordinator) startOf(watches step.Stopwatches, key string) clock.Instant {
+	return watches.Since(key, c.actualNow())
+}
+
+// actualNow returns the time of the current step, even in a sandbox whose clock has advanced.
+func (c *Coordinator) actualNow() clock.Instant {
 	if c.actual != nil {
-		return c.actual.startOf(watches, key)
+		return c.actual.actualNow()
 	}
-	return watches.Since(key, c.Now)
+	return c.Now
 }
 
 // updateDelays starts and stops the stopwatches that follow from the nodes' reports about a group.

@@ -18,7 +18,7 @@ type fencer struct {
 	coordinator *Coordinator
 	toFence     map[string]string     // silent nodes that keep a group from starting, with the reason
 	hung        map[string]fenceCause // nodes that answer, but whose disk hangs; see decideHungStorage
-	failed      step.Stopwatches      // by node and attempt: since the attempt failed
+	failed      step.Laps             // by node: since the latest attempt failed
 	fenced      step.Stopwatches      // by group: since the end of the failure for which a node was fenced
 }
 
@@ -164,7 +164,7 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 		return // for example, the node has entered maintenance since the last attempt
 	}
 	if job.Tries > 0 {
-		failedAt := f.failed.Start(fmt.Sprintf("%s %d %d", node, job.Index, job.Tries), c.Now)
+		failedAt := f.failed.Start(node, fmt.Sprintf("%d %d", job.Index, job.Tries), c.Now)
 		if !c.SurelyElapsed(failedAt, fenceRetryInterval) {
 			return
 		}

@@ -197,6 +197,7 @@ func (c *Coordinator) RecordApplied(record state.Record, ok bool) {
 func (c *Coordinator) forgetGroup(name string) {
 	delete(c.released, name)
 	delete(c.losingReplicas, name)
+	delete(c.timedMoves, name)
 	delete(c.stalledMoves, name)
 	delete(c.hangs, name)
 	c.placer.forgetGroup(name)

@@ -70,12 +70,14 @@ func (pl *placer) awaitsInspection(name, node string) bool {
 	if pl.inspectionOf(name, node) != "" {
 		return false
 	}
-	return !c.SurelyElapsed(c.startOf(pl.redefined, c.inspectionKey(name, node)), inspectionTimeout)
+	since := pl.redefined.Since(name, c.inspectionOccasion(node), c.actualNow())
+	return !c.SurelyElapsed(since, inspectionTimeout)
 }
 
-// inspectionKey returns the key in placer.redefined. The timeout restarts with each daemon and each configuration.
-func (c *Coordinator) inspectionKey(name, node string) string {
-	return fmt.Sprintf("%s %d %s", name, c.log.State.ConfigIndex, c.peers[node].runID)
+// inspectionOccasion returns the occasion in placer.redefined. The timeout restarts with each daemon and each
+// configuration.
+func (c *Coordinator) inspectionOccasion(node string) string {
+	return fmt.Sprintf("%d %s", c.log.State.ConfigIndex, c.peers[node].runID)
 }
 
 // changesInPlace reports whether the owner can keep a part of the group running under the new resource list. An owner
@@ -99,7 +101,7 @@ func (c *Coordinator) decideResourceChange(name string, g *state.Group, p placem
 		return
 	}
 	if c.placer.awaitsInspection(name, g.Owner) {
-		c.placer.redefined.Start(c.inspectionKey(name, g.Owner), c.Now)
+		c.placer.redefined.Start(name, c.inspectionOccasion(g.Owner), c.Now)
 		return
 	}
 

@@ -22,11 +22,10 @@ func (c *Coordinator) decideTimedMove(name string, g *state.Group) {
 	key := fmt.Sprintf("%s %d", name, move.Index)
 	limit := move.For
 	if c.log.State.PreparesSwitchover(g) { // the time counts from the end of the preparation, which has a timeout of its own
-		delete(c.timedMoves, key)
 		key += " switchover"
 		limit = max(limit, returnTimeout)
 	}
-	since := c.timedMoves.Start(key, c.Now)
+	since := c.timedMoves.Start(name, key, c.Now)
 	if !c.SurelyElapsed(since, limit) || c.log.State.Frozen(g) {
 		return
 	}

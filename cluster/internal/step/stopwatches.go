@@ -30,3 +30,30 @@ func (w *Stopwatches) Since(key string, now clock.Instant) clock.Instant {
 	}
 	return now
 }
+
+// Laps records, by key, when the latest of a series of occasions began, such as the attempts to fence one node. A new
+// occasion replaces the previous one, so the map does not grow with the series. The zero value is ready to use.
+type Laps map[string]lap
+
+type lap struct {
+	occasion string
+	since    clock.Instant
+}
+
+// Start begins to time an occasion unless it is the key's latest, and returns when the occasion began.
+func (l *Laps) Start(key, occasion string, now clock.Instant) clock.Instant {
+	if *l == nil {
+		*l = Laps{}
+	}
+	since := l.Since(key, occasion, now)
+	(*l)[key] = lap{occasion: occasion, since: since}
+	return since
+}
+
+// Since returns when an occasion began, or now if it is not the key's latest.
+func (l *Laps) Since(key, occasion string, now clock.Instant) clock.Instant {
+	if latest, ok := (*l)[key]; ok && latest.occasion == occasion {
+		return latest.since
+	}
+	return now
+}
