@@ -193,7 +193,7 @@ func (c *Coordinator) knowsConfig(node string) bool {
 		return true
 	}
 	p := c.peers[node]
-	return p != nil && p.appliedInMemory >= c.log.State.ConfigIndex
+	return p.hasAnswered() && p.appliedInMemory >= c.log.State.ConfigIndex
 }
 
 // noteCrashLoop tracks whether a node's daemon keeps restarting, and logs the beginning of a crash loop.
