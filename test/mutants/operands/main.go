@@ -28,7 +28,7 @@ var (
 	from      = flag.Uint64("from", 1, "with -seeds: the first seed")
 	seed      = flag.Uint64("seed", 0, "print the script of this seed under each mutant, shrunk if it breaks an invariant")
 	shrink    = flag.Int("shrink", 60, "with -seed: how many runs the search for the shortest script may take")
-	recheck   = flag.Bool("recheck", false, "search also for tests that catch the listed survivors")
+	recheck   = flag.Bool("recheck", false, "search also for tests that catch the listed survivors, and repeat the trials of earlier runs")
 	tries     = flag.Int("tries", 6, "against how many tests a mutant runs alone, before it runs together with others")
 	limit     = flag.Duration("for", 0, "begin no further test after this time; 0: no limit")
 	update    = flag.Bool("update", false, "record which test has caught each mutant")
@@ -125,6 +125,7 @@ func check(mutants []*mutant, record, survivors list, orphans []string) error {
 		return err
 	}
 	s := newSearch(mutants, tests, max(*workers, 1))
+	s.resume = !*recheck
 	if *limit > 0 {
 		s.deadline = time.Now().Add(*limit)
 	}

@@ -34,12 +34,13 @@ type test struct {
 	baseline
 }
 
-// baseline is what is known about a test without mutants.
+// baseline is what is known about a test, and is kept for the next run.
 type baseline struct {
 	Digest   string        // of the program and the script
 	Cost     time.Duration // processor time; zero until the test has passed
 	Watched  string        // probe.Exactly or probe.Roughly; empty while Decisive is unknown
 	Decisive map[int]bool  // by the number of the operand
+	Survived []int         // the operands that earlier searches have removed in vain
 }
 
 type result struct {
@@ -60,7 +61,7 @@ func (t *test) run(variable, value string) (result, error) {
 	}
 	limit := 10 * time.Minute
 	if t.Cost > 0 {
-		limit = 3*time.Second + 10*t.Cost
+		limit = time.Second + 5*t.Cost
 	}
 	command := exec.Command("sh", append([]string{"-c", fmt.Sprintf(limitScript, limit/time.Second), "sh", program.path}, t.args...)...)
 	command.Dir = t.folder

@@ -19,6 +19,7 @@ type search struct {
 	tests    []*test
 	workers  int
 	deadline time.Time // zero if there is none
+	resume   bool      // whether to skip the trials of earlier searches
 
 	mu       sync.Mutex
 	caught   map[*mutant]catch
@@ -125,6 +126,9 @@ func (s *search) explore(mutants []*mutant, tries int) error {
 	if err := each(s, s.tests, (*test).watch); err != nil {
 		return err
 	}
+	if s.resume {
+		s.loadTrials()
+	}
 	focus := s.focus()
 	for round := range tries {
 		log.Printf("%d mutants are caught; beginning round %d", len(s.caught), round+1)
@@ -142,7 +146,39 @@ func (s *search) explore(mutants []*mutant, tries int) error {
 	}
 	log.Printf("%d mutants are caught; trying the others together", len(s.caught))
 	cheapestFirst := slices.SortedFunc(slices.Values(s.tests), func(a, b *test) int { return cmp.Compare(a.Cost, b.Cost) })
-	return each(s, cheapestFirst, func(t *test) error { return s.tryTogether(t, mutants) })
+	if err := each(s, cheapestFirst, func(t *test) error { return s.tryTogether(t, mutants) }); err != nil {
+		return err
+	}
+	return s.saveTrials()
+}
+
+// loadTrials takes over which mutants have survived which tests in earlier searches.
+func (s *search) loadTrials() {
+	for _, t := range s.tests {
+		for _, m := range s.mutants {
+			if slices.Contains(t.Survived, m.id) {
+				s.survived[trial{m, t}] = true
+			}
+		}
+	}
+}
+
+// saveTrials lets the next search continue where this one has ended.
+func (s *search) saveTrials() error {
+	for tried := range s.survived {
+		if t := tried.test; !slices.Contains(t.Survived, tried.mutant.id) {
+			t.Survived = append(t.Survived, tried.mutant.id)
+		}
+	}
+	for _, t := range s.tests {
+		if len(t.Survived) == 0 {
+			continue
+		}
+		if err := t.saveBaseline(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // subject is a function, or a whole file, in a test.
