@@ -52,7 +52,7 @@ var mutants = []mutant{
 		script: "attack-09-maintenance", file: "internal/coordinator/grant.go",
 		old:  "ns := c.log.State.Node(node); c.log.State.Frozen(g) || ns.Maintenance || ns.ThawIndex > 0 {",
 		new:  "c.log.State.Nodes[node] == nil {",
-		also: []edit{{"internal/coordinator/decide.go", "if c.isProposed(aboutGroup(name)) || c.log.State.Frozen(g) {", "if c.isProposed(aboutGroup(name)) {"}},
+		also: []edit{{"internal/coordinator/decide.go", "if c.log.State.Frozen(g) {", "if false {"}},
 	},
 	{
 		rule:   "... until the node knows that it is over (9)",
