@@ -62,7 +62,7 @@ type fenceOp struct {
 	reasons     []string
 
 	fencedBoot    string // ID of the boot that is off, until the log or a new lineage has that result
-	heardNextBoot bool   // the fencing daemon has got a message of another boot since
+	heardNextBoot bool   // the fencing daemon has got a message of another boot since, and that boot has a log
 }
 
 // fence executes a Fence effect.

@@ -162,7 +162,10 @@ func (n *node) recordNextBoot(m *protocol.Message) {
 	if op == nil || op.fencedBoot == "" || m.From != op.target.name {
 		return
 	}
-	op.heardNextBoot = m.Boot != op.fencedBoot // a late message of the fenced boot leaves that open again
+	// A peer without a log takes no part in a fence race. A node continues without such a peer in order to admit it, and
+	// does not count it as off.
+	hasLog := m.Hello == nil || !m.Hello.Empty
+	op.heardNextBoot = m.Boot != op.fencedBoot && hasLog // a late message of the fenced boot leaves that open again
 }
 
 // recordFenceOutcome notices that the log has the result of this node's fencing, or has admitted its target again.
