@@ -663,6 +663,7 @@ func (n *node) recordNotice(note api.Notice) {
 	}
 	if note.Kind == api.NoticeActivate {
 		n.w.rules.onActivated(n, note)
+		n.w.ops.recordActivation(note)
 	}
 	if note.Kind == api.NoticeCanceled {
 		n.w.ops.forgetCanceled(note)

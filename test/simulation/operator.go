@@ -42,6 +42,7 @@ type issuedRequest struct {
 	lineage string // of the node's store when it got a confirmation, or acknowledged another request
 	last    uint64 // the last entry of that store when it got a confirmation
 
+	pending   bool  // its configuration was acknowledged as pending, and none has been activated since
 	forgotten bool  // see rules.allowLossAfter
 	recovered int64 // Status.Recovered of the node when it answered
 }
@@ -169,6 +170,7 @@ func (ops *operators) reply(w *World, n *node, id string, result api.RequestResu
 	}
 	issued.answered = true
 	issued.result = result
+	issued.pending = issued.request.Verb == api.RequestConfig && !result.Active
 	issued.took = w.now - issued.at
 	issued.recovered = n.daemon.core.Status().Recovered
 	w.rules.onReply(n, issued)
@@ -219,10 +221,24 @@ func (ops *operators) forgetRequestsOfPeer(confirmation *issuedRequest) {
 	}
 }
 
-// forgetCanceled allows the loss of a configuration that the cluster has stored as pending, and then canceled.
+// recordActivation notes that no configuration from before an activation is pending any longer.
+func (ops *operators) recordActivation(notice api.Notice) {
+	for _, req := range ops.requests {
+		if req.result.Index < notice.Index {
+			req.pending = false
+		}
+	}
+}
+
+// forgetCanceled allows the loss of a configuration that the cluster has stored as pending, and then canceled. The same
+// goes for the pending configurations that the canceled one had replaced.
 func (ops *operators) forgetCanceled(notice api.Notice) {
 	for _, req := range ops.requests {
-		if req.request.Digest == notice.Digest && (!req.answered && !notice.Replayed || req.result.Index < notice.Index && req.answered) {
+		mayBeEarlier := !notice.Replayed
+		if req.answered {
+			mayBeEarlier = req.result.Index < notice.Index
+		}
+		if mayBeEarlier && (req.request.Digest == notice.Digest || req.pending) {
 			req.forgotten = true
 		}
 	}
