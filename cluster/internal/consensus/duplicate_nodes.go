@@ -140,6 +140,13 @@ func (t *duplicateNodes) nameMayBeTaken() bool {
 	return !t.misaddressed.first.IsZero() && !t.member.SurelyElapsed(t.misaddressed.last, t.holdTime())
 }
 
+// isOutdatedCopy reports whether the other nodes were last heard addressing another boot of this node's name, and have
+// applied entries that this node lacks. A sole voter has every entry after a reboot, so for a sole voter this proves
+// that its store is a copy. Unlike a suspicion, the proof does not expire when the other nodes fall silent.
+func (t *duplicateNodes) isOutdatedCopy() bool {
+	return !t.misaddressed.first.IsZero() && t.member.election.missesDecisions()
+}
+
 // DuplicateNodes returns the names that this node knows to be used by two machines, sorted. Callers must not
 // modify the slice.
 func (m *Member) DuplicateNodes() []string { return m.duplicates.known }

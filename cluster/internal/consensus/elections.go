@@ -155,7 +155,7 @@ func (e *election) run() {
 // (BootedAlone).
 func (e *election) campaignAlone() {
 	m := e.member
-	if m.duplicates.nameMayBeTaken() {
+	if m.duplicates.nameMayBeTaken() || m.duplicates.isOutdatedCopy() {
 		return
 	}
 	// A sole voter listens for deadtime after its start. The other nodes may have continued without it

@@ -74,7 +74,13 @@ func (m *Member) admit(msg *protocol.Message) (ok, late bool) {
 		return false, false
 	}
 	late = m.isLate(msg)
-	if !m.duplicates.admitSender(msg) || !m.duplicates.admitRecipient(msg, late) {
+	if !m.duplicates.admitSender(msg) {
+		return false, false
+	}
+	if !late {
+		m.election.observeApplied(msg) // even a message for another boot shows what has been decided
+	}
+	if !m.duplicates.admitRecipient(msg, late) {
 		return false, false
 	}
 	if late {
@@ -85,7 +91,6 @@ func (m *Member) admit(msg *protocol.Message) (ok, late bool) {
 	}
 
 	m.heard[msg.From] = m.Now
-	m.election.observeApplied(msg)
 	m.lastMessage[msg.From] = messageSeq{msg.Boot, msg.RunID, msg.Count}
 	if m.Log != nil {
 		m.election.releaseIfRestarted(msg)
