@@ -90,10 +90,14 @@ var resourceTransitions = lifecycle.Table[resourcePhase, resourceEvent]{
 		From: []resourcePhase{resourceUnknown, resourceStarting, resourceStartingEarly, resourceRunning, resourceStopping, resourceStopFailed},
 		On:   dependencyMissing, To: resourceStopped,
 	},
-	// Either the group had already stopped on this node, or the last attempt to stop after a cleanup has failed.
+	// The group had already stopped on this node, the last attempt to stop after a cleanup has failed, or another group
+	// has taken the resource over, which can happen in any phase.
 	{
-		From: []resourcePhase{resourceUnknown, resourceRunning, resourceStopping, resourceFailed, resourceBlocked, resourceStopFailed},
-		On:   resourceGivenUp, To: resourceStopped,
+		From: []resourcePhase{
+			resourceUnknown, resourceStarting, resourceStartingEarly, resourceRunning,
+			resourceStopping, resourceFailed, resourceBlocked, resourceStopFailed,
+		},
+		On: resourceGivenUp, To: resourceStopped,
 	},
 }
 
