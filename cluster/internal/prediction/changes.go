@@ -29,13 +29,13 @@ func (Predictor) Preview(c coordinator.Rules, req *api.Request) []api.Transition
 // about to happen anyway is left out, unless concerned returns true for its group.
 func predictChanges(c coordinator.Rules, after prediction, concerned func(*state.Group) bool) (changes []api.Transition) {
 	s := after.State
-	before := prediction{c.Without("")}
-	known := map[*state.Group]api.Transition{}
+	planned := prediction{c.Without("")}.newOutlook()
+	changed := after.newOutlook()
 	for _, g := range s.OrderedGroups() {
-		ch := after.predictInOrder(g, known)
+		ch := changed.predictInOrder(g)
 		old := c.State.Groups[g.Spec.Name]
 		if old != nil && !concerned(g) {
-			was := before.predictInOrder(old, known)
+			was := planned.predictInOrder(old)
 			same := was.What == ch.What && was.To == ch.To && was.Deferred == ch.Deferred
 			if same && state.SameResources(old.Spec.Resources, g.Spec.Resources) {
 				continue
@@ -107,11 +107,11 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 	case released && to == "" && g.Target == state.TargetStopped: // the usual reason says "was stopped", which is untrue in a preview
 		return transition(api.TransitionStop, "", "%s will stop on %s, as requested", name, from)
 	case released && to == "":
-		return transition(api.TransitionStop, "", "%s will stop on %s: %s", name, from, placement.Summary(p.Reasons))
+		return predictDeparture(g, p)
 	case released && to != from:
-		reason := cmp.Or(p.MainReason(from), placement.Summary(p.Reasons))
-		wait := c.DescribeSwitchover(g, p)
-		return transition(api.TransitionMove, to, "%s will move from %s to %s: %s%s", name, from, to, reason, wait)
+		move := predictDeparture(g, p)
+		move.Text += c.DescribeSwitchover(g, p)
+		return move
 	case released && !g.LineChanged():
 		return transition(api.TransitionRestart, to, "%s will restart on %s", name, from)
 	case released:

@@ -6,6 +6,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
+	"haven/cluster/placement"
 	"haven/config"
 )
 
@@ -61,26 +62,88 @@ func (l *loss) startsAfter(g *state.Group, x api.Transition, prerequisite *state
 	return x
 }
 
-// predictInOrder extends predictGroup by the effects of the group's prerequisites. known caches the results so far.
-func (c prediction) predictInOrder(g *state.Group, known map[*state.Group]api.Transition) api.Transition {
-	x, ok := known[g]
+// outlook predicts the transitions of all groups of one state, with their effects on each other.
+type outlook struct {
+	prediction
+	known map[*state.Group]api.Transition // the results so far
+	// stopped is the cluster at the moment when all groups that restart have stopped, or nil if no group restarts.
+	stopped *prediction
+}
+
+// newOutlook finds the groups that restart. Such a group is placed anew after its stop, and so may lose its node or take
+// the node of another group.
+func (c prediction) newOutlook() outlook {
+	o := outlook{prediction: c, known: map[*state.Group]api.Transition{}}
+	var restarting []*state.Group
+	for _, g := range c.State.OrderedGroups() {
+		x := o.predictInOrder(g)
+		movesInRestart := x.What == api.TransitionMove && (g.Restart || g.LineChanged())
+		if !x.Deferred && (x.What == api.TransitionRestart || movesInRestart) {
+			restarting = append(restarting, g)
+		}
+	}
+	if len(restarting) > 0 {
+		o.stopped = &prediction{c.WithState(c.State.WithReleased(restarting), nil)}
+		clear(o.known)
+	}
+	return o
+}
+
+// predictInOrder extends predictGroup by the effects of the group's prerequisites, and of restarts.
+func (o outlook) predictInOrder(g *state.Group) api.Transition {
+	x, ok := o.known[g]
 	if ok {
 		return x
 	}
-	x = c.predictGroup(g)
-	for _, prerequisite := range c.State.Prerequisites(g) {
-		runs := x.What == api.TransitionStart || g.Owner != "" && x.What != api.TransitionStop
-		if runs {
-			x = followPrerequisite(g, x, prerequisite, c.predictInOrder(prerequisite, known))
+	x = o.predictGroup(g)
+	for _, prerequisite := range o.State.Prerequisites(g) {
+		if runsAfter(g, x) {
+			x = followPrerequisite(g, x, prerequisite, o.predictInOrder(prerequisite))
 		}
 	}
-	if x.What != "" {
-		blocked := c.DescribeBlockedStop(g)
-		x.Text += blocked
-		x.Deferred = blocked != "" || c.State.Frozen(g) && !c.IsOut(g.Owner)
+	if o.stopped != nil && runsAfter(g, x) {
+		x = o.followRestarts(g, x)
 	}
-	known[g] = x
+	if x.What != "" {
+		blocked := o.DescribeBlockedStop(g)
+		x.Text += blocked
+		x.Deferred = blocked != "" || o.State.Frozen(g) && !o.IsOut(g.Owner)
+	}
+	o.known[g] = x
 	return x
+}
+
+// runsAfter reports whether a group would run after the transition x.
+func runsAfter(g *state.Group, x api.Transition) bool {
+	return x.What == api.TransitionStart || g.Owner != "" && x.What != api.TransitionStop
+}
+
+// followRestarts adjusts x, the prediction for a group that would run, to the group's placement once the groups that
+// restart have stopped.
+func (o outlook) followRestarts(g *state.Group, x api.Transition) api.Transition {
+	name := g.Spec.Name
+	later := o.stopped.State.Groups[name]
+	p := o.stopped.Place(later)
+	unaffected := later.Owner != "" && p.YieldsTo == ""
+	switch {
+	case unaffected, p.Wait != "", p.Node == cmp.Or(x.To, g.Owner):
+		return x
+	case g.Owner == "":
+		return o.predictStart(g, p)
+	case p.Node == g.Owner:
+		return transition(api.TransitionRestart, p.Node, "%s will restart on %s", name, p.Node)
+	}
+	return predictDeparture(g, p)
+}
+
+// predictDeparture returns the move or the stop of a group that the placement p takes from its owner.
+func predictDeparture(g *state.Group, p placement.Decision) api.Transition {
+	to := cmp.Or(p.Node, p.Wait)
+	if to == "" {
+		return transition(api.TransitionStop, "", "%s will stop on %s: %s", g.Spec.Name, g.Owner, placement.Summary(p.Reasons))
+	}
+	reason := cmp.Or(p.MainReason(g.Owner), placement.Summary(p.Reasons))
+	return transition(api.TransitionMove, to, "%s will move from %s to %s: %s", g.Spec.Name, g.Owner, to, reason)
 }
 
 // followPrerequisite adjusts x, the prediction for a group that would run, to prior, the prediction for a prerequisite.
