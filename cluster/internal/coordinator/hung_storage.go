@@ -41,6 +41,7 @@ type pendingHang struct {
 	hangPlan
 	since   clock.Instant
 	checked clock.Instant // when the plan was last made
+	doubted clock.Instant // when the hang may last have affected another node; zero if never
 }
 
 // hangRecheckInterval is how often a plan is recomputed. Polling is needed because a plan also depends on other groups
@@ -64,19 +65,20 @@ func (c *Coordinator) decideHungStorage(name string, g *state.Group) {
 	c.WakeIn(hangRecheckInterval)
 	plan := c.planForHang(g, node)
 	pending := c.hangs[name]
-	if pending.hangPlan != plan || c.Now.Longest(pending.checked) > maxHangCheckGap {
-		pending = pendingHang{hangPlan: plan, since: c.Now}
+	unobserved := !pending.checked.IsZero() && c.Now.Longest(pending.checked) > maxHangCheckGap
+	if unobserved || c.isStuckElsewhere(g, node) {
+		pending.doubted = c.Now
+	}
+	if unobserved || pending.hangPlan != plan {
+		pending.hangPlan = plan
+		pending.since = c.Now
 		c.InvalidateGroup(name)
 	}
 	pending.checked = c.Now
 	c.hangs[name] = pending
 
-	// A hang that affects all nodes does not end everywhere at the same moment. So the standby's disk must have been
-	// answering for as long as a stalled disk takes to count as hung.
-	cfg := c.consensus.Config()
-	standbyIsProven := c.SurelyElapsed(pending.since, cfg.EffectiveStorageTimeout()-cfg.StorageStallTime())
 	disk := c.diskOn(g, node)
-	if disk.Phase != protocol.DiskHung || !standbyIsProven {
+	if disk.Phase != protocol.DiskHung || !c.hasWaitedForHang(g, pending) {
 		return
 	}
 	if c.diskOn(g, plan.standby).Phase == protocol.DiskSlow {
@@ -84,7 +86,7 @@ func (c *Coordinator) decideHungStorage(name string, g *state.Group) {
 	}
 
 	reason := fmt.Sprintf("the disk %s has completed no I/O for %s, while the disk on %s answers",
-		disk.Disk, config.FormatDuration(cfg.EffectiveStorageTimeout()), plan.standby)
+		disk.Disk, config.FormatDuration(c.consensus.Config().EffectiveStorageTimeout()), plan.standby)
 	hung := state.HungDisk{Group: name, Node: node, Boot: c.peers[node].boot, Prev: g.Index, Reason: reason}
 	switch {
 	case plan.remedy == remedyKill && g.FailedOn(node) == nil:
@@ -94,6 +96,33 @@ func (c *Coordinator) decideHungStorage(name string, g *state.Group) {
 	case plan.remedy == remedyFence && !c.mayFenceOtherNode(node):
 		c.fencer.hung[node] = fenceCause{group: name, reason: name + ": " + reason}
 	}
+}
+
+// hasWaitedForHang reports whether a plan has lasted long enough. A hang that affects all nodes does not end everywhere at
+// the same moment. So the standby's disk must have been answering for as long as a stalled disk takes to count as hung.
+//
+// The plan changes after remedyKill, and the second wait gives the group time to stop without a reset. A failed stop ends
+// that wait, because the standby has been proven for the kill, possibly by an earlier coordinator.
+func (c *Coordinator) hasWaitedForHang(g *state.Group, pending pendingHang) bool {
+	cfg := c.consensus.Config()
+	wait := cfg.EffectiveStorageTimeout() - cfg.StorageStallTime()
+	if c.SurelyElapsed(pending.since, wait) {
+		return true
+	}
+	proofHolds := pending.doubted.IsZero() || c.SurelyElapsed(pending.doubted, wait)
+	return proofHolds && c.stopFailedAfterKill(g, pending.node)
+}
+
+// stopFailedAfterKill reports whether remedyKill has been tried on a node, and a resource of the group has failed to stop.
+func (c *Coordinator) stopFailedAfterKill(g *state.Group, node string) bool {
+	wasKilled := g.FailedOn(node) != nil && withoutKilledServers(g).FailedOn(node) == nil
+	stopFailed := func(r api.ResourceStatus) bool { return r.State == api.ResourceStopFailed }
+	return wasKilled && slices.ContainsFunc(c.peers.report(node, g.Spec.Name).Resources, stopFailed)
+}
+
+// isStuckElsewhere reports whether a group's disk is stuck on a node other than the given one.
+func (c *Coordinator) isStuckElsewhere(g *state.Group, node string) bool {
+	return slices.ContainsFunc(g.Spec.Nodes, func(other string) bool { return other != node && c.diskOn(g, other).Phase.IsStuck() })
 }
 
 // diskOn returns the condition of a group's disks on a node. Nothing is known of a node that is not present.
