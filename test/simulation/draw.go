@@ -32,7 +32,9 @@ func Draw(seed uint64) *Script {
 	slices.SortStableFunc(d.script.Actions, func(a, b Action) int { return cmp.Compare(a.At, b.At) })
 	// Some seeds wait in full, for the long timers and for the invariants that need a minute without faults. The
 	// shorter keepalive is, the more that costs.
-	d.script.EndsWaitsAtRest = newRandom(seed, 99).Float64() > d.keepalive.Seconds()/4
+	waitsInFull := newRandom(seed, 99).Float64() <= d.keepalive.Seconds()/4
+	aimsAtTimers := IsDirectedSeed(seed) || seed%failingCheckSeedInterval == failingCheckSeed
+	d.script.EndsWaitsAtRest = !waitsInFull && !aimsAtTimers
 	return d.script
 }
 

@@ -11,7 +11,8 @@ type Script struct {
 	Setup   []string // cluster, group
 	Actions []Action
 	Length  time.Duration // from the first boot to the end of the faults
-	// EndsWaitsAtRest shortens the time between two actions if the cluster comes to rest earlier.
+	// EndsWaitsAtRest shortens the time between two actions if the cluster comes to rest earlier. A stage whose check
+	// needs a whole wait adds the command run as an action, which is never shortened.
 	EndsWaitsAtRest bool
 }
 
@@ -50,10 +51,14 @@ func (s *Script) Play(w *World) {
 
 // commands returns the actions with the waits between them, and the final checks.
 func (s *Script) commands() (lines []string) {
+	verb := "run "
+	if s.EndsWaitsAtRest {
+		verb = "wait "
+	}
 	at := time.Duration(0)
 	waitUntil := func(next time.Duration) {
 		if next > at {
-			lines = append(lines, "run "+(next-at).String())
+			lines = append(lines, verb+(next-at).String())
 			at = next
 		}
 	}
@@ -62,14 +67,6 @@ func (s *Script) commands() (lines []string) {
 		lines = append(lines, a.Line)
 	}
 	waitUntil(s.Length)
-
-	if s.EndsWaitsAtRest {
-		for i, line := range lines {
-			if duration, ok := strings.CutPrefix(line, "run "); ok {
-				lines[i] = "wait " + duration
-			}
-		}
-	}
 	return append(lines, "settle", "stray")
 }
 
