@@ -16,6 +16,7 @@ const (
 	// hangFailoverTime is how long after storage_timeout a group must run again, with a watchdog of usualWatchdogTimeout.
 	hangFailoverTime     = 30 * time.Second
 	usualWatchdogTimeout = 5 * time.Second
+	usualStopTimeout     = 5 * time.Second
 	// hangReportDelay is how long the condition of a disk may take to reach the coordinator.
 	hangReportDelay = 2 * diskSampleInterval
 )
@@ -35,13 +36,21 @@ func (r *rules) watchHangs(n *node) {
 		}
 		r.group(def.Name).failedAt[n.name] = r.w.now
 		// A database server can be killed, but a service of its group may be stuck on the same disk.
-		if g := r.group(def.Name); g.hasStorage() || g.failedStops[n] != nil {
+		if g := r.group(def.Name); g.hasStorage() || g.failedStops[n] != nil || n.stopHangs(def.Name) {
 			r.fencing.justified[n] = true
 			for _, other := range r.groups {
 				other.failedAt[n.name] = r.w.now
 			}
 		}
 	}
+}
+
+// stopHangs reports whether a stop of the group has been waiting for a hung disk for as long as a disk takes to stall.
+func (n *node) stopHangs(group string) bool {
+	return slices.ContainsFunc(n.daemon.ops, func(o *operation) bool {
+		stopsGroup := o.op.Group == group && o.op.Action == api.Stop
+		return stopsGroup && o.needsHungDisk() && n.w.now-o.at >= n.w.file.StorageStallTime()
+	})
 }
 
 // failoverHelps reports whether a group's disk has hung on a node for storage_timeout, and has been answering on another.
@@ -109,6 +118,7 @@ func (c *command) awaitDisk() error {
 	}
 	// A watchdog's timeout passes twice: until the reset, and until the other nodes can be sure of it.
 	limit := w.file.EffectiveStorageTimeout() + hangFailoverTime + 2*max(w.file.Watchdog.Timeout-usualWatchdogTimeout, 0)
+	limit += w.extraStopTime(&def)
 	works := func(n *node) bool { return n.runs(&def) && !n.diskHangs(def.Resources...) }
 	for end := w.now + limit; w.violation == nil && !slices.ContainsFunc(w.nodes, works); w.Run(time.Second) {
 		if w.now >= end {
@@ -117,6 +127,20 @@ func (c *command) awaitDisk() error {
 		}
 	}
 	return nil
+}
+
+// extraStopTime returns how much longer than usual a service in a database's group may try to stop before its node is reset.
+func (w *World) extraStopTime(def *config.Group) (extra time.Duration) {
+	if !hasDatabase(def) {
+		return 0
+	}
+	longest := w.file.EffectiveStorageTimeout() - w.file.StorageStallTime()
+	for _, r := range def.Resources {
+		if !r.Address && !r.HasData() {
+			extra = max(extra, min(r.StopTimeout, longest)-usualStopTimeout)
+		}
+	}
+	return extra
 }
 
 // whyMayWaitForDisk returns why the cluster cannot take a group from a node whose disk hangs.
