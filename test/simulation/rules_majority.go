@@ -134,8 +134,12 @@ func (c *command) isolateOwner() error {
 		return err
 	}
 	w.Run(3 * owner.timing.Grace)
-	changed := func(p *resource) bool { return w.now-p.changedAt < 6*owner.timing.Grace }
-	if w.violation == nil && slices.ContainsFunc(owner.resources, changed) {
+	wronglyStopped := func(p *resource) bool {
+		def, _ := w.file.Group(p.group)
+		mustKeep := def.Requires == config.RequiresNothing && !def.RisksTwoPrimaries()
+		return mustKeep && w.now-p.changedAt < 6*owner.timing.Grace
+	}
+	if w.violation == nil && slices.ContainsFunc(owner.resources, wronglyStopped) {
 		w.violate("I34", "%s stops a group in a partition, though another voter is absent", owner.name)
 	}
 	return nil
