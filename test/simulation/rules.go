@@ -86,6 +86,7 @@ type rules struct {
 	log      map[string]map[uint64][]byte // lineage, index: committed entries
 	echoed   map[string]uint64            // lineage: newest term echoed
 	echoedBy map[string]string            // lineage: the node that echoed in that term
+	losable  map[string][]protocol.Entry  // lineage: the entries that a restored backup may have undone
 	acked    map[string]uint64            // lineage: newest index of an acknowledged request
 	checked  map[*node]*checkedLog
 
@@ -187,6 +188,7 @@ func (r *rules) init(w *World) {
 	r.log = map[string]map[uint64][]byte{}
 	r.echoed = map[string]uint64{}
 	r.echoedBy = map[string]string{}
+	r.losable = map[string][]protocol.Entry{}
 	r.acked = map[string]uint64{}
 	r.checked = map[*node]*checkedLog{}
 	r.terms = map[termID]*term{}

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -39,7 +40,7 @@ func (r *rules) checkCommitted(n *node, s *protocol.Store) {
 		r.log[c.lineage] = table
 	}
 	for _, e := range st.Entries {
-		if e.Index <= c.upto || e.Index > commit {
+		if e.Index <= c.upto || e.Index > commit || r.mayBeLost(c.lineage, e) {
 			continue
 		}
 		known, ok := table[e.Index]
@@ -77,10 +78,25 @@ func (r *rules) allowLossAfter(lineage string, last uint64) {
 			delete(r.log[lineage], index)
 		}
 	}
+	// A node stores its commit index late, so checkCommitted may not have seen all of these entries yet.
+	for _, n := range r.w.nodes {
+		for _, e := range n.disk.stored.Entries {
+			if n.lineage() == lineage && e.Index > last {
+				r.losable[lineage] = append(r.losable[lineage], e)
+			}
+		}
+	}
 	r.acked[lineage] = min(r.acked[lineage], last)
 	for _, issued := range r.w.ops.requests {
 		issued.forgotten = issued.forgotten || issued.result.Index > last
 	}
+}
+
+// mayBeLost reports whether allowLossAfter has allowed the loss of an entry.
+func (r *rules) mayBeLost(lineage string, e protocol.Entry) bool {
+	return slices.ContainsFunc(r.losable[lineage], func(losable protocol.Entry) bool {
+		return losable.Index == e.Index && sameEntry(losable.Data, e.Data)
+	})
 }
 
 func sameEntry(a, b []byte) bool {
