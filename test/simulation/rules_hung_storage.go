@@ -87,6 +87,7 @@ func (r *rules) onHungOperation(o *operation) {
 	if o.op.Action == api.Stop {
 		g.stopFailedAt[o.n] = r.w.now
 		g.failedStops[o.n] = &failedStop{at: r.w.now}
+		r.watchHangs(o.n) // the coordinator may react before the next periodic check
 	}
 }
 
