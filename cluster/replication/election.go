@@ -71,7 +71,7 @@ func (e *Election) WhyIneligible(node string) (reason Ineligibility, other strin
 // nodeAhead returns a node of InSync whose position is beyond p, or "".
 func (e *Election) nodeAhead(p Position) string {
 	for _, n := range e.InSync {
-		if q := e.Position(n); q.Known && q.Offset > p.Offset {
+		if e.Position(n).Offset > p.Offset {
 			return n
 		}
 	}

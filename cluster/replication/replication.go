@@ -145,7 +145,8 @@ func (r Report) IsForeign(identity string) bool {
 }
 
 // Position is how much of the primary's history a server has, and would keep after a promotion. Positions can be
-// compared only between a primary and the servers that have followed that primary.
+// compared only between a primary and the servers that have followed that primary. An unknown position has the Offset
+// 0, so it is never ahead of another position.
 type Position struct {
 	Known  bool   `json:"k,omitempty"`
 	Offset uint64 `json:"o,omitempty"`

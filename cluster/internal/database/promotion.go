@@ -285,7 +285,7 @@ func (db Rules) describePromotion(g *state.Group, b *ballot, node string) string
 		return "; promotion forced, at an unknown position"
 	}
 	text := fmt.Sprintf("; promoting at position %d", own.Offset)
-	if b.Position(node).Known && old.Known && old.Offset > own.Offset {
+	if b.Position(node).Known && old.Offset > own.Offset {
 		text += fmt.Sprintf(", %s behind %s", state.FormatDistance(own, old), b.Primary)
 	}
 	res, _ := g.Spec.Database()
@@ -299,11 +299,10 @@ func (db Rules) describePromotion(g *state.Group, b *ballot, node string) string
 
 // WhyPinned returns why no replica could take over from the owner now, or "".
 func (db Rules) WhyPinned(g *state.Group) string {
-	res, ok := g.Spec.Database()
+	res, _ := g.Spec.Database()
 	d := db.State.DatabaseOf(g)
-	hasReplicas := ok && !d.Alone()
 	keepsUp := func(n string) bool { return db.inSyncNow(g, n) }
-	if hasReplicas && db.primaryReport(g).Index == d.Index && !slices.ContainsFunc(d.InSync, keepsUp) {
+	if !d.Alone() && db.primaryReport(g).Index == d.Index && !slices.ContainsFunc(d.InSync, keepsUp) {
 		return res.Name + ": no replica is in sync"
 	}
 	return db.State.WhyPrimaryAlone(g)
@@ -346,7 +345,7 @@ func (db Rules) describeLoss(g *state.Group, node string) string {
 		return fmt.Sprintf("all data of %s, because %s has a different database", b.Primary, node)
 	case d.MayBeRestored && !d.Primary.Is(node):
 		return fmt.Sprintf("whatever has been restored or written on %s since its server was stopped in maintenance", b.Primary)
-	case b.complete && own.Known && old.Known && old.Offset > own.Offset:
+	case own.Known && old.Offset > own.Offset:
 		return fmt.Sprintf("the last %s written by %s", state.FormatDistance(own, old), b.Primary)
 	case b.complete && !own.Known && r.Error != "":
 		return fmt.Sprintf("the writes that %s has not applied: %s", node, r.Error)

@@ -19,7 +19,7 @@ import (
 func (db Rules) suspectRestore(g *state.Group, id state.StorageID) *state.SynchronousRecord {
 	d := db.State.DatabaseOf(g)
 	node := d.Primary.Member()
-	if d.MayBeRestored || node == "" {
+	if d.MayBeRestored {
 		return nil
 	}
 

@@ -38,9 +38,9 @@ func (db Rules) Successor(g *state.Group, p placement.Decision, recovering bool)
 // ownerHasPrimary reports whether the owner has the primary of the database that the group has now.
 func (db Rules) ownerHasPrimary(g *state.Group) bool {
 	granted := g.Definition(g.Owner)
-	old, had := granted.Database()
-	current, has := g.Spec.Database()
-	return had && has && state.SameDatabase(old, current) && db.State.DatabaseOf(g).Primary.Is(g.Owner)
+	old, _ := granted.Database()
+	current, _ := g.Spec.Database()
+	return state.SameDatabase(old, current) && db.State.DatabaseOf(g).Primary.Is(g.Owner)
 }
 
 // awaitsSuccessor reports whether a switchover continues although no node could take the group now. A standby or a ban

@@ -32,9 +32,9 @@ func (db Rules) inSyncNow(g *state.Group, node string) bool {
 // nil. The set is updated in maintenance too, or a lost replica would stop all writes. If losesLastReplica is set, the
 // caller must first make sure that the owner still receives messages.
 func (db Rules) NextSynchronous(g *state.Group) (_ *state.SynchronousRecord, losesLastReplica bool) {
-	res, ok := g.Spec.Database()
+	res, _ := g.Spec.Database()
 	d, name := db.State.DatabaseOf(g), g.Spec.Name
-	if !ok || d.Primary.IsZero() || g.Removed() {
+	if d.Primary.IsZero() { // also true if the group has no database, or has been removed
 		return nil, false
 	}
 	id := state.StorageOf(&g.Spec, res)
