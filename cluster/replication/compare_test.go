@@ -13,6 +13,7 @@ func TestFindingsOfDifferences(t *testing.T) {
 	}
 	port := func(value string) Report { return Report{Settings: []Setting{{Name: "port", Value: value}}} }
 	version := func(v string) Report { return Report{Version: v} }
+	changingPort := Report{Settings: []Setting{{Name: "port", Value: "2", Pending: "1"}}}
 	const raise = "n2: set max to at least 200, then: haven database restart"
 	const lower = "n1: haven database restart (the database is down meanwhile); then restart each replica the same way"
 	for name, c := range map[string]struct {
@@ -33,6 +34,8 @@ func TestFindingsOfDifferences(t *testing.T) {
 		"unlimited replica":            {limit("200", ""), limit("unlimited", ""), ""},
 		"other value":                  {port("1"), port("2"), "n2: configure port as on n1, then: haven database restart"},
 		"not known yet":                {port("1"), Report{}, ""},
+		"not known on the primary":     {Report{}, port("1"), ""},
+		"only limits are lowered":      {changingPort, port("1"), "n2: configure port as on n1, then: haven database restart"},
 		"patch level":                  {version("PostgreSQL 15.8"), version("PostgreSQL 15.10"), ""},
 		"older primary":                {version("MySQL 8.0.40"), version("MySQL 8.4.2"), "n1: upgrade n1 to MySQL 8.4"},
 		"older replica":                {version("MariaDB 10.11.6"), version("MariaDB 10.6.18"), "n2: upgrade n2 to MariaDB 10.11"},
@@ -46,6 +49,22 @@ func TestFindingsOfDifferences(t *testing.T) {
 		}
 		if strings.Join(got, "\n") != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestLoweredLimitIsReportedOnceForAllReplicas(t *testing.T) {
+	report := Report{Settings: []Setting{{Name: "max", Value: "100", Pending: "50", Rule: AtLeast}}}
+	found := Findings("db", []string{"n1", "n2", "n3"}, "n1", func(string) Report { return report })
+	if len(found["n1"]) != 1 {
+		t.Errorf("got %+v, want one finding on the primary", found)
+	}
+}
+
+func TestOnlyAPendingValueMentionsARestart(t *testing.T) {
+	for pending, want := range map[string]string{"": "100", "50": "100 (50 after a restart)"} {
+		if got := (Setting{Value: "100", Pending: pending}).describe(); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

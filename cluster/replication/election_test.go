@@ -35,6 +35,7 @@ func TestObjection(t *testing.T) {
 		{name: "the higher of two", inSync: "b c", positions: offsets{"b": 5, "c": 6}, node: "c"},
 		{name: "the lower of two", inSync: "b c", positions: offsets{"b": 5, "c": 6}, node: "b", want: Behind, other: "c"},
 		{name: "one of two is missing", inSync: "b c", positions: offsets{"b": 5}, node: "b", want: Uncompared, other: "c"},
+		{name: "a missing primary is not at position 0", inSync: "b c", positions: offsets{"b": 0}, node: "b", want: Uncompared, other: "c"},
 		{name: "the primary stands in for it", inSync: "b c", positions: offsets{"a": 5, "b": 5}, node: "b"},
 		{name: "a primary that has lost writes", inSync: "b", positions: offsets{"a": 4, "b": 5}, node: "a", want: Behind, other: "b"},
 		{name: "it stands in for nobody", inSync: "b c", positions: offsets{"a": 4, "b": 5}, node: "b", want: Uncompared, other: "c"},
@@ -58,6 +59,14 @@ func TestAsynchronousWaitsForNoReplicaIfThePrimaryHasLess(t *testing.T) {
 	delete(e.Answers, "a")
 	if why, _ := e.WhyIneligible("b"); why != Uncompared {
 		t.Errorf("without the primary: got %d", why)
+	}
+}
+
+func TestAsynchronousWaitsForAllReplicasIfThePrimaryHasMore(t *testing.T) {
+	e := election("b c", offsets{"a": 6, "b": 5})
+	e.Asynchronous = true
+	if why, other := e.WhyIneligible("b"); why != Uncompared || other != "c" {
+		t.Errorf("got %d %q, although c may lose less than b", why, other)
 	}
 }
 

@@ -10,6 +10,22 @@ func set(waitFor, inSync string) Set {
 	return Set{WaitFor: strings.Fields(waitFor), InSync: strings.Fields(inSync)}
 }
 
+func TestCurrentNeedsBothLists(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		set  Set
+		want bool
+	}{
+		{"commits wait for a replica in sync", set("b", "b"), true},
+		{"a replica that is joining lacks earlier writes", set("b", ""), false},
+		{"a replica that is leaving lacks later writes", set("c", "b c"), false},
+	} {
+		if got := c.set.Current("b"); got != c.want {
+			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
 func TestNext(t *testing.T) {
 	lags := func(n string) Replica { return Replica{Node: n} }
 	keepsUp := func(n string) Replica { return Replica{Node: n, KeepsUp: true} }

@@ -1,0 +1,76 @@
+package database
+
+import (
+	"testing"
+
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/cluster/replication"
+	"haven/config"
+)
+
+func writable(node string) change { return role(node, replication.RolePrimary) }
+
+func TestRunningPrimary(t *testing.T) {
+	examples[string]{
+		{"read-only servers have no primary", nil, ""},
+		{"a server with a replica stays the primary", given{writable("b")}, "b"},
+		{"a detached copy counts as a replica", given{writable("b"), offline("c")}, "b"},
+		{"another database is no replica", given{writable("b"), identity("b", "y")}, ""},
+		{"two missing identities prove no relation", given{writable("b"), identity("b", ""), identity("c", "")}, ""},
+		{"of two servers with replicas, neither is chosen", given{writable("a"), writable("b")}, ""},
+		{"the recorded primary is adopted again", given{recordedPrimary("a"), writable("a")}, "a"},
+		{"no other server replaces the recorded primary", given{recordedPrimary("a"), writable("b")}, ""},
+		{"a second writable server may have newer writes", given{recordedPrimary("a"), writable("a"), writable("b")}, ""},
+	}.check(t, func(f *fixture) string { return f.runningPrimary(f.group) }, released, neverPromoted)
+}
+
+func TestAwaitsRoles(t *testing.T) {
+	withStorage := func(f *fixture) {
+		f.group.Spec.Resources = append(f.group.Spec.Resources, config.Resource{Name: "disk", Exclusive: true})
+	}
+	running := protocol.GroupReport{State: api.GroupRunning}
+	examples[bool]{
+		{"a server without a role may be the primary", nil, true},
+		{"the wait is limited", given{waitedBeyond(electionTimeout)}, false},
+		{"a node that is offline is not awaited", given{offline("b")}, false},
+		{"running storage shows where the data is", given{withStorage}, false},
+	}.check(t, func(f *fixture) bool { return f.AwaitsRoles(f.group, running) }, released, neverPromoted, role("b", replication.RoleUnknown))
+}
+
+func TestRunsUpToPrimary(t *testing.T) {
+	type resources = []api.ResourceStatus
+	primary := api.ResourceStatus{Name: "sql", State: api.ResourceRunning}
+	stopped := api.ResourceStatus{Name: "app", State: api.ResourceStopped}
+	failed := api.ResourceStatus{Name: "app", State: api.ResourceFailed}
+	for _, c := range []struct {
+		name      string
+		resources resources
+		after     []string
+		want      bool
+	}{
+		{name: "a later resource can be started", resources: resources{primary, stopped}, want: true},
+		{name: "an earlier resource must be running", resources: resources{stopped, primary}},
+		{name: "a failed resource needs more than a start", resources: resources{primary, failed}},
+		{name: "the report must include the database"},
+		{name: "nothing may start before a prerequisite", resources: resources{primary, stopped}, after: []string{"nfs"}},
+	} {
+		g := newFixture().group
+		g.Spec.After = c.after
+		if got := runsUpToPrimary(g, protocol.GroupReport{Resources: c.resources}); got != c.want {
+			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestInitialPrimaryIfTheFirstNodeIsAReplica(t *testing.T) {
+	mutual := source("b", "a")
+	examples[string]{
+		{"the source has the data", nil, "b"},
+		{"a replica that is ahead has been promoted", given{position("a", 110)}, "a"},
+		{"a source without a position may have more", given{noPosition("b")}, "b"},
+		{"of two level mutual replicas, the first counts", given{mutual}, "a"},
+		{"of two mutual replicas, the one that is ahead counts", given{mutual, position("b", 110)}, "b"},
+		{"an unknown position is not level with 0", given{mutual, noPosition("a"), position("b", 0)}, "b"},
+	}.check(t, func(f *fixture) string { return f.ballot(f.group).Primary.Node }, electing, neverPromoted, source("a", "b"))
+}

@@ -1,0 +1,49 @@
+package database
+
+import (
+	"slices"
+	"testing"
+
+	"haven/cluster/internal/state"
+)
+
+func TestSuspectRestore(t *testing.T) {
+	rolledBack := func(f *fixture) { f.reports["a"].RolledBack = true }
+	examples[bool]{
+		{"an ordinary stop is no restore", given{released}, false},
+		{"a suspicion is recorded only once", given{rolledBack, mayBeRestored}, false},
+		{"maintenance of the node counts even if the group has no owner", given{released, maintenance("a")}, true},
+		{"a primary that has lost history may have been restored", given{rolledBack}, true},
+		{"a report about an earlier record does not count", given{rolledBack, stale("a")}, false},
+	}.check(t, func(f *fixture) bool { return f.suspectRestore(f.group, state.StorageID{}) != nil })
+}
+
+func TestTrustsReplicasAfterARestore(t *testing.T) {
+	noIdentity := func(f *fixture) { f.record.Identity = "" }
+	examples[bool]{
+		{"a new empty database is no restore", given{empty("a"), identity("a", "y")}, true},
+		{"an empty database with the old identity may be a backup", given{empty("a")}, false},
+		{"a missing identity is never the old identity", given{empty("a"), identity("a", ""), noIdentity}, true},
+		{"the restore may continue while the owner is in maintenance", given{maintenance("a")}, false},
+		{"maintenance keeps a former owner out of the election", given{maintenance("a"), released}, true},
+	}.check(t, func(f *fixture) bool { return f.trustsReplicas(f.group) }, mayBeRestored)
+}
+
+func TestReplicaStaysUnverified(t *testing.T) {
+	unverified := func(f *fixture) { f.record.Unverified = []string{"b"} }
+	examples[bool]{
+		{"following the primary verifies a replica", nil, false},
+		{"a comparison under an earlier record does not count", given{stale("b")}, true},
+		{"a comparison may predate the restore", given{mayBeRestored}, true},
+	}.check(t, func(f *fixture) bool { return slices.Contains(f.stillUnverified(f.group), "b") }, unverified)
+}
+
+func TestForceHint(t *testing.T) {
+	const force = " (`haven resource move db b --force`"
+	examples[string]{
+		{"a replica may be forced although the last primary has more", given{received("a", 90)}, force + ", only if the newer data is permanently lost)"},
+		{"a better replica is named instead", given{received("c", 90)}, " (b is 10 bytes behind c)"},
+		{"an unrelated database is not suggested", given{identity("b", "y")}, ""},
+		{"the primary's database may have been replaced on purpose", given{identity("b", "y"), recordedPrimary("b")}, force + " accepts the new database)"},
+	}.check(t, func(f *fixture) string { return f.forceHint(f.group, "b") }, released, alone, received("b", 80))
+}
