@@ -44,7 +44,7 @@ func (w *claimWatch) update() {
 		w.end(claimsIgnored)
 	case w.phase == claimsIgnored:
 		w.begin()
-	case w.phase == claimsWatched && ln.Now.Longest(w.reported) > ln.consensus.Deadtime():
+	case ln.Now.Longest(w.reported) > ln.consensus.Deadtime():
 		w.end(claimsSettled) // the driver hangs, or cannot watch
 	}
 }

@@ -59,8 +59,7 @@ func (ln *Node) updateDatabase(lg *localGroup) {
 func (ln *Node) assignTask(lg *localGroup, g *state.Group, res config.Resource) {
 	db := lg.database
 	task, entry := ln.taskOf(lg, g, res)
-	primary := lg.databaseResource()
-	primaryRuns := primary != nil && primary.phase == resourceRunning
+	primaryRuns := lg.databaseResource().phase == resourceRunning
 	if task.Duty != replication.Lead || task.MayBeRestored || primaryRuns {
 		db.maintenanceEnded = false
 	}

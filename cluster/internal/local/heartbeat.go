@@ -28,13 +28,11 @@ func (ln *Node) syncAnswers() *answerState {
 	return &ln.answers
 }
 
-// Answer replies to the coordinator's newest heartbeat, with this node's report and its requests for permission.
+// Answer replies to the coordinator's newest heartbeat, with this node's report and its requests for permission. The
+// node must follow a coordinator.
 func (ln *Node) Answer() {
 	f := ln.consensus.Follow
 	last := ln.syncAnswers()
-	if f.From == "" {
-		return
-	}
 	if !ln.consensus.DiskBusy() {
 		last.durableIndex = ln.consensus.Log.KnownIndex() // all changes of voters up to this index are on disk
 	}

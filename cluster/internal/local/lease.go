@@ -161,5 +161,5 @@ func (ln *Node) hasOldLease() bool {
 // wait for an offline node, which may thus have a lease from before the change. The node is not admitted until the rest
 // of that lease is short enough.
 func (ln *Node) leaseTooLong() bool {
-	return !ln.nodeLease.IsZero() && !ln.SurelyElapsed(ln.nodeLease.Add(-ln.consensus.LongestGrace()), 0)
+	return !ln.SurelyElapsed(ln.nodeLease.Add(-ln.consensus.LongestGrace()), 0)
 }

@@ -28,7 +28,7 @@ func (ln *Node) updateSelfFencing(lg *localGroup) {
 	if i >= 0 && g != nil && g.Spec.Requires == config.RequiresQuorum && lg.runsAsGranted(g, ln.Self) {
 		next = selfFencing{monitor: lg.resources[i], revision: ln.consensus.Log.State.RevisionOf(g)}
 	}
-	if next.monitor != nil && next.monitor == f.monitor && next.revision == f.revision {
+	if next.monitor == f.monitor && next.revision == f.revision {
 		return
 	}
 	*f = next
