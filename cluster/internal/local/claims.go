@@ -53,7 +53,9 @@ func (w *claimWatch) update() {
 func (w *claimWatch) begin() {
 	ln := w.local
 	w.phase = claimsSettled
-	if ln.leaseExpired || !ln.hasJoined() {
+	// A watch that begins after the end of the lease may have missed a claim. The clock decides, because CheckLease has
+	// not recorded the expiry yet in the first step after a long pause.
+	if ln.Now.Reached(ln.nodeLease) || !ln.hasJoined() {
 		return
 	}
 
