@@ -45,6 +45,10 @@ func TestWhenAnUnclaimedGroupOutlivesTheLease(t *testing.T) {
 		{"an unclaimed group is kept", asIs, true},
 		{"the other nodes have until the end of the lease to answer ARP", func(f *fixture) { f.Handle(protocol.Unclaimed{}) }, true},
 		{"a group that has come to require quorum is not kept", (*fixture).requireQuorum, false},
+		{"a watch without a result for deadtime is given up", func(f *fixture) {
+			f.pass(f.consensus.Deadtime() + time.Second)
+			f.CheckLease()
+		}, false},
 		{"the late result of an ended watch does not count", func(f *fixture) {
 			f.HandleEcho(f.echo())
 			f.CheckLease()
