@@ -33,6 +33,10 @@ func (m *Member) ConfirmFenced(req *api.Request, reply func(api.RequestResult)) 
 // forkOnConfirmation continues without the peer if this is one of two nodes, and reports whether this node has forked.
 func (m *Member) forkOnConfirmation(req *api.Request, reply func(api.RequestResult)) bool {
 	peer := req.Node
+	s := m.Log.State
+	if !slices.Contains(m.Config().Voters(), peer) && !s.IsVoter(s.Node(peer).RaftID) {
+		return false // a learner is not the peer, and a fork would end the wait for the real peer (BootedAlone)
+	}
 	ofTwo := m.Log.isRetiring(m.Self, peer) || m.isOneOfTwoVoters()
 	if !ofTwo || m.Hears(peer) {
 		return false
