@@ -119,7 +119,7 @@ func (e *election) promiseIsOver() bool {
 func (e *election) run() {
 	m := e.member
 	l := m.Log
-	if l != nil && m.Lead != nil && !l.IsLeader() {
+	if m.Lead != nil && !l.IsLeader() {
 		m.StepDown()
 	}
 	if l == nil || m.DiskBusy() || m.Removed() {

@@ -128,7 +128,7 @@ func (fr *fenceRace) run(peer string) {
 	default:
 		return
 	}
-	if heard, ok := m.heard[peer]; ok && heard.Boot > since.Boot {
+	if heard := m.heard[peer]; heard.Boot > since.Boot {
 		since = heard // the peer is up, even if in another lineage
 	}
 	if !m.SurelyElapsed(since, m.Deadtime()) {
@@ -258,10 +258,7 @@ func (fr *fenceRace) handleResult(ev protocol.FenceResult) {
 	fr.op = 0
 	m.Invalidate()
 	peer := fr.intent.Target
-	if m.Log == nil || peer == "" {
-		return
-	}
-	if m.continuesWithout(peer) {
+	if m.Log == nil || m.continuesWithout(peer) {
 		return
 	}
 

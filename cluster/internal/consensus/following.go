@@ -41,8 +41,7 @@ func (f *Following) hasResigned(node string, term uint64) bool {
 // promise not to vote for a while (mayVote).
 func (m *Member) handleHeartbeat(msg *protocol.Message, late bool) bool {
 	hb := msg.Heartbeat
-	term := m.Log.Term()
-	if hb.Term < term || m.Lead != nil {
+	if hb.Term < m.Log.Term() || m.Lead != nil {
 		return false // the sender is deposed and does not know it yet
 	}
 	f := m.Follow
@@ -81,9 +80,6 @@ func (m *Member) handleHeartbeat(msg *protocol.Message, late bool) bool {
 	f.resigned = false
 	m.SetHeartbeatTiming(cmp.Or(hb.Timing, msg.Timing))
 	m.election.promise(msg)
-	if hb.Term > term {
-		m.Invalidate() // raft has not heard of the term yet: only the promise counts
-	}
 	if hb.Sample != f.sample {
 		f.sample = hb.Sample
 		m.Emit(protocol.SampleCopies{Number: hb.Sample})

@@ -52,8 +52,8 @@ func (m *Member) NoteFollowerDisk(node string, disk protocol.DiskState, applied 
 		return
 	}
 	m.Lead.unstored[node] = applied
-	if id := m.Log.State.Node(node).RaftID; id != 0 && applied < m.Log.Applied {
-		m.sendEntries(id, applied)
+	if applied < m.Log.Applied {
+		m.sendEntries(m.Log.State.Node(node).RaftID, applied)
 	}
 }
 

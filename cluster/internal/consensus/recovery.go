@@ -107,7 +107,7 @@ func (rc *recovery) isDue() bool {
 }
 
 // bestSurvivor returns the survivor that continues: the one with the newest log, then a voter, then by rank. All
-// survivors choose the same one. A witness is never chosen, so the result may be "".
+// survivors choose the same one. Only a configured node that is no witness is chosen, so the result may be "".
 func (rc *recovery) bestSurvivor() (best string) {
 	m := rc.member
 	cfg := m.Config()
@@ -140,8 +140,7 @@ func (rc *recovery) isConfirmed(node string) bool {
 	if !ok || m.Now.Longest(c.at) >= confirmationTimeout || c.empty != rc.isEmpty(node) {
 		return false
 	}
-	heard, ever := m.heard[node]
-	return c.empty || !ever || heard.Boot < c.at.Boot
+	return c.empty || m.heard[node].Boot < c.at.Boot
 }
 
 // fork makes this node the only voter of a new lineage, in one transaction, and then calls done. Like
@@ -208,16 +207,15 @@ func (rc *recovery) resolveMeeting(msg *protocol.Message) bool {
 // request instead, or "". reply is not called while the request has to wait.
 func (m *Member) ConfirmLost(req *api.Request, reply func(api.RequestResult)) (forwardTo string) {
 	rc := &m.recovery
-	if m.Log == nil || m.writePending() || !rc.isDue() {
+	if m.writePending() || !rc.isDue() {
 		return ""
 	}
 	switch best := rc.bestSurvivor(); {
 	case rc.survives(req.Node):
 		reply(*state.Refuse(api.CodeUnsafe, "%s is reachable, so it is not powered off", req.Node))
 	case best == "":
-		reply(*state.Refuse(api.CodeUnsatisfied, "only a witness has the cluster state, "+
-			"and a witness cannot force quorum: stop it, empty its state directory and start all nodes; "+
-			"they form a new cluster from their configuration files"))
+		reply(*state.Refuse(api.CodeUnsatisfied, "%s is not in the active configuration, so it cannot force quorum, "+
+			"and no configured node that it reaches has the cluster state: start a node that has it, and run this command there", m.Self))
 	case best != m.Self:
 		return best
 	default:

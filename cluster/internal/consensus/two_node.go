@@ -59,7 +59,7 @@ func (m *Member) forkForEmptyPeer(peer string) bool {
 	if !recent || !last.Hello.Empty || !m.SurelyElapsed(m.Started, m.Deadtime()) {
 		return false
 	}
-	if since, ever := m.heardInLineage[peer]; ever && !m.SurelyElapsed(since, m.Deadtime()) {
+	if !m.SurelyElapsed(m.heardInLineage[peer], m.Deadtime()) {
 		return false
 	}
 	if m.Log.Pristine() {
@@ -109,10 +109,7 @@ func (m *Member) takeoverIsDue(peer string) bool {
 	if m.bootAlone() != config.BootTakeover || !m.SurelyElapsed(m.Started, m.Initdead()) {
 		return false
 	}
-	if heard, ok := m.heard[peer]; ok && !m.SurelyElapsed(heard, m.Deadtime()) {
-		return false // the peer is up, and the two will meet
-	}
-	return true
+	return m.SurelyElapsed(m.heard[peer], m.Deadtime()) // a peer that is up will meet this node
 }
 
 // MayBeAloneToo returns the other of two voters if this node is alone and the other may be
@@ -221,11 +218,8 @@ func (m *Member) continuesWithout(peer string) bool {
 // longer configured, still has its vote.
 func (l *Log) isRetiring(self, peer string) bool {
 	s := l.State
-	if !l.HasState() || !slices.Equal(s.Config.Voters(), []string{self}) {
-		return false
-	}
-	ns := s.Nodes[peer]
-	if ns == nil || ns.Retired == nil {
+	ns := s.Node(peer)
+	if ns.Retired == nil || !slices.Equal(s.Config.Voters(), []string{self}) {
 		return false
 	}
 	return len(s.Voters) == 2 && s.IsVoter(l.ID) && s.IsVoter(ns.RaftID)
