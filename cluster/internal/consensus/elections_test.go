@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/config"
@@ -47,5 +49,114 @@ func TestTimingOfAnEditedFile(t *testing.T) {
 	}
 	if !l.isFollower() {
 		t.Error("raft has timed out before the cluster's deadtime")
+	}
+}
+
+func TestPromiseHoldsWhileARemovedNodeStillVotes(t *testing.T) {
+	n := startNode(t, "n1", retireLast(clusterOf("n1", "n2", "n3")))
+	n.pass(pastDeadtime)
+	n.Receive(n.heartbeat("n2", testTerm))
+	n.expect("may vote", n.election.mayVote(), false)
+}
+
+func TestWhoCampaigns(t *testing.T) {
+	campaigns := func(n *testNode) bool {
+		n.Advance()
+		return !n.Log.isFollower()
+	}
+	t.Run("a removed node does not", func(t *testing.T) {
+		n := startNode(t, "n1", clusterOf("n1", "n2", "n3"))
+		n.removal.reportedBy = "n2"
+		n.pass(time.Minute)
+		n.expect("campaigns", campaigns(n), false)
+	})
+	t.Run("a witness does not", func(t *testing.T) {
+		n := startNode(t, "w3", clusterOf("n1", "n2", "w3"))
+		n.Log.State.Witness = new(state.WitnessState)
+		n.pass(time.Minute)
+		n.expect("campaigns", campaigns(n), false)
+	})
+	t.Run("a single node does at once after its boot", func(t *testing.T) {
+		n := startNode(t, "n1", clusterOf("n1"))
+		n.expect("campaigns", campaigns(n), true)
+	})
+	t.Run("a sole voter does when its promise to the former coordinator has ended", func(t *testing.T) {
+		n := startNode(t, "n1", demote(clusterOf("n1", "n2"), "n2"))
+		n.pass(pastDeadtime)
+		n.Receive(n.heartbeat("n2", testTerm))
+		n.expect("campaigns during the promise", campaigns(n), false)
+		n.pass(testDeadtime)
+		n.expect("campaigns after the promise", campaigns(n), true)
+	})
+	t.Run("the successor of a coordinator that leaves does at once, even after its boot", func(t *testing.T) {
+		n := startNode(t, "n1", clusterOf("n1", "n2"))
+		n.Receive(n.heartbeat("n2", testTerm))
+		n.Receive(n.leave("n2", testTerm))
+		n.expect("campaigns", campaigns(n), true)
+	})
+	t.Run("a voter that has refused its vote does not wait for that candidate", func(t *testing.T) {
+		n := startNode(t, "n1", clusterOf("n1", "n2", "n3"))
+		n.pass(pastDeadtime)
+		n.receiveRaft("n2", testTerm+1, &pb.Message{Type: pb.MsgVote.Enum()}) // with an empty log
+		n.expect("campaigns", campaigns(n), true)
+	})
+	t.Run("a winner that has lost its majority before its first commit waits", func(t *testing.T) {
+		n := startNode(t, "n1", clusterOf("n1", "n2", "n3"))
+		n.becomeLeader()
+		n.pass(pastDeadtime)
+		n.Log.CheckQuorum()
+		n.expect("campaigns", campaigns(n), false)
+	})
+}
+
+func TestCandidateGivesUp(t *testing.T) {
+	t.Run("when it hears no majority", func(t *testing.T) {
+		n := startNode(t, "n1", clusterOf("n1", "n2", "n3"))
+		n.becomeCandidate()
+		n.pass(pastDeadtime)
+		n.Advance()
+		n.expect("is a candidate", n.Log.isCandidate(), false)
+	})
+	t.Run("after a refusal, even if one of an earlier term follows", func(t *testing.T) {
+		n := startNode(t, "n1", clusterOf("n1", "n2", "n3"))
+		n.becomeCandidate()
+		n.receiveRaft("n2", testTerm+1, &pb.Message{Type: pb.MsgVoteResp.Enum(), Reject: new(true)})
+		n.receiveRaft("n3", testTerm, &pb.Message{Type: pb.MsgVoteResp.Enum(), Reject: new(true)})
+		n.pass(2 * n.Pace())
+		n.Advance()
+		n.expect("is a candidate", n.Log.isCandidate(), false)
+	})
+}
+
+func TestLeaveOfAnEarlierTermEndsNoPromise(t *testing.T) {
+	n := startNode(t, "n1", clusterOf("n1", "n2", "n3"))
+	n.pass(pastDeadtime)
+	n.Receive(n.heartbeat("n2", testTerm))
+	n.Receive(n.leave("n2", testTerm-1))
+	n.expect("may vote after the old Leave", n.election.mayVote(), false)
+	n.Receive(n.leave("n2", testTerm))
+	n.expect("may vote after the current Leave", n.election.mayVote(), true)
+}
+
+func TestOvertakenLeave(t *testing.T) {
+	for _, tc := range []struct {
+		name   string
+		change func(*protocol.Message)
+		ends   bool
+	}{
+		{"ends the promise to an earlier heartbeat", func(*protocol.Message) {}, true},
+		{"does not end the promise to a later heartbeat", func(msg *protocol.Message) { msg.Count = 1 }, false},
+		{"does not end the promise to another node", func(msg *protocol.Message) { msg.From = "n3" }, false},
+		{"does not end the promise to another boot", func(msg *protocol.Message) { msg.Boot = "earlier" }, false},
+		{"does not end the promise to another daemon", func(msg *protocol.Message) { msg.RunID = "1" }, false},
+		{"is the only kind of message that ends a promise", func(msg *protocol.Message) { msg.Leave = nil }, false},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			n := startNode(t, "n1", clusterOf("n1", "n2", "n3"))
+			n.Receive(n.heartbeat("n2", testTerm))
+			leave := n.leave("n2", testTerm)
+			tc.change(leave)
+			n.expect("ends the promise", n.election.endsPromise(leave), tc.ends)
+		})
 	}
 }
