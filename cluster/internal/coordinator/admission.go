@@ -51,8 +51,8 @@ func (ad *admission) decideNode(n config.Node) {
 	}
 	ad.decideMembership(n.Name, &ns, p)
 
-	spec, configured := c.consensus.Config().Node(n.Name)
-	shouldVote := configured && spec.Votes > 0 && !p.Leaving
+	spec, _ := c.consensus.Config().Node(n.Name)
+	shouldVote := spec.Votes > 0 && !p.Leaving
 	joinedAsLearner := ns.RaftID != 0 && !s.IsVoter(ns.RaftID) && ns.HasJoined(p.boot, p.runID)
 	if shouldVote && joinedAsLearner {
 		ad.promoteLearner(n.Name, ns.RaftID)
@@ -73,8 +73,8 @@ func (ad *admission) decideMembership(node string, ns *state.Node, p *peer) {
 	case ns.FencedBoot != "" && ns.FencedBoot == p.boot && (!p.Probed || p.hasGroup(isNotStopped)):
 	// The node was recorded as fenced but is still up, and must stop all groups before joining again.
 	case ns.HasJoined(p.boot, p.runID) && !p.Rejoining && !endsWait:
-		thawing := ad.decideThaw(node, ns, p)
-		if !thawing && p.Probed && p.Watchdog != ns.Watchdog {
+		ad.decideThaw(node, ns, p)
+		if p.Probed && p.Watchdog != ns.Watchdog {
 			ad.proposeWatchdog(node, p)
 		}
 	case p.Probed:
@@ -260,7 +260,7 @@ func (ad *admission) assignRaftID(node string) {
 	c := ad.coordinator
 	hello, known := c.consensus.RecentHello(node)
 	emptyStore := known && hello.Lineage == ""
-	if !c.lead.Active || c.lead.Resigned || !emptyStore || ad.waitForVoterChange() {
+	if !emptyStore || ad.waitForVoterChange() {
 		return
 	}
 	s := c.log.State
@@ -360,19 +360,17 @@ func (c *Coordinator) VotersChanged() {
 	}
 }
 
-// decideThaw records that a node has applied the entry that ended a maintenance or an adoption (ThawIndex). The result
-// reports whether such a record is due.
-func (ad *admission) decideThaw(node string, ns *state.Node, p *peer) bool {
+// decideThaw records that a node has applied the entry that ended a maintenance or an adoption (ThawIndex).
+func (ad *admission) decideThaw(node string, ns *state.Node, p *peer) {
 	c := ad.coordinator
 	index := ns.ThawIndex
 	if index == 0 || p.applied < index && node != c.Self {
-		return false
+		return
 	}
 	if c.stillReportsUnadopted(node, p) {
-		return false
+		return
 	}
 	c.proposeOnce(&state.ThawedRecord{Node: node, Prev: index})
-	return true
 }
 
 // noteColdStart notes a node that is admitted with a new daemon, and has no group left running.

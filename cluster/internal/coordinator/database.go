@@ -141,8 +141,8 @@ func (c *Coordinator) decideSwitchover(g *state.Group, p placement.Decision) (wa
 // primary. Someone has promoted those servers while the database was in no group. Starting the recorded primary would
 // undo their writes.
 func (c *Coordinator) otherPrimaries(g *state.Group, foundOn []string) []string {
-	res, ok := g.Spec.Database()
-	if !ok || c.log.State.DatabaseOf(g).Primary.IsZero() {
+	res, _ := g.Spec.Database()
+	if c.log.State.DatabaseOf(g).Primary.IsZero() {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(foundOn), func(n string) bool {

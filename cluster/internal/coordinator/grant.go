@@ -32,10 +32,10 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 func (c *Coordinator) prepareGrant(name string, g *state.Group, p placement.Decision) *state.GrantRecord {
 	// The target too must have reported the group as stopped after the newest entry. Otherwise a restart could begin to
 	// start resources before all have stopped.
-	r, known := c.peers[p.Node].report[name]
+	r := c.peers[p.Node].report[name]
 	adopted := r.Foreign && g.Adoption.FoundOn(p.Node) && c.databases().RunsForAdoption(g, p.Node, r)
 	ready := r.State == api.GroupStopped || adopted
-	if !known || !ready || r.Index < g.Index {
+	if !ready || r.Index < g.Index {
 		return nil
 	}
 	if !c.knowsConfig(p.Node) {
@@ -103,7 +103,7 @@ func (c *Coordinator) ensureStoppedOnOthers(name string, g *state.Group, target 
 // needsFencing reports whether a node must be fenced before a group with the given requirement can start elsewhere.
 func (c *Coordinator) needsFencing(node string, requires config.Requires) bool {
 	mustBeOff := requires == config.RequiresFencing || c.log.State.Node(node).ThawIndex > 0
-	return mustBeOff && node != c.Self && c.isSilent(node)
+	return mustBeOff && c.isSilent(node)
 }
 
 // handoverWindow is how long after a release an address is assumed to be unused.
@@ -128,8 +128,8 @@ func (c *Coordinator) requiredProof(g *state.Group) config.Requires {
 
 // failoverReason explains why a group fails over from a node.
 func (c *Coordinator) failoverReason(node string) string {
-	ns := c.log.State.Nodes[node]
-	fenced := ns != nil && ns.FencedBoot != "" && !ns.Joined
+	ns := c.log.State.Node(node)
+	fenced := ns.FencedBoot != "" && !ns.Joined
 	if c.presenceOf(node) != Silent || fenced {
 		return node + " " + ns.WhyAbsent()
 	}
@@ -169,7 +169,7 @@ func (c *Coordinator) knownStopped(name string, g *state.Group, node string, req
 		return true, true
 	}
 	p := c.peers[node]
-	if p != nil && (node == c.Self || !c.isSilent(node)) {
+	if p != nil && !c.isSilent(node) {
 		if r, known := p.report[name]; known && !p.contact.IsZero() && !c.isReplaced(node) {
 			// A stop that the owner reports does not count, because the owner may be about to start the group.
 			return p.Probed && r.State == api.GroupStopped && r.Index >= g.Index && node != g.Owner, true

@@ -213,7 +213,7 @@ func (ls *leaderLease) heardMajority() clock.Instant {
 		node := c.log.State.NodeByID(id)
 		if node == c.Self {
 			times = append(times, ls.sent)
-		} else if p := c.peers[node]; p != nil && p.boot != "" {
+		} else if p := c.peers[node]; p != nil {
 			times = append(times, p.answered)
 		} else {
 			times = append(times, clock.Instant{})

@@ -30,7 +30,7 @@ func offlineAfter(s *state.State) time.Duration {
 func (ad *admission) decideOffline(node string) {
 	c := ad.coordinator
 	ns := c.log.State.Node(node)
-	if ad.answers(node) || ns.Offline || !c.log.State.IsVoter(ns.RaftID) {
+	if ns.Offline || !c.log.State.IsVoter(ns.RaftID) {
 		return
 	}
 	shutsDownUnjoined := !ns.Joined && c.IsLeaving(node)
