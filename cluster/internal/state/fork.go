@@ -85,7 +85,7 @@ func (s *State) Recover(r Recovery) {
 		}
 		// The lost majority may have admitted any node. So each node must join again, and report the groups that are
 		// running.
-		ns.Joined = ns.Joined || ns.EverJoined
+		ns.Joined = ns.EverJoined
 		ns.RunID = ""
 		if r.ConfirmedOff(name) {
 			s.markOff(name, ns)

@@ -164,7 +164,7 @@ func (g *Group) keepOn(index uint64, node string) {
 
 // Redefined reports whether the owner has a grant for another resource list than the one in force.
 func (g *Group) Redefined() bool {
-	return g.LineChanged() && g.Owner != "" && g.Granted != nil
+	return g.LineChanged() && g.Owner != ""
 }
 
 // GrantedTo reports whether the node owns the group by a grant for the resources that

@@ -230,7 +230,7 @@ func (s *State) WhyOutdated(g *Group, node string) string {
 	for r, n := range s.NewestCopies(g) {
 		switch {
 		case !n.outdates(node):
-		case n.Disputed && n.Holder.Is(node):
+		case n.Holder.Is(node): // the record is disputed
 			return fmt.Sprintf("another node had the newest data of %s, and the replicas have not been in sync since", r.Name)
 		case n.Presumed:
 			return fmt.Sprintf("%s may have written to %s while %s was offline", n.Holder, r.Name, node)

@@ -198,7 +198,8 @@ func (d *Database) WhyNotReelected(node string) string {
 // WhyPrimaryAlone says that only the owner has the newest writes, or returns "".
 func (s *State) WhyPrimaryAlone(g *Group) string {
 	d := s.DatabaseOf(g)
-	if res, ok := g.Spec.Database(); ok && g.Owner != "" && d.Primary.Is(g.Owner) && d.Alone() {
+	if g.Owner != "" && d.Primary.Is(g.Owner) && d.Alone() {
+		res, _ := g.Spec.Database()
 		return res.Name + ": " + d.WhyAlone()
 	}
 	return ""

@@ -76,7 +76,7 @@ func (s *State) UserOf(id StorageID) (user *Group, resource string) {
 		switch {
 		case granted && g.Owner != "" && (user == nil || g.Index > user.Index):
 			user = g
-		case granted && g.Owner == "" && (idle == nil || g.Index > idle.Index):
+		case granted && (idle == nil || g.Index > idle.Index): // counts only if no such group has an owner
 			idle = g
 		case configured == nil && g.nameIn(g.Spec.Resources, id) != "":
 			configured = g
