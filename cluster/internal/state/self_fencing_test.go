@@ -1,0 +1,36 @@
+package state
+
+import (
+	"testing"
+)
+
+func TestFencesItself(t *testing.T) {
+	inspected := func(f *fixture) { f.commit(&SelfFencingRecord{Group: "web", Found: f.RevisionOf(f.web)}) }
+	given := steps(running(2, volume("r0"), service("nfs")), inspected)
+	verify(t, given, func(f *fixture) bool { return f.FencesItself(f.web) }, []rule[bool]{
+		{"the finding of the owner counts", asGiven, true},
+		{"the finding of a forgotten owner does not count", func(f *fixture) { f.AssumeStale("n1", "n2") }, false},
+		{"storage does not fence an owner that writes alone", writtenAloneBy("n1"), false},
+		{"the finding does not cover a removed resource that may still run", steps(withResources(volume("r0")), inspected), false},
+	})
+
+	verify(t, steps(running(2, volume("r0")), proposedAs(&SelfFencingRecord{Group: "web"})), isApplied, []rule[bool]{
+		{"a finding about a deleted group is dropped", deleted, false},
+	})
+}
+
+func TestAddressesOfDisplacedOwner(t *testing.T) {
+	displaced := steps(running(3, volume("r0"), serviceAddress), grantedAs(GrantRecord{Node: "n2", UnfencedOwner: "n1"}))
+	verify(t, displaced, func(f *fixture) bool { return f.web.AddressesHeld() }, []rule[bool]{
+		{"the displaced node may have the addresses", asGiven, true},
+		{"a release proves nothing about the displaced node", released, true},
+		{"an ordinary failover has waited for all other nodes", grantedTo("n3"), false},
+	})
+
+	vacated := proposed(func(f *fixture) Record { return &VacatedRecord{Group: "web", Prev: f.web.Index} })
+	verify(t, steps(displaced, vacated), isApplied, []rule[bool]{
+		{"a current proof frees the addresses", asGiven, true},
+		{"the proof does not cover the next displaced node", grantedAs(GrantRecord{Node: "n3", UnfencedOwner: "n2"}), false},
+		{"a proof about a deleted group is dropped", deleted, false},
+	})
+}
