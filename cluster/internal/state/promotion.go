@@ -140,13 +140,13 @@ func (d *Database) unverifiedAfter(g *Group, node string, forced bool) []string 
 	switch {
 	case d.Primary.IsZero():
 		return g.OtherNodes(node) // a cloned machine has the same identity, but may have other writes
-	case slices.Contains(d.Unverified, node):
-		return nil // the restore has been discarded
 	case d.Primary.Is(node) && forced && len(d.MayHaveDiverged) == 0:
 		return g.OtherNodes(node) // the last primary needs force only if it has lost data
 	case forced && len(d.MayHaveDiverged) == 0 && len(g.Spec.Nodes) > 2:
 		// A replica that is ahead of the chosen one may have the only surviving copy of acknowledged writes.
 		return slices.DeleteFunc(g.OtherNodes(node), d.Primary.Is)
+	case slices.Contains(d.Unverified, node):
+		return nil // the restore has been discarded
 	}
 	return d.Unverified
 }

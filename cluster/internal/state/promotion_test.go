@@ -69,9 +69,11 @@ func TestUnverifiedAfterPromotion(t *testing.T) {
 	restored := primaryReports(func(r *SynchronousRecord) { r.Unverified = []string{"n2", "n3"} })
 	verify(t, replicating(3), func(f *fixture) string { return strings.Join(f.database().Unverified, " ") }, []rule[string]{
 		{"all nodes may be rewound after an ordinary promotion", promoted("n2"), ""},
+		{"the same holds if the last primary is elected again", promoted("n1"), ""},
 		{"force protects a replica that may be ahead", promotedByForce("n3"), "n2"},
 		{"force on the last primary protects all replicas", promotedByForce("n1"), "n2 n3"},
-		{"the promotion of an unverified node discards the restore", steps(restored, promotedByForce("n2")), ""},
+		{"the promotion of an unverified node discards the restore", steps(restored, promoted("n2")), ""},
+		{"force on an unverified node protects the other replica too", steps(restored, promotedByForce("n2")), "n3"},
 		{"force on the last primary discards diverged writes", steps(presumedOn("n3"), promotedByForce("n1")), ""},
 		{"force on a replica discards diverged writes", steps(presumedOn("n3"), promotedByForce("n2")), ""},
 		{"a pair has no other replica to protect", steps(withNodes("n1", "n2"), copyLost("n1"), promotedByForce("n2")), ""},
