@@ -2,6 +2,7 @@ package local
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -106,9 +107,13 @@ func (ln *Node) advanceRequestedLeave(coordinator Coordinator) {
 	}
 }
 
-// exitWithFrozenGroup ends the daemon once no operation is in progress, and leaves the group running.
+// exitWithFrozenGroup ends the daemon, and leaves the group running. No leave entry follows, so the daemon first waits
+// for the log to record the stops of the other groups. Those groups would otherwise stay down, or get this node fenced.
 func (ln *Node) exitWithFrozenGroup(name string) {
 	if len(ln.batches) > 0 {
+		return
+	}
+	if slices.ContainsFunc(ln.sortedGroups(), ln.stopIsUnrecorded) && !ln.SurelyElapsed(ln.leave.waitingSince, ln.decisionTimeout()) {
 		return
 	}
 	ln.watchdog.disarm()
@@ -117,6 +122,12 @@ func (ln *Node) exitWithFrozenGroup(name string) {
 		reason = "is not adopted yet"
 	}
 	ln.exit("unclean shutdown: " + name + " " + reason + ", and keeps running")
+}
+
+// stopIsUnrecorded reports whether the log still says that a managed group may run on this node.
+func (ln *Node) stopIsUnrecorded(lg *localGroup) bool {
+	g := ln.loggedGroup(lg)
+	return g != nil && g.MayRunOn(ln.Self) && !ln.isFrozen(lg)
 }
 
 // exitAfterLeaveEntry ends the daemon after the leave entry has been applied. A coordinator first waits, for at most
@@ -158,13 +169,8 @@ func (ln *Node) exitWithoutLeaveEntry(running string) {
 		timeout += 2 * ln.consensus.Deadtime()
 	}
 
-	for lg := range ln.index.active.all() {
-		if lg.op != 0 {
-			return // a stop in progress has its own timeout
-		}
-	}
-	if running != "" && !ln.hasFailedStop() {
-		return
+	if ln.hasStopsLeft() {
+		return // each stop has its own timeout
 	}
 	if !ln.SurelyElapsed(ln.leave.waitingSince, timeout) {
 		return
@@ -191,7 +197,7 @@ func (ln *Node) exit(reason string) {
 // its groups, or another node needs its vote.
 func (ln *Node) tooEarlyToLeave(runs bool, coordinator Coordinator) bool {
 	if runs {
-		stopping := !ln.leaseExpired && !ln.hasFailedStop()
+		stopping := !ln.leaseExpired && ln.hasStopsLeft()
 		if stopping || ln.keepsAnyWhileLeaving() {
 			return true
 		}
@@ -228,10 +234,10 @@ func (ln *Node) pinnedGroups() []string {
 	return pinned
 }
 
-// hasFailedStop reports whether a stop has failed on this node.
-func (ln *Node) hasFailedStop() bool {
+// hasStopsLeft reports whether an operation is in progress, or a managed group has yet to stop and has not failed to.
+func (ln *Node) hasStopsLeft() bool {
 	for lg := range ln.index.active.all() {
-		if lg.anyIn(api.ResourceStopFailed) {
+		if lg.op != 0 || !ln.isFrozen(lg) && !lg.anyIn(api.ResourceStopFailed) {
 			return true
 		}
 	}

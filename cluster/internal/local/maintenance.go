@@ -43,11 +43,11 @@ func (ln *Node) reprobeAfterMaintenance(lg *localGroup, inMaintenance bool) {
 
 // recheckFailed schedules an immediate monitor of each resource that failed while unmanaged, and reports whether the
 // group has such a resource. Until the result arrives, the resource counts as running and nothing is started. Then
-// on_failure applies as usual.
+// on_failure applies as usual. An expired address is restored first, because the monitor waits for the address.
 func (ln *Node) recheckFailed(lg *localGroup) bool {
 	waits := false
 	for _, lr := range lg.resources {
-		if lr.health == healthFailingUnmanaged && lr.phase == resourceRunning {
+		if lr.health == healthFailingUnmanaged && lr.phase == resourceRunning && !lg.followsExpiredAddress(lr) {
 			lr.suspect = lr.suspect || lr.monitor == 0
 			waits = true
 		}

@@ -160,7 +160,7 @@ func (ln *Node) advance(lg *localGroup) {
 
 	if frozen {
 		lg.on(groupStartWithdrawn)
-		if !inMaintenance {
+		if !inMaintenance && !ln.leave.requested { // the daemon exits only when no monitor is in progress
 			ln.monitor(lg)
 			return
 		}
@@ -187,7 +187,10 @@ func (ln *Node) advance(lg *localGroup) {
 		for _, lr := range lg.resources {
 			lr.inUseSince = clock.Instant{}
 		}
-		ln.stopWhere(lg, 0, func(lr *localResource) bool { return lr.phase != resourceStopped })
+		stopped := ln.stopWhere(lg, 0, func(lr *localResource) bool { return lr.phase != resourceStopped })
+		if stopped {
+			lg.runningSince = 0 // the resources may have stopped for a restart that has not taken place
+		}
 	}
 	ln.monitor(lg)
 }
@@ -247,7 +250,7 @@ func (ln *Node) stopWhere(lg *localGroup, first int, mustStop func(*localResourc
 	var members []int
 	if lg.leaseExpired {
 		members = lg.indexesWhere(first, len(lg.resources), func(lr *localResource) bool {
-			return lr.def.Address && mustStop(lr)
+			return lr.def.Address && mustStop(lr) && !ln.awaitsRetry(lr)
 		})
 	}
 	for i := len(lg.resources) - 1; i >= first && members == nil; i-- {
@@ -317,7 +320,7 @@ func (lr *localResource) needsStart() bool { return lr.phase != resourceRunning 
 func (ln *Node) startStage(lg *localGroup, i int) {
 	from, to := lg.stage(i)
 	stage := lg.resources[from:to]
-	if slices.ContainsFunc(stage, ln.awaitsRetry) || slices.ContainsFunc(stage, inState(api.ResourceBlocked)) {
+	if slices.ContainsFunc(stage, ln.awaitsRetry) || ln.awaitsCleanup(lg, stage) {
 		return
 	}
 	if slices.ContainsFunc(stage, (*localResource).awaitsDisk) {
@@ -359,6 +362,18 @@ func (ln *Node) startStage(lg *localGroup, i int) {
 		return lr.phase == resourceStopped && !lr.trimmed
 	})
 	ln.start(lg, stopped)
+}
+
+// awaitsCleanup reports whether on_failure has blocked a resource of the stage. The log must be consulted too, because
+// a later probe, as after a restart of the daemon, finds such a resource merely stopped or failed.
+func (ln *Node) awaitsCleanup(lg *localGroup, stage []*localResource) bool {
+	g := ln.loggedGroup(lg)
+	return slices.ContainsFunc(stage, func(lr *localResource) bool {
+		blocksResource := func(b api.BlockingFailure) bool {
+			return b.Node == ln.Self && b.Resource == lr.def.Name && !b.IsFailedStop()
+		}
+		return lr.phase == resourceBlocked || g != nil && slices.ContainsFunc(g.Blocks, blocksResource)
+	})
 }
 
 // start starts the resources with these indexes, once their monitors have ended and the start permit has arrived.

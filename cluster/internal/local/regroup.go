@@ -6,6 +6,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
+	"haven/config"
 )
 
 // When groups are renamed, merged or split, the log hands the running resources to the new groups. This node then
@@ -31,6 +32,7 @@ func (ln *Node) followRegrouping(s *state.State) {
 			origins[g] = append(origins[g], *lg)
 		}
 	}
+	assigned := map[*localResource]bool{}
 	for _, g := range targets {
 		lg := ln.groups[g.Spec.Name]
 		if lg == nil {
@@ -39,8 +41,9 @@ func (ln *Node) followRegrouping(s *state.State) {
 			lg.ranWithoutHooks = true // this node's role for the resources is unchanged, so no hook is due
 		}
 		ln.abandonOperations(lg)
+		def := ln.inheritedDefinition(g, append([]localGroup{*lg}, origins[g]...), assigned)
 		lg.inheritFrom(origins[g])
-		ln.resetResources(lg, g)
+		ln.resetResources(lg, def)
 	}
 	// The old groups come last, so that the next daemon finds each resource in at least one holding.
 	for _, lg := range sources {
@@ -50,7 +53,7 @@ func (ln *Node) followRegrouping(s *state.State) {
 		}
 		lg.on(groupRegrouped)
 		if g != nil {
-			ln.resetResources(lg, g)
+			ln.resetResources(lg, g.Definition(ln.Self))
 			continue
 		}
 		lg.retire()
@@ -70,12 +73,8 @@ func (ln *Node) successorsOf(s *state.State, lg *localGroup) (successors []*stat
 	}
 	regrouped := false
 	for _, lr := range lg.resources {
-		g := s.GroupOf(lr.def.IDIn(lg.name))
+		g, now := ln.locate(s, lg, lr)
 		if g == nil || !g.MayRunOn(ln.Self) || lr.phase == resourceStopped {
-			continue
-		}
-		now, found := state.FindResource(g.Definition(ln.Self), lg.name, lr.def)
-		if !found {
 			continue
 		}
 		regrouped = regrouped || g.Spec.Name != lg.name || now.Name != lr.def.Name
@@ -87,6 +86,52 @@ func (ln *Node) successorsOf(s *state.State, lg *localGroup) (successors []*stat
 		return nil
 	}
 	return successors
+}
+
+// locate returns the group in which the log lists a resource of lg for this node, and the resource's definition in that
+// group. The group is nil if the resource has been removed or changed.
+func (ln *Node) locate(s *state.State, lg *localGroup, lr *localResource) (*state.Group, config.Resource) {
+	if g := s.GroupOf(lr.def.IDIn(lg.name)); g != nil {
+		if now, found := state.FindResource(g.Definition(ln.Self), lg.name, lr.def); found {
+			return g, now
+		}
+	}
+	return nil, config.Resource{}
+}
+
+// inheritedDefinition returns the definition under which g takes over resources from origins. That is normally the
+// definition in the log. But a former owner may have missed a later change too, and may still run resources that no
+// group lists any more. The group then gets the old resources in their old order, so that all of them are stopped.
+// assigned has the resources that earlier calls have dealt with, and is updated.
+func (ln *Node) inheritedDefinition(g *state.Group, origins []localGroup, assigned map[*localResource]bool) config.Group {
+	def := g.Definition(ln.Self)
+	if g.Owner == ln.Self {
+		return def // a resource leaves an owner's definition only after the owner has reported the stop
+	}
+
+	var old []config.Resource
+	anyRemoved := false
+	for _, origin := range origins {
+		for _, lr := range origin.resources {
+			if !origin.held() || lr.phase == resourceStopped || assigned[lr] {
+				continue
+			}
+			successor, r := ln.locate(ln.consensus.Log.State, &origin, lr)
+			if successor == nil {
+				anyRemoved = true
+				r = lr.def
+				r.ID = r.IDIn(origin.name)
+			} else if successor != g {
+				continue
+			}
+			assigned[lr] = true
+			old = append(old, r)
+		}
+	}
+	if anyRemoved {
+		def.Resources = old
+	}
+	return def
 }
 
 // abandonOperations discards the results of a group's running operations. Starts and stops are left to finish, because
@@ -125,10 +170,9 @@ func (lg *localGroup) inheritFrom(origins []localGroup) {
 	}
 }
 
-// resetResources gives a group the resource list that the log has for this node. The resources are probed once the
-// abandoned operations have ended.
-func (ln *Node) resetResources(lg *localGroup, g *state.Group) {
-	lg.def = g.Definition(ln.Self)
+// resetResources gives a group a new definition. The resources are probed once the abandoned operations have ended.
+func (ln *Node) resetResources(lg *localGroup, def config.Group) {
+	lg.def = def
 	lg.resources = nil
 	for _, r := range lg.def.Resources {
 		lg.resources = append(lg.resources, &localResource{def: r})

@@ -94,6 +94,9 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 		ln.recordHolding(lg)
 	}
 	lg.markChanges(g, ln.Self)
+	if ln.hasJoined() {
+		lg.cleaned = min(lg.cleaned, g.Cleaned) // a higher index is from an abandoned lineage, and would hide new cleanups
+	}
 	lg.applyCleanup(g)
 
 	// Drop the failures that the log has recorded, whether this node has learned of the record from an entry or a
