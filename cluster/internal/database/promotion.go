@@ -159,8 +159,10 @@ func (db Rules) whyIneligible(g *state.Group, b *ballot, node string) string {
 		return d.WhyAlone()
 	case reason == replication.NotInSync && d.MayBeRestored:
 		return other + " may have been restored during maintenance, and a failover would undo that"
-	case reason == replication.NotInSync, db.lagsBehindOwner(g, node):
+	case reason == replication.NotInSync:
 		return "it is not in sync"
+	case db.lagsBehindOwner(g, node):
+		return "the primary does not confirm that it is in sync"
 	case reason == replication.Foreign && b.Answers[node].Empty:
 		return "its database is empty"
 	case reason == replication.Foreign && d.Primary.Is(node):
