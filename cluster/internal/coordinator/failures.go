@@ -14,18 +14,8 @@ import (
 // after failure_timeout.
 func (c *Coordinator) decideFailures(name string, g *state.Group) {
 	for _, n := range c.consensus.Nodes() {
-		p := c.peers[n.Name]
-		if p == nil {
-			continue
-		}
-		for i := range p.report[name].Failures {
-			f := &p.report[name].Failures[i]
-			if g.Reported[n.Name+" "+p.runID] >= f.Number {
-				continue
-			}
-			r := &state.FailureRecord{Group: name, Node: n.Name, Boot: p.boot, RunID: p.runID, Failure: *f}
-			r.Reset = c.resetsForStop(g, n.Name, p, f)
-			c.proposeOnce(r)
+		if p := c.peers[n.Name]; p != nil {
+			c.proposeFailures(g, n.Name, p)
 		}
 	}
 
@@ -41,6 +31,26 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 		hasStarted := f.Node == g.Owner && slices.ContainsFunc(c.ownersReport(g).Resources, runs)
 		if hasStarted || !configured {
 			c.proposeOnce(&state.ExpireFailuresRecord{Group: name, Node: f.Node, Resource: f.Resource, FailedStart: true})
+		}
+	}
+}
+
+// proposeFailures proposes the failures that a node reports for a group, and that the log has not counted yet.
+func (c *Coordinator) proposeFailures(g *state.Group, node string, p *peer) {
+	name := g.Spec.Name
+	for _, f := range p.report[name].Failures {
+		if g.Reported[node+" "+p.runID] >= f.Number {
+			continue
+		}
+		r := &state.FailureRecord{Group: name, Node: node, Boot: p.boot, RunID: p.runID, Failure: f}
+		r.Reset = c.resetsForStop(g, node, p, &r.Failure)
+		if r.Reset && g.Owner == "" && c.mayFenceOtherNode(node) {
+			c.keepOnAgenda() // the limits on resets count only what is in the log
+			return
+		}
+		c.proposeOnce(r)
+		if r.Reset {
+			return // the record may have to wait for another one about the node, and a later failure must not overtake it
 		}
 	}
 }

@@ -99,7 +99,11 @@ func (f *fencer) decideFencing(node string) {
 	c := f.coordinator
 	s := c.log.State
 	ns := s.Nodes[node]
-	if ns == nil || !ns.MayBeRunning(ns.Boot) {
+	if ns == nil {
+		return
+	}
+	if !ns.MayBeRunning(ns.Boot) {
+		f.cancelAfterShutdown(node, ns)
 		return
 	}
 	if c.isProposed(aboutNode(node)) || c.consensus.FencingPeer() {
@@ -138,6 +142,17 @@ func (f *fencer) decideFencing(node string) {
 	f.nextAttempt(node, ns, job)
 }
 
+// cancelAfterShutdown cancels the fencing of a node that has shut down cleanly. No attempt is made on such a node, so the
+// fencing would otherwise wait, and power the node off when its daemon starts again.
+func (f *fencer) cancelAfterShutdown(node string, ns *state.Node) {
+	if ns.Fencing != nil {
+		f.coordinator.proposeOnce(&state.CancelFenceRecord{
+			Node: node, Prev: ns.Fencing.Index,
+			Reason: node + " has shut down cleanly: fencing cancelled",
+		})
+	}
+}
+
 // nextAttempt proposes an attempt to fence a node, if one is still needed and none is running.
 func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 	c := f.coordinator
@@ -156,7 +171,7 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 	if f.isRequestOutdated(node, job) {
 		c.proposeOnce(&state.CancelFenceRecord{
 			Node: node, Prev: job.Index,
-			Reason: fmt.Sprintf("%s is online, and %d attempts to fence it have failed: the requested fencing is canceled", node, job.Tries),
+			Reason: node + " is online, and could not be fenced: the requested fencing is canceled",
 		})
 		return
 	}
@@ -183,18 +198,21 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 	})
 }
 
-// maxOrderedAttempts limits the attempts to fence an online node at an operator's request.
+// maxRequestedAttempts limits the attempts to fence an online node at an operator's request.
 const maxRequestedAttempts = 6
 
-// isOrderOutdated reports whether an operator's request to fence a node should be abandoned. Otherwise the repair of a
-// fence device would power off a working node, days after the request.
+// isRequestOutdated reports whether an operator's request to fence a node should be abandoned. Otherwise the repair of a
+// fence device would power off a working node, days after the request. So would the end of a maintenance.
 func (f *fencer) isRequestOutdated(node string, job *state.FenceJob) bool {
-	exhausted := job.By != "" && job.Executor == "" && job.Tries >= maxRequestedAttempts
+	if job.By == "" || job.Executor != "" {
+		return false
+	}
+	exhausted := job.Tries >= maxRequestedAttempts || !f.fenceable(node)
 	return exhausted && f.coordinator.presenceOf(node) == Present && !f.resetsItself(node, job)
 }
 
 // followAttempt proposes the executor's result as soon as one is reported, and returns false if the executor was lost
-// without a result.
+// without a result, or lags behind the log.
 func (f *fencer) followAttempt(node string, job *state.FenceJob) bool {
 	c := f.coordinator
 	if res := f.resultOf(job); res != nil {
@@ -206,7 +224,13 @@ func (f *fencer) followAttempt(node string, job *state.FenceJob) bool {
 	}
 	executor := c.log.State.Nodes[job.Executor]
 	sameDaemon := executor != nil && executor.Joined && executor.RunID == job.RunID
-	return sameDaemon && c.presenceOf(job.Executor) <= Present
+	return sameDaemon && c.presenceOf(job.Executor) <= Present && !f.lagsBehindLog(job.Executor)
+}
+
+// lagsBehindLog reports whether a node may never receive the entry that assigns an attempt to that node.
+func (f *fencer) lagsBehindLog(node string) bool {
+	p := f.coordinator.peers[node]
+	return p != nil && p.logLag.late
 }
 
 // resetsItself reports whether a node will stop feeding its watchdog on applying the fencing entry. Such a reset needs
@@ -250,14 +274,15 @@ func (c *Coordinator) FencingTargets(g *state.Group) []string {
 }
 
 // KeepsQuorumWithout reports whether the cluster keeps quorum without a node. Either node of a pair
-// can be spared, because the other one continues alone.
+// can be spared while the other one is up, because that node continues alone.
 func (c *Coordinator) KeepsQuorumWithout(node string) bool {
 	s := c.log.State
 	if ns := s.Nodes[node]; ns == nil || !s.IsVoter(ns.RaftID) {
 		return true
 	}
 	if len(s.Voters) <= 2 && len(c.consensus.Config().Voters()) <= 2 {
-		return true
+		remains := func(voter string) bool { return voter != node && c.presenceOf(voter) <= Present }
+		return slices.ContainsFunc(c.consensus.Config().Voters(), remains)
 	}
 	return c.consensus.IsMajority(func(voter string) bool { return voter != node && c.isHealthyVoter(voter) })
 }
@@ -300,7 +325,7 @@ func (f *fencer) chooseExecutor(target string, tries int) string {
 	c := f.coordinator
 	var eligible []string
 	for _, n := range append([]string{c.Self}, c.consensus.OtherNodes()...) {
-		if n == target || c.consensus.IsWitness(n) {
+		if n == target || c.consensus.IsWitness(n) || f.lagsBehindLog(n) {
 			continue
 		}
 		if c.presenceOf(n) == Present && c.log.State.Node(n).Fencing == nil {
@@ -364,7 +389,8 @@ func (c *Coordinator) surelyReset(node string) bool {
 // resetsForStop reports whether a failed stop makes a node reset itself instead of blocking the group. The node must
 // have an armed watchdog, and the group must have storage and no longer belong to the node. If the group has failed
 // over, the other nodes have already relied on the reset. After a mere release no data is at risk yet, so the limits on
-// fencing apply: the group must be wanted, quorum must remain, and only one node is reset for one cause.
+// fencing apply: the group must be wanted, the node must not be in maintenance, quorum must remain, and only one node is
+// reset for one cause.
 func (c *Coordinator) resetsForStop(g *state.Group, node string, p *peer, f *api.FailureReport) bool {
 	s := c.log.State
 	failedStop := f.Block && !f.NeverRan
@@ -378,7 +404,7 @@ func (c *Coordinator) resetsForStop(g *state.Group, node string, p *peer, f *api
 		return true
 	}
 	shouldRun := g.Wanted() && g.Halted == ""
-	if !shouldRun || c.requiredProof(g) == config.RequiresFencing {
+	if !shouldRun || s.Node(node).Maintenance || c.requiredProof(g) == config.RequiresFencing {
 		return false
 	}
 	return s.WhyNotFenced(g, node) == "" && c.KeepsQuorumWithout(node)

@@ -97,6 +97,9 @@ func subjectOf(record state.Record) string {
 	case *state.StoppedRecord:
 		return "stopped " + r.Group + " " + r.Node
 	case *state.FailureRecord:
+		if r.Reset {
+			return aboutNode(r.Node)
+		}
 		return fmt.Sprintf("failure %s %s %s %d", r.Group, r.Node, r.RunID, r.Failure.Number)
 	case *state.ExpireFailuresRecord:
 		return "expire " + r.Group + " " + r.Resource + " " + r.Node

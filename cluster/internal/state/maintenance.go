@@ -81,24 +81,30 @@ func (s *State) FrozenBy(g *Group) string {
 // setMaintenance applies RequestMaintenance and RequestReady.
 func (s *State) setMaintenance(req *appliedRequest) {
 	on := req.Verb == api.RequestMaintenance
-	if !on {
-		s.awaitThaw(req.index, req.Request)
-	}
+	var wasOn bool
 	switch {
 	case req.Group != "":
+		wasOn = req.group.Maintenance
 		req.group.Maintenance = on
 	case req.Node != "":
+		wasOn = s.Node(req.Node).Maintenance
 		s.ensureNode(req.Node).Maintenance = on
 		req.notice.Text = req.Node + ": " + string(req.Verb)
 	default:
+		wasOn = s.Maintenance
 		s.Maintenance = on
 		req.notice.Text = "the whole cluster: " + string(req.Verb)
+	}
+	if wasOn && !on {
+		s.awaitThaw(req.index, req.Request)
 	}
 }
 
 func (s *State) unmanageGroup(req *appliedRequest) { req.group.Unmanaged = true }
 
 func (s *State) manageGroup(req *appliedRequest) {
-	s.awaitThaw(req.index, req.Request)
+	if req.group.Unmanaged {
+		s.awaitThaw(req.index, req.Request)
+	}
 	req.group.Unmanaged = false
 }
