@@ -159,15 +159,7 @@ func (m *Member) fork(peer string, since clock.Instant, reason string, off bool)
 		return false // only a commit after the change to two voters proves that the peer knows of the change
 	}
 
-	// A node that has caught up since its boot has missed nothing, even if its probes still delay its join.
-	rebooted := s.Node(m.Self).Boot != m.Options.Boot
-	wasOff := rebooted && !m.election.caughtUp || s.Node(peer).Unconfirmed
-	if wasOff || !m.upToDate() {
-		s.AssumeStale(m.Self, peer)
-		if _, met := m.RecentHello(peer); !met {
-			s.PresumeNewest(l.Last()+1, peer)
-		}
-	}
+	m.allowForMissedDecisions(s, peer)
 	if off {
 		s.ConfirmPeerOff(peer)
 	}
@@ -181,6 +173,25 @@ func (m *Member) fork(peer string, since clock.Instant, reason string, off bool)
 		m.heard[peer] = since // the peer's silence has lasted deadtime already
 	})
 	return true
+}
+
+// allowForMissedDecisions adjusts s, the state at the end of this node's log, for what the peer may have decided alone.
+func (m *Member) allowForMissedDecisions(s *state.State, peer string) {
+	// A node that has caught up since its boot has missed nothing while it was off, even if its probes still delay its join.
+	rebooted := s.Node(m.Self).Boot != m.Options.Boot
+	wasOff := rebooted && !m.election.caughtUp || s.Node(peer).Unconfirmed
+	stale := wasOff || !m.upToDate()
+	if stale {
+		s.AssumeStale(m.Self, peer)
+	}
+	if _, met := m.RecentHello(peer); met {
+		return
+	}
+	// The peer of a learner is the sole voter. It needs neither a fork nor fencing to write alone, so it may have done
+	// that ever since this node last heard it.
+	if stale || !s.IsVoter(m.Log.ID) {
+		s.PresumeNewest(m.Log.Last()+1, m.Self, peer)
+	}
 }
 
 // upToDate reports whether this node has every decision of its lineage, as far as it can

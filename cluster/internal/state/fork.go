@@ -14,7 +14,9 @@ import (
 func (s *State) FormWithout(node string, off bool) {
 	ns := s.ensureNode(node)
 	if s.IsVoter(ns.RaftID) {
-		s.PresumeNewest(1, node) // an empty store cannot tell which copy is newer
+		for _, g := range s.Groups {
+			s.presumeWritten(1, g, node) // an empty store cannot tell which copy is newer
+		}
 	}
 	s.Voters = withID(s.Voters, ns.RaftID, false)
 	ns.RaftID = 0

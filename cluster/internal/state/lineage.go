@@ -30,6 +30,9 @@ func (s *State) ForkTimestamp() int64 {
 
 // supersedeLineage records that a lineage was abandoned, so a store with that lineage is outdated.
 func (s *State) supersedeLineage(lineage string) {
+	if lineage == s.Lineage {
+		return // the node has been admitted again by the lineage that it had abandoned
+	}
 	if lineage != "" && !slices.Contains(s.Superseded, lineage) {
 		recent := lastN(s.Superseded, maxSuperseded-1)
 		s.Superseded = append(slices.Clip(recent), lineage)

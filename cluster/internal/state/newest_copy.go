@@ -183,15 +183,24 @@ func (s *State) NewerCopyThan(g *Group, node string) *NewestCopy {
 func ReportsCopies(r config.Resource) bool { return r.Replicated && r.Replication == "" }
 
 // PresumeNewest assumes that the peer has the newest data. A node makes this assumption when continuing alone after
-// being off, without having heard from the peer. Even if this node had the newest copy, an operator may have forced the
-// peer to take over meanwhile. Only the storage can tell which copy is newer, after reconnecting.
-func (s *State) PresumeNewest(index uint64, peer string) {
+// being off or without a vote, and without hearing the peer. Even if this node had the newest copy, an operator may have
+// forced the peer to take over meanwhile. Only the storage can tell which copy is newer, after reconnecting.
+//
+// The groups that the node still owns are left out, because they keep running and must be allowed to write.
+func (s *State) PresumeNewest(index uint64, node, peer string) {
 	for _, g := range s.Groups {
-		s.markMayHaveDiverged(g, peer)
-		for _, n := range s.NewestCopies(g) {
-			if slices.Contains(g.Spec.Nodes, peer) {
-				n.presume(index, peer)
-			}
+		if g.Owner != node {
+			s.presumeWritten(index, g, peer)
+		}
+	}
+}
+
+// presumeWritten assumes that a node has written the data of a group without this log's knowledge.
+func (s *State) presumeWritten(index uint64, g *Group, node string) {
+	s.markMayHaveDiverged(g, node)
+	for _, n := range s.NewestCopies(g) {
+		if slices.Contains(g.Spec.Nodes, node) {
+			n.presume(index, node)
 		}
 	}
 }

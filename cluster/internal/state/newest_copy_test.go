@@ -17,7 +17,7 @@ func writtenAloneBy(node string) step {
 
 // presumedOn assumes that the node has written without the knowledge of this log.
 func presumedOn(node string) step {
-	return func(f *fixture) { f.PresumeNewest(f.last, node) }
+	return func(f *fixture) { f.presumeWritten(f.last, f.web, node) }
 }
 
 func hasNewestCopy(f *fixture) bool { return f.HasNewestCopy(f.web) }
