@@ -126,6 +126,12 @@ func (c observer) FenceAttempt(node string) *consensus.FenceAttempt {
 	return c.local.FenceAttempt(node)
 }
 
+// IsStopped reports whether a group is known to be stopped on this node.
+func (c observer) IsStopped(group string) bool {
+	report, _ := c.local.GroupReport(group)
+	return report.State == api.GroupStopped
+}
+
 // LeaseExtended is called when the voters have extended this node's lease without a coordinator.
 func (c observer) LeaseExtended(sent clock.Instant) { c.local.ExtendLease(sent) }
 

@@ -83,8 +83,8 @@ type Condition struct {
 	// lineage.
 	Dropped          []api.Notice `json:"d,omitempty"`
 	AbandonedLineage string       `json:"f,omitempty"` // the name of the abandoned lineage
-	// FormerDatabases has the records of the databases in the abandoned lineage, until this node has joined.
-	FormerDatabases []state.Storage `json:"db,omitempty"`
+	// FormerStorage has the records of replicated data in the abandoned lineage, until this node has joined.
+	FormerStorage []state.Storage `json:"db,omitempty"`
 }
 
 // Differs reports whether the conditions differ in a way that matters to placement or to the status.

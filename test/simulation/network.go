@@ -217,7 +217,7 @@ func deepCopy(m *protocol.Message) {
 		a.Ask = cloneSlice(a.Ask)
 		a.DuplicateNodes = cloneSlice(a.DuplicateNodes)
 		a.Dropped = cloneSlice(a.Dropped)
-		a.FormerDatabases = cloneSlice(a.FormerDatabases)
+		a.FormerStorage = cloneSlice(a.FormerStorage)
 		a.Fencings = cloneSlice(a.Fencings)
 		a.Groups = cloneSlice(a.Groups)
 		for i := range a.Groups {

@@ -276,7 +276,9 @@ type testObserver struct {
 	attempt  *FenceAttempt // the result of FenceAttempt
 }
 
-func (o *testObserver) LeaseExtended(clock.Instant)       { o.extended = true }
+func (o *testObserver) LeaseExtended(clock.Instant) { o.extended = true }
+func (o *testObserver) IsStopped(string) bool       { return false }
+
 func (o *testObserver) FenceAttempt(string) *FenceAttempt { return o.attempt }
 
 func (*testObserver) Won()                             {}

@@ -150,6 +150,8 @@ type Observer interface {
 
 	// FenceAttempt returns this node's attempt to fence a node for the log, or nil.
 	FenceAttempt(node string) *FenceAttempt
+	// IsStopped reports whether a group is known to be stopped on this node.
+	IsStopped(group string) bool
 }
 
 // FenceAttempt is the progress of a fencing operation that the log has assigned to this node.

@@ -161,6 +161,7 @@ func (rc *recovery) fork(by string, done func(api.RequestResult)) error {
 		Survives:     rc.survives,
 		Boot:         rc.currentBoot,
 		ConfirmedOff: func(name string) bool { return rc.isConfirmed(name) && !rc.isEmpty(name) },
+		FoundStopped: rc.foundStopped(s),
 	})
 	text := fmt.Sprintf("%s forced quorum without %s, which %s confirmed to be lost; changes that %[1]s had not received are discarded",
 		m.Self, lost, by)
@@ -175,6 +176,20 @@ func (rc *recovery) fork(by string, done func(api.RequestResult)) error {
 			m.Self, lost)})
 	})
 	return nil
+}
+
+// foundStopped returns state.Recovery.FoundStopped.
+func (rc *recovery) foundStopped(s *state.State) (groups []string) {
+	m := rc.member
+	if s.Node(m.Self).RunID == m.Options.RunID {
+		return nil // the log in memory has every entry that this daemon has acted on
+	}
+	for _, g := range s.OrderedGroups() {
+		if g.Owner == m.Self && m.observer.IsStopped(g.Spec.Name) {
+			groups = append(groups, g.Spec.Name)
+		}
+	}
+	return groups
 }
 
 // currentBoot returns the boot id of a surviving node.

@@ -100,7 +100,7 @@ func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 	c := ad.coordinator
 	r := &state.JoinRecord{
 		Node: node, Boot: p.boot, RunID: p.runID, Watchdog: p.Watchdog,
-		Reason: node + " has joined", Dropped: p.Dropped, AbandonedLineage: p.AbandonedLineage, Former: p.FormerDatabases,
+		Reason: node + " has joined", Dropped: p.Dropped, AbandonedLineage: p.AbandonedLineage, Former: p.FormerStorage,
 	}
 	join := c.joinOf(node, p)
 	r.Hardware = p.Hardware

@@ -182,9 +182,9 @@ func (ln *Node) reportDatabase(lg *localGroup) *protocol.DatabaseReport {
 	return r
 }
 
-// rememberDatabases saves the database records of a lineage that this node abandons, for the coordinator of the next
+// rememberStorage saves the storage records of a lineage that this node abandons, for the coordinator of the next
 // lineage. Entries that are not applied yet are included, because a previous daemon may have acted on those entries.
-func (ln *Node) rememberDatabases() {
+func (ln *Node) rememberStorage() {
 	l := ln.consensus.Log
 	if !l.HasState() || len(l.State.Storage) == 0 {
 		return
@@ -194,14 +194,11 @@ func (ln *Node) rememberDatabases() {
 		return
 	}
 	for _, record := range s.Storage {
-		if !record.IsDatabase() {
-			continue
-		}
 		// If this node never joined the abandoned lineage, the record from an even earlier lineage may be newer.
-		known := state.FindStorage(ln.formerDatabases, record.StorageID)
+		known := state.FindStorage(ln.formerStorage, record.StorageID)
 		switch {
 		case known == nil:
-			ln.formerDatabases = append(ln.formerDatabases, record)
+			ln.formerStorage = append(ln.formerStorage, record)
 		case record.Database.Version.After(known.Database.Version):
 			*known = record
 		}

@@ -265,7 +265,7 @@ func TestNewestRecordOfAbandonedLineagesIsReported(t *testing.T) {
 	f.consensus.Log = nil
 	f.LineageAbandoned()
 
-	if got := f.Condition().FormerDatabases; len(got) != 1 || got[0].Database.Version.Epoch != 3 {
-		t.Errorf("got %+v, want only the database's record of epoch 3", got)
+	if got := f.Condition().FormerStorage; len(got) != 2 || got[1].Database.Version.Epoch != 3 {
+		t.Errorf("got %+v, want the volume's record, and the database's record of epoch 3", got)
 	}
 }

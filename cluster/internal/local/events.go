@@ -68,7 +68,7 @@ func (ln *Node) handleCondition(ev protocol.Event) {
 // by UpdateReport, which looks only at the groups that the last Reconcile has advanced.
 func (ln *Node) Reconcile() {
 	if ln.hasJoined() {
-		ln.formerDatabases = nil
+		ln.formerStorage = nil
 	}
 	ln.fencer.run()
 	ln.operate()
@@ -89,6 +89,6 @@ func (ln *Node) LineageAbandoned() {
 		ln.cancelStart(lg)
 	}
 	ln.rememberStarts()
-	ln.rememberDatabases()
+	ln.rememberStorage()
 	ln.forceFullReport()
 }

@@ -70,9 +70,9 @@ func (ln *Node) Condition() protocol.Condition {
 	if !ln.hasJoined() && ln.hardware != nil {
 		hardware = *ln.hardware
 	}
-	var formerDatabases []state.Storage
+	var formerStorage []state.Storage
 	if !ln.hasJoined() {
-		formerDatabases = slices.Clone(ln.formerDatabases)
+		formerStorage = slices.Clone(ln.formerStorage)
 	}
 	return protocol.Condition{
 		DuplicateNodes:   ln.consensus.DuplicateNodes(),
@@ -91,7 +91,7 @@ func (ln *Node) Condition() protocol.Condition {
 		Rejoining:        ln.consensus.Rejoining(),
 		Dropped:          ln.consensus.Rejoin().Dropped,
 		AbandonedLineage: ln.consensus.Rejoin().Lineage,
-		FormerDatabases:  formerDatabases,
+		FormerStorage:    formerStorage,
 	}
 }
 

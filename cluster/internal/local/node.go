@@ -36,7 +36,7 @@ type Node struct {
 	failSeq          int64             // numbers the failures of all groups
 	taskSeq          uint64            // numbers the tasks of all databases
 
-	formerDatabases []state.Storage // the records of abandoned lineages, kept until this node has joined the next lineage
+	formerStorage []state.Storage // the records of abandoned lineages, kept until this node has joined the next lineage
 
 	reportVersion    uint64
 	oldestReportBase uint64                        // oldest version that an incremental report may build on

@@ -18,7 +18,7 @@ type Join struct {
 	Member    *consensus.Member // the coordinator's own member
 	Node      string            // the node that joins
 	Overruled bool              // see protocol.Condition
-	Databases []state.Storage   // the database records of the lineage that Node has abandoned
+	Databases []state.Storage   // the storage records of the lineage that Node has abandoned
 
 	// Report returns what a node has last reported about a group, or a zero report.
 	Report func(node, group string) protocol.GroupReport

@@ -72,6 +72,10 @@ type Recovery struct {
 	Survives     func(node string) bool   // whether a node is up, and still has its store
 	Boot         func(node string) string // the current boot id of a survivor
 	ConfirmedOff func(node string) bool   // whether an operator has confirmed that a node is off
+
+	// FoundStopped lists the groups that Node owns by its log, but that a restarted daemon has found stopped. The previous
+	// daemon may have given them up for an entry that its disk could not store.
+	FoundStopped []string
 }
 
 // Recover allows for the decisions that the lost majority may have made, and that no survivor has seen.
@@ -103,7 +107,8 @@ func (s *State) recoverGroup(g *Group, r Recovery) {
 	g.Unproven = g.Owner != ""
 	if g.Owner != "" && r.Survives(g.Owner) {
 		sameBoot := r.Boot(g.Owner) == s.Node(g.Owner).Boot
-		if sameBoot && (s.Frozen(g) || g.SurvivesLeaseExpiry(s, g.Owner)) {
+		keptRunning := g.SurvivesLeaseExpiry(s, g.Owner) && !slices.Contains(r.FoundStopped, g.Spec.Name)
+		if sameBoot && (s.Frozen(g) || keptRunning) {
 			return // the group has kept running on the owner
 		}
 		g.Last = g.Owner

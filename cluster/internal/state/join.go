@@ -22,7 +22,7 @@ type JoinRecord struct {
 	AbandonedLineage string        `json:"z,omitempty"`  // this field and the following ones are set after a partition
 	Kept             []KeptGroup   `json:"a,omitempty"`
 	RanTwice         []string      `json:"ct,omitempty"` // groups that have run on both sides
-	Former           []Storage     `json:"db,omitempty"` // the database records of the abandoned lineage
+	Former           []Storage     `json:"db,omitempty"` // the storage records of the abandoned lineage
 	Dropped          []api.Notice  `json:"d,omitempty"`  // requests that are lost with that lineage
 }
 
@@ -95,8 +95,9 @@ func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 	ns.RunID = r.RunID
 	ns.Watchdog = r.Watchdog // if the node were lost before a later entry said so, its groups would never fail over
 
-	s.updateUnconfirmed(r)
 	s.keepGroups(index, r.Kept)
+	s.mergeNewestCopies(index, r)
+	s.updateUnconfirmed(r)
 	for _, name := range r.RanTwice {
 		// A group without an owner needs no mark, because the next owner runs the start hook anyway.
 		if g := s.Groups[name]; g != nil && g.Owner != "" {

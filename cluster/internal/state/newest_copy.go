@@ -226,6 +226,27 @@ func (s *State) presumePeerContinued(index uint64, node string) {
 	}
 }
 
+// mergeNewestCopies is called when a node joins, before the sole voter stops waiting for that node (AwaitedAfterBoot).
+// While the sole voter was off, an operator may have forced a group onto that node. Only the node's abandoned log then
+// says that the node has written alone. If each log names its own node, neither can tell which has written last.
+func (s *State) mergeNewestCopies(index uint64, join *JoinRecord) {
+	for _, g := range s.Groups {
+		if g.Owner == join.Node || !slices.Contains(s.AwaitedAfterBoot(g), join.Node) {
+			continue // the group may be running, and must be allowed to write
+		}
+		for r, n := range s.NewestCopies(g) {
+			former := FindStorage(join.Former, StorageOf(&g.Spec, *r))
+			if former == nil || !former.Newest.Holder.Is(join.Node) {
+				continue
+			}
+			n.presume(index, join.Node)
+			if g.Owner != "" {
+				g.release(index)
+			}
+		}
+	}
+}
+
 // presume records that a node may have written the storage without this log's knowledge.
 func (n *NewestCopy) presume(index uint64, node string) {
 	disputed := n.outdates(node)

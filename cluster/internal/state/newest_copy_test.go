@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"haven/cluster/api"
+	"haven/config"
 )
 
 // writtenAloneBy records that only the node has the newest data of the first storage.
@@ -87,6 +88,22 @@ func TestCopiesAfterBootingAlone(t *testing.T) {
 		{"a peer that has shut down has not written", steps(shutDown("n2"), bootedAlone("n1")), "n1 n2"},
 		{"a peer without a copy has not written", steps(withNodes("n1", "n3"), bootedAlone("n1")), "n1 n3"},
 		{"a node with a borrowed vote has no peer", bootedAlone("n3"), "n1 n2"},
+	})
+}
+
+func TestCopiesAfterAwaitedNodeJoins(t *testing.T) {
+	bringsRecordOf := func(holder string) step {
+		return func(f *fixture) {
+			rejoined("n2", Storage{StorageID: f.Storage[0].StorageID, Newest: newestOn(1, holder)})(f)
+		}
+	}
+	given := steps(idle(2, volume("r0")), requiring(config.RequiresQuorum), shutDown("n2"), bootedAlone("n1"))
+	verify(t, given, upToDate, []rule[string]{
+		{"the node has written alone", bringsRecordOf("n2"), "n2"},
+		{"both have written alone", steps(writtenAloneBy("n1"), bringsRecordOf("n2")), ""},
+		{"the node has not written", bringsRecordOf(""), "n1 n2"},
+		{"the node has no record", joined("n2"), "n1 n2"},
+		{"the group has not waited", steps(requiring(config.RequiresNothing), bringsRecordOf("n2")), "n1 n2"},
 	})
 }
 
