@@ -145,14 +145,14 @@ func (v *volume) observe() {
 		}
 		return
 	}
-	g, _, configured := drbd.GroupOf(&v.w.file, v.name)
+	_, _, configured := drbd.GroupOf(&v.w.file, v.name)
 	for _, c := range v.copies {
 		switch {
 		case !configured:
 			v.audit.accepted = exemptRemoved
 		case c.n.falselyOffAt > 0 && c.isSplitFromPeer():
 			v.audit.accepted = exemptFalselyOff
-		case g.SplitBrain && c.primary && c.isSplitFromPeer():
+		case c.primary && c.isSplitFromPeer() && (c.acceptsSplitBrain() || c.peer.acceptsSplitBrain()):
 			v.audit.accepted = exemptSplitBrain
 		}
 		if c.primary && c.n.suspended && c.peer.primary {
@@ -163,6 +163,17 @@ func (v *volume) observe() {
 		}
 		c.audit.protected = c.audit.protected || c.hadTimeToReport()
 	}
+}
+
+// acceptsSplitBrain reports whether split_brain is accepted in the configuration that the copy's node has last used. The
+// operator's newest file may have been refused, or may not have reached the node.
+func (c *volumeCopy) acceptsSplitBrain() bool {
+	inForce, known := c.v.w.ops.configs[c.n.inForce]
+	if !known {
+		inForce = c.n.file
+	}
+	g, _, _ := drbd.GroupOf(&inForce, c.v.name)
+	return g.SplitBrain
 }
 
 // isSplitFromPeer reports whether both machines are on, and their daemons may not act as one cluster.
