@@ -732,7 +732,7 @@ func (r *rules) onOperationEnd(o *operation) {
 	r.justifyFencing(g, o.n, o.op.Action == api.Stop || o.outcome == api.Unfinished)
 	blocksGroup := o.op.Action == api.Stop && !o.cancelled || o.outcome == api.Unfinished
 	if blocksGroup && o.daemonAlive() {
-		r.recordFailedStop(g, o.n)
+		r.recordFailedStop(g, o)
 	}
 }
 
@@ -778,10 +778,11 @@ func (o *operation) failed() bool {
 // watchFailedStop makes a failed stop count for I9 once it has had five quiet seconds to
 // get into the log. Without a coordinator it cannot, and then a later probe may
 // rightly find that nothing is left.
-func (r *rules) watchFailedStop(g *groupState, n *node, f *failedStop) {
+func (r *rules) watchFailedStop(g *groupState, o *operation, f *failedStop) {
+	n := o.n
 	quiet := 5*time.Second + r.w.timing.Deadtime
 	r.w.after(quiet, func() {
-		stillFailed := g.failedStops[n] == f
+		stillFailed := g.failedStops[n] == f && !r.isCleanedRetry(o)
 		f.known = stillFailed && r.faultFreeFor(quiet) && n.upFor(quiet) && r.w.quorateStatus() != nil
 	})
 }

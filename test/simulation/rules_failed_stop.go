@@ -9,15 +9,26 @@ import (
 )
 
 // recordFailedStop records a stop that has failed, or an operation that cannot be killed. A failed retry is no news.
-func (r *rules) recordFailedStop(g *groupState, n *node) {
+func (r *rules) recordFailedStop(g *groupState, o *operation) {
+	n := o.n
 	if f := g.failedStops[n]; f != nil && f.known {
 		return
 	}
 	f := &failedStop{at: r.w.now}
 	f.owner, _ = n.ownerOf(g.name)
 	g.failedStops[n] = f
-	r.watchFailedStop(g, n, f)
+	r.watchFailedStop(g, o, f)
 	r.checkSingleOwner(g.name)
+}
+
+// isCleanedRetry reports whether an operation is the retry of a failed stop, and began before a cleanup of that failure
+// took effect. The retry may predate the operator's repair, so only the next stop can block the group again.
+func (r *rules) isCleanedRetry(o *operation) bool {
+	return slices.ContainsFunc(r.w.ops.requests, func(req *issuedRequest) bool {
+		clearsFailure := req.request.Group == o.op.Group && req.failed[o.n] != nil
+		overtakes := clearsFailure && req.answered && o.at <= req.at+req.took
+		return overtakes && (req.result.Code == api.CodeOK || r.w.isRequestStored(req.request.ID))
+	})
 }
 
 // onGivenUp handles the warning that a resource is left to the operator. It then no longer counts as a part of its
