@@ -122,7 +122,7 @@ func (f *fencer) decideFencing(node string) {
 	job := ns.Fencing
 	if job == nil {
 		reason, evenIfOnline := f.fenceReason(node)
-		if reason == "" || !f.fenceable(node) {
+		if reason == "" {
 			return
 		}
 		hasProposal := func(n string) bool { return c.isProposed(aboutNode(n)) }
@@ -130,7 +130,7 @@ func (f *fencer) decideFencing(node string) {
 			return // the pending entry may fence another node for the same cause
 		}
 		job = &state.FenceJob{Cause: reason, EvenIfOnline: evenIfOnline}
-	} else if !job.EvenIfOnline && node != c.Self && !c.isSilent(node) && f.resultOf(job) == nil {
+	} else if !job.EvenIfOnline && !c.isSilent(node) && f.resultOf(job) == nil {
 		// The executor kills the fence agent. If the device still cuts the power, the cluster handles an ordinary power
 		// loss.
 		c.proposeOnce(&state.CancelFenceRecord{
@@ -302,8 +302,8 @@ func (f *fencer) resultOf(job *state.FenceJob) *protocol.FenceReport {
 func (f *fencer) stillNeeded(node string, job *state.FenceJob) bool {
 	c := f.coordinator
 	if job.EvenIfOnline {
-		reason, evenIfOnline := f.fenceReason(node)
-		return reason != "" && evenIfOnline || f.resetsItself(node, job)
+		_, evenIfOnline := f.fenceReason(node)
+		return evenIfOnline || f.resetsItself(node, job)
 	}
 	if f.toFence[node] != "" {
 		return true
