@@ -7,8 +7,11 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"haven/test/mutants/operands/probe"
 )
 
 func TestNamesOfMutants(t *testing.T) {
@@ -98,6 +101,42 @@ func TestSearch(t *testing.T) {
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("with %d tries (-want +got):\n%s", tries, diff)
 		}
+	}
+}
+
+func TestOnlyTheMutantsOwnFailureIsACatch(t *testing.T) {
+	const ifMutated = `[ -z "$` + probe.RemoveVariable + `" ] || `
+	shell := func() (program, error) { return program{path: "sh"}, nil }
+	for _, c := range []struct {
+		name, script, command string
+		caught                bool
+	}{
+		{name: "a failure under the mutant", command: ifMutated + "exit 1", caught: true},
+		{name: "a unit test that has broken since its baseline", command: "exit 1"},
+		{name: "a script that has broken since its baseline", script: "story.txt", command: "exit 3"},
+		{name: "a failure that does not recur", command: "if mkdir once; then exit 1; fi"},
+		{name: "a timeout that does not recur", script: "story.txt", command: "if mkdir once; then while :; do :; done; fi"},
+		{name: "a process that is killed", command: ifMutated + "kill -9 $$"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			m := new(mutant)
+			fake := &test{name: "fake", build: shell, folder: t.TempDir(), args: []string{"-c", c.command}, script: c.script}
+			fake.Cost = time.Millisecond
+			s := newSearch([]*mutant{m}, []*test{fake}, 1)
+			if _, err := s.try(fake, m); s.isCaught(m) != c.caught {
+				t.Errorf("caught: got %v, want %v; the error is %v", s.isCaught(m), c.caught, err)
+			}
+		})
+	}
+}
+
+func TestSurvivorOfAPoolIsStillTriedAlone(t *testing.T) {
+	m := new(mutant)
+	story := &test{baseline: baseline{Cost: time.Second, Decisive: map[int]bool{m.id: true}, Trials: map[int]survival{m.id: inPool}}}
+	s := newSearch([]*mutant{m}, []*test{story}, 1)
+	s.loadTrials()
+	if s.mostPromising(m, nil) != story {
+		t.Error("the test is skipped, although another mutant may have hidden this one")
 	}
 }
 

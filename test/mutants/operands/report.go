@@ -54,12 +54,11 @@ func (s *search) evidence(m *mutant) string {
 	}
 	slices.SortFunc(tests, func(a, b *test) int { return cmp.Or(cmp.Compare(a.Watched, b.Watched), cmp.Compare(a.Cost, b.Cost)) })
 	var names []string
-	untried := 0
+	counts := map[survival]int{}
 	for _, t := range tests {
 		names = append(names, t.name)
-		if !s.survived[trial{m, t}] {
-			untried++
-		}
+		counts[s.survived[trial{m, t}]]++
 	}
-	return fmt.Sprintf("decisive in %d tests (%d not tried), such as %s", len(tests), untried, strings.Join(names[:min(4, len(names))], ", "))
+	return fmt.Sprintf("decisive in %d tests (%d not tried, %d only in a pool), such as %s",
+		len(tests), counts[untried], counts[inPool], strings.Join(names[:min(4, len(names))], ", "))
 }

@@ -9,6 +9,7 @@ import (
 	"path"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"haven/test/mutants/operands/probe"
@@ -32,15 +33,17 @@ type test struct {
 	args   []string
 	script string // the file, if the test is a script
 	baseline
+
+	hasPassed atomic.Bool // without a mutant, since this program has started
 }
 
 // baseline is what is known about a test, and is kept for the next run.
 type baseline struct {
-	Digest   string        // of the program and the script
-	Cost     time.Duration // processor time; zero until the test has passed
-	Watched  string        // probe.Exactly or probe.Roughly; empty while Decisive is unknown
-	Decisive map[int]bool  // by the number of the operand
-	Survived []int         // the operands that earlier searches have removed in vain
+	Digest   string           // of the program and the script
+	Cost     time.Duration    // processor time; zero until the test has passed
+	Watched  string           // probe.Exactly or probe.Roughly; empty while Decisive is unknown
+	Decisive map[int]bool     // by the number of the operand
+	Trials   map[int]survival // the operands that earlier searches have removed in vain
 }
 
 type result struct {
@@ -53,15 +56,19 @@ type result struct {
 // the mutants only idle processors, and there may be none for minutes.
 const limitScript = `ulimit -t %d; ulimit -d 4000000; exec "$@"`
 
-// run runs the test with a further environment variable.
-func (t *test) run(variable, value string) (result, error) {
+// timeLimit returns how much processor time a run of the test may use.
+func (t *test) timeLimit() time.Duration {
+	if t.Cost == 0 {
+		return 10 * time.Minute
+	}
+	return time.Second + 5*t.Cost
+}
+
+// run runs the test with a further environment variable, and a limit on its processor time.
+func (t *test) run(variable, value string, limit time.Duration) (result, error) {
 	program, err := t.build()
 	if err != nil {
 		return result{}, err
-	}
-	limit := 10 * time.Minute
-	if t.Cost > 0 {
-		limit = time.Second + 5*t.Cost
 	}
 	command := exec.Command("sh", append([]string{"-c", fmt.Sprintf(limitScript, limit/time.Second), "sh", program.path}, t.args...)...)
 	command.Dir = t.folder
@@ -73,6 +80,11 @@ func (t *test) run(variable, value string) (result, error) {
 	}
 	r := result{outcome: crashed, output: string(out), cost: time.Millisecond + state.UserTime() + state.SystemTime()}
 	switch state.ExitCode() {
+	case -1:
+		// The limit is rounded down to seconds, and the kernel only samples the time.
+		if r.cost < limit/4 {
+			return result{}, fmt.Errorf("%s was ended from outside, perhaps for lack of memory: %w", t.name, err)
+		}
 	case 0:
 		r.outcome = passed
 	case 1:
@@ -89,7 +101,26 @@ func (t *test) try(mutants ...*mutant) (result, error) {
 	for _, m := range mutants {
 		ids = append(ids, strconv.Itoa(m.id))
 	}
-	return t.run(probe.RemoveVariable, strings.Join(ids, " "))
+	return t.run(probe.RemoveVariable, strings.Join(ids, " "), t.timeLimit())
+}
+
+// confirm reports whether a mutant is the cause of a failure of the test. It returns a brokenError if the test also fails
+// without the mutant. The saved baseline does not rule that out, because its digest omits the files that a unit test reads.
+func (t *test) confirm(m *mutant, failure outcome) (bool, error) {
+	// The verdict of a simulation does not depend on the machine. A crash or the failure of a unit test may do so.
+	deterministic := t.script != "" && failure != crashed
+	if deterministic && t.hasPassed.Load() {
+		return true, nil
+	}
+	cost, err := t.runUnmutated()
+	if err != nil {
+		return false, err
+	}
+	again, err := t.run(probe.RemoveVariable, strconv.Itoa(m.id), 3*time.Second+15*cost)
+	if err != nil {
+		return false, err
+	}
+	return again.outcome != passed, nil
 }
 
 // brokenError reports a test that fails without a mutant, and would thus seem to catch all of them.
@@ -97,29 +128,39 @@ type brokenError struct{ test string }
 
 func (e brokenError) Error() string { return e.test + " fails without a mutant" }
 
-// checkPasses returns a brokenError if the test fails without a mutant.
-func (t *test) checkPasses() error {
+// runUnmutated returns the processor time of the test without a mutant, or a brokenError.
+func (t *test) runUnmutated() (time.Duration, error) {
+	r, err := t.try()
+	if err != nil {
+		return 0, err
+	}
+	if r.outcome != passed {
+		return 0, brokenError{t.name}
+	}
+	t.hasPassed.Store(true)
+	return r.cost, nil
+}
+
+// measure finds the cost of the test, unless the cost is known. It returns a brokenError if the test fails.
+func (t *test) measure() error {
 	if err := t.loadBaseline(); err != nil || t.Cost > 0 {
 		return err
 	}
-	r, err := t.try()
+	cost, err := t.runUnmutated()
 	if err != nil {
 		return err
 	}
-	if r.outcome != passed {
-		return brokenError{t.name}
-	}
-	t.Cost = r.cost
+	t.Cost = cost
 	return t.saveBaseline()
 }
 
-// watch is like checkPasses, and also finds the operands that are decisive in the test.
+// watch is like measure, and also finds the operands that are decisive in the test.
 func (t *test) watch() error {
 	if err := t.loadBaseline(); err != nil || t.Watched != "" {
 		return err
 	}
 	for _, mode := range []string{probe.Exactly, probe.Roughly} {
-		r, err := t.run(probe.WatchVariable, mode)
+		r, err := t.run(probe.WatchVariable, mode, t.timeLimit())
 		if err != nil {
 			return err
 		}

@@ -23,7 +23,7 @@ type search struct {
 
 	mu       sync.Mutex
 	caught   map[*mutant]catch
-	survived map[trial]bool
+	survived map[trial]survival
 	pool     map[*mutant]int // see tryTogether
 }
 
@@ -37,13 +37,22 @@ type trial struct {
 	test   *test
 }
 
+// survival says how well it is known that a mutant survives a test.
+type survival int
+
+const (
+	untried survival = iota
+	inPool           // another mutant of the pool may have hidden this one
+	alone
+)
+
 func newSearch(mutants []*mutant, tests []*test, workers int) *search {
 	return &search{
 		mutants:  mutants,
 		tests:    tests,
 		workers:  workers,
 		caught:   map[*mutant]catch{},
-		survived: map[trial]bool{},
+		survived: map[trial]survival{},
 		pool:     map[*mutant]int{},
 	}
 }
@@ -80,11 +89,25 @@ func (s *search) try(t *test, mutants ...*mutant) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	if r.outcome != passed && len(mutants) == 1 {
+		confirmed, err := t.confirm(mutants[0], r.outcome)
+		if err != nil {
+			return false, err
+		}
+		if !confirmed {
+			log.Printf("%s has failed only once, which does not count, under %s", t.name, mutants[0].name())
+			r.outcome = passed
+		}
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.outcome == passed {
+		how := inPool
+		if len(mutants) == 1 {
+			how = alone
+		}
 		for _, m := range mutants {
-			s.survived[trial{m, t}] = true
+			s.survived[trial{m, t}] = how
 		}
 	} else if len(mutants) == 1 {
 		s.caught[mutants[0]] = catch{t, r.outcome}
@@ -108,7 +131,7 @@ func (s *search) tryRecorded(record list, orphans []string) error {
 	}
 	return each(s, s.tests, func(t *test) error {
 		for _, m := range slices.DeleteFunc(byTest[t.name], s.isCaught) {
-			if err := t.checkPasses(); err != nil {
+			if err := t.measure(); err != nil {
 				return err
 			}
 			if _, err := s.try(t, m); err != nil {
@@ -156,8 +179,8 @@ func (s *search) explore(mutants []*mutant, tries int) error {
 func (s *search) loadTrials() {
 	for _, t := range s.tests {
 		for _, m := range s.mutants {
-			if slices.Contains(t.Survived, m.id) {
-				s.survived[trial{m, t}] = true
+			if how := t.Trials[m.id]; how > s.survived[trial{m, t}] {
+				s.survived[trial{m, t}] = how
 			}
 		}
 	}
@@ -165,13 +188,15 @@ func (s *search) loadTrials() {
 
 // saveTrials lets the next search continue where this one has ended.
 func (s *search) saveTrials() error {
-	for tried := range s.survived {
-		if t := tried.test; !slices.Contains(t.Survived, tried.mutant.id) {
-			t.Survived = append(t.Survived, tried.mutant.id)
+	for tried, how := range s.survived {
+		t := tried.test
+		if t.Trials == nil {
+			t.Trials = map[int]survival{}
 		}
+		t.Trials[tried.mutant.id] = how
 	}
 	for _, t := range s.tests {
-		if len(t.Survived) == 0 {
+		if len(t.Trials) == 0 {
 			continue
 		}
 		if err := t.saveBaseline(); err != nil {
@@ -206,9 +231,9 @@ func (s *search) decisiveTests(m *mutant) []*test {
 	return slices.DeleteFunc(slices.Clone(s.tests), func(t *test) bool { return !t.Decisive[m.id] })
 }
 
-// isOpen reports whether trying the mutant against the test could still tell anything. The caller holds s.mu.
-func (s *search) isOpen(m *mutant, t *test) bool {
-	return s.caught[m].test == nil && t.Decisive[m.id] && !s.survived[trial{m, t}]
+// isOpen reports whether trying the mutant against the test in this way could still tell anything. The caller holds s.mu.
+func (s *search) isOpen(m *mutant, t *test, how survival) bool {
+	return s.caught[m].test == nil && t.Decisive[m.id] && s.survived[trial{m, t}] < how
 }
 
 // mostPromising returns the test to try next for a mutant, or nil.
@@ -218,7 +243,7 @@ func (s *search) mostPromising(m *mutant, focus map[subject]float64) *test {
 	var best *test
 	bestScore := 0.0
 	for _, t := range s.tests {
-		if !s.isOpen(m, t) {
+		if !s.isOpen(m, t, alone) {
 			continue
 		}
 		promise := 1e-5 + focus[subject{t, m.file, m.function}] + focus[subject{t, m.file, ""}]/10
@@ -259,7 +284,7 @@ func (s *search) nextPool(t *test, mutants []*mutant) []*mutant {
 	defer s.mu.Unlock()
 	var pool []*mutant
 	for _, m := range mutants {
-		if s.isOpen(m, t) && (len(pool) == 0 || s.pool[m] == s.pool[pool[0]]) {
+		if s.isOpen(m, t, inPool) && (len(pool) == 0 || s.pool[m] == s.pool[pool[0]]) {
 			pool = append(pool, m)
 		}
 	}
