@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"haven/agents"
 	"haven/config"
@@ -88,14 +89,14 @@ func TestHandlerObstacles(t *testing.T) {
 			"drbdsetup secondary 0": h.becomes("proc/secondary"),
 		})
 		h.record("proc/waiting")
-		if report := a.Start(t.Context(), h.call()); report.Outcome != agents.Failed || !strings.Contains(report.Cause, want) {
+		if report, _ := h.operate(a.Start, time.Minute); report.Outcome != agents.Failed || !strings.Contains(report.Cause, want) {
 			t.Errorf("%s: the start without the peer: %+v", want, report)
 		}
 		h.record("proc/connected")
 		if report := a.Monitor(t.Context(), h.call()); report.Outcome != agents.Running {
 			t.Errorf("%s: the owner's monitor: %+v", want, report)
 		}
-		if report := a.Stop(t.Context(), h.call()); report.Outcome != agents.Stopped {
+		if report, _ := h.operate(a.Stop, time.Minute); report.Outcome != agents.Stopped {
 			t.Errorf("%s: the owner's stop: %+v", want, report)
 		}
 	}

@@ -240,11 +240,13 @@ func marksForFencing(decide change) func(*fixture) bool {
 	}
 }
 
-// idleObserver ignores the events of an election. No other event is expected.
+// idleObserver ignores the events of an election and of a fence race. No other event is expected.
 type idleObserver struct{ consensus.Observer }
 
 func (idleObserver) Won()     {}
 func (idleObserver) Applied() {}
+
+func (idleObserver) FenceAttempt(string) *consensus.FenceAttempt { return nil }
 
 // fakeNode is the coordinator's own node.
 type fakeNode struct {

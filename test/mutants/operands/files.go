@@ -6,6 +6,7 @@ var targets = []struct {
 	folder string
 	files  []string
 }{
+	{"agents/drbd", []string{"promote"}},
 	{"cluster/replication", []string{"compare", "election", "replication", "set"}},
 	{"cluster/internal/state", []string{
 		"database", "fencing", "forced_move", "fork", "grant", "group", "join", "newest_copy", "ownership", "promotion",
@@ -13,12 +14,16 @@ var targets = []struct {
 	}},
 	{"cluster/internal/database", []string{"adoption", "forced_promotion", "promotion", "restore", "switchover", "synchronous"}},
 	{"cluster/internal/consensus", []string{
-		"confirm_fenced", "elections", "fence_race", "following", "leadership", "lease_extension", "recovery", "two_node",
+		"confirm_fenced", "elections", "fence_race", "following", "leadership", "lease_extension", "messages", "recovery", "two_node",
+		"witness",
 	}},
+	{"cluster/internal/splitbrain", []string{"split_brain"}},
 	{"cluster/internal/local", []string{
 		"claims", "copy_state", "database", "displacement", "group_phase", "heartbeat", "holdings", "lease", "present", "self_fencing",
+		"watchdog",
 	}},
 	{"cluster/internal/coordinator", []string{
-		"admission", "database", "decide", "forced_move", "grant", "heartbeat", "presence", "quorum", "replicated_storage", "self_fencing",
+		"admission", "database", "decide", "fencing", "forced_move", "grant", "heartbeat", "presence", "quorum", "replicated_storage",
+		"self_fencing",
 	}},
 }

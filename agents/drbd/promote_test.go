@@ -1,0 +1,151 @@
+package drbd
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"haven/agents"
+	"haven/internal/process"
+)
+
+// pairStatus returns the status of a Secondary with one volume and one peer.
+func pairStatus(disk, connection string, peer PeerVolume) *Status {
+	return &Status{Volumes: []Disk{{State: disk}}, Peers: []Peer{{Connection: connection, Volumes: []PeerVolume{peer}}}}
+}
+
+func TestDecidePromotion(t *testing.T) {
+	resync := func(disk, replication string, sync Sync) *Status {
+		sync.Speed = 1000
+		return pairStatus(disk, "Connected", PeerVolume{Replication: replication, Sync: &sync})
+	}
+	connected := func(disk, peer string) *Status { return pairStatus(disk, "Connected", PeerVolume{Disk: peer}) }
+	for _, c := range []struct {
+		name     string
+		status   *Status
+		want     PromoteDecision
+		headline string // contains this
+	}{
+		{"a connected copy does not wait", connected(UpToDate, UpToDate), PromoteNow, ""},
+		{"the source of a resync does not wait", resync(Consistent, "SyncSource", Sync{}), PromoteNow, ""},
+		{"a target that is already up to date does not wait", resync(UpToDate, "SyncTarget", Sync{}), PromoteNow, ""},
+		{"a short resync is awaited", resync(Inconsistent, "SyncTarget", Sync{Left: time.Second}), PromoteLater, "resyncing"},
+		{"a stalled resync is not awaited", resync(Inconsistent, "SyncTarget", Sync{Left: time.Second, Stalled: true}), PromoteNever, "resyncing"},
+		{"a paused resync is not awaited", resync(Inconsistent, "PausedSyncT", Sync{Left: time.Second}), PromoteNever, "resyncing"},
+		{"a resync without an estimate is not awaited", resync(Inconsistent, "SyncTarget", Sync{}), PromoteNever, "resyncing"},
+		{"a disk that is attaching is awaited", connected("Attaching", UpToDate), PromoteLater, "Attaching"},
+		{"a disk that is negotiating is awaited", connected("Negotiating", UpToDate), PromoteLater, "Negotiating"},
+		{"a missing disk is not taken for a new volume", connected(Diskless, Inconsistent), PromoteNever, "no disk"},
+		{"a peer without a disk may have good data", connected(Inconsistent, Diskless), PromoteNever, "partly old"},
+		{"a disconnected peer may have good data", pairStatus(Inconsistent, StandAlone, PeerVolume{Disk: Inconsistent}), PromoteNever, "partly old"},
+	} {
+		got, reason := c.status.DecidePromotion(0, time.Minute, false, time.Second)
+		if got != c.want || !strings.Contains(reason.Headline, c.headline) {
+			t.Errorf("%s: got %v and %q, want %v and %q", c.name, got, reason.Headline, c.want, c.headline)
+		}
+	}
+}
+
+func TestWhichRefusalsBlameTheHandler(t *testing.T) {
+	h := newHost(t, "proc/waiting")
+	h.put("/etc/drbd.conf", good, 0o644)
+	h.put(helperParameter, "/bin/true\n", 0o644)
+	for _, c := range []struct {
+		refusal, disk string
+		blamed        bool
+	}{
+		{"(-2) Need access to UpToDate data", Consistent, true},
+		{"(-2) Need access to UpToDate data", UpToDate, false},
+		{"(-1) Multiple primaries not allowed by config", Consistent, false},
+	} {
+		s := &Status{Resource: "r0", Volumes: []Disk{{State: c.disk}}}
+		if err := h.kernel().explainRefusal(t.Context(), errors.New(c.refusal), s); (err != nil) != c.blamed {
+			t.Errorf("%s with a disk that is %s: got %v", c.refusal, c.disk, err)
+		}
+	}
+}
+
+// roleAttempt is the effect of one call of drbdsetup.
+type roleAttempt struct {
+	takes     time.Duration
+	recording string // /proc/drbd afterwards, if it changes
+	garbles   bool   // /proc/drbd cannot be read afterwards
+	refusal   string
+}
+
+// playAttempts answers each command with the next attempt, and repeats the last one.
+func (h *host) playAttempts(attempts []roleAttempt) {
+	h.do = func(string) process.Output {
+		next := attempts[min(len(h.asks), len(attempts)-1)]
+		time.Sleep(next.takes)
+		if next.recording != "" {
+			h.record(next.recording)
+		}
+		if next.garbles {
+			h.put("/proc/drbd", "garbled", 0o644)
+		}
+		if next.refusal != "" {
+			return refuses(11, next.refusal)()
+		}
+		return process.Output{}
+	}
+}
+
+func TestAttemptsToPromote(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		attempts []roleAttempt
+		want     agents.Outcome
+		reason   string // contains this
+	}{
+		{"the role counts although the command has failed", []roleAttempt{{recording: "proc/connected", refusal: "error"}}, agents.Running, ""},
+		{"a success without an effect is repeated", []roleAttempt{{}, {recording: "proc/connected"}}, agents.Running, ""},
+		{"a success must be verified", []roleAttempt{{garbles: true}}, agents.Failed, "/proc/drbd"},
+		{"a resource that goes down is given up", []roleAttempt{{recording: "proc/down"}}, agents.Failed, "r0 is down"},
+		{"another Primary is named", []roleAttempt{{refusal: "(-1)"}}, agents.Failed, "n2 is Primary"},
+		{"a first attempt that times out is the reason", []roleAttempt{{takes: time.Hour, refusal: "killed"}}, agents.Failed, "killed"},
+	} {
+		h := newHost(t, "proc/secondary")
+		h.playAttempts(c.attempts)
+		if r, _ := h.operate(h.agent().Start, 5*time.Second); r.Outcome != c.want || !strings.Contains(r.Reason, c.reason) {
+			t.Errorf("%s: got %s: %s", c.name, r.Outcome, r.Reason)
+		}
+	}
+}
+
+func TestReasonOfAFailedDemotion(t *testing.T) {
+	timeout := roleAttempt{takes: time.Hour, refusal: "killed"}
+	for _, c := range []struct {
+		name     string
+		attempts []roleAttempt
+		reason   string // contains this
+	}{
+		{"the newest refusal", []roleAttempt{{refusal: "older"}, {refusal: "newer"}}, "newer"},
+		{"a refusal rather than a timeout", []roleAttempt{{refusal: "busy"}, timeout}, "busy"},
+		{"a timeout if there is no refusal", []roleAttempt{timeout}, "killed"},
+		{"an unreadable status", []roleAttempt{{garbles: true}}, "/proc/drbd"},
+	} {
+		h := newHost(t, "proc/connected")
+		h.playAttempts(c.attempts)
+		if r, _ := h.operate(h.agent().Stop, 5*time.Second); r.Outcome != agents.Failed || !strings.Contains(r.Reason, c.reason) {
+			t.Errorf("%s: got %s: %s", c.name, r.Outcome, r.Reason)
+		}
+	}
+}
+
+func TestSecondaryIsNotDemoted(t *testing.T) {
+	h := newHost(t, "proc/secondary") // any command is an error
+	if err := demote(t.Context(), h.kernel(), Status{Resource: "r0", Role: "Secondary"}); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestCanceledOperationIsNotRetried(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 24*time.Hour)
+	cancel()
+	if waitForRetry(ctx, time.Hour) {
+		t.Error("the operation is retried")
+	}
+}
