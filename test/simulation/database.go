@@ -43,6 +43,9 @@ type server struct {
 	// standalone means that it has taken writes before Haven, and has not replicated or been promoted since.
 	standalone bool
 	keptAside  int // how often it has set data aside
+	// mustKeep holds writes that no rewind may take from this server: its own from before Haven, or acknowledged ones
+	// that the forced promotion of another replica has given up.
+	mustKeep history
 
 	running bool
 	readyAt time.Duration // until then it is starting
@@ -439,6 +442,7 @@ func (s *server) writeAsClone(writes string) error {
 		s.history.write(-1 - s.n.id)
 	}
 	s.standalone = true
+	s.mustKeep = slices.Clone(s.history)
 	return err
 }
 

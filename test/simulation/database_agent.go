@@ -25,7 +25,8 @@ type databaseAgent struct {
 	reportDue bool // send a report even if nothing has changed
 	reported  replication.Report
 
-	start promotionOrder // the newest
+	start       promotionOrder      // the newest
+	lastPrimary replication.Machine // according to the newest election
 }
 
 // promotionOrder is what a start knew when it began. It may end much later, if its machine is suspended.
@@ -56,6 +57,9 @@ func (n *node) replicate(e protocol.Replicate) {
 	a.group = e.Group
 	if n.w.opts.Notes != nil {
 		n.w.opts.Notes(fmt.Sprintf("%8.3f   %s has the task %+v for %s", n.w.now.Seconds(), n.name, e.Task, e.Group))
+	}
+	if e.Task.Duty == replication.Detach {
+		a.lastPrimary = e.Task.Primary
 	}
 	a.task = e.Task
 	a.mode = e.Resource.Replication
@@ -180,7 +184,7 @@ func (s *server) follow(n *node, keepData bool) {
 	if s.identity != primary.identity || !available || s.canFollow(primary) || keepData {
 		return
 	}
-	s.db.checkRewound(s)
+	s.db.checkRewound(s, primary)
 	s.source = nil
 	s.startJob(replication.RoleRewind, primary, func() {
 		s.db.w.tracef("%s rewinds %s by %d writes", s.n.name, s.db.group, primary.history.countMissing(s.history))

@@ -51,7 +51,8 @@ import (
 //	I25 a group starts only while those that it runs after run, and stops before they are stopped on purpose
 //	I26 a database loses no write that was acknowledged synchronously, and none at all in a planned move; a synchronous
 //	    primary acknowledges nothing new once the next one is promoted; at rest each server replicates, or names a remedy.
-//	    Only an operator can accept a loss: by a forced move, boot_alone, or a node that is confirmed to be off
+//	    Only an operator can accept a loss: by a forced move, boot_alone, or a node that is confirmed to be off.
+//	    No replica is rewound that has writes from before Haven, or writes that a restore or a forced move has given up
 //	I27 no node serves replicated storage without a write that was acknowledged; rules_volume.go has the exemptions.
 //	    Here and in I26, a forced move loses no write that was acknowledged after the request
 //	I28 a lease ends one grace after a send time that was confirmed, and then the node stops its groups, unless

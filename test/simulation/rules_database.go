@@ -56,9 +56,31 @@ func (r *writeRules) hasUndoneWrites(s *server) bool {
 }
 
 // checkRewound checks that a rewind does not destroy the last copy of acknowledged writes.
-func (db *database) checkRewound(s *server) {
-	if db.writes.hasUndoneWrites(s) {
+func (db *database) checkRewound(s, primary *server) {
+	kept := s.history.commonPrefix(s.mustKeep)
+	remaining := s.history.commonPrefix(primary.history)
+	switch {
+	case db.writes.hasUndoneWrites(s):
 		db.w.violate("I26", "%s rewinds its server of %s, which has acknowledged writes that a restore has undone", s.n.name, db.group)
+	case kept > remaining:
+		db.w.violate("I26", "%s rewinds its server of %s, which has %d acknowledged writes from before a forced move or from before Haven",
+			s.n.name, db.group, kept-remaining)
+	}
+}
+
+// recordWritesToKeep notes which servers must keep the acknowledged writes that a forced promotion gives up. A former
+// primary may be rewound. So may a node of another lineage, because the log must assume that it has had a primary.
+func (db *database) recordWritesToKeep(promoted *server) {
+	acknowledged := db.writes.acknowledged
+	for _, s := range db.servers {
+		wasPrimary := s == db.writes.primary || promoted.agent.lastPrimary.Is(s.n.name)
+		hasMore := s.history.commonPrefix(acknowledged) > promoted.history.commonPrefix(acknowledged)
+		switch {
+		case wasPrimary:
+			s.mustKeep = nil
+		case promoted.agent.task.Forced && hasMore && s.n.lineage() == promoted.n.lineage():
+			s.mustKeep = slices.Clone(acknowledged)
+		}
 	}
 }
 
@@ -97,6 +119,7 @@ func (db *database) checkPromoted(s *server, foreign bool) {
 	if missing > 0 {
 		w.tracef("%s loses %d acknowledged writes", db.group, missing)
 	}
+	db.recordWritesToKeep(s)
 	r.acknowledged.setPrefix(r.acknowledged, has)
 	r.lost += missing
 	r.promised = min(r.promised, has)
