@@ -60,7 +60,9 @@ func (ln *Node) assignTask(lg *localGroup, g *state.Group, res config.Resource) 
 	db := lg.database
 	task, entry := ln.taskOf(lg, g, res)
 	primaryRuns := lg.databaseResource().phase == resourceRunning
-	if task.Duty != replication.Lead || task.MayBeRestored || primaryRuns {
+	// A daemon that was down learns of the end of the maintenance before it has joined, and so before it has any duty.
+	hasOtherDuty := ln.hasJoined() && task.Duty != replication.Lead
+	if hasOtherDuty || task.MayBeRestored || primaryRuns {
 		db.maintenanceEnded = false
 	}
 	task.Index = db.task.Index // the comparison below must ignore Index

@@ -193,6 +193,18 @@ func (d *Database) clearInSync(index uint64) {
 	}
 }
 
+// markUnverified protects the data of a node that has been added to the database's group. The node may have writes of
+// its own, or may have missed a restore or a forced move.
+func (d *Database) markUnverified(index uint64, node string) {
+	if d.Primary.IsZero() || d.Primary.Is(node) {
+		return // the data of no other server counts yet
+	}
+	d.Index = index
+	if !slices.Contains(d.Unverified, node) {
+		d.Unverified = append(slices.Clip(d.Unverified), node)
+	}
+}
+
 // markLost records that a node's copy is gone. Another machine may get the node's name.
 func (d *Database) markLost(index uint64, node string) {
 	if slices.Contains(d.InSync, node) {

@@ -136,19 +136,19 @@ func (s *State) promote(at entryInfo, g *Group, r *GrantRecord) {
 }
 
 // unverifiedAfter returns Database.Unverified for the promotion of a node.
-func (d *Database) unverifiedAfter(g *Group, node string, forced bool) []string {
-	switch {
-	case d.Primary.IsZero():
+func (d *Database) unverifiedAfter(g *Group, node string, forced bool) (unverified []string) {
+	if d.Primary.IsZero() {
 		return g.OtherNodes(node) // a cloned machine has the same identity, but may have other writes
-	case d.Primary.Is(node) && forced && len(d.MayHaveDiverged) == 0:
-		return g.OtherNodes(node) // the last primary needs force only if it has lost data
-	case forced && len(d.MayHaveDiverged) == 0 && len(g.Spec.Nodes) > 2:
-		// A replica that is ahead of the chosen one may have the only surviving copy of acknowledged writes.
-		return slices.DeleteFunc(g.OtherNodes(node), d.Primary.Is)
-	case slices.Contains(d.Unverified, node):
-		return nil // the restore has been discarded
 	}
-	return d.Unverified
+	for _, other := range g.OtherNodes(node) {
+		// A forced move gives up the writes of former primaries. But a replica that is ahead of the chosen server may
+		// have the only surviving copy of acknowledged writes.
+		mayHaveBeenPrimary := d.Primary.Is(other) || slices.Contains(d.MayHaveDiverged, replication.On(other))
+		if slices.Contains(d.Unverified, other) || forced && !mayHaveBeenPrimary {
+			unverified = append(unverified, other)
+		}
+	}
+	return unverified
 }
 
 // OtherNodes returns the group's nodes except one, sorted.

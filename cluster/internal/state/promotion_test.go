@@ -72,11 +72,16 @@ func TestUnverifiedAfterPromotion(t *testing.T) {
 		{"the same holds if the last primary is elected again", promoted("n1"), ""},
 		{"force protects a replica that may be ahead", promotedByForce("n3"), "n2"},
 		{"force on the last primary protects all replicas", promotedByForce("n1"), "n2 n3"},
-		{"the promotion of an unverified node discards the restore", steps(restored, promoted("n2")), ""},
+		{"the promotion of an unverified node leaves the other one protected", steps(restored, promoted("n2")), "n3"},
 		{"force on an unverified node protects the other replica too", steps(restored, promotedByForce("n2")), "n3"},
-		{"force on the last primary discards diverged writes", steps(presumedOn("n3"), promotedByForce("n1")), ""},
+		{"force on the last primary discards diverged writes", steps(presumedOn("n3"), promotedByForce("n1")), "n2"},
 		{"force on a replica discards diverged writes", steps(presumedOn("n3"), promotedByForce("n2")), ""},
-		{"a pair has no other replica to protect", steps(withNodes("n1", "n2"), copyLost("n1"), promotedByForce("n2")), ""},
+		{"a pair has no other replica to protect", steps(withNodes("n1", "n2"), promotedByForce("n2")), ""},
+		{"force protects a replica after the primary has left the group", steps(withNodes("n2", "n3"), promotedByForce("n2")), "n3"},
+		{"force protects a new machine with the primary's name", steps(copyLost("n1"), promotedByForce("n2")), "n1 n3"},
+		{"an added node is protected", steps(withNodes("n1", "n2"), withNodes("n1", "n2", "n3")), "n3"},
+		{"an added node is listed once", steps(restored, withNodes("n1", "n2"), withNodes("n1", "n2", "n3")), "n2 n3"},
+		{"the last primary needs no protection when it is added again", steps(withNodes("n2", "n3"), withNodes("n1", "n2", "n3")), ""},
 	})
 }
 

@@ -233,6 +233,11 @@ func (st *Storage) redefine(index uint64, c configuredStorage) {
 	if st.Replication == config.Asynchronous && c.resource.Replication != config.Asynchronous {
 		d.clearInSync(index) // asynchronous replicas count as in sync without having every write
 	}
+	for _, node := range c.Nodes {
+		if !slices.Contains(st.Nodes, node) {
+			d.markUnverified(index, node)
+		}
+	}
 	st.StorageID = c.StorageID
 	st.Replication = c.resource.Replication
 }

@@ -129,7 +129,6 @@ func TestDatabaseFollowsItsServers(t *testing.T) {
 	}{
 		{"group renamed", edits{{pairGroup("shop", pg)}}, "n2", true},
 		{"group split", edits{{pairGroup("db", serviceAddress), pairGroup("shop", pg)}}, "n2", true},
-		{"node added", edits{{onNodes(pairGroup("shop", pg), "n1", "n2", "n3")}}, "n2", true},
 		{"replica removed", edits{{onNodes(pairGroup("shop", pg), "n2", "n3")}}, "n2", false},
 		{"removed and added again", edits{{}, {pairGroup("shop", pg)}}, "n2", false},
 		{"unit and group renamed", edits{{pairGroup("shop", databaseUnit("pg16"), serviceAddress)}}, "n2", false},
@@ -151,6 +150,22 @@ func TestDatabaseFollowsItsServers(t *testing.T) {
 				t.Errorf("the record has changed to %+v", d)
 			}
 		})
+	}
+}
+
+func TestAddedNodeIsUnverified(t *testing.T) {
+	pair := pairGroup("db", databaseUnit("pg"))
+	s := New(*clusterOf(pair), "a", "lineage")
+	if d := s.Storage[0].Database; len(d.Unverified) > 0 {
+		t.Errorf("a new database has the record %+v", d)
+	}
+	s.Storage[0].Database = Database{Index: 2, Primary: replication.On("n2"), Set: inSync("n1")}
+	s = reconfigure(s, onNodes(pairGroup("shop", databaseUnit("pg")), "n1", "n2", "n3"))
+
+	// The new index keeps a record that is in flight from replacing Unverified.
+	want := Database{Index: 10, Primary: replication.On("n2"), Set: inSync("n1"), Unverified: []string{"n3"}}
+	if got := *s.DatabaseOf(s.Groups["shop"]); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
