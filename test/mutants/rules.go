@@ -50,8 +50,8 @@ var mutants = []mutant{
 		seed:   55,
 		breaks: "I11",
 		script: "attack-09-maintenance", file: "internal/coordinator/grant.go",
-		old:  "ns := c.log.State.Node(node); c.log.State.Frozen(g) || ns.Maintenance || ns.ThawIndex > 0 {",
-		new:  "c.log.State.Nodes[node] == nil {",
+		old:  "if c.mayBeInMaintenance(g, node) {",
+		new:  "if false {",
 		also: []edit{{"internal/coordinator/decide.go", "if c.log.State.Frozen(g) {", "if false {"}},
 	},
 	{
@@ -59,8 +59,8 @@ var mutants = []mutant{
 		seed:   55,
 		breaks: "I32",
 		script: "attack-grant-after-maintenance", file: "internal/coordinator/grant.go",
-		old: "ns.Maintenance || ns.ThawIndex > 0 {",
-		new: "ns.Maintenance {",
+		old: "ns.Maintenance || ns.ThawIndex > 0",
+		new: "ns.Maintenance",
 	},
 
 	// The exception is storage that fences itself. Its addresses still wait for that proof.

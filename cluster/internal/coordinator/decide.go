@@ -173,7 +173,7 @@ func (c *Coordinator) decideStopped(name string, g *state.Group) {
 	if c.isProposed(aboutGroup(name)) {
 		return
 	}
-	for _, n := range g.MayRunOnNodes {
+	for _, n := range g.RecordedHosts() {
 		if ok, confirmed := c.knownStopped(name, g, n, config.RequiresFencing); ok && confirmed {
 			c.proposeOnce(&state.StoppedRecord{Group: name, Node: n, Prev: g.Index})
 		}

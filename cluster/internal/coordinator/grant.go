@@ -137,10 +137,10 @@ func (c *Coordinator) failoverReason(node string) string {
 }
 
 // possibleHosts returns the nodes that could be running a group: the configured nodes, previous owners that have not
-// reported a stop, and any other node that reports on the group.
+// reported a stop, nodes on which the group was found running, and any other node that reports on the group.
 func (c *Coordinator) possibleHosts(name string, g *state.Group) []string {
 	nodes := slices.Clone(g.Spec.Nodes)
-	for _, n := range g.MayRunOnNodes {
+	for _, n := range g.RecordedHosts() {
 		if !slices.Contains(nodes, n) {
 			nodes = append(nodes, n)
 		}
@@ -163,7 +163,7 @@ func (c *Coordinator) possibleHosts(name string, g *state.Group) []string {
 //	(b) the node is out, having left with everything stopped or been fenced in
 //	    its last known boot;
 //	(c) requires = "quorum": the node's lease has surely expired, and the resources must be gone;
-//	(d) requires = "nothing": the node has been silent for deadtime.
+//	(d) requires = "nothing": the node has been silent for deadtime, or isLaggingStandby holds.
 func (c *Coordinator) knownStopped(name string, g *state.Group, node string, requires config.Requires) (ok, confirmed bool) {
 	if c.isOut(node) {
 		return true, true
@@ -171,6 +171,9 @@ func (c *Coordinator) knownStopped(name string, g *state.Group, node string, req
 	p := c.peers[node]
 	if p != nil && !c.isSilent(node) {
 		if r, known := p.report[name]; known && !p.contact.IsZero() && !c.isReplaced(node) {
+			if requires == config.RequiresNothing && c.isLaggingStandby(g, node) {
+				return true, false
+			}
 			// A stop that the owner reports does not count, because the owner may be about to start the group.
 			return p.Probed && r.State == api.GroupStopped && r.Index >= g.Index && node != g.Owner, true
 		}
@@ -179,7 +182,7 @@ func (c *Coordinator) knownStopped(name string, g *state.Group, node string, req
 		return false, false
 	}
 
-	if ns := c.log.State.Node(node); c.log.State.Frozen(g) || ns.Maintenance || ns.ThawIndex > 0 {
+	if c.mayBeInMaintenance(g, node) {
 		return false, false // silence never counts during maintenance
 	}
 	if g.Adoption.FoundOn(node) {
@@ -192,6 +195,23 @@ func (c *Coordinator) knownStopped(name string, g *state.Group, node string, req
 		return c.surelyExpired(node, g), false
 	}
 	return false, false
+}
+
+// isLaggingStandby reports whether a node answers, but does not receive the entry after which it would have to confirm
+// a stop. The node has had no grant since its last confirmation, and still reports the group as stopped. That is better
+// evidence than silence.
+func (c *Coordinator) isLaggingStandby(g *state.Group, node string) bool {
+	p := c.peers[node]
+	r := p.report[g.Spec.Name]
+	missesEntry := p.logLag.late && r.Index < g.Index
+	reportsStop := p.Probed && r.State == api.GroupStopped
+	return missesEntry && reportsStop && !g.MayRunOn(node) && !c.mayBeInMaintenance(g, node)
+}
+
+// mayBeInMaintenance reports whether a node may leave a group to the operator.
+func (c *Coordinator) mayBeInMaintenance(g *state.Group, node string) bool {
+	ns := c.log.State.Node(node)
+	return c.log.State.Frozen(g) || ns.Maintenance || ns.ThawIndex > 0
 }
 
 // noRecentExtension completes rule (d) of knownStopped. A silent node may have extended its lease while this

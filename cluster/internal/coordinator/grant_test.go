@@ -107,3 +107,30 @@ func TestPredictionFencesCutOffNodes(t *testing.T) {
 		{"the present coordinator is no exception", true, given(assumedLost("n2", "n1"))},
 	})
 }
+
+func TestLaggingStandbyCountsAsStopped(t *testing.T) {
+	missesRelease := func(f *fixture) {
+		f.web.Spec.Requires = config.RequiresNothing
+		f.web.Index++
+		f.peers["n3"].logLag.late = true
+	}
+	runsGroup := func(f *fixture) {
+		r := f.peers["n3"].report["web"]
+		r.State = api.GroupRunning
+		f.peers["n3"].report["web"] = r
+	}
+	isInferred := func(f *fixture) bool {
+		stopped, confirmed := f.knownStopped("web", f.web, "n3", f.web.Spec.Requires)
+		return stopped && !confirmed
+	}
+	verify(t, given(released, missesRelease), isInferred, []example[bool]{
+		{"an earlier report is enough for a group that requires nothing", true, nil},
+		{"a group that requires proof waits", false, given(func(f *fixture) { f.web.Spec.Requires = config.RequiresQuorum })},
+		{"a node that keeps up is awaited", false, given(func(f *fixture) { f.peers["n3"].logLag.late = false })},
+		{"a current report remains a confirmation", false, given(func(f *fixture) { f.web.Index-- })},
+		{"a node that is still probing is awaited", false, given(func(f *fixture) { f.peers["n3"].Probed = false })},
+		{"a node that runs the group is awaited", false, given(runsGroup)},
+		{"a former owner is awaited", false, given(func(f *fixture) { f.web.MayRunOnNodes = []string{"n3"} })},
+		{"a node in maintenance is awaited", false, given(func(f *fixture) { f.state.Nodes["n3"].Maintenance = true })},
+	})
+}

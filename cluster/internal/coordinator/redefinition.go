@@ -89,10 +89,14 @@ func (c *Coordinator) changesInPlace(g *state.Group) bool {
 	if res, ok := g.Spec.Database(); ok && !slices.Contains(api.NamesOf(g.Change().Keeps), res.Name) {
 		return false // a database starts only after an election
 	}
+	if c.presenceOf(g.Owner) != Present || c.peers[g.Owner] == nil {
+		return true
+	}
+	// Only what the new list needs counts here. A condition that merely keeps further groups off the node, such as a stuck
+	// disk, is no reason to stop the unchanged resources.
 	stopped := *g
-	stopped.Last = g.Owner
 	stopped.Owner = ""
-	return c.presenceOf(g.Owner) != Present || c.placer.whyUnfit(&stopped, g.Owner).Code == ""
+	return c.placer.missingOn(&stopped, g.Owner, c.peers[g.Owner]) == "" && c.placer.missingWatchdog(g, g.Owner).Code == ""
 }
 
 // decideResourceChange takes the next step towards the new resource list of a group that stays on its owner.
@@ -107,6 +111,12 @@ func (c *Coordinator) decideResourceChange(name string, g *state.Group, p placem
 
 	ch := g.Change()
 	if g.Line != state.LineTrimming {
+		if len(ch.Starts) > 0 {
+			// Nothing is stopped while the starts would have to wait, possibly for an operator.
+			if safe, _ := c.ensureStoppedOnOthers(name, g, g.Owner, c.requiredProofInPlace(g)); !safe {
+				return
+			}
+		}
 		if ch.Disturbs() && c.stopDependentsFirst(g, p) {
 			return
 		}

@@ -105,7 +105,7 @@ func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p place
 	case p.Wait != "" && c.presenceOf(p.Wait) != Awaited: // waiting for a check, as the reasons already show
 	case p.Wait != "":
 		add(p.Wait, placement.ReasonAwaited, "waiting for "+p.Wait+" to respond")
-	case p.Node != "" && (p.Node != g.Owner || c.hasTrimmed(g)):
+	case p.Node != "" && (p.Node != g.Owner || g.Redefined()):
 		out.Why = append(out.Why, explainAwaitedStops(c.awaitedByGrant(g, p.Node))...)
 	case p.Node != "" && out.State != api.GroupRunning:
 		out.Why = append(out.Why, explainAwaitedStops(c.awaitedByOwner(g))...)

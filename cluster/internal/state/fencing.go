@@ -176,12 +176,16 @@ func (s *State) MustFence(node string) (group string, block *api.BlockingFailure
 }
 
 // WhyNotFenced returns why a node is not fenced for a group that the node cannot stop, or "". A group that never ran on
-// the node is no reason to fence, and a fault common to all nodes must not get one node after another fenced.
+// the node is no reason to fence, and a fault common to all nodes must not get one node after another fenced. Nothing
+// would restart an unmanaged group that went down with the node.
 func (s *State) WhyNotFenced(g *Group, node string) string {
 	// A grant outlasts a reboot of the owner, so the log alone cannot tell whether the group has run in this boot.
 	neverRan := slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == node && b.NeverRan })
 	if !g.MayRunOn(node) || neverRan {
 		return fmt.Sprintf("%s was never started on %s, so no node is fenced because of it", g.Spec.Name, node)
+	}
+	if s.MayRunFrozen(node) {
+		return node + " may run a group that is unmanaged or in maintenance, so it is not fenced"
 	}
 	for _, other := range s.OrderedGroups() {
 		if other.FencedNode != "" && other.FencedNode != node {

@@ -256,6 +256,12 @@ func (g *Group) MayRunOn(node string) bool {
 	return g.Owner == node || slices.Contains(g.MayRunOnNodes, node)
 }
 
+// RecordedHosts returns the nodes that may run the group according to the log: under a grant, or because another
+// manager has started it. Callers must not modify the slice.
+func (g *Group) RecordedHosts() []string {
+	return append(slices.Clip(g.MayRunOnNodes), g.Adoption.Found...)
+}
+
 // PossibleOn returns the definition with every resource that may be active on a node. An owner starts no resource of a
 // new list before that list is granted.
 func (g *Group) PossibleOn(node string) config.Group {
