@@ -126,10 +126,11 @@ func SameReport(x, y *GroupReport) bool {
 }
 
 // Unstoppable reports whether a stop of the group has failed on the node, or an agent that a stop needs can no longer be
-// run.
+// run. A block by on_failure does not count, because a node stops such a group when another node becomes the owner.
 func (r *GroupReport) Unstoppable() bool {
-	unchecked := func(res api.ResourceStatus) bool { return res.Unchecked }
-	return r.State == api.GroupBlocked || slices.ContainsFunc(r.Resources, unchecked)
+	return slices.ContainsFunc(r.Resources, func(res api.ResourceStatus) bool {
+		return res.State == api.ResourceStopFailed || res.Unchecked
+	})
 }
 
 // MergeCopyState merges a resource's CopyState into the group's. The worst one counts.

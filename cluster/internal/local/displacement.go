@@ -61,7 +61,7 @@ func (ln *Node) updateDisplacement(lg *localGroup) {
 	case g == nil || !lg.active() || ln.isFrozen(lg):
 		d.on(displacementEnded, ln.Now)
 	case g.Owner == ln.Self:
-		if !lg.neverRan() {
+		if lg.ranAsOwner() {
 			d.on(displacementOwned, ln.Now)
 		}
 	case g.UnfencedOwner == ln.Self:

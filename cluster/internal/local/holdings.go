@@ -33,6 +33,8 @@ func (ln *Node) inheritHoldings(s *state.State) {
 		lg.on(groupInherited)
 		if held[name].NeverRan {
 			lg.ownerHistory = neverRanAsOwner
+		} else {
+			lg.displacement.on(displacementOwned, ln.Now) // the stored log may name the next owner already
 		}
 	}
 }

@@ -246,6 +246,14 @@ func (ln *Node) hasStopsLeft() bool {
 
 // firstActiveGroup names a managed group that is not known to be stopped, or returns "".
 func (ln *Node) firstActiveGroup() string {
+	if !ln.hadLog {
+		// The store may be gone. This daemon has probed nothing, so the previous daemon's groups may still run.
+		for _, kept := range ln.Options.Holdings {
+			if kept.Definition != nil {
+				return kept.Group
+			}
+		}
+	}
 	for lg := range ln.index.active.all() {
 		if !ln.isFrozen(lg) || lg.op != 0 {
 			return lg.name

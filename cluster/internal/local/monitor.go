@@ -357,6 +357,26 @@ func (ln *Node) monitorFailed(lg *localGroup, lr *localResource, ev protocol.Res
 	}
 }
 
+// keepIgnoringFailures is called when a group's probes have ended. After a restart of the daemon or a regrouping, a
+// probe finds a service whose failure has been ignored merely stopped or failed. If a later resource runs, the service
+// counts as running again, because a start would restart the later resources.
+func (ln *Node) keepIgnoringFailures(lg *localGroup) {
+	if lg.neverRan() || lg.foreign() || !ln.mayKeep(lg) {
+		return
+	}
+	laterRuns := false
+	for _, lr := range slices.Backward(lg.resources) {
+		ignored := lr.def.OnFailure == config.FailIgnore && !lr.def.Address && !lr.def.HasData()
+		down := lr.phase == resourceStopped || lr.phase == resourceFailed
+		unexplained := lr.firstRun == firstRunPending && !lr.started && lr.missing == "" && lr.probe == probeOrdinary
+		if ignored && down && unexplained && laterRuns && ln.startRecorded(lg, lr) {
+			lr.on(faultIgnored)
+			lr.suspect = true // the monitor shows the failure in the status
+		}
+		laterRuns = laterRuns || lr.phase == resourceRunning
+	}
+}
+
 // setSoftFailure records and logs a soft failure. An empty string clears the failure.
 func (ln *Node) setSoftFailure(lg *localGroup, lr *localResource, soft string, unchecked bool) {
 	if soft != lr.softFailure {

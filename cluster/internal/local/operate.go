@@ -221,6 +221,7 @@ func (ln *Node) probe(lg *localGroup) bool {
 	if i < 0 {
 		if !lg.probingSince.IsZero() {
 			ln.markExpiredBetweenDaemons(lg)
+			ln.keepIgnoringFailures(lg)
 		}
 		lg.probingSince = clock.Instant{}
 		return false

@@ -105,8 +105,11 @@ func (ln *Node) locate(s *state.State, lg *localGroup, lr *localResource) (*stat
 // assigned has the resources that earlier calls have dealt with, and is updated.
 func (ln *Node) inheritedDefinition(g *state.Group, origins []localGroup, assigned map[*localResource]bool) config.Group {
 	def := g.Definition(ln.Self)
-	if g.Owner == ln.Self {
-		return def // a resource leaves an owner's definition only after the owner has reported the stop
+	leaseExpired := slices.ContainsFunc(origins, func(origin localGroup) bool { return origin.leaseExpired })
+	if g.Owner == ln.Self && !leaseExpired {
+		// A resource leaves an owner's definition only after the owner has reported the stop. But once the lease has
+		// expired, another part of a split group may have failed over, and have been changed on the new owner.
+		return def
 	}
 
 	var old []config.Resource
@@ -161,6 +164,9 @@ func (lg *localGroup) inheritFrom(origins []localGroup) {
 		lg.leaseExpired = lg.leaseExpired || origin.leaseExpired
 		if origin.ranAsOwner() {
 			lg.ownerHistory = thisDaemonRanAsOwner
+		}
+		if lg.displacement.phase == displacementNone {
+			lg.displacement = origin.displacement
 		}
 		lg.operated = lg.operated || origin.operated
 		lg.policy.SurvivesLeaseExpiry = lg.policy.SurvivesLeaseExpiry || origin.policy.SurvivesLeaseExpiry

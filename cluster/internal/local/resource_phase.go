@@ -36,6 +36,7 @@ const (
 	startFailed                            // The start has returned an error, has timed out, was canceled, or came too late for the lease.
 	monitorFoundFault                      // A monitor has found the resource stopped, broken or unhealthy, or the address expired.
 	monitorFoundBlock                      // A monitor has failed, and on_failure is "block" or "fence".
+	faultIgnored                           // A first probe has found the resource down while a later resource runs, and on_failure is "ignore".
 	stopBegan                              // The resource or an earlier one has failed, or the resource must no longer run on this node.
 	stopSucceeded                          // The agent has stopped the resource.
 	stopPostponed                          // This node could not launch the agent, for example for lack of memory.
@@ -74,6 +75,7 @@ var resourceTransitions = lifecycle.Table[resourcePhase, resourceEvent]{
 	// A failure that is tolerated, as in an unmanaged group, changes only the health of the resource.
 	{From: []resourcePhase{resourceRunning}, On: monitorFoundFault, To: resourceFailed},
 	{From: []resourcePhase{resourceRunning}, On: monitorFoundBlock, To: resourceBlocked},
+	{From: []resourcePhase{resourceStopped, resourceFailed}, On: faultIgnored, To: resourceRunning},
 
 	{From: []resourcePhase{resourceRunning, resourceFailed, resourceBlocked}, On: stopBegan, To: resourceStopping},
 	// A retry that succeeds ends the block without an operator.

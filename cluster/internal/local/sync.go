@@ -95,7 +95,7 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 	}
 	lg.markChanges(g, ln.Self)
 	if ln.hasJoined() {
-		lg.cleaned = min(lg.cleaned, g.Cleaned) // a higher index is from an abandoned lineage, and would hide new cleanups
+		ln.forgetAbandonedCleanups(lg, g)
 	}
 	lg.applyCleanup(g)
 
@@ -127,6 +127,23 @@ func (lg *localGroup) updateDefinition(def config.Group, granted bool) groupEven
 		return groupDefinitionDeferred
 	}
 	return groupDefinitionApplied
+}
+
+// forgetAbandonedCleanups lowers the indexes of cleanups that the log does not have. Such an index is from an abandoned
+// lineage, and would hide new cleanups. This node must have joined.
+func (ln *Node) forgetAbandonedCleanups(lg *localGroup, g *state.Group) {
+	lg.cleaned = min(lg.cleaned, g.Cleaned)
+
+	abandoned := func(f api.HookFailure) bool { return f.Cleaned > g.Cleaned }
+	if lg.hooks == nil || !slices.ContainsFunc(lg.hooks.done.Failures, abandoned) {
+		return
+	}
+	failures := slices.Clone(lg.hooks.done.Failures) // the newest report shares the slice
+	for i := range failures {
+		failures[i].Cleaned = min(failures[i].Cleaned, g.Cleaned)
+	}
+	lg.hooks.done.Failures = failures
+	ln.Emit(protocol.KeepRole{Role: lg.hooks.done})
 }
 
 // applyCleanup carries out an operator's cleanup: the failed resources are probed again. A resource that is no longer

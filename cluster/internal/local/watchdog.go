@@ -99,11 +99,18 @@ func (w *watchdog) feedUntil() clock.Instant {
 	}
 
 	for lg := range ln.index.services.all() {
-		if w.guarded(lg) && lg.active() && !ln.survivesLeaseExpiry(lg) {
+		if w.guarded(lg) && lg.active() && !ln.survivesLeaseExpiry(lg) && !ln.seeksStrayWithoutLease(lg) {
 			return ln.nodeLease.Add(w.stopTime())
 		}
 	}
 	return alive
+}
+
+// seeksStrayWithoutLease reports whether a new daemon has begun to probe a group only after the end of the lease, and
+// has no sign that the group runs; see catchUp.trusts. No other node relies on a reset for such a group, because the
+// watchdog has been fed past the lease already.
+func (ln *Node) seeksStrayWithoutLease(lg *localGroup) bool {
+	return !lg.held() && !ln.hasJoined() && lg.probingSince.After(ln.nodeLease)
 }
 
 // limitForDisplaced limits the feeding to stop_time after this node has learned that a running group was granted to

@@ -30,6 +30,9 @@ func TestWordingDoesNotChooseTheSide(t *testing.T) {
 // heals.
 func TestPrefers(t *testing.T) {
 	g := &state.Group{Spec: config.Group{Name: "mail", Nodes: []string{"n1", "n2"}, Preferred: 1}}
+	blockedBy := func(s api.ResourceState) protocol.GroupReport {
+		return protocol.GroupReport{State: api.GroupBlocked, Resources: []api.ResourceStatus{{State: s}}}
+	}
 	for _, c := range []struct {
 		name   string
 		n1, n2 protocol.GroupReport
@@ -38,7 +41,8 @@ func TestPrefers(t *testing.T) {
 	}{
 		{"the preferred node", protocol.GroupReport{State: api.GroupRunning, Since: 2}, protocol.GroupReport{State: api.GroupRunning, Since: 1}, "", "n1"},
 		{"the target of a move", protocol.GroupReport{State: api.GroupRunning}, protocol.GroupReport{State: api.GroupRunning}, "n2", "n2"},
-		{"blocked beats running", protocol.GroupReport{State: api.GroupRunning}, protocol.GroupReport{State: api.GroupBlocked}, "", "n2"},
+		{"a failed stop beats running", protocol.GroupReport{State: api.GroupRunning}, blockedBy(api.ResourceStopFailed), "", "n2"},
+		{"running beats a block by on_failure", blockedBy(api.ResourceBlocked), protocol.GroupReport{State: api.GroupRunning}, "", "n2"},
 		{"running beats starting", protocol.GroupReport{State: api.GroupStarting}, protocol.GroupReport{State: api.GroupRunning}, "", "n2"},
 		{"starting beats stopping", protocol.GroupReport{State: api.GroupStopping}, protocol.GroupReport{State: api.GroupStarting}, "", "n2"},
 	} {
