@@ -197,7 +197,7 @@ func (c *Coordinator) foundBeside(g *state.Group, node string) string {
 // explainAdoption returns the reasons of a group that waits for its adoption, or nil.
 func (c *Coordinator) explainAdoption(name string, g *state.Group) (reasons []api.Reason) {
 	for _, n := range g.Adoption.Found {
-		if ok, _ := c.knownStopped(name, g, n, ""); !ok {
+		if ok, _ := c.knownStopped(name, g, n, ""); !ok && g.Adoption.FoundOn(n) {
 			reasons = append(reasons, api.Reason{
 				Node: n, Code: placement.ReasonFound,
 				Text: "it was found running on " + n + ", and is left untouched",

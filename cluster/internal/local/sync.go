@@ -26,7 +26,7 @@ func (ln *Node) syncGroups() {
 		ln.groupsAddedAt = ln.Cache.Revision()
 		ln.followRegrouping(s)
 		for name, g := range s.Groups {
-			concerned := slices.Contains(g.Spec.Nodes, ln.Self) || g.MayRunOn(ln.Self)
+			concerned := slices.Contains(g.Spec.Nodes, ln.Self) || slices.Contains(g.RecordedHosts(), ln.Self)
 			if ln.groups[name] == nil && concerned && ln.catchUp.trusts(g.Spec) {
 				ln.addGroup(g.Spec)
 			}

@@ -54,7 +54,7 @@ var adoptionTransitions = lifecycle.Table[AdoptionPhase, adoptionEvent]{
 // Adoption is the state of a group's adoption.
 type Adoption struct {
 	Phase AdoptionPhase `json:"phase,omitempty"`
-	Found []string      `json:"found,omitempty"` // the nodes that have found resources running, and leave them unmanaged
+	Found []string      `json:"found,omitempty"` // the nodes that have found resources running, until their stop or the first grant
 	Only  string        `json:"only,omitempty"`  // in AdoptionRestricted, the node that may still adopt the group
 }
 
@@ -112,8 +112,10 @@ func (a *Adoption) OpenTo(node string) bool {
 	return a.Phase == AdoptionOpen || a.Phase == AdoptionRestricted && a.Only == node
 }
 
-// FoundOn reports whether the node has found a part of the group running.
-func (a *Adoption) FoundOn(node string) bool { return slices.Contains(a.Found, node) }
+// FoundOn reports whether the node has found a part of the group running, and still leaves that part unmanaged.
+func (a *Adoption) FoundOn(node string) bool {
+	return slices.Contains(a.Found, node) && a.OpenTo(node)
+}
 
 // forget removes a node from Found, because the node no longer runs the group.
 func (a *Adoption) forget(node string) {
@@ -123,15 +125,19 @@ func (a *Adoption) forget(node string) {
 // advanceAdoption is the only writer of the adoption's phase. Each event puts the group under the normal rules on all
 // nodes except only, which is empty unless the event is refusedOnOthers. The silence of a node that has left the group
 // unmanaged counts again once that node has applied the entry index.
+//
+// A refusal keeps Found, because a node may fall silent before it has stopped the resources.
 func (s *State) advanceAdoption(index uint64, g *Group, event adoptionEvent, only string) {
-	was := g.Adoption
-	g.Adoption = Adoption{Phase: adoptionTransitions.Next(was.Phase, event), Only: only}
-	for _, node := range was.Found {
-		if node == only {
-			g.Adoption.Found = []string{node}
-		} else if ns := s.Nodes[node]; ns != nil {
+	a := &g.Adoption
+	for _, node := range a.Found {
+		if ns := s.Nodes[node]; ns != nil && a.OpenTo(node) && node != only {
 			ns.ThawIndex = index
 		}
+	}
+	a.Phase = adoptionTransitions.Next(a.Phase, event)
+	a.Only = only
+	if event == ownerChosen {
+		a.Found = nil
 	}
 }
 
