@@ -131,6 +131,11 @@ func (db *database) hasPrimary(r config.Resource) bool {
 	return r.Replication != "" && slices.Contains(db.units, r.DatabaseUnit())
 }
 
+// isIn reports whether any group of a configuration has the database.
+func (db *database) isIn(c *config.Cluster) bool {
+	return slices.ContainsFunc(c.Groups, func(g config.Group) bool { return slices.ContainsFunc(g.Resources, db.hasPrimary) })
+}
+
 func (db *database) serverOn(n *node) *server {
 	for len(db.servers) <= n.id {
 		s := &server{db: db, n: db.w.nodes[len(db.servers)], identity: "A"}
@@ -150,9 +155,6 @@ func (db *database) newIdentity() string {
 func (db *database) tick() {
 	db.w.after(replicationInterval, db.tick)
 	db.serverOn(db.w.nodes[len(db.w.nodes)-1])
-	if def, _ := db.w.file.Group(db.group); !slices.ContainsFunc(def.Resources, db.hasPrimary) {
-		db.writes.dropped = true
-	}
 	for _, s := range db.servers {
 		s.replicate()
 	}

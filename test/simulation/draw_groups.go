@@ -329,7 +329,9 @@ func (d *generator) edit(at time.Duration, lines []string) {
 		j = max(i-1, 0)
 		words[i], words[j] = words[j], words[i]
 	case 6:
-		if !strings.Contains(words[i], ".") && !strings.HasPrefix(words[i], "ipvs") {
+		// Haven refuses a second argument of drbddisk, but the simulator does not run the agents' validation.
+		fixedArguments := strings.HasPrefix(words[i], "ipvs") || strings.HasPrefix(words[i], "drbddisk")
+		if !strings.Contains(words[i], ".") && !fixedArguments {
 			words[i] += "::more"
 		}
 	default:

@@ -30,7 +30,7 @@ type writeRules struct {
 	undone     history // what the primary had before an operator rolled it back
 	undoneFrom uint64  // the position of that backup
 
-	dropped bool // it has been out of the file, and the log may have forgotten it
+	dropped bool // a removal of the database has come in force, after which its servers were not monitored
 }
 
 func (r *writeRules) recordDemotion(s *server) {

@@ -145,10 +145,11 @@ func (v *volume) observe() {
 		}
 		return
 	}
-	_, _, configured := drbd.GroupOf(&v.w.file, v.name)
+	inForce := &v.w.rules.inForce // the operator's newest file may have been refused
+	_, _, configured := drbd.GroupOf(&inForce.config, v.name)
 	for _, c := range v.copies {
 		switch {
-		case !configured:
+		case inForce.digest != "" && !configured:
 			v.audit.accepted = exemptRemoved
 		case c.n.falselyOffAt > 0 && c.isSplitFromPeer():
 			v.audit.accepted = exemptFalselyOff

@@ -116,10 +116,13 @@ func (w *World) Settle() {
 	w.confirmEmptyMajority()
 	w.endMaintenance()
 	_ = w.member() // draws a random number, on which the recorded transcripts depend
-	w.reloadDropped()
+	refused := w.reloadDropped()
 	w.retireRemovedNodes()
 	for _, group := range w.rules.groupNames() { // those that were removed as well
 		w.cleanup(group)
+	}
+	if refused {
+		w.reloadDropped() // a blocked group prevents some changes until its cleanup
 	}
 	if violation := w.awaitSettled(w.settleTimeout()); violation != nil {
 		w.violate(violation.Rule, "%s", violation.Text)
@@ -256,18 +259,19 @@ func (w *World) retireRemovedNodes() {
 
 // reloadDropped reloads the daemons whose file is not in force: a configuration that
 // a losing half has taken is dropped at the heal, and the operator has to give
-// it again.
-func (w *World) reloadDropped() {
+// it again. The result reports whether the cluster has refused the operator's file.
+func (w *World) reloadDropped() (refused bool) {
 	n := w.member()
 	canApply := n != nil && w.violation == nil
 	if canApply && w.rules.policyChangedAt > 0 && n.daemon.status().LogID != "" {
 		if active := n.daemon.status().Digest; active != w.file.Digest() && w.validateFile() != nil {
 			w.revertFile(w.ops.configs[active])
 		} else if active != w.file.Digest() {
-			w.apply(n, false)
+			answer := w.apply(n, false)
 			_ = w.awaitSettled(w.settleTimeout())
+			return !answer.succeeded()
 		}
-		return
+		return false
 	}
 	for _, n := range w.nodes {
 		if w.violation == nil && n.responsive() && n.daemon.status().Digest != n.file.Digest() {
@@ -275,6 +279,7 @@ func (w *World) reloadDropped() {
 			w.Run(2*w.timing.Deadtime + 2*time.Second)
 		}
 	}
+	return false
 }
 
 // revertFile reverts the operator's file to the configuration in force. A machine
