@@ -152,7 +152,7 @@ var mutants = []mutant{
 	{
 		rule:   "a coordinator that may have been deposed does not echo (16)",
 		breaks: "I31",
-		seed:   15,
+		seed:   13,
 		script: "attack-16-deposed-coordinator", file: "internal/coordinator/heartbeat.go",
 		old: "return c.Now.Longest(heard) <= limit-limit/100",
 		new: "return c.Now.Longest(heard) <= 100*limit",
