@@ -30,9 +30,8 @@ func Draw(seed uint64) *Script {
 		d.drawAllStages(seed)
 	}
 	slices.SortStableFunc(d.script.Actions, func(a, b Action) int { return cmp.Compare(a.At, b.At) })
-	// Some seeds wait in full, for the long timers and for the invariants that need a minute without faults. The
-	// shorter keepalive is, the more that costs.
-	waitsInFull := newRandom(seed, 99).Float64() <= d.keepalive.Seconds()/4
+	// Some seeds wait in full, for the long timers and for the invariants that need a minute without faults.
+	waitsInFull := newRandom(seed, 99).Float64() < 1.0/16
 	aimsAtTimers := IsDirectedSeed(seed) || seed%failingCheckSeedInterval == failingCheckSeed
 	d.script.EndsWaitsAtRest = !waitsInFull && !aimsAtTimers
 	return d.script
