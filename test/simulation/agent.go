@@ -58,6 +58,8 @@ type resource struct {
 
 	givenUp bool // a cleanup has left its stop to the operator, and no operation of it was requested since
 
+	refusedIn string // the lineage that has found the foreign resource, and has refused to adopt it
+
 	ran bool // it ran here, and no daemon has seen it stopped since
 
 	// distrust is the reason why a probe distrusts a "stopped" status, as package
@@ -136,6 +138,9 @@ func (r *resource) set(t actualState) {
 	r.hung = false
 	r.ran = r.ran || t == stateRunning
 	r.foreign = r.foreign && t == stateRunning
+	if !r.foreign {
+		r.refusedIn = ""
+	}
 	r.unarmed = r.unarmed && t == stateRunning
 	r.expires = 0
 	r.lifetime = protocol.LifetimeNodeLease

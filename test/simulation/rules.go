@@ -453,6 +453,7 @@ func (r *rules) onOperationBegin(o *operation) {
 		r.updateRequires(o)
 		r.checkStart(o)
 		r.checkBesideForeign(o)
+		r.checkBesideRefused(o)
 		r.checkWatchdogArmed(o.n, r.group(o.op.Group))
 		r.checkFrozen(o)
 	case api.Stop:

@@ -76,14 +76,24 @@ func (r *rules) onNotice(at *node, notice api.Notice) {
 			g.adoption.foundAt = r.w.now
 		}
 	case api.NoticeUnadopted:
-		for other := range g.adoption.found {
-			if other != n {
+		for other, lineage := range g.adoption.found {
+			if other != n && lineage != "" {
+				other.markRefused(g.name, lineage)
 				g.adoption.found[other] = ""
 			}
 		}
 	case api.NoticeGrant:
 		if !g.started && n != nil {
 			r.onFirstGrant(g, n)
+		}
+	}
+}
+
+// markRefused notes that a lineage will not adopt what another manager has started of a group on this node.
+func (n *node) markRefused(group, lineage string) {
+	for _, p := range n.resources {
+		if p.group == group && p.foreign {
+			p.refusedIn = lineage
 		}
 	}
 }
@@ -123,6 +133,24 @@ func (r *rules) checkBesideForeign(o *operation) {
 		if slices.ContainsFunc(other.resources, func(p *resource) bool { return p.group == g.name && p.foreign && p.present() }) {
 			r.w.violate("I22", "%s starts %s, which %s is known to run for another manager",
 				o.n.name, o.r.key, other.name)
+		}
+	}
+}
+
+// checkBesideRefused checks a start against I22 after a refused adoption. The normal rules apply then, so only a group
+// that requires fencing is certain to wait for a silent node.
+func (r *rules) checkBesideRefused(o *operation) {
+	g := r.group(o.op.Group)
+	inForce, _ := o.n.activeConfig().Group(g.name)
+	if inForce.Requires != config.RequiresFencing {
+		return
+	}
+	remains := func(p *resource) bool {
+		return p.group == g.name && p.foreign && p.present() && !p.givenUp && p.refusedIn == o.n.lineage()
+	}
+	for _, other := range r.w.nodes {
+		if other != o.n && other.falselyOffAt == 0 && slices.ContainsFunc(other.resources, remains) {
+			r.w.violate("I22", "%s starts %s before %s has stopped what was not adopted", o.n.name, o.r.key, other.name)
 		}
 	}
 }
