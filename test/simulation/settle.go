@@ -122,7 +122,7 @@ func (w *World) Settle() {
 		w.cleanup(group)
 	}
 	if refused {
-		w.reloadDropped() // a blocked group prevents some changes until its cleanup
+		w.reloadDropped() // a blocked group prevents some changes until its cleanup, and others take two steps
 	}
 	if violation := w.awaitSettled(w.settleTimeout()); violation != nil {
 		w.violate(violation.Rule, "%s", violation.Text)
@@ -269,6 +269,9 @@ func (w *World) reloadDropped() (refused bool) {
 		} else if active != w.file.Digest() {
 			answer := w.apply(n, false)
 			_ = w.awaitSettled(w.settleTimeout())
+			if answer.result.Code == api.CodeBadConfig {
+				w.applyPartOfFile(w.ops.configs[active])
+			}
 			return !answer.succeeded()
 		}
 		return false
@@ -280,6 +283,25 @@ func (w *World) reloadDropped() (refused bool) {
 		}
 	}
 	return false
+}
+
+// applyPartOfFile applies the first half of a file that changes both the voters and the groups, which the cluster may
+// refuse to do at once. The voters change first, unless the groups in force need a node that is to be removed.
+func (w *World) applyPartOfFile(inForce config.Cluster) {
+	whole := w.file
+	if slices.Equal(inForce.Voters(), whole.Voters()) {
+		return
+	}
+	w.file.Groups = inForce.Groups
+	if w.validateFile() != nil {
+		w.file = inForce
+		w.file.Groups = whole.Groups
+	}
+	if n := w.member(); n != nil && w.violation == nil && w.validateFile() == nil {
+		w.apply(n, false)
+	}
+	w.file = whole
+	_ = w.awaitSettled(w.settleTimeout())
 }
 
 // revertFile reverts the operator's file to the configuration in force. A machine
