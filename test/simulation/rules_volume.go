@@ -238,10 +238,18 @@ func (w *World) checkVolume(gs *api.GroupStatus, def *config.Group) *Violation {
 		return w.notSettled("%s acknowledges no writes on %s: %s", c.v.name, c.n.name, c.status())
 	case c.peer.n.powered && !c.v.inSync():
 		return w.notSettled("the copies of %s are not in sync: %s is %s", c.v.name, c.n.name, c.status())
-	case c.peer.n.powered && isOlderOn(gs, c.peer.n):
+	case c.peer.n.powered && (isOlderOn(gs, c.peer.n) || c.hasNewestRecord(gs, def)):
 		return w.notSettled("the copies of %s are in sync, but that on %s counts as old", c.v.name, c.peer.n.name)
 	}
 	return nil
+}
+
+// hasNewestRecord reports whether the status says that one node alone has the volume's newest data. The reasons for
+// placement do not show that for a node which is excluded anyway.
+func (c *volumeCopy) hasNewestRecord(gs *api.GroupStatus, def *config.Group) bool {
+	return slices.ContainsFunc(def.Resources, func(r config.Resource) bool {
+		return c.n.copyOf(r) == c && gs.Newest[r.Name] != ""
+	})
 }
 
 // repairVolumes has an operator do what Haven leaves to one: replace disks, resolve a split brain, and accept the
