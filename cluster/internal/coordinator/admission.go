@@ -49,6 +49,9 @@ func (ad *admission) decideNode(n config.Node) {
 	if !p.hasAnswered() || c.isSilent(n.Name) {
 		return
 	}
+	if ad.mustJoinAfterSoleVoter(n.Name, p) {
+		return
+	}
 	ad.decideMembership(n.Name, &ns, p)
 
 	spec, _ := c.consensus.Config().Node(n.Name)
@@ -57,6 +60,20 @@ func (ad *admission) decideNode(n config.Node) {
 	if shouldVote && joinedAsLearner {
 		ad.promoteLearner(n.Name, ns.RaftID)
 	}
+}
+
+// mustJoinAfterSoleVoter reports whether a node has to wait for the join of this coordinator, which has booted alone.
+// The node's record that it has written alone is merged only while the node is awaited, and that wait begins with the
+// coordinator's join. A group that still runs on the node needs no such record, because the node keeps the group.
+func (ad *admission) mustJoinAfterSoleVoter(node string, p *peer) bool {
+	c := ad.coordinator
+	if node == c.Self || !c.consensus.BootedAlone() {
+		return false
+	}
+	return slices.ContainsFunc(p.FormerStorage, func(st state.Storage) bool {
+		g, _ := c.log.State.UserOf(st.StorageID)
+		return g != nil && st.Newest.Holder.Is(node) && c.peers.report(node, g.Spec.Name).State != api.GroupRunning
+	})
 }
 
 // decideMembership brings the log up to date with the answers of a node.

@@ -9,6 +9,7 @@ import (
 	"haven/cluster/internal/consensus"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
+	"haven/cluster/replication"
 	"haven/config"
 )
 
@@ -72,6 +73,28 @@ func TestOnlySoleVoterBootsAlone(t *testing.T) {
 	rule := func(f *fixture) bool { return f.consensus.BootedAlone() && !f.join("n3").BootedAlone }
 	verify(t, common, rule, []example[bool]{
 		{"a node that joins before the sole voter has not booted alone", true, nil},
+	})
+}
+
+func TestJoinAfterSoleVoter(t *testing.T) {
+	bootedAlone := func(f *fixture) { f.state.Nodes["n1"].Boot = "earlier boot" }
+	brings := func(node, holder string) change {
+		return func(f *fixture) {
+			st := state.Storage{StorageID: f.state.Storage[0].StorageID, Newest: state.NewestCopy{Holder: replication.On(holder)}}
+			f.peers[node].FormerStorage = []state.Storage{st}
+		}
+	}
+	unused := func(f *fixture) { f.peers["n3"].FormerStorage[0].Name = "unused" }
+	waits := func(f *fixture) bool {
+		return f.admission.mustJoinAfterSoleVoter("n1", f.peers["n1"]) || f.admission.mustJoinAfterSoleVoter("n3", f.peers["n3"])
+	}
+	verify(t, given(withVotes(1, 0, 0), withStorage), waits, []example[bool]{
+		{"a node that has written alone waits", true, given(bootedAlone, brings("n3", "n3"))},
+		{"the sole voter has joined", false, given(brings("n3", "n3"))},
+		{"the sole voter does not wait for itself", false, given(bootedAlone, brings("n1", "n1"))},
+		{"the node has not written alone", false, given(bootedAlone, brings("n3", "n1"))},
+		{"no group has the storage", false, given(bootedAlone, brings("n3", "n3"), unused)},
+		{"the node still runs the group", false, given(bootedAlone, brings("n3", "n3"), reports("n3", api.GroupRunning))},
 	})
 }
 
