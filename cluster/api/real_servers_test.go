@@ -40,7 +40,7 @@ func FuzzParseServer(f *testing.F) {
 			server = netip.AddrPortFrom(netip.MustParseAddr(name), 8080)
 		}
 		if o, ok := l.Of("www", server); !ok || o.Want != RequestDrain {
-			t.Errorf("an order for %q does not apply to %s", name, server)
+			t.Errorf("an override for %q does not apply to %s", name, server)
 		}
 	})
 }

@@ -10,6 +10,6 @@ import (
 func TestDeletedGroupIsNoOverride(t *testing.T) {
 	s := api.Status{Groups: []api.GroupStatus{{Name: "old", State: api.GroupStopped, Removed: true}}}
 	if overrides := ActiveOverrides(s); len(overrides) > 0 {
-		t.Errorf("active orders: %v", overrides)
+		t.Errorf("active overrides: %v", overrides)
 	}
 }

@@ -110,7 +110,7 @@ func TestRequestErrors(t *testing.T) {
 	} {
 		d.RequestFunc = func(ctx context.Context, _ api.Request) (api.RequestResult, error) {
 			if _, ok := ctx.Deadline(); !ok {
-				t.Error("an order has no deadline")
+				t.Error("a request has no deadline")
 			}
 			return api.RequestResult{}, x.err
 		}

@@ -483,7 +483,7 @@ func mayHold(g *state.Group, node string) bool {
 	return g.Owner == node || g.Owner == "" && g.MayRunOn(node)
 }
 
-// maxServerOrders limits the number of drained or disabled servers, because every status update carries the whole list.
+// maxServerOverrides limits the number of drained or disabled servers, because every status update carries the whole list.
 const maxServerOverrides = 1000
 
 // checkServer checks a request about a real server, and normalises the server's name.

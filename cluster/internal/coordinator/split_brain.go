@@ -12,7 +12,7 @@ import (
 // joinOf returns the rules for what a joining node keeps.
 func (c *Coordinator) joinOf(node string, p *peer) splitbrain.Join {
 	return splitbrain.Join{
-		Member: c.consensus, Node: node, Overruled: p.Overruled, Databases: p.FormerStorage,
+		Member: c.consensus, Node: node, Overruled: p.Overruled, FormerStorage: p.FormerStorage,
 		Report:   c.peers.report,
 		Deciding: func(group string) bool { return c.isProposed(aboutGroup(group)) },
 	}

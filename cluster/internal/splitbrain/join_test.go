@@ -134,7 +134,7 @@ func TestWhoKeepsADatabase(t *testing.T) {
 	primaryWas := func(node string) func(*fixture) {
 		return func(f *fixture) {
 			id, _ := f.group.DatabaseID()
-			f.Databases = []state.Storage{{StorageID: id, Database: state.Database{Primary: replication.On(node)}}}
+			f.FormerStorage = []state.Storage{{StorageID: id, Database: state.Database{Primary: replication.On(node)}}}
 		}
 	}
 	newerRecord := func(f *fixture) { f.state.DatabaseOf(f.group).Version.Changes++ }

@@ -15,10 +15,10 @@ import (
 
 // Join is the admission of one node. It is valid for one Step.
 type Join struct {
-	Member    *consensus.Member // the coordinator's own member
-	Node      string            // the node that joins
-	Overruled bool              // see protocol.Condition
-	Databases []state.Storage   // the storage records of the lineage that Node has abandoned
+	Member        *consensus.Member // the coordinator's own member
+	Node          string            // the node that joins
+	Overruled     bool              // see protocol.Condition
+	FormerStorage []state.Storage   // the storage records of the lineage that Node has abandoned
 
 	// Report returns what a node has last reported about a group, or a zero report.
 	Report func(node, group string) protocol.GroupReport
@@ -206,7 +206,7 @@ func (j Join) mayKeepDatabase(g *state.Group, r *protocol.GroupReport) bool {
 	if !ok {
 		return true
 	}
-	former := state.FindStorage(j.Databases, id)
+	former := state.FindStorage(j.FormerStorage, id)
 	if former == nil || !former.Database.Primary.Is(j.Node) {
 		return false
 	}

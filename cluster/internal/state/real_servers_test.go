@@ -34,11 +34,11 @@ func TestServerOverrides(t *testing.T) {
 			"www 10.0.0.1:80 drain, tls 10.0.0.1:80 disable, tls 10.0.0.1:443 disable", 3},
 		{"a broad order replaces narrow ones", "drain 10.0.0.1:80 www,disable 10.0.0.1:443,drain 10.0.0.1",
 			"www 10.0.0.1:80 drain, www 10.0.0.1:443 drain, tls 10.0.0.1:80 drain, tls 10.0.0.1:443 drain", 1},
-		{"overlapping orders", "drain 10.0.0.1 www,disable 10.0.0.1:80", "www 10.0.0.1:80 disable, www 10.0.0.1:443 drain, tls 10.0.0.1:80 disable", 2},
+		{"overlapping overrides", "drain 10.0.0.1 www,disable 10.0.0.1:80", "www 10.0.0.1:80 disable, www 10.0.0.1:443 drain, tls 10.0.0.1:80 disable", 2},
 		{"one overlapping order undone", "drain 10.0.0.1 www,disable 10.0.0.1:80,enable 10.0.0.1 www", "tls 10.0.0.1:80 disable", 2},
-		{"both overlapping orders undone", "drain 10.0.0.1 www,disable 10.0.0.1:80,enable 10.0.0.1 www,enable 10.0.0.1:80", "", 0},
+		{"both overlapping overrides undone", "drain 10.0.0.1 www,disable 10.0.0.1:80,enable 10.0.0.1 www,enable 10.0.0.1:80", "", 0},
 		{"a fwmark server", "drain fd00::1 mark,!drain fd00::1 mark", "mark fd00::1 drain", 1},
-		{"an order with a port skips a fwmark server", "drain [fd00::1]:80", "", 1},
+		{"an override with a port skips a fwmark server", "drain [fd00::1]:80", "", 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var l api.ServerOverrides
@@ -68,10 +68,10 @@ func TestServerOverrides(t *testing.T) {
 				}
 			}
 			if got := strings.Join(holds, ", "); got != c.holds {
-				t.Errorf("orders in effect: %q, want %q: %+v", got, c.holds, l)
+				t.Errorf("overrides in effect: %q, want %q: %+v", got, c.holds, l)
 			}
 			if len(l) != c.kept {
-				t.Errorf("%d orders are kept, want %d: %+v", len(l), c.kept, l)
+				t.Errorf("%d overrides are kept, want %d: %+v", len(l), c.kept, l)
 			}
 		})
 	}

@@ -30,7 +30,7 @@ func TestLastRequestsAreRecognised(t *testing.T) {
 		}
 	}
 	if !runs(0) {
-		t.Error("more than 256 orders are remembered")
+		t.Error("more than 256 requests are remembered")
 	}
 }
 

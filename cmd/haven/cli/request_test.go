@@ -82,7 +82,7 @@ func TestRequests(t *testing.T) {
 				}
 			}
 			if fmt.Sprint(*got) != fmt.Sprint(c.want) {
-				t.Errorf("orders %+v, want %+v", *got, c.want)
+				t.Errorf("requests %+v, want %+v", *got, c.want)
 			}
 		})
 	}
@@ -195,7 +195,7 @@ func TestPredictions(t *testing.T) {
 	text := x.Show(t, "node standby n1 --dry-run", "--json resource stop db --dry-run", "node online n2 --dry-run",
 		"resource move web n1 --dry-run", "node fence n2 --dry-run", "node standby n1", "resource ban db", "node fence n2")
 	if len(*given) > 0 {
-		t.Errorf("orders were given: %+v", *given)
+		t.Errorf("requests were given: %+v", *given)
 	}
 	clitest.Golden(t, "dry-run", text+x.Show(t, "node standby n1 --yes --no-wait"))
 }
@@ -213,7 +213,7 @@ func TestForcedMoveIsNotSentAfterTheGroupHasRun(t *testing.T) {
 	x.Typed = "yes\n"
 	text := x.Show(t, "resource move web n1 --force --no-wait")
 	if len(*given) > 0 || !strings.Contains(text, "after the question was asked") {
-		t.Errorf("orders: %+v; output:\n%s", *given, text)
+		t.Errorf("requests: %+v; output:\n%s", *given, text)
 	}
 }
 

@@ -57,7 +57,7 @@ func TestConfirmation(t *testing.T) {
 		}
 		b.WriteString(x.Show(t, c.command))
 		if _, code := x.Haven(t, strings.Fields(c.command)...); code != c.code || requests != 2*c.requests {
-			t.Errorf("%s, typed %q: exit code %d and %d orders, want %d and %d", c.command, c.typed, code, requests, c.code, 2*c.requests)
+			t.Errorf("%s, typed %q: exit code %d and %d requests, want %d and %d", c.command, c.typed, code, requests, c.code, 2*c.requests)
 		}
 	}
 	clitest.Golden(t, "confirm", b.String())

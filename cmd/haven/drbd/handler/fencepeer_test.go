@@ -247,7 +247,7 @@ func TestFencePeerRequestsFencing(t *testing.T) {
 	}
 	text, code := x.fencePeer(t, DefaultTimeout)
 	if code != 7 || requests != 1 {
-		t.Errorf("exit code %d after %d orders: %s", code, requests, text)
+		t.Errorf("exit code %d after %d requests: %s", code, requests, text)
 	}
 	// Without a daemon the peer's state is unknown.
 	x = newScene(t, s)
