@@ -878,6 +878,7 @@ func (r *rules) afterStep(n *node) {
 		r.checkRenewal(n)
 	}
 	n.trackVoters()
+	n.trackSilenceAtWrite()
 }
 
 // checkExit checks that a leaving daemon has stopped everything, except groups with

@@ -29,6 +29,7 @@ type term struct {
 	voters          []string            // as of the coordinator's last step
 	votersChangedAt time.Duration       // zero: not in this term
 	fenced          map[string]proposal // by node: the newest entry that records it as fenced
+	silentAtWrite   []*node             // see trackSilenceAtWrite
 }
 
 // released reports whether the voters may have learned that the coordinator relies on them no longer.

@@ -58,6 +58,28 @@ func (r *rules) checkProposals(n *node, s *protocol.Store) {
 			}
 		}
 	}
+	if len(s.Entries) > 0 {
+		t.silentAtWrite = nil
+	}
+}
+
+// trackSilenceAtWrite records the nodes whose silence justifies a grant while this coordinator waits for its disk. The
+// audit sees such a grant only in the next write. By then the node may have answered, or have had its lease extended.
+func (n *node) trackSilenceAtWrite() {
+	t := n.daemon.term
+	if t == nil {
+		return
+	}
+	if len(n.disk.queue) == 0 || n.disk.reported != "" {
+		t.silentAtWrite = nil // no proposal is waiting, because the core does not wait for a failed disk
+		return
+	}
+	for _, other := range n.w.nodes {
+		fellSilent := !t.answered[other.name].IsZero() && n.silenceOf(other) >= n.timing.Deadtime
+		if fellSilent && !n.overlooksExtension(other) && !slices.Contains(t.silentAtWrite, other) {
+			t.silentAtWrite = append(t.silentAtWrite, other)
+		}
+	}
 }
 
 // lineageOfWrite returns the lineage to which the entries of a new write belong. A node that has joined another lineage
@@ -94,6 +116,9 @@ func (r *rules) checkGrant(coordinator *node, g *groupState, target string) {
 		if r.forbidsOverlap(g) || n == coordinator {
 			w.violate("I32", "%s grants %s to %s, though it runs on %s", coordinator.name, g.name, target, n.name)
 			return
+		}
+		if slices.Contains(coordinator.daemon.term.silentAtWrite, n) {
+			continue
 		}
 		if silence := coordinator.silenceOf(n); silence < coordinator.timing.Deadtime {
 			w.violate("I32", "%s grants %s to %s, though it runs on %s, which has answered a heartbeat of %s ago",
