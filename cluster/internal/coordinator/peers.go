@@ -162,6 +162,9 @@ func (c *Coordinator) recordContact(p *peer, m *protocol.Message) {
 		p.extensions = a.Extensions
 		p.extendedBy = c.Now
 	}
+	if !c.lease.hears(m.From) && c.logUnwritable() != "" {
+		c.Invalidate() // the node may complete a majority that can write, for which Decide has been waiting
+	}
 	p.contact = c.Now
 	p.missedEcho = a.MissedEcho
 	p.isLate = false
