@@ -262,7 +262,7 @@ func (w *World) repairVolumes() {
 		for _, c := range v.copies {
 			c.repair()
 		}
-		v.forceAfterReplacement()
+		v.forceAfterRetirement()
 	}
 }
 
@@ -308,11 +308,12 @@ func (c *volumeCopy) reboot() {
 	_ = c.n.powerOn()
 }
 
-// forceAfterReplacement forces a move if the newest data was recorded for a machine that has been replaced.
-func (v *volume) forceAfterReplacement() {
+// forceAfterRetirement forces a move if the newest data was recorded for a machine that has been replaced or removed.
+func (v *volume) forceAfterRetirement() {
 	w := v.w
 	replaced := slices.ContainsFunc(w.ops.requests, func(req *issuedRequest) bool { return req.request.Verb == api.RequestReplace })
-	if !replaced || !v.inSync() {
+	removed := !v.copies[0].n.inNewestFile() || !v.copies[1].n.inNewestFile()
+	if !replaced && !removed || !v.inSync() {
 		return
 	}
 	s := w.quorateStatus()
@@ -323,6 +324,10 @@ func (v *volume) forceAfterReplacement() {
 	g, _, _ := drbd.GroupOf(coordinator.activeConfig(), v.name) // the operator's newest file may have been refused
 	gs := coordinator.groupStatus(g.Name)
 	for _, c := range v.copies {
+		_, peerIsMember := coordinator.activeConfig().Node(c.peer.n.name)
+		if peerIsMember && !replaced {
+			continue
+		}
 		if gs != nil && gs.Owner == "" && isOlderOn(gs, c.n) && c.n.responsive() {
 			w.request(c.n, api.Request{Verb: api.RequestMove, Group: g.Name, Node: c.n.name, Force: true})
 			return
