@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"haven/agents/drbd"
@@ -208,8 +209,8 @@ type Decision struct {
 	Next   Step
 	Answer drbd.Answer // for StepAnswer
 	Text   string      // why the handler waits
-	// OnlyIfPrimary means that the answer is for a Primary that still writes while its group stops. On a Secondary
-	// somebody is promoting by hand, and the handler waits.
+	// OnlyIfPrimary means that the answer lets a Primary continue, for example while its group stops, but allows no
+	// promotion. On a Secondary the handler waits.
 	OnlyIfPrimary bool
 }
 
@@ -223,12 +224,11 @@ func Decide(r control.Report, in *config.Cluster, p Call, mayFence bool) Decisio
 		return Decision{Text: fmt.Sprintf(format, args...)}
 	}
 
+	g, _, found := drbd.GroupOf(in, p.Resource)
 	n, isNode := r.FindNode(p.Peer)
 	if !isNode {
-		return known(drbd.PeerUnknown,
-			"%s is not a node of the cluster: \"on %s\" in drbd.conf needs a node's name or address", p.Peer, p.Peer)
+		return decideForNonMember(p.Peer, slices.Equal(g.Nodes, []string{r.Node}))
 	}
-	g, _, found := drbd.GroupOf(in, p.Resource)
 	current := owner(r, g.Name) // empty while the last owner stops, which may still need to write
 	switch {
 	case !r.Quorum:
@@ -273,6 +273,18 @@ func Decide(r control.Report, in *config.Cluster, p Call, mayFence bool) Decisio
 			"After verifying that the node is powered off, run: haven node confirm-fenced %s", p.Peer, p.Peer)
 	}
 	return Decision{Next: StepFence, Text: fmt.Sprintf("%s is being fenced", p.Peer)}
+}
+
+// decideForNonMember decides about a peer that the cluster does not know, such as a node that has been removed. If the
+// group may run on another node, the peer may be that node under another name. Otherwise the cluster promotes no other
+// copy, so a Primary may continue. A Secondary is never promoted, because the peer may be in use outside the cluster.
+func decideForNonMember(peer string, runsOnlyHere bool) Decision {
+	unknown := fmt.Sprintf("%s is not a node of the cluster: \"on %s\" in drbd.conf needs a node's name or address", peer, peer)
+	if !runsOnlyHere {
+		return Decision{Next: StepAnswer, Answer: drbd.Answer{Code: drbd.PeerUnknown, Text: unknown}}
+	}
+	answer := drbd.Answer{Code: drbd.PeerOutdated, Text: peer + " is not a node of the cluster, and no other node may use the resource"}
+	return Decision{Next: StepAnswer, Answer: answer, Text: unknown, OnlyIfPrimary: true}
 }
 
 // failureSuffix returns the reason why fencing failed, as a suffix for a message.
