@@ -37,6 +37,7 @@ func TestEveryMessageSurvivesTheCodec(t *testing.T) {
 }
 
 func playScripts(t *testing.T, options simulation.Options) {
+	options.MaxWriteBurst = simulation.ScriptWriteBurst
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil {
 		t.Fatal(err)

@@ -138,6 +138,9 @@ type daemon struct {
 
 	sent   protocol.Message // the last message of a witness; see forge
 	answer protocol.Answer  // the last answer of a witness
+
+	wroteAt    time.Duration // when the core last stored a transaction
+	writeBurst int           // transactions since the last pause
 }
 
 // bootID is a counter, to keep transcripts readable.
@@ -566,6 +569,21 @@ func (n *node) step(ev protocol.Event) {
 	n.setWake()
 }
 
+// checkWriteBurst counts a transaction, to find a core that proposes records without end. Each write takes time, so
+// the count of steps in one moment does not show such a loop.
+func (n *node) checkWriteBurst(d *daemon) {
+	const pause = 50 * time.Millisecond
+	w := n.w
+	if !w.recent(d.wroteAt, pause) {
+		d.writeBurst = 0
+	}
+	d.wroteAt = w.now
+	d.writeBurst++
+	if limit := w.opts.MaxWriteBurst; limit > 0 && d.writeBurst > limit {
+		w.violate("writes", "%s: %d transactions without a pause", n.name, d.writeBurst)
+	}
+}
+
 // execute performs one effect of the core of daemon d.
 //
 //nolint:gocyclo // one case for each effect
@@ -581,6 +599,7 @@ func (n *node) execute(d *daemon, e protocol.Effect) {
 	case protocol.Store:
 		w.activeAt = w.now
 		w.rules.checkProposals(n, &e)
+		n.checkWriteBurst(d)
 		n.recordFork(&e)
 		n.write(e)
 	case protocol.Operate:

@@ -78,7 +78,7 @@ import (
 //	    short, on a standby or on all nodes is no cause for I8, I12 and I14
 //	I61 the status does not say that a node can take over a group whose disk hangs there
 //
-// and "contract", "codec", "store", "start", "spin", "panic" for a core that
+// and "contract", "codec", "store", "start", "spin", "writes", "panic" for a core that
 // does not keep to its interface.
 type rules struct {
 	w      *World

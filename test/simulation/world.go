@@ -38,6 +38,8 @@ type Options struct {
 	// Codec sends one message in this many through Encode and DecodeMessage and
 	// copies the others field by field, which is faster. Zero means every one.
 	Codec int
+	// MaxWriteBurst is how many transactions a daemon may store without a pause; see checkWriteBurst. Zero means any number.
+	MaxWriteBurst int
 	// Ignore lists invariants that are not enforced.
 	Ignore []string
 	// New starts the cores; nil is cluster.New.
@@ -52,6 +54,9 @@ type Options struct {
 	// Effect, if set, receives each effect of a core before it is carried out.
 	Effect func(node string, e protocol.Effect)
 }
+
+// ScriptWriteBurst is the MaxWriteBurst for the scripts of package cluster, which have few groups.
+const ScriptWriteBurst = 100
 
 // Violation describes a broken rule.
 type Violation struct {

@@ -19,7 +19,8 @@ func main() {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(2)
 	}
-	got, w := simulation.Play(string(text), simulation.Options{Codec: 64}) // the tests of package cluster cover the codec
+	// The tests of package cluster cover the codec.
+	got, w := simulation.Play(string(text), simulation.Options{Codec: 64, MaxWriteBurst: simulation.ScriptWriteBurst})
 	fmt.Print(got)
 	switch broken := w.Violation(); {
 	case broken != nil && (broken.Rule == "panic" || broken.Rule == "spin"):
