@@ -137,6 +137,14 @@ func TestConfirmationOfALossIsRefused(t *testing.T) {
 	})
 }
 
+// A fork backdates the peer's silence by deadtime, which can reach back before this node's boot.
+func TestSilenceSinceBeforeTheBootIsNoConfirmation(t *testing.T) {
+	n := startSurvivor(t, "n1", clusterOf("n1", "n2", "n3"), nil)
+	n.Now.Boot, n.Now.Raw = time.Second, time.Second
+	n.heard["n2"] = n.Now.Add(-pastDeadtime)
+	n.expect("is confirmed", n.recovery.isConfirmed("n2"), false)
+}
+
 func TestConfirmationOfAnEmptyNode(t *testing.T) {
 	n := startSurvivor(t, "n1", clusterOf("n1", "n2", "n3"), hellos{"n2": emptyStore})
 	n.confirmLost("n2")

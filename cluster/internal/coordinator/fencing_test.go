@@ -254,6 +254,7 @@ func TestResetsForStop(t *testing.T) {
 		{"a group that requires fencing is left to the fence device", false, given(requires(config.RequiresFencing))},
 		{"no limit spares a node that is recorded as fenced", true, given(unwanted, fenced("n2"))},
 		{"no limit spares a node whose group has failed over", true, given(unwanted, ownedBy("n1"))},
+		{"a group in maintenance causes no reset even after a failover", false, given(frozen, ownedBy("n1"))},
 		{"a node that never had the group is not reset", false, given(ownedBy("n1"), func(f *fixture) { f.web.MayRunOnNodes = []string{"n1"} })},
 	})
 }

@@ -55,6 +55,7 @@ func TestIsOut(t *testing.T) {
 		{"a node that has received the log may have continued alone", false, given(neverJoined, hasRaftID("n3", 9))},
 		{"a node that is no longer configured may have had a vote", false, given(neverJoined, unconfigured)},
 		{"a predicted fencing puts the lost node out", true, given(assumedLost("n3"), assumedFenced)},
+		{"a predicted loss alone does not put the node out", false, given(assumedLost("n3"))},
 		{"a predicted fencing puts no other node out", false, given(assumedLost("n2"), assumedFenced)},
 	})
 }

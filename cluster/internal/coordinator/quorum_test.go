@@ -104,6 +104,7 @@ func TestSuccessorOfLostCoordinator(t *testing.T) {
 func TestCoordinatorAfterLostRelay(t *testing.T) {
 	verify(t, given(withVotes(1, 1, 1, 1, 1)), leaderWithout("n3"), []example[string]{
 		{"a coordinator that keeps a majority stays", "n1 [n5]", given(chain("n1", "n2", "n4", "n5"))},
+		{"a node that is silent already is not cut off by the loss", "n1 []", given(chain("n1", "n2", "n4", "n5"), silent("n5"))},
 		{"a coordinator without a majority is replaced", "n2 [n1]", given(chain("n1", "n3", "n2", "n4", "n5"))},
 	})
 }

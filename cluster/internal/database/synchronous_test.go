@@ -55,6 +55,17 @@ func TestNextSynchronous(t *testing.T) {
 	})
 }
 
+func TestLossOfTheLastReplica(t *testing.T) {
+	examples[bool]{
+		{"the loss of all replicas needs a check of the owner", given{connected()}, true},
+		{"the loss of one of two replicas is recorded at once", given{connected("b")}, false},
+		{"a primary that is alone has no replica to lose", given{alone, connected(), mayBeRestored}, false},
+	}.check(t, func(f *fixture) bool {
+		_, losesLastReplica := f.NextSynchronous(f.group)
+		return losesLastReplica
+	})
+}
+
 func TestAwaitsReplicas(t *testing.T) {
 	laterRecord := func(f *fixture) { f.record.Index++ }
 	examples[bool]{

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"reflect"
 	"testing"
 	"time"
 
@@ -104,4 +105,12 @@ func TestWhenAPermitAllowsAStart(t *testing.T) {
 		f.Reconcile()
 		return f.group.anyIn(api.ResourceStarting)
 	})
+}
+
+func TestNodeAsksToJoinBeforeItsHardwareIsKnown(t *testing.T) {
+	f := newFixture(t, webServer)
+	f.undoJoin()
+	if got := f.Condition().Hardware; !reflect.ValueOf(got).IsZero() {
+		t.Errorf("got %+v, want no hardware", got)
+	}
 }

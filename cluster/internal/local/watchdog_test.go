@@ -105,6 +105,25 @@ func TestWhenTheWatchdogIsFedWithoutALease(t *testing.T) {
 	})
 }
 
+func TestWhenAPendingProbeCausesAReset(t *testing.T) {
+	probeUnderLease := func(f *fixture) { f.group.probingSince = f.nodeLease.Add(-time.Second) }
+	checkRules(t, webServer, []rule[bool]{
+		{"a new daemon that probes only after the end of the lease is not reset", (*fixture).undoJoin, false},
+		{"a probe that began under the lease causes a reset", both((*fixture).undoJoin, probeUnderLease), true},
+		{"a daemon that has joined is reset", asIs, true},
+	}, func(f *fixture, change func()) bool {
+		f.requireQuorum()
+		f.grantToPeer()
+		f.finishArming()
+		f.pass(time.Hour)
+		f.group.phase = groupNotHeld
+		f.setResources(resourceUnknown)
+		f.group.probingSince = f.Now
+		change()
+		return f.Now.After(f.watchdog.feedUntil())
+	})
+}
+
 func TestWhenTheWatchdogBlocksAStart(t *testing.T) {
 	blocks := func(f *fixture, change func()) bool {
 		f.configureWatchdog()

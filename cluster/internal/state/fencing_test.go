@@ -66,6 +66,7 @@ func TestLateCancellationOfFencing(t *testing.T) {
 	verify(t, steps(idle(3, serviceAddress), attemptBy("n2"), cancellation), isApplied, []rule[bool]{
 		{"the current attempt is canceled", asGiven, true},
 		{"a newer request stays", fenceRequested("n1"), false},
+		{"a removed node has no fencing to cancel", func(f *fixture) { delete(f.Nodes, "n1") }, false},
 		{"finished fencing cannot be canceled", confirmedOff("n1"), false},
 	})
 }
@@ -96,6 +97,7 @@ func TestMustFence(t *testing.T) {
 	verify(t, steps(running(3, serviceAddress), blocked(api.BlockingFailure{Node: "n1", Fence: true})), mustFence, []rule[bool]{
 		{"a failed stop gets the node fenced", asGiven, true},
 		{"no node is fenced for a group in maintenance", groupRequest(api.RequestMaintenance), false},
+		{"no node is fenced while the cluster is in maintenance", func(f *fixture) { f.Maintenance = true }, false},
 		{"it does not matter that the group never ran on another node", blocked(api.BlockingFailure{Node: "n2", NeverRan: true}), true},
 	})
 }
