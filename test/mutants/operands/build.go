@@ -1,7 +1,7 @@
 package main
 
 import (
-	"crypto/sha256"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -14,7 +14,7 @@ import (
 	"sync"
 )
 
-// workFolder keeps the programs and the baselines, so that the next run need not make them again.
+// workFolder keeps the programs, so that the next run need not link them again.
 const workFolder = "bin/operands.d"
 
 const overlayFile = workFolder + "/overlay.json"
@@ -43,7 +43,7 @@ func generate() ([]*mutant, map[string]string, error) {
 
 // writeOverlay writes the sources, and the file that tells the compiler to take them for those of the core.
 func writeOverlay(sources map[string]string) error {
-	if err := os.MkdirAll(workFolder+"/baselines", 0o755); err != nil {
+	if err := os.MkdirAll(workFolder, 0o755); err != nil {
 		return err
 	}
 	replace := map[string]string{}
@@ -60,25 +60,19 @@ func writeOverlay(sources map[string]string) error {
 	return os.WriteFile(overlayFile, text, 0o644)
 }
 
-// program is an executable that contains all mutants.
-type program struct {
-	path   string
-	digest [sha256.Size]byte
-}
-
-// builder returns a function that compiles a package with the given go command when it is first called.
-func builder(folder string, command ...string) func() (program, error) {
-	return sync.OnceValues(func() (program, error) {
+// builder returns a function that compiles a package with the given go command when it is first called, and
+// returns the path of the program.
+func builder(folder string, command ...string) func() (string, error) {
+	return sync.OnceValues(func() (string, error) {
 		output, err := filepath.Abs(path.Join(workFolder, path.Base(folder)))
 		if err != nil {
-			return program{}, err
+			return "", err
 		}
 		args := slices.Concat(command, []string{"-overlay", overlayFile, "-ldflags=-s -w", "-o", output, "./" + folder})
 		if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
-			return program{}, fmt.Errorf("build %s: %w\n%s", folder, err, out)
+			return "", fmt.Errorf("build %s: %w\n%s", folder, err, out)
 		}
-		content, err := os.ReadFile(output)
-		return program{output, sha256.Sum256(content)}, err
+		return output, nil
 	})
 }
 
@@ -88,7 +82,7 @@ var (
 )
 
 func scriptTest(file string) *test {
-	return &test{name: strings.TrimSuffix(path.Base(file), ".txt"), build: buildPlayer, args: []string{file}, script: file}
+	return &test{name: strings.TrimSuffix(path.Base(file), ".txt"), build: buildPlayer, args: []string{file}, isScript: true}
 }
 
 func seedTest(seed uint64, shrink int) *test {
@@ -98,32 +92,58 @@ func seedTest(seed uint64, shrink int) *test {
 
 var testFunction = regexp.MustCompile(`(?m)^func (Test\w+)\(t \*testing\.T\)`)
 
-// allTests returns the scripts, and the unit tests of package cluster and of the mutated packages.
+// allTests returns the tests in the order of preference. The unit tests of the mutated packages come first, because
+// they assert a rule and take milliseconds. Those of package cluster come last, because they are slow to compile and run.
 func allTests() ([]*test, error) {
 	var tests []*test
-	scripts, _ := filepath.Glob("cluster/testdata/*.txt") // the pattern is valid
-	for _, file := range scripts {
-		tests = append(tests, scriptTest(file))
-	}
-	folders := []string{"cluster"}
 	for _, target := range targets {
-		folders = append(folders, target.folder)
+		found, err := unitTests(target.folder)
+		if err != nil {
+			return nil, err
+		}
+		tests = append(tests, found...)
 	}
-	for _, folder := range folders {
-		build := builder(folder, "test", "-c", "-vet=off")
-		files, _ := filepath.Glob(folder + "/*_test.go")
-		for _, file := range files {
-			if file == "cluster/script_test.go" {
-				continue // each script is a test of its own here
-			}
-			source, err := os.ReadFile(file)
-			if err != nil {
-				return nil, err
-			}
-			for _, match := range testFunction.FindAllStringSubmatch(string(source), -1) {
-				args := []string{"-test.short", "-test.failfast", "-test.run", "^" + match[1] + "$"}
-				tests = append(tests, &test{name: path.Base(folder) + "." + match[1], build: build, folder: folder, args: args})
-			}
+	scripts, err := scriptTests()
+	if err != nil {
+		return nil, err
+	}
+	clusterTests, err := unitTests("cluster")
+	return slices.Concat(tests, scripts, clusterTests), err
+}
+
+// scriptTests returns the scripts, the shortest first.
+func scriptTests() ([]*test, error) {
+	var tests []*test
+	sizes := map[*test]int64{}
+	files, _ := filepath.Glob("cluster/testdata/*.txt") // the pattern is valid
+	for _, file := range files {
+		info, err := os.Stat(file)
+		if err != nil {
+			return nil, err
+		}
+		t := scriptTest(file)
+		tests = append(tests, t)
+		sizes[t] = info.Size()
+	}
+	slices.SortStableFunc(tests, func(a, b *test) int { return cmp.Compare(sizes[a], sizes[b]) })
+	return tests, nil
+}
+
+func unitTests(folder string) ([]*test, error) {
+	var tests []*test
+	build := builder(folder, "test", "-c", "-vet=off")
+	files, _ := filepath.Glob(folder + "/*_test.go") // the pattern is valid
+	for _, file := range files {
+		if file == "cluster/script_test.go" {
+			continue // each script is a test of its own here
+		}
+		source, err := os.ReadFile(file)
+		if err != nil {
+			return nil, err
+		}
+		for _, match := range testFunction.FindAllStringSubmatch(string(source), -1) {
+			args := []string{"-test.short", "-test.failfast", "-test.run", "^" + match[1] + "$"}
+			tests = append(tests, &test{name: path.Base(folder) + "." + match[1], build: build, folder: folder, args: args})
 		}
 	}
 	return tests, nil

@@ -15,7 +15,6 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
-	"time"
 )
 
 var (
@@ -28,9 +27,7 @@ var (
 	from      = flag.Uint64("from", 1, "with -seeds: the first seed")
 	seed      = flag.Uint64("seed", 0, "print the script of this seed under each mutant, shrunk if it breaks an invariant")
 	shrink    = flag.Int("shrink", 60, "with -seed: how many runs the search for the shortest script may take")
-	recheck   = flag.Bool("recheck", false, "search also for tests that catch the listed survivors, and repeat the trials of earlier runs")
-	tries     = flag.Int("tries", 6, "against how many tests a mutant runs alone, before it runs together with others")
-	limit     = flag.Duration("for", 0, "begin no further test after this time; 0: no limit")
+	recheck   = flag.Bool("recheck", false, "search also for tests that catch the listed survivors")
 	update    = flag.Bool("update", false, "record which test has caught each mutant")
 	verbose   = flag.Bool("v", false, "print the verdict on every mutant")
 	workers   = flag.Int("workers", runtime.GOMAXPROCS(0), "how many tests run at once")
@@ -125,18 +122,12 @@ func check(mutants []*mutant, record, survivors list, orphans []string) error {
 		return err
 	}
 	s := newSearch(mutants, tests, max(*workers, 1))
-	s.resume = !*recheck
-	if *limit > 0 {
-		s.deadline = time.Now().Add(*limit)
-	}
 	if err := s.tryRecorded(record, orphans); err != nil {
 		return err
 	}
-	remaining := slices.DeleteFunc(slices.Clone(mutants), func(m *mutant) bool {
-		return s.isCaught(m) || survivors[m.name()] != "" && !*recheck
-	})
+	remaining := slices.DeleteFunc(s.uncaught(mutants), func(m *mutant) bool { return survivors[m.name()] != "" && !*recheck })
 	if len(remaining) > 0 {
-		if err := s.explore(remaining, *tries); err != nil {
+		if err := s.explore(remaining); err != nil {
 			return err
 		}
 	}
@@ -156,9 +147,9 @@ func updateRecord(s *search, record list, orphans []string) error {
 			delete(record, name)
 		}
 	}
-	for tried := range s.survived {
-		if name := tried.mutant.name(); record[name] == tried.test.name {
-			delete(record, name)
+	for _, m := range s.uncaught(s.mutants) {
+		if slices.ContainsFunc(s.tests, func(t *test) bool { return t.name == record[m.name()] }) {
+			delete(record, m.name())
 		}
 	}
 	for m, c := range s.caught {
@@ -170,7 +161,7 @@ func updateRecord(s *search, record list, orphans []string) error {
 // printRuns prints the output of a test under each mutant.
 func printRuns(t *test, mutants []*mutant) error {
 	for _, m := range mutants {
-		r, err := t.try(m)
+		r, err := t.try(m, defaultLimit)
 		if err != nil {
 			return err
 		}

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -46,7 +45,7 @@ func (r *T) f() bool {
 	}
 }
 
-// sample is a program with a mutant for each outcome. Either of first and second is enough, so they fail only together.
+// sample is a program with a mutant for each outcome. Either of first and second is enough, so their mutants survive.
 const sample = `package main
 import "os"
 func main() {
@@ -84,59 +83,48 @@ func buildSample(t *testing.T) ([]*mutant, *test) {
 
 func TestSearch(t *testing.T) {
 	mutants, sampleTest := buildSample(t)
-	for _, tries := range []int{0, 1} {
-		s := newSearch(mutants, []*test{sampleTest}, 2)
-		if err := s.explore(mutants, tries); err != nil {
-			t.Fatal(err)
-		}
-		got := map[string]outcome{}
-		for tried := range s.survived {
-			got[tried.mutant.operand] = passed
-		}
-		for m, c := range s.caught {
+	s := newSearch(mutants, []*test{sampleTest}, 2)
+	if err := s.explore(mutants); err != nil {
+		t.Fatal(err)
+	}
+	got := map[string]outcome{}
+	for _, m := range mutants {
+		if c, caught := s.caught[m]; caught {
 			got[m.operand] = c.outcome
+		} else if sampleTest.decisive[m.id] {
+			got[m.operand] = passed
 		}
-		// The other operands are not decisive, and must not have been tried.
-		want := map[string]outcome{"&& p != nil": crashed, "&& !safe": violated, "&& !same": changed, "if first": passed, "if second": passed}
-		if diff := cmp.Diff(want, got); diff != "" {
-			t.Errorf("with %d tries (-want +got):\n%s", tries, diff)
-		}
+	}
+	// The other operands are not decisive.
+	want := map[string]outcome{"&& p != nil": crashed, "&& !safe": violated, "&& !same": changed, "if first": passed, "if second": passed}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("outcomes (-want +got):\n%s", diff)
 	}
 }
 
 func TestOnlyTheMutantsOwnFailureIsACatch(t *testing.T) {
 	const ifMutated = `[ -z "$` + probe.RemoveVariable + `" ] || `
-	shell := func() (program, error) { return program{path: "sh"}, nil }
+	shell := func() (string, error) { return "sh", nil }
 	for _, c := range []struct {
-		name, script, command string
-		caught                bool
+		name, command    string
+		isScript, caught bool
 	}{
 		{name: "a failure under the mutant", command: ifMutated + "exit 1", caught: true},
-		{name: "a unit test that has broken since its baseline", command: "exit 1"},
-		{name: "a script that has broken since its baseline", script: "story.txt", command: "exit 3"},
-		{name: "a failure that does not recur", command: "if mkdir once; then exit 1; fi"},
-		{name: "a timeout that does not recur", script: "story.txt", command: "if mkdir once; then while :; do :; done; fi"},
+		{name: "a unit test that breaks after its first run", command: "mkdir once"},
+		{name: "a broken script", isScript: true, command: "exit 3"},
+		{name: "a failure that does not recur", command: ifMutated + "if mkdir once; then exit 1; fi"},
+		{name: "a timeout that does not recur", isScript: true, command: ifMutated + "if mkdir once; then while :; do :; done; fi"},
 		{name: "a process that is killed", command: ifMutated + "kill -9 $$"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := new(mutant)
-			fake := &test{name: "fake", build: shell, folder: t.TempDir(), args: []string{"-c", c.command}, script: c.script}
-			fake.Cost = time.Millisecond
+			fake := &test{name: "fake", build: shell, folder: t.TempDir(), args: []string{"-c", c.command}, isScript: c.isScript}
 			s := newSearch([]*mutant{m}, []*test{fake}, 1)
-			if _, err := s.try(fake, m); s.isCaught(m) != c.caught {
-				t.Errorf("caught: got %v, want %v; the error is %v", s.isCaught(m), c.caught, err)
+			err := s.try(fake, s.mutants)
+			if _, caught := s.caught[m]; caught != c.caught {
+				t.Errorf("caught: got %v, want %v; the error is %v", caught, c.caught, err)
 			}
 		})
-	}
-}
-
-func TestSurvivorOfAPoolIsStillTriedAlone(t *testing.T) {
-	m := new(mutant)
-	story := &test{baseline: baseline{Cost: time.Second, Decisive: map[int]bool{m.id: true}, Trials: map[int]survival{m.id: inPool}}}
-	s := newSearch([]*mutant{m}, []*test{story}, 1)
-	s.loadTrials()
-	if s.mostPromising(m, nil) != story {
-		t.Error("the test is skipped, although another mutant may have hidden this one")
 	}
 }
 

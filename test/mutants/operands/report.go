@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 )
 
@@ -47,18 +46,14 @@ func (s *search) report(out io.Writer, survivors list, verbose bool) error {
 
 // evidence says in which tests a survivor's operand is decisive.
 func (s *search) evidence(m *mutant) string {
-	tests := s.decisiveTests(m)
-	if len(tests) == 0 {
-		watched := slices.DeleteFunc(slices.Clone(s.tests), func(t *test) bool { return t.Watched == "" })
-		return fmt.Sprintf("never decisive in %d tests", len(watched))
-	}
-	slices.SortFunc(tests, func(a, b *test) int { return cmp.Or(cmp.Compare(a.Watched, b.Watched), cmp.Compare(a.Cost, b.Cost)) })
 	var names []string
-	counts := map[survival]int{}
-	for _, t := range tests {
-		names = append(names, t.name)
-		counts[s.survived[trial{m, t}]]++
+	for _, t := range s.tests {
+		if t.decisive[m.id] {
+			names = append(names, t.name)
+		}
 	}
-	return fmt.Sprintf("decisive in %d tests (%d not tried, %d only in a pool), such as %s",
-		len(tests), counts[untried], counts[inPool], strings.Join(names[:min(4, len(names))], ", "))
+	if len(names) == 0 {
+		return "never decisive"
+	}
+	return fmt.Sprintf("decisive in %d tests, such as %s", len(names), strings.Join(names[:min(4, len(names))], ", "))
 }

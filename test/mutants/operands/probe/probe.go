@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"os"
 	"strconv"
-	"strings"
 )
 
 // The environment variables that control an instrumented program.
 const (
-	// RemoveVariable lists the numbers of the operands to remove, separated by spaces.
+	// RemoveVariable is the number of the operand to remove.
 	RemoveVariable = "HAVEN_OPERANDS_REMOVE"
 	// WatchVariable makes the program report each decisive operand once. Its value is Exactly or Roughly.
 	WatchVariable = "HAVEN_OPERANDS_WATCH"
@@ -41,8 +40,8 @@ func init() {
 	for id := range Active {
 		Active[id] = watch != ""
 	}
-	for word := range strings.FieldsSeq(os.Getenv(RemoveVariable)) {
-		id, err := strconv.Atoi(word)
+	if number := os.Getenv(RemoveVariable); number != "" {
+		id, err := strconv.Atoi(number)
 		if err != nil {
 			panic(err)
 		}
