@@ -16,6 +16,7 @@ func TestHeartbeatsHaveDistinctTimes(t *testing.T) {
 	}
 	verify(t, nil, heartbeats, []example[int]{
 		{"a heartbeat that is due goes to both peers", 2, nil},
+		{"no heartbeat is sent before it is due", 0, given(func(f *fixture) { f.lease.next = f.Now.Add(time.Second) })},
 		{"a heartbeat waits if another was sent at the same instant", 0, given(func(f *fixture) { f.lease.repeated = f.Now })},
 	})
 }

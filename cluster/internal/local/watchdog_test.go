@@ -48,6 +48,7 @@ func TestWhenTheWatchdogIsArmed(t *testing.T) {
 		{"a configured watchdog is armed", asIs, 1},
 		{"a witness has no watchdog", func(f *fixture) { f.state.Config.Nodes[0].Witness = true }, 0},
 		{"an open watchdog is taken over in any case", both((*fixture).disableWatchdog, func(f *fixture) { f.Options.WatchdogOpen = true }), 1},
+		{"settings that have failed are not tried again", (*fixture).failToArm, 0},
 		{"corrected settings are tried", both((*fixture).failToArm, func(f *fixture) { f.state.Config.Watchdog.Device = "/dev/watchdog1" }), 1},
 		{"a disabled watchdog is not tried again", both((*fixture).failToArm, (*fixture).disableWatchdog), 0},
 	}, func(f *fixture, change func()) int {

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"testing"
 
 	"haven/config"
@@ -90,4 +91,10 @@ func TestWhomAJoinConfirms(t *testing.T) {
 		{"a peer that fences at boot confirms all nodes", steps(fencingAtBoot, joined("n2")), nil},
 		{"another member does not confirm such a peer", steps(fencingAtBoot, joined("n3")), []string{"n2"}},
 	})
+}
+
+func TestAddedIDIsSortedIn(t *testing.T) {
+	if got, want := withID([]uint64{1, 3}, 2, true), []uint64{1, 2, 3}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }
