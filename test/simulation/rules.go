@@ -154,6 +154,9 @@ type groupState struct {
 	failedAt map[string]time.Duration // node: when something failed there last
 	starts   []time.Duration          // of the first resource, lately
 
+	monitorFailedOn *node // where a monitor of the first resource has failed since that resource's last start
+	restarts        int   // how many starts in a row have been restarts within failure_limit
+
 	operatedAt time.Duration            // when a start or stop was last requested
 	startedAt  map[string]time.Duration // "NODE RESOURCE": its last start, unless a new definition may only have added an address
 	anyStartAt map[string]time.Duration // the same keys: its last start, without that exception
@@ -526,14 +529,31 @@ func concurrentRange(all []config.Resource, at int) (from, to int) {
 // maxStartsPerMinute is the limit of I10. It is more than any sensible cluster needs for one group.
 const maxStartsPerMinute = 40
 
-func (r *rules) checkStartRate(g *groupState) {
+// checkStartRate checks I10 for a start of a group's first resource. The restarts that failure_limit asks for count as
+// one with the start before them, because the monitor interval sets their pace, and the backoff applies only after them.
+func (r *rules) checkStartRate(g *groupState, o *operation) {
 	r.w.countCheck("I10")
+	isRestart := g.monitorFailedOn == o.n
+	g.monitorFailedOn = nil
+	if isRestart && g.restarts+1 < o.op.Resource.FailureLimit {
+		g.restarts++
+		return
+	}
+	g.restarts = 0
 	g.starts = append(g.starts, r.w.now)
 	for r.w.now-g.starts[0] > time.Minute {
 		g.starts = g.starts[1:]
 	}
 	if len(g.starts) > maxStartsPerMinute {
 		r.w.violate("I10", "%s has been started %d times within a minute", g.name, len(g.starts))
+	}
+}
+
+// recordFailedMonitor notes a result that justifies one restart of the group's first resource.
+func (g *groupState) recordFailedMonitor(o *operation) {
+	failed := o.failed() || o.outcome == api.Stopped
+	if failed && o.op.Action == api.Monitor && !o.op.Idle && g.indexOf(o.op.Resource.Name) == 0 {
+		g.monitorFailedOn = o.n
 	}
 }
 
@@ -710,8 +730,9 @@ func (r *rules) coordinatorLost(n *node, d time.Duration) bool {
 func (r *rules) onOperationEnd(o *operation) {
 	g := r.group(o.op.Group)
 	if o.op.Action == api.Start && o.outcome != api.AddressInUse && g.indexOf(o.op.Resource.Name) == 0 {
-		r.checkStartRate(g)
+		r.checkStartRate(g, o)
 	}
+	g.recordFailedMonitor(o)
 	if o.outcome == api.Unable && o.op.Action == api.Stop && r.mayHaveRun(o) && !o.r.def.Address {
 		r.justifyFencing(g, o.n, true)
 	}
