@@ -328,6 +328,12 @@ func (v *volume) forceAfterRetirement() {
 		if peerIsMember && !replaced {
 			continue
 		}
+		conflicts := func(other api.GroupStatus) bool {
+			return other.Owner == c.n.name && mustBeApart(coordinator.activeConfig(), g.Name, other.Name)
+		}
+		if slices.ContainsFunc(s.Groups, conflicts) {
+			continue // the move would be refused, and the other copy has the same data
+		}
 		if gs != nil && gs.Owner == "" && isOlderOn(gs, c.n) && c.n.responsive() {
 			w.request(c.n, api.Request{Verb: api.RequestMove, Group: g.Name, Node: c.n.name, Force: true})
 			return
