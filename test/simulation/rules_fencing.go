@@ -224,6 +224,7 @@ func (r *rules) checkReset(n *node) {
 	why := cmp.Or(
 		exemptIf(!n.responsive() || !r.steady(n, window), "its daemon was not running"),
 		exemptIf(r.fenceExpected(n), "it is to be fenced"),
+		exemptIf(r.overstaysDisplacement(n), "it was displaced, and has not stopped in time"),
 		exemptIf(n.falselyOffAt > 0, exemptFalselyOff))
 	if !w.applies("I14", why) {
 		return

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"slices"
+	"time"
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
@@ -15,6 +16,7 @@ import (
 type displacement struct {
 	node *node
 	boot int
+	at   time.Duration
 }
 
 // isConfined reports whether a resource can do no harm once the group has started elsewhere, addresses aside.
@@ -46,7 +48,7 @@ func (r *rules) checkDisplacement(coordinator *node, g *groupState, displaced st
 		return
 	}
 	n := w.nodes[i]
-	g.displaced = displacement{node: n, boot: n.boots}
+	g.displaced = displacement{node: n, boot: n.boots, at: w.now}
 	w.countCheck("I42")
 	for _, p := range n.resources {
 		if n.powered && p.group == g.name && p.present() && !w.isConfined(p.def) {
@@ -59,6 +61,17 @@ func (r *rules) checkDisplacement(coordinator *node, g *groupState, displaced st
 	if silence := coordinator.silenceOf(n); silence < coordinator.timing.Deadtime {
 		w.violate("I42", "%s takes %s from %s, which has answered a heartbeat of %s ago", coordinator.name, g.name, n.name, silence)
 	}
+}
+
+// overstaysDisplacement reports whether the node still has a part of a group that was taken from it more than stop_time
+// ago. A valid lease does not spare such a node the reset.
+func (r *rules) overstaysDisplacement(n *node) bool {
+	for _, g := range r.groups {
+		if g.isDisplaced(n) && r.w.now-g.displaced.at > r.w.file.Watchdog.EffectiveStopTime() {
+			return true
+		}
+	}
+	return false
 }
 
 // isDisplaced reports whether the node has yet to stop what it ran when it was displaced.
