@@ -125,7 +125,7 @@ func (d *discovery) handleHello(msg *protocol.Message) {
 	m := d.member
 	h := msg.Hello
 	if msg.Lineage == m.identity.Lineage && msg.Lineage != "" {
-		m.heardInLineage[msg.From] = m.Now
+		m.recordHeardInLineage(msg.From)
 	}
 	old, known := d.hellos[msg.From]
 	d.hellos[msg.From] = LastHello{Hello: *h, Lineage: msg.Lineage, Boot: msg.Boot, RunID: msg.RunID, at: m.Now}

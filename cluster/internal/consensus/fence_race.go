@@ -18,6 +18,10 @@ type fenceRace struct {
 	member *Member
 	intent protocol.FenceIntent     // as stored
 	checks map[string]time.Duration // by device: how long its last successful health check took
+
+	wasAway    bool          // this daemon has started as a member without a lease, so the peer may be fencing this node
+	returnedAt clock.Instant // when such a daemon first heard the peer
+
 	raceProgress
 }
 
@@ -47,14 +51,34 @@ func (m *Member) RecordFenceCheck(device string, took time.Duration) {
 	m.fenceRace.checks[device] = took
 }
 
-// RaceDelay returns how long a node in that boot waits before it fences its peer. The slowest device that this node
-// checks stands for the peer's too.
+// RaceDelay returns how long a node in that boot waits before it fences its peer.
 func (m *Member) RaceDelay(node, boot, peer string) time.Duration {
-	var fencingTakes time.Duration
-	for _, d := range m.Log.State.Config.Fencing {
-		fencingTakes = max(fencingTakes, min(callsPerFencing*m.fenceRace.checks[d.Name], d.Timeout))
+	return m.Log.State.RaceDelay(node, boot, peer, m.fenceRace.fencingTakes())
+}
+
+// fencingTakes estimates how long fencing takes. The slowest device that this node checks stands for the peer's too.
+func (fr *fenceRace) fencingTakes() time.Duration {
+	var longest time.Duration
+	for _, d := range fr.member.Log.State.Config.Fencing {
+		longest = max(longest, min(callsPerFencing*fr.checks[d.Name], d.Timeout))
 	}
-	return m.Log.State.RaceDelay(node, boot, peer, fencingTakes)
+	return longest
+}
+
+// ownDelay returns how long this node waits after silentAt. A node that has only just returned does not fence at once,
+// because a device may still act on a command that the peer gave during the absence. The node takes the turn after
+// the peer's instead, since a shorter wait could end during the peer's turn.
+func (fr *fenceRace) ownDelay(peer string, silentAt clock.Instant) time.Duration {
+	m := fr.member
+	delay := m.RaceDelay(m.Self, m.Options.Boot, peer)
+	if fr.returnedAt.IsZero() {
+		return delay
+	}
+	turn := max(m.Log.State.RaceUnit(), m.Deadtime()+fr.fencingTakes())
+	if silentAt.Shortest(fr.returnedAt) >= turn-m.Deadtime() {
+		return delay
+	}
+	return cmp.Or(delay, 2*turn)
 }
 
 // FencingPeer reports whether this node's fence race is waiting for the result of a Fence.
@@ -184,7 +208,7 @@ func (fr *fenceRace) fenceAfterDelay(peer string, silentAt clock.Instant) {
 	m := fr.member
 	cfg := m.Config()
 	ns := m.Log.State.Node(peer)
-	delay := m.RaceDelay(m.Self, m.Options.Boot, peer)
+	delay := fr.ownDelay(peer, silentAt)
 	if fr.since.IsZero() {
 		fr.since = m.Now
 		if m.disk.recoveredAt.Boot > silentAt.Boot {

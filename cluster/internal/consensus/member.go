@@ -92,6 +92,7 @@ func New(s *step.Context, obs Observer) (*Member, error) {
 	m.duplicates = duplicateNodes{member: m, heard: map[string]heardBoot{}, refused: map[string]*series{}}
 	m.recovery = recovery{member: m, hellos: map[string]LastHello{}, confirmed: map[string]confirmation{}}
 	m.fenceRace = fenceRace{member: m, intent: s.Options.Stored.Intent}
+	m.fenceRace.wasAway = m.identity.Lineage != "" && s.Now.Reached(s.Options.NodeLease)
 	m.formation = formation{member: m, confirmedOff: map[string]clock.Instant{}, stored: map[string]bool{}}
 
 	if m.identity.Lineage != "" {
@@ -124,6 +125,14 @@ func (m *Member) Advance() {
 func (m *Member) SeekQuorum() {
 	m.continueWithoutPeer()
 	m.discovery.sendHellos()
+}
+
+// recordHeardInLineage records a message from a node of this node's own lineage.
+func (m *Member) recordHeardInLineage(node string) {
+	m.heardInLineage[node] = m.Now
+	if fr := &m.fenceRace; fr.wasAway && fr.returnedAt.IsZero() {
+		fr.returnedAt = m.Now
+	}
 }
 
 // ContactNow asks for an exchange with the coordinator before the next heartbeat is due.

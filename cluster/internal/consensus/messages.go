@@ -115,7 +115,7 @@ func (m *Member) receiveInLineage(msg *protocol.Message, late bool) *protocol.Me
 		return nil
 	}
 	if !late {
-		m.heardInLineage[msg.From] = m.Now
+		m.recordHeardInLineage(msg.From)
 		m.servingTimes.noteTogether(msg)
 		m.discovery.forget(msg.From)
 	}
