@@ -60,7 +60,10 @@ func (ln *Node) monitorDue(lg *localGroup, lr *localResource) bool {
 // wantsMonitor reports whether a resource is monitored in its current state.
 func (ln *Node) wantsMonitor(lg *localGroup, lr *localResource) bool {
 	if lr.phase != resourceStopped {
-		return lr.phase == resourceRunning
+		// After a lease expiry all addresses stop together, as soon as none of them has a monitor in progress. That
+		// moment would never come if each canceled monitor were repeated while another one is still ending.
+		awaitsStop := lg.leaseExpired && lr.def.Address
+		return lr.phase == resourceRunning && !awaitsStop
 	}
 	affectsPlacement := !lr.trimmed && (lr.def.Address || lr.missing != "")
 	wanted := affectsPlacement || ln.monitorsForStray(lg, lr)
