@@ -48,17 +48,19 @@ func (w *World) lifetime(seconds int64) time.Duration {
 }
 
 // setLifetime sets the kind of lifetime of a group's addresses, and confirms it
-// to the core once the kernel has it.
+// to the core once the kernel has it. As in the driver, the newest request counts.
 func (n *node) setLifetime(e protocol.SetLifetime) {
 	generation := n.daemon.generation
+	n.daemon.nextLifetimes[e.Group] = e.Kind
 	n.w.push(n.w.between(time.Millisecond, 10*time.Millisecond), event{kind: evNodeFunc, node: n, fn: func() {
 		d := n.daemon
 		if d == nil || d.generation != generation {
 			return
 		}
-		d.lifetimes[e.Group] = e.Kind
+		kind := d.nextLifetimes[e.Group]
+		d.lifetimes[e.Group] = kind
 		n.setAddressTimer()
-		n.deliver(protocol.LifetimeSet{Group: e.Group, Lifetime: e.Kind})
+		n.deliver(protocol.LifetimeSet{Group: e.Group, Lifetime: kind})
 	}})
 }
 

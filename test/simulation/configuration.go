@@ -220,6 +220,19 @@ func (n *node) inNewestFile() bool {
 	return slices.ContainsFunc(n.w.file.Nodes, func(m config.Node) bool { return m.Name == n.nodeName() })
 }
 
+// recordCanceledJoins marks the nodes that may have begun to join under a configuration that is now canceled.
+// The cluster removes those nodes again, although the operator's file still has them.
+func (w *World) recordCanceledJoins(notice api.Notice) {
+	canceled := w.ops.configs[notice.Digest]
+	for _, n := range w.nodes {
+		_, listed := canceled.Node(n.nodeName())
+		_, member := w.rules.inForce.config.Node(n.nodeName())
+		if listed && !member && n.boots > 0 {
+			n.disk.joinCanceled = true
+		}
+	}
+}
+
 // addNode puts a new machine into the operator's file.
 func (c *command) addNode() error {
 	w := c.w

@@ -27,6 +27,7 @@ type disk struct {
 	reportedLatency time.Duration // as last reported to the core
 	lostAt          time.Duration // when the last daemon on the replaced disk ended; zero: never replaced
 	removed         bool          // a daemon has ended because the node was removed, so none starts any more
+	joinCanceled    bool          // the cluster has canceled the configuration that was adding the node with this store
 	backup          *protocol.Stored
 	alone           bool // the backup may be of a last voter, which decides alone at boot
 	restored        bool // a backup has been put back

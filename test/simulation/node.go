@@ -109,6 +109,7 @@ type daemon struct {
 	shortage      bool                         // as last delivered
 	pingState     string                       // last reported state of the ping hosts: up or down
 	lifetimes     map[string]protocol.Lifetime // by group
+	nextLifetimes map[string]protocol.Lifetime // by group: the newest request, which the kernel may not have yet
 	configured    string                       // digest of the configuration in force, once there is a log
 	inspected     string                       // digest of the last inspected configuration
 	checking      map[string]bool              // checks that have begun
@@ -311,6 +312,7 @@ func (n *node) startDaemon() error {
 		startedAt:     w.now,
 		firstLease:    n.nodeLease.IsZero(),
 		lifetimes:     map[string]protocol.Lifetime{},
+		nextLifetimes: map[string]protocol.Lifetime{},
 		inspected:     n.file.Digest(),
 		checking:      map[string]bool{},
 		checkResults:  map[string]bool{},
@@ -686,6 +688,7 @@ func (n *node) recordNotice(note api.Notice) {
 	}
 	if note.Kind == api.NoticeCanceled {
 		n.w.ops.forgetCanceled(note)
+		n.w.recordCanceledJoins(note)
 	}
 	if note.Kind == api.NoticeCoordinator && note.Level == api.LevelInfo { // it begins to decide
 		n.w.rules.checkNewCoordinator(n, n.lineage())

@@ -351,10 +351,11 @@ func (w *World) awaitOperator() {
 }
 
 // rejoin starts the daemons that were still leaving when the faults ended. A machine that has
-// ended because it was replaced gives way to the new one.
+// ended because it was replaced gives way to the new one. After a canceled join, the node begins again with an empty store.
 func (w *World) rejoin() {
 	for _, n := range w.nodes {
-		if n.daemon == nil && n.disk.removed && n.mayBeReplaced() {
+		joinsAgain := n.disk.joinCanceled && n.inNewestFile()
+		if n.daemon == nil && n.disk.removed && (n.mayBeReplaced() || joinsAgain) {
 			n.disk = disk{generation: n.disk.generation + 1, lostAt: n.endedAt}
 		}
 		canStart := n.powered && n.daemon == nil && n.isMember()
