@@ -38,7 +38,7 @@ var mutants = []mutant{
 	},
 	{
 		name: "reload-undoes", only: "file-stale", seed: 1, wantError: "was acknowledged and is lost",
-		replacements: []replacement{{"cluster/internal/state/configuration.go", "case o.Force, s.Pending != nil", "case true, s.Pending != nil"}},
+		replacements: []replacement{{"cluster/internal/state/configuration.go", "case req.Force, s.Pending != nil", "case true, s.Pending != nil"}},
 	},
 	{
 		name: "apply-address-not-there", only: "apply-typo", seed: 1, wantError: "all nodes said OK|10.77.1.21",
