@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -156,7 +157,10 @@ func (b *fixture) script(name, text string, args ...string) config.Resource {
 func (b *fixture) put(dir, name, text string, args ...string) config.Resource {
 	b.t.Helper()
 	text = strings.ReplaceAll(text, "DIR", b.dir)
-	// Written aside and renamed: a script open for writing cannot be run (ETXTBSY).
+	// Written aside and renamed: a script open for writing cannot be run (ETXTBSY). The lock keeps the child
+	// process of a parallel test from inheriting the open file.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	path := filepath.Join(dir, name)
 	if err := os.WriteFile(path+".new", []byte(text), 0o755); err != nil {
 		b.t.Fatal(err)

@@ -68,14 +68,7 @@ func (c *command) change() error {
 		if hasDatabase(&next) && !owned[name] {
 			continue // only its election can tell whether a server may be promoted
 		}
-		// A failback, the end of a timed move and the result of a check may come at any time. A group that a new
-		// check moves displaces those that are kept apart from it.
-		moves := func(g config.Group) bool { return movesAutomatically(g) || returns[g.Name] }
-		newNeed := slices.ContainsFunc(append(keptApartFrom(&w.file, name), next), func(g config.Group) bool {
-			was, _ := before.Group(g.Name)
-			return slices.ContainsFunc(g.Needs, func(need config.Need) bool { return !slices.Contains(was.Needs, need) })
-		})
-		mayMove := newNeed || slices.ContainsFunc(append(prerequisites(&w.file, name), old, next), moves)
+		mayMove := w.mayMoveDuringChange(name, before, returns)
 		if w.applies("I18", exemptIf(mayMove || predicted[name].What == api.TransitionWait, "it may move or wait")) {
 			w.checkDryRun(name, predicted[name], touched[name])
 			if !hasDatabase(&old) || !exchangesResources(name, before, &w.file) { // I50 knows when a primary is demoted
@@ -84,6 +77,20 @@ func (c *command) change() error {
 		}
 	}
 	return nil
+}
+
+// mayMoveDuringChange reports whether a group may move although no dry run can predict that. A failback, the end of a
+// timed move (returns, by group) and the result of a check may come at any time. A group that a new check moves
+// displaces those that are kept apart from it.
+func (w *World) mayMoveDuringChange(name string, before *config.Cluster, returns map[string]bool) bool {
+	old, _ := before.Group(name)
+	next, _ := w.file.Group(name)
+	moves := func(g config.Group) bool { return movesAutomatically(g) || returns[g.Name] }
+	newNeed := slices.ContainsFunc(append(keptApartFrom(&w.file, name), next), func(g config.Group) bool {
+		was, _ := before.Group(g.Name)
+		return slices.ContainsFunc(g.Needs, func(need config.Need) bool { return !slices.Contains(was.Needs, need) })
+	})
+	return newNeed || slices.ContainsFunc(append(prerequisites(&w.file, name), old, next), moves)
 }
 
 // keptApartFrom returns the groups that anti-affinities connect with a group, directly or through others.

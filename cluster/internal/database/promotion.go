@@ -151,16 +151,8 @@ func (db Rules) whyIneligible(g *state.Group, b *ballot, node string) string {
 	switch {
 	case len(d.MayHaveDiverged) > 0:
 		return d.DescribeDivergence()
-	case reason == replication.NotInSync && d.Primary.IsZero() && other != g.Spec.Nodes[0]:
-		return fmt.Sprintf("the initial primary is on %s, from which %s has replicated", other, g.Spec.Nodes[0])
-	case reason == replication.NotInSync && d.Primary.IsZero():
-		return fmt.Sprintf("the initial primary is on %s, the group's first node", other)
-	case reason == replication.NotInSync && d.Alone():
-		return d.WhyAlone()
-	case reason == replication.NotInSync && d.MayBeRestored:
-		return other + " may have been restored during maintenance, and a failover would undo that"
 	case reason == replication.NotInSync:
-		return "it is not in sync"
+		return whyNotInSync(g, d, other)
 	case db.lagsBehindOwner(g, node):
 		return "the primary does not confirm that it is in sync"
 	case reason == replication.Foreign && b.Answers[node].Empty:
@@ -177,6 +169,21 @@ func (db Rules) whyIneligible(g *state.Group, b *ballot, node string) string {
 		return other + " may have newer writes, and its replication position is unknown"
 	}
 	return ""
+}
+
+// whyNotInSync explains why a server does not count as in sync with the server on the node primary.
+func whyNotInSync(g *state.Group, d *state.Database, primary string) string {
+	switch {
+	case d.Primary.IsZero() && primary != g.Spec.Nodes[0]:
+		return fmt.Sprintf("the initial primary is on %s, from which %s has replicated", primary, g.Spec.Nodes[0])
+	case d.Primary.IsZero():
+		return fmt.Sprintf("the initial primary is on %s, the group's first node", primary)
+	case d.Alone():
+		return d.WhyAlone()
+	case d.MayBeRestored:
+		return primary + " may have been restored during maintenance, and a failover would undo that"
+	}
+	return "it is not in sync"
 }
 
 // lagsBehindOwner reports whether the owner is present, and does not have the node as a replica in sync.
