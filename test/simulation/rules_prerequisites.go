@@ -171,9 +171,10 @@ func (r *rules) checkDependents(o *operation) {
 }
 
 // prerequisiteExplainsStop reports whether the state of a prerequisite explains a stop of the group (I8).
+// The configuration in force counts, because the operator's file may have dropped the group without being applied.
 func (r *rules) prerequisiteExplainsStop(inForce *config.Cluster, g *groupState) bool {
 	w := r.w
-	return slices.ContainsFunc(prerequisites(&w.file, g.name), func(def config.Group) bool {
+	return slices.ContainsFunc(prerequisites(inForce, g.name), func(def config.Group) bool {
 		prerequisite := r.group(def.Name)
 		i := slices.IndexFunc(w.nodes, func(n *node) bool { return n.runs(&def) })
 		if i < 0 || w.now-prerequisite.operatedAt < lookback || !r.faultFreeFor(lookback) {
