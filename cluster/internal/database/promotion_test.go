@@ -19,12 +19,14 @@ func (f *fixture) candidate(node string) placement.Candidate {
 }
 
 func TestWhyIneligible(t *testing.T) {
+	mayBeRestored := func(f *fixture) { f.record.MayBeRestored = true }
 	const uncompared = "c may have newer writes, and its replication position is unknown"
 	examples[string]{
 		{"a replica with all writes may be promoted", given{electing}, ""},
 		{"an answer to an earlier election does not count", given{electing, offline("a"), stale("c"), waitedBeyond(electionTimeout)}, uncompared},
 		{"a prediction expects no answer from a node that is offline", given{offline("a"), offline("c")}, uncompared},
 		{"a position does not make up for being out of sync", given{electing, inSync("c")}, "it is not in sync"},
+		{"a restore is not undone", given{electing, inSync("c"), mayBeRestored}, "a may have been restored during maintenance, and a failover would undo that"},
 		{"another database is not promoted", given{electing, identity("b", "y")}, "its database is not a replica of the last primary"},
 		{"a wiped server is not promoted", given{electing, identity("b", "y"), empty("b")}, "its database is empty"},
 		{"a true copy of an empty database may be promoted", given{electing, empty("b")}, ""},
