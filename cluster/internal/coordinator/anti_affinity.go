@@ -7,6 +7,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
+	"haven/cluster/replication"
 	"haven/config"
 )
 
@@ -93,6 +94,20 @@ func (pl *placer) describeApart(g *state.Group, out *placement.Group) {
 			return c.whyDown(prerequisite) != "" && c.mayRunOnSilentNode(prerequisite)
 		})
 	}
+}
+
+// awaitsReportOfRival reports whether a group would yield its node to a database that already runs on that node, but
+// whose server has not reported yet, as after a change of its group. Until then no replica counts as in sync, so the
+// database only seems to have no other node.
+func (c *Coordinator) awaitsReportOfRival(g *state.Group, p placement.Decision) bool {
+	rival := c.log.State.Groups[p.YieldsTo]
+	if rival == nil || rival.Owner != g.Owner || !rival.HasDatabase() {
+		return false
+	}
+	if c.log.State.Frozen(rival) || len(rival.Blocks) > 0 {
+		return false // the database stays, whatever its server reports
+	}
+	return c.databaseReport(rival, rival.Owner).Role == replication.RoleUnknown
 }
 
 // mayRunOnSilentNode reports whether a grant of the group would have to wait for a silent node.

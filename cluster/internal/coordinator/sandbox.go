@@ -77,6 +77,11 @@ func (r Rules) WithState(s *state.State, missing problem.List) Sandbox {
 				continue
 			}
 			rep := q.report[name]
+			if id, ok := g.DatabaseID(); ok {
+				if former := c.log.State.GroupWithDatabase(id); former != nil {
+					rep.Database = p.report[former.Spec.Name].Database // the server is the same under any group
+				}
+			}
 			rep.Missing = ""
 			rep.MissingPart = ""
 			rep.Inspection = protocol.InspectionOK

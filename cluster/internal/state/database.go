@@ -95,8 +95,8 @@ func (g *Group) DatabaseID() (StorageID, bool) {
 	return StorageOf(&g.Spec, res), true
 }
 
-// groupWithDatabase returns the configured group that contains the given database, or nil.
-func (s *State) groupWithDatabase(id StorageID) *Group {
+// GroupWithDatabase returns the configured group that contains the given database, or nil.
+func (s *State) GroupWithDatabase(id StorageID) *Group {
 	for _, g := range s.OrderedGroups() {
 		if own, ok := g.DatabaseID(); ok && !g.Removed() && own.Is(id) {
 			return g
@@ -121,7 +121,7 @@ type SynchronousRecord struct {
 }
 
 func (r *SynchronousRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
-	g := s.groupWithDatabase(r.Storage)
+	g := s.GroupWithDatabase(r.Storage)
 	if g == nil {
 		return api.Notice{}, false
 	}
@@ -295,7 +295,7 @@ func (s *State) mergeDatabases(index uint64, r *JoinRecord) {
 			continue
 		}
 		former := &brought.Database
-		g := s.groupWithDatabase(st.StorageID)
+		g := s.GroupWithDatabase(st.StorageID)
 		if g == nil {
 			mergeDatabase(d, index, r.Node, former, former.Version.After(d.Version))
 			continue
