@@ -43,6 +43,8 @@ type fake struct {
 	copySize uint64       // of each directory
 	fill     func() error // is the work of Copy and Rewind
 
+	lingersUntil time.Time // until then, a process of the unit outlives the stopped server
+
 	disk        fakeDisk
 	inspection  Inspection
 	commits     *Commits // nil: they wait as the last WaitFor has said
@@ -320,6 +322,8 @@ func (u fakeUnit) Processes(context.Context) (p systemd.Processes, err error) {
 	u.f.set(func() {
 		if u.job && u.f.jobRuns || !u.job && u.f.role != replication.RoleStopped {
 			p = systemd.Processes{Main: u.f.pid, Any: u.f.pid}
+		} else if !u.job && time.Now().Before(u.f.lingersUntil) {
+			p = systemd.Processes{Any: u.f.pid}
 		}
 	})
 	return p, nil

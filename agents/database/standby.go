@@ -9,6 +9,7 @@ import (
 
 	"haven/cluster/replication"
 	"haven/internal/diag"
+	"haven/internal/process"
 )
 
 const (
@@ -20,6 +21,9 @@ const (
 	offlinePositionValidity = time.Second
 	// maxBootBackoff caps the exponential backoff between two boots.
 	maxBootBackoff = time.Minute
+	// stopCommandGrace is how long a standby's unit may outlive its main process. A stop command such as pg_ctl polls for
+	// the server's exit, and killing that command would make an administrator's systemctl restart fail.
+	stopCommandGrace = time.Second
 )
 
 // detach takes part in an election: it stops replication and reports the server's position.
@@ -168,6 +172,9 @@ func (rc *reconciler) handleUnresponsive(ctx context.Context, s observation) tim
 	}
 	rc.publishReport()
 	s, hung := rc.detectHang(ctx, s)
+	if s.mainExited() && process.Pause(ctx, stopCommandGrace) == nil {
+		s = rc.probe(ctx)
+	}
 	if s.mainExited() { // the unit may wait an hour for the remaining processes
 		hung = errMainExited
 	}
