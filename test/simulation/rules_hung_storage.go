@@ -49,7 +49,7 @@ func (r *rules) watchHangs(n *node) {
 func (n *node) stopHangs(group string) bool {
 	return slices.ContainsFunc(n.daemon.ops, func(o *operation) bool {
 		stopsGroup := o.op.Group == group && o.op.Action == api.Stop
-		return stopsGroup && o.needsHungDisk() && n.w.now-o.at >= n.w.file.StorageStallTime()
+		return stopsGroup && o.begun && o.needsHungDisk() && n.w.now-o.at >= n.w.file.StorageStallTime()
 	})
 }
 
