@@ -141,18 +141,30 @@ type censoredLog struct {
 func (h censoredLog) Handle(ctx context.Context, r slog.Record) error {
 	clean := slog.NewRecord(r.Time, r.Level, redact.HidePasswords(process.Printable(r.Message)), r.PC)
 	r.Attrs(func(a slog.Attr) bool {
-		text := fmt.Sprint(a.Value)
-		_, isError := a.Value.Any().(error)
-		isFreeText := isError || a.Key == "reason" || a.Key == "output" || strings.Contains(text, " ")
-		if isFreeText && a.Key != "stack" {
-			a.Value = slog.StringValue(h.censor.Clean(text))
-		}
-		clean.AddAttrs(a)
+		clean.AddAttrs(h.cleanAttr(a))
 		return true
 	})
 	return h.Handler.Handle(ctx, clean)
 }
 
+func (h censoredLog) cleanAttr(a slog.Attr) slog.Attr {
+	text := fmt.Sprint(a.Value)
+	_, isError := a.Value.Any().(error)
+	isFreeText := isError || a.Key == "reason" || a.Key == "output" || strings.Contains(text, " ")
+	if isFreeText && a.Key != "stack" {
+		a.Value = slog.StringValue(h.censor.Clean(text))
+	}
+	return a
+}
+
 func (h censoredLog) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return censoredLog{h.Handler.WithAttrs(attrs), h.censor}
+	clean := make([]slog.Attr, len(attrs))
+	for i, a := range attrs {
+		clean[i] = h.cleanAttr(a)
+	}
+	return censoredLog{h.Handler.WithAttrs(clean), h.censor}
+}
+
+func (h censoredLog) WithGroup(name string) slog.Handler {
+	return censoredLog{h.Handler.WithGroup(name), h.censor}
 }

@@ -18,7 +18,7 @@ func TestCensor(t *testing.T) {
 	c.Configure(&config.Cluster{Fencing: []config.FenceDevice{{Params: map[string]string{"password": "CANARY"}}}})
 	words := "CAN\x1b[0mARY is wrong\n\x1b]0; --password=CANARY2 " + strings.Repeat("x", 10*maxReason)
 	var log bytes.Buffer
-	slog.New(c.Wrap(slog.NewTextHandler(&log, nil))).With("unit", "a").Warn("x -pCANARY", "error", errors.New(words))
+	slog.New(c.Wrap(slog.NewTextHandler(&log, nil))).WithGroup("g").With("reason", "CANARY").Warn("x -pCANARY", "error", errors.New(words))
 	for _, shown := range []any{
 		c.CleanEvent(protocol.Result{Reason: words}), c.CleanEvent(protocol.Checked{Reason: words}), c.CleanEvent(protocol.Inspected{Missing: words}),
 		c.CleanEvent(protocol.FenceResult{Reason: words}), c.CleanEvent(protocol.FenceHealth{Reason: words}),
