@@ -1,6 +1,9 @@
 package step
 
-import "iter"
+import (
+	"container/list"
+	"iter"
+)
 
 // Cache decides which conclusions about groups are still valid, so that an event costs time only for the groups that
 // it affects. The coordinator, the local node and the status keep their conclusions with a Revision, and ask the Cache.
@@ -16,23 +19,22 @@ type Cache struct {
 
 	latest Revision // of the latest invalidation
 	ofAll  Revision // of the latest invalidation of all groups
-	groups map[string]*invalidation
-	last   *invalidation // the end of the list
+	groups map[string]*list.Element
+	order  list.List // the *invalidation of each group, oldest first
 }
 
 // Revision numbers the invalidations. No conclusion is valid at the zero Revision.
 type Revision uint64
 
-// invalidation is the latest invalidation of a single group, in a list that is ordered by revision.
+// invalidation is the latest invalidation of a single group.
 type invalidation struct {
-	group          string
-	revision       Revision
-	earlier, later *invalidation
+	group    string
+	revision Revision
 }
 
 // NewCache returns a Cache in which nothing is valid yet. related returns the groups whose conclusions depend on a group.
 func NewCache(related func(group string) []string) *Cache {
-	return &Cache{related: related, latest: 1, ofAll: 1, groups: map[string]*invalidation{}}
+	return &Cache{related: related, latest: 1, ofAll: 1, groups: map[string]*list.Element{}}
 }
 
 // Disable makes every conclusion invalid from now on. Tests use it to find a missing invalidation.
@@ -47,7 +49,7 @@ func (c *Cache) IsValid(group string, at Revision) bool {
 		return false
 	}
 	own := c.groups[group]
-	return own == nil || own.revision <= at
+	return own == nil || own.Value.(*invalidation).revision <= at
 }
 
 // AllInvalidatedSince reports whether all groups have been invalidated at once after a revision.
@@ -57,8 +59,9 @@ func (c *Cache) AllInvalidatedSince(at Revision) bool { return c.disabled || c.o
 // cost no time. The caller must invalidate nothing during the iteration.
 func (c *Cache) InvalidatedSince(at Revision) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for entry := c.last; entry != nil && entry.revision > at; entry = entry.earlier {
-			if !yield(entry.group) {
+		for element := c.order.Back(); element != nil; element = element.Prev() {
+			entry := element.Value.(*invalidation)
+			if entry.revision <= at || !yield(entry.group) {
 				return
 			}
 		}
@@ -96,25 +99,11 @@ func (s *Context) RevisitGroup(name string) {
 
 // moveToEnd gives a group the latest revision, and with that the last place in the list.
 func (c *Cache) moveToEnd(group string) {
-	entry := c.groups[group]
-	if entry == nil {
-		entry = &invalidation{group: group}
-		c.groups[group] = entry
+	element := c.groups[group]
+	if element == nil {
+		element = c.order.PushBack(&invalidation{group: group})
+		c.groups[group] = element
 	}
-	entry.revision = c.latest
-	if entry == c.last {
-		return
-	}
-	if entry.earlier != nil {
-		entry.earlier.later = entry.later
-	}
-	if entry.later != nil {
-		entry.later.earlier = entry.earlier
-	}
-	if c.last != nil {
-		c.last.later = entry
-	}
-	entry.earlier = c.last
-	entry.later = nil
-	c.last = entry
+	element.Value.(*invalidation).revision = c.latest
+	c.order.MoveToBack(element)
 }
