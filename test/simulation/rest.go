@@ -38,7 +38,7 @@ func (w *World) isAtRest() bool {
 		return false
 	}
 	status, violation := w.agreedStatus()
-	return violation == nil && status.Pending == "" && w.checkSettled() == nil
+	return violation == nil && status.Pending == "" && w.whyUnsettled(status) == nil
 }
 
 // stallTime is longer than a monitor interval, the pause before a retry, and the default storage_timeout.
@@ -64,10 +64,14 @@ func (w *World) isIdleFor(d time.Duration) bool {
 
 // hasAnyFault reports whether a machine has a fault that its daemon may not have noticed yet.
 func (n *node) hasAnyFault() bool {
+	return n.hasFaultyResource() || n.hang != nil || n.pingFails || n.disk.full
+}
+
+func (n *node) hasFaultyResource() bool {
 	for _, faults := range n.faults {
 		if faults.anyButNoStatus() {
 			return true
 		}
 	}
-	return n.hang != nil || n.pingFails || n.disk.full
+	return false
 }

@@ -228,13 +228,12 @@ func (w *World) checkUndisturbed(what string, work func() error) error {
 func (w *World) whyMayBeDisturbed() exemption {
 	status, violation := w.agreedStatus()
 	isFaulty := func(n *node) bool {
-		hasFault := slices.ContainsFunc(slices.Collect(maps.Values(n.faults)), (*resourceFaults).anyButNoStatus)
-		return n.inNewestFile() && (!n.upFor(w.timing.Initdead) || n.disk.full || hasFault)
+		return n.inNewestFile() && (!n.upFor(w.timing.Initdead) || n.disk.full || n.hasFaultyResource())
 	}
 	if violation != nil || !w.rules.faultFreeFor(w.timing.Initdead) || slices.ContainsFunc(w.nodes, isFaulty) {
 		return exemptFault
 	}
-	if w.recent(w.rules.requestedAt, w.timing.Initdead) || w.checkSettled() != nil {
+	if w.recent(w.rules.requestedAt, w.timing.Initdead) || w.whyUnsettled(status) != nil {
 		return exemptRequest
 	}
 	for _, g := range status.Groups {

@@ -435,12 +435,28 @@ func (w *World) member() *node {
 
 // checkSettled checks I7, and I6 for every node's status.
 func (w *World) checkSettled() *Violation {
-	offline := func(n *node) bool { return n != nil && slices.Contains(w.offline, n) }
 	w.countCheck("I7")
-	first, violation := w.agreedStatus()
+	status, violation := w.agreedStatus()
 	if violation != nil {
 		return violation
 	}
+	if w.ops.recovered > 0 {
+		w.countCheck("I21")
+	}
+	for _, n := range w.nodes {
+		if n.daemon == nil || !n.inNewestFile() {
+			continue
+		}
+		if lost := w.findLostRequest(n.daemon.status()); lost != "" {
+			return &Violation{Rule: "I6", At: w.now, Text: fmt.Sprintf("in the status of %s: %s", n.name, lost)}
+		}
+	}
+	return w.whyUnsettled(status)
+}
+
+// whyUnsettled compares the status on which all nodes agree with what really runs. It returns nil for a settled cluster.
+func (w *World) whyUnsettled(first *api.Status) *Violation {
+	offline := func(n *node) bool { return n != nil && slices.Contains(w.offline, n) }
 	voters := 0
 	for _, ns := range first.Nodes {
 		if ns.Voter {
@@ -489,8 +505,7 @@ func (w *World) notSettled(format string, args ...any) *Violation {
 	return &Violation{Rule: "I7", At: w.now, Text: fmt.Sprintf(format, args...)}
 }
 
-// agreedStatus returns one node's status if all nodes agree on the coordinator
-// and the configuration, and none has lost a request.
+// agreedStatus returns one node's status if all nodes agree on the coordinator and the configuration.
 func (w *World) agreedStatus() (*api.Status, *Violation) {
 	var first *api.Status
 	for _, n := range w.nodes {
@@ -516,12 +531,6 @@ func (w *World) agreedStatus() (*api.Status, *Violation) {
 			return nil, w.notSettled("%s has configuration %s in force, %s has %s",
 				first.Node, first.Digest, n.name, s.Digest)
 		}
-		if lost := w.findLostRequest(s); lost != "" {
-			return nil, &Violation{Rule: "I6", At: w.now, Text: fmt.Sprintf("in the status of %s: %s", n.name, lost)}
-		}
-	}
-	if w.ops.recovered > 0 {
-		w.countCheck("I21")
 	}
 	if first == nil {
 		return nil, w.notSettled("no daemon runs")
