@@ -26,7 +26,7 @@ import (
 // check is the running check of one resource. It has an engine of its own, because each start
 // begins with no result.
 type check struct {
-	resource        protocol.Suspect
+	resource        protocol.MonitorNow
 	name            string // for messages: its http check
 	target          string // the check's key in the engine
 	engine          *checks.Engine
@@ -77,10 +77,10 @@ func CheckTarget(op protocol.Operation) checks.Target {
 
 // newCheck starts a check. If running is set, the check is assumed up until it reaches its failure threshold. changed
 // is called whenever the check goes up or down.
-func (m *Manager) newCheck(op protocol.Operation, running bool, changed func(protocol.Suspect)) *check {
+func (m *Manager) newCheck(op protocol.Operation, running bool, changed func(protocol.MonitorNow)) *check {
 	t := CheckTarget(op)
 	c := &check{
-		resource: protocol.Suspect{Group: op.Group, Resource: op.Resource.Name},
+		resource: protocol.MonitorNow{Group: op.Group, Resource: op.Resource.Name},
 		name:     fmt.Sprintf("its %s check", t.Check.Type),
 		target:   t.Key(), changed: make(chan struct{}, 1),
 	}
@@ -109,7 +109,7 @@ func (m *Manager) ensureCheck(ctx context.Context, op protocol.Operation) *check
 	}
 
 	m.stopCheck(ctx, key)
-	c = m.newCheck(op, op.Action == api.Monitor && !op.CheckFailing, func(s protocol.Suspect) { m.options.Deliver(s) })
+	c = m.newCheck(op, op.Action == api.Monitor && !op.CheckFailing, func(s protocol.MonitorNow) { m.options.Deliver(s) })
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.checks[key] = c
@@ -372,10 +372,10 @@ func (m *Manager) pauseChecks(ctx context.Context, v View) {
 }
 
 // checkedResources returns the resources whose checks run, by key.
-func (m *Manager) checkedResources() map[string]protocol.Suspect {
+func (m *Manager) checkedResources() map[string]protocol.MonitorNow {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	all := map[string]protocol.Suspect{}
+	all := map[string]protocol.MonitorNow{}
 	for key, c := range m.checks {
 		all[key] = c.resource
 	}
@@ -385,7 +385,7 @@ func (m *Manager) checkedResources() map[string]protocol.Suspect {
 // TestCheck runs the check of op's resource outside the cluster, and returns an error if it
 // fails. For a start it waits as a start does; otherwise it probes once.
 func (m *Manager) TestCheck(ctx context.Context, op protocol.Operation) error {
-	c := m.newCheck(op, false, func(protocol.Suspect) {})
+	c := m.newCheck(op, false, func(protocol.MonitorNow) {})
 	defer c.engine.Close()
 	if op.Action == api.Start {
 		ctx, cancel := context.WithTimeoutCause(ctx, op.Resource.StartTimeout, errTimeout)

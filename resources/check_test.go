@@ -71,7 +71,7 @@ func (s *service) options(o *resources.Options) {
 	}}
 	deliver := o.Deliver
 	o.Deliver = func(e protocol.Event) {
-		if _, ok := e.(protocol.Suspect); !ok {
+		if _, ok := e.(protocol.MonitorNow); !ok {
 			deliver(e)
 		}
 	}

@@ -49,7 +49,7 @@ func (m *Manager) reportCopies(ctx context.Context, v View) {
 				key := agents.Key(r.IDIn(g.Name))
 				if wasSole[key] && s.Sole == "" {
 					// The resync has ended: do not show the monitor's warning for the rest of its interval.
-					m.options.Deliver(protocol.Suspect{Group: g.Name, Resource: r.Name})
+					m.options.Deliver(protocol.MonitorNow{Group: g.Name, Resource: r.Name})
 				}
 				wasSole[key] = s.Sole != ""
 				// Report the state even if unchanged: the core may not have known the group before. But without a free

@@ -40,7 +40,7 @@ func TestReportCopies(t *testing.T) {
 		m := &Manager{options: Options{
 			Node: "n1", Registry: agents.NewRegistry(agents.Options{Natives: []agents.Agent{j, &fakeAgent{}}}),
 			Deliver: func(e protocol.Event) {
-				if _, ok := e.(protocol.Suspect); ok {
+				if _, ok := e.(protocol.MonitorNow); ok {
 					monitors++
 					return
 				}

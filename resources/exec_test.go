@@ -72,7 +72,7 @@ func TestExec(t *testing.T) {
 	syscall.Kill(pid, syscall.SIGKILL)
 	select {
 	case s := <-b.suspects:
-		if s != (protocol.Suspect{Group: "web", Resource: "svc"}) {
+		if s != (protocol.MonitorNow{Group: "web", Resource: "svc"}) {
 			t.Errorf("got %+v", s)
 		}
 	case <-time.After(10 * time.Second):

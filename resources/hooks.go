@@ -45,10 +45,10 @@ func HookError(out process.Output, err error) error {
 	return err
 }
 
-// roleFile is the file of a protocol.Role in the run directory.
+// roleFile is the file of a protocol.HookRole in the run directory.
 type roleFile struct {
 	Boot string `json:"boot"`
-	protocol.Role
+	protocol.HookRole
 }
 
 func rolePath(runDir, group string) string {
@@ -56,7 +56,7 @@ func rolePath(runDir, group string) string {
 }
 
 // SaveRole writes a role for the next daemon of this boot.
-func (m *Manager) SaveRole(r protocol.Role) error {
+func (m *Manager) SaveRole(r protocol.HookRole) error {
 	b, err := json.Marshal(roleFile{m.options.Boot, r})
 	if err != nil {
 		return err
@@ -66,11 +66,11 @@ func (m *Manager) SaveRole(r protocol.Role) error {
 
 // LoadRoles returns the roles that SaveRole has written to the run directory in this boot. It leaves out
 // what it cannot read: the hook of that role then runs once more.
-func LoadRoles(dir, boot string) []protocol.Role {
-	var roles []protocol.Role
+func LoadRoles(dir, boot string) []protocol.HookRole {
+	var roles []protocol.HookRole
 	for _, kept := range readJSONFiles[roleFile](filepath.Join(dir, "roles")) {
 		if kept.Boot == boot {
-			roles = append(roles, kept.Role)
+			roles = append(roles, kept.HookRole)
 		}
 	}
 	return roles

@@ -64,8 +64,8 @@ func TestHookLeavesADaemonUnlessItIsKilled(t *testing.T) {
 
 func TestRolesLastForOneBoot(t *testing.T) {
 	b := newFixture(t)
-	want := []protocol.Role{{Group: "a/b", LastHook: config.HookStart, Started: true}}
-	for _, role := range []protocol.Role{{Group: "a/b"}, want[0]} {
+	want := []protocol.HookRole{{Group: "a/b", LastHook: config.HookStart, Started: true}}
+	for _, role := range []protocol.HookRole{{Group: "a/b"}, want[0]} {
 		if err := b.SaveRole(role); err != nil {
 			t.Fatal(err)
 		}

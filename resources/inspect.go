@@ -161,7 +161,7 @@ func (m *Manager) inspect(ctx context.Context, x *inspection, digest string, rou
 	x.overdue = false
 	m.options.Deliver(x.event(digest))
 	if previous != "" && previous != x.resource { // monitor that resource at once
-		m.options.Deliver(protocol.Suspect{Group: x.group.Name, Resource: previous})
+		m.options.Deliver(protocol.MonitorNow{Group: x.group.Name, Resource: previous})
 	}
 }
 

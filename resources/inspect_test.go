@@ -77,7 +77,7 @@ func TestInspectGroups(t *testing.T) {
 						text += " overdue"
 					}
 					events = append(events, text)
-				case protocol.Suspect:
+				case protocol.MonitorNow:
 					events = append(events, "ask "+ev.Group+"/"+ev.Resource)
 				}
 			}}}
@@ -142,7 +142,7 @@ func TestMissedByAStart(t *testing.T) {
 		m := New(Options{Node: "n1", Dir: t.TempDir(), Registry: agents.NewRegistry(agents.Options{Natives: []agents.Agent{a}}),
 			Now: func() clock.Instant { return clock.Instant{} },
 			Deliver: func(ev protocol.Event) {
-				if _, ok := ev.(protocol.Suspect); ok {
+				if _, ok := ev.(protocol.MonitorNow); ok {
 					asked.Store(true)
 				}
 			}})

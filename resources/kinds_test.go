@@ -78,7 +78,7 @@ func TestLifetimeOfAFailedArming(t *testing.T) {
 		k.add("web+ip", "web", config.Resource{Name: "ip"}, h, true)
 		k.setKind("web", protocol.LifetimeForever)
 		k.run(ctx)
-		if e := <-events; e != (protocol.Suspect{Group: "web", Resource: "ip"}) {
+		if e := <-events; e != (protocol.MonitorNow{Group: "web", Resource: "ip"}) {
 			t.Errorf("got %+v", e)
 		}
 		if e := <-events; e != (protocol.LifetimeSet{Group: "web", Lifetime: protocol.LifetimeForever}) {
@@ -125,7 +125,7 @@ func TestAddressChangesItsGroupBeforeItsOwnProbe(t *testing.T) {
 			now := func() clock.Instant { d := time.Hour + time.Since(began); return clock.Instant{Boot: d, Raw: d} }
 			h := &fakeExpiring{}
 			k := newRenewer(Options{Now: now, Grace: 2 * time.Second, Log: slog.New(slog.DiscardHandler), Deliver: func(e protocol.Event) {
-				if _, ok := e.(protocol.Suspect); ok {
+				if _, ok := e.(protocol.MonitorNow); ok {
 					t.Errorf("%s: the lifetime has run out", c.name)
 				}
 			}})

@@ -36,7 +36,7 @@ type Options struct {
 	Boot     string // boot ID; records of other boots are obsolete
 	Registry *agents.Registry
 	Dir      string // run directory, /run/haven; emptied by a boot
-	// Deliver takes Result, Suspect, LifetimeSet, CopyReported, Inspected and ShortageChanged events. It is
+	// Deliver takes Result, MonitorNow, LifetimeSet, CopyReported, Inspected and ShortageChanged events. It is
 	// called from many goroutines, and must not call back into the Manager.
 	Deliver func(protocol.Event)
 	// ReportShortage gets the problem when a shortage begins, and nothing when it ends. It must not block.
@@ -263,7 +263,7 @@ const firstMonitorDelay = time.Second
 func (m *Manager) scheduleMonitor(delay time.Duration, op protocol.Operation) {
 	m.work.Go(func() {
 		if process.Pause(m.base, delay) == nil {
-			m.options.Deliver(protocol.Suspect{Group: op.Group, Resource: op.Resource.Name})
+			m.options.Deliver(protocol.MonitorNow{Group: op.Group, Resource: op.Resource.Name})
 		}
 	})
 }
@@ -309,14 +309,14 @@ func (m *Manager) Close() {
 // exitWatch is a running call of an agents.Waiter.
 type exitWatch struct {
 	cancel   context.CancelFunc
-	resource protocol.Suspect // as named by the last operation; Manager.mu guards it
+	resource protocol.MonitorNow // as named by the last operation; Manager.mu guards it
 }
 
 // watch reports the unexpected exit of a running resource. It waits in the background.
 func (m *Manager) watch(key string, w agents.Waiter, c *agents.Call) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	resource := protocol.Suspect{Group: c.Group, Resource: c.Resource.Name}
+	resource := protocol.MonitorNow{Group: c.Group, Resource: c.Resource.Name}
 	if running := m.waits[key]; running != nil {
 		running.resource = resource
 		return

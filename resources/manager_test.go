@@ -45,7 +45,7 @@ type fixture struct {
 
 	mu        sync.Mutex
 	results   map[uint64]chan protocol.Result
-	suspects  chan protocol.Suspect
+	suspects  chan protocol.MonitorNow
 	lifetimes chan protocol.LifetimeSet
 	id        uint64
 }
@@ -70,7 +70,7 @@ func (b *logBuffer) String() string {
 func newFixture(t testing.TB, change ...func(*resources.Options)) *fixture {
 	t.Helper()
 	b := &fixture{t: t, dir: t.TempDir(), scripts: t.TempDir(), init: t.TempDir(), log: &logBuffer{},
-		results: map[uint64]chan protocol.Result{}, suspects: make(chan protocol.Suspect, 16), lifetimes: make(chan protocol.LifetimeSet, 16)}
+		results: map[uint64]chan protocol.Result{}, suspects: make(chan protocol.MonitorNow, 16), lifetimes: make(chan protocol.LifetimeSet, 16)}
 	b.Manager = b.manager(change...)
 	t.Cleanup(b.Close)
 	return b
@@ -88,7 +88,7 @@ func (b *fixture) manager(change ...func(*resources.Options)) *resources.Manager
 				b.mu.Lock()
 				b.results[e.ID] <- e
 				b.mu.Unlock()
-			case protocol.Suspect:
+			case protocol.MonitorNow:
 				select {
 				case b.suspects <- e:
 				default: // the test does not read them, and Deliver must not wait

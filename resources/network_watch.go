@@ -34,7 +34,7 @@ type networkWatch struct {
 
 	// Manager.mu guards these.
 	watched map[agents.Expiring]bool
-	results map[string]*monitorResult // by resource; none while an operation runs, or after a Suspect
+	results map[string]*monitorResult // by resource; none while an operation runs, or after a MonitorNow
 }
 
 // monitorResult is the result of the last monitor of an address.
@@ -132,7 +132,7 @@ func (m *Manager) handleChanges() {
 	}
 }
 
-// recheckAddresses delivers one Suspect for each group with an address whose monitor would now end differently.
+// recheckAddresses delivers one MonitorNow for each group with an address whose monitor would now end differently.
 func (m *Manager) recheckAddresses() {
 	m.mu.Lock()
 	results := maps.Clone(m.networkWatch.results)
@@ -162,6 +162,6 @@ func (m *Manager) recheckAddresses() {
 	maps.DeleteFunc(m.networkWatch.results, func(_ string, x *monitorResult) bool { return suspected[x.call.Group] })
 	m.mu.Unlock()
 	for group := range suspected {
-		m.options.Deliver(protocol.Suspect{Group: group})
+		m.options.Deliver(protocol.MonitorNow{Group: group})
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // TestNetworkChangeIsSuspected: addresses have no monitor interval, so each change that a monitor would find must
-// bring a Suspect. The monitors in between are those that the core would order.
+// bring a MonitorNow. The monitors in between are those that the core would order.
 func TestNetworkChangeIsSuspected(t *testing.T) {
 	b := lab(t, slow)
 	b.SetNodeLease(now().Add(time.Hour))
@@ -47,7 +47,7 @@ func TestNetworkChangeIsSuspected(t *testing.T) {
 			select {
 			case <-b.suspects:
 			case <-time.After(30 * time.Second):
-				t.Fatalf("%s: no Suspect has led to a monitor that says %s; the last one: %+v; now: %+v\n%s",
+				t.Fatalf("%s: no MonitorNow has led to a monitor that says %s; the last one: %+v; now: %+v\n%s",
 					change.name, change.outcome, last, monitor(), b.log)
 			}
 		}
@@ -76,6 +76,6 @@ func TestRepairIsSuspected(t *testing.T) {
 	select {
 	case <-b.suspects:
 	case <-time.After(30 * time.Second):
-		t.Fatal("the repair has brought no Suspect")
+		t.Fatal("the repair has brought no MonitorNow")
 	}
 }

@@ -33,7 +33,7 @@ func (b *fixture) wantSuspect(r config.Resource) {
 	b.t.Helper()
 	select {
 	case s := <-b.suspects:
-		if want := (protocol.Suspect{Group: "www", Resource: moved(r).Name}); s != want {
+		if want := (protocol.MonitorNow{Group: "www", Resource: moved(r).Name}); s != want {
 			b.t.Errorf("got %+v, want %+v", s, want)
 		}
 	case <-time.After(10 * time.Second):

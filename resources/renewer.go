@@ -592,7 +592,7 @@ func (rn *renewer) dropExpired(l *renewal) {
 	for key, x := range l.members {
 		rn.forget(key)
 		rn.expired[key] = cause
-		rn.options.Deliver(protocol.Suspect{Group: x.group, Resource: x.resource.Name})
+		rn.options.Deliver(protocol.MonitorNow{Group: x.group, Resource: x.resource.Name})
 	}
 }
 
@@ -661,7 +661,7 @@ func (rn *renewer) arm(
 // reportRepair logs and announces an address that Arm has repaired.
 func (rn *renewer) reportRepair(x *heldAddress, a agents.Armed) {
 	// Watch does not report the agent's own changes, and the address may now be on a link that is down.
-	suspect := protocol.Suspect{Group: x.group, Resource: x.resource.Name}
+	suspect := protocol.MonitorNow{Group: x.group, Resource: x.resource.Name}
 	if cause := rn.expired[x.key]; cause != "" && a.Restored { // the last monitor still found the address
 		rn.options.Log.Warn("restored a virtual IP whose kernel lifetime had expired",
 			"group", x.group, "resource", x.resource.Name, "because", cause)
@@ -684,6 +684,6 @@ func (rn *renewer) armFailed(x *heldAddress, kind protocol.Lifetime, err error) 
 		x.lastError = err.Error()
 		rn.options.Log.Error("cannot renew or restore a virtual IP",
 			"group", x.group, "resource", x.resource.Name, "error", err)
-		rn.options.Deliver(protocol.Suspect{Group: x.group, Resource: x.resource.Name})
+		rn.options.Deliver(protocol.MonitorNow{Group: x.group, Resource: x.resource.Name})
 	}
 }

@@ -83,7 +83,7 @@ func TestAddressCannotBeRestored(t *testing.T) {
 	}
 	select {
 	case s := <-b.suspects:
-		if s != (protocol.Suspect{Group: "web", Resource: "ip"}) {
+		if s != (protocol.MonitorNow{Group: "web", Resource: "ip"}) {
 			t.Errorf("got %+v", s)
 		}
 	case <-time.After(10 * time.Second):
@@ -115,7 +115,7 @@ func TestLeaseExpires(t *testing.T) {
 	b.SetNodeLease(now().Add(time.Hour))
 	select {
 	case s := <-b.suspects:
-		if s != (protocol.Suspect{Group: "web", Resource: "ip"}) {
+		if s != (protocol.MonitorNow{Group: "web", Resource: "ip"}) {
 			t.Errorf("got %+v", s)
 		}
 	case <-time.After(10 * time.Second):

@@ -42,7 +42,7 @@ type fixture struct {
 	manager  *resources.Manager
 	mu       sync.Mutex
 	results  map[uint64]chan protocol.Result
-	suspects chan protocol.Suspect
+	suspects chan protocol.MonitorNow
 	progress []string // of all starts
 	id       uint64
 	earlier  []config.Resource // in the group of what is done
@@ -51,7 +51,7 @@ type fixture struct {
 func newFixture(t testing.TB, change ...func(*filesystem.Agent)) *fixture {
 	t.Helper()
 	need(t)
-	b := &fixture{t: t, dir: t.TempDir(), agent: filesystem.New(), results: map[uint64]chan protocol.Result{}, suspects: make(chan protocol.Suspect, 8)}
+	b := &fixture{t: t, dir: t.TempDir(), agent: filesystem.New(), results: map[uint64]chan protocol.Result{}, suspects: make(chan protocol.MonitorNow, 8)}
 	b.agent.Dir = b.dir + "/filesystem"
 	for _, f := range change {
 		f(b.agent)
@@ -89,7 +89,7 @@ func (b *fixture) restart() {
 				b.mu.Lock()
 				defer b.mu.Unlock()
 				b.progress = append(b.progress, e.Text)
-			case protocol.Suspect:
+			case protocol.MonitorNow:
 				b.suspects <- e
 			}
 		},

@@ -31,14 +31,14 @@ type machine struct {
 	t       *testing.T
 	manager *resources.Manager
 	results chan protocol.Result
-	died    chan protocol.Suspect
+	died    chan protocol.MonitorNow
 	units   systemd.Units
 	id      uint64
 }
 
 // newMachine is this machine. Its units are named test-….
 func newMachine(t *testing.T) *machine {
-	m := &machine{t: t, results: make(chan protocol.Result, 8), died: make(chan protocol.Suspect, 8)}
+	m := &machine{t: t, results: make(chan protocol.Result, 8), died: make(chan protocol.MonitorNow, 8)}
 	m.manager = resources.New(resources.Options{
 		Node: "n1", Boot: "boot", Dir: t.TempDir(), Registry: agents.NewRegistry(agents.Options{Unit: m.units.Unit}),
 		Now: func() clock.Instant { return clock.Instant{Boot: time.Hour, Raw: time.Hour} },
@@ -46,7 +46,7 @@ func newMachine(t *testing.T) *machine {
 			switch e := e.(type) {
 			case protocol.Result:
 				m.results <- e
-			case protocol.Suspect:
+			case protocol.MonitorNow:
 				m.died <- e
 			}
 		},

@@ -47,8 +47,8 @@ type DatabaseServer struct {
 	// there is no primary, and PositionUnit is empty if the position is unknown.
 	Position     uint64           `json:"position,omitempty"`
 	PositionUnit replication.Unit `json:"position_unit,omitempty"`
-	// Foreign means that the server holds a different database from the one that the last primary had.
-	Foreign bool `json:"foreign,omitempty"`
+	// OtherDatabase means that the server holds a different database from the one that the last primary had.
+	OtherDatabase bool `json:"foreign,omitempty"`
 	// The following fields are copied from replication.Report.
 	Empty           bool             `json:"empty,omitempty"`
 	Error           string           `json:"error,omitempty"`

@@ -330,7 +330,7 @@ func (m *plannedGroup) explain() {
 // mayBeDelayed reports whether the group cannot start yet, or may still get another node.
 func (m *plannedGroup) mayBeDelayed() bool {
 	return m.AwaitsSilentNode || m.decision.Node != m.assigned || slices.ContainsFunc(m.Candidates, func(c Candidate) bool {
-		return c.Excluded.Code == ReasonAwaited || c.Excluded.Code == "" && c.Checks.Pending != ""
+		return c.Excluded.Code == ReasonAwaited || c.Excluded.Code == "" && c.Checks.Awaited != ""
 	})
 }
 

@@ -124,8 +124,8 @@ type Fitness struct {
 	// Strict describes a strict check that fails (ReasonStrict) or has no result (ReasonCheckPending), or is zero.
 	Strict       Reason
 	Fails        Reason // a failing check without a weight, or zero
-	Pending      string // a check without a result yet
-	Soon         bool   // the result of Pending is expected at any moment
+	Awaited      string // a check without a result yet
+	Soon         bool   // the result of Awaited is expected at any moment
 	Weight       int    // sum for the failing checks that only lower the node's rank
 	WeightReason string // describes one cause of Weight
 	Failing      bool   // a check with a weight fails; otherwise Weight comes from the group's preference

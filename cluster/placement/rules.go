@@ -143,7 +143,7 @@ func (c *choice) avoidLowerRanks() {
 // outage. A group without an owner waits for a first result.
 func (c *choice) avoidFailingChecks() {
 	passes := func(o *option) bool {
-		pending := o.Checks.Pending != "" && o.Node != c.Owner
+		pending := o.Checks.Awaited != "" && o.Node != c.Owner
 		return o.Checks.Fails.Code == "" && !pending || c.ownsOnlyCopy(o)
 	}
 	anyPasses := c.anyEligible(passes)
@@ -154,7 +154,7 @@ func (c *choice) avoidFailingChecks() {
 		}
 		o.reason = o.Checks.Fails
 		if o.reason.Code == "" {
-			o.reason = ReasonPending(o.Node, o.Checks.Pending)
+			o.reason = ReasonPending(o.Node, o.Checks.Awaited)
 			if !anyPasses && c.Owner == "" {
 				c.wait = o.Node
 				return
@@ -281,7 +281,7 @@ func (c *choice) failback(holder *option) (*option, string) {
 		if o.ruledOut || !c.outranks(o, holder) || !o.FailbackReady {
 			continue
 		}
-		if o.Checks.Fails.Code != "" || o.Checks.Pending != "" {
+		if o.Checks.Fails.Code != "" || o.Checks.Awaited != "" {
 			continue // the node is eligible only because the holder fails too, so the move would gain nothing
 		}
 		losesLink := o.LinkDown && !holder.LinkDown

@@ -128,7 +128,7 @@ func TestPlace(t *testing.T) {
 				text := func(list, text string) string { return map[bool]string{true: text}[among(list)] }
 				c := Candidate{Node: n, FailbackReady: !among(s.unready), LinkDown: among(s.soft), Disk: text(s.full, "no space left on device"),
 					Copy: CopyState{Sole: text(s.pinned, "the peer has not all"), Unfit: text(s.unfit, "outdated")},
-					Checks: Fitness{Pending: text(s.pending, "haproxy"), Soon: among(s.soon),
+					Checks: Fitness{Awaited: text(s.pending, "haproxy"), Soon: among(s.soon),
 						WeightReason: text(s.lower, "replica fails")}}
 				for code, list := range map[ReasonCode]string{ReasonSilent: s.silent, ReasonNotIn: s.absent, ReasonAwaited: s.awaited,
 					ReasonStandby: s.standby, ReasonBanned: s.banned, ReasonFailed: s.failed} {

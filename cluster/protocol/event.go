@@ -108,10 +108,10 @@ type (
 		Overdue bool
 	}
 
-	// Suspect asks the core to monitor a resource now, for example because its process has ended or its address has
+	// MonitorNow asks the core to monitor a resource now, for example because its process has ended or its address has
 	// vanished. An empty Resource stands for all addresses of the group. An address may have no monitor interval, so the
 	// driver must send this event whenever a Monitor would now have a different result from the last one.
-	Suspect struct {
+	MonitorNow struct {
 		Group, Resource string
 		Restored        bool // another program had removed the address, and the driver has put it back
 	}
@@ -204,7 +204,7 @@ func Combine(events []Event) []Event {
 
 func isResourceEvent(ev Event) bool {
 	switch ev.(type) {
-	case Result, HookEnded, Inspected, Suspect, LifetimeSet:
+	case Result, HookEnded, Inspected, MonitorNow, LifetimeSet:
 		return true
 	}
 	return false
@@ -218,7 +218,7 @@ func (Saved) event()            {}
 func (DiskState) event()        {}
 func (ShortageChanged) event()  {}
 func (Result) event()           {}
-func (Suspect) event()          {}
+func (MonitorNow) event()       {}
 func (Checked) event()          {}
 func (Inspected) event()        {}
 func (Requested) event()        {}

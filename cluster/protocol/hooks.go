@@ -25,8 +25,8 @@ type (
 		Output  api.Output
 	}
 
-	// KeepRole keeps a Role for the next daemon of this boot (Options.Roles), before any later RunHook begins.
-	KeepRole struct{ Role Role }
+	// KeepRole keeps a HookRole for the next daemon of this boot (Options.Roles), before any later RunHook begins.
+	KeepRole struct{ Role HookRole }
 )
 
 func (RunHook) effect() {}
@@ -35,8 +35,8 @@ func (KeepRole) effect() {}
 
 func (HookEnded) event() {}
 
-// Role is what the hooks of a group have done on this node.
-type Role struct {
+// HookRole is what the hooks of a group have done on this node.
+type HookRole struct {
 	Group string `json:"group"`
 	// LastHook is the last hook that has ended. It is empty while a hook runs, so that the next daemon repeats an
 	// interrupted hook.

@@ -19,7 +19,7 @@ type Options struct {
 	// NodeLease is the last NodeLease effect of the previous daemon in this boot, or zero.
 	NodeLease clock.Instant
 	// Roles has the last KeepRole effect for each group in this boot.
-	Roles []Role
+	Roles []HookRole
 	// Holdings has the last KeepHolding effect for each group in this boot.
 	Holdings []Holding
 	// WatchdogOpen means that a previous daemon of this boot has armed the watchdog, which must therefore be fed at once.

@@ -21,12 +21,12 @@ type Ineligibility int
 
 // The results of Election.WhyIneligible.
 const (
-	Eligible   Ineligibility = iota // the server has every acknowledged write
-	NotInSync                       // the log does not list the server as in sync
-	Foreign                         // the server has another database
-	NoPosition                      // the server has not reported a position
-	Behind                          // another node has writes that the server is missing
-	Uncompared                      // another node, whose position is unknown, may have writes that the server is missing
+	Eligible      Ineligibility = iota // the server has every acknowledged write
+	NotInSync                          // the log does not list the server as in sync
+	OtherDatabase                      // the server has another database
+	NoPosition                         // the server has not reported a position
+	Behind                             // another node has writes that the server is missing
+	Uncompared                         // another node, whose position is unknown, may have writes that the server is missing
 )
 
 // Position returns the position that a node has reported, or an unknown position if the node has another database.
@@ -47,7 +47,7 @@ func (e *Election) WhyIneligible(node string) (reason Ineligibility, other strin
 	case !e.Primary.Is(node) && !slices.Contains(e.InSync, node):
 		return NotInSync, e.Primary.String()
 	case !own.Known && e.Answers[node].Position.Known:
-		return Foreign, ""
+		return OtherDatabase, ""
 	case !own.Known:
 		return NoPosition, ""
 	case primary.Known && own.Offset >= primary.Offset && e.nodeAhead(primary) == "": // a primary behind a replica has lost writes

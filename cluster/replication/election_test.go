@@ -73,7 +73,7 @@ func TestAsynchronousWaitsForAllReplicasIfThePrimaryHasMore(t *testing.T) {
 func TestAnotherDatabaseHasNoPosition(t *testing.T) {
 	e := election("b c", offsets{"b": 5})
 	e.Answers["c"] = Report{Identity: "y", Position: Position{Known: true}}
-	for node, want := range map[string]Ineligibility{"b": Uncompared, "c": Foreign} {
+	for node, want := range map[string]Ineligibility{"b": Uncompared, "c": OtherDatabase} {
 		if why, _ := e.WhyIneligible(node); why != want {
 			t.Errorf("%s: got %d, want %d", node, why, want)
 		}

@@ -138,8 +138,8 @@ type Report struct {
 	CommitsHang bool `json:"h,omitempty"`
 }
 
-// IsForeign reports whether the server is known to hold another database than the one with this identity.
-func (r Report) IsForeign(identity string) bool {
+// HasOtherDatabase reports whether the server is known to hold another database than the one with this identity.
+func (r Report) HasOtherDatabase(identity string) bool {
 	answers := r.Role == RolePrimary || r.Role == RoleReplica || r.Role == RoleDetached
 	return identity != "" && r.Identity != identity && (r.Identity != "" || answers)
 }

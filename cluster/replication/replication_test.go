@@ -2,7 +2,7 @@ package replication
 
 import "testing"
 
-func TestIsForeign(t *testing.T) {
+func TestHasOtherDatabase(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		report   Report
@@ -17,7 +17,7 @@ func TestIsForeign(t *testing.T) {
 		{"a detached server without an identity is foreign", Report{Role: RoleDetached}, "x", true},
 		{"nothing is foreign while the log has no identity", Report{Role: RoleReplica, Identity: "y"}, "", false},
 	} {
-		if got := c.report.IsForeign(c.identity); got != c.want {
+		if got := c.report.HasOtherDatabase(c.identity); got != c.want {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
 		}
 	}

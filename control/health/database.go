@@ -307,7 +307,7 @@ func lacksWrites(g api.GroupStatus, node string) bool {
 }
 
 // holdsDatabase reports whether a server may have the group's data.
-func holdsDatabase(x api.DatabaseServer) bool { return !x.Empty && !x.Foreign }
+func holdsDatabase(x api.DatabaseServer) bool { return !x.Empty && !x.OtherDatabase }
 
 // replacedPrimaryFix returns the fix if the last primary now has an empty or another database, or else "". The latter
 // is what a major upgrade leaves, or a dump that was loaded into a new server.
@@ -321,7 +321,7 @@ func replacedPrimaryFix(s api.Status, g api.GroupStatus) string {
 	switch {
 	case primary.Empty && hint != "":
 		return lines("restore the data on "+primary.Node, hint)
-	case primary.Empty || !primary.Foreign:
+	case primary.Empty || !primary.OtherDatabase:
 		return ""
 	}
 	fix := fmt.Sprintf("if the new database on %[2]s is the right one, as after an upgrade: haven resource move %[1]s %[2]s --force",

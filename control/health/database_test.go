@@ -55,7 +55,7 @@ func withoutReplicas(x *trio) {
 func divergedN3(x *trio) { x.n3.Error, x.n3.Fix = "it has diverged", "haven database copy db" }
 
 func replacedN1(x *trio) {
-	x.n1.Role, x.n1.Foreign = replication.RoleDetached, true
+	x.n1.Role, x.n1.OtherDatabase = replication.RoleDetached, true
 	x.against("n1", placement.ReasonOlder)
 }
 
@@ -125,11 +125,11 @@ func TestDatabase(t *testing.T) {
 			x.g.Why, x.n1.Role, x.Nodes[1].State, x.Nodes[2].State = nil, replication.RoleDetached, api.NodeLeft, api.NodeLeft
 			x.against("n1", placement.ReasonOlder)
 		}), "CRIT db is DOWN: n1 is older | bring n2 and n3 back online" + force + "n1 --force", "failed"},
-		"major upgrade": {newTrio(withoutPrimary, replacedN1, func(x *trio) { x.n2.Empty, x.n3.Foreign = true, true }),
+		"major upgrade": {newTrio(withoutPrimary, replacedN1, func(x *trio) { x.n2.Empty, x.n3.OtherDatabase = true, true }),
 			down + upgraded, "failed"},
 		"the replicas have the previous database": {newTrio(withoutPrimary, replacedN1, func(x *trio) { x.n2.Empty = true }),
 			down + upgraded + "; or, to return to the previous database: haven resource move db n3 --force", "failed"},
-		"the primary is wiped": {newTrio(withoutPrimary, replacedN1, func(x *trio) { x.n1.Empty, x.n2.Foreign = true, true }),
+		"the primary is wiped": {newTrio(withoutPrimary, replacedN1, func(x *trio) { x.n1.Empty, x.n2.OtherDatabase = true, true }),
 			down + "restore the data on n1" + force + "n3 --force", "failed"},
 		"only empty replicas are left": {newTrio(withoutPrimary, func(x *trio) { x.n2.Empty, x.n3.Empty, x.Nodes[0].State = true, true, api.NodeLeft }),
 			"CRIT db is DOWN: n2 is older; n3 is older | bring n1 back online", "failed"},
@@ -172,7 +172,7 @@ func TestTheLastResortNamesTheMostAdvancedReplica(t *testing.T) {
 		"banned":     {func(x *trio) { x.g.Why[1].Code = placement.ReasonBanned }, "haven resource clear db n3, then " + toN3},
 		"in standby": {func(x *trio) { x.g.Why[1].Code = placement.ReasonStandby }, "haven node online n3, then " + toN3},
 		"failed":     {func(x *trio) { x.g.Failures = []api.Failure{{Node: "n3", Fatal: true}} }, "the failed start on n3, then " + toN3},
-		"foreign":    {func(x *trio) { x.n3.Foreign = true }, "move db n2 --force"},
+		"foreign":    {func(x *trio) { x.n3.OtherDatabase = true }, "move db n2 --force"},
 		"not known yet": {unknown, "as soon as it knows the position of n3; if that takes more than a minute, compare the replicas yourself, " +
 			"and force a move to the one that has most" + mayHaveMore},
 		"stuck in its start": {func(x *trio) { unknown(x); x.n3.Role = replication.RoleStarting }, "server on n3" + orElseN2},

@@ -10,7 +10,7 @@ import (
 )
 
 // Addresses have no monitor interval. As in package resources, a daemon remembers how the last monitor of each
-// address ended. After a change of the network it sends a Suspect for the groups where one would end differently.
+// address ended. After a change of the network it sends a MonitorNow for the groups where one would end differently.
 
 // monitorResult is the result of a monitor operation.
 type monitorResult struct {
@@ -48,7 +48,7 @@ func (n *node) networkChanged() {
 			}
 		}
 		for _, group := range groups {
-			n.deliver(protocol.Suspect{Group: group})
+			n.deliver(protocol.MonitorNow{Group: group})
 		}
 	})
 }

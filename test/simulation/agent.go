@@ -51,7 +51,7 @@ type resource struct {
 	unstoppable       bool // its last stop has not succeeded, or an operation could not be killed
 	changedAt         time.Duration
 	carrierRestoredAt time.Duration // when its soft fault last ended
-	lastMonitor       monitorResult // of an address; zero: no Suspect will come
+	lastMonitor       monitorResult // of an address; zero: no MonitorNow will come
 
 	foreign bool // another manager has started it, and it has not been adopted
 	unarmed bool // its address still has the lifetime that the other manager gave it
@@ -759,7 +759,7 @@ func (n *node) suspect(r *resource) {
 	boot := n.boots
 	n.w.after(n.w.between(time.Millisecond, 20*time.Millisecond), func() {
 		if n.boots == boot && n.powered {
-			n.deliver(protocol.Suspect{Group: r.group, Resource: r.def.Name})
+			n.deliver(protocol.MonitorNow{Group: r.group, Resource: r.def.Name})
 		}
 	})
 }

@@ -311,9 +311,9 @@ func (n *node) repairResource(key string) {
 		switch {
 		case unable && r == nil:
 			group, resource, _ := strings.Cut(k, "/")
-			n.deliver(protocol.Suspect{Group: group, Resource: resource})
+			n.deliver(protocol.MonitorNow{Group: group, Resource: resource})
 		case unable && !r.def.Address:
-			n.deliver(protocol.Suspect{Group: r.group, Resource: r.def.Name})
+			n.deliver(protocol.MonitorNow{Group: r.group, Resource: r.def.Name})
 		}
 	}
 	n.reportShortage()

@@ -22,7 +22,7 @@ func allHooks(takes string) (config.GroupHooks, error) {
 }
 
 // savedRoles returns what the previous daemon of this boot has kept.
-func (n *node) savedRoles() []protocol.Role { return slices.Collect(maps.Values(n.roles)) }
+func (n *node) savedRoles() []protocol.HookRole { return slices.Collect(maps.Values(n.roles)) }
 
 // runHook runs a hook, and checks that it is the only one of its group.
 func (n *node) runHook(d *daemon, h protocol.RunHook) {

@@ -63,12 +63,12 @@ type node struct {
 	failingChangedAt time.Duration   // when that last changed
 	nonMembers       map[string]bool // names that its membership layer does not talk to
 
-	nodeLease      clock.Instant               // the last NodeLease of this boot
-	roles          map[string]protocol.Role    // the last KeepRole of this boot, by group
-	holdings       map[string]protocol.Holding // the last KeepHolding of this boot, by group
-	timing         protocol.Timing             // the last such effect
-	shortLease     bool                        // its lease is too short for whole seconds
-	addressCheckAt time.Duration               // when the next evAddress is due; zero: none
+	nodeLease      clock.Instant                // the last NodeLease of this boot
+	roles          map[string]protocol.HookRole // the last KeepRole of this boot, by group
+	holdings       map[string]protocol.Holding  // the last KeepHolding of this boot, by group
+	timing         protocol.Timing              // the last such effect
+	shortLease     bool                         // its lease is too short for whole seconds
+	addressCheckAt time.Duration                // when the next evAddress is due; zero: none
 
 	resources []*resource // in the order they were first touched in this boot
 	byKey     map[string]*resource
@@ -189,7 +189,7 @@ func (n *node) powerOn() error {
 	n.clock.restart(n.w.now)
 	n.nodeLease = clock.Instant{}
 	n.addressCheckAt = 0
-	n.roles = map[string]protocol.Role{}
+	n.roles = map[string]protocol.HookRole{}
 	n.holdings = map[string]protocol.Holding{}
 	n.leaselessSince = map[string]time.Duration{}
 	n.resources = nil

@@ -48,7 +48,7 @@ func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
 		} else {
 			since := c.startOf(pl.noResult, node+" "+need.Check)
 			if !c.SurelyElapsed(since, check.Interval+check.Timeout+time.Second) {
-				f.Pending = need.Check
+				f.Awaited = need.Check
 				f.Soon = !c.SurelyElapsed(since, firstResultTimeout)
 				if need.Strict && f.Strict.Code == "" {
 					f.Strict = placement.ReasonPending(node, need.Check)

@@ -27,7 +27,7 @@ func (db Rules) received(g *state.Group, node string) replication.Position {
 func (db Rules) isComparable(g *state.Group, node string) bool {
 	d := db.State.DatabaseOf(g)
 	r := db.Nodes.Report(g, node)
-	return !d.Primary.IsZero() && !r.Empty && !r.IsForeign(d.Identity) && db.primaryReport(g).Role != replication.RolePrimary
+	return !d.Primary.IsZero() && !r.Empty && !r.HasOtherDatabase(d.Identity) && db.primaryReport(g).Role != replication.RolePrimary
 }
 
 // unknownPositions returns the other replicas that may have more than a node's server, because their positions are unknown.

@@ -155,11 +155,11 @@ func (db Rules) whyIneligible(g *state.Group, b *ballot, node string) string {
 		return whyNotInSync(g, d, other)
 	case db.lagsBehindOwner(g, node):
 		return "the primary does not confirm that it is in sync"
-	case reason == replication.Foreign && b.Answers[node].Empty:
+	case reason == replication.OtherDatabase && b.Answers[node].Empty:
 		return "its database is empty"
-	case reason == replication.Foreign && d.Primary.Is(node):
+	case reason == replication.OtherDatabase && d.Primary.Is(node):
 		return "its database has been replaced by another one"
-	case reason == replication.Foreign:
+	case reason == replication.OtherDatabase:
 		return "its database is not a replica of the last primary"
 	case reason == replication.NoPosition:
 		return "its replication position is unknown"
@@ -348,9 +348,9 @@ func (db Rules) describeLoss(g *state.Group, node string) string {
 		return ""
 	case r.Empty:
 		return fmt.Sprintf("all data, because the database on %s is empty", node)
-	case r.IsForeign(b.Identity) && d.Primary.Is(node):
+	case r.HasOtherDatabase(b.Identity) && d.Primary.Is(node):
 		return fmt.Sprintf("whatever was not carried over from the previous database to the new one on %s", node)
-	case r.IsForeign(b.Identity):
+	case r.HasOtherDatabase(b.Identity):
 		return fmt.Sprintf("all data of %s, because %s has a different database", b.Primary, node)
 	case d.MayBeRestored && !d.Primary.Is(node):
 		return fmt.Sprintf("whatever has been restored or written on %s since its server was stopped in maintenance", b.Primary)

@@ -85,9 +85,9 @@ func (db Rules) forceHint(g *state.Group, node string) string {
 	switch {
 	case r.Empty:
 		return ""
-	case r.IsForeign(d.Identity) && d.Primary.Is(node):
+	case r.HasOtherDatabase(d.Identity) && d.Primary.Is(node):
 		return " (" + command + " accepts the new database)"
-	case r.IsForeign(d.Identity):
+	case r.HasOtherDatabase(d.Identity):
 		return ""
 	}
 	if distance := db.describeDistance(g, node); distance != "" {

@@ -66,7 +66,7 @@ func TestWhenAnUnclaimedGroupOutlivesTheLease(t *testing.T) {
 func TestInheritedGroupStopsAfterAPauseBeyondTheLease(t *testing.T) {
 	f := newFixture(t, virtualIP, webServer)
 	f.inheritLease()
-	f.Handle(protocol.Suspect{Group: "web"})
+	f.Handle(protocol.MonitorNow{Group: "web"})
 	f.Reconcile()
 
 	f.pass(time.Minute)

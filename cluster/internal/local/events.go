@@ -24,8 +24,8 @@ func (ln *Node) Handle(ev protocol.Event) {
 			delete(ln.evidence, ev.Group)
 		}
 		ln.InvalidateGroup(ev.Group)
-	case protocol.Suspect:
-		ln.handleSuspect(ev)
+	case protocol.MonitorNow:
+		ln.handleMonitorNow(ev)
 	case protocol.CopyReported:
 		ln.handleCopyReport(ev)
 	case protocol.DatabaseReported:

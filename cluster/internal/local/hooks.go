@@ -14,7 +14,7 @@ const maxQueuedHooks = 64
 
 // hookQueue holds the hooks of one group on this node.
 type hookQueue struct {
-	done    protocol.Role // the role according to the hooks that have run, which the driver saves for the next daemon
+	done    protocol.HookRole // the role according to the hooks that have run, which the driver saves for the next daemon
 	waiting []queuedHook
 	running bool // waiting[0] is running
 	full    bool // a warning about the full queue has been logged
@@ -83,7 +83,7 @@ func (h *hookQueue) startsOrStops(hooks *config.GroupHooks) bool {
 func (ln *Node) advanceHooks(lg *localGroup) {
 	if !lg.def.Hooks.Any() && !lg.hooks.busy() {
 		if lg.hooks != nil {
-			ln.Emit(protocol.KeepRole{Role: protocol.Role{Group: lg.name}})
+			ln.Emit(protocol.KeepRole{Role: protocol.HookRole{Group: lg.name}})
 		}
 		lg.hooks = nil
 		lg.ranWithoutHooks = lg.ranWithoutHooks || ln.hasJoined()
@@ -116,7 +116,7 @@ func (ln *Node) advanceHooks(lg *localGroup) {
 // beginHooks creates the queue, and resumes from the previous daemon's role. Hooks that are added to a group later do
 // not run for past events.
 func (ln *Node) beginHooks(lg *localGroup) {
-	h := &hookQueue{done: protocol.Role{Group: lg.name}}
+	h := &hookQueue{done: protocol.HookRole{Group: lg.name}}
 	lg.hooks = h
 	if kept, ok := ln.roles[lg.name]; ok && !lg.ranWithoutHooks {
 		h.done = kept

@@ -37,7 +37,7 @@ func (ln *Node) monitor(lg *localGroup) {
 // be down, which counts against this node in placement, or an administrator may have added the address.
 //
 // An address needs no interval, and is monitored after each probe, start and stop until the answer is clear. From then
-// on the driver sends a Suspect when the answer changes.
+// on the driver sends a MonitorNow when the answer changes.
 func (ln *Node) monitorDue(lg *localGroup, lr *localResource) bool {
 	if !ln.wantsMonitor(lg, lr) || lr.monitor != 0 {
 		return false
@@ -131,7 +131,7 @@ func (ln *Node) cancelMonitors(lg *localGroup, members []int) (none bool) {
 	return none
 }
 
-// Bounds of the interval at which a missing program or device is checked again. A Suspect event skips the wait.
+// Bounds of the interval at which a missing program or device is checked again. A MonitorNow event skips the wait.
 const (
 	minRecheckInterval = time.Second
 	maxRecheckInterval = 10 * time.Second
@@ -169,9 +169,9 @@ func (ln *Node) setMissing(lg *localGroup, lr *localResource, reason string) {
 	lr.missing = reason
 }
 
-// handleSuspect schedules an immediate monitor of a resource. An event that names no resource applies to all addresses
+// handleMonitorNow schedules an immediate monitor of a resource. An event that names no resource applies to all addresses
 // of the group.
-func (ln *Node) handleSuspect(ev protocol.Suspect) {
+func (ln *Node) handleMonitorNow(ev protocol.MonitorNow) {
 	lg := ln.groups[ev.Group]
 	if lg == nil {
 		return
@@ -204,7 +204,7 @@ func (ln *Node) monitorsEnded(b *batch) {
 		soughtStray := lr.monitoring == monitorSeekingStray
 		lr.onMonitor(monitorReturned)
 		if b.cancelled {
-			lr.suspect = lr.suspect || lr.def.Address // the driver sends no second Suspect for the same change
+			lr.suspect = lr.suspect || lr.def.Address // the driver sends no second MonitorNow for the same change
 			continue
 		}
 		if soughtStray && ev.Outcome != api.Running && ev.Outcome != api.Soft {

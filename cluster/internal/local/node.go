@@ -25,10 +25,10 @@ type Node struct {
 	groups            map[string]*localGroup
 	sortedCache       []*localGroup // see sortedGroups
 	index             groupIndex
-	leftoverLifetimes map[string]bool          // the forgotten groups for which the driver still has a longer lifetime than the lease
-	hadLog            bool                     // this daemon has had a log, and so knows the groups that may run on this node
-	groupsAddedAt     step.Revision            // the change at which syncGroups last looked for new groups
-	roles             map[string]protocol.Role // the previous daemon's roles, by group, which beginHooks consumes
+	leftoverLifetimes map[string]bool              // the forgotten groups for which the driver still has a longer lifetime than the lease
+	hadLog            bool                         // this daemon has had a log, and so knows the groups that may run on this node
+	groupsAddedAt     step.Revision                // the change at which syncGroups last looked for new groups
+	roles             map[string]protocol.HookRole // the previous daemon's roles, by group, which beginHooks consumes
 
 	batches          map[uint64]*batch // the batches in progress, by the ID of each operation
 	advanced         []*localGroup     // groups that the last operate did not skip
@@ -74,7 +74,7 @@ func New(ctx *step.Context, member *consensus.Member) *Node {
 		oldestReportBase:  1,
 		groups:            map[string]*localGroup{},
 		leftoverLifetimes: map[string]bool{},
-		roles:             map[string]protocol.Role{},
+		roles:             map[string]protocol.HookRole{},
 		batches:           map[uint64]*batch{},
 		inspections:       map[string]protocol.Inspected{},
 		evidence:          map[string]api.Evidence{},

@@ -59,7 +59,7 @@ func (ln *Node) followRegrouping(s *state.State) {
 		lg.retire()
 		ln.recordHolding(lg)
 		if lg.hooks != nil {
-			ln.Emit(protocol.KeepRole{Role: protocol.Role{Group: lg.name}})
+			ln.Emit(protocol.KeepRole{Role: protocol.HookRole{Group: lg.name}})
 		}
 		ln.forgetGroup(lg)
 	}

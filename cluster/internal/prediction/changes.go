@@ -97,7 +97,7 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 		p = c.Place(&stopped)
 	}
 	to := cmp.Or(p.Node, p.Wait)
-	check := c.Fitness(g, from).Pending
+	check := c.Fitness(g, from).Awaited
 
 	switch {
 	case c.IsOut(from) && c.State.Frozen(g):

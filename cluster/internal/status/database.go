@@ -44,7 +44,7 @@ func databaseStatus(st *state.State, g *state.Group, reports map[string]protocol
 		r := reportOf(n)
 		inSync := d.Current(n) || !leads && slices.Contains(d.InSync, n)
 		server := api.DatabaseServer{
-			Node: n, Role: r.Role, InSync: inSync && !d.MayBeRestored, Empty: r.Empty, Foreign: r.IsForeign(d.Identity),
+			Node: n, Role: r.Role, InSync: inSync && !d.MayBeRestored, Empty: r.Empty, OtherDatabase: r.HasOtherDatabase(d.Identity),
 			Error: r.Error, Output: r.Output, Fix: r.Fix, Progress: r.Progress, DivergedBackups: r.DivergedBackups,
 			NeedsCopy: r.NeedsCopy, BackupTimes: r.BackupTimes, Version: r.Version, Findings: findings[n],
 		}

@@ -57,7 +57,7 @@ type groupRecord struct {
 	deleted bool // the group was missing from the previous configuration
 }
 
-func (r groupRecords) addRole(role protocol.Role) {
+func (r groupRecords) addRole(role protocol.HookRole) {
 	r[role.Group] = groupRecord{held: r[role.Group].held}
 }
 

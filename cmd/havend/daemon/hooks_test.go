@@ -14,8 +14,8 @@ func TestOnlyRecordsOfDeletedAndStoppedGroupsExpire(t *testing.T) {
 		records.addHolding(protocol.Holding{Group: group})
 	}
 	records.addHolding(protocol.Holding{Group: "blocked", Definition: &config.Group{}})
-	records.addRole(protocol.Role{Group: "blocked"})
-	records.addRole(protocol.Role{Group: "ran elsewhere"})
+	records.addRole(protocol.HookRole{Group: "blocked"})
+	records.addRole(protocol.HookRole{Group: "ran elsewhere"})
 
 	c := &config.Cluster{Groups: []config.Group{{Name: "configured"}}}
 	for change, want := range [][]string{nil, {"deleted", "ran elsewhere"}, nil} {
