@@ -19,11 +19,20 @@ type fenceRace struct {
 	intent protocol.FenceIntent     // as stored
 	checks map[string]time.Duration // by device: how long its last successful health check took
 
-	wasAway    bool          // this daemon has started as a member without a lease, so the peer may be fencing this node
-	returnedAt clock.Instant // when such a daemon first heard the peer
+	absence    absencePhase
+	returnedAt clock.Instant // in absenceEnded: when this daemon first heard the peer
 
 	raceProgress
 }
+
+// absencePhase says whether the peer may have begun to fence this node before this daemon started.
+type absencePhase int
+
+const (
+	absenceNone    absencePhase = iota // this daemon has started with a valid lease, or not as a member
+	absenceOngoing                     // this daemon has started as a member without a lease, and has not heard the peer
+	absenceEnded                       // this daemon has heard the peer since such a start
+)
 
 // raceProgress is the progress of a fence race. The zero value means that there is no race.
 type raceProgress struct {
@@ -71,7 +80,7 @@ func (fr *fenceRace) fencingTakes() time.Duration {
 func (fr *fenceRace) ownDelay(peer string, silentAt clock.Instant) time.Duration {
 	m := fr.member
 	delay := m.RaceDelay(m.Self, m.Options.Boot, peer)
-	if fr.returnedAt.IsZero() {
+	if fr.absence != absenceEnded {
 		return delay
 	}
 	turn := max(m.Log.State.RaceUnit(), m.Deadtime()+fr.fencingTakes())
@@ -264,7 +273,7 @@ func (fr *fenceRace) cancelIfInContact() {
 		return
 	}
 	fr.cancelled = true
-	m.Note(api.LevelWarn, api.NoticeFencing, "", "", "%s is reachable again: fencing cancelled", fr.intent.Target)
+	m.Note(api.LevelWarn, api.NoticeFencing, "", "", "%s is reachable again: fencing canceled", fr.intent.Target)
 	m.Emit(protocol.Cancel{ID: fr.op})
 }
 

@@ -92,7 +92,9 @@ func New(s *step.Context, obs Observer) (*Member, error) {
 	m.duplicates = duplicateNodes{member: m, heard: map[string]heardBoot{}, refused: map[string]*series{}}
 	m.recovery = recovery{member: m, hellos: map[string]LastHello{}, confirmed: map[string]confirmation{}}
 	m.fenceRace = fenceRace{member: m, intent: s.Options.Stored.Intent}
-	m.fenceRace.wasAway = m.identity.Lineage != "" && s.Now.Reached(s.Options.NodeLease)
+	if m.identity.Lineage != "" && s.Now.Reached(s.Options.NodeLease) {
+		m.fenceRace.absence = absenceOngoing
+	}
 	m.formation = formation{member: m, confirmedOff: map[string]clock.Instant{}, stored: map[string]bool{}}
 
 	if m.identity.Lineage != "" {
@@ -130,7 +132,8 @@ func (m *Member) SeekQuorum() {
 // recordHeardInLineage records a message from a node of this node's own lineage.
 func (m *Member) recordHeardInLineage(node string) {
 	m.heardInLineage[node] = m.Now
-	if fr := &m.fenceRace; fr.wasAway && fr.returnedAt.IsZero() {
+	if fr := &m.fenceRace; fr.absence == absenceOngoing {
+		fr.absence = absenceEnded
 		fr.returnedAt = m.Now
 	}
 }

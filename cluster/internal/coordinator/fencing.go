@@ -135,7 +135,7 @@ func (f *fencer) decideFencing(node string) {
 		// loss.
 		c.proposeOnce(&state.CancelFenceRecord{
 			Node: node, Prev: job.Index,
-			Reason: node + " is reachable again: fencing cancelled",
+			Reason: node + " is reachable again: fencing canceled",
 		})
 		return
 	}
@@ -148,7 +148,7 @@ func (f *fencer) cancelAfterShutdown(node string, ns *state.Node) {
 	if ns.Fencing != nil {
 		f.coordinator.proposeOnce(&state.CancelFenceRecord{
 			Node: node, Prev: ns.Fencing.Index,
-			Reason: node + " has shut down cleanly: fencing cancelled",
+			Reason: node + " has shut down cleanly: fencing canceled",
 		})
 	}
 }
@@ -164,7 +164,7 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 	if reconsider && job.Index > 0 && job.By == "" && !f.stillNeeded(node, job) {
 		c.proposeOnce(&state.CancelFenceRecord{
 			Node: node, Prev: job.Index,
-			Reason: node + " no longer needs to be fenced: fencing cancelled",
+			Reason: node + " no longer needs to be fenced: fencing canceled",
 		})
 		return
 	}
