@@ -95,8 +95,8 @@ func (s *State) offer(index uint64, timestamp int64, req *api.Request) {
 }
 
 // cancelPending discards the pending configuration, if any. A node that is in the pending configuration, but neither in
-// the active one nor in next, is recorded as removed. The daemon of such a node may already be running, and would
-// otherwise wait forever for an answer.
+// the active one nor in next, is removed. The daemon of such a node may already be running, and would otherwise wait
+// forever for an answer.
 func (s *State) cancelPending(index uint64, next *config.Cluster) {
 	if s.Pending == nil {
 		return
@@ -104,8 +104,14 @@ func (s *State) cancelPending(index uint64, next *config.Cluster) {
 	for _, n := range s.Pending.Config.Nodes {
 		_, member := s.Config.Node(n.Name)
 		_, wanted := next.Node(n.Name)
-		if !member && !wanted {
+		if member || wanted {
+			continue
+		}
+		switch ns := s.Nodes[n.Name]; {
+		case ns == nil:
 			s.recordRemoval(n, index)
+		case ns.Retired == nil:
+			s.retire(n) // the node has been given a raft id, and may have joined
 		}
 	}
 	for name := range s.Pending.Scope.Groups {
@@ -131,9 +137,7 @@ func (s *State) activate(index uint64) {
 
 	for _, old := range s.Config.Nodes {
 		if _, stays := p.Config.Node(old.Name); !stays {
-			ns := s.ensureNode(old.Name)
-			ns.Retired = &old
-			ns.Devices = s.Config.Devices(old.Name)
+			s.retire(old)
 		}
 	}
 	for _, n := range p.Config.Nodes {

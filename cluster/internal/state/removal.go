@@ -18,6 +18,14 @@ type RemovedNode struct {
 	Index uint64      `json:"index"` // the entry that removed the node
 }
 
+// retire begins the removal of a node, which a RemoveNodeRecord completes. Until then, the node keeps the fence devices
+// that the active configuration gives it.
+func (s *State) retire(n config.Node) {
+	ns := s.ensureNode(n.Name)
+	ns.Retired = &n
+	ns.Devices = s.Config.Devices(n.Name)
+}
+
 // RemoveNodeRecord deletes a node that is no longer configured, and has lost its vote.
 type RemoveNodeRecord struct {
 	Node   string `json:"n,omitempty"`
