@@ -38,6 +38,7 @@ type issuedRequest struct {
 	took     time.Duration
 	failed   map[*node]*failedStop // the failed stops that a cleanup clears
 	failing  map[string]bool       // the checks that fail on the target of a forced move
+	restarts []*resource           // the resources that were running when a restart of their group was requested
 
 	lineage string // of the node's store when it got a confirmation, or acknowledged another request
 	last    uint64 // the last entry of that store when it got a confirmation
@@ -45,6 +46,25 @@ type issuedRequest struct {
 	pending   bool  // its configuration was acknowledged as pending, and none has been activated since
 	forgotten bool  // see rules.allowLossAfter
 	recovered int64 // Status.Recovered of the node when it answered
+}
+
+// presentResourcesOf returns the resources of a group that are present on any node.
+func (w *World) presentResourcesOf(group string) (present []*resource) {
+	for _, n := range w.nodes {
+		for _, r := range n.resources {
+			if r.group == group && r.present() {
+				present = append(present, r)
+			}
+		}
+	}
+	return present
+}
+
+// awaitsRestart reports whether an accepted restart has yet to stop the resource, as during maintenance.
+func (r *resource) awaitsRestart() bool {
+	return slices.ContainsFunc(r.n.w.ops.requests, func(req *issuedRequest) bool {
+		return req.succeeded() && r.changedAt <= req.at && slices.Contains(req.restarts, r)
+	})
 }
 
 // succeeded reports whether the request has been answered with success.
@@ -91,6 +111,9 @@ func (w *World) request(n *node, req api.Request) *issuedRequest {
 	req.By = "operator"
 	w.rules.onRequest(n, &req)
 	issued := &issuedRequest{request: req, node: n.name, at: w.now}
+	if req.Verb == api.RequestRestart {
+		issued.restarts = w.presentResourcesOf(req.Group)
+	}
 	w.ops.requests = append(w.ops.requests, issued)
 	w.ops.byID[req.ID] = issued
 	w.rules.requestedAt = w.now

@@ -157,7 +157,10 @@ func (p *editPlan) yieldToRequests(s *api.Status) {
 			banned := slices.ContainsFunc(gs.Bans, func(b api.Ban) bool { return b.Node == n })
 			movedAway := gs.Moved != "" && gs.Moved != n || gs.Home != ""
 			stopped := !gs.Wanted && gs.Name == m.next.Name
-			return isOrigin && (banned || movedAway || stopped)
+			restarts := slices.ContainsFunc(p.running, func(other *member) bool {
+				return other.old.Name == gs.Name && other.r.awaitsRestart()
+			})
+			return isOrigin && (banned || movedAway || stopped || restarts)
 		}
 		m.stays = !own.Standby && !slices.ContainsFunc(s.Groups, displaces)
 	}

@@ -112,15 +112,20 @@ func (r *rules) checkReleased(n *node, group string, res config.Resource, what s
 }
 
 // checkReleasedHook checks I40 for a hook of a group that has been removed. The stop hook may follow the stop.
+// A group remains the node's concern while the node is configured with, or still holds, a resource that is not released.
 func (r *rules) checkReleasedHook(n *node, group string, hook config.Hook) {
 	if len(r.released) == 0 {
 		return
 	}
 	known, _ := n.activeConfig().Group(group)
-	configured := slices.ContainsFunc(known.Resources, func(res config.Resource) bool { return r.findReleased(n, group, res) < 0 })
+	resources := known.Resources
+	if held := n.holdings[group].Definition; held != nil {
+		resources = slices.Concat(resources, held.Resources)
+	}
+	managed := slices.ContainsFunc(resources, func(res config.Resource) bool { return r.findReleased(n, group, res) < 0 })
 	i := slices.IndexFunc(r.released, func(x releasedResource) bool { return x.n == n && x.group == group })
 	queuedBefore := r.w.recent(r.group(group).removedAt, r.w.timing.Deadtime) && n.startedAt < r.group(group).removedAt
-	if !configured && i >= 0 && hook != config.HookStop && !queuedBefore {
+	if !managed && i >= 0 && hook != config.HookStop && !queuedBefore {
 		r.checkReleased(n, group, r.released[i].def, "the hook "+string(hook))
 	}
 }
