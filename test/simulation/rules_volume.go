@@ -323,20 +323,58 @@ func (v *volume) forceAfterRetirement() {
 	coordinator := w.byName[s.Coordinator]
 	g, _, _ := drbd.GroupOf(coordinator.activeConfig(), v.name) // the operator's newest file may have been refused
 	gs := coordinator.groupStatus(g.Name)
+	if gs == nil || gs.Owner != "" {
+		return
+	}
+
+	var occupied *node
 	for _, c := range v.copies {
 		_, peerIsMember := coordinator.activeConfig().Node(c.peer.n.name)
 		if peerIsMember && !replaced {
 			continue
 		}
-		conflicts := func(other api.GroupStatus) bool {
-			return other.Owner == c.n.name && mustBeApart(coordinator.activeConfig(), g.Name, other.Name)
+		if !isOlderOn(gs, c.n) || !c.n.responsive() {
+			continue
 		}
-		if slices.ContainsFunc(s.Groups, conflicts) {
+		if len(w.conflictingGroups(s, g.Name, c.n)) > 0 {
+			occupied = c.n
 			continue // the move would be refused, and the other copy has the same data
 		}
-		if gs != nil && gs.Owner == "" && isOlderOn(gs, c.n) && c.n.responsive() {
-			w.request(c.n, api.Request{Verb: api.RequestMove, Group: g.Name, Node: c.n.name, Force: true})
-			return
+		w.request(c.n, api.Request{Verb: api.RequestMove, Group: g.Name, Node: c.n.name, Force: true})
+		return
+	}
+	if occupied != nil && gs.Wanted && !w.isDisplaced(s, g.Name) {
+		w.makeRoomAndForce(s, g.Name, occupied)
+	}
+}
+
+// conflictingGroups returns the groups that the node owns, and that must be apart from the named group.
+func (w *World) conflictingGroups(s *api.Status, group string, n *node) (names []string) {
+	inForce := w.byName[s.Coordinator].activeConfig()
+	for _, other := range s.Groups {
+		if other.Owner == n.name && mustBeApart(inForce, group, other.Name) {
+			names = append(names, other.Name)
 		}
+	}
+	return names
+}
+
+// makeRoomAndForce follows the advice with which Haven refuses a forced move to an occupied node: the operator stops
+// the conflicting groups, forces the move, and starts those groups again.
+func (w *World) makeRoomAndForce(s *api.Status, group string, target *node) {
+	order := func(req api.Request) {
+		if target.responsive() {
+			w.request(target, req)
+			w.Run(5*w.timing.Deadtime + 2*time.Second)
+		}
+	}
+
+	conflicting := w.conflictingGroups(s, group, target)
+	for _, name := range conflicting {
+		order(api.Request{Verb: api.RequestStop, Group: name})
+	}
+	order(api.Request{Verb: api.RequestMove, Group: group, Node: target.name, Force: true})
+	for _, name := range conflicting {
+		order(api.Request{Verb: api.RequestStart, Group: name})
 	}
 }
