@@ -151,7 +151,7 @@ func (db *database) whyMayLoseWrites(s *server) exemption {
 		// The request gives up no write that was acknowledged after it.
 		return req.mayForceMoveTo(s.n) && w.databaseOf[req.request.Group] == db && db.writes.ackedAt <= req.at
 	})
-	maySplit := db.unprotected() && !db.wasUndisturbed()
+	maySplit := s.unprotected() && !db.wasUndisturbed()
 	return cmp.Or(exemptIf(forced, exemptForced), exemptIf(maySplit, "a split was accepted, and may have happened"))
 }
 
@@ -165,14 +165,17 @@ func (db *database) wasUndisturbed() bool {
 	return !slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.upFor(calm) })
 }
 
-// unprotected reports whether the cluster may have had two logs, or has lost the end of its log, by an
+// unprotected reports whether the server's cluster may have had two logs, or has lost the end of its log, by an
 // operator's choice.
-func (db *database) unprotected() bool {
-	w := db.w
-	if db.writes.dropped {
-		return true
-	}
-	return w.ops.causedSplit || w.file.BootAlone != config.BootWait
+func (s *server) unprotected() bool {
+	return s.db.writes.dropped || s.db.w.ops.causedSplit || s.n.mayBootAlone()
+}
+
+// mayBootAlone reports whether boot_alone lets the node continue without its peer, in the configuration that the node has
+// last used or in its own file. The operator's newest file may not have reached the node.
+func (n *node) mayBootAlone() bool {
+	inForce, known := n.w.ops.configs[n.inForce]
+	return known && inForce.BootAlone != config.BootWait || n.file.BootAlone != config.BootWait
 }
 
 // checkAcknowledged is called when a primary has acknowledged more writes.
@@ -190,7 +193,7 @@ func (db *database) checkAcknowledged(s *server) {
 			r.promised = s.confirmed
 		}
 	case s.mode == config.Asynchronous: // nothing but its stop ends its writes, and the rules on owners bound that
-	case s.promotion < r.excused || db.unprotected():
+	case s.promotion < r.excused || s.unprotected():
 	case s.history.commonPrefix(r.initialHistory) < s.confirmed:
 		w.violate("I26", "%s acknowledges a write to %s after %s has been promoted",
 			s.n.name, db.group, r.primary.n.name)
@@ -296,7 +299,7 @@ func (w *World) checkDatabase(status *api.Status, gs *api.GroupStatus) *Violatio
 	switch {
 	case replicas > 0 && inSync == 0:
 		return w.databaseViolation("%s has %d replicas, and none is in sync", gs.Name, replicas)
-	case w.now-db.writes.ackedAt > 3*time.Second && !db.unprotected() && writable:
+	case w.now-db.writes.ackedAt > 3*time.Second && !primary.unprotected() && writable:
 		return w.databaseViolation("%s acknowledges no writes on %s, and waits for %v",
 			gs.Name, gs.Owner, primary.waitFor)
 	}
