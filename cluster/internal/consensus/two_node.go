@@ -187,9 +187,13 @@ func (m *Member) allowForMissedDecisions(s *state.State, peer string) {
 	if _, met := m.RecentHello(peer); met {
 		return
 	}
+	// Under "takeover" the peer continues without fencing, so a stopped daemon can miss as much as a node that was off.
+	_, heardPeer := m.heardInLineage[peer]
+	mayHaveMissedTakeover := !heardPeer && m.Config().TwoNode == config.Takeover
+
 	// The peer of a learner is the sole voter. It needs neither a fork nor fencing to write alone, so it may have done
 	// that ever since this node last heard it.
-	if stale || !s.IsVoter(m.Log.ID) {
+	if stale || mayHaveMissedTakeover || !s.IsVoter(m.Log.ID) {
 		s.PresumeNewest(m.Log.Last()+1, m.Self, peer)
 	}
 }
