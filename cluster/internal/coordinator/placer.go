@@ -344,7 +344,7 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 		return nil
 	}
 
-	out.HolderAwaited = out.Holder() != "" && c.presenceOf(out.Holder()) == Awaited
+	out.HolderAwaited = pl.awaitsHolder(g, out.Holder())
 	for _, node := range g.Spec.Nodes {
 		out.Candidates = append(out.Candidates, placement.Candidate{
 			Node: node, Excluded: pl.whyExcluded(g, node), Copy: pl.rankedCopy(g, node), OldData: pl.coordinator.log.State.WhyOutdated(g, node),
@@ -361,6 +361,13 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 		failbackTargets = append(failbackTargets, target.Node)
 	}
 	return failbackTargets
+}
+
+// awaitsHolder reports whether placement must wait for the first answer of a group's owner or previous owner. A node that
+// can neither take the group nor still run it, such as a removed node, is not worth waiting for.
+func (pl *placer) awaitsHolder(g *state.Group, holder string) bool {
+	c := pl.coordinator
+	return holder != "" && c.presenceOf(holder) == Awaited && slices.Contains(c.possibleHosts(g.Spec.Name, g), holder)
 }
 
 // GossipChanged invalidates the predictions. The end of a suspicion also calls for a decision, because a planned move may
