@@ -171,6 +171,9 @@ func (w *World) reload(n *node, force bool) *issuedRequest {
 		req.Base = n.daemon.configured
 		req.Force = true
 	}
+	for i := range file.Groups {
+		w.rules.reclaim(&file.Groups[i]) // the node's file may have resources that the operator's newest file has released
+	}
 	w.rules.onRequest(n, &req)
 	issued := &issuedRequest{request: req, reload: true, node: n.name, at: w.now}
 	w.ops.configs[digest] = n.file
