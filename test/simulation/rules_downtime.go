@@ -261,13 +261,28 @@ func (r *rules) expectFailover(dead *node) {
 				return // they have all lost their links since the power cut
 			}
 			startedOrFailed := func(n *node) bool {
-				return n.runs(&addresses) || n != dead && r.group(def.Name).failedAt[n.name] > since
+				return n.runs(&addresses) || n.runsUpToFailingCheck(&addresses) || n != dead && r.group(def.Name).failedAt[n.name] > since
 			}
 			if r.disturbedAt == since && r.othersSteady(dead, window) && !slices.ContainsFunc(w.nodes, startedOrFailed) {
 				w.violate("I16", "%s is still down %s after %s lost power", def.Name, limit, dead.name)
 			}
 		})
 	}
+}
+
+// runsUpToFailingCheck reports whether the node has started a group as far as a resource whose start is waiting for a
+// check that really fails. The later resources must not start before that wait ends.
+func (n *node) runsUpToFailingCheck(def *config.Group) bool {
+	for _, res := range def.Resources {
+		actual := n.byKey[def.Name+"/"+res.Name]
+		if actual == nil || !actual.present() {
+			return false
+		}
+		if o := actual.op; o != nil && o.op.Action == api.Start && o.outcome == api.Unhealthy {
+			return true
+		}
+	}
+	return false
 }
 
 // hasCarrierFor reports whether the interfaces of all addresses of a group have a carrier on the node.
