@@ -373,7 +373,7 @@ func (r *rules) regroupFreezes(before, after *config.Cluster) {
 	for _, f := range r.frozen {
 		owners := map[string]string{}
 		for _, g := range after.Groups {
-			for _, origin := range originsOf(&g, before) {
+			for _, origin := range originsOf(&g, before, after) {
 				owners[g.Name] = cmp.Or(owners[g.Name], f.owners[origin])
 				endsIt := func(req *issuedRequest) bool {
 					return req.at >= f.at && req.request.Group == g.Name && (req.request.Verb == api.RequestReady || req.request.Verb == api.RequestManage)
@@ -395,21 +395,31 @@ func (r *rules) regroupFreezes(before, after *config.Cluster) {
 }
 
 // originsOf returns the groups of an earlier configuration that a group continues: those whose resources it has, or else
-// that of the same name.
-func originsOf(g *config.Group, before *config.Cluster) (names []string) {
+// that of the same name. A service that another group keeps is a second instance, and does not come from that group.
+func originsOf(g *config.Group, before, after *config.Cluster) (names []string) {
 	for _, def := range g.Resources {
-		origin := groupWith(before, def)
+		origin := groupThatLoses(def, before, after)
 		if same, _ := before.Group(g.Name); hasDefinition(&same, def) {
-			origin = &same
+			origin = same.Name
 		}
-		if origin != nil && !slices.Contains(names, origin.Name) {
-			names = append(names, origin.Name)
+		if origin != "" && !slices.Contains(names, origin) {
+			names = append(names, origin)
 		}
 	}
 	if len(names) == 0 {
 		return []string{g.Name}
 	}
 	return names
+}
+
+// groupThatLoses returns the name of a group that has a resource before a change but not afterwards, or "".
+func groupThatLoses(def config.Resource, before, after *config.Cluster) string {
+	for _, old := range before.Groups {
+		if next, _ := after.Group(old.Name); hasDefinition(&old, def) && !hasDefinition(&next, def) {
+			return old.Name
+		}
+	}
+	return ""
 }
 
 // endFreeze is called when a request that ends maintenance is given.
