@@ -268,11 +268,12 @@ func (r *rules) onActivated(n *node, note api.Notice) {
 // the group's resources, nothing is left from the time of another value.
 func (r *rules) updateRequires(o *operation) {
 	g := r.group(o.op.Group)
-	if g.version == 1 || o.n.daemon.status().Digest != r.w.file.Digest() {
+	def, configured := r.w.file.Group(g.name)
+	if g.version == 1 || !configured || o.n.daemon.status().Digest != r.w.file.Digest() {
 		return
 	}
 	if !slices.ContainsFunc(r.w.nodes, func(n *node) bool { return n.hasPartOf(g.name) }) {
-		g.setRequires(g.def.Requires)
+		g.setRequires(def.Requires)
 	}
 }
 

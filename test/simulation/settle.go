@@ -308,6 +308,9 @@ func (w *World) applyPartOfFile(inForce config.Cluster) {
 // that the newer file dropped gets that file and is switched on.
 func (w *World) revertFile(file config.Cluster) {
 	w.file = file
+	for _, def := range file.Groups {
+		w.rules.group(def.Name).def = def // the abandoned definition will never be in force
+	}
 	w.allowTiming(&file)
 	for _, n := range w.nodes {
 		if _, named := n.file.Node(n.nodeName()); n.inNewestFile() && (!named || n.disk.removed) {
