@@ -66,10 +66,12 @@ func (pl *placer) isNew(name string, g *state.Group, p placement.Decision) bool 
 // awaitsInspection reports whether a new definition still waits for the result of a present node. The wait is limited,
 // because a node that does not report must not hold up the change.
 func (pl *placer) awaitsInspection(name, node string) bool {
+	return pl.inspectionOf(name, node) == "" && pl.mayDelayChange(name, node)
+}
+
+// mayDelayChange reports whether a group's new definition has waited for less than inspectionTimeout.
+func (pl *placer) mayDelayChange(name, node string) bool {
 	c := pl.coordinator
-	if pl.inspectionOf(name, node) != "" {
-		return false
-	}
 	since := pl.redefined.Since(name, c.inspectionOccasion(node), c.actualNow())
 	return !c.SurelyElapsed(since, inspectionTimeout)
 }
@@ -104,7 +106,7 @@ func (c *Coordinator) decideResourceChange(name string, g *state.Group, p placem
 	if !c.changesInPlace(g) || c.presenceOf(g.Owner) != Present {
 		return
 	}
-	if c.placer.awaitsInspection(name, g.Owner) {
+	if c.placer.awaitsInspection(name, g.Owner) || c.awaitsInterruption(g) {
 		c.placer.redefined.Start(name, c.inspectionOccasion(g.Owner), c.Now)
 		return
 	}
@@ -143,6 +145,16 @@ func (c *Coordinator) decideResourceChange(name string, g *state.Group, p placem
 		Group: name, Node: g.Owner, Prev: g.Index, Uncontested: uncontested,
 		Reason: reason,
 	})
+}
+
+// awaitsInterruption reports whether a group's new resources would be stopped again at once, because a prerequisite is
+// about to stop. The wait is limited, because the prerequisite may itself be waiting for an operator.
+func (c *Coordinator) awaitsInterruption(g *state.Group) bool {
+	if g.Line == state.LineTrimming || len(g.Change().Starts) == 0 {
+		return false
+	}
+	prerequisites := config.Reachable(c.log.State.Prerequisites, g)
+	return slices.ContainsFunc(prerequisites, c.aboutToStop) && c.placer.mayDelayChange(g.Spec.Name, g.Owner)
 }
 
 // hasTrimmed reports whether the owner has confirmed the stop of all resources that a TrimRecord has removed from the
