@@ -92,6 +92,20 @@ func definitionOf(o *operation) (def config.Group, current bool) {
 func (r *rules) watchMaintenance() {
 	if r.maintenanceAt > 0 && slices.ContainsFunc(r.w.nodes, (*node).showsMaintenance) {
 		r.maintenanceAt = r.w.now
+		r.watchFrozenOverlaps()
+	}
+}
+
+// watchFrozenOverlaps records the overlaps in which maintenance keeps a former owner from stopping the group. Such
+// maintenance may end before the deadline of the overlap.
+func (r *rules) watchFrozenOverlaps() {
+	for _, g := range r.groups {
+		mustNotStop := func(n *node) bool {
+			return n.daemon != nil && g.countsAsRunningOn(n) && !n.owns(g.name) && n.showsMaintenanceOf(g.name)
+		}
+		if g.overlap && slices.ContainsFunc(r.w.nodes, mustNotStop) {
+			g.frozenOverlapAt = r.w.now
+		}
 	}
 }
 
