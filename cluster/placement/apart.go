@@ -126,11 +126,20 @@ func (m *plannedGroup) whyOccupied(node string) string {
 		return ""
 	}
 	for _, other := range m.hard {
-		if other.Fixed && slices.Contains(other.Occupies, node) {
+		if other.Fixed && other.occupies(node, m) {
 			return fmt.Sprintf("%s must not share a node with it, may be running on %s, and is blocked or in maintenance", other.Name, node)
 		}
 	}
 	return ""
+}
+
+// occupies reports whether chooser has to expect the Fixed group m on a node. A pending probe keeps chooser from moving
+// to the node, but is no reason to leave the node.
+func (m *plannedGroup) occupies(node string, chooser *plannedGroup) bool {
+	if node == chooser.Owner && slices.Contains(m.Unprobed, node) {
+		return false
+	}
+	return slices.Contains(m.Occupies, node)
 }
 
 // undecidedEarlier returns a conflicting group of higher priority that is still waiting for a node, or nil. A group
@@ -272,7 +281,7 @@ func (m *plannedGroup) addApartWeights() {
 func (m *plannedGroup) staysOn(node string, chooser *plannedGroup) bool {
 	switch {
 	case m.Fixed:
-		return slices.Contains(m.Occupies, node)
+		return m.occupies(node, chooser)
 	case len(m.nodes) == 1:
 		return m.nodes[0] == node
 	case slices.Contains(chooser.Follows, m.Name): // m does not move to avoid chooser

@@ -44,6 +44,7 @@ type Group struct {
 	// others.
 	Fixed    bool
 	Occupies []string
+	Unprobed []string // the nodes of Occupies that do not know yet whether they run the group
 }
 
 // Holder returns the owner, or else the previous owner. Placement still prefers that node after a release, so that a

@@ -82,6 +82,9 @@ func (pl *placer) describeApart(g *state.Group, out *placement.Group) {
 		active := reported != "" && reported != api.GroupStopped
 		if out.Fixed && (node == g.Owner || active) {
 			out.Occupies = append(out.Occupies, node)
+			if node != g.Owner && reported == api.GroupUnknown {
+				out.Unprobed = append(out.Unprobed, node)
+			}
 		}
 	}
 

@@ -435,9 +435,17 @@ func (pl *placer) hasShortage(g *state.Group, node string) bool {
 }
 
 // mayBeRunning reports whether the node is the owner, and either runs the group or has not reported the group's state
-// yet.
+// yet. An owner that is stopping some resources for a new resource list still runs the others.
 func (pl *placer) mayBeRunning(g *state.Group, node string) bool {
 	p := pl.coordinator.peers[node]
-	return p != nil && node == g.Owner &&
-		slices.Contains([]api.GroupState{api.GroupRunning, api.GroupUnknown, ""}, p.report[g.Spec.Name].State)
+	if p == nil || node != g.Owner {
+		return false
+	}
+	switch report := p.report[g.Spec.Name]; report.State {
+	case api.GroupRunning, api.GroupUnknown, "":
+		return true
+	case api.GroupStarting, api.GroupStopping:
+		return g.Line == state.LineTrimming || report.Trimmed // the report lags behind the end of the change
+	}
+	return false
 }
