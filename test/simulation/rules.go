@@ -152,7 +152,7 @@ type groupState struct {
 	stopFailedAt map[*node]time.Duration // when a stop last ended without success there, for whatever reason
 
 	failedAt map[string]time.Duration // node: when something failed there last
-	starts   []time.Duration          // of the first resource, lately
+	starts   []groupStart             // of the first resource, lately
 
 	monitorFailedOn *node // where a monitor of the first resource has failed since that resource's last start
 	restarts        int   // how many starts in a row have been restarts within failure_limit
@@ -530,6 +530,13 @@ func concurrentRange(all []config.Resource, at int) (from, to int) {
 // maxStartsPerMinute is the limit of I10. It is more than any sensible cluster needs for one group.
 const maxStartsPerMinute = 40
 
+// groupStart is a start that counts for I10.
+type groupStart struct {
+	at      time.Duration
+	node    *node
+	lineage string
+}
+
 // checkStartRate checks I10 for a start of a group's first resource. The restarts that failure_limit asks for count as
 // one with the start before them, because the monitor interval sets their pace, and the backoff applies only after them.
 func (r *rules) checkStartRate(g *groupState, o *operation) {
@@ -541,12 +548,20 @@ func (r *rules) checkStartRate(g *groupState, o *operation) {
 		return
 	}
 	g.restarts = 0
-	g.starts = append(g.starts, r.w.now)
-	for r.w.now-g.starts[0] > time.Minute {
+	g.starts = append(g.starts, groupStart{at: r.w.now, node: o.n, lineage: o.n.lineage()})
+	for r.w.now-g.starts[0].at > time.Minute {
 		g.starts = g.starts[1:]
 	}
-	if len(g.starts) > maxStartsPerMinute {
-		r.w.violate("I10", "%s has been started %d times within a minute", g.name, len(g.starts))
+
+	// The sides of a split brain cannot know of each other's retries, so the limit applies to each side.
+	count := 0
+	for _, start := range g.starts {
+		if start.node == o.n || start.lineage == o.n.lineage() {
+			count++
+		}
+	}
+	if count > maxStartsPerMinute {
+		r.w.violate("I10", "%s has been started %d times within a minute", g.name, count)
 	}
 }
 
