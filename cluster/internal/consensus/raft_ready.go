@@ -141,6 +141,20 @@ func (m *Member) sendEntries(id, index uint64) {
 	}
 }
 
+// AnnounceCommit tells the voters this leader's commit index. raft does that itself, but not while the leader's own
+// write is pending.
+func (m *Member) AnnounceCommit() {
+	l := m.Log
+	if !l.IsLeader() {
+		return // raft may already be in another leader's term
+	}
+	commit := l.position(l.Committed())
+	for _, id := range l.State.Voters {
+		m.sendRaft(&pb.Message{Type: pb.MsgApp.Enum(), From: new(l.ID), To: new(id), Term: new(l.Term()),
+			Index: new(commit.Index), LogTerm: new(commit.Term), Commit: new(commit.Index)})
+	}
+}
+
 // repeatVoteRequests sends this candidate's requests again, which raft never does. A voter that has already
 // stored its vote repeats it without a write.
 func (m *Member) repeatVoteRequests() {

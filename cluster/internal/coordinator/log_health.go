@@ -33,6 +33,9 @@ func (c *Coordinator) HandOverIfDiskFails() {
 	if c.consensus.IsMajority(canTakeOver) && c.consensus.HasOtherNodeVoter(c.Self) {
 		c.Note(api.LevelWarn, api.NoticeCoordinator, "", "",
 			"stepping down as coordinator: this node cannot write the cluster state")
+		// A candidate ignores this term's messages. If it had applied less than the other voters, they could not extend
+		// its lease during a long election.
+		c.consensus.AnnounceCommit()
 		c.consensus.SendLeave()
 	}
 }
