@@ -67,6 +67,7 @@ func TestSilenceIsLogged(t *testing.T) {
 	}
 	verify(t, given(silent("n3")), notices, []example[int]{
 		{"warntime and deadtime are logged", 2, nil},
+		{"a node that has never answered is silent, but not late", 1, given(unheard("n3"))},
 		{"a node that has shut down is not missed", 0, given(hasLeft("n3"))},
 		{"a coordinator that may not know of a shutdown yet logs nothing", 0, given(inactive)},
 	})
