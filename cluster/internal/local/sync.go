@@ -74,14 +74,14 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 	}
 
 	// An owner must apply the granted definition at once. Otherwise mayKeep would find the wrong resources, and the
-	// group would stop.
-	granted := g.GrantedTo(ln.Self) && ln.hasJoined()
-	if granted || ln.catchUp.trusts(g.Spec) {
+	// group would stop. An owner without a grant, as after a heal, needs none for a list that adds nothing.
+	granted := g.GrantedTo(ln.Self) || g.Owner == ln.Self && lg.isReducedTo(g.Definition(ln.Self))
+	if granted && ln.hasJoined() || ln.catchUp.trusts(g.Spec) {
 		def := g.Spec
 		if ln.consensus.Log.State.Node(ln.Self).Boot == ln.Options.Boot {
 			def = g.Definition(ln.Self) // an earlier resource list matters only until the next reboot
 		}
-		outcome := lg.updateDefinition(def, g.GrantedTo(ln.Self))
+		outcome := lg.updateDefinition(def, granted)
 		if g.Removed() || !slices.Contains(g.Spec.Nodes, ln.Self) {
 			lg.retire()
 		} else if lg.retired() {

@@ -145,7 +145,7 @@ func (g *Group) grantLine(index uint64, uncontested bool) {
 
 // keepOn makes a node the owner of a group that the node has run in another lineage. The log does not know which
 // resource list the node has used. The node stops the group unless that list is the configured one or, while a change
-// is due, the list of the last grant.
+// is due, the list of the last grant. If the node merely has further resources at the end, only those stop.
 func (g *Group) keepOn(index uint64, node string) {
 	g.Index = index
 	g.setOwner(node, groupKept)
