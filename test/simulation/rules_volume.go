@@ -256,6 +256,7 @@ func (c *volumeCopy) hasNewestRecord(gs *api.GroupStatus, def *config.Group) boo
 // loss of the only current copy.
 func (w *World) repairVolumes() {
 	for _, v := range w.volumes {
+		v.removeObsoleteHandlers()
 		if !v.reachable() || w.violation != nil {
 			continue
 		}
@@ -263,6 +264,22 @@ func (w *World) repairVolumes() {
 			c.repair()
 		}
 		v.forceAfterRetirement()
+	}
+}
+
+// removeObsoleteHandlers takes the fencing policy from a volume whose other node has been removed and switched off, as
+// docs/reference/drbd.md requires. The operator does so only where the handler prevents a promotion, because a Primary
+// must continue without help.
+func (v *volume) removeObsoleteHandlers() {
+	for _, c := range v.copies {
+		needsPermission := !c.primary && c.upToDate() && c.needsHandler()
+		if !needsPermission || !c.n.responsive() || c.peer.n.powered || c.peer.n.inNewestFile() {
+			continue
+		}
+		if _, peerIsMember := c.n.activeConfig().Node(c.peer.n.name); !peerIsMember {
+			v.w.tracef("an operator removes the handlers of %s on %s", v.name, c.n.name)
+			v.handlers = false
+		}
 	}
 }
 
