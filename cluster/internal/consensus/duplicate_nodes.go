@@ -23,12 +23,12 @@ import (
 // duplicateNodes is what this node knows of the boots of each name, its own included.
 type duplicateNodes struct {
 	member  *Member
-	heard   map[string]heardBoot // by node: the boot that this node listens to
-	refused map[string]*series   // by node: messages of another boot
-	known   []string             // nodes that have a duplicate, sorted
+	heard   map[string]heardBoot     // by node: the boot that this node listens to
+	refused map[string]*bootConflict // by node: messages of another boot
+	known   []string                 // nodes that have a duplicate, sorted
 
-	misaddressed series // messages for another boot of this node's name
-	lastSender   string // sender of the newest misaddressed message
+	misaddressed bootConflict // messages for another boot of this node's name
+	lastSender   string       // sender of the newest misaddressed message
 }
 
 // heardBoot is a boot of another node, and when it was last heard.
@@ -55,9 +55,24 @@ func (t *duplicateNodes) holdTime() time.Duration {
 	return min(3*t.member.Keepalive(), 2*t.member.Deadtime()/3)
 }
 
-// outlastsReboot reports whether a series is too long for a reboot, which is over after one holdTime.
-func (t *duplicateNodes) outlastsReboot(s *series) bool {
-	return !s.first.IsZero() && s.last.Shortest(s.first) > 2*t.holdTime()
+// bootConflict is a series of messages from or for an unexpected boot.
+type bootConflict struct {
+	series
+
+	// holdTime is the hold time that applied to the newest message. Measured against the faster timing of a later
+	// configuration, an ordinary reboot would look like a duplicate.
+	holdTime time.Duration
+}
+
+// outlastsReboot reports whether the conflict is too long for a reboot, which is over after one hold time.
+func (c *bootConflict) outlastsReboot() bool {
+	return !c.first.IsZero() && c.last.Shortest(c.first) > 2*c.holdTime
+}
+
+// extendConflict adds a message to a conflict. After a pause of gap the conflict begins again.
+func (t *duplicateNodes) extendConflict(c *bootConflict, gap time.Duration) {
+	c.extend(t.member.Now, gap)
+	c.holdTime = t.holdTime()
 }
 
 // retention returns how long a duplicate counts as present after its last message. The two machines share an
@@ -98,13 +113,13 @@ func (t *duplicateNodes) admitSender(msg *protocol.Message) bool {
 	}
 
 	if t.refused[msg.From] == nil {
-		t.refused[msg.From] = new(series)
+		t.refused[msg.From] = new(bootConflict)
 	}
 	gap := t.holdTime()
 	if t.has(msg.From) {
 		gap = t.retention()
 	}
-	t.refused[msg.From].extend(m.Now, gap)
+	t.extendConflict(t.refused[msg.From], gap)
 	return false
 }
 
@@ -119,17 +134,17 @@ func (t *duplicateNodes) admitRecipient(msg *protocol.Message, late bool) bool {
 		t.misaddressed.last = m.Now
 		t.lastSender = msg.From
 	case !mine:
-		t.misaddressed.extend(m.Now, m.Deadtime())
+		t.extendConflict(&t.misaddressed, m.Deadtime())
 		t.lastSender = msg.From
 	case msg.Echo != nil || msg.From == t.lastSender:
-		t.misaddressed = series{}
+		t.misaddressed = bootConflict{}
 	}
 	return mine
 }
 
 // NameTaken reports whether the other nodes listen to another machine of this node's name. This
 // node then runs nothing, until the other nodes address this boot again.
-func (m *Member) NameTaken() bool { return m.duplicates.outlastsReboot(&m.duplicates.misaddressed) }
+func (m *Member) NameTaken() bool { return m.duplicates.misaddressed.outlastsReboot() }
 
 // nameMayBeTaken reports whether this node knows or suspects that another machine has its name. This node then decides
 // nothing alone.
@@ -161,9 +176,9 @@ func (t *duplicateNodes) update() {
 	if m.NameTaken() {
 		now = append(now, m.Self)
 	}
-	maps.DeleteFunc(t.refused, func(_ string, s *series) bool { return m.Now.Longest(s.last) > t.retention() })
-	for node, s := range t.refused {
-		if t.outlastsReboot(s) {
+	maps.DeleteFunc(t.refused, func(_ string, c *bootConflict) bool { return m.Now.Longest(c.last) > t.retention() })
+	for node, c := range t.refused {
+		if c.outlastsReboot() {
 			now = append(now, node)
 		}
 	}

@@ -226,7 +226,9 @@ func (n *testNode) becomeLeader() {
 }
 
 // suspectDuplicate makes the node suspect that another machine has its name.
-func (n *testNode) suspectDuplicate() { n.duplicates.misaddressed.extend(n.Now, testDeadtime) }
+func (n *testNode) suspectDuplicate() {
+	n.duplicates.extendConflict(&n.duplicates.misaddressed, testDeadtime)
+}
 
 // confirmFenced returns the reply of ConfirmFenced, or nil if there is none.
 func (n *testNode) confirmFenced(node string) (reply *api.RequestResult) {

@@ -89,7 +89,7 @@ func New(s *step.Context, obs Observer) (*Member, error) {
 	m.election = election{member: m, heard: s.Now, start: s.Now}
 	m.extension = leaseExtension{member: m, hellos: map[string]extensionHello{}}
 	m.discovery = discovery{member: m, hellos: map[string]LastHello{}}
-	m.duplicates = duplicateNodes{member: m, heard: map[string]heardBoot{}, refused: map[string]*series{}}
+	m.duplicates = duplicateNodes{member: m, heard: map[string]heardBoot{}, refused: map[string]*bootConflict{}}
 	m.recovery = recovery{member: m, hellos: map[string]LastHello{}, confirmed: map[string]confirmation{}}
 	m.fenceRace = fenceRace{member: m, intent: s.Options.Stored.Intent}
 	if m.identity.Lineage != "" && s.Now.Reached(s.Options.NodeLease) {
