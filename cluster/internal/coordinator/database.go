@@ -111,7 +111,8 @@ func (c *Coordinator) successorOf(g *state.Group, p placement.Decision) string {
 	if !g.HasDatabase() {
 		return ""
 	}
-	return c.databases().Successor(g, p, c.isRecovering(g, p))
+	// After maintenance, a silent owner does not count as failed. Such an owner cannot prepare a switchover either.
+	return c.databases().Successor(g, p, c.isRecovering(g, p) || c.isSilent(g.Owner))
 }
 
 // decideStalledMove times a move whose target applies nothing, and cancels the move in the end.
