@@ -59,7 +59,9 @@ func (r *rules) watchDown() {
 // idleCandidate returns a node that could run the group, if the group runs nowhere and
 // nothing is in progress.
 func (r *rules) idleCandidate(def *config.Group) string {
-	active := func(n *node) bool { return n.runs(def) || n.busyWith(def) || n.keepsAddressOf(def) }
+	active := func(n *node) bool {
+		return n.runs(def) || n.busyWith(def) || n.keepsAddressOf(def) || n.keepsOldResourcesOf(def)
+	}
 	if slices.ContainsFunc(r.w.nodes, active) {
 		return ""
 	}
@@ -188,6 +190,13 @@ func (n *node) busyWith(def *config.Group) bool {
 		}
 		return p.stuck != nil || p.op != nil
 	})
+}
+
+// keepsOldResourcesOf reports whether the node still runs the whole previous resource list of the group, and has a fault
+// that can hold up the change. Such a group is not down.
+func (n *node) keepsOldResourcesOf(def *config.Group) bool {
+	held := n.holdings[def.Name].Definition
+	return held != nil && n.runs(held) && n.hasFault(held)
 }
 
 // keepsAddressOf reports whether another manager has an address of the group on a node where no daemon can take
