@@ -245,7 +245,7 @@ func (c *Core) handlePause(d time.Duration) {
 		}
 		return clock.Instant{Boot: min(t.Boot+d, c.step.Now.Boot), Raw: min(t.Raw+d, c.step.Now.Raw), Wall: t.Wall}
 	}
-	c.consensus.DiscountPause(later)
+	c.consensus.DiscountPause(d, later)
 	if c.coordinator != nil {
 		c.coordinator.DiscountPause(later)
 	}

@@ -102,12 +102,17 @@ func (t *duplicateNodes) nodeState(node string) *state.Node {
 
 // admitSender records a message as heard or refused, and reports whether it comes from the boot that stands for its
 // sender's name. The boot that the log has admitted comes first, so that all nodes choose the same one.
-func (t *duplicateNodes) admitSender(msg *protocol.Message) bool {
+// A late message is not recorded, because its boot may have ended long ago.
+func (t *duplicateNodes) admitSender(msg *protocol.Message, late bool) bool {
 	m := t.member
 	current := t.currentBoot(msg.From)
 	ns := t.nodeState(msg.From)
 	admitted := ns != nil && ns.Joined && ns.Boot == msg.Boot
-	if current == "" || current == msg.Boot || admitted {
+	accepted := current == "" || current == msg.Boot || admitted
+	if late {
+		return accepted
+	}
+	if accepted {
 		t.heard[msg.From] = heardBoot{msg.Boot, m.Now}
 		return true
 	}

@@ -99,6 +99,9 @@ func (m *Member) Propose(records ...state.Record) bool {
 	return m.Log.propose(entry.Marshal())
 }
 
+// ProbeDisks offers an empty entry to the log, so that each node whose disk has failed notices the fault.
+func (m *Member) ProbeDisks() { m.Log.propose(nil) }
+
 // ProposeEmpty appends an empty entry and sends it to the followers, unless raft is waiting for a write.
 func (m *Member) ProposeEmpty() {
 	if m.Log.ready == nil {

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"fmt"
+	"time"
 
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
@@ -37,6 +38,8 @@ type Member struct {
 	heard          map[string]clock.Instant // when each node was last heard, in any lineage
 	heardInLineage map[string]clock.Instant // when each node was last heard in this node's own lineage
 	lastMessage    map[string]messageSeq    // sequence number of each node's newest message
+	formerMessage  map[string]messageSeq    // the same for the boot of each node that was heard before the current one
+	resumedAt      clock.Instant            // the end of the last pause that exceeded deadtime, or zero
 
 	waitReason waitReason
 	announced  announcements
@@ -79,6 +82,7 @@ func New(s *step.Context, obs Observer) (*Member, error) {
 		heard:          map[string]clock.Instant{},
 		heardInLineage: map[string]clock.Instant{},
 		lastMessage:    map[string]messageSeq{},
+		formerMessage:  map[string]messageSeq{},
 		waitReason:     waitReason{logged: map[string]bool{}},
 	}
 	m.identity.Format = protocol.StoreFormat
@@ -242,7 +246,11 @@ func (m *Member) Reload(req *api.Request) {
 }
 
 // DiscountPause keeps a pause of this node from counting as silence of the others.
-func (m *Member) DiscountPause(later func(clock.Instant) clock.Instant) {
+func (m *Member) DiscountPause(pause time.Duration, later func(clock.Instant) clock.Instant) {
+	m.resumedAt = later(m.resumedAt) // keeps its order with heardInLineage
+	if pause > m.Deadtime() {
+		m.resumedAt = m.Now
+	}
 	for n := range m.heard {
 		m.heard[n] = later(m.heard[n])
 	}

@@ -74,7 +74,7 @@ func (m *Member) admit(msg *protocol.Message) (ok, late bool) {
 		return false, false
 	}
 	late = m.isLate(msg)
-	if !m.duplicates.admitSender(msg) {
+	if !m.duplicates.admitSender(msg, late) {
 		return false, false
 	}
 	if !late {
@@ -91,6 +91,9 @@ func (m *Member) admit(msg *protocol.Message) (ok, late bool) {
 	}
 
 	m.heard[msg.From] = m.Now
+	if last := m.lastMessage[msg.From]; last.boot != msg.Boot {
+		m.formerMessage[msg.From] = last
+	}
 	m.lastMessage[msg.From] = messageSeq{msg.Boot, msg.RunID, msg.Count}
 	if m.Log != nil {
 		m.election.releaseIfRestarted(msg)
@@ -197,7 +200,7 @@ func (m *Member) isLate(msg *protocol.Message) bool {
 		// that is gone must not shut out one that seems to be earlier.
 		return false
 	}
-	return last.covers(msg)
+	return last.covers(msg) || m.formerMessage[msg.From].covers(msg)
 }
 
 // StartedBefore reports whether a is the earlier of two run IDs in the same boot. Both are decimal numbers.

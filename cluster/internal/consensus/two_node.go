@@ -187,8 +187,9 @@ func (m *Member) allowForMissedDecisions(s *state.State, peer string) {
 	if _, met := m.RecentHello(peer); met {
 		return
 	}
-	// Under "takeover" the peer continues without fencing, so a stopped daemon can miss as much as a node that was off.
-	_, heardPeer := m.heardInLineage[peer]
+	// Under "takeover" the peer continues without fencing, so a stopped or paused daemon can miss as much as a node that
+	// was off.
+	heardPeer := m.heardInLineage[peer].Boot > m.resumedAt.Boot
 	mayHaveMissedTakeover := !heardPeer && m.Config().TwoNode == config.Takeover
 
 	// The peer of a learner is the sole voter. It needs neither a fork nor fencing to write alone, so it may have done

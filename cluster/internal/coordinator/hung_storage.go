@@ -73,6 +73,9 @@ func (c *Coordinator) decideHungStorage(name string, g *state.Group) {
 		pending.hangPlan = plan
 		pending.since = c.Now
 		c.InvalidateGroup(name)
+		if plan.remedy != remedyNone && c.diskOn(g, c.Self).Phase.IsStuck() {
+			c.probeOwnDisk()
+		}
 	}
 	pending.checked = c.Now
 	c.hangs[name] = pending
@@ -95,6 +98,15 @@ func (c *Coordinator) decideHungStorage(name string, g *state.Group) {
 		c.proposeOnce(&state.ResetNodeRecord{HungDisk: hung})
 	case plan.remedy == remedyFence && !c.mayFenceOtherNode(node):
 		c.fencer.hung[node] = fenceCause{group: name, reason: name + ": " + reason}
+	}
+}
+
+// probeOwnDisk writes to the log, in case the cluster state is on a disk that hangs too. The coordinator then hands over
+// now, and not at its next decision. That matters because a successor begins the wait of hasWaitedForHang anew.
+func (c *Coordinator) probeOwnDisk() {
+	canTakeOver := func(voter string) bool { return voter != c.Self && c.isHealthyVoter(voter) }
+	if c.consensus.IsMajority(canTakeOver) && c.admission.mayAppendEntries() {
+		c.consensus.ProbeDisks()
 	}
 }
 

@@ -183,8 +183,8 @@ func (s *State) NewerCopyThan(g *Group, node string) *NewestCopy {
 func ReportsCopies(r config.Resource) bool { return r.Replicated && r.Replication == "" }
 
 // PresumeNewest assumes that the peer has the newest data. A node makes this assumption when continuing alone after
-// being off, without a daemon or without a vote, and without hearing the peer. Even if this node had the newest copy, an
-// operator may have forced the peer to take over meanwhile. Only the storage can tell which copy is newer, after
+// being off, paused, without a daemon or without a vote, and without hearing the peer. Even if this node had the newest
+// copy, an operator may have forced the peer to take over meanwhile. Only the storage can tell which copy is newer, after
 // reconnecting.
 //
 // The groups that the node still owns are left out, because they keep running and must be allowed to write.
