@@ -53,13 +53,26 @@ func (n *node) gaveUpBackup() bool {
 	return n.disk.obsolete && n.responsive() && n.daemon.status().LogID == ""
 }
 
+// storedFirstStateTooLate reports whether the node has stored only the cluster's first state, and has lost its vote
+// because its store was still empty when the other nodes began.
+func (n *node) storedFirstStateTooLate() bool {
+	if _, last := lastEntry(&n.disk.stored); last > 1 {
+		return false
+	}
+	hasNoVote := func(s api.NodeStatus) bool { return s.Name == n.nodeName() && !s.Voter }
+	return slices.ContainsFunc(n.w.voters(), func(peer *node) bool {
+		return peer.responsive() && peer.lineage() == n.lineage() && slices.ContainsFunc(peer.daemon.status().Nodes, hasNoVote)
+	})
+}
+
 // confirmEmptyMajority has an operator recover from the remaining stores, if they are no majority. One lost disk
 // is enough for that if another voter has never been able to store the log, which looks like a second loss.
 func (w *World) confirmEmptyMajority() {
 	voters := w.voters()
 	empty := slices.DeleteFunc(slices.Clone(voters), func(n *node) bool { return n.lineage() != "" && !n.gaveUpBackup() })
 	storeLost := func(n *node) bool { return n.disk.lostAt > 0 || n.disk.obsolete }
-	if 2*len(empty) < len(voters) || !slices.ContainsFunc(empty, storeLost) {
+	late := slices.DeleteFunc(slices.Clone(voters), func(n *node) bool { return slices.Contains(empty, n) || !n.storedFirstStateTooLate() })
+	if 2*(len(empty)+len(late)) < len(voters) || !slices.ContainsFunc(empty, storeLost) {
 		return
 	}
 	for _, at := range w.nodes {

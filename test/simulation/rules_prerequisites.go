@@ -31,12 +31,12 @@ func (r *rules) checkAfter(o *operation) {
 	}
 	g.operatedAt = r.w.now
 	key := o.n.name + " " + o.op.Resource.Name
+	_, ranBefore := g.anyStartAt[key]
 	if o.op.Action == api.Start {
 		g.anyStartAt[key] = r.w.now
 	}
 	// A changed definition may add an address without a restart of the dependents.
 	if o.op.Action == api.Start && (!o.op.Resource.Address || !r.isRedefining(g)) {
-		_, ranBefore := g.startedAt[key]
 		known := o.n.byKey[o.op.Group+"/"+o.op.Resource.Name]
 		g.restored[key] = ranBefore && known != nil && known.expired
 		g.startedAt[key] = r.w.now
