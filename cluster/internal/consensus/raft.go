@@ -230,6 +230,13 @@ func (l *Log) CheckQuorum() {
 	_ = l.raw.Step(&pb.Message{Type: pb.MsgCheckQuorum.Enum(), From: new(raft.LocalApplyThread)})
 }
 
+// StopLeading makes a leader a follower in the same term, unless it is the only voter. raft has no call for that, but
+// a quorum check forgets which voters were heard, so a second check fails.
+func (l *Log) StopLeading() {
+	l.CheckQuorum()
+	l.CheckQuorum()
+}
+
 // campaign asks for votes. It has no effect while a change of voters waits to be
 // applied.
 func (l *Log) campaign() { _ = l.raw.Campaign() }

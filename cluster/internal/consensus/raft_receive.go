@@ -17,7 +17,7 @@ import (
 func (m *Member) handleRaft(msg *protocol.Message, late bool) {
 	e := &m.election
 	in, ok := m.Log.decode(msg)
-	if !ok || m.delaysStepDown(in) {
+	if !ok {
 		return
 	}
 	if in.raisesTerm(m.Log) && m.IsWitness(msg.From) && !e.acceptWitnessTerm() {
@@ -34,7 +34,7 @@ func (m *Member) handleRaft(msg *protocol.Message, late bool) {
 		if !e.mayVote() || e.unelectable(in.candidate(m.Log)) {
 			return
 		}
-		if m.isResignedLeader() {
+		if m.Lead != nil && m.Lead.Resigned {
 			// Marked as a leadership transfer, the request is granted despite raft's leader lease. That lease ended
 			// with the Leave, and with two voters the peer needs this vote.
 			in.Context = []byte("CampaignTransfer")
@@ -58,17 +58,6 @@ func (m *Member) handleRaft(msg *protocol.Message, late bool) {
 		m.Fatal(err.Error())
 	}
 	e.noteVote(in)
-}
-
-func (m *Member) isResignedLeader() bool { return m.Lead != nil && m.Lead.Resigned }
-
-// delaysStepDown reports whether a message only repeats an acknowledgement to a leader that has resigned, as the replies
-// to AnnounceCommit do. raft would lead for another deadtime, during which this node's lease cannot be extended.
-func (m *Member) delaysStepDown(in incoming) bool {
-	if !m.isResignedLeader() || in.GetTerm() != m.Lead.Term {
-		return false
-	}
-	return in.GetType() == pb.MsgAppResp && !in.GetReject() && in.GetIndex() <= m.Log.Match(in.GetFrom())
 }
 
 // incoming is a raft message from another node.

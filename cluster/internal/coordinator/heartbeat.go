@@ -52,6 +52,10 @@ func (c *Coordinator) Heartbeat() {
 		ls.markVotersActive()
 		c.log.CheckQuorum()
 	}
+	if c.lead.Resigned && c.LeaseExpired() {
+		// The promises that a Leave would release have ended, and only a follower can have its lease extended.
+		c.log.StopLeading()
+	}
 	if !c.log.IsLeader() {
 		c.consensus.StepDown()
 		return
@@ -70,8 +74,8 @@ func (c *Coordinator) Heartbeat() {
 	c.WakeIn(max(ls.next.Boot-c.Now.Boot, time.Millisecond))
 
 	if c.lead.Resigned {
-		// This node is waiting for a successor, and raft steps down if none is elected in time. Repeat the resignation,
-		// because the first message may have been lost, and the successor would otherwise take this node for silent.
+		// This node is waiting for a successor. Repeat the resignation, because the first message may have been lost,
+		// and the successor would otherwise take this node for silent.
 		c.consensus.SendLeave()
 		return
 	}
@@ -246,9 +250,6 @@ func (ls *leaderLease) hears(node string) bool {
 // after a loss.
 func (ls *leaderLease) markVotersActive() {
 	c := ls.coordinator
-	if c.lead.Resigned {
-		return
-	}
 	for _, id := range c.log.State.Voters {
 		node := c.log.State.NodeByID(id)
 		if p := c.peers[node]; node != c.Self && p.hasAnswered() && c.Now.Longest(p.contact) < c.consensus.Deadtime() {
