@@ -127,6 +127,17 @@ func (w *World) database(primary config.Resource) *database {
 	return w.databases[i]
 }
 
+// databaseIn returns the database in a definition of a group, or nil. The name of the group does not identify the
+// database, because the cluster may have refused an edit that gave the name to another group.
+func (w *World) databaseIn(def *config.Group) *database {
+	for _, r := range def.Resources {
+		if db := w.database(r); db != nil {
+			return db
+		}
+	}
+	return nil
+}
+
 func (db *database) hasPrimary(r config.Resource) bool {
 	return r.Replication != "" && slices.Contains(db.units, r.DatabaseUnit())
 }

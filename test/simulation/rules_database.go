@@ -206,8 +206,8 @@ func (db *database) adopted(s *server) bool {
 }
 
 // electable reports whether the log and the servers that are present prove that a node has every acknowledged write.
-func (w *World) electable(gs *api.GroupStatus, n *node) bool {
-	db := w.databaseOf[gs.Name]
+func (w *World) electable(gs *api.GroupStatus, def *config.Group, n *node) bool {
+	db := w.databaseIn(def)
 	st := gs.Database
 	if db == nil || st == nil {
 		return true
@@ -273,8 +273,8 @@ func (s *server) hasAllOf(o *server) bool {
 
 // checkDatabase checks a database that runs at rest: it acknowledges writes, and each other server is a
 // replica, or names a remedy.
-func (w *World) checkDatabase(status *api.Status, gs *api.GroupStatus) *Violation {
-	db := w.databaseOf[gs.Name]
+func (w *World) checkDatabase(status *api.Status, gs *api.GroupStatus, def *config.Group) *Violation {
+	db := w.databaseIn(def)
 	if db == nil || gs.Database == nil {
 		return nil
 	}

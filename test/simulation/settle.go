@@ -575,7 +575,7 @@ func (w *World) checkGroup(status *api.Status, gs *api.GroupStatus) *Violation {
 	case !slices.Contains(eligible, gs.Owner):
 		return w.notSettled("%s runs on %s, though it may run on %v only", gs.Name, gs.Owner, eligible)
 	default:
-		return cmp.Or(w.checkDatabase(status, gs), w.checkVolume(gs, &def), w.checkStartOrder(status, gs, &def))
+		return cmp.Or(w.checkDatabase(status, gs, &def), w.checkVolume(gs, &def), w.checkStartOrder(status, gs, &def))
 	}
 	return nil
 }
@@ -602,7 +602,7 @@ func (w *World) locate(status *api.Status, gs *api.GroupStatus, def config.Group
 		if !slices.Contains(def.Nodes, n.name) || banned || standby || slices.Contains(w.offline, n) {
 			continue
 		}
-		hasData := w.electable(gs, n) && !n.waitsForPeerCopy(gs, &def)
+		hasData := w.electable(gs, &def, n) && !n.waitsForPeerCopy(gs, &def)
 		if (stays || !w.missesWatchdog(n, &def)) && hasData {
 			eligible = append(eligible, n.name)
 		}
