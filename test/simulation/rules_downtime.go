@@ -59,10 +59,7 @@ func (r *rules) watchDown() {
 // idleCandidate returns a node that could run the group, if the group runs nowhere and
 // nothing is in progress.
 func (r *rules) idleCandidate(def *config.Group) string {
-	active := func(n *node) bool {
-		return n.runs(def) || n.busyWith(def) || n.keepsAddressOf(def) || n.keepsOldResourcesOf(def)
-	}
-	if slices.ContainsFunc(r.w.nodes, active) {
+	if slices.ContainsFunc(r.w.nodes, func(n *node) bool { return n.attendsTo(def) }) {
 		return ""
 	}
 	able := r.candidates(def, r.w.timing.Initdead)
@@ -192,6 +189,11 @@ func (n *node) busyWith(def *config.Group) bool {
 	})
 }
 
+// attendsTo reports whether the node runs the group in some form, or is working on the group.
+func (n *node) attendsTo(def *config.Group) bool {
+	return n.runs(def) || n.busyWith(def) || n.keepsAddressOf(def) || n.keepsOldResourcesOf(def)
+}
+
 // keepsOldResourcesOf reports whether the node still runs the whole previous resource list of the group, and has a fault
 // that can hold up the change. Such a group is not down.
 func (n *node) keepsOldResourcesOf(def *config.Group) bool {
@@ -270,7 +272,7 @@ func (r *rules) expectFailover(dead *node) {
 				return // they have all lost their links since the power cut
 			}
 			startedOrFailed := func(n *node) bool {
-				return n.runs(&addresses) || n.runsUpToFailingCheck(&addresses) || n != dead && r.group(def.Name).failedAt[n.name] > since
+				return n.runsUpToFailingCheck(&addresses) || n != dead && r.group(def.Name).failedAt[n.name] > since
 			}
 			if r.disturbedAt == since && r.othersSteady(dead, window) && !slices.ContainsFunc(w.nodes, startedOrFailed) {
 				w.violate("I16", "%s is still down %s after %s lost power", def.Name, limit, dead.name)
@@ -279,9 +281,12 @@ func (r *rules) expectFailover(dead *node) {
 	}
 }
 
-// runsUpToFailingCheck reports whether the node has started a group as far as a resource whose start is waiting for a
+// runsUpToFailingCheck reports whether the node runs a group, at least as far as a resource whose start is waiting for a
 // check that really fails. The later resources must not start before that wait ends.
 func (n *node) runsUpToFailingCheck(def *config.Group) bool {
+	if n.runs(def) {
+		return true
+	}
 	for _, res := range def.Resources {
 		actual := n.byKey[def.Name+"/"+res.Name]
 		if actual == nil || !actual.present() {
