@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"haven/cluster/internal/state"
+	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
 	"haven/config"
 )
@@ -36,6 +37,14 @@ func TestSilence(t *testing.T) {
 		{"another node that seeks a coordinator gets more time", false, given(silent("n3"), saysHello("n3", lineage))},
 		{"a former coordinator that has left the lineage gets more time", false, given(ledBefore("n3"), silent("n3"), saysHello("n3", ""))},
 	})
+}
+
+func TestDeadlineOfSilence(t *testing.T) {
+	setsDeadline := func(node string) func(*fixture) bool {
+		return func(f *fixture) bool { return f.NextDeadline(func() { f.isSilent(node) }) != step.Never }
+	}
+	verify(t, nil, setsDeadline("n3"), []example[bool]{{"UpdatePresence watches a member", false, nil}})
+	verify(t, nil, setsDeadline("removed"), []example[bool]{{"a decision about another node needs its own deadline", true, nil}})
 }
 
 func TestStartOfSilence(t *testing.T) {
