@@ -446,10 +446,7 @@ func (w *World) checkSettled() *Violation {
 	if w.ops.recovered > 0 {
 		w.countCheck("I21")
 	}
-	for _, n := range w.nodes {
-		if n.daemon == nil || !n.inNewestFile() {
-			continue
-		}
+	for _, n := range w.runningMembers() {
 		if lost := w.findLostRequest(n.daemon.status()); lost != "" {
 			return &Violation{Rule: "I6", At: w.now, Text: fmt.Sprintf("in the status of %s: %s", n.name, lost)}
 		}
@@ -508,13 +505,15 @@ func (w *World) notSettled(format string, args ...any) *Violation {
 	return &Violation{Rule: "I7", At: w.now, Text: fmt.Sprintf(format, args...)}
 }
 
+// runningMembers returns the nodes that run a daemon, except those that the operator is about to retire.
+func (w *World) runningMembers() []*node {
+	return slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n.daemon == nil || !n.inNewestFile() })
+}
+
 // agreedStatus returns one node's status if all nodes agree on the coordinator and the configuration.
 func (w *World) agreedStatus() (*api.Status, *Violation) {
 	var first *api.Status
-	for _, n := range w.nodes {
-		if n.daemon == nil || !n.inNewestFile() {
-			continue
-		}
+	for _, n := range w.runningMembers() {
 		s := n.daemon.status()
 		switch {
 		case s.Coordinator == "":
