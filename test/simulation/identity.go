@@ -222,13 +222,18 @@ func (r *rules) setInForce(version int, digest string, c *config.Cluster) {
 	}
 }
 
-// exchangesResources reports whether a group gets a resource from another one, or gives one away.
+// exchangesResources reports whether a group gets a resource from another one, or gives one away. A group that has
+// the same service in both configurations has its own instance, and takes no part in a move.
 func exchangesResources(name string, before, after *config.Cluster) bool {
 	movesOut := func(from, to *config.Cluster) bool {
 		source, _ := from.Group(name)
 		target, _ := to.Group(name)
 		return slices.ContainsFunc(source.Resources, func(def config.Resource) bool {
-			return !hasDefinition(&target, def) && groupWith(to, def) != nil
+			gains := func(other config.Group) bool {
+				former, _ := from.Group(other.Name)
+				return hasDefinition(&other, def) && !hasDefinition(&former, def)
+			}
+			return !hasDefinition(&target, def) && slices.ContainsFunc(to.Groups, gains)
 		})
 	}
 	return movesOut(before, after) || movesOut(after, before)
