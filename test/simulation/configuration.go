@@ -170,6 +170,7 @@ func (n *node) followConfiguration(e protocol.Configured) {
 	changed := n.daemon.configured != "" && n.daemon.configured != e.Digest
 	w.rules.onInForce(n.inForce, &file)
 	n.inForce = e.Digest
+	n.earlier = slices.Clone(e.Earlier)
 	n.daemon.configured = e.Digest
 	own := n.file.Digest()
 	if own == e.Digest || n.fileBase == "" {
@@ -187,6 +188,34 @@ func (n *node) followConfiguration(e protocol.Configured) {
 			w.tracef("%s has the new configuration in its file", n.name)
 		}
 	}})
+}
+
+// lastConfig returns the configuration that the node has last had in force, or else its file. No daemon needs to run.
+func (n *node) lastConfig() *config.Cluster {
+	if c, ok := n.w.ops.configs[n.inForce]; ok {
+		return &c
+	}
+	return &n.file
+}
+
+// bootAlone returns the value of boot_alone that the node must follow. The node's own file decides, unless that file is
+// an earlier configuration or has other voters.
+func (n *node) bootAlone() config.BootAlone {
+	inForce := n.lastConfig()
+	if n.file.BootAlone == inForce.BootAlone {
+		return inForce.BootAlone // this saves computing a digest
+	}
+	if slices.Contains(n.earlier, n.file.Digest()) || !slices.Equal(n.file.Voters(), inForce.Voters()) {
+		return inForce.BootAlone
+	}
+	return n.file.BootAlone
+}
+
+// anyVoterBootsWith reports whether a voter other than a witness follows one of these values of boot_alone.
+func (w *World) anyVoterBootsWith(policies ...config.BootAlone) bool {
+	return slices.ContainsFunc(w.votersInForce(), func(n *node) bool {
+		return !n.witness && slices.Contains(policies, n.bootAlone())
+	})
 }
 
 // setMembers sets the peers of the node's membership layer.

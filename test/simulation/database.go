@@ -16,7 +16,7 @@ import (
 type database struct {
 	w        *World
 	units    []string  // the names of its service
-	group    string    // that has it in the operator's file, or had it last
+	group    string    // that has the database in the configuration in force, or had it last
 	servers  []*server // by the nodes' ids
 	volatile bool      // a replica that restarts loses what it has received and not applied, as MariaDB does
 	separate bool      // each server begins with a database of its own, as after the installation
@@ -107,15 +107,13 @@ func (w *World) configureDatabase(group string, primary config.Resource, model d
 	switch {
 	case db != nil:
 	case hasDatabase(&former):
-		db = w.databaseOf[group]
+		db = w.databaseIn(&former)
 		db.units = append(db.units, primary.DatabaseUnit())
 	default:
-		db = &database{w: w, units: []string{primary.DatabaseUnit()}, volatile: model.volatile, separate: model.separate}
+		db = &database{w: w, group: group, units: []string{primary.DatabaseUnit()}, volatile: model.volatile, separate: model.separate}
 		w.databases = append(w.databases, db)
 		w.after(replicationInterval, db.tick)
 	}
-	db.group = group
-	w.databaseOf[group] = db
 }
 
 // database returns the database whose primary role the resource is, or nil.
@@ -132,6 +130,21 @@ func (w *World) database(primary config.Resource) *database {
 func (w *World) databaseIn(def *config.Group) *database {
 	for _, r := range def.Resources {
 		if db := w.database(r); db != nil {
+			return db
+		}
+	}
+	return nil
+}
+
+// databaseNamed returns the database that a command means by the name of a group, or nil. A database that is no longer
+// configured keeps the name of its last group.
+func (w *World) databaseNamed(group string) *database {
+	def, _ := w.groupNamed(group)
+	if db := w.databaseIn(&def); db != nil {
+		return db
+	}
+	for _, db := range slices.Backward(w.databases) {
+		if db.group == group {
 			return db
 		}
 	}
@@ -398,7 +411,7 @@ func (c *command) database() error {
 	if err != nil {
 		return err
 	}
-	db := c.w.databaseOf[c.next()]
+	db := c.w.databaseNamed(c.next())
 	if db == nil {
 		return fmt.Errorf("that group has no database")
 	}

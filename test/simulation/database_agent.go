@@ -365,8 +365,8 @@ func (s *server) switchover() replication.Switchover {
 }
 
 // preparesSwitchover reports whether a primary of the group has been asked to prepare for a planned move.
-func (w *World) preparesSwitchover(group string) bool {
-	db := w.databaseOf[group]
+func (w *World) preparesSwitchover(def *config.Group) bool {
+	db := w.databaseIn(def)
 	return db != nil && slices.ContainsFunc(db.servers, func(s *server) bool {
 		return s.promotion > 0 && s.agent.task.Successor != ""
 	})

@@ -188,6 +188,23 @@ type groupedResource struct {
 	def   config.Resource
 }
 
+// configInForce returns the newest configuration that any node has put in force, or the operator's file before the
+// cluster has formed. Checks use this one, because the operator's newest file may be unapplied or refused.
+func (w *World) configInForce() *config.Cluster {
+	if w.rules.inForce.digest == "" {
+		return &w.file
+	}
+	return &w.rules.inForce.config
+}
+
+// groupNamed returns the group that a command means. A name that is not in force may be from an edit that is being applied.
+func (w *World) groupNamed(name string) (config.Group, bool) {
+	if def, ok := w.configInForce().Group(name); ok {
+		return def, true
+	}
+	return w.file.Group(name)
+}
+
 // setInForce records a configuration, and checks I1 for the groups that it gives other resources. A service that some
 // configuration has twice is left out, because nothing tells which instance belongs to which group.
 func (r *rules) setInForce(version int, digest string, c *config.Cluster) {
@@ -197,6 +214,9 @@ func (r *rules) setInForce(version int, digest string, c *config.Cluster) {
 	}
 	r.regroupFreezes(&r.inForce.config, c)
 	for _, def := range c.Groups {
+		if db := r.w.databaseIn(&def); db != nil {
+			db.group = def.Name
+		}
 		if exchangesResources(def.Name, &r.inForce.config, c) {
 			g := r.group(def.Name)
 			g.regroupedAt = r.w.now

@@ -47,8 +47,9 @@ type node struct {
 
 	daemon   *daemon // nil: not running
 	file     config.Cluster
-	fileBase string // the digest of the configuration that file is an edit of
-	inForce  string // the digest of the configuration that a daemon has last announced
+	fileBase string   // the digest of the configuration that file is an edit of
+	inForce  string   // the digest of the configuration that a daemon has last announced
+	earlier  []string // the digests of the configurations before inForce
 	disk     disk
 	copies   []*volumeCopy
 	snapshot *memorySnapshot

@@ -38,6 +38,7 @@ type issuedRequest struct {
 	took     time.Duration
 	failed   map[*node]*failedStop // the failed stops that a cleanup clears
 	failing  map[string]bool       // the checks that fail on the target of a forced move
+	database *database             // the database that the group of a move had when the request was given
 	restarts []*resource           // the resources that were running when a restart of their group was requested
 
 	lineage string // of the node's store when it got a confirmation, or acknowledged another request
@@ -93,7 +94,7 @@ func (req *issuedRequest) durable(w *World) bool {
 // aloneImpliesFenced reports whether a node that continues without its peer has always
 // made sure that the peer is off, since some time.
 func (w *World) aloneImpliesFenced(since time.Duration) bool {
-	fencesFirst := w.file.TwoNode == config.TwoNodeFence && w.file.BootAlone == config.BootWait
+	fencesFirst := w.configInForce().TwoNode == config.TwoNodeFence && !w.anyVoterBootsWith(config.BootTakeover, config.BootFence)
 	changedAt := w.rules.policyChangedAt
 	policyChanged := changedAt > 0 && changedAt > since-lookback || w.rules.policyIsChanging()
 	return fencesFirst && !w.ops.causedSplit && !policyChanged
@@ -126,6 +127,7 @@ func (w *World) request(n *node, req api.Request) *issuedRequest {
 			w.rules.fencing.requested[t] = true
 		}
 	case api.RequestMove:
+		issued.database = w.databaseNamed(req.Group)
 		if target := w.byName[req.Node]; target != nil && req.Force {
 			issued.failing = maps.Clone(target.failing)
 		}
@@ -362,7 +364,7 @@ func (req *issuedRequest) facts(w *World) map[string]string {
 //
 // boot_alone = "takeover" or "fence" is the operator's explicit choice that can lose requests.
 func (w *World) findLostRequest(s *api.Status) string {
-	if !w.applies("I6", exemptIf(w.file.BootAlone != config.BootWait, "boot_alone accepts it")) {
+	if !w.applies("I6", exemptIf(w.anyVoterBootsWith(config.BootTakeover, config.BootFence), "boot_alone accepts it")) {
 		return ""
 	}
 	type fact struct {

@@ -42,7 +42,7 @@ func (n *node) missesRecovery() bool {
 		return false
 	}
 	isSurvivor := func(o *node) bool {
-		return o.responsive() && o.recovered == w.ops.recovered && o.upFor(w.file.Deadtime)
+		return o.responsive() && o.recovered == w.ops.recovered && o.upFor(o.lastConfig().Deadtime)
 	}
 	return w.net.faulty() || !slices.ContainsFunc(w.nodes, isSurvivor)
 }

@@ -493,7 +493,7 @@ func (r *rules) checkStart(o *operation) {
 		w.violate("I2", "%s starts %s, but its newest grant (entry %d) belongs to %q", n.name, name, grant, owner)
 		return
 	}
-	if c, ok := w.file.Node(n.name); ok && c.Witness {
+	if c, ok := w.configInForce().Node(n.name); ok && c.Witness {
 		w.violate("I2", "the witness %s starts %s", n.name, name)
 		return
 	}
@@ -607,7 +607,7 @@ func (r *rules) sampleStopCauses() {
 	if w.now%(10*time.Second) != 0 {
 		return
 	}
-	for _, def := range w.file.Groups {
+	for _, def := range w.configInForce().Groups {
 		g := r.group(def.Name)
 		for _, n := range w.nodes {
 			if n.responsive() && n.serves(g) {
@@ -711,7 +711,7 @@ func (n *node) resourceMayBeUnhealthy(group string, def config.Resource) bool {
 // quorumAtRisk reports whether absent voters may have cost the node its lease.
 func (r *rules) quorumAtRisk(n *node) bool {
 	w := r.w
-	votes := w.voters()
+	votes := w.votersInForce()
 	up, away := 0, 0
 	for _, v := range votes {
 		online := v.upFor(lookback) || v.daemon != nil && v.quickRestart

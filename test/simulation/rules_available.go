@@ -14,7 +14,7 @@ import (
 // await waits until the group runs on a node that may decide, or until nothing demands that any more.
 func (c *command) await() error {
 	w := c.w
-	def, ok := w.file.Group(c.next())
+	def, ok := w.groupNamed(c.next())
 	if !ok {
 		return fmt.Errorf("there is no such group")
 	}
@@ -63,7 +63,7 @@ func (n *node) hears(other *node) bool {
 // group alone.
 func (n *node) mayDecide(def *config.Group) bool {
 	w := n.w
-	voters := w.voters()
+	voters := w.votersInForce()
 	votes := 0
 	for _, v := range voters {
 		if v.isHealthy() && n.hears(v) {
@@ -73,17 +73,17 @@ func (n *node) mayDecide(def *config.Group) bool {
 	if 2*votes > len(voters) {
 		return true
 	}
-	if len(voters) != 2 || len(w.file.Voters()) > 2 {
+	if len(voters) != 2 || len(w.configInForce().Voters()) > 2 {
 		return false
 	}
 	answersButCannotWrite := func(v *node) bool { return v != n && n.hears(v) }
 	if slices.ContainsFunc(voters, answersButCannotWrite) {
 		return false // only silence lets one of a pair continue alone
 	}
-	if w.file.TwoNode == config.TwoNodeFence && !n.canFence() {
+	if w.configInForce().TwoNode == config.TwoNodeFence && !n.canFence() {
 		return false
 	}
-	if w.file.BootAlone != config.BootWait {
+	if n.bootAlone() != config.BootWait {
 		return true
 	}
 	hasJoined := !n.daemon.lease.echoed.IsZero() || n.daemon.term != nil
@@ -98,7 +98,7 @@ func (n *node) canOutlastOthers(def *config.Group) bool {
 		return n.canFence()
 	case config.RequiresQuorum:
 		silent := func(other *node) bool { return !other.witness && !n.hears(other) }
-		return def.AddressesOnly() || n.w.file.Watchdog.Enabled() || !slices.ContainsFunc(n.w.nodes, silent)
+		return def.AddressesOnly() || n.w.configInForce().Watchdog.Enabled() || !slices.ContainsFunc(n.w.nodes, silent)
 	}
 	return true
 }

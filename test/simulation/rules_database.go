@@ -149,7 +149,7 @@ func (db *database) whyMayLoseWrites(s *server) exemption {
 	w := db.w
 	forced := slices.ContainsFunc(w.ops.requests, func(req *issuedRequest) bool {
 		// The request gives up no write that was acknowledged after it.
-		return req.mayForceMoveTo(s.n) && w.databaseOf[req.request.Group] == db && db.writes.ackedAt <= req.at
+		return req.mayForceMoveTo(s.n) && req.database == db && db.writes.ackedAt <= req.at
 	})
 	maySplit := s.unprotected() && !db.wasUndisturbed()
 	return cmp.Or(exemptIf(forced, exemptForced), exemptIf(maySplit, "a split was accepted, and may have happened"))
@@ -174,8 +174,7 @@ func (s *server) unprotected() bool {
 // mayBootAlone reports whether boot_alone lets the node continue without its peer, in the configuration that the node has
 // last used or in its own file. The operator's newest file may not have reached the node.
 func (n *node) mayBootAlone() bool {
-	inForce, known := n.w.ops.configs[n.inForce]
-	return known && inForce.BootAlone != config.BootWait || n.file.BootAlone != config.BootWait
+	return n.lastConfig().BootAlone != config.BootWait || n.file.BootAlone != config.BootWait
 }
 
 // checkAcknowledged is called when a primary has acknowledged more writes.

@@ -38,8 +38,9 @@ func (r *rules) watchDown() {
 	quiet := r.faultFreeFor(reaction) && !slices.ContainsFunc(w.nodes, func(n *node) bool {
 		return w.recent(n.endedAt, reaction)
 	})
-	for i := range w.file.Groups {
-		def := &w.file.Groups[i]
+	groups := w.configInForce().Groups
+	for i := range groups {
+		def := &groups[i]
 		g := r.group(def.Name)
 		where := ""
 		if w.applies("I16", exemptIf(!quiet, exemptFault)) {
@@ -109,6 +110,7 @@ func (r *rules) isRetriedSoon(s *api.Status, g *api.GroupStatus) bool {
 func (r *rules) keepsDown(def *config.Group, reason api.Reason) bool {
 	w := r.w
 	g := r.group(def.Name)
+	inForce := w.configInForce()
 	switch reason.Code {
 	case placement.ReasonFrozen:
 		return r.recentMaintenance()
@@ -122,13 +124,13 @@ func (r *rules) keepsDown(def *config.Group, reason api.Reason) bool {
 		n := w.byName[reason.Node]
 		return r.mayHoldUp(n, def) || !r.faultFreeFor(w.healTimeout()) || n != nil && !n.upFor(w.healTimeout())
 	case placement.ReasonWaitingAfter:
-		return slices.ContainsFunc(prerequisites(&w.file, def.Name), r.isUnsettled)
+		return slices.ContainsFunc(prerequisites(inForce, def.Name), r.isUnsettled)
 	case placement.ReasonWaitingApart:
-		return slices.ContainsFunc(w.file.Groups, func(other config.Group) bool {
-			return mustBeApart(&w.file, def.Name, other.Name) && r.isUnsettled(other)
+		return slices.ContainsFunc(inForce.Groups, func(other config.Group) bool {
+			return mustBeApart(inForce, def.Name, other.Name) && r.isUnsettled(other)
 		})
 	case placement.ReasonWaitingDependent:
-		return slices.ContainsFunc(w.file.Groups, func(other config.Group) bool { return slices.Contains(other.After, def.Name) })
+		return slices.ContainsFunc(inForce.Groups, func(other config.Group) bool { return slices.Contains(other.After, def.Name) })
 	}
 	return r.awaitsOfflineNode(reason)
 }
@@ -155,7 +157,7 @@ func (r *rules) isUnsettled(def config.Group) bool {
 	g := r.group(def.Name)
 	runsWell := func(n *node) bool { return n.responsive() && n.runs(&def) && !n.hasFault(&def) }
 	changing := r.w.recent(g.operatedAt, lookback) || g.failedWithin(r.w.now, lookback) || r.isRedefining(g)
-	changing = changing || r.w.preparesSwitchover(def.Name)
+	changing = changing || r.w.preparesSwitchover(&def)
 	// Such a group stays blocked until a cleanup, even if its service has recovered.
 	blocks := func(res config.Resource) bool { return res.OnFailure == config.FailBlock }
 	blocked := len(g.failedAt) > 0 && slices.ContainsFunc(def.Resources, blocks)
@@ -238,14 +240,15 @@ func (r *rules) expectFailover(dead *node) {
 	w := r.w
 	since := r.w.now
 	window := w.timing.Deadtime + 2*r.graceWithDrift()
-	survivorsCanDecide := len(w.voters()) >= 3 || w.file.TwoNode == config.Takeover
+	survivorsCanDecide := len(w.votersInForce()) >= 3 || w.configInForce().TwoNode == config.Takeover
 	if !r.faultFreeFor(window) || !r.othersSteady(dead, window) || !survivorsCanDecide {
 		return
 	}
 	// The last voter to stand for election does so at most that much after deadtime.
-	limit := w.timing.Deadtime + max(time.Second, time.Duration(len(w.voters()))*w.timing.Keepalive/4)
-	for i := range w.file.Groups {
-		def := &w.file.Groups[i]
+	limit := w.timing.Deadtime + max(time.Second, time.Duration(len(w.votersInForce()))*w.timing.Keepalive/4)
+	groups := w.configInForce().Groups
+	for i := range groups {
+		def := &groups[i]
 		_, g := r.statusIfShouldRun(def)
 		if g == nil || !failsOverImmediately(def, g) || !dead.runs(def) {
 			continue

@@ -213,7 +213,7 @@ func (n *node) isInContact() bool {
 		if !heard && other.responsive() && slices.ContainsFunc(n.w.nodes, reachesThird) {
 			return false
 		}
-		if def, _ := n.w.file.Node(other.name); def.Votes > 0 {
+		if def, _ := n.w.configInForce().Node(other.name); def.Votes > 0 {
 			voters++
 			if heard {
 				votes++
@@ -386,5 +386,5 @@ func (n *node) wasDisturbedSince(since time.Duration) bool {
 		return true
 	}
 	paused := n.resumedAt >= since && n.resumedAt != n.startedAt
-	return paused || n.outOfContactAt >= since || n.leaseExpiredWithin(w.now-since) || len(w.file.Ping) > 0
+	return paused || n.outOfContactAt >= since || n.leaseExpiredWithin(w.now-since) || len(w.configInForce().Ping) > 0
 }

@@ -86,7 +86,7 @@ func (r *rules) checkFenceQuorum(op *fenceOp) {
 	n := op.by
 	w := r.w
 	e := &op.effect
-	voters := w.voters()
+	voters := w.votersInForce()
 	votes := n.knownVoters()
 	op.race = len(voters) == 2 || len(n.activeConfig().Voters()) == 2
 	if len(votes) > 0 {
@@ -120,12 +120,12 @@ func (r *rules) checkFenceQuorum(op *fenceOp) {
 func (op *fenceOp) delayCountsFromStart() bool {
 	n := op.by
 	w := op.w
-	if w.file.BootAlone == config.BootFence && !n.upFor(w.timing.Initdead+3*w.file.FenceDelay) {
+	if n.bootAlone() == config.BootFence && !n.upFor(w.timing.Initdead+3*n.lastConfig().FenceDelay) {
 		return true
 	}
 	last := n.fencing
 	predecessorFenced := last != nil && last.boot == op.boot && last.generation != op.generation
-	return predecessorFenced && !n.upFor(w.timing.Deadtime+4*w.file.FenceDelay)
+	return predecessorFenced && !n.upFor(w.timing.Deadtime+4*n.lastConfig().FenceDelay)
 }
 
 // steady reports whether the node's daemon has run for d without a pause.
@@ -147,7 +147,7 @@ func (r *rules) checkFenceRace(op *fenceOp, regular bool) {
 	}
 	mutual := previous.by.by == op.target && previous.at >= op.requestedAt
 	withinDelay := max(w.now-op.requestedAt, w.now-previous.by.requestedAt) <= r.headStart(op)
-	race := previous.by.race && w.file.TwoNode == config.TwoNodeFence
+	race := previous.by.race && op.by.lastConfig().TwoNode == config.TwoNodeFence
 	if !mutual || !withinDelay || !race {
 		return
 	}
@@ -188,7 +188,7 @@ func (r *rules) checkFencedBoot(n *node) {
 	}
 	op.fencedBoot = ""
 	peer := op.target
-	racing := r.w.file.TwoNode == config.TwoNodeFence && r.policyChangedAt == 0
+	racing := n.lastConfig().TwoNode == config.TwoNodeFence && r.policyChangedAt == 0
 	if racing && op.heardNextBoot && peer.daemon != nil && peer.falselyOffAt == 0 {
 		r.w.violate("I13", "%s continues without %s, which it has heard in a new boot since fencing it", n.name, peer.name)
 	}
@@ -197,8 +197,9 @@ func (r *rules) checkFencedBoot(n *node) {
 // headStart returns how long fencing may take in a race. A device that both daemons have checked may be slower than
 // fence_delay allows, as long as it acts within its timeout.
 func (r *rules) headStart(op *fenceOp) time.Duration {
-	start := r.w.file.FenceDelay - r.w.file.Deadtime
-	if d := op.effect.Devices[0]; len(r.w.file.Fencing) == 1 && d.MonitorInterval > 0 && op.by.startedAt == 0 {
+	inForce := op.by.lastConfig()
+	start := inForce.FenceDelay - inForce.Deadtime
+	if d := op.effect.Devices[0]; len(inForce.Fencing) == 1 && d.MonitorInterval > 0 && op.by.startedAt == 0 {
 		return max(start, d.Timeout)
 	}
 	return start
@@ -233,7 +234,7 @@ func (r *rules) checkReset(n *node) {
 		w.violate("I14", "%s is reset by its watchdog, though its daemon was running and its lease was valid", n.name)
 		return
 	}
-	fedUntil := n.nodeLease.Add(w.file.Watchdog.EffectiveStopTime())
+	fedUntil := n.nodeLease.Add(n.lastConfig().Watchdog.EffectiveStopTime())
 	withinStopTime := !n.leaseValid() && !n.clocks().Reached(fedUntil)
 	if n.daemon.hasStarted && withinStopTime && !r.policyIsChanging() {
 		w.violate("I14", "%s is reset by its watchdog before its stop time is over", n.name)
@@ -271,7 +272,7 @@ func (r *rules) checkWatchdogArmed(n *node, g *groupState) {
 
 // survivesLeaseExpiry reports whether the group keeps running when the node is cut off.
 func (r *rules) survivesLeaseExpiry(n *node, g *groupState) bool {
-	f := &r.w.file
+	f := n.lastConfig()
 	if r.frozenAt(n, g) != nil {
 		return true
 	}

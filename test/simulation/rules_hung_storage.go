@@ -49,14 +49,14 @@ func (r *rules) watchHangs(n *node) {
 func (n *node) stopHangs(group string) bool {
 	return slices.ContainsFunc(n.daemon.ops, func(o *operation) bool {
 		stopsGroup := o.op.Group == group && o.op.Action == api.Stop
-		return stopsGroup && o.begun && o.needsHungDisk() && n.w.now-o.at >= n.w.file.StorageStallTime()
+		return stopsGroup && o.begun && o.needsHungDisk() && n.w.now-o.at >= n.w.configInForce().StorageStallTime()
 	})
 }
 
 // failoverHelps reports whether a group's disk has hung on a node for storage_timeout, and has been answering on another.
 func (r *rules) failoverHelps(n *node, def *config.Group) bool {
 	w := r.w
-	timeout := w.file.EffectiveStorageTimeout()
+	timeout := w.configInForce().EffectiveStorageTimeout()
 	answers := func(other *node) bool {
 		if other == n || !other.powered || !slices.Contains(def.Nodes, other.name) || other.needsPeer(def) {
 			return false
@@ -64,7 +64,7 @@ func (r *rules) failoverHelps(n *node, def *config.Group) bool {
 		if other.diskHangs(def.Resources...) {
 			return w.now-other.hang.since < 2*hangReportDelay // nobody can know yet
 		}
-		hasJustReturned := w.recent(other.hangEndedAt, timeout-w.file.StorageStallTime()-time.Second)
+		hasJustReturned := w.recent(other.hangEndedAt, timeout-w.configInForce().StorageStallTime()-time.Second)
 		return !hasJustReturned
 	}
 	return w.now-n.hang.since >= timeout-time.Second && slices.ContainsFunc(w.nodes, answers)
@@ -94,7 +94,7 @@ func (r *rules) onHungOperation(o *operation) {
 // checkHungStandby checks I61 for a node on which the group's disk hangs.
 func (r *rules) checkHungStandby(n *node, group string) {
 	w := r.w
-	known := w.file.StorageStallTime() + hangReportDelay
+	known := w.configInForce().StorageStallTime() + hangReportDelay
 	s := w.quorateStatus()
 	if s == nil || w.now-n.hang.since < known {
 		return
@@ -110,7 +110,8 @@ func (r *rules) checkHungStandby(n *node, group string) {
 // awaitDisk waits until a group runs on a disk that answers, if the cluster has the means for that (I60).
 func (c *command) awaitDisk() error {
 	w := c.w
-	def, ok := w.file.Group(c.next())
+	inForce := w.configInForce()
+	def, ok := w.groupNamed(c.next())
 	if !ok {
 		return errors.New("there is no such group")
 	}
@@ -118,7 +119,7 @@ func (c *command) awaitDisk() error {
 		return nil
 	}
 	// A watchdog's timeout passes twice: until the reset, and until the other nodes can be sure of it.
-	limit := w.file.EffectiveStorageTimeout() + hangFailoverTime + 2*max(w.file.Watchdog.Timeout-usualWatchdogTimeout, 0)
+	limit := inForce.EffectiveStorageTimeout() + hangFailoverTime + 2*max(inForce.Watchdog.Timeout-usualWatchdogTimeout, 0)
 	limit += w.extraStopTime(&def)
 	works := func(n *node) bool { return n.runs(&def) && !n.diskHangs(def.Resources...) }
 	for end := w.now + limit; w.violation == nil && !slices.ContainsFunc(w.nodes, works); w.Run(time.Second) {
@@ -135,7 +136,7 @@ func (w *World) extraStopTime(def *config.Group) (extra time.Duration) {
 	if !hasDatabase(def) {
 		return 0
 	}
-	longest := w.file.EffectiveStorageTimeout() - w.file.StorageStallTime()
+	longest := w.configInForce().EffectiveStorageTimeout() - w.configInForce().StorageStallTime()
 	for _, r := range def.Resources {
 		if !r.Address && !r.HasData() {
 			extra = max(extra, min(r.StopTimeout, longest)-usualStopTimeout)
@@ -152,14 +153,14 @@ func (w *World) whyMayWaitForDisk(def *config.Group) exemption {
 		hasData := c == nil || c.upToDate() && !c.behind()
 		return slices.Contains(def.Nodes, n.name) && hasData && !n.diskHangs(def.Resources...) && n.mayDecide(def)
 	}
-	canReset := w.file.Watchdog.Enabled() && def.Requires != config.RequiresFencing
+	canReset := w.configInForce().Watchdog.Enabled() && def.Requires != config.RequiresFencing
 	isAutomatic := func(d config.FenceDevice) bool { return d.Agent != config.FenceManual }
 	switch {
 	case slices.ContainsFunc(w.nodes, isAway):
 		return "a member is away"
 	case !slices.ContainsFunc(w.nodes, canRun):
 		return "no node has a working disk, all data and a majority"
-	case !hasDatabase(def) && !canReset && !slices.ContainsFunc(w.file.Fencing, isAutomatic):
+	case !hasDatabase(def) && !canReset && !slices.ContainsFunc(w.configInForce().Fencing, isAutomatic):
 		return "there is neither a watchdog nor fencing"
 	}
 	return ""

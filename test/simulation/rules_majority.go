@@ -27,7 +27,7 @@ func (r *rules) watchMajority() {
 
 // healthyMajority returns a majority of the configured voters whose members are healthy and all reach each other, or nil.
 func (w *World) healthyMajority() []*node {
-	voters := w.voters()
+	voters := w.votersInForce()
 	for _, first := range voters {
 		if first.witness || !first.isHealthyVoter() {
 			continue
@@ -135,7 +135,7 @@ func (c *command) isolateOwner() error {
 	}
 	w.Run(3 * owner.timing.Grace)
 	wronglyStopped := func(p *resource) bool {
-		def, _ := w.file.Group(p.group)
+		def, _ := w.configInForce().Group(p.group)
 		mustKeep := def.Requires == config.RequiresNothing && !def.RisksTwoPrimaries()
 		return mustKeep && w.now-p.changedAt < 6*owner.timing.Grace
 	}
@@ -158,5 +158,5 @@ func (n *node) isLongAway() bool {
 func (n *node) runsAllGroupsSteadily() bool {
 	missing := func(g config.Group) bool { return !n.runs(&g) }
 	changed := func(p *resource) bool { return n.w.now-p.changedAt < steadyAfter }
-	return n.responsive() && !slices.ContainsFunc(n.w.file.Groups, missing) && !slices.ContainsFunc(n.resources, changed)
+	return n.responsive() && !slices.ContainsFunc(n.w.configInForce().Groups, missing) && !slices.ContainsFunc(n.resources, changed)
 }

@@ -50,8 +50,9 @@ func (n *node) failuresWereAccepted(def *config.Group) bool {
 func (r *rules) watchNeeds() {
 	w := r.w
 	w.after(100*time.Millisecond, r.watchNeeds)
-	for i := range w.file.Groups {
-		def := &w.file.Groups[i]
+	groups := w.configInForce().Groups
+	for i := range groups {
+		def := &groups[i]
 		g := r.group(def.Name)
 		limit := w.timing.Deadtime + time.Second
 		if !def.AddressesOnly() {
@@ -177,10 +178,16 @@ func (r *rules) statusIfShouldRun(def *config.Group) (*api.Status, *api.GroupSta
 		return nil, nil
 	}
 	g := &s.Groups[i]
-	if !g.ShouldRun() || g.Maintenance || g.Unmanaged || s.Digest != r.w.digest() {
+	isCurrent := r.inForce.digest == "" || s.Digest == r.inForce.digest
+	if !g.ShouldRun() || g.Maintenance || g.Unmanaged || !isCurrent || r.w.isApplyingFile(s) {
 		return nil, nil
 	}
 	return s, g
+}
+
+// isApplyingFile reports whether the operator's file may be on its way to replace the configuration of that status.
+func (w *World) isApplyingFile(s *api.Status) bool {
+	return s.Digest != w.digest() && (s.Pending != "" || slices.ContainsFunc(w.nodes, (*node).isApplying))
 }
 
 // quorateStatus returns the status of a coordinator with quorum, or nil.

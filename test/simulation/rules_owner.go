@@ -57,7 +57,7 @@ func (n *node) mustWaitAfterBoot(g *groupState) bool {
 	if g.def.Requires == config.RequiresNothing || w.rules.isRedefining(g) || w.rules.policyChangedAt > 0 {
 		return false
 	}
-	if !n.bootedAsSoleVoter || len(w.nodes) != 2 || w.file.BootAlone != config.BootWait {
+	if !n.bootedAsSoleVoter || len(w.nodes) != 2 || n.bootAlone() != config.BootWait {
 		return false
 	}
 	allows := func(req *issuedRequest) bool { return req.at >= n.falselyOffAt && req.request.Verb.PowersOff() }
@@ -328,9 +328,9 @@ func (r *rules) forbidsOverlap(g *groupState) bool {
 			return true
 		}
 	}
-	f := &r.w.file
+	f := r.w.configInForce()
 	fencingPair := f.TwoNode == config.TwoNodeFence && len(f.Voters()) == 2
-	return fencingPair && f.BootAlone != config.BootTakeover && !r.policyIsChanging()
+	return fencingPair && !r.w.anyVoterBootsWith(config.BootTakeover) && !r.policyIsChanging()
 }
 
 // resetIsUndecided reports whether a paused machine has resumed and cannot stop the group, while a full disk keeps the

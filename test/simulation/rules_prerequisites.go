@@ -210,7 +210,7 @@ func (g *groupState) startedSince(dependent *groupState) bool {
 // prerequisitesAreAdopted reports whether all prerequisites are to be adopted too, and have no cause to stop (I22).
 func (r *rules) prerequisitesAreAdopted(g *groupState) bool {
 	w := r.w
-	return !slices.ContainsFunc(prerequisites(&w.file, g.name), func(def config.Group) bool {
+	return !slices.ContainsFunc(prerequisites(w.configInForce(), g.name), func(def config.Group) bool {
 		prerequisite := r.group(def.Name)
 		n := prerequisite.adoption.adopter
 		switch {
@@ -220,7 +220,7 @@ func (r *rules) prerequisitesAreAdopted(g *groupState) bool {
 			return true
 		case def.AutoFailback || len(def.Needs) > 0:
 			return true
-		case w.missesWatchdog(n, &def) || hasHardAntiAffinity(&w.file, def.Name):
+		case w.missesWatchdog(n, &def) || hasHardAntiAffinity(w.configInForce(), def.Name):
 			return true
 		}
 		return slices.ContainsFunc(w.nodes, func(v *node) bool { return v.hasFault(&def) })

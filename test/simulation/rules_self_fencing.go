@@ -67,7 +67,7 @@ func (r *rules) checkDisplacement(coordinator *node, g *groupState, displaced st
 // ago. A valid lease does not spare such a node the reset.
 func (r *rules) overstaysDisplacement(n *node) bool {
 	for _, g := range r.groups {
-		if g.isDisplaced(n) && r.w.now-g.displaced.at > r.w.file.Watchdog.EffectiveStopTime() {
+		if g.isDisplaced(n) && r.w.now-g.displaced.at > n.lastConfig().Watchdog.EffectiveStopTime() {
 			return true
 		}
 	}

@@ -169,11 +169,7 @@ func (v *volume) observe() {
 // acceptsSplitBrain reports whether split_brain is accepted in the configuration that the copy's node has last used. The
 // operator's newest file may have been refused, or may not have reached the node.
 func (c *volumeCopy) acceptsSplitBrain() bool {
-	inForce, known := c.v.w.ops.configs[c.n.inForce]
-	if !known {
-		inForce = c.n.file
-	}
-	g, _, _ := drbd.GroupOf(&inForce, c.v.name)
+	g, _, _ := drbd.GroupOf(c.n.lastConfig(), c.v.name)
 	return g.SplitBrain
 }
 

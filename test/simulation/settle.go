@@ -191,7 +191,7 @@ func (w *World) missesWatchdog(n *node, g *config.Group) bool {
 	if !n.watchdog.missing && (n.daemon == nil || n.daemon.feedsWatchdog) {
 		return false
 	}
-	f := &w.file
+	f := w.configInForce()
 	if n.daemon != nil {
 		f = n.activeConfig()
 	}

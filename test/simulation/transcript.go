@@ -411,10 +411,10 @@ func (p *player) database(db *api.DatabaseStatus) {
 
 // data prints the true state of a database's servers.
 func (p *player) data(words []string) error {
-	if len(words) == 0 || p.w.databaseOf[words[0]] == nil {
+	if len(words) == 0 || p.w.databaseNamed(words[0]) == nil {
 		return fmt.Errorf("which database?")
 	}
-	db := p.w.databaseOf[words[0]]
+	db := p.w.databaseNamed(words[0])
 	for _, n := range p.w.nodes {
 		if n.witness {
 			continue

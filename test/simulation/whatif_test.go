@@ -109,7 +109,7 @@ func follows(w *World, x api.Transition, after time.Duration, last bool) (done b
 		begun = begun || n.name == x.To && (n.runs(&def) || n.busyWith(&def) || n.byKey[def.Name+"/"+def.Resources[0].Name] != nil &&
 			n.byKey[def.Name+"/"+def.Resources[0].Name].present())
 	}
-	if db := w.databaseOf[x.Group]; db != nil && x.To != "" {
+	if db := w.databaseIn(&def); db != nil && x.To != "" {
 		// The failover of a database begins with an election, which takes as long as its servers need to answer.
 		begun = begun || db.serverOn(w.byName[x.To]).agent.task.Duty != replication.Follow
 	}

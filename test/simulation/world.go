@@ -101,7 +101,6 @@ type World struct {
 	fences        fences
 	identities    map[string]string // GROUP/RESOURCE: see identityOf
 	databases     []*database
-	databaseOf    map[string]*database // by each group that has had one
 	volumes       []*volume
 	watchesDisks  bool // see watchDisks
 	tally         Tally
@@ -135,7 +134,6 @@ func NewWorld(opts Options) *World {
 		explicit:      map[string]bool{},
 		explicitNodes: map[string]bool{},
 		identities:    map[string]string{},
-		databaseOf:    map[string]*database{},
 		keys:          key.NewRing(key.Keys{nodeKey(0)}),
 		atWrite:       func(*node) bool { return false },
 	}
@@ -281,10 +279,15 @@ func (w *World) between(lo, hi time.Duration) time.Duration {
 }
 
 // voters are the voting nodes of the operator's newest file.
-func (w *World) voters() []*node {
+func (w *World) voters() []*node { return w.votersIn(&w.file) }
+
+// votersInForce are the voting nodes of the configuration in force.
+func (w *World) votersInForce() []*node { return w.votersIn(w.configInForce()) }
+
+func (w *World) votersIn(file *config.Cluster) []*node {
 	var v []*node
 	for _, n := range w.nodes {
-		if c, ok := w.file.Node(n.name); ok && c.Votes > 0 {
+		if c, ok := file.Node(n.name); ok && c.Votes > 0 {
 			v = append(v, n)
 		}
 	}
