@@ -58,6 +58,7 @@ func (t *duplicateNodes) holdTime() time.Duration {
 // bootConflict is a series of messages from or for an unexpected boot.
 type bootConflict struct {
 	series
+	accepted string // the boot that stands for the node's name meanwhile
 
 	// holdTime is the hold time that applied to the newest message. Measured against the faster timing of a later
 	// configuration, an ordinary reboot would look like a duplicate.
@@ -69,8 +70,12 @@ func (c *bootConflict) outlastsReboot() bool {
 	return !c.first.IsZero() && c.last.Shortest(c.first) > 2*c.holdTime
 }
 
-// extendConflict adds a message to a conflict. After a pause of gap the conflict begins again.
-func (t *duplicateNodes) extendConflict(c *bootConflict, gap time.Duration) {
+// extendConflict adds a message to a conflict. After a pause of gap the conflict begins again. An unproven conflict also
+// begins again when another boot has been accepted, so that consecutive reboots do not add up to a duplicate.
+func (t *duplicateNodes) extendConflict(c *bootConflict, accepted string, gap time.Duration) {
+	if c.accepted != accepted && !c.outlastsReboot() {
+		*c = bootConflict{accepted: accepted}
+	}
 	c.extend(t.member.Now, gap)
 	c.holdTime = t.holdTime()
 }
@@ -124,7 +129,7 @@ func (t *duplicateNodes) admitSender(msg *protocol.Message, late bool) bool {
 	if t.has(msg.From) {
 		gap = t.retention()
 	}
-	t.extendConflict(t.refused[msg.From], gap)
+	t.extendConflict(t.refused[msg.From], current, gap)
 	return false
 }
 
@@ -139,7 +144,7 @@ func (t *duplicateNodes) admitRecipient(msg *protocol.Message, late bool) bool {
 		t.misaddressed.last = m.Now
 		t.lastSender = msg.From
 	case !mine:
-		t.extendConflict(&t.misaddressed, m.Deadtime())
+		t.extendConflict(&t.misaddressed, msg.ToBoot, m.Deadtime())
 		t.lastSender = msg.From
 	case msg.Echo != nil || msg.From == t.lastSender:
 		t.misaddressed = bootConflict{}
