@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"haven/cluster/api"
+	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 )
 
@@ -46,7 +47,12 @@ func (m *Member) forkOnConfirmation(req *api.Request, reply func(api.RequestResu
 	if !forked {
 		return false
 	}
+	confirmedAt := m.Now
 	m.disk.storeThen(protocol.Store{}, func() { // reply only once the fork is stored
+		if m.hasReturnedAlone(peer, confirmedAt) {
+			reply(*state.Refuse(api.CodeUnsafe, "%s has returned before %s could store the confirmation", peer, m.Self))
+			return
+		}
 		reply(api.RequestResult{
 			Text:  fmt.Sprintf("confirmed: %s continues without its peer; start %s again only when the two can reach each other", m.Self, peer),
 			Alone: true,

@@ -168,11 +168,33 @@ func (m *Member) fork(peer string, since clock.Instant, reason string, off bool)
 
 	m.Note(api.LevelWarn, api.NoticeAlone, "", "", "%s", reason)
 	s.AppendHistory(m.forkNotice(m.Self + " continued without " + peer + ": " + reason))
+	began := m.Now
 	m.beginAlone(s, func() {
+		if off && m.hasReturnedAlone(peer, began) {
+			m.revokePeerOff(s, peer)
+			return
+		}
 		m.election.leader = peer
 		m.heard[peer] = since // the peer's silence has lasted deadtime already
 	})
 	return true
+}
+
+// hasReturnedAlone reports whether the peer has been heard after the given time, as the sole voter of another lineage.
+// Such a peer starts groups without this node.
+func (m *Member) hasReturnedAlone(peer string, after clock.Instant) bool {
+	last := m.recovery.hellos[peer]
+	return last.Hello.Alone && last.at.After(after)
+}
+
+// revokePeerOff replaces a fork that has just been stored, and whose first state s says that the peer is off. The write
+// can take any time, for example on a full disk, and the peer has returned meanwhile. The peer must now join, or be
+// fenced, before this node starts a group.
+func (m *Member) revokePeerOff(s *state.State, peer string) {
+	m.Note(api.LevelWarn, api.NoticeAlone, "", "",
+		"%s has returned while this node was waiting for its disk, and no longer counts as powered off", peer)
+	s.RevokePeerOff(peer)
+	m.beginAlone(s, func() {})
 }
 
 // allowForMissedDecisions adjusts s, the state at the end of this node's log, for what the peer may have decided alone.

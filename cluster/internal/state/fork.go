@@ -36,6 +36,14 @@ func (s *State) ConfirmPeerOff(peer string) {
 	}
 }
 
+// RevokePeerOff undoes ConfirmPeerOff in the first state of a fork. Another Fork must follow.
+func (s *State) RevokePeerOff(peer string) {
+	ns := s.ensureNode(peer)
+	ns.FencedBoot = ""
+	ns.Joined = true
+	s.Forks-- // the replaced fork has decided nothing, and must not help this lineage to win a heal
+}
+
 // EvictPeer leaves the peer out of the new lineage. A peer that returns gets a new raft id and must join again, which
 // includes reporting its running groups.
 func (s *State) EvictPeer(peer string) {
