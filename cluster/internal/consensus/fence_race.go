@@ -21,6 +21,8 @@ type fenceRace struct {
 
 	absence    absencePhase
 	returnedAt clock.Instant // in absenceEnded: when this daemon first heard the peer
+	contactAt  clock.Instant // when this daemon last heard the peer; unlike Member.heard, not shifted by pauses
+	pausedAt   clock.Instant // the end of this daemon's last pause
 
 	raceProgress
 }
@@ -83,11 +85,42 @@ func (fr *fenceRace) ownDelay(peer string, silentAt clock.Instant) time.Duration
 	if fr.absence != absenceEnded {
 		return delay
 	}
-	turn := max(m.Log.State.RaceUnit(), m.Deadtime()+fr.fencingTakes())
+	turn := fr.turnLength()
 	if silentAt.Shortest(fr.returnedAt) >= turn-m.Deadtime() {
 		return delay
 	}
 	return cmp.Or(delay, 2*turn)
+}
+
+// turnLength returns how far apart the turns of the two nodes must be.
+func (fr *fenceRace) turnLength() time.Duration {
+	m := fr.member
+	return max(m.Log.State.RaceUnit(), m.Deadtime()+fr.fencingTakes())
+}
+
+// waitAfterPause returns how much later than now this node's delay begins. A pause postpones this node's turn but not the
+// peer's, so the two could coincide. The nodes' turns alternate, and therefore stay apart if the postponement is rounded
+// up to an even number of turns. The length of a turn allows for an offset of up to deadtime.
+func (fr *fenceRace) waitAfterPause() time.Duration {
+	m := fr.member
+	if fr.contactAt.IsZero() || !fr.pausedAt.After(fr.contactAt) {
+		return 0
+	}
+	round := 2 * fr.turnLength()
+	offset := (m.Now.Shortest(fr.contactAt) - m.Deadtime()) % round
+	if offset <= m.Deadtime() {
+		return 0
+	}
+	return round - offset
+}
+
+// recordContact records a message of the peer in this node's lineage.
+func (fr *fenceRace) recordContact() {
+	fr.contactAt = fr.member.Now
+	if fr.absence == absenceOngoing {
+		fr.absence = absenceEnded
+		fr.returnedAt = fr.member.Now
+	}
 }
 
 // FencingPeer reports whether this node's fence race is waiting for the result of a Fence.
@@ -219,13 +252,14 @@ func (fr *fenceRace) fenceAfterDelay(peer string, silentAt clock.Instant) {
 	ns := m.Log.State.Node(peer)
 	delay := fr.ownDelay(peer, silentAt)
 	if fr.since.IsZero() {
-		fr.since = m.Now
+		wait := fr.waitAfterPause()
+		fr.since = m.Now.Add(wait)
 		if m.disk.recoveredAt.Boot > silentAt.Boot {
 			fr.since = silentAt // the peer has not waited for this node's disk
-		} else if delay > 0 {
+		} else if wait+delay > 0 {
 			m.Note(api.LevelWarn, api.NoticeFencing, "", "",
 				"no heartbeat from %s for %v: fencing it in %v, unless it responds or fences this node first",
-				peer, m.Deadtime(), delay.Round(time.Millisecond))
+				peer, m.Deadtime(), (wait + delay).Round(time.Millisecond))
 		}
 		m.Invalidate()
 	}
@@ -347,6 +381,7 @@ func (fr *fenceRace) end() {
 
 // discountPause restarts the delay: a node never fences for a silence during its own pause.
 func (fr *fenceRace) discountPause() {
+	fr.pausedAt = fr.member.Now
 	fr.since = clock.Instant{}
 	fr.tries = 0
 	fr.missed = 0

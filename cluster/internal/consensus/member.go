@@ -136,10 +136,7 @@ func (m *Member) SeekQuorum() {
 // recordHeardInLineage records a message from a node of this node's own lineage.
 func (m *Member) recordHeardInLineage(node string) {
 	m.heardInLineage[node] = m.Now
-	if fr := &m.fenceRace; fr.absence == absenceOngoing {
-		fr.absence = absenceEnded
-		fr.returnedAt = m.Now
-	}
+	m.fenceRace.recordContact()
 }
 
 // ContactNow asks for an exchange with the coordinator before the next heartbeat is due.
