@@ -237,7 +237,11 @@ func (c *Core) hasUnansweredConfig() bool {
 // The result is true if advanceRequests has nothing more to do for the request in this step.
 func (c *Core) confirmWithoutCoordinator(id string, unanswered *unansweredRequest) bool {
 	if c.consensus.DiskBehind() {
-		c.reply(id, api.RequestResult{Code: api.CodeNoQuorum, Text: c.status.WaitingFor()})
+		text := c.status.WaitingFor()
+		if c.consensus.Log == nil { // the failed write may be that of a forced quorum
+			text += "; the confirmation may still take effect when the disk recovers"
+		}
+		c.reply(id, api.RequestResult{Code: api.CodeNoQuorum, Text: text})
 		return true
 	}
 	if c.consensus.DiskBusy() {

@@ -170,12 +170,32 @@ func (rc *recovery) fork(by string, done func(api.RequestResult)) error {
 	s.AppendHistory(notice)
 
 	clear(rc.confirmed)
+	began := m.Now
 	m.beginAlone(s, func() {
+		// The write can take any time, for example on a full disk. If the lost nodes have regained quorum meanwhile,
+		// they run the groups, and the new lineage would start those a second time.
+		if coordinator := rc.coordinatorHeardAfter(began); coordinator != "" {
+			m.Note(api.LevelWarn, api.NoticeRejoin, "", "",
+				"forced quorum canceled, because %s has become coordinator: moving this node's state to a backup and rejoining", coordinator)
+			m.restartEmpty(coordinator)
+			done(*state.Refuse(api.CodeUnsafe, "%s has returned before %s could store the confirmation", coordinator, m.Self))
+			return
+		}
 		done(api.RequestResult{Recovered: true, Text: fmt.Sprintf(
 			"confirmed: %s forced quorum without %s; start a lost node again only if it can reach %[1]s, or with an empty state directory",
 			m.Self, lost)})
 	})
 	return nil
+}
+
+// coordinatorHeardAfter returns a node that has been heard as a coordinator after the given time, or "".
+func (rc *recovery) coordinatorHeardAfter(after clock.Instant) string {
+	for _, node := range rc.member.OtherNodes() {
+		if last := rc.hellos[node]; last.Hello.Lead && last.at.After(after) {
+			return node
+		}
+	}
+	return ""
 }
 
 // foundStopped returns state.Recovery.FoundStopped.
