@@ -103,7 +103,18 @@ func (fm *formation) create(delay int64) {
 		}
 	}
 	s.StoreDelay = time.Duration(delay)
-	m.beginLineage(s, fm.sendForms)
+	began := m.Now
+	m.beginLineage(s, func() {
+		// The write can take any time, for example on a full disk. If a node that was confirmed to be off has become
+		// coordinator meanwhile, the new cluster would start the groups a second time, and overrule that node's log.
+		if coordinator := m.recovery.coordinatorHeardAfter(began); s.FormedWithout(coordinator) {
+			m.Note(api.LevelWarn, api.NoticeRejoin, "", "",
+				"%s has returned before this node could store a new cluster: joining the existing cluster instead", coordinator)
+			m.restartEmpty(coordinator)
+			return
+		}
+		fm.sendForms()
+	})
 }
 
 // sendForms sends the first state to the other founders.

@@ -138,8 +138,22 @@ func (f *fencer) decideFencing(node string) {
 			Reason: node + " is reachable again: fencing canceled",
 		})
 		return
+	} else if f.diskHasRecovered(node, job) && f.resultOf(job) == nil {
+		c.proposeOnce(&state.CancelFenceRecord{
+			Node: node, Prev: job.Index,
+			Reason: node + " no longer needs to be fenced: fencing canceled",
+		})
+		return
 	}
 	f.nextAttempt(node, ns, job)
+}
+
+// diskHasRecovered reports whether the disk of the group that has caused a fencing answers on the node, and no other
+// reason to fence the node remains. The entry may have waited for minutes until a majority could store it.
+func (f *fencer) diskHasRecovered(node string, job *state.FenceJob) bool {
+	c := f.coordinator
+	g := c.log.State.Groups[job.Group]
+	return g != nil && c.diskOn(g, node).Phase.Works() && !f.stillNeeded(node, job)
 }
 
 // cancelAfterShutdown cancels the fencing of a node that has shut down cleanly. No attempt is made on such a node, so the
