@@ -289,7 +289,8 @@ func (s *State) buildRegrouped(index uint64, scope Scope, def config.Group) *Gro
 	g.Index = index
 	origins := make([]*Group, 0, len(plan.Origins))
 	for _, name := range plan.Origins {
-		if origin := s.Groups[name]; origin != nil { // a removed group may have been deleted since
+		origin := s.Groups[name] // a removed group may have been deleted since
+		if origin != nil && !origin.contributesOnlyFormerResources(def) {
 			origins = append(origins, origin)
 		}
 	}
@@ -334,6 +335,20 @@ func (s *State) buildRegrouped(index uint64, scope Scope, def config.Group) *Gro
 	}
 	g.Restart = g.Restart && g.Owner != ""
 	return g
+}
+
+// contributesOnlyFormerResources reports whether another group def gets only resources that an earlier configuration has
+// removed from g. Their stop has to be confirmed, but the overrides and failures of g no longer concern them.
+func (g *Group) contributesOnlyFormerResources(def config.Group) bool {
+	goesToDef := func(r config.Resource) bool {
+		_, found := FindResource(def, g.Spec.Name, r)
+		return found
+	}
+	if g.Spec.Name == def.Name || !slices.ContainsFunc(g.Old, goesToDef) {
+		return false
+	}
+	current := slices.Concat(g.Spec.Resources, g.Definition(g.Owner).Resources)
+	return !slices.ContainsFunc(current, goesToDef)
 }
 
 // keptResources returns the resources that keep running while passing from the old group origin to the new group def.
