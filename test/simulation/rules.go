@@ -628,6 +628,8 @@ func (r *rules) whyMayStop(n *node, g *groupState) exemption {
 		return exemptFault
 	case r.prerequisiteExplainsStop(n.activeConfig(), g), r.mayBeDisplaced(n.activeConfig(), g):
 		return "another group has changed"
+	case r.awaitsResetForStop(n):
+		return "its node is about to be reset for a failed stop"
 	case g.def.AutoFailback && g.def.Nodes[0] != n.name:
 		return "failback"
 	case !independent && r.quorumAtRisk(n):

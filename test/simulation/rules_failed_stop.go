@@ -69,6 +69,15 @@ func (r *rules) recordRecovery(o *operation) {
 	}
 }
 
+// awaitsResetForStop reports whether a node with an armed watchdog has failed to stop storage that it no longer owns. The
+// node's other groups may then move away, because the reset would end them anyway.
+func (r *rules) awaitsResetForStop(n *node) bool {
+	return n.watchdog.open && slices.ContainsFunc(r.groupNames(), func(name string) bool {
+		g := r.group(name)
+		return g.failedStops[n] != nil && g.hasStorage() && !n.owns(name)
+	})
+}
+
 // noteStorage updates storageUpTo for a new version of the group.
 func (g *groupState) noteStorage() {
 	requiresProof := g.def.Requires == config.RequiresQuorum || g.def.Requires == config.RequiresFencing

@@ -9,6 +9,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/internal/step"
+	"haven/cluster/placement"
 	"haven/cluster/protocol"
 	"haven/config"
 )
@@ -421,5 +422,12 @@ func (c *Coordinator) resetsForStop(g *state.Group, node string, p *peer, f *api
 	if !shouldRun || s.Node(node).Maintenance || c.requiredProof(g) == config.RequiresFencing {
 		return false
 	}
-	return s.WhyNotFenced(g, node) == "" && c.KeepsQuorumWithout(node)
+	return s.WhyNotFenced(g, node) == "" && c.KeepsQuorumWithout(node) && !c.resetIsFutile(g, node)
+}
+
+// resetIsFutile reports whether no node could run a group after the reset of the given node: no other node can take the
+// group, and the node itself lacks a program or a device. After any other fault, the reboot may bring the group back.
+func (c *Coordinator) resetIsFutile(g *state.Group, node string) bool {
+	p := c.placer.place(g)
+	return cmp.Or(p.Node, p.Wait) == "" && p.On(node).Code == placement.ReasonMissingDependency
 }
