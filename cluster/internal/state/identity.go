@@ -108,6 +108,7 @@ func (c *comparison) origins() map[string][]string {
 	for _, m := range c.after {
 		if m.counterpart != nil {
 			add(m, m.counterpart.group)
+			continue // a known resource takes nothing over from another group that has used the same device
 		}
 		for _, claim := range claimsOf(m.Resource) {
 			for _, origin := range droppedBy[claim] {
