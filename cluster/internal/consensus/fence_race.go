@@ -224,7 +224,7 @@ func (fr *fenceRace) handleSilentPeer(peer string, since clock.Instant) {
 		if attempt.Running {
 			return
 		}
-		if attempt.Succeeded && !fr.bootedSince(peer) {
+		if attempt.Succeeded && !fr.bootedSince(peer, attempt.TargetBoot) {
 			fr.forkAfterFencing(peer, since, attempt.Reason)
 			return
 		}
@@ -343,7 +343,7 @@ func (fr *fenceRace) handleResult(ev protocol.FenceResult) {
 			peer, ev.Reason, peer, peer)
 		return
 	}
-	if fr.bootedSince(peer) {
+	if fr.bootedSince(peer, fr.intent.TargetBoot) {
 		fr.end()
 		return
 	}
@@ -353,10 +353,9 @@ func (fr *fenceRace) handleResult(ev protocol.FenceResult) {
 	fr.forkAfterFencing(peer, m.Now.Add(-m.LongestDeadtime()), ev.Reason)
 }
 
-// bootedSince reports whether the peer has been heard in another boot than the one that was
+// bootedSince reports whether the peer has been heard in another boot than target, the one that was
 // to be fenced. If so, the peer is not off.
-func (fr *fenceRace) bootedSince(peer string) bool {
-	target := fr.intent.TargetBoot
+func (fr *fenceRace) bootedSince(peer, target string) bool {
 	heard := fr.member.lastMessage[peer].boot
 	return target != "" && heard != "" && heard != target
 }

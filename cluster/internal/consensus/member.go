@@ -169,9 +169,10 @@ type Observer interface {
 
 // FenceAttempt is the progress of a fencing operation that the log has assigned to this node.
 type FenceAttempt struct {
-	Running   bool   // the fence agent has been called and has not returned
-	Succeeded bool   // the target is off
-	Reason    string // as the fence agent has reported it
+	TargetBoot string // the only boot for which the result counts
+	Running    bool   // the fence agent has been called and has not returned
+	Succeeded  bool   // the target is off
+	Reason     string // as the fence agent has reported it
 }
 
 // KnownState returns the state of this node's log or, between two logs, of the former one. It is nil if

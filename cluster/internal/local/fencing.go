@@ -25,6 +25,7 @@ type fencer struct {
 // keeps the result until the result is in the log.
 type fenceAttempt struct {
 	index       uint64        // the index of the log entry that assigns the attempt to this node
+	targetBoot  string        // the boot that the entry wants fenced
 	requestedAt clock.Instant // when this node began to ask for permission
 	op          uint64        // ID of the running Fence effect, or 0
 	done        bool
@@ -69,7 +70,7 @@ func (x *fencer) run() {
 
 		attempt := x.attempts[target]
 		if attempt == nil {
-			attempt = &fenceAttempt{index: ns.Fencing.Index, requestedAt: ln.Now}
+			attempt = &fenceAttempt{index: ns.Fencing.Index, targetBoot: ns.Fencing.Boot, requestedAt: ln.Now}
 			x.attempts[target] = attempt
 			ln.consensus.ContactNow(true)
 		}
@@ -272,8 +273,9 @@ func (ln *Node) FenceAttempt(target string) *consensus.FenceAttempt {
 		return nil
 	}
 	return &consensus.FenceAttempt{
-		Running:   attempt.op != 0,
-		Succeeded: attempt.done && attempt.result.Off,
-		Reason:    attempt.result.Reason,
+		TargetBoot: attempt.targetBoot,
+		Running:    attempt.op != 0,
+		Succeeded:  attempt.done && attempt.result.Off,
+		Reason:     attempt.result.Reason,
 	}
 }
