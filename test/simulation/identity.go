@@ -213,6 +213,7 @@ func (r *rules) setInForce(version int, digest string, c *config.Cluster) {
 		return
 	}
 	r.regroupFreezes(&r.inForce.config, c)
+	r.trackRemovals(&r.inForce.config, c)
 	for _, def := range c.Groups {
 		if db := r.w.databaseIn(&def); db != nil {
 			db.group = def.Name

@@ -98,6 +98,7 @@ type rules struct {
 	released         []releasedResource
 	frozen           []*freeze               // maintenance requests in force
 	changeOps        map[string][]*operation // by group: its starts and stops during the command change
+	removals         []removal
 	inForce          newestConfiguration
 	edit             *editAudit // the newest; nil: the groups have never been edited
 	hadPrerequisites bool       // some group has had prerequisites
@@ -127,6 +128,7 @@ type groupState struct {
 	version         int           // how often the definition changed
 	storageUpTo     int           // all versions up to this one have storage, and require nothing
 	redefinedAt     time.Duration // when it last changed, in the file or on a node
+	takesOverFrom   time.Duration // when a resource that the group has gained was removed from its previous group
 	regroupedAt     time.Duration // when it last exchanged resources with another group
 	removedAt       time.Duration // when the operator last took it out of the file
 
