@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"haven/cluster/api"
+	"haven/cluster/protocol"
 )
 
 // clone copies a node's machine with its disk. The copy is called NODE-twin in scripts, and is off.
@@ -81,6 +82,15 @@ func (w *World) machines() []*node {
 		}
 	}
 	return all
+}
+
+// noteFormerBoot records a message that arrives although a later boot of its sender has been up for two keepalives. The
+// receiver cannot tell such a delay from a clone, and may block the sender's groups until a cleanup.
+func (w *World) noteFormerBoot(m *protocol.Message) {
+	sender := w.byName[m.From]
+	if sender != nil && sender.upFor(2*w.timing.Keepalive) && m.Boot != sender.bootID() {
+		sender.seemedCloned = true
+	}
 }
 
 // mayBeReplaced reports whether an operator has given the machine's name to another one.

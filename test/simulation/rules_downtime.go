@@ -117,7 +117,7 @@ func (r *rules) keepsDown(def *config.Group, reason api.Reason) bool {
 	case placement.ReasonHalted:
 		return len(g.failedAt) > 0
 	case placement.ReasonFencing, placement.ReasonBlocked:
-		return len(g.failedAt) > 0 || r.mayHoldUp(w.byName[reason.Node], def)
+		return r.mayBeBlockedOn(w.byName[reason.Node], def)
 	case placement.ReasonWaitingStop, placement.ReasonWaitingFencing:
 		return r.mayHoldUp(w.byName[reason.Node], def)
 	case placement.ReasonBootedAlone:
@@ -133,6 +133,14 @@ func (r *rules) keepsDown(def *config.Group, reason api.Reason) bool {
 		return slices.ContainsFunc(inForce.Groups, func(other config.Group) bool { return slices.Contains(other.After, def.Name) })
 	}
 	return r.awaitsOfflineNode(reason)
+}
+
+// mayBeBlockedOn reports whether the simulated world has a cause for a block of the group on a node. n may be nil.
+func (r *rules) mayBeBlockedOn(n *node, def *config.Group) bool {
+	if n != nil && n.seemedCloned {
+		return true
+	}
+	return len(r.group(def.Name).failedAt) > 0 || r.mayHoldUp(n, def)
 }
 
 // mayHoldUp reports whether a node may be unable to say that the group has stopped there. n may be nil.
