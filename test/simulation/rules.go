@@ -283,6 +283,7 @@ func (r *rules) updateRequires(o *operation) {
 func (r *rules) recordDisturbance() {
 	r.disturbedAt = r.w.now
 	r.watchContact()
+	r.w.after(0, r.watchContact) // most callers inject the fault next, and deadtime may end before the periodic sample
 }
 
 // faultFreeFor reports whether nothing has been wrong with the network, disks and the
