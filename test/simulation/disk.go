@@ -284,8 +284,15 @@ func (n *node) restore() error {
 	return nil
 }
 
+// storedTerm returns raft's current term in a store.
+func storedTerm(st *protocol.Stored) uint64 {
+	var hard raftpb.HardState
+	_ = proto.Unmarshal(st.HardState, &hard) // the core has written it
+	return hard.GetTerm()
+}
+
 // knownToOthers reports whether the node can and will recover its whole log from its peers: no voter has lost its
-// vote, and the log is on a majority without this node, or on the peer in a two-node cluster.
+// vote, and the log and the term are on a majority without this node, or on the peer in a two-node cluster.
 func (n *node) knownToOthers() bool {
 	if n.disk.alone {
 		return false
@@ -302,6 +309,9 @@ func (n *node) knownToOthers() bool {
 	for _, peer := range voters {
 		if peer == n || peer.lineage() != n.lineage() || olderLog(&peer.disk.stored, &n.disk.stored) {
 			continue
+		}
+		if storedTerm(&peer.disk.stored) < storedTerm(&n.disk.stored) {
+			continue // the peer knows nothing of the newest vote, which the node could then give a second time
 		}
 		have++
 		if peer.daemon == nil && peer.leaveRequestedAt >= peer.startedAt {
