@@ -221,6 +221,9 @@ func (r *rules) setInForce(version int, digest string, c *config.Cluster) {
 		if exchangesResources(def.Name, &r.inForce.config, c) {
 			g := r.group(def.Name)
 			g.regroupedAt = r.w.now
+			for _, origin := range originsOf(&def, &r.inForce.config, c) {
+				g.inheritsFailure = g.inheritsFailure || r.group(origin).mayBeHalted()
+			}
 			g.setRequires(def.Requires) // it is a new group, whose resources run on without a start
 		}
 	}

@@ -129,6 +129,7 @@ type groupState struct {
 	storageUpTo     int           // all versions up to this one have storage, and require nothing
 	redefinedAt     time.Duration // when it last changed, in the file or on a node
 	takesOverFrom   time.Duration // when a resource that the group has gained was removed from its previous group
+	inheritsFailure bool          // it has taken resources from a group that had failed, and may be halted for that
 	regroupedAt     time.Duration // when it last exchanged resources with another group
 	removedAt       time.Duration // when the operator last took it out of the file
 

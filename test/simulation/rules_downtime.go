@@ -115,7 +115,7 @@ func (r *rules) keepsDown(def *config.Group, reason api.Reason) bool {
 	case placement.ReasonFrozen:
 		return r.recentMaintenance()
 	case placement.ReasonHalted:
-		return len(g.failedAt) > 0
+		return g.mayBeHalted()
 	case placement.ReasonFencing, placement.ReasonBlocked:
 		return r.mayBeBlockedOn(w.byName[reason.Node], def)
 	case placement.ReasonWaitingStop, placement.ReasonWaitingFencing:
@@ -134,6 +134,9 @@ func (r *rules) keepsDown(def *config.Group, reason api.Reason) bool {
 	}
 	return r.awaitsOfflineNode(reason)
 }
+
+// mayBeHalted reports whether the group has ever failed, under this name or before a regrouping.
+func (g *groupState) mayBeHalted() bool { return len(g.failedAt) > 0 || g.inheritsFailure }
 
 // mayBeBlockedOn reports whether the simulated world has a cause for a block of the group on a node. n may be nil.
 func (r *rules) mayBeBlockedOn(n *node, def *config.Group) bool {
