@@ -8,6 +8,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
+	"haven/config"
 	"haven/internal/clock"
 )
 
@@ -349,16 +350,34 @@ func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 	return g.Index, true
 }
 
-// awaitedByOwner returns the nodes on which an Unproven group must be known to have stopped before its owner starts a resource.
+// awaitedByOwner returns the nodes on which a group must be known to have stopped before its owner starts a resource.
 func (c *Coordinator) awaitedByOwner(g *state.Group) []string {
 	if !g.Unproven {
-		return nil
+		return c.survivingOwners(g)
 	}
 	isTolerated := func(node string) bool {
 		blocks := slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == node })
 		return blocks && state.OwnerMayStart(g)
 	}
 	return slices.DeleteFunc(c.awaitedStops(g, g.Owner, c.requiredProof(g)), isTolerated)
+}
+
+// survivingOwners returns the former owners that report a group as active, although the grant has relied on its end. That
+// happens when a paused virtual machine resumes, whose clocks and watchdog have stood still.
+func (c *Coordinator) survivingOwners(g *state.Group) (nodes []string) {
+	if c.requiredProof(g) == config.RequiresNothing {
+		return nil
+	}
+	active := []api.GroupState{api.GroupStarting, api.GroupRunning, api.GroupStopping}
+	for _, node := range g.MayRunOnNodes {
+		if node == g.Owner || node == g.UnfencedOwner || c.presenceOf(node) != Present {
+			continue
+		}
+		if slices.Contains(active, c.peers.report(node, g.Spec.Name).State) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
 }
 
 // echoLocally is the echo for the coordinator's own node. The local lease and the permissions to start count from the
