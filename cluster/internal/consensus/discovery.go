@@ -23,6 +23,9 @@ type LastHello struct {
 	at      clock.Instant
 }
 
+// ReceivedBefore reports whether the Hello arrived before t.
+func (h LastHello) ReceivedBefore(t clock.Instant) bool { return t.After(h.at) }
+
 // RecentHello returns a node's newest Hello, and whether it came within deadtime.
 func (m *Member) RecentHello(node string) (LastHello, bool) {
 	last, ok := m.discovery.hellos[node]

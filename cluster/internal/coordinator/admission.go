@@ -285,6 +285,9 @@ func (ad *admission) assignRaftID(node string) {
 	if ns.Retired != nil {
 		return // the node is being removed
 	}
+	if ad.mayBeStoringFirstState(&ns, hello) {
+		return
+	}
 	// An assigned id is usable only while no entry has been acknowledged under that id.
 	w := ad.welcomed[node]
 	assigned := ns.RaftID != 0 && w.id == ns.RaftID && w.runID == hello.RunID
@@ -301,6 +304,13 @@ func (ad *admission) assignRaftID(node string) {
 		ad.welcomed[node] = welcome{id: s.NextID, runID: hello.RunID}
 		ad.proposeVoters(consensus.ToLearner, s.NextID, node)
 	}
+}
+
+// mayBeStoringFirstState reports whether a founder may have accepted the cluster's first state since it reported an
+// empty store. A founder sends no Hello during that write, whereas one that has missed the first state repeats its Hello.
+func (ad *admission) mayBeStoringFirstState(ns *state.Node, hello consensus.LastHello) bool {
+	c := ad.coordinator
+	return c.log.State.IsVoter(ns.RaftID) && !ns.EverJoined && hello.ReceivedBefore(c.lead.ElectedAt)
 }
 
 // sendWelcome sends a node its new raft id, at most twice per keepalive.

@@ -168,7 +168,17 @@ func welcomed(id uint64, runID string) change {
 
 func TestAssignRaftID(t *testing.T) {
 	rule := proposalsOf(func(f *fixture) { f.admission.assignRaftID("n3") })
+	neverJoined := func(f *fixture) { f.state.Nodes["n3"].EverJoined = false }
+	joinedOnce := func(f *fixture) { f.state.Nodes["n3"].EverJoined = true }
+	electedSince := func(f *fixture) {
+		f.Now = f.Now.Add(time.Millisecond)
+		f.lead.ElectedAt = f.Now
+	}
 	verify(t, given(saysHello("n3", "")), rule, []example[string]{
+		{"a founder that may be storing the first state keeps its vote", "", given(neverJoined, electedSince)},
+		{"a founder that has missed the first state loses its vote", "ToRemoved", given(neverJoined)},
+		{"a voter that has lost its store need not repeat its Hello", "ToRemoved", given(joinedOnce, electedSince)},
+		{"a new node need not repeat its Hello", "ToLearner", given(hasRaftID("n3", 0), neverJoined, electedSince)},
 		{"a node with an empty store gets a new id", "ToLearner", given(hasRaftID("n3", 0))},
 		{
 			"a node that is being removed gets no id", "",
