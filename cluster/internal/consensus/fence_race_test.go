@@ -115,6 +115,37 @@ func TestTurnMissedWithAFullDisk(t *testing.T) {
 	n.expectAfter(2*unit, fences)
 }
 
+func TestWaitAfterPause(t *testing.T) {
+	for _, tc := range []struct {
+		name                 string
+		heard, paused, waits bool
+	}{
+		{name: "a pause during the silence postpones the turn", heard: true, paused: true, waits: true},
+		{name: "a race that begins late for another reason is not postponed", heard: true},
+		{name: "a peer that was never heard has no known turn", paused: true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			n := startFencingPair(t, config.BootFence)
+			n.Log.State.Config.FenceDelay = testInitdead
+			if tc.heard {
+				n.Receive(n.hello("n2"))
+			}
+			n.pass(testInitdead)
+			if tc.paused {
+				n.fenceRace.discountPause()
+			}
+			n.expect("waits", n.fenceRace.waitAfterPause() > 0, tc.waits)
+		})
+	}
+}
+
+func TestFirstContactEndsTheAbsence(t *testing.T) {
+	n := startFencingPair(t, config.BootWait)
+	n.fenceRace.absence = absenceOngoing
+	n.Receive(n.hello("n2"))
+	n.expect("gives up the first turn", n.fenceRace.ownDelay("n2", n.Now.Add(-testDeadtime)) > 0, true)
+}
+
 func TestResultOfTheRace(t *testing.T) {
 	startFencing := func(t *testing.T) *testNode {
 		n := startFencingPair(t, config.BootWait)

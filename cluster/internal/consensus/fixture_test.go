@@ -227,7 +227,7 @@ func (n *testNode) becomeLeader() {
 
 // suspectDuplicate makes the node suspect that another machine has its name.
 func (n *testNode) suspectDuplicate() {
-	n.duplicates.extendConflict(&n.duplicates.misaddressed, testDeadtime)
+	n.duplicates.extendConflict(&n.duplicates.misaddressed, "other-boot", testDeadtime)
 }
 
 // confirmFenced returns the reply of ConfirmFenced, or nil if there is none.

@@ -163,3 +163,16 @@ func TestLineageDoesNotOverruleItself(t *testing.T) {
 	n.Receive(msg)
 	n.expect("gives up its log", n.leftLineage(), false)
 }
+
+func TestCoordinatorHeardAfter(t *testing.T) {
+	n := startNode(t, "n1", clusterOf("n1", "n2", "n3"))
+	began := n.Now
+	n.pass(time.Second)
+	n.Receive(n.hello("n2"))
+	n.expect("a node that does not lead counts", n.recovery.coordinatorHeardAfter(began) != "", false)
+	msg := n.hello("n2")
+	msg.Hello.Lead = true
+	n.Receive(msg)
+	n.expect("a coordinator counts", n.recovery.coordinatorHeardAfter(began) == "n2", true)
+	n.expect("an earlier Hello counts", n.recovery.coordinatorHeardAfter(n.Now) != "", false)
+}

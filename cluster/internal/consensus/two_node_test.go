@@ -134,3 +134,25 @@ func TestBootAloneInTheFile(t *testing.T) {
 		})
 	}
 }
+
+func TestPeerReturnsWhileAForkIsStored(t *testing.T) {
+	for _, tc := range []struct {
+		name                string
+		off, alone, revoked bool
+	}{
+		{name: "a sole voter no longer counts as off", off: true, alone: true, revoked: true},
+		{name: "a peer that needs this node's vote has started nothing", off: true},
+		{name: "a takeover has not relied on the peer being off", alone: true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			n := startNode(t, "n1", clusterOf("n1", "n2"))
+			n.expect("forks", n.fork("n2", n.Now, "", tc.off), true)
+			n.pass(testDeadtime)
+			msg := n.foreignHello("n2")
+			msg.Hello.Alone = tc.alone
+			n.Receive(msg)
+			n.flush()
+			n.expect("has replaced the fork", len(n.Log.State.Ancestors) == 2, tc.revoked)
+		})
+	}
+}

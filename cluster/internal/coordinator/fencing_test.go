@@ -114,14 +114,15 @@ func TestFencingInAPair(t *testing.T) {
 	})
 }
 
+func fencingSucceeded(f *fixture) {
+	f.peers["n3"].Fencings = []protocol.FenceReport{{Index: f.fenceJob().Index, Off: true}}
+}
+
 func TestRunningFenceAttempt(t *testing.T) {
-	succeeded := func(f *fixture) {
-		f.peers["n3"].Fencings = []protocol.FenceReport{{Index: f.fenceJob().Index, Off: true}}
-	}
 	verify(t, given(hasFenceDevice("ipmi"), beingFenced("n2")), proposalsOf(decideFencing), []example[string]{
 		{"the result is awaited", "", given(silent("n2"))},
 		{"an answer of the target cancels the attempt", "CancelFence", nil},
-		{"a result counts even if the target has just answered", "FenceResult", given(succeeded)},
+		{"a result counts even if the target has just answered", "FenceResult", given(fencingSucceeded)},
 		{"a silent executor is replaced", "Fence", given(silent("n2", "n3"))},
 		{"an executor that lags behind the log is replaced", "Fence", given(silent("n2"), executorLags)},
 		{"a restarted executor is replaced", "Fence", given(silent("n2"), executorRestarted)},
@@ -132,6 +133,18 @@ func TestRunningFenceAttempt(t *testing.T) {
 		{"a target that has shut down needs no further attempt", "CancelFence", given(silent("n2"), hasLeft("n2"), executorRestarted)},
 		{"a lost executor is replaced in maintenance, where only the permission is withheld", "Fence",
 			given(silent("n2"), executorRestarted, targetInMaintenance)},
+	})
+}
+
+func TestFencingForAHungDisk(t *testing.T) {
+	causedByWeb := func(f *fixture) { f.fenceJob().Group = "web" }
+	diskAnswers := reporting("n2", func(r *protocol.GroupReport) { r.Disk.Phase = protocol.DiskAnswers })
+	common := given(hasFenceDevice("ipmi"), beingFenced("n2"), evenIfOnline, causedByWeb)
+	verify(t, common, proposalsOf(decideFencing), []example[string]{
+		{"the attempt continues until the disk is known to answer", "", nil},
+		{"a disk that answers cancels the attempt", "CancelFence", given(diskAnswers)},
+		{"a failed stop remains a reason", "", given(diskAnswers, failedToStop("n2"))},
+		{"a result counts even if the disk has just answered", "FenceResult", given(diskAnswers, fencingSucceeded)},
 	})
 }
 

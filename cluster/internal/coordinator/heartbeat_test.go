@@ -86,6 +86,10 @@ func TestConfirmStart(t *testing.T) {
 		failedToStop("n3")(f)
 		reports("n3", api.GroupStopping)(f)
 	}
+	formerOwnerRuns := func(f *fixture) {
+		f.web.MayRunOnNodes = append(f.web.MayRunOnNodes, "n3")
+		reports("n3", api.GroupRunning)(f)
+	}
 	isConfirmed := func(f *fixture) bool {
 		_, ok := f.lease.confirm(protocol.Permission{Start: "web"})
 		return ok
@@ -96,5 +100,7 @@ func TestConfirmStart(t *testing.T) {
 		{"a group in maintenance must not start", false, given(frozen)},
 		{"a group that may run twice starts despite a failed stop elsewhere", true, given(unproven)},
 		{"any other group waits for that stop", false, given(unproven, requires(config.RequiresQuorum))},
+		{"a group that may run twice does not wait for a former owner", true, given(formerOwnerRuns)},
+		{"any other group waits while a former owner runs it", false, given(formerOwnerRuns, requires(config.RequiresQuorum))},
 	})
 }
