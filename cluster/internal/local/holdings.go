@@ -55,6 +55,16 @@ func (lg *localGroup) ranAsOwner() bool { return lg.ownerHistory == thisDaemonRa
 // get this node fenced.
 func (lg *localGroup) neverRan() bool { return lg.ownerHistory == neverRanAsOwner }
 
+// hasOnlyLeftovers reports whether a group that has never run here has a resource that is active without its predecessors,
+// or that cannot be stopped. Owning such a group is not running it, so a failed stop must not get this node fenced.
+func (lg *localGroup) hasOnlyLeftovers() bool {
+	first := slices.IndexFunc(lg.resources, (*localResource).needsStart)
+	if !lg.neverRan() || first < 0 {
+		return false
+	}
+	return slices.ContainsFunc(lg.resources[first:], func(lr *localResource) bool { return lr.phase != resourceStopped })
+}
+
 // recordHolding updates the group's phase from the states of its resources. The driver then records whether the group
 // may run on this node, and under which definition.
 func (ln *Node) recordHolding(lg *localGroup) {

@@ -45,3 +45,23 @@ func TestHoldingIsRecordedOnceForEachChange(t *testing.T) {
 		t.Error("the stopped group is recorded as held")
 	}
 }
+
+func TestHasOnlyLeftovers(t *testing.T) {
+	for _, c := range []struct {
+		name          string
+		history       ownerHistory
+		first, second resourcePhase
+		want          bool
+	}{
+		{"a resource runs without its predecessor", neverRanAsOwner, resourceStopped, resourceRunning, true},
+		{"a resource cannot be stopped", neverRanAsOwner, resourceRunning, resourceStopFailed, true},
+		{"the start can continue", neverRanAsOwner, resourceRunning, resourceStopped, false},
+		{"the whole group runs", neverRanAsOwner, resourceRunning, resourceRunning, false},
+		{"an earlier daemon may have started the resource", earlierDaemonMayHaveRun, resourceStopped, resourceRunning, false},
+	} {
+		lg := localGroup{ownerHistory: c.history, resources: []*localResource{{phase: c.first}, {phase: c.second}}}
+		if got := lg.hasOnlyLeftovers(); got != c.want {
+			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
+		}
+	}
+}

@@ -286,7 +286,7 @@ func (ln *Node) stop(lg *localGroup, members []int) {
 // advanceAsOwner advances a group that this node may keep: the trimmed resources stop, and the other resources start in
 // order.
 func (ln *Node) advanceAsOwner(lg *localGroup) {
-	if ln.hasJoined() {
+	if ln.hasJoined() && !lg.hasOnlyLeftovers() {
 		lg.ownerHistory = thisDaemonRanAsOwner
 	}
 	trimmedStopped := ln.stopWhere(lg, 0, func(lr *localResource) bool {
@@ -388,6 +388,7 @@ func (ln *Node) start(lg *localGroup, members []int) {
 	}
 	permitted := ln.acquireStartPermit(lg)
 	if permitted {
+		lg.ownerHistory = thisDaemonRanAsOwner
 		ln.run(lg, api.Start, members)
 	}
 }
