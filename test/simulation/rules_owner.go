@@ -129,10 +129,10 @@ func (r *rules) beginOverlap(g *groupState, on []*node) {
 		for _, n := range on {
 			if n.resumedAt == r.w.now && n.watchdog.open {
 				resetDelay = n.watchdog.timeout
-			} else if dog := &n.watchdog; dog.open && r.w.recent(dog.resumedAt, r.survivalAfterPause(n)) {
-				// The other node starts just after the pause, and not during it.
+			} else if dog := &n.watchdog; dog.open && r.w.recent(dog.resumedAt, dog.timeout) {
+				// The other node starts just after the pause, and not during it. The deadline is the same.
 				resumed = true
-				resetDelay = dog.resumedAt + r.survivalAfterPause(n) - r.w.now
+				resetDelay = dog.resumedAt + dog.timeout - r.w.now
 			}
 		}
 		endsByItself := g.def.AddressesOnly() || resetDelay != 0
@@ -155,15 +155,6 @@ func (r *rules) beginOverlap(g *groupState, on []*node) {
 	}
 	r.w.tally.count("I1", "a limited overlap under requires = nothing", 1)
 	r.w.after(r.overlapLimit(g), func() { r.checkOverlapDeadline(g, turn) })
-}
-
-// survivalAfterPause returns how long a machine whose watchdog has stood still can run unnoticed after it resumes. Unless
-// a coordinator hears the machine, its lease may first have to expire, by clocks that have stood still too.
-func (r *rules) survivalAfterPause(n *node) time.Duration {
-	if n.responsive() && n.isInContact() {
-		return n.watchdog.timeout
-	}
-	return r.graceWithDrift() + n.lastConfig().Watchdog.EffectiveStopTime() + n.watchdog.timeout
 }
 
 // measure updates the group's downtime, and how long clients have written to each node.
