@@ -131,22 +131,24 @@ func (f *fencer) decideFencing(node string) {
 			return // the pending entry may fence another node for the same cause
 		}
 		job = &state.FenceJob{Cause: reason, EvenIfOnline: evenIfOnline}
-	} else if !job.EvenIfOnline && !c.isSilent(node) && f.resultOf(job) == nil {
+	} else if reason := f.whyCancel(node, job); reason != "" && f.resultOf(job) == nil {
 		// The executor kills the fence agent. If the device still cuts the power, the cluster handles an ordinary power
 		// loss.
-		c.proposeOnce(&state.CancelFenceRecord{
-			Node: node, Prev: job.Index,
-			Reason: node + " is reachable again: fencing canceled",
-		})
-		return
-	} else if f.diskHasRecovered(node, job) && f.resultOf(job) == nil {
-		c.proposeOnce(&state.CancelFenceRecord{
-			Node: node, Prev: job.Index,
-			Reason: node + " no longer needs to be fenced: fencing canceled",
-		})
+		c.proposeOnce(&state.CancelFenceRecord{Node: node, Prev: job.Index, Reason: reason + ": fencing canceled"})
 		return
 	}
 	f.nextAttempt(node, ns, job)
+}
+
+// whyCancel returns why the fencing of a node should end even during an attempt, or "".
+func (f *fencer) whyCancel(node string, job *state.FenceJob) string {
+	switch {
+	case !job.EvenIfOnline && !f.coordinator.isSilent(node):
+		return node + " is reachable again"
+	case f.diskHasRecovered(node, job):
+		return node + " no longer needs to be fenced"
+	}
+	return ""
 }
 
 // diskHasRecovered reports whether the disk of the group that has caused a fencing answers on the node, and no other

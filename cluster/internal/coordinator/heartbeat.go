@@ -362,8 +362,8 @@ func (c *Coordinator) awaitedByOwner(g *state.Group) []string {
 	return slices.DeleteFunc(c.awaitedStops(g, g.Owner, c.requiredProof(g)), isTolerated)
 }
 
-// survivingOwners returns the former owners that report a group as active, although the grant has relied on its end. That
-// happens when a paused virtual machine resumes, whose clocks and watchdog have stood still.
+// survivingOwners returns the former owners that still run a group, although the failover has assumed that they had
+// stopped. That happens when a virtual machine resumes from a pause in which its clocks and its watchdog stood still.
 func (c *Coordinator) survivingOwners(g *state.Group) (nodes []string) {
 	if c.requiredProof(g) == config.RequiresNothing {
 		return nil

@@ -36,7 +36,7 @@ func (s *State) ConfirmPeerOff(peer string) {
 	}
 }
 
-// RevokePeerOff undoes ConfirmPeerOff in the first state of a fork. Another Fork must follow.
+// RevokePeerOff makes the peer count as running again in the first state of a fork. Another Fork must follow.
 func (s *State) RevokePeerOff(peer string) {
 	ns := s.ensureNode(peer)
 	ns.FencedBoot = ""
