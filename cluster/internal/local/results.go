@@ -217,7 +217,7 @@ func (ln *Node) startEnded(b *batch, lr *localResource, ev protocol.Result) {
 			return // a canceled start is not reported as a failure
 		}
 		if early { // the storage may refuse to start while the previous owner still has access
-			lg.retryAt = ln.Now.Add(ln.consensus.Keepalive())
+			lg.retryAt = b.began.Add(earlyStartInterval)
 			return
 		}
 		ln.NoteFailure(api.NoticeStartFailed, lg.name, lr.def.Name, "%s/%s: start failed: %s", ev.Reason, ev.Output)

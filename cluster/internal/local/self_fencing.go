@@ -2,6 +2,7 @@ package local
 
 import (
 	"slices"
+	"time"
 
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
@@ -54,15 +55,19 @@ func awaitsPreviousOwner(g *state.Group, lr *localResource) bool {
 // predecessor describes the previous owner that the newest grant has replaced without fencing. That node may hold the
 // storage until a watchdog resets the node.
 type predecessor struct {
-	resetBy clock.Instant // zero if no such node exists, or if that node may still have the addresses
+	resetBy clock.Instant // zero if no such node may still run the group, or if that node may still have the addresses
 }
+
+// earlyStartInterval is the shortest time from one start to the next while the previous owner may hold the storage. An
+// agent waits for that node by itself, so only a start that is refused at once, as on a failed disk, is delayed.
+const earlyStartInterval = 2 * time.Second
 
 // updatePredecessor computes the time by which the watchdog of an unfenced previous owner must have reset that node.
 func (ln *Node) updatePredecessor(lg *localGroup) {
 	p := &lg.predecessor
 	g := ln.loggedGroup(lg)
 	switch {
-	case g == nil || g.UnfencedOwner == "" || g.AddressesHeld():
+	case g == nil || !g.MayRunOn(g.UnfencedOwner) || g.AddressesHeld():
 		p.resetBy = clock.Instant{}
 	case p.resetBy.IsZero(): // by now the previous owner has lost its lease, or knows of the grant
 		p.resetBy = ln.Now.Add(ln.watchdog.stopTime() + ln.consensus.Log.State.Node(g.UnfencedOwner).Watchdog)
