@@ -75,6 +75,7 @@ func (w *World) confirmEmptyMajority() {
 	if 2*(len(empty)+len(late)) < len(voters) || !slices.ContainsFunc(empty, storeLost) {
 		return
 	}
+	w.emptyLoneWitnesses()
 	for _, at := range w.nodes {
 		if w.violation != nil || !at.responsive() || at.witness || w.quorateStatus() != nil {
 			continue
@@ -89,4 +90,19 @@ func (w *World) confirmEmptyMajority() {
 		}
 		_ = w.awaitSettled(w.settleTimeout())
 	}
+}
+
+// emptyLoneWitnesses follows the advice of the status if only witnesses have a store: the operator empties those too.
+func (w *World) emptyLoneWitnesses() {
+	if slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.witness && n.lineage() != "" }) {
+		return
+	}
+	for _, n := range w.voters() {
+		if n.lineage() != "" && n.responsive() {
+			_ = n.kill()
+			_ = n.replace()
+			_ = n.startDaemon()
+		}
+	}
+	_ = w.awaitSettled(w.settleTimeout())
 }

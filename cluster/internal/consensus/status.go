@@ -41,12 +41,46 @@ func (m *Member) ObstacleToQuorum() (reason string, unheard []string) {
 		}
 		return reason, unheard
 	}
+	if reason := m.obstacleToFormation(); reason != "" {
+		return reason, nil
+	}
 	if m.Log.HasState() && m.election.missesDecisions() && m.SurelyElapsed(m.Started, m.Initdead()) {
 		return fmt.Sprintf("an election is in progress, and %s is missing changes that another node has; "+
 			"if this persists and %[1]s was restored from a backup or snapshot: stop havend there, "+
 			"delete its /var/lib/haven, and start it again", m.Self), nil
 	}
 	return "an election is in progress", nil
+}
+
+// obstacleToFormation explains why a node with an empty store can neither form a cluster nor join one, although it
+// hears all voters. It returns "" if there is a cluster to join, or nothing prevents a new one.
+func (m *Member) obstacleToFormation() string {
+	if m.identity.Lineage != "" {
+		return ""
+	}
+	var nodes, witnesses []string
+	for _, voter := range m.Config().Voters() {
+		last, recent := m.RecentHello(voter)
+		switch {
+		case !recent || last.Lineage == "":
+		case last.Hello.Lead:
+			return ""
+		case m.IsWitness(voter):
+			witnesses = append(witnesses, voter)
+		default:
+			nodes = append(nodes, voter)
+		}
+	}
+
+	switch {
+	case len(nodes) > 0:
+		return fmt.Sprintf("%s has a cluster state, but no coordinator; if this persists, run `haven status` there", nodes[0])
+	case len(witnesses) > 0:
+		return fmt.Sprintf("only the witness %s has a cluster state, and no node can continue from that; if the state "+
+			"directories of all nodes are permanently lost: stop havend on %[1]s, delete its /var/lib/haven, and start it again",
+			witnesses[0])
+	}
+	return ""
 }
 
 // localObstacle returns what keeps this node itself from taking part, or "".
