@@ -31,7 +31,8 @@ type Transition struct {
 	// its own has the key of that problem.
 	Risks []problem.Problem `json:"risks,omitempty"`
 	// The resources that a new configuration stops on From, starts on To, and keeps running. Stops and
-	// starts are in the order in which they happen.
+	// starts are in the order in which they happen. A group that takes over resources on From may first have to stop its
+	// old resources on its previous owner; Text then names that node.
 	Stops  []string `json:"stops,omitempty"`
 	Starts []string `json:"starts,omitempty"`
 	Keeps  []string `json:"keeps,omitempty"`

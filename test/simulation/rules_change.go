@@ -31,14 +31,13 @@ func (c *command) change() error {
 	}
 	before := n.activeConfig()
 	foreign := w.foreignGroups()
-	owned := map[string]bool{}
+	owners := map[string]string{}
 	returns := map[string]bool{}
 	for _, g := range n.daemon.status().Groups {
 		returns[g.Name] = g.Home != ""
 	}
 	for _, g := range before.Groups {
-		owner, _ := n.ownerOf(g.Name)
-		owned[g.Name] = owner != ""
+		owners[g.Name], _ = n.ownerOf(g.Name)
 	}
 
 	dry := w.apply(n, true)
@@ -65,12 +64,12 @@ func (c *command) change() error {
 			continue // a dry run probes nothing, and says that a new group may be adopted
 		}
 		next, _ := w.file.Group(name)
-		if hasDatabase(&next) && !owned[name] {
+		if hasDatabase(&next) && owners[name] == "" {
 			continue // only its election can tell whether a server may be promoted
 		}
 		mayMove := w.mayMoveDuringChange(name, before, returns)
 		if w.applies("I18", exemptIf(mayMove || predicted[name].What == api.TransitionWait, "it may move or wait")) {
-			w.checkDryRun(name, predicted[name], touched[name])
+			w.checkDryRun(name, &old, owners[name], predicted[name], touched[name])
 			if !hasDatabase(&old) || !exchangesResources(name, before, &w.file) { // I50 knows when a primary is demoted
 				w.checkPrefixKept(old, next, predicted[name], touched[name])
 			}
@@ -131,11 +130,16 @@ func sameResource(a, b config.Resource) bool {
 	return a.Name == b.Name && sameDefinition(a, b)
 }
 
-// checkDryRun compares a group's operations with the dry run. Addresses may go in any order.
-func (w *World) checkDryRun(group string, t api.Transition, ops []*operation) {
+// checkDryRun compares a group's operations with the dry run. Addresses may go in any order. old and oldOwner describe
+// the group before the change: its own resources stop on that node, even if it takes over others that run on t.From.
+func (w *World) checkDryRun(group string, old *config.Group, oldOwner string, t api.Transition, ops []*operation) {
 	var want, got []string
 	for _, name := range t.Stops {
-		want = append(want, "stop "+name+" on "+t.From)
+		node := t.From
+		if slices.Contains(api.NamesOf(old.Resources), name) && oldOwner != "" {
+			node = oldOwner
+		}
+		want = append(want, "stop "+name+" on "+node)
 	}
 	for _, name := range t.Starts {
 		want = append(want, "start "+name+" on "+t.To)

@@ -1,6 +1,7 @@
 package prediction
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -84,8 +85,10 @@ func describeRegrouped(x api.Transition, scope state.Scope, old, g *state.Group)
 		return x
 	}
 	x.Stops = append(stops, x.Stops...)
-	x.From = old.Owner
+	x.From = cmp.Or(g.Owner, old.Owner)
 	switch {
+	case x.From != old.Owner: // the group takes over resources that run on another node
+		x.Text += fmt.Sprintf("; %s will first stop %s", old.Owner, phrase.And(stops))
 	case g.Owner != "":
 	case x.What == api.TransitionStart && x.To == x.From:
 		x.What = api.TransitionRestart
