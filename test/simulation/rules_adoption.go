@@ -78,7 +78,8 @@ func (r *rules) onNotice(at *node, notice api.Notice) {
 	case api.NoticeUnadopted:
 		for other, lineage := range g.adoption.found {
 			if other != n && lineage != "" {
-				other.markRefused(g.name, lineage)
+				def, _ := at.activeConfig().Group(g.name)
+				other.markRefused(&def, lineage)
 				g.adoption.found[other] = ""
 			}
 		}
@@ -89,10 +90,16 @@ func (r *rules) onNotice(at *node, notice api.Notice) {
 	}
 }
 
+// isLeftToOtherManager reports whether another manager has started the resource, and def has dropped the resource before
+// Haven decided on its adoption. Haven has never been in charge of such a resource, and must not stop it.
+func (r *resource) isLeftToOtherManager(def *config.Group) bool {
+	return r.foreign && r.refusedIn == "" && !hasDefinition(def, r.def)
+}
+
 // markRefused notes that a lineage will not adopt what another manager has started of a group on this node.
-func (n *node) markRefused(group, lineage string) {
+func (n *node) markRefused(def *config.Group, lineage string) {
 	for _, p := range n.resources {
-		if p.group == group && p.foreign {
+		if p.group == def.Name && p.foreign && hasDefinition(def, p.def) {
 			p.refusedIn = lineage
 		}
 	}

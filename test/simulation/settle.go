@@ -585,7 +585,7 @@ func (w *World) locate(status *api.Status, gs *api.GroupStatus, def config.Group
 	for _, n := range w.nodes {
 		running := 0
 		for _, r := range n.resources {
-			if r.group == gs.Name && r.present() && !r.givenUp {
+			if r.group == gs.Name && r.present() && !r.givenUp && !r.isLeftToOtherManager(&def) {
 				running++
 			}
 		}
