@@ -66,19 +66,18 @@ func (l *loss) startsAfter(g *state.Group, x api.Transition, prerequisite *state
 type outlook struct {
 	prediction
 	known map[*state.Group]api.Transition // the results so far
-	// stopped is the cluster at the moment when all groups that restart have stopped, or nil if no group restarts.
+	// stopped is the cluster at the moment when all groups that restart or move have stopped, or nil if there are none.
 	stopped *prediction
 }
 
-// newOutlook finds the groups that restart. Such a group is placed anew after its stop, and so may lose its node or take
-// the node of another group.
+// newOutlook finds the groups that restart or move. Such a group is placed anew after its stop, and so may lose its node
+// or take the node of another group.
 func (c prediction) newOutlook() outlook {
 	o := outlook{prediction: c, known: map[*state.Group]api.Transition{}}
 	var restarting []*state.Group
 	for _, g := range c.State.OrderedGroups() {
 		x := o.predictInOrder(g)
-		movesInRestart := x.What == api.TransitionMove && (g.Restart || g.LineChanged())
-		if !x.Deferred && (x.What == api.TransitionRestart || movesInRestart) {
+		if x.StopsAndStarts() && !x.Deferred {
 			restarting = append(restarting, g)
 		}
 	}
@@ -119,7 +118,7 @@ func runsAfter(g *state.Group, x api.Transition) bool {
 }
 
 // followRestarts adjusts x, the prediction for a group that would run, to the group's placement once the groups that
-// restart have stopped.
+// restart or move have stopped.
 func (o outlook) followRestarts(g *state.Group, x api.Transition) api.Transition {
 	name := g.Spec.Name
 	later := o.stopped.State.Groups[name]
