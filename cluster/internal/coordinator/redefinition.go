@@ -103,7 +103,7 @@ func (c *Coordinator) changesInPlace(g *state.Group) bool {
 
 // decideResourceChange takes the next step towards the new resource list of a group that stays on its owner.
 func (c *Coordinator) decideResourceChange(name string, g *state.Group, p placement.Decision) {
-	if !c.changesInPlace(g) || c.presenceOf(g.Owner) != Present {
+	if !c.changesInPlace(g) || c.presenceOf(g.Owner) != Present || c.whyChangeIsDeferred(g) != "" {
 		return
 	}
 	if c.placer.awaitsInspection(name, g.Owner) || c.awaitsInterruption(g) {
@@ -145,6 +145,22 @@ func (c *Coordinator) decideResourceChange(name string, g *state.Group, p placem
 		Group: name, Node: g.Owner, Prev: g.Index, Uncontested: uncontested,
 		Reason: reason,
 	})
+}
+
+// whyChangeIsDeferred returns why the owner may not start the resources that a new list adds, or "". The group then keeps
+// its old list, because placement would take a group that is only partly running from such an owner. A change that has
+// begun is not deferred, so that the resources which have stopped for it can start on another node.
+func (c *Coordinator) whyChangeIsDeferred(g *state.Group) string {
+	if g.Line == state.LineTrimming || len(g.Change().Starts) == 0 {
+		return ""
+	}
+	if c.peers.condition(g.Owner).Shortage {
+		return g.Owner + " is short of system resources"
+	}
+	if other := c.conflictingGroup(g.Spec.Name, g.Owner); other != "" {
+		return other + " must not share a node with it, and has not yet stopped on " + g.Owner
+	}
+	return ""
 }
 
 // awaitsInterruption reports whether a group's new resources would be stopped again at once, because a prerequisite is

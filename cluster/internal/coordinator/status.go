@@ -24,8 +24,11 @@ func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 	out.StuckDisks = c.stuckDisks(g)
 	out.Pinned = cmp.Or(out.Pinned, c.databases().WhyPinned(g))
 	if g.Redefined() {
-		out.Why = append(out.Why,
-			api.Reason{Code: placement.ReasonOldLine, Text: g.Owner + " has not received the new resource list yet"})
+		text := g.Owner + " has not received the new resource list yet"
+		if cause := c.whyChangeIsDeferred(g); cause != "" {
+			text += ": " + cause
+		}
+		out.Why = append(out.Why, api.Reason{Code: placement.ReasonOldLine, Text: text})
 	}
 	if c.log.State.PendingScope().Regroups(name) {
 		out.Why = append(out.Why,
