@@ -94,7 +94,7 @@ func (pl *placer) whyUnfit(g *state.Group, node string) api.Reason {
 		reason.Part = p.report[g.Spec.Name].MissingPart
 		return reason
 	}
-	notKnownStopped := !p.Probed || state == api.GroupRunning || state == api.GroupUnknown || state == ""
+	notKnownStopped := state == api.GroupRunning || state == api.GroupUnknown || state == ""
 	runs := node == g.Owner && notKnownStopped
 	if reason := pl.missingWatchdog(g, node); reason.Code != "" && !runs {
 		return reason
@@ -174,9 +174,14 @@ func (pl *placer) explainResets(g *state.Group, p placement.Decision) (reasons [
 	return reasons
 }
 
-// missingWatchdog returns a Reason if a present node lacks a watchdog that the group requires.
+// missingWatchdog returns a Reason if a present node lacks a watchdog that the group requires. An owner that may still be
+// arming its watchdog keeps the group, and holds back its starts by itself.
 func (pl *placer) missingWatchdog(g *state.Group, node string) api.Reason {
 	c := pl.coordinator
+	mayBeArming := !c.knowsConfig(node) || !c.peers[node].Probed // a node is not Probed while it arms its watchdog
+	if node == g.Owner && mayBeArming {
+		return api.Reason{}
+	}
 	cfg := c.consensus.Config()
 	required := cfg.Watchdog.Mode == config.WatchdogRequired && state.NeedsWatchdog(&g.Spec, node, cfg)
 	if required && c.peers[node].Watchdog == 0 {

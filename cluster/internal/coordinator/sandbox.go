@@ -55,8 +55,8 @@ func (c *Coordinator) copyWithout(node string) *Coordinator {
 	return &w
 }
 
-// WithState returns a sandbox in which the state is s, and the nodes have inspected all new or changed groups. missing
-// lists the problems that those inspections have found.
+// WithState returns a sandbox in which the state is s, and the nodes know its configuration and have inspected all new or
+// changed groups. missing lists the problems that those inspections have found.
 func (r Rules) WithState(s *state.State, missing problem.List) Sandbox {
 	c := r.c
 	w := c.copyWithout("")
@@ -68,6 +68,7 @@ func (r Rules) WithState(s *state.State, missing problem.List) Sandbox {
 	w.peers = peerSet{}
 	for node, p := range c.peers {
 		q := *p
+		q.appliedInMemory = max(p.appliedInMemory, s.ConfigIndex)
 		q.report = map[string]protocol.GroupReport{}
 		maps.Copy(q.report, p.report)
 		for name, g := range s.Groups {
