@@ -73,7 +73,7 @@ func (m *Manager) reportCopies(ctx context.Context, v View) {
 }
 
 // awaitCopyReport returns when the next report of the copies is due. That includes a change of the configuration,
-// because the core knows nothing about the copies of a renamed group until they are reported under its new name.
+// because the core knows nothing about the copies of new storage until they are reported.
 func (m *Manager) awaitCopyReport(ctx context.Context, v View, seen *config.Cluster, again <-chan time.Time) {
 	for {
 		changed := v.Changed()

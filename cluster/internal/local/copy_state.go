@@ -6,47 +6,77 @@ import (
 	"haven/cluster/protocol"
 )
 
+// copySample is the newest report on this node's copy of replicated storage.
+type copySample struct {
+	protocol.CopyState
+	number int64 // see GroupReport.Sampled
+}
+
+// copyOf returns the newest sample of a resource's storage, or a zero sample. Samples belong to the storage, because no
+// edit or regrouping changes the data.
+func (ln *Node) copyOf(lr *localResource) copySample {
+	if !state.ReportsCopies(lr.def) {
+		return copySample{}
+	}
+	return ln.copies[lr.def.StorageName()]
+}
+
+// forgetUnusedCopies drops the samples of storage that no group on this node has. Such storage is no longer sampled, so a
+// group that gets it later must not see the old state.
+func (ln *Node) forgetUnusedCopies() {
+	used := map[string]copySample{}
+	for _, lg := range ln.sortedGroups() {
+		for _, lr := range lg.resources {
+			if state.ReportsCopies(lr.def) {
+				used[lr.def.StorageName()] = ln.copyOf(lr)
+			}
+		}
+	}
+	ln.copies = used
+}
+
 // oldestSample returns GroupReport.Sampled: the number of the oldest sample among the group's replicated resources.
-func (lg *localGroup) oldestSample() (number int64) {
+func (ln *Node) oldestSample(lg *localGroup) (number int64) {
 	first := true
 	for _, lr := range lg.resources {
-		if state.ReportsCopies(lr.def) && (first || lr.sampled < number) {
-			number = lr.sampled
+		if sampled := ln.copyOf(lr).number; state.ReportsCopies(lr.def) && (first || sampled < number) {
+			number = sampled
 			first = false
 		}
 	}
 	return number
 }
 
-// handleCopyReport passes the state of this node's copy to each group that has the storage, including a group that
-// still runs the storage under an earlier configuration.
+// handleCopyReport records the state of this node's copy, and tells each group that has the storage, including a group
+// that still runs the storage under an earlier configuration.
 func (ln *Node) handleCopyReport(ev protocol.CopyReported) {
+	next := copySample{CopyState: ev.CopyState, number: max(ev.Sample, 1)}
 	for _, lg := range ln.sortedGroups() {
 		for _, lr := range lg.resources {
 			if state.ReportsCopies(lr.def) && lr.def.StorageName() == ev.Storage {
-				ln.updateCopyState(lg, lr, ev)
+				ln.noteCopySample(lg, lr, next)
 			}
 		}
 	}
+	ln.copies[ev.Storage] = next
 }
 
-// updateCopyState records and logs the state of this node's copy of a resource's data.
-func (ln *Node) updateCopyState(lg *localGroup, lr *localResource, ev protocol.CopyReported) {
+// noteCopySample logs what the next sample changes for a resource, and has the resource's group reported again.
+func (ln *Node) noteCopySample(lg *localGroup, lr *localResource, next copySample) {
 	ln.updateCopyStateAfter(lg, lr)
-	if number := max(ev.Sample, 1); number != lr.sampled {
-		lr.sampled = number
+	last := ln.copyOf(lr)
+	if next.number != last.number {
 		ln.RevisitGroup(lg.name)
 	}
-	if lr.copyState != ev.CopyState {
-		ln.logCopyChange(lg, lr, ev.CopyState)
-		lr.copyState = ev.CopyState
+	if next.CopyState != last.CopyState {
+		ln.logCopyChange(lg, lr, last.CopyState, next.CopyState)
 		ln.InvalidateGroup(lg.name)
 	}
 }
 
 // logCopyChange logs when the state of a copy begins or ceases to pin the group to this node, or to keep the group off
 // this node.
-func (ln *Node) logCopyChange(lg *localGroup, lr *localResource, next protocol.CopyState) {
+func (ln *Node) logCopyChange(lg *localGroup, lr *localResource, last, next protocol.CopyState) {
 	logChange := func(kind api.NoticeKind, before, now, begins, ends string) {
 		switch {
 		case before == "" && now != "":
@@ -60,9 +90,9 @@ func (ln *Node) logCopyChange(lg *localGroup, lr *localResource, next protocol.C
 			// No other node has caught up. The storage is merely being stopped, or is in an unknown state.
 			return
 		}
-		logChange(api.NoticePinned, lr.copyState.Sole, next.Sole, "must stay on this node", "can be moved again")
+		logChange(api.NoticePinned, last.Sole, next.Sole, "must stay on this node", "can be moved again")
 	} else {
-		logChange(api.NoticeUnfit, lr.copyState.Unfit, next.Unfit, "cannot start on this node", "can start on this node again")
+		logChange(api.NoticeUnfit, last.Unfit, next.Unfit, "cannot start on this node", "can start on this node again")
 	}
 }
 
@@ -81,13 +111,13 @@ func (ln *Node) updateCopyStateAfter(lg *localGroup, lr *localResource) {
 }
 
 // copyReport returns the resource's CopyReport. ok is false if the report could not change any record in the log.
-func (lr *localResource) copyReport() (r protocol.CopyReport, ok bool) {
+func (lr *localResource) copyReport(copyState protocol.CopyState) (r protocol.CopyReport, ok bool) {
 	r = protocol.CopyReport{
-		Sole:       lr.copyState.Sole != "" && lr.phase == resourceRunning,
-		ServesPeer: lr.copyState.ServesPeer,
+		Sole:       copyState.Sole != "" && lr.phase == resourceRunning,
+		ServesPeer: copyState.ServesPeer,
 		After:      lr.copyStateAfter,
 	}
-	if lr.copyState.PeerUpToDate {
+	if copyState.PeerUpToDate {
 		r.PeerUpToDateAt = r.After
 	}
 	if !r.Sole && !r.ServesPeer && r.PeerUpToDateAt == 0 {

@@ -29,6 +29,17 @@ func TestOnlyReplicatedStorageHasACopyState(t *testing.T) {
 	}
 }
 
+func TestACopyIsLoggedOnlyForItsOwnResource(t *testing.T) {
+	f := newFixture(t, volume, sharedDisk)
+	f.setResources(resourceStopped)
+	for _, storage := range []string{"other storage", sharedDisk.StorageName()} {
+		f.Handle(protocol.CopyReported{Storage: storage, CopyState: protocol.CopyState{Unfit: "outdated"}})
+		if notes := take[protocol.Note](f); len(notes) > 0 {
+			t.Errorf("a report on %s logs %v", storage, notes)
+		}
+	}
+}
+
 func TestWhichChangesOfACopyAreLogged(t *testing.T) {
 	type notice struct {
 		level api.NoticeLevel
@@ -57,7 +68,7 @@ func TestWhichChangesOfACopyAreLogged(t *testing.T) {
 	} {
 		f := newFixture(t, volume)
 		f.setResources(c.phase)
-		f.group.resources[0].copyState = c.before
+		f.copies[volume.StorageName()] = copySample{CopyState: c.before}
 		f.Handle(protocol.CopyReported{Storage: volume.StorageName(), CopyState: c.after})
 		var got []notice
 		for _, e := range take[protocol.Note](f) {
@@ -71,8 +82,8 @@ func TestWhichChangesOfACopyAreLogged(t *testing.T) {
 
 func TestOnlyRunningStorageReportsTheSoleCopy(t *testing.T) {
 	for phase, want := range map[resourcePhase]bool{resourceRunning: true, resourceStopped: false} {
-		lr := localResource{def: volume, phase: phase, copyState: protocol.CopyState{Sole: "disconnected"}}
-		if got, _ := lr.copyReport(); got.Sole != want {
+		lr := localResource{def: volume, phase: phase}
+		if got, _ := lr.copyReport(protocol.CopyState{Sole: "disconnected"}); got.Sole != want {
 			t.Errorf("%v: Sole is %v, want %v", lr.state(), got.Sole, want)
 		}
 	}

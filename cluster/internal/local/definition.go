@@ -96,7 +96,6 @@ func (lg *localGroup) replaceResources(def config.Group) {
 		before[lr.def.Name] = lr
 	}
 
-	previous := lg.resources
 	lg.def = def
 	lg.resources = nil
 	for _, r := range def.Resources {
@@ -109,23 +108,6 @@ func (lg *localGroup) replaceResources(def config.Group) {
 			lr = &localResource{def: r, phase: resourceStopped}
 		}
 		lr.setDefinition(r)
-		lr.inheritCopyState(previous)
 		lg.resources = append(lg.resources, lr)
-	}
-}
-
-// inheritCopyState takes over the last report about the resource's storage from the previous resource list. An edit does
-// not change the data. Without the report, this node's copy would rank last until the next sample, and the coordinator
-// could give the node to a group that must be apart from this one.
-func (lr *localResource) inheritCopyState(previous []*localResource) {
-	if !state.ReportsCopies(lr.def) {
-		return
-	}
-	for _, old := range previous {
-		if state.ReportsCopies(old.def) && old.def.StorageName() == lr.def.StorageName() {
-			lr.copyState = old.copyState
-			lr.sampled = old.sampled
-			return
-		}
 	}
 }

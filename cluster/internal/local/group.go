@@ -98,10 +98,8 @@ type localResource struct {
 	grant      uint64        // the grant of the last start
 	inUseSince clock.Instant // when a start first found the address on another machine
 
-	copyState      protocol.CopyState // the state of this node's copy of the data
-	sampled        int64              // see GroupReport.Sampled
-	copyStateAfter uint64             // see CopyReport.After
-	newestAtReport uint64             // index of the record of the newest copy when copyState arrived
+	copyStateAfter uint64 // see CopyReport.After
+	newestAtReport uint64 // index of the record of the newest copy when the last copySample arrived
 
 	monitor      uint64        // ID of the running monitor, or 0
 	next         clock.Instant // when the next monitor or probe is due

@@ -222,7 +222,7 @@ func (ln *Node) pinnedGroups() []string {
 		}
 		var rep protocol.GroupReport
 		for _, lr := range lg.resources {
-			rep.MergeCopyState(lr.def.Name, lr.copyState)
+			rep.MergeCopyState(lr.def.Name, ln.copyOf(lr).CopyState)
 		}
 		if g := ln.loggedGroup(lg); g != nil && g.Owner == ln.Self && rep.CopyState.Sole == "" {
 			rep.CopyState.Sole = ln.consensus.Log.State.WhyPrimaryAlone(g)

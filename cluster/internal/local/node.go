@@ -53,7 +53,8 @@ type Node struct {
 	shortage bool              // see protocol.ShortageChanged
 	problems []problem.Problem // see protocol.Observed
 
-	disks map[string]protocol.DiskReport // see protocol.DisksReported
+	disks  map[string]protocol.DiskReport // see protocol.DisksReported
+	copies map[string]copySample          // by storage name; see copyOf
 
 	catchUp  catchUp
 	claims   claimWatch
@@ -78,6 +79,7 @@ func New(ctx *step.Context, member *consensus.Member) *Node {
 		batches:           map[uint64]*batch{},
 		inspections:       map[string]protocol.Inspected{},
 		evidence:          map[string]api.Evidence{},
+		copies:            map[string]copySample{},
 	}
 	ln.fencer = fencer{
 		local:    ln,

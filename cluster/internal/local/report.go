@@ -103,7 +103,7 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 	rep.NoLink = lg.link.unusable
 	rep.Disk = lg.disk.DiskReport
 	rep.Database = ln.reportDatabase(lg)
-	rep.Sampled = lg.oldestSample()
+	rep.Sampled = ln.oldestSample(lg)
 	rep.Interference = ln.interferenceOf(lg)
 
 	rep.Resources = make([]api.ResourceStatus, 0, len(lg.resources))
@@ -115,11 +115,13 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 		if lr.softFailure != "" && lr.def.Address && !lg.inMaintenance { // in maintenance, no monitor would notice the end of the failure
 			rep.Soft = true
 		}
-		rep.MergeCopyState(lr.def.Name, lr.copyState)
-		if copyReport, ok := lr.copyReport(); ok {
+		copyState := ln.copyOf(lr).CopyState
+		rep.MergeCopyState(lr.def.Name, copyState)
+		if copyReport, ok := lr.copyReport(copyState); ok {
 			rep.Copies = append(rep.Copies, copyReport)
 		}
 		status := lr.status(ln.Self, lg.inMaintenance)
+		status.Detail = copyState.Detail
 		status.Since = ln.slowSince(lg, lr)
 		if status.Since != 0 {
 			status.Progress = ln.batches[lg.op].progress
@@ -146,7 +148,6 @@ func (lr *localResource) status(node string, inMaintenance bool) api.ResourceSta
 		Output:      lr.output,
 		Recovering:  recovering,
 		Unchecked:   lr.softFailure != "" && lr.unchecked,
-		Detail:      lr.copyState.Detail,
 		Check:       lr.checkState(inMaintenance),
 		Unmonitored: running && lr.probe.lacksStatus() && lr.def.Check == nil,
 		Changing:    !running && addedOrRemoved,

@@ -24,6 +24,7 @@ func (ln *Node) syncGroups() {
 	ln.catchUp.update()
 	if ln.Cache.AllInvalidatedSince(ln.groupsAddedAt) { // only a change that concerns all groups can add a group
 		ln.groupsAddedAt = ln.Cache.Revision()
+		ln.forgetUnusedCopies()
 		ln.followRegrouping(s)
 		for name, g := range s.Groups {
 			concerned := slices.Contains(g.Spec.Nodes, ln.Self) || slices.Contains(g.RecordedHosts(), ln.Self)
