@@ -30,7 +30,7 @@ type node struct {
 	powerGeneration   int           // incremented on every power action
 	falselyOffAt      time.Duration // when it was last falsely reported as off
 	recovered         int64         // the newest Status.Recovered that it has had
-	seemedCloned      bool          // two of its boots have been heard side by side; see noteFormerBoot
+	seemedClonedAt    time.Duration // when two of its boots were last heard side by side; see noteFormerBoot
 	stillIsolated     bool          // it was falsely reported as off, and lost power again before it reached the others
 	bootedAsSoleVoter bool          // by the store that it has booted with
 	clock             nodeClock
@@ -487,7 +487,9 @@ func (n *node) receivePacket(e *event) {
 	if n.daemon.paused && len(n.daemon.queue) >= socketBuffer {
 		return
 	}
-	n.w.noteFormerBoot(e.msg)
+	if !e.replayed {
+		n.w.noteFormerBoot(e.msg)
+	}
 	n.deliver(protocol.Received{Message: *e.msg})
 }
 

@@ -140,7 +140,7 @@ func (g *groupState) mayBeHalted() bool { return len(g.failedAt) > 0 || g.inheri
 
 // mayBeBlockedOn reports whether the simulated world has a cause for a block of the group on a node. n may be nil.
 func (r *rules) mayBeBlockedOn(n *node, def *config.Group) bool {
-	if n != nil && n.seemedCloned {
+	if n != nil && n.mayBeBlockedAsClone(def.Name) {
 		return true
 	}
 	return len(r.group(def.Name).failedAt) > 0 || r.mayHoldUp(n, def)

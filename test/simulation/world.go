@@ -172,6 +172,7 @@ type event struct {
 	node       *node
 	generation uint64
 	msg        *protocol.Message
+	replayed   bool // msg comes from an attacker
 	op         *operation
 	fn         func()
 }
