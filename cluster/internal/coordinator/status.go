@@ -200,8 +200,9 @@ func (c *Coordinator) DescribeCluster(s *api.Status) {
 	s.Coordinator = c.Self
 	s.Quorum = true
 	s.LogUnwritable = c.logUnwritable()
-	s.FailureTolerance = max(c.admission.failureTolerance()-len(c.slowVoters()), 0)
-	if c.admission.spareVoters() > 0 && c.admission.failureTolerance() == 0 {
+	tolerance := c.admission.failureTolerance()
+	s.FailureTolerance = max(tolerance-len(c.slowVoters()), 0)
+	if tolerance == 0 && c.admission.spareVoters() > 0 {
 		s.Relay = c.worstRelay()
 	}
 	s.DuplicateNodes = c.duplicateNodes()
