@@ -65,6 +65,9 @@ func (rep *Reporter) Status() *api.Status {
 
 // clusterStatus returns the status according to the log and the coordinator's view. The caller may modify its Nodes.
 func (rep *Reporter) clusterStatus() *api.Status {
+	if !rep.consensus.Active() && rep.hasUsableView() && rep.consensus.InContact() {
+		return rep.updateView(rep.view, rep.buildSummary())
+	}
 	s := rep.buildStatus()
 	if rep.consensus.Active() {
 		if !rep.Quorate() {
@@ -81,9 +84,6 @@ func (rep *Reporter) clusterStatus() *api.Status {
 			})
 		}
 		return s
-	}
-	if rep.hasUsableView() && rep.consensus.InContact() {
-		return rep.updateView(rep.view, s)
 	}
 	if !rep.consensus.Log.HasState() {
 		for _, g := range rep.consensus.Config().Groups {
@@ -172,11 +172,8 @@ func (rep *Reporter) Quorate() bool {
 // buildStatus builds the status, without the groups.
 func (rep *Reporter) buildStatus() *api.Status {
 	cfg := rep.consensus.Config()
-	s := &api.Status{Cluster: cfg.Name, Node: rep.step.Self, Digest: rep.consensus.ConfigDigest()}
-	s.DuplicateNodes = rep.consensus.DuplicateNodes()
-	s.Removed = rep.consensus.RemovedButRunning()
+	s := rep.buildSummary()
 	if !rep.consensus.Log.HasState() {
-		s.Waiting, s.Unreachable = rep.obstacleToQuorum()
 		for _, n := range cfg.Nodes {
 			state := api.NodeOffline
 			if n.Name == rep.step.Self || rep.step.Gossip.Alive(n.Name) {
@@ -185,6 +182,25 @@ func (rep *Reporter) buildStatus() *api.Status {
 			s.Nodes = append(s.Nodes,
 				api.NodeStatus{Name: n.Name, State: state, Witness: n.Witness, Voter: n.Votes > 0})
 		}
+		return s
+	}
+
+	nodes := rep.consensus.Nodes()
+	s.Nodes = make([]api.NodeStatus, len(nodes))
+	for i, n := range nodes {
+		s.Nodes[i] = rep.nodeStatus(n)
+	}
+	s.Checks = rep.checkStatuses(cfg)
+	return s
+}
+
+// buildSummary builds the status, without the nodes, the checks and the groups.
+func (rep *Reporter) buildSummary() *api.Status {
+	s := &api.Status{Cluster: rep.consensus.Config().Name, Node: rep.step.Self, Digest: rep.consensus.ConfigDigest()}
+	s.DuplicateNodes = rep.consensus.DuplicateNodes()
+	s.Removed = rep.consensus.RemovedButRunning()
+	if !rep.consensus.Log.HasState() {
+		s.Waiting, s.Unreachable = rep.obstacleToQuorum()
 		return s
 	}
 
@@ -221,10 +237,6 @@ func (rep *Reporter) buildStatus() *api.Status {
 		s.Waiting, s.Unreachable = rep.obstacleToQuorum()
 		s.Lost = rep.consensus.AwaitedVoters()
 	}
-	for _, n := range rep.consensus.Nodes() {
-		s.Nodes = append(s.Nodes, rep.nodeStatus(n))
-	}
-	s.Checks = rep.checkStatuses(cfg)
 	return s
 }
 
