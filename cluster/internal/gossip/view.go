@@ -39,8 +39,10 @@ func (v View) Alive(name string) bool { return v.member(name).Alive }
 
 // Path returns the direct path from a to b, if both are alive and have one. A probe makes a round trip, so the report of
 // either end is enough. A witness is not trusted, so only the report of the node at the other end counts.
-func (v View) Path(a, b string) (api.Path, bool) {
-	from, to := v.member(a), v.member(b)
+func (v View) Path(a, b string) (api.Path, bool) { return pathBetween(v.member(a), v.member(b)) }
+
+// pathBetween is Path for members that have been looked up already.
+func pathBetween(from, to protocol.Member) (api.Path, bool) {
 	if !from.Alive || !to.Alive {
 		return api.Path{}, false
 	}
@@ -48,7 +50,7 @@ func (v View) Path(a, b string) (api.Path, bool) {
 	if !ok {
 		path, ok = reportedPath(to, from)
 	}
-	path.Peer = b
+	path.Peer = to.Name
 	return path, ok
 }
 
@@ -126,7 +128,10 @@ func (v View) Suspicion(self, node string) string {
 // unreached returns the live members to which a live member has no direct path.
 func (v View) unreached(m protocol.Member) (names []string) {
 	for _, other := range v.Members {
-		if other.Name != m.Name && m.Alive && other.Alive && !v.direct(m.Name, other.Name) {
+		if other.Name == m.Name || !m.Alive || !other.Alive {
+			continue
+		}
+		if _, direct := pathBetween(m, other); !direct {
 			names = append(names, other.Name)
 		}
 	}
@@ -143,7 +148,7 @@ func (v View) Describe(self, name string) api.MemberStatus {
 		Unreached: v.unreached(m),
 	}
 	for _, other := range v.Members {
-		if path, ok := v.Path(name, other.Name); ok {
+		if path, ok := pathBetween(m, other); ok {
 			status.Paths = append(status.Paths, path)
 		}
 	}
