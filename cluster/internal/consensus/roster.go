@@ -26,12 +26,12 @@ type membership struct {
 	former  map[string][]string // see Members.Former
 }
 
-// NodeNames returns the names of Nodes, in a new slice.
-func (m *Member) NodeNames() []string { return slices.Clone(m.roster.current().names) }
+// NodeNames returns the names of Nodes. Callers must not modify the slice.
+func (m *Member) NodeNames() []string { return m.roster.current().names }
 
 // OtherNodes returns NodeNames without this node.
 func (m *Member) OtherNodes() []string {
-	return slices.DeleteFunc(m.NodeNames(), func(n string) bool { return n == m.Self })
+	return slices.DeleteFunc(slices.Clone(m.NodeNames()), func(n string) bool { return n == m.Self })
 }
 
 // HasNode reports whether name is one of Nodes.
