@@ -65,9 +65,12 @@ func (db Rules) MostAdvancedFirst(g *state.Group) []string {
 // is known to be behind.
 func (db Rules) describeDistance(g *state.Group, node string) string {
 	own := db.received(g, node)
+	if !own.Known {
+		return ""
+	}
 	for _, other := range db.MostAdvancedFirst(g) {
 		ahead := db.received(g, other)
-		if own.Known && own.Offset < ahead.Offset && !db.State.DatabaseOf(g).Primary.Is(other) {
+		if own.Offset < ahead.Offset && !db.State.DatabaseOf(g).Primary.Is(other) {
 			return fmt.Sprintf("%s is %s behind %s", node, state.FormatDistance(own, ahead), other)
 		}
 	}
