@@ -222,9 +222,10 @@ func (w *World) anyVoterBootsWith(policies ...config.BootAlone) bool {
 func (n *node) setMembers(nodes []config.Node) {
 	n.nonMembers = map[string]bool{}
 	for name, other := range n.w.byName {
-		n.nonMembers[name] = other.id != n.id && !slices.ContainsFunc(nodes, func(m config.Node) bool {
-			return m.Name == name
-		})
+		listed := slices.ContainsFunc(nodes, func(m config.Node) bool { return m.Name == name })
+		if other.id != n.id && !listed {
+			n.nonMembers[name] = true
+		}
 	}
 }
 
