@@ -127,10 +127,18 @@ func (x *fencer) begin(attempt *fenceAttempt, target string, ns *state.Node) {
 	ln.Note(api.LevelWarn, api.NoticeFencing, "", "", "fencing %s: %s", target, ns.Fencing.Cause)
 }
 
+// targets returns the nodes for which there is an attempt, sorted.
+func (x *fencer) targets() []string {
+	if len(x.attempts) == 0 {
+		return nil // this runs for each heartbeat, and sorting allocates even for an empty map
+	}
+	return slices.Sorted(maps.Keys(x.attempts))
+}
+
 // dropStaleAttempts forgets the attempts that the log no longer asks for, except for running attempts. A running
 // attempt is canceled if the target is back in the cluster.
 func (x *fencer) dropStaleAttempts(s *state.State) {
-	for _, target := range slices.Sorted(maps.Keys(x.attempts)) {
+	for _, target := range x.targets() {
 		attempt := x.attempts[target]
 		if ns := s.Node(target); attempt.op != 0 && !attempt.cancelled && ns.Joined && ns.Fencing == nil {
 			attempt.cancelled = true
@@ -176,7 +184,7 @@ func (x *fencer) handleResult(ev protocol.FenceResult) {
 // fenceReports returns this node's finished attempts, for the coordinator.
 func (x *fencer) fenceReports() []protocol.FenceReport {
 	var out []protocol.FenceReport
-	for _, target := range slices.Sorted(maps.Keys(x.attempts)) {
+	for _, target := range x.targets() {
 		if attempt := x.attempts[target]; attempt.done {
 			out = append(out, attempt.result)
 		}

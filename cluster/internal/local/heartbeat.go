@@ -1,7 +1,6 @@
 package local
 
 import (
-	"maps"
 	"slices"
 
 	"haven/cluster/api"
@@ -183,7 +182,7 @@ func (ln *Node) acquireStartPermit(lg *localGroup) bool {
 // wantedPermits returns the starts and fencing attempts that wait for permission.
 func (ln *Node) wantedPermits() []protocol.Permission {
 	var ask []protocol.Permission
-	for _, target := range slices.Sorted(maps.Keys(ln.fencer.attempts)) {
+	for _, target := range ln.fencer.targets() {
 		if ln.fencer.attempts[target].waiting() {
 			ask = append(ask, protocol.Permission{Fence: target})
 		}
