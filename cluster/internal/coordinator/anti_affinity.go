@@ -99,18 +99,28 @@ func (pl *placer) describeApart(g *state.Group, out *placement.Group) {
 	}
 }
 
-// awaitsReportOfRival reports whether a group would yield its node to a database that already runs on that node, but
-// whose server has not reported yet, as after a change of its group. Until then no replica counts as in sync, so the
-// database only seems to have no other node.
+// awaitsReportOfRival reports whether a group would yield its node only because reports on another group are missing, as
+// just after a change of that group. A node that has not reported seems to have no usable replica, so the other group
+// seems to need this node.
 func (c *Coordinator) awaitsReportOfRival(g *state.Group, p placement.Decision) bool {
 	rival := c.log.State.Groups[p.YieldsTo]
-	if rival == nil || rival.Owner != g.Owner || !rival.HasDatabase() {
-		return false
+	if rival == nil || c.log.State.Frozen(rival) || len(rival.Blocks) > 0 {
+		return false // such a rival stays, whatever its nodes report
 	}
-	if c.log.State.Frozen(rival) || len(rival.Blocks) > 0 {
-		return false // the database stays, whatever its server reports
+	if rival.Owner == g.Owner && rival.HasDatabase() && c.databaseReport(rival, rival.Owner).Role == replication.RoleUnknown {
+		return true // no replica counts as in sync until the primary has reported
 	}
-	return c.databaseReport(rival, rival.Owner).Role == replication.RoleUnknown
+	// The group that needs the node can also be one that displaces the rival.
+	return slices.ContainsFunc(c.log.State.PlannedWith(g.Spec.Name), c.awaitsReportOn)
+}
+
+// awaitsReportOn reports whether a node that follows the log has yet to report on the newest entry of a group. A
+// prediction looks past this wait.
+func (c *Coordinator) awaitsReportOn(name string) bool {
+	g := c.log.State.Groups[name]
+	return c.actual == nil && slices.ContainsFunc(g.Spec.Nodes, func(node string) bool {
+		return c.presenceOf(node) == Present && !c.peers[node].logLag.late && c.peers.report(node, name).Index < g.Index
+	})
 }
 
 // mayRunOnSilentNode reports whether a grant of the group would have to wait for a silent node.
