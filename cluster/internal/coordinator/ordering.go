@@ -116,15 +116,17 @@ func (c *Coordinator) prerequisitesRun(g *state.Group) bool {
 	})
 }
 
-// awaitedPrerequisite returns the prerequisite that a grant of g has to wait for, or nil. Even a running prerequisite
-// is awaited if g would be interrupted again at once. So is a prerequisite whose start hook has not ended, because
-// administrators promote databases in that hook.
+// awaitedPrerequisite returns the prerequisite that a grant of g has to wait for, or nil. A running prerequisite is
+// awaited until its start hook has ended, because administrators promote databases in that hook. A direct or indirect
+// prerequisite that is about to stop is awaited too, because g would be interrupted again at once.
 func (c *Coordinator) awaitedPrerequisite(g *state.Group) *state.Group {
 	for _, prerequisite := range c.log.State.Prerequisites(g) {
 		r := c.ownersReport(prerequisite)
 		if !c.reportedRunning(prerequisite) || r.AwaitHooks || len(r.Failures) > 0 {
 			return prerequisite
 		}
+	}
+	for _, prerequisite := range config.Reachable(c.log.State.Prerequisites, g) {
 		if c.isProposed(aboutDependents(prerequisite.Spec.Name)) || c.aboutToStop(prerequisite) {
 			return prerequisite
 		}
