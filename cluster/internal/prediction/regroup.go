@@ -86,16 +86,20 @@ func describeRegrouped(x api.Transition, scope state.Scope, old, g *state.Group)
 	}
 	x.Stops = append(stops, x.Stops...)
 	x.From = cmp.Or(g.Owner, old.Owner)
+	cause := "its resources change"
+	if state.SameResources(old.Spec.Resources, g.Spec.Resources) {
+		cause = "a group that it runs after changes"
+	}
 	switch {
 	case x.From != old.Owner: // the group takes over resources that run on another node
 		x.Text += fmt.Sprintf("; %s will first stop %s", old.Owner, phrase.And(stops))
 	case g.Owner != "":
 	case x.What == api.TransitionStart && x.To == x.From:
 		x.What = api.TransitionRestart
-		x.Text = fmt.Sprintf("%s will restart on %s: its resources change", name, x.From)
+		x.Text = fmt.Sprintf("%s will restart on %s: %s", name, x.From, cause)
 	case x.What == api.TransitionStart:
 		x.What = api.TransitionMove
-		x.Text = fmt.Sprintf("%s will move from %s to %s: its resources change", name, x.From, x.To)
+		x.Text = fmt.Sprintf("%s will move from %s to %s: %s", name, x.From, x.To, cause)
 	default:
 		x.What = api.TransitionStop
 		x.Text = fmt.Sprintf("%s will stop on %s, and %s", name, x.From, x.Text)

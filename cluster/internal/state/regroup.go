@@ -118,24 +118,55 @@ func (p *planner) include(groups ...string) {
 	}
 }
 
+func (p *planner) includes(group string) bool {
+	_, included := p.plans[group]
+	return included
+}
+
 // includeDroppedDependencies adds a dependent and a prerequisite to the plans if both have to stop resources, and the
 // next configuration drops the dependency. Only the active configuration can stop the two groups in the right order.
 func (p *planner) includeDroppedDependencies() {
-	stopsSomething := func(g *Group) bool {
-		def := p.next[g.Spec.Name]
-		return g.Owner != "" && (def == nil || len(UnchangedResources(g.Granted, def.Resources)) < len(g.Granted))
-	}
+	var dropped []string
 	for name, def := range p.next {
 		g := p.state.Groups[name]
 		if g == nil {
 			continue
 		}
 		for _, first := range p.state.Prerequisites(g) {
-			if !slices.Contains(def.After, first.Spec.Name) && stopsSomething(g) && stopsSomething(first) {
-				p.include(name, first.Spec.Name)
+			if p.includes(first.Spec.Name) {
+				continue // it stops under the active configuration anyway, or is only renamed
+			}
+			if !slices.Contains(def.After, first.Spec.Name) && p.stopsSomething(g) && p.stopsSomething(first) {
+				dropped = append(dropped, name, first.Spec.Name)
 			}
 		}
 	}
+	p.include(dropped...)
+}
+
+// stopsSomething reports whether a running group has to stop resources for the next configuration: because its line
+// changes, or because it will run after a group that has yet to start or that stops resources itself.
+func (p *planner) stopsSomething(g *Group) bool {
+	if g.Owner == "" {
+		return false
+	}
+	if p.losesResources(g) {
+		return true
+	}
+	return slices.ContainsFunc(p.next[g.Spec.Name].After, func(name string) bool {
+		if p.includes(name) {
+			return false // its resources may all keep running
+		}
+		first := p.state.Groups[name]
+		return first == nil || first.Owner == "" || p.stopsSomething(first)
+	})
+}
+
+// losesResources reports whether the next configuration removes a group, or changes its line so that some granted
+// resource cannot stay.
+func (p *planner) losesResources(g *Group) bool {
+	def := p.next[g.Spec.Name]
+	return def == nil || len(UnchangedResources(g.Granted, def.Resources)) < len(g.Granted)
 }
 
 // findLines collects the resources that each old group runs, and those that each new group gets.
@@ -164,7 +195,7 @@ func (p *planner) findLines(c *comparison) {
 		}
 	}
 	for _, m := range c.after {
-		if _, regrouped := p.plans[m.group]; regrouped {
+		if p.includes(m.group) {
 			p.lines[m.group] = append(p.lines[m.group], m)
 		}
 	}
