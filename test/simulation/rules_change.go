@@ -70,7 +70,8 @@ func (c *command) change() error {
 		mayMove := w.mayMoveDuringChange(name, before, returns)
 		if w.applies("I18", exemptIf(mayMove || predicted[name].What == api.TransitionWait, "it may move or wait")) {
 			w.checkDryRun(name, &old, owners[name], predicted[name], touched[name])
-			if !hasDatabase(&old) || !exchangesResources(name, before, &w.file) { // I50 knows when a primary is demoted
+			// In a regrouping, I50 knows when a primary is demoted, and when a prerequisite takes the group down.
+			if !hasDatabase(&old) && len(old.After) == 0 || !exchangesResources(name, before, &w.file) {
 				w.checkPrefixKept(old, next, predicted[name], touched[name])
 			}
 		}
@@ -134,10 +135,12 @@ func sameResource(a, b config.Resource) bool {
 // the group before the change: its own resources stop on that node, even if it takes over others that run on t.From.
 func (w *World) checkDryRun(group string, old *config.Group, oldOwner string, t api.Transition, ops []*operation) {
 	var want, got []string
+	own := api.NamesOf(old.Resources)
 	for _, name := range t.Stops {
 		node := t.From
-		if slices.Contains(api.NamesOf(old.Resources), name) && oldOwner != "" {
+		if i := slices.Index(own, name); i >= 0 && oldOwner != "" {
 			node = oldOwner
+			own = slices.Delete(own, i, i+1) // a resource that the group takes over may have the same name
 		}
 		want = append(want, "stop "+name+" on "+node)
 	}
