@@ -134,21 +134,22 @@ func sameResource(a, b config.Resource) bool {
 // checkDryRun compares a group's operations with the dry run. Addresses may go in any order. old and oldOwner describe
 // the group before the change: its own resources stop on that node, even if it takes over others that run on t.From.
 func (w *World) checkDryRun(group string, old *config.Group, oldOwner string, t api.Transition, ops []*operation) {
+	next, _ := w.file.Group(group)
+	takesOver := slices.ContainsFunc(next.Resources, func(r config.Resource) bool { return !hasDefinition(old, r) })
 	var want, got []string
-	own := api.NamesOf(old.Resources)
 	for _, name := range t.Stops {
-		node := t.From
-		if i := slices.Index(own, name); i >= 0 && oldOwner != "" {
-			node = oldOwner
-			own = slices.Delete(own, i, i+1) // a resource that the group takes over may have the same name
-		}
-		want = append(want, "stop "+name+" on "+node)
+		want = append(want, "stop "+name+" on "+t.From)
 	}
 	for _, name := range t.Starts {
 		want = append(want, "start "+name+" on "+t.To)
 	}
 	for _, o := range ops {
-		got = append(got, fmt.Sprintf("%s %s on %s", o.op.Action, o.op.Resource.Name, o.n.name))
+		node := o.n.name
+		stopsOwnResource := o.op.Action == api.Stop && node == oldOwner && hasDefinition(old, o.op.Resource)
+		if stopsOwnResource && takesOver {
+			node = t.From
+		}
+		got = append(got, fmt.Sprintf("%s %s on %s", o.op.Action, o.op.Resource.Name, node))
 	}
 	ordered := func(steps []string) []string {
 		return slices.DeleteFunc(slices.Clone(steps), func(s string) bool { return strings.Contains(s, ".") })

@@ -331,6 +331,7 @@ func (r *rules) whyDisturbed(m *member) exemption {
 	groups := append(prerequisites(plan.before, m.old.Name), *m.old)
 	if m.next != nil {
 		groups = append(plan.prerequisitesOf(m), *m.old, *m.next)
+		groups = append(groups, prerequisites(plan.before, m.next.Name)...) // they can take down the group that it joins
 	}
 	for i := range groups {
 		if why := r.whyGroupIsDisturbed(&groups[i]); why != "" {
