@@ -99,13 +99,15 @@ func (pl *placer) describeApart(g *state.Group, out *placement.Group) {
 	}
 }
 
-// awaitsReportOfRival reports whether a group would yield its node only because reports on another group are missing, as
-// just after a change of that group. A node that has not reported seems to have no usable replica, so the other group
-// seems to need this node.
-func (c *Coordinator) awaitsReportOfRival(g *state.Group, p placement.Decision) bool {
+// awaitsRival reports whether it is too early for a group to yield its node, as just after a change of the other group.
+// A node that has not reported on that group seems to have no usable replica, so the other group seems to need this node.
+func (c *Coordinator) awaitsRival(g *state.Group, p placement.Decision) bool {
 	rival := c.log.State.Groups[p.YieldsTo]
 	if rival == nil || c.log.State.Frozen(rival) || len(rival.Blocks) > 0 {
 		return false // such a rival stays, whatever its nodes report
+	}
+	if rival.Owner == g.Owner && c.needsRestart(rival) {
+		return true // the rival is placed anew after its stop, and may leave the node
 	}
 	if rival.Owner == g.Owner && rival.HasDatabase() && c.databaseReport(rival, rival.Owner).Role == replication.RoleUnknown {
 		return true // no replica counts as in sync until the primary has reported

@@ -117,7 +117,7 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 	case released:
 		return transition(api.TransitionRestart, to,
 			"%s will restart on %s: its resources change", name, from)
-	case p.Node != "" && p.Node != from && len(g.Blocks) == 0:
+	case p.Node != "" && p.Node != from && len(g.Blocks) == 0 && c.PresenceOf(from) != coordinator.Present:
 		return transition(api.TransitionMove, to,
 			"%s will fail over from %s to %s as soon as that is safe", name, from, to)
 	case g.Redefined() && len(g.Blocks) > 0:
