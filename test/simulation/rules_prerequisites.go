@@ -156,12 +156,17 @@ func (r *rules) checkDependents(o *operation) {
 	}
 
 	isStopping := func(def config.Group) bool { return def.Name == o.op.Group }
+	// A stop that is under way does not wait for the groups that an edit has just connected to it.
+	isNewLink := func(def config.Group) bool {
+		return r.isRedefining(r.group(def.Name)) && slices.ContainsFunc(prerequisites(o.n.activeConfig(), def.Name), isStopping)
+	}
 	for _, m := range r.w.nodes {
 		for _, p := range m.resources {
 			if m.daemon == nil || !p.knownPresent() || r.isRedefining(r.group(p.group)) {
 				continue
 			}
-			if slices.ContainsFunc(prerequisites(o.n.activeConfig(), p.group), isStopping) {
+			all := prerequisites(o.n.activeConfig(), p.group)
+			if slices.ContainsFunc(all, isStopping) && !slices.ContainsFunc(all, isNewLink) {
 				r.w.violate("I25", "%s stops %s/%s on purpose, while %s still runs on %s",
 					o.n.name, o.op.Group, o.op.Resource.Name, p.key, m.name)
 				return
