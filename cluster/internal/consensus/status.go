@@ -58,29 +58,34 @@ func (m *Member) obstacleToFormation() string {
 	if m.identity.Lineage != "" {
 		return ""
 	}
-	var nodes, witnesses []string
-	for _, voter := range m.Config().Voters() {
-		last, recent := m.RecentHello(voter)
+	var nodes, witnesses, unheard []string
+	for _, name := range m.OtherNodes() {
+		last, recent := m.RecentHello(name)
 		switch {
-		case !recent || last.Lineage == "":
+		case !recent:
+			unheard = append(unheard, name)
+		case last.Lineage == "":
 		case last.Hello.Lead:
 			return ""
-		case m.IsWitness(voter):
-			witnesses = append(witnesses, voter)
+		case m.IsWitness(name):
+			witnesses = append(witnesses, name)
 		default:
-			nodes = append(nodes, voter)
+			nodes = append(nodes, name)
 		}
 	}
 
 	switch {
 	case len(nodes) > 0:
 		return fmt.Sprintf("%s has a cluster state, but no coordinator; if this persists, run `haven status` there", nodes[0])
-	case len(witnesses) > 0:
-		return fmt.Sprintf("only the witness %s has a cluster state, and no node can continue from that; if the state "+
-			"directories of all nodes are permanently lost: stop havend on %[1]s, delete its /var/lib/haven, and start it again",
-			witnesses[0])
+	case len(witnesses) == 0:
+		return ""
+	case len(unheard) > 0:
+		return fmt.Sprintf("no node can continue from the cluster state of the witness %s; start havend on %s, which may have a copy",
+			witnesses[0], unheard[0])
 	}
-	return ""
+	return fmt.Sprintf("only the witness %s has a cluster state, and no node can continue from that; if the state "+
+		"directories of all nodes are permanently lost: stop havend on %[1]s, delete its /var/lib/haven, and start it again",
+		witnesses[0])
 }
 
 // localObstacle returns what keeps this node itself from taking part, or "".
