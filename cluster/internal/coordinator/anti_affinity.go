@@ -93,26 +93,31 @@ func (pl *placer) describeApart(g *state.Group, out *placement.Group) {
 	if c.actual == nil && out.Down.Code == "" { // a prediction looks past this wait
 		// Only a wait for a silent node holds the group. A prerequisite that is merely down must not count, because the
 		// prerequisite may have stopped to make room for this very group.
-		out.AwaitsSilentNode = c.mayRunOnSilentNode(g) || slices.ContainsFunc(prerequisites, func(prerequisite *state.Group) bool {
-			return c.whyDown(prerequisite) != "" && c.mayRunOnSilentNode(prerequisite)
-		})
+		isHeldUp := func(prerequisite *state.Group) bool {
+			return c.whyDown(prerequisite) != "" && c.mayRunOnSilentNode(prerequisite, c.requiredProof(prerequisite))
+		}
+		out.AwaitsSilentNode = c.mayRunOnSilentNode(g, c.requiredProof(g)) || slices.ContainsFunc(prerequisites, isHeldUp)
 	}
 }
 
-// awaitsRival reports whether it is too early for a group to yield its node, as just after a change of the other group.
-// A node that has not reported on that group seems to have no usable replica, so the other group seems to need this node.
+// awaitsRival reports whether it is too early for a running group to yield its node. Just after a change of the other
+// group, placement may still find that both groups need the node, although one of them does not.
 func (c *Coordinator) awaitsRival(g *state.Group, p placement.Decision) bool {
 	rival := c.log.State.Groups[p.YieldsTo]
 	if rival == nil || c.log.State.Frozen(rival) || len(rival.Blocks) > 0 {
 		return false // such a rival stays, whatever its nodes report
 	}
+	if c.whyDown(g) != "" {
+		return false // a move interrupts nothing, and the group cannot restart beside the rival
+	}
 	if rival.Owner == g.Owner && c.needsRestart(rival) {
-		return true // the rival is placed anew after its stop, and may leave the node
+		// The rival is placed anew after its stop, and may leave the node.
+		return !c.stopIsBlocked(rival, c.pendingStops(rival, c.placer.place(rival)))
 	}
 	if rival.Owner == g.Owner && rival.HasDatabase() && c.databaseReport(rival, rival.Owner).Role == replication.RoleUnknown {
 		return true // no replica counts as in sync until the primary has reported
 	}
-	// The group that needs the node can also be one that displaces the rival.
+	// A node that has not reported on a group seems to have no usable replica. Any group of the plan can cause the move.
 	return slices.ContainsFunc(c.log.State.PlannedWith(g.Spec.Name), c.awaitsReportOn)
 }
 
@@ -125,10 +130,10 @@ func (c *Coordinator) awaitsReportOn(name string) bool {
 	})
 }
 
-// mayRunOnSilentNode reports whether a grant of the group would have to wait for a silent node.
-func (c *Coordinator) mayRunOnSilentNode(g *state.Group) bool {
+// mayRunOnSilentNode reports whether a start that requires the given proof would have to wait for a silent node.
+func (c *Coordinator) mayRunOnSilentNode(g *state.Group, requires config.Requires) bool {
 	return slices.ContainsFunc(c.possibleHosts(g.Spec.Name, g), func(node string) bool {
-		stopped, _ := c.knownStopped(g.Spec.Name, g, node, c.requiredProof(g))
+		stopped, _ := c.knownStopped(g.Spec.Name, g, node, requires)
 		return !stopped && c.isSilent(node)
 	})
 }

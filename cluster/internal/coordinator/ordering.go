@@ -159,7 +159,7 @@ func (c *Coordinator) whyStopping(g *state.Group, p placement.Decision) string {
 	if p.Node != g.Owner || len(g.Blocks) > 0 {
 		return ""
 	}
-	if c.changesInPlace(g) && g.Change().Disturbs() && c.whyChangeIsDeferred(g) == "" {
+	if c.changesInPlace(g) && g.Change().Disturbs() && !c.changeIsHeldUp(g) {
 		return name + " is getting a new resource list"
 	}
 	return ""

@@ -158,9 +158,18 @@ func (c *Coordinator) whyChangeIsDeferred(g *state.Group) string {
 		return g.Owner + " is short of system resources"
 	}
 	if other := c.conflictingGroup(g.Spec.Name, g.Owner); other != "" {
-		return other + " must not share a node with it, and has not yet stopped on " + g.Owner
+		return fmt.Sprintf("%s must not share a node with %s, and has not yet stopped on %s", other, g.Spec.Name, g.Owner)
 	}
 	return ""
+}
+
+// changeIsHeldUp reports whether a new resource list cannot begin to take effect, possibly until an operator acts. The
+// dependents of the group must not wait for such a change.
+func (c *Coordinator) changeIsHeldUp(g *state.Group) bool {
+	if g.Line == state.LineTrimming || len(g.Change().Starts) == 0 {
+		return false
+	}
+	return c.whyChangeIsDeferred(g) != "" || c.mayRunOnSilentNode(g, c.requiredProofInPlace(g))
 }
 
 // awaitsInterruption reports whether a group's new resources would be stopped again at once, because a prerequisite is
