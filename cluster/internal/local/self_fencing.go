@@ -59,7 +59,7 @@ type predecessor struct {
 }
 
 // earlyStartInterval is the shortest time from one start to the next while the previous owner may hold the storage. An
-// agent waits for that node by itself, so only a start that is refused at once, as on a failed disk, is delayed.
+// agent waits for that node by itself, so this delays only a start that fails quickly, as on a failed disk.
 const earlyStartInterval = 2 * time.Second
 
 // updatePredecessor computes the time by which the watchdog of an unfenced previous owner must have reset that node.

@@ -74,15 +74,15 @@ type outlook struct {
 // or take the node of another group.
 func (c prediction) newOutlook() outlook {
 	o := outlook{prediction: c, known: map[*state.Group]api.Transition{}}
-	var restarting []*state.Group
+	var released []*state.Group
 	for _, g := range c.State.OrderedGroups() {
 		x := o.predictInOrder(g)
 		if x.StopsAndStarts() && !x.Deferred {
-			restarting = append(restarting, g)
+			released = append(released, g)
 		}
 	}
-	if len(restarting) > 0 {
-		o.stopped = &prediction{c.WithState(c.State.WithReleased(restarting), nil)}
+	if len(released) > 0 {
+		o.stopped = &prediction{c.WithState(c.State.WithReleased(released), nil)}
 		clear(o.known)
 	}
 	return o
