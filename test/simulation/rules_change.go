@@ -70,13 +70,18 @@ func (c *command) change() error {
 		mayMove := w.mayMoveDuringChange(name, before, returns)
 		if w.applies("I18", exemptIf(mayMove || predicted[name].What == api.TransitionWait, "it may move or wait")) {
 			w.checkDryRun(name, &old, owners[name], predicted[name], touched[name])
-			// In a regrouping, I50 knows when a primary is demoted, and when a prerequisite takes the group down.
-			if !hasDatabase(&old) && len(old.After) == 0 || !exchangesResources(name, before, &w.file) {
+			if !mayStopWholeToRegroup(&old, before, &w.file) {
 				w.checkPrefixKept(old, next, predicted[name], touched[name])
 			}
 		}
 	}
 	return nil
+}
+
+// mayStopWholeToRegroup reports whether a regrouping may stop even the unchanged prefix of a group, because its primary is
+// demoted or a prerequisite stops. I50 knows when that is necessary.
+func mayStopWholeToRegroup(old *config.Group, before, after *config.Cluster) bool {
+	return (hasDatabase(old) || len(old.After) > 0) && exchangesResources(old.Name, before, after)
 }
 
 // mayMoveDuringChange reports whether a group may move although no dry run can predict that. A failback, the end of a
