@@ -31,12 +31,15 @@ func TestHowLongAFindingOfSelfFencingHolds(t *testing.T) {
 func TestWhenThePreviousOwnerMayHoldTheStorage(t *testing.T) {
 	displace := func(f *fixture) {
 		f.logged.UnfencedOwner = "n2"
+		f.logged.MayRunOnNodes = []string{"n2"}
 		f.updatePredecessor(f.group)
 	}
+	reboot := func(f *fixture) { f.logged.MayRunOnNodes = nil }
 	outlastWatchdog := func(f *fixture) { f.pass(f.state.StopTime()) }
 	checkRules(t, volume, []rule[bool]{
 		{"an owner that has stopped or was fenced holds nothing", asIs, false},
 		{"an unfenced owner may hold the storage", displace, true},
+		{"the unfenced owner has rebooted", both(displace, reboot), false},
 		{"the watchdog has reset the unfenced owner", both(displace, outlastWatchdog), false},
 		{"the time until the reset counts from the release of the addresses", func(f *fixture) {
 			f.logged.Ownership = state.Displacing
