@@ -147,11 +147,16 @@ func (c *Coordinator) decideResourceChange(name string, g *state.Group, p placem
 	})
 }
 
+// isAboutToAddResources reports whether a group's new resource list starts resources, and the change has not begun.
+func isAboutToAddResources(g *state.Group) bool {
+	return g.Line != state.LineTrimming && len(g.Change().Starts) > 0
+}
+
 // whyChangeIsDeferred returns why the owner may not start the resources that a new list adds, or "". The group then keeps
 // its old list, because placement would take a group that is only partly running from such an owner. A change that has
 // begun is not deferred, so that the resources which have stopped for it can start on another node.
 func (c *Coordinator) whyChangeIsDeferred(g *state.Group) string {
-	if g.Line == state.LineTrimming || len(g.Change().Starts) == 0 {
+	if !isAboutToAddResources(g) {
 		return ""
 	}
 	if c.peers.condition(g.Owner).Shortage {
@@ -166,7 +171,7 @@ func (c *Coordinator) whyChangeIsDeferred(g *state.Group) string {
 // changeIsHeldUp reports whether a new resource list cannot begin to take effect, possibly until an operator acts. The
 // dependents of the group must not wait for such a change.
 func (c *Coordinator) changeIsHeldUp(g *state.Group) bool {
-	if g.Line == state.LineTrimming || len(g.Change().Starts) == 0 {
+	if !isAboutToAddResources(g) {
 		return false
 	}
 	return c.whyChangeIsDeferred(g) != "" || c.mayRunOnSilentNode(g, c.requiredProofInPlace(g))
@@ -175,7 +180,7 @@ func (c *Coordinator) changeIsHeldUp(g *state.Group) bool {
 // awaitsInterruption reports whether a group's new resources would be stopped again at once, because a prerequisite is
 // about to stop. The wait is limited, because the prerequisite may itself be waiting for an operator.
 func (c *Coordinator) awaitsInterruption(g *state.Group) bool {
-	if g.Line == state.LineTrimming || len(g.Change().Starts) == 0 {
+	if !isAboutToAddResources(g) {
 		return false
 	}
 	prerequisites := config.Reachable(c.log.State.Prerequisites, g)
