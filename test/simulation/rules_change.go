@@ -69,7 +69,7 @@ func (c *command) change() error {
 		}
 		mayMove := w.mayMoveDuringChange(name, before, returns)
 		if w.applies("I18", exemptIf(mayMove || predicted[name].What == api.TransitionWait, "it may move or wait")) {
-			w.checkDryRun(name, &old, owners[name], predicted[name], touched[name])
+			w.checkDryRun(name, before, owners[name], predicted[name], touched[name])
 			if !mayStopWholeToRegroup(&old, before, &w.file) {
 				w.checkPrefixKept(old, next, predicted[name], touched[name])
 			}
@@ -136,11 +136,11 @@ func sameResource(a, b config.Resource) bool {
 	return a.Name == b.Name && sameDefinition(a, b)
 }
 
-// checkDryRun compares a group's operations with the dry run. Addresses may go in any order. old and oldOwner describe
-// the group before the change: its own resources stop on that node, even if it takes over others that run on t.From.
-func (w *World) checkDryRun(group string, old *config.Group, oldOwner string, t api.Transition, ops []*operation) {
-	next, _ := w.file.Group(group)
-	takesOver := slices.ContainsFunc(next.Resources, func(r config.Resource) bool { return !hasDefinition(old, r) })
+// checkDryRun compares a group's operations with the dry run. Addresses may go in any order. oldOwner is the owner
+// before the change: the group's own resources stop on that node, even if it takes over others that run on t.From.
+func (w *World) checkDryRun(group string, before *config.Cluster, oldOwner string, t api.Transition, ops []*operation) {
+	old, _ := before.Group(group)
+	regroups := exchangesResources(group, before, &w.file)
 	var want, got []string
 	for _, name := range t.Stops {
 		want = append(want, "stop "+name+" on "+t.From)
@@ -150,8 +150,8 @@ func (w *World) checkDryRun(group string, old *config.Group, oldOwner string, t 
 	}
 	for _, o := range ops {
 		node := o.n.name
-		stopsOwnResource := o.op.Action == api.Stop && node == oldOwner && hasDefinition(old, o.op.Resource)
-		if stopsOwnResource && takesOver {
+		stopsOwnResource := o.op.Action == api.Stop && node == oldOwner && hasDefinition(&old, o.op.Resource)
+		if stopsOwnResource && regroups {
 			node = t.From
 		}
 		got = append(got, fmt.Sprintf("%s %s on %s", o.op.Action, o.op.Resource.Name, node))
