@@ -185,6 +185,7 @@ func (db *database) tick() {
 	for _, s := range db.servers {
 		s.reconcile()
 	}
+	db.writes.trackOverruled()
 }
 
 func hasDatabase(def *config.Group) bool {

@@ -30,6 +30,8 @@ type writeRules struct {
 	undone     history // what the primary had before an operator rolled it back
 	undoneFrom uint64  // the position of that backup
 
+	overruled *server // the former primary whose writes a forced move has given up, until its node is in contact again
+
 	dropped bool // a removal of the database has come in force, after which its servers were not monitored
 }
 
@@ -101,8 +103,9 @@ func (db *database) checkPromoted(s *server, foreign bool) {
 	r.request = s.agent.start
 	has := s.history.commonPrefix(r.acknowledged)
 	missing := r.acknowledged.position() - has
+	why := db.whyMayLoseWrites(s)
 	switch {
-	case !w.applies("I26", db.whyMayLoseWrites(s)):
+	case !w.applies("I26", why):
 		r.excused = r.promotions
 	case r.hasUndoneWrites(s):
 		w.violate("I26", "%s promotes its server of %s, which undoes a restore", s.n.name, db.group)
@@ -120,6 +123,10 @@ func (db *database) checkPromoted(s *server, foreign bool) {
 		w.tracef("%s loses %d acknowledged writes", db.group, missing)
 	}
 	db.recordWritesToKeep(s)
+	r.overruled = nil
+	if missing > 0 && why == exemptForced {
+		r.overruled = r.primary
+	}
 	r.acknowledged.setPrefix(r.acknowledged, has)
 	r.lost += missing
 	r.promised = min(r.promised, has)
@@ -152,7 +159,16 @@ func (db *database) whyMayLoseWrites(s *server) exemption {
 		return req.mayForceMoveTo(s.n) && req.database == db && db.writes.ackedAt <= req.at
 	})
 	maySplit := s.unprotected() && !db.wasUndisturbed()
-	return cmp.Or(exemptIf(forced, exemptForced), exemptIf(maySplit, "a split was accepted, and may have happened"))
+	unaware := s == db.writes.overruled && s.n.mayStartUninformed(db.writes.primary.n, db.writes.ackedAt)
+	return cmp.Or(exemptIf(forced, exemptForced), exemptIf(maySplit, "a split was accepted, and may have happened"),
+		exemptIf(unaware, exemptOverruled))
+}
+
+// trackOverruled ends the exemption of an overruled primary as soon as its node can learn of the forced move.
+func (r *writeRules) trackOverruled() {
+	if r.overruled != nil && r.overruled.n.isInContactWith(r.primary.n) {
+		r.overruled = nil
+	}
 }
 
 // wasUndisturbed reports whether the primary has acknowledged writes in a cluster that has been whole since well before.

@@ -82,6 +82,12 @@ func (n *node) trackSilenceAtWrite() {
 	}
 }
 
+// foundSilentAtWrite reports whether the other node was silent at some time while this coordinator waited for its
+// previous write, and so at a time when the entries of the present write may have been decided.
+func (n *node) foundSilentAtWrite(other *node) bool {
+	return slices.Contains(n.daemon.term.silentAtWrite, other)
+}
+
 // lineageOfWrite returns the lineage to which the entries of a new write belong. A node that has joined another lineage
 // still has the old one on its disk, and both lineages may have a term with the same number.
 func (n *node) lineageOfWrite(s *protocol.Store) string {
@@ -117,7 +123,7 @@ func (r *rules) checkGrant(coordinator *node, g *groupState, target string) {
 			w.violate("I32", "%s grants %s to %s, though it runs on %s", coordinator.name, g.name, target, n.name)
 			return
 		}
-		if slices.Contains(coordinator.daemon.term.silentAtWrite, n) {
+		if coordinator.foundSilentAtWrite(n) {
 			continue
 		}
 		if silence := coordinator.silenceOf(n); silence < coordinator.timing.Deadtime {

@@ -58,7 +58,7 @@ func (r *rules) checkDisplacement(coordinator *node, g *groupState, displaced st
 	if c := n.copyOf(g.def.Resources...); c != nil && n.powered && c.primary && !c.connected && !c.frozen() && c.upToDate() {
 		w.violate("I42", "%s takes %s from %s, which writes without its peer", coordinator.name, g.name, n.name)
 	}
-	if silence := coordinator.silenceOf(n); silence < coordinator.timing.Deadtime {
+	if silence := coordinator.silenceOf(n); silence < coordinator.timing.Deadtime && !coordinator.foundSilentAtWrite(n) {
 		w.violate("I42", "%s takes %s from %s, which has answered a heartbeat of %s ago", coordinator.name, g.name, n.name, silence)
 	}
 }

@@ -90,7 +90,7 @@ func (c *volumeCopy) whyMayLackWrites() exemption {
 	switch {
 	case c.forced():
 		return exemptForced
-	case c.audit.overruled && c.mayStartUninformed():
+	case c.audit.overruled && c.n.mayStartUninformed(c.peer.n, c.peer.audit.servedAt):
 		return exemptOverruled
 	case c.v.audit.accepted != "":
 		return c.v.audit.accepted
@@ -106,13 +106,14 @@ func (c *volumeCopy) whyMayLackWrites() exemption {
 
 // mayStartUninformed reports whether the node is one of a pair, and may start after a boot without hearing or fencing its
 // peer: by a takeover, or because an operator has confirmed to the node that the peer is off. Any other node learns of a
-// forced move from the majority, or presumes that the peer which it fences has newer data.
-func (c *volumeCopy) mayStartUninformed() bool {
-	confirmed := slices.ContainsFunc(c.v.w.ops.requests, func(req *issuedRequest) bool {
-		confirmsPeer := req.request.Verb == api.RequestConfirm && req.request.Node == c.peer.n.name
-		return confirmsPeer && req.node == c.n.name && req.at >= c.peer.audit.servedAt
+// forced move from the majority, or presumes that the peer which it fences has newer data. servedAt is when the peer
+// last acknowledged a write.
+func (n *node) mayStartUninformed(peer *node, servedAt time.Duration) bool {
+	confirmed := slices.ContainsFunc(n.w.ops.requests, func(req *issuedRequest) bool {
+		confirmsPeer := req.request.Verb == api.RequestConfirm && req.request.Node == peer.name
+		return confirmsPeer && req.node == n.name && req.at >= servedAt
 	})
-	return c.v.w.anyConfig(func(f *config.Cluster) bool {
+	return n.w.anyConfig(func(f *config.Cluster) bool {
 		return len(f.Voters()) == 2 && (f.TwoNode == config.Takeover || f.BootAlone == config.BootTakeover || confirmed)
 	})
 }
@@ -180,8 +181,12 @@ func (c *volumeCopy) isSplitFromPeer() bool {
 		return false
 	}
 	bothPrimary := c.primary && c.peer.primary
-	inContact := a.responsive() && b.responsive() && a.leaseValid()
-	return bothPrimary || !inContact || a.w.net.faulty()
+	return bothPrimary || !a.isInContactWith(b)
+}
+
+// isInContactWith reports whether the daemons of both nodes answer, and this one holds a lease on a faultless network.
+func (n *node) isInContactWith(other *node) bool {
+	return n.responsive() && other.responsive() && n.leaseValid() && !n.w.net.faulty()
 }
 
 // hadTimeToReport reports whether the copy has been written alone for so long that the log must say so, even though
