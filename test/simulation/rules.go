@@ -133,6 +133,8 @@ type groupState struct {
 	regroupedAt     time.Duration // when it last exchanged resources with another group
 	removedAt       time.Duration // when the operator last took it out of the file
 
+	gainsPrerequisite bool // its last redefinition, or one that this has overtaken, has added a group to after
+
 	started  bool // it has had an owner
 	adoption adoptionState
 
@@ -222,6 +224,8 @@ func (r *rules) onConfigured(c *config.Cluster) {
 	for _, def := range c.Groups {
 		r.reclaim(&def)
 		g := r.group(def.Name)
+		isNew := func(prerequisite string) bool { return !slices.Contains(g.def.After, prerequisite) }
+		g.gainsPrerequisite = slices.ContainsFunc(def.After, isNew) || g.gainsPrerequisite && r.isRedefining(g)
 		g.def = def
 		r.redefine(g)
 		g.noteStorage()

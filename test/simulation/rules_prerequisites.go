@@ -158,7 +158,8 @@ func (r *rules) checkDependents(o *operation) {
 	isStopping := func(def config.Group) bool { return def.Name == o.op.Group }
 	// A stop that is under way does not wait for the groups that an edit has just connected to it.
 	isNewLink := func(def config.Group) bool {
-		return r.isRedefining(r.group(def.Name)) && slices.ContainsFunc(prerequisites(o.n.activeConfig(), def.Name), isStopping)
+		g := r.group(def.Name)
+		return r.isRedefining(g) && g.gainsPrerequisite && slices.ContainsFunc(prerequisites(o.n.activeConfig(), def.Name), isStopping)
 	}
 	for _, m := range r.w.nodes {
 		for _, p := range m.resources {
