@@ -67,10 +67,7 @@ type planner struct {
 
 // planRegrouping returns the plans for the groups that exchange resources, or nil if no groups do.
 func (s *State) planRegrouping(c *comparison) map[string]Regrouped {
-	p := planner{
-		state: s, next: map[string]*config.Group{}, plans: map[string]Regrouped{},
-		running: map[string][]*groupResource{}, lines: map[string][]*groupResource{}, stage: map[*groupResource]int{}, kept: map[*groupResource]bool{},
-	}
+	p := planner{state: s, next: map[string]*config.Group{}, plans: map[string]Regrouped{}}
 	for i := range c.next.Groups {
 		p.next[c.next.Groups[i].Name] = &c.next.Groups[i]
 	}
@@ -79,11 +76,35 @@ func (s *State) planRegrouping(c *comparison) map[string]Regrouped {
 		p.include(name)
 		p.include(others...)
 	}
-	p.includeDroppedDependencies()
+	// Which groups restart depends on what the regrouped ones keep, so the two steps alternate.
+	for before := -1; before != len(p.plans); {
+		before = len(p.plans)
+		p.findKept(c, origins)
+		p.includeDroppedDependencies()
+	}
 	if len(p.plans) == 0 {
 		return nil
 	}
 
+	for name, line := range p.running {
+		plan := p.plans[name]
+		plan.Owner = s.Groups[name].Owner
+		for _, m := range line {
+			if p.kept[m] {
+				plan.Keeps = append(plan.Keeps, m.Name)
+			}
+		}
+		p.plans[name] = plan
+	}
+	return p.plans
+}
+
+// findKept places the groups that the plans include so far, and decides which of their resources keep running.
+func (p *planner) findKept(c *comparison, origins map[string][]string) {
+	p.running = map[string][]*groupResource{}
+	p.lines = map[string][]*groupResource{}
+	p.stage = map[*groupResource]int{}
+	p.kept = map[*groupResource]bool{}
 	p.findLines(c)
 	for name := range p.lines {
 		p.place(name, origins[name])
@@ -99,22 +120,13 @@ func (s *State) planRegrouping(c *comparison) map[string]Regrouped {
 			p.stopAfterGaps(name)
 		}
 	}
-	for name, line := range p.running {
-		plan := p.plans[name]
-		plan.Owner = s.Groups[name].Owner
-		for _, m := range line {
-			if p.kept[m] {
-				plan.Keeps = append(plan.Keeps, m.Name)
-			}
-		}
-		p.plans[name] = plan
-	}
-	return p.plans
 }
 
 func (p *planner) include(groups ...string) {
 	for _, name := range groups {
-		p.plans[name] = Regrouped{}
+		if !p.includes(name) {
+			p.plans[name] = Regrouped{}
+		}
 	}
 }
 
@@ -144,29 +156,34 @@ func (p *planner) includeDroppedDependencies() {
 	p.include(dropped...)
 }
 
-// stopsSomething reports whether a running group has to stop resources for the next configuration: because its line
-// changes, or because it will run after a group that has yet to start or that stops resources itself.
+// stopsSomething reports whether a running group has to stop resources for the next configuration: because the group is
+// removed, because its line changes, or because of a group that it will run after.
 func (p *planner) stopsSomething(g *Group) bool {
 	if g.Owner == "" {
 		return false
 	}
-	if p.losesResources(g) {
+	def := p.next[g.Spec.Name]
+	if def == nil || len(UnchangedResources(g.Granted, def.Resources)) < len(g.Granted) {
 		return true
 	}
-	return slices.ContainsFunc(p.next[g.Spec.Name].After, func(name string) bool {
-		if p.includes(name) {
-			return false // its resources may all keep running
-		}
-		first := p.state.Groups[name]
-		return first == nil || first.Owner == "" || p.stopsSomething(first)
-	})
+	return slices.ContainsFunc(def.After, p.restartsDependents)
 }
 
-// losesResources reports whether the next configuration removes a group, or changes its line so that some granted
-// resource cannot stay.
-func (p *planner) losesResources(g *Group) bool {
-	def := p.next[g.Spec.Name]
-	return def == nil || len(UnchangedResources(g.Granted, def.Resources)) < len(g.Granted)
+// restartsDependents reports whether a group of the next configuration stops resources, or has yet to start any other
+// than added virtual IPs. LineChange.Disturbs states the same rule for the time after the activation.
+func (p *planner) restartsDependents(name string) bool {
+	if p.includes(name) {
+		keeps := func(m *groupResource) bool { return p.kept[m.counterpart] }
+		disturbs := func(m *groupResource) bool { return !keeps(m) && !m.Address }
+		return !slices.ContainsFunc(p.lines[name], keeps) || slices.ContainsFunc(p.lines[name], disturbs)
+	}
+	g := p.state.Groups[name]
+	if g == nil || g.Owner == "" {
+		return true
+	}
+	edited := *g
+	edited.Spec = *p.next[name]
+	return edited.Change().Disturbs() || p.stopsSomething(g)
 }
 
 // findLines collects the resources that each old group runs, and those that each new group gets.
