@@ -43,6 +43,9 @@ type GroupReport struct {
 	OwnedAlone bool `json:"oa,omitempty"`
 	// Trimmed means that the owner has stopped the resources that the state.TrimRecord in entry Index has released.
 	Trimmed bool `json:"t,omitempty"`
+	// Unverified means that an operator may have started the group on this node by hand, in maintenance or while the group
+	// was unmanaged. It ends when the node owns the group, or has found afterwards that nothing of the group is active.
+	Unverified bool `json:"uv,omitempty"`
 	// Foreign means that the node has found the group active, and leaves the group untouched until the adoption is decided;
 	// see state.Adoption. State is then GroupRunning if all resources run, and GroupStopping if only some do.
 	Foreign      bool               `json:"a,omitempty"`
@@ -117,7 +120,7 @@ func SameReport(x, y *GroupReport) bool {
 		return false
 	case !slices.Equal(x.Resources, y.Resources), !slices.Equal(x.Failures, y.Failures):
 		return false
-	case x.InspectionOverdue != y.InspectionOverdue, x.Evidence != y.Evidence:
+	case x.InspectionOverdue != y.InspectionOverdue, x.Evidence != y.Evidence, x.Unverified != y.Unverified:
 		return false
 	case !slices.Equal(x.Interference, y.Interference), x.SelfFencing != y.SelfFencing, x.SelfFencingConfig != y.SelfFencingConfig:
 		return false

@@ -175,7 +175,8 @@ func (c *Coordinator) knownStopped(name string, g *state.Group, node string, req
 				return true, false
 			}
 			// A stop that the owner reports does not count, because the owner may be about to start the group.
-			return p.Probed && r.State == api.GroupStopped && r.Index >= g.Index && node != g.Owner, true
+			stopped := p.Probed && r.State == api.GroupStopped && !c.mayRunAfterMaintenance(g, node)
+			return stopped && r.Index >= g.Index && node != g.Owner, true
 		}
 	}
 	if !c.isSilent(node) {
@@ -195,6 +196,14 @@ func (c *Coordinator) knownStopped(name string, g *state.Group, node string, req
 		return c.surelyExpired(node, g), false
 	}
 	return false, false
+}
+
+// mayRunAfterMaintenance reports whether a standby has yet to find out what an operator has done to a group during a
+// maintenance that has ended, or has yet to stop what it has found. Its last report may still say "stopped", because
+// nothing is monitored in maintenance. A prediction looks past this wait.
+func (c *Coordinator) mayRunAfterMaintenance(g *state.Group, node string) bool {
+	hasEnded := !c.log.State.Frozen(g) && !c.log.State.Node(node).Maintenance
+	return c.actual == nil && hasEnded && c.peers.report(node, g.Spec.Name).Unverified
 }
 
 // isLaggingStandby reports whether a node answers, but does not receive the entry after which it would have to confirm

@@ -352,14 +352,29 @@ func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 
 // awaitedByOwner returns the nodes on which a group must be known to have stopped before its owner starts a resource.
 func (c *Coordinator) awaitedByOwner(g *state.Group) []string {
-	if !g.Unproven {
-		return c.survivingOwners(g)
-	}
 	isTolerated := func(node string) bool {
 		blocks := slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == node })
 		return blocks && state.OwnerMayStart(g)
 	}
-	return slices.DeleteFunc(c.awaitedStops(g, g.Owner, c.requiredProof(g)), isTolerated)
+	if g.Unproven {
+		return slices.DeleteFunc(c.awaitedStops(g, g.Owner, c.requiredProof(g)), isTolerated)
+	}
+	if nodes := c.survivingOwners(g); len(nodes) > 0 {
+		return nodes
+	}
+	return slices.DeleteFunc(c.unverifiedStandbys(g), isTolerated)
+}
+
+// unverifiedStandbys returns the responding nodes to which an operator may have moved a group by hand. The owner keeps its
+// grant through a maintenance, so no new grant asks them. A node that does not receive the log never learns of the end of
+// the maintenance, and is not awaited.
+func (c *Coordinator) unverifiedStandbys(g *state.Group) (nodes []string) {
+	for _, node := range g.Spec.Nodes {
+		if c.presenceOf(node) == Present && !c.isBehind(node) && c.mayRunAfterMaintenance(g, node) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
 }
 
 // survivingOwners returns the former owners that still run a group, although the failover has assumed that they had

@@ -47,6 +47,7 @@ type localGroup struct {
 
 	policy        state.KeepPolicy
 	inMaintenance bool              // the group was in maintenance at the last advance
+	unverified    bool              // see protocol.GroupReport.Unverified
 	lifetime      protocol.Lifetime // the lifetime that was last requested for the addresses
 	lifetimeSet   bool              // the kernel has the requested lifetime
 

@@ -151,6 +151,7 @@ func (ln *Node) advance(lg *localGroup) {
 	ln.reprobeAfterMaintenance(lg, inMaintenance)
 	ln.reprobeAfterHang(lg)
 	probing := ln.probe(lg)
+	ln.updateUnverified(lg, probing)
 	if probing {
 		return
 	}
