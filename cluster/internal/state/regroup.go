@@ -140,33 +140,46 @@ func (p *planner) includes(group string) bool {
 func (p *planner) includeDroppedDependencies() {
 	var dropped []string
 	for name, def := range p.next {
-		g := p.state.Groups[name]
-		if g == nil {
-			continue
-		}
-		for _, first := range p.state.Prerequisites(g) {
-			if p.includes(first.Spec.Name) {
-				continue // it stops under the active configuration anyway, or is only renamed
-			}
-			if !slices.Contains(def.After, first.Spec.Name) && p.stopsSomething(g) && p.stopsSomething(first) {
-				dropped = append(dropped, name, first.Spec.Name)
+		for _, g := range p.interruptedOrigins(name) {
+			for _, first := range p.state.Prerequisites(g) {
+				if p.includes(first.Spec.Name) {
+					continue // it stops under the active configuration anyway, or is only renamed
+				}
+				if !slices.Contains(def.After, first.Spec.Name) && p.stopsSomething(first) {
+					dropped = append(dropped, g.Spec.Name, first.Spec.Name)
+				}
 			}
 		}
 	}
 	p.include(dropped...)
 }
 
+// interruptedOrigins returns the old groups that have to stop resources for a group of the next configuration: the group
+// of the same name, and any other whose running resources would be restarted for a new prerequisite.
+func (p *planner) interruptedOrigins(name string) (groups []*Group) {
+	if g := p.state.Groups[name]; g != nil && p.stopsSomething(g) {
+		groups = append(groups, g)
+	}
+	for _, m := range p.lines[name] {
+		if old := m.counterpart; p.kept[old] && slices.ContainsFunc(p.next[name].After, p.restartsDependents) {
+			groups = append(groups, p.state.Groups[old.group])
+		}
+	}
+	return groups
+}
+
 // stopsSomething reports whether a running group has to stop resources for the next configuration: because the group is
-// removed, because its line changes, or because of a group that it will run after.
+// removed, because its line or its nodes change, or because of a group that it will run after.
 func (p *planner) stopsSomething(g *Group) bool {
 	if g.Owner == "" {
 		return false
 	}
 	def := p.next[g.Spec.Name]
-	if def == nil || len(UnchangedResources(g.Granted, def.Resources)) < len(g.Granted) {
+	if def == nil || !slices.Contains(def.Nodes, g.Owner) {
 		return true
 	}
-	return slices.ContainsFunc(def.After, p.restartsDependents)
+	losesResources := len(UnchangedResources(g.Granted, def.Resources)) < len(g.Granted)
+	return losesResources || slices.ContainsFunc(def.After, p.restartsDependents)
 }
 
 // restartsDependents reports whether a group of the next configuration stops resources, or has yet to start any other
