@@ -157,6 +157,14 @@ func TestGoal(t *testing.T) {
 			0, "web is running on n2; start of db failed again on n1: broken"},
 		{"cleanup of a stopped group", api.Request{Verb: api.RequestCleanup, Group: "web", Resource: "db"}, "",
 			[]api.Status{on(web("blocked", "n1", unwanted, failing)), on(web("stopped", "", unwanted))}, 0, "web is stopped"},
+		{"cleanup of a stopped group waits for the probes", api.Request{Verb: api.RequestCleanup, Group: "web"}, "",
+			[]api.Status{
+				on(web("stopped", "", unwanted, func(g *G) {
+					g.Resources = []api.ResourceStatus{{Name: "db", Node: "n1", State: "unknown"}}
+				})),
+				on(web("stopping", "", unwanted)), on(web("stopped", "", unwanted)),
+			},
+			0, "web is stopped"},
 		{"standby", api.Request{Verb: api.RequestStandby, Node: "n2"}, "",
 			[]api.Status{on(web("running", "n2")), status(50, "standby", web("running", "n2")), status(50, "standby", web("stopping", "n2")),
 				status(50, "standby", web("starting", "n1")), status(50, "standby", web("running", "n1"))}, 0, "node n2 is in standby; undo"},
