@@ -33,8 +33,8 @@ var mutants = []mutant{
 		breaks: "I29",
 		seed:   45,
 		script: "attack-grant-overtaken", file: "internal/coordinator/grant.go",
-		old:  "return p.Probed && r.State == api.GroupStopped && r.Index >= g.Index && node != g.Owner, true",
-		new:  "return p.Probed && r.State == api.GroupStopped, true",
+		old:  "return stopped && r.Index >= g.Index && node != g.Owner, true",
+		new:  "return stopped, true",
 		also: []edit{{"internal/local/heartbeat.go", "lg.permitIndex == g.Index && ", "g != nil && "}},
 	},
 	{

@@ -465,6 +465,11 @@ func reports(node string, s api.GroupState) change {
 	return reporting(node, func(r *protocol.GroupReport) { r.State = s })
 }
 
+// unverified lets a node report that it has not probed the group since a maintenance.
+func unverified(node string) change {
+	return reporting(node, func(r *protocol.GroupReport) { r.Unverified = true })
+}
+
 func reportsNothing(node string) change { return func(f *fixture) { clear(f.peers[node].report) } }
 
 func reportsResource(node, name string, s api.ResourceState) change {

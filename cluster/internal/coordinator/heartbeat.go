@@ -370,7 +370,7 @@ func (c *Coordinator) awaitedByOwner(g *state.Group) []string {
 // the maintenance, and is not awaited.
 func (c *Coordinator) unverifiedStandbys(g *state.Group) (nodes []string) {
 	for _, node := range g.Spec.Nodes {
-		if c.presenceOf(node) == Present && !c.isBehind(node) && c.mayRunAfterMaintenance(g, node) {
+		if c.presenceOf(node) == Present && !c.peers[node].logLag.late && c.mayRunAfterMaintenance(g, node) {
 			nodes = append(nodes, node)
 		}
 	}

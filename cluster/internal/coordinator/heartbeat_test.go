@@ -102,5 +102,15 @@ func TestConfirmStart(t *testing.T) {
 		{"any other group waits for that stop", false, given(unproven, requires(config.RequiresQuorum))},
 		{"a group that may run twice does not wait for a former owner", true, given(formerOwnerRuns)},
 		{"any other group waits while a former owner runs it", false, given(formerOwnerRuns, requires(config.RequiresQuorum))},
+		{
+			"an owner without proof waits for a standby that is still stopping", false,
+			given(func(f *fixture) { f.web.Unproven = true }, reports("n3", api.GroupStopping)),
+		},
+		{"after maintenance the owner waits for a standby's probes", false, given(unverified("n3"))},
+		{"it does not wait for a silent standby", true, given(unverified("n3"), silent("n3"))},
+		{
+			"it does not wait for a standby that cannot learn of the end of the maintenance", true,
+			given(unverified("n3"), func(f *fixture) { f.peers["n3"].logLag.late = true }),
+		},
 	})
 }
