@@ -77,7 +77,7 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 		StartTook:  lg.lastStart.took.Milliseconds(),
 		Evidence:   ln.evidence[lg.name],
 		Failures:   slices.Clone(lg.failures),
-		Unverified: lg.unverified,
+		Unverified: lg.unverified && !lg.retired(), // a retired group is never probed again
 		Foreign:    lg.reportedAsForeign(),
 		Permanent:  lg.lifetime == protocol.LifetimeForever && lg.lifetimeSet && !ln.consensus.DiskBusy(),
 	}
