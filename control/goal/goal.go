@@ -386,7 +386,9 @@ func (g *Goal) checkCleanup(x api.GroupStatus) Progress {
 		return pendingGroup(x)
 	}
 	// A group without an owner counts as stopped while its nodes probe it, but the probes may find it still running.
-	isProbing := func(r api.ResourceStatus) bool { return r.State == api.ResourceUnknown && r.Node != "" && r.Reason == "" }
+	isProbing := func(r api.ResourceStatus) bool {
+		return r.State == api.ResourceUnknown && r.Node != "" && r.Reason == ""
+	}
 	if i := slices.IndexFunc(x.Resources, isProbing); i >= 0 && x.State == api.GroupStopped {
 		return pending("%s is probing %s/%s", x.Resources[i].Node, x.Name, x.Resources[i].Name)
 	}
