@@ -44,7 +44,8 @@ type GroupReport struct {
 	// Trimmed means that the owner has stopped the resources that the state.TrimRecord in entry Index has released.
 	Trimmed bool `json:"t,omitempty"`
 	// Unverified means that an operator may have started the group on this node by hand, in maintenance or while the group
-	// was unmanaged. It ends when the node owns the group, or has found afterwards that nothing of the group is active.
+	// was unmanaged. The node clears it when it owns the group, or when the group is stopped or its probe has failed after
+	// the maintenance.
 	Unverified bool `json:"uv,omitempty"`
 	// Foreign means that the node has found the group active, and leaves the group untouched until the adoption is decided;
 	// see state.Adoption. State is then GroupRunning if all resources run, and GroupStopping if only some do.

@@ -140,13 +140,18 @@ func (p *planner) includes(group string) bool {
 func (p *planner) includeDroppedDependencies() {
 	var dropped []string
 	for name, def := range p.next {
-		for _, g := range p.interruptedOrigins(name) {
+		for _, origin := range append([]string{name}, p.plans[name].Origins...) {
+			g := p.state.Groups[origin]
+			if g == nil {
+				continue
+			}
 			for _, first := range p.state.Prerequisites(g) {
 				if p.includes(first.Spec.Name) {
 					continue // it stops under the active configuration anyway, or is only renamed
 				}
-				if !slices.Contains(def.After, first.Spec.Name) && p.stopsSomething(first) {
-					dropped = append(dropped, g.Spec.Name, first.Spec.Name)
+				// The last two conditions follow every path through the prerequisites, which can take long.
+				if !slices.Contains(def.After, first.Spec.Name) && p.interrupts(name, g) && p.stopsSomething(first) {
+					dropped = append(dropped, origin, first.Spec.Name)
 				}
 			}
 		}
@@ -154,18 +159,14 @@ func (p *planner) includeDroppedDependencies() {
 	p.include(dropped...)
 }
 
-// interruptedOrigins returns the old groups that have to stop resources for a group of the next configuration: the group
-// of the same name, and any other whose running resources would be restarted for a new prerequisite.
-func (p *planner) interruptedOrigins(name string) (groups []*Group) {
-	if g := p.state.Groups[name]; g != nil && p.stopsSomething(g) {
-		groups = append(groups, g)
+// interrupts reports whether an old group has to stop resources for the named group of the next configuration: because
+// it is that group, and stops something; or because resources that it hands over would restart for a new prerequisite.
+func (p *planner) interrupts(name string, old *Group) bool {
+	if old.Spec.Name == name && p.stopsSomething(old) {
+		return true
 	}
-	for _, m := range p.lines[name] {
-		if old := m.counterpart; p.kept[old] && slices.ContainsFunc(p.next[name].After, p.restartsDependents) {
-			groups = append(groups, p.state.Groups[old.group])
-		}
-	}
-	return groups
+	isHandedOver := func(m *groupResource) bool { return p.kept[m.counterpart] && m.counterpart.group == old.Spec.Name }
+	return slices.ContainsFunc(p.lines[name], isHandedOver) && slices.ContainsFunc(p.next[name].After, p.restartsDependents)
 }
 
 // stopsSomething reports whether a running group has to stop resources for the next configuration: because the group is
