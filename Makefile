@@ -143,7 +143,7 @@ e2e: build ## all tests with real daemons, the slow ones too (E2E_RUN=regexp cho
 # the race detector. Their only possible race is a variable that two clusters share, and a few
 # seeds side by side show that. `make test` runs the rest.
 # The converters and the tests of the repository's text have no goroutines either.
-NO_GOROUTINES = $(addprefix haven/,cluster test/simulation test/enumerate convert/keepalived convert/pacemaker test/layout test/model test/mutants test/pages)
+NO_GOROUTINES = $(addprefix haven/,cluster test/simulation test/enumerate cmd/haven/internal/convert/keepalived cmd/haven/internal/convert/pacemaker test/layout test/model test/mutants test/pages)
 # The packages of the product that start goroutines or use locks themselves.
 CONCURRENT = $(shell grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=test '^\s+go [a-z]|^\s"sync(/atomic)?"' . | \
 	xargs dirname | sed 's,^\.,haven,')
@@ -156,7 +156,7 @@ race: ## the tests of concurrent packages under the race detector; needs gcc (SL
 .PHONY: lint
 lint: ## gofmt, the linters of .golangci.yml, and actionlint
 	go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0 run
-	cd examples/nftables && go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0 run
+	cd agents/examples/nftables && go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0 run
 	go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 
 .PHONY: vulncheck

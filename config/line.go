@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"haven/config/internal/tomltext"
+	"haven/internal/tomltext"
 )
 
 // AgentNameFix is the suggested fix for an invalid agent name.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/config/internal/tomltext"
+	"haven/internal/tomltext"
 )
 
 // OnFailure is the reaction to a failed resource.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"net/http"
 
+	"haven/agents/ipvs/director/status"
 	"haven/control/internal/wire"
-	"haven/director/status"
 )
 
 // DirectorReport is the state of one node's directors.

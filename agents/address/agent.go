@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/agents/internal/realserver"
 	"haven/config"
-	"haven/director/realserver"
 	"haven/internal/network"
 	"haven/problem"
 )

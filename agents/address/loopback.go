@@ -14,7 +14,7 @@ import (
 )
 
 // A stopped address with lvs_support is kept on lo, which makes the node a real server of
-// the active director (see package director/realserver).
+// the active director (see package agents/internal/realserver).
 
 var (
 	_ agents.Standby = (*Agent)(nil)

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"haven/agents"
+	"haven/agents/internal/realserver"
 	"haven/config"
-	"haven/director/realserver"
 )
 
 // Spec is an address as an operator writes it:

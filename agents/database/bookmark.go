@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/datadir"
 	"haven/cluster/replication"
 	"haven/internal/atomicfile"
 	"haven/internal/blocking"

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/datadir"
 	"haven/internal/atomicfile"
 	"haven/internal/blocking"
 	"haven/internal/diag"

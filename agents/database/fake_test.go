@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/datadir"
 	"haven/agents/systemd"
 	"haven/cluster/replication"
 	"haven/config"

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/datadir"
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/internal/atomicfile"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/datadir"
 	"haven/cluster/replication"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"haven/agents"
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/datadir"
 	"haven/agents/systemd"
 	"haven/cluster/replication"
 	"haven/config"

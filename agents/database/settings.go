@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/datadir"
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/internal/blocking"

@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/datadir"
 	"haven/agents/systemd"
 	"haven/cluster/replication"
 	"haven/internal/atomicfile"

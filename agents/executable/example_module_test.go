@@ -13,7 +13,7 @@ import (
 // linked is all of Haven, and of other modules, that an outside agent may link.
 var linked = []string{
 	"example.com/nftables", "golang.org/x/sys/unix",
-	"haven/agents", "haven/agents/executable", "haven/config", "haven/config/internal/tomltext", "haven/problem",
+	"haven/agents", "haven/agents/executable", "haven/config", "haven/internal/tomltext", "haven/problem",
 	"haven/internal/diag", "haven/internal/filewatch", "haven/internal/phrase", "haven/internal/process", "haven/internal/safefile",
 }
 
@@ -28,7 +28,7 @@ func TestExampleBuildsOutside(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", `
-		cp -r haven/examples/nftables myagent
+		cp -r haven/agents/examples/nftables myagent
 		cd myagent
 		go mod edit -replace haven=../haven
 		CGO_ENABLED=0 go build -o nftables

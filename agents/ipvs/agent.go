@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/agents/ipvs/director/ipvs"
 	"haven/config"
-	"haven/director/ipvs"
 	"haven/internal/diag"
 	"haven/problem"
 )

@@ -13,9 +13,9 @@ import (
 
 	"haven/agents"
 	"haven/agents/ipvs"
+	table "haven/agents/ipvs/director/ipvs"
 	"haven/config"
 	"haven/config/ldirectord"
-	table "haven/director/ipvs"
 	"haven/internal/diag"
 	"haven/internal/safefile"
 	"haven/problem"

@@ -16,8 +16,8 @@ import (
 	"haven/agents"
 	"haven/agents/address"
 	"haven/agents/agentstest"
+	"haven/agents/internal/realserver"
 	"haven/config"
-	"haven/director/realserver"
 	"haven/test/namespace"
 )
 

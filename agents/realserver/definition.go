@@ -9,8 +9,8 @@ import (
 
 	"haven/agents"
 	"haven/agents/address"
+	"haven/agents/internal/realserver"
 	"haven/config"
-	"haven/director/realserver"
 	"haven/internal/diag"
 	"haven/problem"
 )

@@ -15,6 +15,7 @@ import (
 	"haven/agents/drbd/volume"
 	"haven/agents/exec"
 	"haven/agents/filesystem"
+	"haven/agents/internal/realserver"
 	"haven/agents/ipvs"
 	"haven/agents/ldirectord"
 	"haven/agents/mailto"
@@ -26,7 +27,6 @@ import (
 	"haven/agents/script"
 	"haven/agents/systemd"
 	"haven/config"
-	"haven/director/realserver"
 	"haven/internal/process"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/cluster/api"
-	"haven/cmd/haven/cli"
-	"haven/cmd/haven/clitest"
+	"haven/cmd/haven/internal/cli"
+	"haven/cmd/haven/internal/clitest"
 	"haven/cmd/haven/root"
 	"haven/control"
 	"haven/control/controltest"

@@ -12,11 +12,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/cmd/haven/cli"
-	"haven/cmd/haven/convert"
-	"haven/cmd/haven/doctor"
+	"haven/cmd/haven/internal/cli"
+	"haven/cmd/haven/internal/convert"
+	"haven/cmd/haven/internal/doctor"
+	"haven/cmd/haven/internal/setup"
 	"haven/cmd/haven/root"
-	"haven/cmd/haven/setup"
 	"haven/control"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"haven/cmd/haven/cli"
-	"haven/cmd/haven/clitest"
+	"haven/cmd/haven/internal/cli"
+	"haven/cmd/haven/internal/clitest"
 	"haven/cmd/haven/root"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cmd/haven/cli"
+	"haven/cmd/haven/internal/cli"
 	"haven/cmd/haven/root"
 	"haven/test/pages"
 )

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"haven/cluster/api"
-	"haven/cmd/haven/drill"
-	"haven/cmd/haven/monitoring"
-	"haven/cmd/haven/setup"
+	"haven/cmd/haven/internal/drill"
+	"haven/cmd/haven/internal/monitoring"
+	"haven/cmd/haven/internal/setup"
 	"haven/control"
 	"haven/control/health"
 )

@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"haven/cmd/havend/startup"
+	"haven/cmd/havend/internal/startup"
 	"haven/internal/instance"
 	"haven/internal/version"
 )

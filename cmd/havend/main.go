@@ -14,12 +14,12 @@ import (
 	"haven/agents"
 	"haven/agents/standard"
 	"haven/cmd/havend/daemon"
-	"haven/cmd/havend/logging"
-	"haven/cmd/havend/realtime"
-	"haven/cmd/havend/startup"
+	"haven/cmd/havend/internal/logging"
+	"haven/cmd/havend/internal/realtime"
+	"haven/cmd/havend/internal/startup"
 	"haven/problem"
-	"haven/rehearsal"
 	"haven/resources"
+	"haven/resources/rehearsal"
 )
 
 // Exit codes as in sysexits(3), so that a supervisor knows when a restart is useless.

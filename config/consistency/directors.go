@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"haven/config"
-	"haven/config/internal/tomltext"
+	"haven/internal/tomltext"
 	"haven/problem"
 )
 

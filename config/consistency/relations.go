@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"haven/config"
-	"haven/config/internal/tomltext"
 	"haven/internal/phrase"
+	"haven/internal/tomltext"
 	"haven/problem"
 )
 

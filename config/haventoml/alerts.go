@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/config/internal/tomltext"
+	"haven/internal/tomltext"
 )
 
 var mailTLS = []config.MailTLS{config.TLSOffered, config.TLSRequired, config.TLSImplicit, config.TLSNone}

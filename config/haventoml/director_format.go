@@ -7,7 +7,7 @@ import (
 
 	"haven/config"
 	"haven/config/internal/ipvstext"
-	"haven/config/internal/tomltext"
+	"haven/internal/tomltext"
 )
 
 func formatVirtual(d *config.Director) string {

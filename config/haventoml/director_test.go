@@ -15,8 +15,8 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"haven/config"
+	"haven/config/configtest"
 	"haven/config/consistency"
-	"haven/config/internal/configtest"
 	"haven/problem"
 	"haven/test/golden"
 )

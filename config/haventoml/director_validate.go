@@ -10,7 +10,7 @@ import (
 
 	"haven/config"
 	"haven/config/internal/ipvstext"
-	"haven/config/internal/tomltext"
+	"haven/internal/tomltext"
 	"haven/problem"
 )
 

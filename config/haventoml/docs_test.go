@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"haven/config/configtest"
 	"haven/config/consistency"
-	"haven/config/internal/configtest"
 )
 
 // TestKeysAreDocumented compares the tables of the reference with those of keys.go: both

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"haven/config/internal/tomltext"
 	"haven/config/redact"
+	"haven/internal/tomltext"
 	"haven/problem"
 )
 

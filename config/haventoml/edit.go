@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"haven/config"
-	"haven/config/internal/tomltext"
+	"haven/internal/tomltext"
 )
 
 // InitialFile returns the haven.toml of a new one-node cluster. If service (address/bits) is not empty,

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/config/internal/tomltext"
+	"haven/internal/tomltext"
 )
 
 // Limits of fence devices and the watchdog.

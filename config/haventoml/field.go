@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/config/internal/tomltext"
 	"haven/internal/phrase"
+	"haven/internal/tomltext"
 )
 
 // field is a key whose value is one field, of type V, of a T. Make one with boolKey,

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/config/internal/tomltext"
+	"haven/internal/tomltext"
 )
 
 // Format returns a configuration as the haven.toml that a person would write: no key has its default, a group is one

@@ -13,8 +13,8 @@ import (
 	"pgregory.net/rapid"
 
 	"haven/config"
-	"haven/config/internal/configtest"
-	"haven/config/internal/tomltext"
+	"haven/config/configtest"
+	"haven/internal/tomltext"
 	"haven/problem"
 )
 

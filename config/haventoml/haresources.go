@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"haven/config/internal/tomltext"
+	"haven/internal/tomltext"
 )
 
 // plainName matches a node, or a resource without arguments.

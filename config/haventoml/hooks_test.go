@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/config/internal/configtest"
+	"haven/config/configtest"
 	"haven/config/redact"
 )
 

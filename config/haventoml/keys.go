@@ -9,7 +9,7 @@ import (
 
 	"haven/config"
 	"haven/config/internal/ipvstext"
-	"haven/config/internal/tomltext"
+	"haven/internal/tomltext"
 )
 
 // This file lists every key of haven.toml, one table per section. Parse, Validate, Format, Diff and

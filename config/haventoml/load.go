@@ -14,7 +14,7 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"haven/config"
-	"haven/config/internal/tomltext"
+	"haven/internal/tomltext"
 	"haven/problem"
 )
 

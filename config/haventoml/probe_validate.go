@@ -14,8 +14,8 @@ import (
 
 	"haven/config"
 	"haven/config/internal/ipvstext"
-	"haven/config/internal/tomltext"
 	"haven/internal/phrase"
+	"haven/internal/tomltext"
 	"haven/problem"
 )
 

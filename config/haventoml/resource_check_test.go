@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/config/internal/configtest"
+	"haven/config/configtest"
 	"haven/problem"
 )
 

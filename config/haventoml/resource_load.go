@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/config/internal/tomltext"
 	"haven/config/services"
+	"haven/internal/tomltext"
 )
 
 // reportUnused reports resources that no line names. A table without an agent can only be meant for a word of a line.

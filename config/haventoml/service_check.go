@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"haven/config"
-	"haven/config/internal/tomltext"
+	"haven/internal/tomltext"
 )
 
 // subjectKey returns the key that holds the Subject of a check of the given type. With other

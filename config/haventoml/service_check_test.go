@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"haven/config"
-	"haven/config/internal/configtest"
+	"haven/config/configtest"
 )
 
 // TestServiceChecks: every form of a check and of a need.

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"haven/config"
-	"haven/config/internal/tomltext"
 	"haven/config/services"
+	"haven/internal/tomltext"
 	"haven/problem"
 )
 

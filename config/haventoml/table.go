@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/config/internal/tomltext"
 	"haven/internal/phrase"
+	"haven/internal/tomltext"
 	"haven/problem"
 )
 

@@ -13,8 +13,8 @@ import (
 	"haven/config"
 	"haven/config/consistency"
 	"haven/config/internal/ipvstext"
-	"haven/config/internal/tomltext"
 	"haven/internal/phrase"
+	"haven/internal/tomltext"
 	"haven/problem"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"haven/config"
-	"haven/config/internal/tomltext"
+	"haven/internal/tomltext"
 )
 
 // publicParams matches fence agent parameters that are not secret. Any other may be.

@@ -1,8 +1,8 @@
 package alerts
 
 import (
+	"haven/agents/ipvs/director"
 	"haven/config"
-	"haven/director"
 )
 
 // FromDirector converts a one-off event of a director on this node. ok is false for the beginning or the end of a

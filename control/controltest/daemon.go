@@ -15,11 +15,11 @@ import (
 	"testing"
 	"time"
 
+	"haven/agents/ipvs/director/status"
 	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
 	"haven/control/server"
-	"haven/director/status"
 	"haven/problem"
 )
 

@@ -9,12 +9,12 @@ import (
 	"sync"
 	"time"
 
+	"haven/agents/ipvs/director"
 	"haven/agents/systemd"
 	healthchecks "haven/checks"
 	"haven/checks/needs"
 	"haven/cluster/protocol"
 	"haven/config"
-	"haven/director"
 	"haven/internal/process"
 	"haven/problem"
 	"haven/resources"

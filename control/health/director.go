@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 
+	"haven/agents/ipvs/director/status"
 	"haven/cluster/api"
-	"haven/director/status"
 	"haven/internal/diag"
 	"haven/problem"
 )

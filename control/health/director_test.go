@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"haven/agents/ipvs/director/status"
 	"haven/cluster/api"
 	"haven/config"
-	"haven/director/status"
 	"haven/problem"
 )
 

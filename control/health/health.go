@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"haven/agents/ipvs/director/status"
 	"haven/cluster/api"
-	"haven/director/status"
 	"haven/internal/phrase"
 	"haven/problem"
 )

@@ -5,9 +5,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"haven/agents/ipvs/director/status"
 	"haven/cluster/api"
 	"haven/control/health"
-	"haven/director/status"
 	"haven/problem"
 )
 

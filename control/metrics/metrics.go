@@ -12,12 +12,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"haven/agents/ipvs/director/status"
 	"haven/checks"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/control/alerts"
 	"haven/control/health"
-	"haven/director/status"
 )
 
 // Source provides the values for a scrape. Its functions are called

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"haven/agents/ipvs/director/status"
 	"haven/checks"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
@@ -19,7 +20,6 @@ import (
 	"haven/control/alerts"
 	"haven/control/controltest"
 	"haven/control/health"
-	"haven/director/status"
 	"haven/problem"
 )
 

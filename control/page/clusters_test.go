@@ -6,13 +6,13 @@ import (
 	"slices"
 	"time"
 
+	"haven/agents/ipvs/director/status"
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
 	"haven/control/controltest"
 	"haven/control/health"
 	"haven/control/server"
-	"haven/director/status"
 	"haven/internal/phrase"
 )
 

@@ -3,9 +3,9 @@ package page
 import (
 	"time"
 
+	"haven/agents/ipvs/director/status"
 	"haven/cluster/api"
 	"haven/control/health"
-	"haven/director/status"
 	"haven/internal/phrase"
 	"haven/problem"
 )

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"haven/agents/ipvs/director/status"
 	"haven/control"
-	"haven/director/status"
 )
 
 const (

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"net/http"
 
+	"haven/agents/ipvs/director/status"
 	"haven/control"
 	"haven/control/server"
-	"haven/director/status"
 )
 
 // Public returns the handler for unauthenticated readers: the page, filtered by server.Redact, and api below /v1.

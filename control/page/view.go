@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"haven/agents/ipvs/director/status"
 	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
-	"haven/director/status"
 	"haven/problem"
 )
 

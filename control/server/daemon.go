@@ -4,10 +4,10 @@ import (
 	"context"
 	"encoding/json"
 
+	"haven/agents/ipvs/director/status"
 	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
-	"haven/director/status"
 )
 
 // Daemon is the server's view of havend. All methods must be safe for concurrent use.

@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"slices"
 
+	"haven/agents/ipvs/director/status"
 	"haven/cluster/api"
 	"haven/control"
-	"haven/director/status"
 )
 
 func (s *Server) directors(*http.Request) (any, error) {

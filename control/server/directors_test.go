@@ -6,12 +6,12 @@ import (
 	"reflect"
 	"testing"
 
+	"haven/agents/ipvs/director/status"
 	"haven/cluster/api"
 	"haven/config"
 	"haven/control/controltest"
 	"haven/control/goal"
 	"haven/control/server"
-	"haven/director/status"
 )
 
 // served is a director of group web with servers in these states.

@@ -77,7 +77,7 @@ func agentNames(t *testing.T) []string {
 		t.Fatal(err)
 	}
 	for _, entry := range entries {
-		if entry.IsDir() && entry.Name() != "standard" {
+		if entry.IsDir() && !slices.Contains([]string{"standard", "internal", "examples"}, entry.Name()) {
 			names = append(names, entry.Name())
 		}
 	}
@@ -118,7 +118,9 @@ func withinAny(name string, dirs []string) bool {
 func knownAgents(f sourceFile, names []string) []string {
 	var known []string
 	for _, imported := range f.imports() {
-		if strings.HasPrefix(imported, "haven/agents/") && imported != "haven/agents/standard" {
+		// The director is no agent: it is a service of the daemon, which the agents ipvs and ldirectord start and stop.
+		isDirector := within(imported, "haven/agents/ipvs/director")
+		if strings.HasPrefix(imported, "haven/agents/") && imported != "haven/agents/standard" && !isDirector {
 			known = append(known, imported)
 		}
 	}

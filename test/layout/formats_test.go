@@ -9,17 +9,17 @@ import (
 
 // unpinnedReaders says why a folder that decodes JSON needs no samples of its own.
 var unpinnedReaders = map[string]string{
-	"agents/drbd":          "it reads the output of other programs; cmd/havend/daemon pins its calls",
-	"agents/filesystem":    "the same executable has written it",
-	"cluster/protocol":     "cluster pins it",
-	"cmd/haven":            "control pins it",
-	"cmd/havend/incidents": "cmd/havend/daemon pins it",
-	"cmd/havend/keys":      "cmd/havend/daemon pins it",
-	"config/redact":        "it has just written it",
-	"control/server":       "control pins it",
-	"director/ipvs":        "it is a map of strings",
-	"internal/disk":        "the same executable has written it",
-	"rehearsal":            "the same executable has written it",
+	"agents/drbd":                   "it reads the output of other programs; cmd/havend/daemon pins its calls",
+	"agents/filesystem":             "the same executable has written it",
+	"cluster/protocol":              "cluster pins it",
+	"cmd/haven":                     "control pins it",
+	"cmd/havend/internal/incidents": "cmd/havend/daemon pins it",
+	"cmd/havend/internal/keys":      "cmd/havend/daemon pins it",
+	"config/redact":                 "it has just written it",
+	"control/server":                "control pins it",
+	"agents/ipvs/director/ipvs":     "it is a map of strings",
+	"internal/disk":                 "the same executable has written it",
+	"resources/rehearsal":           "the same executable has written it",
 }
 
 // In a rolling upgrade, another version may have written what a package decodes.

@@ -19,8 +19,7 @@ const root = "../.."
 
 // layers lists the top folders of the product from the bottom. Each imports only those before it.
 var layers = []string{
-	"internal", "problem", "config", "servicefiles", "cluster", "checks", "director", "agents", "fencing", "membership", "resources",
-	"rehearsal", "control", "convert", "cmd",
+	"internal", "problem", "config", "cluster", "checks", "agents", "fencing", "membership", "resources", "control", "cmd",
 }
 
 // sourceFile is a Go file of the product that is no test.
@@ -70,7 +69,7 @@ func isProductDir(dir string) bool {
 	name := path.Base(dir)
 	hidden := dir != "." && strings.HasPrefix(name, ".")
 	forTests := name == "testdata" || strings.HasSuffix(name, "test")
-	return !hidden && !forTests && dir != "scripts" && dir != "examples"
+	return !hidden && !forTests && dir != "scripts" && dir != "agents/examples"
 }
 
 // within reports whether name is dir, or below it.
@@ -152,9 +151,10 @@ func TestOneNetlinkSocketWrapper(t *testing.T) {
 func TestUnwantedDependencies(t *testing.T) {
 	unwanted := map[string][]string{
 		// havend runs as root, and locks its code in memory.
-		"cmd/havend": {"haven/convert", "mvdan.cc/sh"},
-		// Agents act on the machine, and decide nothing.
-		"agents/...": {"haven/cluster/api", "haven/cluster/protocol"},
+		"cmd/havend": {"haven/cmd/haven", "mvdan.cc/sh"},
+		// Agents act on the machine, and decide nothing. Package standard links all of them.
+		"agents/standard":   {"haven/cluster/api", "haven/cluster/protocol"},
+		"agents/executable": {"haven/cluster"},
 		// A client of the API needs neither its server nor the reader of the configuration.
 		"control": {"haven/control/server", "haven/config/haventoml"},
 	}

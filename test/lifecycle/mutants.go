@@ -34,7 +34,7 @@ var mutants = []mutant{
 	},
 	{
 		name: "host-name-lost", only: "host-name|crash", seed: 1, wantError: "two owners|all were rebooted",
-		replacements: []replacement{{"cmd/havend/startup/identity.go", " && previous == nil && !hasAddressOf(state.Node, state.Core.Members())", ""}},
+		replacements: []replacement{{"cmd/havend/internal/startup/identity.go", " && previous == nil && !hasAddressOf(state.Node, state.Core.Members())", ""}},
 	},
 	{
 		name: "reload-undoes", only: "file-stale", seed: 1, wantError: "was acknowledged and is lost",
@@ -42,7 +42,7 @@ var mutants = []mutant{
 	},
 	{
 		name: "apply-address-not-there", only: "apply-typo", seed: 1, wantError: "all nodes said OK|10.77.1.21",
-		replacements: []replacement{{"cmd/havend/startup/identity.go", "(addresses), mayHaveAddress)", "(addresses), func(string) bool { return true })"}},
+		replacements: []replacement{{"cmd/havend/internal/startup/identity.go", "(addresses), mayHaveAddress)", "(addresses), func(string) bool { return true })"}},
 	},
 	{
 		name: "removed-node-boots-alone", only: "remove", seed: 1, wantError: "two owners|is without quorum",

@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"haven/convert/changeover"
+	"haven/cmd/haven/changeover"
 )
 
 // What a plan prints is what follow does.

@@ -63,7 +63,7 @@ stall web below 500ms
 	if !reflect.DeepEqual(s.Topology, topology) {
 		t.Errorf("topology %+v", s.Topology)
 	}
-	if want := []Program{{"test/traffic", false}, {"director/ipvs", true}}; !reflect.DeepEqual(s.Programs, want) ||
+	if want := []Program{{"test/traffic", false}, {"agents/ipvs/director/ipvs", true}}; !reflect.DeepEqual(s.Programs, want) ||
 		want[0].Name() != "traffic" || want[1].Name() != "ipvs.test" {
 		t.Errorf("programs %+v", s.Programs)
 	}

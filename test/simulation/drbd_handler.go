@@ -5,11 +5,11 @@ import (
 
 	"haven/agents/drbd"
 	"haven/cluster/api"
-	"haven/cmd/haven/drbd/handler"
+	"haven/cmd/haven/fencepeer"
 	"haven/control"
 )
 
-// fencePeerCall is one run of DRBD's fence-peer handler. handler.Decide chooses its steps. Each takes at least a
+// fencePeerCall is one run of DRBD's fence-peer handler. fencepeer.Decide chooses its steps. Each takes at least a
 // tick, so a fault can come between any two.
 type fencePeerCall struct {
 	c         *volumeCopy
@@ -26,7 +26,7 @@ func (c *volumeCopy) callHandler() {
 	}
 }
 
-func (f *fencePeerCall) overdue() bool { return f.c.v.w.now-f.began > handler.DefaultTimeout }
+func (f *fencePeerCall) overdue() bool { return f.c.v.w.now-f.began > fencepeer.DefaultTimeout }
 
 // step takes the next step. Unless that names its successor, the handler polls again.
 func (f *fencePeerCall) step() {
@@ -55,14 +55,14 @@ func (f *fencePeerCall) then(next func()) {
 func (f *fencePeerCall) poll() {
 	c := f.c
 	report := control.Report{Status: *c.n.daemon.status()}
-	call := handler.Call{Resource: c.v.name, Peer: c.peer.n.name}
-	switch d := handler.Decide(report, c.n.activeConfig(), call, !f.hasFenced && !f.overdue()); d.Next {
-	case handler.StepAnswer:
+	call := fencepeer.Call{Resource: c.v.name, Peer: c.peer.n.name}
+	switch d := fencepeer.Decide(report, c.n.activeConfig(), call, !f.hasFenced && !f.overdue()); d.Next {
+	case fencepeer.StepAnswer:
 		applies := c.primary || !d.OnlyIfPrimary
 		if applies && d.Answer.Code != drbd.PeerUnknown {
 			f.then(f.recordNewest)
 		}
-	case handler.StepFence:
+	case fencepeer.StepFence:
 		f.hasFenced = true
 		f.request(api.Request{Verb: api.RequestFence, Node: call.Peer})
 	}

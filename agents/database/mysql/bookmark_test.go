@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"haven/agents/database"
-	"haven/agents/database/databasetest"
+	"haven/agents/database/internal/databasetest"
 	"haven/test/machine"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/agents/database/databasetest"
+	"haven/agents/database/internal/databasetest"
 	"haven/config"
 	"haven/test/machine"
 )

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"haven/agents/database"
-	"haven/agents/database/databasetest"
+	"haven/agents/database/internal/databasetest"
 	"haven/cluster/replication"
 	"haven/test/machine"
 )

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"haven/agents/database"
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/datadir"
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/internal/diag"

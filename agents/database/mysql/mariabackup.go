@@ -13,7 +13,7 @@ import (
 	"syscall"
 
 	"haven/agents/database"
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/datadir"
 	"haven/internal/backupstream"
 	"haven/internal/diag"
 	"haven/internal/process"

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"haven/agents/database"
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/datadir"
 	"haven/config"
 	"haven/internal/backupstream"
 	"haven/internal/diag"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"haven/agents/database"
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/datadir"
 	"haven/internal/diag"
 	"haven/internal/process"
 )

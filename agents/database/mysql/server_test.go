@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/agents/database/databasetest"
+	"haven/agents/database/internal/databasetest"
 	"haven/test/machine"
 )
 

@@ -7,7 +7,7 @@ import (
 	"net"
 	"testing"
 
-	"haven/agents/database/databasetest"
+	"haven/agents/database/internal/databasetest"
 	"haven/test/machine"
 )
 

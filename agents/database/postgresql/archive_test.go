@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"haven/agents/database"
-	"haven/agents/database/postgresql/pgconf"
+	"haven/agents/database/postgresql/internal/pgconf"
 	"haven/test/machine"
 )
 

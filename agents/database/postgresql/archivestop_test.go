@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"haven/agents/database/postgresql/pgconf"
+	"haven/agents/database/postgresql/internal/pgconf"
 	"haven/test/machine"
 )
 

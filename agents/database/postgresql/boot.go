@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"haven/agents/database"
-	"haven/agents/database/postgresql/pgconf"
+	"haven/agents/database/postgresql/internal/pgconf"
 	"haven/internal/diag"
 	"haven/internal/process"
 )

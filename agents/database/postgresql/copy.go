@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"haven/agents/database"
-	"haven/agents/database/datadir"
-	"haven/agents/database/postgresql/pgconf"
+	"haven/agents/database/internal/datadir"
+	"haven/agents/database/postgresql/internal/pgconf"
 	"haven/internal/process"
 )
 

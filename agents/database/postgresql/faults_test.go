@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"haven/agents/database"
-	"haven/agents/database/databasetest"
-	"haven/agents/database/postgresql/pgconf"
+	"haven/agents/database/internal/databasetest"
+	"haven/agents/database/postgresql/internal/pgconf"
 	"haven/config"
 	"haven/internal/process"
 	"haven/test/machine"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/agents/database/postgresql/pgconf"
+	"haven/agents/database/postgresql/internal/pgconf"
 )
 
 // What Haven writes into a file, it reads back.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"haven/agents/database"
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/datadir"
 	"haven/internal/diag"
 )
 

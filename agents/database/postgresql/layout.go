@@ -16,9 +16,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents/database"
-	"haven/agents/database/datadir"
-	"haven/agents/database/postgresql/pgconf"
-	"haven/agents/database/postgresql/pguser"
+	"haven/agents/database/internal/datadir"
+	"haven/agents/database/postgresql/internal/pgconf"
+	"haven/agents/database/postgresql/internal/pguser"
 	"haven/agents/systemd"
 	"haven/internal/diag"
 	"haven/internal/process"

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"haven/agents/database"
-	"haven/agents/database/databasetest"
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/databasetest"
+	"haven/agents/database/internal/datadir"
 	"haven/agents/systemd"
 	"haven/test/machine"
 )

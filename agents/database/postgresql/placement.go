@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"slices"
 
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/datadir"
 	"haven/internal/atomicfile"
 )
 

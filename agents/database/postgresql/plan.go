@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 
 	"haven/agents/database"
-	"haven/agents/database/datadir"
-	"haven/agents/database/postgresql/pguser"
+	"haven/agents/database/internal/datadir"
+	"haven/agents/database/postgresql/internal/pguser"
 	"haven/internal/diag"
 )
 

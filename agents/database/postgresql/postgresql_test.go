@@ -14,7 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"haven/agents/database/databasetest"
+	"haven/agents/database/internal/databasetest"
 	"haven/internal/process"
 	"haven/test/machine"
 )

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/datadir"
 	"haven/internal/diag"
 	"haven/internal/process"
 )

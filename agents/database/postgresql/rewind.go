@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"haven/agents/database"
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/datadir"
 	"haven/internal/atomicfile"
 	"haven/internal/diag"
 )

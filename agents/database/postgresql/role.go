@@ -13,7 +13,7 @@ import (
 	"syscall"
 
 	"haven/agents/database"
-	"haven/agents/database/postgresql/pgconf"
+	"haven/agents/database/postgresql/internal/pgconf"
 	"haven/internal/diag"
 )
 

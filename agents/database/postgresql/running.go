@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"haven/agents/database"
-	"haven/agents/database/postgresql/pgconf"
+	"haven/agents/database/postgresql/internal/pgconf"
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/problem"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"haven/agents/database/databasetest"
+	"haven/agents/database/internal/databasetest"
 	"haven/cluster/replication"
 	"haven/test/machine"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"os"
 
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/datadir"
 	"haven/internal/diag"
 )
 

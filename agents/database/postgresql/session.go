@@ -17,8 +17,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"haven/agents/database"
-	"haven/agents/database/datadir"
-	"haven/agents/database/postgresql/pgconf"
+	"haven/agents/database/internal/datadir"
+	"haven/agents/database/postgresql/internal/pgconf"
 	"haven/internal/diag"
 	"haven/internal/process"
 )

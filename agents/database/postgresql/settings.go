@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"haven/agents/database"
-	"haven/agents/database/datadir"
-	"haven/agents/database/postgresql/pgconf"
+	"haven/agents/database/internal/datadir"
+	"haven/agents/database/postgresql/internal/pgconf"
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/problem"

@@ -12,8 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"haven/agents/database"
-	"haven/agents/database/databasetest"
-	"haven/agents/database/postgresql/pguser"
+	"haven/agents/database/internal/databasetest"
+	"haven/agents/database/postgresql/internal/pguser"
 	"haven/internal/process"
 	"haven/test/machine"
 )

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"haven/agents/database/datadir"
+	"haven/agents/database/internal/datadir"
 	"haven/cluster/replication"
 	"haven/internal/diag"
 	"haven/internal/process"

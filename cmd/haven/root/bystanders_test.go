@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"haven/cluster/api"
-	"haven/cmd/haven/clitest"
+	"haven/cmd/haven/internal/clitest"
 	"haven/config/haventoml"
 	"haven/control"
 )

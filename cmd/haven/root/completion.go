@@ -3,7 +3,7 @@ package root
 import (
 	"github.com/spf13/cobra"
 
-	"haven/cmd/haven/cli"
+	"haven/cmd/haven/internal/cli"
 )
 
 func completionCommand(env *cli.Env) *cobra.Command {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"haven/cluster/api"
-	"haven/cmd/haven/clitest"
+	"haven/cmd/haven/internal/clitest"
 	"haven/control"
 	"haven/internal/version"
 )

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/haven/cli"
-	"haven/cmd/haven/crm"
-	"haven/cmd/haven/status"
+	"haven/cmd/haven/internal/cli"
+	"haven/cmd/haven/internal/crm"
+	"haven/cmd/haven/internal/status"
 	"haven/control"
 	"haven/internal/instance"
 )

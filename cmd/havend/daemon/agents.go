@@ -12,7 +12,7 @@ import (
 	"haven/agents"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
-	"haven/cmd/havend/view"
+	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/control"
 	"haven/resources"

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/evidence"
-	"haven/cmd/havend/files"
-	"haven/cmd/havend/keys"
+	"haven/cmd/havend/internal/evidence"
+	"haven/cmd/havend/internal/files"
+	"haven/cmd/havend/internal/keys"
 	"haven/control/health"
 	"haven/internal/clock/sysclock"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/view"
+	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/control"
 	"haven/control/health"

@@ -14,7 +14,7 @@ import (
 
 	"haven/agents/standard"
 	"haven/cluster/api"
-	"haven/cmd/havend/peers"
+	"haven/cmd/havend/internal/peers"
 	"haven/config"
 	"haven/control"
 	"haven/control/doctor"

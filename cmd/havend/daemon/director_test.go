@@ -11,13 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"haven/agents/ipvs/director"
+	"haven/agents/ipvs/director/ipvs"
+	"haven/agents/ipvs/director/ipvs/ipvstest"
 	"haven/agents/standard"
 	"haven/checks"
 	"haven/config"
 	"haven/control/alerts"
-	"haven/director"
-	"haven/director/ipvs"
-	"haven/director/ipvs/ipvstest"
 )
 
 // idle checks nothing.

@@ -18,7 +18,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
-	"haven/cmd/havend/startup"
+	"haven/cmd/havend/internal/startup"
 	"haven/config/key"
 	"haven/control"
 	"haven/control/server"

@@ -10,8 +10,8 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
-	"haven/cmd/havend/peers"
-	"haven/cmd/havend/startup"
+	"haven/cmd/havend/internal/peers"
+	"haven/cmd/havend/internal/startup"
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/membership/rpc"

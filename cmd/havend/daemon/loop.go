@@ -10,7 +10,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
-	"haven/cmd/havend/sdnotify"
+	"haven/cmd/havend/internal/sdnotify"
 	"haven/control/health"
 	"haven/internal/clock/sysclock"
 )

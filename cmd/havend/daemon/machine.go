@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/startup"
+	"haven/cmd/havend/internal/startup"
 	"haven/config"
 	"haven/control/server"
 	"haven/internal/process"

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/censor"
-	"haven/cmd/havend/peers"
-	"haven/cmd/havend/view"
+	"haven/cmd/havend/internal/censor"
+	"haven/cmd/havend/internal/peers"
+	"haven/cmd/havend/internal/view"
 	"haven/membership/rpc"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/startup"
+	"haven/cmd/havend/internal/startup"
 	"haven/membership/rpc"
 )
 

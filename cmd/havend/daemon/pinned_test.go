@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"haven/agents/drbd/volume"
-	"haven/cmd/havend/vet"
+	"haven/cmd/havend/internal/vet"
 	"haven/control/health"
 	"haven/membership/rotation"
 	"haven/test/pinned"

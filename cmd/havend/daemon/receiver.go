@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 
 	"haven/cluster/protocol"
-	"haven/cmd/havend/peers"
-	"haven/cmd/havend/view"
+	"haven/cmd/havend/internal/peers"
+	"haven/cmd/havend/internal/view"
 	"haven/membership"
 	"haven/membership/rpc"
 )

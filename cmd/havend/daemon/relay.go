@@ -8,7 +8,7 @@ import (
 	"haven/agents"
 	"haven/agents/standard"
 	"haven/cluster/api"
-	"haven/cmd/havend/peers"
+	"haven/cmd/havend/internal/peers"
 	"haven/control"
 	"haven/internal/process"
 	"haven/membership/rpc"

@@ -6,7 +6,7 @@ import (
 
 	"haven/agents"
 	"haven/agents/standard"
-	"haven/cmd/havend/peers"
+	"haven/cmd/havend/internal/peers"
 	"haven/config"
 	"haven/internal/process"
 )

@@ -6,13 +6,13 @@ import (
 	"log/slog"
 	"time"
 
+	"haven/agents/ipvs/director"
 	"haven/cluster/api"
-	"haven/cmd/havend/censor"
+	"haven/cmd/havend/internal/censor"
 	"haven/control"
 	"haven/control/alerts"
 	"haven/control/metrics"
 	"haven/control/server"
-	"haven/director"
 	"haven/resources"
 )
 

@@ -3,7 +3,7 @@ package daemon
 import (
 	"maps"
 
-	"haven/cmd/havend/peers"
+	"haven/cmd/havend/internal/peers"
 	"haven/internal/version"
 	"haven/membership/rpc"
 )

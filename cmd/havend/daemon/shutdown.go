@@ -14,9 +14,9 @@ import (
 	"haven/agents"
 	"haven/agents/systemd"
 	"haven/cluster/protocol"
-	"haven/cmd/havend/inhibitor"
-	"haven/cmd/havend/sdnotify"
-	"haven/cmd/havend/startup"
+	"haven/cmd/havend/internal/inhibitor"
+	"haven/cmd/havend/internal/sdnotify"
+	"haven/cmd/havend/internal/startup"
 	"haven/internal/atomicfile"
 	"haven/resources"
 )

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/peers"
-	"haven/cmd/havend/view"
+	"haven/cmd/havend/internal/peers"
+	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/control"
 	"haven/control/doctor"

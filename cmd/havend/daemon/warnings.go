@@ -5,7 +5,7 @@ import (
 
 	"haven/agents"
 	"haven/cluster/protocol"
-	"haven/cmd/havend/configfile"
+	"haven/cmd/havend/internal/configfile"
 	"haven/problem"
 )
 

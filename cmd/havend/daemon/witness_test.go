@@ -8,7 +8,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
-	"haven/cmd/havend/startup"
+	"haven/cmd/havend/internal/startup"
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/control"

@@ -1,0 +1,9 @@
+module example.com/nftables
+
+go 1.26.0
+
+require haven v0.0.0
+
+require golang.org/x/sys v0.51.0 // indirect
+
+replace haven => ../../..

@@ -1,0 +1,111 @@
+package configure
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"haven/agents/standard"
+	"haven/cmd/haven/internal/cli"
+	"haven/config"
+	"haven/config/haventoml"
+	"haven/control"
+	"haven/fencing"
+	"haven/problem"
+	"haven/resources"
+)
+
+// Source reads a configuration without a daemon, as havend does with the same options.
+type Source struct {
+	File        string
+	Text        string // the content of File; if empty, File is read
+	Heartbeat   string // directory of Heartbeat's three files; empty: the source is a haven.toml
+	Node        string // this node's name; empty: the host's
+	SplitBrain  string
+	CheckAgents bool // validate fence devices against the local agents
+}
+
+// checkFenceDevices validates the fence devices against this machine's fence agents.
+func (s *Source) checkFenceDevices(c *config.Cluster, at config.Locate) (mistakes, warnings problem.List) {
+	if !s.CheckAgents {
+		return nil, nil
+	}
+	p := fencing.Programs{Runner: resources.Programs{Purpose: "fencing"}}
+	return p.Check(context.Background(), c, at)
+}
+
+// addFlags adds --heartbeat, --node and --split-brain to cmd, and returns cmd.
+func (s *Source) addFlags(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().StringVar(&s.Heartbeat, "heartbeat", "",
+		"read ha.cf, haresources and authkeys in this directory instead of a file")
+	s.AddHeartbeatFlags(cmd)
+	return cmd
+}
+
+// AddHeartbeatFlags adds the flags for settings that Heartbeat's files cannot express.
+func (s *Source) AddHeartbeatFlags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&s.Node, "node", "", "this node's name (default: the host's)")
+	cmd.Flags().StringVar(&s.SplitBrain, "split-brain", "", `"accepted": heartbeat's groups with storage may run without fencing`)
+}
+
+// SelectFile validates the flags, and takes the file from the arguments. Without an argument it uses defaultFile.
+func (s *Source) SelectFile(args []string, defaultFile string) error {
+	switch {
+	case s.Heartbeat != "" && len(args) > 0:
+		return cli.Usagef("--heartbeat %s or the file %s: one of the two", s.Heartbeat, args[0])
+	case s.SplitBrain != "" && s.SplitBrain != "accepted":
+		return cli.Usagef("--split-brain %q: the only valid value is accepted", s.SplitBrain)
+	case s.SplitBrain != "" && s.Heartbeat == "":
+		return cli.Usagef(`--split-brain needs --heartbeat; a haven.toml says split_brain = "accepted" in the group`)
+	}
+	s.File = defaultFile
+	if len(args) == 1 {
+		s.File = args[0]
+	}
+	return nil
+}
+
+// path names the source in messages.
+func (s *Source) path() string {
+	if s.Heartbeat != "" {
+		return s.Heartbeat
+	}
+	return s.File
+}
+
+// Load reads the source and adds the defaults of this machine's agents. It returns mistakes as an
+// error of type problem.List, possibly together with warnings.
+func (s *Source) Load() (*haventoml.Loaded, problem.List, error) {
+	r, err := s.Read()
+	var warnings, mistakes problem.List
+	if r != nil {
+		warnings = r.Warnings
+	}
+	switch {
+	case errors.As(err, &mistakes):
+		return nil, warnings, mistakes
+	case err != nil:
+		return nil, warnings, cli.FileError(err)
+	}
+	if s.Node != "" && r.Node == "" {
+		return nil, warnings, problem.List{{Place: problem.Place{File: s.path()}, Headline: "there is no node " + s.Node,
+			Fix: "--node with one of its nodes", Code: config.Invalid, Level: problem.Crit}}
+	}
+	return r.Loaded, warnings, nil
+}
+
+// Read reads the source. It may return a partial result together with an error.
+func (s *Source) Read() (*standard.Reading, error) {
+	return standard.Source{
+		File:       s.File,
+		Heartbeat:  s.Heartbeat,
+		SplitBrain: s.SplitBrain != "",
+		Text:       s.Text,
+		Node:       s.Node,
+		RunDir:     filepath.Dir(control.DefaultSocket),
+		Programs:   resources.Programs{Purpose: "meta-data"},
+		Check:      s.checkFenceDevices,
+	}.Read()
+}

@@ -1,0 +1,170 @@
+package convert
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"haven/agents/standard"
+	"haven/cluster/api"
+	"haven/cmd/haven/changeover"
+	"haven/cmd/haven/internal/cli"
+	"haven/cmd/haven/internal/configure"
+	"haven/config"
+	"haven/config/haventoml"
+	"haven/internal/network"
+	"haven/problem"
+)
+
+// addSiteFlags adds the --address flag to a converter's command, and the changeover plan to its help text.
+func addSiteFlags(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().StringArray("address", nil,
+		"a node's own address as `NODE=ADDRESS`, if the files do not contain it; repeat for each node and link")
+	last := strings.LastIndexByte(cmd.Long, '\n') // the exit codes
+	cmd.Long = cmd.Long[:last] + `
+A migration plan follows on standard error: the commands that hand the running services over to
+Haven on each node, and the rollback. If the output is appended (>>) to a haven.toml that
+already has a name and nodes, only the tables are printed.
+` + cmd.Long[last:]
+	return cmd
+}
+
+// finishConversion completes, verifies and prints a converter's result. err is the converter's error.
+func finishConversion(env *cli.Env, cmd *cobra.Command, files string, converted *changeover.Conversion, err error) error {
+	if err != nil {
+		return showInputError(env, files, err)
+	}
+	var site changeover.Site
+	if env.Host.Site != nil {
+		site = env.Host.Site(&converted.Cluster)
+	}
+	site.Addresses, err = parseAddressFlags(cmd, &converted.Cluster)
+	if err != nil {
+		return err
+	}
+
+	before, err := readExistingOutput(env, &site)
+	if err != nil {
+		return err
+	}
+	converted.Complete(cmd.Context(), site)
+	verifyConversion(converted, before, site.Node != "")
+	return showResult(env, converted, Conversion{File: files, Text: converted.Text(), Plan: converted.Plan})
+}
+
+// showInputError reports that the old files cannot be read, or are invalid.
+func showInputError(env *cli.Env, files string, err error) error {
+	v := Conversion{File: files}
+	if !errors.As(err, &v.Errors) {
+		return cli.FileError(err)
+	}
+	return showConversion(env, v)
+}
+
+// showResult prints v with the converter's messages. For an unusable result it prints only the messages.
+func showResult(env *cli.Env, converted *changeover.Conversion, v Conversion) error {
+	if len(converted.Errors) > 0 {
+		v = Conversion{File: v.File}
+	}
+	converted.RedactPasswords(v.Text)
+	v.Errors = converted.Errors
+	v.Warnings = converted.Warnings
+	v.Unsupported = converted.Unsupported
+	return showConversion(env, v)
+}
+
+// verifyConversion adds an error if the output runs nothing, or if haven configure verify would refuse the output after
+// the file's existing text. Warnings are left to a verify on the nodes, which have the agents and interfaces. Fence
+// agents are required only if this machine is a node.
+func verifyConversion(converted *changeover.Conversion, before string, onNode bool) {
+	if len(converted.Errors) > 0 {
+		return
+	}
+	// A cluster may have its fence devices before its services. If a service was left out, the devices alone are of no
+	// use.
+	onlyFencing := len(converted.Cluster.Fencing) > 0 && len(converted.Unsupported) == 0
+	if len(converted.Cluster.Groups)+len(converted.Cluster.Directors) == 0 && !onlyFencing {
+		converted.Errors = problem.List{{Headline: "found no virtual IP or service that can be converted",
+			Fix: "check that these are the files that the cluster uses"}}
+		return
+	}
+
+	s := configure.Source{File: "haven.toml", Text: before + converted.Text(), CheckAgents: onNode}
+	r, err := s.Read()
+	if r != nil && converted.AcceptSplitBrain(&r.Loaded.Cluster) {
+		s.Text = before + converted.Text()
+		_, err = s.Read()
+	}
+	errs, _ := errors.AsType[problem.List](err) // a text cannot be unreadable
+	for _, p := range errs {
+		p.Headline = "the output would be invalid: " + p.Headline
+		p.Fix = strings.TrimSpace(p.Fix + "\ncorrect this in a copy of the old files, or on this machine, and convert again")
+		converted.Errors = append(converted.Errors, p)
+	}
+}
+
+// parseAddressFlags reads --address.
+func parseAddressFlags(cmd *cobra.Command, c *config.Cluster) (map[string][]string, error) {
+	addresses := map[string][]string{}
+	given, _ := cmd.Flags().GetStringArray("address") // see addSiteFlags
+	for _, text := range given {
+		node, address, _ := strings.Cut(text, "=")
+		a, err := netip.ParseAddr(address)
+		if _, known := c.Node(node); err != nil || !known {
+			return nil, cli.Usagef("--address %s: expected NODE=ADDRESS, where NODE is one of %s",
+				text, strings.Join(changeover.NodeNames(c), ", "))
+		}
+		addresses[node] = append(addresses[node], a.String())
+	}
+	return addresses, nil
+}
+
+// readExistingOutput records in site which file standard output is redirected to, if any. If that file already holds
+// a haven.toml, it returns the text.
+func readExistingOutput(env *cli.Env, site *changeover.Site) (string, error) {
+	out, ok := env.Out.(*os.File)
+	if !ok || env.JSON {
+		return "", nil
+	}
+	link := fmt.Sprintf("/proc/self/fd/%d", out.Fd())
+	text, err := config.ReadLimited(link)
+	if err != nil {
+		return "", nil // a terminal or a pipe
+	}
+	site.File, _ = os.Readlink(link) // without the path, the plan asks to save the output
+	if !strings.Contains(string(text), "[nodes") {
+		return "", nil
+	}
+	site.Existing, err = haventoml.Parse(site.File, text)
+	if err != nil {
+		return "", cli.Errorf(api.CodeBadConfig, "nothing was appended to %s because it has errors:\n%v", site.File, err)
+	}
+	return string(text), nil
+}
+
+// LocalSite returns what this machine knows about the nodes of a cluster.
+func LocalSite(c *config.Cluster) changeover.Site {
+	site := changeover.Site{Resolve: func(ctx context.Context, name string) ([]netip.Addr, error) {
+		return net.DefaultResolver.LookupNetIP(ctx, "ip", name)
+	}}
+	host, _ := os.Hostname() // empty on error, which is no node's name
+	for _, n := range c.Nodes {
+		if standard.HostMatchesNode(host, n.Name) && !n.Witness {
+			site.Node = n.Name
+		}
+	}
+	if v, err := network.Current(); err == nil {
+		for _, a := range v.Addresses() {
+			if l := v.Interface(a.Index); l != nil && !l.Loopback() {
+				site.LocalAddresses = append(site.LocalAddresses, netip.PrefixFrom(a.IP, a.Bits))
+			}
+		}
+	}
+	return site
+}

@@ -1,0 +1,87 @@
+package resource
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/internal/cli"
+	"haven/control"
+)
+
+// Location is one line of locate.
+type Location struct {
+	Group    string `json:"group"`
+	Resource string `json:"resource,omitempty"`
+	Node     string `json:"node,omitempty"` // empty if the resource runs nowhere, or its node is unknown
+	State    string `json:"state"`
+}
+
+func locateCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:               "locate [GROUP[/RESOURCE]…]",
+		Short:             "Show where a group or resource is running",
+		Long:              "Shows where a group or resource is running. Exit codes: 7 not running, 106 unknown.",
+		Example:           "  haven resource locate web",
+		ValidArgsFunction: env.CompleteGroups(true),
+		RunE: env.WithStatus(func(_ *cobra.Command, words []string, report control.Report) error {
+			if len(words) == 0 {
+				for _, g := range report.Groups {
+					words = append(words, g.Name)
+				}
+			}
+			code := api.CodeOK
+			for _, word := range words {
+				g, resource, err := cli.FindGroup(report.Status, word)
+				if err != nil {
+					return err
+				}
+				l := locate(g, resource)
+				text := fmt.Sprintf("%s is running on: %s", word, l.Node)
+				switch {
+				case l.State == string(api.GroupUnknown):
+					code = cmp.Or(code, api.CodeNoQuorum)
+					text = fmt.Sprintf("the state of %s is unknown on %s: %s",
+						word, report.Node, explainUnknownState(report.Status))
+				case l.Node == "":
+					code = cmp.Or(code, api.CodeNotRunning)
+					text = fmt.Sprintf("%s is not running (%s)", word, l.State)
+				}
+				env.PrintResult(l, "%s\n", text)
+			}
+			if code != api.CodeOK {
+				return cli.ExitCode(code)
+			}
+			return nil
+		}),
+	}
+}
+
+// explainUnknownState explains why this node does not know a group's state.
+func explainUnknownState(s api.Status) string {
+	if s.Quorum {
+		return "no node has reported it yet; see haven status --why"
+	}
+	return "no quorum; run this command on another node"
+}
+
+func locate(g api.GroupStatus, resource string) Location {
+	l := Location{Group: g.Name, Resource: resource, State: string(g.State)}
+	if resource == "" {
+		if g.State == api.GroupRunning {
+			l.Node = g.Owner
+		}
+		return l
+	}
+	for _, r := range g.Resources {
+		if r.Name == resource && g.State != api.GroupUnknown { // otherwise the resource may run on another node
+			l.State = string(r.State)
+			if r.State == api.ResourceRunning {
+				l.Node = r.Node
+			}
+		}
+	}
+	return l
+}

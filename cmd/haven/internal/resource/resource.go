@@ -1,0 +1,219 @@
+// Package resource implements haven resource, which starts, stops, moves and locates groups.
+package resource
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/internal/cli"
+	"haven/cmd/haven/internal/status"
+	"haven/control"
+	"haven/control/bystander"
+	"haven/internal/phrase"
+)
+
+// findWholeGroup resolves a name to a group. crmsh users often name a resource, but only whole groups start, stop and
+// move, which findWholeGroup then points out.
+func findWholeGroup(env *cli.Env, s api.Status, word string) (api.GroupStatus, error) {
+	g, resource, err := cli.FindGroup(s, word)
+	if resource != "" && len(g.Resources) > 1 && !env.JSON {
+		fmt.Fprintf(env.Err, "note: %s is part of group %s; the command applies to the whole group\n", resource, g.Name)
+	}
+	return g, err
+}
+
+// Command returns the command "haven resource".
+func Command(env *cli.Env) *cobra.Command {
+	list := status.ListCommand(env)
+	// crmsh has these commands too. The documented ways are haven status and haven resource maintenance.
+	status := status.Command(env)
+	status.Aliases = []string{"show"}
+	unmanage := groupRequestCommand(env, api.RequestUnmanage, "unmanage GROUP…", "Keep monitoring a group, but do not start or stop it")
+	manage := groupRequestCommand(env, api.RequestManage, "manage GROUP…", "Undo unmanage")
+	for _, cmd := range []*cobra.Command{status, unmanage, manage} {
+		cmd.Hidden = true
+	}
+	return env.ParentCommand(&cobra.Command{
+		Use:   "resource",
+		Short: "Start, stop and move resource groups",
+	},
+		groupRequestCommand(env, api.RequestStart, "start GROUP…", "Start a stopped group"),
+		groupRequestCommand(env, api.RequestStop, "stop GROUP…", "Stop a group, and keep it stopped across reboots"),
+		groupRequestCommand(env, api.RequestRestart, "restart GROUP…", "Restart a group on the same node"),
+		placementCommand(env, api.RequestMove, "move GROUP [NODE] [LIFETIME]", "Move a group to another node", "migrate"),
+		placementCommand(env, api.RequestBan, "ban GROUP [NODE]", "Keep a group off a node (default: its owner)"),
+		placementCommand(env, api.RequestClear, "clear GROUP [NODE]", "Remove a group's moves and bans", "unmove",
+			"unmigrate", "unban"),
+		cleanupCommand(env),
+		failcountCommand(env),
+		constraintsCommand(env),
+		groupMaintenanceCommand(env),
+		locateCommand(env),
+		list,
+		status, unmanage, manage,
+	)
+}
+
+var examples = map[api.Verb]string{
+	api.RequestStart:   "  haven resource start web",
+	api.RequestStop:    "  haven resource stop web          # undo: haven resource start web",
+	api.RequestRestart: "  haven resource restart web",
+	api.RequestMove: "  haven resource move web n2       # undo: haven resource clear web\n" +
+		"  haven resource move web          # to the best other node\n" +
+		"  haven resource move web n2 10m   # and back after 10 minutes; also PT10M",
+	api.RequestBan:      "  haven resource ban web n2        # undo: haven resource clear web n2",
+	api.RequestClear:    "  haven resource clear web",
+	api.RequestUnmanage: "  haven resource unmanage web      # undo: haven resource manage web",
+	api.RequestManage:   "  haven resource manage web",
+}
+
+// groupRequestCommand returns the command for a request about whole groups.
+func groupRequestCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Command {
+	var w cli.WaitFlags
+	var force cli.ForceFlags
+	return force.AddTo(verb, w.AddTo(&cobra.Command{
+		Use:               use,
+		Short:             short,
+		Example:           examples[verb],
+		Args:              cli.MinArgs(1, "which group?"),
+		ValidArgsFunction: env.CompleteGroups(false),
+		RunE: env.WithStatus(func(cmd *cobra.Command, words []string, report control.Report) error {
+			if verb == api.RequestStop || verb == api.RequestRestart {
+				if err := checkEarlierMembers(report.Status, verb, words); err != nil {
+					return err
+				}
+			}
+			var requests []api.Request
+			for _, word := range words {
+				g, err := findWholeGroup(env, report.Status, word)
+				if err != nil {
+					return err
+				}
+				if !slices.ContainsFunc(requests, func(req api.Request) bool { return req.Group == g.Name }) {
+					requests = append(requests, api.Request{Verb: verb, Group: g.Name})
+				}
+			}
+			if err := env.ConfirmEffects(cmd.Context(), &w, force, report.Status, cli.NamedBy(report.Status, words...), requests...); err != nil {
+				return err
+			}
+			return env.SendRequests(cmd.Context(), env.Dial(), &w, report.Status, requests...)
+		}),
+	}))
+}
+
+// checkEarlierMembers refuses to stop or restart a resource unless the earlier members of its group are named too. In
+// Pacemaker the earlier members keep running, so nobody who names one member expects their stop, but Haven stops only
+// whole groups.
+func checkEarlierMembers(s api.Status, verb api.Verb, words []string) error {
+	named := cli.NamedBy(s, words...)
+	for _, word := range words {
+		g, resource, _ := cli.FindGroup(s, word) // the caller reports an unknown name
+		if resource == "" || slices.Contains(named.Groups, g.Name) {
+			continue
+		}
+		var earlier []string
+		for _, r := range g.Resources {
+			if r.Name == resource {
+				break
+			}
+			if !slices.Contains(named.Resources, bystander.ID(g.Name, r.Name)) {
+				earlier = append(earlier, r.Name)
+			}
+		}
+		if len(earlier) > 0 {
+			return cli.Usagef("cannot %[1]s %[2]s alone: group %[3]s starts and stops as a whole, "+
+				"so this would also stop %[4]s; nothing was changed\n    fix: to %[1]s the whole group: haven resource %[1]s %[3]s",
+				verb, resource, g.Name, phrase.And(earlier))
+		}
+	}
+	return nil
+}
+
+// placementCommand returns the command for a request about a group and an optional node.
+func placementCommand(env *cli.Env, verb api.Verb, use, short string, aliases ...string) *cobra.Command {
+	var w cli.WaitFlags
+	var force cli.ForceFlags
+	var duration time.Duration
+	cmd := force.AddTo(verb, w.AddTo(&cobra.Command{
+		Use:     use,
+		Short:   short,
+		Aliases: aliases, Example: examples[verb],
+		Args:              cli.MinArgs(1, "which group?"),
+		ValidArgsFunction: env.CompleteGroupNode,
+		RunE: env.WithStatus(func(cmd *cobra.Command, words []string, report control.Report) error {
+			g, err := findWholeGroup(env, report.Status, words[0])
+			if err != nil {
+				return err
+			}
+			if duration < 0 || duration == 0 && cmd.Flags().Changed("for") {
+				return cli.Usagef("--for %v: expected a duration above 0, such as 10m", duration)
+			}
+
+			req := api.Request{Verb: verb, Group: g.Name, Force: force.Force, For: duration}
+			if err := parsePlacement(report.Status, &req, words[1:]); err != nil {
+				return err
+			}
+			if verb == api.RequestClear && report.Quorum && nothingToClear(g, req.Node) {
+				env.PrintRequestResult(req, api.RequestResult{
+					Text: fmt.Sprintf("nothing to clear: %s has no move or ban%s",
+						g.Name, phrase.On(req.Node)),
+					Unchanged: true,
+				})
+				return nil
+			}
+			if err := env.ConfirmEffects(cmd.Context(), &w, force, report.Status, cli.NamedBy(report.Status, words[0]), req); err != nil {
+				return err
+			}
+			if err := env.ConfirmLoss(cmd.Context(), env.Dial(), &w, force, req, g); err != nil {
+				return err
+			}
+			return env.SendRequests(cmd.Context(), env.Dial(), &w, report.Status, req)
+		}),
+	}))
+	if verb == api.RequestMove {
+		cmd.Flags().DurationVar(&duration, "for", 0, "the same as LIFETIME")
+		cmd.Flags().Lookup("for").Hidden = true
+	}
+	return cmd
+}
+
+// parsePlacement fills in a request from the words after the group: [NODE] [LIFETIME] [force].
+//
+// crmsh demands "force" for a move without a node, so its users type the word by habit. The word is ignored: Haven's
+// --force can accept the loss of data.
+func parsePlacement(s api.Status, req *api.Request, words []string) (err error) {
+	for _, word := range words {
+		switch {
+		case cli.CheckNode(s, word) == nil && req.Node == "":
+			req.Node = word
+		case word == "force":
+		case lifetimeStart.MatchString(word) && req.Verb == api.RequestBan:
+			return cli.Usagef("only a move can have a lifetime; a ban lasts until it is cleared\n"+
+				"    fix: omit %s; or name the node that should run the group: haven resource move %s NODE %[1]s", word, req.Group)
+		case lifetimeStart.MatchString(word) && req.Verb == api.RequestMove:
+			req.For, err = parseLifetime(word)
+			if err != nil {
+				return err
+			}
+		case req.Node == "":
+			s.Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), func(n api.NodeStatus) bool { return n.Witness })
+			return cli.CheckNode(s, word) // the error offers only nodes that can run groups
+		default:
+			return cli.Usagef("resource %s: unexpected argument %q", req.Verb, word)
+		}
+	}
+	return nil
+}
+
+// nothingToClear reports whether a group has no move or ban for the node. An empty node
+// matches all.
+func nothingToClear(g api.GroupStatus, node string) bool {
+	if g.Moved != "" && (node == "" || g.Moved == node) {
+		return false
+	}
+	return !slices.ContainsFunc(g.Bans, func(b api.Ban) bool { return node == "" || b.Node == node })
+}

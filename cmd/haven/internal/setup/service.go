@@ -1,0 +1,29 @@
+package setup
+
+import (
+	"context"
+	"errors"
+
+	"haven/cmd/haven/internal/cli"
+	"haven/cmd/haven/internal/supervisor"
+)
+
+// ControlDaemon implements cli.Host.ControlDaemon, through systemd or else through haven run.
+func ControlDaemon(ctx context.Context, env *cli.Env, action string) error {
+	if unit := env.Instance.Unit(); unit != "" {
+		return systemctl(ctx, action, unit)
+	}
+	switch action {
+	case "start":
+		_, err := supervisor.Start(ctx, env.Instance, env.Socket)
+		return err
+	case "stop":
+		return supervisor.Stop(ctx, env.Instance)
+	case "restart":
+		return supervisor.Restart(ctx, env.Instance, env.Socket)
+	}
+	return errors.New("this daemon is not managed by systemd")
+}
+
+// Reboot implements cli.Host.Reboot.
+func Reboot(ctx context.Context) error { return systemctl(ctx, "reboot") }

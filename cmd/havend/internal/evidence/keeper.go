@@ -1,0 +1,414 @@
+// Package evidence keeps the evidence that groups can start on this node: each group's last real run and last
+// rehearsal. The package decides when to rehearse, and what a failure in the sandbox means.
+//
+// The evidence only informs the status. It never stops, moves or excludes anything.
+package evidence
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"haven/agents"
+	"haven/cluster/api"
+	"haven/cluster/placement"
+	"haven/cluster/protocol"
+	"haven/cmd/havend/internal/censor"
+	"haven/cmd/havend/internal/files"
+	"haven/cmd/havend/internal/view"
+	"haven/config"
+	"haven/control"
+	"haven/internal/process"
+	"haven/membership/rpc"
+	"haven/problem"
+	"haven/resources/rehearsal"
+	"haven/resources/servicefiles"
+)
+
+const (
+	// inspectInterval is the time between two inspections of the files. The time grows by another inspectInterval for
+	// every groupsPerInterval groups with services.
+	inspectInterval   = 10 * time.Second
+	groupsPerInterval = 100
+	// settleTime is how long a change of the files, or an obstacle, must last before it counts.
+	settleTime = 2 * time.Second
+	// maxUnsettled is the number of inspections after which files that keep changing are rehearsed as they are.
+	maxUnsettled = 30
+	// quietTime is the pause between a real operation and a rehearsal. The next operation usually follows at once.
+	quietTime = time.Second
+
+	// A group has a reserve of burst automatic rehearsals, and regains one each refillTime.
+	burst      = 30
+	refillTime = 10 * time.Minute
+	// postponeTime is the pause after a postponed rehearsal.
+	postponeTime = 5 * time.Second
+)
+
+// Options configures a Keeper. All fields are required.
+type Options struct {
+	Node, Boot   string
+	Dir          string // keeps the evidence across restarts
+	HeartbeatDir string // may be empty
+	Registry     *agents.Registry
+	Log          *slog.Logger
+	Censor       *censor.Censor
+	View         *view.View
+	Gate         *Gate
+
+	Sandbox func(context.Context, rehearsal.Plan, func()) (rehearsal.Result, error) // rehearsal.Run
+	Call    func(ctx context.Context, to, method, arg string) (rpc.Reply, error)
+	Deliver func(protocol.Event)     // must not block
+	Report  func(...problem.Problem) // must not block
+}
+
+// Keeper keeps a node's evidence. It is safe for concurrent use.
+type Keeper struct {
+	options Options
+	ctx     context.Context // of all rehearsals
+	stop    context.CancelFunc
+	slots   chan struct{} // has an element for each sandbox
+	turns   chan struct{} // has an element for each sandbox that is not yet idle
+	wake    chan struct{}
+
+	// Tests replace these.
+	systemStamp  func() systemState
+	isInstalling func() bool
+
+	mu       sync.Mutex // never held during I/O
+	groups   map[string]*entry
+	starting int // the number of jobs that have a turn, or wait for one
+}
+
+// definition is what follows from the configuration for one group. It is never modified.
+type definition struct {
+	cluster *config.Cluster
+	group   *config.Group
+	line    string // the digest of what a start depends on
+	files   servicefiles.Set
+
+	canRehearse bool
+	omitted     []api.Omission
+}
+
+// stamp returns a value that changes with anything on this node that the group is known to depend on.
+func (d *definition) stamp(system func() systemState, footprint rehearsal.Footprint) string {
+	if d.group.AddressesOnly() {
+		return d.line
+	}
+	used := footprint.Stamp()
+	if len(footprint.Read) == 0 {
+		used += system().common
+	}
+	return digest(d.files.Stamp(), used) + " " + system().platform
+}
+
+// ownPartOf returns the part of a stamp that is about the group's own files.
+func ownPartOf(stamp string) string {
+	own, _, _ := strings.Cut(stamp, " ")
+	return own
+}
+
+// entry is the state of a group that may run on this node. A group gets a new entry when its resources change.
+// Keeper.mu guards the fields.
+type entry struct {
+	*definition
+	record
+	unsaved bool
+
+	current   string // the stamp at the last inspection
+	unsettled int    // how many inspections in a row have found the stamp changed
+	runsHere  bool
+
+	suspected []problem.Problem // the obstacles at the last inspection
+	obstacles []problem.Problem // the suspected obstacles that the previous inspection has found too
+
+	job       *job      // the newest job; may be nil
+	postponed string    // why the rehearsals since Trial have had no verdict; may be empty
+	notBefore time.Time // the earliest time of the next automatic rehearsal
+	spent     time.Time // when the reserve of automatic rehearsals will be full again
+	published api.Evidence
+}
+
+// New returns a Keeper, which knows no group until Run is called.
+func New(o Options) *Keeper {
+	k := &Keeper{
+		options: o, slots: make(chan struct{}, maxSandboxes), turns: make(chan struct{}, maxTurns), wake: make(chan struct{}, 1),
+		systemStamp: systemStamp, isInstalling: servicefiles.IsInstalling,
+	}
+	k.ctx, k.stop = context.WithCancel(context.Background())
+	return k
+}
+
+// Run keeps the evidence current until ctx ends, which cancels all rehearsals. It may hang on a file system.
+func (k *Keeper) Run(ctx context.Context) {
+	context.AfterFunc(ctx, k.stop)
+	var configured *config.Cluster
+	var inspection time.Time
+	for ctx.Err() == nil {
+		changed := k.options.View.Changed()
+		if c, _ := k.options.View.Config(); c != configured {
+			k.configure(c)
+			configured = c
+			inspection = time.Time{}
+		}
+		k.noteRuns()
+		if time.Until(inspection) <= 0 {
+			inspection = time.Now().Add(k.inspect())
+			k.save() // not at each change: during a failover, the cluster's log needs the disk
+		}
+		k.schedule()
+		k.publish()
+
+		select {
+		case <-changed:
+			_ = process.Pause(ctx, 50*time.Millisecond) // a failover changes the status many times
+		case <-k.wake:
+		case <-time.After(time.Until(inspection)):
+		case <-ctx.Done():
+		}
+	}
+	k.noteRuns()
+	k.save()
+	for range maxSandboxes { // wait until the sandboxes are gone
+		k.slots <- struct{}{}
+	}
+}
+
+// snapshot returns a copy of a group's entry, for work outside the lock, and the entry itself, which may be nil.
+func (k *Keeper) snapshot(group string) (entry, *entry) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	e := k.groups[group]
+	if e == nil {
+		return entry{}, nil
+	}
+	return *e, e
+}
+
+func (k *Keeper) locked(f func()) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	f()
+}
+
+// configure follows a new configuration, and forgets the definitions that are no longer configured.
+func (k *Keeper) configure(c *config.Cluster) {
+	o := &k.options
+	machine := machineID(o.Node)
+	sets := servicefiles.Of(c)
+	groups := map[string]*entry{}
+	lines := map[string]bool{}
+	for i := range c.Groups {
+		g := &c.Groups[i]
+		if !slices.Contains(g.Nodes, o.Node) {
+			continue
+		}
+		d := &definition{cluster: c, group: g, line: digest(g.Name, g.Resources), files: sets[g.Name]}
+		if !g.AddressesOnly() {
+			d.omitted, d.canRehearse = rehearsal.Coverage(g, o.Registry)
+		}
+		old, e := k.snapshot(g.Name)
+		if e == nil || old.line != d.line {
+			e = &entry{record: store(o.Dir).load(machine, d.line), published: old.published}
+		}
+		k.locked(func() { e.definition = d })
+		groups[g.Name] = e
+		lines[d.line] = true
+	}
+
+	k.locked(func() {
+		for name, e := range k.groups {
+			if groups[name] == nil && e.published != (api.Evidence{}) {
+				o.Deliver(protocol.Attested{Group: name})
+			}
+		}
+		k.groups = groups
+	})
+	store(o.Dir).keepOnly(lines)
+}
+
+// noteRuns records which groups run on this node. Only a start by this daemon counts: a service that was found running
+// may have been started with other files.
+func (k *Keeper) noteRuns() {
+	system := sync.OnceValue(k.systemStamp)
+	now := time.Now()
+	for _, g := range k.options.View.Status().Groups {
+		was, e := k.snapshot(g.Name)
+		runsHere := g.Owner == k.options.Node && g.State == api.GroupRunning
+		if e == nil || !runsHere && !was.runsHere {
+			continue
+		}
+		stamp := ""
+		if runsHere && k.options.Gate.takeStart(g.Name) {
+			stamp = was.stamp(system, was.Footprint)
+		}
+
+		k.mu.Lock()
+		isNewHour := !e.Ran.At.Truncate(time.Hour).Equal(now.Truncate(time.Hour))
+		e.unsaved = e.unsaved || stamp != "" || !runsHere || isNewHour
+		e.runsHere = runsHere
+		e.Ran.At = now
+		if stamp != "" {
+			e.started(mark{At: now, Stamp: stamp})
+			e.current = stamp
+		}
+		k.mu.Unlock()
+	}
+}
+
+// inspect looks for changed files, and for obstacles. It returns when to do that again.
+func (k *Keeper) inspect() time.Duration {
+	system := sync.OnceValue(k.systemStamp)
+	status := k.options.View.Status()
+	isNews := false
+	services := 0
+	for _, g := range status.Groups {
+		was, e := k.snapshot(g.Name)
+		if e == nil {
+			continue
+		}
+		stamp := was.stamp(system, was.Footprint)
+		if was.canRehearse {
+			services++
+		}
+		var found []problem.Problem
+		// Without automatic rehearsals, nothing renews the footprint.
+		isStale := !was.cluster.Rehearse && !was.Trial.holdsFor(stamp)
+		if was.canRehearse && !isStale {
+			found = k.findObstacles(status, g, was.Footprint)
+		}
+		lasting := slices.DeleteFunc(slices.Clone(found), func(p problem.Problem) bool {
+			return !slices.ContainsFunc(was.suspected, func(q problem.Problem) bool { return q.Key() == p.Key() })
+		})
+
+		k.mu.Lock()
+		if e.Trial.At.Equal(was.Trial.At) { // otherwise a rehearsal has just inspected the group with a newer footprint
+			e.observe(stamp)
+			e.cancelObsoleteJob()
+			e.suspected = found
+			e.obstacles = lasting
+		}
+		isNews = isNews || e.unsettled == 1 || len(found) > 0 && len(was.suspected) == 0
+		k.mu.Unlock()
+	}
+	if isNews {
+		return settleTime
+	}
+	return process.UntilTick(inspectInterval * time.Duration(1+services/groupsPerInterval))
+}
+
+func (e *entry) observe(stamp string) {
+	e.unsettled++
+	if stamp == e.current {
+		e.unsettled = 0
+	}
+	e.current = stamp
+}
+
+// findObstacles returns the obstacles that would keep a group from starting on this node, but that the sandbox hides.
+// It looks only while the group runs elsewhere and this node owns no group that would be displaced, because otherwise
+// the ports are legitimately in use.
+func (k *Keeper) findObstacles(s *api.Status, g api.GroupStatus, footprint rehearsal.Footprint) []problem.Problem {
+	node := k.options.Node
+	displaces := slices.ContainsFunc(g.Apart, func(name string) bool {
+		other, _ := s.FindGroup(name)
+		return other.Owner == node
+	})
+	if !standsBy(s, g, node) || displaces {
+		return nil
+	}
+	return footprint.Obstacles(g.Name)
+}
+
+// standsBy reports whether a group runs on another node alone, and no operator is working on it.
+func standsBy(s *api.Status, g api.GroupStatus, node string) bool {
+	isActiveHere := slices.ContainsFunc(g.Elsewhere, func(r api.ResourceStatus) bool { return r.Node == node })
+	return g.State == api.GroupRunning && isCandidate(g, node) && !isActiveHere && s.IsManaged(g, node)
+}
+
+// isCandidate reports whether a node might have to take over a group. A node that lacks a prerequisite does not count,
+// because the status reports that already.
+func isCandidate(g api.GroupStatus, node string) bool {
+	isBanned := slices.ContainsFunc(g.Bans, func(b api.Ban) bool { return b.Node == node })
+	isUnable := slices.ContainsFunc(g.Why, func(r api.Reason) bool {
+		return r.Node == node && r.Code == placement.ReasonMissingDependency
+	})
+	return g.ShouldRun() && g.Owner != node && !isBanned && !isUnable
+}
+
+// publish passes the evidence to the core, and reports the problems.
+func (k *Keeper) publish() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	status := k.options.View.Status()
+	var found []problem.Problem
+	for _, g := range status.Groups {
+		e := k.groups[g.Name]
+		if e == nil {
+			continue
+		}
+		if isCandidate(g, k.options.Node) {
+			found = append(found, e.problems(status, g.Owner)...)
+		}
+		if evidence := e.toPublish(); evidence != e.published {
+			e.published = evidence
+			k.options.Deliver(protocol.Attested{Group: g.Name, Evidence: evidence})
+		}
+	}
+	k.options.Report(found...)
+}
+
+func (e *entry) toPublish() api.Evidence {
+	if e.runsHere { // the owner needs no evidence, and the time of the run keeps changing
+		return api.Evidence{}
+	}
+	evidence := e.evidence(e.current)
+	if e.cluster.Rehearse && !e.canRehearse {
+		evidence.NotRehearsed = namesOf(e.omitted)
+	}
+	hasVerdict := evidence.Kind == api.EvidenceRehearsed || evidence.Kind == api.EvidenceFailed || evidence.Partial != ""
+	if e.postponed != "" && !hasVerdict {
+		evidence.NotRehearsed = e.postponed
+	}
+	return evidence
+}
+
+// problems returns the failed rehearsal and the obstacles.
+func (e *entry) problems(s *api.Status, owner string) []problem.Problem {
+	if e.Trial.Outcome.Verdict != control.RehearsalFailed {
+		return e.obstacles
+	}
+	self, _ := s.FindNode(s.Node)
+	differs := slices.ContainsFunc(self.Problems, func(p problem.Problem) bool {
+		return p.Code == files.Differ && p.Group == e.group.Name
+	})
+	if !differs {
+		owner = ""
+	}
+	return append([]problem.Problem{problemOf(e.Trial, owner)}, e.obstacles...)
+}
+
+// save writes the records that have changed.
+func (k *Keeper) save() {
+	var records []record
+	k.locked(func() {
+		for _, e := range k.groups {
+			if e.unsaved {
+				e.unsaved = false
+				records = append(records, e.record)
+			}
+		}
+	})
+	var failure error
+	for _, r := range records {
+		if err := store(k.options.Dir).save(r); err != nil {
+			failure = err
+		}
+	}
+	if failure != nil {
+		k.options.Log.Warn("cannot save which groups have run or were rehearsed here: a restart of havend forgets that", "error", failure)
+	}
+}

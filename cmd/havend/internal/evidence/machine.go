@@ -1,0 +1,87 @@
+package evidence
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"haven/cmd/havend/internal/peers"
+	"haven/config"
+	"haven/internal/atomicfile"
+	"haven/internal/version"
+	"haven/membership"
+	"haven/resources/rehearsal/sandbox"
+	"haven/resources/servicefiles"
+)
+
+// packageDatabases change with each installation.
+var packageDatabases = []string{
+	"/var/lib/dpkg/status", "/var/lib/rpm/rpmdb.sqlite", "/var/lib/rpm/Packages", "/var/lib/rpm/Packages.db", "/lib/apk/db/installed",
+}
+
+// commonFiles are what any service may depend on: the local units and scripts, and the users.
+var commonFiles = []string{"/etc/systemd/system", "/etc/init.d", "/etc/passwd", "/etc/group"}
+
+// systemState has the stamps of what does not belong to one group.
+type systemState struct {
+	// platform changes with the packages, with the sysctls that decide what a service may bind, and with Haven's version,
+	// since the agents are part of it.
+	platform string
+	// common changes with commonFiles. It stands in for the footprint of a group that has none.
+	common string
+}
+
+func systemStamp() systemState {
+	return systemState{
+		platform: digest(servicefiles.Set{}.Stamp(packageDatabases...), sandbox.Sysctls(), version.Number()),
+		common:   servicefiles.Set{}.Stamp(commonFiles...),
+	}
+}
+
+// machineID distinguishes this machine from a machine with a copy of its disk, on which nothing has been tried.
+func machineID(node string) string { return node + " " + membership.Hardware(config.Node{}).UUID }
+
+func digest(values ...any) string {
+	sum := sha256.Sum256([]byte(peers.JSON(values)))
+	return fmt.Sprintf("%x", sum[:16])
+}
+
+// store is a directory with a record for each definition of a group. A file that is lost or damaged only costs a
+// rehearsal, so none is synced.
+type store string
+
+// load returns the record of a definition, or an empty one.
+func (dir store) load(machine, line string) record {
+	var r record
+	data, _ := os.ReadFile(filepath.Join(string(dir), line)) // after a read error, Unmarshal fails too
+	err := json.Unmarshal(data, &r)
+	if err != nil || r.Machine != machine || r.Line != line || !r.Trial.isWellFormed() {
+		return record{Machine: machine, Line: line}
+	}
+	return r
+}
+
+// save writes a record. If the write fails, save removes the previous record, which may no longer be true.
+func (dir store) save(r record) error {
+	name := filepath.Join(string(dir), r.Line)
+	err := os.MkdirAll(string(dir), 0o700)
+	if err == nil {
+		err = atomicfile.Write(name, []byte(peers.JSON(r)), 0o600)
+	}
+	if err != nil {
+		_ = os.Remove(name)
+	}
+	return err
+}
+
+// keepOnly removes the records of all other definitions.
+func (dir store) keepOnly(lines map[string]bool) {
+	files, _ := os.ReadDir(string(dir)) // the directory may not exist yet
+	for _, f := range files {
+		if !lines[f.Name()] {
+			_ = os.Remove(filepath.Join(string(dir), f.Name()))
+		}
+	}
+}

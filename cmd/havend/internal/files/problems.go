@@ -1,0 +1,180 @@
+package files
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/cluster/api"
+	"haven/config"
+	"haven/internal/process"
+	"haven/problem"
+	"haven/resources/servicefiles"
+)
+
+const (
+	// maxSeparate is the number of faults up to which each is a problem of its own. More would flood the status.
+	maxSeparate = 3
+	maxNamed    = 4 // files in one problem
+)
+
+var (
+	// Differ is the code of a difference between a standby and the owner.
+	Differ = problem.Declare("files-differ", problem.Kind{
+		Meaning:           "A file that a group uses or lists is missing on a standby, or has another content, owner or mode than on the group's owner.",
+		Delay:             5 * time.Minute, // an operator edits one node, and then the next
+		EndangersFailover: true,
+	})
+	notCompared = problem.Declare("files-not-compared", problem.Kind{
+		Meaning: "A group has too many files to compare them, or lists a path that neither a standby nor the owner has.",
+	})
+)
+
+// reporter makes the problems of a comparison of a group's files on node with those on reference.
+type reporter struct{ group, node, reference string }
+
+// fault is one difference. For a missing directory, the fault also includes the differences below that directory.
+type fault []servicefiles.Difference
+
+// part identifies a fault. An acknowledgement of a file's content does not cover the loss of the file.
+func (f fault) part() string {
+	d := f[0]
+	aspects := strings.Join(d.Aspects(), ",")
+	switch servicefiles.Missing {
+	case d.Here.Kind:
+		aspects = "missing"
+	case d.There.Kind:
+		aspects = "extra"
+	}
+	if len(f) > 1 {
+		aspects += fmt.Sprint("+", len(f)-1)
+	}
+	return process.Printable(d.Path) + ":" + aspects
+}
+
+func faultsOf(differences []servicefiles.Difference) (faults []fault) {
+	for _, d := range differences {
+		i := slices.IndexFunc(faults, func(f fault) bool { return f[0].Here.Kind != f[0].There.Kind && config.IsWithin(d.Path, f[0].Path) })
+		if i < 0 {
+			faults = append(faults, fault{d})
+		} else {
+			faults[i] = append(faults[i], d)
+		}
+	}
+	return faults
+}
+
+// differences returns a problem for each fault, so that an acknowledgement of one file hides no other. If many faults are
+// not acknowledged, they share one problem, which is identified by all of them.
+func (r reporter) differences(all []servicefiles.Difference, acknowledged []api.Acknowledgement) (found []problem.Problem) {
+	var others []problem.Problem
+	var parts []string
+	var merged []servicefiles.Difference
+	for _, f := range faultsOf(all) {
+		p := r.difference(f.part(), f)
+		if isAcknowledged(p, acknowledged) {
+			found = append(found, p)
+			continue
+		}
+		others = append(others, p)
+		parts = append(parts, p.Part)
+		merged = append(merged, f...)
+	}
+	if len(others) > maxSeparate {
+		return append(found, r.difference(fmt.Sprintf("%d-files-%.8s", len(merged), fingerprint(parts)), merged))
+	}
+	return append(found, others...)
+}
+
+func isAcknowledged(p problem.Problem, all []api.Acknowledgement) bool {
+	return slices.ContainsFunc(all, func(a api.Acknowledgement) bool { return a.Key == p.Key() })
+}
+
+func (r reporter) difference(part string, differences []servicefiles.Difference) problem.Problem {
+	var causes []string
+	for _, d := range differences[:min(len(differences), maxNamed)] {
+		causes = append(causes, r.describe(d))
+	}
+	if len(differences) > maxNamed {
+		causes = append(causes, fmt.Sprintf("and %d more", len(differences)-maxNamed))
+	}
+	return problem.Problem{
+		Code:     Differ,
+		Subject:  problem.Subject{Group: r.group, Node: r.node, Part: part},
+		Level:    problem.Warn,
+		Headline: fmt.Sprintf("the files of %s differ between %s and %s", r.group, r.reference, r.node),
+		Cause:    strings.Join(causes, "\n"),
+		Impact:   "after a failover, the service may fail or behave differently",
+		Fix:      r.fix(differences),
+	}
+}
+
+func (r reporter) fix(differences []servicefiles.Difference) string {
+	first := differences[0]
+	var steps []string
+	if first.ByHand {
+		steps = append(steps, process.Printable(first.Step(r.node, r.reference)))
+	}
+	// Either side may be the right one. The command shows the diff and asks.
+	const copyFrom = "if those on %[2]s are right: haven files copy %[1]s --from %[2]s"
+	copied := slices.DeleteFunc(slices.Clone(differences), func(d servicefiles.Difference) bool { return d.ByHand })
+	if len(copied) > 0 {
+		steps = append(steps, fmt.Sprintf(copyFrom, r.group, r.reference))
+	}
+	if slices.ContainsFunc(copied, func(d servicefiles.Difference) bool { return d.Here.Kind != servicefiles.Missing }) {
+		steps = append(steps, fmt.Sprintf(copyFrom, r.group, r.node))
+	}
+	excluded := "PATH"
+	if config.IsWithin(differences[len(differences)-1].Path, first.Path) {
+		excluded = process.Printable(first.Path)
+	}
+	setting := process.Quote("groups." + r.group + ".files+=!" + excluded)
+	return strings.Join(append(steps, "if they should differ, exclude them: haven configure set "+setting), "\n")
+}
+
+// describe says how a path differs, and when each side has changed. Read-only users and witnesses see the text.
+func (r reporter) describe(d servicefiles.Difference) string {
+	name := process.Printable(d.Path)
+	switch {
+	case d.Here.Outdated:
+		return name + ": older than its source on " + r.node
+	case d.There.Rule == servicefiles.MustExist && d.Here.Kind == servicefiles.Directory:
+		return fmt.Sprintf("%s: %s on %s, but %s on %s", name, d.There, r.reference, d.Here, r.node)
+	case d.There.Rule != servicefiles.MustBeEqual:
+		return name + ": missing on " + r.node
+	case d.Here.Kind != servicefiles.Missing && d.There.Kind != servicefiles.Missing:
+		name += " (" + strings.Join(d.Aspects(), ", ") + ")"
+	}
+	side := func(e servicefiles.Entry, node string) string {
+		if e.Kind == servicefiles.Missing {
+			return "missing on " + node
+		}
+		return "changed on " + node + " " + time.Unix(e.Changed, 0).UTC().Format("2006-01-02 15:04 UTC")
+	}
+	return name + ": " + side(d.There, r.reference) + ", " + side(d.Here, r.node)
+}
+
+// failure returns the problem of a scan that has failed.
+func (r reporter) failure(cause string) problem.Problem {
+	return problem.Problem{
+		Code:     notCompared,
+		Subject:  problem.Subject{Group: r.group, Node: r.node},
+		Level:    problem.Warn,
+		Headline: "the files of " + r.group + " cannot be compared",
+		Cause:    cause,
+		Fix:      `list fewer in the group's files, or exclude some with "!PATH"`,
+	}
+}
+
+// absence returns the problem of a listed path that neither node has.
+func (r reporter) absence(name string) problem.Problem {
+	return problem.Problem{
+		Code:     notCompared,
+		Subject:  problem.Subject{Group: r.group, Node: r.node, Part: process.Printable(name)},
+		Level:    problem.Warn,
+		Headline: fmt.Sprintf("%s lists files that neither %s nor %s has", r.group, r.reference, r.node),
+		Cause:    process.Printable(name),
+		Fix:      "correct the group's files in haven.toml, or create them",
+	}
+}

@@ -1,0 +1,444 @@
+// Package vet finds out whether a valid configuration would do harm, before it is proposed. Each node inspects what
+// is new to it, and the owners of running groups try new checks and virtual IPs.
+package vet
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/placement"
+	"haven/cmd/havend/internal/peers"
+	"haven/cmd/havend/internal/view"
+	"haven/config"
+	"haven/control/bystander"
+	"haven/problem"
+	"haven/resources"
+)
+
+// The codes of the objections, which are reasons to refuse a valid configuration. A headline must quote neither a
+// program nor the file, because read-only users see it after a refused reload.
+var (
+	isolates = problem.Declare("change-isolates-node", problem.Kind{
+		Meaning: "A change gives a node an address in [nodes] that it does not have.",
+	})
+	unrunnable = problem.Declare("change-unrunnable", problem.Kind{
+		Meaning: "After a change, no available node could run a group.",
+	})
+	leavesWaiting = problem.Declare("change-stops-group", problem.Kind{
+		Meaning: "A change makes a running group depend on one that is not running.",
+	})
+	timeoutTooShort = problem.Declare("change-timeout-too-short", problem.Kind{
+		Meaning: "A change sets a timeout by which a healthy resource would fail.",
+	})
+	withdraws = problem.Declare("change-withdraws", problem.Kind{
+		Meaning: "A reload, which cannot ask, would take something from clients, such as an export or a virtual IP.",
+	})
+	checkFails = problem.Declare("change-check-fails", problem.Kind{
+		Meaning: "A new or changed check fails on the node where its group is running.",
+	})
+)
+
+// Describe returns the objections as one message, with the cause and fix of each.
+func Describe(objections problem.List) string {
+	var texts []string
+	for _, p := range objections {
+		p.Headline += ": nothing was changed"
+		texts = append(texts, p.String())
+	}
+	return strings.Join(texts, "\n")
+}
+
+// Vetter vets configurations for this node and for its peers. It is safe for concurrent use.
+type Vetter struct {
+	Node    string
+	Witness bool
+	Listen  config.Listen
+	Manager *resources.Manager
+	View    *view.View
+	Peers   *peers.Client
+}
+
+// Verdict is what the nodes have found about a change.
+type Verdict struct {
+	Objections problem.List // why the change would do harm
+	Missing    problem.List // what the nodes are missing for the new and changed groups
+	Warnings   problem.List
+	Withdrawn  []string // what clients lose beyond Withdrawals, in the same form
+}
+
+// Vet returns the verdict on the change from old to next, which is diff.
+//
+// force accepts a group that no node can run, but never a running one: automation passes --force to skip confirmations,
+// and must not stop a service with a typo.
+func (v *Vetter) Vet(ctx context.Context, old, next *config.Cluster, diff []config.Change, force bool) Verdict {
+	found := v.inspect(ctx, old, next, diff)
+	verdict := Verdict{Objections: v.object(ctx, old, next, found, force), Missing: found.missingDependencies()}
+	for _, p := range found.serving {
+		node, _ := v.View.Status().FindNode(p.Node)
+		verdict.addRestart(old, next, p, node.Standby)
+	}
+	return verdict
+}
+
+// addRestart announces the restart of a resource that is in use, unless the resource will be adopted. An adoption
+// requires that the group is new, and that nothing has to start before the resource. On a node other than the first, an
+// adoption depends on the other nodes.
+func (v *Verdict) addRestart(old, next *config.Cluster, p problem.Problem, inStandby bool) {
+	g, _ := next.Group(p.Group)
+	_, existed := old.Group(p.Group)
+	effect := ""
+	if p.Impact != "" {
+		effect = ", which " + p.Impact
+	}
+	switch {
+	case p.Node != g.Nodes[0]:
+		p.Headline = fmt.Sprintf("%s on %s has data of its own: unless it already has a replica, it stops accepting writes%s, "+
+			"and %s becomes the primary", p.Headline, p.Node, effect, g.Nodes[0])
+		p.Impact = ""
+		p.Fix = fmt.Sprintf("if %s has the data to keep, name it first in the line", p.Node)
+		v.Warnings = append(v.Warnings, p)
+	case inStandby:
+		v.Withdrawn = append(v.Withdrawn, fmt.Sprintf("%s on %s for as long as that node is in standby%s", p.Headline, p.Node, effect))
+	case existed, len(g.After) > 0, g.Resources[0].Name != p.Resource:
+		v.Withdrawn = append(v.Withdrawn, fmt.Sprintf("%s on %s for a restart%s", p.Headline, p.Node, effect))
+	}
+}
+
+// Withdrawals returns what clients would lose by the change from old to next.
+func (v *Vetter) Withdrawals(old, next *config.Cluster) []string {
+	status := v.View.Status()
+	if v.Witness || status.Index == 0 { // a witness changes nothing, and a cluster that has not formed has no clients
+		return nil
+	}
+	return config.Withdrawals(old, next, func(group string) bool {
+		g, _ := status.FindGroup(group)
+		return g.Owner != "" || g.Suspended || g.Wanted && !g.IsExcludedEverywhere()
+	})
+}
+
+// Unconfirmed returns the objection to withdrawals and stops that nobody has confirmed, or nil if there are none.
+func Unconfirmed(withdrawn []string, stops []bystander.Stop) problem.List {
+	var causes []string
+	for _, what := range withdrawn {
+		causes = append(causes, "it withdraws "+what)
+	}
+	for _, stop := range stops {
+		causes = append(causes, "it stops "+stop.String())
+	}
+	if len(causes) == 0 {
+		return nil
+	}
+	return problem.List{{
+		Code:     withdraws,
+		Level:    problem.Crit,
+		Headline: "the change takes something from clients",
+		Cause:    strings.Join(causes, "\n"),
+		Fix:      "if that is intended, run: haven configure reload --force",
+	}}
+}
+
+// object returns the objections that follow from the inspection, or else from the owners' trials.
+func (v *Vetter) object(ctx context.Context, old, next *config.Cluster, found inspected, force bool) problem.List {
+	if len(found.objections) > 0 {
+		return found.objections
+	}
+
+	status := v.View.Status()
+	var objections problem.List
+	trials := map[string]*trial{} // by owner
+	protected := protectedGroups(status, old, next)
+	for _, g := range next.Groups {
+		obstacles, asked := found.obstacles[g.Name]
+		p, isProtected := protected[g.Name]
+		if !isProtected {
+			was, _ := old.Group(g.Name)
+			if len(g.After) > 0 {
+				// The groups in g.After may provide what a start needs, such as a subnet.
+				obstacles = found.missing[g.Name]
+			}
+			if asked && !force && mayBecomeUnrunnable(next, was, g, "") {
+				objections = append(objections, whyUnrunnable(status, g, obstacles, nil)...)
+			}
+			continue
+		}
+
+		if asked && mayBecomeUnrunnable(next, p.was, g, p.owner) {
+			objections = append(objections, whyUnrunnable(status, g, obstacles, &p)...)
+		}
+		objections = append(objections, whyTimeoutsTooShort(old, p.was, g)...)
+		objections = append(objections, whyLeftWaiting(status, p, g, found)...)
+		if p.tester != "" {
+			if trials[p.tester] == nil {
+				trials[p.tester] = new(trial)
+			}
+			trials[p.tester].add(status, p, old, next, g)
+		}
+	}
+	if len(objections) > 0 {
+		return objections
+	}
+	return v.try(ctx, trials)
+}
+
+// A protection says why a group of a new configuration must be able to run.
+type protection struct {
+	was    config.Group // the group's old definition, or the group from which it takes resources
+	owner  string       // the node that runs the old group, or empty
+	tester string       // the node that runs the trial, or empty
+}
+
+// protectedGroups returns the groups of next that a service depends on: those that are running or only suspended by a
+// stop of the cluster, new groups that take over resources from such groups, and every group that a protected group
+// runs after.
+func protectedGroups(s *api.Status, old, next *config.Cluster) map[string]protection {
+	protected := map[string]protection{}
+	var queue []config.Group
+	for _, g := range next.Groups {
+		if was, ok := predecessor(s, old, next, g); ok {
+			owner := activeOwner(s, was.Name)
+			protected[g.Name] = protection{was: was, owner: owner, tester: owner}
+			queue = append(queue, g)
+		}
+	}
+	for i := 0; i < len(queue); i++ {
+		dependent := queue[i]
+		for _, name := range dependent.After {
+			was, _ := old.Group(name)
+			first, _ := s.FindGroup(name)
+			_, isProtected := protected[name]
+			if isProtected || !s.IsManaged(first, "") {
+				continue
+			}
+			g, _ := next.Group(name)
+			protected[name] = protection{was: was, tester: protected[dependent.Name].tester}
+			queue = append(queue, g)
+		}
+	}
+	return protected
+}
+
+// predecessor returns the group in service that g replaces, if any. That is the group of the same name, or else
+// one that g takes a resource from.
+func predecessor(s *api.Status, old, next *config.Cluster, g config.Group) (config.Group, bool) {
+	if was, exists := old.Group(g.Name); exists && isInService(s, g.Name) {
+		return was, true
+	}
+	for _, was := range old.Groups {
+		isTaken := func(r config.Resource) bool {
+			if !hasService(g, r) {
+				return false
+			}
+			remains, _ := next.Group(was.Name)
+			return !hasService(remains, r)
+		}
+		if slices.ContainsFunc(was.Resources, isTaken) && isInService(s, was.Name) {
+			return was, true
+		}
+	}
+	return config.Group{}, false
+}
+
+// isInService reports whether a group is running, or will be expected to when the cluster is started again.
+func isInService(s *api.Status, group string) bool {
+	g, _ := s.FindGroup(group)
+	return activeOwner(s, group) != "" || g.Suspended && s.IsManaged(g, "")
+}
+
+// whyLeftWaiting objects if a running group is to run after one that is down, and that the change does not bring up.
+func whyLeftWaiting(s *api.Status, p protection, g config.Group, found inspected) (objections problem.List) {
+	if p.owner == "" {
+		return nil
+	}
+	for _, name := range g.After {
+		first, _ := s.FindGroup(name)
+		_, isChanged := found.missing[name]
+		mayStart := first.Name == "" || first.Wanted && isChanged
+		if slices.Contains(p.was.After, name) || first.Owner != "" || mayStart {
+			continue
+		}
+		objections = append(objections, problem.Problem{
+			Code:     leavesWaiting,
+			Subject:  problem.Subject{Group: g.Name, Part: name},
+			Level:    problem.Crit,
+			Headline: "group " + g.Name + " would stop, because it would depend on " + name + ", which is not running",
+			Fix:      "start " + name + " first",
+		})
+	}
+	return objections
+}
+
+// minTimeout is the shortest timeout of an operation that a change may set. A busy node needs that long to run a script.
+const minTimeout = 500 * time.Millisecond
+
+// whyTimeoutsTooShort objects to new timeouts by which a healthy resource would fail, as after "20ms" for "20s".
+func whyTimeoutsTooShort(old *config.Cluster, was, g config.Group) (objections problem.List) {
+	for _, r := range g.Resources {
+		var before config.Resource
+		if from, i, ok := origin(old, g.Name, r); ok {
+			before = from.Resources[i]
+		} else if i := slices.IndexFunc(was.Resources, func(x config.Resource) bool { return x.Name == r.Name }); i >= 0 {
+			before = was.Resources[i]
+		}
+		check := func(action string, old, next time.Duration) {
+			if next != old && next > 0 && next < minTimeout {
+				objections = append(objections, problem.Problem{
+					Code:     timeoutTooShort,
+					Subject:  problem.Subject{Group: g.Name, Resource: r.Name, Part: action},
+					Level:    problem.Crit,
+					Headline: fmt.Sprintf("the %s timeout of %s is so short that group %s would fail", action, r.Name, g.Name),
+					Fix:      fmt.Sprintf("set it to at least %v, not %v", minTimeout, next),
+				})
+			}
+		}
+		check("start", before.StartTimeout, r.StartTimeout)
+		check("stop", before.StopTimeout, r.StopTimeout)
+		check("monitor", before.MonitorTimeout, r.MonitorTimeout)
+	}
+	return objections
+}
+
+// mayBecomeUnrunnable reports whether g, which replaces was in next, has new prerequisites or loses a node that it may depend on.
+// A node that leaves the cluster does not count: haven leave has a guard of its own, and a dead node must be removable.
+func mayBecomeUnrunnable(next *config.Cluster, was, g config.Group, owner string) bool {
+	if !slices.EqualFunc(was.Resources, g.Resources, hasSamePrerequisites) {
+		return true
+	}
+	isDropped := func(node string) bool {
+		_, isMember := next.Node(node)
+		return isMember && !slices.Contains(g.Nodes, node)
+	}
+	if owner != "" {
+		return isDropped(owner)
+	}
+	return slices.ContainsFunc(was.Nodes, isDropped)
+}
+
+// activeOwner returns the node on which a change of the group would disturb a running service, or "". In maintenance a
+// change disturbs nothing, which lets an operator apply a change first and prepare the nodes afterwards.
+func activeOwner(s *api.Status, group string) string {
+	g, _ := s.FindGroup(group)
+	if !g.Wanted || !s.IsManaged(g, "") {
+		return ""
+	}
+	return g.Owner
+}
+
+// origin returns the group of old that has r, a resource of the named group in a new configuration, and the position of r
+// in it. ok is false if the resource is new.
+func origin(old *config.Cluster, group string, r config.Resource) (from config.Group, position int, ok bool) {
+	same, _ := old.Group(group)
+	isSame := func(x config.Resource) bool { return isSameService(x, r) }
+	if i := slices.IndexFunc(same.Resources, isSame); i >= 0 {
+		return same, i, true
+	}
+	for _, g := range old.Groups {
+		if i := slices.IndexFunc(g.Resources, isSame); i >= 0 {
+			return g, i, true
+		}
+	}
+	return config.Group{}, 0, false
+}
+
+// isSameService reports whether a and b define the same service, which then keeps running when one definition replaces
+// the other. The names do not count, because they depend on the rest of the line.
+func isSameService(a, b config.Resource) bool {
+	return a.Agent == b.Agent && slices.Equal(a.Args, b.Args) && maps.Equal(a.Params, b.Params)
+}
+
+func hasService(g config.Group, r config.Resource) bool {
+	return slices.ContainsFunc(g.Resources, func(x config.Resource) bool { return isSameService(x, r) })
+}
+
+// hasSamePrerequisites reports whether a node that can run a can also run b.
+func hasSamePrerequisites(a, b config.Resource) bool {
+	return isSameService(a, b) && isSameProbe(a.Check, b.Check) && slices.Equal(a.Items, b.Items)
+}
+
+// isSameProbe reports whether a probe of either check has the same result. Either may be nil.
+func isSameProbe(a, b *config.ResourceCheck) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	rescheduled := *b
+	rescheduled.Interval = a.Interval
+	rescheduled.Fall = a.Fall
+	rescheduled.Rise = a.Rise
+	return peers.JSON(a) == peers.JSON(rescheduled)
+}
+
+// whyUnrunnable objects to a group that no node can run. missing has the answers of the nodes. For a stopped group, a
+// silent node is assumed to be able to run it. A running group, for which p is not nil, needs an answer.
+func whyUnrunnable(s *api.Status, g config.Group, missing map[string]string, p *protection) problem.List {
+	var causes []string
+	for _, node := range g.Nodes {
+		text, answered := missing[node]
+		exclusion := whyExcluded(s, g.Name, node)
+		switch {
+		case text != "":
+			causes = append(causes, "on "+node+": "+text)
+		case p == nil:
+			return nil
+		case !answered:
+			causes = append(causes, node+" is offline or did not respond")
+		case exclusion != "" && node != p.owner:
+			causes = append(causes, exclusion)
+		default:
+			return nil
+		}
+	}
+	fix := "correct the configuration, or install what is missing"
+	if p != nil {
+		fix += ", or make one of these nodes available first"
+	} else {
+		fix += "; to apply it anyway, use --force"
+	}
+	return problem.List{{
+		Code:     unrunnable,
+		Subject:  problem.Subject{Group: g.Name},
+		Level:    problem.Crit,
+		Headline: "no node can run group " + g.Name + " as configured",
+		Cause:    strings.Join(causes, "\n"),
+		Fix:      fix,
+	}}
+}
+
+// whyExcluded returns why a node cannot take over a group, whatever the group's definition, or "".
+func whyExcluded(s *api.Status, group, node string) string {
+	switch n, _ := s.FindNode(node); {
+	case n.Standby:
+		return node + " is in standby"
+	case n.Maintenance:
+		return node + " is in maintenance"
+	}
+	g, _ := s.FindGroup(group)
+	for _, reason := range g.Why {
+		if reason.Node == node && slices.Contains(lastingReasons, reason.Code) {
+			return reason.Text
+		}
+	}
+	return ""
+}
+
+// lastingReasons are the reasons against a node that a new definition of the group does not remove.
+var lastingReasons = []placement.ReasonCode{
+	placement.ReasonBanned, placement.ReasonFailed, placement.ReasonNotIn, placement.ReasonDisk, placement.ReasonShortage,
+	placement.ReasonResetting, placement.ReasonStorageHung,
+}
+
+// WarnOfUsedAddresses warns of the virtual IPs of groups that are not running, if another host has them.
+func (v *Vetter) WarnOfUsedAddresses(ctx context.Context, old, next *config.Cluster) (warnings problem.List) {
+	status := v.View.Status()
+	isRunning := func(g config.Group) bool { return activeOwner(status, g.Name) != "" }
+	stopped := &config.Cluster{Groups: slices.DeleteFunc(slices.Clone(next.Groups), isRunning)}
+	for _, p := range v.Manager.Duplicates(ctx, old, stopped) {
+		p.Headline = "group " + p.Group + " has a virtual IP that is already in use: " + p.Resource + ": " + p.Headline
+		p.Fix = "choose another address, or remove it there first; but a group that already runs on one of its nodes will be adopted"
+		warnings = append(warnings, p)
+	}
+	return warnings
+}
