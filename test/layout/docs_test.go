@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// TestFailureScenarios: each row of docs/reference/failures.md names at least one test,
+// TestFailureScenarios: each row of docs/internals/failures.md names at least one test,
 // script or scenario, and they all exist. The page lists every end-to-end test and script.
 func TestFailureScenarios(t *testing.T) {
-	text, err := os.ReadFile(root + "/docs/reference/failures.md")
+	text, err := os.ReadFile(root + "/docs/internals/failures.md")
 	if err != nil {
 		t.Fatal(err)
 	}
