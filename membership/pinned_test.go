@@ -56,7 +56,7 @@ func TestPinnedFrames(t *testing.T) {
 	}
 	for _, name := range frameNames {
 		if !seen[name] {
-			t.Errorf("there is no sample of a frame of the kind %s: run make pin", name)
+			t.Errorf("there is no sample of a frame of the kind %s: run make -C test pin", name)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-# Every change gets the steps "ci" of .ci/run. Every night and every tag gets `make test-all`, which includes them.
+# Every change gets the steps "ci" of .ci/run. Every night and every tag gets `make -C test all`, which includes them.
 name: test
 
 on:
@@ -31,7 +31,7 @@ jobs:
         uses: actions/checkout@v5
         with:
           persist-credentials: false
-          fetch-depth: 0 # make lab-upgrade builds earlier releases
+          fetch-depth: 0 # make -C test lab-upgrade builds earlier releases
       - &trust
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - &cache
@@ -40,7 +40,7 @@ jobs:
           path: |
             /go/pkg/mod
             ~/.cache/go-build
-          key: go-${{ github.job }}-${{ hashFiles('**/go.sum', 'Makefile') }}
+          key: go-${{ github.job }}-${{ hashFiles('**/go.sum', '**/Makefile') }}
           restore-keys: go-
       - run: .ci/run
 
@@ -53,4 +53,4 @@ jobs:
       - *checkout
       - *trust
       - *cache
-      - run: make test-all
+      - run: make -C test all

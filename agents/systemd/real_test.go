@@ -195,7 +195,7 @@ func TestReal(t *testing.T) {
 		return
 	case "1":
 	default:
-		t.Skip("it needs a machine with systemd that was made for it: make lab-agent makes one")
+		t.Skip("it needs a machine with systemd that was made for it: make -C test lab-agent makes one")
 	}
 	for _, test := range []struct {
 		name string

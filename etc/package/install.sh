@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs Haven from this archive, or upgrades it: the same files in the same places as with the
-# packages, and no service stops. As root:
+# Installs or upgrades Haven without a package manager. It puts the same files in the same places as
+# the packages do, and stops no service. As root:
 #
 #	./install.sh            install or upgrade
 #	./install.sh remove     stop the daemon, which hands its groups over, and remove the files
@@ -8,7 +8,7 @@
 set -eu
 cd "$(dirname "$0")"
 if dpkg-query -W haven >/dev/null 2>&1 || rpm -q haven >/dev/null 2>&1; then
-	echo "install.sh: haven is installed as a package: use the package manager, or remove it first" >&2
+	echo "install.sh: Haven is installed as a package on this machine. Use apt or dnf to upgrade or remove it." >&2
 	exit 1
 fi
 case ${1:-install} in
@@ -21,12 +21,16 @@ install)
 	# Under SELinux a new file has the label of its directory, and the daemon would start in another domain.
 	! command -v restorecon >/dev/null || restorecon /usr/sbin/havend
 	sh package/installed configure "$before"
+	echo "Installed $(/usr/bin/haven --version)."
+	[ -n "$before" ] || echo "Nothing has been started. To create a cluster, see /usr/share/doc/haven/start/first-cluster.md"
 	;;
 remove | purge)
 	[ ! -e /usr/sbin/havend ] || sh package/removing remove
 	(cd files && find . -type f -exec sh -c 'for f; do rm -f "/$f"; done' sh {} +)
 	rm -rf /usr/share/doc/haven
 	sh package/removed "$1"
+	echo "Haven has been removed."
+	[ "$1" = purge ] || echo "The configuration and the key remain in /etc/haven, and the cluster state in /var/lib/haven."
 	;;
 *)
 	sed -n '2,/^set/s/^# \{0,1\}//p' install.sh >&2

@@ -20,7 +20,7 @@ import (
 )
 
 // The timing of the tests. Deadtime allows for a busy machine: these tests check
-// behaviour, and `make bench` measures speed.
+// behaviour, and `make -C test bench` measures speed.
 const (
 	keepalive = 200 * time.Millisecond
 	deadtime  = 1500 * time.Millisecond

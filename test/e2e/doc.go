@@ -4,9 +4,9 @@
 // ARP, services are found by their processes.
 // Only the tests named TestLoopback… also run where namespaces are forbidden.
 //
-//	make e2e E2E_RUN=TestPowerCut
+//	make -C test e2e E2E_RUN=TestPowerCut
 //
-// `make e2e` runs all of them, and `make test` those that quick_test.go lists.
+// `make -C test e2e` runs all of them, and `make test` those that quick_test.go lists.
 //
 // The programs are built for the tests unless HAVEN_E2E_PROGRAMS names a
 // directory that holds havend and haven; with HAVEN_E2E_RACE set they are built

@@ -180,7 +180,7 @@ var sections = []struct {
 	{machine.Kernel, "Skipped, because the kernel lacks something:"},
 	{machine.Confined, "Skipped, because namespaces are not allowed here. To run them, use\n" + machine.NamespacesRemedy},
 	{machine.Privilege, "Skipped, because a privilege is missing. To run them, use sudo, or docker run --privileged:"},
-	{machine.Program, "Skipped, because a program is missing. To install all of them, run as root: make test-deps"},
+	{machine.Program, "Skipped, because a program is missing. To install all of them, run as root: make -C test deps"},
 }
 
 // summarize prints the skipped tests, the failed ones and the counts. It reports whether all is well.

@@ -18,7 +18,7 @@ func TestReport(t *testing.T) {
 	}{
 		{
 			name: "skips are listed with their remedy", pkg: "good", ok: true,
-			shows: []string{"only on Sundays", "good.TestElsewhere", "no-such-program is not installed", "make test-deps"},
+			shows: []string{"only on Sundays", "good.TestElsewhere", "no-such-program is not installed", "make -C test deps"},
 			last:  "1 passed, 0 failed, 2 skipped",
 		},
 		{

@@ -44,9 +44,9 @@ var agentExceptions = []agentException{
 		why:   "databases stay inside havend: the core assigns their tasks, and decides on their reports",
 	},
 	{
-		paths: []string{"cmd/havend/daemon", "control/doctor/trial.go"},
+		paths: []string{"cmd/havend/daemon", "control/doctor/trial.go", "resources/rehearsal/rehearsal.go"},
 		known: []string{"haven/agents/systemd"},
-		why:   "it is also the client of the init system, under which havend runs its programs and checks",
+		why:   "it is also the client of the init system, under which havend runs its programs, checks and rehearsals",
 	},
 	{
 		paths: []string{"control/outdate.go", "control/volume.go", "control/server/server.go"},

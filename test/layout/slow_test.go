@@ -13,7 +13,7 @@ import (
 	"haven/test/machine"
 )
 
-// Whatever `make test` leaves out, `make test-all` must run: it has steps without -short, and one for each lab.
+// Whatever `make test` leaves out, `make -C test all` must run: it has steps without -short, and one for each lab.
 func TestAllRunsTheSlowCases(t *testing.T) {
 	script, err := os.ReadFile(path.Join(root, ".ci/run"))
 	if err != nil {
@@ -26,10 +26,10 @@ func TestAllRunsTheSlowCases(t *testing.T) {
 	machine.Need(t, "make")
 	for step, arguments := range map[string]string{
 		"test-slow":   "test SLOW=1",
-		"race-slow":   "race SLOW=1",
-		"loss-long":   "packet-loss",
-		"systemd-all": "lab-systemd",
-		"kernel-all":  "lab",
+		"race-slow":   "-C test race SLOW=1",
+		"loss-long":   "-C test packet-loss",
+		"systemd-all": "-C test lab-systemd",
+		"kernel-all":  "-C test lab",
 	} {
 		if !slices.Contains(steps, step) || !strings.Contains(string(script), step+") make "+arguments+" ;;") {
 			t.Errorf(".ci/run has no step %s that runs: make %s", step, arguments)
@@ -42,7 +42,7 @@ func TestAllRunsTheSlowCases(t *testing.T) {
 	}
 }
 
-// The labs play all scenarios of the top folder, and `make packet-loss` and `make lab-upgrade` play their own.
+// The labs play all scenarios of the top folder, and `make -C test packet-loss` and `make -C test lab-upgrade` play their own.
 // Any other scenario must be named in .ci/run.
 func TestEveryScenarioIsPlayed(t *testing.T) {
 	names, err := fs.Glob(os.DirFS(path.Join(root, "test/scenarios")), "*/*.txt")

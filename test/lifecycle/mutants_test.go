@@ -7,7 +7,7 @@ import (
 	"haven/test/campaign"
 )
 
-// TestMutantsFit: every mutant still applies to the source. `make chaos-life-mutants` plays them.
+// TestMutantsFit: every mutant still applies to the source. `make -C test chaos-life-mutants` plays them.
 func TestMutantsFit(t *testing.T) {
 	t.Chdir("../..")
 	for _, m := range mutants {

@@ -22,7 +22,7 @@ const Attribute = "missing"
 type Category string
 
 const (
-	// Program means that a program or package is missing which `make test-deps` installs.
+	// Program means that a program or package is missing which `make -C test deps` installs.
 	Program Category = "program"
 	// Privilege means that the test needs root, or a capability that containers take from root.
 	Privilege Category = "privilege"
@@ -34,8 +34,8 @@ const (
 	Time Category = "time"
 )
 
-// Slow declares the test a slow case, which is skipped with -short. `make test` and `make race` set that flag unless
-// SLOW=1 is given, as it is by `make test-all`. Use it for a test that takes more than about five seconds, if a quicker
+// Slow declares the test a slow case, which is skipped with -short. `make test` and `make -C test race` set that flag unless
+// SLOW=1 is given, as it is by `make -C test all`. Use it for a test that takes more than about five seconds, if a quicker
 // one covers the same area.
 func Slow(t testing.TB) {
 	t.Helper()

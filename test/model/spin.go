@@ -120,7 +120,7 @@ func execute(dir string, command []string) (string, error) {
 	cmd.Dir = dir
 	output, err := cmd.CombinedOutput()
 	if errors.Is(err, exec.ErrNotFound) {
-		return "", fmt.Errorf("%s is not installed: install the packages spin and gcc, or run `make test-deps`", command[0])
+		return "", fmt.Errorf("%s is not installed: install the packages spin and gcc, or run `make -C test deps`", command[0])
 	}
 	if err != nil {
 		return "", fmt.Errorf("%s: %w\n%s", strings.Join(command, " "), err, output)

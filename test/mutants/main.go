@@ -33,7 +33,7 @@ type mutant struct {
 	// breaks names the invariant that the script must then break. The mutant of a safety rule must name one, because
 	// -update accepts any transcript. For other rules it may be empty, and another transcript is enough.
 	breaks string
-	// seed, if not 0, says that the seeds of `make sim` must catch the mutant too, and which to try first. That
+	// seed, if not 0, says that the seeds of `make -C test sim` must catch the mutant too, and which to try first. That
 	// only saves time: if this seed no longer catches it, the others are tried.
 	seed uint64
 	// enumerated, if set, says that the short form of test/enumerate must catch the mutant too. It is an expression for
@@ -46,7 +46,7 @@ type mutant struct {
 // lostWrite is the invariant that replicated storage loses no acknowledged write.
 const lostWrite = "I27"
 
-// makeSimSeeds is how many seeds `make sim` plays.
+// makeSimSeeds is how many seeds `make -C test sim` plays.
 const makeSimSeeds = 300
 
 // makeSimLeaseSeeds is how many of those are for leases: see simulation.IsLeaseSeed.
@@ -254,7 +254,7 @@ func (s simulator) enumerate(only string) (string, error) {
 var failurePattern = regexp.MustCompile(`(?m)^seed (\d+): rule (I\d+) broken`)
 
 // search runs random clusters until one breaks an invariant, and says which. It begins with the seed first, unless
-// that is 0, and then with those seeds of `make sim` that are directed or made for leases.
+// that is 0, and then with those seeds of `make -C test sim` that are directed or made for leases.
 func (s simulator) search(first, seeds uint64) (string, error) {
 	if first > 0 {
 		caught, err := s.firstViolation(first, 1)

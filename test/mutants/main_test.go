@@ -11,7 +11,7 @@ import (
 )
 
 // TestMutantsFit: every mutant still applies to the core, and its script exists.
-// `make sim-mutants` builds and plays them.
+// `make -C test mutants` builds and plays them.
 func TestMutantsFit(t *testing.T) {
 	t.Chdir("../..")
 	seen := map[string]bool{}

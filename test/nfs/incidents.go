@@ -46,7 +46,7 @@ func incidentClusters(o options) []incidentCluster {
 	}
 }
 
-// incidentRun measures cells of make bench-incidents.
+// incidentRun measures cells of make -C test bench-incidents.
 type incidentRun struct {
 	options
 	results io.Writer // must be safe for concurrent use

@@ -1,5 +1,5 @@
 // Command nfs injects faults into an NFS server while two clients write and compete for locks. With -bench it
-// compares a client's stall with that under Pacemaker. With -incidents it plays the NFS rows of make bench-incidents.
+// compares a client's stall with that under Pacemaker. With -incidents it plays the NFS rows of make -C test bench-incidents.
 // It uses the kernel lab, so it needs root.
 //
 // docs/internals/labs.md describes the audit, and docs/reference/performance.md the benchmark.

@@ -14,7 +14,7 @@ import (
 func TestImage(t *testing.T) {
 	images, _ := filepath.Glob(os.Getenv("HAVEN_TEST_DIST") + "/haven-*-image-" + runtime.GOARCH + ".tar")
 	if len(images) == 0 {
-		t.Skip("needs the output of make dist: run make dist-test")
+		t.Skip("needs the output of make dist: run make -C test packages")
 	}
 	machine.Require(t, machine.Root)
 	// skopeo reads archives with the library of podman, and checks every digest.

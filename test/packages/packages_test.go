@@ -49,7 +49,7 @@ var debianOnly = regexp.MustCompile(`(?m)^\S+ /usr/share/(lintian/overrides/have
 func TestPackages(t *testing.T) {
 	before := os.Getenv("HAVEN_TEST_DIST")
 	if before == "" {
-		t.Skip("needs the output of make dist: run make dist-test")
+		t.Skip("needs the output of make dist: run make -C test packages")
 	}
 	again := t.TempDir()
 	shell(t, "VERSION=$(../../scripts/version) ../../scripts/dist "+again)
@@ -111,6 +111,27 @@ func TestPackages(t *testing.T) {
 	}
 }
 
+// TestLocalBuild follows the install page: both commands must give the files of a release. scripts/test-fresh runs
+// them with sudo on a system that has only Go and make.
+func TestLocalBuild(t *testing.T) {
+	release := os.Getenv("HAVEN_TEST_DIST")
+	if release == "" {
+		t.Skip("needs the output of make dist: run make -C test packages")
+	}
+	t.Run("make package", func(t *testing.T) {
+		dir := t.TempDir()
+		shell(t, "touch "+dir+"/haven_0.0.1_amd64.deb; make -C ../.. package DIST="+dir)
+		shell(t, "cmp "+dir+"/*.deb "+release+"/apt/pool/*_$(dpkg --print-architecture).deb >&2")
+		shell(t, "cmp "+dir+"/*.rpm "+release+"/yum/*.$(uname -m).rpm >&2")
+	})
+	t.Run("make install", func(t *testing.T) {
+		installed, archive := t.TempDir(), t.TempDir()
+		shell(t, "make -C ../.. install DESTDIR="+installed)
+		shell(t, "tar xf "+release+"/*-"+runtime.GOARCH+".tar.gz --strip-components=1 -C "+archive)
+		shell(t, "diff -r "+installed+" "+archive+"/files >&2")
+	})
+}
+
 // checkNotices checks that the notices have a licence for every module that the linker has put into the program.
 func checkNotices(t *testing.T, program, file string) {
 	notices, err := os.ReadFile(file)
@@ -135,7 +156,7 @@ func checkNotices(t *testing.T, program, file string) {
 // TestLintian allows one error: the maintainer has no address until whoever publishes the packages sets MAINTAINER.
 func TestLintian(t *testing.T) {
 	if os.Getenv("HAVEN_TEST_DIST") == "" {
-		t.Skip("needs the output of make dist: run make dist-test")
+		t.Skip("needs the output of make dist: run make -C test packages")
 	}
 	machine.Need(t, "lintian")
 	report := shell(t, `lintian --allow-root --fail-on none "$HAVEN_TEST_DIST"/apt/pool/*_"$(dpkg --print-architecture)".deb`)
@@ -149,7 +170,7 @@ func TestLintian(t *testing.T) {
 // TestPackagesPrograms: the source archive builds the same programs, elsewhere and without git.
 func TestPackagesPrograms(t *testing.T) {
 	if os.Getenv("HAVEN_TEST_DIST") == "" {
-		t.Skip("needs the output of make dist: run make dist-test")
+		t.Skip("needs the output of make dist: run make -C test packages")
 	}
 	if shell(t, "if [ -e ../../.git ]; then git status --porcelain; fi") != "" {
 		t.Skip("the source archive lacks the uncommitted changes")
@@ -188,7 +209,7 @@ func checkLinks(t *testing.T, doc string) {
 // machine's root. The scenario systemd-package does so under a running cluster.
 func TestPackagesInstall(t *testing.T) {
 	if os.Getenv("HAVEN_TEST_DIST") == "" {
-		t.Skip("needs the output of make dist: run make dist-test")
+		t.Skip("needs the output of make dist: run make -C test packages")
 	}
 	machine.Require(t, machine.Root)
 	const overlay = `mount -t tmpfs tmpfs "$1"

@@ -1,7 +1,7 @@
 // Package pairs plays the same faults on typical pairs of keepalived machines twice: with keepalived, and with
 // havend on what haven convert prints for them. Both must end as the pair's file says.
 //
-//	make keepalived-pairs PAIR=nopreempt
+//	make -C test keepalived-pairs PAIR=nopreempt
 //
 // A file of testdata has sections, each below a line "-- NAME --". All but the last are the files of
 // /etc/keepalived, in which {{A|B}} is A on n1 and B on n2, and HAVEN is the path of haven. The last is a table:

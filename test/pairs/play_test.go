@@ -34,7 +34,7 @@ func TestMain(m *testing.M) { lab.Main(m.Run) }
 func TestPairs(t *testing.T) {
 	dir := os.Getenv("HAVEN_TEST_PAIRS")
 	if dir == "" {
-		t.Skip("it takes minutes: make keepalived-pairs")
+		t.Skip("it takes minutes: make -C test keepalived-pairs")
 	}
 	machine.Require(t, machine.Root)
 	machine.Need(t, "/usr/sbin/keepalived", "killall", "pidof", "service", "flock")

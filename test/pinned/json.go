@@ -31,7 +31,7 @@ func JSON(t *testing.T, values map[string]any) {
 
 	samples := Samples(t, "json.txt", current)
 	if isRelease() && len(missing(current, samples)) > 0 {
-		t.Error("this release has fields without a sample: run make pin, or set the next version in internal/version/VERSION")
+		t.Error("this release has fields without a sample: run make -C test pin, or set the next version in internal/version/VERSION")
 	}
 
 	var names []string
@@ -52,7 +52,7 @@ func JSON(t *testing.T, values map[string]any) {
 		reportLost(t, "json.txt", swappedFields(v))
 	}
 	if added := missing(slices.Collect(maps.Keys(values)), names); len(added) > 0 {
-		t.Errorf("%q have no sample: run make pin", added)
+		t.Errorf("%q have no sample: run make -C test pin", added)
 	}
 	pinConstants(t, f.named)
 }

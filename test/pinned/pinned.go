@@ -3,7 +3,7 @@
 // version, and reads them in tests whose names begin with TestPinned.
 //
 // Additions pass, removals and changes fail. If such a test fails, fix the code: the samples of a released
-// version never change. `make pin` writes those of the version in internal/version/VERSION, as far as they are new.
+// version never change. `make -C test pin` writes those of the version in internal/version/VERSION, as far as they are new.
 // The exception is what only daemons exchange and store: see [SkipWhileFormatsAreOpen].
 package pinned
 
@@ -17,7 +17,7 @@ import (
 	"haven/internal/version"
 )
 
-// Writing reports whether `make pin` runs the test.
+// Writing reports whether `make -C test pin` runs the test.
 func Writing() bool { return os.Getenv("HAVEN_PIN") != "" }
 
 // isRelease reports whether this version is a release. What that does not pin, the next one could change unnoticed.
@@ -47,7 +47,7 @@ func Files(t testing.TB, pattern string) []string {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join("testdata", "v[0-9]*", pattern))
 	if err != nil || len(paths) == 0 && !Writing() {
-		t.Fatalf("there is no sample %s (%v): run make pin", pattern, err)
+		t.Fatalf("there is no sample %s (%v): run make -C test pin", pattern, err)
 	}
 	return paths
 }
@@ -101,7 +101,7 @@ func Kinds(t testing.TB, name string, current []string) {
 	t.Helper()
 	Lines(t, name, current)
 	if added := missing(current, Samples(t, name, slices.Sorted(slices.Values(current)))); len(added) > 0 {
-		t.Errorf("%s: %q are new: check that the previous release can do without them, and run make pin", name, added)
+		t.Errorf("%s: %q are new: check that the previous release can do without them, and run make -C test pin", name, added)
 	}
 }
 

@@ -48,7 +48,7 @@
 //	                    Mostly second-user, which every exec check needs, or loop-devices
 //	programs DIR…       Go programs of this repository, built and put into /usr/local/bin of every
 //	                    host under their base name: test/traffic is traffic there; with .test their
-//	                    tests: director/ipvs.test, called ipvs.test there
+//	                    tests: agents/ipvs/director/ipvs.test, called ipvs.test there
 //	disk HOST SIZE      an extra empty disk: 64M, 2G
 //	san CLIENT SIZE     an empty disk that all nodes share, [SharedDiskPath]. The client exports it
 //	                    over iSCSI, on the last link; the nodes log in at each boot

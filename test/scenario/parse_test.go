@@ -23,7 +23,7 @@ disk n2 2G
 san c1 1G
 debian 13 12
 packages nginx-light
-programs test/traffic director/ipvs.test
+programs test/traffic agents/ipvs/director/ipvs.test
 # a comment
 config
     [nodes]

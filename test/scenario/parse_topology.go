@@ -102,7 +102,7 @@ func readPrograms(r *reader) {
 	for _, name := range r.rest("the directory of a Go program") {
 		p, ok := parseProgram(name)
 		if !ok {
-			r.fail(name, name+" is not a directory of this module", "such as test/traffic, or director/ipvs.test for the tests of ipvs")
+			r.fail(name, name+" is not a directory of this module", "such as test/traffic, or agents/ipvs/director/ipvs.test for the tests of ipvs")
 		}
 		r.scenario.Programs = append(r.scenario.Programs, p)
 	}

@@ -23,7 +23,7 @@ type Program struct {
 	Test    bool   // build its test binary
 }
 
-// parseProgram parses a name such as test/traffic or director/ipvs.test.
+// parseProgram parses a name such as test/traffic or agents/ipvs/director/ipvs.test.
 func parseProgram(word string) (Program, bool) {
 	dir, isTest := strings.CutSuffix(word, ".test")
 	valid := filepath.IsLocal(dir) && dir == path.Clean(dir) && dir != "."

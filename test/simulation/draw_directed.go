@@ -13,7 +13,7 @@ func IsDirectedSeed(seed uint64) bool { return seed%directedSeedInterval == 13 }
 
 const directedSeedInterval = 16
 
-// sequences come in turn. The 300 seeds of `make sim` have room for 18.
+// sequences come in turn. The 300 seeds of `make -C test sim` have room for 18.
 var sequences = []struct {
 	draw   func(d *generator, seed uint64)
 	clones bool // it copies a machine, which the models of DRBD and of a database cannot represent
@@ -42,7 +42,7 @@ var sequences = []struct {
 func sequenceOf(seed uint64) int { return int(seed / directedSeedInterval % uint64(len(sequences))) }
 
 // directedSeedHasData reports whether a directed seed may have replicated data. The first turn of each sequence has none:
-// it is the only turn in `make sim`, and a reset or a fencing for another group could hide the mutant that it must catch.
+// it is the only turn in `make -C test sim`, and a reset or a fencing for another group could hide the mutant that it must catch.
 func directedSeedHasData(seed uint64) bool {
 	isFirstTurn := seed/directedSeedInterval < uint64(len(sequences))
 	return !isFirstTurn && !sequences[sequenceOf(seed)].clones

@@ -35,7 +35,7 @@ func TestTheSameSeedGivesTheSameRun(t *testing.T) {
 	})
 }
 
-// A short campaign is part of every test run; `make sim` is the long one.
+// A short campaign is part of every test run; `make -C test sim` is the long one.
 func TestSeeds(t *testing.T) {
 	forSeeds(t, 6, *seeds, func(t *testing.T, seed uint64) {
 		c := Campaign{From: seed, Seeds: 1, Shrink: 200, Print: func(line string) { t.Log(line) }}

@@ -69,7 +69,7 @@ func TestPinnedEntries(t *testing.T) {
 	}
 	for _, kind := range kinds {
 		if !slices.Contains(sampled, kind) {
-			t.Errorf("the entry %q has no sample: add one to entries.jsonl in this version's folder, and run make pin", kind)
+			t.Errorf("the entry %q has no sample: add one to entries.jsonl in this version's folder, and run make -C test pin", kind)
 		}
 	}
 }

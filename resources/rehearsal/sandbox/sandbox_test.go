@@ -77,7 +77,7 @@ func shell(ctx context.Context, o Options, script string) (r scriptResult, err e
 func needLab(t *testing.T) {
 	t.Helper()
 	if os.Getenv(labVariable) == "" {
-		t.Skip("only on a host of a lab: make lab-systemd SCENARIO=rehearsal-sandbox")
+		t.Skip("only on a host of a lab: make -C test lab-systemd SCENARIO=rehearsal-sandbox")
 	}
 }
 

@@ -54,7 +54,7 @@ func compare(t *table, p plan, runs, count int) error {
 	p.Targets = count
 	if _, err := os.Stat("/proc/net/ip_vs"); err != nil {
 		t.note("This kernel has no IPVS (modprobe ip_vs), without which keepalived and ldirectord check nothing. " +
-			"Beside them: this program with -targets 0, as root, on a machine of `make lab`.")
+			"Beside them: this program with -targets 0, as root, on a machine of `make -C test lab`.")
 		return errUnmeasured
 	}
 	var missing error

@@ -59,7 +59,7 @@ func playNFS(ctx context.Context, keys []string) error {
 	err = cmd.Start()
 	writer.Close()
 	if err != nil {
-		return fmt.Errorf("start %s, which make bench-incidents builds: %w", nfsProgram, err)
+		return fmt.Errorf("start %s, which make -C test bench-incidents builds: %w", nfsProgram, err)
 	}
 
 	measured := results{}

@@ -1,0 +1,226 @@
+# The longer tests, the labs, the chaos runs and the benchmarks. Run `make -C test` to list the targets.
+# Every command runs at the top of the repository, so paths in variables start there too.
+TOP := ..
+HELP_WIDTH := 19
+include ../scripts/common.mk
+
+# For all tests
+ONLY ?=             # a regular expression: only these measurements, or kinds of faults
+SLOW ?=             # 1: `make test` and race include the slow cases (machine.Slow)
+VERBOSE ?=          # 1: print the output of tests that pass too
+COMPLETE ?=         # 1: a test fails if this machine is missing a prerequisite
+PARALLEL ?= 6       # end-to-end tests at a time: they mostly wait
+FUZZTIME ?= 50000x  # inputs per fuzz target; or a time, such as 10s
+SEEDS ?= 300        # clusters that sim plays through
+QUICK ?=            # 1: the short form of enumerate
+
+# For the labs and the chaos runs
+DEBIAN ?=           # 12 or 13: the release of lab-systemd, chaos-databases and fresh
+MODULES ?=          # a directory of extra modules for the kernel lab, such as those of DRBD 9
+CHAOS ?= 30m        # how long chaos and chaos-life run
+SEED ?= 0           # of the first cluster; 0: random
+STEPS ?= 0          # of that cluster alone; 0: one cluster after the other
+CLUSTERS ?= 3       # of chaos-life side by side: they mostly wait
+SOAK ?= 1h          # how long soak runs
+DATABASE ?= postgresql # of chaos-databases: postgresql, mariadb or mysql; several run side by side
+FAULTS ?= 50        # for each database
+NODES ?= 2          # and a witness, or 3; "2 3": half of the faults for each
+DATA ?= 500         # MB in the database
+STORAGE ?= drbd     # of chaos-nfs: drbd or shared
+LEASE ?=            # the NFS lease time in bench-nfs and chaos-nfs, instead of the default
+
+# For the benchmarks
+RUNS ?= 20          # of each measurement; the slower benchmarks have smaller defaults
+SIZES ?= 1,30,250,1000 # numbers of groups; bench-busy takes the largest
+EARLIER ?=          # directories with another version's programs: bench measures their idle cost too
+STARTS ?= 20        # how often bench-busy starts a cluster,
+BUSY ?= 10m         # and how long it watches the last one
+LATE ?= 20s         # how long bench-late measures each time,
+MANY ?= 1,300,500   # and with how many groups
+SETUPS ?=           # a regular expression: only these setups of bench-incidents,
+AT_ONCE ?= 10       # how many incidents it plays at a time,
+DEADTIME ?=         # and Haven's deadtime in those of NFS, if the emulator is too slow for the default
+LOAD ?= idle pgbench # of bench-databases
+LONG_RUNS ?= 0      # of bench-nfs under Pacemaker, and with an open file; 0: RUNS
+WRITE ?=            # 1: bench-incidents and bench-nfs update the performance page
+
+# The version that the scenarios upgrade to. apt must take it for the newer one.
+NEXT := 99.0.0-next
+SHORT = $(if $(strip $(SLOW)),,-short)
+GOTEST = go run ./test/gotest $(if $(strip $(VERBOSE)),-v) $(if $(strip $(COMPLETE)),-complete)
+# $(call default,NAME,VALUE) is the variable NAME if the caller has set it, and VALUE otherwise.
+default = $(strip $(if $(filter file,$(origin $1)),$2,$($1)))
+
+# No target is a file, although several have the name of a folder.
+MAKEFLAGS += --always-make
+
+build:
+	@$(MAKE) -C .. build
+
+# A program of the tests. The name bench-checks stands for the folder bench/checks.
+../bin/%:
+	@$(GOBUILD) -o $@ ./$(subst -,/,$*)
+
+##@ Tests:
+all: ## run everything that CI runs, the slow cases and the long runs: hours, as root on Debian 12 or 13
+	@../.ci/run all
+
+deps: ## install the programs that the tests need, as root on Debian 12 or 13
+	@../scripts/test-deps
+
+# These wait for timers longest. They start first, or the run would end with idle processors.
+LONGEST = haven/resources haven/membership
+UNITS = $(LONGEST) $(filter-out $(LONGEST) haven/test/e2e haven/test/packages haven/test/pairs,$(shell cd .. && PATH='$(PATH)' go list ./...))
+# Most packages wait for timers and programs, so more of them than processors run at a time.
+PACKAGES_AT_ONCE = -p $(shell echo $$(($$(nproc) + 2)))
+# The end-to-end tests run many daemons for minutes. They come last and alone, so that the others do not slow them down.
+# With the slow cases and the race detector they take over 20 minutes.
+E2E = -timeout $(if $(RACE),1h,20m) -count 1 -parallel $(strip $(PARALLEL)) ./test/e2e
+
+suite: build ## run what `make test` runs: unit tests, a short simulation, and real daemons
+	@cd .. && $(GOTEST) -- $(SHORT) -timeout 20m $(PACKAGES_AT_ONCE) $(UNITS) -- $(SHORT) $(E2E)
+
+e2e: build ## run all tests with real daemons (E2E_RUN=regexp chooses, RACE=1 builds the daemons with the race detector)
+	@cd .. && $(if $(RACE),HAVEN_E2E_RACE=1) $(GOTEST) $(if $(E2E_RUN),-v) -- $(if $(E2E_RUN),-run '$(E2E_RUN)') $(E2E)
+
+# The core and a simulated cluster have no goroutines, and their tests take ten minutes under
+# the race detector. Their only possible race is a variable that two clusters share, and a few
+# seeds side by side show that. `make test` runs the rest.
+# The converters and the tests of the repository's text have no goroutines either.
+NO_GOROUTINES = $(addprefix haven/,cluster test/simulation test/enumerate test/layout test/model test/mutants test/pages \
+	cmd/haven/internal/convert/keepalived cmd/haven/internal/convert/pacemaker)
+# The packages of the product that start goroutines or use locks themselves.
+CONCURRENT = $(addprefix haven/,$(shell cd .. && \
+	grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=test '^\s+go [a-z]|^\s"sync(/atomic)?"' * | xargs dirname))
+RACED = $(filter-out $(NO_GOROUTINES),$(if $(SHORT),$(filter $(CONCURRENT),$(UNITS)),$(UNITS)))
+
+race: ## test the concurrent packages with the race detector; needs gcc (SLOW=1 adds their callers and the slow cases)
+	@cd .. && CGO_ENABLED=1 $(GOTEST) -- -race $(SHORT) -timeout 20m $(PACKAGES_AT_ONCE) $(RACED) \
+		-- -race -run '^TestSeeds$$' ./test/simulation -seeds 4
+
+fuzz: ## run every fuzz target with FUZZTIME inputs
+	@../scripts/fuzz $(strip $(FUZZTIME))
+
+fuzz-strangers: ## fuzz the parsers of unauthenticated network input, with 10 million inputs each
+	@../scripts/fuzz 10000000x 'FuzzReceive|FuzzProof|FuzzReply|FuzzNeighbours' \
+		'^(haven/(membership|agents/address)|github.com/hashicorp/memberlist|golang.org/x/net/(icmp|ipv))'
+
+GOLANGCI = go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+
+lint:
+	cd .. && $(GOLANGCI) run
+	cd ../agents/examples/nftables && $(GOLANGCI) run
+	cd .. && go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+
+vulncheck: ## look for known vulnerabilities in the code that Haven calls, if govulncheck's database can be reached
+	@../scripts/vulncheck
+
+##@ The core, in simulation:
+sim: ## simulate SEEDS clusters with random faults; a failing seed prints its shortest script
+	cd .. && go run ./test/sim -seeds $(strip $(SEEDS))
+
+enumerate: ## try each fault at each step, and pairs of faults, for all valid settings (QUICK=1: a short form; ONLY=regexp)
+	cd .. && go run ./test/enumerate $(if $(strip $(QUICK)),-short) -only '$(strip $(ONLY))'
+
+mutants: ## remove the core's safety rules, then the operands of its conditions: a test has to notice each
+	cd .. && go run ./test/mutants
+	cd .. && go run ./test/mutants/operands
+
+model: ## check the models of leases and quorum, and then again without each rule; needs spin and gcc
+	cd .. && go run ./test/model
+
+##@ Labs, as root (SCENARIO=name chooses, KEEP=1 leaves the hosts running):
+lab: build ../bin/play ## play scenarios on virtual machines with Debian's kernel (MODULES=dir)
+	@cd .. && bin/play -lab kernel $(addprefix -modules=,$(MODULES)) $(if $(KEEP),-keep) $(SCENARIO)
+
+lab-packages: build ../bin/play
+	@$(GOBUILD) -ldflags "-s -w -X haven/internal/version.number=$(NEXT)" -o ../bin/next/ ../cmd/havend ../cmd/haven
+	@cd .. && ARCH=$$(go env GOARCH) BIN=bin VERSION=$(VERSION) scripts/package deb bin/haven.deb
+	@cd .. && ARCH=$$(go env GOARCH) BIN=bin/next VERSION=$(NEXT) scripts/package deb bin/next/haven.deb
+
+lab-systemd: lab-packages ## play scenarios on containers with a real systemd (DEBIAN=13)
+	@cd .. && bin/play -lab systemd -next bin/next $(addprefix -debian=,$(DEBIAN)) $(if $(KEEP),-keep) $(SCENARIO)
+	$(if $(strip $(SCENARIO)$(KEEP)$(DEBIAN)),,@$(MAKE) lab-agent)
+
+lab-agent: ## test the systemd agent in a container with a real systemd
+	@cd .. && HAVEN_TEST_SYSTEMD=lab $(GOTEST) -- -count 1 -timeout 20m -run '^TestReal$$' ./agents/systemd
+
+lab-upgrade: lab-packages ## upgrade from real releases, which are built from git's history (LABS=systemd)
+	@../scripts/test-upgrade $(or $(LABS),systemd kernel)
+
+keepalived-pairs: build ## apply the same faults to pairs of real keepalived, and to what they are converted to (PAIR=name)
+	@cd .. && HAVEN_TEST_PAIRS=$$PWD/bin $(GOTEST) -- -count 1 -timeout 40m -parallel 32 -run 'TestPairs/$(PAIR)' ./test/pairs
+
+##@ Chaos runs (SEED=n repeats a run):
+chaos: build ../bin/chaos ## apply random faults to real daemons for CHAOS, and audit them from outside (STEPS=n)
+	@cd .. && bin/chaos -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS))
+
+chaos-life: build ../bin/lifecycle ## init, join, apply, reboot and break machines for CHAOS: is OK true, and does each fix help?
+	@cd .. && bin/lifecycle -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS)) -clusters $(strip $(CLUSTERS))
+
+chaos-life-mutants: ../bin/lifecycle ## take fixes out of the daemon one at a time: chaos-life has to complain about each
+	@cd .. && bin/lifecycle -mutants .
+
+chaos-databases: build ../bin/databases ## apply FAULTS faults to a real DATABASE while a client writes, as root (ONLY=kind, DEBIAN=13)
+	@cd .. && printf '%s\n' $(DATABASE) | xargs -P 0 -n 1 bin/databases -steps $(strip $(FAULTS)) -seed $(strip $(SEED)) \
+		-only '$(strip $(ONLY))' -nodes '$(strip $(NODES))' -size $(strip $(DATA)) $(addprefix -debian=,$(DEBIAN)) -database
+
+chaos-nfs: build ../bin/nfs ## apply FAULTS=20 faults to NFS in the kernel lab, as root (ONLY=kind, STORAGE=shared, MODULES=dir)
+	@cd .. && bin/nfs -steps $(call default,FAULTS,20) -seed $(strip $(SEED)) -only '$(strip $(ONLY))' \
+		-storage $(strip $(STORAGE)) $(addprefix -lease=,$(LEASE)) $(addprefix -modules=,$(MODULES))
+
+packet-loss: build ../bin/play ## run real daemons at 20 % packet loss, with and without a witness: 20 minutes
+	@cd .. && bin/play -lab namespaces test/scenarios/long/packet-loss-*.txt
+
+soak: build ../bin/soak ## move groups and apply configurations for SOAK: do memory, descriptors, goroutines and the store level off?
+	@cd .. && bin/soak -for $(strip $(SOAK)) -seed $(strip $(SEED))
+
+##@ Benchmarks (RUNS=n of each measurement; run nothing else beside them):
+bench: build ../bin/bench ## measure failovers and the cost of many groups, beside keepalived if it is installed (ONLY=idle SIZES=30)
+	@cd .. && bin/bench -havend bin/havend -haven bin/haven -runs $(strip $(RUNS)) -groups $(strip $(SIZES)) -only '$(strip $(ONLY))' \
+		-ratios test/bench/ratios.json -earlier '$(strip $(EARLIER))'
+
+bench-busy: build ../bin/bench ## look for false alarms and expired addresses with 1,000 groups beside 20 busy loops (STARTS, BUSY)
+	@cd .. && bin/bench -havend bin/havend -haven bin/haven -busy $(strip $(BUSY)) -starts $(strip $(STARTS)) -groups $(strip $(SIZES))
+
+bench-late: build ../bin/bench ## measure how late heartbeats are (LATE, MANY; with taskset -c 0 on one processor)
+	@cd .. && bin/bench -havend bin/havend -haven bin/haven -late $(strip $(LATE)) -groups $(strip $(MANY))
+
+bench-checks: ../bin/bench-checks ## measure the cost of checking 10,000 servers, beside keepalived and ldirectord if the kernel has IPVS
+	@cd .. && bin/bench-checks -runs $(call default,RUNS,3)
+
+bench-databases: build ../bin/databases ## measure the write outage of databases beside Patroni, as root (DATABASE=name, LOAD=idle)
+	@cd .. && bin/databases -bench $(call default,RUNS,3) -only '$(strip $(ONLY))' -size $(strip $(DATA)) \
+		-load '$(strip $(LOAD))' -database '$(call default,DATABASE,postgresql mariadb)'
+
+bench-pacemaker: build ../bin/bench-pacemaker ## measure failovers and memory beside Pacemaker, each with its defaults, as root
+	@cd .. && bin/bench-pacemaker -runs $(call default,RUNS,5)
+
+bench-incidents: build ../bin/bench-incidents ../bin/nfs ## measure downtime with slow and hung servers beside the peers, as root (WRITE=1)
+	@cd .. && bin/bench-incidents -only '$(strip $(ONLY))' -setups '$(strip $(SETUPS))' -at-once $(strip $(AT_ONCE)) \
+		-deadtime '$(strip $(DEADTIME))' $(if $(strip $(WRITE)),-write)
+
+bench-nfs: build ../bin/nfs ## measure an NFS failover beside Pacemaker in the kernel lab, as root (ONLY='.*/work', WRITE=1)
+	@cd .. && bin/nfs -bench $(call default,RUNS,3) -long $(strip $(LONG_RUNS)) $(if $(strip $(WRITE)),-write) \
+		-only '$(strip $(ONLY))' $(addprefix -lease=,$(LEASE)) $(addprefix -modules=,$(MODULES))
+
+##@ Releases:
+packages: ## build a release in bin/dist, and check the contents of its packages; as root also their installation
+	@rm -rf ../bin/dist
+	@$(MAKE) -C .. dist DIST=bin/dist
+	@cd .. && HAVEN_TEST_DIST=$$PWD/bin/dist $(GOTEST) -- -count 1 -timeout 20m ./test/packages
+
+32bit: build ## run the core's tests as 386 programs, and witnesses for 386 and ARM beside this machine's nodes
+	@../scripts/test-32bit
+
+fresh: ## try the README's commands on a fresh Debian, as root, as a user and confined; needs root (DEBIAN=13)
+	@DEBIAN=$(strip $(DEBIAN)) ../scripts/test-fresh
+
+demo-confined: ../bin/confine ## run the demo as in a default Docker container, and as on Ubuntu 24.04
+	../bin/confine docker $(MAKE) -C .. demo
+	../bin/confine ubuntu $(MAKE) -C .. demo
+
+pin: ## write this version's samples of the formats into testdata/vX.Y.Z, unless it is released (go doc ./test/pinned)
+	@test -z "$$(git tag --list v$(VERSION))" || { echo "$(VERSION) is released: set the next version in internal/version/VERSION"; exit 1; }
+	cd .. && HAVEN_PIN=1 go test -count 1 -run '^TestPinned' \
+		$$(git grep --untracked -l '^func TestPinned' -- '*_test.go' | xargs dirname | sort -u | sed 's,^,./,')
