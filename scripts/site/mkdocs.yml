@@ -8,6 +8,13 @@ theme:
   font: false # the theme would load fonts from Google
   icon:
     logo: material/lighthouse
+  palette:
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+      toggle: {icon: material/weather-night, name: Switch to the dark theme}
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+      toggle: {icon: material/weather-sunny, name: Switch to the light theme}
   features: [navigation.top, content.code.copy, navigation.footer]
 extra_css: [site.css]
 plugins:

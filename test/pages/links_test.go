@@ -7,6 +7,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -91,23 +92,25 @@ func TestMentionedPagesExist(t *testing.T) {
 	}
 }
 
-func TestTheIndexHasEveryPage(t *testing.T) {
-	const index = "docs/README.md"
+// The site takes its navigation from two indexes: one for users, and one for contributors.
+func TestTheIndexesHaveEveryPage(t *testing.T) {
+	const users, contributors = "docs/contents.md", "docs/internals/README.md"
 	all := All(t, root)
-	listed := map[string]bool{index: true}
+	listed := map[string][]string{}
 	for _, page := range all {
-		if page.Path != index {
-			continue
-		}
 		for _, line := range page.Prose {
 			for _, target := range page.targets(line) {
 				file, _, _ := strings.Cut(target, "#")
-				listed[file] = true
+				listed[page.Path] = append(listed[page.Path], file)
 			}
 		}
 	}
 	for _, page := range all {
-		if strings.HasPrefix(page.Path, "docs/") && !listed[page.Path] {
+		index := users
+		if strings.HasPrefix(page.Path, "docs/internals/") {
+			index = contributors
+		}
+		if strings.HasPrefix(page.Path, "docs/") && page.Path != index && !slices.Contains(listed[index], page.Path) {
 			t.Errorf("%s: %s does not link to it", page.Path, index)
 		}
 	}
