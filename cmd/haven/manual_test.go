@@ -86,7 +86,7 @@ func TestManualIsComplete(t *testing.T) {
 		for _, sub := range cmd.Commands() {
 			walk(sub)
 		}
-		if cmd.HasSubCommands() || cmd.Name() == "help" || cmd.Hidden {
+		if cmd.HasSubCommands() || cmd.Name() == "help" || !cli.IsDocumented(cmd) {
 			return
 		}
 		if !strings.Contains(string(text), "`"+cmd.CommandPath()) {

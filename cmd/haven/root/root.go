@@ -66,10 +66,10 @@ var helpGroups = []struct{ title, commands string }{
 	{"Operation:", "resource node cluster what-if rehearse drill"},
 	{"Membership:", "init invite join leave key"},
 	{"Configuration:", "configure files agent convert alerts"},
-	{"Other:", "database drbd nfs ipvs metrics run completion"},
+	{"Databases, storage and load balancing:", "database drbd nfs ipvs"},
 }
 
-// hidden keeps a command out of the help, because it is rarely needed or has another documented name.
+// hidden keeps a command out of the help and out of the reference, because it has another documented name.
 func hidden(cmd *cobra.Command) *cobra.Command {
 	cmd.Hidden = true
 	return cmd
@@ -110,6 +110,7 @@ func addUniqueVerbs(root *cobra.Command, verbs, others []*cobra.Command) {
 		if slices.ContainsFunc(others, sameName) || slices.ContainsFunc(root.Commands(), sameName) {
 			continue
 		}
+		verb.GroupID = "" // the part of its parent's help
 		root.AddCommand(hidden(verb))
 	}
 }
@@ -150,8 +151,8 @@ func Command(env *cli.Env) *cobra.Command {
 		doctor.ReportCommand(env, Run),
 		monitoring.ProblemCommand(env),
 		monitoring.AlertsCommand(env),
-		monitoring.MetricsCommand(env),
-		hidden(doctor.ProfileCommand(env)),
+		cli.Unlisted(monitoring.MetricsCommand(env)),
+		cli.Unlisted(doctor.ProfileCommand(env)),
 		database.Command(env),
 		drbd.Command(env),
 		nfs.Command(env),
@@ -162,8 +163,8 @@ func Command(env *cli.Env) *cobra.Command {
 		setup.InviteCommand(env),
 		setup.JoinCommand(env),
 		setup.LeaveCommand(env),
-		supervisor.RunCommand(env),
-		completionCommand(env),
+		cli.Unlisted(supervisor.RunCommand(env)),
+		cli.Unlisted(completionCommand(env)),
 	)
 	for _, chapter := range helpGroups {
 		root.AddGroup(&cobra.Group{ID: chapter.title, Title: chapter.title})

@@ -12,6 +12,23 @@ import (
 	"github.com/spf13/pflag"
 )
 
+// unlistedKey is the annotation of the commands that Unlisted has marked.
+const unlistedKey = "unlisted"
+
+// Unlisted keeps a command out of its parent's help and of the shell's completion, and returns it. It is for commands
+// that mostly programs call, or that only repeat a part of another command's output. Unlike a command that is merely
+// hidden, it is still described in the reference.
+func Unlisted(cmd *cobra.Command) *cobra.Command {
+	cmd.Hidden = true
+	cmd.Annotations = map[string]string{unlistedKey: "true"}
+	return cmd
+}
+
+// IsDocumented reports whether the reference describes a command.
+func IsDocumented(cmd *cobra.Command) bool {
+	return !cmd.Hidden || cmd.Annotations[unlistedKey] != ""
+}
+
 // ShowHelp prints a command's description, usage, subcommands and flags. Unlike cobra's template it leaves out
 // aliases, so that each action has one documented name.
 func ShowHelp(cmd *cobra.Command) {
@@ -25,10 +42,10 @@ func ShowHelp(cmd *cobra.Command) {
 	if cmd.Example != "" {
 		fmt.Fprintf(out, "\nExamples:\n%s\n", cmd.Example)
 	}
+	writeCommands(out, "Commands:", cmd, "")
 	for _, group := range cmd.Groups() {
 		writeCommands(out, group.Title, cmd, group.ID)
 	}
-	writeCommands(out, "Commands:", cmd, "")
 	writeFlags(out, cmd.LocalFlags())
 	if cmd.HasParent() {
 		fmt.Fprint(out, "\nFor global flags such as --json, see haven --help.\n")

@@ -19,7 +19,7 @@ import (
 func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "cluster",
-		Short: "Stop and start the whole cluster, and show its quorum",
+		Short: "Stop and start the whole cluster, or this node's daemon",
 	},
 		powerCommand(env, (*invocation).stop, &cobra.Command{
 			Use:   "stop [--all]",
@@ -47,7 +47,7 @@ Groups that were stopped by name stay stopped, and nodes in standby stay in stan
 		}),
 		bootCommand(env, "enable", "Start this node's daemon at boot"),
 		bootCommand(env, "disable", "Do not start this node's daemon at boot"),
-		quorumCommand(env),
+		cli.Unlisted(quorumCommand(env)), // for corosync-quorumtool and pcs quorum; haven status shows the same
 	)
 }
 

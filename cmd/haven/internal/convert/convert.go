@@ -56,8 +56,8 @@ func Command(env *cli.Env) *cobra.Command {
 		addSiteFlags(convertKeepalivedCommand(env)),
 		addSiteFlags(convertPacemakerCommand(env)),
 		convertLdirectordCommand(env),
-		doctor.PreflightCommand(env),
-		doctor.CompareCommand(env))
+		cli.Unlisted(doctor.PreflightCommand(env)),
+		cli.Unlisted(doctor.CompareCommand(env)))
 }
 
 // Conversion is what convert prints as JSON.

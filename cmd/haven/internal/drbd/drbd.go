@@ -27,7 +27,7 @@ func Command(env *cli.Env) *cobra.Command {
 		Use:   "drbd",
 		Short: "Create, resync, grow, delete and inspect DRBD volumes",
 	}, drbdStatusCommand(env), createCommand(env), resyncCommand(env), growCommand(env), deleteCommand(env),
-		fencePeerCommand(env), unfencePeerCommand(env))
+		cli.Unlisted(fencePeerCommand(env)), cli.Unlisted(unfencePeerCommand(env)))
 }
 
 func kernel(env *cli.Env) *drbd.Kernel {

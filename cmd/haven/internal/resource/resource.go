@@ -37,10 +37,17 @@ func Command(env *cli.Env) *cobra.Command {
 	for _, cmd := range []*cobra.Command{status, unmanage, manage} {
 		cmd.Hidden = true
 	}
-	return env.ParentCommand(&cobra.Command{
+	parent := &cobra.Command{
 		Use:   "resource",
 		Short: "Start, stop and move resource groups",
-	},
+	}
+	parent.AddGroup(&cobra.Group{ID: "crm", Title: "For users of crmsh and pcs (haven status shows most of this too):"})
+	crmQueries := []*cobra.Command{failcountCommand(env), constraintsCommand(env), locateCommand(env)}
+	for _, cmd := range crmQueries {
+		cmd.GroupID = "crm"
+	}
+	env.ParentCommand(parent, crmQueries...)
+	return env.ParentCommand(parent,
 		groupRequestCommand(env, api.RequestStart, "start GROUP…", "Start a stopped group"),
 		groupRequestCommand(env, api.RequestStop, "stop GROUP…", "Stop a group, and keep it stopped across reboots"),
 		groupRequestCommand(env, api.RequestRestart, "restart GROUP…", "Restart a group on the same node"),
@@ -49,10 +56,7 @@ func Command(env *cli.Env) *cobra.Command {
 		placementCommand(env, api.RequestClear, "clear GROUP [NODE]", "Remove a group's moves and bans", "unmove",
 			"unmigrate", "unban"),
 		cleanupCommand(env),
-		failcountCommand(env),
-		constraintsCommand(env),
 		groupMaintenanceCommand(env),
-		locateCommand(env),
 		list,
 		status, unmanage, manage,
 	)
