@@ -104,6 +104,6 @@ func TestManualIsComplete(t *testing.T) {
 // goldenFiles returns the golden files of this package and of the commands' packages whose names match a pattern.
 func goldenFiles(pattern string) []string {
 	own, _ := filepath.Glob("testdata/" + pattern + ".txt") // a bad pattern matches nothing
-	others, _ := filepath.Glob("*/testdata/" + pattern + ".txt")
+	others, _ := filepath.Glob("internal/*/testdata/" + pattern + ".txt")
 	return append(own, others...)
 }
