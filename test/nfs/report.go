@@ -88,7 +88,7 @@ func (r *report) tables() published.Tables {
 
 func (r *report) stallTable() string {
 	var b strings.Builder
-	b.WriteString("| median | runs | timers: detection | emulated work | reconnect | a write stalls | timers: a new open waits longer |\n")
+	b.WriteString("| median, on emulated machines | runs | detection (timers) | emulated work | reconnect | stall of a write | extra wait of a new open (timers) |\n")
 	b.WriteString("|---|--:|--:|--:|--:|--:|--:|\n")
 	for _, m := range managers {
 		for _, row := range m.rows() {
@@ -106,7 +106,7 @@ func (r *report) stallTable() string {
 
 func (r *report) workTable() string {
 	var b strings.Builder
-	b.WriteString("| a stop and a start, on the instruction clock | runs | working: median | worst | waiting: median |\n")
+	b.WriteString("| a stop and a start, on the emulator's instruction clock | runs | working: median | worst | waiting: median |\n")
 	b.WriteString("|---|--:|--:|--:|--:|\n")
 	for _, n := range loneNodes {
 		w, measured := r.Work[n.manager]

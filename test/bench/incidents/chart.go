@@ -5,52 +5,95 @@ import (
 	"strings"
 )
 
-// The layout of the chart, in pixels.
+// The layout of the chart, in the units of its view box. It is narrow, so that it can be read on a phone.
 const (
-	chartWidth      = 920
-	labelWidth      = 170
-	headerHeight    = 76
-	barHeight       = 6
-	rowHeight       = 32
-	pixelsPerSecond = 4
-	gridStep        = 30 * second
+	chartWidth   = 500
+	titleWidth   = 186 // of the column with the incidents' titles, including the margin
+	columnWidth  = 78
+	barWidth     = columnWidth - 4 // of a bar that lasts for longWindow
+	headerHeight = 112
+	rowHeight    = 17
+	footerHeight = 48
 )
 
-func pixels(t ticks) float64 { return float64(t) * pixelsPerSecond / float64(second) }
+// chartHeader takes the chart's width and height. The chart is also shown in the README, so it must explain itself.
+const chartHeader = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %[1]d %[2]d" width="600" role="img">
+<title>Seconds without service in each incident</title>
+<style>
+svg { --paper: #fff; --ink: #1f2933; --cell: #f3f5f7; --requests: #f0904d; --waiting: #fbdcc0; }
+@media (prefers-color-scheme: dark) {
+  svg { --paper: #1c2128; --ink: #e6ebf0; --cell: #2a313b; --requests: #b4500f; --waiting: #5c4030; }
+}
+text { font: 12px system-ui, sans-serif; fill: var(--ink); }
+.heading { font-size: 14px; font-weight: 600; }
+.bold, .total text { font-weight: 600; }
+.figure { text-anchor: end; font-size: 11px; }
+.paper { fill: var(--paper); }
+.cell { fill: var(--cell); }
+.requests { fill: var(--requests); }
+.waiting { fill: var(--waiting); }
+</style>
+<rect width="%[1]d" height="%[2]d" rx="8" class="paper"/>
+<text x="8" y="22" class="heading">Seconds without service in each incident (less is better)</text>
+<text x="8" y="42">The service is nginx. A "false alarm" is a health check that fails by mistake.</text>
+<rect x="8" y="51" width="18" height="12" class="requests"/>
+<text x="32" y="61">First figure: the time during which new requests fail.</text>
+<rect x="8" y="69" width="18" height="12" class="waiting"/>
+<text x="32" y="79">Second figure: also counts the time that an open connection hangs.</text>
+`
 
-// chart draws the results as an SVG image, with one bar for each setup in each incident.
+// chartFooter takes the vertical positions of its two lines.
+const chartFooter = `<text x="8" y="%d">Measured in containers on one host, not on real servers. Each cell is one run</text>
+<text x="8" y="%d">of 90 or 180 s. All cluster managers have their default timing, and no fencing.</text>
+</svg>
+`
+
+// chart draws the results as an SVG image: a table with a row for each incident, and a bar in each cell.
 func (r results) chart() string {
 	var b strings.Builder
-	height := headerHeight + len(incidents)*rowHeight
-	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="12">`+"\n", chartWidth, height)
-	b.WriteString(`<rect width="100%" height="100%" fill="white"/>` + "\n")
-	fmt.Fprintf(&b, `<text x="%d" y="18">Seconds without service. Solid: short requests fail. Pale: only the waiting connection is dead.</text>`+"\n",
-		labelWidth)
 	for i, s := range setups {
-		x := labelWidth + 120*i
-		fmt.Fprintf(&b, `<rect x="%d" y="30" width="12" height="12" fill="%s"/><text x="%d" y="40">%s</text>`+"\n", x, s.color, x+18, s.title)
-	}
-	for t := ticks(0); t <= ticks(longWindow/tick); t += gridStep {
-		fmt.Fprintf(&b, `<path d="M%.0f %dV%d" stroke="#ddd"/><text x="%.0[1]f" y="%[4]d" text-anchor="middle">%d</text>`+"\n",
-			labelWidth+pixels(t), headerHeight-6, height, headerHeight-10, t/second)
+		fmt.Fprintf(&b, `<text x="%d" y="%d" class="figure bold">%s</text>`+"\n", columnLeft(i)+barWidth-2, headerHeight-6, s.title)
 	}
 
 	top := headerHeight
 	for _, i := range incidents {
-		if r[i.name] != nil {
-			r[i.name].draw(&b, i.name, top)
+		if outcomes := r[i.name]; outcomes != nil {
+			outcomes.drawBars(&b, top)
+			outcomes.drawText(&b, top, i.title)
 			top += rowHeight
 		}
 	}
-	b.WriteString("</svg>\n")
-	return b.String()
+	b.WriteString(`<g class="total">` + "\n")
+	r.total().drawText(&b, top+2, "Total")
+	b.WriteString("</g>\n")
+
+	height := top + rowHeight + footerHeight
+	return fmt.Sprintf(chartHeader, chartWidth, height) + b.String() + fmt.Sprintf(chartFooter, height-26, height-10)
 }
 
-func (r row) draw(b *strings.Builder, label string, top int) {
-	fmt.Fprintf(b, `<text x="%d" y="%d" text-anchor="end">%s</text>`+"\n", labelWidth-8, top+rowHeight/2, label)
+func columnLeft(column int) int { return titleWidth + column*columnWidth }
+
+func (r row) drawBars(b *strings.Builder, top int) {
+	const fullBar = ticks(longWindow / tick)
 	for i, s := range setups {
-		const bar = `<rect x="%d" y="%d" width="%.1f" height="%d" fill="%s" opacity="%.1f"/>` + "\n"
-		fmt.Fprintf(b, bar, labelWidth, top+i*barHeight, pixels(r[s.name].total()), barHeight-1, s.color, 0.3)
-		fmt.Fprintf(b, bar, labelWidth, top+i*barHeight, pixels(r[s.name].requests()), barHeight-1, s.color, 1.0)
+		bar := func(class string, length ticks) {
+			fmt.Fprintf(b, `<rect x="%d" y="%d" width="%.1f" height="%d" class="%s"/>`,
+				columnLeft(i), top, barWidth*float64(length)/float64(fullBar), rowHeight-2, class)
+		}
+		bar("cell", fullBar)
+		bar("waiting", r[s.name].total())
+		bar("requests", r[s.name].requests())
+		b.WriteString("\n")
+	}
+}
+
+// drawText writes the title of a row, and its figures in whole seconds.
+func (r row) drawText(b *strings.Builder, top int, title string) {
+	seconds := func(t ticks) int { return int((t + second/2) / second) }
+	baseline := top + rowHeight - 5
+	fmt.Fprintf(b, `<text x="8" y="%d">%s</text>`+"\n", baseline, title)
+	for i, s := range setups {
+		fmt.Fprintf(b, `<text x="%d" y="%d" class="figure">%d / %d</text>`+"\n",
+			columnLeft(i)+barWidth-2, baseline, seconds(r[s.name].requests()), seconds(r[s.name].total()))
 	}
 }

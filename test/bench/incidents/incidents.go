@@ -10,6 +10,7 @@ import (
 // incident is a row of docs/internals/incidents.md, which describes it and names its source.
 type incident struct {
 	name   string
+	title  string        // for readers of the chart and the table; it must fit into titleWidth
 	window time.Duration // the client measures for this long from the first step
 
 	hasSecondLink bool   // a second network connects the hosts, and carries heartbeats too
@@ -55,63 +56,102 @@ var (
 )
 
 var incidents = []incident{
-	{name: "service-crash", window: shortWindow, steps: []step{signalService("KILL")}},
-	{name: "service-hang", window: shortWindow, steps: []step{signalService("STOP")}},
-	{name: "service-stall", window: shortWindow, steps: []step{stallService}},
-	{name: "service-errors", window: shortWindow, steps: []step{on(owner, "rm -r /var/www/html")}},
+	{name: "service-crash", title: "Service crashes", window: shortWindow, steps: []step{signalService("KILL")}},
+	{name: "service-hang", title: "Service hangs", window: shortWindow, steps: []step{signalService("STOP")}},
+	{name: "service-stall", title: "Service hangs for 10 s", window: shortWindow, steps: []step{stallService}},
 	{
-		name: "slow-start", window: longWindow,
+		name: "service-errors", title: "Service returns errors", window: shortWindow,
+		steps: []step{on(owner, "rm -r /var/www/html")},
+	},
+	{
+		name: "slow-start", title: "Power cut, and a slow start", window: longWindow,
 		prepare: []step{extendUnit("ExecStartPre=/bin/sleep 75")},
 		steps:   []step{powerCut},
 	},
 	{
-		name: "slow-stop", window: shortWindow,
+		name: "slow-stop", title: "Reboot, and a slow stop", window: shortWindow,
 		prepare: []step{extendUnit("ExecStopPost=/bin/sleep 30\nTimeoutStopSec=60")},
 		steps:   []step{reboot},
 	},
 
-	{name: "check-fails-on-owner", window: shortWindow, steps: []step{on(owner, removeHomePage)}},
-	{name: "check-fails-everywhere", window: longWindow, steps: []step{on(standby, removeHomePage), on(owner, removeHomePage)}},
 	{
-		name: "check-slow-everywhere", window: longWindow, proxied: homePage,
+		name: "check-fails-on-owner", title: "False alarm on one node", window: shortWindow,
+		steps: []step{on(owner, removeHomePage)},
+	},
+	{
+		name: "check-fails-everywhere", title: "False alarm on all nodes", window: longWindow,
+		steps: []step{on(standby, removeHomePage), on(owner, removeHomePage)},
+	},
+	{
+		name: "check-slow-everywhere", title: "Slow check on all nodes", window: longWindow, proxied: homePage,
 		steps: []step{delayBackend(5 * time.Second), wait(time.Minute), delayBackend(0)},
 	},
-	{name: "backend-away", window: longWindow, proxied: homePage, steps: []step{backendAway}},
-	{name: "backend-away-for-all", window: longWindow, proxied: allPages, steps: []step{backendAway}},
+	{name: "backend-away", title: "Check's backend is down", window: longWindow, proxied: homePage, steps: []step{backendAway}},
+	{
+		name: "backend-away-for-all", title: "Clients' backend is down", window: longWindow, proxied: allPages,
+		steps: []step{backendAway},
+	},
 
 	{
-		name: "short-of-cpu", window: shortWindow,
+		name: "short-of-cpu", title: "Node is short of CPU", window: shortWindow,
 		steps: []step{repeat(27, do(owner, (*nspawn.Host).Pause), wait(1400*time.Millisecond), do(owner, (*nspawn.Host).Resume), wait(100*time.Millisecond))},
 	},
-	{name: "short-of-memory", window: shortWindow, steps: []step{on(owner, thrash)}},
+	{name: "short-of-memory", title: "Node is short of memory", window: shortWindow, steps: []step{on(owner, thrash)}},
 	{
-		name: "disk-full", window: shortWindow, hasDisk: true,
+		name: "disk-full", title: "Disk is full", window: shortWindow, hasDisk: true,
 		steps: []step{on(owner, "cat /dev/zero >/var/filler || true"), wait(time.Minute), on(owner, "rm /var/filler")},
 	},
 	{
-		name: "slow-disk", window: shortWindow, hasDisk: true,
+		name: "slow-disk", title: "Disk is slow", window: shortWindow, hasDisk: true,
 		steps: []step{repeat(8, on(owner, "fsfreeze --freeze /var; sleep 4; fsfreeze --unfreeze /var; sleep 1"))},
 	},
 
-	{name: "packet-loss", window: shortWindow, steps: []step{drop(40*time.Second, ownerLosesFifth)}},
-	{name: "flapping-link", window: shortWindow, steps: []step{repeat(5, pullCable(3*time.Second), wait(5*time.Second))}},
-	{name: "client-cable", window: shortWindow, hasSecondLink: true, steps: []step{pullCable(40 * time.Second)}},
-	{name: "client-path", window: shortWindow, steps: []step{drop(40*time.Second, betweenOwnerAndClient)}},
-	{name: "heartbeats-lost", window: shortWindow, steps: []step{drop(20*time.Second, betweenMembers)}},
-	{name: "network-freeze", window: shortWindow, steps: []step{drop(20*time.Second, everywhere)}},
-
-	{name: "daemon-frozen", window: shortWindow, steps: []step{signalDaemon("STOP"), wait(30 * time.Second), signalDaemon("CONT")}},
-	{name: "daemon-killed", window: shortWindow, steps: []step{signalDaemon("KILL")}},
-	{name: "broken-standby-cable", window: shortWindow, prepare: []step{breakStandby}, steps: []step{pullCable(5 * time.Second)}},
-	{name: "broken-standby-stall", window: shortWindow, prepare: []step{breakStandby}, steps: []step{stallService}},
 	{
-		name: "standby-and-witness-off", window: shortWindow,
+		name: "packet-loss", title: "20 % of packets are lost", window: shortWindow,
+		steps: []step{drop(40*time.Second, ownerLosesFifth)},
+	},
+	{
+		name: "flapping-link", title: "Link goes down and up", window: shortWindow,
+		steps: []step{repeat(5, pullCable(3*time.Second), wait(5*time.Second))},
+	},
+	{
+		name: "client-cable", title: "Cable to clients is pulled", window: shortWindow, hasSecondLink: true,
+		steps: []step{pullCable(40 * time.Second)},
+	},
+	{
+		name: "client-path", title: "Switch drops client traffic", window: shortWindow,
+		steps: []step{drop(40*time.Second, betweenOwnerAndClient)},
+	},
+	{
+		name: "heartbeats-lost", title: "Heartbeats are lost", window: shortWindow,
+		steps: []step{drop(20*time.Second, betweenMembers)},
+	},
+	{
+		name: "network-freeze", title: "Whole network freezes", window: shortWindow,
+		steps: []step{drop(20*time.Second, everywhere)},
+	},
+
+	{
+		name: "daemon-frozen", title: "Cluster software hangs", window: shortWindow,
+		steps: []step{signalDaemon("STOP"), wait(30 * time.Second), signalDaemon("CONT")},
+	},
+	{name: "daemon-killed", title: "Cluster software is killed", window: shortWindow, steps: []step{signalDaemon("KILL")}},
+	{
+		name: "broken-standby-cable", title: "Bad standby, cable pulled", window: shortWindow, prepare: []step{breakStandby},
+		steps: []step{pullCable(5 * time.Second)},
+	},
+	{
+		name: "broken-standby-stall", title: "Bad standby, service hangs", window: shortWindow, prepare: []step{breakStandby},
+		steps: []step{stallService},
+	},
+	{
+		name: "standby-and-witness-off", title: "Standby and witness are off", window: shortWindow,
 		steps: []step{do(standby, (*nspawn.Host).PowerCut), wait(10 * time.Second), do(witness, (*nspawn.Host).PowerCut), wait(offTime), powerOn(witness)},
 	},
 
-	{name: "power-cut", window: shortWindow, steps: []step{powerCut}},
-	{name: "reboot", window: shortWindow, steps: []step{reboot}},
-	{name: "planned-move", window: shortWindow, steps: []step{move}},
+	{name: "power-cut", title: "Power cut", window: shortWindow, steps: []step{powerCut}},
+	{name: "reboot", title: "Reboot", window: shortWindow, steps: []step{reboot}},
+	{name: "planned-move", title: "Planned move", window: shortWindow, steps: []step{move}},
 }
 
 func move(ctx context.Context, s *site) error { return on(owner, s.setup.move)(ctx, s) }

@@ -110,7 +110,7 @@ func TestTargetsApplyToBothFigures(t *testing.T) {
 		haven.name:      {Requests: 50, Waiting: 150},
 	}}
 	table := measured.table()
-	for _, want := range []string{"| 5.0 / 20.0 | **missed:** in all +17.0 | **missed:** requests +2.0 |", "requests: 5.0 s against 3.0 s, **missed**"} {
+	for _, want := range []string{"| 5.0 / 20.0 | **missed:** overall +17.0 | **missed:** requests +2.0 |", "requests: 5.0 s against 3.0 s, **missed**"} {
 		if !strings.Contains(table, want) {
 			t.Errorf("the table lacks %q:\n%s", want, table)
 		}

@@ -99,7 +99,7 @@ func (r results) receiveNFS(input io.Reader) error {
 // nfsTable returns the results for NFS in Markdown.
 func (r results) nfsTable() string {
 	var b strings.Builder
-	b.WriteString("| seconds without service |")
+	b.WriteString("| seconds without service, on emulated machines |")
 	for _, s := range nfsSetups {
 		fmt.Fprintf(&b, " %s |", s.title)
 	}

@@ -12,7 +12,6 @@ import (
 type setup struct {
 	name   string // for flags and files
 	title  string
-	color  string                 // in the chart
 	hosts  string                 // lines of a scenario
 	start  func(links int) string // returns steps of a scenario
 	units  string                 // the systemd units of the cluster software
@@ -56,7 +55,6 @@ const withoutHaven = "run all: systemctl disable havend\n"
 var single = setup{
 	name:  "single",
 	title: "one server",
-	color: "#767676",
 	hosts: "nodes n1",
 	start: func(int) string {
 		return withoutHaven + `file n1 /etc/systemd/system/address.service
@@ -75,7 +73,6 @@ run n1: systemctl enable --now address nginx`
 var keepalived = setup{
 	name:  "keepalived",
 	title: "keepalived",
-	color: "#e69f00",
 	hosts: "nodes n1 n2",
 	start: func(int) string {
 		return withoutHaven + keepalivedFile(owner, "MASTER", 100) + keepalivedFile(standby, "BACKUP", 98) +
@@ -148,7 +145,6 @@ const (
 var pacemaker = setup{
 	name:  "pacemaker",
 	title: "Pacemaker",
-	color: "#cc79a7",
 	hosts: "nodes n1 n2\nwitness w1",
 	start: func(links int) string {
 		var ping, pingRule string
@@ -206,7 +202,6 @@ run n1 within 5m: until test -e /run/page-check; do sleep 1; done`
 var haven = setup{
 	name:  "haven",
 	title: "Haven",
-	color: "#0072b2",
 	hosts: "nodes n1 n2\nwitness w1",
 	start: func(links int) string {
 		return fmt.Sprintf(`config

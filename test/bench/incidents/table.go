@@ -17,7 +17,7 @@ var figures = []struct {
 	of   func(outcome) ticks
 }{
 	{"requests", outcome.requests},
-	{"in all", outcome.total},
+	{"overall", outcome.total},
 }
 
 // row has the outcomes of an incident, by the name of the setup.
@@ -88,15 +88,15 @@ func (r results) total() row {
 // table returns the results in Markdown.
 func (r results) table() string {
 	var b strings.Builder
-	b.WriteString("| seconds without service: requests / in all |")
+	b.WriteString("| seconds without service: requests / overall |")
 	for _, s := range setups {
 		fmt.Fprintf(&b, " %s |", s.title)
 	}
-	b.WriteString(" at most 5 s over one server | at most 1 s over the better peer |\n")
+	b.WriteString(" target: at most 5 s more than one server | target: at most 1 s more than the better peer |\n")
 	b.WriteString("|---|" + strings.Repeat("--:|", len(setups)) + "---|---|\n")
 	for _, i := range incidents {
 		if outcomes := r[i.name]; outcomes != nil {
-			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", i.name, outcomes.cells(),
+			fmt.Fprintf(&b, "| %s (`%s`) | %s | %s | %s |\n", i.title, i.name, outcomes.cells(),
 				outcomes.verdict(outcomes.singleServer, marginOverSingle), outcomes.verdict(outcomes.betterPeer, marginOverPeer))
 		}
 	}
@@ -105,7 +105,7 @@ func (r results) table() string {
 	if !sum.isComplete() {
 		return b.String()
 	}
-	fmt.Fprintf(&b, "| total | %s | | |\n\nHaven's total should be at most half of the better peer's:\n\n", sum.cells())
+	fmt.Fprintf(&b, "| total | %s | | |\n\nA further target is that Haven's total is at most half of the better peer's total:\n\n", sum.cells())
 	for _, figure := range figures {
 		ours, theirs := figure.of(sum[haven.name]), sum.betterPeer(figure.of)
 		verdict := "met"
