@@ -48,34 +48,47 @@ var (
 	// MissingPrerequisite makes the node ineligible. Files that an earlier resource of the group may provide do not
 	// count (Call.MayProvide).
 	MissingPrerequisite = problem.Declare("resource-prerequisite-missing", problem.Kind{
-		Meaning:           "A node lacks a program, device or file that a resource needs, so its group cannot run there.",
+		Meaning: "A node lacks a program, a device or a file that a resource needs, so the resource's group cannot run on that " +
+			"node.",
+		Advice:            "Add what is missing on that node. Haven detects the change automatically.",
 		EndangersFailover: true,
 	})
 	Invalid = problem.Declare("resource-invalid", problem.Kind{
-		Meaning: "The agent on a node rejects the definition of a resource.",
+		Meaning: "The resource agent on a node rejects the definition of a resource, such as one of its arguments or parameters.",
+		Advice:  "Run `haven configure verify` on that node, and correct the definition. See [resource agents](agents.md).",
 	})
 	// UnknownParameter is a kind of Invalid. It has the name of the parameter as Subject.Part.
 	UnknownParameter = problem.Declare("resource-parameter-unknown", problem.Kind{
-		Meaning: "A resource has a parameter that its agent does not declare.",
+		Meaning: "A resource has a parameter that its resource agent does not know.",
+		Advice:  "Correct the name of the parameter, or remove it.",
 	})
 	Doubtful = problem.Declare("resource-doubtful", problem.Kind{
-		Meaning: "A resource can run, but probably does not behave as intended.",
+		Meaning: "A resource can run, but probably does not behave as you intend.",
+		Advice:  "Run `haven configure verify` on the node, which explains the problem.",
 	})
 	FailoverRisk = problem.Declare("resource-failover-risk", problem.Kind{
-		Meaning:           "A resource can start on a node, but may not work there after a failover.",
+		Meaning:           "A resource can start on a node, but may not work on that node after a failover.",
+		Advice:            "Correct the cause that `haven status` shows, on the node that it names.",
 		EndangersFailover: true,
 	})
 	// Unstartable is not a missing prerequisite, because its cause may come and go, like a subnet.
 	Unstartable = problem.Declare("resource-unstartable", problem.Kind{
-		Meaning: "A new resource would not start on a node as that is now.",
+		Meaning: "A resource that you are adding would not start on a node in its present state, for example because a virtual IP " +
+			"is in none of the node's subnets.",
+		Advice: "Correct the resource's definition, or the network configuration of the node.",
 	})
 	// Serving has what is in use as its Headline, such as "the database server mysql". Its Impact is what a restart
 	// destroys, as a predicate such as "empties app.carts", or empty.
 	Serving = problem.Declare("resource-serving", problem.Kind{
-		Meaning: "A new resource is already in use on a node, and is restarted there unless it can be adopted.",
+		Meaning: "A service that you are adding to the cluster is already in use on a node. Unless Haven can adopt the service as " +
+			"it is, Haven restarts it.",
+		Advice: "Read what the restart affects before you confirm the change. If a database server has the data that you want to " +
+			"keep, name its node first in the group's line.",
 	})
 	Duplicate = problem.Declare("resource-duplicate", problem.Kind{
-		Meaning: "Another machine already has a new resource, such as a virtual IP.",
+		Meaning: "A resource that you are adding is already in use on another machine, such as a virtual IP that another host " +
+			"answers for.",
+		Advice: "Choose another address, or remove the address from the other machine first.",
 	})
 )
 

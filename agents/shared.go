@@ -27,7 +27,10 @@ func (a groupResource) locate(p problem.Problem) problem.Problem {
 
 // shared is the code of a resource that is in two groups, or twice in one.
 var shared = problem.Declare("resource-shared", problem.Kind{
-	Meaning: "Two resources that may meet on a node control the same service or storage.",
+	Meaning: "Two resources that may run on the same node control the same service or the same storage. Stopping one of them " +
+		"would also stop the other.",
+	Advice: "Put shared storage, and everything that uses it, in one group. For a service that several groups need, define a " +
+		"`[checks.NAME]` with `unit` and `everywhere = true` instead.",
 })
 
 // conflictsWith reports whether a and b control the same thing from two groups that may share a node.

@@ -5,19 +5,25 @@ import "haven/problem"
 // The codes of the problems of a configuration file.
 var (
 	Invalid = problem.Declare("config-invalid", problem.Kind{
-		Meaning: "A configuration file has an error, and is refused.",
+		Meaning: "A configuration file has an error, so Haven refuses the file.",
+		Advice: "Run `haven configure verify`, which shows the line and suggests a correction. See [the configuration " +
+			"reference](configuration.md).",
 	})
 	Doubtful = problem.Declare("config-doubtful", problem.Kind{
-		Meaning: "A configuration is valid, but probably does not do what is intended.",
+		Meaning: "The configuration is valid, but a setting probably does not do what you intend.",
+		Advice:  "Run `haven configure verify`, which shows the line and suggests a correction.",
 	})
 	// Consequence is shown when a file is verified or applied. haven doctor does not report it: there is nothing to fix.
 	Consequence = problem.Declare("config-consequence", problem.Kind{
-		Meaning: "What follows from a valid choice in the configuration. There is nothing to fix.",
+		Meaning: "This is a note that explains a consequence of a valid setting. Haven shows it when you verify or apply a " +
+			"configuration.",
+		Advice: "Nothing needs to be fixed. Check that the consequence is what you intend.",
 	})
 	// Unusable leaves the file valid for other nodes. But Haven must not take over from another cluster manager until
 	// the problem is fixed.
 	Unusable = problem.Declare("config-unusable", problem.Kind{
-		Meaning:           "A node lacks something that a check or a hook needs.",
+		Meaning:           "A node lacks a program, a user or a file that a health check or a hook needs.",
+		Advice:            "Install what is missing on every node of the group.",
 		EndangersFailover: true,
 	})
 )

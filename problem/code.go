@@ -13,8 +13,12 @@ type Code string
 
 // Kind is what all problems with one code have in common.
 type Kind struct {
-	// Meaning is one or two sentences for the reference page.
+	// Meaning says in whole sentences what is wrong and what follows from that. Like Advice, it is Markdown for
+	// docs/reference/problems.md, and its links are relative to that page.
 	Meaning string
+	// Advice says in whole sentences what an operator should do. It applies to all problems with the code; the Fix of
+	// a problem is more specific.
+	Advice string
 	// Delay is how long a problem must last before it is alerted. Zero means CritDelay or WarnDelay, by its level.
 	Delay time.Duration
 	// Hold is how long a problem must be gone before it counts as resolved, so that flapping is one incident. Zero

@@ -4,7 +4,8 @@
 // Each kind of problem has a [Code], which is declared once, beside the code that finds it:
 //
 //	var addressMissing = problem.Declare("address-missing", problem.Kind{
-//		Meaning: "A node does not have one of its addresses in [nodes].",
+//		Meaning: "A node does not have one of the addresses that `[nodes]` lists for it.",
+//		Advice:  "Assign the address to the node permanently, or correct `[nodes]`.",
 //	})
 //
 // Programs decide by the code, the subject and the level, never by a text. The package has no clock and does no I/O.

@@ -232,7 +232,9 @@ func (def *definition) parseReplication() (err error) {
 
 // unidentified refuses a change, because another node's server, which may be empty, would become the primary.
 var unidentified = problem.Declare("database-unidentified", problem.Kind{
-	Meaning: "A database is to be added while one of its servers is running, and Haven cannot identify that server.",
+	Meaning: "Haven has refused to add a database, because one of its servers is running and Haven cannot identify that server " +
+		"from its systemd unit and its settings.",
+	Advice: "Correct the unit or the server's settings as the problem's cause describes. Then apply the configuration again.",
 })
 
 // Diagnose implements agents.Diagnoser. It leaves a Survey to the inspector, which reports on running servers.

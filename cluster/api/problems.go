@@ -6,22 +6,33 @@ import "haven/problem"
 // the problem.
 var (
 	ProblemShortage = problem.Declare("shortage", problem.Kind{
-		Meaning: "A node is out of descriptors, processes, memory or space in /run, and may be unable to run its agents.",
-		Delay:   problem.AtOnce,
+		Meaning: "A node has run out of file descriptors, processes, memory or space in `/run`. It may be unable to start, stop " +
+			"and monitor resources.",
+		Advice: "Free what the node lacks, or raise the limit; `haven status` shows how. Haven retries the operations that could " +
+			"not start.",
+		Delay: problem.AtOnce,
 	})
 	ProblemDiskLow = problem.Declare("disk-low", problem.Kind{
-		Meaning: "The disk with a node's cluster state has less than 5 % and less than 1 GiB free.",
+		Meaning: "The file system that holds a node's cluster state has less than 5 % and less than 1 GiB of free space.",
+		Advice: "Free some space before the file system is full. A node that cannot write the cluster state does not count for " +
+			"quorum.",
 	})
 	ProblemStartFailed = problem.Declare("start-failed", problem.Kind{
-		Meaning:           "The last start of a resource on a group's standby has failed, and nobody has cleaned that up.",
+		Meaning:           "The last attempt to start a resource on a group's standby failed, so a failover to that node may fail too.",
+		Advice:            "Correct the cause. Then run `haven resource cleanup GROUP/RESOURCE`.",
 		EndangersFailover: true,
 	})
 	// The Part of ProblemAddressMissing lists the missing addresses, separated by ", ".
 	ProblemAddressMissing = problem.Declare("address-missing", problem.Kind{
-		Meaning: "A node does not have one of its addresses in [nodes].",
+		Meaning: "A node does not have one of the addresses that `[nodes]` lists for it. The link that uses this address will be " +
+			"down after the next start of havend.",
+		Advice: "Assign the address to the node permanently, or correct `[nodes]`.",
 	})
 	ProblemFileDiffers = problem.Declare("file-differs", problem.Kind{
-		Meaning: "A node's configuration file is not the active configuration.",
+		Meaning: "The configuration file on a node differs from the cluster's active configuration, for example because someone " +
+			"has edited the file and has not applied it.",
+		Advice: "Run `haven configure diff` on that node. Then apply the file with `haven configure apply`, or discard the edits " +
+			"with `haven configure rollback current`.",
 	})
 )
 

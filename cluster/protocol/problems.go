@@ -18,7 +18,8 @@ const (
 )
 
 var moreProblems = problem.Declare("more-problems", problem.Kind{
-	Meaning:           "A node has more problems than it can report. The least serious ones are left out.",
+	Meaning:           "A node has more problems than it can report to the cluster. The status leaves out the least serious ones.",
+	Advice:            "Run `haven doctor` to see all of them.",
 	EndangersFailover: true, // one of the omitted problems may endanger a failover
 })
 

@@ -20,18 +20,25 @@ const MaxFindings = 8
 // finding. Fix is to be run on the server's node, and does not name that node.
 var (
 	Advisory = problem.Declare("database-advisory", problem.Kind{
-		Meaning: "A database server needs attention, but a failover is not affected.",
+		Meaning: "A database server needs attention, but the fault does not affect a failover.",
+		Advice:  "Follow the fix that `haven status` shows for the server.",
 	})
 	Degrades = problem.Declare("database-degrades", problem.Kind{
-		Meaning:           "After a failover or a restart, a database may not work as before.",
+		Meaning: "A database works now, but may not work in the same way after a failover or a restart, for example because a " +
+			"setting differs between the servers.",
+		Advice:            "Follow the fix that `haven status` shows, on the node that it names.",
 		EndangersFailover: true,
 	})
 	BreaksFailover = problem.Declare("database-breaks-failover", problem.Kind{
-		Meaning:           "A database server could not be promoted, or not serve as the primary.",
+		Meaning: "A database server has a fault or a setting that would keep it from being promoted, or from working as the " +
+			"primary.",
+		Advice:            "Follow the fix that `haven status` shows, on the node that it names. See [replicated databases](databases.md).",
 		EndangersFailover: true,
 	})
 	LosesWrites = problem.Declare("database-loses-writes", problem.Kind{
-		Meaning:           "A failover of a database can lose acknowledged writes.",
+		Meaning: "A database server has a setting or a fault with which a failover can lose writes that were already acknowledged " +
+			"to clients.",
+		Advice:            "Follow the fix that `haven status` shows, on the node that it names. See [replicated databases](databases.md).",
 		EndangersFailover: true,
 	})
 )
@@ -39,14 +46,18 @@ var (
 // VolatileTables is a finding about the database, and not about one server. An acknowledgement outlasts a failover,
 // during which no primary reports the finding.
 var VolatileTables = problem.Declare("database-volatile-tables", problem.Kind{
-	Meaning: "A database has tables that a failover empties, or that a crash can damage.",
-	Hold:    time.Hour,
+	Meaning: "A database has tables that a failover empties, such as unlogged tables, or tables without transactions that a " +
+		"crash can damage.",
+	Advice: "Convert the tables as `haven status` describes. If you can afford to lose their rows, acknowledge the problem.",
+	Hold:   time.Hour,
 })
 
 // MemoryTables is a finding of the primary. Unlike other volatile tables, MEMORY tables do harm even if the rows are
 // expendable.
 var MemoryTables = problem.Declare("database-memory-tables", problem.Kind{
-	Meaning: "A database has MEMORY tables, which stop a restarted replica and prevent a copy.",
+	Meaning: "A MariaDB or MySQL database has MEMORY tables. A restart empties these tables on a replica, and their next " +
+		"change then stops replication. Haven refuses to copy the database while they exist.",
+	Advice: "On the primary, convert each MEMORY table with `ALTER TABLE … ENGINE = InnoDB`.",
 })
 
 // ConfigurationError is the Headline of an error in a server's configuration files.

@@ -19,7 +19,10 @@ import (
 // predicts such restarts while the old cluster manager still serves.
 
 var notAdoptable = problem.Declare("adoption", problem.Kind{
-	Meaning: "Before a migration, a group is only partially running, or is running on two nodes.",
+	Meaning: "Before a migration, a group is only partially running, or is running on two nodes. Haven adopts a group without " +
+		"a restart only if the whole group runs on exactly one node.",
+	Advice: "Start the missing resources on the active node, and stop those that run on the standby. If a script reports the " +
+		"wrong state, correct its status action. See [the migration guide](../how-to/migrate.md).",
 })
 
 // probeFact names the fact whose value is a probe's outcome, followed by a space and its reason.

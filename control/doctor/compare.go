@@ -48,43 +48,27 @@ type comparison struct {
 }
 
 var comparisons = []comparison{
+	{kind: kindFiles, prefix: factFile, compare: mustBeEqual, fix: "copy the correct file to the other nodes"},
 	{
-		kind: endangers("files", problem.Crit, "Before a migration, haven.toml or the key differs between the nodes.",
-			"the nodes would not form one cluster, and each would start the groups"),
-		prefix: factFile, compare: mustBeEqual, fix: "copy the correct file to the other nodes",
+		kind: kindScriptCopies, prefix: factScript, compare: mustBeEqual,
+		fix: "if it is not intended, copy the correct script to the other nodes",
 	},
 	{
-		kind: warns("script-copies", "Before a migration, a script differs between the nodes.",
-			"none if that is intended: each node runs its own copy, as it does now"),
-		prefix: factScript, compare: mustBeEqual, fix: "if it is not intended, copy the correct script to the other nodes",
+		kind: kindUsers, prefix: factUser, compare: mustBeEqual,
+		fix: "use the same IDs on both: usermod -u, groupmod -g, then chown the files with the old IDs",
 	},
 	{
-		kind: endangers("users", problem.Crit, "The user of a service with storage has different IDs on the nodes.",
-			"after a failover, a service may be unable to read its own files"),
-		prefix: factUser, compare: mustBeEqual, fix: "use the same IDs on both: usermod -u, groupmod -g, then chown the files with the old IDs",
+		kind: kindPackages, prefix: "package ", compare: mustBeEqual,
+		fix: "install the same version on both: upgrade the node without the group first",
+	},
+	{kind: kindImages, prefix: factImage, compare: mustBeEqual, fix: "pull or load the same image on every node"},
+	{kind: kindPorts, prefix: factPorts, compare: comparePorts, oneSided: true},
+	{
+		kind: kindStartHook, prefix: factHook, compare: compareHooks, oneSided: true,
+		fix: "install that executable, as on the group's other nodes",
 	},
 	{
-		kind: warns("packages", "A service has different versions on the nodes.",
-			"after a failover, a service may be incompatible with its data or configuration"),
-		prefix: "package ", compare: mustBeEqual, fix: "install the same version on both: upgrade the node without the group first",
-	},
-	{
-		kind:   endangers("images", problem.Warn, "A container image is missing on a node.", "a failover waits for a registry, or fails"),
-		prefix: factImage, compare: mustBeEqual, fix: "pull or load the same image on every node",
-	},
-	{
-		kind: endangers("ports", problem.Crit, "A port of a group is blocked on one of its nodes, and open on another.",
-			"after a failover to this node, clients cannot connect"),
-		prefix: factPorts, compare: comparePorts, oneSided: true,
-	},
-	{
-		kind: endangers("start-hook", problem.Warn, "The start hook of a group can run on one of its nodes, and not on another.",
-			"a failover to this node may stay unfinished"),
-		prefix: factHook, compare: compareHooks, oneSided: true, fix: "install that executable, as on the group's other nodes",
-	},
-	{
-		kind:   warns("reboots", "unattended-upgrades reboots several nodes at the same time.", "all nodes reboot at the same time"),
-		prefix: "automatic reboot", compare: mustDiffer,
+		kind: kindReboots, prefix: "automatic reboot", compare: mustDiffer,
 		fix: "let haven node reboot do it: see /usr/share/doc/haven/how-to/reboot.md",
 	},
 }

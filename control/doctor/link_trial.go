@@ -15,7 +15,10 @@ import (
 )
 
 var linkFault = problem.Declare("links", problem.Kind{
-	Meaning: "Before a migration, a link between two nodes does not work.",
+	Meaning: "Before a migration, Haven's test packets do not pass over a link between two nodes, or a node cannot open the " +
+		"cluster's UDP port.",
+	Advice: "Allow the cluster's UDP port (694 by default) in both directions: on the nodes, and in any firewall or security " +
+		"group between them. Also check the addresses in `[nodes]`.",
 })
 
 // A firewall on the way, such as a cloud's security group, may pass the old cluster manager's packets and drop Haven's.

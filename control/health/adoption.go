@@ -9,10 +9,17 @@ import (
 )
 
 var (
-	groupUnadopted = declare("group-unadopted",
-		"A group that another manager has started is not adopted yet, and would not fail over.")
-	resourceInterference = declare("resource-contested",
-		"Another program keeps starting a resource, or keeps removing a virtual IP.")
+	groupUnadopted = problem.Declare("group-unadopted", problem.Kind{
+		Meaning: "Haven has found a group running that it has not started itself, and has not adopted the group yet. Until the " +
+			"adoption, the group would not fail over.",
+		Advice: "Start havend on all nodes of the group. Haven adopts the group when all of them have reported what they are " +
+			"running.",
+	})
+	resourceInterference = problem.Declare("resource-contested", problem.Kind{
+		Meaning: "Another program keeps starting a resource on a node where it must not run, or keeps removing a virtual IP.",
+		Advice: "Find that program, and disable it or change its configuration. Look for a socket or timer unit, keepalived, " +
+			"Pacemaker, netplan or NetworkManager. The problem clears a minute later.",
+	})
 )
 
 // unadopted reports a group that another manager has started, and that waits for its adoption.

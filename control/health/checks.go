@@ -12,7 +12,9 @@ import (
 )
 
 var checkFailing = problem.Declare(api.ProblemCheckFailing, problem.Kind{
-	Meaning:           "A check that a group needs is failing.",
+	Meaning: "A health check that a group lists in `needs` is failing on a node. The group avoids that node.",
+	Advice: "Run `haven check NAME` to see the result on each node, and correct the cause. Haven then recovers automatically. " +
+		"See [health checks](checks.md).",
 	Delay:             problem.AtOnce,
 	Hold:              time.Minute,
 	EndangersFailover: true,

@@ -6,9 +6,11 @@ import (
 )
 
 var clusterStopped = problem.Declare("cluster-stopped", problem.Kind{
-	Meaning: "An operator has stopped the whole cluster.",
-	Delay:   forgottenAfter,
-	Hold:    shortHold,
+	Meaning: "An operator has stopped the whole cluster. No group runs until the cluster is started again, or until all nodes " +
+		"have rebooted.",
+	Advice: "Run `haven cluster start --all` when the groups should run again.",
+	Delay:  forgottenAfter,
+	Hold:   shortHold,
 })
 
 // assessClusterStop warns while the whole cluster is stopped. Unlike the stop of one group, such a stop is not a

@@ -16,15 +16,30 @@ import (
 
 var (
 	noReplica = problem.Declare("database-no-replica", problem.Kind{
-		Meaning:           "The primary of a database has no replica in sync, so it cannot fail over.",
+		Meaning: "The primary of a database has no replica that is in sync, so the database cannot fail over.",
+		Advice: "Run `haven database` to see why each replica is not in sync, and follow the fix that `haven status` shows. See " +
+			"[replicated databases](databases.md).",
 		Delay:             problem.CritDelay,
 		Hold:              shortHold,
 		EndangersFailover: true,
 	})
-	commitsWaiting  = declare("database-commits-waiting", "The commits of a database are waiting for a replica.")
-	serverUnhealthy = declare("database-server-unhealthy",
-		"A database server is faulty, disconnected, behind, or being copied.")
-	rolesChanged = declare("database-roles-changed", "The role of a database server has changed during maintenance.")
+	commitsWaiting = problem.Declare("database-commits-waiting", problem.Kind{
+		Meaning: "The primary of a database is waiting for a replica to confirm its commits, so clients that write are blocked.",
+		Advice: "Run `haven database` to see the state of the replicas, and bring one of them back. See [replicated " +
+			"databases](databases.md).",
+	})
+	serverUnhealthy = problem.Declare("database-server-unhealthy", problem.Kind{
+		Meaning: "A database server has an error, is disconnected from its primary, is lagging behind, or is receiving a new copy " +
+			"of the data.",
+		Advice: "Wait if the server is being copied or is catching up. Otherwise run `haven doctor` on its node, and read the " +
+			"server's log.",
+	})
+	rolesChanged = problem.Declare("database-roles-changed", problem.Kind{
+		Meaning: "During maintenance, the primary of a database has stopped accepting writes, or another server was promoted " +
+			"manually. Haven does not intervene while the group is in maintenance or unmanaged.",
+		Advice: "When your work is finished, end the maintenance with the command that the status shows. Writes to a manually " +
+			"promoted server do not reach the cluster's primary, so save them first if you need them.",
+	})
 )
 
 // lagLimit is the lag at which a synchronous replica is a problem. Such a replica has every write, but must apply them

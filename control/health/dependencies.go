@@ -8,7 +8,10 @@ import (
 	"haven/problem"
 )
 
-var groupHeldUp = declare("group-held-up", "A group cannot be stopped, because a group that depends on it cannot.")
+var groupHeldUp = problem.Declare("group-held-up", problem.Kind{
+	Meaning: "A group cannot be stopped yet, because another group depends on it and has to stop first, but cannot.",
+	Advice:  "Resolve the problem of the dependent group. `haven status --why` shows what keeps it from stopping.",
+})
 
 func (a *assessment) assessBlockingDependent(g api.GroupStatus) {
 	if w := g.StopBlocker(); w != nil {

@@ -12,25 +12,39 @@ import (
 
 var (
 	serverDown = problem.Declare("server-down", problem.Kind{
-		Meaning: "A real server of a director fails its check.",
-		Delay:   problem.AtOnce,
-		Hold:    shortHold,
+		Meaning: "A real server of a director (a load balancer) fails its health check.",
+		Advice: "Run `haven ipvs status` to see the error, and repair the server. Haven uses the server again when its check " +
+			"passes.",
+		Delay: problem.AtOnce,
+		Hold:  shortHold,
 	})
 	directorNoServer = problem.Declare("director-no-server", problem.Kind{
-		Meaning: "A virtual service is below its quorum of real servers.",
-		Delay:   problem.AtOnce,
-		Hold:    shortHold,
+		Meaning: "A virtual service of a director (a load balancer) has no real server available, or the total weight of the " +
+			"available servers is below the configured `quorum`.",
+		Advice: "Run `haven ipvs status` to see why the real servers are down. If all of them fail in the same way, suspect the " +
+			"network or the health check. See [directors](director.md).",
+		Delay: problem.AtOnce,
+		Hold:  shortHold,
 	})
 	directorFallback = problem.Declare("director-fallback", problem.Kind{
-		Meaning: "A virtual service is using its fallback server.",
-		Delay:   problem.AtOnce,
-		Hold:    shortHold,
+		Meaning: "A virtual service of a director (a load balancer) is sending its clients to the fallback server, because too few " +
+			"real servers are available.",
+		Advice: "Run `haven ipvs status` to see which real servers are down and why, and repair them.",
+		Delay:  problem.AtOnce,
+		Hold:   shortHold,
 	})
 	directorError = problem.Declare("director-error", problem.Kind{
-		Meaning: "A node cannot update its IPVS table, or has refused an ldirectord.cf.",
-		Delay:   problem.AtOnce,
+		Meaning: "A node cannot update the kernel's IPVS table for a director (a load balancer), or has refused an `ldirectord.cf` " +
+			"that has an error.",
+		Advice: "Run `haven ipvs status` on the node to see the error. For an error in `ldirectord.cf`, `haven configure verify` " +
+			"shows the line.",
+		Delay: problem.AtOnce,
 	})
-	directorNoSync = declare("director-no-sync", "A node does not synchronize the connections of a director.")
+	directorNoSync = problem.Declare("director-no-sync", problem.Kind{
+		Meaning: "A node cannot synchronize the IPVS connections of a director (a load balancer), so established connections may " +
+			"break in a failover.",
+		Advice: "Run `haven ipvs status` on the node to see the error, and check the interface in the director's `sync` setting.",
+	})
 )
 
 // assessDirector reports the problems of a director. It ignores drained, disabled and unchecked servers.

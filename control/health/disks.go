@@ -6,13 +6,22 @@ import (
 )
 
 var (
-	stateUnwritable = declare("state-unwritable", "Too many nodes cannot write the cluster state, so nothing can be decided.")
-	diskFault       = problem.Declare("disk-fault", problem.Kind{
-		Meaning: "A node cannot write the cluster state.",
-		Delay:   problem.CritDelay,
+	stateUnwritable = problem.Declare("state-unwritable", problem.Kind{
+		Meaning: "Too many nodes cannot write the cluster state to their disks. No failover and no command is possible, but " +
+			"running groups keep running.",
+		Advice: "Free disk space or repair the disks; `df -h` and `dmesg` on each node show the fault. Haven retries every " +
+			"second.",
+	})
+	diskFault = problem.Declare("disk-fault", problem.Kind{
+		Meaning: "A node cannot write the cluster state to its disk. Its groups keep running, but the node does not count for " +
+			"quorum.",
+		Advice: "Free disk space or repair the disk; `df -h` and `dmesg` on the node show the fault. Haven retries every second.",
+		Delay:  problem.CritDelay,
 	})
 	diskSlow = problem.Declare(api.ProblemDiskSlow, problem.Kind{
-		Meaning:           "The disk with a node's cluster state is too slow for a timely failover.",
+		Meaning: "The disk that holds a node's cluster state is so slow that a failover would be delayed.",
+		Advice: "Check the disk and its load with `dmesg` and `iostat -x`. Reduce the load, or move the cluster state to another " +
+			"disk.",
 		EndangersFailover: true,
 	})
 )

@@ -12,16 +12,24 @@ import (
 
 var (
 	nodeFencing = problem.Declare("node-fencing", problem.Kind{
-		Meaning: "A node has to be fenced, or is being fenced.",
-		Delay:   problem.AtOnce,
-		Hold:    shortHold,
+		Meaning: "A node has to be fenced (powered off), or is being fenced. Groups that require fencing wait until the node is " +
+			"off.",
+		Advice: "Wait for the fencing to finish. With a manual fence device, verify that the node is powered off, and then run " +
+			"`haven node confirm-fenced NODE`.",
+		Delay: problem.AtOnce,
+		Hold:  shortHold,
 	})
 	fencingFailed = problem.Declare("fencing-failed", problem.Kind{
-		Meaning: "A node could not be fenced. The groups that require fencing wait for it.",
-		Hold:    shortHold,
+		Meaning: "Haven has tried to fence a node, and has failed. Groups that require fencing cannot fail over until that node is " +
+			"known to be powered off.",
+		Advice: "Repair the fence device; Haven keeps retrying. Only if you have verified that the node is powered off, run " +
+			"`haven node confirm-fenced NODE`. See [failed fencing](../how-to/fencing-failure.md).",
+		Hold: shortHold,
 	})
 	deviceFailing = problem.Declare(api.ProblemDeviceFailing, problem.Kind{
-		Meaning:           "A fence device fails its check on a node.",
+		Meaning: "A fence device fails its periodic check on a node, so that node cannot use the device to fence another node.",
+		Advice: "Check the device, the network path to it, and its parameters in `[fencing.NAME]`. See [failed " +
+			"fencing](../how-to/fencing-failure.md).",
 		Delay:             problem.CritDelay,
 		EndangersFailover: true,
 	})

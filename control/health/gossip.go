@@ -10,10 +10,23 @@ import (
 )
 
 var (
-	packetLoss    = declare("packet-loss", "A link or a path between two nodes loses packets.")
-	pathDown      = declare("path-down", "Two nodes reach each other only through a third.")
-	nodeSuspected = declare("node-suspected", "A node is not reliably reachable, so no planned move goes there.")
-	pathUnknown   = declare("path-unknown", "The voters are not known to reach each other after the loss of one node.")
+	packetLoss = problem.Declare("packet-loss", problem.Kind{
+		Meaning: "The network between two nodes loses packets.",
+		Advice:  "Look for errors and drops with `ip -s link` on both nodes. Check the cables, the switch ports and their load.",
+	})
+	pathDown = problem.Declare("path-down", problem.Kind{
+		Meaning: "Two nodes cannot reach each other directly, so a third node relays their heartbeats.",
+		Advice:  "Run `haven link` on one of the two nodes, and repair the network between them.",
+	})
+	nodeSuspected = problem.Declare("node-suspected", problem.Kind{
+		Meaning: "The other nodes cannot reach a node reliably, so Haven does not use that node for a switchover or a failback.",
+		Advice:  "Run `haven link` on the node to see which links are down or lose packets.",
+	})
+	pathUnknown = problem.Declare("path-unknown", problem.Kind{
+		Meaning: "Haven has not confirmed that the voting nodes can reach each other without one particular node. If that node " +
+			"fails, the cluster may lose quorum.",
+		Advice: "If the problem persists, run `haven link` on the node that the fix names.",
+	})
 )
 
 // lossFix lists where to look: the probes cannot tell where they are lost.

@@ -16,48 +16,85 @@ import (
 
 var (
 	groupDown = problem.Declare("group-down", problem.Kind{
-		Meaning: "A group should be running, and is down or not known to run.",
+		Meaning: "A group should be running, but it is down, or Haven does not know whether it is running.",
+		Advice:  "Read the cause in `haven status`. `haven status --why` lists for each node why the group is not running there.",
 		Hold:    5 * time.Second,
 	})
 	groupBlocked = problem.Declare("group-blocked", problem.Kind{
-		Meaning: "A resource may still be active after a failure, so no node may start its group.",
-		Hold:    5 * time.Second,
+		Meaning: "A resource has failed and may still be active, usually because it could not be stopped. To keep it from running " +
+			"twice, Haven does not start its group on any other node.",
+		Advice: "Correct the cause; Haven retries a failed stop automatically. Run `haven resource cleanup GROUP` only after you " +
+			"have verified that all resources of the group have stopped.",
+		Hold: 5 * time.Second,
 	})
 	groupChanging = problem.Declare("group-changing", problem.Kind{
-		Meaning: "A group is being started, stopped or moved, and not because of a fault.",
+		Meaning: "A group is being started, stopped or moved as planned, and not because of a fault.",
+		Advice:  "Wait. If the change takes long, `haven status` shows what the group is waiting for.",
 		Delay:   plannedDelay,
 		Hold:    shortHold,
 	})
 	resourceFailed = problem.Declare(api.ProblemResourceFailed, problem.Kind{
-		Meaning:           "A resource has failed. Its fail count lasts until a cleanup, or until `failure_timeout`.",
+		Meaning: "A resource has failed on a node. Haven keeps counting the failure until you clean it up, or until " +
+			"`failure_timeout` has passed.",
+		Advice:            "Correct the cause that `haven status` shows. Then run `haven resource cleanup GROUP/RESOURCE`.",
 		Delay:             3 * time.Second,
 		Hold:              shortHold,
 		EndangersFailover: true,
 	})
-	resourceDegraded = declare("resource-degraded",
-		"A resource is running, but has a fault that no restart or move would cure.")
-	resourceRecovering = problem.Declare("resource-recovering", problem.Kind{
-		Meaning: "A resource has started, but some requests must still wait, as in the grace period of an NFS server.",
-		Delay:   plannedDelay,
-		Hold:    shortHold,
+	resourceDegraded = problem.Declare("resource-degraded", problem.Kind{
+		Meaning: "A resource is running, but has a fault or a failing health check. Haven leaves the resource running, because a " +
+			"restart or a move would not help, or has not helped.",
+		Advice: "Correct the cause that `haven status` shows. If a health check fails on all nodes, look for a cause that they " +
+			"share, such as a backend that is down or a wrong check.",
 	})
-	notRecovering = declare("group-not-recovering",
-		"A group has a fault, and Haven does not act because of maintenance or `unmanage`.")
-	activeElsewhere = declare("group-active-elsewhere", "Resources of a group are active on a node that does not own it.")
-	mayStillRun     = declare("group-may-still-run", "A former owner does not respond, and may still be running a group.")
-	dataDiverged    = declare("data-diverged", "After a split brain, a node has writes that the surviving copy lacks.")
-	changePending   = declare("group-change-pending",
-		"A group is still running with its previous resource list, because the change waits for a node.")
+	resourceRecovering = problem.Declare("resource-recovering", problem.Kind{
+		Meaning: "A resource has started, but some requests of its clients still have to wait, for example during the grace period " +
+			"of an NFS server.",
+		Advice: "Wait. The problem clears when the resource has finished its recovery.",
+		Delay:  plannedDelay,
+		Hold:   shortHold,
+	})
+	notRecovering = problem.Declare("group-not-recovering", problem.Kind{
+		Meaning: "A group has a fault, but Haven does not restart or move it, because the group is unmanaged, or the group, its " +
+			"node or the cluster is in maintenance.",
+		Advice: "Repair the group yourself, or let Haven manage it again with the command that the status shows. See [maintenance " +
+			"mode](../how-to/maintenance.md).",
+	})
+	activeElsewhere = problem.Declare("group-active-elsewhere", problem.Kind{
+		Meaning: "Resources of a group are running on a node that does not own the group.",
+		Advice: "Normally nothing, because Haven stops these resources. If the group is in maintenance or unmanaged, Haven leaves " +
+			"them running until you end that mode.",
+	})
+	mayStillRun = problem.Declare("group-may-still-run", problem.Kind{
+		Meaning: "A node that ran a group does not respond, and may still be running the group.",
+		Advice: "Restore contact with the node, so that Haven can stop the group there. Only if you have verified that the node " +
+			"is powered off, run `haven node confirm-fenced NODE`.",
+	})
+	dataDiverged = problem.Declare("data-diverged", problem.Kind{
+		Meaning: "During a split brain, two nodes wrote to their copies of a group's data. Haven has kept one copy, and the other " +
+			"node has writes that this copy lacks.",
+		Advice: "Save the data that you need from the node that the problem names, and only then discard its copy. For DRBD, see " +
+			"[repairing a DRBD volume](../how-to/drbd-maintenance.md).",
+	})
+	changePending = problem.Declare("group-change-pending", problem.Kind{
+		Meaning: "The resource list of a group has changed, but the group is still running with the previous list, because Haven " +
+			"is waiting for a node.",
+		Advice: "If the problem persists, run `haven status --why` to see which node Haven is waiting for.",
+	})
 	cannotRun = problem.Declare("group-cannot-run", problem.Kind{
-		Meaning:           "A node lacks a program, an interface or a device that a group needs.",
+		Meaning:           "A node cannot run a group, because it lacks a program, a network interface or a device that the group needs.",
+		Advice:            "Add what is missing on that node. Haven detects the change automatically.",
 		EndangersFailover: true,
 	})
 	noCarrier = problem.Declare(api.ProblemNoLink, problem.Kind{
-		Meaning:           "The virtual IPs of a group would not work on a node, as without a carrier.",
+		Meaning:           "The virtual IPs of a group would not work on a node, for example because the network interface has no carrier.",
+		Advice:            "Check the cable and the switch port of that node. `ip link` shows the state of the interface.",
 		EndangersFailover: true,
 	})
 	noFailover = problem.Declare("group-no-failover", problem.Kind{
-		Meaning:           "A running group would not fail over, or only with the help of an operator.",
+		Meaning: "A group is running, but it would not fail over if its node failed, or would fail over only with the help of an " +
+			"operator.",
+		Advice:            "Run `haven what-if NODE down` to see why, and follow the fix that `haven status` shows.",
 		EndangersFailover: true,
 	})
 )

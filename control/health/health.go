@@ -13,10 +13,25 @@ import (
 )
 
 var (
-	nodeRemoved   = declare("node-removed", "A node has been removed from the cluster, but its daemon is still running.")
-	nodeDuplicate = declare("node-duplicate", "Two machines have the same node name.")
-	daemonStuck   = declare("daemon-stuck", "The event loop of a daemon does not run.")
-	configPending = declare("config-pending", "A configuration is stored, and waits for nodes before it becomes active.")
+	nodeRemoved = problem.Declare("node-removed", problem.Kind{
+		Meaning: "A node has been removed from the cluster, but havend is still running on it, and may still be running groups.",
+		Advice:  "Run `systemctl disable --now havend` on that node, or add the node to the configuration again.",
+	})
+	nodeDuplicate = problem.Declare("node-duplicate", problem.Kind{
+		Meaning: "Two machines use the same node name, for example because one is a clone of the other. The cluster ignores one of " +
+			"them.",
+		Advice: "Power off the clone. To see which machine is ignored, run `haven status` on both.",
+	})
+	daemonStuck = problem.Declare("daemon-stuck", problem.Kind{
+		Meaning: "The havend process on a node is running, but has stopped working. It sends no heartbeats, and the status that it " +
+			"shows is out of date.",
+		Advice: "Abort havend with the `systemctl kill` command that the status shows.",
+	})
+	configPending = problem.Declare("config-pending", problem.Kind{
+		Meaning: "A new configuration is stored, but is not active yet, because Haven is waiting for some nodes to store it or to " +
+			"prepare for it.",
+		Advice: "Wait, or bring the missing nodes online. To cancel the change, run `haven configure rollback`.",
+	})
 )
 
 // Verdict is the rating of a status, with the problems and their fixes.
@@ -114,11 +129,6 @@ func (h Verdict) About(s api.Status, groups []string) Verdict {
 	return Verdict{}.With(s, slices.DeleteFunc(h.All(), func(p problem.Problem) bool {
 		return !slices.Contains(groups, p.Group) && (p.Group != "" || p.Level != problem.Crit) && !isRiskOf(s, groups, p)
 	}))
-}
-
-// declare declares a code with the usual delays.
-func declare(code problem.Code, meaning string) problem.Code {
-	return problem.Declare(code, problem.Kind{Meaning: meaning})
 }
 
 const (

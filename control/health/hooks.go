@@ -9,9 +9,11 @@ import (
 )
 
 var hookFailed = problem.Declare("hook-failed", problem.Kind{
-	Meaning: "The last run of a hook has failed.",
-	Delay:   3 * time.Second,
-	Hold:    shortHold,
+	Meaning: "The last run of one of a group's hooks has failed.",
+	Advice: "Repair the hook, and do by hand what it should have done. Then run `haven resource cleanup GROUP`. See " +
+		"[hooks](../how-to/hooks.md).",
+	Delay: 3 * time.Second,
+	Hold:  shortHold,
 })
 
 // assessHooks reports the hooks of a group whose last run has failed.

@@ -8,11 +8,17 @@ import (
 )
 
 var (
-	stateStalled = declare("state-stalled",
-		"A majority does not store updates of the cluster state, so nothing can be decided.")
+	stateStalled = problem.Declare("state-stalled", problem.Kind{
+		Meaning: "A majority of the nodes is not storing the updates of the cluster state. No failover and no command is possible, " +
+			"but running groups keep running.",
+		Advice: "Look for packet loss with `haven link`, and for a slow disk with `haven doctor`.",
+	})
 	nodeLagging = problem.Declare("node-lagging", problem.Kind{
-		Meaning: "A node answers heartbeats, but does not keep up with the cluster state.",
-		Delay:   problem.CritDelay,
+		Meaning: "A node answers heartbeats, but does not keep up with the updates of the cluster state. A failover cannot rely on " +
+			"that node.",
+		Advice: "Look for packet loss with `haven link`, and for a slow disk with `haven doctor`. Check that firewalls and " +
+			"tunnels pass large packets.",
+		Delay: problem.CritDelay,
 	})
 )
 

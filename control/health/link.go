@@ -13,8 +13,15 @@ import (
 )
 
 var (
-	linkDown    = declare("link-down", "A link between two nodes is down.")
-	mtuMismatch = declare("link-mtu", "A link loses packets that are within the MTU.")
+	linkDown = problem.Declare("link-down", problem.Kind{
+		Meaning: "One of the network links between two nodes is down.",
+		Advice: "Run `haven link`, which shows the cause if it is known. Check the cable, the switch port and the firewall of " +
+			"that link.",
+	})
+	mtuMismatch = problem.Declare("link-mtu", problem.Kind{
+		Meaning: "A link loses large packets, because the network path has a smaller MTU than the node's interface.",
+		Advice:  "Set the same MTU on the whole path, including the switches, or lower the MTU of the node's interface.",
+	})
 )
 
 // Link is one path to one other node.

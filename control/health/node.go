@@ -13,36 +13,66 @@ import (
 
 var (
 	nodeOffline = problem.Declare("node-offline", problem.Kind{
-		Meaning: "A node does not answer heartbeats.",
-		Delay:   problem.AtOnce,
-		Hold:    shortHold,
+		Meaning: "A node does not answer heartbeats. The machine is down or cut off from the network, or havend is not running on " +
+			"it.",
+		Advice: "Check the node's power and network; `haven link` shows the cause if it is known. If the machine is up, run " +
+			"`systemctl start havend` on it.",
+		Delay: problem.AtOnce,
+		Hold:  shortHold,
 	})
 	nodeFenced = problem.Declare("node-fenced", problem.Kind{
-		Meaning: "A node was fenced or declared lost, and has not rejoined.",
-		Delay:   problem.AtOnce,
-		Hold:    shortHold,
+		Meaning: "A node was fenced, or an operator has declared it lost, and it has not rejoined the cluster.",
+		Advice: "Run `haven history` to see why. Correct the cause and power the node on, or [replace the " +
+			"node](../how-to/nodes.md).",
+		Delay: problem.AtOnce,
+		Hold:  shortHold,
 	})
 	nodeRestarting = problem.Declare("node-restarting", problem.Kind{
-		Meaning: "The daemon of a node keeps restarting.",
+		Meaning: "On a node, havend keeps restarting. The groups that are running on that node keep running.",
+		Advice:  "Run `journalctl -u havend -n 50` on the node to see why havend exits.",
 		Delay:   problem.AtOnce,
 	})
 	nodeShutDown = problem.Declare("node-shut-down", problem.Kind{
-		Meaning: "A node has shut down cleanly, or is doing so.",
+		Meaning: "A node has shut down cleanly, or is shutting down.",
+		Advice:  "Power the node on when it should return. If only havend was stopped, run `systemctl start havend` on the node.",
 		Hold:    shortHold,
 	})
 	nodeJoining = problem.Declare("node-joining", problem.Kind{
-		Meaning: "A node has not joined the cluster yet, or does not vote yet.",
-		Hold:    shortHold,
+		Meaning: "A node has not joined the cluster yet, or has joined but does not count for quorum yet.",
+		Advice: "Start havend on the node, and wait a moment. If the problem persists, run `journalctl -u havend` on that node, " +
+			"and `haven link`.",
+		Hold: shortHold,
 	})
 	nodeRejected = problem.Declare("node-rejected", problem.Kind{
-		Meaning: "A node is up, but its packets are rejected, as after a change of the key.",
-		Hold:    shortHold,
+		Meaning: "A node is up, but cannot rejoin, because the other nodes reject its packets. It may have missed a change of the " +
+			"cluster key, or have another cluster name or an incompatible version.",
+		Advice: "Follow the fix that `haven status` shows. For a different key, see [key rotation](../how-to/key-rotation.md).",
+		Hold:   shortHold,
 	})
-	nodeUnarmed     = declare("node-unarmed", "A node has not armed the watchdog that the configuration requires.")
-	noPing          = declare("node-no-ping", "A node reaches none of the ping hosts, so no group fails over to it.")
-	clockOffset     = declare("node-clock", "The clock of a node differs from that of the coordinator.")
-	standbyByScript = declare("standby-by-script", "A script has put a node in standby because of a failure.")
-	orphansRunning  = declare("orphans-running", "Resources of a group that is no longer configured could not be stopped.")
+	nodeUnarmed = problem.Declare("node-unarmed", problem.Kind{
+		Meaning: "The configuration requires a watchdog, but a node has not armed one. Groups with storage cannot start on that " +
+			"node.",
+		Advice: "Run `haven doctor` on the node to see why. See [the watchdog guide](../how-to/watchdog.md).",
+	})
+	noPing = problem.Declare("node-no-ping", problem.Kind{
+		Meaning: "A node cannot reach any of the hosts in the `ping` setting, so no group fails over to that node.",
+		Advice:  "Check the node's switch and gateway, and the `ping` setting.",
+	})
+	clockOffset = problem.Declare("node-clock", problem.Kind{
+		Meaning: "The clock of a node differs from the coordinator's clock. Failover is not affected, but the times in the history " +
+			"cannot be compared.",
+		Advice: "Check time synchronization on each node with `timedatectl` or `chronyc tracking`.",
+	})
+	standbyByScript = problem.Declare("standby-by-script", problem.Kind{
+		Meaning: "A check, a hook or a resource script has detected a failure, and has put its node in standby with `haven node " +
+			"standby --or`. No group fails over to that node.",
+		Advice: "Repair the service that the script watches. Then run `haven node online NODE`.",
+	})
+	orphansRunning = problem.Declare("orphans-running", problem.Kind{
+		Meaning: "A group was removed from the configuration, but Haven could not stop all of its resources on a node.",
+		Advice: "Stop these resources manually, and do not start them on another node before that. Then run `haven node renew` on " +
+			"the node.",
+	})
 )
 
 // NodeState describes a node for display. It returns "" for a node that is simply online.

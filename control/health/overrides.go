@@ -117,9 +117,15 @@ func PastParticiple(v api.Verb) string {
 const forgottenAfter = 4 * time.Hour
 
 var (
-	standbyForgotten     = declare("standby-forgotten", "A node has been in standby for four hours.")
-	maintenanceForgotten = declare("maintenance-forgotten",
-		"The cluster, a node or a group has been in maintenance, or a group unmanaged, for four hours.")
+	standbyForgotten = problem.Declare("standby-forgotten", problem.Kind{
+		Meaning: "A node has been in standby for four hours or more. No group fails over to a node in standby.",
+		Advice:  "Run `haven node online NODE`. If the standby is meant to last, acknowledge the problem.",
+	})
+	maintenanceForgotten = problem.Declare("maintenance-forgotten", problem.Kind{
+		Meaning: "The cluster, a node or a group has been in maintenance for four hours or more, or a group has been unmanaged for " +
+			"that long. Haven does not recover the affected groups from failures.",
+		Advice: "End the maintenance with the command that the status shows. If it is meant to last, acknowledge the problem.",
+	})
 )
 
 // assessForgotten warns of a standby or maintenance that has outlasted any ordinary work.

@@ -14,17 +14,24 @@ import (
 
 var (
 	noQuorum = problem.Declare("quorum-lost", problem.Kind{
-		Meaning: "A node is without quorum, so it starts no group.",
-		Hold:    shortHold,
+		Meaning: "A node has no quorum, usually because it cannot reach a majority of the voting nodes. It cannot start groups, " +
+			"and its view of the other nodes may be out of date.",
+		Advice: "Bring the missing nodes back online, or repair the network. If they are permanently lost, see [recovering from " +
+			"quorum loss](../how-to/quorum-loss.md).",
+		Hold: shortHold,
 	})
 	notFormed = problem.Declare("cluster-not-formed", problem.Kind{
-		Meaning: "A new cluster is waiting for its nodes.",
-		Delay:   problem.WarnDelay,
-		Hold:    shortHold,
+		Meaning: "A new cluster is waiting for its nodes. It forms only when all voting nodes are up.",
+		Advice: "Start havend on all nodes. If it is running everywhere, run `haven link` to see which nodes are reachable, and " +
+			"compare the key and the configuration file of the nodes.",
+		Delay: problem.WarnDelay,
+		Hold:  shortHold,
 	})
 	runningAlone = problem.Declare("running-alone", problem.Kind{
-		Meaning: "One node of a pair is running without its peer.",
-		Hold:    shortHold,
+		Meaning: "One node of a two-node cluster is running without the other. No failover is possible, and changes are stored " +
+			"only on this node.",
+		Advice: "Bring the other node back online.",
+		Hold:   shortHold,
 	})
 )
 

@@ -10,7 +10,12 @@ import (
 // rebootTimeout is how long haven node reboot may take from its turn to the next join before that is a warning.
 const rebootTimeout = 15 * time.Minute
 
-var rebootOverdue = declare("reboot-overdue", "A node has begun `haven node reboot` 15 minutes ago, and has not finished it.")
+var rebootOverdue = problem.Declare("reboot-overdue", problem.Kind{
+	Meaning: "A reboot with `haven node reboot` began at least 15 minutes ago, and has not finished. No group fails over to " +
+		"that node, and the other nodes wait with their own reboots.",
+	Advice: "Find out why the node has not shut down or has not come back. To cancel the reboot, run `haven node reboot " +
+		"--cancel NODE`.",
+})
 
 // overdueReboots returns a problem for each reboot that keeps the other nodes waiting for too long.
 func overdueReboots(s api.Status) (problems []problem.Problem) {

@@ -10,7 +10,9 @@ import (
 )
 
 var storageHung = problem.Declare("storage-hung", problem.Kind{
-	Meaning: "A disk with the data of a group completes no I/O, although requests are waiting.",
+	Meaning: "A disk that holds a group's data is not responding: requests are waiting, and none of them completes.",
+	Advice: "Check the disk, its controller and its cables, and read the kernel log with `dmesg`. Do not run `reboot` on that " +
+		"node, because a clean shutdown would hang. See [disks that hang](hung-storage.md).",
 })
 
 // assessStuckDisks reports the disks of a group that do not respond. It returns whether the group is waiting for one of

@@ -107,7 +107,9 @@ func (f Footprint) Obstacles(group string) []problem.Problem {
 }
 
 var unwritableCode = problem.Declare("standby-disk-unwritable", problem.Kind{
-	Meaning:           "A file system that a group has written to in its rehearsal is full or read-only on a standby.",
+	Meaning: "On a standby, a file system is full or read-only, and a group wrote to that file system in its rehearsal (a " +
+		"trial start in a sandbox). The group may fail on that node.",
+	Advice:            "Free space or inodes on the file system, or make it writable.",
 	EndangersFailover: true,
 })
 

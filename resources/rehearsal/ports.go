@@ -56,7 +56,9 @@ func servicePorts() (ports []Port) {
 }
 
 var portTakenCode = problem.Declare("standby-port-taken", problem.Kind{
-	Meaning:           "Another program on a standby has a port that a group has listened on in its rehearsal.",
+	Meaning: "On a standby, another program is using a port on which a group listened in its rehearsal (a trial start in a " +
+		"sandbox). The group may fail to start on that node.",
+	Advice:            "Stop that program, or give it another address. `ss -lnp` on the standby shows the program.",
 	EndangersFailover: true,
 })
 

@@ -1,4 +1,5 @@
-// Package codes generates the table of docs/reference/problems.md from the codes that haven and havend declare:
+// Package codes generates docs/reference/problems.md from introduction.txt and from the codes that haven and havend
+// declare:
 //
 //	go test ./test/codes -update
 package codes

@@ -19,7 +19,9 @@ import (
 
 var (
 	inspectionHangs = problem.Declare("inspection-hangs", problem.Kind{
-		Meaning:           "A group's standby cannot tell whether it has the programs and devices that the agents need.",
+		Meaning: "A standby cannot tell whether it has the programs and devices that a group needs, because its check for them " +
+			"hangs.",
+		Advice:            "On that node, look for a file system that does not respond, and for processes in state D.",
 		EndangersFailover: true,
 	})
 )

@@ -16,10 +16,13 @@ import (
 
 var (
 	hostnameChanged = problem.Declare("hostname-changed", problem.Kind{
-		Meaning: "The hostname of a node is no longer its name in the cluster.",
+		Meaning: "The host name of a running node has changed, and no longer matches the node's name in the cluster.",
+		Advice:  "Restore the host name. To rename a node, see [changing nodes](../how-to/nodes.md).",
 	})
 	cannotListen = problem.Declare("cannot-listen", problem.Kind{
 		Meaning: "A node cannot open the port for its metrics or its status page.",
+		Advice: "Run `ss -ltnp` on the node to see whether another process uses the port. Stop that process, or configure another " +
+			"address or port.",
 	})
 )
 

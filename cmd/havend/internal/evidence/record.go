@@ -13,7 +13,9 @@ import (
 )
 
 var rehearsalFailed = problem.Declare("rehearsal-failed", problem.Kind{
-	Meaning:           "A group has failed to start, to pass its checks or to stop in a rehearsal on a standby.",
+	Meaning: "In a rehearsal, a group has failed to start, to pass its health checks or to stop. A rehearsal is a trial start " +
+		"in a sandbox on a standby, so a real failover to that node may fail too.",
+	Advice:            "Correct the cause on the standby. Then run `haven rehearse GROUP`.",
 	EndangersFailover: true,
 })
 

@@ -22,12 +22,17 @@ const (
 var (
 	// Differ is the code of a difference between a standby and the owner.
 	Differ = problem.Declare("files-differ", problem.Kind{
-		Meaning:           "A file that a group uses or lists is missing on a standby, or has another content, owner or mode than on the group's owner.",
+		Meaning: "A file that a group uses, or lists in `files`, is missing on a standby, or has a different content, owner or " +
+			"mode than on the node that runs the group.",
+		Advice: "Copy the correct files with `haven files copy GROUP --from NODE`. If a file is meant to differ, exclude it with " +
+			"`\"!PATH\"` in the group's `files`.",
 		Delay:             5 * time.Minute, // an operator edits one node, and then the next
 		EndangersFailover: true,
 	})
 	notCompared = problem.Declare("files-not-compared", problem.Kind{
-		Meaning: "A group has too many files to compare them, or lists a path that neither a standby nor the owner has.",
+		Meaning: "Haven cannot compare the files of a group between its nodes, because there are too many, or because the group " +
+			"lists a path that exists on neither node.",
+		Advice: "List fewer paths in the group's `files`, exclude some with `\"!PATH\"`, or correct the path that does not exist.",
 	})
 )
 

@@ -24,22 +24,35 @@ import (
 // program nor the file, because read-only users see it after a refused reload.
 var (
 	isolates = problem.Declare("change-isolates-node", problem.Kind{
-		Meaning: "A change gives a node an address in [nodes] that it does not have.",
+		Meaning: "Haven has refused a configuration change, because `[nodes]` would list an address that the node does not have. " +
+			"The node would be isolated after its next start.",
+		Advice: "Correct `[nodes]`, or give the node its new address first.",
 	})
 	unrunnable = problem.Declare("change-unrunnable", problem.Kind{
-		Meaning: "After a change, no available node could run a group.",
+		Meaning: "Haven has refused a configuration change, because none of the available nodes could run a group afterwards. The " +
+			"problem lists the reason for each node.",
+		Advice: "Correct the configuration, install what is missing, or make one of the group's nodes available. Then apply the " +
+			"change again.",
 	})
 	leavesWaiting = problem.Declare("change-stops-group", problem.Kind{
-		Meaning: "A change makes a running group depend on one that is not running.",
+		Meaning: "Haven has refused a configuration change, because a running group would depend on a group that is not running, " +
+			"and would therefore stop.",
+		Advice: "Start the other group first. Then apply the change again.",
 	})
 	timeoutTooShort = problem.Declare("change-timeout-too-short", problem.Kind{
-		Meaning: "A change sets a timeout by which a healthy resource would fail.",
+		Meaning: "Haven has refused a configuration change, because a new timeout is so short that even a healthy resource would " +
+			"fail.",
+		Advice: "Set the timeout to at least 500ms. Check its unit: you may have written `20ms` for `20s`.",
 	})
 	withdraws = problem.Declare("change-withdraws", problem.Kind{
-		Meaning: "A reload, which cannot ask, would take something from clients, such as an export or a virtual IP.",
+		Meaning: "Haven has refused a reload, because the new configuration would remove something that clients use, such as an " +
+			"NFS export or a virtual IP. A reload cannot ask for confirmation.",
+		Advice: "If the removal is intended, run `haven configure reload --force`. Otherwise correct the file.",
 	})
 	checkFails = problem.Declare("change-check-fails", problem.Kind{
-		Meaning: "A new or changed check fails on the node where its group is running.",
+		Meaning: "Haven has refused a configuration change, because a new or changed health check fails on the node where its " +
+			"group is running.",
+		Advice: "Correct the check, or repair the service so that the check passes. Then apply the change again.",
 	})
 )
 
