@@ -79,9 +79,9 @@ func TestFailureScenarios(t *testing.T) {
 	}
 }
 
-// TestSecurity: each row of docs/reference/security.md names at least one test, and they all exist.
+// TestSecurity: each row of docs/internals/security-claims.md names at least one test, and they all exist.
 func TestSecurity(t *testing.T) {
-	text, err := os.ReadFile(root + "/docs/reference/security.md")
+	text, err := os.ReadFile(root + "/docs/internals/security-claims.md")
 	if err != nil {
 		t.Fatal(err)
 	}
