@@ -14,8 +14,8 @@ import (
 )
 
 var (
-	oneFault     = declare("test-one", "A problem of a test.")
-	anotherFault = declare("test-another", "Another one.")
+	oneFault     = problem.Declare("test-one", problem.Kind{Meaning: "A problem of a test."})
+	anotherFault = problem.Declare("test-another", problem.Kind{Meaning: "Another one."})
 )
 
 // site is the trackers of three nodes that see the same problems, and exchange their incidents at once.
