@@ -45,14 +45,14 @@ var (
 
 func warning(c cluster) string {
 	if c.warned {
-		return " (warned about)"
+		return " (not recommended)"
 	}
 	return ""
 }
 
 var requirementTexts = map[string]string{
 	"nothing":          "`nothing`",
-	"quorum-vip":       "`quorum` (only VIPs)",
+	"quorum-vip":       "`quorum` (only virtual IPs)",
 	"quorum-service":   "`quorum` (no watchdog)",
 	"quorum-watchdog":  "`quorum` (watchdog)",
 	"fencing":          "`fencing`",
@@ -73,7 +73,7 @@ var (
 	partition     = experiment{heading: "network partition", fault: []string{"cut OWNER"}}
 	ownerIsolated = experiment{heading: "the owner is isolated", fault: []string{"cut OWNER"}}
 	secondLoss    = experiment{"the standby shuts down, then the third member fails", []string{"leave STANDBY", "run 15s"}, []string{"crash LAST"}}
-	bootsAlone    = experiment{"both lose power, and one boots", []string{"crash all"}, []string{"boot STANDBY"}}
+	bootsAlone    = experiment{"both nodes lose power, and only one boots", []string{"crash all"}, []string{"boot STANDBY"}}
 	survivorBoots = experiment{"the survivor of a failover reboots", []string{"crash OWNER", "run 30s", "crash STANDBY"}, []string{"boot STANDBY"}}
 )
 
