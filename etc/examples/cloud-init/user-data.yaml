@@ -1,6 +1,6 @@
 #cloud-config
-# A new machine becomes a witness. Replace SERVER, KEY, TOKEN and the node's address.
-# The token of `haven invite` lasts an hour, and works only once.
+# This user data makes a new machine a witness. Replace SERVER, KEY, TOKEN and the node's address.
+# Get the token from `haven invite --witness`. It is valid for an hour, and works only once.
 hostname: w1
 apt:
   sources:

@@ -1,10 +1,11 @@
-# A node for groups of virtual IPs. Its name is the machine's. Start it, and then:
+# A node in a container, for groups that consist of virtual IPs. The node has the machine's host name.
+# Start the container, and then run:
 #   docker compose -f node.yaml exec node haven init 10.0.0.100/24     on the first machine
 #   docker compose -f node.yaml exec node haven join 10.0.0.11         on the second
 services:
   node:
     image: localhost/haven:${VERSION}
-    user: "0" # other users get no capabilities
+    user: "0" # the container must run as root, because other users get no capabilities
     network_mode: host
     uts: host
     volumes: ["node:/data"]

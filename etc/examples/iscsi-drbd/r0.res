@@ -13,8 +13,8 @@ resource r0 {
 
 	net {
 		protocol C;                 # an acknowledged write is on both disks
-		timeout 50;                 # tenths of a second
-		ko-count 3;                 # drop a peer whose disk hangs after three timeouts
+		timeout 50;                 # in tenths of a second, so 5 s
+		ko-count 3;                 # if the peer's disk hangs, continue without it after three timeouts
 		after-sb-0pri disconnect;   # never discard data automatically
 		after-sb-1pri disconnect;
 		after-sb-2pri disconnect;
