@@ -88,7 +88,7 @@ var params = []agents.Param{
 		Doc:     "synchronous, strict or asynchronous",
 	},
 	{Name: "max_lag", Default: "10s", Doc: "asynchronous only: a replica that lags by more than this is not promoted"},
-	{Name: "dialect", Doc: "the server type, if the unit name does not identify it"},
+	{Name: "dialect", Doc: "postgresql or mariadb (also for MySQL), if the unit's name does not identify the kind of server"},
 }
 
 // Metadata describes the agent.

@@ -51,11 +51,12 @@ var (
 func (*Agent) Metadata(r config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:     "drbddisk",
-		Summary:  "a DRBD resource, Primary where the group runs",
+		Summary:  "a DRBD resource that is Primary on the node that runs the group",
 		Usage:    "drbddisk[::resource]",
 		Replaces: []string{"drbd"},
 		Params: []agents.Param{
-			{Name: "resource", Default: "all", Doc: "resource name in drbd.conf (alternative to the argument); default: all resources in drbd.conf"},
+			{Name: "resource", Default: "all",
+				Doc: "the name of the resource in drbd.conf, which can also be given as the argument; all means every resource"},
 			{Name: "connect_wait", Default: "5s",
 				Doc: "how long to wait for the peer, whose data may be newer, if the resource has not connected since it came up"},
 		},

@@ -51,12 +51,13 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 		Usage:    "exec::/path/of/program[::argument…]",
 		Provides: config.ProvidesInterfaces,
 		Params: []agents.Param{
-			{Name: "command", Required: true, Doc: "shell command that stays in the foreground (alternative to the executable and arguments in the line)"},
+			{Name: "command", Required: true,
+				Doc: "a shell command that stays in the foreground; not needed if the group's line names the program"},
 			{Name: "user", Doc: "user to run the command as; default: the daemon's user"},
 			{Name: "directory", Default: "/", Doc: "working directory of the command"},
 			{Name: "settle", Default: "100ms", Doc: "how long the command must stay alive for the start to succeed"},
 			{Name: "stop_wait", Default: "half of the stop timeout", Doc: "time between SIGTERM and SIGKILL"},
-			{Name: "log", Default: "RUNDIR/exec/GROUP+RESOURCE.log", Doc: "file the output is appended to; truncated when it exceeds 4 MiB"},
+			{Name: "log", Default: "RUNDIR/exec/GROUP+RESOURCE.log", Doc: "the file for the output; it is truncated when it exceeds 4 MiB"},
 		},
 		Timing: agents.Timing{Start: 20 * time.Second, Stop: 20 * time.Second, Monitor: 10 * time.Second, Interval: 10 * time.Second},
 	}

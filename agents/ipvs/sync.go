@@ -15,11 +15,12 @@ type Sync struct{ Agent }
 // Metadata describes the agent.
 func (*Sync) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:        syncName,
-		Summary:     "synchronizes the owner's IPVS connections to the other nodes, so that they survive a failover",
-		Usage:       syncName + "[::master[::interface]]",
-		Provides:    config.ProvidesNothing,
-		Params:      []agents.Param{{Name: "interface", Doc: "the second argument; by default the one with the node's first address"}},
+		Name:     syncName,
+		Summary:  "synchronizes the owner's IPVS connections to the other nodes, so that they survive a failover",
+		Usage:    syncName + "[::master[::interface]]",
+		Provides: config.ProvidesNothing,
+		Params: []agents.Param{{Name: "interface",
+			Doc: "the interface on which the connections are sent; default: the one with the node's first address"}},
 		Timing:      defaultTiming,
 		NoRehearsal: true,
 	}

@@ -60,10 +60,14 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 		Summary: "the kernel's NFS server and its exports; clients keep their open files and locks",
 		Usage:   exportForm,
 		Params: []agents.Param{
-			{Name: "DIRECTORY", Required: true, Doc: "in the word: a directory on an earlier file system of the group"},
-			{Name: "CLIENTS", Required: true, Doc: "in the word: addresses, networks, host names, @netgroups or *, separated by commas"},
-			{Name: "OPTIONS", Default: "rw,sync,no_subtree_check", Doc: "in the word: further options of exports(5), separated by commas"},
-			{Name: leaseParam, Default: "30s", Doc: "in params: how long an unreachable client keeps its locks, and an idle one can delay a failover"},
+			{Name: "DIRECTORY", Required: true, Doc: "first argument: a directory on an earlier file system of the group"},
+			{Name: "CLIENTS", Required: true,
+				Doc: "second argument: addresses, networks, host names, @netgroups or *, separated by commas"},
+			{Name: "OPTIONS", Default: "rw,sync,no_subtree_check",
+				Doc: "third argument: further options of exports(5), separated by commas"},
+			{Name: leaseParam, Default: "30s",
+				Doc: "the NFS 4 lease time, set in [resources.nfs]; it limits how long an unreachable client keeps its locks, " +
+					"and how long an idle client can delay the others after a failover"},
 		},
 		Replaces:  []string{"nfs", "nfsserver", "exportfs"},
 		Provides:  config.ProvidesNothing,

@@ -44,13 +44,13 @@ func New() (route, source *Agent) {
 		Provides: config.ProvidesNothing,
 		Timing:   timing,
 		Params: []agents.Param{
-			{Name: "to", Required: true, Doc: "a network, or default"},
-			{Name: "via", Doc: "the gateway, or an interface"},
+			{Name: "to", Required: true, Doc: "the destination network, or default"},
+			{Name: "via", Doc: "the gateway, or the interface for a route without a gateway"},
 			{Name: "dev", Doc: "the interface; default: the one that reaches the gateway"},
 			{Name: "src", Doc: "source address for the node's own packets, or none; default in the IPv4 main table: " +
 				"the group's virtual IP in the gateway's subnet"},
 			{Name: "table", Doc: "the number of the routing table; default: the main table"},
-			{Name: "metric", Doc: "by default the route takes precedence over the node's own route"},
+			{Name: "metric", Doc: "the metric; without one, the route takes precedence over the node's own route"},
 		},
 	}}
 	source = &Agent{activeRoutes: h, metadata: agents.Metadata{
@@ -61,8 +61,9 @@ func New() (route, source *Agent) {
 		Provides: config.ProvidesNothing,
 		Timing:   timing,
 		Params: []agents.Param{
-			{Name: "ipaddress", Required: true, Doc: "the address"},
-			{Name: "destination", Doc: "only for this network; default: for the address's subnet and the default route"},
+			{Name: "ipaddress", Required: true, Doc: "the source address"},
+			{Name: "destination",
+				Doc: "use the source address only for this network; default: for the address's subnet and the default route"},
 		},
 	}}
 	return route, source

@@ -68,11 +68,11 @@ var (
 		"1 if a health check (NAME or GROUP/RESOURCE) passes on a node; absent if unknown.", "check", "node")
 	groupState    = gauge("group_state", "1 for the current state of a group.", "group", "state")
 	groupOwner    = gauge("group_owner", "1 for the node that owns a group.", "group", "node")
-	groupTakeover = gauge("group_takeover", "1 for the current failover target of a running group.", "group", "node")
+	groupTakeover = gauge("group_takeover", "1 for the node to which a running group would fail over now.", "group", "node")
 	groupReady    = gauge("group_failover_ready",
 		"1 if a group would survive the loss of any one node with no known risk; absent if it is not running.", "group")
 	groupEvidence = gauge("group_failover_evidence_timestamp_seconds",
-		"When a group last ran, or passed or failed a rehearsal, on its failover target; absent without evidence.", "group", "node", "kind")
+		"When a group last ran or was rehearsed on the node to which it would fail over; absent if neither has happened.", "group", "node", "kind")
 	groupHere        = gauge("group_here", "1 if this node owns a group.", "group")
 	groupWanted      = gauge("group_wanted", "1 if a group should be running.", "group")
 	groupMaintenance = gauge("group_maintenance", "1 if a group is in maintenance mode or unmanaged.", "group")
@@ -89,7 +89,7 @@ var (
 		"Replication lag: the age of the oldest unapplied write; absent if the replica is disconnected.", "group", "node")
 	databaseTakeover = gauge("database_replica_can_take_over", "1 if a replica can be promoted.", "group", "node")
 	databaseAside    = gauge("database_diverged_backups",
-		"Backups on a node of diverged data, which may be missing on the primary.", "group", "node")
+		"Number of backups on a node that hold writes which the primary may not have.", "group", "node")
 
 	linkUp  = gauge("link_up", "1 if a link to a peer is up.", "peer", "link")
 	linkRTT = gauge("link_rtt_seconds", "Latest round-trip time of a link; absent before the first measurement.", "peer",
@@ -113,7 +113,7 @@ var (
 	directorError  = gauge("director_error", "1 if the kernel's IPVS table cannot be updated.", "director")
 	directorRepair = gauge("director_repaired_timestamp_seconds",
 		"Time when an external change to the IPVS table was last reverted; absent if never.", "director")
-	directorSync = gauge("director_sync_state", "1 for the current state of IPVS connection synchronisation.",
+	directorSync = gauge("director_sync_state", "1 for the current state of IPVS connection synchronization.",
 		"director", "state")
 
 	serviceWeight = gauge("director_service_weight", "Total weight of the available real servers of a virtual service.",
