@@ -6,8 +6,9 @@ $(info docker run --rm -it --init -v "$$PWD":/haven -w /haven golang:1.26 make d
 $(error Haven builds and runs on Linux only)
 endif
 
+MODULE := $(shell sed -n 's/^module //p' $(TOP)/go.mod)
 VERSION := $(shell $(TOP)/scripts/version)
-GOBUILD := go build -trimpath -buildvcs=false -ldflags "-s -w -X haven/internal/version.number=$(VERSION)"
+GOBUILD := go build -trimpath -buildvcs=false -ldflags "-s -w -X $(MODULE)/internal/version.number=$(VERSION)"
 export CGO_ENABLED := 0
 # On 32-bit ARM, Haven is built for ARMv6, which every Raspberry Pi runs.
 export GOARM := 6

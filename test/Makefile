@@ -69,8 +69,9 @@ deps: ## install the programs that the tests need, as root on Debian 12 or 13
 	@../scripts/test-deps
 
 # These wait for timers longest. They start first, or the run would end with idle processors.
-LONGEST = haven/resources haven/membership
-UNITS = $(LONGEST) $(filter-out $(LONGEST) haven/test/e2e haven/test/packages haven/test/pairs,$(shell cd .. && PATH='$(PATH)' go list ./...))
+LONGEST = $(MODULE)/resources $(MODULE)/membership
+NOT_UNITS = $(MODULE)/test/e2e $(MODULE)/test/packages $(MODULE)/test/pairs
+UNITS = $(LONGEST) $(filter-out $(LONGEST) $(NOT_UNITS),$(shell cd .. && PATH='$(PATH)' go list ./...))
 # Most packages wait for timers and programs, so more of them than processors run at a time.
 PACKAGES_AT_ONCE = -p $(shell echo $$(($$(nproc) + 2)))
 # The end-to-end tests run many daemons for minutes. They come last and alone, so that the others do not slow them down.
@@ -87,10 +88,10 @@ e2e: build ## run all tests with real daemons (E2E_RUN=regexp chooses, RACE=1 bu
 # the race detector. Their only possible race is a variable that two clusters share, and a few
 # seeds side by side show that. `make test` runs the rest.
 # The converters and the tests of the repository's text have no goroutines either.
-NO_GOROUTINES = $(addprefix haven/,cluster test/simulation test/enumerate test/layout test/model test/mutants test/pages \
+NO_GOROUTINES = $(addprefix $(MODULE)/,cluster test/simulation test/enumerate test/layout test/model test/mutants test/pages \
 	cmd/haven/internal/convert/keepalived cmd/haven/internal/convert/pacemaker)
 # The packages of the product that start goroutines or use locks themselves.
-CONCURRENT = $(addprefix haven/,$(shell cd .. && \
+CONCURRENT = $(addprefix $(MODULE)/,$(shell cd .. && \
 	grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=test '^\s+go [a-z]|^\s"sync(/atomic)?"' * | xargs dirname))
 RACED = $(filter-out $(NO_GOROUTINES),$(if $(SHORT),$(filter $(CONCURRENT),$(UNITS)),$(UNITS)))
 
@@ -103,7 +104,7 @@ fuzz: ## run every fuzz target with FUZZTIME inputs
 
 fuzz-strangers: ## fuzz the parsers of unauthenticated network input, with 10 million inputs each
 	@../scripts/fuzz 10000000x 'FuzzReceive|FuzzProof|FuzzReply|FuzzNeighbours' \
-		'^(haven/(membership|agents/address)|github.com/hashicorp/memberlist|golang.org/x/net/(icmp|ipv))'
+		'^($(MODULE)/(membership|agents/address)|github.com/hashicorp/memberlist|golang.org/x/net/(icmp|ipv))'
 
 GOLANGCI = go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
@@ -134,7 +135,7 @@ lab: build ../bin/play ## play scenarios on virtual machines with Debian's kerne
 	@cd .. && bin/play -lab kernel $(addprefix -modules=,$(MODULES)) $(if $(KEEP),-keep) $(SCENARIO)
 
 lab-packages: build ../bin/play
-	@$(GOBUILD) -ldflags "-s -w -X haven/internal/version.number=$(NEXT)" -o ../bin/next/ ../cmd/havend ../cmd/haven
+	@$(GOBUILD) -ldflags "-s -w -X $(MODULE)/internal/version.number=$(NEXT)" -o ../bin/next/ ../cmd/havend ../cmd/haven
 	@cd .. && ARCH=$$(go env GOARCH) BIN=bin VERSION=$(VERSION) scripts/package deb bin/haven.deb
 	@cd .. && ARCH=$$(go env GOARCH) BIN=bin/next VERSION=$(NEXT) scripts/package deb bin/next/haven.deb
 
@@ -215,6 +216,9 @@ packages: ## build a release in bin/dist, and check the contents of its packages
 
 fresh: ## try the README's commands on a fresh Debian, as root, as a user and confined; needs root (DEBIAN=13)
 	@DEBIAN=$(strip $(DEBIAN)) ../scripts/test-fresh
+
+module-path: ## give a copy of the module a public path, and install it from there with go install
+	@../scripts/test-module-path
 
 demo-confined: ../bin/confine ## run the demo as in a default Docker container, and as on Ubuntu 24.04
 	../bin/confine docker $(MAKE) -C .. demo

@@ -96,6 +96,37 @@ func TestImportsPointOneWay(t *testing.T) {
 	}
 }
 
+// A package that no other top folder imports is internal, so that no other module comes to depend on it.
+func TestPackagesAreInternal(t *testing.T) {
+	const format = `{{.ImportPath}} {{.Name}} {{join .Imports " "}} {{join .TestImports " "}} {{join .XTestImports " "}}`
+	list, err := exec.CommandContext(t.Context(), "go", "list", "-f", format, root+"/...").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var libraries []string
+	shared := map[string]bool{}
+	for line := range strings.Lines(string(list)) {
+		fields := strings.Fields(line)
+		dir, name, imports := strings.TrimPrefix(fields[0], "haven/"), fields[1], fields[2:]
+		if name != "main" {
+			libraries = append(libraries, dir)
+		}
+		for _, imported := range imports {
+			if other, own := strings.CutPrefix(imported, "haven/"); own && layerOf(other) != layerOf(dir) {
+				shared[other] = true
+			}
+		}
+	}
+	// The built-in agents stay side by side, whoever imports them.
+	isAgent := regexp.MustCompile(`^agents/(database/)?[a-z]+$`).MatchString
+	for _, dir := range libraries {
+		isInternal := slices.Contains(strings.Split(dir, "/"), "internal")
+		if layerOf(dir) >= 0 && !isInternal && !shared[dir] && !isAgent(dir) {
+			t.Errorf("%s is imported only within its top folder: move it into a folder named internal", dir)
+		}
+	}
+}
+
 // impure lists the standard packages that do I/O or are not deterministic.
 var impure = []string{
 	"net", "net/http", "os", "os/exec", "os/signal", "path/filepath", "syscall", "crypto/rand", "math/rand",
@@ -125,7 +156,7 @@ func coreMayImport(file, imported string) bool {
 	switch {
 	case within(imported, "haven/cluster"):
 		return true
-	case host == "haven":
+	case strings.HasPrefix(imported, "haven/"):
 		pure := []string{"config", "problem", "internal/clock", "internal/diag", "internal/phrase"}
 		return slices.Contains(pure, strings.TrimPrefix(imported, "haven/"))
 	case strings.Contains(host, "."):

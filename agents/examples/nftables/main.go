@@ -1,5 +1,5 @@
 // Nftables is a resource agent that loads a table of firewall rules on the node that runs its group, such as the
-// port forwardings of a gateway. It is an example for package haven/agents/executable.
+// port forwardings of a gateway. It is an example for package agents/executable.
 package main
 
 import (

@@ -9,7 +9,7 @@
 // # A machine
 //
 // The root disk is an overlay of an ext4 image made from a root tree
-// (haven/test/lab/image); the kernel's modules are a second disk that all
+// (test/lab/image); the kernel's modules are a second disk that all
 // share; then the scenario's own disks. A power cut loses the guest's page
 // cache. The scenario's disks keep every write that reached them, flushed or
 // not; the root disk may lose writes that were not flushed.

@@ -8,11 +8,11 @@
 //   - ldirectord: ldirectord.cf
 //   - pacemaker: the CIB, and corosync.conf
 //
-// Package haven/cmd/haven/changeover holds what the converters of whole clusters share: their result, and the plan
+// Package cmd/haven/changeover holds what the converters of whole clusters share: their result, and the plan
 // that migrates a running cluster to Haven and back.
 //
 // The daemon imports none of these packages. It can run directly from the files of Heartbeat and
-// ldirectord, so their parsers are in haven/config/heartbeat and haven/config/ldirectord.
+// ldirectord, so their parsers are in config/heartbeat and config/ldirectord.
 package convert
 
 import (

@@ -1,5 +1,5 @@
 // Package heartbeat converts the files of a Linux-HA Heartbeat cluster to a haven.toml, and plans the
-// changeover of the running cluster. The parser is in haven/config/heartbeat, because the daemon can
+// changeover of the running cluster. The parser is in config/heartbeat, because the daemon can
 // also run directly from these files.
 package heartbeat
 

@@ -1,5 +1,5 @@
 // Package ldirectord converts an ldirectord.cf to tables of a haven.toml. The parser is in
-// haven/config/ldirectord, because the daemon can also run directly from that file.
+// config/ldirectord, because the daemon can also run directly from that file.
 package ldirectord
 
 import (
