@@ -60,6 +60,16 @@ func TestAddressFollowsAService(t *testing.T) {
 			t.Helper()
 			p, err := c.Lab.Node(node).Start(lab.Command{Name: "proxy", Path: "/proc/self/exe", Env: []string{proxyVariable + "=yes"}})
 			c.must(err)
+			// The time that the proxy takes to start is not Haven's.
+			c.soon("the proxy of "+node+" listens", func() error {
+				return c.Lab.Node(node).Do(func() error {
+					conn, err := net.DialTimeout("tcp", "127.0.0.1:8080", time.Second)
+					if err != nil {
+						return err
+					}
+					return conn.Close()
+				})
+			})
 			return p
 		}
 		one, two := serve("n1"), serve("n2")
@@ -84,9 +94,8 @@ func TestAddressFollowsAService(t *testing.T) {
 		killed := time.Now()
 		one.Kill()
 		moves("n2", killed, proxyBound)
-		back := time.Now()
 		one = serve("n1")
-		moves("n1", back, proxyBound)
+		moves("n1", time.Now(), proxyBound)
 		hangs := time.Now()
 		c.must(one.Pause())
 		moves("n2", hangs, proxyBound+2*proxyTimeout)

@@ -141,8 +141,21 @@ func (r *report) endPackage(e event, p *test) {
 }
 
 func (r *report) fail(name string, t *test) {
-	r.failed = append(r.failed, name)
+	r.failed = append(r.failed, name+t.firstMessages())
 	r.print(t.output)
+}
+
+// firstMessages returns the first line of each of the test's first messages, for the list of failures. In the test's
+// own output, the logs of its daemons can put thousands of lines between the complaint and the end.
+func (t *test) firstMessages() string {
+	const limit = 5
+	var messages []string
+	for _, line := range t.output {
+		if logLinePattern.MatchString(line) && len(messages) < limit {
+			messages = append(messages, "\n      "+strings.TrimSpace(line))
+		}
+	}
+	return strings.Join(messages, "")
 }
 
 func (r *report) print(lines []string) {

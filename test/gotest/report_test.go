@@ -30,7 +30,7 @@ func TestReport(t *testing.T) {
 			shows: []string{"Slow cases left out: 1.", "make test SLOW=1"}, last: "1 passed, 0 failed, 0 skipped",
 		},
 		{name: "without -short, a slow case runs", pkg: "slow", ok: true, last: "2 passed, 0 failed, 0 skipped"},
-		{name: "a failure", pkg: "bad", shows: []string{"shown", "bad.TestFails"}, last: "1 passed, 1 failed, 0 skipped"},
+		{name: "a failure", pkg: "bad", shows: []string{"shown", "bad.TestFails\n      bad_test.go:"}, last: "1 passed, 1 failed, 0 skipped"},
 		{name: "a build error", pkg: "broken", shows: []string{"noSuchName"}, last: "0 passed, 1 failed, 0 skipped"},
 		{name: "a test without a result", pkg: "crash", shows: []string{"crash.TestExits"}, last: "0 passed, 1 failed, 0 skipped"},
 	} {

@@ -1,6 +1,8 @@
 package lab
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -58,6 +60,9 @@ func (c *Client) watch(target netip.Addr) (*Watch, error) {
 			return fmt.Errorf("open packet socket: %w", err)
 		}
 		enlargeBuffer(fd)
+		if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1); err != nil {
+			return fmt.Errorf("ask for time stamps: %w", err)
+		}
 		return unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: htons(protocol), Ifindex: c.device.Attrs().Index})
 	})
 	if err != nil {
@@ -95,7 +100,7 @@ func (w *Watch) listen() {
 	}
 	frame := make([]byte, 2048)
 	for {
-		n, err := w.socket.Read(frame)
+		n, at, err := w.read(frame)
 		if err != nil {
 			select {
 			case <-w.stop:
@@ -108,7 +113,6 @@ func (w *Watch) listen() {
 			}
 		}
 
-		at := time.Now()
 		address, mac, unsolicited, ok := claim(frame[:n])
 		watched := !w.target.IsValid() || address == w.target
 		fromClient := slices.Equal(mac, w.client.mac)
@@ -119,6 +123,26 @@ func (w *Watch) listen() {
 		w.claims = append(w.claims, Claim{At: at, Address: address, MAC: mac.String(), Unsolicited: unsolicited})
 		w.mu.Unlock()
 	}
+}
+
+// read receives a frame, and returns its length and the time at which the kernel has received it. After a stall of
+// the reader, its own clock would make successive holders of an address look simultaneous.
+func (w *Watch) read(frame []byte) (n int, at time.Time, err error) {
+	raw, err := w.socket.SyscallConn()
+	if err != nil {
+		return 0, at, err
+	}
+	var control [128]byte
+	var controlLength int
+	var receiveErr error
+	err = raw.Read(func(fd uintptr) bool {
+		n, controlLength, _, _, receiveErr = unix.Recvmsg(int(fd), frame, control[:], 0)
+		return !errors.Is(receiveErr, unix.EAGAIN)
+	})
+	if err = cmp.Or(err, receiveErr); err != nil {
+		return 0, at, err
+	}
+	return n, receiveTime(control[:controlLength]), nil
 }
 
 // Claims is a copy of everything seen so far, oldest first.
