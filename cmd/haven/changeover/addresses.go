@@ -102,8 +102,9 @@ func (c *Conversion) guessFirstLink(ctx context.Context, site Site) {
 		}
 	}
 	if len(known) == 0 && iface != "" && len(c.linkAddresses(0)) > 0 {
-		c.Warn(problem.Place{}, fmt.Sprintf("[nodes] has the addresses of the nodes' names, which may not be those of the link on %s", iface),
-			"check them, or convert on one of the nodes")
+		c.Warn(problem.Place{}, fmt.Sprintf("the addresses in [nodes] were found by resolving the nodes' names, "+
+			"and may not be their addresses on the heartbeat interface %s", iface),
+			"check the addresses in [nodes], or run the conversion on one of the nodes")
 	}
 }
 
@@ -144,7 +145,7 @@ func (s Site) networkOf(a netip.Addr) netip.Prefix {
 
 // replaceExamplesStep returns the step that puts the nodes' own addresses into the file, which is quoted for the shell.
 func (c *Conversion) replaceExamplesStep(file string, site Site) Step {
-	step := Step{Description: "Replace the placeholders in [nodes] with the nodes' addresses. The last command fails while any remain."}
+	step := Step{Description: "Replace the placeholders in [nodes] with the nodes' addresses. The last command fails as long as a placeholder remains."}
 	local, _ := c.Cluster.Node(site.Node)
 	for _, n := range c.Cluster.Nodes {
 		for link, example := range n.Addresses {

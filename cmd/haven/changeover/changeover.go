@@ -162,7 +162,8 @@ func (c *Conversion) adaptToExisting() {
 	if len(c.existing.Cluster.Groups) > 0 && len(c.Plan.Rollback) > 0 {
 		more = append(more, Step{Description: "If Haven was already running, load the new groups.",
 			Nodes: FirstNode(&c.Cluster), Commands: []string{"haven configure apply"}})
-		c.Plan.Rollback[0].Impact = "This rollback stops the whole cluster: the groups that were already in the file are no longer monitored either."
+		c.Plan.Rollback[0].Impact = "This rollback stops Haven on the whole cluster, " +
+			"so the groups that were already in the file are no longer monitored either."
 	}
 	if i := slices.IndexFunc(c.Plan.Steps, func(s Step) bool { return s.awaitsAdoption }); i >= 0 {
 		c.Plan.Steps = slices.Insert(c.Plan.Steps, i, more...)

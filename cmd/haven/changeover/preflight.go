@@ -44,7 +44,7 @@ type File struct {
 // would take a service down.
 func (c *Conversion) preflightSteps(cluster *config.Cluster, first string) []Step {
 	steps := []Step{{
-		Description: "Run the preflight. It tries each health check once, and fails at anything that would take a service down.",
+		Description: "Run the preflight. It runs each health check once, and fails if it finds anything that would take a service down.",
 		Nodes:       NodeNames(cluster),
 		Commands: []string{process.Quote(slices.Concat([]string{"haven", "convert", "preflight", c.Old.Name},
 			c.Old.fileArguments(&c.Cluster), c.Old.Scripts)...)},
@@ -105,7 +105,7 @@ func CheckFile(arg, node string) problem.List {
 		}
 		if Checksum(string(content)) != want {
 			return problem.List{{Headline: path + " is not the file that was converted for this node", Code: config.Unusable, Level: problem.Warn,
-				Fix: "convert again with a current copy of each node's file, or what differs is lost"}}
+				Fix: "convert again with a current copy of each node's file; otherwise the settings that differ are lost"}}
 		}
 	}
 	return nil

@@ -46,7 +46,8 @@ func (c *Conversion) preparationSteps(site Site) []Step {
 	}
 	if len(cluster.Nodes) == 1 {
 		steps = append(steps,
-			Step{Description: "Stop here if the cluster has other nodes: they would take over the groups alongside Haven. Convert again with all nodes."})
+			Step{Description: "If the old cluster has other nodes, stop here and convert again with all of them. " +
+				"Otherwise those nodes would start the groups a second time."})
 	}
 
 	first := cmp.Or(site.Node, FirstNode(cluster)[0])
@@ -55,7 +56,7 @@ func (c *Conversion) preparationSteps(site Site) []Step {
 	switch {
 	case site.Node == "":
 		steps = append(steps, Step{
-			Description: review + "Then install it on " + first + ".",
+			Description: review + "Then install the file on " + first + ".",
 			Commands:    []string{fmt.Sprintf("ssh %s 'install -D -m 600 /dev/stdin %s' <%s", sshTarget(first), ConfigFile, file)},
 		})
 		review = ""
@@ -69,7 +70,7 @@ func (c *Conversion) preparationSteps(site Site) []Step {
 // distributionStep returns the step that copies key and file from one node to the others. A witness gets no secrets.
 func distributionStep(c *config.Cluster, from string) Step {
 	s := Step{
-		Description: "Copy haven.toml and the cluster key to all nodes. Each needs the haven package, and ssh access as root.",
+		Description: "Copy haven.toml and the cluster key to all nodes. Each node needs the haven package, and must allow ssh logins as root.",
 		Nodes:       []string{from},
 		Commands:    []string{"test -e " + keyFile + " || haven key generate"},
 	}
@@ -127,13 +128,13 @@ const startHaven = "systemctl enable --now havend"
 // cluster manager must have released the groups without stopping them.
 func AdoptionSteps(c *config.Cluster) []Step {
 	start := Step{
-		Description: "Start Haven. Once all nodes are up, it adopts each group where it is running.",
+		Description: "Start Haven. Once all nodes are up, Haven adopts each group on the node where the group is running.",
 		Nodes:       NodeNames(c),
 		Commands:    []string{startHaven},
 	}
 	if len(c.Voters()) == 2 && c.BootAlone != config.BootWait {
-		start = OnAllNodes(c, "Start Haven on all nodes at once: a node that cannot reach its peer would start the groups a second time. "+
-			"Haven adopts each group where it is running.", startHaven)
+		start = OnAllNodes(c, "Start Haven on all nodes at once, because a node that cannot reach its peer would start the groups a second time. "+
+			"Haven adopts each group on the node where the group is running.", startHaven)
 		// A daemon that stays alone would start the groups a second time, before anybody has read the error.
 		last := &start.Commands[len(start.Commands)-1]
 		for _, n := range NodeNames(c) {
@@ -147,7 +148,8 @@ func AdoptionSteps(c *config.Cluster) []Step {
 		costs = append(costs, "With auto_failback ("+names+"), a group that is not on its preferred node then fails back, which breaks its connections.")
 	}
 	if names := GroupNames(c, hasOnlyHooks); names != "" {
-		costs = append(costs, "Without a resource, "+names+" cannot be adopted, so the hooks run: start on the preferred node, standby elsewhere.")
+		costs = append(costs, "A group that has only hooks ("+names+") cannot be adopted, so its start hook runs on the preferred node, "+
+			"and its standby hook on the other nodes.")
 	}
 	start.Impact = strings.Join(costs, " ")
 	return []Step{start, {
@@ -187,7 +189,7 @@ func StopHaven(c *config.Cluster) []Step {
 			Impact:      "There is no failover until the last step is done.",
 		},
 		{
-			Description: "Stop and disable Haven. Deleting its state lets it adopt the groups again later.",
+			Description: "Stop and disable Haven. Delete its state, so that Haven can adopt the groups again if you repeat the migration.",
 			Nodes:       NodeNames(c),
 			Commands:    []string{"systemctl disable --now havend", "rm -rf /var/lib/haven /run/haven"},
 		},
@@ -200,7 +202,7 @@ func StopHaven(c *config.Cluster) []Step {
 func ReleaseSteps(c *config.Cluster, aliases bool) []Step {
 	const firstAlias = 100 // above the alias numbers that the agent and the operator choose
 	masks := Step{
-		Description: "Restore the netmask that the old agent expects: Haven adds virtual IPs as /32 or /128.",
+		Description: "Give the virtual IPs the netmask that the old agent expects. Haven has added them as /32 or /128.",
 		Nodes:       NodeNames(c),
 	}
 	for i := range c.Groups {
@@ -221,7 +223,7 @@ func ReleaseSteps(c *config.Cluster, aliases bool) []Step {
 			change := fmt.Sprintf("ip address add %s/%s dev $dev%s; ip address del $a dev $dev", a.IP, bits, label)
 			if a.IP.Is6() {
 				change = fmt.Sprintf("ip address del $a dev $dev; ip address add %s/%s dev $dev nodad", a.IP, bits)
-				masks.Impact = "An IPv6 address started by Haven is down for a few milliseconds."
+				masks.Impact = "Each IPv6 virtual IP that Haven has added is down for a few milliseconds."
 			}
 			masks.Commands = append(masks.Commands,
 				Script(ForAddress(a.IP.String(), fmt.Sprintf("[ ${a#*/} = %d ] || continue; %s%s", a.IP.BitLen(), find, change))))

@@ -71,8 +71,8 @@ func oldManager(files []heartbeat.NodeFiles) changeover.OldManager {
 
 // otherFiles are the files beside ha.cf that change what Heartbeat does.
 var otherFiles = []struct{ name, what, fix string }{
-	{"nodeinfo", "with a haven.toml, the node name is the host name", "use that name in [nodes], or run havend --node NAME"},
-	{"resource.d/startstop", "Haven does not run it", "use ExecStartPre= and ExecStopPost= in a drop-in of havend.service"},
-	{"rc.d/local_giveip", "Haven does not run it", "use hooks = { stop = … } of the group"},
-	{"rc.d/local_takeip", "Haven does not run it", "use hooks = { start = … } of the group"},
+	{"nodeinfo", "with a haven.toml, Haven does not read this file: a node's name is its host name", "use the host name in [nodes], or run havend --node NAME"},
+	{"resource.d/startstop", "Haven does not run this script", "use ExecStartPre= and ExecStopPost= in a drop-in of havend.service"},
+	{"rc.d/local_giveip", "Haven does not run this script", "run it as the group's stop hook, with hooks = { stop = … }"},
+	{"rc.d/local_takeip", "Haven does not run this script", "run it as the group's start hook, with hooks = { start = … }"},
 }

@@ -137,7 +137,7 @@ func TestAddressesOfNodes(t *testing.T) {
 		{"a dedicated cable", "n1", cable, "bcast eth1", "", "[10.1.0.11] [192.0.2.1]", "ssh root@n2 ip -4 -o address show dev eth1 to 10.1.0.0/24"},
 		{"other interface names", "n1", cable, "bcast eth1", "bcast ens4", "[10.1.0.11] [192.0.2.1]", "ssh root@n2 ip -4 -o address show dev ens4"},
 		{"a dedicated cable, elsewhere", "", cable, "bcast eth1", "", "[192.0.2.1] [192.0.2.2]", "ssh root@n1 ip -4 -o address show dev eth1"},
-		{"the clients' network, elsewhere", "", cable, "bcast eth0", "", "[10.0.0.11] [10.0.0.12]", "the addresses of the nodes' names"},
+		{"the clients' network, elsewhere", "", cable, "bcast eth0", "", "[10.0.0.11] [10.0.0.12]", "found by resolving the nodes' names"},
 		{"only serial", "", cable, "serial /dev/ttyS0", "", "[10.0.0.11] [10.0.0.12]", "has no serial links"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -166,13 +166,16 @@ func TestNodesDiffer(t *testing.T) {
 		complete                           bool
 	}{
 		{"a script on the backup", "", "", line, "n1 closedr 10.0.0.100/24/eth0 web\n", `"n1 closedr 10.0.0.100/24/eth0 web"`,
-			"On n1: Let closedr do nothing", true},
-		{"a script on the primary", "", "", line, "n1 10.0.0.100/24/eth0\n", `"n1 10.0.0.100/24/eth0 web"`, "On n2: Let web do nothing", true},
-		{"interfaces", "", "", line, "n1 10.0.0.100/24/ens3 web\n", `"n1 10.0.0.100/24 web"`, "its interface in that subnet", true},
-		{"each prefers itself", "", "", line, "n2 10.0.0.100/24/eth0 web\n", `"n1 10.0.0.100/24/eth0 web"`, "prefers n2 here", true},
-		{"order", "", "", line, "n1 web 10.0.0.100/24/eth0\n", `"n1 10.0.0.100/24/eth0 web"`, "starts later here", true},
+			"On n1: Install a script closedr that does nothing", true},
+		{"a script on the primary", "", "", line, "n1 10.0.0.100/24/eth0\n", `"n1 10.0.0.100/24/eth0 web"`,
+			"On n2: Install a script web that does nothing", true},
+		{"interfaces", "", "", line, "n1 10.0.0.100/24/ens3 web\n", `"n1 10.0.0.100/24 web"`, "own interface in the subnet", true},
+		{"each prefers itself", "", "", line, "n2 10.0.0.100/24/eth0 web\n", `"n1 10.0.0.100/24/eth0 web"`,
+			"prefers n2, but in the output it prefers n1", true},
+		{"order", "", "", line, "n1 web 10.0.0.100/24/eth0\n", `"n1 10.0.0.100/24/eth0 web"`, "starts later in this file", true},
 		{"two groups in another order", "", "", line + "n2 10.0.0.101 web\n", "n2 10.0.0.101 web\n" + line, `"n2 10.0.0.101 web"`, "", true},
-		{"arguments", "", "", "n1 eip::i-1\n", "n1 eip::i-2\n", `"n1 eip::i-1"`, "eip::i-2: all nodes get eip::i-1", false},
+		{"arguments", "", "", "n1 eip::i-1\n", "n1 eip::i-2\n", `"n1 eip::i-1"`,
+			"eip::i-2 has other arguments in another node's file, so all nodes get eip::i-1", false},
 		{"a virtual IP", "", "", line, line + "n2 10.0.0.101\n", `"n2 10.0.0.101"`, "but Haven starts it on n1 too", false},
 		{"a timeout", "deadtime 10\n", "deadtime 20\n", line, line, `deadtime = "10s"`, "deadtime 20", false},
 		{"a supervised command", "", "respawn root /opt/watch\n", line, line, "", "On n2: Let systemd keep /opt/watch", true},

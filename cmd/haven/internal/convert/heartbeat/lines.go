@@ -90,7 +90,7 @@ func (c *converter) addToLine(l *line, g config.Group, f heartbeat.NodeFiles) {
 	file := problem.Place{File: filepath.Join(f.Dir, "haresources")}
 	l.nodes = append(l.nodes, f.Node)
 	if g.Nodes[0] != l.group.Nodes[0] {
-		c.Warn(file, fmt.Sprintf("the line of %s prefers %s here, but the output prefers %s", g.Name, g.Nodes[0], l.group.Nodes[0]), "")
+		c.Warn(file, fmt.Sprintf("in this file, group %s prefers %s, but in the output it prefers %s", g.Name, g.Nodes[0], l.group.Nodes[0]), "")
 	}
 
 	words := strings.Fields(g.Text)[1:]
@@ -108,7 +108,7 @@ func (c *converter) addToLine(l *line, g config.Group, f heartbeat.NodeFiles) {
 			c.reconcile(l, i, word, file)
 		}
 		if i < next {
-			c.Warn(file, fmt.Sprintf("%s starts later here than in the output, which has the order of %s", word, l.nodes[0]), "")
+			c.Warn(file, fmt.Sprintf("%s starts later in this file than in the output, which follows the order in the file of %s", word, l.nodes[0]), "")
 		}
 		l.listedBy[l.words[i]] = append(l.listedBy[l.words[i]], f.Node)
 		next = max(next, i+1)
@@ -120,14 +120,15 @@ func (c *converter) reconcile(l *line, i int, word string, file problem.Place) {
 	known := l.words[i]
 	r, _ := config.ParseWord(word)
 	if _, isVirtualIP := r.ServiceAddress(); !isVirtualIP {
-		c.Omit(file, fmt.Sprintf("%s: all nodes get %s instead", word, known), "use arguments that are valid on all nodes")
+		c.Omit(file, fmt.Sprintf("%s has other arguments in another node's file, so all nodes get %s instead", word, known),
+			"use arguments that are valid on all nodes")
 		return
 	}
 
 	fields := strings.Split(known, "/")
 	l.words[i] = strings.Join(fields[:min(len(fields), 2)], "/")
 	l.listedBy[l.words[i]] = l.listedBy[known]
-	c.Warn(file, fmt.Sprintf("%s differs from %s of %s: the output has %s, which each node adds to its interface in that subnet",
+	c.Warn(file, fmt.Sprintf("%s differs from %s in the file of %s: the output has %s, and each node adds that address to its own interface in the subnet",
 		word, known, l.nodes[0], l.words[i]), "")
 }
 
@@ -152,8 +153,9 @@ func (c *converter) restrictToNodes(word string, listedBy []string, files []hear
 		comment := process.Quote("# Does nothing on " + f.Node + ".")
 		c.Warn(file, fmt.Sprintf("%s: the plan gives %s a script of that name that does nothing", what, f.Node), "")
 		c.Preparations = append(c.Preparations, changeover.Step{
-			Description: fmt.Sprintf("Let %s do nothing here, as under Heartbeat. If grep fails, move the existing script aside.", r.Agent),
-			Nodes:       []string{f.Node},
+			Description: fmt.Sprintf("Install a script %s that does nothing, because Heartbeat does not run that resource on this node. "+
+				"If grep fails, a script of that name already exists: move it aside, and repeat this step.", r.Agent),
+			Nodes: []string{f.Node},
 			Commands: []string{
 				fmt.Sprintf(`[ -e %s ] || printf '%%s\n' '#!/bin/sh' %s | install -D /dev/stdin %[1]s`, script, comment),
 				fmt.Sprintf("grep -Fx %s %s", comment, script),

@@ -50,8 +50,8 @@ func buildPlan(source *heartbeat.Partial, c *config.Cluster) changeover.Plan {
 	if source.RunsDopd && changeover.UsesAgent(c, "drbddisk") {
 		steps = append(steps, changeover.Step{
 			Nodes: all,
-			Description: "dopd has exited with Heartbeat. Replace drbd-peer-outdater in drbd.conf with " +
-				heartbeat.DRBDHandler + ". This command fails until you have done so.",
+			Description: "dopd has stopped together with Heartbeat. Replace drbd-peer-outdater in drbd.conf with " +
+				heartbeat.DRBDHandler + ". The first command fails until you have done so.",
 			Commands: []string{`all=$(drbdadm dump all) && ! echo "$all" | grep peer-outdater`, "drbdadm adjust all"},
 		})
 	}
@@ -102,10 +102,10 @@ func adoptionSteps(c *config.Cluster) []changeover.Step {
 // each group on its preferred node without probing the others, so the group must be on that node already.
 func rollbackSteps(c *config.Cluster, endUnits []changeover.Step) []changeover.Step {
 	failback := changeover.Step{
-		Description: "Move each group to its preferred node, or Heartbeat will start it a second time. If Haven is not running, " +
-			"skip the commands; if Heartbeat is stopped too, manually stop any group that runs elsewhere.",
+		Description: "Move each group to its preferred node, or Heartbeat will start the group a second time. If Haven is not running, " +
+			"skip the commands. If neither Haven nor Heartbeat is running, manually stop any group that is not on its preferred node.",
 		Nodes:  changeover.FirstNode(c),
-		Impact: "A group that runs elsewhere moves, which breaks its connections.",
+		Impact: "A group that is not on its preferred node moves there, which breaks its connections.",
 	}
 	var directors []changeover.Step
 	aliases := false
@@ -117,7 +117,7 @@ func rollbackSteps(c *config.Cluster, endUnits []changeover.Step) []changeover.S
 			if r.Agent == "ldirectord" {
 				directors = append(directors,
 					changeover.Step{
-						Description: "Start ldirectord: Heartbeat starts nothing in a group that it finds running.",
+						Description: "Start ldirectord yourself, because Heartbeat starts nothing in a group that is already running.",
 						Nodes:       g.Nodes[:1],
 						Commands: []string{process.Quote(slices.Concat([]string{"/etc/ha.d/resource.d/ldirectord"},
 							r.Args, []string{"start"})...)},
@@ -131,7 +131,7 @@ func rollbackSteps(c *config.Cluster, endUnits []changeover.Step) []changeover.S
 			Nodes:       changeover.NodeNames(c),
 			Commands:    []string{restoreResources},
 		},
-		changeover.OnAllNodes(c, "Start Heartbeat on all nodes at once: a node that cannot reach its peer would start the groups a second time. "+
+		changeover.OnAllNodes(c, "Start Heartbeat on all nodes at once, because a node that cannot reach its peer would start the groups a second time. "+
 			"Heartbeat adopts the running resources.", "systemctl enable --now heartbeat"),
 	})
 }
@@ -164,7 +164,7 @@ func respawnSteps(files []heartbeat.NodeFiles, all []string) (start, end []chang
 			Nodes:       nodes,
 			Commands: []string{`printf '%s\n' ` + process.Quote(r.Unit()...) + " >/etc/systemd/system/" + name,
 				"systemctl enable --now " + name},
-			Impact: "It exited with Heartbeat, and is restarted.",
+			Impact: "The program has stopped together with Heartbeat, and this step starts it again.",
 		})
 		end = append(end, changeover.Step{Description: "Hand " + r.Command[0] + " back to Heartbeat.", Nodes: nodes,
 			Commands: []string{"systemctl disable --now " + name}})

@@ -88,7 +88,7 @@ func (r *reader) normalizeMailAddress(place problem.Place, word string) string {
 			return user
 		}
 	}
-	r.warn(place, fmt.Sprintf("%q is not a valid email address: it is omitted", word), "ops@example.org")
+	r.warn(place, fmt.Sprintf("%q is not a valid email address: it is omitted", word), "use an address such as ops@example.org")
 	return ""
 }
 

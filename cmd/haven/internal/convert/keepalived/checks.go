@@ -67,7 +67,7 @@ func (r *reader) convertServerCheck(in scope, server netip.AddrPort) config.Heal
 	}
 
 	if found == nil {
-		fix := `use check = "dns", "radius" or "sip", or "udp", which detects only ICMP port unreachable`
+		fix := `use check = "dns", "radius" or "sip", or else "udp", which only notices that the port is closed`
 		if strings.EqualFold(in.last("protocol").word(1), "tcp") {
 			fix = `use check = "tcp"`
 		}
@@ -185,7 +185,7 @@ func (r *reader) readURL(url *statement, host string) config.Page {
 	if s := url.last("regex"); s != nil {
 		options := slices.ContainsFunc(url.block, func(b *statement) bool { return strings.HasPrefix(b.words[0], "regex_") })
 		if _, err := regexp.Compile(s.word(1)); err != nil || options {
-			r.warn(s.place, fmt.Sprintf("%s needs PCRE or options: it is omitted", s.text()),
+			r.warn(s.place, fmt.Sprintf("%s uses PCRE syntax or regex options that Haven does not support: it is omitted", s.text()),
 				"set match in the check to an RE2 expression")
 		} else {
 			p.Match = s.word(1)

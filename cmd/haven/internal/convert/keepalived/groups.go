@@ -76,7 +76,8 @@ func (r *reader) findRouter(routers []router, i *instance) int {
 	}
 	at := slices.IndexFunc(routers, func(each router) bool { return free(each) && each[0].name == i.name })
 	if at >= 0 {
-		r.warn(i.place, fmt.Sprintf("vrrp_instance %s has a different virtual_router_id on %s than on %s: both nodes held the virtual IPs",
+		r.warn(i.place, fmt.Sprintf("vrrp_instance %s has a different virtual_router_id on %s than on %s, "+
+			"so with keepalived both nodes held the virtual IPs at once",
 			i.name, i.node, routers[at][0].node), "")
 	}
 	return at
@@ -90,7 +91,7 @@ func (r *reader) compareInstances(all router, nodes int) {
 	}
 	for _, i := range all[1:] {
 		if i.secret != first.secret {
-			r.warn(i.place, fmt.Sprintf("authentication of %s differs between %s and %s: both nodes held the virtual IPs", i.name,
+			r.warn(i.place, fmt.Sprintf("authentication of %s differs between %s and %s, so with keepalived both nodes held the virtual IPs at once", i.name,
 				i.node, first.node), "")
 		}
 		if i.sync != first.sync {
@@ -101,7 +102,7 @@ func (r *reader) compareInstances(all router, nodes int) {
 			for _, a := range pair[0].addresses {
 				at := findAddress(a, pair[0], pair[1].addresses)
 				if at < 0 {
-					r.warn(a.place, fmt.Sprintf("%s has the address %s on %s and not on %s: the group has it on both",
+					r.warn(a.place, fmt.Sprintf("%s has the address %s on %s and not on %s: in Haven the group has that address on either node",
 						i.name, a.id(), pair[0].node, pair[1].node), "")
 				} else if a.bits != pair[1].addresses[at].bits {
 					r.warn(a.place, fmt.Sprintf("the prefix length of %s differs between the nodes: the one on %s is used", a.ip, first.node), "")
@@ -157,7 +158,8 @@ func (r *reader) mergeAddresses(all router) []address {
 				addresses = append(addresses, a)
 			} else if b := &addresses[at]; a.nic != b.nic && config.IsIPv6LinkLocal(a.ip) {
 				r.warn(a.place, fmt.Sprintf("%s is on %s here, but on %s on another node: a link-local address needs an explicit interface, so %s is used",
-					a.ip, a.nic, b.nic, b.nic), fmt.Sprintf("give the interface that name here too: ip link property add dev %s altname %s", a.nic, b.nic))
+					a.ip, a.nic, b.nic, b.nic), fmt.Sprintf("give the interface that name on this node too: "+
+					"ip link property add dev %s altname %s", a.nic, b.nic))
 			} else if a.nic != b.nic && b.nic != "" {
 				r.warn(a.place,
 					fmt.Sprintf("%s is on %s here, but on %s on another node: the interface is omitted, and Haven finds it from the route to the address",
@@ -194,7 +196,7 @@ func (r *reader) convertGroup(g *group) config.Group {
 		result.Nodes = append(result.Nodes, c.node)
 		delayed = delayed || c.delay > 0
 		if c.master && !best.master && c.maxPriority < best.maxPriority {
-			r.warn(c.place, fmt.Sprintf("%s is MASTER on %s, but %s has the higher priority: priority decides", g.name,
+			r.warn(c.place, fmt.Sprintf("%s is MASTER on %s, but %s has the higher priority, and so becomes the preferred node", g.name,
 				c.node, best.node),
 				"put the preferred node first in the group's line")
 		}
@@ -230,7 +232,7 @@ func (r *reader) groupAddresses(g *group) (words []string) {
 		}
 		if !slices.Equal(each.ranked().nodes(), first.nodes()) {
 			r.warn(each[0].place,
-				fmt.Sprintf("%s prefers different nodes than %s, but both are in %s: the latter's preference is used", each[0].name,
+				fmt.Sprintf("%s prefers different nodes than %s, but both are in %s: the preference of %[2]s is used", each[0].name,
 					first[0].name, g.name), "")
 		}
 		for _, a := range r.mergeAddresses(each) {
@@ -253,7 +255,7 @@ func (r *reader) failbackDelay() (longest time.Duration) {
 	}
 	for _, i := range r.failbackInstances {
 		if i.delay != longest {
-			r.warn(i.place, fmt.Sprintf("%s fails back to %s after %s, not after %s: failback_delay applies to all groups",
+			r.warn(i.place, fmt.Sprintf("%s fails back to %s after %s, not after %s, because Haven has one failback_delay for all groups",
 				i.name, i.node, config.FormatDuration(longest), config.FormatDuration(i.delay)), "")
 		} else if longest > 0 {
 			r.warn(i.place, "preempt_delay becomes failback_delay, which doubles with each further move of a group within an hour", "")

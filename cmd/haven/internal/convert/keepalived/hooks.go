@@ -115,7 +115,7 @@ func (r *reader) convertHooks(g *group, nodes []candidate) config.GroupHooks {
 	}
 	what := "notify scripts become hooks. They run one at a time, and are killed after " + config.FormatDuration(h.EffectiveTimeout())
 	if h.Failed != nil {
-		what += ". A lost link runs no hook while the other nodes are shut down"
+		what += ". If a node loses its link while the other nodes are shut down, it runs no hook"
 	}
 	r.warn(problem.Place{}, what, "")
 	return h
@@ -165,8 +165,8 @@ func differOnlyInLast(a, b []string) bool {
 func (r *reader) warnFixedPriority(p *program, node string) {
 	texts := r.scriptTexts(p)
 	if len(texts) == 0 || slices.ContainsFunc(texts, readsPriority.MatchString) {
-		r.warn(p.place, fmt.Sprintf("the last argument of notify is the priority of %s on all nodes", node),
-			"if the script tells the nodes apart by it, use $HAVEN_NODE")
+		r.warn(p.place, fmt.Sprintf("on every node, the notify script gets the priority of %s as its last argument", node),
+			"if the script uses the priority to tell the nodes apart, use $HAVEN_NODE instead")
 	}
 }
 

@@ -25,7 +25,7 @@ func TestHooks(t *testing.T) {
 		{"any state", watched("notify /opt/role.sh"), "echo $3",
 			[]string{`standby = ["/opt/role.sh", "INSTANCE", "web", "BACKUP", "100"]`, `"FAULT"`, `"STOP"`}, ""},
 		{"the priority is read", watched("notify /opt/role.sh"), `echo "$@"`,
-			[]string{`"MASTER", "100"]`}, "the priority of n1 on all nodes"},
+			[]string{`"MASTER", "100"]`}, "on every node, the notify script gets the priority of n1"},
 		{"a sync group", "vrrp_sync_group all {\ngroup {\nweb\n}\nnotify /opt/g\n}\n" + watched("notify_master /opt/a"), "",
 			[]string{`start = ["/bin/sh", "-c", "/opt/a; /opt/g GROUP all MASTER 0"]`}, ""},
 		{"one user", watched("notify_master /opt/a ha"), "", []string{`start = ["/opt/a"]`, `user = "ha"`}, ""},

@@ -99,8 +99,8 @@ func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
 
 	r.convertLocalServices(nodes)
 	if len(nodes) > 2 {
-		r.warn(problem.Place{}, "with three or more nodes, a failover needs a majority of them. A node without one takes over no virtual IP, "+
-			"and may remove its own; keepalived would continue", "")
+		r.warn(problem.Place{}, "with three or more nodes, a failover needs a majority of them. A node without a majority takes over no virtual IP, "+
+			"and may remove those that it has, whereas keepalived would continue alone", "")
 	}
 
 	groups := r.buildGroups(nodes)
@@ -147,7 +147,7 @@ func (r *reader) setDeadtime(c *config.Cluster, nodes []*node) {
 		changeover.SetDeadtime(c, longest)
 	}
 	if all[0] != all[len(all)-1] {
-		r.warn(problem.Place{}, fmt.Sprintf("advert_int differs between the instances: Haven has one deadtime, %s",
+		r.warn(problem.Place{}, fmt.Sprintf("advert_int differs between the instances: Haven has one deadtime for all groups, and uses the longest, %s",
 			config.FormatDuration(c.Deadtime)), "")
 	}
 }

@@ -284,7 +284,7 @@ func (p *parser) addStatement(place problem.Place, text string) {
 		return
 	}
 	if slices.Contains(topLevelBlocks, words[0]) {
-		p.closeAll(fmt.Sprintf("the next %s, although keepalived reads on and misses that", words[0]))
+		p.closeAll(fmt.Sprintf("the next %s, whereas keepalived reads past that keyword and ignores it", words[0]))
 	} else if p.previous.lacksBrace() && p.previous.words[0] != words[0] {
 		p.warn(p.previous.place, p.previous.words[0]+" has no {: its block begins at the next line, as in keepalived", "")
 		p.openBlock(place)

@@ -67,7 +67,7 @@ func (h *planner) stopKeepalived() []changeover.Step {
 		Impact: "There is no failover from here until Haven has adopted the groups.",
 	}
 	last := changeover.OnAllNodes(h.Cluster,
-		"Stop keepalived on all nodes at once: each may be the master of a group. The virtual IPs stay up.", stop)
+		"Stop keepalived on all nodes at once, because each node may be the master of a group. The virtual IPs stay up.", stop)
 	if h.hasSingleMaster() {
 		// Until the reload, a script that stops the master's keepalived still hands the addresses over.
 		stop = "systemctl daemon-reload && " + stop
@@ -80,7 +80,7 @@ func (h *planner) stopKeepalived() []changeover.Step {
 		first.Commands = append(first.Commands, "systemctl daemon-reload")
 	}
 	if len(h.markers) == len(h.Groups) && len(h.Groups) > 0 {
-		first.Description += " The last command stops it if this node is a backup."
+		first.Description += " The last command stops keepalived if this node is a backup."
 		first.Commands = append(first.Commands,
 			fmt.Sprintf(`all=$(ip -o address) && if ! echo "$all" | grep -v ': lo ' | grep -F -e ' %s/'; then %s; fi`,
 				strings.Join(h.markers, "/' -e ' "), stop))
@@ -91,7 +91,7 @@ func (h *planner) stopKeepalived() []changeover.Step {
 // removeLeftovers returns the step that removes what keepalived would have removed, and Haven has not adopted.
 func (h *planner) removeLeftovers() []changeover.Step {
 	s := changeover.Step{
-		Description: "Remove what keepalived left behind. Haven manages its own.",
+		Description: "Remove the interfaces, routes and firewall rules that keepalived has left behind. Haven does not need them.",
 		Nodes:       changeover.NodeNames(h.Cluster),
 	}
 	if h.has("use_vmac", "use_vmac_addr") { // Haven has added the addresses to the real interfaces
@@ -147,7 +147,7 @@ func (h *planner) startKeepalived() []changeover.Step {
 			fmt.Sprintf("ip route flush table all proto %[1]d && ip -6 route flush table all proto %[1]d", network.Protocol))
 	}
 	if names := changeover.GroupNames(h.Cluster, func(g *config.Group) bool { return g.AutoFailback }); names != "" {
-		last.Impact = "Without nopreempt (" + names + "), virtual IPs that are not on the node with the highest priority move there."
+		last.Impact = "In a group without nopreempt (" + names + "), the virtual IPs move to the node with the highest priority, unless they are already there."
 	}
 	if len(h.addresses) == 0 {
 		return append(steps, last)
@@ -158,7 +158,8 @@ func (h *planner) startKeepalived() []changeover.Step {
 		parkedAddressesFile + "; ip address del $a dev $dev"
 	start := changeover.Script(fmt.Sprintf("for ip in %s; do %s; done; [ ! -e %s ] || systemctl start keepalived",
 		strings.Join(h.addresses, " "), changeover.ForAddress("$ip", park), parkedAddressesFile))
-	const description = "Start keepalived on the nodes that hold the virtual IPs, and park them on lo until it takes over."
+	const description = "Start keepalived on the nodes that hold the virtual IPs. " +
+		"The command first moves those addresses to lo, so that they keep working until keepalived takes over."
 	owners := changeover.Step{Description: description, Nodes: all, Commands: []string{start}}
 	if !h.hasSingleMaster() {
 		owners = changeover.OnAllNodes(h.Cluster, description, start)
@@ -177,13 +178,13 @@ func (h *planner) startKeepalived() []changeover.Step {
 
 // electionImpact says what clients may notice while keepalived starts.
 func (h *planner) electionImpact() string {
-	cost := "The election takes 3 to 4 times advert_int. With IPv6, use_vmac or arp_ignore, " +
-		"clients that have not cached the MAC address must wait until then."
+	cost := "The VRRP election takes 3 to 4 times advert_int. With IPv6, use_vmac or arp_ignore, " +
+		"clients that have not cached the MAC address must wait until it is over."
 	if h.has("notify", "notify_backup", "notify_master") {
-		cost += " keepalived runs its scripts for backup, then for master: if they stop or restart the service, its connections break."
+		cost += " keepalived runs its notify scripts, first for BACKUP and then for MASTER. If they stop or restart the service, its connections break."
 	}
 	if !h.hasSingleMaster() {
-		cost += " If several nodes hold virtual IPs, the priorities decide, and an address that moves is on two nodes until the next step."
+		cost += " If several nodes hold virtual IPs, the priorities decide where each address goes. An address that moves is on two nodes until the next step."
 	}
 	return cost
 }

@@ -47,7 +47,8 @@ func (r *reader) readProgram(s, own *statement) *program {
 		p.argv = splitCommand(text)
 		return p
 	}
-	r.warn(s.place, fmt.Sprintf("%q needs a shell, and Haven uses one. So did keepalived before 2.0; later versions pass | and && as arguments",
+	r.warn(s.place, fmt.Sprintf("%q needs a shell, so Haven runs it in one. "+
+		"keepalived did the same before version 2.0, but later versions pass | and && as arguments",
 		printable(text)), "")
 	p.argv = inShell(text)
 	if bashOnly.MatchString(text) {

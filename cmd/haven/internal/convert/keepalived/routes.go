@@ -116,7 +116,8 @@ func (r *reader) convertRoutes(g *group) (words []string) {
 					})
 				}
 				if x.kind == "rule" && !slices.ContainsFunc(x.words, func(word string) bool { return matchesAny("priority pref* order", word) }) {
-					r.warn(x.place, "a rule without a priority now comes just before the node's own rules; keepalived counted down from 16384",
+					r.warn(x.place, "a rule without a priority now comes just before the node's own rules, "+
+						"whereas keepalived numbered such rules downwards from 16384",
 						"if the order matters, add priority NUMBER and convert again")
 				}
 				if x.kind == "rule" || word == "" || slices.ContainsFunc(each, isMissingOn) {
@@ -188,9 +189,9 @@ func (r *reader) routeSteps(s changeover.Step, protocols []int, afterwards func(
 // has not added them, because an adoption runs no hook.
 func (r *reader) adoptRoutes(nodes []string) []changeover.Step {
 	s := changeover.Step{
-		Description: "Replace keepalived's routes and rules by copies that the stop hook removes.",
+		Description: "Replace keepalived's routes and rules by Haven's own copies, so that the stop hook can remove them.",
 		Nodes:       nodes,
-		Impact:      "Each is missing for a few milliseconds.",
+		Impact:      "Each route and rule is missing for a few milliseconds.",
 	}
 	return r.routeSteps(s, keepalivedProtocols, func(x route) string { return process.Quote(x.command(x.addVerb(), network.Protocol)...) })
 }

@@ -50,7 +50,7 @@ var keepalivedTest = regexp.MustCompile(`\b(?:(?:(?:killall|pkill)(?: -\w+)* (?:
 // warnTracksKeepalived reports the omission of a tracker that always passed under keepalived, and never would under Haven.
 func (r *reader) warnTracksKeepalived(t *tracker) {
 	r.warn(t.place, fmt.Sprintf("%s %s tests whether keepalived itself is running, so it would always fail after the migration: "+
-		"it is omitted, with any weight", t.keyword, t.Name), "if the virtual IPs should follow a service, check that service instead")
+		"it is omitted, and so is its weight", t.keyword, t.Name), "if the virtual IPs should follow a service, check that service instead")
 }
 
 // restartAllowance is added to the timeout of a script that sleeps, which it usually does after restarting a service.

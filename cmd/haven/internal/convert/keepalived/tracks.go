@@ -112,7 +112,7 @@ func (r *reader) readTrackProcess(s *statement, t *tracker) bool {
 	}
 	if len(words) > 1 {
 		r.warn(command.place, fmt.Sprintf("in Haven any %s process matches, regardless of its arguments", words[0]),
-			`use [checks.NAME] with type = "exec" and command = ["/usr/bin/pgrep", "-f", "…"], if they matter`)
+			`use [checks.NAME] with type = "exec" and command = ["/usr/bin/pgrep", "-f", "…"] if the arguments matter`)
 	}
 
 	minCount := r.readInt(s.last("quorum"), 1, 0, 65535)
@@ -169,7 +169,7 @@ func (r *reader) setFileTest(t *track, weight int, reverse bool) {
 	t.weight = max(weight, -weight)
 	t.bonus = max(weight, 0)
 	t.check.Command = test(positive, weight > 0)
-	what := "any number above 0 counts as 1, and any other as 0"
+	what := "any number above 0 in that file counts as 1, and any other number as 0"
 	if t.weight == 1 { // the number itself is the weight
 		lowersPriority := negative
 		if weight < 0 {
@@ -178,7 +178,7 @@ func (r *reader) setFileTest(t *track, weight int, reverse bool) {
 		t.weight = 254
 		t.bonus = 0
 		t.check.Command = test(lowersPriority, false)
-		what = "a number that lowers the priority lowers it below that of all other nodes, and one that raises it is ignored"
+		what = "any number that lowers the priority puts the node behind all others, and a number that raises the priority is ignored"
 	}
 	r.warn(t.place, fmt.Sprintf("keepalived multiplies the weight by the number in %s; in Haven %s", path, what), "")
 }
@@ -244,7 +244,7 @@ func (r *reader) lookupTracker(line *statement, keyword string, known map[string
 	}
 	if !p.definition.precedes(line) {
 		r.warn(line.place, fmt.Sprintf("keepalived ignores %s in %s, because it is defined further down: it is omitted", name, i.name),
-			fmt.Sprintf("move %s %s above this block and convert again if it should count", p.keyword, name))
+			fmt.Sprintf("move %s %s above this block and convert again if the check should take effect", p.keyword, name))
 		return nil
 	}
 	return p
@@ -303,7 +303,7 @@ func (r *reader) warnUntracked(known map[string][]*tracker) {
 			if !p.tracked {
 				r.warn(p.place, fmt.Sprintf("no vrrp_instance tracks %s %s, so keepalived never uses it: it is omitted",
 					p.keyword, p.Name),
-					fmt.Sprintf("add %s { %s } to the vrrp_instance if it should count", t.keyword, p.Name))
+					fmt.Sprintf("add %s { %s } to the vrrp_instance if the check should take effect", t.keyword, p.Name))
 			}
 		}
 	}

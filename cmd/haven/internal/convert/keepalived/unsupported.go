@@ -40,7 +40,7 @@ var unsupportedKeywords = []struct{ keywords, instead string }{
 	{"track_bfd bfd_instance", "use a ping check to monitor that neighbor: Haven does not support BFD"},
 	{"enable_snmp* enable_traps snmp_* enable_dbus dbus_* json_version state_dump_file stats_dump_file",
 		"use haven status --json, haven history or metrics = \":9694\""},
-	{"umask net_namespace* instance vrf", "set these in the unit with systemctl edit havend"},
+	{"umask net_namespace* instance vrf", "set these in Haven's systemd unit, with systemctl edit havend"},
 	{"http_protocol tls_compliant regex_* sorry_server_inhibit sorry_server_lvs_method persistence_engine " +
 		"hashed bind_if bind_port payload require_reply min_reply_length max_reply_length misc_path_args",
 		"see check and fallback of [ipvs.NAME] in man haven.toml for the available keys"},

@@ -34,7 +34,7 @@ func (r *reader) chooseUser(s *statement, words []string) string {
 	if !userExists(name) {
 		r.warn(s.place, fmt.Sprintf("scripts run as the user %s, which this machine does not have. "+
 			"On a node without that user keepalived skips them, and the plan stops", name),
-			"if the nodes lack it too, create it; or name another user or remove the scripts, and convert again")
+			"if the nodes lack that user too, create it there. Alternatively, name another user or remove the scripts, and convert again")
 	}
 	if len(words) > 1 && words[1] != name {
 		r.warn(s.place, fmt.Sprintf("scripts of the user %s run with that user's own groups, not with %s", name, words[1]),
@@ -50,15 +50,16 @@ func userExists(name string) bool {
 
 // userSteps returns the step that confirms on the nodes what chooseUser has assumed, if anything.
 func (r *reader) userSteps(nodes []string) []changeover.Step {
-	s := changeover.Step{Description: "Check the users of the scripts.", Nodes: nodes}
+	s := changeover.Step{Description: "Check which users the scripts run as.", Nodes: nodes}
 	for _, name := range slices.Sorted(maps.Keys(r.users)) {
 		s.Commands = append(s.Commands, process.Quote("id", name))
 	}
 	if len(s.Commands) > 0 {
-		s.Description += " keepalived has been skipping the scripts of a missing user: create it, or remove them and convert again."
+		s.Description += " If a user is missing, keepalived has been skipping that user's scripts. " +
+			"Either create the user, or remove the scripts and convert again."
 	}
 	if r.assumesRoot {
-		s.Description += " If " + defaultUser + " exists, keepalived runs scripts as that user and not as root: convert again on this node."
+		s.Description += " If " + defaultUser + " exists, keepalived runs scripts as that user and not as root. In that case, convert again on this node."
 		s.Commands = append(s.Commands, "! getent passwd "+defaultUser)
 	}
 	return []changeover.Step{s}

@@ -50,7 +50,7 @@ func (r *reader) readDirectors(top *statement) []director {
 			continue
 		}
 		if slices.ContainsFunc(all, d.overlaps) {
-			r.warn(s.place, fmt.Sprintf("there are two virtual_server blocks for %s: the first is used", d.Virtual[0]), "join them")
+			r.warn(s.place, fmt.Sprintf("there are two virtual_server blocks for %s: the first is used", d.Virtual[0]), "merge them into one block")
 			continue
 		}
 		d.Name = config.UniqueName(d.Name, func(name string) bool {
@@ -140,7 +140,7 @@ func (r *reader) parseVirtual(place problem.Place, words []string, protocol stri
 	// The end of a range gives only the last part of the address.
 	end, err := netip.ParseAddr(first[:strings.LastIndexAny(first, ".:")+1] + last)
 	if err != nil || end.Less(at.Addr()) {
-		r.skip(place, fmt.Sprintf("%q is not a range of addresses", first+"-"+last), "10.0.0.1-5 80")
+		r.skip(place, fmt.Sprintf("%q is not a range of addresses", first+"-"+last), "write a range as in 10.0.0.1-5 80")
 		return nil
 	}
 	for a := at.Addr(); a != end; {
@@ -266,7 +266,7 @@ func (r *reader) fixPorts(d *director) {
 	port := d.Virtual[0].Address.Port()
 	fix := func(s *config.RealServer) {
 		if own := s.Address.Port(); s.Forward != config.ForwardNAT && own != port && d.Virtual[0].Mark == 0 {
-			r.warn(d.place, fmt.Sprintf("server %s receives packets unchanged, so port %d is used", s, port),
+			r.warn(d.place, fmt.Sprintf("without NAT, packets reach server %s unchanged, so the virtual service's port %d is used", s, port),
 				"use lb_kind NAT to rewrite the port")
 			s.Address = netip.AddrPortFrom(s.Address.Addr(), port)
 		}
@@ -442,7 +442,7 @@ func (r *reader) compareDirectors(first, second *director, on, other string) {
 	if text := differences(on, fragment(first.Director), other, fragment(second.Director)); text != "" {
 		r.warn(second.place, fmt.Sprintf("virtual_server %s is not the same on %s and %s: %s", first.Virtual[0], on,
 			other, text),
-			fmt.Sprintf("the output uses the one from %s", on))
+			fmt.Sprintf("check the output, which uses the virtual_server from %s", on))
 	}
 }
 

@@ -99,7 +99,7 @@ func (r *reader) readInstances(node string, top *statement, known map[string][]*
 	var all []*instance
 	for _, s := range top.all("vrrp_instance") {
 		if s.word(1) == "" || slices.ContainsFunc(all, func(other *instance) bool { return other.name == s.word(1) }) {
-			r.skip(s.place, fmt.Sprintf("vrrp_instance %q has no name of its own", s.word(1)), "give each one a unique name")
+			r.skip(s.place, fmt.Sprintf("vrrp_instance %q has no name, or the same name as another instance", s.word(1)), "give each one a unique name")
 			s.discard()
 			continue
 		}

@@ -166,7 +166,8 @@ func (r *reader) choosePolicy(group string, nodes []candidate, plain bool) place
 		return placementPolicy{failback: !nodes[0].nopreempt}
 	}
 	if len(faults) > maxSimulatedFaults {
-		r.warn(nodes[0].place, fmt.Sprintf("%s has too many checks with weights to compare all their failures: the group may move differently", group), "")
+		r.warn(nodes[0].place, fmt.Sprintf("%s has too many weighted checks to compare every combination of failures: "+
+			"the group may move differently than with keepalived", group), "")
 		faults = faults[:maxSimulatedFaults]
 	}
 
@@ -222,5 +223,5 @@ func (r *reader) warnIneffectiveWeights(group string, nodes []candidate, faults 
 		names = append(names, f.Name)
 	}
 	r.warn(own[0].place, fmt.Sprintf("a failure of %s does not move %s with keepalived, because %s. Haven behaves the same", phrase.Or(names), group, reason),
-		"remove the weight from needs if it should move")
+		"remove the weight from needs if that failure should move the group")
 }

@@ -75,7 +75,7 @@ func Convert(f *ldirectord.File) *changeover.Conversion {
 			"use haven ipvs disable SERVER or haven ipvs drain SERVER, which act on all nodes")
 	}
 	if len(c.Cluster.Alerts) > 1 {
-		c.Omit(problem.Place{}, "emailalert for a single virtual service: each recipient gets the alerts of all services", "")
+		c.Omit(problem.Place{}, "an emailalert cannot be limited to one virtual service: each recipient gets the alerts of all services", "")
 	}
 	return &c.Conversion
 }

@@ -89,7 +89,7 @@ func (c *converter) dropNeedlessSettings(r *config.Resource) {
 		defaults = agents.Timing{Start: config.MaxDuration, Stop: config.MaxDuration, Monitor: config.MaxDuration}
 		polled = false
 	case isUnit && r.StartTimeout == pcsUnitTimeout && r.StopTimeout == pcsUnitTimeout:
-		c.warn(c.cib.first("resources"), "units get their own TimeoutStartSec and TimeoutStopSec instead of the usual 100s",
+		c.warn(c.cib.first("resources"), "systemd units use their own TimeoutStartSec and TimeoutStopSec instead of the 100s that pcs and crmsh set by default",
 			`to keep that limit, add [resources.UNIT] with start = "100s" and stop = "100s"`)
 		defaults = agents.Timing{Start: pcsUnitTimeout, Stop: pcsUnitTimeout}
 	}
@@ -321,6 +321,6 @@ func (c *converter) convertSetting(r *config.Resource, name string, e *element, 
 		return
 	}
 	if err := resourceSettings[name](r, e.get(attr)); err != nil {
-		c.warn(e, fmt.Sprintf("%s: %v, and Haven's default applies", e, err), "write the value into haven.toml")
+		c.warn(e, fmt.Sprintf("%s: %v, and Haven's default applies", e, err), "write a valid value into haven.toml")
 	}
 }

@@ -89,9 +89,9 @@ func (c *converter) convertScoredChecks(l *havenGroup) {
 			need.Strict = true
 		case loss <= best-worst+l.stickiness && s.pass < infinity:
 			need.Weight = min(max(loss, 1), config.MaxNeedWeight)
-			c.warn(s.element, fmt.Sprintf("%s is too weak to move group %s in every case; it becomes a weight, "+
+			c.warn(s.element, fmt.Sprintf("the score of %s is too low to move group %s in every case, so it becomes a weight, "+
 				"which takes precedence over the node order, and moves a running group only with auto_failback", s.element, l.Name),
-				"set move_by_weight = true if it should always move the group")
+				"set move_by_weight = true if a failing check should always move the group")
 		case s.ranks:
 			need.Weight = min(loss, config.MaxNeedWeight)
 			l.MoveByWeight = true
@@ -121,7 +121,7 @@ func (c *converter) addSensorCheck(p *primitive, suffix string, subjects []strin
 		s.Type = config.CheckInterface
 		s.Subject = subjects[0]
 		c.warn(p.element, fmt.Sprintf("%s becomes a carrier check on %s, which does not test for traffic", p.id,
-			s.Subject), "add a ping check for that")
+			s.Subject), "add a ping check to test that traffic passes")
 		p.consumeAll()
 		return c.addCheck(p, s)
 	}

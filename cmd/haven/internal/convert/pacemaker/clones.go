@@ -94,7 +94,7 @@ func (c *converter) finishSensors() {
 				"restrict those groups with nodes = […]")
 		}
 		if p.use == asSensor && !p.checked {
-			c.omit(p, "no location rule uses its attribute", "if a group should follow it, add a [checks.NAME] to that group's needs")
+			c.omit(p, "no location rule uses its attribute", "if a group should run only where this test passes, add a [checks.NAME] to that group's needs")
 		}
 	}
 }

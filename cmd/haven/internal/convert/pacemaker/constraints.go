@@ -47,7 +47,7 @@ func (c *converter) readConstraints() {
 // lookupSide looks up an id in a constraint.
 func (c *converter) lookupSide(e *element, id, mode string) side {
 	if len(c.byID[id]) == 0 {
-		c.dropElement(e, fmt.Sprintf("%s, for %s, which is not a resource that can be converted", e, id), "")
+		c.dropElement(e, fmt.Sprintf("%s, because it refers to %s, which is not a resource that can be converted", e, id), "")
 	}
 	return side{c.byID[id], mode}
 }
@@ -77,13 +77,13 @@ func (c *converter) walkSets(e *element, mode string, within, between func(earli
 
 func (c *converter) readColocation(e *element) {
 	if attr := e.get("node-attribute"); attr != "" && attr != "#uname" {
-		c.dropElement(e, fmt.Sprintf("%s, by the node attribute %s", e, attr), "give the groups the same nodes")
+		c.dropElement(e, fmt.Sprintf("%s, which colocates by the node attribute %s", e, attr), "give the groups the same nodes")
 		return
 	}
 	join := func(base, dependent side) {
 		for _, s := range []side{base, dependent} {
 			if s.mode != "" && !strings.EqualFold(s.mode, "Started") && !isPromoted(s.mode) {
-				c.dropElement(e, fmt.Sprintf("%s, with the role %s", e, s.mode),
+				c.dropElement(e, fmt.Sprintf("%s, which refers to the role %s", e, s.mode),
 					"to keep a group off the primary's node, use apart")
 				return
 			}
@@ -115,7 +115,7 @@ func (c *converter) readOrder(e *element) {
 		down := func(action string) bool { return action == "stop" || action == "demote" }
 		switch {
 		case down(first.mode) != down(cmp.Or(then.mode, first.mode)):
-			c.dropElement(e, fmt.Sprintf("%s, between a start and a stop", e), "use apart, or a group's hooks")
+			c.dropElement(e, fmt.Sprintf("%s, which orders a start relative to a stop", e), "use apart, or a group's hooks")
 			return
 		case down(first.mode):
 			first, then = then, first

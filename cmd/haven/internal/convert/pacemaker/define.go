@@ -97,7 +97,7 @@ func Define(text, verb string, operands []string, registry *agents.Registry, own
 	d.Final = d.Text
 	d.Text = first.Text
 	d.Regrouped = appendNew(d.Regrouped, first.Regrouped...)
-	d.note("this takes two steps: the first one moves %s, so that %s stays on its node", d.Follower, d.Anchor)
+	d.note("this change takes two steps: the first one moves %s, so that %s can stay on its node", d.Follower, d.Anchor)
 	return d.Definition, err
 }
 
@@ -253,7 +253,7 @@ func checkQuorumPolicy(d *draft, value string) error {
 		d.note("no-quorum-policy=ignore is not stored: one of two nodes already continues alone (two_node = %q)", d.cluster.TwoNode)
 	default:
 		d.note("no-quorum-policy=%s is not stored: one of two nodes continues alone (two_node = %q); "+
-			"so that only a majority continues, add a witness: haven invite --witness", value, d.cluster.TwoNode)
+			"if only a majority should continue, add a witness: haven invite --witness", value, d.cluster.TwoNode)
 	}
 	return nil
 }
@@ -287,7 +287,7 @@ func parseStickiness(value string) (int, error) {
 
 // setDefault gives the named rows of resourceSettings a value in each resource that has none of its own.
 func setDefault(d *draft, value string, names ...string) error {
-	d.note("Haven stores no such defaults: this applies to the named resources that exist now and have no value of their own")
+	d.note("Haven stores no such defaults: the value is set only in the named resources that exist now and have no value of their own")
 	for _, name := range names {
 		set := resourceSettings[name]
 		if err := set(&config.Resource{}, value); err != nil {

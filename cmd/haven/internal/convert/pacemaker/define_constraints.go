@@ -26,7 +26,7 @@ func addLocation(d *draft, operands []string) error {
 	}
 	name, verb := operands[0], operands[1]
 	if d.device(name) != nil {
-		d.note("%s needs no location: any node but the target may use a fence device", name)
+		d.note("%s needs no location: in Haven, any node except the one that is being fenced may use a fence device", name)
 		return nil
 	}
 	members, err := d.find(name)
@@ -106,7 +106,8 @@ func scoreNode(d *draft, l *line, node, text string) error {
 		isSticky := haventoml.HasKey(d.Text, "auto_failback") && !d.failback
 		l.AutoFailback = score == infinity || !isSticky
 		if !l.AutoFailback {
-			d.note("with stickiness, only INFINITY moves a running group; to move it now: haven resource move %s %s", l.Name, node)
+			d.note("because resource-stickiness is set, only a location with the score INFINITY moves a running group; "+
+				"to move it now: haven resource move %s %s", l.Name, node)
 		}
 	default:
 		preferred = appendNew(preferred, node)
@@ -163,7 +164,8 @@ func readChain(d *draft, operands []string) (chain, error) {
 		case keyword == "stop" || keyword == "demote":
 			c.stops++
 		case keyword == "slave" || keyword == "unpromoted":
-			return c, refusal("Haven places only the primary", "to keep a resource off its node, colocate them with the score -INFINITY")
+			return c, refusal("Haven only chooses where the primary runs",
+				"to keep a resource off the primary's node, colocate the two with the score -INFINITY")
 		case !slices.Contains(strings.Fields("add with then the set setoptions start started promote promoted master"), keyword):
 			return c, err
 		}
@@ -184,10 +186,11 @@ func relate(d *draft, a, b string, score int, join func(a, b []*member) error) e
 	case score >= 0 && errB == nil && d.check(a) != nil:
 		second[0].line.need(d.check(a).Name, false)
 	case score >= 0 && errA == nil && d.check(b) != nil:
-		d.note("%s runs on every node and waits for nothing; %s runs where it is healthy", b, a)
+		d.note("%s is a clone, which runs on every node and waits for nothing; %s runs on a node where %[1]s is healthy", b, a)
 		first[0].line.need(d.check(b).Name, false)
 	default:
-		return refusal(fmt.Sprintf("this constraint between %s and %s has no equivalent in Haven", a, b), "order the units of clones with systemd")
+		return refusal(fmt.Sprintf("this constraint between %s and %s has no equivalent in Haven", a, b),
+			"to order two clones, set the dependencies of their units in systemd")
 	}
 	return nil
 }
@@ -285,7 +288,8 @@ func addOrder(d *draft, operands []string) error {
 	case c.stops == len(c.names):
 		slices.Reverse(c.names)
 	case c.stops > 0:
-		return refusal("there is no order between a start and a stop", "to keep them apart: haven constraint colocation add %s with %s -INFINITY",
+		return refusal("Haven cannot order the start of one resource relative to the stop of another",
+			"to keep them apart: haven constraint colocation add %s with %s -INFINITY",
 			c.names[0], c.names[1])
 	}
 	join := func(first, then []*member) error {
@@ -304,7 +308,8 @@ func addOrder(d *draft, operands []string) error {
 func order(d *draft, first, then []*member, score int) error {
 	base, dependent := first[0].line, then[0].line
 	if base != dependent && score <= 0 {
-		d.note("an optional order between groups is not stored: %s does not wait for %s; repeat it if you colocate them", dependent.Name, base.Name)
+		d.note("an optional order between groups is not stored: %s does not wait for %s; "+
+			"if you colocate them later, repeat this command", dependent.Name, base.Name)
 		return nil
 	}
 	isPartial := len(first)+len(then) < len(base.members)+len(dependent.members)
@@ -330,7 +335,7 @@ func order(d *draft, first, then []*member, score int) error {
 		return nil
 	}
 	if last.position()-then[0].position() > 1 {
-		d.note("the line of %s is the only record of earlier orders: check that it still fits them", base.Name)
+		d.note("Haven does not store earlier order constraints: check that the new order of the resources in group %s still satisfies them", base.Name)
 	}
 	// No other service may get ahead of storage. An address moves forward, which keeps the orders among the services.
 	if config.IsAddressAgent(last.Agent) || slices.ContainsFunc(slices.Concat(first, then), d.holdsData) {

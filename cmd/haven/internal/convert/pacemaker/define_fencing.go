@@ -85,7 +85,7 @@ func updateFallback(d *draft) {
 	manual.Targets = c.Unfenceable(d.converter().resourceNodes())
 	if len(c.Fencing) > 0 && len(manual.Targets) > 0 {
 		c.Fencing = append(c.Fencing, manual)
-		d.note("there is no fence device for %s yet: until then, fencing waits for haven node confirm-fenced", phrase.And(manual.Targets))
+		d.note("there is no fence device for %s yet: until you add one, fencing waits for haven node confirm-fenced", phrase.And(manual.Targets))
 	}
 }
 
@@ -111,7 +111,7 @@ func updateDevices(d *draft, param, value string) error {
 	if !isDuration && fenceActions[value] == "" {
 		return fmt.Errorf("%q is neither a duration, nor reboot or off", value)
 	}
-	d.note("this applies to the fence devices that exist now; give a later one %s=%s", param, value)
+	d.note("this applies only to the fence devices that exist now; when you create another one, give it %s=%s", param, value)
 	for _, old := range slices.Clone(d.cluster.Fencing) {
 		if !strings.HasPrefix(old.Agent, "fence_") {
 			continue
@@ -139,7 +139,7 @@ func setFencingLevel(d *draft, operands []string) error {
 			return fmt.Errorf("%s has no fence device %s", node, name)
 		}
 		if len(device.Targets) > 1 {
-			d.note("%s has the same level for %s", name, phrase.And(device.Targets))
+			d.note("a fence device has one level for all its targets, so %s gets this level for %s", name, phrase.And(device.Targets))
 		}
 		device.Level = level
 	}

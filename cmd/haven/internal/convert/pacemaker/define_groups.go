@@ -294,7 +294,7 @@ func (d *draft) merge(base, dependent *line) error {
 	for _, l := range parts {
 		members = append(members, l.members...)
 		if l != heir && !l.isImplicit() {
-			d.note("group %s becomes a part of %s; from now on, name its resources or %[2]s", l.Name, heir.Name)
+			d.note("group %s is merged into group %s; in later commands, name its resources or the group %[2]s", l.Name, heir.Name)
 		}
 	}
 	err := d.moveAll(members, heir)

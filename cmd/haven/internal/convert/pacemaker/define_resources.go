@@ -226,7 +226,7 @@ func updateResource(d *draft, operands []string) error {
 
 func resetOperation(d *draft, operands []string) error {
 	name, operation := operands[0], operands[1]
-	d.note("%s of %s has its defaults again: Haven always starts, stops and monitors a resource", operation, name)
+	d.note("the %s operation of %s is reset to its defaults: Haven always starts, stops and monitors a resource", operation, name)
 	return updateResource(d, []string{name, "op", operation, "timeout=", "interval=", "on-fail="})
 }
 
@@ -253,7 +253,7 @@ func applySetting(d *draft, m *member, name, value string) error {
 	case isOperation && m.Agent == "drbddisk":
 		d.note("%s keeps the timing of Haven's own DRBD agent", m.Name)
 	case set != nil && !m.isNamed():
-		return refusal("only a named resource has settings", "define it in a [resources.NAME]: haven configure edit")
+		return refusal("only a resource that has its own name can have settings", "define the resource in a [resources.NAME]: haven configure edit")
 	case value == "standby" && isReaction, value == "fence" && isReaction && len(d.cluster.Fencing) == 0:
 		d.note("on-fail=%s of %s: a failure only moves the group", value, m.Name)
 		m.OnFailure = config.FailMove
@@ -284,7 +284,7 @@ func applyGroupSetting(d *draft, m *member, name, value string) error {
 	case name == "target-role" && strings.EqualFold(value, "Stopped"):
 		d.Disabled = m.line.Name
 	case name == "is-managed" && !parseBool(value, true):
-		return refusal("that is not part of the configuration", "omit it, then run haven resource unmanage %s", m.Name)
+		return refusal("this setting is not part of the configuration", "omit it, then run haven resource unmanage %s", m.Name)
 	case name == "target-role", slices.Contains(cloneSettings, name):
 	case advice[name] != "" && !isIgnored(name, value):
 		d.note("%s=%s has no effect; %s", name, value, advice[name])
@@ -373,7 +373,8 @@ func cloneMember(d *draft, m *member, name string, meta map[string]string) error
 		d.note("DRBD needs no clone: %s is Primary where its group runs, and Secondary elsewhere", name)
 		return renameMember(d, m, name)
 	case parseBool(meta["promotable"], false):
-		return refusal(m.Name+" is not DRBD, the only promotable resource", "for a database, see %s", howTo+cmp.Or(databaseHowTos[kind], "postgresql.md"))
+		return refusal(m.Name+" cannot be promotable: Haven supports that only for DRBD",
+			"for a database, see %s", howTo+cmp.Or(databaseHowTos[kind], "postgresql.md"))
 	case config.IsAddressAgent(kind) || d.holdsData(m):
 		return refusal(m.Name+" can run on only one node at a time", "use %s without a clone", m.Name)
 	case unit == "":
@@ -449,9 +450,9 @@ func deleteObjects(d *draft, names []string) error {
 			for _, l := range d.lines {
 				l.dropNeed(check)
 			}
-			d.note("Haven stops no unit that it has kept running on every node")
+			d.note("if Haven has kept a unit running on every node for this clone, that unit is not stopped")
 		default:
-			return fmt.Errorf("%w; a constraint has no id, but: haven constraint remove %s", err, constraintIDs)
+			return fmt.Errorf("%w; to delete a constraint, use haven constraint remove with %s", err, constraintIDs)
 		}
 	}
 	return nil

@@ -65,7 +65,7 @@ func (c *converter) convertDevice(d *device) error {
 		d.Retries = min(max(parseScore(retries), 0), 10)
 	}
 	if delay := d.take("pcmk_delay_base", "delay"); strings.Trim(delay, "0s") != "" {
-		c.warn(c.cib.first("resources"), "fence delays are not kept: the node with more groups survives a fence race",
+		c.warn(c.cib.first("resources"), "fence delays are not converted: if two nodes try to fence each other, the one that runs more groups survives",
 			"see fence_delay in /usr/share/doc/haven/reference/fencing.md")
 	}
 	d.take("pcmk_delay_max", "pcmk_host_check", "pcmk_action_limit", "pcmk_monitor_timeout", "pcmk_monitor_retries", "pcmk_status_timeout",
@@ -183,7 +183,8 @@ func (c *converter) setTargets(d *device, listed []string) error {
 			return fmt.Errorf("it controls one machine, and pcmk_host_list does not say which of %s", phrase.And(d.Targets))
 		}
 		d.Targets = []string{node}
-		c.warn(p.element, fmt.Sprintf("%s does not name a single target; its port, level or location suggests %s", p.id, node),
+		c.warn(p.element, fmt.Sprintf("%s controls one machine, but does not name a single target; "+
+			"its port, fencing level or location suggests %s", p.id, node),
 			"check that it controls this node's power")
 	case len(listed) == 0:
 		c.warn(p.element, fmt.Sprintf("%s has no host list, so it is assumed to fence all nodes by name", p.id),

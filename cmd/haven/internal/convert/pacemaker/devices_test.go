@@ -39,7 +39,7 @@ func TestFenceTargets(t *testing.T) {
 		{name: "a BMC is not for all nodes", devices: stonith("d", "fence_ipmilan", "ip=10.0.9.1"), want: manual, said: "one machine"},
 		{name: "BMCs that list all nodes", devices: twoBMCs("pcmk_host_list=n1 n2"), want: manual, said: "one machine"},
 		{name: "BMCs by location", devices: twoBMCs("pcmk_host_list=n1 n2"), constraints: ban("a", "n2") + ban("b", "n1"),
-			want: "n1 b; n2 a", said: "a does not name a single target; its port, level or location suggests n2"},
+			want: "n1 b; n2 a", said: "a controls one machine, but does not name a single target; its port, fencing level or location suggests n2"},
 		{name: "BMCs by level", devices: twoBMCs(), want: "n1 a; n2 b", said: "suggests n1",
 			topology: `<fencing-level target="n1" index="1" devices="a"/><fencing-level target="n2" index="1" devices="b"/>`},
 		{name: "hints that disagree", devices: stonith("a", "fence_ilo4"), constraints: ban("a", "n2"), want: manual, said: "one machine",

@@ -124,8 +124,8 @@ func (c *converter) convertTopology(devices []device) {
 			all := slices.DeleteFunc(slices.Clone(able), func(d device) bool { return !slices.Contains(names, d.Name) })
 			if len(all) < len(names) || level >= config.MaxFenceLevel { // a part of a level, such as one of two power supplies, does not fence
 				c.warn(c.cib.first("fencing-topology"),
-					fmt.Sprintf("the level with %s does not fence %s in Haven", phrase.And(names), node),
-					"check that [fencing] has another device for it")
+					fmt.Sprintf("the fencing level with %s cannot be converted for %s, so it is left out", phrase.And(names), node),
+					"check that [fencing] has another device for that node")
 				continue
 			}
 			for _, d := range all {
@@ -197,13 +197,13 @@ func (c *converter) addFallbackFencing(wait *element) {
 	d.Targets = slices.DeleteFunc(d.Targets, func(node string) bool { return len(k.Devices(node)) > 0 })
 	if len(d.Targets) > 0 && len(k.Groups) > 0 {
 		k.Fencing = append(k.Fencing, d)
-		c.warn(nil, fmt.Sprintf("fencing is enabled, but no device is left for %s: each failover from there waits for haven node confirm-fenced",
+		c.warn(nil, fmt.Sprintf("fencing is enabled, but no device is left for %s: a failover from such a node waits until you run haven node confirm-fenced",
 			phrase.And(d.Targets)),
 			"write a [fencing.NAME] that controls the power, or add a witness and [watchdog] (/usr/share/doc/haven/how-to/fencing.md)")
 	}
 	if c.sbd {
 		c.reportUnsupported(cmp.Or(wait, c.options.find("have-watchdog"), c.cib),
-			"SBD: Haven uses no disk, and its watchdog needs a third vote",
+			"SBD: Haven uses no SBD disk, and can fence by watchdog only in a cluster with a third vote",
 			`add a witness to [nodes], [watchdog], and a [fencing.NAME] with agent = "watchdog" (/usr/share/doc/haven/how-to/watchdog.md)`)
 	}
 }

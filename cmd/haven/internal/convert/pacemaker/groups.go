@@ -45,7 +45,7 @@ func (c *converter) convertGroups() {
 	for _, l := range c.groups {
 		c.Cluster.Groups = append(c.Cluster.Groups, l.Group)
 		c.warn(c.cib.first("resources"), "unlike Pacemaker, Haven monitors every resource. A group starts in order, moves as a whole, "+
-			"and is retried after it has failed on all nodes. Without a migration-threshold, three failures in 10 minutes move it",
+			"and is retried after it has failed on all nodes. Without a migration-threshold, three failures in 10 minutes move the group",
 			`see "Recovery differs" in /usr/share/doc/haven/reference/conversion.md`)
 	}
 }
@@ -81,7 +81,7 @@ func (c *converter) groupColocated() {
 				continue
 			}
 			if !mandatory {
-				c.warn(t.element, fmt.Sprintf("%s is an optional colocation; in Haven both form one group and are never separated", t.element),
+				c.warn(t.element, fmt.Sprintf("%s is an optional colocation; in Haven its resources form one group and are never separated", t.element),
 					"to let them fail over separately, write two groups with the same preferred node")
 			}
 			colocated[t.base] = append(colocated[t.base], t.dependent)
@@ -121,8 +121,8 @@ func (c *converter) orderMembers(l *havenGroup) {
 	}
 	l.Name = c.groupName(l)
 	if first := l.members[0]; len(l.members) == 1 && first.isPromotable() {
-		c.warn(first.element, fmt.Sprintf("no colocation ties anything to the Primary of %s, so it is a group by itself", first.id),
-			"put it at the start of the line that uses it")
+		c.warn(first.element, fmt.Sprintf("no resource is colocated with the Primary of %s, so it becomes a group by itself", first.id),
+			"put it before the other resources in the line of the group that uses it")
 	}
 }
 
@@ -208,7 +208,7 @@ func (c *converter) convertRelations() {
 			if t.score < 0 || t.isOrder && slices.Index(dependent.members, t.dependent) < slices.Index(dependent.members, t.base) {
 				c.reportUnsupported(t.element,
 					fmt.Sprintf("%s, which contradicts other constraints of group %s", t.element, dependent.Name),
-					"check that the line is right")
+					"check that the group's line has the right resources in the right order")
 			}
 		case t.isOrder:
 			c.convertGroupOrder(t, after)
@@ -227,7 +227,7 @@ func (c *converter) convertUngroupedRelation(t relation) {
 	case t.base.isGroupedSensor() || t.dependent.isGroupedSensor(): // the relation holds for the rest of its group
 	case t.kind != "group":
 		c.reportUnsupported(t.element,
-			fmt.Sprintf("%s, which ties %s to %s: they are not both in groups", t.element, t.dependent.displayID(),
+			fmt.Sprintf("%s, which relates %s to %s, although one of them does not become part of a group", t.element, t.dependent.displayID(),
 				t.base.displayID()),
 			"if one depends on the other, add a check of the other to its group's needs")
 	}
@@ -266,7 +266,7 @@ func (c *converter) convertGroupOrder(t relation, edges map[*havenGroup][]*haven
 			fmt.Sprintf("if %s must not run without it, set after = [%q]", dependent.Name, base.Name))
 	case reaches(edges, base, dependent):
 		c.reportUnsupported(t.element,
-			fmt.Sprintf("%s: group %s already waits for %s", t.element, base.Name, dependent.Name),
+			fmt.Sprintf("%s would create a cycle, because group %s already waits for %s", t.element, base.Name, dependent.Name),
 			"make them one group, or split one of them")
 	case !slices.Contains(edges[dependent], base):
 		edges[dependent] = append(edges[dependent], base)

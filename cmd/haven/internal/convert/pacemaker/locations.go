@@ -112,8 +112,8 @@ func (c *converter) isPlaced(e *element, s side) bool {
 		roles = append(roles, rule.get("role"))
 	}
 	if slices.Contains(roles, "Slave") || slices.Contains(roles, "Unpromoted") {
-		c.dropElement(e, fmt.Sprintf("%s, for the unpromoted role", e),
-			"name the primary's nodes in the group's line: Haven places only the primary")
+		c.dropElement(e, fmt.Sprintf("%s, which applies to the unpromoted role", e),
+			"name the nodes for the primary in the group's line: Haven only chooses where the primary runs")
 		return false
 	}
 	return slices.ContainsFunc(s.primitives, func(p *primitive) bool { return p.use != omitted })
@@ -308,11 +308,12 @@ func (c *converter) setPreferredNodes(l *havenGroup) {
 		}
 	}
 	if len(needless) > 0 {
-		c.warn(l.members[0].element, fmt.Sprintf("group %s also fails back %s, where its stickiness held it in Pacemaker", l.Name,
+		c.warn(l.members[0].element, fmt.Sprintf("group %s also fails back %s, whereas in Pacemaker its stickiness prevented that", l.Name,
 			phrase.And(needless)),
 			"set auto_failback = false to leave it where it runs")
 	}
 	if equal && len(c.groups) > 1 {
-		c.warn(c.cib.first("resources"), "Pacemaker chooses among equal nodes by their load; Haven follows the order of a group's line, then of [nodes]", "")
+		c.warn(c.cib.first("resources"), "Pacemaker chooses among nodes with equal scores by their load; "+
+			"Haven follows the order of a group's line, then of [nodes]", "")
 	}
 }

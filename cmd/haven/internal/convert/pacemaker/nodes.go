@@ -65,7 +65,7 @@ func (c *converter) convertNodes() error {
 	c.convertQuorumDevice()
 	for i := config.MaxVoters; i < len(c.Cluster.Nodes); i++ {
 		c.Cluster.Nodes[i].Votes = 0
-		c.warn(nil, "only the first seven nodes vote", "choose others with votes = 0 in [nodes]")
+		c.warn(nil, "only the first seven nodes vote", "to choose which nodes do not vote, set votes = 0 for them in [nodes]")
 	}
 	c.setDeadtime(totem)
 	if pair := c.options.find("maintenance-mode"); parseBool(pair.get("value"), false) {
@@ -107,7 +107,7 @@ func (c *converter) address(pair *element, node string) string {
 		return a.String()
 	}
 	if host != node {
-		c.warn(pair, fmt.Sprintf("Haven needs the address of %s, not its name", host), "check that [nodes] has it for "+node)
+		c.warn(pair, fmt.Sprintf("Haven needs the address of %s, not its name", host), "check that [nodes] has that address for "+node)
 	}
 	return ""
 }
@@ -164,7 +164,7 @@ func (c *converter) convertQuorumDevice() {
 func (c *converter) setDeadtime(totem settings) {
 	if stack := c.options.find("cluster-infrastructure"); strings.EqualFold(stack.get("value"), "heartbeat") {
 		c.warn(stack, "this Pacemaker runs on Heartbeat: the nodes' addresses and deadtime of ha.cf are not read, and the plan is for Corosync",
-			"copy deadtime; in the plan, stop and start heartbeat on all nodes at once in place of pacemaker and corosync")
+			"copy deadtime from ha.cf. Where the plan stops or starts pacemaker and corosync, stop or start heartbeat instead, on all nodes at once")
 	} else if c.corosync == nil {
 		c.warn(nil, "without corosync.conf, the nodes' addresses, a quorum device and the token timeout are unknown, "+
 			"and two nodes are assumed to have two_node: 1",
@@ -233,7 +233,7 @@ func (c *converter) convertPairWithoutFailover() {
 	const witness = "add a witness to [nodes] (/usr/share/doc/haven/how-to/witness.md)"
 	k := &c.Cluster
 	if len(k.Fencing) > 0 {
-		c.warn(nil, finding+"takes over after it has fenced the peer", "so that only a majority takes over, "+witness)
+		c.warn(nil, finding+"takes over after it has fenced the peer", "if only a majority should take over, "+witness)
 		return
 	}
 

@@ -97,11 +97,11 @@ func (c *converter) drbdSteps() (steps, rollback []changeover.Step) {
 func (c *converter) adoptionSteps() []changeover.Step {
 	first := changeover.FirstNode(&c.Cluster)
 	early := changeover.Step{
-		Description: "Restore the overrides that were set in Pacemaker. Do this immediately after the previous step.",
+		Description: "Put the nodes that were in standby under Pacemaker into standby again. Do this immediately after the previous step.",
 		Nodes:       first,
 		Impact:      "A group may briefly move to a node that was in standby.",
 	}
-	late := changeover.Step{Description: "Unmanage what was unmanaged in Pacemaker.", Nodes: first}
+	late := changeover.Step{Description: "Tell Haven not to manage the nodes and groups that were unmanaged or in maintenance under Pacemaker.", Nodes: first}
 	for _, o := range c.followUps {
 		if o.unmanages {
 			late.Commands = append(late.Commands, o.command)
@@ -117,7 +117,7 @@ func (c *converter) adoptionSteps() []changeover.Step {
 // startPacemaker returns the rollback. The stored CIB is still in maintenance mode, so Pacemaker only probes.
 func (c *converter) startPacemaker(nodes []string) []changeover.Step {
 	corosync := changeover.Step{
-		Description: "Start Corosync first: Pacemaker fences a node that Corosync does not see.",
+		Description: "Start Corosync first, because Pacemaker fences any node that Corosync does not see.",
 		Nodes:       nodes,
 		Commands:    []string{"systemctl enable --now " + corosyncUnits(c.corosync)},
 	}
@@ -125,7 +125,7 @@ func (c *converter) startPacemaker(nodes []string) []changeover.Step {
 		corosync.Commands = slices.Insert(corosync.Commands, 0, "systemctl enable sbd")
 	}
 	manage := changeover.Step{
-		Description: "When all nodes have joined and probed, let Pacemaker manage the resources again.",
+		Description: "When all nodes have joined and have probed their resources, let Pacemaker manage the resources again.",
 		Nodes:       changeover.FirstNode(&c.Cluster),
 		Impact:      "Pacemaker moves a group if its scores prefer another node.",
 	}

@@ -166,7 +166,7 @@ func (c *converter) classify(p *primitive) {
 	switch {
 	case p.isDisabled():
 		c.omit(p, "it is disabled, and Haven would start it",
-			"to keep it, take target-role out of the CIB's copy, convert that, and use haven resource stop")
+			"to keep the resource, remove its target-role in a copy of the CIB, convert that copy, and then use haven resource stop")
 	case strings.HasPrefix(p.agent, "stonith:"):
 		p.use = asFenceDevice
 	case p.isSensor():
