@@ -32,10 +32,11 @@ test: ## run the tests, also with real daemons; SLOW=1 adds the slow cases
 lint: ## run the linters
 	@$(MAKE) -C test lint
 
-site: ## build the manual as a web site in bin/site; needs MkDocs Material
-	@command -v mkdocs >/dev/null || { echo "make site needs MkDocs Material; on Debian: apt install mkdocs-material" >&2; exit 1; }
+site: ## build the manual as a web site in bin/site; needs MkDocs Material and Node.js
+	@command -v mkdocs >/dev/null && command -v node >/dev/null || { echo "make site needs MkDocs Material and Node.js; on Debian: apt install mkdocs-material nodejs" >&2; exit 1; }
 	@scripts/site/build bin/site
 	@scripts/site/check bin/site
+	@scripts/site/search bin/site
 	@echo "The search needs a web server, such as: python3 -m http.server --bind 127.0.0.1 --directory bin/site"
 
 dist: build ## build a release for all architectures in dist/; SIGN=KEY signs it
