@@ -14,7 +14,7 @@ const (
 	// settleTime is how long a service must run before a wait reports success. The service is monitored within that
 	// time: many scripts report a successful start of a process that exits at once.
 	settleTime = 2 * time.Second
-	// quietTime is how long a wait may be without a step before the Waiter shows what is pending.
+	// quietTime is how long a wait may be silent before the Waiter shows what is pending.
 	quietTime = 2 * time.Second
 
 	// IdleTimeout ends a wait that has no deadline, if nothing has happened for that long. An operation
@@ -79,7 +79,8 @@ func (w *Waiter) Close() { w.stop() }
 // lists the groups that have changed. A newly started service must stay up for two seconds.
 //
 // If the deadline of ctx passes, Code is api.CodeTimeout and Text names what was still pending. Without
-// a deadline, IdleTimeout and MaxWait apply. show is called with a line for each step. Call Wait once.
+// a deadline, IdleTimeout and MaxWait apply. show is called with a line of progress whenever a long wait
+// has news, and before a node is reset. Call Wait once.
 func (w *Waiter) Wait(ctx context.Context, requests []api.Request, accepted []api.RequestResult,
 	show func(string)) ([]api.RequestResult, error) {
 	run := newWaitRun(requests, accepted, show)
@@ -185,11 +186,12 @@ func (r *waitRun) finished() bool {
 	return !slices.ContainsFunc(r.requests, func(a *awaited) bool { return !a.finished() })
 }
 
-// observe shows the steps in a new status, evaluates the goals, and sets the timers.
+// observe takes a new status, evaluates the goals, and sets the timers. It does not show each stop and start, because
+// the results say the same; showPending reports those that take long.
 func (r *waitRun) observe(report Report) {
-	steps := r.activity.Observe(report.Status, time.UnixMilli(report.Timestamp))
-	for _, step := range steps {
-		r.show(step)
+	steps, resets := r.activity.Observe(report.Status, time.UnixMilli(report.Timestamp))
+	for _, reset := range resets {
+		r.show(reset)
 		r.quiet.Reset(quietTime)
 	}
 
@@ -217,7 +219,7 @@ func (r *waitRun) observe(report Report) {
 	case r.idleTimeout == 0:
 	case busy:
 		r.idle.Stop()
-	case wasBusy, len(steps) > 0:
+	case wasBusy, len(steps)+len(resets) > 0:
 		r.idle.Reset(r.idleTimeout)
 	}
 }

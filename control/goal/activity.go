@@ -33,14 +33,14 @@ type groupActivity struct {
 }
 
 // Observe takes the next status with its time, and returns a line for each stop and start that has begun
-// since the one before. The first status must be from before the command.
-func (a *Activity) Observe(s api.Status, at time.Time) (steps []string) {
+// since the one before, and one for each node that is about to be reset. The first status must be from before the command.
+func (a *Activity) Observe(s api.Status, at time.Time) (steps, resets []string) {
 	notices := a.outages.Observe(&s, at, math.MaxInt64)
 	if a.groups == nil {
 		a.groups = map[string]*groupActivity{}
 	}
 	for _, g := range s.Groups {
-		steps = append(steps, a.observeResets(g)...)
+		resets = append(resets, a.observeResets(g)...)
 		x := a.groups[g.Name]
 		if x == nil {
 			a.groups[g.Name] = &groupActivity{last: g}
@@ -66,7 +66,7 @@ func (a *Activity) Observe(s api.Status, at time.Time) (steps []string) {
 	}
 	a.latest = s
 	a.latestAt = at
-	return steps
+	return steps, resets
 }
 
 // observeResets announces the reset of a node at once, because the command may be running on that node.

@@ -61,7 +61,8 @@ func TestActivity(t *testing.T) {
 		var a Activity
 		var steps []string
 		for i, s := range c.statuses {
-			steps = append(steps, a.Observe(s, time.UnixMilli(int64(1000+100*i)))...)
+			begun, _ := a.Observe(s, time.UnixMilli(int64(1000+100*i)))
+			steps = append(steps, begun...)
 		}
 		if outcomes := a.Outcomes(); !slices.Equal(steps, c.steps) || len(outcomes) != 1 || outcomes[0].Text != c.outcome {
 			t.Errorf("%s: steps %q, outcomes %+v", c.name, steps, outcomes)
@@ -92,7 +93,7 @@ func TestActivityReportsNoStartThatDoesNotHappen(t *testing.T) {
 	} {
 		var a Activity
 		a.Observe(statuses[0], time.UnixMilli(1000))
-		if steps := a.Observe(statuses[1], time.UnixMilli(1100)); len(steps) > 0 || a.Remarks("web") != "" {
+		if steps, _ := a.Observe(statuses[1], time.UnixMilli(1100)); len(steps) > 0 || a.Remarks("web") != "" {
 			t.Errorf("%s: steps %q, remarks %q", name, steps, a.Remarks("web"))
 		}
 	}
@@ -107,7 +108,8 @@ func TestMoveIsFollowedThroughAReset(t *testing.T) {
 	var steps []string
 	for _, s := range []api.Status{undecided, resetting, resetting} {
 		s.Groups[0].Moved = "n2"
-		steps = append(steps, a.Observe(s, time.UnixMilli(1000))...)
+		begun, resets := a.Observe(s, time.UnixMilli(1000))
+		steps = slices.Concat(steps, resets, begun)
 		if p := goal.Evaluate(s); p.Final {
 			t.Errorf("the wait ends with %+v", p)
 		}

@@ -30,7 +30,7 @@ func describeOverride(before api.Status, req api.Request) string {
 	case req.Verb == api.RequestMove && req.For > 0:
 		return fmt.Sprintf("%s now prefers %s for %s; undo: %s", req.Group, req.Node, phrase.Duration(req.For), req.Undo())
 	case req.Verb == api.RequestMove:
-		return fmt.Sprintf("%s now prefers %s until cleared; undo: %s", req.Group, req.Node, req.Undo())
+		return fmt.Sprintf("%s now prefers %s; undo: %s", req.Group, req.Node, req.Undo())
 	case req.Verb == api.RequestClear:
 		return describeCleared(before, req)
 	case req.Verb == api.RequestCleanup:

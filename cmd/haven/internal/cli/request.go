@@ -113,7 +113,7 @@ func (f *ForceFlags) AddTo(verb api.Verb, cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// SendRequests sends all requests, waits for their effect while it shows the steps, and prints the results. The
+// SendRequests sends all requests, waits for their effect while it shows any slow steps, and prints the results. The
 // first failure sets the exit code. With --dry-run it prints only the prediction. before is the earlier status.
 func (env *Env) SendRequests(ctx context.Context, client *control.Client, w *WaitFlags, before api.Status,
 	requests ...api.Request) error {
@@ -156,7 +156,7 @@ func (env *Env) SendRequests(ctx context.Context, client *control.Client, w *Wai
 	return env.printResults(before, requests, results)
 }
 
-// awaitRequests waits for the effect of the requests that the cluster has accepted, and shows the steps.
+// awaitRequests waits for the effect of the requests that the cluster has accepted, and shows any slow steps.
 func (env *Env) awaitRequests(ctx context.Context, waiter *control.Waiter, w *WaitFlags, requests []api.Request,
 	accepted []api.RequestResult) ([]api.RequestResult, error) {
 	results, err := waiter.Wait(ctx, requests, accepted, env.PrintStep)

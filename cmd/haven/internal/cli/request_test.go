@@ -226,7 +226,7 @@ func TestWaitInterrupted(t *testing.T) {
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	steps := &clitest.WatchedBuffer{Want: "stopping web on n2", Seen: make(chan struct{})}
+	steps := &clitest.WatchedBuffer{Want: "waiting: web is stopping", Seen: make(chan struct{})}
 	go func() {
 		<-steps.Seen
 		cancel()

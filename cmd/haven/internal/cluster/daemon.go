@@ -167,7 +167,8 @@ func (in *invocation) follow(ctx context.Context, before control.Report) (finish
 				in.env.PrintStep("waiting to move " + g.Name + ": " + wait)
 			}
 		}
-		for _, step := range activity.Observe(report.Status, time.UnixMilli(report.Timestamp)) {
+		steps, resets := activity.Observe(report.Status, time.UnixMilli(report.Timestamp))
+		for _, step := range append(resets, steps...) {
 			in.env.PrintStep(step)
 		}
 	}

@@ -446,7 +446,7 @@ func (ap *applier) printPreview(file string, a control.Applied) {
 	if !isShownByEffects {
 		ap.printEdit(file, a)
 	}
-	printEffects(ap.env, a)
+	printEffects(ap.env, a, !ap.dryRun && !ap.confirm.Confirmed())
 }
 
 // printEdit describes the change to the file once: as changed lines if the command has made the edit, and otherwise as
@@ -470,10 +470,17 @@ func (ap *applier) printEdit(file string, a control.Applied) {
 	}
 }
 
-// printEffects prints what a change does to the groups and their clients.
-func printEffects(env *cli.Env, a control.Applied) {
+// printEffects prints what a change does to the groups and their clients. If mayAsk is set, it leaves what clients
+// would lose to the question that follows.
+func printEffects(env *cli.Env, a control.Applied, mayAsk bool) {
 	if len(a.Changes) == 0 && len(a.Withdrawn) == 0 {
 		env.Printf("Nothing is stopped or started.\n")
+		return
+	}
+	if mayAsk {
+		a.Withdrawn = nil
+	}
+	if len(a.Changes) == 0 && len(a.Withdrawn) == 0 {
 		return
 	}
 	env.Printf("Effects:\n")

@@ -209,7 +209,7 @@ func (ap *applier) awaitClone(ctx context.Context, a control.Applied) control.Ap
 	return a
 }
 
-// awaitGroups returns the outcome of an accepted configuration for each group, and shows the steps.
+// awaitGroups returns the outcome of an accepted configuration for each group, and shows any slow steps.
 func (ap *applier) awaitGroups(ctx context.Context, a control.Applied, groups []string) (outcomes []api.RequestResult, err error) {
 	if ap.waiter == nil {
 		ap.waiter, err = ap.client.NewWaiter(ctx)
