@@ -10,8 +10,10 @@ import (
 
 // Diagnosis is the result of haven doctor on one node.
 type Diagnosis struct {
-	Node      string `json:"node,omitempty"`      // empty: the machine is in no cluster yet
-	Unknown   string `json:"unknown,omitempty"`   // why nothing is known of this node; empty: the node has answered
+	// Node is the node that was checked. It is empty if the machine is in no cluster yet.
+	Node string `json:"node,omitempty"`
+	// Unknown says why the node could not be checked. It is empty if the node has answered.
+	Unknown   string `json:"unknown,omitempty"`
 	Timestamp int64  `json:"timestamp,omitempty"` // the node's clock, in Unix milliseconds
 	Version   string `json:"version,omitempty"`   // of the program that ran the checks
 

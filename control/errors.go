@@ -14,8 +14,10 @@ func NotFound(format string, a ...any) error {
 // Error is a failed request. Code is the exit code for the command line, and Text the message. The
 // server passes an Error on as it is; other errors get api.CodeError.
 type Error struct {
+	// Code is the exit code of the command.
 	Code api.Code `json:"code"`
-	Text string   `json:"text"`
+	// Text is the error message.
+	Text string `json:"text"`
 
 	busy bool // the daemon is running, but closed the connection
 }

@@ -14,9 +14,12 @@ import (
 
 // Invitation holds the token and the address that a new machine needs to join: see package invitation.
 type Invitation struct {
-	Token   string `json:"token"`
-	Address string `json:"address"` // of the inviting node, with its port unless that is the default
-	Until   int64  `json:"until"`   // Unix milliseconds
+	// Token is the token with which one machine can join.
+	Token string `json:"token"`
+	// Address is the address to give to "haven join". It includes the port unless that is the default.
+	Address string `json:"address"`
+	// Until is when the token expires, in Unix milliseconds.
+	Until int64 `json:"until"`
 }
 
 // CheckLeave returns an error if the cluster would not have quorum once the node has left. voters are the voters of the

@@ -65,7 +65,8 @@ func Deduplicate(records []Record) []Record {
 
 // Record is a notice with its sequence number in this daemon's journal.
 type Record struct {
-	Seq uint64 `json:"seq"` // counts from 1, again after a restart
+	// Seq numbers the events of this daemon. It starts at 1, and again after a restart.
+	Seq uint64 `json:"seq"`
 	api.Notice
 }
 

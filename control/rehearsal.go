@@ -35,23 +35,32 @@ const (
 
 // Rehearsal is the outcome of starting a group in a sandbox on one node.
 type Rehearsal struct {
-	Group   string           `json:"group"`
-	Node    string           `json:"node"`
+	// Group is the group that was rehearsed.
+	Group string `json:"group"`
+	// Node is the node on which the group was rehearsed.
+	Node string `json:"node"`
+	// Verdict is "passed", "failed", "unproven" (the group cannot be rehearsed on that node, or only in part) or
+	// "postponed" (a node was busy or offline).
 	Verdict RehearsalVerdict `json:"verdict"`
-	Reason  string           `json:"reason,omitempty"`   // explains an unproven, postponed or failed rehearsal
-	Took    int64            `json:"start_ms,omitempty"` // the duration of the start
-	Omitted []api.Omission   `json:"omitted,omitempty"`
-	// Failure is what has failed in the sandbox. It counts against the node only if the verdict says so.
+	// Reason explains a rehearsal that is unproven, postponed or failed.
+	Reason string `json:"reason,omitempty"`
+	// Took is how long the start took, in milliseconds.
+	Took int64 `json:"start_ms,omitempty"`
+	// Omitted lists each "resource" that was left out, with the "reason".
+	Omitted []api.Omission `json:"omitted,omitempty"`
+	// Failure names the "resource" and the "action" that have failed in the sandbox, with the "cause" and the "output".
+	// It counts against the node only if the verdict says so.
 	Failure *api.RehearsalFailure `json:"failure,omitempty"`
-	// Failures has Failure and the failures of the other resources, in start order: a rehearsal continues after a
-	// failure.
+	// Failures lists that failure and the failures of the other resources, in start order. A rehearsal continues after
+	// a failure.
 	Failures []api.RehearsalFailure `json:"failures,omitempty"`
-	// Partial qualifies RehearsalUnproven: the node has come as far as the owner, and Reason says how far that is.
+	// Partial is true if the rehearsal is unproven, but got as far as on the node that runs the group. "reason" says
+	// how far that is.
 	Partial bool `json:"partial,omitempty"`
 	// Control is true if the node has rehearsed as the group's owner, for comparison. Version 0.3.0 never sets this
 	// field.
 	Control bool `json:"control,omitempty"`
-	// Problems are the problems of a failed rehearsal, and the obstacles outside the sandbox.
+	// Problems lists the problems of a failed rehearsal, and anything outside the sandbox that would prevent the start.
 	Problems []problem.Problem `json:"problems,omitempty"`
 }
 

@@ -49,6 +49,7 @@ type Output = diag.Output
 // Subject is what a problem is about. The zero value is the whole cluster. A subject has nothing that changes while
 // the problem lasts, such as a count.
 type Subject struct {
+	// Group is the group that the problem concerns, if any.
 	Group    string `json:"group,omitempty"`
 	Resource string `json:"resource,omitempty"`
 	Node     string `json:"node,omitempty"`
@@ -88,16 +89,27 @@ const MaxHeadline = 100 - len("CRIT: ")
 // Problem is one fault, with its cause and its fix. In the status only Output quotes other programs: everything else is
 // Haven's own text, which read-only users may see. Problems can be compared with ==.
 type Problem struct {
+	// Code identifies the kind of problem. Together with "group", "resource", "node", "peer" and "part" it identifies
+	// the problem itself.
 	Code Code `json:"code"`
 	Subject
 	Place // zero unless the problem is in a file
 
-	Level    Level  `json:"level"`
-	Headline string `json:"text"`             // what is wrong, in one short line without a full stop
-	Cause    string `json:"cause,omitempty"`  // why, if that is known; one line per cause
-	Output   Output `json:"output,omitempty"` // what an agent, a script or a server has printed
-	Impact   string `json:"impact,omitempty"` // what follows from the problem, unless that is obvious
-	// Fix has one line per step or alternative. A command ends its line, so that it can be pasted.
+	// Level is 1 for a warning, and 2 for a critical problem.
+	Level Level `json:"level"`
+	// Headline says what is wrong, in one short line.
+	//
+	// It has no full stop.
+	Headline string `json:"text"`
+	// Cause says why, if that is known, with one line for each cause.
+	Cause string `json:"cause,omitempty"`
+	// Output is what an agent, a script or a server has printed.
+	Output Output `json:"output,omitempty"`
+	// Impact says what follows from the problem, unless that is obvious.
+	Impact string `json:"impact,omitempty"`
+	// Fix says what to do, with one line for each step or alternative.
+	//
+	// A command ends its line, so that it can be pasted.
 	Fix string `json:"fix,omitempty"`
 	// Plural is what a headline says of several groups or nodes that have this problem, such as "are DOWN". If Plural
 	// is empty, the problem is not merged with others for display.

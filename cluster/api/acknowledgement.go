@@ -16,15 +16,18 @@ type Acknowledgement struct {
 	// Level and Since are those of the problem when it was acknowledged.
 	Level problem.Level `json:"level"`
 	Since int64         `json:"since,omitempty"`
-	// Until is when the acknowledgement ends, in Unix milliseconds. If Until is 0, the acknowledgement lasts until the
-	// problem clears, recurs or becomes more severe.
-	Until  int64  `json:"until,omitempty"`
+	// Until is when the acknowledgement ends, in Unix milliseconds. If it is 0, the acknowledgement lasts until the
+	// problem clears, occurs again or becomes more severe.
+	Until int64 `json:"until,omitempty"`
+	// Reason says why the operator has acknowledged the problem.
 	Reason string `json:"reason"`
 	// GivenOn is the node whose status showed the problem. That node ends the acknowledgement; while the node is absent,
 	// the coordinator does.
-	GivenOn   string `json:"given_on"`
-	By        string `json:"by"`
-	Timestamp int64  `json:"timestamp"`
+	GivenOn string `json:"given_on"`
+	// By is the user who has acknowledged the problem.
+	By string `json:"by"`
+	// Timestamp is when the problem was acknowledged, in Unix milliseconds.
+	Timestamp int64 `json:"timestamp"`
 }
 
 // AcknowledgementOf returns the acknowledgement that covers a problem now. A problem that has become more severe is no

@@ -8,12 +8,16 @@ import (
 
 // DatabaseStatus is the replicated database of a group.
 type DatabaseStatus struct {
-	Resource    string             `json:"resource"`
-	Engine      string             `json:"engine,omitempty"` // for display: "PostgreSQL 15"
+	Resource string `json:"resource"`
+	// Engine is the kind of database, for display, such as "PostgreSQL 15".
+	Engine string `json:"engine,omitempty"`
+	// Replication is "synchronous", "strict" or "asynchronous".
 	Replication config.Replication `json:"replication"`
-	// Primary is the node that has the primary, or had it last; empty before the first promotion.
+	// Primary is the node that has the primary, or had it last. It is empty before the first promotion.
 	Primary string `json:"primary,omitempty"`
-	// Exposure says what the loss of the primary's node would cost now.
+	// Exposure says what the loss of the primary's node would cost now: "none" (nothing), "lag" (the newest writes),
+	// "unsafe" (see the findings), "alone" (there would be no failover), or "waiting" (nothing, but commits are waiting
+	// for a replica).
 	Exposure Exposure `json:"exposure,omitempty"`
 	// Switchover is set while the primary prepares for a planned move. The group keeps running meanwhile.
 	Switchover *replication.Switchover `json:"switchover,omitempty"`
@@ -35,30 +39,43 @@ const (
 
 // DatabaseServer is the server of a database on one node.
 type DatabaseServer struct {
-	Node string           `json:"node"`
-	Role replication.Role `json:"role,omitempty"` // empty: unknown
-	// InSync means that the log lists this replica as in sync, so that it can be promoted.
+	// Node is the node of the server.
+	Node string `json:"node"`
+	// Role is "primary", "replica", "detached", "starting", "stopped", "copying" or "rewinding". It is empty if the
+	// role is unknown.
+	Role replication.Role `json:"role,omitempty"`
+	// InSync is true if the cluster has recorded this replica as in sync, so that it can be promoted.
 	InSync bool `json:"in_sync,omitempty"`
-	// Connected means that the primary lists this server among its replicas. Lag is then the age of the oldest write that
-	// the replica has not applied, in milliseconds, rounded down to whole seconds.
-	Connected bool  `json:"connected,omitempty"`
-	Lag       int64 `json:"lag_ms,omitempty"`
-	// Position is how much of the last primary's history the server has, counted in PositionUnit. Both are set only while
-	// there is no primary, and PositionUnit is empty if the position is unknown.
-	Position     uint64           `json:"position,omitempty"`
+	// Connected is true if the primary lists this server among its replicas.
+	Connected bool `json:"connected,omitempty"`
+	// Lag is the age of the oldest write that a connected replica has not applied, in milliseconds, rounded down to
+	// whole seconds.
+	Lag int64 `json:"lag_ms,omitempty"`
+	// Position is how much of the last primary's history the server has. It is set only while there is no primary.
+	Position uint64 `json:"position,omitempty"`
+	// PositionUnit is the unit of "position": "bytes" or "transactions". It is empty if the position is unknown.
 	PositionUnit replication.Unit `json:"position_unit,omitempty"`
-	// OtherDatabase means that the server holds a different database from the one that the last primary had.
+	// OtherDatabase is true if the server holds a different database from the one that the last primary had.
 	OtherDatabase bool `json:"foreign,omitempty"`
-	// The following fields are copied from replication.Report.
-	Empty           bool             `json:"empty,omitempty"`
-	Error           string           `json:"error,omitempty"`
-	Output          Output           `json:"output,omitempty"`
-	Fix             string           `json:"fix,omitempty"`
-	NeedsCopy       bool             `json:"needs_copy,omitempty"`
-	Progress        string           `json:"progress,omitempty"`
-	DivergedBackups []string         `json:"diverged_backups,omitempty"`
-	BackupTimes     map[string]int64 `json:"backup_times,omitempty"`
-	Version         string           `json:"version,omitempty"`
+	// Empty is true if the server has no data of any application.
+	//
+	// This field and the following ones are copied from replication.Report.
+	Empty bool `json:"empty,omitempty"`
+	// Error says what is wrong with the server.
+	Error  string `json:"error,omitempty"`
+	Output Output `json:"output,omitempty"`
+	// Fix says what to run or do on the server's node.
+	Fix string `json:"fix,omitempty"`
+	// NeedsCopy is true if the fix ends with a new copy of the data.
+	NeedsCopy bool `json:"needs_copy,omitempty"`
+	// Progress says how far a copy, a rewind, a recovery or a promotion has come.
+	Progress string `json:"progress,omitempty"`
+	// DivergedBackups lists the paths on the server's node that hold data which the primary may be missing.
+	DivergedBackups []string `json:"diverged_backups,omitempty"`
+	// BackupTimes says for each of those paths when it was last changed, in Unix milliseconds.
+	BackupTimes map[string]int64 `json:"backup_times,omitempty"`
+	// Version is the version of the server, for display, such as "PostgreSQL 15.8".
+	Version string `json:"version,omitempty"`
 	// Findings lists the server's problems, including those found by comparison with the primary. The most serious comes
 	// first.
 	Findings []problem.Problem `json:"findings,omitempty"`

@@ -5,12 +5,16 @@ import "slices"
 // Evidence is what a node knows from experience about whether it can start a group. The zero value means that the node
 // has no such experience. No decision depends on evidence.
 type Evidence struct {
-	Kind      EvidenceKind `json:"kind,omitempty"`
-	Timestamp int64        `json:"timestamp,omitempty"` // in Unix milliseconds, by that node's clock
-	Took      int64        `json:"start_ms,omitempty"`  // the duration of the start, for EvidenceRehearsed
-	// Partial says how far the services got in a rehearsal that fails on the group's owner too.
+	// Kind says what is known about the node that would take over: the group "ran" there, was "rehearsed" there, had a
+	// "partial" rehearsal, or has "failed" a rehearsal.
+	Kind EvidenceKind `json:"kind,omitempty"`
+	// Timestamp is when that happened, in Unix milliseconds by that node's clock.
+	Timestamp int64 `json:"timestamp,omitempty"`
+	// Took is how long the start took in a rehearsal that has passed, in milliseconds.
+	Took int64 `json:"start_ms,omitempty"`
+	// Partial says how far the services got in a rehearsal that also fails on the node that runs the group.
 	Partial string `json:"partial,omitempty"`
-	// NotRehearsed names the resources that a rehearsal has left out, or says why the rehearsal has proven nothing.
+	// NotRehearsed names the resources that a rehearsal has left out, or says why the rehearsal was inconclusive.
 	NotRehearsed string `json:"not_rehearsed,omitempty"`
 }
 
@@ -39,9 +43,12 @@ type RehearsalFailure struct {
 	Cause    string `json:"cause"`            // in Haven's words
 	Output   Output `json:"output,omitempty"` // the service's own error, which may have a secret
 
-	// Progress is empty after a failed stop, and from a node with version 0.3.0.
-	Progress Progress   `json:"progress,omitempty"`
-	Network  NetworkUse `json:"network,omitempty"`
+	// Progress says how far the resource got: "not-installed", "not-executed", "exited", "starting" or "running".
+	//
+	// It is empty after a failed stop, and from a node with version 0.3.0.
+	Progress Progress `json:"progress,omitempty"`
+	// Network says whether the resource has tried to use the network: "tried", "untried" or "unclear".
+	Network NetworkUse `json:"network,omitempty"`
 	// Program is the file that cannot be executed, if that is known.
 	Program string `json:"program,omitempty"`
 	// Waited is how long the sandbox was idle between the resource's start and its failure, in milliseconds. Unlike the

@@ -4,15 +4,20 @@ import "haven/config"
 
 // Failure counts the failures of a resource on a node.
 type Failure struct {
-	Resource  string `json:"resource"`
-	Node      string `json:"node"`
-	Count     int    `json:"count"`
-	Limit     int    `json:"limit"`
-	Fatal     bool   `json:"fatal,omitempty"` // a failed start, which makes the node a last resort at once
-	Action    Action `json:"action"`
-	Reason    string `json:"reason"`
-	Output    Output `json:"output,omitempty"`
-	Timestamp int64  `json:"timestamp"`       // the time of the last failure
+	// Resource is the resource that has failed.
+	Resource string `json:"resource"`
+	// Node is the node on which the resource has failed.
+	Node string `json:"node"`
+	// Count is how often the resource has failed on that node.
+	Count  int    `json:"count"`
+	Limit  int    `json:"limit"`
+	Fatal  bool   `json:"fatal,omitempty"` // a failed start, which makes the node a last resort at once
+	Action Action `json:"action"`
+	// Reason says why the resource failed the last time.
+	Reason string `json:"reason"`
+	Output Output `json:"output,omitempty"`
+	// Timestamp is the time of the last failure, in Unix milliseconds.
+	Timestamp int64  `json:"timestamp"`
 	Index     uint64 `json:"index,omitempty"` // the log entry of the last failure
 	// FirstIndex is the log entry of the first failure.
 	FirstIndex uint64 `json:"first_index,omitempty"`
@@ -85,10 +90,13 @@ func (b BlockingFailure) IsFailedStop() bool { return b.Boot != "" && !b.Replace
 
 // HookFailure is a hook whose last run on a node has failed.
 type HookFailure struct {
-	Hook      config.Hook `json:"hook"`
-	Node      string      `json:"node"`
-	Reason    string      `json:"reason"`
-	Output    Output      `json:"output,omitempty"`
-	Timestamp int64       `json:"timestamp"`
-	Cleaned   uint64      `json:"cleaned,omitempty"` // the log entry of the group's last cleanup before the failure
+	// Hook is a hook whose last run has failed.
+	Hook config.Hook `json:"hook"`
+	// Node is the node on which the hook has failed.
+	Node string `json:"node"`
+	// Reason says why the hook has failed.
+	Reason    string `json:"reason"`
+	Output    Output `json:"output,omitempty"`
+	Timestamp int64  `json:"timestamp"`
+	Cleaned   uint64 `json:"cleaned,omitempty"` // the log entry of the group's last cleanup before the failure
 }

@@ -12,26 +12,31 @@ import (
 
 // GroupStatus is the status of one resource group.
 type GroupStatus struct {
-	Name  string     `json:"name"`
-	Line  Output     `json:"line"` // as configured; its arguments may be secret
+	// Name is the name of the group.
+	Name string `json:"name"`
+	Line Output `json:"line"` // as configured; its arguments may be secret
+	// State is "running", "starting", "stopping", "stopped", "waiting", "failed", "blocked" or "unknown".
 	State GroupState `json:"state"`
-	Owner string     `json:"owner,omitempty"`
-	Grant uint64     `json:"grant,omitempty"` // the newest log entry about the group's ownership
+	// Owner is the node that the group is assigned to.
+	Owner string `json:"owner,omitempty"`
+	Grant uint64 `json:"grant,omitempty"` // the newest log entry about the group's ownership
 	// Kept means that the entry Grant has started nothing, but has left the group running on its owner.
 	Kept bool `json:"kept,omitempty"`
 	// StopPending means that the coordinator is about to stop the group on its owner, as for a failback.
 	StopPending bool `json:"stop_pending,omitempty"`
-	// Wanted is false after `resource stop`, and while the whole cluster is stopped. Suspended means that only the stop of
-	// the whole cluster keeps the group from running.
-	Wanted    bool   `json:"wanted"`
+	// Wanted is true if the group should run. It is false after "haven resource stop", and while the whole cluster is
+	// stopped.
+	Wanted bool `json:"wanted"`
+	// Suspended means that only the stop of the whole cluster keeps the group from running.
 	Suspended bool   `json:"suspended,omitempty"`
 	Requires  string `json:"requires"`
-	// Removed means that the group is no longer configured, and is listed only until every node has confirmed its stop.
+	// Removed is true if the group is no longer configured, and is listed only until every node has confirmed that it
+	// has stopped.
 	Removed bool `json:"removed,omitempty"`
-	// After names the group's prerequisites, as configured. StoppedWith names a direct or indirect prerequisite that an
-	// operator has stopped.
-	After       []string `json:"after,omitempty"`
-	StoppedWith string   `json:"stopped_with,omitempty"`
+	// After lists the groups that must run before this group, as configured.
+	After []string `json:"after,omitempty"`
+	// StoppedWith is a group that this group depends on, directly or indirectly, and that an operator has stopped.
+	StoppedWith string `json:"stopped_with,omitempty"`
 	// HasServices means that the group has resources other than addresses, which may fail right
 	// after their start.
 	HasServices bool `json:"has_services,omitempty"`
@@ -43,32 +48,46 @@ type GroupStatus struct {
 	// Home is the node that the group returns to after a timed move; empty if the move lasts
 	// until `clear`.
 	Home string `json:"home,omitempty"`
-	// Maintenance means that nothing is started, stopped or monitored. Unmanaged means that nothing is started or stopped,
-	// but monitoring continues.
+	// Maintenance is true if the group is in maintenance, so that nothing is started, stopped or monitored.
 	Maintenance bool `json:"maintenance,omitempty"`
-	Unmanaged   bool `json:"unmanaged,omitempty"`
+	// Unmanaged is true if the group is monitored, but not started or stopped.
+	Unmanaged bool `json:"unmanaged,omitempty"`
 	// Pinned says why the group must stay on its owner for now; see CopyState.Sole.
 	Pinned string `json:"pinned,omitempty"`
-	// Database is nil unless the group has a replicated database.
+	// Database is present only if the group has a replicated database. It has the fields of "haven database", except
+	// "group", "can_take_over" and "why_not".
 	Database *DatabaseStatus `json:"database,omitempty"`
-	// Outage is set after a failure, the loss of the owner or any other unplanned stop, until the group runs again or an
-	// operator stops it. While State is unknown, the group may turn out to have been running all along.
+	// Outage describes an unplanned stop, until the group runs again or an operator stops it. If "lost" is true, the
+	// "node" was lost. If "resource" is set, that resource has failed on the node, and "reason" says why. With neither,
+	// the group has stopped on the node for another reason, such as a loss of quorum.
+	//
+	// While State is unknown, the group may turn out to have been running all along.
 	Outage *Outage `json:"outage,omitempty"`
-	// Takeover is the node that would take the running group over if the owner were lost now. If no node would, Takeover is
-	// empty and Stranded says why. Risks lists what may keep the takeover from working; see Transition.
-	Takeover string            `json:"takeover,omitempty"`
-	Risks    []problem.Problem `json:"risks,omitempty"`
+	// Takeover is the node that would take the running group over if its node were lost now. It is empty if no node
+	// would.
+	//
+	// Stranded then says why.
+	Takeover string `json:"takeover,omitempty"`
+	// Risks lists what may keep that failover from working. Each entry has a "code" and a "text", and the "node" if the
+	// cause is on just one node. "health" has a problem with the same code and subject.
+	//
+	// See Transition.
+	Risks []problem.Problem `json:"risks,omitempty"`
 	// Evidence is what the node in Takeover knows about its ability to start the group.
 	Evidence Evidence `json:"evidence,omitzero"`
 	// Stranded says which node the running group cannot do without, and why. It is empty if the group would survive the
 	// loss of any single node.
 	Stranded string `json:"single_point_of_failure,omitempty"`
-	// ManualFailover means that a standby is ready, but nothing could prove that a lost owner has stopped the group. So
-	// the failover would wait for an operator. It is false if manual fencing is configured.
+	// ManualFailover is true if a standby is ready, but a failover would wait until an operator confirms that the
+	// failed node is off. It is false if manual fencing is configured.
+	//
+	// Nothing could prove that a lost owner has stopped the group.
 	ManualFailover bool `json:"manual_failover,omitempty"`
-	// SelfFencing means that the group's storage shuts out a former owner, so a failover would not wait for the owner's
-	// watchdog. If the group has such storage but would still wait, WhyNotSelfFencing names the resource that is the cause.
-	SelfFencing       bool   `json:"self_fencing,omitempty"`
+	// SelfFencing is true if the group's storage locks out the node that used it before, so that a failover would not
+	// wait for that node's watchdog.
+	SelfFencing bool `json:"self_fencing,omitempty"`
+	// WhyNotSelfFencing is the resource that makes a failover wait for the watchdog, although the group has such
+	// storage.
 	WhyNotSelfFencing string `json:"why_not_self_fencing,omitempty"`
 	// Newest names, for each resource with replicated storage, the only node that has the newest data. That node's machine
 	// may have been replaced since.
@@ -88,14 +107,17 @@ type GroupStatus struct {
 	// an override prevents their stop. The list is empty without contact with a coordinator.
 	Elsewhere []ResourceStatus `json:"elsewhere,omitempty"`
 	Failures  []Failure        `json:"failures,omitempty"`
-	// MayRunOn names the former owners that do not respond and may still run the group, whatever State says. Such a node
-	// keeps the group without quorum, or has not confirmed a stop that an operator has requested.
+	// MayRunOn lists the nodes that used to run the group, do not respond, and may still be running it, whatever
+	// "state" says.
+	//
+	// Such a node keeps the group without quorum, or has not confirmed a stop that an operator has requested.
 	MayRunOn []string `json:"may_run_on,omitempty"`
 	// AwaitHooks means that a node has yet to finish the start hook, or the stop hook after a planned stop.
 	AwaitHooks bool `json:"await_hooks,omitempty"`
 	// HookFailures lists the hooks whose last run has failed, since the last cleanup.
 	HookFailures []HookFailure `json:"hook_failures,omitempty"`
-	// Interference lists the resources over which Haven and another program keep undoing each other's work.
+	// Interference lists each "resource" that another program keeps starting on a "node". If "removes" is true, the
+	// program keeps removing the resource instead.
 	Interference []Interference `json:"interference,omitempty"`
 	// NextRetry is when a group that runs nowhere because of failures is retried, in Unix milliseconds by the coordinator's
 	// clock, or 0 if no retry is planned.
@@ -179,28 +201,37 @@ type Outage struct {
 
 // ResourceStatus is the status of one resource on the owner, or on the node where the resource was last seen.
 type ResourceStatus struct {
-	Name   string        `json:"name"`
-	Agent  string        `json:"agent"`
-	Node   string        `json:"node,omitempty"`
-	State  ResourceState `json:"state"`
-	Reason string        `json:"reason,omitempty"`
-	Output Output        `json:"output,omitempty"`
-	Detail string        `json:"detail,omitempty"` // of CopyState
+	// Name is the name of the resource.
+	Name string `json:"name"`
+	// Agent is the agent of the resource.
+	Agent string `json:"agent"`
+	// Node is the node on which the resource has this state.
+	Node string `json:"node,omitempty"`
+	// State is "running", "starting", "stopping", "stopped", "failed", "blocked", "stop-failed" or "unknown".
+	State ResourceState `json:"state"`
+	// Reason says why the resource has this state.
+	Reason string `json:"reason,omitempty"`
+	Output Output `json:"output,omitempty"`
+	Detail string `json:"detail,omitempty"` // of CopyState
 	// Since is when the current start or stop began, in Unix milliseconds on the clock of Node. It is set only while an
 	// operation has been in progress for ten seconds or more.
 	Since int64 `json:"since,omitempty"`
-	// Progress says how far a start has come, such as the check of a file system. It is set only together with Since, and
-	// only for a start that may go on for as long as it makes progress.
+	// Progress says how far a long start has come, such as the check of a file system.
+	//
+	// It is set only together with Since, and only for a start that may go on for as long as it makes progress.
 	Progress string `json:"progress,omitempty"`
-	// Recovering says what clients must still wait for, although the resource is running.
+	// Recovering says what clients must still wait for although the resource is running, such as the grace period of
+	// NFS.
 	Recovering string `json:"recovering,omitempty"`
 	// Unmonitored means that the agent cannot tell whether the resource runs, so a failure goes unnoticed.
 	Unmonitored bool `json:"unmonitored,omitempty"`
 	// Unchecked means that the resource was started, and its agent can no longer be run to
 	// monitor or stop it. Reason says why.
 	Unchecked bool `json:"unchecked,omitempty"`
-	// Check is empty if the resource has no check. It is CheckFailed while the resource's monitor fails, and CheckUnknown
-	// while the resource is not monitored.
+	// Check is the result of the resource's health check: "ok", "failed" or "unknown". It is empty if the resource has
+	// no check.
+	//
+	// It is CheckFailed while the resource's monitor fails, and CheckUnknown while the resource is not monitored.
 	Check CheckState `json:"check,omitempty"`
 	// FaultsFollow and DetailsCommand are the agent's advice for a degraded resource. FaultsFollow means that a move would
 	// not help, and DetailsCommand is a command that shows more.
@@ -258,7 +289,9 @@ type DivergedCopy struct {
 
 // Ban is an operator's request that keeps a group off a node.
 type Ban struct {
-	Node      string `json:"node"`
+	// Node is a node from which the group is banned.
+	Node string `json:"node"`
+	// By is the user who has banned the group.
 	By        string `json:"by"`
 	Timestamp int64  `json:"timestamp"`
 }

@@ -8,20 +8,27 @@ import (
 
 // NodeStatus is the status of one node.
 type NodeStatus struct {
-	Name    string    `json:"name"`
-	State   NodeState `json:"state"`
-	Witness bool      `json:"witness,omitempty"`
-	Voter   bool      `json:"voter"`
-	Learner bool      `json:"learner,omitempty"`
-	Standby bool      `json:"standby,omitempty"` // an operator has requested standby; also set while the node is offline
-	Boot    string    `json:"boot,omitempty"`
+	// Name is the name of the node.
+	Name string `json:"name"`
+	// State is "online", "standby", "maintenance", "restarting", "pending", "leaving", "left", "offline" or "fenced".
+	State NodeState `json:"state"`
+	// Witness is true if the node is a witness.
+	Witness bool `json:"witness,omitempty"`
+	// Voter is true if the node has a vote for the quorum.
+	Voter   bool   `json:"voter"`
+	Learner bool   `json:"learner,omitempty"`
+	Standby bool   `json:"standby,omitempty"` // an operator has requested standby; also set while the node is offline
+	Boot    string `json:"boot,omitempty"`
 	// AwaitsVote means that the configuration gives the node a vote which does not count for quorum yet. A node gets its
 	// vote after it has joined and caught up, which takes several commits.
 	AwaitsVote bool `json:"awaits_vote,omitempty"`
-	// Rebooting means that `haven node reboot` has been allowed to proceed, and that the node has not joined with its next
-	// boot yet. While the node is still present, State is NodeStandby.
+	// Rebooting is true from the moment when "haven node reboot" begins to move the node's groups until the node has
+	// rejoined after its boot.
+	//
+	// While the node is still present, State is NodeStandby.
 	Rebooting bool `json:"rebooting,omitempty"`
-	// Needed says why an orderly shutdown of the node would now leave a group down, or cost the quorum.
+	// Needed says why a clean shutdown of the node would now leave a group down, or cost the quorum. Otherwise it is
+	// empty.
 	Needed string `json:"needed,omitempty"`
 	// SilentSince is when a silent node last answered, in Unix milliseconds by the
 	// coordinator's clock.
@@ -52,10 +59,10 @@ type NodeStatus struct {
 	Forgotten bool `json:"forgotten,omitempty"`
 	// DiskFault is why the node cannot write the cluster's log.
 	DiskFault string `json:"disk_fault,omitempty"`
-	// DiskSlow describes the latency of the disk with the cluster's log, if that disk would delay a failover.
+	// DiskSlow describes the latency of the disk that stores the cluster state, if that disk would delay a failover.
 	DiskSlow string `json:"disk_slow,omitempty"`
-	// Problems lists what the node has found wrong by itself, the worst first. The list is empty while the node is not in
-	// contact.
+	// Problems lists the problems that the node has found by itself, the worst first, and at most 16. The list is empty
+	// while the node is not in contact.
 	Problems []problem.Problem `json:"problems,omitempty"`
 	// SealedWith is, for a witness that is present, the KeyMark of the key that its log is sealed with.
 	SealedWith string `json:"sealed_with,omitempty"`
@@ -79,11 +86,17 @@ func (n NodeStatus) HasProblem(codes ...problem.Code) bool {
 
 // MemberStatus is memberlist's view of a node. It is zero for a node that this daemon has never met.
 type MemberStatus struct {
-	Alive     bool     `json:"alive,omitempty"`
-	Version   string   `json:"version,omitempty"`     // the version of the node's daemon
-	Suspected string   `json:"suspected,omitempty"`   // why no planned move or failback goes to the node
-	Paths     []Path   `json:"paths,omitempty"`       // the paths to the members that the node reaches without a relay
-	Unreached []string `json:"unreachable,omitempty"` // the live members to which the node has no direct path
+	// Alive is true if the membership protocol considers the node alive.
+	Alive bool `json:"alive,omitempty"`
+	// Version is the version of the node's daemon.
+	Version string `json:"version,omitempty"`
+	// Suspected says why no planned move or failback goes to the node. It is empty for a healthy node.
+	Suspected string `json:"suspected,omitempty"`
+	// Paths lists each "peer" that the node reaches directly, with the packet "loss" in percent and the round-trip time
+	// "rtt_ms".
+	Paths []Path `json:"paths,omitempty"`
+	// Unreached lists the live nodes that the node does not reach directly.
+	Unreached []string `json:"unreachable,omitempty"`
 }
 
 // Path is the direct connection to another member, over the best link. The values are rounded.
@@ -107,13 +120,15 @@ const (
 
 // FencingStatus describes fencing that has not succeeded yet.
 type FencingStatus struct {
-	State    FencingState `json:"state"`
-	Why      string       `json:"why"` // why the node has to be fenced
-	Executor string       `json:"executor,omitempty"`
-	Tries    int          `json:"attempts,omitempty"` // failed attempts
-	Reason   string       `json:"reason,omitempty"`   // why the last attempt has failed, and what to do
-	Output   Output       `json:"output,omitempty"`
-	By       string       `json:"by,omitempty"` // who requested the fencing
+	// State is "wanted", "delayed", "in-progress" or "failed".
+	State FencingState `json:"state"`
+	// Why says why the node has to be fenced.
+	Why      string `json:"why"`
+	Executor string `json:"executor,omitempty"`
+	Tries    int    `json:"attempts,omitempty"` // failed attempts
+	Reason   string `json:"reason,omitempty"`   // why the last attempt has failed, and what to do
+	Output   Output `json:"output,omitempty"`
+	By       string `json:"by,omitempty"` // who requested the fencing
 }
 
 // Hardware distinguishes machines with the same disk contents, such as clones. An empty field is unknown.

@@ -4,25 +4,35 @@ import "haven/problem"
 
 // Notice is one event for the log and the history. Text is human-readable; programs use the other fields.
 type Notice struct {
-	Timestamp int64        `json:"timestamp"` // Unix milliseconds
-	Level     NoticeLevel  `json:"level"`
-	Kind      NoticeKind   `json:"kind"`
-	Index     uint64       `json:"index,omitempty"` // the log entry; 0 for a local event
-	Node      string       `json:"node,omitempty"`
-	Peer      string       `json:"peer,omitempty"` // the node that Node has found late, silent, back or in a crash loop
-	Code      problem.Code `json:"code,omitempty"` // the problem that the notice is about
-	Group     string       `json:"group,omitempty"`
-	Resource  string       `json:"resource,omitempty"`
-	// Others lists the further subjects of a summary, as GROUP or GROUP/RESOURCE, separated by spaces (Summarize).
+	// Timestamp is the time of the event, in Unix milliseconds.
+	Timestamp int64 `json:"timestamp"`
+	// Level is "info", "warn" or "error".
+	Level NoticeLevel `json:"level"`
+	Kind  NoticeKind  `json:"kind"`
+	Index uint64      `json:"index,omitempty"` // the log entry; 0 for a local event
+	// Node is the node that the event concerns.
+	Node string       `json:"node,omitempty"`
+	Peer string       `json:"peer,omitempty"` // the node that Node has found late, silent, back or in a crash loop
+	Code problem.Code `json:"code,omitempty"` // the problem that the notice is about
+	// Group is the group that the event concerns.
+	Group string `json:"group,omitempty"`
+	// Resource is the resource that the event concerns.
+	Resource string `json:"resource,omitempty"`
+	// Others lists the further subjects of an event that concerns more than 16 groups, as GROUP or GROUP/RESOURCE,
+	// separated by spaces.
+	//
+	// See Summarize.
 	Others string     `json:"others,omitempty"`
-	Fence  FenceStage `json:"fence,omitempty"`  // of a NoticeFencing from the log
-	Cause  string     `json:"cause,omitempty"`  // why Resource has failed
-	Verb   Verb       `json:"order,omitempty"`  // of a NoticeRequest
-	By     string     `json:"by,omitempty"`     // who made the request
-	Digest string     `json:"digest,omitempty"` // of the configuration that was requested
-	Since  int64      `json:"since,omitempty"`  // start of the outage that has ended, in Unix milliseconds
-	Text   string     `json:"text"`             // a sentence
-	Output Output     `json:"output,omitempty"`
+	Fence  FenceStage `json:"fence,omitempty"` // of a NoticeFencing from the log
+	Cause  string     `json:"cause,omitempty"` // why Resource has failed
+	Verb   Verb       `json:"order,omitempty"` // of a NoticeRequest
+	// By is the user who ran the command.
+	By     string `json:"by,omitempty"`
+	Digest string `json:"digest,omitempty"` // of the configuration that was requested
+	Since  int64  `json:"since,omitempty"`  // start of the outage that has ended, in Unix milliseconds
+	// Text says in a sentence what has happened.
+	Text   string `json:"text"`
+	Output Output `json:"output,omitempty"`
 	// Replayed means that the entry was already in the store when the daemon started.
 	Replayed bool `json:"-"`
 }

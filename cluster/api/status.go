@@ -8,19 +8,27 @@ import (
 
 // Status is this node's view of the whole cluster, as `haven status` shows it.
 type Status struct {
-	Version     uint64 `json:"version"` // of the coordinator's view; rises with every change
-	Cluster     string `json:"cluster"`
-	Node        string `json:"node"`                  // the node that made this status
-	Coordinator string `json:"coordinator,omitempty"` // empty: none known
+	Version uint64 `json:"version"` // of the coordinator's view; rises with every change
+	// Cluster is the name of the cluster.
+	Cluster string `json:"cluster"`
+	// Node is the node that has answered.
+	Node string `json:"node"`
+	// Coordinator is the node that makes the cluster's decisions, or empty if none is known.
+	Coordinator string `json:"coordinator,omitempty"`
 	Term        uint64 `json:"term"`
-	Index       uint64 `json:"index"`  // the newest log entry that Node has applied
-	Quorum      bool   `json:"quorum"` // a coordinator with a majority is in contact with this node
-	Alone       bool   `json:"alone"`  // the coordinator is one of two nodes and decides alone
+	Index       uint64 `json:"index"` // the newest log entry that Node has applied
+	// Quorum is true if this node is in contact with a coordinator that has a majority. Otherwise the rest of the
+	// status may be out of date.
+	Quorum bool `json:"quorum"`
+	// Alone is true if one node of a two-node cluster continues without its peer.
+	Alone bool `json:"alone"`
 	// ViewLag is how many entries this node has applied that the coordinator's view does not include yet. The
 	// nodes and groups are from that view.
 	ViewLag uint64 `json:"view_lag,omitempty"`
-	// Absent lists the voters that have shut down or have been offline for a while, if one more loss would cost the
-	// quorum. This node then keeps its groups that require nothing, also without quorum.
+	// Absent lists the voting nodes that have shut down or have been offline for a while, if one more loss would cost
+	// the quorum.
+	//
+	// This node then keeps its groups that require nothing, also without quorum.
 	Absent []string `json:"absent,omitempty"`
 	// FailureTolerance is how many more voters can fail at once without stopping decisions. It is 0
 	// without a coordinator.
@@ -33,14 +41,16 @@ type Status struct {
 	// Stuck is how long this daemon's event loop has not run, in milliseconds, if that is longer than deadtime. The rest of
 	// the status dates from the loop's last run. The daemon fills it in.
 	Stuck int64 `json:"stuck_ms,omitempty"`
-	// Timestamp is when the status was read, in Unix milliseconds. The daemon fills it in.
+	// Timestamp is when the status was read, in Unix milliseconds.
+	//
+	// The daemon fills it in.
 	Timestamp int64 `json:"timestamp,omitempty"`
 	// Unit is this daemon's systemd unit, such as havend@NAME, or empty for the unit havend. The daemon fills it in.
 	Unit string `json:"unit,omitempty"`
 	// Unreachable lists the voters that this node does not hear, if that is the reason for Waiting.
 	Unreachable []string `json:"unreachable,omitempty"`
-	// Lost lists the voters that are silent or have an empty store, if the remaining voters are not a majority. The cluster
-	// recovers when an operator has confirmed that all the listed voters are off.
+	// Lost lists the voting nodes that are silent or have lost their cluster state, if the others are not a majority.
+	// The cluster recovers when you name all of them in "haven node confirm-fenced".
 	Lost []string `json:"lost,omitempty"`
 	// Recovered is when the cluster last recovered from the loss of its majority, in Unix milliseconds.
 	Recovered int64 `json:"recovered,omitempty"`
@@ -49,16 +59,19 @@ type Status struct {
 	LogUnwritable string `json:"log_unwritable,omitempty"`
 	Lag
 
-	// Removed lists the nodes that have been removed from the cluster, but whose daemons still run.
+	// Removed lists the nodes that have been removed from the cluster, but whose daemons are still running.
 	Removed []string `json:"removed,omitempty"`
-	// DuplicateNodes lists the nodes whose name two machines use.
+	// DuplicateNodes lists the node names that two machines are using.
 	DuplicateNodes []string `json:"duplicate_nodes,omitempty"`
 
-	// Maintenance means that the whole cluster is in maintenance.
+	// Maintenance is true if the whole cluster is in maintenance.
 	Maintenance bool `json:"maintenance,omitempty"`
 	// Stopped means that an operator has stopped the whole cluster.
 	Stopped bool `json:"stopped,omitempty"`
-	// Overrides says who made the requests that are still in force, and when. The keys come from OverrideKey.
+	// Overrides says who gave each command that is still in effect, and when. Each key, such as "stop web", has an
+	// object with "by" and "timestamp". Its field "automatic" is true if a script has run "haven node standby --or".
+	//
+	// The keys come from OverrideKey.
 	Overrides map[string]OverrideOrigin `json:"overrides,omitempty"`
 	// ServerOverrides lists the requests in force about real servers.
 	ServerOverrides ServerOverrides `json:"server_overrides,omitempty"`
@@ -145,13 +158,19 @@ func (s Status) FileDiffers() bool {
 
 // CheckStatus is a check on one node.
 type CheckStatus struct {
-	Name   string     `json:"name"`
-	Node   string     `json:"node"`
-	State  CheckState `json:"state"`
-	Reason string     `json:"reason,omitempty"` // what failed
-	Output Output     `json:"output,omitempty"`
-	Since  int64      `json:"since,omitempty"` // of the state, in Unix milliseconds by the node's own clock
-	// Everywhere is the systemd unit that Haven keeps running for the check, as for a clone; empty: none.
+	// Name is the name of the check, or GROUP/RESOURCE for the check of a resource.
+	Name string `json:"name"`
+	// Node is the node on which the check runs.
+	Node string `json:"node"`
+	// State is "ok", "failed" or "unknown".
+	State CheckState `json:"state"`
+	// Reason says why the check has failed.
+	Reason string `json:"reason,omitempty"`
+	// Output is what the program or the server has answered.
+	Output Output `json:"output,omitempty"`
+	// Since is when the state last changed, in Unix milliseconds by the clock of that node.
+	Since int64 `json:"since,omitempty"`
+	// Everywhere is the systemd unit that Haven keeps running on every node for this check, if there is one.
 	Everywhere string `json:"everywhere,omitempty"`
 	// Group is set for a check of type replica, and names the group whose database is checked.
 	Group string `json:"group,omitempty"`
@@ -183,19 +202,24 @@ func OverrideKey(v Verb, group, node string) string {
 // Lag says where the replication of the log is stuck. Every heartbeat carries the Lag, because a network that drops large
 // packets may not deliver the whole status.
 type Lag struct {
-	// Behind lists the nodes that answer heartbeats, but have been missing an entry or a view for some seconds.
+	// Behind lists the nodes that answer heartbeats, but have lagged behind the cluster state for some seconds.
+	//
+	// They are missing an entry or a view.
 	Behind []string `json:"behind,omitempty"`
-	// Stalled means that an entry has not been committed for some seconds.
+	// Stalled is true if a change to the cluster state could not be committed for some seconds.
 	Stalled bool `json:"stalled,omitempty"`
 }
 
 // TimingChange is a change of keepalive and deadtime that is in progress.
 type TimingChange struct {
-	Keepalive int64 `json:"keepalive_ms"` // of the pending configuration
-	Deadtime  int64 `json:"deadtime_ms"`  // of the pending configuration
-	// DeadtimeInUse is how long a node must be silent to count as lost while the change is in progress.
+	// Keepalive is the new keepalive, in milliseconds.
+	Keepalive int64 `json:"keepalive_ms"`
+	// Deadtime is the new deadtime, in milliseconds.
+	Deadtime int64 `json:"deadtime_ms"`
+	// DeadtimeInUse is how long a node must be silent to count as lost while the change is in progress, in
+	// milliseconds.
 	DeadtimeInUse int64 `json:"deadtime_in_use_ms"`
-	// WaitsFor lists the nodes that have not confirmed the change.
+	// WaitsFor lists the nodes that have not confirmed the change yet.
 	WaitsFor []string `json:"waits_for,omitempty"`
 }
 

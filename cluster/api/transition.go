@@ -10,11 +10,19 @@ import (
 
 // Transition is a predicted change of a group or node.
 type Transition struct {
-	Group string         `json:"group"`
-	What  TransitionKind `json:"what"`
-	From  string         `json:"from,omitempty"`
-	To    string         `json:"to,omitempty"`
-	Text  string         `json:"text"` // a human-readable sentence
+	// Group is the group that the prediction concerns.
+	Group string `json:"group"`
+	// What says what would happen to the group: "stay", "move", "restart", "stop" or "wait". A dry run can also have
+	// "start" and "nowhere".
+	//
+	// TransitionKind has the further kinds, for a new configuration.
+	What TransitionKind `json:"what"`
+	// From is the node that runs the group now.
+	From string `json:"from,omitempty"`
+	// To is the node that would run the group.
+	To string `json:"to,omitempty"`
+	// Text describes the prediction in a sentence.
+	Text string `json:"text"`
 	// Loses describes the data that a forced move discards. Text names it too.
 	Loses string `json:"loses,omitempty"`
 	// Deferred means that the change does not happen now, but waits for the end of a maintenance, for a dependent that
@@ -22,9 +30,11 @@ type Transition struct {
 	Deferred bool `json:"deferred,omitempty"`
 	// After is the wait between the loss of From and the start on To.
 	After *config.Wait `json:"after,omitempty"`
-	// Within is the longest time that the timeouts allow until the group runs again. For a failover it is the sum of After,
-	// the fencing and the start. If a new configuration moves or restarts the group, it is the sum of the stop and the
-	// start.
+	// Within is the longest time that the timeouts allow until the group runs again, in nanoseconds. It includes the
+	// start of the group.
+	//
+	// For a failover it is the sum of After, the fencing and the start. If a new configuration moves or restarts the
+	// group, it is the sum of the stop and the start.
 	Within time.Duration `json:"within,omitempty"`
 	// Risks may keep the predicted start from working, or from coming in time. Text names them too. They only warn:
 	// no decision depends on them. Each headline is a clause that can follow "but". A risk whose cause is a problem of

@@ -3,11 +3,14 @@ package replication
 // Switchover says how far a primary has prepared for a planned move to Task.Successor. The primary accepts writes
 // meanwhile.
 type Switchover struct {
-	Successor string         `json:"successor"`
-	Step      SwitchoverStep `json:"step,omitempty"` // empty: the primary has not begun yet
-	// Overdue means that the preparation takes longer than usual, and may take much longer.
+	// Successor is the node to which a planned move of the primary is being prepared.
+	Successor string `json:"successor"`
+	// Step is "catch-up", "checkpoint", "statement" or "ready". It is empty if the primary has not begun the
+	// preparation yet.
+	Step SwitchoverStep `json:"step,omitempty"`
+	// Overdue is true if the preparation has already taken 10 seconds, and may take much longer.
 	Overdue bool `json:"overdue,omitempty"`
-	// Stalled means that the successor has applied nothing for a while, perhaps because of one long statement.
+	// Stalled is true if the successor has applied nothing for 10 seconds, perhaps because of one long statement.
 	Stalled bool `json:"stalled,omitempty"`
 }
 

@@ -131,7 +131,7 @@ undefined NaN
 		if !regexp.MustCompile(`\n\$ haven --json `+path+`[ \n]`).MatchString(kept) && otherwise[path] == "" {
 			t.Errorf("no golden file has what haven --json %s prints", path)
 		}
-		if cmd.Example == "" && !strings.Contains(cmd.Long, "\n  haven ") {
+		if cmd.Example == "" {
 			t.Errorf("the help of haven %s has no example", path)
 		}
 	}

@@ -2,11 +2,17 @@ package main
 
 import (
 	"encoding/json"
-	"os"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"text/template"
 
 	"haven/cluster/api"
 	"haven/cmd/haven/internal/drill"
@@ -16,37 +22,123 @@ import (
 	"haven/control/health"
 )
 
-// TestPromisedJSON: each name that docs/reference/json.md promises to programs is there, with its type.
-func TestPromisedJSON(t *testing.T) {
-	text, err := os.ReadFile("../../docs/reference/json.md")
+// printed has the type that each command prints. For a list it is the type of the members.
+var printed = map[string]any{
+	"status":   control.Report{},
+	"history":  control.Record{},
+	"database": health.Database{},
+	"check":    api.CheckStatus{},
+	"link":     health.Link{},
+	"doctor":   control.Diagnosis{},
+	"what-if":  api.RequestResult{},
+	"rehearse": control.Rehearsal{},
+	"drill":    drill.Result{},
+	"metrics":  monitoring.Sample{},
+	"invite":   control.Invitation{},
+	"join":     setup.JoinResult{},
+	"leave":    setup.LeaveResult{},
+	"error":    control.Error{},
+}
+
+// TestReferenceOfJSON generates docs/reference/json.md. Its template lists the fields that are promised to programs, and
+// each must exist. The first paragraph of a field's doc comment is its description for users, with the markup of the
+// help texts. Further paragraphs are for developers.
+func TestReferenceOfJSON(t *testing.T) {
+	generate(t, "json", template.FuncMap{"fields": fieldComments{}.table})
+}
+
+// fieldComments has the doc comments of the packages that have been read, by "PACKAGE.Type.Field".
+type fieldComments map[string]string
+
+// table describes fields of a command's output. names has their paths, such as groups[].state.
+func (c fieldComments) table(command, names string) (string, error) {
+	b, err := everyField(printed[command])
 	if err != nil {
-		t.Fatal(err)
+		return "", err
 	}
-	printed := map[string]any{"haven status": control.Report{}, "haven history": control.Record{},
-		"haven database": health.Database{}, "haven check": api.CheckStatus{}, "haven link": health.Link{}, "Errors": control.Error{},
-		"haven doctor": control.Diagnosis{}, "haven what-if": api.RequestResult{},
-		"haven metrics": monitoring.Sample{}, "haven drill": drill.Result{}, "haven init, haven invite": control.Invitation{},
-		"haven rehearse": control.Rehearsal{}, "haven join": setup.JoinResult{}, "haven leave": setup.LeaveResult{}}
-	for _, part := range strings.Split(string(text), "\n## ")[1:] {
-		heading, rows, _ := strings.Cut(part, "\n")
-		of, ok := printed[heading]
-		if !ok {
-			t.Errorf("no type is listed for section %q", heading)
-			continue
+	var tree any
+	if err := json.Unmarshal(b, &tree); err != nil {
+		return "", err
+	}
+	table := "| name | type | meaning |\n|---|---|---|"
+	for name := range strings.FieldsSeq(names) {
+		kind := typeOf(tree, name)
+		if kind == "missing" {
+			return "", fmt.Errorf("%s does not print %s", command, name)
 		}
-		delete(printed, heading)
-		var tree any
-		if err := json.Unmarshal(everyField(t, of), &tree); err != nil {
-			t.Fatal(err)
+		meaning, err := c.describe(fieldAt(reflect.TypeOf(printed[command]), name))
+		if err != nil {
+			return "", err
 		}
-		for _, m := range regexp.MustCompile("(?m)^\\| `([^`]+)` \\| (\\w+) \\| ").FindAllStringSubmatch(rows, -1) {
-			if got := typeOf(tree, m[1]); got != m[2] {
-				t.Errorf("%s: %s was promised as %s, and is %s", heading, m[1], m[2], got)
+		table += fmt.Sprintf("\n| `%s` | %s | %s |", name, kind, cell(meaning))
+	}
+	return table, nil
+}
+
+// fieldAt returns the Go name of the field at a path of JSON names, and the struct that declares the field.
+func fieldAt(t reflect.Type, path string) (declarer reflect.Type, field string) {
+	for step := range strings.SplitSeq(path, ".") {
+		for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
+			t = t.Elem()
+		}
+		fields := reflect.VisibleFields(t)
+		f := fields[slices.IndexFunc(fields, func(f reflect.StructField) bool {
+			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+			return name == strings.TrimSuffix(step, "[]")
+		})]
+		declarer = t
+		if embedded := f.Index[:len(f.Index)-1]; len(embedded) > 0 {
+			declarer = t.FieldByIndex(embedded).Type
+		}
+		field, t = f.Name, f.Type
+	}
+	return declarer, field
+}
+
+// describe returns the first paragraph of a field's doc comment, without the field's name.
+func (c fieldComments) describe(declarer reflect.Type, field string) (string, error) {
+	key := declarer.PkgPath() + "." + declarer.Name() + "." + field
+	if _, isRead := c[key]; !isRead {
+		if err := c.read(declarer.PkgPath()); err != nil {
+			return "", err
+		}
+	}
+	paragraph, _, _ := strings.Cut(c[key], "\n\n")
+	text, ok := strings.CutPrefix(strings.TrimSpace(paragraph), field+" ")
+	if !ok {
+		return "", fmt.Errorf("%s needs a doc comment that begins with its name", key)
+	}
+	return strings.TrimPrefix(text, "is "), nil
+}
+
+// read adds the comments of the fields of a package's structs.
+func (c fieldComments) read(importPath string) error {
+	module := strings.TrimSuffix(reflect.TypeFor[control.Report]().PkgPath(), "control")
+	dir := strings.TrimPrefix(importPath, module)
+	files, _ := filepath.Glob(filepath.Join("../..", dir, "*.go")) // the pattern is valid
+	for _, name := range files {
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
+		if err != nil {
+			return err
+		}
+		for node := range ast.Preorder(file) {
+			if spec, ok := node.(*ast.TypeSpec); ok {
+				c.addFields(importPath+"."+spec.Name.Name, spec.Type)
 			}
 		}
 	}
-	for heading := range printed {
-		t.Errorf("docs/reference/json.md has no part %q", heading)
+	return nil
+}
+
+func (c fieldComments) addFields(typeName string, definition ast.Expr) {
+	structure, ok := definition.(*ast.StructType)
+	if !ok {
+		return
+	}
+	for _, field := range structure.Fields.List {
+		for _, name := range field.Names {
+			c[typeName+"."+name.Name] = field.Doc.Text()
+		}
 	}
 }
 
@@ -55,22 +147,21 @@ func TestNoInternalNames(t *testing.T) {
 	inner := regexp.MustCompile(`"\w*(wall|shot|hands|lineage)\w*":`)
 	for _, of := range []any{control.Report{}, control.Record{}, control.Diagnosis{}, control.DirectorReport{},
 		control.Applied{}, control.Configuration{}, api.RequestResult{}} {
-		if word := inner.Find(everyField(t, of)); word != nil {
+		text, err := everyField(of)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if word := inner.Find(text); word != nil {
 			t.Errorf("%T has %s", of, word)
 		}
 	}
 }
 
 // everyField returns the JSON of a value of the same type in which no field is empty.
-func everyField(t *testing.T, of any) []byte {
-	t.Helper()
+func everyField(of any) ([]byte, error) {
 	v := reflect.New(reflect.TypeOf(of))
 	fill(v.Elem())
-	b, err := json.Marshal(v.Interface())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
+	return json.Marshal(v.Interface())
 }
 
 func fill(v reflect.Value) {

@@ -14,6 +14,7 @@ import (
 // Database is the overview of a replicated database that the command line, the page and the metrics
 // share. docs/reference/json.md describes its JSON.
 type Database struct {
+	// Group is the group that has the database.
 	Group string `json:"group"`
 	api.DatabaseStatus
 	Servers []Server `json:"servers"`
@@ -22,10 +23,10 @@ type Database struct {
 // Server is one server of a Database.
 type Server struct {
 	api.DatabaseServer
-	// CanTakeOver means that the server is a replica that could be promoted now. Otherwise WhyNot is set, except for
-	// the owner's server.
-	CanTakeOver bool   `json:"can_take_over"`
-	WhyNot      string `json:"why_not,omitempty"`
+	// CanTakeOver is true if the server is a replica that could be promoted now.
+	CanTakeOver bool `json:"can_take_over"`
+	// WhyNot says why the server could not be promoted. It is empty on the node that runs the group.
+	WhyNot string `json:"why_not,omitempty"`
 	// Sync says how well a replica follows, such as "in sync, 3s behind".
 	Sync string `json:"-"`
 }

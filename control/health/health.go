@@ -36,8 +36,12 @@ var (
 
 // Verdict is the rating of a status, with the problems and their fixes.
 type Verdict struct {
-	Level    problem.Level     `json:"level"`   // 0, 1 or 2
-	Summary  string            `json:"summary"` // one line, which quotes no other program
+	// Level is the overall health: 0 for OK, 1 for WARN, 2 for CRIT.
+	Level problem.Level `json:"level"`
+	// Summary describes the worst problem and its cause in one line.
+	//
+	// It quotes no other program.
+	Summary  string            `json:"summary"`
 	Problems []problem.Problem `json:"problems,omitempty"`
 	// Acknowledged has the problems that an operator has acknowledged. They are not in Problems, and do not count.
 	Acknowledged []Acknowledged `json:"acknowledged,omitempty"`

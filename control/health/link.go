@@ -26,17 +26,25 @@ var (
 
 // Link is one path to one other node.
 type Link struct {
-	Peer      string        `json:"peer"`
-	Link      int           `json:"link"` // index of the address in [nodes], from 0
-	Local     string        `json:"local"`
-	Remote    string        `json:"remote"`
-	Up        bool          `json:"up"`
-	RTT       time.Duration `json:"rtt"`        // newest round-trip time, nanoseconds; 0: never measured
+	// Peer is the node at the other end of the link.
+	Peer string `json:"peer"`
+	// Link is the position of the link's address in [nodes], counted from 0.
+	Link int `json:"link"`
+	// Local is the address of this node on the link.
+	Local string `json:"local"`
+	// Remote is the address of the peer on the link.
+	Remote string `json:"remote"`
+	// Up is true if the link works.
+	Up bool `json:"up"`
+	// RTT is the newest round-trip time in nanoseconds, or 0 if none has been measured.
+	RTT       time.Duration `json:"rtt"`
 	LastHeard int64         `json:"last_heard"` // Unix milliseconds; 0: never
-	Sent      uint64        `json:"sent"`       // probes sent
-	Lost      uint64        `json:"lost"`       // probes not answered
-	Port      int           `json:"port"`       // the peer's
-	// Loss is the recent packet loss, in percent of the probes, rounded. It is 0 below 5 %, and on a link that is down.
+	// Sent is the number of probes that were sent.
+	Sent uint64 `json:"sent"`
+	// Lost is the number of probes that were not answered.
+	Lost uint64 `json:"lost"`
+	Port int    `json:"port"` // the peer's
+	// Loss is the recent packet loss in percent of the probes, rounded. It is 0 below 5%, and on a link that is down.
 	Loss int `json:"loss,omitempty"`
 	// PathMTU is the largest packet that reaches the peer, in bytes with the IP header, or 0 if not
 	// measured yet. MTU is the largest packet this machine sends: the path MTU that the kernel knows.

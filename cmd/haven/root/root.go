@@ -39,9 +39,9 @@ import (
 // addInstanceFlags lets every command address one of the daemons of this machine.
 func addInstanceFlags(env *cli.Env, root *cobra.Command) {
 	var name, dir string
-	root.PersistentFlags().StringVar(&name, "instance", "", "use this host's witness havend@`NAME`")
+	root.PersistentFlags().StringVar(&name, "instance", "", "connect to the witness that runs on this host as havend@`NAME`")
 	root.PersistentFlags().StringVar(&dir, "dir", "",
-		"use the daemon whose files are all in this `directory` (default $HAVEN_DIR)")
+		"connect to the daemon that has all its files in this `directory` (default $HAVEN_DIR)")
 	root.PersistentPreRunE = func(*cobra.Command, []string) error {
 		chosen, err := instance.Choose(name, dir)
 		if err != nil {
@@ -53,11 +53,12 @@ func addInstanceFlags(env *cli.Env, root *cobra.Command) {
 }
 
 const rootText = `haven shows and controls a Haven high-availability cluster.
-Most commands of crmsh and pcs work too, such as haven resource create or disable.`
+Most commands of crmsh and pcs work too, such as "haven resource create".
+For exit codes and the commands that are not listed here, see "man haven".`
 
 const rootExample = `  haven status                  # is everything OK, and what runs where?
-  haven resource move web n2    # switch web over to n2
-  haven node standby            # before work on this node
+  haven resource move web n2    # move the group web to the node n2
+  haven node standby            # move all groups off this node
   haven init 10.0.0.100/24      # create a cluster with a virtual IP`
 
 // helpGroups are the parts of haven --help.
@@ -129,8 +130,8 @@ func Command(env *cli.Env) *cobra.Command {
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 	}
 	root.SetVersionTemplate("haven {{.Version}}\n")
-	root.PersistentFlags().StringVar(&env.Socket, "socket", control.DefaultSocket, "`path` of the daemon's socket")
-	root.PersistentFlags().BoolVar(&env.JSON, "json", false, "print JSON")
+	root.PersistentFlags().StringVar(&env.Socket, "socket", control.DefaultSocket, "the `path` of the daemon's socket")
+	root.PersistentFlags().BoolVar(&env.JSON, "json", false, "print JSON instead of text, also for errors")
 	addInstanceFlags(env, root)
 	env.ParentCommand(root,
 		status.Command(env),

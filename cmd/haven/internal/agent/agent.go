@@ -25,6 +25,7 @@ func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "agent",
 		Short: "List, describe and test this node's resource agents",
+		Long:  agentHelp,
 	}, agentListCommand(env), agentInfoCommand(env), agentTestCommand(env), agentClassesCommand(env))
 }
 
@@ -32,6 +33,7 @@ func agentInfoCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:               "info NAME",
 		Short:             "Describe an agent or a resource, with its parameters and timeouts",
+		Long:              infoHelp,
 		Example:           "  haven agent info IPaddr2",
 		Args:              cli.RangeArgs(1, 1, "which agent?"),
 		ValidArgsFunction: completeAgents(env),
@@ -184,13 +186,7 @@ func agentTestCommand(env *cli.Env) *cobra.Command {
 		Use:     "test NAME ACTION [ARGUMENT…] [KEY=VALUE…]",
 		Short:   "Run one operation of an agent manually, or test its conformance",
 		Example: "  haven agent test web/nginx monitor",
-		Long: `Runs probe, start, stop or monitor of an agent on this node, as the daemon would.
-NAME is an agent, a name in [resources], or GROUP/RESOURCE. KEY=VALUE sets a parameter; other words are
-the arguments after ::. This bypasses the cluster, so it refuses (exit code 107) to start a resource
-that is running elsewhere, and to start or stop one of a running, managed group.
-The action conformance starts and stops a spare resource twice, and checks that its agent is idempotent,
-keeps its exit codes and timeouts, and leaves nothing behind. It refuses a resource that is in use.
-Exit codes: 0 success, 7 not running, 1 failed.`,
+		Long:    testHelp,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
 				return cli.Usagef("%s: which agent, and probe, start, stop, monitor or conformance?", cli.Name(cmd))

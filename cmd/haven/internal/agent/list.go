@@ -14,6 +14,7 @@ func agentListCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:               "list [CLASS [PROVIDER]|NAME]",
 		Short:             "List the agents that are installed on this node",
+		Long:              listHelp,
 		Example:           "  haven agent list\n  haven agent list ocf heartbeat",
 		Args:              cobra.MaximumNArgs(2),
 		ValidArgsFunction: cobra.NoFileCompletions,

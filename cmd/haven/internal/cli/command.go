@@ -84,9 +84,11 @@ func subcommandError(cmd *cobra.Command, args []string) error {
 }
 
 // MaintenanceText is the help text that the maintenance of groups and of nodes share.
-const MaintenanceText = `In maintenance Haven does not start, stop or monitor resources, and virtual IPs stay up even if
-the daemon exits. So the daemons can be stopped and upgraded while the services keep running.
-When maintenance ends, Haven probes the resources before it acts.`
+const MaintenanceText = `During maintenance, Haven does not start, stop or monitor resources, and virtual
+IPs stay up even if the daemon exits. So you can stop and upgrade the daemons
+while the services keep running. The command returns as soon as the virtual IPs
+no longer depend on the daemon. When the maintenance ends, Haven probes the
+resources before it acts.`
 
 // MinArgs requires at least n arguments. question asks for the missing ones in the error.
 func MinArgs(n int, question string) cobra.PositionalArgs {

@@ -21,7 +21,7 @@ func (f *ConfirmFlags) Confirmed() bool { return f.Yes || f.Force }
 // AddTo adds --yes and a hidden --force to cmd, and returns cmd.
 func (f *ConfirmFlags) AddTo(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().BoolVarP(&f.Yes, "yes", "y", false, "do not ask for confirmation")
-	cmd.Flags().BoolVarP(&f.Force, "force", "F", false, "override safety checks; includes --yes")
+	cmd.Flags().BoolVarP(&f.Force, "force", "F", false, "override safety checks; implies --yes")
 	cmd.Flags().Lookup("force").Hidden = true
 	return cmd
 }

@@ -65,20 +65,25 @@ func writeCommands(out io.Writer, title string, parent *cobra.Command, groupID s
 func writeFlags(out io.Writer, flags *pflag.FlagSet) {
 	var rows []string
 	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden || f.Name == "help" {
-			return
+		if !f.Hidden && f.Name != "help" {
+			syntax, meaning := DescribeFlag(f)
+			rows = append(rows, syntax+"\t"+meaning)
 		}
-		short := "    "
-		if f.Shorthand != "" {
-			short = "-" + f.Shorthand + ", "
-		}
-		value, usage := pflag.UnquoteUsage(f)
-		if !slices.Contains([]string{"", "false", "0", "0s", "[]"}, f.DefValue) {
-			usage += " (default " + f.DefValue + ")"
-		}
-		rows = append(rows, fmt.Sprintf("%s--%s %s\t%s", short, f.Name, strings.ToUpper(value), usage))
 	})
 	writeSection(out, "Flags:", rows)
+}
+
+// DescribeFlag returns how a flag is typed, padded so that the long names align, and its meaning with its default.
+func DescribeFlag(f *pflag.Flag) (syntax, meaning string) {
+	short := "    "
+	if f.Shorthand != "" {
+		short = "-" + f.Shorthand + ", "
+	}
+	value, meaning := pflag.UnquoteUsage(f)
+	if !slices.Contains([]string{"", "false", "0", "0s", "[]"}, f.DefValue) {
+		meaning += " (default " + f.DefValue + ")"
+	}
+	return fmt.Sprintf("%s--%s %s", short, f.Name, strings.ToUpper(value)), meaning
 }
 
 func writeSection(out io.Writer, title string, rows []string) {

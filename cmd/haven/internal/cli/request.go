@@ -42,13 +42,13 @@ func (w *WaitFlags) AddWaitTo(cmd *cobra.Command) *cobra.Command {
 	w.Wait = os.Getenv("HAVEN_HOOK") == ""
 
 	flags := cmd.Flags()
-	flags.BoolFunc("no-wait", "return as soon as the cluster has stored the command", func(value string) error {
+	flags.BoolFunc("no-wait", "return as soon as the cluster has stored the command, without waiting for its effect", func(value string) error {
 		noWait, err := strconv.ParseBool(value)
 		w.Wait = !noWait
 		return err
 	})
 	flags.DurationVar(&w.Timeout, "timeout", 0,
-		"stop waiting after this time, with exit code 124 (default: after 1m without progress)")
+		"stop waiting after this time, and exit with 124 (default: after one minute without progress)")
 	flags.BoolFuncP("wait", "w", "the default; for the habits of crmsh and pcs", w.setWait)
 	flags.Lookup("wait").Hidden = true
 	return cmd
@@ -98,11 +98,11 @@ type ForceFlags struct{ Force, yes bool }
 
 // AddTo adds the flags that apply to verb to cmd, and returns cmd.
 func (f *ForceFlags) AddTo(verb api.Verb, cmd *cobra.Command) *cobra.Command {
-	also := "proceed even if the owner has the only complete replica of the data"
+	also := "proceed even if the node that runs the group has the only up-to-date replica of the data"
 	if verb == api.RequestMove {
-		also += ", a required check fails on the target, or its replica has not caught up"
+		also += ", if a check that the group needs fails on the target, or if the target's replica has not caught up"
 	} else if verb.Forceable() {
-		also += "; includes --yes"
+		also += "; implies --yes"
 	}
 	if mayStopGroups(verb) {
 		cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation")

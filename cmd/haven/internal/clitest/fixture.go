@@ -25,7 +25,7 @@ import (
 )
 
 // Update is the flag -update. Run the commands' packages first: the manual is made from their golden files.
-var Update = flag.Bool("update", false, "rewrite the golden files and the examples in docs/reference/commands.md")
+var Update = flag.Bool("update", false, "rewrite the golden files and the generated pages in docs/reference")
 
 // Fixture is the environment of a command: a fake daemon, its journal, and a terminal.
 type Fixture struct {

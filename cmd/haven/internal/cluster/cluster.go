@@ -20,29 +20,24 @@ func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "cluster",
 		Short: "Stop and start the whole cluster, or this node's daemon",
+		Long:  clusterHelp,
 	},
 		powerCommand(env, (*invocation).stop, &cobra.Command{
-			Use:   "stop [--all]",
-			Short: "Stop all groups in a safe order (--all), or this node's daemon",
-			Long: `With --all, stops every group in dependency order, without failovers. The nodes can then be
-powered off in any order. The daemons keep running until then. The groups start again with
-haven cluster start --all, or when all nodes have rebooted. Safe to interrupt and to run again.
-
-Without --all, stops this node's daemon, like systemctl stop havend. Its groups move to other nodes.
-It asks for confirmation if a group would be DOWN, one on another node would stop, or the cluster
-would lose quorum.`,
+			Use:     "stop [--all]",
+			Short:   "Stop all groups in a safe order (--all), or this node's daemon",
+			Long:    stopHelp,
 			Example: "  haven cluster stop --all",
 		}),
 		powerCommand(env, (*invocation).start, &cobra.Command{
-			Use:   "start [--all]",
-			Short: "Start a stopped cluster (--all), or this node's daemon",
-			Long: `Starts this node's daemon if it is not running. With --all, also undoes haven cluster stop --all.
-Groups that were stopped by name stay stopped, and nodes in standby stay in standby.`,
+			Use:     "start [--all]",
+			Short:   "Start a stopped cluster (--all), or this node's daemon",
+			Long:    startHelp,
 			Example: "  haven cluster start --all",
 		}),
 		powerCommand(env, (*invocation).restart, &cobra.Command{
 			Use:     "restart [--all]",
 			Short:   "Stop and start all groups (--all), or this node's daemon",
+			Long:    restartHelp,
 			Example: "  haven cluster restart --all",
 		}),
 		bootCommand(env, "enable", "Start this node's daemon at boot"),
@@ -74,7 +69,7 @@ func powerCommand(env *cli.Env, run func(*invocation, context.Context) error, cm
 	if cmd.Name() != "start" {
 		in.confirm.AddTo(cmd)
 	}
-	cmd.Flags().BoolVar(&in.all, "all", false, "the whole cluster")
+	cmd.Flags().BoolVar(&in.all, "all", false, "act on all groups of the cluster, not on this node's daemon")
 	return cmd
 }
 

@@ -25,6 +25,7 @@ func quorumCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "quorum",
 		Short:   "Show the quorum and the votes; exit code 106 without quorum",
+		Long:    quorumHelp,
 		Example: "  haven cluster quorum",
 		RunE: env.WithStatus(func(_ *cobra.Command, _ []string, report control.Report) error {
 			if env.JSON {

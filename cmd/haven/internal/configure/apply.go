@@ -32,10 +32,10 @@ type applyFlags struct {
 
 // addTo adds the flags to cmd, and returns cmd.
 func (f *applyFlags) addTo(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().BoolVarP(&f.dryRun, "dry-run", "n", false, "only show what would change")
-	cmd.Flags().StringVar(&f.from, "from", "", "only if the active configuration has this digest")
-	cmd.Flags().StringVar(&f.to, "to", "", "only if the result has this digest")
-	cmd.Flags().BoolVar(&f.exitCode, "exit-code", false, "exit with 2 if something changed, otherwise with 0")
+	cmd.Flags().BoolVarP(&f.dryRun, "dry-run", "n", false, "show what would change, and change nothing")
+	cmd.Flags().StringVar(&f.from, "from", "", "apply the change only if the active configuration has this `digest`, which --dry-run prints")
+	cmd.Flags().StringVar(&f.to, "to", "", "apply the change only if the new configuration has this `digest`, which --dry-run prints")
+	cmd.Flags().BoolVar(&f.exitCode, "exit-code", false, "exit with 2 if something has changed, or would change with --dry-run")
 	f.wait.AddWaitTo(cmd)
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error { // so that nobody edits in vain
 		_, cancel, err := f.wait.Limit(cmd.Context())
@@ -86,23 +86,9 @@ type applier struct {
 func applyCommand(env *cli.Env) *cobra.Command {
 	var flags applyFlags
 	return flags.addTo(&cobra.Command{
-		Use:   "apply [FILE]",
-		Short: "Apply a configuration file to every node",
-		Long: `Verifies a file, shows the changes and their effect on the groups, applies it to the whole
-cluster, and waits for that effect. Without FILE it applies this node's own file, as systemctl
-reload havend does; - is standard input. haven configure rollback undoes the change.
-
-It refuses (exit code 78) a group that no node can run, and a new check that fails against the
-running service. It asks for confirmation if a running group would stop permanently, a running
-resource that the file leaves unchanged would stop or move, or clients would lose something, such
-as a virtual IP or an export. It refuses this node's file if that would undo a newer change (75).
---force overrides all of these, except the refusals that protect a running group.
-
-An unchanged file is not an error: exit code 0, and with --json "changed": false. With
---exit-code a change gives exit code 2, also with --dry-run.
-
---dry-run prints a command that applies exactly what was shown. That command does nothing
-(exit code 75) if the file or the active configuration has changed since.`,
+		Use:     "apply [FILE]",
+		Short:   "Apply a configuration file to every node",
+		Long:    applyHelp,
 		Example: "  haven configure apply\n  haven configure apply --dry-run new.toml",
 		Args:    cli.RangeArgs(0, 1, "which file?"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -22,6 +22,7 @@ func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "configure",
 		Short: "Show, change and roll back the cluster configuration",
+		Long:  configureHelp,
 	}, verifyCommand(env), showConfigCommand(env), editCommand(env), diffCommand(env), applyCommand(env), groupCommand(env),
 		getCommand(env), setCommand(env), unsetCommand(env), addCommand(env), removeCommand(env),
 		deleteCommand(env), historyCommand(env), rollbackCommand(env), reloadCommand(env), restoreCommand())
@@ -38,6 +39,7 @@ func showConfigCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:               "show [VERSION]",
 		Short:             "Print the active configuration, or an earlier version",
+		Long:              showHelp,
 		Example:           "  haven configure show > new.toml\n  haven configure show 3",
 		Args:              cli.RangeArgs(0, 1, "which version?"),
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -72,17 +74,18 @@ func defines(c *config.Cluster, name string) bool {
 // reloadCommand is what systemctl reload runs: apply without a file, which neither previews, asks nor waits for the groups.
 func reloadCommand(env *cli.Env) *cobra.Command {
 	var force bool
-	cmd := &cobra.Command{
+	cmd := cli.Unlisted(&cobra.Command{
 		Use:     "reload",
 		Short:   "Apply this node's file without a preview, as systemctl reload does",
+		Long:    reloadHelp,
 		Example: "  haven configure reload",
-		Hidden:  true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return reload(cmd.Context(), env, env.Dial(), force)
 		},
-	}
+	})
 	cmd.Flags().BoolVar(&force, "force", false,
-		"even if that undoes a newer change, stops an unchanged resource, withdraws something from clients, or no node can run a new group")
+		"apply the file even if that undoes a newer change, stops an unchanged resource, "+
+			"takes something from clients, or adds a group that no node can run")
 	return cmd
 }
 

@@ -24,10 +24,8 @@ func diffCommand(env *cli.Env) *cobra.Command {
 		Use:     "diff [FILE | VERSION [VERSION]]",
 		Short:   "Compare a file or a version with the active configuration",
 		Example: "  haven configure diff\n  haven configure diff new.toml\n  haven configure diff 3 4",
-		Long: `Shows what a file would change; by default the file that this node's daemon reads. With one
-version it shows what has changed since, and with two what has changed between them.
-Exit codes as for diff(1): 0 equal, 1 different; others are errors.`,
-		Args: cli.RangeArgs(0, 2, "which file?"),
+		Long:    diffHelp,
+		Args:    cli.RangeArgs(0, 2, "which file?"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := env.Dial()
 			if len(args) == 2 || len(args) == 1 && isVersion(args[0]) {

@@ -28,14 +28,9 @@ func editCommand(env *cli.Env) *cobra.Command {
 	var flags applyFlags
 	var resume string
 	cmd := flags.addTo(&cobra.Command{
-		Use:   "edit",
-		Short: "Edit the configuration, and apply it to every node",
-		Long: `Opens a private copy of the active configuration in $VISUAL or $EDITOR. When the editor exits,
-it verifies the copy, shows the changes and what they restart, asks for confirmation at a
-terminal, and applies it as haven configure apply does.
-
-Until the cluster has accepted it, your edit stays in ~/.local/state/haven-edits. Continue with
---resume after an error, an interruption or --dry-run.`,
+		Use:     "edit",
+		Short:   "Edit the configuration, and apply it to every node",
+		Long:    editHelp,
 		Example: "  haven configure edit\n  EDITOR=nano haven configure edit",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ap := applier{applyFlags: flags, env: env, client: env.Dial(), verb: "configure edit", alwaysAsk: true}

@@ -20,13 +20,7 @@ func groupCommand(env *cli.Env) *cobra.Command {
 	cmd := flags.addTo(&cobra.Command{
 		Use:   `group NAME "LINE"`,
 		Short: "Add a group, or change its line",
-		Long: `Sets a group's line: the preferred node, then the resources in start order. The group's other
-keys and the file's comments stay. The result is checked, shown and applied to every node as by
-haven configure apply. Then the command waits until the group runs, and fails if it does not.
-
-It also asks for confirmation, unless --yes, if the line has a warning and stops a resource.
-It refuses (exit code 107) while this node's file has edits that are not applied.
-If the group has storage that only a watchdog can protect, it offers to enable that.`,
+		Long:  groupHelp,
 		Example: `  haven configure group web "n1 10.0.0.100/24 nginx"
   haven configure group --dry-run web "n1 10.0.0.100/24 10.0.0.101/24 nginx"`,
 		Args:              groupArgs,
@@ -52,14 +46,9 @@ func groupArgs(cmd *cobra.Command, args []string) error {
 func deleteCommand(env *cli.Env) *cobra.Command {
 	var flags applyFlags
 	return flags.addTo(&cobra.Command{
-		Use:   "delete NAME",
-		Short: "Stop a group and remove it from the configuration",
-		Long: `Removes a group, and each [resources.NAME] that no other group uses. The result is checked,
-shown and applied to every node as by haven configure apply. Then the command waits until the
-group has stopped. Its data is not touched.
-
-It asks for confirmation, unless --yes, if the group is running or has exports. It refuses while
-another group refers to this one, or this node's file has edits that are not applied.`,
+		Use:               "delete NAME",
+		Short:             "Stop a group and remove it from the configuration",
+		Long:              deleteHelp,
 		Example:           "  haven configure delete web",
 		Args:              cli.RangeArgs(1, 1, "which group?"),
 		ValidArgsFunction: env.CompleteGroup,

@@ -18,11 +18,9 @@ import (
 
 func getCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "get [KEY]",
-		Short: "Print a setting, or all settings of a table, with their defaults",
-		Long: `Prints the value of a key in the active configuration, or its default. For a table, and without
-KEY, it prints KEY=VALUE for each setting that has a value. Passwords are printed as REMOVED;
-haven configure show has them. Exit code 105: there is no such key, group or resource.`,
+		Use:               "get [KEY]",
+		Short:             "Print a setting, or all settings of a table, with their defaults",
+		Long:              getHelp,
 		Example:           "  haven configure get deadtime\n  haven configure get resources.nginx",
 		Args:              cli.RangeArgs(0, 1, "which key?"),
 		ValidArgsFunction: completeKeys(env, ""),
@@ -66,15 +64,14 @@ func setCommand(env *cli.Env) *cobra.Command {
 	return Changes(env, &cobra.Command{
 		Use:   "set KEY=VALUE…",
 		Short: "Change settings, and apply them to every node",
-		Long: `Sets keys of haven.toml, and applies all of them in one change, as haven configure apply does.
-The file's comments stay. Repeating the command changes nothing.
-
-KEY is the tables and the key, joined by dots. VALUE needs no TOML quotes: a list has commas, and
-a command has spaces. KEY+=VALUE adds to a list, and KEY-=VALUE removes from it.`,
+		Long:  setHelp,
 		Example: `  haven configure set deadtime=3s groups.web.auto_failback=true
+  haven configure set groups.web.nodes=n1,n2
   haven configure set resources.nginx.check.type=http resources.nginx.check.path=/alive
-  haven configure set alerts.ops.email=ops@example.org,bob@example.org
-  haven configure set ipvs.web.servers+=10.0.0.23:80 ipvs.web.servers.10.0.0.21:80.weight=2`,
+  haven configure set groups.web.hooks.start="/etc/haven/role.sh up"
+  haven configure set 'groups."web.2"=n1 10.0.0.102'
+  haven configure set ipvs.web.servers+=10.0.0.23:80
+  haven configure set ipvs.web.servers.10.0.0.21:80.weight=2`,
 		Args:              cli.MinArgs(1, "which KEY=VALUE?"),
 		ValidArgsFunction: completeKeys(env, "="),
 	}, func(text string, c *config.Cluster, args []string) (Change, error) {
@@ -117,10 +114,9 @@ func assign(text string, c *config.Cluster, arg string) (string, error) {
 
 func unsetCommand(env *cli.Env) *cobra.Command {
 	return Changes(env, &cobra.Command{
-		Use:   "unset KEY…",
-		Short: "Return settings to their defaults, or remove tables",
-		Long: `Removes keys or whole tables from haven.toml, and applies that as haven configure apply does.
-A key that is not set is not an error.`,
+		Use:               "unset KEY…",
+		Short:             "Return settings to their defaults, or remove tables",
+		Long:              unsetHelp,
 		Example:           "  haven configure unset deadtime\n  haven configure unset resources.nginx.check alerts.ops",
 		Args:              cli.MinArgs(1, "which key?"),
 		ValidArgsFunction: completeKeys(env, ""),
@@ -155,10 +151,9 @@ func forEachArg(edit func(text string, c *config.Cluster, arg string) (string, e
 func addCommand(env *cli.Env) *cobra.Command {
 	var at editor.Position
 	cmd := &cobra.Command{
-		Use:   "add GROUP RESOURCE",
-		Short: "Add a resource to a group",
-		Long: `Adds a resource to a group's line, by default at the end, and applies that as haven configure
-apply does. If the group has it already, it is moved only if --before or --after require that.`,
+		Use:               "add GROUP RESOURCE",
+		Short:             "Add a resource to a group",
+		Long:              addHelp,
 		Example:           "  haven configure add web php-fpm --before nginx\n  haven configure add web 10.0.0.101/24",
 		Args:              cli.RangeArgs(2, 2, "which group, and which resource?"),
 		ValidArgsFunction: env.CompleteGroup,
@@ -175,11 +170,9 @@ apply does. If the group has it already, it is moved only if --before or --after
 
 func removeCommand(env *cli.Env) *cobra.Command {
 	return Changes(env, &cobra.Command{
-		Use:   "remove GROUP RESOURCE",
-		Short: "Stop a resource and remove it from its group",
-		Long: `Removes a resource from a group's line, and applies that as haven configure apply does. RESOURCE
-is its word in the line, or only its agent or address. It is not an error if the group lacks it.
-A [resources.NAME] with an agent stays, for another group; haven configure unset removes it.`,
+		Use:     "remove GROUP RESOURCE",
+		Short:   "Stop a resource and remove it from its group",
+		Long:    removeHelp,
 		Example: "  haven configure remove web php-fpm",
 		Args:    cli.RangeArgs(2, 2, "which group, and which resource?"),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {

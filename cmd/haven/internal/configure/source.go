@@ -39,15 +39,16 @@ func (s *Source) checkFenceDevices(c *config.Cluster, at config.Locate) (mistake
 // addFlags adds --heartbeat, --node and --split-brain to cmd, and returns cmd.
 func (s *Source) addFlags(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVar(&s.Heartbeat, "heartbeat", "",
-		"read ha.cf, haresources and authkeys in this directory instead of a file")
+		"read ha.cf, haresources and authkeys from this `directory` instead of a haven.toml")
 	s.AddHeartbeatFlags(cmd)
 	return cmd
 }
 
 // AddHeartbeatFlags adds the flags for settings that Heartbeat's files cannot express.
 func (s *Source) AddHeartbeatFlags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&s.Node, "node", "", "this node's name (default: the host's)")
-	cmd.Flags().StringVar(&s.SplitBrain, "split-brain", "", `"accepted": heartbeat's groups with storage may run without fencing`)
+	cmd.Flags().StringVar(&s.Node, "node", "", "read the configuration as the node with this `name` would (default: the host name)")
+	cmd.Flags().StringVar(&s.SplitBrain, "split-brain", "",
+		"with the `value` accepted, let Heartbeat's groups use storage without fencing")
 }
 
 // SelectFile validates the flags, and takes the file from the arguments. Without an argument it uses defaultFile.

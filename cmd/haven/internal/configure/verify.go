@@ -30,11 +30,8 @@ func verifyCommand(env *cli.Env) *cobra.Command {
 		Use:     "verify [FILE]",
 		Short:   "Check a configuration file without a running cluster",
 		Example: "  haven configure verify\n  haven configure verify --node n2 new.toml",
-		Long: `Checks a file, by default ` + defaultConfig + `, and the agents on this machine.
-Then it prints when a group could run on two nodes.
-
-Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has errors.`,
-		Args: cli.RangeArgs(0, 1, "which file?"),
+		Long:    verifyHelp,
+		Args:    cli.RangeArgs(0, 1, "which file?"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := s.SelectFile(args, env.Instance.Config()); err != nil {
 				return err

@@ -28,11 +28,10 @@ func historyCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "history",
 		Short: "List who changed the configuration, when and how",
-		Long: `Lists the versions of the configuration, oldest first. The cluster keeps the last 50, and fewer
-of a large file. The list is the same on every node.`,
+		Long:  historyHelp,
 		Example: `  haven configure history
-  haven configure show 3      print version 3
-  haven configure diff 3 4    compare two versions`,
+  haven configure show 3      # print version 3
+  haven configure diff 3 4    # compare two versions`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			versions, err := env.Dial().ConfigVersions(cmd.Context())
 			if err != nil {
@@ -151,16 +150,9 @@ func diffVersions(ctx context.Context, env *cli.Env, client *control.Client, arg
 func rollbackCommand(env *cli.Env) *cobra.Command {
 	var flags applyFlags
 	return flags.addTo(&cobra.Command{
-		Use:   "rollback [VERSION]",
-		Short: "Return to an earlier version of the configuration",
-		Long: `Applies a version from haven configure history, by default the previous one. It is verified,
-shown and applied as by haven configure apply, and becomes a new version. So a second rollback
-undoes the first. It asks for confirmation, unless --yes, if it would stop or move a running
-resource, or add or remove a node.
-While a change is pending, rollback cancels that change instead.
-
-"rollback current" changes nothing in the cluster. It replaces this node's file by the active
-configuration, and so discards edits that were not applied.`,
+		Use:               "rollback [VERSION]",
+		Short:             "Return to an earlier version of the configuration",
+		Long:              rollbackHelp,
 		Example:           "  haven configure rollback\n  haven configure rollback --dry-run 3\n  haven configure rollback current",
 		Args:              cli.RangeArgs(0, 1, "which version?"),
 		ValidArgsFunction: cobra.NoFileCompletions,

@@ -26,12 +26,7 @@ import (
 func addSiteFlags(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringArray("address", nil,
 		"a node's own address as `NODE=ADDRESS`, if the files do not contain it; repeat for each node and link")
-	last := strings.LastIndexByte(cmd.Long, '\n') // the exit codes
-	cmd.Long = cmd.Long[:last] + `
-A migration plan follows on standard error: the commands that hand the running services over to
-Haven on each node, and the rollback. If the output is appended (>>) to a haven.toml that
-already has a name and nodes, only the tables are printed.
-` + cmd.Long[last:]
+	cmd.Long = strings.Replace(cmd.Long, exitCodesHeading, planHelp+"\n\n"+exitCodesHeading, 1)
 	return cmd
 }
 

@@ -51,6 +51,7 @@ func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "convert",
 		Short: "Migrate from keepalived, Heartbeat, ldirectord or Pacemaker",
+		Long:  convertHelp,
 	},
 		addSiteFlags(convertHeartbeatCommand(env)),
 		addSiteFlags(convertKeepalivedCommand(env)),
@@ -77,13 +78,7 @@ func convertHeartbeatCommand(env *cli.Env) *cobra.Command {
 		Use:     "heartbeat [NODE=DIR...]",
 		Short:   "Convert ha.cf and haresources (" + cli.HeartbeatDirectory + ") to a haven.toml",
 		Example: "  haven convert heartbeat > haven.toml 2> plan.txt\n  haven convert heartbeat n1=/etc/ha.d n2=ha.d-n2 > haven.toml 2> plan.txt",
-		Long: `Prints ha.cf and haresources as a haven.toml. Run it on one of the nodes, if possible.
-If the nodes' files differ by more than their ucast lines, give a directory for each node.
-Differences and unsupported settings are reported on standard error.
-
-Conversion is optional: havend --heartbeat DIR reads these files directly.
-
-Exit codes: 0 done, 66 files not found, 78 invalid input or no usable result.`,
+		Long:    heartbeatHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			sources, err := heartbeatSources(args)
 			if err != nil {
@@ -131,14 +126,8 @@ func convertKeepalivedCommand(env *cli.Env) *cobra.Command {
 		Use:     "keepalived [NODE=]FILE...",
 		Short:   "Convert each node's keepalived.conf to a haven.toml",
 		Example: "  haven convert keepalived n1.conf n2.conf > haven.toml 2> plan.txt",
-		Long: `Prints the keepalived.conf files of a cluster's nodes as a haven.toml. Give one file per node.
-Conflicts between the files, differences and unsupported settings are reported on standard error.
-Scripts become checks and hooks, and run unchanged; the plan finds those that stop keepalived.
-The node's name comes from NODE= or the file name: n1=keepalived.conf and n1.conf both mean n1;
-a plain keepalived.conf means this host.
-
-Exit codes: 0 done, 66 file not found, 78 invalid input or no usable result.`,
-		Args: cli.RangeArgs(1, math.MaxInt, "specify the keepalived.conf of each node"),
+		Long:    keepalivedHelp,
+		Args:    cli.RangeArgs(1, math.MaxInt, "specify the keepalived.conf of each node"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var sources []keepalived.Source
 			var paths []string
@@ -166,12 +155,8 @@ func convertPacemakerCommand(env *cli.Env) *cobra.Command {
 		Use:     "pacemaker CIB [COROSYNC.CONF]",
 		Short:   "Convert a Pacemaker configuration (CIB) to a haven.toml",
 		Example: "  cibadmin --query | haven convert pacemaker - /etc/corosync/corosync.conf > haven.toml 2> plan.txt",
-		Long: `Prints a Pacemaker cluster as a haven.toml. CIB is the output of cibadmin --query, or - for
-standard input. corosync.conf provides the nodes' addresses, the quorum device and the timing.
-Differences and unsupported settings are reported on standard error.
-
-Exit codes: 0 done, 66 file not found, 78 invalid input or no usable result.`,
-		Args: cli.RangeArgs(1, 2, "specify the CIB file, or - for standard input"),
+		Long:    pacemakerHelp,
+		Args:    cli.RangeArgs(1, 2, "specify the CIB file, or - for standard input"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var files [2]*pacemaker.File
 			for i, path := range args {
@@ -213,14 +198,8 @@ func convertLdirectordCommand(env *cli.Env) *cobra.Command {
 		Use:     "ldirectord FILE",
 		Short:   "Convert an ldirectord.cf to [ipvs.NAME] tables",
 		Example: "  haven convert ldirectord /etc/ha.d/ldirectord.cf",
-		Long: `Prints the virtual services of an ldirectord.cf as [ipvs.NAME] tables for a haven.toml,
-and the resources to add to the group's line. Differences and unsupported
-settings are reported on standard error.
-
-Conversion is optional: ldirectord::FILE in a group's line reads the file directly.
-
-Exit codes: 0 done, 66 file not found, 78 invalid input or no usable result.`,
-		Args: cli.RangeArgs(1, 1, "specify one ldirectord.cf"),
+		Long:    ldirectordHelp,
+		Args:    cli.RangeArgs(1, 1, "specify one ldirectord.cf"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			f, err := ldirectordconfig.Load(args[0], nil)
 			if err != nil {

@@ -29,8 +29,8 @@ func DefineCommand(env *cli.Env) *cobra.Command {
 		Use:    "define VERB OPERAND…",
 		Short:  "Change the configuration with a command of crmsh or pcs",
 		Hidden: true,
-		Long: `The defining commands of crmsh and pcs change haven.toml as haven configure set does, and print the
-changed lines. Type them as usual: /usr/share/doc/haven/reference/pcs-crmsh.md lists them.`,
+		Long: `The commands of crmsh and pcs that define resources and constraints change haven.toml as
+"haven configure set" does, and print the changed lines. Type them as usual: /usr/share/doc/haven/reference/pcs-crmsh.md lists them.`,
 		Example: `  haven resource create vip IPaddr2 ip=10.0.0.100 cidr_netmask=24 --group web
   haven configure location prefer-n1 web 50: n1`,
 		Args: cli.MinArgs(1, "which verb?"),

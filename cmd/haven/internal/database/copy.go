@@ -20,14 +20,10 @@ import (
 func databaseCopyCommand(env *cli.Env) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use:     "copy [GROUP]",
-		Short:   "Rebuild this node's database server as a replica of the primary",
-		Example: "  haven database copy",
-		Long: `Prepares this node's server, stops it, moves its data aside, and copies the primary's. Nothing is
-deleted. The command returns when the replica is in sync. It is refused on the primary.
-
-The copy continues if this command or havend exits, and restarts after a reboot. Run the command
-again to see its progress.`,
+		Use:               "copy [GROUP]",
+		Short:             "Rebuild this node's database server as a replica of the primary",
+		Example:           "  haven database copy",
+		Long:              copyHelp,
 		Args:              cli.RangeArgs(0, 1, "which group?"),
 		ValidArgsFunction: env.CompleteGroups(false),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -60,7 +56,7 @@ again to see its progress.`,
 			return awaitInSync(ctx, env, client, db.group.Name, db.agent.Node)
 		},
 	}
-	cmd.Flags().BoolVarP(&dryRun, "dry-run", "n", false, "only show what would happen")
+	cmd.Flags().BoolVarP(&dryRun, "dry-run", "n", false, "show what would happen, and change nothing")
 	return cmd
 }
 

@@ -25,6 +25,7 @@ func Command(env *cli.Env) *cobra.Command {
 	cmd := env.ParentCommand(&cobra.Command{
 		Use:   "database",
 		Short: "Show and set up replicated databases",
+		Long:  databaseHelp,
 	}, databaseStatusCommand(env), databasePrepareCommand(env), databaseCopyCommand(env), databaseRestartCommand(env))
 	// Without a verb the command shows the status.
 	cmd.Args = cli.RangeArgs(0, 1, "which group?")

@@ -21,15 +21,10 @@ func databasePrepareCommand(env *cli.Env) *cobra.Command {
 	var w cli.WaitFlags
 	var confirm cli.ConfirmFlags
 	cmd := &cobra.Command{
-		Use:     "prepare [GROUP]",
-		Short:   "Configure this node's database server for failover",
-		Example: "  haven database prepare",
-		Long: `Writes the settings that haven configure verify reports, disables the server's start at boot, and
-restarts it if a setting requires that. The group may be active, or so far only in this node's file.
-Run it on the node that has the data. On the other nodes, haven database copy includes this step.
-It asks first if the restart would empty tables, or stop other groups.
-
-Exit codes: 0 the server is ready, 1 a setting must be fixed manually.`,
+		Use:               "prepare [GROUP]",
+		Short:             "Configure this node's database server for failover",
+		Example:           "  haven database prepare",
+		Long:              prepareHelp,
 		Args:              cli.RangeArgs(0, 1, "which group?"),
 		ValidArgsFunction: env.CompleteGroups(false),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -59,7 +54,7 @@ Exit codes: 0 the server is ready, 1 a setting must be fixed manually.`,
 			return nil
 		},
 	}
-	cmd.Flags().BoolVarP(&w.DryRun, "dry-run", "n", false, "only show the settings, and whether the server would restart")
+	cmd.Flags().BoolVarP(&w.DryRun, "dry-run", "n", false, "show the settings and whether the server would restart, and change nothing")
 	return confirm.AddTo(cmd)
 }
 

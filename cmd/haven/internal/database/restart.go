@@ -21,17 +21,10 @@ import (
 func databaseRestartCommand(env *cli.Env) *cobra.Command {
 	var confirm cli.ConfirmFlags
 	return confirm.AddTo(&cobra.Command{
-		Use:     "restart [GROUP]",
-		Short:   "Restart this node's database server without causing a failover",
-		Example: "  haven database restart",
-		Long: `Restarts this node's server, so that changed settings take effect. It checks the configuration
-files first, and refuses if they have an error.
-
-On a replica it waits until the server replicates again; there is no failover meanwhile. On the
-primary it restarts the whole group, which is down until the server is back. To shorten that
-downtime, move the group to another node first. It asks first if other groups would stop too.
-
-Exit codes: 0 the server is back, 1 it is not, or the restart was refused.`,
+		Use:               "restart [GROUP]",
+		Short:             "Restart this node's database server without causing a failover",
+		Example:           "  haven database restart",
+		Long:              restartHelp,
 		Args:              cli.RangeArgs(0, 1, "which group?"),
 		ValidArgsFunction: env.CompleteGroups(false),
 		RunE: func(cmd *cobra.Command, args []string) error {

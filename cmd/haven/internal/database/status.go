@@ -14,13 +14,9 @@ import (
 
 func databaseStatusCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "status [GROUP]",
-		Short: "Show database roles, replication lag and failover readiness",
-		Long: `Shows for each replicated database what data a failover would lose now, the role and lag of
-each server, which servers can take over (or why not), and data that was moved aside.
-The word status is optional.
-
-Exit codes: 0 all databases are healthy, 1 there is a problem, 105 no such database.`,
+		Use:               "status [GROUP]",
+		Short:             "Show database roles, replication lag and failover readiness",
+		Long:              statusHelp,
 		Example:           "  haven database\n  haven database status db",
 		Args:              cli.RangeArgs(0, 1, "which group?"),
 		ValidArgsFunction: env.CompleteGroup,

@@ -29,16 +29,9 @@ import (
 // Command returns the command "haven doctor".
 func Command(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "doctor",
-		Short: "Check every node for common causes of outages",
-		Long: `Checks for common causes of outages: a firewall, a program that removes addresses, a second
-cluster manager, a service that is enabled at boot. It prints each finding with its impact
-and a fix for that machine. It changes nothing.
-
-Every node checks itself. On a witness, only this machine is checked. So it is if no daemon
-runs yet; then each health check of haven.toml is also run once.
-
-Exit codes: 0 no findings, 1 warnings, 2 a failover or the next boot will cause an outage.`,
+		Use:     "doctor",
+		Short:   "Check every node for common causes of outages",
+		Long:    doctorHelp,
 		Example: "  haven doctor",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			all, alone, err := diagnose(cmd.Context(), env, false)

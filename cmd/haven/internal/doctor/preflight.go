@@ -28,21 +28,14 @@ import (
 	"haven/problem"
 )
 
-const preflightExitCodes = "Exit codes: 0 the migration may continue (possibly with warnings), 2 it must not."
-
 // PreflightCommand returns the command "haven convert preflight".
 func PreflightCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "preflight MANAGER [FILE=CHECKSUM…] [SCRIPT…]",
 		Short:   "Check that Haven can take over on this node",
 		Example: "  haven convert preflight keepalived",
-		Long: `Checks this node while MANAGER (keepalived, heartbeat or pacemaker) is still running. The
-migration plan prints this command with its arguments. It runs haven doctor's checks, and each
-health check once, but no hooks. It fails if a FILE differs from the one that was converted, or
-if a check, hook, resource script or SCRIPT stops MANAGER.
-
-` + preflightExitCodes,
-		Args: cli.RangeArgs(1, math.MaxInt, "specify the old cluster manager: keepalived, heartbeat or pacemaker"),
+		Long:    preflightHelp,
+		Args:    cli.RangeArgs(1, math.MaxInt, "specify the old cluster manager: keepalived, heartbeat or pacemaker"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !slices.Contains([]string{changeover.Keepalived, changeover.Heartbeat, changeover.Pacemaker}, args[0]) {
 				return cli.Usagef("unknown cluster manager %q: expected keepalived, heartbeat or pacemaker", args[0])
@@ -112,11 +105,7 @@ func CompareCommand(env *cli.Env) *cobra.Command {
 		Use:     "compare",
 		Short:   "Compare the nodes over ssh, and try their links",
 		Example: "  haven convert compare",
-		Long: `Logs in to the other nodes as root, and compares their haven.toml, key and scripts with this
-node's. It also makes haven doctor's other comparisons. Run it on one node, after the preflight.
-It sends packets to Haven's port on each link, and probes whether each group can be adopted.
-
-` + preflightExitCodes,
+		Long:    compareHelp,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			m, err := configuredMachine(env)
 			if err != nil {

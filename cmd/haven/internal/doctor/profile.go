@@ -17,17 +17,9 @@ import (
 func ProfileCommand(env *cli.Env) *cobra.Command {
 	var length time.Duration
 	cmd := &cobra.Command{
-		Use:   "profile KIND [FILE]",
-		Short: "Record a CPU or memory profile of this node's daemon",
-		Long: `Writes a profile of the running daemon to FILE, or to havend.KIND in this directory. KIND is one of:
-
-  cpu        CPU usage
-  trace      every wake-up, system call and garbage collection
-  heap       allocated and in-use memory
-  goroutine  the stack of each goroutine
-
-Read a trace with go tool trace, and the other kinds with go tool pprof, on any machine.
-A profile contains function names and statistics, but no keys or passwords.`,
+		Use:       "profile KIND [FILE]",
+		Short:     "Record a CPU or memory profile of this node's daemon",
+		Long:      profileHelp,
 		Example:   "  haven profile cpu --for 1m",
 		Args:      cli.RangeArgs(1, 2, "specify the kind of profile: "+strings.Join(control.ProfileKinds, ", ")+"?"),
 		ValidArgs: control.ProfileKinds,

@@ -57,17 +57,9 @@ type RunFunc func(ctx context.Context, env *cli.Env, args []string) int
 // ReportCommand returns haven report. It calls run for the commands whose output goes into the archive.
 func ReportCommand(env *cli.Env, run RunFunc) *cobra.Command {
 	return &cobra.Command{
-		Use:   "report [FILE]",
-		Short: "Collect diagnostics for a bug report, with secrets removed",
-		Long: `Collects the cluster's state and history, the findings of haven doctor, and the journal, addresses
-and routes of every reachable node.
-It lists the contents, then writes FILE, or haven-report-TIME.tar.gz in this directory,
-readable only by you. Nothing is sent anywhere.
-
-Keys are not read. Passwords, the arguments of fence agents, checks and programs, and anything that
-looks like a secret are replaced by REMOVED. Names and addresses are kept. Review it before sharing.
-
-Exit codes: 0 written, 1 failed.`,
+		Use:     "report [FILE]",
+		Short:   "Collect diagnostics for a bug report, with secrets removed",
+		Long:    reportHelp,
 		Example: "  haven report",
 		Args:    cli.RangeArgs(0, 1, "expected at most one file name"),
 		RunE: func(cmd *cobra.Command, names []string) error {

@@ -26,14 +26,7 @@ func createCommand(env *cli.Env) *cobra.Command {
 		Short: "Create a replicated volume from a blank disk on each of two nodes",
 		Example: `  haven drbd create r0 /dev/vg0/r0 --fs ext4
   haven drbd create r1 n1:/dev/vg0/r1 n3:/dev/vg1/r1 --fs xfs --link 192.168.7.0/24`,
-		Long: `Run it on one node. It checks both nodes, then writes /etc/drbd.d/RESOURCE.res, creates the
-metadata and the file system, without an initial sync. Name the nodes if their
-devices differ, or if the cluster has more than two. DRBD replicates over the cluster's first
-link. --link chooses another network, which need not be a cluster link.
-
-It asks before it overwrites the disks. A script confirms each with --overwrite, unless the disk
-has at most 1 GiB and is all zeros. A disk in use is never overwritten.
-After an interruption, repeat the command. A finished volume is left unchanged.`,
+		Long:              createHelp,
 		Args:              cli.RangeArgs(2, 3, "which resource, on which device?"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -17,14 +17,10 @@ func deleteCommand(env *cli.Env) *cobra.Command {
 	var flags sessionFlags
 	var confirm cli.ConfirmFlags
 	return flags.addTo(confirm.AddTo(&cobra.Command{
-		Use:     "delete RESOURCE",
-		Short:   "Remove a volume from both nodes, and keep the data on its disks",
-		Example: "  haven drbd delete r0",
-		Long: `Run it on any node. After a confirmation, it takes the resource down on both nodes, and renames
-its file to RESOURCE.res.deleted. It does not write to the disks, and shows how to mount them.
-It refuses while a group uses the resource, or a node is Primary.
-
-A node that is offline keeps the resource: repeat the command when it is back.`,
+		Use:               "delete RESOURCE",
+		Short:             "Remove a volume from both nodes, and keep the data on its disks",
+		Example:           "  haven drbd delete r0",
+		Long:              deleteHelp,
 		Args:              cli.RangeArgs(1, 1, "which resource?"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -26,6 +26,7 @@ func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "drbd",
 		Short: "Create, resync, grow, delete and inspect DRBD volumes",
+		Long:  drbdHelp,
 	}, drbdStatusCommand(env), createCommand(env), resyncCommand(env), growCommand(env), deleteCommand(env),
 		cli.Unlisted(fencePeerCommand(env)), cli.Unlisted(unfencePeerCommand(env)))
 }
@@ -39,13 +40,10 @@ func kernel(env *cli.Env) *drbd.Kernel {
 
 func drbdStatusCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:     "status [RESOURCE]",
-		Short:   "Show this node's DRBD roles, disks, connections and resync progress",
-		Example: "  haven drbd status",
-		Long: `Shows the kernel's state of this node's DRBD resources (DRBD 8.4 or 9), with any problems
-and their fixes. It needs root, but no daemon.
-
-Exit codes: 0 healthy, 1 there is a problem, or the state is unknown.`,
+		Use:               "status [RESOURCE]",
+		Short:             "Show this node's DRBD roles, disks, connections and resync progress",
+		Example:           "  haven drbd status",
+		Long:              statusHelp,
 		Args:              cli.RangeArgs(0, 1, "which resource?"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, names []string) error {
@@ -123,16 +121,7 @@ func fencePeerCommand(env *cli.Env) *cobra.Command {
 		Use:     "fence-peer",
 		Short:   "Run as DRBD's fence-peer handler",
 		Example: `  in drbd.conf: handlers { fence-peer "` + executablePath() + ` drbd fence-peer"; }`,
-		Long: `DRBD calls this handler when a Primary loses its peer, and before a node is promoted without
-its peer. The handler answers once the cluster has recorded that only this node has the newest
-data. If the group requires fencing, an unresponsive peer must be fenced first; the handler
-requests that if drbd.conf has resource-and-stonith.
-
-While a Primary's writes are frozen and its peer is offline, the handler waits without a
-timeout. Writes resume after "haven node confirm-fenced PEER".
-
-Exit codes, for DRBD: 4 the peer is outdated, 5 it is down, 7 it was fenced; any other code:
-state unknown, DRBD does not continue.`,
+		Long:    fencePeerHelp,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			call, err := fencepeer.CallFromEnvironment()
 			if err != nil {
@@ -152,9 +141,7 @@ func unfencePeerCommand(env *cli.Env) *cobra.Command {
 		Use:     "unfence-peer",
 		Short:   "Run as DRBD's after-resync-target handler",
 		Example: `  in drbd.conf: handlers { after-resync-target "` + executablePath() + ` drbd unfence-peer"; }`,
-		Long: `DRBD calls this handler on a node that has finished resyncing. Haven sets no constraint when
-data is outdated, so there is none to remove: the node can take over as soon as its disk
-is UpToDate. Like fence-peer, this handler logs to syslog.`,
+		Long:    unfencePeerHelp,
 		RunE: func(*cobra.Command, []string) error {
 			call, err := fencepeer.CallFromEnvironment()
 			if err != nil {

@@ -14,12 +14,10 @@ import (
 func growCommand(env *cli.Env) *cobra.Command {
 	var flags sessionFlags
 	return flags.addTo(&cobra.Command{
-		Use:     "grow RESOURCE",
-		Short:   "Grow a volume and its file system after enlarging both disks",
-		Example: "  haven drbd grow r0",
-		Long: `Run it on any node, while the volume's group is running. It grows the DRBD device to the smaller
-of the two disks, grows a mounted ext4 or xfs, and waits for the resync of the new space.
-Until then, the standby cannot take over. After an interruption, repeat the command.`,
+		Use:               "grow RESOURCE",
+		Short:             "Grow a volume and its file system after enlarging both disks",
+		Example:           "  haven drbd grow r0",
+		Long:              growHelp,
 		Args:              cli.RangeArgs(1, 1, "which resource?"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {

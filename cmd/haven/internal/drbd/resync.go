@@ -24,16 +24,11 @@ func resyncCommand(env *cli.Env) *cobra.Command {
 	var flags sessionFlags
 	cmd := &cobra.Command{
 		Use:   "resync RESOURCE NODE[:DEVICE]",
-		Short: "Overwrite a node's data from its peer: new disk, host or split brain",
+		Short: "Overwrite a node's data from its peer, after a new disk or a split brain",
 		Example: `  haven drbd resync r0 n2
   haven drbd resync r0 n2:/dev/vg1/r0
   haven drbd resync r0 n2 --overwrite n2:/dev/vg0/r0`,
-		Long: `Run it on any node. NODE is the node whose data is overwritten; add DEVICE if its new disk has
-a different path. A new host gets the resource file from its peer. The command also repairs blocks
-that drbdadm verify found out of sync. A healthy replica is left unchanged.
-
-Data is discarded only after confirmation, and never on a Primary. The command waits
-until both nodes are UpToDate and the group can be moved. After an interruption, repeat it.`,
+		Long: resyncHelp,
 		Args: cli.RangeArgs(2, 2, "which resource, and which node's data should be overwritten?"),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 0 {

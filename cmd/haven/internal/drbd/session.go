@@ -36,7 +36,7 @@ type sessionFlags struct {
 
 // addTo adds --dry-run to cmd, and returns cmd.
 func (f *sessionFlags) addTo(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().BoolVarP(&f.dryRun, "dry-run", "n", false, "only show what would be lost, and the first step")
+	cmd.Flags().BoolVarP(&f.dryRun, "dry-run", "n", false, "show which data would be lost and the first step, and change nothing")
 	return cmd
 }
 
@@ -81,7 +81,7 @@ func withSession(ctx context.Context, env *cli.Env, resource string, flags sessi
 }
 
 func addOverwriteFlag(cmd *cobra.Command, confirmed *[]string) {
-	cmd.Flags().StringArrayVar(confirmed, "overwrite", nil, "confirm destroying the data on `NODE:DEVICE`")
+	cmd.Flags().StringArrayVar(confirmed, "overwrite", nil, "confirm that the data on `NODE:DEVICE` may be destroyed; repeat for each disk")
 	_ = cmd.RegisterFlagCompletionFunc("overwrite", cobra.NoFileCompletions) // the flag exists
 }
 

@@ -24,21 +24,9 @@ type drillFlags struct {
 func Command(env *cli.Env) *cobra.Command {
 	d := &drillFlags{}
 	cmd := d.AddTo(&cobra.Command{
-		Use:   "drill GROUP",
-		Short: "Test a group's failover, measure the downtime, and fail back",
-		Long: `Forces a failover of a group, and probes it every 100 ms to measure the downtime:
-
-  --how move       switchover: stop it cleanly and start it on another node (the default)
-  --how power      fence and reboot its owner; run this on another node
-
-The probes are sent from this node. To measure from a client, use --command 'ssh CLIENT ...'.
-
-The failback is stored in the cluster first, so it happens even if this command is killed.
-The group fails back after --stay, or later as soon as its node is online.
-
-The drill is refused (exit code 107) unless the status is OK, another node can run the group, no
-move, ban, standby or maintenance affects it, and the service responds. --dry-run only prints the plan.
-Exit code 1: the downtime was longer than the configured timeouts allow.`,
+		Use:               "drill GROUP",
+		Short:             "Test a group's failover, measure the downtime, and fail back",
+		Long:              drillHelp,
 		Example:           "  haven drill web --at 10.0.0.100:80\n  haven drill db --how power --command 'mysqladmin -h 10.0.0.101 ping'",
 		Args:              cli.RangeArgs(1, 1, "which group?"),
 		ValidArgsFunction: env.CompleteGroup,
@@ -46,12 +34,12 @@ Exit code 1: the downtime was longer than the configured timeouts allow.`,
 			return runDrill(cmd.Context(), env, env.Dial(), d, words[0])
 		},
 	})
-	cmd.Flags().StringVar(&d.How, "how", byMove, "the kind of failure: move or power")
-	cmd.Flags().StringVar(&d.Address, "at", "", "ADDRESS[:PORT] to probe (default: the group's virtual IP)")
+	cmd.Flags().StringVar(&d.How, "how", byMove, "the `kind` of drill: move or power")
+	cmd.Flags().StringVar(&d.Address, "at", "", "the `ADDRESS[:PORT]` to probe (default: the group's virtual IP)")
 	cmd.Flags().StringVar(&d.Command, "command", "",
-		"probe with this shell command instead; it must exit with 0 within a second")
-	cmd.Flags().DurationVar(&d.Stay, "stay", 30*time.Second, "time until the failback")
-	cmd.Flags().DurationVar(&d.Timeout, "timeout", 10*time.Minute, "timeout for the whole drill; then exit code 124")
+		"probe with this shell `command` instead; it must exit with 0 within a second")
+	cmd.Flags().DurationVar(&d.Stay, "stay", 30*time.Second, "how long the group stays on the other node before it fails back")
+	cmd.Flags().DurationVar(&d.Timeout, "timeout", 10*time.Minute, "give up the whole drill after this time, and exit with 124")
 	cmd.Flags().BoolVarP(&d.dryRun, "dry-run", "n", false, "show the plan, and change nothing")
 	return cmd
 }

@@ -61,18 +61,28 @@ type drill struct {
 
 // Result is what a drill has measured. docs/reference/json.md describes its JSON.
 type Result struct {
-	Group     string        `json:"group"`
-	How       string        `json:"how"`
-	Home      string        `json:"home"`           // where the group ran before the drill
-	To        string        `json:"to,omitempty"`   // where the group ran meanwhile
-	Target    string        `json:"target"`         // the address or command probed every 100 ms
-	From      string        `json:"from"`           // the node that probes
-	CanOwn    bool          `json:"can_own"`        // From can run the group, so its probes may bypass the network
-	Note      string        `json:"note,omitempty"` // what to do about that
-	MaxOutage time.Duration `json:"max_outage"`     // the longest outage that the configuration allows
+	// Group is the group that was tested.
+	Group string `json:"group"`
+	// How is "move" or "power".
+	How string `json:"how"`
+	// Home is the node that ran the group before the drill.
+	Home string `json:"home"`
+	// To is the node that ran the group after the failover.
+	To string `json:"to,omitempty"`
+	// Target is the address or the command that was probed every 100 ms.
+	Target string `json:"target"`
+	// From is the node that sent the probes, or ran the command.
+	From string `json:"from"`
+	// CanOwn is true if that node can run the group, so that its probes may bypass the network.
+	CanOwn bool `json:"can_own"`
+	// Note says how to measure from a client in that case.
+	Note string `json:"note,omitempty"`
+	// MaxOutage is the longest downtime that the configured timeouts allow, in nanoseconds.
+	MaxOutage time.Duration `json:"max_outage"`
 	Stages    []Stage       `json:"stages"`
 	Failover  Outage        `json:"failover"`
-	Failback  *Outage       `json:"failback,omitempty"` // nil in a dry run
+	// Failback has the same fields as "failover", for the failback. It is missing in a dry run.
+	Failback *Outage `json:"failback,omitempty"`
 }
 
 // ExceedsLimit reports whether an outage was longer than the configuration allows.
@@ -86,8 +96,10 @@ func (r Result) ExceedsLimit() bool {
 
 // Stage is an observed step of the failover.
 type Stage struct {
-	After time.Duration `json:"after"` // since the request
-	Text  string        `json:"text"`
+	// After is the time from the beginning of the drill to this step, in nanoseconds.
+	After time.Duration `json:"after"`
+	// Text says what happened in this step.
+	Text string `json:"text"`
 }
 
 // prepare plans a drill of group g of the report, with options that have passed validate. It changes

@@ -114,10 +114,15 @@ func (p *prober) run(ctx context.Context) {
 
 // Outage is an interruption of the service, as clients see it.
 type Outage struct {
-	Duration time.Duration `json:"duration"` // from the first failure to the first success after the last failure
-	Failed   int           `json:"failed"`
-	Probes   int           `json:"probes"`
-	Reason   string        `json:"reason,omitempty"` // of the last failure
+	// Duration is the downtime in nanoseconds: from the first failed probe to the first successful one after the last
+	// failure.
+	Duration time.Duration `json:"duration"`
+	// Failed is the number of probes that have failed.
+	Failed int `json:"failed"`
+	// Probes is the number of all probes.
+	Probes int `json:"probes"`
+	// Reason says why the last failed probe has failed.
+	Reason string `json:"reason,omitempty"`
 
 	ended bool // the service has answered for a while since
 }

@@ -19,16 +19,9 @@ import (
 func Command(env *cli.Env) *cobra.Command {
 	c := copier{env: env}
 	cmd := &cobra.Command{
-		Use:   "copy GROUP --from NODE",
-		Short: "Show how a group's files differ, and copy them from one node to the others",
-		Long: `Shows the diff, asks, and makes the group's files on its other nodes the same as on NODE. That removes
-files which NODE does not have. Each node is changed completely or not at all, and keeps its previous
-files in an archive. No service is reloaded.
-
-A group's files are the configuration, certificates and directories that its services use, and what
-you list in haven.toml. An entry with "!" is specific to a node, and neither compared nor copied:
-
-  web = { line = "n1 10.0.0.100/24 nginx", files = ["/etc/cron.d/shop", "!*.local"] }`,
+		Use:               "copy GROUP --from NODE",
+		Short:             "Show how a group's files differ, and copy them from one node to the others",
+		Long:              copyHelp,
 		Example:           "  haven files copy web --from n1 --dry-run\n  haven files copy web --from n1",
 		Args:              cli.RangeArgs(1, 1, "which group?"),
 		ValidArgsFunction: env.CompleteGroup,
@@ -36,8 +29,8 @@ you list in haven.toml. An entry with "!" is specific to a node, and neither com
 			return c.run(cmd.Context(), r.Status, args[0])
 		}),
 	}
-	cmd.Flags().StringVar(&c.from, "from", "", "the `node` that has the right files")
-	cmd.Flags().BoolVarP(&c.dryRun, "dry-run", "n", false, "only show the diff")
+	cmd.Flags().StringVar(&c.from, "from", "", "the `node` that has the correct files")
+	cmd.Flags().BoolVarP(&c.dryRun, "dry-run", "n", false, "show the differences, and change nothing")
 	return env.ParentCommand(&cobra.Command{Use: "files", Short: "Compare and copy a group's files between nodes"}, c.confirm.AddTo(cmd))
 }
 

@@ -21,11 +21,8 @@ func Command(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "history [GROUP]",
 		Short: "Show the history of the cluster or a group, oldest first",
-		Long: `Shows operators' commands, moves and failovers with their reasons, failures, downtime, and
-problems that lasted. Each node keeps the last few thousand records, also across restarts.
-Local events appear only on the node that observed them.
-
-  haven history --since "last night"
+		Long:  historyHelp,
+		Example: `  haven history --since "last night"    # since 18:00 yesterday
   haven history web --follow`,
 		Args:              cli.RangeArgs(0, 1, "of which group?"),
 		ValidArgsFunction: env.CompleteGroup,
@@ -68,7 +65,7 @@ Local events appear only on the node that observed them.
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new records until interrupted")
 	cmd.Flags().IntVarP(&limit, "limit", "n", 0, "show only the newest `N` records")
 	cmd.Flags().StringVar(&from, "since", "",
-		"show only records after this `time`: \"last night\", yesterday, 2h, 3d, 03:00, \"2026-03-14 02:00\"")
+		"show only records after this `time`: \"last night\", yesterday, today, 2h, 3d, 03:00 or \"2026-03-14 02:00\"")
 	return cmd
 }
 

@@ -23,6 +23,7 @@ func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "ipvs",
 		Short: "Show virtual services; drain, disable and enable real servers",
+		Long:  ipvsHelp,
 	},
 		ipvsStatusCommand(env),
 		serverRequestCommand(env, api.RequestDrain, "drain SERVER…",
@@ -34,15 +35,10 @@ func Command(env *cli.Env) *cobra.Command {
 
 func ipvsStatusCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:     "status [DIRECTOR]",
-		Short:   "Show virtual services, real servers and their health on this node",
-		Example: "  haven ipvs status",
-		Long: `Shows this node's directors and their virtual services. For each real server it shows the
-health and its last change, the current and configured weights, the connections, and any
-operator override.
-
-A standby node also checks the servers, but has no IPVS table: see the active node for
-weights and connections.`,
+		Use:               "status [DIRECTOR]",
+		Short:             "Show virtual services, real servers and their health on this node",
+		Example:           "  haven ipvs status",
+		Long:              statusHelp,
 		Args:              cli.RangeArgs(0, 1, "which director?"),
 		ValidArgsFunction: completeDirectors(env),
 		RunE: func(cmd *cobra.Command, names []string) error {

@@ -19,30 +19,15 @@ import (
 	"haven/internal/phrase"
 )
 
-// serverTexts are the help texts of the requests for real servers.
-var serverTexts = map[api.Verb]string{
-	api.RequestDrain: `Gives a real server weight zero: it gets no new connections, and existing ones continue.
-On the active director it shows how many are left, and returns when there are none, or when their
-number has not fallen for a minute.
+var serverHelp = map[api.Verb]string{api.RequestDrain: drainHelp, api.RequestDisable: disableHelp, api.RequestEnable: enableHelp}
 
-  haven ipvs drain 10.0.0.21:80            before work on it; undo: haven ipvs enable 10.0.0.21:80
-  haven ipvs drain 10.0.0.21               every port of it, in every director
-  haven ipvs drain 10.0.0.21 --director www` + requestPersistsText,
-	api.RequestDisable: `Takes a real server out of the kernel's table at once, and drops its connections.
-
-  haven ipvs disable 10.0.0.21:80          undo: haven ipvs enable 10.0.0.21:80` + requestPersistsText,
-	api.RequestEnable: `Ends drain and disable: the server gets traffic while its checks pass.
-
-  haven ipvs enable 10.0.0.21:80
-
-This applies wherever the director runs. haven status lists drained and disabled servers.`,
+var serverExamples = map[api.Verb]string{
+	api.RequestDrain: `  haven ipvs drain 10.0.0.21:80    # undo: haven ipvs enable 10.0.0.21:80
+  haven ipvs drain 10.0.0.21       # all its ports, in every director
+  haven ipvs drain 10.0.0.21 --director www`,
+	api.RequestDisable: "  haven ipvs disable 10.0.0.21:80    # undo: haven ipvs enable 10.0.0.21:80",
+	api.RequestEnable:  "  haven ipvs enable 10.0.0.21:80",
 }
-
-// requestPersistsText ends the help texts of drain and disable.
-const requestPersistsText = `
-
-The override applies wherever the director runs, and survives a reboot of all nodes, until it
-is undone or the server is taken out of the configuration.`
 
 // serverRequestCommand returns the command for a request about real servers.
 func serverRequestCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Command {
@@ -51,7 +36,8 @@ func serverRequestCommand(env *cli.Env, verb api.Verb, use, short string) *cobra
 	cmd := w.AddWaitTo(&cobra.Command{
 		Use:               use,
 		Short:             short,
-		Long:              serverTexts[verb],
+		Long:              serverHelp[verb],
+		Example:           serverExamples[verb],
 		Args:              cli.MinArgs(1, "which server?"),
 		ValidArgsFunction: completeServers(env),
 		RunE: func(cmd *cobra.Command, words []string) error {
@@ -67,7 +53,7 @@ func serverRequestCommand(env *cli.Env, verb api.Verb, use, short string) *cobra
 			return sendServerOverrides(cmd.Context(), env, env.Dial(), &w, requests)
 		},
 	})
-	cmd.Flags().StringVar(&name, "director", "", "only in this director; otherwise in every one that has the server")
+	cmd.Flags().StringVar(&name, "director", "", "act only on the director with this `name` (default: all that have the server)")
 	completeFlag := func(cmd *cobra.Command, _ []string, word string) ([]string, cobra.ShellCompDirective) {
 		return completeDirectors(env)(cmd, nil, word)
 	}

@@ -20,19 +20,16 @@ func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "key",
 		Short: "Manage the cluster's shared key",
+		Long:  keyHelp,
 	}, keyGenerateCommand(env), keyWitnessCommand(env), keyRotateCommand(env))
 }
 
 func keyRotateCommand(env *cli.Env) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
-		Use:   "rotate",
-		Short: "Replace the cluster key on all nodes without downtime",
-		Long: `Generates a new key and replaces the old one on all nodes in three steps. No daemon restarts and no
-group moves. A witness receives only the witness key. If interrupted, no node is locked out: run it again.
-
-The command is refused while a node is offline, because that node would be locked out. If a node was
-stolen, remove it from the configuration first.`,
+		Use:     "rotate",
+		Short:   "Replace the cluster key on all nodes without downtime",
+		Long:    rotateHelp,
 		Example: "  haven key rotate",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			done, err := env.Dial().RotateKey(cmd.Context(), force, func(text string) {
@@ -67,6 +64,7 @@ func keyGenerateCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "generate [FILE]",
 		Short:   "Generate a new key file (" + defaultKey + ")",
+		Long:    generateHelp,
 		Example: "  haven key generate",
 		Args:    cli.RangeArgs(0, 1, "expected at most one file name"),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -86,13 +84,9 @@ func keyGenerateCommand(env *cli.Env) *cobra.Command {
 func keyWitnessCommand(env *cli.Env) *cobra.Command {
 	var from string
 	cmd := &cobra.Command{
-		Use:   "witness FILE",
-		Short: "Write a restricted key file for a witness",
-		Long: `Writes the key file for a witness. It is derived from the node key, which cannot be computed
-from it. It allows a host to vote, but not to issue commands, run anything on a node, or read
-passwords. haven join --witness obtains it automatically.
-
-An existing FILE is replaced only if it is a witness key file. With - the key goes to standard output.`,
+		Use:     "witness FILE",
+		Short:   "Write a restricted key file for a witness",
+		Long:    witnessHelp,
 		Example: "  haven key witness /root/witness.key && scp -p /root/witness.key w1:" + defaultKey,
 		Args:    cli.RangeArgs(1, 1, "expected at most one file name"),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -116,7 +110,7 @@ An existing FILE is replaced only if it is a witness key file. With - the key go
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&from, "from", "", "the node key `file` (default: this node's)")
+	cmd.Flags().StringVar(&from, "from", "", "the `file` with the nodes' key (default: this node's key file)")
 	return cmd
 }
 

@@ -20,14 +20,10 @@ func AlertsCommand(env *cli.Env) *cobra.Command {
 
 func alertsTestCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:     "test [NAME]",
-		Short:   "Send a test alert from this node, to one [alerts.NAME] or to all",
-		Example: "  haven alerts test\n  haven alerts test ops",
-		Long: `Sends the event "test" from this node to the alerts' programs, mail addresses and webhooks,
-ignoring their event and level filters, and prints each result. Nothing is retried, so a temporary
-rejection counts as an error.
-
-Exit codes: 0 all sent, 1 at least one failed, 105 no such alert.`,
+		Use:               "test [NAME]",
+		Short:             "Send a test alert from this node, to one [alerts.NAME] or to all",
+		Example:           "  haven alerts test\n  haven alerts test ops",
+		Long:              alertsTestHelp,
 		Args:              cli.RangeArgs(0, 1, "which alert?"),
 		ValidArgsFunction: completeAlert(env),
 		RunE: func(cmd *cobra.Command, names []string) error {

@@ -17,8 +17,7 @@ func MetricsCommand(env *cli.Env) *cobra.Command {
 		Use:     "metrics",
 		Short:   "Print this node's Prometheus metrics",
 		Example: "  haven metrics | grep haven_group_state",
-		Long: `Prints this node's metrics in Prometheus' text format. With metrics = ":9694" in the
-configuration every node also serves them over HTTP. --json prints a list of samples.`,
+		Long:    metricsHelp,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			text, err := env.Dial().Metrics(cmd.Context())
 			if err != nil {
@@ -32,9 +31,12 @@ configuration every node also serves them over HTTP. --json prints a list of sam
 
 // Sample is one line of the metrics.
 type Sample struct {
-	Name   string            `json:"name"`
+	// Name is the name of the metric, as in Prometheus.
+	Name string `json:"name"`
+	// Labels has the value of each label, by the name of the label.
 	Labels map[string]string `json:"labels"`
-	Value  float64           `json:"value"`
+	// Value is the value of the sample.
+	Value float64 `json:"value"`
 }
 
 // parseSamples reads Prometheus' text format. It leaves out NaN and infinite values, which JSON lacks.

@@ -23,7 +23,8 @@ const maxReason = 200
 func ProblemCommand(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "problem",
-		Short: "List problems by their codes, and acknowledge them",
+		Short: "List the current problems with their codes, and acknowledge them",
+		Long:  problemHelp,
 	}, listCommand(env), ackCommand(env), unackCommand(env))
 }
 
@@ -68,17 +69,10 @@ func ackCommand(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "ack CODE [NAME...] --reason TEXT",
 		Aliases: []string{"acknowledge"},
-		Short:   "Acknowledge a problem: it stays visible, and stops counting",
+		Short:   "Acknowledge a known problem, so that it no longer causes warnings",
 		Example: `  haven problem ack node-offline n2 --for 48h --reason "waiting for a new mainboard"
   haven problem ack standby-forgotten --reason "n3 is a cold spare"`,
-		Long: `Acknowledges the present problems that have this code and are about all of these names, for the whole
-cluster. haven problem list shows both. They no longer count for the status, for the readiness of a
-failover, or for alerts. Where groups run does not change.
-
-The acknowledgement lasts until the problem clears or recurs, or else for the time of --for. It never
-covers a problem that has become more severe.
-
-Exit codes: 0 acknowledged, 105 no such problem.`,
+		Long:              ackHelp,
 		Args:              cli.MinArgs(1, "which problem? haven problem list shows the codes"),
 		ValidArgsFunction: completeProblem(env, presentKeys),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -103,15 +97,16 @@ Exit codes: 0 acknowledged, 105 no such problem.`,
 			})
 		},
 	}
-	cmd.Flags().StringVarP(&reason, "reason", "m", "", "why the problem can wait; everybody who may read the status sees it")
-	cmd.Flags().DurationVar(&duration, "for", 0, "how long it lasts, as 48h, even if the problem clears and recurs (default: until it changes)")
+	cmd.Flags().StringVarP(&reason, "reason", "m", "", "a `text` that says why the problem can wait; everybody who can read the status sees it")
+	cmd.Flags().DurationVar(&duration, "for", 0,
+		"how long the acknowledgement lasts, such as 48h (default: until the problem changes)")
 	return cmd
 }
 
 func unackCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:               "unack CODE [NAME...]",
-		Short:             "End an acknowledgement, so that the problem counts again",
+		Short:             "End an acknowledgement, so that the problem causes warnings again",
 		Example:           "  haven problem unack node-offline n2",
 		Args:              cli.MinArgs(1, "which acknowledgement? haven problem list shows them"),
 		ValidArgsFunction: completeProblem(env, acknowledgedKeys),

@@ -19,12 +19,9 @@ func Command(env *cli.Env) *cobra.Command {
 
 func exportCommand(env *cli.Env) *cobra.Command {
 	return configure.Edits(env, &cobra.Command{
-		Use:   "export DIRECTORY CLIENTS [OPTIONS]",
-		Short: "Export a directory, or change the options of some clients",
-		Long: `Adds the export to the line of the group that mounts the directory's file system, and applies
-that as haven configure group does. CLIENTS and OPTIONS are lists with commas, as in exports(5).
-Other clients of the directory keep their options. It asks for confirmation, unless --yes,
-if a client would lose anything, such as write access.`,
+		Use:               "export DIRECTORY CLIENTS [OPTIONS]",
+		Short:             "Export a directory, or change the options of some clients",
+		Long:              exportHelp,
 		Example:           "  haven nfs export /srv/nfs/home 10.0.0.0/24\n  haven nfs export /srv/nfs/iso '*' ro",
 		Args:              cli.RangeArgs(2, 3, "which directory, and to which clients?"),
 		ValidArgsFunction: completeDirectory(env),
@@ -39,10 +36,9 @@ if a client would lose anything, such as write access.`,
 
 func unexportCommand(env *cli.Env) *cobra.Command {
 	return configure.Edits(env, &cobra.Command{
-		Use:   "unexport DIRECTORY [CLIENTS]",
-		Short: "Withdraw an export from all clients, or from some",
-		Long: `Removes the export from its group's line, and applies that as haven configure group does.
-CLIENTS must be written as in the line. It asks for confirmation, unless --yes. The files stay.`,
+		Use:               "unexport DIRECTORY [CLIENTS]",
+		Short:             "Withdraw an export from all clients, or from some",
+		Long:              unexportHelp,
 		Example:           "  haven nfs unexport /srv/nfs/iso\n  haven nfs unexport /srv/nfs/home 10.0.1.5",
 		Args:              cli.RangeArgs(1, 2, "which directory?"),
 		ValidArgsFunction: completeDirectory(env),

@@ -20,14 +20,10 @@ func confirmFencedCommand(env *cli.Env) *cobra.Command {
 	var w cli.WaitFlags
 	var f cli.ConfirmFlags
 	return f.AddTo(w.AddTo(&cobra.Command{
-		Use:     "confirm-fenced NODE…",
-		Short:   "Confirm that nodes are powered off",
-		Aliases: []string{"clearstate"},
-		Long: `Use this if a node cannot be fenced. First verify, in person or through its BMC, that it is
-powered off or has been reset since its last heartbeat. Its groups then fail over at once.
-
-To recover from quorum loss, name every voting node that is powered off or has returned with an
-empty disk; haven status lists them. This forces quorum, and recent changes may be lost.`,
+		Use:               "confirm-fenced NODE…",
+		Short:             "Confirm that nodes are powered off",
+		Aliases:           []string{"clearstate"},
+		Long:              confirmFencedHelp,
 		Example:           nodeExamples[api.RequestConfirm],
 		Args:              cli.RangeArgs(1, 1000, "which node?"),
 		ValidArgsFunction: env.CompleteNodes,

@@ -20,14 +20,14 @@ type explainFunc func(context.Context, *control.Client, control.Report, api.Node
 
 // irreversibleRequestCommand returns the command for a node request that cannot be undone. It explains the
 // consequences and has the operator type the node's name.
-func irreversibleRequestCommand(env *cli.Env, verb api.Verb, use, short, long string, explain explainFunc,
+func irreversibleRequestCommand(env *cli.Env, verb api.Verb, use, short string, explain explainFunc,
 	aliases ...string) *cobra.Command {
 	var w cli.WaitFlags
 	var f cli.ConfirmFlags
 	return f.AddTo(w.AddTo(&cobra.Command{
 		Use:               use,
 		Short:             short,
-		Long:              long,
+		Long:              requestHelp[verb],
 		Example:           nodeExamples[verb],
 		Aliases:           aliases,
 		Args:              cli.RangeArgs(1, 1, "which node?"),
@@ -53,8 +53,6 @@ func irreversibleRequestCommand(env *cli.Env, verb api.Verb, use, short, long st
 
 func fenceCommand(env *cli.Env) *cobra.Command {
 	return irreversibleRequestCommand(env, api.RequestFence, "fence NODE", "Power a node off with its fence devices",
-		`Powers the node off at once and without warning, and verifies that it is off. A device with
-action "reboot" then powers it on again. The node's groups fail over.`,
 		func(ctx context.Context, client *control.Client, r control.Report, n api.NodeStatus) (string, error) {
 			configuration, err := client.Configuration(ctx)
 			if err != nil {
@@ -115,9 +113,6 @@ func describeGroupsOn(r control.Report, n api.NodeStatus) string {
 func forgetCommand(env *cli.Env) *cobra.Command {
 	return irreversibleRequestCommand(env, api.RequestForget, "forget NODE",
 		"Declare a node permanently lost, and remove its vote",
-		`Use this if a node's disk or hardware is lost. The node counts as powered off, loses its vote, and
-its copy of the cluster state is discarded. If it returns, it joins as a new node. To remove it
-permanently, run haven configure unset nodes.NODE too. To replace it, run haven join on the new host.`,
 		func(_ context.Context, _ *control.Client, r control.Report, n api.NodeStatus) (string, error) {
 			if n.IsPresent() {
 				return "", cli.Errorf(api.CodeUnsafe,

@@ -20,6 +20,7 @@ func nodeListCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:               "list [NODE…]",
 		Short:             "List the nodes and their states",
+		Long:              listHelp,
 		Example:           "  haven node list",
 		Aliases:           []string{"show", "status"},
 		ValidArgsFunction: env.CompleteNodes,

@@ -16,7 +16,7 @@ func nodeMaintenanceCommand(env *cli.Env, verb api.Verb, use, short string) *cob
 		Use:               use,
 		Short:             short,
 		Example:           nodeExamples[verb],
-		Long:              short + ".\n" + cli.MaintenanceText,
+		Long:              requestHelp[verb],
 		ValidArgsFunction: env.CompleteNodes,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if all && len(names) > 0 {
@@ -41,6 +41,6 @@ func nodeMaintenanceCommand(env *cli.Env, verb api.Verb, use, short string) *cob
 			return env.SendRequests(cmd.Context(), client, &w, report.Status, requests...)
 		},
 	})
-	cmd.Flags().BoolVar(&all, "all", false, "the whole cluster")
+	cmd.Flags().BoolVar(&all, "all", false, "act on the whole cluster")
 	return force.AddTo(verb, cmd)
 }

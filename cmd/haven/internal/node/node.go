@@ -15,6 +15,7 @@ func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "node",
 		Short: "List and manage nodes: standby, maintenance, fencing",
+		Long:  nodeHelp,
 	},
 		addOrFlag(env, nodeRequestCommand(env, api.RequestStandby, "standby [NODE…] [reboot|forever]",
 			"Move all groups off a node (default: this one), and keep them off")),
@@ -38,6 +39,7 @@ func nodeRequestCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.C
 	cmd := force.AddTo(verb, w.AddTo(&cobra.Command{
 		Use:               use,
 		Short:             short,
+		Long:              requestHelp[verb],
 		Example:           nodeExamples[verb],
 		ValidArgsFunction: env.CompleteNodes,
 		RunE: env.WithStatus(func(cmd *cobra.Command, names []string, report control.Report) error {
@@ -62,7 +64,7 @@ func nodeRequestCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.C
 			return env.SendRequests(cmd.Context(), env.Dial(), &w, report.Status, requests...)
 		}),
 	}))
-	cmd.Flags().BoolVar(&all, "all", false, "all nodes")
+	cmd.Flags().BoolVar(&all, "all", false, "act on all nodes")
 	return cmd
 }
 
@@ -111,6 +113,15 @@ func nodeRequests(report control.Report, verb api.Verb, names []string) ([]api.R
 		requests = append(requests, api.Request{Verb: verb, Node: name})
 	}
 	return requests, nil
+}
+
+var requestHelp = map[api.Verb]string{
+	api.RequestStandby:     standbyHelp,
+	api.RequestOnline:      onlineHelp,
+	api.RequestMaintenance: maintenanceHelp + "\n\n" + cli.MaintenanceText,
+	api.RequestReady:       readyHelp,
+	api.RequestFence:       fenceHelp,
+	api.RequestForget:      forgetHelp,
 }
 
 var nodeExamples = map[api.Verb]string{

@@ -32,11 +32,9 @@ func rebootCommand(env *cli.Env) *cobra.Command {
 	var confirm cli.ConfirmFlags
 	var cancel bool
 	cmd := confirm.AddTo(&cobra.Command{
-		Use:   "reboot [NODE]",
-		Short: "Reboot this node as soon as that causes no outage",
-		Long: `Waits until no other member is rebooting, the quorum holds without this one, and other nodes are
-ready for its groups. Then it moves the groups away, and reboots. After the boot the node is online
-again, or in standby if it was before. A failure, the timeout or Ctrl-C cancels the reboot.`,
+		Use:               "reboot [NODE]",
+		Short:             "Reboot this node as soon as that causes no outage",
+		Long:              rebootHelp,
 		Example:           "  haven node reboot\n  haven node reboot --cancel n2   # n2 does not come back",
 		Args:              cli.RangeArgs(0, 1, ""),
 		ValidArgsFunction: env.CompleteNode,
@@ -61,8 +59,8 @@ again, or in standby if it was before. A failure, the timeout or Ctrl-C cancels 
 			return r.run(cmd.Context(), report.Status)
 		}),
 	})
-	cmd.Flags().DurationVar(&w.Timeout, "timeout", time.Hour, "cancel the reboot after this time, with exit code 124")
-	cmd.Flags().BoolVar(&cancel, "cancel", false, "end the unfinished reboot of any node, so that others may reboot")
+	cmd.Flags().DurationVar(&w.Timeout, "timeout", time.Hour, "cancel the reboot after this time, and exit with 124")
+	cmd.Flags().BoolVar(&cancel, "cancel", false, "end the unfinished reboot of any node, so that other nodes can reboot")
 	return cmd
 }
 

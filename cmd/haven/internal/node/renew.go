@@ -13,18 +13,14 @@ import (
 func renewCommand(env *cli.Env) *cobra.Command {
 	w := cli.WaitFlags{Wait: true}
 	cmd := &cobra.Command{
-		Use:   "renew",
-		Short: "Restart this node's daemon while its services keep running",
-		Long: `Restarts this node's daemon with the installed version. The node is in maintenance meanwhile,
-so no group stops or moves. The packages run this command when they are upgraded.
-
-It is refused if havend --check finds that the new daemon would not start. Unless the whole cluster
-is in maintenance, it is also refused while another voter is offline: it could cause quorum loss.`,
+		Use:     "renew",
+		Short:   "Restart this node's daemon while its services keep running",
+		Long:    renewHelp,
 		Example: "  haven node renew",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return renew(cmd.Context(), env, &w) },
 	}
 	cmd.Flags().DurationVar(&w.Timeout, "timeout", time.Minute,
-		"how long to wait for maintenance to begin, and to end; then exit code 124")
+		"how long to wait for the maintenance to begin and to end, before exiting with 124")
 	return cmd
 }
 

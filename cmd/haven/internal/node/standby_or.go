@@ -15,7 +15,7 @@ import (
 // addOrFlag adds --or to haven node standby, and returns cmd.
 func addOrFlag(env *cli.Env, cmd *cobra.Command) *cobra.Command {
 	flags := cmd.Flags()
-	flags.BoolFunc("or", "for a script that stopped keepalived or Heartbeat: if havend is not running, run the rest of the line instead",
+	flags.BoolFunc("or", "if havend is not running, run the rest of the line as a command instead",
 		func(string) error {
 			flags.SetInterspersed(false) // the options that follow belong to that command
 			return nil

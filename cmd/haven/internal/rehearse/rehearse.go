@@ -20,20 +20,9 @@ import (
 // Command returns the command "haven rehearse".
 func Command(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "rehearse [GROUP…]",
-		Short: "Start groups on their standbys in a sandbox, without downtime",
-		Long: `Starts each group on each of its standbys in a throw-away sandbox, runs its health checks, and
-stops it again. It uses the node's real units, programs and files. No packet and no write leaves
-the sandbox, and the running service is not affected. Without a name, it rehearses all groups
-that have services. The status shows the result.
-
-If a rehearsal fails, the owner rehearses too. A service that needs another machine or its data
-fails in both sandboxes. The standby has then failed only if the service comes less far there.
-
-With rehearse = true in haven.toml, the standbys do this by themselves.
-
-Exit codes: 1 a rehearsal has failed, or there is an obstacle outside the sandbox, such as a port
-that is taken; 113 none has failed, but one was partial or has proven nothing.`,
+		Use:               "rehearse [GROUP…]",
+		Short:             "Test in a sandbox whether groups would start on their standby nodes",
+		Long:              rehearseHelp,
 		Example:           "  haven rehearse web",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: env.CompleteGroups(false),

@@ -32,7 +32,7 @@ var constraintTexts = map[string]string{
 func constraintsCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:               "constraints [GROUP…]",
-		Short:             "List what determines where groups run, and in which order",
+		Short:             "List the rules that decide where groups run, and in which order they start",
 		Example:           "  haven resource constraints web",
 		ValidArgsFunction: env.CompleteGroups(false),
 		RunE: env.WithStatus(func(_ *cobra.Command, words []string, report control.Report) error {

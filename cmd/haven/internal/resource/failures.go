@@ -68,6 +68,7 @@ func cleanupCommand(env *cli.Env) *cobra.Command {
 	cmd := w.AddTo(&cobra.Command{
 		Use:   "cleanup [GROUP[/RESOURCE]…] [NODE]",
 		Short: "Reset fail counts, probe the resources again, and unblock groups",
+		Long:  cleanupHelp,
 		Example: "  haven resource cleanup                # all groups\n" +
 			"  haven resource cleanup web/nginx n1",
 		ValidArgsFunction: env.CompleteGroups(true),

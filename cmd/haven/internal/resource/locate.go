@@ -23,7 +23,7 @@ func locateCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:               "locate [GROUP[/RESOURCE]…]",
 		Short:             "Show where a group or resource is running",
-		Long:              "Shows where a group or resource is running. Exit codes: 7 not running, 106 unknown.",
+		Long:              locateHelp,
 		Example:           "  haven resource locate web",
 		ValidArgsFunction: env.CompleteGroups(true),
 		RunE: env.WithStatus(func(_ *cobra.Command, words []string, report control.Report) error {

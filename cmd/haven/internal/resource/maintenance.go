@@ -12,10 +12,9 @@ func groupMaintenanceCommand(env *cli.Env) *cobra.Command {
 	var force cli.ForceFlags
 	return force.AddTo(api.RequestReady, w.AddTo(&cobra.Command{
 		Use:   "maintenance GROUP [on|off]",
-		Short: "Put a group in maintenance, or end it (off)",
-		Long: "Puts a group in maintenance (on, the default), or ends that (off).\n" + cli.MaintenanceText + `
-
-  haven resource maintenance web
+		Short: "Put a group in maintenance, or end its maintenance",
+		Long:  maintenanceHelp + "\n\n" + cli.MaintenanceText,
+		Example: `  haven resource maintenance web
   haven resource maintenance web off`,
 		Args: cli.RangeArgs(1, 2, "which group, and on or off?"),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {

@@ -40,6 +40,7 @@ func Command(env *cli.Env) *cobra.Command {
 	parent := &cobra.Command{
 		Use:   "resource",
 		Short: "Start, stop and move resource groups",
+		Long:  resourceHelp,
 	}
 	parent.AddGroup(&cobra.Group{ID: "crm", Title: "For users of crmsh and pcs (haven status shows most of this too):"})
 	crmQueries := []*cobra.Command{failcountCommand(env), constraintsCommand(env), locateCommand(env)}
@@ -52,14 +53,24 @@ func Command(env *cli.Env) *cobra.Command {
 		groupRequestCommand(env, api.RequestStop, "stop GROUP…", "Stop a group, and keep it stopped across reboots"),
 		groupRequestCommand(env, api.RequestRestart, "restart GROUP…", "Restart a group on the same node"),
 		placementCommand(env, api.RequestMove, "move GROUP [NODE] [LIFETIME]", "Move a group to another node", "migrate"),
-		placementCommand(env, api.RequestBan, "ban GROUP [NODE]", "Keep a group off a node (default: its owner)"),
-		placementCommand(env, api.RequestClear, "clear GROUP [NODE]", "Remove a group's moves and bans", "unmove",
+		placementCommand(env, api.RequestBan, "ban GROUP [NODE]", "Keep a group off a node (default: the node that runs it)"),
+		placementCommand(env, api.RequestClear, "clear GROUP [NODE]", "Undo the moves and bans of a group", "unmove",
 			"unmigrate", "unban"),
 		cleanupCommand(env),
 		groupMaintenanceCommand(env),
 		list,
 		status, unmanage, manage,
 	)
+}
+
+var requestHelp = map[api.Verb]string{
+	api.RequestStart:    startHelp,
+	api.RequestStop:     stopHelp,
+	api.RequestRestart:  restartHelp,
+	api.RequestMove:     moveHelp,
+	api.RequestBan:      banHelp,
+	api.RequestClear:    clearHelp,
+	api.RequestUnmanage: unmanageHelp,
 }
 
 var examples = map[api.Verb]string{
@@ -82,6 +93,7 @@ func groupRequestCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.
 	return force.AddTo(verb, w.AddTo(&cobra.Command{
 		Use:               use,
 		Short:             short,
+		Long:              requestHelp[verb],
 		Example:           examples[verb],
 		Args:              cli.MinArgs(1, "which group?"),
 		ValidArgsFunction: env.CompleteGroups(false),
@@ -143,9 +155,11 @@ func placementCommand(env *cli.Env, verb api.Verb, use, short string, aliases ..
 	var force cli.ForceFlags
 	var duration time.Duration
 	cmd := force.AddTo(verb, w.AddTo(&cobra.Command{
-		Use:     use,
-		Short:   short,
-		Aliases: aliases, Example: examples[verb],
+		Use:               use,
+		Short:             short,
+		Long:              requestHelp[verb],
+		Aliases:           aliases,
+		Example:           examples[verb],
 		Args:              cli.MinArgs(1, "which group?"),
 		ValidArgsFunction: env.CompleteGroupNode,
 		RunE: env.WithStatus(func(cmd *cobra.Command, words []string, report control.Report) error {

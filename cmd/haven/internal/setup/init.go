@@ -27,13 +27,9 @@ import (
 func InitCommand(env *cli.Env) *cobra.Command {
 	var opts initOptions
 	cmd := &cobra.Command{
-		Use:   "init [VIRTUAL-IP/PREFIX]",
-		Short: "Create a cluster with this machine as its first node",
-		Long: `Creates a key and a haven.toml, starts the daemon, and prints the join command for the next node.
-With VIRTUAL-IP, it also creates a group "web" that keeps this virtual IP (VIP) available.
-On failure it removes what it created. It never modifies an existing cluster.
-Safe to run again, also after an interruption: if this node is already set up as requested,
-it succeeds without changing anything or creating a token.`,
+		Use:               "init [VIRTUAL-IP/PREFIX]",
+		Short:             "Create a cluster with this machine as its first node",
+		Long:              initHelp,
 		Example:           "  haven init 10.0.0.100/24\n  haven init --name office --address 10.0.0.11 --address 192.168.9.11",
 		Args:              cobra.MatchAll(cli.RangeArgs(0, 1, "expected at most one virtual IP"), validateServiceAddress),
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -46,11 +42,11 @@ it succeeds without changing anything or creating a token.`,
 			return installer.initCluster(cmd.Context(), opts)
 		},
 	}
-	cmd.Flags().StringVar(&opts.name, "name", "haven", "the cluster's name, which cannot be changed later")
+	cmd.Flags().StringVar(&opts.name, "name", "haven", "the cluster's `name`, which cannot be changed later")
 	cmd.Flags().StringVar(&opts.profile, "profile", "",
-		"the timing profile: normal (deadtime 2s, the default), fast (200ms) or classic (30s)")
+		"the timing `profile`: normal (deadtime 2s, the default), fast (200ms) or classic (30s)")
 	cmd.Flags().StringVar(&opts.deadtime, "deadtime", "",
-		"how long without a heartbeat until a node is declared dead, such as 1s (default: from the profile)")
+		"the `time` without a heartbeat after which a node is declared dead, such as 1s (default: from the profile)")
 	cmd.Flags().StringArrayVar(&opts.addresses, "address", nil,
 		"this node's `address` on a cluster link; repeat for up to three links (default: its address in the virtual IP's subnet, or else on its default route)")
 	return cmd

@@ -14,15 +14,14 @@ import (
 func InviteCommand(env *cli.Env) *cobra.Command {
 	var witness bool
 	cmd := &cobra.Command{
-		Use:   "invite",
-		Short: "Create a token that lets one machine join",
-		Long: `Creates a single-use token that lets one machine join within an hour. Until it is used, protect it
-like the cluster key. A new token invalidates the previous one.`,
+		Use:     "invite",
+		Short:   "Create a token that lets one machine join",
+		Long:    inviteHelp,
 		Example: "  haven invite",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return invite(cmd.Context(), env, nil, witness) },
 	}
 	cmd.Flags().BoolVar(&witness, "witness", false,
-		"only allow joining as a witness, which never receives the node key")
+		"let the machine join only as a witness, which never receives the nodes' key")
 	return cmd
 }
 

@@ -81,18 +81,9 @@ func JoinCommand(env *cli.Env) *cobra.Command {
 	g := invitation.Guest{Version: version.Number()}
 	var port uint16
 	cmd := &cobra.Command{
-		Use:   "join ADDRESS",
-		Short: "Join the cluster of the node at ADDRESS",
-		Long: `Adds this machine to a cluster. The token printed by haven init or haven invite is read from standard
-input. Before anything is written, both sides check that they can reach each other over UDP
-on every link. On failure all changes are rolled back, and the token stays valid.
-
-A machine with the name of a dead node replaces that node, even at a different address, and the old
-machine is no longer part of the cluster. This is refused while the old node is reachable or
-may still be running a group.
-
-Safe to run again, also after an interruption: if this node has already joined as requested,
-it succeeds without changing anything and needs no token.`,
+		Use:     "join ADDRESS",
+		Short:   "Join the cluster of the node at ADDRESS",
+		Long:    joinHelp,
 		Example: "  haven join 10.0.0.11\n  haven join --witness 10.0.0.11 < token",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
@@ -117,7 +108,7 @@ it succeeds without changing anything and needs no token.`,
 	cmd.Flags().Uint16Var(&port, "port", 0, "the `port` at which the other nodes reach this one (default: the cluster's; "+
 		"for a witness without root, with --dir or with --instance, the first free port from 6940)")
 	cmd.Flags().Var(&g.Listen, "listen",
-		"the ADDRESS:PORT to listen on behind a published port; --address and --port are then the external ones")
+		"the `ADDRESS:PORT` on which the daemon listens, if --address and --port are published by a container")
 	return cmd
 }
 
@@ -178,10 +169,14 @@ func (inst *installer) join(ctx context.Context, g *invitation.Guest, address st
 
 // JoinResult is what init and join print as JSON.
 type JoinResult struct {
-	Cluster  string `json:"cluster"`
-	Node     string `json:"node"`
-	Changed  bool   `json:"changed"`
-	Replaced bool   `json:"replaced,omitempty"`
+	// Cluster is the name of the cluster.
+	Cluster string `json:"cluster"`
+	// Node is the name of this node.
+	Node string `json:"node"`
+	// Changed is false if the machine already was that node.
+	Changed bool `json:"changed"`
+	// Replaced is true if the machine has replaced a dead node.
+	Replaced bool `json:"replaced,omitempty"`
 }
 
 // role names a member's part in messages.

@@ -24,18 +24,14 @@ func LeaveCommand(env *cli.Env) *cobra.Command {
 	var f cli.ConfirmFlags
 	w := cli.WaitFlags{Wait: true}
 	cmd := f.AddTo(&cobra.Command{
-		Use:   "leave",
-		Short: "Remove this node from its cluster permanently",
-		Long: `Moves this node's groups to other nodes, removes the node from the configuration, stops its
-daemon, and deletes its key and cluster state. Its haven.toml is kept as haven.toml.left.
-On a node that was already removed, it only cleans up. To take a node out temporarily, use
-haven node standby. A witness cannot remove itself: first run haven configure unset nodes.NAME on
-a node. A witness that cannot reach its cluster only cleans up.`,
+		Use:     "leave",
+		Short:   "Remove this node from its cluster permanently",
+		Long:    leaveHelp,
 		Example: "  haven leave",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return leave(cmd.Context(), env, &f, &w) },
 	})
 	cmd.Flags().DurationVar(&w.Timeout, "timeout", 0,
-		"time limit for moving the groups; then exit code 124, and the node stays (default: 1m without progress)")
+		"if the groups have not moved by then, exit with 124 and keep the node (default: after one minute without progress)")
 	w.AddDryRunTo(cmd)
 	return cmd
 }
@@ -173,6 +169,7 @@ func checkCanLeave(env *cli.Env, s *api.Status) error {
 
 // LeaveResult is what leave prints as JSON.
 type LeaveResult struct {
+	// Left is the name of the cluster. On a node that had already been removed, it is the text "its cluster".
 	Left string `json:"left"`
 }
 

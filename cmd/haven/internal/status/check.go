@@ -18,14 +18,9 @@ import (
 // CheckCommand returns the command "haven check".
 func CheckCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "check [NAME]",
-		Short: "Show the results of the health checks",
-		Long: `Shows the checks that groups need, on every node that may run such a group: the state,
-the time of the last change, and the last message. With NAME it also shows which groups
-need the check, and where they run. The check of a resource is called GROUP/RESOURCE,
-and is shown for the node where it runs.
-
-Exit codes: 0 no check is failing, 1 a check is failing, 105 unknown check.`,
+		Use:               "check [NAME]",
+		Short:             "Show the results of the health checks",
+		Long:              checkHelp,
 		Example:           "  haven check\n  haven check haproxy",
 		Args:              cli.RangeArgs(0, 1, "which check?"),
 		ValidArgsFunction: completeCheck(env),

@@ -19,6 +19,7 @@ func LinkCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "link",
 		Short:   "Show the network links from this node to the others",
+		Long:    linkHelp,
 		Example: "  haven link",
 		RunE: env.WithStatus(func(_ *cobra.Command, _ []string, report control.Report) error {
 			links := report.Links

@@ -19,12 +19,9 @@ import (
 // ListCommand returns the command "haven resource list".
 func ListCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "list [GROUP…]",
-		Short: "List the groups in a table, one line each",
-		Long: `Lists each group with its state, its node, the node that would take over, how many of its
-resources run, and its fail count. If a failover is "at-risk", haven status says why.
-A unit that runs on every node is listed as a clone.
-With --json it prints what haven status does.`,
+		Use:               "list [GROUP…]",
+		Short:             "List the groups in a table, one line each",
+		Long:              listHelp,
 		Example:           "  haven resource list",
 		ValidArgsFunction: env.CompleteGroups(false),
 		RunE: env.WithStatus(func(_ *cobra.Command, words []string, report control.Report) error {

@@ -20,16 +20,12 @@ func Command(env *cli.Env) *cobra.Command {
 	var watch, why, simple bool
 	var timeout string
 	cmd := &cobra.Command{
-		Use:     "status [GROUP…]",
-		Short:   "Show cluster health, nodes and groups",
-		Example: "  haven status\n  haven status web        one group, with the reasons for its placement\n  haven status --watch",
-		Long: `Shows the cluster's problems, each with its cause and fix, then the nodes, groups,
-failed actions and operator overrides.
-With GROUP it shows only those groups, with the reasons for their placement.
-
-With -s it is a Nagios plugin: it prints one line with performance data, and exits with
-0 (OK), 1 (WARNING), 2 (CRITICAL, also if the daemon is down) or 3 (UNKNOWN: no permission,
-wrong usage, timeout). Without -s the exit code says only whether the daemon answered.`,
+		Use:   "status [GROUP…]",
+		Short: "Show cluster health, nodes and groups",
+		Example: `  haven status
+  haven status web        # one group, and why it runs where it does
+  haven status --watch    # like crm_mon`,
+		Long:              statusHelp,
 		ValidArgsFunction: env.CompleteGroups(false),
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if simple && (watch || why) {
@@ -60,9 +56,9 @@ wrong usage, timeout). Without -s the exit code says only whether the daemon ans
 		},
 	}
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "refresh on every change, until interrupted")
-	cmd.Flags().BoolVar(&why, "why", false, "explain each group's placement")
-	cmd.Flags().BoolVarP(&simple, "simple-status", "s", false, "one line for a monitoring system, exit code 0 to 3")
-	cmd.Flags().StringVarP(&timeout, "timeout", "t", "10", "with -s: `seconds` to wait for the daemon")
+	cmd.Flags().BoolVar(&why, "why", false, "explain why each group runs where it does")
+	cmd.Flags().BoolVarP(&simple, "simple-status", "s", false, "print one line for a monitoring system, and exit with 0 to 3")
+	cmd.Flags().StringVarP(&timeout, "timeout", "t", "10", "with -s, how many `seconds` to wait for the daemon")
 	return cmd
 }
 

@@ -12,16 +12,9 @@ import (
 // WhatIfCommand returns the command "haven what-if".
 func WhatIfCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "what-if NODE down",
-		Short: "Predict the failover of each group if a node lost power now",
-		Long: `Shows what would happen to each group if a node lost power now: where it would fail over to and
-how soon, or why it would not. The coordinator runs its real rules on its current state, and changes
-nothing. It assumes that fencing works and that starts succeed. The times exclude the start of the
-group; "within" in the JSON output includes it.
-
-To preview a planned command instead, run it with --dry-run.
-
-Exit code 113: a running group would be DOWN, or would wait for an operator.`,
+		Use:               "what-if NODE down",
+		Short:             "Predict the failover of each group if a node lost power now",
+		Long:              whatIfHelp,
 		Example:           "  haven what-if n1 down",
 		Args:              cli.RangeArgs(2, 2, "expected a node and the word down"),
 		ValidArgsFunction: env.CompleteNode,

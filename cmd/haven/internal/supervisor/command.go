@@ -14,14 +14,9 @@ import (
 // RunCommand returns the command "haven run".
 func RunCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "run [-- JOIN-ARGUMENTS]",
-		Short: "Run the daemon without systemd, unprivileged or in a container",
-		Long: `Runs the daemon with the files in --dir, and restarts it if it crashes. It stays in the
-foreground; SIGTERM stops both.
-
-If the directory has no node yet, it runs haven join with the arguments after --, or those in
-$HAVEN_JOIN. The token is read from $HAVEN_TOKEN or the file $HAVEN_TOKEN_FILE. Later starts need
-neither. Without arguments it waits for haven init or haven join.`,
+		Use:               "run [-- JOIN-ARGUMENTS]",
+		Short:             "Run the daemon without systemd, unprivileged or in a container",
+		Long:              runHelp,
 		Example:           "  haven run\n  HAVEN_TOKEN_FILE=token haven --dir /srv/witness run -- --witness 10.0.0.11",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(_ *cobra.Command, join []string) error {

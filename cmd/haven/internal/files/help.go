@@ -1,0 +1,31 @@
+package files
+
+// The help texts. docs/reference/commands.md is generated from them; cmd/haven/manual_test.go describes their markup.
+
+const copyHelp = `Shows how the files of a group differ between its nodes, asks for confirmation,
+and makes the files on the other nodes the same as on NODE. Files that NODE does
+not have are removed. No service is reloaded.
+
+The files of a group are the configuration files, certificates and directories
+that its services use, and those that you list in haven.toml. An entry that
+begins with "!" belongs to one node, and is neither compared nor copied:
+
+  web = { line = "n1 10.0.0.100/24 nginx", files = ["/etc/cron.d/shop", "!*.local"] }
+
+Each node is changed completely or not at all, and only if its files are still
+as shown. A node that is offline is left out, and the exit code is then 1. A
+replaced file keeps its SELinux label and its ACL, and a new file gets those of
+its directory. Owners are matched by name.
+
+The previous files stay in an archive in /var/lib/haven/previous-files until you
+delete it. "haven history" on that node names the archive.
+"tar xpf ARCHIVE -C /" restores the files, but does not remove new ones.
+
+Lines that begin with "still to do:" name what the command cannot do for you:
+rebuild a derived file (as with postmap), install a missing package, or create a
+missing directory outside /etc, which may need more files than Haven has seen in
+use.
+
+The command refuses to copy more than 4 MiB of differing files, a file of an
+unknown user, a file that would lose its ACL, and a symbolic link whose target
+would be missing.`
