@@ -48,6 +48,9 @@ func realCommand(t *testing.T, page string, line int, words []string) {
 		t.Errorf("%s:%d: %s has no command %s", page, line, cmd.CommandPath(), rest[0])
 	}
 	for _, word := range rest {
+		if word == "--" { // the rest is for another command
+			break
+		}
 		if m := regexp.MustCompile(`^\[?--([a-z-]+)`).FindStringSubmatch(word); m != nil && cmd.Flag(m[1]) == nil {
 			t.Errorf("%s:%d: %s has no flag --%s", page, line, cmd.CommandPath(), m[1])
 		}

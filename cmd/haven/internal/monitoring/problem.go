@@ -23,7 +23,7 @@ const maxReason = 200
 func ProblemCommand(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "problem",
-		Short: "List the current problems with their codes, and acknowledge them",
+		Short: "List and acknowledge the current problems",
 		Long:  problemHelp,
 	}, listCommand(env), ackCommand(env), unackCommand(env))
 }
@@ -31,7 +31,7 @@ func ProblemCommand(env *cli.Env) *cobra.Command {
 func listCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
-		Short:   "List the problems of haven status with their codes, and the acknowledgements",
+		Short:   "List the current problems with their codes, and the acknowledgements",
 		Example: "  haven problem list",
 		RunE: env.WithStatus(func(_ *cobra.Command, _ []string, r control.Report) error {
 			if env.JSON {
