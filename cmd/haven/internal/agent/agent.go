@@ -94,7 +94,7 @@ type definedAgent struct {
 // describeTimeout formats a start or stop timeout, which may yield to that of a systemd unit.
 func describeTimeout(timeout time.Duration, own bool) string {
 	if own {
-		return timeout.String() + " (a unit: its own)"
+		return timeout.String() + " (a systemd unit uses its own timeout)"
 	}
 	return timeout.String()
 }
@@ -119,7 +119,7 @@ func printDefinition(env *cli.Env, group string, r config.Resource) {
 	if r.Check != nil {
 		env.Printf("  check = %s\n", haventoml.DescribeCheck(r.Check))
 	}
-	env.Printf("  when it fails: %s; failure_limit %d, failure_timeout %v\n", r.OnFailure, r.FailureLimit, r.FailureTimeout)
+	env.Printf("  after a failure: %s; failure_limit %d, failure_timeout %v\n", r.OnFailure, r.FailureLimit, r.FailureTimeout)
 }
 
 func printAgent(env *cli.Env, a control.AgentInfo) {
@@ -135,10 +135,10 @@ func printAgent(env *cli.Env, a control.AgentInfo) {
 		env.Printf("  in a group's line: %s\n", a.Usage)
 	}
 	if a.Address {
-		env.Printf("  a virtual IP: the kernel removes it if havend dies\n")
+		env.Printf("  this is a virtual IP, which the kernel removes if havend dies\n")
 	}
 	if a.Exclusive {
-		env.Printf("  exclusive: it must never run on two nodes\n")
+		env.Printf("  exclusive: this resource must never run on two nodes at once\n")
 	}
 
 	var timing []string
@@ -189,7 +189,7 @@ func agentTestCommand(env *cli.Env) *cobra.Command {
 		Long:    testHelp,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return cli.Usagef("%s: which agent, and probe, start, stop, monitor or conformance?", cli.Name(cmd))
+				return cli.Usagef("%s: name an agent and an action, which is probe, start, stop, monitor or conformance", cli.Name(cmd))
 			}
 			return nil
 		},

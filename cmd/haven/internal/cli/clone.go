@@ -80,6 +80,6 @@ func (c Clone) String() string { return "clone " + c.Name + " is " + c.Summary()
 // notAGroup returns the error of a command for groups that was given a clone.
 func (c Clone) notAGroup() error {
 	return Errorf(api.CodeUsage, "%s, and this command applies only to groups: Haven keeps the unit %s running on every node\n"+
-		"    fix: to restart it, run on one node after the other: systemctl restart %[2]s; "+
-		"to stop keeping it running: haven resource delete %s", c, c.Unit, c.Name)
+		"    fix: to restart the unit, run this on one node after the other: systemctl restart %[2]s; "+
+		"to make Haven stop managing the unit: haven resource delete %s", c, c.Unit, c.Name)
 }

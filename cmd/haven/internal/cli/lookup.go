@@ -121,11 +121,11 @@ func unknownGroupError(s api.Status, word string) error {
 	_, isNode := s.FindNode(word)
 	switch {
 	case isNode:
-		return Errorf(api.CodeNoSuch, "there is no group %s: it is a node (haven node list %[1]s)", word)
+		return Errorf(api.CodeNoSuch, "there is no group %s: that is the name of a node; see haven node list %[1]s", word)
 	case len(holders) > 0:
 		return Errorf(api.CodeNoSuch, "several groups have a resource %s: choose from %s", word, strings.Join(holders, ", "))
 	case len(names) == 0:
-		return Errorf(api.CodeNoSuch, "there is no group %s: the cluster has none", word)
+		return Errorf(api.CodeNoSuch, "there is no group %s: the cluster has no groups yet", word)
 	}
 	return Errorf(api.CodeNoSuch, "there is no group %s: choose from %s", word, strings.Join(names, ", "))
 }

@@ -63,7 +63,7 @@ func (env *Env) FormatVerdict(h health.Verdict) string {
 
 // DescribeAcknowledgement says why a problem is acknowledged, by whom, and for how long.
 func DescribeAcknowledgement(env *Env, a api.Acknowledgement) string {
-	until := "it changes"
+	until := "the problem changes"
 	if a.Until != 0 {
 		until = env.FormatTime(a.Until)
 	}

@@ -117,7 +117,7 @@ func (in *invocation) predictShutdown(ctx context.Context, s api.Status) (change
 
 // quorumWarning describes the quorum loss that the shutdown of this node would cause.
 func quorumWarning(s api.Status) string {
-	text := "Without the vote of " + s.Node + " the cluster would lose quorum, and nothing would fail over."
+	text := "Without the vote of " + s.Node + " the cluster would lose quorum, and no group could fail over."
 	var atRisk []string
 	for _, g := range s.Groups {
 		mayStop := g.Requires != string(config.RequiresNothing) || g.Database != nil

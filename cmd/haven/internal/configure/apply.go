@@ -198,7 +198,7 @@ func (ap *applier) apply(ctx context.Context, request control.ApplyRequest) (con
 		return preview, err
 	}
 	if preview.Code == api.CodeOK && ap.to != "" && preview.Digest != ap.to {
-		return preview, cli.Errorf(api.CodeAgain, "%s has changed: it is configuration %s now, not %s; review it again: %s",
+		return preview, cli.Errorf(api.CodeAgain, "%s has changed since the dry run: its digest is now %s, not %s; review it again: %s",
 			request.File, preview.Digest, ap.to, ap.commandLine("--dry-run"))
 	}
 	preview.Lines = ap.lines
@@ -412,7 +412,7 @@ func lineRisks(a control.Applied) (texts []string) {
 	}
 	for _, x := range a.Changes {
 		if len(x.Stops) > 0 {
-			texts = append(texts, fmt.Sprintf("The new line has a warning, and this stops %s of group %s.",
+			texts = append(texts, fmt.Sprintf("The new line has a warning, and this change stops %s of group %s.",
 				phrase.And(x.Stops), x.Group))
 		}
 	}
@@ -475,7 +475,7 @@ func printEffects(env *cli.Env, a control.Applied, mayAsk bool) {
 	}
 	for _, x := range a.Changes {
 		if x.Within > 0 {
-			x.Text += fmt.Sprintf("; the stop and the start take at most %s by their timeouts",
+			x.Text += fmt.Sprintf("; the stop and the start take at most %s, according to their timeouts",
 				config.FormatDuration(x.Within))
 		}
 		env.Printf("  %s\n", x.Text)

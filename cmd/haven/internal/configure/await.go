@@ -99,7 +99,7 @@ func awaitActive(ctx context.Context, env *cli.Env, client *control.Client, a co
 			env.PrintText("pending: %s\n", waitingFor)
 		}
 	}
-	return end(api.CodeDisconnected, "the daemon's stream ended; configuration %s is stored", a.Digest)
+	return end(api.CodeDisconnected, "the connection to havend has ended, but configuration %s is stored; see haven status", a.Digest)
 }
 
 // findCancellation returns what the history says about the cancellation of a pending configuration, or "".

@@ -86,7 +86,7 @@ func TestConfigureFiles(t *testing.T) {
 		want string
 	}{
 		{"configure verify " + good, 0, good + " is valid: cluster office, 3 nodes, 1 group\n"},
-		{"configure verify " + good, 0, "until the isolated owner has stopped it: web\n"},
+		{"configure verify " + good, 0, "until the isolated node has stopped the group: web\n"},
 		{"configure verify " + bad, 78, bad + ":"},
 		{"configure verify " + bad, 78, "haven: " + bad + " has 2 errors\n"},
 		{"configure verify " + filepath.Join(dir, "none"), 66, "no such file"},

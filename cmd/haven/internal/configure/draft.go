@@ -190,15 +190,16 @@ func (ap *applier) applyDraft(ctx context.Context, d draft) (control.Applied, er
 	isTextChanged := d.copied != "" && cmp.Or(current.FileText, current.Text) != d.copied
 	if current.Digest == d.base && isTextChanged { // the digest ignores comments and layout
 		return control.Applied{}, cli.Errorf(api.CodeAgain, "comments or layout have changed since you began this edit: see haven configure show\n"+
-			"nothing was changed; add these changes to your edit, or it undoes them")
+			"nothing was changed; add these changes to your edit, because it would undo them otherwise")
 	}
 	if current.Digest != d.base {
 		meanwhile := "the configuration has changed since you began this edit:" + ap.changesSince(ctx, d.base)
 		if d.copied != "" {
-			return control.Applied{}, cli.Errorf(api.CodeAgain, "%s\nnothing was changed; add these changes to your edit, or it undoes them", meanwhile)
+			return control.Applied{}, cli.Errorf(api.CodeAgain,
+				"%s\nnothing was changed; add these changes to your edit, because it would undo them otherwise", meanwhile)
 		}
 		ap.review = func(control.Applied) []string {
-			return []string{"Note that " + meanwhile + "\nCheck above that your edit does not undo that."}
+			return []string{"Note that " + meanwhile + "\nCheck in the list of changes above that your edit does not undo them."}
 		}
 	}
 	return ap.apply(ctx, control.ApplyRequest{File: d.path, Text: text, Base: cmp.Or(ap.from, current.Digest), BaseVersion: current.Version, Verbatim: true})

@@ -169,7 +169,7 @@ func (ap *applier) edit(ctx context.Context, change editFunc) (control.Applied, 
 		if !mayRetry || !ap.isSuperseded(ctx, request) {
 			return result, err
 		}
-		ap.progress("another change was applied meanwhile; retrying on top of it")
+		ap.progress("another change was applied meanwhile; repeating this edit on the new configuration")
 	}
 }
 
@@ -249,7 +249,7 @@ func checkEditable(s *api.Status, c *control.Configuration) error {
 			"or discard them with haven configure rollback current", c.Source)
 	case c.Text == "" && c.FileText == "":
 		return cli.Errorf(api.CodeAgain,
-			"this node does not have the text of the active configuration: nothing was changed; see haven status")
+			"this node does not have a copy of the active haven.toml to edit: nothing was changed; see haven status")
 	}
 	return nil
 }

@@ -119,8 +119,8 @@ command offers to enable the watchdog. See
 
 const deleteHelp = `Removes a group, and each [resources.NAME] table that no other group uses. The
 change is applied as by "haven configure apply", and the command waits until the
-group has stopped. The group's data is not touched. As in crmsh and pcs, NAME can also
-be a resource that one of their commands has created.
+group has stopped. The group's data is not touched. As in crmsh and pcs, NAME
+can also be a resource that one of their commands has created.
 
 The command asks for confirmation if the group is running or has NFS exports. It
 refuses (exit code 78) a group that another group names in "after" or "apart".`

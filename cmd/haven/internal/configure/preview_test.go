@@ -17,7 +17,7 @@ func TestApplySaysHowLong(t *testing.T) {
 	var a control.Applied
 	a.Changes = []api.Transition{{What: "move", Text: "web goes from n2 to n1", Within: 40 * time.Second}}
 	printEffects(&cli.Env{Out: &out}, a, false)
-	if want := "  web goes from n2 to n1; the stop and the start take at most 40s by their timeouts\n"; !strings.HasSuffix(out.String(), want) {
+	if want := "  web goes from n2 to n1; the stop and the start take at most 40s, according to their timeouts\n"; !strings.HasSuffix(out.String(), want) {
 		t.Errorf("got:\n%s", &out)
 	}
 }

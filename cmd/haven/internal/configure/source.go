@@ -55,11 +55,11 @@ func (s *Source) AddHeartbeatFlags(cmd *cobra.Command) {
 func (s *Source) SelectFile(args []string, defaultFile string) error {
 	switch {
 	case s.Heartbeat != "" && len(args) > 0:
-		return cli.Usagef("--heartbeat %s or the file %s: one of the two", s.Heartbeat, args[0])
+		return cli.Usagef("give either --heartbeat %s or the file %s, but not both", s.Heartbeat, args[0])
 	case s.SplitBrain != "" && s.SplitBrain != "accepted":
 		return cli.Usagef("--split-brain %q: the only valid value is accepted", s.SplitBrain)
 	case s.SplitBrain != "" && s.Heartbeat == "":
-		return cli.Usagef(`--split-brain needs --heartbeat; a haven.toml says split_brain = "accepted" in the group`)
+		return cli.Usagef(`--split-brain needs --heartbeat; in a haven.toml, set split_brain = "accepted" in the group instead`)
 	}
 	s.File = defaultFile
 	if len(args) == 1 {
@@ -92,7 +92,7 @@ func (s *Source) Load() (*haventoml.Loaded, problem.List, error) {
 	}
 	if s.Node != "" && r.Node == "" {
 		return nil, warnings, problem.List{{Place: problem.Place{File: s.path()}, Headline: "there is no node " + s.Node,
-			Fix: "--node with one of its nodes", Code: config.Invalid, Level: problem.Crit}}
+			Fix: "give --node the name of a node in this configuration", Code: config.Invalid, Level: problem.Crit}}
 	}
 	return r.Loaded, warnings, nil
 }

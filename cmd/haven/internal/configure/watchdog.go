@@ -26,7 +26,7 @@ const armTimeout = 20 * time.Second
 const watchdogOffer = `Storage needs fencing or a watchdog, and this cluster has neither. A watchdog resets a node
 that hangs, or that is isolated and cannot stop its storage. Without a hardware watchdog, softdog is used.`
 
-const tooFewVotes = `storage needs fencing, or a watchdog and three votes: add a witness (haven invite --witness)
+const tooFewVotes = `storage needs fencing, or a watchdog and three voting nodes: add a witness (haven invite --witness)
 and repeat this command with --watchdog, or add a [fencing.NAME] for each node`
 
 // AddWatchdogFlag adds --watchdog to cmd, which accepts the offer of a watchdog in advance.
@@ -62,7 +62,7 @@ func OfferWatchdog(ctx context.Context, env *cli.Env, client *control.Client, ac
 		return err
 	}
 	if !accepted {
-		fmt.Fprintln(env.Err, "To enable it, add --watchdog to this command or to haven configure group.")
+		fmt.Fprintln(env.Err, "To enable the watchdog, add --watchdog to this command or to haven configure group.")
 		return nil
 	}
 	return ap.enableWatchdog(ctx)
@@ -178,7 +178,7 @@ func (ap *applier) awaitArmed(ctx context.Context) error {
 			return nil
 		}
 	}
-	return cli.Errorf(api.CodeTimeout, "the watchdog is enabled but not armed on %s, so storage does not start there; "+
+	return cli.Errorf(api.CodeTimeout, "the watchdog is enabled but not armed on %s, so groups with storage do not start there; "+
 		"run haven doctor there", phrase.And(unarmed))
 }
 

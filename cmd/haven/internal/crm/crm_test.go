@@ -219,7 +219,7 @@ var pcs = []example{
 	{"quorum unblock", "? haven node confirm-fenced"},
 	{"config --json", "= --json configure show"},
 	{"constraint remove cli-prefer-nginx", "> clear web"},
-	{"-f copy resource disable web", "? only definitions"},
+	{"-f copy resource disable web", "? only commands that define"},
 	{"--json resource bundle", `? {"code":64`},
 }
 

@@ -84,8 +84,8 @@ func checkAnchor(before api.Status, predicted []api.Transition, made pacemaker.D
 			g := bystander.Holder(before, x, resource)
 			restartsInPlace := func(y api.Transition) bool { return y.To == g.Owner && slices.Contains(y.Starts, resource) }
 			if g.Name == made.Anchor && !slices.ContainsFunc(predicted, restartsInPlace) {
-				return cli.Errorf(api.CodeUnsafe, "a colocation moves only the dependent resource, but this one would take %s off %s: "+
-					"nothing was changed\n    cause: %s\n    fix: see what places them: haven status --why %s %s; then move one of them first",
+				return cli.Errorf(api.CodeUnsafe, "a colocation should move only the dependent resource, but this one would take %s off %s: "+
+					"nothing was changed\n    cause: %s\n    fix: see why the groups run where they do: haven status --why %s %s; then move one of them first",
 					resource, g.Owner, x.Text, made.Anchor, made.Follower)
 			}
 		}
@@ -159,7 +159,8 @@ func checkOverrides(s *api.Status, regrouped []string, stopped bool) error {
 		default:
 			continue
 		}
-		return cli.Errorf(api.CodeUnsafe, "group %s has an override, which this change would drop or extend to other resources: "+
+		return cli.Errorf(api.CodeUnsafe, "group %s is stopped, banned, unmanaged or in maintenance, "+
+			"and this change would drop that override or extend it to other resources: "+
 			"nothing was changed\n    fix: end the override first: haven resource %s", name, undo)
 	}
 	return nil
@@ -201,7 +202,8 @@ func editFile(cmd *cobra.Command, env *cli.Env, file string, args []string) erro
 		fmt.Fprintf(env.Err, "warning: %v\n", made.Unprotected)
 	}
 	if made.Disabled != "" {
-		return cli.Usagef("a file cannot say that %s is stopped\n    fix: omit that: nothing starts before haven cluster cib-push %s", made.Disabled, file)
+		return cli.Usagef("a configuration file cannot mark %s as stopped\n"+
+			"    fix: leave that option out; nothing starts until you run haven cluster cib-push %s", made.Disabled, file)
 	}
 	loaded, err := haventoml.Parse(file, []byte(made.Text))
 	if err != nil {

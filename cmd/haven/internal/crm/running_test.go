@@ -73,7 +73,7 @@ func TestOverrideRefusesOnlyAMerge(t *testing.T) {
 		clitest.Group(&s, "web").Maintenance = true
 		x := officeWith(t, s, pair+"web = 'n1 nginx php'\ndb = 'n1 mysql'\n")
 		text, code := x.Haven(t, append(strings.Fields(command), "--dry-run")...)
-		if refused := strings.Contains(text, "has an override"); refused != wantRefusal || !refused && code != 0 {
+		if refused := strings.Contains(text, "would drop that override"); refused != wantRefusal || !refused && code != 0 {
 			t.Errorf("%s: exit code %d: %s", command, code, text)
 		}
 	}

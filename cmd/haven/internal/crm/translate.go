@@ -91,7 +91,8 @@ func onFile(words []string, file string) ([]string, error) {
 	case is("status"), is("configure|resource show|status|constraints"):
 		words = []string{"define", "show"}
 	default:
-		return nil, cli.Usagef("only definitions can go into %s\n    fix: haven cluster cib-push %[1]s; then run this without -f", file)
+		return nil, cli.Usagef("only commands that define something can change the file %s\n"+
+			"    fix: haven cluster cib-push %[1]s; then run this command without -f", file)
 	}
 	return slices.Insert(words, 1, "--file="+file), nil
 }

@@ -187,7 +187,7 @@ func awaitInSync(ctx context.Context, env *cli.Env, client *control.Client, grou
 			env.Printf("%s is in sync\n", node)
 			return nil
 		case fault == "":
-			env.Printf("%s replicates, but does not count as in sync while it may not run the group\n", node)
+			env.Printf("%s replicates, but does not count as in sync while it is not allowed to run the group\n", node)
 			return nil
 		case s.Fix != "":
 			return cli.Errorf(api.CodeError, "the data was copied, but replication has stopped: %s", diag.Join(s.Error, s.Output))

@@ -60,7 +60,7 @@ func localDatabase(ctx context.Context, env *cli.Env, client *control.Client, ar
 	if !db.isActive {
 		r, err := (&configure.Source{File: env.Instance.Config(), Node: node}).Read()
 		if err != nil {
-			return db, cli.Errorf(api.CodeError, "no such database is in the active configuration, and %s cannot be used: %v",
+			return db, cli.Errorf(api.CodeError, "the active configuration has no such database, and %s cannot be used: %v",
 				env.Instance.Config(), err)
 		}
 		db.cluster = &r.Loaded.Cluster

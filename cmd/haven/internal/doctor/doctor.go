@@ -71,8 +71,8 @@ func printRehearsalHint(ctx context.Context, env *cli.Env) {
 		return
 	}
 	if slices.ContainsFunc(c.Active.Groups, func(g config.Group) bool { return !g.AddressesOnly() }) {
-		env.Printf("hint: standbys can try their services in a sandbox: haven configure set rehearse=true\n" +
-			"      To try that once: haven rehearse\n")
+		env.Printf("hint: standby nodes can regularly test their services in a sandbox: haven configure set rehearse=true\n" +
+			"      To run that test once: haven rehearse\n")
 	}
 }
 

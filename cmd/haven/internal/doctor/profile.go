@@ -21,7 +21,7 @@ func ProfileCommand(env *cli.Env) *cobra.Command {
 		Short:     "Record a CPU or memory profile of this node's daemon",
 		Long:      profileHelp,
 		Example:   "  haven profile cpu --for 1m",
-		Args:      cli.RangeArgs(1, 2, "specify the kind of profile: "+strings.Join(control.ProfileKinds, ", ")+"?"),
+		Args:      cli.RangeArgs(1, 2, "specify the kind of profile: "+strings.Join(control.ProfileKinds, ", ")),
 		ValidArgs: control.ProfileKinds,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			kind := args[0]

@@ -119,7 +119,7 @@ func (s *session) printNextCommand(nodes []string, c *volume.Copy) {
 	if slices.Contains(c.Disk.Signatures, "ext4") || slices.Contains(c.Disk.Signatures, "xfs") {
 		line += " Filesystem::" + c.DevicePath() + "::/srv/" + name
 	}
-	s.printf("Next, add it to a group, with your service and a virtual IP at the end of the line:\n  %s %q\n",
+	s.printf("Next, add the volume to a group, with your service and a virtual IP at the end of the line:\n  %s %q\n",
 		s.env.CommandLine("configure group "+name), line)
 	if len(s.storageNodes()) > 2 {
 		s.printf("Then limit the group to the nodes that have a replica: nodes = [%q, %q]\n", nodes[0], nodes[1])

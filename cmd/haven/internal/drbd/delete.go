@@ -45,7 +45,7 @@ func (s *session) delete(ctx context.Context, confirm *cli.ConfirmFlags) error {
 	}
 	offline := slices.DeleteFunc(nodes, func(node string) bool { return !s.isDown(node) })
 	if err == nil && len(offline) > 0 {
-		return cli.Errorf(api.CodeError, "%s may be left on %s (offline): repeat the command later", name, phrase.And(offline))
+		return cli.Errorf(api.CodeError, "%s may still exist on %s (offline): repeat the command later", name, phrase.And(offline))
 	}
 	return err
 }

@@ -171,7 +171,7 @@ func (s *session) locate(ctx context.Context) (map[string]string, error) {
 func (s *session) run(ctx context.Context, nodes []string, goal volume.Goal) (volume.Result, error) {
 	nodes = slices.Compact(slices.Sorted(slices.Values(nodes)))
 	if len(nodes) != 2 {
-		return volume.Result{}, cli.Errorf(api.CodeError, "%s needs two nodes of the cluster, but has: %s",
+		return volume.Result{}, cli.Errorf(api.CodeError, "the DRBD resource %s must be on exactly two nodes of the cluster, but is on these: %s",
 			s.command.Resource, strings.Join(nodes, ", "))
 	}
 	for _, node := range nodes {

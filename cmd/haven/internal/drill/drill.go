@@ -231,7 +231,7 @@ func (d *drill) powerRefusals(add func(string, ...any)) {
 		}
 		canReboot = true
 		if f.Action != config.FenceReboot {
-			add("%s has action = %q: %s would stay off", f.Name, f.Action, owner)
+			add("fence device %s has action = %q, so %s would stay off", f.Name, f.Action, owner)
 		}
 		works := func(s api.DeviceStatus) bool { return s.Name == f.Name && s.State == api.CheckOK }
 		if !slices.ContainsFunc(d.report.Devices, works) {
@@ -251,10 +251,10 @@ func (d *drill) outageLimit() (time.Duration, string) {
 		w := d.takeover
 		w.Fencing = config.FencingTime(d.active.Devices(d.group.Owner)) // the drill fences the owner in any case
 		limit := w.Max + w.Fencing + start
-		return limit, fmt.Sprintf("failover after %s; including the start, at most %s by the timeouts",
+		return limit, fmt.Sprintf("failover after %s; the configured timeouts allow at most %s, including the start",
 			w, config.FormatDuration(limit.Round(100*time.Millisecond)))
 	}
-	return stop + start, fmt.Sprintf("a stop and a start; at most %s by the timeouts", config.FormatDuration(stop+start))
+	return stop + start, fmt.Sprintf("the configured timeouts allow at most %s for the stop and the start", config.FormatDuration(stop+start))
 }
 
 // initialResult returns the part of the result that is known before the drill.

@@ -73,7 +73,7 @@ func RemoveResource(text, group, name string) (string, error) {
 		return text, nil
 	}
 	if len(found) > 1 {
-		return "", fmt.Errorf("group %s has %s more than once: give its whole word from haven configure get groups.%[1]s.line", group, name)
+		return "", fmt.Errorf("group %s has %s more than once: write it in full, as shown by haven configure get groups.%[1]s.line", group, name)
 	}
 	table := tableNames(words[0], words[found[0]])[0]
 	text, err = SetGroup(text, group, strings.Join(slices.Delete(words, found[0], found[0]+1), " "))

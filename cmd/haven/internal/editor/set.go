@@ -27,7 +27,7 @@ func Set(text, typed string, path ...string) (string, error) {
 		return "", err
 	}
 	if k.parent.isTableList() || k.namesMember() { // under another name, a repeated command would add the member again
-		return "", fmt.Errorf("%s names a member of a list: change the list with += and -=", k)
+		return "", fmt.Errorf("%s identifies a member of a list, and cannot be set: change the list with += and -=", k)
 	}
 	return k.set(text, value)
 }

@@ -19,12 +19,12 @@ func Report(c *config.Cluster) string {
 		return ""
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "its timing assumes a one-way latency of at most %s; for the failover times, see haven what-if\n",
+	fmt.Fprintf(&b, "the timing settings assume a one-way network latency of at most %s; for the failover times, see haven what-if\n",
 		config.FormatDuration(delayLimit(c).Truncate(time.Millisecond)))
 	slow := slowDevices(c)
 	if c.UsesTwoNodeFencing() && len(slow) > 0 {
 		fmt.Fprintf(&b, "fencing must finish within %s (fence_delay minus deadtime), or both nodes may be powered off; "+
-			"the timeout of %s is longer: check the log for the actual time\n",
+			"the timeout of %s is longer, so check in the log how long fencing really takes\n",
 			config.FormatDuration(c.FenceDelay-c.Deadtime), phrase.QuotedAnd(slow))
 	}
 	risks := append(partitionRisks(c), twoOwnerRisks(c)...)
@@ -78,10 +78,10 @@ func partitionRisks(c *config.Cluster) (risks []string) {
 		}
 	}
 	if len(endless) > 0 {
-		risks = append(risks, "in a network partition, until it ends: "+phrase.Shorten(phrase.And(endless), maxNames))
+		risks = append(risks, "in a network partition, until the partition ends: "+phrase.Shorten(phrase.And(endless), maxNames))
 	}
 	if len(brief) > 0 {
-		risks = append(risks, "in a network partition, until the isolated owner has stopped it: "+phrase.Shorten(phrase.And(brief), maxNames))
+		risks = append(risks, "in a network partition, until the isolated node has stopped the group: "+phrase.Shorten(phrase.And(brief), maxNames))
 	}
 	return risks
 }
@@ -94,16 +94,17 @@ func twoOwnerRisks(c *config.Cluster) (risks []string) {
 	}
 	if !c.UsesTwoNodeFencing() && some(func(g *config.Group) bool { return g.Requires == config.RequiresNothing && outlivesDaemon(g) }) {
 		risks = append(risks,
-			`with requires = "nothing", if havend stays down on the owner while the host is up: its services keep running`)
+			`with requires = "nothing", if havend stays down on the active node while the machine is up, because its services keep running`)
 	}
 	if !c.UsesTwoNodeFencing() && some(func(g *config.Group) bool { return g.Requires == config.RequiresQuorum }) {
 		risks = append(risks,
-			`with requires = "quorum", if the owner is a virtual machine that resumes after a pause; only fencing prevents that`)
+			`with requires = "quorum", if the active node is a virtual machine that resumes after a pause; only fencing prevents that`)
 	}
 	keptWithoutQuorum := func(g *config.Group) bool { return g.Requires == config.RequiresNothing && !g.RisksTwoPrimaries() }
 	if len(c.Voters()) > 2 && some(keptWithoutQuorum) {
 		risks = append(risks,
-			`with requires = "nothing", if the owner is isolated while another voter is off, and that one returns on the other side`)
+			`with requires = "nothing", if the active node is isolated while another voting node is off, `+
+				`and that node returns on the other side of the partition`)
 	}
 	if len(c.Voters()) == 2 && c.BootAlone == config.BootTakeover {
 		risks = append(risks,
@@ -111,7 +112,7 @@ func twoOwnerRisks(c *config.Cluster) (risks []string) {
 	}
 	if some(func(g *config.Group) bool { return g.Requires != config.RequiresNothing || c.UsesTwoNodeFencing() }) {
 		risks = append(risks,
-			"if a restored, cloned or removed node boots during a network partition: empty its state directory first")
+			"if a restored, cloned or removed node boots during a network partition; to prevent that, empty its state directory first")
 	}
 	switchesPower := func(d config.FenceDevice) bool {
 		return d.Agent != config.FenceManual && d.Agent != config.FenceWatchdog

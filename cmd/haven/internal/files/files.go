@@ -102,9 +102,9 @@ func (c *copier) apply(ctx context.Context, request control.FilesRequest, owner 
 			continue
 		}
 		c.env.PrintText("copied to %s; to get the previous files back, run there: tar xpf %s -C /\n", done.Node, done.Backup)
-		next := "try them: haven rehearse " + request.Group
+		next := "to test the new files: haven rehearse " + request.Group
 		if done.Node == owner {
-			next = request.Group + " runs there: reload its services"
+			next = request.Group + " is running on that node, so reload its services"
 		}
 		c.env.PrintText("%s (if a unit has changed, first run systemctl daemon-reload on %s)\n", next, done.Node)
 	}

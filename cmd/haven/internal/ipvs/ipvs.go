@@ -120,7 +120,7 @@ func printDirector(env *cli.Env, d *status.Director, s api.Status) {
 		if y.Interface != "" {
 			text += " on " + y.Interface
 		}
-		env.Printf("  connection synchronisation: %s, id %d\n", text, y.ID)
+		env.Printf("  connection synchronization: %s, id %d\n", text, y.ID)
 		if y.Error != "" {
 			env.Printf("  ! %s\n", y.Error)
 		}

@@ -89,7 +89,7 @@ func sendServerOverrides(ctx context.Context, env *cli.Env, client *control.Clie
 			r.Text += scopeRemark(req, before)
 		}
 		if r.Code == api.CodeOK && w.Wait && !canObserve(req, before) {
-			r.Text += "; not waiting, because " + before.Node + " does not see its connections"
+			r.Text += "; not waiting, because " + before.Node + " is not the active director for this server"
 		} else if r.Code == api.CodeOK && w.Wait {
 			r, err = waitForServer(ctx, env, client, w, req, r)
 			if err != nil {
@@ -266,14 +266,14 @@ func requestProgress(req api.Request, node string, found []serverInService) (tex
 	case len(pending) > 0 && req.Verb == api.RequestDrain:
 		return fmt.Sprintf("%s: %s left", strings.Join(pending, ", "), phrase.Count(active, "active connection")), false
 	case len(pending) > 0 && req.Verb == api.RequestDisable:
-		return fmt.Sprintf("%s: still in the table, with %s",
+		return fmt.Sprintf("%s: still in the IPVS table, with %s",
 			strings.Join(pending, ", "), phrase.Count(active, "active connection")), false
 	case len(pending) > 0:
 		return fmt.Sprintf("%s: not in service yet", strings.Join(pending, ", ")), false
 	case req.Verb == api.RequestDrain:
 		text := req.Server + " is drained: no active connection is left"
 		if inactive > 0 {
-			text += fmt.Sprintf(" (%d closed ones are still tracked)", inactive)
+			text += fmt.Sprintf(" (the kernel still tracks %d closed ones)", inactive)
 		}
 		return text, true
 	case req.Verb == api.RequestDisable:
@@ -286,7 +286,7 @@ func requestProgress(req api.Request, node string, found []serverInService) (tex
 		}
 	}
 	if !slices.ContainsFunc(found, func(p serverInService) bool { return p.director.Role.InTable() }) {
-		return fmt.Sprintf("%s is enabled; %s is on standby and has no table", req.Server, node), true
+		return fmt.Sprintf("%s is enabled; %s is a standby and has no IPVS table", req.Server, node), true
 	}
 	return req.Server + " is in service", true
 }

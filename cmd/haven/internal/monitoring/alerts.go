@@ -54,7 +54,7 @@ func alertsTestCommand(env *cli.Env) *cobra.Command {
 				}
 			}
 			if failed > 0 {
-				return cli.Errorf(api.CodeError, "%d of %d could not be sent", failed, len(tested))
+				return cli.Errorf(api.CodeError, "%d of %d test alerts could not be sent", failed, len(tested))
 			}
 			return nil
 		},

@@ -52,7 +52,7 @@ func printProblems(env *cli.Env, r control.Report) {
 	for _, a := range r.Acknowledgements {
 		text := cli.DescribeAcknowledgement(env, a)
 		if !slices.ContainsFunc(r.Health.Acknowledged, func(x health.Acknowledged) bool { return x.Key() == a.Key }) {
-			text += "; it covers nothing at present"
+			text += "; no current problem matches this acknowledgement"
 		}
 		rows = append(rows, []string{"ACK", a.Key.String(), text})
 	}
@@ -132,7 +132,7 @@ func send(ctx context.Context, env *cli.Env, verb api.Verb, args []string, candi
 		}
 	}
 	if len(req.Acknowledgements) == 0 {
-		return cli.Errorf(api.CodeNoSuch, "nothing matches %q on %s: see haven problem list", strings.Join(args, " "), r.Node)
+		return cli.Errorf(api.CodeNoSuch, "no problem or acknowledgement matches %q on %s: see haven problem list", strings.Join(args, " "), r.Node)
 	}
 
 	result, err := client.Request(ctx, req)

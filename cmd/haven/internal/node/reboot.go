@@ -45,7 +45,7 @@ func rebootCommand(env *cli.Env) *cobra.Command {
 			}
 			node := requests[0].Node
 			if n, _ := report.FindNode(node); cancel && report.Quorum && !n.Rebooting {
-				text := node + " has not begun to reboot, so nothing is canceled; if the command still waits there, end it"
+				text := node + " has not begun to reboot, so nothing is canceled; if haven node reboot is still waiting on that node, interrupt it there"
 				env.PrintRequestResult(api.Request{}, api.RequestResult{Text: text})
 				return nil
 			}
@@ -206,7 +206,7 @@ func clusterObstacle(report control.Report) string {
 func takeoverRisk(report control.Report) string {
 	for _, g := range report.Groups {
 		if risks := report.Health.Risks(g); g.Owner == report.Node && len(risks) > 0 {
-			return fmt.Sprintf("%s would move to %s, but %s (correct that, or: haven problem ack %s --reason TEXT)",
+			return fmt.Sprintf("%s would move to %s, but %s (correct that, or acknowledge it: haven problem ack %s --reason TEXT)",
 				g.Name, g.Takeover, risks[0].Headline, risks[0].Key())
 		}
 	}
@@ -242,7 +242,7 @@ func (r *reboot) abort(ctx context.Context, cause error) error {
 	if r.requested {
 		result, err := r.client.Request(ctx, api.Request{Verb: api.RequestCancelReboot, Node: r.node})
 		if err != nil || result.Code != api.CodeOK {
-			return cli.Errorf(code, "%v\n%s was not rebooted, and may take no groups until you run: haven node reboot --cancel %[2]s",
+			return cli.Errorf(code, "%v\n%s was not rebooted, and may not get any groups until you run: haven node reboot --cancel %[2]s",
 				cause, r.node)
 		}
 	}

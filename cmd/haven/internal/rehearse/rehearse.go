@@ -39,7 +39,7 @@ func Command(env *cli.Env) *cobra.Command {
 // plan returns a request for each standby of the named groups, or of all that have services.
 func plan(ctx context.Context, env *cli.Env, s api.Status, words []string) ([]control.RehearsalRequest, error) {
 	if s.OnWitness() {
-		return nil, cli.Usagef("a witness cannot issue commands: run this on a full node")
+		return nil, cli.Usagef("a witness cannot issue commands: run this on another node")
 	}
 	var groups []api.GroupStatus
 	for _, word := range words {
@@ -70,7 +70,7 @@ func plan(ctx context.Context, env *cli.Env, s api.Status, words []string) ([]co
 		}
 	}
 	if len(requests) == 0 {
-		return nil, cli.Errorf(api.CodeUnsatisfied, "nothing to rehearse: that needs a group with a service and a standby")
+		return nil, cli.Errorf(api.CodeUnsatisfied, "nothing to rehearse: a rehearsal needs a group that has a service and a standby node")
 	}
 	return requests, nil
 }
@@ -109,7 +109,7 @@ func describe(env *cli.Env, r control.Rehearsal) (text string) {
 		took := phrase.Duration(time.Duration(r.Took) * time.Millisecond)
 		text = fmt.Sprintf("passed on %s: %s started in %s in the sandbox\n", r.Node, r.Group, took)
 	case control.RehearsalPostponed:
-		text = fmt.Sprintf("%s: %s has no verdict: %s; try again later\n", r.Node, r.Group, r.Reason)
+		text = fmt.Sprintf("%s: the rehearsal of %s was postponed: %s; try again later\n", r.Node, r.Group, r.Reason)
 	default:
 		text = describeUnproven(r)
 	}

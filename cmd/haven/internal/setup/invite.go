@@ -26,9 +26,10 @@ func InviteCommand(env *cli.Env) *cobra.Command {
 }
 
 // witnessLimits is what an operator should know before choosing a place for a witness.
-const witnessLimits = `This token can only add a witness, which receives no passwords or commands and cannot issue commands. Anyone who steals it
-can still block the cluster's decisions, or drop a decision known only to the witness and a failed node. During a
-network partition, they can give quorum to both nodes: only fencing protects against that.
+const witnessLimits = `This token can only add a witness, which receives no passwords or commands and cannot issue commands.
+Anyone who steals the token can still block the cluster's decisions, or drop a decision known only to the
+witness and a failed node. During a network partition, they can give quorum to both nodes: only fencing
+protects against that.
 `
 
 // invite prints a new token. made is the result of init, or nil.

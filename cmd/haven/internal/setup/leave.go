@@ -66,7 +66,7 @@ func leave(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, w *cli.WaitFl
 				"%v\nthe cluster may still need the vote of %s: keep havend running, and run haven leave again",
 				err, report.Node)
 		case r.Code != api.CodeOK:
-			return cli.Errorf(r.Code, "%s\n%s is still a node, in standby: haven node online", r.Text, report.Node)
+			return cli.Errorf(r.Code, "%s\n%s is still a node of the cluster, and is in standby; to end the standby: haven node online", r.Text, report.Node)
 		}
 	}
 	return cleanUp(ctx, env, report.Cluster, report.Node)

@@ -324,7 +324,7 @@ func (t *statusText) groupFlags(g api.GroupStatus) string {
 	case !g.Wanted:
 		flags = append(flags, t.yellow("(stopped by an operator)"))
 	case g.StoppedWith != "":
-		flags = append(flags, t.yellow("(stopped with "+g.StoppedWith+")"))
+		flags = append(flags, t.yellow("(stopped because it depends on "+g.StoppedWith+")"))
 	}
 	if g.Maintenance {
 		flags = append(flags, t.yellow("(maintenance)"))
@@ -423,11 +423,11 @@ func (t *statusText) writeReasons(g api.GroupStatus) {
 func explainRequires(word string) string {
 	switch word {
 	case "nothing":
-		return "fails over after deadtime without a heartbeat from its owner (requires nothing)"
+		return "fails over when its node has sent no heartbeat for the deadtime (requires nothing)"
 	case "quorum":
-		return "fails over when the lease of an unreachable owner has expired (requires quorum)"
+		return "fails over when its node is unreachable, and that node's lease on the group has expired (requires quorum)"
 	case "fencing":
-		return "fails over when an unreachable owner has been fenced (requires fencing)"
+		return "fails over when its node is unreachable and has been fenced (requires fencing)"
 	}
 	return "requires " + word
 }
