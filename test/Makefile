@@ -15,7 +15,7 @@ SEEDS ?= 300        # clusters that sim plays through
 QUICK ?=            # 1: the short form of enumerate
 
 # For the labs and the chaos runs
-DEBIAN ?=           # 12 or 13: the release of lab-systemd, chaos-databases and fresh
+DEBIAN ?=           # 12 or 13: the release of lab, lab-systemd, chaos-databases and fresh
 MODULES ?=          # a directory of extra modules for the kernel lab, such as those of DRBD 9
 CHAOS ?= 30m        # how long chaos and chaos-life run
 SEED ?= 0           # of the first cluster; 0: random
@@ -131,8 +131,8 @@ model: ## check the models of leases and quorum, and then again without each rul
 	cd .. && go run ./test/model
 
 ##@ Labs, as root (SCENARIO=name chooses, KEEP=1 leaves the hosts running):
-lab: build ../bin/play ## play scenarios on virtual machines with Debian's kernel (MODULES=dir)
-	@cd .. && bin/play -lab kernel $(addprefix -modules=,$(MODULES)) $(if $(KEEP),-keep) $(SCENARIO)
+lab: build ../bin/play ## play scenarios on virtual machines with Debian's kernel (DEBIAN=13, MODULES=dir)
+	@cd .. && bin/play -lab kernel $(addprefix -debian=,$(DEBIAN)) $(addprefix -modules=,$(MODULES)) $(if $(KEEP),-keep) $(SCENARIO)
 
 lab-packages: build ../bin/play
 	@$(GOBUILD) -ldflags "-s -w -X $(MODULE)/internal/version.number=$(NEXT)" -o ../bin/next/ ../cmd/havend ../cmd/haven

@@ -37,9 +37,9 @@ func suitesOf(releases []int) ([]string, error) {
 	return suites, nil
 }
 
-// SourcesList returns a sources.list(5) for DefaultRelease with its security updates.
-func SourcesList() string {
-	return fmt.Sprintf("deb %s %s main\ndeb %s %[2]s-security main\n", mirror, codenames[DefaultRelease], securityMirror)
+// SourcesList returns a sources.list(5) for one of [Releases], with its security updates.
+func SourcesList(release int) string {
+	return fmt.Sprintf("deb %s %s main\ndeb %s %[2]s-security main\n", mirror, codenames[release], securityMirror)
 }
 
 // sources returns mmdebstrap's MIRROR arguments. For a single suite there are none: mmdebstrap then adds

@@ -27,9 +27,9 @@ type kernel struct {
 // be built into the kernel.
 var bootDrivers = []string{"virtio_pci", "virtio_blk", "virtio_net", "virtio_console", "ext4"}
 
-// findKernel takes the kernel from the cache, or fetches the current one of image.DefaultRelease.
+// findKernel takes the kernel from the cache, or fetches the current one of a Debian release.
 // extraModules is a directory, or empty.
-func findKernel(ctx context.Context, extraModules string) (*kernel, error) {
+func findKernel(ctx context.Context, debian int, extraModules string) (*kernel, error) {
 	base, err := cacheDir("kernel")
 	if err != nil {
 		return nil, err
@@ -39,9 +39,9 @@ func findKernel(ctx context.Context, extraModules string) (*kernel, error) {
 		return nil, err
 	}
 	defer unlock()
-	dir := filepath.Join(base, "present")
+	dir := filepath.Join(base, fmt.Sprintf("debian-%d", debian))
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
-		if err := fetchKernel(ctx, base, dir); err != nil {
+		if err := fetchKernel(ctx, debian, base, dir); err != nil {
 			return nil, fmt.Errorf("get Debian's kernel: %w", err)
 		}
 	}
@@ -63,7 +63,7 @@ func findKernel(ctx context.Context, extraModules string) (*kernel, error) {
 }
 
 // fetchKernel downloads and unpacks the kernel. dir appears only when complete.
-func fetchKernel(ctx context.Context, base, dir string) error {
+func fetchKernel(ctx context.Context, debian int, base, dir string) error {
 	if err := image.Install(ctx, os.Stderr, image.Program{Name: "depmod", Package: "kmod"}); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func fetchKernel(ctx context.Context, base, dir string) error {
 	}
 	defer os.RemoveAll(work)
 
-	apt, err := privateApt(ctx, work)
+	apt, err := privateApt(ctx, debian, work)
 	if err != nil {
 		return err
 	}
@@ -105,6 +105,10 @@ func fetchKernel(ctx context.Context, base, dir string) error {
 	if _, err := runCommand(ctx, time.Minute, work, "dpkg", "-x", debs[0], tree); err != nil {
 		return err
 	}
+	// Since Debian 13, the package has its modules in /usr/lib, and relies on the system's link /lib.
+	if err := os.Symlink("usr/lib", filepath.Join(tree, "lib")); err != nil && !errors.Is(err, os.ErrExist) {
+		return err
+	}
 	release := strings.TrimPrefix(name, "linux-image-")
 	if _, err := runCommand(ctx, time.Minute, work, "depmod", "-b", tree, release); err != nil {
 		return err
@@ -115,15 +119,15 @@ func fetchKernel(ctx context.Context, base, dir string) error {
 	return os.Rename(tree, dir)
 }
 
-// privateApt fetches the package lists of image.DefaultRelease into dir, and returns the option that makes apt
+// privateApt fetches the package lists of a Debian release into dir, and returns the option that makes apt
 // use them. The machine's own lists would give the hosts the kernel of whatever release it runs.
-func privateApt(ctx context.Context, dir string) (option string, err error) {
+func privateApt(ctx context.Context, debian int, dir string) (option string, err error) {
 	settings := fmt.Sprintf(`Dir::State "%[1]s"; Dir::State::status "/dev/null"; Dir::Cache "%[1]s";
 Dir::Etc::sourcelist "%[1]s/sources.list"; Dir::Etc::sourceparts "-"; Acquire::Languages "none";
 `, dir)
 	err = errors.Join(
 		os.MkdirAll(filepath.Join(dir, "lists/partial"), 0o755),
-		os.WriteFile(filepath.Join(dir, "sources.list"), []byte(image.SourcesList()), 0o644),
+		os.WriteFile(filepath.Join(dir, "sources.list"), []byte(image.SourcesList(debian)), 0o644),
 		os.WriteFile(filepath.Join(dir, "apt.conf"), []byte(settings), 0o644))
 	if err != nil {
 		return "", err

@@ -92,7 +92,11 @@ func Open(ctx context.Context, t scenario.Topology, o Options) (_ *Lab, err erro
 	if err != nil {
 		return nil, err
 	}
-	l.kernel, err = findKernel(ctx, o.Modules)
+	debian := image.DefaultRelease
+	if len(l.topology.Debian) > 0 {
+		debian = l.topology.Debian[0]
+	}
+	l.kernel, err = findKernel(ctx, debian, o.Modules)
 	if err != nil {
 		return nil, err
 	}
