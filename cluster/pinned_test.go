@@ -13,7 +13,6 @@ import (
 
 // What goes over the wire and into the store.
 func TestPinnedFormats(t *testing.T) {
-	pinned.SkipWhileFormatsAreOpen(t)
 	pinned.JSON(t, map[string]any{"message": protocol.Message{}, "voters": consensus.ChangeContext{}, "store": protocol.Store{}})
 	// Whoever raises one of these must go on writing the old format until all nodes know the new one.
 	pinned.Lines(t, "formats.txt", []string{fmt.Sprintf("message %d", protocol.MessageFormat)})

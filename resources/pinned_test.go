@@ -10,7 +10,6 @@ import (
 
 // The next daemon reads these files.
 func TestPinned(t *testing.T) {
-	pinned.SkipWhileFormatsAreOpen(t)
 	pinned.JSON(t, map[string]any{"operation": record{}, "doubt": dirtyMark{}, "role": roleFile{}, "standby": standbyResource{},
 		"holding": holdingFile{}, "service": serviceRecord{}})
 	r := config.Resource{Name: "a/b", Agent: "exec", Args: []string{"x"}, Params: map[string]string{"command": "true"}}

@@ -16,7 +16,7 @@ type FenceIntent struct {
 	Boot       string `json:"boot,omitempty"`        // this node's boot id
 }
 
-// StoreFormat is the format of the stored data that this program writes and reads.
+// StoreFormat is the format of the stored data that this program writes.
 const StoreFormat = 3
 
 // Entry is one stored log entry: a marshalled raftpb.Entry and its index.

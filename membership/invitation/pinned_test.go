@@ -11,7 +11,6 @@ import (
 
 // The messages and the secrets of a join.
 func TestPinned(t *testing.T) {
-	pinned.SkipWhileFormatsAreOpen(t)
 	g := grant{Keys: key.Keys{key.FromSecret([key.Size]byte{1})}, File: "cluster = 'office'"}
 	pinned.JSON(t, map[string]any{"welcome": welcome{}, "candidate": candidate{}, "validation": validation{}, "consent": consent{},
 		"admission": admission{}, "grant": g})

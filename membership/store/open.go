@@ -30,6 +30,9 @@ func Open(dir string) (*Store, protocol.Stored, error) {
 	}
 	stored := s.state
 	stored.Entries = slices.Clone(stored.Entries) // the store modifies its own slice
+	if s.legacyFile {
+		_ = s.Flush() // after a failure, the next write tries again and reports the error
+	}
 	return s, stored, nil
 }
 
@@ -105,10 +108,11 @@ func (s *Store) open() (err error) {
 		return s.db.View(func(tx *bbolt.Tx) (err error) {
 			s.state, err = s.read(tx)
 			s.count = transactionCount(tx)
+			s.legacyFile = hasLegacyHeader(tx)
 			return err
 		})
 	})
-	if err == nil && s.db.IsReadOnly() {
+	if err == nil && (s.db.IsReadOnly() || s.legacyFile) {
 		_ = s.closeFiles()
 	}
 	return err

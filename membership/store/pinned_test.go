@@ -20,7 +20,6 @@ import (
 // The samples are what real daemons have left: NODE.db.gz is /var/lib/haven/haven.db, NODE.copy.gz is /run/haven/store,
 // and NODE.lease is /run/haven/lease.
 func TestPinned(t *testing.T) {
-	pinned.SkipWhileFormatsAreOpen(t)
 	var today []string
 	describe := func(path string, s protocol.Stored) {
 		name := pinned.Name(path)
@@ -73,9 +72,9 @@ func unpack(t *testing.T, path string) string {
 	return file
 }
 
-// Format 2 is that of version 0.3.0.
+// Format 1 is that of version 0.1.0.
 func TestOlderStoreIsRefusedAndKept(t *testing.T) {
-	path := unpack(t, "testdata/format2.db.gz")
+	path := unpack(t, "testdata/format1.db.gz")
 	before := pinned.Read(t, path)
 	_, _, err := Open(filepath.Dir(path))
 	if !errors.Is(err, ErrOlderFormat) || !strings.Contains(err.Error(), "stop havend on all nodes") {

@@ -74,6 +74,7 @@ type Store struct {
 	unarchived []protocol.Stored // old stores not yet written to their own files
 	count      uint64            // of transactions
 	copy       bootCopy
+	legacyFile bool // the file is still that of version 0.3.0; see upgrade.go
 }
 
 // read validates all records and returns copies of them.
@@ -127,7 +128,7 @@ func (s *Store) checkLayout(tx *bbolt.Tx) error {
 		if err != nil {
 			return s.damagedError("file header", err)
 		}
-		if decoded.Format < protocol.StoreFormat {
+		if decoded.Format < legacyFormat {
 			return olderFormatError{path: s.path, format: decoded.Format}
 		}
 	}
@@ -149,10 +150,10 @@ func (olderFormatError) Unwrap() error { return ErrOlderFormat }
 
 // Error begins its advice with the data, because only the store knows which copy is the newest.
 func (e olderFormatError) Error() string {
-	return fmt.Sprintf("%s: %v: its format is %d, but this version needs %d; with the previous version, "+
+	return fmt.Sprintf("%s: %v: its format is %d, but this version needs at least %d; with the previous version, "+
 		"wait until haven status is OK and each group runs on the first node of its line; then stop the groups, "+
 		"stop havend on all nodes and witnesses, move this file aside on each, and start this version; standby, bans and manual moves are reset",
-		e.path, ErrOlderFormat, e.format, protocol.StoreFormat)
+		e.path, ErrOlderFormat, e.format, legacyFormat)
 }
 
 func (s *Store) newerFormatError(format int) error {

@@ -58,9 +58,10 @@ func JSON(t *testing.T, values map[string]any) {
 }
 
 // removedField matches the fields whose settings were removed in version 0.4.0: no_quorum, the split brain of a
-// database, the NFS agent's list of connections and the scan of a DRBD disk. A reader ignores them.
+// database, the NFS agent's list of connections, the scan of a DRBD disk, and what earlier rehearsals had passed. A reader
+// ignores them.
 var removedField = regexp.MustCompile(`(\.no_quorum|database\.split_brain|` +
-	`clients\.connections\[0\]\.(local|remote)|\.scan\.(next|end|found)) = `)
+	`clients\.connections\[0\]\.(local|remote)|\.scan\.(next|end|found)|record\.passed\[0\]|record\.trial\.unjudged) = `)
 
 func marshal(t testing.TB, v any) []byte {
 	t.Helper()

@@ -4,7 +4,8 @@
 //
 // Additions pass, removals and changes fail. If such a test fails, fix the code: the samples of a released
 // version never change. `make -C test pin` writes those of the version in internal/version/VERSION, as far as they are new.
-// The exception is what only daemons exchange and store: see [SkipWhileFormatsAreOpen].
+// A version that needs maintenance mode for its upgrade deletes the earlier samples of the messages that it no longer
+// reads, and keeps those of the stores.
 package pinned
 
 import (
@@ -22,19 +23,6 @@ func Writing() bool { return os.Getenv("HAVEN_PIN") != "" }
 
 // isRelease reports whether this version is a release. What that does not pin, the next one could change unnoticed.
 func isRelease() bool { return !strings.Contains(version.Number(), "-") }
-
-// openVersion is the version during whose development the wire and store formats may change without compatibility code.
-const openVersion = "0.4.0"
-
-// SkipWhileFormatsAreOpen skips the test of a format that only daemons exchange or store, until 0.4.0 is released.
-// The samples of 0.3.0 stay, and count again for that release: it must read each one that an upgrade needs, and delete
-// the others. What users write or read, such as haven.toml and the API, is pinned all the time.
-func SkipWhileFormatsAreOpen(t testing.TB) {
-	t.Helper()
-	if strings.HasPrefix(version.Number(), openVersion+"-") {
-		t.Skipf("the wire and store formats may change until %s is released", openVersion)
-	}
-}
 
 // currentFile is the path of a sample of this version.
 func currentFile(name string) string {

@@ -132,11 +132,13 @@ func (l *Log) StateAtEnd(fits func(*state.State) bool) (*state.State, error) {
 				changeVoters(s, e.GetIndex(), cc)
 			}
 		case len(e.GetData()) > 0:
-			entry, err := state.UnmarshalEntry(e.GetIndex(), e.GetData())
-			if err != nil {
-				return nil, err
+			if _, applied := s.ApplyLegacy(e.GetIndex(), e.GetData()); !applied {
+				entry, err := state.UnmarshalEntry(e.GetIndex(), e.GetData())
+				if err != nil {
+					return nil, err
+				}
+				s.Apply(e.GetIndex(), entry, func(state.Record, bool) {})
 			}
-			s.Apply(e.GetIndex(), entry, func(state.Record, bool) {})
 			if !fits(s) {
 				return nil, nil
 			}

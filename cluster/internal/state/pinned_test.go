@@ -15,7 +15,6 @@ import (
 
 // What goes into the log and its snapshots.
 func TestPinnedFormats(t *testing.T) {
-	pinned.SkipWhileFormatsAreOpen(t)
 	values := map[string]any{"entry": encodedEntry{}, "snapshot": State{}}
 	for kind, recordType := range recordTypes {
 		values["record-"+kind] = reflect.Zero(recordType).Interface()
@@ -28,7 +27,6 @@ func TestPinnedFormats(t *testing.T) {
 // All nodes must come to the same state, whatever their versions. Each line of entries.jsonl is an entry of the log,
 // and a state that it has been applied to.
 func TestPinnedEntries(t *testing.T) {
-	pinned.SkipWhileFormatsAreOpen(t)
 	var today, sampled []string
 	for _, path := range pinned.Files(t, "entries.jsonl") {
 		for i, line := range slices.Collect(strings.Lines(string(pinned.Read(t, path)))) {

@@ -12,7 +12,6 @@ import (
 
 // The calls between daemons.
 func TestPinned(t *testing.T) {
-	pinned.SkipWhileFormatsAreOpen(t)
 	pinned.JSON(t, map[string]any{"inspection": vet.Inspection{}, "findings": vet.Findings{},
 		"rotate": rotation.Request{}, "rotated": rotation.Answer{},
 		"volume": volume.Request{}, "volume-reply": volume.Reply{}, "incident": health.Incident{}})

@@ -8,6 +8,5 @@ import (
 
 // A call between daemons, and a file that the next daemon reads.
 func TestPinned(t *testing.T) {
-	pinned.SkipWhileFormatsAreOpen(t)
 	pinned.JSON(t, map[string]any{"request": request{}, "record": record{}})
 }

@@ -7,6 +7,5 @@ import (
 )
 
 func TestPinned(t *testing.T) {
-	pinned.SkipWhileFormatsAreOpen(t)
 	pinned.Kinds(t, "methods.txt", pinned.Constants(t, "Method"))
 }

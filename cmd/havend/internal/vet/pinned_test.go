@@ -8,6 +8,5 @@ import (
 
 // A call between daemons. Package daemon pins the exported ones.
 func TestPinned(t *testing.T) {
-	pinned.SkipWhileFormatsAreOpen(t)
 	pinned.JSON(t, map[string]any{"trial": trial{}})
 }
