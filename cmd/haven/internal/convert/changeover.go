@@ -26,7 +26,8 @@ import (
 func addSiteFlags(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringArray("address", nil,
 		"a node's own address as `NODE=ADDRESS`, if the files do not contain it; repeat for each node and link")
-	cmd.Long = strings.Replace(cmd.Long, exitCodesHeading, planHelp+"\n\n"+exitCodesHeading, 1)
+	last := strings.LastIndex(cmd.Long, "\n\n") // the paragraph with the exit codes stays last
+	cmd.Long = cmd.Long[:last] + "\n\n" + planHelp + cmd.Long[last:]
 	return cmd
 }
 

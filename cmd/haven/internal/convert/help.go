@@ -50,9 +50,6 @@ it directly.
 Exit codes: 0 converted, 66 the file was not found, 78 the input is invalid or
 gives no usable result.`
 
-// exitCodesHeading begins the last paragraph of each converter's help.
-const exitCodesHeading = "Exit codes:"
-
 const planHelp = `The command also prints a migration plan on standard error. The plan has the
 commands that hand the running services over to Haven on each node, and the
 commands for a rollback. If you append the output (>>) to a haven.toml that
