@@ -45,7 +45,7 @@ func localDataWarning(g *config.Group, i int) []problem.Problem {
 		return nil
 	}
 
-	fix := "put the storage that holds its data before it"
+	fix := "put the storage that holds its data before it in the group's line"
 	if replacement := knownDatabases[known].replacement; replacement != "" {
 		fix = fmt.Sprintf("use %s instead, which replicates it (/usr/share/doc/haven/reference/databases.md), or %s",
 			strings.Replace(replacement, "%s", name, 1), fix)

@@ -72,7 +72,7 @@ func (reg *Registry) sharedResources(c *config.Cluster) (problems []problem.Prob
 			other := earlier[i]
 			p := problem.Problem{Code: shared, Level: problem.Warn}
 			p.Headline = fmt.Sprintf("it is also in group %s: if both groups are on one node, "+
-				"stopping one also stops it for the other; make both groups depend on a check of it instead "+
+				"stopping one group also stops the resource for the other group; make both groups depend on a check of it instead "+
 				"([checks.NAME] with unit and everywhere = true)", other.group.Name)
 			if r.Exclusive {
 				p.Level = reg.refusalLevel()

@@ -84,7 +84,7 @@ func (m *Manager) applyDirtyMark(op protocol.Operation, outcome api.Outcome, rea
 		switch d := m.readDirtyMark(op); {
 		case d == dirtyMark{}:
 		case d.Outcome == api.Unmonitored:
-			return api.Unmonitored, diag.Message{Cause: "it was started here and has not been stopped since; it has no usable status"}
+			return api.Unmonitored, diag.Message{Cause: "it was started on this node and has not been stopped since; it has no usable status"}
 		default:
 			return api.Failed, diag.Sprintf("its status is stopped, but its last %s on this node did not succeed", d.Action)
 		}

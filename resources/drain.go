@@ -46,7 +46,7 @@ func (m *Manager) limitDrain(ctx context.Context, op protocol.Operation) (end fu
 		for process.Pause(ctx, drainTime) == nil {
 			count, err := resetDraining(addresses, before)
 			if count > 0 {
-				m.options.Log.Info("reset the connections of a service that has stopped listening, to end its stop sooner",
+				m.options.Log.Info("reset the connections of a service that has stopped listening, so that it stops sooner",
 					"group", op.Group, "resource", op.Resource.Name, "connections", count)
 			}
 			if err != nil {

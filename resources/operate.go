@@ -87,7 +87,7 @@ func (m *Manager) operate(
 	if foundShared(m.options.Registry, m.view.Load(), op, outcome) {
 		// Otherwise a node that is the standby of one group would keep stopping the resource that it runs for the other
 		// group.
-		return api.Stopped, diag.Message{Cause: "it is running, but another group has it too"}
+		return api.Stopped, diag.Message{Cause: "it is running, but it also belongs to another group"}
 	}
 	m.track(op, found.Agent, call, outcome)
 

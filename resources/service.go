@@ -75,7 +75,7 @@ func (s *service) remember(start *scope, outcome agents.Outcome) {
 		err = replaceFile(s.path, b)
 	}
 	if err != nil {
-		s.options.Log.Warn("cannot record the processes of a service: those that its stop misses will keep running",
+		s.options.Log.Warn("cannot record the processes of a service: any that its stop action misses will keep running",
 			"group", s.op.Group, "resource", s.op.Resource.Name, "error", err)
 	}
 }
@@ -94,14 +94,14 @@ func (s *service) endAfterStop(
 	for _, processes := range s.starts() {
 		left, err := process.AskToExit(grace, processes)
 		if len(left) > 0 {
-			s.options.Log.Warn("terminating processes that the stop of their service has left running",
+			s.options.Log.Warn("terminating processes that are still running after their service was stopped",
 				"group", s.op.Group, "resource", s.op.Resource.Name, "processes", describeProcesses(left))
 			processes.Known = slices.Concat(processes.Known, idsOf(left)) // the processes may have lost their parents
 			err = kill(processes)
 		}
 		if err != nil {
 			_ = stop.noteShortage(err)
-			return api.Unfinished, diag.Sprintf("cannot end the processes that its stop has left running: %v", err)
+			return api.Unfinished, diag.Sprintf("cannot end the processes that are still running after its stop: %v", err)
 		}
 	}
 	_ = os.Remove(s.path) // a stale record only costs a search

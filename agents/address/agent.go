@@ -129,7 +129,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	ours, others := k.find(x)
 	switch {
 	case len(others) > 0:
-		return agents.Fail("start address %s: this node already has %s; remove it there or correct the definition", s, k.describe(others))
+		return agents.Fail("start address %s: this node already has %s; remove that address or correct the definition", s, k.describe(others))
 	case len(ours) == 0 && !c.Uncontested:
 		p, err := k.place(x)
 		if err != nil {
@@ -260,7 +260,8 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	ours, others := k.find(x)
 	switch {
 	case len(others) > 0 && c.Idle: // this node answers for the address, so no start can succeed
-		return agents.Report{Outcome: agents.Unable, Reason: fmt.Sprintf("this node has %s; remove it there or correct the definition", k.describe(others))}
+		return agents.Report{Outcome: agents.Unable, Reason: fmt.Sprintf("this node has %s; "+
+			"remove that address or correct the definition", k.describe(others))}
 	case len(others) > 0:
 		return agents.Fail("monitor address %s: this node has %s instead", s, k.describe(others))
 	case len(ours) == 0:

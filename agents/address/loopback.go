@@ -110,7 +110,7 @@ func ForwardingLoops(c *config.Cluster, a netip.Addr) (warnings []problem.Proble
 	for _, d := range c.Directors {
 		if d.Everywhere && slices.ContainsFunc(d.Virtual, func(v config.Virtual) bool { return v.Address.Addr() == a }) {
 			warnings = append(warnings, agents.Warningf(d.Name+" "+a.String(), "[ipvs.%s] has everywhere = true, and %s is on lo of the standby nodes: "+
-				"they balance forwarded packets again, so packets may loop; remove everywhere", d.Name, a))
+				`they balance forwarded packets again, so packets may loop; remove the setting "everywhere"`, d.Name, a))
 		}
 	}
 	return warnings

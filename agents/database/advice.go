@@ -50,7 +50,7 @@ func (rc *reconciler) reportNeedsCopy(format string, args ...any) {
 // reportFailedCopy reports an error that names the cause of a failed copy.
 func (rc *reconciler) reportFailedCopy(format string, args ...any) {
 	rc.setError(format, args...)
-	rc.adviseCopyAfter("correct what made the last copy fail", "a mere retry helps only if the cause has passed")
+	rc.adviseCopyAfter("correct the cause of the failed copy", "another attempt fails too unless the cause is gone")
 }
 
 // reportCannotFollow reports an error of Server.Follow that calls for a copy.
@@ -67,6 +67,6 @@ func (rc *reconciler) reportCannotFollow(err error) {
 	case hasOwnWrites:
 		rc.adviseCopyAfter(dump, "the copy moves those rows aside")
 	case copied && !errors.Is(err, ErrForeign):
-		rc.adviseCopyAfter("find and correct the cause of this error", "the last copy alone has not kept the replica working")
+		rc.adviseCopyAfter("find and correct the cause of this error", "the last copy did not solve the problem")
 	}
 }

@@ -33,7 +33,7 @@ func TestACopyThatHasNotHelpedIsNotSimplyAdvisedAgain(t *testing.T) {
 		f.set(func() { f.errs["PlanCopy"] = errors.New("another version") })
 		f.beginCopy()
 		f.work(nil)
-		f.advises(ErrNeedsCopy, "correct what made the last copy fail")
+		f.advises(ErrNeedsCopy, "correct the cause of the failed copy")
 		if r := f.report(); !strings.Contains(r.Error+string(r.Output), "another version") {
 			f.t.Errorf("the report lacks the refusal: %+v", r)
 		}
@@ -61,7 +61,7 @@ func TestTheNextCopyKeepsACorrectedKey(t *testing.T) {
 		}
 		f.assign(followN2)
 		copyWith("wrong", ErrUnreadable)
-		f.advises(nil, "correct what made the last copy fail")
+		f.advises(nil, "correct the cause of the failed copy")
 		copyWith("right", nil)
 		if got, err := os.ReadFile(key); string(got) != "right" {
 			f.t.Errorf("the key is %q: %v", got, err)

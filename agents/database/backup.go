@@ -29,7 +29,7 @@ func (a *Agent) ServeBackup(conn net.Conn) {
 func (d *database) answerBackup(ctx context.Context, request backupstream.Request, pipe *os.File) error {
 	source, ok := d.server().Server.(BackupSource)
 	if !ok {
-		return diag.New("this kind of server sends its backups by itself")
+		return diag.New("this kind of server sends its backups directly, not through havend")
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

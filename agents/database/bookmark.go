@@ -54,7 +54,7 @@ func (d *database) acceptRollback(ctx context.Context) error {
 	if !errors.Is(d.renewBookmark(ctx), ErrRolledBack) {
 		return nil
 	}
-	d.log.Warn("the primary continues from restored data; replicas that have the undone writes need haven database copy")
+	d.log.Warn("the primary continues from restored data; run haven database copy on each replica that has writes from after the restored state")
 	if err := d.server().AcceptRollback(ctx); err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ func (rc *reconciler) checkCandidateHistory(ctx context.Context) error {
 func (rc *reconciler) handleDivergence(ctx context.Context, primary Peer, s observation, reason error) {
 	if rc.task.KeepData {
 		rc.reportCannotFollow(diag.Errorf("%w; it is not rewound, because it may have acknowledged writes "+
-			"from before a restore or a forced move, or from before Haven", reason))
+			"from before a restore or a forced move, or from before Haven managed it", reason))
 		return
 	}
 	rc.rewind(ctx, primary, s.Port, reason)

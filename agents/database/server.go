@@ -254,8 +254,8 @@ var (
 	ErrDiverged    = diag.New("the server has diverged from the primary")
 	ErrNeedsCopy   = diag.New("the server needs a new copy of the data")
 	ErrNoData      = diag.Errorf("%w: it has no database", ErrNeedsCopy)
-	ErrRolledBack  = diag.New("the server has lost a part of its history, as after a restore")
-	ErrOverwritten = diag.Errorf("%w, and has other data in its place", ErrRolledBack)
+	ErrRolledBack  = diag.New("the server has gone back to an earlier state, for example after a restore")
+	ErrOverwritten = diag.Errorf("%w, and has different data in place of the lost writes", ErrRolledBack)
 	ErrUnchanged   = diag.New("the data is unchanged")
 
 	// ErrOwnWrites means that a copy would displace committed writes which the primary does not have.

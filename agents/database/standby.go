@@ -285,7 +285,7 @@ func (rc *reconciler) follow(ctx context.Context) time.Duration {
 	case errors.Is(err, ErrForeign), errors.Is(err, ErrNeedsCopy):
 		rc.reportCannotFollow(err)
 	case err != nil && rc.isOverwritten(ctx):
-		rc.reportNeedsCopy("it has reconnected by itself to a primary with another history, and cannot apply what it received")
+		rc.reportNeedsCopy("it has reconnected by itself to a primary whose data has diverged, and cannot apply what it received")
 	case err != nil:
 		if len(primary.Addresses) > 1 && ctx.Err() == nil {
 			rc.asReplica.address = primary.Addresses[1]

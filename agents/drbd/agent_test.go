@@ -329,7 +329,7 @@ func TestMonitor(t *testing.T) {
 		{"proc/alone", agents.Soft, "r0: not connected to n2 (WFConnection); new data is on this node only"},
 		{"proc/detached", agents.Soft, "r0: LOCAL DISK LOST (Diskless); all I/O goes to n2 only;"},
 		{"proc/nodisks", agents.Failed, "r0: this node's disk is Diskless and no peer with good data is connected; nothing can be read or written"},
-		{"proc/frozen", agents.Soft, "after verifying that it is powered off, run: haven node confirm-fenced n2; "},
+		{"proc/frozen", agents.Soft, "after verifying that the peer is powered off, run: haven node confirm-fenced n2; "},
 		{"proc/standalone", agents.Soft, "drbdadm connect r0"},
 	} {
 		h := newHost(t, c.recording)

@@ -85,7 +85,7 @@ func (s *Status) peerProblem(p *Peer) problem.Problem {
 	case !p.Connected() && s.Suspended != "":
 		return problem.Problem{
 			Headline: p.notConnected(),
-			Fix: "after verifying that it is powered off, run: haven node confirm-fenced " + p.name() + "\n" +
+			Fix: "after verifying that the peer is powered off, run: haven node confirm-fenced " + p.name() + "\n" +
 				"if writes stay frozen, run: drbdadm resume-io " + s.Resource,
 		}
 	case !p.Connected():
@@ -212,7 +212,7 @@ func (s *Status) secondaryProblems() (all []problem.Problem) {
 		case s.mismatch(p) > 0:
 			all = append(all, p.about(codePeer, s.mismatchProblem(p)))
 		case !p.Connected():
-			fault := problem.Problem{Headline: p.notConnected(), Impact: "its writes are not replicated to this node"}
+			fault := problem.Problem{Headline: p.notConnected(), Impact: "the peer's writes are not replicated to this node"}
 			all = append(all, p.about(codePeer, fault))
 		}
 	}

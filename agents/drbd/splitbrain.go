@@ -29,7 +29,7 @@ func (k *Kernel) splitBrainProblem(s *Status) (problem.Problem, bool) {
 		if p.Connection == StandAlone && cause != causeUnknown {
 			return problem.Problem{
 				Code:     codeStandAlone,
-				Headline: "Haven is trying to reconnect",
+				Headline: "DRBD is disconnected, and Haven is trying to reconnect it",
 				Fix:      "if this persists, read the kernel log: journalctl -k",
 			}, true
 		}

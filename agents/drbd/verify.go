@@ -108,7 +108,7 @@ func (v *verifier) checkResources() {
 	names := v.names(v.resource)
 	if Resource(v.resource) == "" && v.hasOtherUsers() {
 		v.warn("name",
-			"without a name it manages every resource of drbd.conf (%s), and other groups use some of them: write drbddisk::NAME",
+			"without a resource name, drbddisk manages every resource of drbd.conf (%s), and other groups use some of them: write drbddisk::NAME",
 			strings.Join(names, ", "))
 	}
 	for _, name := range names {

@@ -143,7 +143,8 @@ func TestVerifyNode(t *testing.T) {
 	h.put("/etc/drbd.conf", good, 0o644)
 	c := pairOf("n1", "n2")
 	c.Groups = []config.Group{{Name: "other", Resources: []config.Resource{{Name: "d", Agent: "drbddisk", Args: []string{"r0"}}}}}
-	if got := strings.Join(verified(t, h, c, "drbddisk"), "\n"); !strings.Contains(got, "without a name it manages every resource of drbd.conf (r0)") {
+	const unnamed = "without a resource name, drbddisk manages every resource of drbd.conf (r0)"
+	if got := strings.Join(verified(t, h, c, "drbddisk"), "\n"); !strings.Contains(got, unnamed) {
 		t.Errorf("got %s", got)
 	}
 	// Without a device a peer is known to be dead only if the watchdog guarantees it.

@@ -222,7 +222,7 @@ func (a *Agent) review(r config.Resource) (warnings []problem.Problem) {
 	}
 	if line := a.fstabLine(d); line != "" {
 		warnings = append(warnings,
-			agents.Warningf("fstab", "Filesystem: %s/fstab mounts it at boot, outside the cluster's control (%q): remove the line, "+
+			agents.Warningf("fstab", "Filesystem: %s/fstab mounts this file system at boot, outside the cluster's control (%q): remove the line, "+
 				"or add noauto to its options", a.Etc, line))
 	}
 	if own, err := os.Readlink(filepath.Join(a.Proc, "self/ns/mnt")); err == nil {

@@ -359,10 +359,10 @@ func TestVerify(t *testing.T) {
 	}
 	for _, c := range []struct{ args, want string }{
 		{"/dev/drbd0::/srv::ext4", ""},
-		{"/dev/drbd0::/data::ext4", "mounts it at boot"},
-		{"LABEL=data::/x", "mounts it at boot"},
-		{"/dev/b c::/x", "mounts it at boot"},
-		{"/x::/b c::bind", "mounts it at boot"},
+		{"/dev/drbd0::/data::ext4", "mounts this file system at boot"},
+		{"LABEL=data::/x", "mounts this file system at boot"},
+		{"/dev/b c::/x", "mounts this file system at boot"},
+		{"/x::/b c::bind", "mounts this file system at boot"},
 	} {
 		if got := verify(c.args); c.want == "" && got != "" || !strings.Contains(got, c.want) {
 			t.Errorf("%s: %q, want %q", c.args, got, c.want)

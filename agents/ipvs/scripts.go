@@ -30,9 +30,9 @@ func ScriptWarnings(c *agents.Call) (warnings []problem.Problem) {
 			}
 			text, err := os.ReadFile(path)
 			if err == nil && bytes.Contains(text, []byte("ipvsadm")) {
-				warnings = append(warnings, agents.Warningf(r.Name, "%s (%s) comes after it and calls ipvsadm: "+
-					"the director reverts its changes within seconds, and connections can fail meanwhile; "+
-					"remove %[1]s from the line, the director replaces it", r.Name, path))
+				warnings = append(warnings, agents.Warningf(r.Name, "%s (%s) comes after the director and calls ipvsadm: "+
+					"the director reverts these changes within seconds, and connections can fail meanwhile; "+
+					"remove %[1]s from the line, because the director replaces it", r.Name, path))
 			}
 			break
 		}

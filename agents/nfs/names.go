@@ -155,9 +155,9 @@ func (known hosts) unresolvedError(failed []string) error {
 	}
 	effect := "their last known addresses are used"
 	if slices.ContainsFunc(failed, func(client string) bool { return len(known[client].Addresses) == 0 }) {
-		effect = "they are refused"
+		effect = "these clients are refused"
 	}
-	return diag.Errorf("NFS clients do not resolve, so %s: %s", diag.Own(effect), phrase.And(failed))
+	return diag.Errorf("the names of NFS clients do not resolve, so %s: %s", diag.Own(effect), phrase.And(failed))
 }
 
 const hostsFile = "hosts.json" // in the run directory

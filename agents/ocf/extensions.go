@@ -77,7 +77,7 @@ func (a *Agent) diagnoseExtensions(ctx context.Context, c *agents.Call) []proble
 		return []problem.Problem{{
 			Code:     agents.MissingPrerequisite,
 			Subject:  problem.Subject{Part: "traits"},
-			Headline: a.name() + " declares storage or a replica, which the node that applied the configuration did not know",
+			Headline: a.name() + " declares storage or a replica, but its version on the node that applied the configuration did not",
 			Fix:      "apply the configuration, with any change, on a node that has this version of the agent",
 		}}
 	}
@@ -88,7 +88,7 @@ func (a *Agent) diagnoseExtensions(ctx context.Context, c *agents.Call) []proble
 			found = append(found, problem.Problem{
 				Code:     agents.FailoverRisk,
 				Subject:  problem.Subject{Part: agents.ExtensionCopyState},
-				Headline: a.name() + " has not answered the action copy-state properly, so its replica may be stale",
+				Headline: a.name() + " gave no valid answer to the action copy-state, so its replica may be stale",
 				Output:   diag.Output(err.Error()),
 			})
 		}
@@ -99,7 +99,7 @@ func (a *Agent) diagnoseExtensions(ctx context.Context, c *agents.Call) []proble
 
 	reported, err := a.askProblems(ctx, c)
 	if err != nil { // a failed diagnosis proves nothing, and must not keep the resource from running
-		p := agents.Warningf(agents.ExtensionDiagnose, "%s has not answered the action diagnose properly", a.name())
+		p := agents.Warningf(agents.ExtensionDiagnose, "%s gave no valid answer to the action diagnose", a.name())
 		p.Output = diag.Output(err.Error())
 		return append(found, p)
 	}
@@ -191,7 +191,7 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 	if err == nil {
 		return s
 	}
-	s = agents.CopyState{Rank: agents.RankUnknown, Detail: "its agent has not answered the action copy-state properly"}
+	s = agents.CopyState{Rank: agents.RankUnknown, Detail: "its agent gave no valid answer to the action copy-state"}
 	if _, running := a.tree.running.Load(c.Key()); running {
 		s.Rank = 0
 	}
@@ -223,9 +223,9 @@ func parseCopyState(text string) (agents.CopyState, error) {
 	for _, word := range words[1:] {
 		switch word {
 		case "unfit":
-			s.Unfit = "its agent reports that the copy is unfit"
+			s.Unfit = "its agent reports that this copy of the data must not be used"
 		case "sole":
-			s.Sole = "its agent reports that no other copy is complete"
+			s.Sole = "its agent reports that no other copy of the data is complete"
 		case "in-sync":
 			s.PeerUpToDate = true
 		default:

@@ -106,7 +106,8 @@ func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) (found []problem.P
 		found = append(found, problem.Problem{Code: code, Subject: problem.Subject{Part: path}, Headline: m.Cause, Output: m.Output})
 	}
 	if slices.ContainsFunc(c.Earlier, func(r config.Resource) bool { return r.Exclusive && !r.SelfFencing }) {
-		found = append(found, agents.Warningf("order", "storage before it in the line starts while the old owner can still write: put it first"))
+		found = append(found, agents.Warningf("order", "storage that comes before the reservation in the line "+
+			"starts while the old owner can still write: put the reservation first"))
 	}
 	installed := a.root != "" || process.Find(program) != ""
 	if !installed {

@@ -43,7 +43,7 @@ var (
 	errSilent      = diag.New("the storage is not responding")
 	errUnsupported = diag.New("it does not support persistent reservations that outlast a restart of the storage (APTPL)")
 	errSameHost    = diag.New("the storage cannot tell this node from the reservation holder: make sure that " + ownIdentity)
-	errInUse       = diag.New("this node has it open without the reservation, and may have cached old data: " +
+	errInUse       = diag.New("this node has the disk open without the reservation, and may have cached old data: " +
 		"unmount and deactivate what lsblk shows on it, and turn off its activation at boot")
 )
 

@@ -47,7 +47,7 @@ func (k key) checkSuccessor(holder key) error {
 	case holder == noKey:
 		return nil
 	case holder.cluster() != k.cluster():
-		return diag.Errorf("it is reserved with the key %s of another program, another cluster, or this one before it was rebuilt",
+		return diag.Errorf("it is reserved with the key %s of another program, of another cluster, or of this cluster before it was rebuilt",
 			diag.Own(holder.String()))
 	case holder > k:
 		return diag.Errorf("it is reserved with the newer key %s, so another node has taken over, or the cluster's state was restored",

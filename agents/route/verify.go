@@ -117,8 +117,8 @@ func warning(g *config.Group, i int) string {
 	}
 	first := slices.IndexFunc(g.Resources, func(r config.Resource) bool { return r.Address })
 	if late, _ := Parse(r, g.Resources); first > i || late.Source != x.Source {
-		return r.Name + " should come after the virtual IP that it uses: it may need that address to start, " +
-			"and to be removed with it if havend crashes"
+		return r.Name + " should come after the virtual IP that it uses: the route may need that address to start, " +
+			"and is then removed together with the address if havend crashes"
 	}
 
 	v, err := network.Shared()

@@ -49,7 +49,7 @@ func findEarlyExit(path string) (missing, reason string) {
 			if missing != "" {
 				remedy = missing + " is missing: install the package that provides it"
 			}
-			return missing, fmt.Sprintf("%s does nothing on this node, for any action, because of its line %d, %s: %s", path, i+1, text, remedy)
+			return missing, fmt.Sprintf("%s does nothing on this node, for any action, because it exits in line %d, %s: %s", path, i+1, text, remedy)
 		}
 		r.scanLine(text)
 	}

@@ -105,8 +105,8 @@ func (a *Agent) review(ctx context.Context, t *session, r config.Resource) (warn
 
 	members, err := t.members(ctx, s, nil)
 	if err == nil && len(members) == 0 && strings.HasSuffix(a.unit, ".target") {
-		warnings = append(warnings, agents.Warningf("members", "no unit stops with systemd unit %s, "+
-			"so Haven neither stops nor monitors what it starts; give its units PartOf=%[1]s", a.unit))
+		warnings = append(warnings, agents.Warningf("members", "no other unit is stopped together with systemd unit %s, "+
+			"so Haven neither stops nor monitors the units that it starts; give those units PartOf=%[1]s", a.unit))
 	}
 	overridden := r.StopTimeout > 0 && !r.OwnStopTimeout
 	if overridden && strings.HasSuffix(a.unit, ".service") && !s.SendSIGKILL && s.StopTimeout > r.StopTimeout {

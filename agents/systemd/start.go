@@ -229,7 +229,7 @@ func (a *Agent) undoStart(
 			return unfinished("it could not be stopped: %v", err)
 		}
 		if !s.isDown() && s.Active != "deactivating" {
-			return unfinished("it did not stop either: it is still %s", diag.Own(s.describe()))
+			return unfinished("it also failed to stop: it is still %s", diag.Own(s.describe()))
 		}
 	}
 	return agents.Fail("%s", reason)

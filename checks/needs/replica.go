@@ -63,12 +63,12 @@ func (p *replicaProbe) evaluate(now time.Time) (ok bool, reason string) {
 		p.primary = p.node
 		return true, "it is the primary"
 	case replication.RoleCopying, replication.RoleRewind:
-		return false, fmt.Sprintf("its server of %s is %s", p.group, x.Role)
+		return false, fmt.Sprintf("its database server for %s is %s", p.group, x.Role)
 	case replication.RoleStopped, replication.RoleStarting:
 		if p.primary == p.node && since <= startGracePeriod {
 			return true, "it is becoming a replica"
 		}
-		return false, fmt.Sprintf("its server of %s is %s", p.group, x.Role)
+		return false, fmt.Sprintf("its database server for %s is %s", p.group, x.Role)
 	}
 
 	primaryChanging := d.Exposure == "" || d.Primary != p.primary
@@ -82,7 +82,7 @@ func (p *replicaProbe) evaluate(now time.Time) (ok bool, reason string) {
 	case since <= p.maxLag, since <= startGracePeriod && primaryChanging:
 		return true, "it was replicating from the primary until recently"
 	}
-	return false, fmt.Sprintf("its server of %s is not known to be replicating from the primary", p.group)
+	return false, fmt.Sprintf("its database server for %s is not known to be replicating from the primary", p.group)
 }
 
 // server returns what the cluster knows of the database, and of this node's server. Without quorum that knowledge may

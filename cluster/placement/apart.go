@@ -84,7 +84,7 @@ func (m *plannedGroup) admit() {
 	}
 	if other := m.undecidedEarlier(); other != nil {
 		m.decision = m.waitFor(other.decision.Wait)
-		text := "waiting for " + other.Name + " to be placed, which is listed first and must not share a node with it"
+		text := "waiting until a node is chosen for " + other.Name + ", which is listed first and must not share a node with this group"
 		m.decision.Reasons = append(m.decision.Reasons, Reason{Code: ReasonWaitingApart, Text: text})
 		return
 	}
@@ -127,7 +127,7 @@ func (m *plannedGroup) whyOccupied(node string) string {
 	}
 	for _, other := range m.hard {
 		if other.Fixed && other.occupies(node, m) {
-			return fmt.Sprintf("%s must not share a node with it, may be running on %s, and is blocked or in maintenance", other.Name, node)
+			return fmt.Sprintf("%s must not share a node with this group, may be running on %s, and is blocked or in maintenance", other.Name, node)
 		}
 	}
 	return ""
@@ -267,7 +267,7 @@ func (m *plannedGroup) addApartWeights() {
 				continue
 			}
 			o.weight += other.weight
-			o.weightReason = fmt.Sprintf("%s is on %s, and should not share a node with it", other.Name, o.Node)
+			o.weightReason = fmt.Sprintf("%s is on %s, and should not share a node with this group", other.Name, o.Node)
 			if o.eligible() && o.reason.Code == ReasonReady {
 				o.reason.Text = fmt.Sprintf("%s could run it, but ranks lower: %s", o.Node, o.weightReason)
 			}
@@ -316,17 +316,17 @@ func (m *plannedGroup) explain() {
 		r := Reason{Node: o.Node, Code: ReasonApart}
 		switch {
 		case !o.taken && d.Reasons[i].Code == ReasonReady:
-			d.Reasons[i].Text = fmt.Sprintf("%s could run it instead of %s, which must not share a node with it", o.Node, other.Name)
+			d.Reasons[i].Text = fmt.Sprintf("%s could run it instead of %s, which must not share a node with this group", o.Node, other.Name)
 			continue
 		case !o.taken:
 			continue
 		case other.priority < m.priority:
-			r.Text = fmt.Sprintf("%s is reserved for %s, which is listed first and must not share a node with it", o.Node, other.Name)
+			r.Text = fmt.Sprintf("%s is reserved for %s, which is listed first and must not share a node with this group", o.Node, other.Name)
 		case o.Node == m.Holder():
-			r.Text = fmt.Sprintf("it yields %s to %s, which must not share a node with it", o.Node, other.Name)
+			r.Text = fmt.Sprintf("it leaves %s to %s, which must not share a node with this group", o.Node, other.Name)
 		default:
 			r.Code = ReasonReady
-			r.Text = fmt.Sprintf("%s could run it, but is reserved for %s, which must not share a node with it", o.Node, other.Name)
+			r.Text = fmt.Sprintf("%s could run it, but is reserved for %s, which must not share a node with this group", o.Node, other.Name)
 		}
 		d.Reasons[i] = r
 		if o.Node == m.Owner {
@@ -352,7 +352,7 @@ func (m *plannedGroup) postpone() bool {
 	}
 
 	d := &m.decision
-	text := fmt.Sprintf("it stays until %s, which must not share a node with it, can start here", d.YieldsTo)
+	text := fmt.Sprintf("it stays until %s, which must not share a node with this group, can start here", d.YieldsTo)
 	d.Reasons[m.find(m.Owner).position] = Reason{Node: m.Owner, Code: ReasonOwner, Text: text}
 	if o := m.find(d.Node); o != nil {
 		d.Reasons[o.position] = o.reason

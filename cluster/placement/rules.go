@@ -219,7 +219,7 @@ func (c *choice) decide() Decision {
 		return c.choose(o, ReasonFailback, reason)
 	}
 	if o := c.betterCopy(holder); o != nil && c.Owner == "" {
-		return c.choose(o, ReasonBest, "its data is newer there than on "+holder.Node)
+		return c.choose(o, ReasonBest, "this node has newer data than "+holder.Node)
 	}
 	return c.choose(holder, ReasonOwner, c.whyStays(holder))
 }
@@ -342,7 +342,7 @@ func (c *choice) placeWithoutHolder() Decision {
 	case first == nil:
 		return c.waitFor("")
 	case best.Copy.better(first.Copy):
-		return c.choose(best, ReasonBest, "its data is newer there than on "+first.Node)
+		return c.choose(best, ReasonBest, "this node has newer data than "+first.Node)
 	case first != best:
 		return c.choose(best, ReasonFirst, "first eligible node that is reliably reachable")
 	case c.holderFailure != "":

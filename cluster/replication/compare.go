@@ -85,10 +85,10 @@ func compare(replica, primary nodeSetting) (node string, f problem.Problem, diff
 		return primary.node, problem.Problem{
 			Code:     Degrades,
 			Subject:  problem.Subject{Part: "lowered/" + primary.Name},
-			Headline: "the lower " + primary.Name + " needs a restart",
+			Headline: "lowering " + primary.Name + " requires a restart",
 			Cause: fmt.Sprintf("%s is being lowered from %s to %s; restart the primary first, because a replica must not have a lower limit",
 				primary.Name, primary.Value, primary.Pending),
-			Fix: "haven database restart (the database is down meanwhile); then restart each replica the same way",
+			Fix: "haven database restart (the database is down during the restart); then restart each replica the same way",
 		}, true
 	case replica.Rule == AtLeast:
 		f, differs = compareLimits(replica, primary)

@@ -15,7 +15,7 @@ func TestFindingsOfDifferences(t *testing.T) {
 	version := func(v string) Report { return Report{Version: v} }
 	changingPort := Report{Settings: []Setting{{Name: "port", Value: "2", Pending: "1"}}}
 	const raise = "n2: set max to at least 200, then: haven database restart"
-	const lower = "n1: haven database restart (the database is down meanwhile); then restart each replica the same way"
+	const lower = "n1: haven database restart (the database is down during the restart); then restart each replica the same way"
 	for name, c := range map[string]struct {
 		primary, replica Report
 		want             string // the node and the fix

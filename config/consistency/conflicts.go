@@ -44,7 +44,7 @@ func watchdogConflict(c *config.Cluster, d *config.FenceDevice) string {
 		return ""
 	}
 	return fmt.Sprintf("fence device %q is the watchdog, but there are only two votes: in a network partition neither node has quorum, "+
-		"so both watchdogs reset and neither can rely on it", d.Name)
+		"so both watchdogs reset their nodes, and neither node can take over", d.Name)
 }
 
 // databaseConflict returns a reason if each of two voters may continue alone, and promote its server of g's database;

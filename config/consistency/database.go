@@ -81,7 +81,7 @@ func (v *validator) validateDatabaseUnit(g *config.Group, r *config.Resource, wh
 			v.fail(v.at("groups", other.Name, "line").On(other.WordOf(plain)),
 				fmt.Sprintf("group %q starts and stops %s, which is the database of group %q and runs on all its nodes",
 					other.Name, r.DatabaseUnit(), g.Name),
-				fmt.Sprintf("remove %s from the line: Haven starts the server automatically", other.WordOf(plain)))
+				fmt.Sprintf("remove %s from the group's line: Haven starts the server automatically", other.WordOf(plain)))
 		}
 	}
 	for _, s := range v.cluster.Checks {
@@ -90,7 +90,7 @@ func (v *validator) validateDatabaseUnit(g *config.Group, r *config.Resource, wh
 			v.fail(v.at("checks", s.Name, "everywhere"),
 				fmt.Sprintf("check %q keeps %s running, which is the database of group %q: it would start a server that is being demoted or copied",
 					s.Name, s.Everywhere, g.Name),
-				"remove the key everywhere: Haven already runs that server on all nodes of the group")
+				`remove the setting "everywhere": Haven already runs that server on all nodes of the group`)
 		}
 	}
 }

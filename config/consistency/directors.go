@@ -29,7 +29,7 @@ func (v *validator) validateDirectorGroups() {
 			name, ok := r.DirectorName()
 			if !ok {
 				v.fail(where, fmt.Sprintf("%s in group %q names %d directors", config.DirectorAgent, g.Name, len(r.Args)),
-					"use ipvs::NAME, one director per word, and [ipvs.NAME]")
+					"write one ipvs::NAME for each director, and define each in [ipvs.NAME]")
 				continue
 			}
 			d, ok := c.Director(name)
@@ -163,7 +163,7 @@ func (v *validator) validateLoopbackAddress(g *config.Group, d *config.Director,
 		})
 		if service.Mark == 0 && !held {
 			v.warn(at,
-				fmt.Sprintf("%s %s of director %q is node %q: while group %q runs elsewhere it needs %s on lo, but no resource adds it",
+				fmt.Sprintf("%s %s of director %q is node %q: while group %q runs elsewhere that node needs %s on lo, but no resource adds it",
 					what, s, d.Name, node, g.Name, a),
 				fmt.Sprintf("add realserver::%s as the first resource of group %q", a, g.Name))
 			return

@@ -148,7 +148,7 @@ func (r *relationValidator) validateAcyclic() {
 				cycle := append([]string{g.Name}, path[slices.Index(path, name):]...)
 				r.fail(r.at("groups", g.Name, "after", fmt.Sprintf("[%d]", j)),
 					"circular start order, so none of these groups can start: "+strings.Join(cycle, " after "),
-					"remove one of them from after")
+					`remove one of these groups from an "after" list`)
 			default:
 				visit(&r.cluster.Groups[o])
 			}
@@ -252,7 +252,7 @@ func (r *relationValidator) validatePriorities(set []int) {
 		for _, first := range r.cluster.Prerequisites(&r.cluster.Groups[i], r.position) {
 			if _, conflicting := slices.BinarySearch(set, r.position[first.Name]); conflicting && r.position[first.Name] > i {
 				r.fail(r.at("groups", r.name(i), "after"),
-					fmt.Sprintf("group %q runs after %q, but is listed first and can displace it through apart: then neither would run",
+					fmt.Sprintf(`group %q runs after %q, but is listed first and can take that group's node because of "apart": then neither would run`,
 						r.name(i), first.Name),
 					fmt.Sprintf("list %q before %q in [groups]", first.Name, r.name(i)))
 			}

@@ -139,7 +139,8 @@ func (v *validator) warnSharedPower() {
 				fmt.Sprintf("fence device %q (%s) is the only one for %s and usually shares the node's power supply: on power loss, "+
 					"fencing fails too, and groups that require it wait for an operator", d.Name, d.Agent,
 					phrase.QuotedAnd(alone)),
-				`add a second device at level = 2: a switched PDU (fence_apc, fence_eaton_snmp, …), or agent = "manual" to accept this`)
+				`add a second device at level = 2: a switched PDU (fence_apc, fence_eaton_snmp, …), `+
+					`or agent = "manual" to confirm the fencing by hand in that case`)
 		}
 	}
 }
@@ -247,7 +248,8 @@ func (v *validator) warnWeakRequirement(g *config.Group, storage bool) {
 	}
 	if g.Requires == config.RequiresQuorum && c.UsesTwoNodeFencing() {
 		v.warn(v.at("groups", g.Name, "requires"),
-			fmt.Sprintf(`group %q requires quorum with two_node = "fence": when the other node dies, its owner stops it, and restarts it after fencing`,
+			fmt.Sprintf(`group %q requires quorum with two_node = "fence": when the other node dies, `+
+				`the surviving node stops the group, and restarts it after fencing`,
 				g.Name),
 			`use requires = "fencing": the group then keeps running, because a failover needs fencing first`)
 	}

@@ -17,7 +17,7 @@ func TestReaders(t *testing.T) {
 	for rest, want := range map[string]string{
 		"r = { line = 'n2 10.0.0.101/24', reads = 'shop' }":                          `:9:`,
 		"r = { line = 'n2 10.0.0.101/24', reads = 'web' }":                           "has no replicated database",
-		"r = 'n2 x'\n[resources.x]\nagent = 'exec'\ncheck = { replica = 'db' }":      "is for a group",
+		"r = 'n2 x'\n[resources.x]\nagent = 'exec'\ncheck = { replica = 'db' }":      "can be used only for a whole group",
 		"r = { line = 'n2 primary::postgresql@15-main 10.0.0.101/24', reads = 'r' }": "its own replicas",
 	} {
 		if _, err := Parse("haven.toml", []byte(head+rest+"\n")); err == nil || !strings.Contains(err.Error(), want) {

@@ -139,7 +139,7 @@ func (v *directorValidator) validateScheduling() {
 			}
 		case "flag-1", "flag-2":
 			if hashes {
-				v.fail(where.On(flag), fmt.Sprintf("%s has a proper name with the scheduler %s", flag, d.Scheduler),
+				v.fail(where.On(flag), fmt.Sprintf("%s must be written by its name with the scheduler %s", flag, d.Scheduler),
 					fmt.Sprintf("use flags = [%q]", map[string]string{"flag-1": "fallback", "flag-2": "port"}[flag]))
 			}
 		case "flag-3":

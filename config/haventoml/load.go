@@ -389,7 +389,7 @@ func (f *fileReader) readQuorum(c *config.Cluster) {
 		if voters < 2 {
 			verb = "votes"
 		}
-		t.warn(t.at("boot_alone"), fmt.Sprintf("boot_alone applies only to two voting nodes; here %d %s", voters, verb),
+		t.warn(t.at("boot_alone"), fmt.Sprintf("boot_alone applies only to two voting nodes; in this cluster, %d %s", voters, verb),
 			"remove it")
 	}
 	if len(c.Voters()) < 2 {

@@ -68,7 +68,7 @@ func TestManyGroups(t *testing.T) {
 	}
 	mustParse(t, configtest.CompleteFile(text))
 	if _, err := Parse("haven.toml", []byte(configtest.CompleteFile(text+"more = \"n1 10.2.9.9\"\n"))); err == nil ||
-		!strings.Contains(err.Error(), fmt.Sprintf("there are %d groups; at most %d", maxGroups+1, maxGroups)) {
+		!strings.Contains(err.Error(), fmt.Sprintf("there are %d groups; only up to %d", maxGroups+1, maxGroups)) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -65,7 +65,7 @@ func (t table) resourceCheck(r *config.Resource) {
 func (v *validator) validateResourceCheck(r *config.Resource) {
 	if r.Check != nil && r.Check.Type == config.CheckReplica {
 		v.fail(v.at("resources", r.Name, "check"),
-			fmt.Sprintf("the check of resource %q has the type replica, which is for a group", r.Name),
+			fmt.Sprintf("the check of resource %q has the type replica, which can be used only for a whole group", r.Name),
 			fmt.Sprintf("use reads = %q in the group", r.Check.Subject))
 	} else if r.Check != nil {
 		v.validateServiceCheck(asServiceCheck(r.Check, r.Name), v.below("resources", r.Name, "check"))

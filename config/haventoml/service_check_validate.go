@@ -65,7 +65,7 @@ func (v *validator) validateServiceChecks() {
 				v.fail(v.at("checks", s.Name, "everywhere"),
 					fmt.Sprintf("check %q keeps unit %s running on every node, but group %q stops it where the group does not run",
 						s.Name, s.Everywhere, g.Name),
-					fmt.Sprintf("remove %s from the line of group %q, or remove everywhere here", g.WordOf(r), g.Name))
+					fmt.Sprintf(`remove %s from the line of group %q, or remove "everywhere" from this check`, g.WordOf(r), g.Name))
 			}
 		}
 	}
@@ -103,7 +103,7 @@ func (v *validator) validateServiceCheck(s *config.ServiceCheck, place config.Lo
 		}
 	} else if s.Subject != "" {
 		v.fail(p.place("type"),
-			fmt.Sprintf("%s has the subject %q, which its type does not use", p.description, s.Subject), "remove it")
+			fmt.Sprintf("%s names %q as the thing to check, but its type does not use that", p.description, s.Subject), "remove it")
 	}
 	switch {
 	case s.Everywhere == "":
@@ -264,7 +264,7 @@ func (v *validator) validateNeedTarget(where problem.Place, g *config.Group, s *
 			fix += "; if another service has that port, give " + word + " a check with its own port"
 		}
 		v.fail(where,
-			fmt.Sprintf("group %q needs check %q, which monitors %s, but the group itself provides that: "+
+			fmt.Sprintf("group %q needs check %q, which monitors %s, but that is a part of the group itself: "+
 				"the check cannot tell whether another node could run the group", g.Name, s.Name, what), fix)
 		return
 	}

@@ -162,7 +162,7 @@ func (v *validator) validateAtMost(key string, d, limit time.Duration) bool {
 	if d%time.Minute == 0 {
 		fix += fmt.Sprintf(`; "%dm" means minutes, "%[1]dms" milliseconds`, d/time.Minute)
 	}
-	v.fail(v.at(key), fmt.Sprintf("%s %s is too long: a failed node would not be replaced for at least that long", key, config.FormatDuration(d)), fix)
+	v.fail(v.at(key), fmt.Sprintf("%s %s is too long: a failover would take at least that long", key, config.FormatDuration(d)), fix)
 	return false
 }
 
@@ -250,7 +250,7 @@ func (v *validator) validatePair() {
 	voter := c.Nodes[i]
 	voter.Votes = 1
 	v.fail(v.at("nodes", voter.Name, "votes"),
-		fmt.Sprintf("node %q has votes = 0, which is not supported if exactly two members vote: give it the third vote", voter.Name),
+		fmt.Sprintf("node %q has votes = 0, which is not supported if exactly two members vote: give this node a vote too", voter.Name),
 		fmt.Sprintf("use %s, and remove two_node and boot_alone if [quorum] has them", formatNode(voter)))
 }
 
@@ -331,7 +331,7 @@ const maxGroups = 4000
 func (v *validator) validateGroups() {
 	c := v.cluster
 	if n := len(c.Groups); n > maxGroups {
-		v.fail(v.at("groups"), fmt.Sprintf("there are %d groups; at most %d are known to start fast enough", n, maxGroups),
+		v.fail(v.at("groups"), fmt.Sprintf("there are %d groups; only up to %d groups are known to start quickly enough", n, maxGroups),
 			"combine several resources in one group, or use a second cluster")
 	}
 	if len(c.Groups) == 0 && !isPublicPart(c) {

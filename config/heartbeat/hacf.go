@@ -272,7 +272,7 @@ func addNode(cf *haCF, args []string, p problem.Place) error {
 	cf.places["node "+name] = p
 	cf.nodes = append(cf.nodes, name)
 	if len(cf.nodes) == 3 {
-		cf.warn(p, "with three or more nodes, a failover needs a majority of them. A node without one starts nothing, "+
+		cf.warn(p, "with three or more nodes, a failover needs a majority of them. A node that cannot reach a majority starts no groups, "+
 			"and may stop its groups; Heartbeat would continue", "")
 	}
 	if len(cf.nodes) == config.MaxVoters+1 {

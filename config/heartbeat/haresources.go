@@ -111,7 +111,7 @@ func (rs *haresources) mergeByNode(merged []*logicalLine, l *logicalLine) []*log
 	for _, word := range words {
 		switch p := l.placeOf(word); {
 		case slices.Contains(g.words[1:], word):
-			rs.note(p, fmt.Sprintf("%s is already in line %d: it is started once", word, g.placeOf(word).Line), "")
+			rs.note(p, fmt.Sprintf("%s is already in line %d: it is started only once", word, g.placeOf(word).Line), "")
 		case isRedundantSendArp(word, g.words[1:]):
 			rs.note(p, word+" is not needed: an address is announced when it is added, again after 0.1, 1, 3 and 8 s, then every minute", "")
 		default:

@@ -245,7 +245,8 @@ func (cf *haCF) configureFencing(c *config.Cluster) {
 	default:
 		cf.warn(cf.unsupportedDevice, fmt.Sprintf(
 			"no supported device can fence %s: [fencing.operator] waits for an operator to confirm that the node is off: haven node confirm-fenced NODE",
-			strings.Join(unfenced, ", ")), "replace it with a power fencing device; if another node's ha.cf has one, convert again with NODE=DIR for each node")
+			strings.Join(unfenced, ", ")), "replace [fencing.operator] with a power fencing device; "+
+			"if another node's ha.cf has one, convert again with NODE=DIR for each node")
 		cf.addDevice(config.FenceDevice{Name: "operator", Agent: config.FenceManual, Targets: unfenced}, cf.unsupportedDevice)
 	}
 	c.Fencing = cf.fencing

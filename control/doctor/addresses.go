@@ -86,7 +86,7 @@ func checkCloud(_ context.Context, m *Machine) []problem.Problem {
 	if m.Cluster == nil && strings.HasPrefix(m.read("/sys/class/dmi/id/product_name"), "OpenStack") {
 		return []problem.Problem{{
 			Headline: "OpenStack may drop the traffic of virtual IPs",
-			Cause:    "it drops addresses that the port of this node does not allow",
+			Cause:    "OpenStack drops traffic for addresses that are not allowed on this node's port",
 			Fix:      "for each node, run openstack port set --allowed-address ip-address=ADDRESS PORT; see /usr/share/doc/haven/how-to/clouds.md",
 		}}
 	}
@@ -100,7 +100,7 @@ func checkCloud(_ context.Context, m *Machine) []problem.Problem {
 		fix := "add " + c.mover + " to the group's line; see " + c.page
 		if m.Cluster == nil {
 			return []problem.Problem{{
-				Headline: "a virtual IP does not move without the cloud's help",
+				Headline: "a virtual IP cannot move unless the cloud's network is told about the move",
 				Cause:    "this node runs in " + c.name,
 				Fix:      fix,
 			}}

@@ -97,7 +97,7 @@ func (m *Machine) CheckAdoption(all []control.Diagnosis) (found []problem.Proble
 				Headline: fmt.Sprintf("%s is only partially running on %s", g.Name, owner.node),
 				Cause:    strings.Join(owner.missing, "\n"),
 				Impact:   "Haven would restart the whole group instead of adopting it",
-				Fix:      "start what is stopped. If it is running, correct its definition or the script's status action: " + statusRule})
+				Fix:      "start the stopped resources. If they are in fact running, correct their definition or the script's status action: " + statusRule})
 		}
 		for _, other := range finders[1:] {
 			found = append(found, m.runsElsewhere(g, owner.node, other))
@@ -122,11 +122,11 @@ func (m *Machine) runsElsewhere(g *config.Group, owner string, other probed) pro
 		Headline: fmt.Sprintf("%s is running on both %s and %s", g.Name, owner, other.node),
 		Cause:    other.node + " reports " + phrase.And(names) + " as running",
 		Impact:   "Haven would restart the group, or be unable to stop it on " + other.node,
-		Fix:      "stop what is running on the standby. If nothing is, correct the script's status action: " + statusRule}
+		Fix:      "stop the resources on the standby. If they are not running there, correct the script's status action: " + statusRule}
 	if harmless {
 		f.Level = problem.Warn
-		f.Impact = "Haven will stop that on " + other.node
-		f.Fix = "if it must run on all nodes, remove it from the group in haven.toml"
+		f.Impact = "Haven will stop these resources on " + other.node
+		f.Fix = "if a service must run on all nodes, remove it from the group in haven.toml"
 	}
 	return f
 }

@@ -59,7 +59,7 @@ var comparisons = []comparison{
 	},
 	{
 		kind: kindPackages, prefix: "package ", compare: mustBeEqual,
-		fix: "install the same version on both: upgrade the node without the group first",
+		fix: "install the same version on both: first upgrade the node that does not run the group",
 	},
 	{kind: kindImages, prefix: factImage, compare: mustBeEqual, fix: "pull or load the same image on every node"},
 	{kind: kindPorts, prefix: factPorts, compare: comparePorts, oneSided: true},
@@ -69,7 +69,7 @@ var comparisons = []comparison{
 	},
 	{
 		kind: kindReboots, prefix: "automatic reboot", compare: mustDiffer,
-		fix: "let haven node reboot do it: see /usr/share/doc/haven/how-to/reboot.md",
+		fix: "use haven node reboot, so that the nodes take turns: see /usr/share/doc/haven/how-to/reboot.md",
 	},
 }
 

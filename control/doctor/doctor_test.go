@@ -216,7 +216,7 @@ var fixtures = []fixture{
 
 	{name: "an address in AWS", check: "cloud", cause: "no resource moves the virtual IP of db in the cloud: this node runs in AWS",
 		fix: "ocf:heartbeat:aws-vpc-move-ip", files: map[string]string{"/sys/class/dmi/id/sys_vendor": "Amazon EC2\n"}},
-	{name: "AWS, before there is a cluster", check: "cloud", cause: "does not move without the cloud's help",
+	{name: "AWS, before there is a cluster", check: "cloud", cause: "cannot move unless the cloud's network is told",
 		files: map[string]string{"/sys/class/dmi/id/sys_vendor": "Amazon EC2\n"}, change: func(m *Machine) { m.Cluster = nil }},
 	{name: "OpenStack, before there is a cluster", check: "cloud", fix: "--allowed-address",
 		files: map[string]string{"/sys/class/dmi/id/product_name": "OpenStack Nova\n"}, change: func(m *Machine) { m.Cluster = nil }},
@@ -237,14 +237,14 @@ var fixtures = []fixture{
 	{name: "havend has failed", check: "daemon", cause: "has exited with an error", fix: "journalctl -u havend",
 		units: map[string]unit{"havend": service("failed", "enabled")}},
 
-	{name: "AppArmor", check: "confinement", cause: "AppArmor has blocked mariadb in the last day: it denied access to /srv/mysql/",
+	{name: "AppArmor", check: "confinement", cause: "AppArmor has blocked mariadb in the last day: access to /srv/mysql/ was denied",
 		fix:   "/usr/share/doc/haven/how-to/selinux-apparmor.md",
 		units: mariadbRuns("/usr/sbin/mariadbd"), programs: map[string]string{
 			"journalctl --dmesg --since=-24h --output=cat --no-pager --grep=DENIED|denied": `audit: type=1400 audit(1.2:3): ` +
 				`apparmor="DENIED" operation="open" profile="/usr/sbin/cupsd" name="/x" pid=2 comm="cupsd"` + "\n" +
 				`audit: type=1400 audit(1.2:3): ` +
 				`apparmor="DENIED" operation="open" profile="/usr/sbin/mariadbd" name="/srv/mysql/" pid=1 comm="mariadbd" requested_mask="r"` + "\n"}},
-	{name: "SELinux", check: "confinement", cause: "SELinux has blocked mariadb in the last day: it denied access to ibdata1",
+	{name: "SELinux", check: "confinement", cause: "SELinux has blocked mariadb in the last day: access to ibdata1 was denied",
 		units: mariadbRuns("/usr/sbin/mariadbd"), programs: map[string]string{
 			"ausearch --input-logs --message AVC --start yesterday": `type=AVC msg=audit(1.2:3): ` +
 				`avc:  denied  { read } for  pid=1 comm="mariadbd" name="ibdata1" dev="drbd0" ino=3 scontext=x` + "\n"}},
@@ -252,14 +252,14 @@ var fixtures = []fixture{
 		programs: map[string]string{"ps -o label= -C havend": "system_u:system_r:initrc_t:s0\n"}},
 	{name: "SELinux with the module", files: map[string]string{"/sys/fs/selinux/enforce": "1"},
 		programs: map[string]string{"ps -o label= -C havend": "system_u:system_r:haven_t:s0\n"}},
-	{name: "SELinux under NRPE", check: "confinement", cause: "SELinux has blocked haven in the last day: it denied access to /run/haven/haven.sock",
+	{name: "SELinux under NRPE", check: "confinement", cause: "SELinux has blocked haven in the last day: access to /run/haven/haven.sock was denied",
 		programs: map[string]string{"ausearch --input-logs --message AVC --start yesterday": `type=AVC msg=audit(1.2:3): ` +
 			`avc:  denied  { connectto } for  pid=1 comm="haven" path="/run/haven/haven.sock" scontext=system_u:system_r:nrpe_t:s0` + "\n"}},
 
 	{name: "a machine that is not in [nodes]", check: "hostname", cause: "server7 is not in [nodes]: [nodes] has n1, n2",
 		fix: "hostnamectl set-hostname NAME", change: func(m *Machine) { m.Host, m.Node = "server7", "" },
 		files: map[string]string{"/etc/hostname": "server7"}},
-	{name: "another name after the boot", check: "hostname", cause: "it is n1, but /etc/hostname has localhost-2",
+	{name: "another name after the boot", check: "hostname", cause: "the host name is n1, but /etc/hostname has localhost-2",
 		fix:   "hostnamectl set-hostname n1, and set preserve_hostname: true",
 		files: map[string]string{"/etc/hostname": "localhost-2\n", "/etc/cloud/cloud.cfg": ""}},
 

@@ -80,7 +80,7 @@ var (
 			EndangersFailover: true,
 		}),
 		level:  problem.Crit,
-		impact: "a check fails, or a hook does nothing",
+		impact: "the health check will fail, or the hook will have no effect",
 	}
 	kindChecks = kind{
 		code: declare("checks", problem.Kind{
@@ -89,7 +89,7 @@ var (
 			Advice: "Repair the service or the check's script. If the check is not needed, remove it from `haven.toml` on all nodes.",
 		}),
 		level:  problem.Warn,
-		impact: "a group avoids this node",
+		impact: "groups that need the check avoid this node",
 	}
 	kindManagers = kind{
 		code: declare("managers", problem.Kind{
@@ -274,7 +274,7 @@ var (
 			Advice: "Set up [alerts](../how-to/alerts.md) or [monitoring](../how-to/monitoring.md).",
 		}),
 		level:  problem.Warn,
-		impact: "a failure goes unnoticed until a second one takes the service down",
+		impact: "a failure goes unnoticed until a second failure takes the service down",
 	}
 	kindFiles = kind{
 		code: declare("files", problem.Kind{
@@ -323,7 +323,7 @@ var (
 			EndangersFailover: true,
 		}),
 		level:  problem.Warn,
-		impact: "a failover waits for a registry, or fails",
+		impact: "a failover has to download the image first, or fails",
 	}
 	kindPorts = kind{
 		code: declare("ports", problem.Kind{
@@ -342,7 +342,7 @@ var (
 			EndangersFailover: true,
 		}),
 		level:  problem.Warn,
-		impact: "a failover to this node may stay unfinished",
+		impact: "a failover to this node may be incomplete, because the start hook cannot run",
 	}
 	kindReboots = kind{
 		code: declare("reboots", problem.Kind{

@@ -57,7 +57,7 @@ func (m *Machine) OpenLinks(ctx context.Context) (*LinkTrial, []problem.Problem)
 		}
 		return t, []problem.Problem{{Code: linkFault, Level: problem.Crit, Headline: fmt.Sprintf("cannot use port %d/udp", m.port()),
 			Cause: err.Error(), Impact: "havend could not reach the other nodes, and each would start the groups",
-			Fix: fmt.Sprintf("check this node's addresses in [nodes], and what holds the port: ss -ulpn sport = %d", m.port())}}
+			Fix: fmt.Sprintf("check this node's addresses in [nodes], and see which program is using the port: ss -ulpn sport = %d", m.port())}}
 	}
 	return t, nil
 }

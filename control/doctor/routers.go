@@ -25,7 +25,7 @@ func checkSourceRoutes(_ context.Context, m *Machine) (found []problem.Problem) 
 			found = append(found, problem.Problem{
 				Subject:  problem.Subject{Part: r.destination()},
 				Headline: "a route is deleted when the virtual IP " + source + " moves",
-				Cause:    "the route uses it as its source: " + r.describe(),
+				Cause:    "the route has the virtual IP as its source address: " + r.describe(),
 				Fix:      "remove src from that route; add IPsrcaddr::" + source + " or route::TO::VIA to the group's line instead",
 			})
 		}

@@ -125,7 +125,7 @@ func (m *Machine) ownPart(word string) string {
 func (m *Machine) unrunnableScripts(c command) (found []problem.Problem) {
 	report := func(reason string) {
 		found = append(found, problem.Problem{Subject: problem.Subject{Part: c.owner},
-			Headline: c.owner + " cannot run", Cause: reason, Fix: "correct that on this node"})
+			Headline: c.owner + " cannot run", Cause: reason, Fix: "correct the cause on this node"})
 	}
 	if len(c.argv) < 2 {
 		return nil
@@ -247,7 +247,7 @@ func (m *Machine) oldManagerLines(c command) (found []problem.Problem) {
 		found = append(found, problem.Problem{Subject: problem.Subject{Part: l.place},
 			Headline: l.place + " stops or queries " + m.Replaces, Cause: l.text,
 			Impact: "under Haven this line causes no failover, and does not find " + m.Replaces + " running",
-			Fix:    m.standbyAdvice() + "\nremove a query; if the line is harmless, append the comment # " + ignoreMark})
+			Fix:    m.standbyAdvice() + "\nif the line only queries the old manager, remove it; if the line is harmless, append the comment # " + ignoreMark})
 	}
 	return found
 }
@@ -255,7 +255,7 @@ func (m *Machine) oldManagerLines(c command) (found []problem.Problem) {
 // standbyAdvice says how to change a command that stops the old manager. It has the absolute path because scripts
 // often set PATH.
 func (m *Machine) standbyAdvice() string {
-	return fmt.Sprintf("put %s node standby --or before a command that stops %s", cmp.Or(process.Find("haven"), "haven"), m.Replaces)
+	return fmt.Sprintf(`write "%s node standby --or" in front of a command that stops %s`, cmp.Or(process.Find("haven"), "haven"), m.Replaces)
 }
 
 // scriptsToReview lists the scripts before a migration.
@@ -274,7 +274,7 @@ func (m *Machine) scriptsToReview() []problem.Problem {
 	}
 	slices.Sort(paths)
 	return []problem.Problem{{Level: problem.Warn,
-		Headline: "review the scripts, and what they call, for uses of " + m.Replaces,
+		Headline: "review the scripts, and the programs that they call, for uses of " + m.Replaces,
 		Cause:    strings.Join(slices.Compact(paths), "\n"),
 		Impact:   "under Haven, a script that stops " + m.Replaces + " causes no failover",
 		Fix:      m.standbyAdvice()}}

@@ -117,7 +117,7 @@ func checkHostname(_ context.Context, m *Machine) []problem.Problem {
 	case afterBoot != "" && afterBoot != "localhost" && short(afterBoot) != short(m.Host):
 		return []problem.Problem{{
 			Headline: "the host name will change at the next boot",
-			Cause:    fmt.Sprintf("it is %s, but /etc/hostname has %s", m.Host, afterBoot),
+			Cause:    fmt.Sprintf("the host name is %s, but /etc/hostname has %s", m.Host, afterBoot),
 			Fix:      strings.Replace(fix, "NAME", m.Host, 1),
 		}}
 	}
@@ -255,8 +255,8 @@ func checkConfinement(ctx context.Context, m *Machine) (found []problem.Problem)
 			found = append(found, problem.Problem{
 				Subject:  problem.Subject{Part: name},
 				Headline: fmt.Sprintf("%s has blocked %s in the last day", who, name),
-				Cause:    "it denied access to " + what,
-				Fix:      "allow it as described in /usr/share/doc/haven/how-to/selinux-apparmor.md; do not turn " + who + " off",
+				Cause:    "access to " + what + " was denied",
+				Fix:      "allow the access as described in /usr/share/doc/haven/how-to/selinux-apparmor.md; do not turn " + who + " off",
 			})
 		}
 	}

@@ -57,7 +57,7 @@ func checkTrials(_ context.Context, m *Machine) []problem.Problem {
 	for _, c := range m.Cluster.ChecksOn(m.Node) {
 		if filepath.Base(unitOf(c.Subject)) == m.Replaces || filepath.Base(c.Subject) == m.Replaces+".pid" {
 			found = append(found, problem.Problem{Headline: fmt.Sprintf("check %s monitors %s", c.Name, m.Replaces), Level: problem.Crit,
-				Impact: "it fails on all nodes after the migration", Fix: "remove it from haven.toml on all nodes"})
+				Impact: "the check will fail on all nodes after the migration", Fix: "remove the check from haven.toml on all nodes"})
 		}
 	}
 	return found
@@ -179,7 +179,7 @@ func probeOnce(ctx context.Context, options healthchecks.Options, targets []heal
 			passed = passed || h.Up
 			failure = cmp.Or(failure, h.Reason)
 		case <-ctx.Done():
-			failure = cmp.Or(failure, "it could not be run")
+			failure = cmp.Or(failure, "the check could not be run")
 		}
 	}
 	if passed {

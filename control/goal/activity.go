@@ -74,7 +74,7 @@ func (a *Activity) observeResets(g api.GroupStatus) (steps []string) {
 	for _, w := range g.Why {
 		if w.Code == placement.ReasonResetting && !slices.Contains(a.resets, w.Node) {
 			a.resets = append(a.resets, w.Node)
-			steps = append(steps, w.Text+"; all its groups fail over after that")
+			steps = append(steps, w.Text+"; all groups of that node fail over afterwards")
 		}
 	}
 	return steps

@@ -114,7 +114,7 @@ func TestMoveIsFollowedThroughAReset(t *testing.T) {
 			t.Errorf("the wait ends with %+v", p)
 		}
 	}
-	if !slices.Equal(steps, []string{"n1 is reset; all its groups fail over after that"}) {
+	if !slices.Equal(steps, []string{"n1 is reset; all groups of that node fail over afterwards"}) {
 		t.Errorf("steps: %q", steps)
 	}
 	if p := goal.Evaluate(webAt("n2", 12, api.GroupRunning, "n2")); !p.Final || p.Code != api.CodeOK {

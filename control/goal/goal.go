@@ -273,8 +273,8 @@ func stopped(x api.GroupStatus) Progress {
 	if len(x.MayRunOn) == 0 {
 		return done("%s is stopped", x.Name)
 	}
-	return failed(api.CodeUnsatisfied, "%s may still run on %s, which the cluster cannot reach; it stops there when contact returns\n"+
-		"fix: restore the contact, or power off %[2]s and run: haven node confirm-fenced %[3]s",
+	return failed(api.CodeUnsatisfied, "%s may still run on %s, which the cluster cannot reach; Haven stops it there when contact is restored\n"+
+		"fix: restore contact, or power off %[2]s and run: haven node confirm-fenced %[3]s",
 		x.Name, phrase.And(x.MayRunOn), strings.Join(x.MayRunOn, " "))
 }
 
@@ -493,7 +493,7 @@ func (g *Goal) checkFenced(s api.Status) Progress {
 		return pending("fencing of %s has not begun yet", n.Name)
 	case x.Tries >= maxFencingAttempts:
 		return failed(api.CodeError,
-			"failed to fence %s in %d attempts; Haven keeps retrying, but only a few times while it is online\ncause: %s\n"+
+			"failed to fence %s in %d attempts; Haven keeps retrying, but only a few times while the node is online\ncause: %s\n"+
 				"fix: if you have verified that it is powered off, run: haven node confirm-fenced %[1]s",
 			n.Name, x.Tries, diag.Join(x.Reason, x.Output))
 	default:

@@ -85,8 +85,8 @@ func TestGoal(t *testing.T) {
 			[]api.Status{on(web("stopped", "", unwanted, hooking)), on(web("stopped", "", unwanted))}, 0, "web is stopped"},
 		{"stop fails while a silent node may run the group", api.Request{Verb: api.RequestStop, Group: "web"}, "",
 			[]api.Status{on(web("stopped", "", unwanted, func(g *G) { g.MayRunOn = []string{"n2"} }))},
-			113, "web may still run on n2, which the cluster cannot reach; it stops there when contact returns\n" +
-				"fix: restore the contact, or power off n2 and run: haven node confirm-fenced n2"},
+			113, "web may still run on n2, which the cluster cannot reach; Haven stops it there when contact is restored\n" +
+				"fix: restore contact, or power off n2 and run: haven node confirm-fenced n2"},
 		{"start ignores an older status", api.Request{Verb: api.RequestStart, Group: "web"}, "",
 			[]api.Status{status(49, "online", web("running", "n2")), on(web("running", "n1"))}, 0, "web is running on n1"},
 		{"start with no node for it", api.Request{Verb: api.RequestStart, Group: "web"}, "",

@@ -140,7 +140,7 @@ func (g *Goal) busy(s api.Status) bool {
 // afterHooks delays a goal that is reached until the group's hooks have ended, and names the hooks that have failed.
 func afterHooks(g api.GroupStatus, reached Progress) Progress {
 	if g.AwaitHooks {
-		return pending("%s, but its hooks have not ended", reached.Text)
+		return pending("%s, but its hooks have not finished", reached.Text)
 	}
 	for _, f := range g.HookFailures {
 		reached.Text += fmt.Sprintf("; its hook %s has failed on %s: %s", f.Hook, f.Node, diag.Join(f.Reason, f.Output))

@@ -59,14 +59,14 @@ func (a *assessment) assessInterference(g api.GroupStatus) {
 			Headline: headline("another program keeps starting %s/%s on %s", g.Name, x.Resource, x.Node),
 			Plural:   "keep being started by another program on " + x.Node,
 			Impact:   "the resource is active on a node where it must not run",
-			Fix: lines(fmt.Sprintf("stop and disable what starts it on %s (a socket or timer unit, keepalived, Pacemaker?)", x.Node),
+			Fix: lines(fmt.Sprintf("stop and disable the program that starts it on %s (a socket or timer unit, keepalived, Pacemaker?)", x.Node),
 				"this problem clears a minute later"),
 		}
 		if x.Removes {
 			p.Level = problem.Warn
 			p.Headline = headline("another program keeps removing %s/%s on %s", g.Name, x.Resource, x.Node)
 			p.Plural = "keep losing a virtual IP to another program on " + x.Node
-			p.Fix = lines(fmt.Sprintf("find what removes it on %s (netplan, NetworkManager, keepalived?); see haven doctor", x.Node),
+			p.Fix = lines(fmt.Sprintf("find the program that removes it on %s (netplan, NetworkManager, keepalived?); see haven doctor", x.Node),
 				"this problem clears a minute later")
 			p.Impact = "the virtual IP is down until Haven adds it again"
 		}

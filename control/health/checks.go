@@ -109,7 +109,7 @@ func (a *assessment) reportUnhealthy(g api.GroupStatus, r api.ResourceStatus) {
 		Cause:    r.Reason,
 		Output:   r.Output,
 		Impact:   r.Name + " keeps running, but its clients may be affected",
-		Fix:      lines("correct the cause; Haven detects that automatically", "to see the result: haven check "+g.Name+"/"+r.Name),
+		Fix:      lines("correct the cause; Haven detects the repair automatically", "to see the result: haven check "+g.Name+"/"+r.Name),
 	}
 	var tried []string
 	for _, f := range g.Failures {
@@ -154,7 +154,7 @@ func (a *assessment) checkEffect(g api.GroupStatus, need config.Need, node strin
 	forced := g.Moved == node && g.Movable()
 	switch {
 	case need.Weight > 0 && here.Node != "" && !here.Excludes():
-		return problem.Warn, "%s ranks lower for %s"
+		return problem.Warn, "%s is now a less preferred node for %s"
 	case need.Weight > 0:
 		return problem.OK, ""
 	case runs && (unmanaged != "" || forced):

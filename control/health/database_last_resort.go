@@ -40,7 +40,7 @@ func forceBestReplica(s api.Status, g api.GroupStatus, condition string) string 
 		if distance := describeDistance(x, replicas[0]); distance != "" {
 			advice = lines(advice, x.Node+" is "+distance)
 		} else if x.Node != best.Node && !hasPosition(x) {
-			advice = lines(advice, "the position of "+x.Node+" is unknown, so it may have more than "+best.Node)
+			advice = lines(advice, "the position of "+x.Node+" is unknown, so it may have newer data than "+best.Node)
 		}
 	}
 	return advice
@@ -64,7 +64,7 @@ func afterUnknownPositions(candidates []api.DatabaseServer, advice string) strin
 			"if that is impossible, "+advice)
 	case len(running) > 0: // this normally takes seconds, so a command that is ready to paste would do harm
 		return "Haven names the most advanced replica as soon as it knows the position of " + phrase.And(running) +
-			"; if that takes more than a minute, compare the replicas yourself, and force a move to the one that has most"
+			"; if that takes more than a minute, compare the replicas yourself, and force a move to the one with the newest data"
 	}
 	return advice
 }

@@ -146,7 +146,7 @@ func promotionObstacle(s api.Status, g api.GroupStatus, x api.DatabaseServer) st
 	case i >= 0:
 		return cmp.Or(g.Why[i].Cause, describeReason(g.Why[i]))
 	case blocked:
-		return "its configuration is not fit for a failover"
+		return "its configuration does not allow a failover"
 	case x.Error != "" && g.Database.Exposure != "": // without a primary, every replica has trouble following
 		return "it is unhealthy"
 	}

@@ -160,7 +160,7 @@ func TestDatabase(t *testing.T) {
 
 func TestTheLastResortNamesTheMostAdvancedReplica(t *testing.T) {
 	const toN3 = "haven resource move db n3 --force; n2 is 5 transactions behind n3"
-	const mayHaveMore = "; the position of n3 is unknown, so it may have more than n2"
+	const mayHaveMore = "; the position of n3 is unknown, so it may have newer data than n2"
 	const orElseN2 = " running, so that Haven can compare the replicas; if that is impossible, last resort, " +
 		"only if you accept losing the newest writes: haven resource move db n2 --force" + mayHaveMore
 	unknown := func(x *trio) { x.n3.Position, x.n3.PositionUnit = 0, "" }
@@ -174,7 +174,7 @@ func TestTheLastResortNamesTheMostAdvancedReplica(t *testing.T) {
 		"failed":     {func(x *trio) { x.g.Failures = []api.Failure{{Node: "n3", Fatal: true}} }, "the failed start on n3, then " + toN3},
 		"foreign":    {func(x *trio) { x.n3.OtherDatabase = true }, "move db n2 --force"},
 		"not known yet": {unknown, "as soon as it knows the position of n3; if that takes more than a minute, compare the replicas yourself, " +
-			"and force a move to the one that has most" + mayHaveMore},
+			"and force a move to the one with the newest data" + mayHaveMore},
 		"stuck in its start": {func(x *trio) { unknown(x); x.n3.Role = replication.RoleStarting }, "server on n3" + orElseN2},
 		"both stopped": {func(x *trio) {
 			unknown(x)
@@ -182,7 +182,7 @@ func TestTheLastResortNamesTheMostAdvancedReplica(t *testing.T) {
 			x.n2.Role, x.n3.Role = replication.RoleStopped, replication.RoleStopped
 		}, "server on n2 and n3" + orElseN2},
 		"stopped": {func(x *trio) { unknown(x); x.n3.Role = replication.RoleStopped },
-			"n2 --force; the position of n3 is unknown, so it may have more than n2"},
+			"n2 --force; the position of n3 is unknown, so it may have newer data than n2"},
 	} {
 		x := newTrio(withoutPrimary, func(x *trio) { x.Nodes[0].State, x.n3.Position = api.NodeLeft, 15 }, c.change)
 		if fix := oneLine(health.Assess(x.Status, nil).Problems[0].Fix); !strings.HasSuffix(fix, c.want) {

@@ -71,7 +71,7 @@ func diskFaultOf(n api.NodeStatus) problem.Problem {
 	}
 }
 
-const diskFix = "free disk space or repair the disk; Haven retries every second\nto find the fault, run there: df -h; dmesg"
+const diskFix = "free disk space or repair the disk; Haven retries every second\nto find the fault, run on that node: df -h; dmesg"
 
 // noDecisions is the impact of a cluster that cannot store its decisions.
 const noDecisions = "no failover and no command is possible; running groups keep running"

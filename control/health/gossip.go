@@ -62,7 +62,7 @@ func (a *assessment) assessGossip() {
 				Level:    problem.Warn,
 				Headline: headline("node %s is not reliably reachable", n.Name),
 				Cause:    n.Member.Suspected,
-				Impact:   "it is not used for a switchover or failback",
+				Impact:   "Haven does not use this node for a switchover or a failback",
 				Fix:      runOn(n.Name, "haven link"),
 			})
 		}
@@ -87,8 +87,8 @@ func (a *assessment) assessRelay() {
 		Code:     pathUnknown,
 		Subject:  problem.Subject{Node: relay.Candidate, Peer: relay.Unreached[0]},
 		Level:    problem.Warn,
-		Headline: headline("%s is not known to reach %s without %s", relay.Candidate, phrase.And(relay.Unreached), relay.Node),
-		Impact:   "the quorum may not survive the loss of " + relay.Node,
+		Headline: headline("%s may be unable to reach %s without %s as a relay", relay.Candidate, phrase.And(relay.Unreached), relay.Node),
+		Impact:   "the cluster may lose quorum if " + relay.Node + " fails",
 		Fix:      "if this persists, " + runOn(relay.Candidate, "haven link"),
 	})
 }

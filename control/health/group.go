@@ -183,7 +183,7 @@ func (a *assessment) assessFailed(g api.GroupStatus) {
 		p.Headline = headline("%s has FAILED%s and is partly DOWN", g.Name, phrase.On(g.Owner))
 		p.Plural = "have FAILED and are partly DOWN"
 		p.Impact = "still running: " + abbreviate(running)
-		p.Fix = lines(retriesAutomatically, "to try the other nodes now, which interrupts what is running: haven resource cleanup "+g.Name)
+		p.Fix = lines(retriesAutomatically, "to try the other nodes now, which interrupts the running resources: haven resource cleanup "+g.Name)
 	}
 	a.report(p)
 }
@@ -272,7 +272,7 @@ func (a *assessment) progressOf(g api.GroupStatus) (progress, advice string) {
 		}
 		progress = fmt.Sprintf("%s has been %s%s for %s", r.Name, r.State, phrase.On(r.Node), phrase.Duration(elapsed))
 		if r.Progress != "" {
-			return lines(progress, r.Progress), "wait: the start goes on while it makes progress, and another node would have to begin again"
+			return lines(progress, r.Progress), "wait: the start continues as long as it makes progress, and another node would have to begin again"
 		}
 		advice = "wait: " + r.Name + " is still within its timeout"
 		if r.State == api.ResourceStarting && g.Movable() && g.Database == nil {
@@ -386,7 +386,7 @@ func (a *assessment) assessDiverged(g api.GroupStatus) {
 			Headline: headline("the data of %s on %s has diverged after a split brain", g.Name, p.Node),
 			Plural:   "have diverged data on " + p.Node + " after a split brain",
 			Cause:    fmt.Sprintf("during the partition %s served clients for %s, and the surviving node for %s", p.Node, span(p.Served), span(p.Kept)),
-			Impact:   fmt.Sprintf("what was written on %s in that time exists only there", p.Node),
+			Impact:   fmt.Sprintf("the data written on %s during that time exists only on that node", p.Node),
 			Fix:      lines("save what you need from "+p.Node+", then discard its data", "for details, "+runOn(p.Node, detailsCommand(g))),
 		})
 	}
@@ -444,7 +444,7 @@ func missingPart(g api.GroupStatus, node string) string {
 	return ""
 }
 
-const detectedAutomatically = "correct the cause; Haven detects that automatically"
+const detectedAutomatically = "correct the cause; Haven detects the repair automatically"
 
 // assessFailover reports a running group that would not fail over because of a fault that is not reported elsewhere, or
 // only with an operator's help. If a request or the choice of nodes leaves the group no standby, only the summary
@@ -468,7 +468,7 @@ func (a *assessment) assessFailover(g api.GroupStatus) {
 		p.Part = "manual"
 		p.Headline = headline("%s would not fail over automatically", g.Name)
 		p.Plural = "would not fail over automatically"
-		p.Cause = fmt.Sprintf("if %s fails, nothing can prove that its resources have stopped", g.Owner)
+		p.Cause = fmt.Sprintf("if %s fails, Haven has no way to confirm that its resources have stopped", g.Owner)
 		p.Fix = "add a [watchdog] or a [fencing] device to the configuration"
 	case i < 0:
 		return
@@ -510,10 +510,10 @@ func (a *assessment) assessUnconfirmedHosts(g api.GroupStatus) {
 			Headline: headline("%s may still run on %s", g.Name, node),
 			Plural:   "may still run on " + node,
 			Cause:    node + " does not respond, and has not confirmed the stop",
-			Fix:      lines("restore the contact with "+node+"; Haven then stops it there", confirmIfOff(node)),
+			Fix:      lines("restore contact with "+node+"; Haven then stops the group there", confirmIfOff(node)),
 		}
 		if g.Owner != "" {
-			p.Cause = node + " lost contact while a voter was absent, and keeps its groups without quorum if it is still up"
+			p.Cause = node + " lost contact while another voter was offline; if it is still up, it keeps running its groups without quorum"
 			p.Impact = "the group may be running on both " + node + " and " + g.Owner
 		}
 		a.report(p)
@@ -541,11 +541,11 @@ func (a *assessment) assessStrayResources(g api.GroupStatus, unmanaged, undo str
 		Headline: headline("%s is also active on %s", g.Name, abbreviate(nodes)),
 		Plural:   "are also active on " + abbreviate(nodes),
 		Cause:    lines(found...),
-		Fix:      "none needed; Haven is stopping it there",
+		Fix:      "none needed; Haven is stopping the extra instance",
 	}
 	if unmanaged != "" {
 		p.Level = problem.Crit
-		p.Cause = lines(p.Cause, "Haven does not stop it there, because "+unmanaged)
+		p.Cause = lines(p.Cause, "Haven does not stop the extra instance, because "+unmanaged)
 		p.Fix = undo
 	}
 	for _, r := range g.Elsewhere {

@@ -210,7 +210,7 @@ func (a *assessment) assessStuck() {
 		Subject:  problem.Subject{Node: s.Node},
 		Level:    problem.Crit,
 		Headline: headline("havend on %s has been stuck for %s", s.Node, milliseconds(s.Stuck)),
-		Impact:   "it sends no heartbeats, and the rest of this status is stale",
+		Impact:   "havend sends no heartbeats, and the rest of this status is out of date",
 		Fix:      runOn(s.Node, "systemctl kill --kill-who=main --signal=ABRT "+a.unit()),
 	})
 }
@@ -238,7 +238,7 @@ func PendingCause(s api.Status) []string {
 	if s.Preparing != "" {
 		return []string{s.Preparing}
 	}
-	cause := []string{"it must be stored by every new voter, a majority of the old voters and a majority of all"}
+	cause := []string{"it must be stored by every new voter, by a majority of the old voters, and by a majority of all voters"}
 	if missing := MissingVoters(s); len(missing) > 0 {
 		cause = append(cause, "missing: "+strings.Join(missing, ", "))
 	}

@@ -28,7 +28,7 @@ func (a *assessment) assessHooks(g api.GroupStatus) {
 			Cause:    f.Reason,
 			Output:   f.Output,
 			Since:    f.Timestamp,
-			Fix:      lines("repair the hook on "+f.Node+", and complete its work manually", "then: haven resource cleanup "+g.Name),
+			Fix:      lines("repair the hook on "+f.Node+", and do by hand what it should have done", "then: haven resource cleanup "+g.Name),
 		})
 	}
 }

@@ -75,7 +75,7 @@ var downReasons = []downReason{
 		"on PEER: systemctl start havend\nif that fails, on PEER: journalctl -u havend -n 20\n" +
 			"if havend is running, open port PORT in the firewall of PEER"},
 	{"udp", "port PORT of PEER answers over TCP, but no UDP packets arrive",
-		"open UDP port PORT in the firewalls of both nodes\nif it is open, havend may be hung or have other [nodes]; on PEER: haven status"},
+		"open UDP port PORT in the firewalls of both nodes\nif the port is open, havend may be hung, or [nodes] may differ; on PEER: haven status"},
 	{"silence", "REMOTE is not answering on port PORT",
 		"check that PEER is powered on and that havend is running\ncheck the network, and the firewalls of both nodes for UDP port PORT"},
 	{"unreachable", "REMOTE is unreachable", "check that PEER is powered on\ncheck its cable, its switch port and its address"},

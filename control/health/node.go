@@ -192,7 +192,7 @@ func (a *assessment) assessOrphans(n api.NodeStatus) {
 			Subject:  problem.Subject{Part: name},
 			Level:    problem.Crit,
 			Headline: headline("failed to stop %s on %s", abbreviate(n.Leftovers), n.Name),
-			Impact:   "the active configuration has no such group, so nothing prevents a second start; do not start it elsewhere",
+			Impact:   "the active configuration has no such group, so Haven cannot keep it from running twice; do not start it elsewhere",
 			Fix:      lines("stop "+phrase.And(n.Leftovers)+" manually", "then, "+runOn(n.Name, "haven node renew")),
 		})
 	}
@@ -212,7 +212,7 @@ func (a *assessment) assessNode(n api.NodeStatus) {
 			Level:    problem.Warn,
 			Headline: headline("node %s cannot reach any ping host", n.Name),
 			Plural:   "cannot reach any ping host",
-			Impact:   "no group fails over to such a node",
+			Impact:   "no group fails over to a node that reaches no ping host",
 			Fix:      "check the switch, the gateway, and the ping setting in the configuration",
 		})
 	}
@@ -391,8 +391,8 @@ func (a *assessment) assessAutomaticStandby(n api.NodeStatus) {
 		Code:     standbyByScript,
 		Level:    problem.Warn,
 		Headline: headline("node %s was put in standby by a script", n.Name),
-		Cause:    "a check, hook or resource script ran haven node standby --or, in place of stopping the old cluster manager",
-		Impact:   "no group fails over to it",
+		Cause:    "a check, hook or resource script ran haven node standby --or, instead of stopping the old cluster manager",
+		Impact:   "no group fails over to this node",
 		Fix:      "repair the service that the script watches, then run: haven node online " + n.Name,
 		Since:    origin.Timestamp,
 	})

@@ -144,15 +144,15 @@ func (a *assessment) assessForgotten() {
 		switch o.Verb {
 		case api.RequestStandby:
 			p.Code = standbyForgotten
-			p.Impact = "no group fails over to it"
+			p.Impact = "no group fails over to a node in standby"
 		case api.RequestMaintenance, api.RequestUnmanage:
 			p.Code = maintenanceForgotten
 			p.Part = string(o.Verb)
-			p.Impact = "Haven does not recover from failures there"
+			p.Impact = "Haven does not restart or move the affected groups if they fail"
 		default:
 			continue
 		}
-		p.Fix = lines(o.Undo, "or, if it is meant to last, acknowledge this; see haven problem ack --help")
+		p.Fix = lines(o.Undo, "or, if that is intended, acknowledge this problem; see haven problem ack --help")
 		a.report(p)
 	}
 }

@@ -94,7 +94,7 @@ func whyKept(s api.Status) string {
 	if len(s.Absent) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("groups that require nothing keep running, because quorum was lost with %s offline; "+
+	return fmt.Sprintf(`groups with requires = "nothing" keep running, because quorum was lost with %s offline; `+
 		"they run twice if the other voters regain quorum without %s", phrase.And(s.Absent), s.Node)
 }
 
@@ -190,7 +190,7 @@ func (a *assessment) assessRunningAlone() {
 		Code:     runningAlone,
 		Level:    problem.Warn,
 		Headline: headline("%s is running without its peer", s.Coordinator),
-		Impact:   "there is no failover, and changes are stored only on " + s.Coordinator,
+		Impact:   "no failover is possible, and changes are stored only on " + s.Coordinator,
 	})
 }
 

@@ -35,7 +35,7 @@ func overdueReboots(s api.Status) (problems []problem.Problem) {
 			Level:    problem.Warn,
 			Headline: headline("node %s has not finished its reboot", n.Name),
 			Cause:    cause,
-			Impact:   "no group fails over to it, and no other member may reboot",
+			Impact:   "no group fails over to this node, and no other member may reboot",
 			Fix:      api.Request{Verb: api.RequestReboot, Node: n.Name}.Undo(),
 			Since:    began,
 		})

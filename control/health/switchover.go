@@ -63,7 +63,7 @@ func (a *assessment) assessSwitchover(g api.GroupStatus) {
 	s := switchoverOf(g)
 	fix := "none needed; the move continues automatically"
 	if s.Stalled {
-		fix = "look on " + s.Successor + " for a long statement, a reader's lock or a paused replay; the move then continues automatically"
+		fix = "look on " + s.Successor + " for a long statement, a lock held by a query, or paused replication; the move then continues automatically"
 	}
 	if cancel := cancelSwitchover(g); cancel != "" {
 		fix = lines(fix, "to cancel the move: "+cancel)

@@ -254,7 +254,7 @@ var obstacles = map[placement.ReasonCode]string{
 	placement.ReasonMaintenance: "in maintenance", placement.ReasonNeeds: "check failing", placement.ReasonStrict: "check failing",
 	placement.ReasonOlder: "data outdated", placement.ReasonUnfit: "data unusable", placement.ReasonApart: "anti-colocation",
 	placement.ReasonNoLink: "link down", placement.ReasonWaitingFencing: "fencing pending", placement.ReasonWaitingStop: "stop not confirmed",
-	placement.ReasonBootedAlone: "not heard since boot",
+	placement.ReasonBootedAlone: "no contact since boot",
 	placement.ReasonReady:       "ready",
 }
 

@@ -97,7 +97,7 @@ func listen(path, group string) (*net.UnixListener, error) {
 			return nil, fmt.Errorf("another program %w: stop it, or choose another --socket", ErrInUse)
 		}
 		if !errors.Is(err, unix.ECONNREFUSED) {
-			return nil, fmt.Errorf("cannot tell whether a daemon still uses it: %w", err)
+			return nil, fmt.Errorf("cannot tell whether a daemon still uses the socket: %w", err)
 		}
 	}
 	// Set the mode under a temporary name, so that the socket is never open to everybody.

@@ -208,7 +208,7 @@ func (g *Guard) recordDeadline(until clock.Instant) {
 	}
 	g.armed.Until = until
 	if err := g.armed.Write(g.options.Mark); err != nil {
-		g.options.Log.Warn("a restarted daemon may let the watchdog reset this node", "error", err)
+		g.options.Log.Warn("cannot update the watchdog's marker file: a restarted daemon may let the watchdog reset this node", "error", err)
 	}
 }
 
@@ -232,7 +232,7 @@ func (g *Guard) deviceLost(err error) {
 func (g *Guard) clearMark() {
 	g.armed = nil
 	if err := removeMark(g.options.Mark); err != nil {
-		g.options.Log.Warn("the next daemon will assume that the watchdog is armed", "error", err)
+		g.options.Log.Warn("cannot remove the watchdog's marker file: the next daemon will assume that the watchdog is armed", "error", err)
 	}
 }
 

@@ -76,7 +76,7 @@ func newConfig(unit, password string) (*tls.Config, error) {
 		InsecureSkipVerify:     true, // there is no authority: the key itself is compared
 		VerifyConnection: func(state tls.ConnectionState) error {
 			if !public.Equal(state.PeerCertificates[0].PublicKey) {
-				return diag.New("it has another replication password")
+				return diag.New("the other node has a different replication password")
 			}
 			return nil
 		},

@@ -275,7 +275,7 @@ func (h *Host) admitGuest(ctx context.Context, s *session, w *jsonConn, terms Te
 	}
 	name = guest.Node.Name
 	if terms.OnlyWitness && !guest.Node.Witness {
-		return name, errors.New("it tried to join as a node, but the token is for a witness")
+		return name, errors.New("the machine tried to join as a node, but the token is for a witness")
 	}
 
 	problems := testLinks(ctx, own, h.options.Listen, guest.Node, c.Port, s.secret(hostProbe), &probe.heard)

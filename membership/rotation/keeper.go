@@ -96,7 +96,7 @@ func (k *Keeper) decryptKey(sealed []byte) (key.Keys, error) {
 	}
 	newKey, err := key.Parse(text)
 	if err == nil && (len(newKey) != 1 || newKey.IsWitness() != k.Witness) {
-		err = errors.New("the nodes disagree on whether this one is a witness")
+		err = errors.New("the nodes disagree on whether this member is a witness")
 	}
 	return newKey, err
 }

@@ -125,7 +125,7 @@ func (a *attempt) start() *api.RehearsalFailure {
 		case <-time.After(pollInterval):
 		}
 	}
-	failure := a.fail(api.Start, api.ProgressStarting, diag.Message{Cause: "its start does not complete, and is not doing any work"})
+	failure := a.fail(api.Start, api.ProgressStarting, diag.Message{Cause: "its start does not complete, and makes no progress"})
 	a.group.manager.Cancel(id)
 	<-a.group.results
 	return failure

@@ -129,14 +129,14 @@ func unwritable(group string, paths []string) (found []problem.Problem) {
 		switch {
 		case fs.Flags&unix.ST_RDONLY != 0:
 			p.Headline = "a file system that group " + group + " writes to is read-only"
-			p.Fix = "to see its mount, run there: findmnt --target " + process.Quote(path)
+			p.Fix = "to see its mount, run on that node: findmnt --target " + process.Quote(path)
 		case fs.Blocks > 0 && fs.Bavail*uint64(fs.Bsize) < minFreeSpace, fs.Files > 0 && fs.Ffree == 0:
 			p.Headline = "a file system that group " + group + " writes to is full"
-			p.Fix = "free space or inodes; to see them, run there: df --output " + process.Quote(path)
+			p.Fix = "free space or inodes; to see them, run on that node: df --output " + process.Quote(path)
 		default:
 			continue
 		}
-		p.Cause = "in its rehearsal it has written to " + path
+		p.Cause = "in its rehearsal, the group wrote to " + path
 		reported[stat.Dev] = true
 		found = append(found, p)
 	}

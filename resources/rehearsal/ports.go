@@ -84,7 +84,7 @@ func takenPorts(group string, wanted []Port) (found []problem.Problem) {
 			Level:    problem.Warn,
 			Headline: fmt.Sprintf("port %s of group %s is taken", name, group),
 			Cause:    fmt.Sprintf("%s listens on %s", cmp.Or(h.unit, h.program, "the kernel or a container"), open.Address),
-			Fix:      fmt.Sprintf("stop that program, or give it another address; to see it, run there: ss -lnp --%s sport = %d", open.Protocol, port),
+			Fix:      fmt.Sprintf("stop that program, or give it another address; to see it, run on that node: ss -lnp --%s sport = %d", open.Protocol, port),
 		})
 	}
 	return found

@@ -128,7 +128,7 @@ func (d Difference) Step(thisNode, otherNode string) string {
 	case d.There.Record != Record{}:
 		return d.There.Record.step(thisNode, otherNode)
 	case d.isClosed():
-		return fmt.Sprintf("only root may enter the directory on %[1]s; run there: chown %[2]s:%[3]s %[4]s && chmod %[5]o %[4]s",
+		return fmt.Sprintf("only root may enter the directory on %[1]s; run on that node: chown %[2]s:%[3]s %[4]s && chmod %[5]o %[4]s",
 			thisNode, d.There.User, d.There.Group, process.Quote(d.Path), d.There.Mode.Perm())
 	case d.There.Rule == MustBeCurrent:
 		return rebuildStep(d.Path, thisNode)
@@ -302,10 +302,10 @@ func (s Set) checkCopy(d Difference, there Manifest) error {
 		return nil
 	}
 	if d.Here.Kind != Missing && (d.Here.Kind == Directory) != (d.There.Kind == Directory) {
-		return fmt.Errorf("it is a %s here, and a %s there: move one of them away", d.Here.Kind, d.There.Kind)
+		return fmt.Errorf("it is a %s on this node, and a %s on the source node: move one of them away", d.Here.Kind, d.There.Kind)
 	}
 	if _, err := os.Stat(path.Dir(d.Path)); err != nil && there[path.Dir(d.Path)].Kind != Directory {
-		return errors.New("its directory is missing here: create that, or list it in the group's files")
+		return errors.New("its directory is missing on this node: create the directory, or list it in the group's files")
 	}
 	if d.There.Kind == Link {
 		return s.checkLink(d, there)
@@ -319,7 +319,7 @@ func (s Set) checkLink(d Difference, there Manifest) error {
 	destination := destinationOf(d.Path, d.There)
 	_, err := os.Stat(destination)
 	if err != nil && d.There.Leads && there[destination].Kind == Missing && !s.isOnStorage(destination) {
-		return fmt.Errorf("it links to %s, which is missing here: install that, or add it to the group's files", destination)
+		return fmt.Errorf("it links to %s, which is missing on this node: install that file, or add it to the group's files", destination)
 	}
 	return nil
 }

@@ -189,7 +189,7 @@ func TestRefusedCopies(t *testing.T) {
 		{func(p *pair) { p.there[p.dir+"/etc/a"] = Entry{Kind: File, User: "no such user"} }, "does not exist on this node"},
 		{func(p *pair) { p.there[p.dir+"/etc/a"] = Entry{Kind: File, User: "0", Group: "root"} }, "is root on this one"},
 		{func(p *pair) { p.there[p.dir+"/etc/a"] = Entry{Kind: File, User: "root", Group: "0"} }, "is root on this one"},
-		{func(p *pair) { p.there[p.dir+"/etc/cert"] = Entry{Kind: Link, Content: "../archive/2", Leads: true} }, "missing here"},
+		{func(p *pair) { p.there[p.dir+"/etc/cert"] = Entry{Kind: Link, Content: "../archive/2", Leads: true} }, "missing on this node"},
 		{func(p *pair) { p.create("etc/a=" + strings.Repeat("x", maxCopied+1)) }, "by hand"},
 	} {
 		p := newPair(t)

@@ -38,13 +38,13 @@ func rebuildStep(name, node string) string {
 	step := "rebuild " + name + " on " + node
 	switch {
 	case source == "/etc/aliases":
-		return step + "; run there: newaliases"
+		return step + "; run on that node: newaliases"
 	case strings.HasPrefix(source, "/etc/postfix") && path.Base(source) == "aliases":
-		return step + "; run there: postalias " + process.Quote(source)
+		return step + "; run on that node: postalias " + process.Quote(source)
 	case strings.HasPrefix(source, "/etc/postfix") && path.Ext(name) == ".db":
-		return step + "; run there: postmap " + process.Quote(source)
+		return step + "; run on that node: postmap " + process.Quote(source)
 	case strings.HasPrefix(source, "/etc/postfix"):
-		return step + "; run there: postmap " + process.Quote(path.Ext(name)[1:]+":"+source)
+		return step + "; run on that node: postmap " + process.Quote(path.Ext(name)[1:]+":"+source)
 	}
 	return step + " from " + source
 }

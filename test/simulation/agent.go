@@ -513,7 +513,7 @@ func (o *operation) distrustProbe() {
 		case "":
 		case api.Unmonitored:
 			o.outcome = api.Unmonitored
-			o.reason = "it was started here and has not been stopped since"
+			o.reason = "it was started on this node and has not been stopped since"
 		default:
 			o.outcome = api.Failed
 			o.reason = "its last start or stop did not end well"

@@ -147,7 +147,7 @@ func (c *copier) checkPrimary(ctx context.Context, d *blockageDetector) error {
 	const waiting = "select 1 from information_schema.processlist where user = ? and info like 'BACKUP STAGE%' and time >= ?"
 	if row, _ := remote.row(ctx, waiting, sharedAccount, 2*blockageTimeout.Seconds()); row != nil {
 		return diag.Errorf("the backup cannot get its lock on %s; wait for LOCK TABLES or a long statement to end "+
-			"(SHOW PROCESSLIST), and copy again", c.from.Node)
+			"(SHOW PROCESSLIST), and repeat the copy", c.from.Node)
 	}
 	return nil
 }

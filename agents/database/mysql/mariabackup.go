@@ -193,7 +193,7 @@ func (c *copier) backupPosition(ctx context.Context, dir string) (gtidSet, error
 		return nil, err
 	}
 	if len(logged) == 0 {
-		return nil, diag.Errorf("%s has purged the binary log that follows the backup; let it keep its logs longer", c.from.Node)
+		return nil, diag.Errorf("%s has purged the binary log that follows the backup; configure that server to keep its binary logs longer", c.from.Node)
 	}
 	position, err := parseGTIDSet(append(logged, fields[2:]...)...)
 	return position.latestPerDomain(), err

@@ -201,7 +201,7 @@ func (s *server) checkReplaceable(ctx context.Context, o *options) error {
 // checkSource returns an error if the primary's files cannot be fetched, or this node's server could not use them.
 func (s *server) checkSource(ctx context.Context, o *options, remote *session, from source) error {
 	if !canReadFiles(o.release, releaseOf(from.version)) {
-		return diag.Errorf("the server has version %s on %s, but %s here, which cannot use a copy of its files; install the same version",
+		return diag.Errorf("the server has version %s on %s, but %s on this node, which cannot use a copy of the primary's files; install the same version",
 			releaseOf(from.version), from.Node, o.release)
 	}
 	if err := o.checkFileFormat(ctx, remote); err != nil {

@@ -30,12 +30,12 @@ func (s *server) Settings(ctx context.Context) ([]database.Setting, error) {
 	}
 	problems := s.unfitOptions(o)
 	if o.lacksBackupProgram() {
-		const reason = "without mariadb-backup, this server can neither get nor give a copy of the data"
+		const reason = "without mariadb-backup, this server can neither receive nor send a copy of the data"
 		problems = append(problems, database.Setting{Name: "mariadb-backup", Reason: reason, Fix: installBackup, Code: replication.Advisory})
 	}
 	// Most installations have a remote administrator, so this is not worth a lasting warning in the status.
 	if users := privilegedAccounts(ctx, o); len(users) > 0 {
-		reason := strings.Join(users, ", ") + " can write to a replica from remote hosts, after which it needs a new copy of the data"
+		reason := strings.Join(users, ", ") + " can write to a replica from remote hosts, after which the replica needs a new copy of the data"
 		problems = append(problems, database.Setting{Name: "privileges", Reason: reason, Fix: "revoke READ_ONLY ADMIN"})
 	}
 	return append(problems, checkAnonymous(ctx, o)...), nil

@@ -30,7 +30,7 @@ func (s *server) Demote(ctx context.Context, drain []string) error {
 		return err
 	}
 	if err := l.writeStandbySignal(); err != nil { // a full disk must not keep the server from stopping
-		s.Log.Warn("PostgreSQL will accept writes if it is started manually", "error", err)
+		s.Log.Warn("cannot create standby.signal: PostgreSQL will accept writes if it is started manually", "error", err)
 	}
 	plan := l.prepareShutdown(ctx, drain)
 	if err := s.stop(ctx, l, plan); err != nil {

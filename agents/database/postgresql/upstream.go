@@ -118,7 +118,7 @@ func (up *upstream) findFork(ctx context.Context, l *layout, own history, end ui
 	case same:
 		return shared, fork, nil
 	case last == 0:
-		return 0, 0, diag.Errorf("%w: it and the server on %s have different WAL on timeline %d, as after a restore or on a cloned machine",
+		return 0, 0, diag.Errorf("%w: it and the server on %s have different WAL on timeline %d, for example after a restore or on a cloned machine",
 			database.ErrNeedsCopy, up.node, own[0].id)
 	}
 	return last, own[last].begin, nil

@@ -53,7 +53,7 @@ func (g Delete) decide(s *situation) (decision, error) {
 // checkDeletable returns an error if the resource is in use on a node, or drbdadm would miss its file.
 func checkDeletable(resource string, c *Copy) error {
 	if c.Device.Primary {
-		return fmt.Errorf("%s is Primary on %s, and may be in use: unmount %s, and run there: drbdadm secondary %[1]s",
+		return fmt.Errorf("%s is Primary on %s, and may be in use: unmount %s, and run on that node: drbdadm secondary %[1]s",
 			resource, c.Node, c.DevicePath())
 	}
 	_, isAlone := drbd.ParseResource(c.File.Text)
@@ -71,11 +71,11 @@ func describeDeletion(c *Copy) string {
 	if !c.Device.Connected {
 		state += ", not connected: it may differ from the peer's"
 	}
-	text := fmt.Sprintf("%s: %s goes away, and %s becomes %[3]s%s. The data stays on %s (%s).",
+	text := fmt.Sprintf("%s: %s is removed, and %s is renamed to %[3]s%s. The data stays on %s (%s).",
 		c.Node, c.DevicePath(), c.File.Path, deletedSuffix, cmp.Or(c.File.Disk, "its disks"), state)
 	for _, signature := range c.Disk.Signatures {
 		if _, isFilesystem := mkfs[signature]; isFilesystem {
-			text += fmt.Sprintf("\n  to read it afterwards, run there: mount -o ro -t %s %s /mnt", signature, c.Disk.Path)
+			text += fmt.Sprintf("\n  to read it afterwards, run on that node: mount -o ro -t %s %s /mnt", signature, c.Disk.Path)
 		}
 	}
 	return text

@@ -112,7 +112,7 @@ func (d *Directors) reportDrift(drift []ipvs.Change) {
 					Kind: EventDrifted, Level: config.AlertWarn, Active: u.isServing(),
 					unit: u.key(), Group: u.Group, Resource: u.Resource, Director: def.Name, Virtual: v,
 					Text: fmt.Sprintf("the IPVS table was changed outside Haven, and its services were restored: %s. "+
-						"If a script calls ipvsadm, remove it from the group's line", u.drift),
+						"If a script calls ipvsadm, remove that script from the group's line", u.drift),
 				}})
 			}
 		}

@@ -70,7 +70,8 @@ func (m *Member) formWithout(node string) api.RequestResult {
 	case m.identity.Lineage != "":
 		return api.RequestResult{Text: "the cluster was formed without " + node}
 	case len(voters) > 0 && voters[0] != m.Self:
-		return api.RequestResult{Code: api.CodeAgain, Text: fmt.Sprintf("%s bootstraps the cluster: run this command there too", voters[0])}
+		return api.RequestResult{Code: api.CodeAgain, Text: fmt.Sprintf("%s is the node that forms the cluster: "+
+			"run this command on that node too", voters[0])}
 	}
 	reason, _ := m.ObstacleToQuorum()
 	return api.RequestResult{Text: "the cluster will be formed without " + node + " if the other nodes are up within ten minutes: " + reason}

@@ -199,7 +199,7 @@ func (t *duplicateNodes) update() {
 		case t.has(node):
 		case node == m.Self:
 			m.NotePeer(api.LevelError, api.NoticeDuplicateNode, node,
-				"duplicate node name %s: %s accepts the other host, so this one runs nothing; power off one of them",
+				"duplicate node name %s: %s accepts another host with this name, so this host runs no groups; power off one of them",
 				node, t.lastSender)
 		default:
 			m.NotePeer(api.LevelError, api.NoticeDuplicateNode, node,

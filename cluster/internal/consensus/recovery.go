@@ -250,7 +250,7 @@ func (m *Member) ConfirmLost(req *api.Request, reply func(api.RequestResult)) (f
 		reply(*state.Refuse(api.CodeUnsafe, "%s is reachable, so it is not powered off", req.Node))
 	case best == "":
 		reply(*state.Refuse(api.CodeUnsatisfied, "%s is not in the active configuration, so it cannot force quorum, "+
-			"and no configured node that it reaches has the cluster state: start a node that has it, and run this command there", m.Self))
+			"and none of the nodes that it can reach has the cluster state: start a node that has the state, and run this command on that node", m.Self))
 	case best != m.Self:
 		return best
 	default:

@@ -117,7 +117,7 @@ func (rm *removal) handleRemoval(msg *protocol.Message) {
 	own, removedBefore := s.LastRemoval(m.Self)
 	switch {
 	case s == nil: // this node may be a new machine that is about to be added
-		m.setWaitReason("%s reports that %s has been removed from the cluster: apply a configuration there that includes this node",
+		m.setWaitReason("%s reports that %s has been removed from the cluster: on that node, apply a configuration that includes this node",
 			msg.From, m.Self)
 		return
 	case msg.Removal.Origin != s.Origin():

@@ -79,7 +79,7 @@ func (m *Member) obstacleToFormation() string {
 
 	switch {
 	case len(nodes) > 0:
-		return fmt.Sprintf("%s has a cluster state, but no coordinator; if this persists, run `haven status` there", nodes[0])
+		return fmt.Sprintf("%s has the cluster state, but has no coordinator; if this persists, run `haven status` on that node", nodes[0])
 	case len(witnesses) == 0:
 		return ""
 	case len(unheard) > 0:

@@ -197,7 +197,7 @@ func (m *Member) hasReturnedAlone(peer string, after clock.Instant) bool {
 // fenced, before this node starts a group.
 func (m *Member) revokePeerOff(s *state.State, peer string) {
 	m.Note(api.LevelWarn, api.NoticeAlone, "", "",
-		"%s has returned while this node was waiting for its disk, and no longer counts as powered off", peer)
+		"%s came back while this node was still writing to its disk, and no longer counts as powered off", peer)
 	s.RevokePeerOff(peer)
 	m.beginAlone(s, func() {})
 }

@@ -99,7 +99,7 @@ func (c *Coordinator) electPrimary(g *state.Group, p placement.Decision, r *stat
 	res, _ := g.Spec.Database()
 	detach := &state.DetachRecord{Group: name, Resource: res.Name, Node: g.Owner, Prev: g.Index}
 	if g.Owner != "" {
-		detach.Reason = fmt.Sprintf("%s is released from %s, and its replicas are electing a new primary: %s", name,
+		detach.Reason = fmt.Sprintf("%s is no longer assigned to %s, and its replicas are electing a new primary: %s", name,
 			g.Owner, c.failoverReason(g.Owner))
 	}
 	c.proposeOnce(detach)

@@ -124,7 +124,7 @@ func (c *Coordinator) decideFailingCheck(name string, g *state.Group, f api.Fail
 	if res, _ := g.Resource(ownerFailure.Resource); c.isFailureOlderThan(*ownerFailure, res.StartTimeout) {
 		c.proposeOnce(&state.ExpireFailuresRecord{
 			Group: name, Node: f.Node, Resource: f.Resource,
-			Reason: fmt.Sprintf("%s is being retried on %s: the check of %s last passed there", name, f.Node, f.Resource),
+			Reason: fmt.Sprintf("%s is being retried on %s: the check of %s passed most recently on that node", name, f.Node, f.Resource),
 		})
 	}
 }

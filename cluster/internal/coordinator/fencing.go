@@ -49,7 +49,7 @@ func (f *fencer) expireFencedNode(name string, g *state.Group) {
 	}
 	r := &state.ExpireFailuresRecord{
 		Group: name, Node: g.FencedNode,
-		Reason: fmt.Sprintf("%s has been running for %v since %s was fenced because of it: the cause is assumed to be resolved", name,
+		Reason: fmt.Sprintf("%s has been running for %v since %s was fenced because of this group: the cause is assumed to be resolved", name,
 			fencedNodeExpiry, g.FencedNode),
 	}
 	c.proposeOnce(r)

@@ -54,7 +54,8 @@ func (c *Coordinator) checkForcedMove(g *state.Group, req *api.Request) *api.Req
 
 	if prerequisite := c.awaitedPrerequisite(g); prerequisite != nil {
 		return state.Refuse(api.CodeUnsatisfied,
-			"%s cannot start before %s is running, and a forced move does not wait: run the command again then", req.Group, prerequisite.Spec.Name)
+			"%s cannot start before %s is running, and a forced move does not wait: "+
+				"run the command again when that group is running", req.Group, prerequisite.Spec.Name)
 	}
 	if other := c.conflictingGroup(req.Group, req.Node); other != "" {
 		return state.Refuse(api.CodeUnsatisfied,
@@ -71,8 +72,8 @@ func (c *Coordinator) refuseWhileWritten(g *state.Group, req *api.Request) *api.
 			continue
 		}
 		if c.presenceOf(node) == Present {
-			return state.Refuse(api.CodeUnsafe, "%s is still active on %s, and the move would also lose what is written until it has stopped: "+
-				"run `haven resource stop %[1]s`, then this command again. It will lose %[3]s", req.Group, node, req.Loses)
+			return state.Refuse(api.CodeUnsafe, "%s is still active on %s, and the move would also lose the data that is written until it has stopped: "+
+				"run `haven resource stop %[1]s`, then this command again. The move will lose %[3]s", req.Group, node, req.Loses)
 		}
 		return state.Refuse(api.CodeUnsafe, "%s does not respond and may still accept writes for %s, which the move would lose too: %s",
 			node, req.Group, c.howToProveStop(g, node))

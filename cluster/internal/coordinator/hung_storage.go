@@ -277,7 +277,7 @@ func (c *Coordinator) whyIndispensable(node string) string {
 		report := c.ownersReport(g)
 		serves := report.State == api.GroupRunning && !report.Disk.Phase.IsStuck()
 		if serves && without.placer.place(g).Node == "" {
-			return fmt.Sprintf("%s also runs %s, which works and could not fail over", node, g.Spec.Name)
+			return fmt.Sprintf("%s also runs %s, which is healthy and could not fail over", node, g.Spec.Name)
 		}
 	}
 	return ""

@@ -37,7 +37,7 @@ func (c *Coordinator) obstacleTo(scope state.Scope) string {
 				"or power it off and run `haven node confirm-fenced %[1]s`; then make the change again", node)
 		}
 		if reason := c.whyUnableToConfirm(node); reason != "" {
-			return fmt.Sprintf("%s cannot confirm the change (%s): correct that, or stop havend on %[1]s; then make the change again",
+			return fmt.Sprintf("%s cannot confirm the change (%s): correct the cause, or stop havend on %[1]s; then make the change again",
 				node, reason)
 		}
 	}
@@ -54,7 +54,7 @@ func (c *Coordinator) whyUnableToConfirm(node string) string {
 	p := c.peers[node]
 	switch {
 	case c.isBehind(node):
-		return "it does not receive the cluster's log"
+		return "it does not receive updates of the cluster state"
 	case p != nil && p.crashLooping:
 		return "havend keeps restarting there"
 	}
@@ -74,7 +74,7 @@ func (c *Coordinator) obstacleInGroup(scope state.Scope, g *state.Group) string 
 	case s.Frozen(g) && len(stops) > 0:
 		return fmt.Sprintf("resources of %s would have to stop first, but %s", name, s.FrozenBy(g))
 	case len(stops) > 0 && c.stopIsBlocked(g, c.pendingStops(g, placement.Decision{})):
-		return fmt.Sprintf("%s would have to stop %s first, but a group that runs after it cannot be stopped: see `haven status`",
+		return fmt.Sprintf("%s would have to stop %s first, but a group that depends on it cannot be stopped: see `haven status`",
 			name, phrase.And(api.NamesOf(stops)))
 	}
 
@@ -180,7 +180,7 @@ func (c *Coordinator) decidePreparation(p *state.PendingConfig) bool {
 	}
 	for _, g := range c.affectedGroups(p.Scope) {
 		if c.isKeptDown(p.Scope, g) {
-			reason := g.Spec.Name + " has stopped meanwhile, and would stay down until the change is complete: make the change again"
+			reason := g.Spec.Name + " has stopped in the meantime, and would stay down until the change is complete: make the change again"
 			c.proposeOnce(&state.CancelConfigRecord{Prev: p.Index, Reason: reason})
 			break
 		}

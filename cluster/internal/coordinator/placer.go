@@ -102,7 +102,7 @@ func (pl *placer) whyUnfit(g *state.Group, node string) api.Reason {
 	if pl.isUnplugged(g, node) {
 		return api.Reason{
 			Node: node, Code: placement.ReasonUnplugged,
-			Text: node + " has lost the link of the virtual IP, and contact with its peer",
+			Text: node + " has lost both the network link of the virtual IP and contact with its peer",
 		}
 	}
 	if node == g.Owner {
@@ -155,7 +155,7 @@ func (pl *placer) whyMayBeReset(node string) api.Reason {
 			continue
 		}
 		if c.peers.report(node, g.Spec.Name).State != api.GroupStopped {
-			text := fmt.Sprintf("%s has lost %s, and its watchdog resets it unless it stops that group in time", node, g.Spec.Name)
+			text := fmt.Sprintf("%s no longer owns %s, and its watchdog will reset the node unless it stops that group in time", node, g.Spec.Name)
 			return api.Reason{Node: node, Code: placement.ReasonResetting, Text: text}
 		}
 	}

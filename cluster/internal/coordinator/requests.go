@@ -50,7 +50,7 @@ func (c *Coordinator) Accept(req api.Request) *api.RequestResult {
 	if c.isProposed(aboutRequest(req.ID)) {
 		// The request has been proposed already, and may be committed whatever a second check would say.
 		if obstacle := c.logUnwritable(); obstacle != "" {
-			return state.Refuse(api.CodeNoQuorum, "%s: the command is queued, and will take effect when that is fixed", obstacle)
+			return state.Refuse(api.CodeNoQuorum, "%s: the command is queued, and will take effect when this problem is fixed", obstacle)
 		}
 		return nil
 	}
@@ -67,7 +67,7 @@ func (c *Coordinator) Accept(req api.Request) *api.RequestResult {
 	}
 
 	if reason := c.logUnwritable(); reason != "" {
-		return state.Refuse(api.CodeNoQuorum, "%s: no changes can be committed until that is fixed; groups keep running", reason)
+		return state.Refuse(api.CodeNoQuorum, "%s: no changes can be committed until this problem is fixed; groups keep running", reason)
 	}
 	if req.Loses != "" {
 		return c.proposeForcedMove(req)
@@ -358,7 +358,7 @@ func (c *Coordinator) checkFence(req *api.Request) *api.RequestResult {
 		}
 	case ns == nil || !ns.MayBeRunning(ns.Boot):
 		return state.Refuse(api.CodeUnsatisfied,
-			"%s is recorded as powered off, but has sent heartbeats since: power it off manually, "+
+			"%s is recorded as powered off, but has sent heartbeats since then: power it off manually, "+
 				"then run `haven node confirm-fenced %s`", req.Node, req.Node)
 	case s.Maintenance || ns.Maintenance:
 		return state.Refuse(api.CodeUnsatisfied,
@@ -392,7 +392,7 @@ func (c *Coordinator) checkPoweredOff(req *api.Request) *api.RequestResult {
 	if c.answeredRecently(req.Node, out) {
 		if c.isSilent(req.Node) {
 			// Silence counts from when a heartbeat was sent, so the status says "offline" up to a keepalive earlier.
-			return state.Refuse(api.CodeAgain, "%s is offline, but was heard less than deadtime ago: if it is powered off, try again in %v",
+			return state.Refuse(api.CodeAgain, "%s is offline, but sent a heartbeat less than deadtime ago: if it is powered off, try again in %v",
 				req.Node, c.consensus.LongestDeadtime())
 		}
 		return state.Refuse(api.CodeUnsafe, "%s is reachable, so it is not powered off", req.Node)

@@ -93,10 +93,10 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 	}
 
 	node := g.NextRetry(p, retry.count())
-	why := "it has failed on all nodes, and least recently there"
+	why := "it has failed on all nodes, and its failure on that node is the oldest"
 	if cannotMove {
 		node = g.Owner
-		why = "another node's failed stop keeps it from moving"
+		why = "it cannot move, because a stop has failed on another node"
 	}
 	if node == "" {
 		return
@@ -112,7 +112,7 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 
 	if partlyWorks && pl.keepAtHome(g, retry, node) {
 		node = g.Owner
-		why = "it has failed on all nodes, and a part of it is running there"
+		why = "it has failed on all nodes, and some of its resources are running on that node"
 	}
 	retry.tries++
 	retry.due = 0

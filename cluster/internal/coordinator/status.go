@@ -89,7 +89,7 @@ func (c *Coordinator) unconfirmedHosts(g *state.Group) (nodes []string) {
 // explainBoot returns a reason for each node that a group waits for, because the sole voter has booted alone.
 func explainBoot(s *state.State, g *state.Group, voter string) (reasons []api.Reason) {
 	for _, n := range s.AwaitedAfterBoot(g) {
-		text := voter + " has booted without contact to " + n + ", which may have taken over meanwhile"
+		text := voter + " has booted without contact to " + n + ", which may have taken over in the meantime"
 		reasons = append(reasons, api.Reason{Node: n, Code: placement.ReasonBootedAlone, Text: text})
 	}
 	return reasons
@@ -124,7 +124,7 @@ func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p place
 	}
 	out.Why = append(out.Why, c.explainOrdering(g, p)...)
 	if other := c.conflictingGroup(name, p.Node); other != "" && p.Node != g.Owner {
-		add(p.Node, placement.ReasonWaitingApart, other+" must not share a node with it, and has not yet stopped on "+p.Node)
+		add(p.Node, placement.ReasonWaitingApart, other+" must not share a node with this group, and has not yet stopped on "+p.Node)
 	}
 }
 

@@ -99,7 +99,7 @@ func (db Rules) Withdrawal(g *state.Group) *state.DetachRecord {
 	res, _ := g.Spec.Database()
 	return &state.DetachRecord{
 		Group: g.Spec.Name, Resource: res.Name, Prev: g.Index, Withdraws: true,
-		Reason: fmt.Sprintf("the promotion of %s on %s is withdrawn: its server has never accepted a write", g.Spec.Name, node),
+		Reason: fmt.Sprintf("the promotion of %s on %s is canceled: its server has never accepted a write", g.Spec.Name, node),
 	}
 }
 
@@ -327,10 +327,10 @@ func (db Rules) DataLossOfMove(g *state.Group, node string) string {
 		return ""
 	}
 	if distance := db.describeDistance(g, node); distance != "" {
-		loss += "; " + distance + ", which would lose less"
+		loss += "; " + distance + ", where a move would lose less"
 	}
 	for _, other := range db.unknownPositions(g, node) {
-		loss += "; the position of " + other + " is unknown, so it may have more than " + node
+		loss += "; the position of " + other + " is unknown, so it may have newer data than " + node
 	}
 	return loss
 }

@@ -32,7 +32,7 @@ func (db Rules) suspectRestore(g *state.Group, id state.StorageID) *state.Synchr
 	case stopped && inMaintenance, r.EndedInMaintenance:
 		cause = "has stopped during maintenance, and may have been restored"
 	case primary.RolledBack && primary.Index == d.Index:
-		cause = "has lost a part of its history, as after a restore"
+		cause = "has gone back to an earlier state, for example after a restore"
 	default:
 		return nil
 	}

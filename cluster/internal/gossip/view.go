@@ -120,7 +120,7 @@ func (v View) Suspicion(self, node string) string {
 		case reached && path.Loss < suspectLoss:
 			return ""
 		case reached:
-			reason = fmt.Sprintf("%s has %d %% packet loss to it", other.Name, path.Loss)
+			reason = fmt.Sprintf("%s has %d %% packet loss to this node", other.Name, path.Loss)
 		case reason == "":
 			reason = "no other node can reach it directly"
 		}

@@ -109,7 +109,7 @@ func (ln *Node) blockAndRetry(lg *localGroup, lr *localResource, ev protocol.Res
 		lr.lastAttempt = false
 		lr.on(resourceGivenUp)
 		ln.noteResource(api.LevelWarn, api.NoticeStopFailed, lg, lr,
-			" is no longer configured and cannot be stopped: Haven has given it up; if it still runs, stop it manually")
+			" is no longer configured and cannot be stopped: Haven no longer manages it; if it still runs, stop it manually")
 		return
 	}
 	if ev.Outcome == api.Unfinished {

@@ -180,7 +180,7 @@ func (ln *Node) exitWithoutLeaveEntry(running string) {
 		ln.exit("unclean shutdown: " + running + " failed to stop and may still be running on this node")
 		return
 	}
-	ln.exit("unclean shutdown: no coordinator confirmed it")
+	ln.exit("unclean shutdown: no coordinator has confirmed the shutdown")
 }
 
 // exit ends the daemon. The watchdog stays armed if a group may still run on this node.

@@ -266,7 +266,7 @@ func (l *loss) predictFailover(g *state.Group, target string) api.Transition {
 		return l.startsOn(target, w, note)
 	}
 	if w, ok := l.timeToDisplace(g); ok {
-		return starts(w, ", without a wait for the watchdog")
+		return starts(w, ", without waiting for the watchdog")
 	}
 	w, ok := stoppedOn(l.lost)
 	if ok && w == l.resumes {
@@ -277,10 +277,10 @@ func (l *loss) predictFailover(g *state.Group, target string) api.Transition {
 	case group == name:
 		return starts(off, "")
 	case group != "" && !ok:
-		return starts(off, fmt.Sprintf(", once %s has been fenced for %s", l.lost, group))
+		return starts(off, fmt.Sprintf(", once %s has been fenced because of group %s", l.lost, group))
 	case group != "" && !off.Operator && off.Min < w.Min:
 		w.Min = off.Min
-		return starts(w, fmt.Sprintf(", once %s has been fenced for %s, or its lease or watchdog has expired", l.lost, group))
+		return starts(w, fmt.Sprintf(", once %s has been fenced because of group %s, or its lease or watchdog has expired", l.lost, group))
 	case ok:
 		return starts(w, "")
 	case l.RequiredProof(g) == config.RequiresQuorum && l.State.Node(l.lost).Watchdog == 0:

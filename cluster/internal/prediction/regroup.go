@@ -50,7 +50,7 @@ func describeDissolved(scope state.Scope, old *state.Group, after *state.State) 
 	if len(successors) == 0 {
 		return fmt.Sprintf("%s will be stopped on %s and removed", old.Spec.Name, old.Owner)
 	}
-	return fmt.Sprintf("%s will become part of %s; what cannot keep running on %s is stopped first",
+	return fmt.Sprintf("%s will become part of %s; resources that cannot keep running on %s are stopped first",
 		old.Spec.Name, phrase.And(successors), old.Owner)
 }
 
@@ -88,7 +88,7 @@ func describeRegrouped(x api.Transition, scope state.Scope, old, g *state.Group)
 	x.From = cmp.Or(g.Owner, old.Owner)
 	cause := "its resources change"
 	if state.SameResources(old.Spec.Resources, g.Spec.Resources) {
-		cause = "a group that it runs after changes"
+		cause = "a group that it depends on changes"
 	}
 	switch {
 	case x.From != old.Owner: // the group takes over resources that run on another node

@@ -53,7 +53,7 @@ func failureRisks(g *state.Group, node string) (risks []problem.Problem) {
 		risks = append(risks, problem.Problem{
 			Code:     api.ProblemResourceFailed,
 			Subject:  problem.Subject{Group: name, Resource: counted.Resource, Node: node},
-			Headline: counted.Resource + " has failed there",
+			Headline: counted.Resource + " has failed on that node",
 		})
 	}
 	for _, f := range g.FailedStarts {
@@ -93,13 +93,13 @@ func (l *loss) checkRisks(g *state.Group, node string) (risks []problem.Problem)
 func (l *loss) standbyRisks(g *state.Group, node string) (risks []problem.Problem) {
 	subject := problem.Subject{Group: g.Spec.Name, Node: node}
 	if reason := l.LinkProblem(g, node); reason != "" {
-		risks = append(risks, problem.Problem{Code: api.ProblemNoLink, Subject: subject, Headline: "would not work there: " + reason})
+		risks = append(risks, problem.Problem{Code: api.ProblemNoLink, Subject: subject, Headline: "the group would not work on that node: " + reason})
 	}
 	if l.ReportOf(node, g).InspectionOverdue {
 		risks = append(risks, problem.Problem{
 			Code:     inspectionHangs,
 			Subject:  subject,
-			Headline: node + " cannot verify the agents' prerequisites: the check is hanging",
+			Headline: node + " cannot verify that it has what the resources need: the check is hanging",
 			Fix:      "on " + node + ": look for an unresponsive file system, and for processes in state D",
 		})
 	}

@@ -26,7 +26,8 @@ func (s *State) acknowledge(req *appliedRequest) {
 
 	switch {
 	case len(next) > api.MaxAcknowledgements:
-		s.refuse(req, Refuse(api.CodeUnsatisfied, "at most %d problems can be acknowledged: end some first", api.MaxAcknowledgements))
+		s.refuse(req, Refuse(api.CodeUnsatisfied, "at most %d problems can be acknowledged: "+
+			"remove some acknowledgements first with haven problem unack", api.MaxAcknowledgements))
 		return
 	case len(named) == 0, req.Verb == api.RequestUnacknowledge && len(next) == len(s.Acknowledgements):
 		return // nothing for the history

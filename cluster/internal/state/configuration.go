@@ -69,7 +69,7 @@ func (s *State) RejectConfig(req *api.Request) *api.RequestResult {
 		// An edit may be undone on the node where the edit was made. On another node, an earlier file is more likely a
 		// stale copy.
 		return Refuse(api.CodeUnsafe,
-			"the file is an earlier configuration (%s), and would undo what was changed since"+advice, req.Digest)
+			"the file is an earlier configuration (%s), and would undo the changes made since then"+advice, req.Digest)
 	case req.Base != s.Digest:
 		return Refuse(api.CodeAgain,
 			"the file is not an edit of the active configuration (%s), and may undo a newer change"+advice, s.Digest)

@@ -64,7 +64,7 @@ func (d *daemon) callDiagnose(ctx context.Context, n api.NodeStatus, files bool)
 		return control.Diagnosis{Node: n.Name, Unknown: fmt.Sprintf(format, a...)}
 	}
 	if n.State == api.NodeLeft {
-		return unknown("havend is stopped there")
+		return unknown("havend is stopped on that node")
 	}
 	if !n.IsPresent() {
 		return unknown("it is %s", n.State)

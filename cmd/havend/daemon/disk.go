@@ -221,7 +221,7 @@ func lowSpace(node, dir string, r store.DiskSpace) []problem.Problem {
 		Headline: fmt.Sprintf("node %s is low on disk space for the cluster state", node),
 		Plural:   "are low on disk space for the cluster state",
 		Cause:    fmt.Sprintf("%d %% of the file system of %s is free", 100*r.Free/r.Size, dir),
-		Fix:      "free disk space\nto see the usage, run there: df -h",
+		Fix:      "free disk space\nto see the usage, run on that node: df -h",
 	}}
 }
 

@@ -34,7 +34,7 @@ func (d *daemon) runHooks(ctx context.Context) {
 			case protocol.KeepHolding:
 				records.addHolding(e.Holding)
 				if err := resources.SaveHolding(d.settings.RunDir, d.boot, e.Holding); err != nil {
-					d.log.Warn("cannot record which resources run here: if havend restarts, it relies on its stored state",
+					d.log.Warn("cannot record which resources run on this node: if havend restarts, it relies on its stored state",
 						"group", e.Holding.Group, "error", err)
 				}
 			case protocol.Configured:
@@ -90,7 +90,7 @@ func (d *daemon) runGroupHook(ctx context.Context, h protocol.RunHook) {
 	_ = d.awaitOrphans(h.Group) // the previous daemon's hook must not overlap this one; startOperations logs the error
 	ended := protocol.HookEnded{Group: h.Group}
 	if err := d.manager.RunHook(ctx, h); err != nil {
-		failure := diag.Of(err).Or("it could not be run")
+		failure := diag.Of(err).Or("the hook could not be run")
 		ended.Failure = failure.Cause
 		ended.Output = failure.Output
 	}

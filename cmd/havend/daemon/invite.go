@@ -211,7 +211,7 @@ func publicOnly(sendFile func(file string) error) func(file string) error {
 // awaitJoin waits until the status shows that a joining machine is a member.
 func (ad *admission) awaitJoin(ctx context.Context, joined func(*api.Status) bool) error {
 	if err := ad.view.AwaitStatus(ctx, joined); err != nil {
-		return fmt.Errorf("it did not become a member: %w", err)
+		return fmt.Errorf("the joining machine did not become a member: %w", err)
 	}
 	return nil
 }

@@ -129,7 +129,7 @@ func closedPort(node, key string, port *server.Port) []problem.Problem {
 		Level:    problem.Warn,
 		Headline: fmt.Sprintf("node %s cannot open its %s port", node, key),
 		Cause:    reason,
-		Fix:      "configure another address or port\nto see which process uses this one, on " + node + ": ss -ltnp",
+		Fix:      "configure another address or port\nto see which process uses the port, on " + node + ": ss -ltnp",
 	}}
 }
 

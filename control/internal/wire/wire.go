@@ -59,4 +59,4 @@ const AdminGroup = "haven"
 const ReaderGroup = "haven-read"
 
 // RootAdvice is the part of a permission error that says who may use the whole API.
-const RootAdvice = "run this as root. Members of group " + AdminGroup + " may too, but that makes them root on every node"
+const RootAdvice = "run this as root. Members of group " + AdminGroup + " may also run it, but that gives them root access on every node"

@@ -137,7 +137,7 @@ func (p CopyPlan) MakeDataDirectory(configured string) error {
 		return diag.Errorf("cannot give %s to the server's user: %w", data.Path, err)
 	}
 	if resolved != data.Path {
-		return diag.Errorf("%s no longer leads to %s; copy again", configured, data.Path)
+		return diag.Errorf("%s no longer points to %s; repeat the copy", configured, data.Path)
 	}
 
 	if err := os.MkdirAll(data.Path, 0o755); err != nil {

@@ -18,7 +18,7 @@ import (
 // Diagnoses returns sample findings of haven doctor.
 func Diagnoses() []control.Diagnosis {
 	silent := problem.Problem{Code: "silence",
-		Level: problem.Warn, Impact: "a failure goes unnoticed until a second one takes the service down",
+		Level: problem.Warn, Impact: "a failure goes unnoticed until a second failure takes the service down",
 		Headline: "failures are not reported", Cause: "there are no [alerts] and no metrics",
 		Fix: "haven configure set alerts.me.email=YOU@example.org, then haven alerts test"}
 	shut := problem.Problem{Code: "firewall",

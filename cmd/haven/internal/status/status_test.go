@@ -273,7 +273,7 @@ var situations = []struct {
 	{"file-differs", func(s *api.Status) {
 		s.Nodes[0].Problems = []problem.Problem{{
 			Code: api.ProblemFileDiffers, Subject: problem.Subject{Node: "n1"}, Level: problem.Warn,
-			Headline: "the file on n1 differs from the active configuration", Cause: "it has edits that are not applied",
+			Headline: "the file on n1 differs from the active configuration", Cause: "the file has edits that have not been applied",
 		}}
 	}, nil, 1},
 	{"fencing", func(s *api.Status) {

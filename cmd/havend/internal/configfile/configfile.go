@@ -370,8 +370,9 @@ func (f *File) CheckWitnessSecrets() (found []problem.Problem) {
 	}
 	if l, err := haventoml.Load(f.options.Path); err == nil && l.Digest != l.Cluster.Public().Digest() {
 		found = append(found, problem.Problem{
-			Headline: fmt.Sprintf("%s has more than a witness needs: whoever breaks into %s can read its commands and passwords", f.options.Path, f.node),
-			Fix:      fmt.Sprintf("on %s: haven configure rollback current", f.node),
+			Headline: fmt.Sprintf("%s contains settings that a witness does not need: "+
+				"an intruder on %s could read the commands and passwords in the file", f.options.Path, f.node),
+			Fix: fmt.Sprintf("on %s: haven configure rollback current", f.node),
 		})
 	}
 	return found
@@ -421,9 +422,9 @@ func LocateError(err error) string {
 		return fmt.Sprintf("%s has an error in line %d", filepath.Base(problems[0].File), problems[0].Line)
 	}
 	if failure, ok := errors.AsType[*fs.PathError](err); ok {
-		return "it cannot be read: " + failure.Err.Error()
+		return "the file cannot be read: " + failure.Err.Error()
 	}
-	return "it is invalid or unreadable"
+	return "the file is invalid or unreadable"
 }
 
 // rootCause returns the innermost error. The outer ones name temporary files, which differ at each try.

@@ -37,11 +37,11 @@ func (f *File) explain(s Status) problem.Problem {
 	}
 	switch s.State {
 	case api.FileEarlier:
-		p.Cause = "it is an earlier version"
+		p.Cause = "the file is an earlier version"
 	case api.FileEdited:
-		p.Cause = "it has edits that are not applied"
+		p.Cause = "the file has edits that have not been applied"
 		if f.content == f.Active().Text {
-			p.Cause = "it is unchanged, but an earlier version of Haven has applied it"
+			p.Cause = "the file is unchanged, but it was applied by an earlier version of Haven"
 			p.Fix = "on " + f.node + ": haven configure reload"
 		} else if !s.Manual {
 			p.Fix = "to review the edits, on " + f.node + ": haven configure diff\n" +
@@ -51,7 +51,7 @@ func (f *File) explain(s Status) problem.Problem {
 	case api.FileMissing:
 		p.Cause = f.path() + " is missing"
 	case api.FileUnwritten:
-		p.Cause = "it cannot be written: " + s.Cause
+		p.Cause = "the file cannot be written: " + s.Cause
 		p.Fix = fmt.Sprintf("make %s writable on %s; Haven retries every second", path.Dir(f.path()), f.node)
 	default:
 		p.Cause = s.Cause

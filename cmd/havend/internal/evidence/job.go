@@ -245,9 +245,9 @@ func (k *Keeper) askOwner(ctx context.Context, d *definition, owner string) (con
 		case ctx.Err() != nil:
 			return outcome, context.Cause(ctx)
 		case k.ownerOf(r.Group) != owner:
-			return outcome, fmt.Errorf("%s has left %s meanwhile", r.Group, owner)
+			return outcome, fmt.Errorf("%s has moved away from %s during the rehearsal", r.Group, owner)
 		case outcome.Verdict == control.RehearsalPostponed:
-			return outcome, fmt.Errorf("it has failed, and %s cannot check that now: %s", owner, outcome.Reason)
+			return outcome, fmt.Errorf("the rehearsal has failed, and %s cannot repeat it for comparison now: %s", owner, outcome.Reason)
 		case outcome.Verdict != control.RehearsalPending:
 			return outcome, nil
 		}

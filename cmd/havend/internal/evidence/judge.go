@@ -68,7 +68,7 @@ func (c comparison) compare(own api.RehearsalFailure) (found standing, reason st
 	case c.owner.Node == "", own.Action == api.Stop && len(failures) > 0:
 		return c.withoutControl(own)
 	}
-	return undecided, own.Resource + " fails in a sandbox, and " + c.owner.Node + " has no result to compare that with"
+	return undecided, own.Resource + " fails in a sandbox, and " + c.owner.Node + " has no rehearsal result to compare with"
 }
 
 // ownerHasPassed reports whether a control has tried a step for which it reports no failure.
@@ -163,7 +163,7 @@ func describe(f api.RehearsalFailure) string {
 	case f.Action == api.Stop:
 		return "starts, but does not stop"
 	case f.Network == api.NetworkTried:
-		return "tries the network and " + progressTexts[f.Progress]
+		return "tries to use the network and " + progressTexts[f.Progress]
 	}
 	return progressTexts[f.Progress]
 }

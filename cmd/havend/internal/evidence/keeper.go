@@ -409,6 +409,6 @@ func (k *Keeper) save() {
 		}
 	}
 	if failure != nil {
-		k.options.Log.Warn("cannot save which groups have run or were rehearsed here: a restart of havend forgets that", "error", failure)
+		k.options.Log.Warn("cannot save which groups have run or were rehearsed on this node: this record is lost if havend restarts", "error", failure)
 	}
 }

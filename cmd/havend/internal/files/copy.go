@@ -89,7 +89,7 @@ func (s *Service) copyHere(ctx context.Context, r control.FilesRequest) (control
 		result.Steps = append(result.Steps, process.Printable(d.Step(s.opts.Node, r.From)))
 	}
 	for _, name := range plan.ToReview {
-		step := fmt.Sprintf("check %s on %s: a line from %s has the name, address or number of a node", name, s.opts.Node, r.From)
+		step := fmt.Sprintf("check %s on %s: a line copied from %s contains the name, address or number of a node", name, s.opts.Node, r.From)
 		result.Steps = append(result.Steps, process.Printable(step))
 	}
 	if r.Plans == nil {
@@ -138,7 +138,7 @@ func (s *Service) plan(ctx context.Context, group, from string) (*servicefiles.P
 		err := s.call(ctx, from, peers.MethodFiles, map[string]query{group: q}, &answers)
 		a, ok := answers[group]
 		if err == nil && (!ok || a.Error != "") {
-			err = errors.New(cmp.Or(a.Error, from+" has another configuration: repeat the command"))
+			err = errors.New(cmp.Or(a.Error, from+" has a different configuration: repeat the command"))
 		}
 		return a, err
 	}

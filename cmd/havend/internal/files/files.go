@@ -141,7 +141,7 @@ func (s *Service) lockScanning(ctx context.Context) (unlock func(), err error) {
 	case s.scanning <- struct{}{}:
 		return func() { <-s.scanning }, nil
 	case <-ctx.Done():
-		return nil, errors.New("reading them takes too long")
+		return nil, errors.New("reading the files takes too long")
 	}
 }
 

@@ -139,7 +139,8 @@ func (o *observer) configure(ctx context.Context, c *config.Cluster) {
 	if isFirst && o.watcher == nil {
 		watcher, err := access.NewWatcher()
 		if err != nil {
-			o.opts.Log.Info("cannot see which files the services open: list any that their configuration does not name in the key files", "reason", err)
+			o.opts.Log.Info("cannot see which files the services open: "+
+				"if a service uses files that its configuration does not name, list them in the group's files setting", "reason", err)
 			return
 		}
 		o.watcher = watcher
@@ -370,6 +371,6 @@ func (o *observer) save() {
 		return
 	}
 	if err := atomicfile.Write(o.file(), []byte(text), 0o600); err != nil {
-		o.opts.Log.Warn("cannot save which files the services have opened: after a restart of havend, fewer are compared", "error", err)
+		o.opts.Log.Warn("cannot save which files the services have opened: after a restart of havend, fewer files are compared", "error", err)
 	}
 }

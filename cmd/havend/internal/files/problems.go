@@ -122,7 +122,7 @@ func (r reporter) fix(differences []servicefiles.Difference) string {
 		steps = append(steps, process.Printable(first.Step(r.node, r.reference)))
 	}
 	// Either side may be the right one. The command shows the diff and asks.
-	const copyFrom = "if those on %[2]s are right: haven files copy %[1]s --from %[2]s"
+	const copyFrom = "if the files on %[2]s are correct: haven files copy %[1]s --from %[2]s"
 	copied := slices.DeleteFunc(slices.Clone(differences), func(d servicefiles.Difference) bool { return d.ByHand })
 	if len(copied) > 0 {
 		steps = append(steps, fmt.Sprintf(copyFrom, r.group, r.reference))
@@ -168,7 +168,7 @@ func (r reporter) failure(cause string) problem.Problem {
 		Level:    problem.Warn,
 		Headline: "the files of " + r.group + " cannot be compared",
 		Cause:    cause,
-		Fix:      `list fewer in the group's files, or exclude some with "!PATH"`,
+		Fix:      `list fewer paths in the group's files setting, or exclude some with "!PATH"`,
 	}
 }
 

@@ -90,7 +90,7 @@ func (h *holder) hold(ctx context.Context, reason string) error {
 		return err
 	}
 	if isNew { // without a terminal, systemctl says only "Access denied"
-		h.log.Info("a shutdown is inhibited", "reason", reason)
+		h.log.Info("blocking shutdowns and reboots of this node", "reason", reason)
 	}
 	h.held = next
 	h.reason = reason

@@ -43,7 +43,7 @@ func (t *Tracker) tickle(ctx context.Context, lost set) {
 	t.options.Log.Info("sending tickle ACKs, so that the waiting clients of virtual IPs reconnect", "connections", len(lost))
 
 	if err := t.sendRounds(ctx, lost, tickleTime); err != nil {
-		t.options.Log.Warn("cannot tickle all waiting clients; some may be slow to notice the failover", "error", err)
+		t.options.Log.Warn("cannot send tickle ACKs to all waiting clients; some may be slow to notice the failover", "error", err)
 	}
 	if len(lost) > maxRepeated {
 		return

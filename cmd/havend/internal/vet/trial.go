@@ -166,7 +166,7 @@ func (v *Vetter) runTrial(ctx context.Context, t *trial) problem.List {
 		p.Level = problem.Crit
 		p.Cause = p.Resource + ": " + p.Headline
 		p.Headline = "a new virtual IP of group " + p.Group + " is already in use"
-		p.Fix = "choose another address, or remove it from that host first"
+		p.Fix = "choose another address, or first remove the address from the host that has it"
 		taken = append(taken, p)
 	}
 	wg.Wait()

@@ -149,7 +149,7 @@ func Unconfirmed(withdrawn []string, stops []bystander.Stop) problem.List {
 	return problem.List{{
 		Code:     withdraws,
 		Level:    problem.Crit,
-		Headline: "the change takes something from clients",
+		Headline: "the change removes something that clients use",
 		Cause:    strings.Join(causes, "\n"),
 		Fix:      "if that is intended, run: haven configure reload --force",
 	}}
@@ -450,7 +450,8 @@ func (v *Vetter) WarnOfUsedAddresses(ctx context.Context, old, next *config.Clus
 	stopped := &config.Cluster{Groups: slices.DeleteFunc(slices.Clone(next.Groups), isRunning)}
 	for _, p := range v.Manager.Duplicates(ctx, old, stopped) {
 		p.Headline = "group " + p.Group + " has a virtual IP that is already in use: " + p.Resource + ": " + p.Headline
-		p.Fix = "choose another address, or remove it there first; but a group that already runs on one of its nodes will be adopted"
+		p.Fix = "choose another address, or first remove the address from the host that has it; " +
+			"a group that already runs on one of its own nodes is adopted instead"
 		warnings = append(warnings, p)
 	}
 	return warnings
