@@ -72,6 +72,20 @@ func (d *Daemon) SetAfter(step time.Duration, s api.Status) {
 	d.changed = make(chan struct{})
 }
 
+// Show is Set, but returns only when the status has been sent to a watcher, so that the next status cannot overtake it.
+// There must be exactly one watcher, now or later.
+func (d *Daemon) Show(s api.Status) {
+	d.Set(s)
+	for len(d.asked) > 0 {
+		<-d.asked
+	}
+	// A watcher calls Changed, sends the status, and waits. So it has sent s between its next two calls.
+	for range 2 {
+		d.Set(s)
+		<-d.asked
+	}
+}
+
 // Asked receives a token for each call of Changed, so that a test can wait for a watcher.
 func (d *Daemon) Asked() <-chan struct{} { return d.asked }
 

@@ -4,6 +4,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -67,8 +68,12 @@ func buildSample(t *testing.T) ([]*mutant, *test) {
 	if err := os.CopyFS(filepath.Join(dir, "test/mutants/operands/probe"), os.DirFS("probe")); err != nil {
 		t.Fatal(err)
 	}
+	module, err := exec.CommandContext(t.Context(), "go", "list", "-m").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Chdir(dir)
-	if err := os.WriteFile("go.mod", []byte("module haven\ngo 1.24\n"), 0o644); err != nil {
+	if err := os.WriteFile("go.mod", []byte("module "+string(module)+"go 1.24\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	mutants, source, err := instrument("sample/main.go", sample, 0)

@@ -66,12 +66,16 @@ func applying(x *clitest.Fixture, changes []api.Transition, after ...func(s *api
 		out.RequestResult = api.RequestResult{Text: "done", Index: 300, Changes: changes}
 		if !a.DryRun {
 			go func() {
-				for _, f := range after {
-					<-x.Daemon.Read()
+				<-x.Daemon.Read()
+				for i, f := range after {
 					s := clitest.Office()
 					s.Index = 300
 					f(&s)
-					x.Daemon.Set(s)
+					if i < len(after)-1 {
+						x.Daemon.Show(s)
+					} else {
+						x.Daemon.Set(s)
+					}
 				}
 			}()
 		}
