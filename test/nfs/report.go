@@ -81,8 +81,8 @@ func (r *report) save(o options) error {
 
 func (r *report) tables() published.Tables {
 	return published.Tables{
-		"make bench-nfs WRITE=1":                r.stallTable(),
-		"make bench-nfs WRITE=1 ONLY='.*/work'": r.workTable(),
+		"make -C test bench-nfs WRITE=1":                r.stallTable(),
+		"make -C test bench-nfs WRITE=1 ONLY='.*/work'": r.workTable(),
 	}
 }
 

@@ -50,7 +50,7 @@ func TestThePageShowsAllResults(t *testing.T) {
 	}
 	for _, i := range incidents {
 		if !all[i.name].isComplete() {
-			t.Errorf("%s is not published: make bench-incidents WRITE=1 ONLY='^%[1]s$'", i.name)
+			t.Errorf("%s is not published: make -C test bench-incidents WRITE=1 ONLY='^%[1]s$'", i.name)
 		}
 	}
 	page := read(t, published.Page)

@@ -29,7 +29,7 @@ func publish(measured results) error {
 
 func (r results) tables() published.Tables {
 	return published.Tables{
-		"make bench-incidents WRITE=1":          r.table(),
-		"make bench-incidents WRITE=1 ONLY=nfs": r.nfsTable(),
+		"make -C test bench-incidents WRITE=1":          r.table(),
+		"make -C test bench-incidents WRITE=1 ONLY=nfs": r.nfsTable(),
 	}
 }
