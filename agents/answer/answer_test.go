@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/agents/agentstest"
+	"haven/agents/internal/agentstest"
 	"haven/config"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/agents/agentstest"
+	"haven/agents/internal/agentstest"
 	"haven/agents/systemd"
 	"haven/cluster/replication"
 	"haven/config"

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"haven/agents"
-	"haven/agents/agentstest"
+	"haven/agents/internal/agentstest"
 	"haven/config"
 )
 

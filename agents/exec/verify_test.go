@@ -3,7 +3,7 @@ package exec
 import (
 	"testing"
 
-	"haven/agents/agentstest"
+	"haven/agents/internal/agentstest"
 	"haven/config"
 )
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/agents/agentstest"
+	"haven/agents/internal/agentstest"
 	"haven/config"
 	"haven/internal/process"
 )

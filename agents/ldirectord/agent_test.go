@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/agents/agentstest"
+	"haven/agents/internal/agentstest"
 	"haven/config"
 )
 

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/agents/agentstest"
+	"haven/agents/internal/agentstest"
 	"haven/config"
 	"haven/internal/exports"
 	"haven/internal/mountinfo"

@@ -15,7 +15,7 @@ import (
 
 	"haven/agents"
 	"haven/agents/address"
-	"haven/agents/agentstest"
+	"haven/agents/internal/agentstest"
 	"haven/agents/internal/realserver"
 	"haven/config"
 	"haven/test/namespace"

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"haven/agents/agentstest"
 	"haven/agents/drbd"
 	"haven/agents/drbd/drbdtest"
+	"haven/agents/internal/agentstest"
 	"haven/config"
 )
 
