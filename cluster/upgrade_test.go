@@ -115,3 +115,22 @@ func TestUpgradedSoleVoterShowsLifeToItsPeer(t *testing.T) {
 		t.Errorf("n1 has sent %d signs of life in 60 keepalives", count)
 	}
 }
+
+func TestMaintenanceLastsWhileTheOwnerRunsTheLegacyVersion(t *testing.T) {
+	n := startUpgraded(t, 1)
+	n.run(peerWithLegacyVersion)
+	n.run(protocol.Requested{Request: api.Request{ID: "1", Verb: api.RequestMaintenance}})
+	s := n.consensus.Log.State
+
+	s.Groups["data"].Owner = "n2"
+	n.run(protocol.Requested{Request: api.Request{ID: "2", Verb: api.RequestReady}})
+	if !s.Maintenance {
+		t.Error("the maintenance has ended, although n2 runs the group with version 0.3.0")
+	}
+
+	s.Groups["data"].Owner = ""
+	n.run(protocol.Requested{Request: api.Request{ID: "3", Verb: api.RequestReady}})
+	if s.Maintenance {
+		t.Error("the maintenance continues, although n2 runs nothing")
+	}
+}

@@ -30,14 +30,14 @@ func (m *Member) applyLegacyEntry(e *pb.Entry) bool {
 	return true
 }
 
-// runsLegacyVersion reports whether a member is up, and runs version 0.3.0. Gossip is all that works between the two versions.
-func (m *Member) runsLegacyVersion(member string) bool {
+// RunsLegacyVersion reports whether a member is up, and runs version 0.3.0. Gossip is all that works between the two versions.
+func (m *Member) RunsLegacyVersion(member string) bool {
 	return m.Gossip.Alive(member) && strings.HasPrefix(m.Gossip.Version(member), "0.3.") && !m.Hears(member)
 }
 
 // legacyObstacle explains that members with version 0.3.0 cannot vote with this node, or returns "".
 func (m *Member) legacyObstacle() string {
-	old := slices.DeleteFunc(m.Config().Voters(), func(voter string) bool { return !m.runsLegacyVersion(voter) })
+	old := slices.DeleteFunc(m.Config().Voters(), func(voter string) bool { return !m.RunsLegacyVersion(voter) })
 	if len(old) == 0 {
 		return ""
 	}
@@ -49,7 +49,7 @@ func (m *Member) legacyObstacle() string {
 // version 0.3.0. The two versions cannot exchange heartbeats, so the peer's silence proves nothing. Even a peer that is
 // down now may come back with that version, and continue alone.
 func (m *Member) waitsForUpgradeOf(peer string) bool {
-	if m.runsLegacyVersion(peer) {
+	if m.RunsLegacyVersion(peer) {
 		return true
 	}
 	_, upgraded := m.heard[peer]
@@ -58,7 +58,7 @@ func (m *Member) waitsForUpgradeOf(peer string) bool {
 
 // explainWaitForUpgrade says why boot_alone has no effect. If the peer is up, legacyObstacle says more.
 func (m *Member) explainWaitForUpgrade(peer string) {
-	if m.bootAlone() != config.BootWait && !m.runsLegacyVersion(peer) && m.SurelyElapsed(m.Started, m.Initdead()) {
+	if m.bootAlone() != config.BootWait && !m.RunsLegacyVersion(peer) && m.SurelyElapsed(m.Started, m.Initdead()) {
 		m.setWaitReason("this node has been upgraded from Haven 0.3.0, and does not continue alone before it has met %s with the "+
 			"new version; if %[1]s is powered off and stays off: haven node confirm-fenced %[1]s", peer)
 	}
@@ -68,7 +68,7 @@ func (m *Member) explainWaitForUpgrade(peer string) {
 // pair. Such a peer was offline during the upgrade, and would apply boot_alone to a node that it cannot hear. It counts an
 // empty Welcome in its own format as a sign of life, and otherwise ignores the message.
 func (m *Member) showLifeToLegacyPeer(peer string) {
-	if m.runsLegacyVersion(peer) && m.SurelyElapsed(m.lifeShownAt, m.Keepalive()/2) {
+	if m.RunsLegacyVersion(peer) && m.SurelyElapsed(m.lifeShownAt, m.Keepalive()/2) {
 		m.lifeShownAt = m.Now
 		m.Send(peer, protocol.Message{Format: protocol.LegacyMessageFormat, Welcome: &protocol.Welcome{}})
 	}
