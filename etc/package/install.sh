@@ -8,7 +8,9 @@
 set -eu
 cd "$(dirname "$0")"
 if dpkg-query -W haven >/dev/null 2>&1 || rpm -q haven >/dev/null 2>&1; then
-	echo "install.sh: Haven is installed as a package on this machine. Use apt or dnf to upgrade or remove it." >&2
+	# That includes a deb that is removed but not purged: a later purge would delete the state of the running cluster.
+	echo "install.sh: the package manager has installed Haven on this machine, or still manages its configuration." >&2
+	echo "Install or upgrade Haven with a package; make package builds one." >&2
 	exit 1
 fi
 case ${1:-install} in

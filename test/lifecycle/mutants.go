@@ -42,7 +42,9 @@ var mutants = []mutant{
 	},
 	{
 		name: "apply-address-not-there", only: "apply-typo", seed: 1, wantError: "all nodes said OK|10.77.1.21",
-		replacements: []replacement{{"cmd/havend/internal/startup/identity.go", "(addresses), mayHaveAddress)", "(addresses), func(string) bool { return true })"}},
+		replacements: []replacement{
+			{"cmd/havend/internal/startup/identity.go", "(addresses), mayHaveAddress)", "(addresses), func(string) bool { return true })"},
+		},
 	},
 	{
 		name: "removed-node-boots-alone", only: "remove", seed: 1, wantError: "two owners|is without quorum",

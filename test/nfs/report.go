@@ -88,7 +88,8 @@ func (r *report) tables() published.Tables {
 
 func (r *report) stallTable() string {
 	var b strings.Builder
-	b.WriteString("| median, on emulated machines | runs | detection (timers) | emulated work | reconnect | stall of a write | extra wait of a new open (timers) |\n")
+	b.WriteString("| median, on emulated machines | runs | detection (timers) | emulated work | reconnect | " +
+		"stall of a write | extra wait of a new open (timers) |\n")
 	b.WriteString("|---|--:|--:|--:|--:|--:|--:|\n")
 	for _, m := range managers {
 		for _, row := range m.rows() {

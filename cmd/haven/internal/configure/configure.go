@@ -14,9 +14,6 @@ import (
 	"haven/problem"
 )
 
-// defaultConfig is the file the daemon reads.
-const defaultConfig = "/etc/haven/haven.toml"
-
 // Command returns the command "haven configure".
 func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
