@@ -39,6 +39,17 @@ func (s *State) ApplyLegacy(index uint64, data []byte) (notices []api.Notice, ap
 	return notices, true
 }
 
+// storageOfLegacyRequest returns the name of the storage that a RequestNewest gives by its group and resource, or "". Such a
+// request comes from a DRBD handler of version 0.3.0, which has been waiting for quorum since before the upgrade.
+func (s *State) storageOfLegacyRequest(req *api.Request) string {
+	if g := s.Groups[req.Group]; g != nil {
+		if r, ok := g.Resource(req.Resource); ok {
+			return r.StorageName()
+		}
+	}
+	return ""
+}
+
 // unmarshalLegacy reads a snapshot of version 0.3.0.
 func unmarshalLegacy(b []byte) (*State, error) {
 	old, err := legacy.Unmarshal(b)

@@ -180,6 +180,16 @@ func TestUpgradedRecordsSurviveTheReload(t *testing.T) {
 	}
 }
 
+func TestRequestOfALegacyDRBDHandler(t *testing.T) {
+	s := mustUnmarshal(t, legacySnapshot(`"groups":[{"name":"data","nodes":["n1","n2"],"resources":[`+legacyDRBD+`]}]`,
+		`"groups":{"data":{"owner":"n1"}}`))
+	request := api.Request{ID: "1", Verb: api.RequestNewest, Group: "data", Resource: "disk", Node: "n1"}
+	s.Apply(9, Entry{Records: []Record{&RequestRecord{Request: request}}}, func(Record, bool) {})
+	if s.NewerCopyThan(s.Groups["data"], "n2") == nil {
+		t.Errorf("the records are %+v, and the refusals %+v", s.Storage, s.Refused)
+	}
+}
+
 func TestUpgradedPairWithRemovedSettingsDoesNotContinueAlone(t *testing.T) {
 	const database = `,"groups":[{"name":"data","split_brain":true,"resources":[` + legacyPG + `]}]`
 	for configuration, want := range map[string]config.TwoNode{

@@ -171,11 +171,16 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 // accepts the record only from the latest owner. The record also keeps the peer from starting with its old copy.
 func (f *fencePeer) recordNewest(ctx context.Context, node string, in *config.Cluster, known drbd.Answer) (text string,
 	a drbd.Answer, ok bool) {
-	_, r, found := drbd.GroupOf(in, f.Resource)
+	g, r, found := drbd.GroupOf(in, f.Resource)
 	if !found {
 		return "", known, true
 	}
-	result, err := f.Client.Request(ctx, api.Request{Verb: api.RequestNewest, Storage: r.StorageName(), Node: node})
+	request := api.Request{Verb: api.RequestNewest, Storage: r.StorageName(), Node: node}
+	if len(r.Claims) == 0 {
+		// The daemon is still that of version 0.3.0, although the new package is installed. It refuses the field Storage.
+		request = api.Request{Verb: api.RequestNewest, Group: g.Name, Resource: r.Name, Node: node}
+	}
+	result, err := f.Client.Request(ctx, request)
 	switch {
 	case err != nil:
 		return "this node's havend: " + err.Error(), a, false
