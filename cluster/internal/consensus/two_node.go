@@ -45,7 +45,7 @@ func (m *Member) continueWithoutPeer() {
 		return // a third voter may still connect the two
 	}
 	if m.waitsForUpgradeOf(peer) {
-		m.explainWaitForUpgrade(peer)
+		m.setUpgradeWaitReason(peer)
 		return
 	}
 

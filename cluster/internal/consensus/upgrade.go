@@ -56,8 +56,8 @@ func (m *Member) waitsForUpgradeOf(peer string) bool {
 	return !upgraded && m.Log.HasState() && m.Log.State.IsLegacy()
 }
 
-// explainWaitForUpgrade says why boot_alone has no effect. If the peer is up, legacyObstacle says more.
-func (m *Member) explainWaitForUpgrade(peer string) {
+// setUpgradeWaitReason sets the reason why boot_alone has no effect. If the peer is up, legacyObstacle says more.
+func (m *Member) setUpgradeWaitReason(peer string) {
 	if m.bootAlone() != config.BootWait && !m.RunsLegacyVersion(peer) && m.SurelyElapsed(m.Started, m.Initdead()) {
 		m.setWaitReason("this node has been upgraded from Haven 0.3.0, and does not continue alone before it has met %s with the "+
 			"new version; if %[1]s is powered off and stays off: haven node confirm-fenced %[1]s", peer)
