@@ -192,7 +192,7 @@ func printJoined(env *cli.Env, r JoinResult, witness bool, file string) {
 		env.PrintJSON(r)
 		return
 	}
-	env.Printf("%s is a %s of %s: %s\n", r.Node, role(witness), r.Cluster, env.CommandLine("status"))
+	env.Printf("%s is a %s of cluster %s; to see its state, run: %s\n", r.Node, role(witness), r.Cluster, env.CommandLine("status"))
 	if r.Replaced {
 		env.Printf("It has replaced the old %s. Keep that machine powered off: it stops its groups only once it can reach another node.\n"+
 			"If %[1]s has a fence device, check that it controls this machine's power.\n", r.Node)

@@ -79,7 +79,7 @@ func evacuate(ctx context.Context, env *cli.Env, client *control.Client, f *cli.
 	onlyNode := len(s.Nodes) == 1
 	text := fmt.Sprintf("%s will leave the cluster %s permanently.", s.Node, s.Cluster)
 	if onlyNode {
-		text = fmt.Sprintf("%s is the only node of %s: its groups will stop, and the cluster will be deleted.", s.Node, s.Cluster)
+		text = fmt.Sprintf("%s is the only node of cluster %s: its groups will stop, and the cluster will be deleted.", s.Node, s.Cluster)
 	}
 	if onlyNode && !s.Quorum && !w.DryRun && !hasUnmanagedGroup(s) { // a broken cluster must still be deletable
 		return env.Confirm(ctx, f, "yes", text)

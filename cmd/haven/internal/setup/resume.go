@@ -174,9 +174,10 @@ func printMember(env *cli.Env, m *member, difference string) error {
 	case env.JSON:
 		env.PrintJSON(JoinResult{Cluster: m.Name, Node: m.self.Name, Changed: m.resumed})
 	case m.resumed:
-		env.Printf("%s is a %s of %s: the interrupted attempt has been completed\n", m.self.Name, role(m.self.Witness), m.Name)
+		env.Printf("%s is a %s of cluster %s: the interrupted attempt has been completed\n",
+			m.self.Name, role(m.self.Witness), m.Name)
 	default:
-		env.Printf("nothing has changed: %s is already a %s of %s; to add another node, run haven invite\n",
+		env.Printf("nothing has changed: %s is already a %s of cluster %s; to add another node, run haven invite\n",
 			m.self.Name, role(m.self.Witness), m.Name)
 	}
 	return nil
