@@ -140,10 +140,11 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 			return k.startFailed(x, err)
 		}
 		if other != nil {
+			// The other host may be a node that has taken over because it cannot hear this one, and is serving the clients.
 			return agents.Report{
 				Outcome: agents.Contested,
 				Reason: fmt.Sprintf("start address %s: duplicate address, in use by %s on %s; "+
-					"find that host and remove the address from it", s, other, p.link.Name),
+					"if that host is a node of the cluster, check the heartbeats; otherwise remove the address from it", s, other, p.link.Name),
 			}
 		}
 	}

@@ -54,6 +54,9 @@ func (c *copier) run(ctx context.Context, status api.Status, word string) error 
 	if err != nil {
 		return err
 	}
+	if len(copies) == 0 {
+		c.env.PrintText("nothing to copy: %s has no other node than %s\n", g.Name, c.from)
+	}
 	request.Plans = map[string]string{}
 	for _, planned := range copies {
 		if planned.Diff != "" {

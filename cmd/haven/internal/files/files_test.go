@@ -14,6 +14,9 @@ import (
 type differing struct{ server.Daemon }
 
 func (differing) CopyFiles(_ context.Context, r control.FilesRequest) ([]control.FilesCopy, error) {
+	if r.Group == "db" { // as if it had only one node
+		return []control.FilesCopy{}, nil
+	}
 	if r.Plans["n2"] == "1234" {
 		return []control.FilesCopy{{Node: "n2", Plan: "1234", Backup: "/var/lib/haven/previous-files/20260314-010000.000.tar"}}, nil
 	}
@@ -28,5 +31,6 @@ func TestCopy(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
 	x.Socket = controltest.Serve(t, differing{x.Daemon}, x.Journal)
 	clitest.Golden(t, "files", x.Show(t, "files copy web", "files copy web --from n1 --dry-run", "files copy web --from n1",
-		"files copy web --from n1 --yes", "--json files copy web --from n1 --yes", "files copy web --from n3 --yes"))
+		"files copy web --from n1 --yes", "--json files copy web --from n1 --yes", "files copy web --from n3 --yes",
+		"files copy db --from n1"))
 }

@@ -423,11 +423,11 @@ func (t *statusText) writeReasons(g api.GroupStatus) {
 func explainRequires(word string) string {
 	switch word {
 	case "nothing":
-		return "fails over when its node has sent no heartbeat for the deadtime (requires nothing)"
+		return "fails over when its node has sent no heartbeat for the deadtime (the setting requires = \"nothing\")"
 	case "quorum":
-		return "fails over when its node is unreachable, and that node's lease on the group has expired (requires quorum)"
+		return "fails over when its node is unreachable, and that node's lease on the group has expired (the setting requires = \"quorum\")"
 	case "fencing":
-		return "fails over when its node is unreachable and has been fenced (requires fencing)"
+		return "fails over when its node is unreachable and has been fenced (the setting requires = \"fencing\")"
 	}
 	return "requires " + word
 }
