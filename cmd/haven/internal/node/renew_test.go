@@ -24,7 +24,8 @@ func TestRenew(t *testing.T) {
 		says    string
 	}{
 		{name: "all is well", done: "maintenance restart ready"},
-		{name: "in maintenance already", before: func(s *api.Status) { s.Nodes[0].Maintenance = true }, done: "restart"},
+		{name: "in maintenance already", before: func(s *api.Status) { s.Nodes[0].Maintenance = true }, done: "restart",
+			says: "havend has been restarted on n1"},
 		{name: "a voter is away", before: func(s *api.Status) { s.Nodes[2].State = "offline" }, code: 75, says: "w1 is offline"},
 		{name: "a voter is away, and the cluster is in maintenance", done: "restart", before: func(s *api.Status) {
 			s.Nodes[2].State = "offline"

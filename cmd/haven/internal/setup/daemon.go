@@ -108,8 +108,14 @@ func CheckStart(ctx context.Context, env *cli.Env) error {
 	if err != nil {
 		return err
 	}
-	if err := runProgram(exec.CommandContext(ctx, argv[0], argv[1:]...)); err != nil {
-		return fmt.Errorf("%s: %w", strings.Join(argv, " "), err)
+	return runCheck(ctx, argv)
+}
+
+// runCheck runs havend --check. An error keeps the lines of the output, which may list steps or point into a file.
+func runCheck(ctx context.Context, argv []string) error {
+	out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("%s: %w%s", strings.Join(argv, " "), err, strings.TrimRight("\n"+string(out), "\n"))
 	}
 	return nil
 }

@@ -21,3 +21,10 @@ func TestNextCommand(t *testing.T) {
 		t.Errorf("without a unit: %q", got)
 	}
 }
+
+func TestRunCheckKeepsTheLinesOfTheOutput(t *testing.T) {
+	err := runCheck(t.Context(), []string{"sh", "-c", `printf 'steps:\n    1. one\n    2. two\n' >&2; exit 1`})
+	if want := "exit status 1\nsteps:\n    1. one\n    2. two"; err == nil || !strings.HasSuffix(err.Error(), want) {
+		t.Errorf("got %q, want it to end with %q", err, want)
+	}
+}
