@@ -473,6 +473,14 @@ func TestFormatOfOwnTimeouts(t *testing.T) {
 	}
 }
 
+func TestDiffOfATimeoutThatYieldsToTheUnit(t *testing.T) {
+	a := config.Resource{StartTimeout: time.Minute}
+	b := config.Resource{StartTimeout: time.Minute, OwnStartTimeout: true}
+	if d := cmp.Diff([]string{"start timeout 1m0s → default"}, diffResource(&a, &b)); d != "" {
+		t.Error(d)
+	}
+}
+
 func TestDiff(t *testing.T) {
 	const before = `
 cluster = "office"

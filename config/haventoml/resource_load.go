@@ -158,7 +158,13 @@ func timeoutKey(name string, field func(*config.Resource) (timeout *time.Duratio
 	}
 	read := func(t table, key string) time.Duration { return t.timeout(key, "timeout") }
 	write := func(d time.Duration) string { return settings{{"timeout", quoteDuration(d)}}.inline() }
-	compare := func(a, b time.Duration) []string { return diffValue(name+" timeout", a, b) }
+	describe := func(d time.Duration) string {
+		if d == 0 {
+			return "default"
+		}
+		return d.String()
+	}
+	compare := func(a, b time.Duration) []string { return diffValue(name+" timeout", describe(a), describe(b)) }
 	return valueKey(name, at, read, write).comparedBy(compare)
 }
 
