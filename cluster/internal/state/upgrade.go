@@ -123,6 +123,9 @@ func convertState(old *legacy.State) *State {
 // waitForPeer is the value of two_node with which neither node of a pair continues alone. A file can no longer set it.
 const waitForPeer config.TwoNode = "stop"
 
+// PairWaitsForPeer reports whether the configuration is one of version 0.3.0 with which a pair does not fail over.
+func (s *State) PairWaitsForPeer() bool { return s.Config.TwoNode == waitForPeer }
+
 // convertConfig completes a stored configuration. The other new defaults come when the operator reloads the file.
 func convertConfig(c config.Cluster) config.Cluster {
 	c.Groups = slices.Clone(c.Groups)

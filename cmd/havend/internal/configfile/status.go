@@ -21,6 +21,9 @@ type Status struct {
 	// Manual means that Haven cannot write the file: this node, or the active configuration, uses
 	// heartbeat's files.
 	Manual bool
+	// hasActiveText means that the file has the text of the active configuration, which an earlier version of Haven has
+	// read differently.
+	hasActiveText bool
 }
 
 // explain returns the problem of a file that differs from the active configuration.
@@ -40,7 +43,7 @@ func (f *File) explain(s Status) problem.Problem {
 		p.Cause = "the file is an earlier version"
 	case api.FileEdited:
 		p.Cause = "the file has edits that have not been applied"
-		if f.content == f.Active().Text {
+		if s.hasActiveText {
 			p.Cause = "the file is unchanged, but it was applied by an earlier version of Haven"
 			p.Fix = "on " + f.node + ": haven configure reload"
 		} else if !s.Manual {
@@ -56,6 +59,10 @@ func (f *File) explain(s Status) problem.Problem {
 	default:
 		p.Cause = s.Cause
 		p.Output = s.Reason
+		if s.hasActiveText { // a rollback would write the same file again
+			p.Fix = "to see what to change, on " + f.node + ": haven configure verify\n" +
+				"correct the file there, and then run: haven configure reload"
+		}
 	}
 	if s.Refusal != "" {
 		failure := "the last reload on " + f.node + " failed"
