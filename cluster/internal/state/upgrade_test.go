@@ -133,6 +133,8 @@ const (
 	legacyVoters = `{"name":"n1","votes":1},{"name":"n2","votes":1}`
 	legacyDRBD   = `{"name":"disk","agent":"drbddisk","args":["r0"],"params":{"connect_wait":"9s"},"exclusive":true,"replicated":true}`
 	legacyPG     = `{"name":"pg","agent":"primary","args":["postgresql"],"replicated":true,"replication":"synchronous"}`
+
+	legacyMaintenanceEntry = `{"v":3,"rs":[{"k":"order","p":{"o":{"id":"1","verb":"maintenance"}}}]}`
 )
 
 // legacySnapshot returns a snapshot of 0.3.0 with the members of the configuration's object, and further members.
@@ -222,11 +224,22 @@ func TestUpgradeDuringAChangeKeepsTheSaferValues(t *testing.T) {
 	}
 }
 
+// Each entry of 0.3.0 converts the state anew, which must not undo an earlier change of the voters.
+func TestVoterChangeSurvivesALaterLegacyEntry(t *testing.T) {
+	s := mustUnmarshal(t, legacySnapshot(`"nodes":[`+legacyVoters+`]`, `"groups":{},"voters":[1]`))
+	s.ApplyVoterChange(2, VoterChange{ID: 2, Node: "n2", Voter: true})
+	if _, applied := s.ApplyLegacy(3, []byte(legacyMaintenanceEntry)); !applied {
+		t.Fatal("the entry was not applied")
+	}
+	if !s.IsVoter(2) {
+		t.Errorf("n2 has lost its vote: the voters are %v", s.Voters)
+	}
+}
+
 func TestLegacyEntryIsNotAppliedAfterTheUpgrade(t *testing.T) {
-	entry := []byte(`{"v":3,"rs":[{"k":"order","p":{"o":{"id":"1","verb":"maintenance"}}}]}`)
 	s := mustUnmarshal(t, legacySnapshot("", `"groups":{}`))
 	s.Fork("next", "n1", 1)
-	if _, applied := s.Clone().ApplyLegacy(2, entry); applied {
+	if _, applied := s.Clone().ApplyLegacy(2, []byte(legacyMaintenanceEntry)); applied {
 		t.Error("the entry has replaced the first state of a fork")
 	}
 }
