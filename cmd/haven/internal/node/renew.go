@@ -55,9 +55,7 @@ func renew(ctx context.Context, env *cli.Env, w *cli.WaitFlags) error {
 			"    fix: see %s; when havend is running: haven node ready",
 			err, env.LogCommand())
 	}
-	if !env.JSON {
-		env.Printf("havend has been restarted on %s\n", report.Node)
-	}
+	env.PrintText("havend has been restarted on %s\n", report.Node)
 	if skipMaintenance {
 		return nil
 	}
