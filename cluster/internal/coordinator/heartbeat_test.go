@@ -103,6 +103,10 @@ func TestConfirmStart(t *testing.T) {
 		{"a group that may run twice does not wait for a former owner", true, given(formerOwnerRuns)},
 		{"any other group waits while a former owner runs it", false, given(formerOwnerRuns, requires(config.RequiresQuorum))},
 		{
+			"it also waits while a former owner cannot stop it", false,
+			given(formerOwnerRuns, reports("n3", api.GroupBlocked), requires(config.RequiresQuorum)),
+		},
+		{
 			"an owner without proof waits for a standby that is still stopping", false,
 			given(func(f *fixture) { f.web.Unproven = true }, reports("n3", api.GroupStopping)),
 		},
