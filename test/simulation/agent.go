@@ -62,6 +62,9 @@ type resource struct {
 
 	ran bool // it ran here, and no daemon has seen it stopped since
 
+	// ranAfter has the resources before this one in its group, when an operation last found it running.
+	ranAfter []config.Resource
+
 	// distrust is the reason why a probe distrusts a "stopped" status, as package
 	// resources records it: Unmonitored, or Unfinished after a failed stop or a
 	// script's failed start. Empty: no doubt.

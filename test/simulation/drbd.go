@@ -261,7 +261,7 @@ func (v *volume) compareCopies() {
 // write is a client's write. It is acknowledged once it is on the disks of all connected nodes.
 func (c *volumeCopy) write() {
 	v := c.v
-	if !c.primary || c.blocked() {
+	if !c.primary || c.blocked() || c.isAbandoned() {
 		return
 	}
 	var disks []*volumeCopy
@@ -279,6 +279,22 @@ func (c *volumeCopy) write() {
 		d.data.add(v.lastWrite)
 	}
 	c.checkAcknowledged(disks[0])
+}
+
+// isAbandoned reports whether the copy is Primary only because its demotion has failed. The file system on it has been
+// unmounted, so no client reaches the copy.
+func (c *volumeCopy) isAbandoned() bool {
+	i := slices.IndexFunc(c.n.resources, func(r *resource) bool { return r.unstoppable && r.volumeCopy() == c })
+	if i < 0 {
+		return false
+	}
+	var fileSystems []*resource
+	for _, r := range c.n.resources {
+		if r.group == c.n.resources[i].group && r.def.Agent == "Filesystem" {
+			fileSystems = append(fileSystems, r)
+		}
+	}
+	return len(fileSystems) > 0 && !slices.ContainsFunc(fileSystems, (*resource).present)
 }
 
 // requestPrimary is drbdadm primary. It reports whether the kernel agrees now.

@@ -393,10 +393,11 @@ func (r *rules) checkResourceOrder(o *operation) {
 		return
 	}
 	known := func(def config.Resource) *resource { return n.byKey[g.name+"/"+def.Name] }
-	// A new definition may add an address to a running group. The others do not wait for it.
-	isAdded := func(def config.Resource) bool {
-		p := known(def)
-		return g.version > 1 && def.Address && (p == nil || p.changedAt == 0)
+	// A new definition may add an address to a running group, or move an address forward in the list. The other
+	// resources do not wait for that address.
+	isAdded := func(res config.Resource) bool {
+		p := known(res)
+		return g.version > 1 && res.Address && (p == nil || p.changedAt == 0 || p.wasMovedIn(def))
 	}
 	if o.op.Action == api.Stop && isAdded(o.op.Resource) {
 		return
@@ -440,6 +441,15 @@ func (r *rules) checkStopOrder(o *operation, later []config.Resource, budget tim
 		r.w.violate("I3", "%s stops %s while the later resource %s still runs", n.name, name, after.Name)
 		return
 	}
+}
+
+// wasMovedIn reports whether the resource is down, and an edit has since moved it forward in the group's list.
+func (r *resource) wasMovedIn(def config.Group) bool {
+	at := slices.IndexFunc(def.Resources, func(res config.Resource) bool { return res.Name == r.def.Name })
+	isLaterNow := func(earlier config.Resource) bool {
+		return slices.ContainsFunc(def.Resources[at+1:], func(res config.Resource) bool { return sameResource(res, earlier) })
+	}
+	return r.state != stateRunning && slices.ContainsFunc(r.ranAfter, isLaterNow)
 }
 
 // assumedRunning reports whether the core may take the resource to be running.
@@ -759,6 +769,9 @@ func (r *rules) onOperationEnd(o *operation) {
 		r.checkStartRate(g, o)
 	}
 	g.recordFailedMonitor(o)
+	if o.outcome == api.Running {
+		o.r.ranAfter = o.op.Earlier
+	}
 	if o.outcome == api.Unable && o.op.Action == api.Stop && r.mayHaveRun(o) && !o.r.def.Address {
 		r.justifyFencing(g, o.n, true)
 	}

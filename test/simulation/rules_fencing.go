@@ -226,6 +226,7 @@ func (r *rules) checkReset(n *node) {
 		exemptIf(!n.responsive() || !r.steady(n, window), "its daemon was not running"),
 		exemptIf(r.fenceExpected(n), "it is to be fenced"),
 		exemptIf(r.overstaysDisplacement(n), "it was displaced, and has not stopped in time"),
+		exemptIf(n.cannotVerifyUnrecordedStop(), "a program is missing, and the log lacks its stop"),
 		exemptIf(n.falselyOffAt > 0, exemptFalselyOff))
 	if !w.applies("I14", why) {
 		return
@@ -252,6 +253,16 @@ func (r *rules) checkReset(n *node) {
 		}
 	}
 	w.violate("I14", "%s is reset by its watchdog, though its daemon was running and no resource had to stop", n.name)
+}
+
+// cannotVerifyUnrecordedStop reports whether a node without a lease has failed to stop a resource whose program is missing,
+// while its log still names it as the owner. The previous daemon may have stopped that resource, but could not record the
+// stop without a coordinator. The new daemon cannot tell that from a service that still runs.
+func (n *node) cannotVerifyUnrecordedStop() bool {
+	if n.daemon == nil || n.leaseValid() || n.daemon.hasStarted {
+		return false
+	}
+	return slices.ContainsFunc(n.resources, func(p *resource) bool { return p.stopUnable && n.owns(p.group) })
 }
 
 // checkWatchdogArmed checks that storage does not start without a required watchdog
