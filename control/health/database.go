@@ -305,10 +305,25 @@ func ineligibleAnyway(g api.GroupStatus, node string) bool {
 // electionFix returns the fix for a database that has no primary, or "" if no node is refused for its data.
 // A remedy that keeps all writes comes before the one that gives some up.
 func electionFix(s api.Status, g api.GroupStatus) string {
-	if g.Database == nil || len(g.Database.Servers) == 0 || !slices.ContainsFunc(g.Why, isDataReason) {
+	if g.Database == nil || len(g.Database.Servers) == 0 {
+		return ""
+	}
+	if !slices.ContainsFunc(g.Why, isDataReason) && !exclusionHidesDataReason(s, g) {
 		return ""
 	}
 	return cmp.Or(replacedPrimaryFix(s, g), stalePrimaryFix(s, g), candidateFix(s, g), anyCopyFix(s, g))
+}
+
+// exclusionHidesDataReason reports whether the last primary is offline, and an operator has excluded a replica that may
+// lack writes. The status has only one reason for each node, so it names the exclusion. But lifting the exclusion would
+// not start the database.
+func exclusionHidesDataReason(s api.Status, g api.GroupStatus) bool {
+	if primary, _ := s.FindNode(g.Database.Primary); primary.IsPresent() {
+		return false
+	}
+	return slices.ContainsFunc(g.Database.Servers, func(x api.DatabaseServer) bool {
+		return lacksWrites(g, x.Node) && liftCommand(g, x.Node) != ""
+	})
 }
 
 // lacksWrites reports whether a node's server may be missing acknowledged writes.

@@ -170,6 +170,9 @@ func TestTheLastResortNamesTheMostAdvancedReplica(t *testing.T) {
 	}{
 		"ahead":      {func(*trio) {}, "writes: " + toN3},
 		"banned":     {func(x *trio) { x.g.Why[1].Code = placement.ReasonBanned }, "haven resource clear db n3, then " + toN3},
+		"all banned": {func(x *trio) {
+			x.g.Why[0].Code, x.g.Why[1].Code = placement.ReasonBanned, placement.ReasonBanned
+		}, "haven resource clear db n3, then " + toN3},
 		"in standby": {func(x *trio) { x.g.Why[1].Code = placement.ReasonStandby }, "haven node online n3, then " + toN3},
 		"failed":     {func(x *trio) { x.g.Failures = []api.Failure{{Node: "n3", Fatal: true}} }, "the failed start on n3, then " + toN3},
 		"foreign":    {func(x *trio) { x.n3.OtherDatabase = true }, "move db n2 --force"},
