@@ -69,7 +69,7 @@ deps: ## install the programs that the tests need, as root on Debian 12 or 13
 	@../scripts/test-deps
 
 # These wait for timers longest. They start first, or the run would end with idle processors.
-LONGEST = $(MODULE)/resources $(MODULE)/membership
+LONGEST = $(MODULE)/resources $(MODULE)/membership $(MODULE)/control/alerts
 NOT_UNITS = $(MODULE)/test/e2e $(MODULE)/test/packages $(MODULE)/test/pairs
 UNITS = $(LONGEST) $(filter-out $(LONGEST) $(NOT_UNITS),$(shell cd .. && PATH='$(PATH)' go list ./...))
 # Most packages wait for timers and programs, so more of them than processors run at a time.
@@ -95,9 +95,10 @@ CONCURRENT = $(addprefix $(MODULE)/,$(shell cd .. && \
 	grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=test '^\s+go [a-z]|^\s"sync(/atomic)?"' * | xargs dirname))
 RACED = $(filter-out $(NO_GOROUTINES),$(if $(SHORT),$(filter $(CONCURRENT),$(UNITS)),$(UNITS)))
 
+# `make test` has run vet on the same files, and would not share its results with this build.
 race: ## test the concurrent packages with the race detector; needs gcc (SLOW=1 adds their callers and the slow cases)
-	@cd .. && CGO_ENABLED=1 $(GOTEST) -- -race $(SHORT) -timeout 20m $(PACKAGES_AT_ONCE) $(RACED) \
-		-- -race -run '^TestSeeds$$' ./test/simulation -seeds 4
+	@cd .. && CGO_ENABLED=1 $(GOTEST) -- -race -vet=off $(SHORT) -timeout 20m $(PACKAGES_AT_ONCE) $(RACED) \
+		-- -race -vet=off -run '^TestSeeds$$' ./test/simulation -seeds 4
 
 fuzz: ## run every fuzz target with FUZZTIME inputs
 	@../scripts/fuzz $(strip $(FUZZTIME))
