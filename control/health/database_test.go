@@ -168,8 +168,8 @@ func TestTheLastResortNamesTheMostAdvancedReplica(t *testing.T) {
 		change func(*trio)
 		want   string
 	}{
-		"ahead":      {func(*trio) {}, "writes: " + toN3},
-		"banned":     {func(x *trio) { x.g.Why[1].Code = placement.ReasonBanned }, "haven resource clear db n3, then " + toN3},
+		"ahead":  {func(*trio) {}, "writes: " + toN3},
+		"banned": {func(x *trio) { x.g.Why[1].Code = placement.ReasonBanned }, "haven resource clear db n3, then " + toN3},
 		"all banned": {func(x *trio) {
 			x.g.Why[0].Code, x.g.Why[1].Code = placement.ReasonBanned, placement.ReasonBanned
 		}, "haven resource clear db n3, then " + toN3},

@@ -393,12 +393,7 @@ func (r *rules) checkResourceOrder(o *operation) {
 		return
 	}
 	known := func(def config.Resource) *resource { return n.byKey[g.name+"/"+def.Name] }
-	// A new definition may add an address to a running group, or move an address forward in the list. The other
-	// resources do not wait for that address.
-	isAdded := func(res config.Resource) bool {
-		p := known(res)
-		return g.version > 1 && res.Address && (p == nil || p.changedAt == 0 || p.wasMovedIn(def))
-	}
+	isAdded := func(res config.Resource) bool { return g.version > 1 && isAddedAddress(res, known(res), def) }
 	if o.op.Action == api.Stop && isAdded(o.op.Resource) {
 		return
 	}
@@ -441,6 +436,12 @@ func (r *rules) checkStopOrder(o *operation, later []config.Resource, budget tim
 		r.w.violate("I3", "%s stops %s while the later resource %s still runs", n.name, name, after.Name)
 		return
 	}
+}
+
+// isAddedAddress reports whether a new definition may have added an address to a running group, or moved the address
+// forward in the list. The other resources do not wait for such an address. p is nil if the node has never seen it.
+func isAddedAddress(res config.Resource, p *resource, def config.Group) bool {
+	return res.Address && (p == nil || p.changedAt == 0 || p.wasMovedIn(def))
 }
 
 // wasMovedIn reports whether the resource is down, and an edit has since moved it forward in the group's list.
