@@ -68,7 +68,7 @@ all: ## run everything that CI runs, the slow cases and the long runs: hours, as
 deps: ## install the programs that the tests need, as root on Debian 12 or 13
 	@../scripts/test-deps
 
-# These wait for timers longest. They start first, or the run would end with idle processors.
+# These take longest. They start first, or the run would end with idle processors.
 LONGEST = $(MODULE)/resources $(MODULE)/membership $(MODULE)/control/alerts
 NOT_UNITS = $(MODULE)/test/e2e $(MODULE)/test/packages $(MODULE)/test/pairs
 UNITS = $(LONGEST) $(filter-out $(LONGEST) $(NOT_UNITS),$(shell cd .. && PATH='$(PATH)' go list ./...))

@@ -302,7 +302,7 @@ func ineligibleAnyway(g api.GroupStatus, node string) bool {
 	return excluded || slices.ContainsFunc(g.Failures, func(f api.Failure) bool { return f.Node == node && f.Excludes() })
 }
 
-// electionFix returns the fix for a database that has no primary, or "" if no node is refused for its data.
+// electionFix returns the fix for a database that has no primary, or "" if the data keeps no node from starting it.
 // A remedy that keeps all writes comes before the one that gives some up.
 func electionFix(s api.Status, g api.GroupStatus) string {
 	if g.Database == nil || len(g.Database.Servers) == 0 {

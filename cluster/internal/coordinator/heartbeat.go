@@ -379,7 +379,7 @@ func (c *Coordinator) unverifiedStandbys(g *state.Group) (nodes []string) {
 
 // survivingOwners returns the former owners that still run a group, although the failover has assumed that they had
 // stopped. That happens when a virtual machine resumes from a pause in which its clocks and its watchdog stood still.
-// A former owner whose stop has failed counts too, because the log has no block for a node that is about to be reset.
+// A former owner whose stop has failed counts too: if its watchdog is about to reset it, nothing else blocks the group.
 func (c *Coordinator) survivingOwners(g *state.Group) (nodes []string) {
 	if c.requiredProof(g) == config.RequiresNothing {
 		return nil

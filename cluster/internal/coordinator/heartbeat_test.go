@@ -103,7 +103,7 @@ func TestConfirmStart(t *testing.T) {
 		{"a group that may run twice does not wait for a former owner", true, given(formerOwnerRuns)},
 		{"any other group waits while a former owner runs it", false, given(formerOwnerRuns, requires(config.RequiresQuorum))},
 		{
-			"it also waits while a former owner cannot stop it", false,
+			"a group that requires quorum waits while a former owner fails to stop it", false,
 			given(formerOwnerRuns, reports("n3", api.GroupBlocked), requires(config.RequiresQuorum)),
 		},
 		{
