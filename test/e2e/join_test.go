@@ -144,7 +144,9 @@ END`)
 	does("n3", "systemctl start")
 	c.formed()
 
-	does("n2", "haven leave --force")
+	if out := does("n2", "haven leave --force"); strings.Contains(out, "haven node online") {
+		t.Errorf("a node that has left is told how to end its standby:\n%s", out)
+	}
 	c.untouched("n2")
 	c.formed("n1", "n3")
 	// n1's daemon dies after it has handed out the file. Its successor completes the join.
@@ -169,7 +171,7 @@ END`)
 	c.soon("n3 is told of its removal", func() error { return second(c.types("n3", "test -e /var/lib/haven/removed")) })
 	does("n3", "haven leave --force")
 	c.formed("n1", "n2")
-	if out := does("n2", "haven --json leave --force"); !strings.HasSuffix(out, `{"left":"haven"}`+"\n") {
+	if out := does("n2", "haven --json leave --force"); out != `{"left":"haven"}`+"\n" {
 		t.Errorf("leave --json printed %q", out)
 	}
 	c.formed("n1")

@@ -23,6 +23,9 @@ type WaitFlags struct {
 	Wait    bool
 	Timeout time.Duration // 0: as long as there is progress; see control.IdleTimeout
 	DryRun  bool
+	// Preparatory means that the requests only prepare a larger change, whose command prints its own result. Their results
+	// are then printed only if they fail.
+	Preparatory bool
 }
 
 // AddTo adds --no-wait, --timeout and --dry-run to cmd, and returns cmd.
@@ -153,7 +156,7 @@ func (env *Env) SendRequests(ctx context.Context, client *control.Client, w *Wai
 		return err
 	}
 	results[len(results)-1].Changes = later
-	return env.printResults(before, requests, results)
+	return env.printResults(w, before, requests, results)
 }
 
 // awaitRequests waits for the effect of the requests that the cluster has accepted, and shows any slow steps.
@@ -190,7 +193,7 @@ func (env *Env) PrintStep(text string) {
 }
 
 // printResults prints the other groups that have changed, the result of each request, and what is yet to happen.
-func (env *Env) printResults(before api.Status, requests []api.Request, results []api.RequestResult) error {
+func (env *Env) printResults(w *WaitFlags, before api.Status, requests []api.Request, results []api.RequestResult) error {
 	last := results[len(results)-1]
 	for _, g := range last.Groups {
 		isSubject := slices.ContainsFunc(requests, func(req api.Request) bool { return req.Group == g.Group })
@@ -202,6 +205,9 @@ func (env *Env) printResults(before api.Status, requests []api.Request, results 
 	code := api.CodeOK
 	for i, req := range requests {
 		r := results[i]
+		if r.Code == api.CodeOK && w.Preparatory {
+			continue
+		}
 		if r.Code == api.CodeOK {
 			r = withPinnedNote(r, before, req)
 		}

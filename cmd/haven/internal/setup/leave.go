@@ -22,7 +22,7 @@ import (
 // LeaveCommand returns the command "haven leave".
 func LeaveCommand(env *cli.Env) *cobra.Command {
 	var f cli.ConfirmFlags
-	w := cli.WaitFlags{Wait: true}
+	w := cli.WaitFlags{Wait: true, Preparatory: true}
 	cmd := f.AddTo(&cobra.Command{
 		Use:     "leave",
 		Short:   "Remove this node from its cluster permanently",
