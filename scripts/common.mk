@@ -10,6 +10,8 @@ MODULE := $(shell sed -n 's/^module //p' $(TOP)/go.mod)
 VERSION := $(shell $(TOP)/scripts/version)
 GOBUILD := go build -trimpath -buildvcs=false -ldflags "-s -w -X $(MODULE)/internal/version.number=$(VERSION)"
 export CGO_ENABLED := 0
+# The programs are built with -trimpath. Without it, the tests and the tools would compile every package a second time.
+export GOFLAGS := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
 # On 32-bit ARM, Haven is built for ARMv6, which every Raspberry Pi runs.
 export GOARM := 6
 # The architectures of `make dist`.
