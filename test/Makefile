@@ -94,10 +94,13 @@ NO_GOROUTINES = $(addprefix $(MODULE)/,cluster test/simulation test/enumerate te
 CONCURRENT = $(addprefix $(MODULE)/,$(shell cd .. && \
 	grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=test '^\s+go [a-z]|^\s"sync(/atomic)?"' * | xargs dirname))
 RACED = $(filter-out $(NO_GOROUTINES),$(if $(SHORT),$(filter $(CONCURRENT),$(UNITS)),$(UNITS)))
+# These two take minutes under the race detector, so only SLOW=1 runs them there. The first has no goroutines, and the
+# second repeats for many cases what TestInterruptedGrow does for one.
+RACE_SKIP = $(if $(SHORT),-skip '^(TestAlertsOfRealCores|TestInterruptions)$$')
 
 # `make test` has run vet on the same files, and would not share its results with this build.
 race: ## test the concurrent packages with the race detector; needs gcc (SLOW=1 adds their callers and the slow cases)
-	@cd .. && CGO_ENABLED=1 $(GOTEST) -- -race -vet=off $(SHORT) -timeout 20m $(PACKAGES_AT_ONCE) $(RACED) \
+	@cd .. && CGO_ENABLED=1 $(GOTEST) -- -race -vet=off $(SHORT) $(RACE_SKIP) -timeout 20m $(PACKAGES_AT_ONCE) $(RACED) \
 		-- -race -vet=off -run '^TestSeeds$$' ./test/simulation -seeds 4
 
 fuzz: ## run every fuzz target with FUZZTIME inputs
