@@ -1,4 +1,4 @@
-# Every change gets the steps "ci" of .ci/run. Every night and every tag gets `make -C test all`, which includes them.
+# Every change gets the steps "ci" of .ci/run. Every night and every tag gets all steps, as `make -C test all` runs them.
 name: test
 
 on:
@@ -49,8 +49,19 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     container: *debian
+    # A job may take at most six hours, and all steps together take longer.
+    strategy:
+      fail-fast: false
+      matrix:
+        steps:
+          - ci test-slow race-slow race-daemons fuzz sim-long enumerate-all 32bit module-path
+          - chaos-long life-long soak loss-long keepalived
+          - databases-long databases-mysql databases-13
+          - systemd-all systemd-13 fresh fresh-13
+          - kernel-all kernel-13
+          - nfs-long nfs-shared slow-disk upgrade
     steps:
       - *checkout
       - *trust
       - *cache
-      - run: make -C test all
+      - run: .ci/run ${{ matrix.steps }}
