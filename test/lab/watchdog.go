@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // fakeWatchdog replaces a node's hardware watchdog. It listens on a unix socket
@@ -25,6 +27,7 @@ type fakeWatchdog struct {
 	client    net.Conn
 	timeout   time.Duration
 	timer     *time.Timer // nil: not armed
+	fedAt     time.Time
 	feedCount int
 	closed    bool
 }
@@ -149,16 +152,48 @@ func (w *fakeWatchdog) handle(request string) (answer string) {
 		if w.timer == nil {
 			w.timer = time.AfterFunc(w.timeout, w.expire)
 		}
-		w.timer.Reset(w.timeout)
+		w.feed()
 		return fmt.Sprintf("timeout %d", w.timeout.Milliseconds())
 	case request == "feed" && w.timer != nil:
 		w.feedCount++
-		w.timer.Reset(w.timeout)
+		w.feed()
 	case request == "disarm" && w.timer != nil:
 		w.timer.Stop()
 		w.timer = nil
 	}
 	return ""
+}
+
+// feed restarts the countdown. The caller holds w.mu.
+func (w *fakeWatchdog) feed() {
+	w.fedAt = time.Now()
+	w.timer.Reset(w.timeout)
+}
+
+// hasExpired reports whether the timer has fired because the node did not feed it. The daemons have a higher priority than
+// the lab, so on a busy machine the timer can also fire while a feed is still waiting in the socket.
+func (w *fakeWatchdog) hasExpired() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.timer == nil || time.Since(w.fedAt) < w.timeout {
+		return false
+	}
+	if w.client != nil && hasUnreadData(w.client) {
+		w.timer.Reset(10 * time.Millisecond) // in case the unread request is not a feed
+		return false
+	}
+	return true
+}
+
+// hasUnreadData reports whether a request is waiting in a unix socket (SIOCINQ in unix(7)). It is false for a closed socket.
+func hasUnreadData(c net.Conn) bool {
+	raw, err := c.(*net.UnixConn).SyscallConn()
+	if err != nil {
+		return false
+	}
+	size := 0
+	_ = raw.Control(func(fd uintptr) { size, _ = unix.IoctlGetInt(int(fd), unix.SIOCINQ) })
+	return size > 0
 }
 
 // expire resets the node.
@@ -169,10 +204,7 @@ func (w *fakeWatchdog) expire() {
 	if n.watchdog != w {
 		return // the power was cut meanwhile
 	}
-	w.mu.Lock()
-	disarmed := w.timer == nil
-	w.mu.Unlock()
-	if disarmed {
+	if !w.hasExpired() {
 		return
 	}
 	resetAt := n.powerCut()
