@@ -89,7 +89,8 @@ func (c *Core) replay() error {
 // Step takes one event and returns the effects to carry out. The slice is valid until the
 // next Step. now must never go back.
 func (c *Core) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
-	if c.stepped {
+	wasRunning := c.stepped
+	if wasRunning {
 		c.step.Effects = c.step.Effects[:0]
 		c.step.Changed = false
 	} else {
@@ -104,6 +105,9 @@ func (c *Core) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 	// A node that was paused beyond the end of its lease must notice the expiry before it does anything else.
 	c.local.CheckLease()
 	if now.Longest(c.lastStep) > c.consensus.PauseThreshold() {
+		if wasRunning { // the time before the first step is the daemon's startup, which deserves no warning
+			c.reportPause(now.Longest(c.lastStep))
+		}
 		c.handlePause(now.Longest(c.lastStep))
 		if _, old := ev.(protocol.Received); old {
 			ev = protocol.Tick{}
@@ -227,10 +231,8 @@ func (c *Core) reconcile() {
 	c.step.Wake = min(c.step.Wake, outer)
 }
 
-// handlePause handles a period in which this daemon was not scheduled, which leaves the daemon's knowledge out of date.
-// The pause does not count as silence of other nodes. A coordinator whose leader lease has expired meanwhile renews no
-// node's lease until a majority has answered a new heartbeat.
-func (c *Core) handlePause(d time.Duration) {
+// reportPause warns that this daemon was not scheduled for some time.
+func (c *Core) reportPause(d time.Duration) {
 	c.pauses++
 	if c.pauseLogged.IsZero() || c.step.Now.Longest(c.pauseLogged) >= time.Minute {
 		c.step.Note(api.LevelWarn, api.NoticePaused, "", "",
@@ -238,6 +240,12 @@ func (c *Core) handlePause(d time.Duration) {
 			d.Round(time.Millisecond), c.pauses)
 		c.pauseLogged = c.step.Now
 	}
+}
+
+// handlePause handles a period in which this daemon was not scheduled, which leaves the daemon's knowledge out of date.
+// The pause does not count as silence of other nodes. A coordinator whose leader lease has expired meanwhile renews no
+// node's lease until a majority has answered a new heartbeat.
+func (c *Core) handlePause(d time.Duration) {
 	c.step.Emit(protocol.DropInput{})
 	later := func(t clock.Instant) clock.Instant {
 		if t.IsZero() {

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"haven/cluster"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
+	"haven/config"
 	"haven/internal/clock"
 	"haven/test/simulation"
 )
@@ -91,4 +93,33 @@ func actionsAfterPause(t *testing.T, script []string, node string, commit, pause
 		t.Error(v)
 	}
 	return actions
+}
+
+// A daemon may need a second between reading its store and its first step, for example on a machine that is still booting.
+// A warning about that would send an alert after a planned reboot.
+func TestSlowStartupIsNotReportedAsAPause(t *testing.T) {
+	at := func(d time.Duration) clock.Instant { return clock.Instant{Boot: time.Hour + d, Raw: time.Hour + d} }
+	core, err := cluster.New(protocol.Options{
+		Node: "n1", Boot: "boot", RunID: "start", Digest: "digest",
+		Config: config.Cluster{
+			Name: "c", Keepalive: 500 * time.Millisecond, Deadtime: 2 * time.Second, Warntime: time.Second, Initdead: time.Minute,
+			Nodes: []config.Node{{Name: "n1", Votes: 1}, {Name: "n2", Votes: 1}},
+		},
+		Random: func(n int) []byte { return make([]byte, n) },
+	}, at(0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	reportsPause := func(now clock.Instant) bool {
+		return slices.ContainsFunc(core.Step(protocol.Tick{}, now), func(e protocol.Effect) bool {
+			note, ok := e.(protocol.Note)
+			return ok && note.Note.Kind == api.NoticePaused
+		})
+	}
+	if reportsPause(at(3 * time.Second)) {
+		t.Error("the time before the first step is reported as a pause")
+	}
+	if !reportsPause(at(6 * time.Second)) {
+		t.Error("a pause after the first step is not reported")
+	}
 }
