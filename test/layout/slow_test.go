@@ -13,16 +13,23 @@ import (
 	"haven/test/machine"
 )
 
+// stepsIn returns the steps of a list in the text of .ci/run: "ci" or "long".
+func stepsIn(t *testing.T, script []byte, list string) []string {
+	t.Helper()
+	match := regexp.MustCompile(`(?m)^` + list + `=\(([^)]*)\)`).FindSubmatch(script)
+	if match == nil {
+		t.Fatalf(".ci/run has no list of steps named %s", list)
+	}
+	return strings.Fields(string(match[1]))
+}
+
 // Whatever `make test` leaves out, `make -C test all` must run: it has steps without -short, and one for each lab.
 func TestAllRunsTheSlowCases(t *testing.T) {
 	script, err := os.ReadFile(path.Join(root, ".ci/run"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var steps []string
-	for _, list := range regexp.MustCompile(`(?m)^(?:ci|long)=\(([^)]*)\)`).FindAllSubmatch(script, -1) {
-		steps = append(steps, strings.Fields(string(list[1]))...)
-	}
+	steps := slices.Concat(stepsIn(t, script, "ci"), stepsIn(t, script, "long"))
 	machine.Need(t, "make")
 	for step, arguments := range map[string]string{
 		"test-slow":   "test SLOW=1",
@@ -52,11 +59,7 @@ func TestTheWorkflowRunsEveryLongStep(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	long := regexp.MustCompile(`(?m)^long=\(([^)]*)\)`).FindSubmatch(script)
-	if long == nil {
-		t.Fatal(".ci/run has no list of long steps")
-	}
-	for step := range strings.FieldsSeq(string(long[1])) {
+	for _, step := range stepsIn(t, script, "long") {
 		if !slices.Contains(strings.Fields(string(workflow)), step) {
 			t.Errorf("no job in .github/workflows/test.yml runs the step %s", step)
 		}
