@@ -16,6 +16,7 @@ import (
 	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/control/bystander"
+	"haven/internal/phrase"
 	"haven/problem"
 	"haven/resources"
 )
@@ -393,7 +394,11 @@ func whyUnrunnable(s *api.Status, g config.Group, missing map[string]string, p *
 		exclusion := whyExcluded(s, g.Name, node)
 		switch {
 		case text != "":
-			causes = append(causes, "on "+node+": "+text)
+			// A typing error fails in the same way on all nodes, so those nodes share one line.
+			alike := slices.DeleteFunc(slices.Clone(g.Nodes), func(other string) bool { return missing[other] != text })
+			if node == alike[0] {
+				causes = append(causes, "on "+phrase.And(alike)+": "+text)
+			}
 		case p == nil:
 			return nil
 		case !answered:

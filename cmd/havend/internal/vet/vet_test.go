@@ -123,6 +123,15 @@ func TestVetRefusesANewGroupThatCannotStart(t *testing.T) {
 	}
 }
 
+func TestNodesThatLackTheSameThingShareOneCause(t *testing.T) {
+	g := config.Group{Name: "web", Nodes: []string{"n1", "n2", "n3"}}
+	missing := map[string]string{"n1": "ngnix is missing", "n2": "eth1 is missing", "n3": "ngnix is missing"}
+	const want = "on n1 and n3: ngnix is missing\non n2: eth1 is missing"
+	if got := whyUnrunnable(&api.Status{}, g, missing, nil); len(got) != 1 || got[0].Cause != want {
+		t.Errorf("got %+v, want the cause %q", got, want)
+	}
+}
+
 func TestTrialOfRegroupedResources(t *testing.T) {
 	vip := config.Resource{Name: "10.0.0.5", Agent: "IPaddr2", Args: []string{"10.0.0.5"}, Address: true}
 	nginx := config.Resource{Name: "nginx", Agent: "nginx", Check: &config.ResourceCheck{HealthCheck: config.HealthCheck{Type: config.CheckHTTP}}}
