@@ -87,6 +87,32 @@ func TestInterruptions(t *testing.T) {
 	}
 }
 
+// DRBD 8.4 accepts a connection from any address, so being connected does not prove that the source knows the new one.
+func TestSourceLearnsTheAddressOfANewMachine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		crashEverywhere(t, resyncOf("n2"), changed(servingPair, newAddress), nil, "", func(p *fakePair) {
+			p.checkHealthy(t, 0)
+			if !strings.Contains(p.adjusted["n1"], "10.0.0.12") {
+				t.Error("the kernel of n1 still has the old address of n2")
+			}
+		})
+	})
+}
+
+func TestNewMachineGetsItsOwnPathOfHaven(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newFakePair(changed(servingPair, newMachine)())
+		n2 := p.copies[1]
+		n2.Host.Haven = "/bin/haven"
+		if _, err := p.command().Run(t.Context(), resyncOf("n2")); err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(n2.File.Text, `"/bin/haven drbd`) {
+			t.Errorf("the resource file of n2 is:\n%s", n2.File.Text)
+		}
+	})
+}
+
 func TestInterruptedGrow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		crashEverywhere(t, Grow{}, changed(servingPair, enlarge), nil, "", func(p *fakePair) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -62,6 +63,11 @@ func newMachine(n1, n2 *Copy) {
 	n1.Device.Connected = false
 }
 
+func newAddress(n1, n2 *Copy) {
+	newMachine(n1, n2)
+	n1.File.Text = strings.ReplaceAll(n1.File.Text, "10.0.0.12", "10.0.0.99")
+}
+
 func splitBrain(n1, n2 *Copy) {
 	n2.Disk.Generations = []uint64{20, 10}
 	for _, c := range []*Copy{n1, n2} {
@@ -93,6 +99,8 @@ type fakePair struct {
 	copies     [2]*Copy
 	discarding *Copy // it connects with --discard-my-data
 	formats    int
+	// adjusted has, by node, the resource file that the latest bringUp has passed to the kernel.
+	adjusted map[string]string
 	// rawData has, by node, the position of data without a signature.
 	rawData   map[string]int64
 	bytesRead int64 // on both nodes
@@ -103,7 +111,7 @@ type fakePair struct {
 }
 
 func newFakePair(copies [2]*Copy) *fakePair {
-	p := &fakePair{copies: copies}
+	p := &fakePair{copies: copies, adjusted: map[string]string{}}
 	p.restartDaemons()
 	return p
 }
@@ -203,6 +211,7 @@ func (n fakeNode) changesOf(step Step) []func() {
 	disconnect := func() { c.Device.StandAlone = true }
 	connect := func() { c.Device.StandAlone = false }
 	demote := func() { c.Device.Primary = false }
+	adjust := func() { n.adjusted[c.Node] = c.File.Text }
 	unmark := func() { c.Formatting = false }
 	skipSync := func(c *Copy) {
 		setMetadata(c, usedMetadata, 10)
@@ -224,7 +233,7 @@ func (n fakeNode) changesOf(step Step) []func() {
 		wipe:           {func() { n.down(c) }, func() { setMetadata(c, noMetadata) }, func() { c.Disk.Signatures = nil }},
 		writeFile:      {func() { c.File = File{Path: filePath("r0"), Text: step.Arg, Disk: diskOf(step.Arg, c.Node)} }},
 		createMetadata: {func() { c.Disk.Written = false }, func() { setMetadata(c, freshMetadata) }},
-		bringUp:        {attach, connect},
+		bringUp:        {attach, adjust, connect},
 		format: {
 			func() { c.Formatting = true },
 			func() { skipSync(n.copies[0]) },

@@ -138,11 +138,8 @@ func TestResyncDecides(t *testing.T) {
 		{"inconsistent source", func(n1, _ *Copy) { n1.Device.State = drbd.Inconsistent }, both, "no complete replica"},
 		{"detached", func(_, n2 *Copy) { n2.Device.State = drbd.Diskless }, "", "do n2 up"},
 		{"foreign disk", after(unrelatedData, func(_, n2 *Copy) { n2.Device = Device{} }), "", "confirm n2"},
-		{"new machine", newMachine, "", "do n2 write-file"},
-		{"haven elsewhere", after(newMachine, func(_, n2 *Copy) { n2.Host.Haven = "/bin/haven" }), "", `"/bin/haven drbd`},
-		{"new address", after(newMachine, func(n1, _ *Copy) {
-			n1.File.Text = strings.ReplaceAll(n1.File.Text, "10.0.0.12", "10.0.0.99")
-		}), "", "10.0.0.12:7788"},
+		{"new machine", newMachine, "", "do n1 up"},
+		{"new address", newAddress, "", "10.0.0.12:7788"},
 		{"split brain", splitBrain, "", "confirm n2"},
 		{"split brain, confirmed", splitBrain, both, "do n2 discard"},
 		{"no Primary", after(splitBrain, func(n1, _ *Copy) { n1.Device.Primary = false }), both, "do n2 invalidate"},

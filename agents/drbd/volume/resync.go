@@ -151,14 +151,18 @@ func (g Resync) attach(s *situation, source, target *Copy) (decision, error) {
 	if target.content() != "" {
 		return do(target, wipe), nil
 	}
-	return attachBlank(source, target, files), nil
+	return attachBlank(s, source, target, files), nil
 }
 
 // attachBlank returns the next step for a target with a blank disk. files are those of filesWithDisk.
-func attachBlank(source, target *Copy, files [2]string) decision {
+func attachBlank(s *situation, source, target *Copy, files [2]string) decision {
 	switch {
 	case files[0] != source.File.Text:
 		return doWith(source, writeFile, files[0])
+	case !target.isDefined() && !s.hasTaken(source, bringUp):
+		// A new machine may have a new address, which the source's kernel has to learn now. Once the target has its
+		// file, the target can connect by itself, and then nothing shows that the source still has the old address.
+		return do(source, bringUp)
 	case files[1] != target.File.Text:
 		return doWith(target, writeFile, files[1])
 	case target.Disk.Metadata == noMetadata:
