@@ -120,11 +120,11 @@ func (h hang) onStandby(c *cluster, ctx context.Context) error {
 
 // onBothOwnerLonger is a common hang at whose end only the owner's storage hangs, and has done so for long.
 func (h hang) onBothOwnerLonger(c *cluster, ctx context.Context) error {
-	return h.onBoth(ctx, c, c.standby, c.owner)
+	return c.workload.withoutRivals(ctx, func() error { return h.onBoth(ctx, c, c.standby, c.owner) })
 }
 
 func (h hang) onBothStandbyLonger(c *cluster, ctx context.Context) error {
-	return h.onBoth(ctx, c, c.owner, c.standby)
+	return c.workload.withoutRivals(ctx, func() error { return h.onBoth(ctx, c, c.owner, c.standby) })
 }
 
 // onBoth lets the storage of both nodes hang, and then answer again in the given order.
