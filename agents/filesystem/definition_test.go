@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -408,6 +409,11 @@ func TestKernelHolders(t *testing.T) {
 }
 
 func TestShellIsHungUp(t *testing.T) {
+	// Under nohup the shell would inherit an ignored SIGHUP. A signal that is caught gets its default action in a child.
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
+
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", "trap '' TERM; echo; read line")
 	in, _ := cmd.StdinPipe()
 	out, _ := cmd.StdoutPipe()
