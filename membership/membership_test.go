@@ -120,6 +120,11 @@ func TestRelayThroughThirdNode(t *testing.T) {
 	}
 	n1.waitLink(t, "n3", 0, true)
 	n2.waitLink(t, "n3", 0, true)
+	// A link that has not come up yet would pass for a cut one, and an echo from before the cut could still bring it up.
+	for link := range 2 {
+		n1.waitLink(t, "n2", link, true)
+		n2.waitLink(t, "n1", link, true)
+	}
 	l.both("n1", "n2", true, 0, 1)
 	n1.waitLink(t, "n2", 0, false) // silent by now for longer than 1.25 keepalives
 	n1.waitLink(t, "n2", 1, false)
