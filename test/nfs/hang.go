@@ -120,28 +120,30 @@ func (h hang) onStandby(c *cluster, ctx context.Context) error {
 
 // onBothOwnerLonger is a common hang at whose end only the owner's storage hangs, and has done so for long.
 func (h hang) onBothOwnerLonger(c *cluster, ctx context.Context) error {
-	return c.workload.withoutRivals(ctx, func() error { return h.onBoth(ctx, c, c.standby, c.owner) })
+	return h.onBoth(ctx, c, c.standby, c.owner)
 }
 
 func (h hang) onBothStandbyLonger(c *cluster, ctx context.Context) error {
-	return c.workload.withoutRivals(ctx, func() error { return h.onBoth(ctx, c, c.owner, c.standby) })
+	return h.onBoth(ctx, c, c.owner, c.standby)
 }
 
 // onBoth lets the storage of both nodes hang, and then answer again in the given order.
 func (h hang) onBoth(ctx context.Context, c *cluster, first, second string) error {
-	if err := onEach(c.Nodes, func(node string) error { return h.begin(ctx, c, node) }); err != nil {
-		return err
-	}
-	if err := c.outlastHang(ctx, c.Nodes...); err != nil {
-		return err
-	}
-	if err := h.end(ctx, c, first); err != nil {
-		return err
-	}
-	if err := c.watchForResets(ctx, recoveryGap); err != nil {
-		return err
-	}
-	return h.end(ctx, c, second)
+	return c.workload.withoutRivals(ctx, func() error {
+		if err := onEach(c.Nodes, func(node string) error { return h.begin(ctx, c, node) }); err != nil {
+			return err
+		}
+		if err := c.outlastHang(ctx, c.Nodes...); err != nil {
+			return err
+		}
+		if err := h.end(ctx, c, first); err != nil {
+			return err
+		}
+		if err := c.watchForResets(ctx, recoveryGap); err != nil {
+			return err
+		}
+		return h.end(ctx, c, second)
+	})
 }
 
 // slowDown throttles the disks of a host. The clients must go on, and the status must not call that a hang.
