@@ -21,7 +21,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"haven/config"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // mysqlPacket prefixes body with a MySQL packet header.

@@ -12,7 +12,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"haven/config"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // replicaServer answers one of replicaStatusQueries with rows, and understands no other.

@@ -10,7 +10,7 @@ import (
 
 	"haven/internal/process"
 	"haven/resources"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // A real program runs as the check's user, with that user's groups and home. Its

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 func TestTCP(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"haven/cluster"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
-	"haven/test/simulation"
+	"haven/test/core/simulation"
 )
 
 // entryCounter counts the raft messages of a core that are large enough to carry an entry.

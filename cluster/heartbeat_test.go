@@ -8,7 +8,7 @@ import (
 	"haven/cluster"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
-	"haven/test/simulation"
+	"haven/test/core/simulation"
 )
 
 // heartbeatTimer measures the longest time between two heartbeats of a core.

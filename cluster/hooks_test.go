@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/test/simulation"
+	"haven/test/core/simulation"
 )
 
 // A check flaps faster than the hooks of a standby can tell. Their queue has a limit, and they end with the newest role.

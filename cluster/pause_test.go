@@ -12,7 +12,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
-	"haven/test/simulation"
+	"haven/test/core/simulation"
 )
 
 // pauseWatcher notes the heartbeats of a core, and whatever it does to a group or to another node.

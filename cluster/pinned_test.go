@@ -8,7 +8,7 @@ import (
 
 	"haven/cluster/internal/consensus"
 	"haven/cluster/protocol"
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // What goes over the wire and into the store.

@@ -5,7 +5,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
-	"haven/test/simulation"
+	"haven/test/core/simulation"
 )
 
 func TestProgressOfALongStartReachesEveryNode(t *testing.T) {

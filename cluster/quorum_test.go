@@ -6,7 +6,7 @@ import (
 	"haven/cluster"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
-	"haven/test/simulation"
+	"haven/test/core/simulation"
 )
 
 // TestFailureTolerance: the status says how many more nodes can be lost, while five die one after

@@ -10,7 +10,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/control/health"
 	"haven/problem"
-	"haven/test/simulation"
+	"haven/test/core/simulation"
 )
 
 // play gives a simulated cluster commands that are separated by semicolons.

@@ -13,8 +13,8 @@ import (
 	"haven/cluster"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
-	"haven/test/machine"
-	"haven/test/simulation"
+	"haven/test/core/simulation"
+	"haven/test/support/machine"
 )
 
 var update = flag.Bool("update", false, "rewrite the expected output of the scripts in testdata")

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"haven/test/machine"
-	"haven/test/simulation"
+	"haven/test/core/simulation"
+	"haven/test/support/machine"
 )
 
 // A change of settings takes a few round trips, and a fault may come between any two of its messages. With a delay of

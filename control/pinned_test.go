@@ -3,7 +3,7 @@ package control
 import (
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // The API. A haven speaks it to the daemon of the previous version too, until that is renewed.

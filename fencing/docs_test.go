@@ -8,7 +8,7 @@ import (
 
 	"haven/config/haventoml"
 	"haven/resources"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // Every configuration in the how-to on fencing must be valid and match its agents' metadata.

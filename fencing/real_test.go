@@ -19,7 +19,7 @@ import (
 	"haven/internal/clock"
 	"haven/internal/process"
 	"haven/resources"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // realAgents is a Fencer that runs real programs.

@@ -13,7 +13,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"haven/config"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 const inNamespace = "HAVEN_TEST_IN_NAMESPACE"

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"haven/config/key"
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 var (

@@ -14,7 +14,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/resources"
-	"haven/test/namespace"
+	"haven/test/support/namespace"
 )
 
 // BenchmarkAddresses measures the processor time that a Manager needs to start, to keep and to stop addresses, without the core.

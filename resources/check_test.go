@@ -18,8 +18,8 @@ import (
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/resources"
-	"haven/test/machine"
-	"haven/test/namespace"
+	"haven/test/support/machine"
+	"haven/test/support/namespace"
 )
 
 // service is a check whose result a test sets, and an agent whose resource an administrator can restart.

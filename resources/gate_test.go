@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/test/machine"
+	"haven/test/support/machine"
 
 	"haven/internal/process"
 )

@@ -19,7 +19,7 @@ import (
 	"haven/config"
 	"haven/internal/clock"
 	"haven/resources"
-	"haven/test/namespace"
+	"haven/test/support/namespace"
 )
 
 func TestMain(m *testing.M) {

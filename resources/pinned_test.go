@@ -5,7 +5,7 @@ import (
 
 	"haven/cluster/protocol"
 	"haven/config"
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // The next daemon reads these files.

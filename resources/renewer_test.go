@@ -13,7 +13,7 @@ import (
 	"haven/config"
 	"haven/internal/clock"
 	"haven/resources"
-	"haven/test/namespace"
+	"haven/test/support/namespace"
 )
 
 var vip = config.Resource{Name: "ip", Agent: "10.9.0.100/24"}

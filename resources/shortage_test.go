@@ -18,7 +18,7 @@ import (
 	"haven/config"
 	"haven/problem"
 	"haven/resources"
-	"haven/test/namespace"
+	"haven/test/support/namespace"
 )
 
 // useUpDescriptors leaves this process no free descriptor until release is called.

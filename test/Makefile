@@ -47,7 +47,7 @@ WRITE ?=            # 1: bench-incidents and bench-nfs update the performance pa
 # The version that the scenarios upgrade to. apt must take it for the newer one.
 NEXT := 99.0.0-next
 SHORT = $(if $(strip $(SLOW)),,-short)
-GOTEST = go run ./test/gotest $(if $(strip $(VERBOSE)),-v) $(if $(strip $(COMPLETE)),-complete)
+GOTEST = go run ./test/support/gotest $(if $(strip $(VERBOSE)),-v) $(if $(strip $(COMPLETE)),-complete)
 # $(call default,NAME,VALUE) is the variable NAME if the caller has set it, and VALUE otherwise.
 default = $(strip $(if $(filter file,$(origin $1)),$2,$($1)))
 
@@ -61,6 +61,9 @@ build:
 ../bin/%:
 	@$(GOBUILD) -o $@ ./$(subst -,/,$*)
 
+../bin/play ../bin/confine: ../bin/%:
+	@$(GOBUILD) -o $@ ./lab/$*
+
 ##@ Tests:
 all: ## run everything that CI runs, the slow cases and the long runs: hours, as root on Debian 12 or 13
 	@../.ci/run all
@@ -70,13 +73,13 @@ deps: ## install the programs that the tests need, as root on Debian 12 or 13
 
 # These take longest. They start first, or the run would end with idle processors.
 LONGEST = $(MODULE)/resources $(MODULE)/membership $(MODULE)/control/alerts
-NOT_UNITS = $(MODULE)/test/e2e $(MODULE)/test/packages $(MODULE)/test/pairs
+NOT_UNITS = $(MODULE)/test/lab/e2e $(MODULE)/test/repository/packages $(MODULE)/test/lab/pairs
 UNITS = $(LONGEST) $(filter-out $(LONGEST) $(NOT_UNITS),$(shell cd .. && PATH='$(PATH)' go list ./...))
 # Most packages wait for timers and programs, so more of them than processors run at a time.
 PACKAGES_AT_ONCE = -p $(shell echo $$(($$(nproc) + 2)))
 # The end-to-end tests run many daemons for minutes. They come last and alone, so that the others do not slow them down.
 # With the slow cases and the race detector they take over 20 minutes.
-E2E = -timeout $(if $(RACE),1h,20m) -count 1 -parallel $(strip $(PARALLEL)) ./test/e2e
+E2E = -timeout $(if $(RACE),1h,20m) -count 1 -parallel $(strip $(PARALLEL)) ./test/lab/e2e
 
 suite: build ## run what `make test` runs: unit tests, a short simulation, and real daemons
 	@cd .. && $(GOTEST) -- $(SHORT) -timeout 20m $(PACKAGES_AT_ONCE) $(UNITS) -- $(SHORT) $(E2E)
@@ -88,7 +91,7 @@ e2e: build ## run all tests with real daemons (E2E_RUN=regexp chooses, RACE=1 bu
 # the race detector. Their only possible race is a variable that two clusters share, and a few
 # seeds side by side show that. `make test` runs the rest.
 # The converters and the tests of the repository's text have no goroutines either.
-NO_GOROUTINES = $(addprefix $(MODULE)/,cluster test/simulation test/enumerate test/layout test/model test/mutants test/pages \
+NO_GOROUTINES = $(addprefix $(MODULE)/,cluster test/core/simulation test/core/enumerate test/repository/layout test/core/model test/core/mutants test/repository/pages \
 	cmd/haven/internal/convert/keepalived cmd/haven/internal/convert/pacemaker)
 # The packages of the product that start goroutines or use locks themselves.
 CONCURRENT = $(addprefix $(MODULE)/,$(shell cd .. && \
@@ -101,7 +104,7 @@ RACE_SKIP = $(if $(SHORT),-skip '^(TestAlertsOfRealCores|TestInterruptions)$$')
 # `make test` has run vet on the same files, and would not share its results with this build.
 race: ## test the concurrent packages with the race detector; needs gcc (SLOW=1 adds their callers and the slow cases)
 	@cd .. && CGO_ENABLED=1 $(GOTEST) -- -race -vet=off $(SHORT) $(RACE_SKIP) -timeout 20m $(PACKAGES_AT_ONCE) $(RACED) \
-		-- -race -vet=off -run '^TestSeeds$$' ./test/simulation -seeds 4
+		-- -race -vet=off -run '^TestSeeds$$' ./test/core/simulation -seeds 4
 
 fuzz: ## run every fuzz target with FUZZTIME inputs
 	@../scripts/fuzz $(strip $(FUZZTIME))
@@ -122,17 +125,17 @@ vulncheck: ## look for known vulnerabilities in the code that Haven calls, if go
 
 ##@ The core, in simulation:
 sim: ## simulate SEEDS clusters with random faults; a failing seed prints its shortest script
-	cd .. && go run ./test/sim -seeds $(strip $(SEEDS))
+	cd .. && go run ./test/core/sim -seeds $(strip $(SEEDS))
 
 enumerate: ## try each fault at each step, and pairs of faults, for all valid settings (QUICK=1: a short form; ONLY=regexp)
-	cd .. && go run ./test/enumerate $(if $(strip $(QUICK)),-short) -only '$(strip $(ONLY))'
+	cd .. && go run ./test/core/enumerate $(if $(strip $(QUICK)),-short) -only '$(strip $(ONLY))'
 
 mutants: ## remove the core's safety rules, then the operands of its conditions: a test has to notice each
-	cd .. && go run ./test/mutants
-	cd .. && go run ./test/mutants/operands
+	cd .. && go run ./test/core/mutants
+	cd .. && go run ./test/core/mutants/operands
 
 model: ## check the models of leases and quorum, and then again without each rule; needs spin and gcc
-	cd .. && go run ./test/model
+	cd .. && go run ./test/core/model
 
 ##@ Labs, as root (SCENARIO=name chooses, KEEP=1 leaves the hosts running):
 lab: build ../bin/play ## play scenarios on virtual machines with Debian's kernel (DEBIAN=13, MODULES=dir)
@@ -154,31 +157,31 @@ lab-upgrade: lab-packages ## upgrade from real releases, which are built from gi
 	@../scripts/test-upgrade $(or $(LABS),systemd kernel)
 
 keepalived-pairs: build ## apply the same faults to pairs of real keepalived, and to what they are converted to (PAIR=name)
-	@cd .. && HAVEN_TEST_PAIRS=$$PWD/bin $(GOTEST) -- -count 1 -timeout 40m -parallel 32 -run 'TestPairs/$(PAIR)' ./test/pairs
+	@cd .. && HAVEN_TEST_PAIRS=$$PWD/bin $(GOTEST) -- -count 1 -timeout 40m -parallel 32 -run 'TestPairs/$(PAIR)' ./test/lab/pairs
 
 ##@ Chaos runs (SEED=n repeats a run):
 chaos: build ../bin/chaos ## apply random faults to real daemons for CHAOS, and audit them from outside (STEPS=n)
 	@cd .. && bin/chaos -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS))
 
-chaos-life: build ../bin/lifecycle ## init, join, apply, reboot and break machines for CHAOS: is OK true, and does each fix help?
-	@cd .. && bin/lifecycle -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS)) -clusters $(strip $(CLUSTERS))
+chaos-life: build ../bin/chaos-lifecycle ## init, join, apply, reboot and break machines for CHAOS: is OK true, and does each fix help?
+	@cd .. && bin/chaos-lifecycle -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS)) -clusters $(strip $(CLUSTERS))
 
-chaos-life-mutants: ../bin/lifecycle ## take fixes out of the daemon one at a time: chaos-life has to complain about each
-	@cd .. && bin/lifecycle -mutants .
+chaos-life-mutants: ../bin/chaos-lifecycle ## take fixes out of the daemon one at a time: chaos-life has to complain about each
+	@cd .. && bin/chaos-lifecycle -mutants .
 
-chaos-databases: build ../bin/databases ## apply FAULTS faults to a real DATABASE while a client writes, as root (ONLY=kind, DEBIAN=13)
-	@cd .. && printf '%s\n' $(DATABASE) | xargs -P 0 -n 1 bin/databases -steps $(strip $(FAULTS)) -seed $(strip $(SEED)) \
+chaos-databases: build ../bin/chaos-databases ## apply FAULTS faults to a real DATABASE while a client writes, as root (ONLY=kind, DEBIAN=13)
+	@cd .. && printf '%s\n' $(DATABASE) | xargs -P 0 -n 1 bin/chaos-databases -steps $(strip $(FAULTS)) -seed $(strip $(SEED)) \
 		-only '$(strip $(ONLY))' -nodes '$(strip $(NODES))' -size $(strip $(DATA)) $(addprefix -debian=,$(DEBIAN)) -database
 
-chaos-nfs: build ../bin/nfs ## apply FAULTS=20 faults to NFS in the kernel lab, as root (ONLY=kind, STORAGE=shared, MODULES=dir)
-	@cd .. && bin/nfs -steps $(call default,FAULTS,20) -seed $(strip $(SEED)) -only '$(strip $(ONLY))' \
+chaos-nfs: build ../bin/chaos-nfs ## apply FAULTS=20 faults to NFS in the kernel lab, as root (ONLY=kind, STORAGE=shared, MODULES=dir)
+	@cd .. && bin/chaos-nfs -steps $(call default,FAULTS,20) -seed $(strip $(SEED)) -only '$(strip $(ONLY))' \
 		-storage $(strip $(STORAGE)) $(addprefix -lease=,$(LEASE)) $(addprefix -modules=,$(MODULES))
 
 packet-loss: build ../bin/play ## run real daemons at 20 % packet loss, with and without a witness: 20 minutes
 	@cd .. && bin/play -lab namespaces test/scenarios/long/packet-loss-*.txt
 
-soak: build ../bin/soak ## move groups and apply configurations for SOAK: do memory, descriptors, goroutines and the store level off?
-	@cd .. && bin/soak -for $(strip $(SOAK)) -seed $(strip $(SEED))
+soak: build ../bin/chaos-soak ## move groups and apply configurations for SOAK: do memory, descriptors, goroutines and the store level off?
+	@cd .. && bin/chaos-soak -for $(strip $(SOAK)) -seed $(strip $(SEED))
 
 ##@ Benchmarks (RUNS=n of each measurement; run nothing else beside them):
 bench: build ../bin/bench ## measure failovers and the cost of many groups, beside keepalived if it is installed (ONLY=idle SIZES=30)
@@ -194,26 +197,26 @@ bench-late: build ../bin/bench ## measure how late heartbeats are (LATE, MANY; w
 bench-checks: ../bin/bench-checks ## measure the cost of checking 10,000 servers, beside keepalived and ldirectord if the kernel has IPVS
 	@cd .. && bin/bench-checks -runs $(call default,RUNS,3)
 
-bench-databases: build ../bin/databases ## measure the write outage of databases beside Patroni, as root (DATABASE=name, LOAD=idle)
-	@cd .. && bin/databases -bench $(call default,RUNS,3) -only '$(strip $(ONLY))' -size $(strip $(DATA)) \
+bench-databases: build ../bin/chaos-databases ## measure the write outage of databases beside Patroni, as root (DATABASE=name, LOAD=idle)
+	@cd .. && bin/chaos-databases -bench $(call default,RUNS,3) -only '$(strip $(ONLY))' -size $(strip $(DATA)) \
 		-load '$(strip $(LOAD))' -database '$(call default,DATABASE,postgresql mariadb)'
 
 bench-pacemaker: build ../bin/bench-pacemaker ## measure failovers and memory beside Pacemaker, each with its defaults, as root
 	@cd .. && bin/bench-pacemaker -runs $(call default,RUNS,5)
 
-bench-incidents: build ../bin/bench-incidents ../bin/nfs ## measure downtime with slow and hung servers beside the peers, as root (WRITE=1)
+bench-incidents: build ../bin/bench-incidents ../bin/chaos-nfs ## measure downtime with slow and hung servers beside the peers, as root (WRITE=1)
 	@cd .. && bin/bench-incidents -only '$(strip $(ONLY))' -setups '$(strip $(SETUPS))' -at-once $(strip $(AT_ONCE)) \
 		-deadtime '$(strip $(DEADTIME))' $(if $(strip $(WRITE)),-write)
 
-bench-nfs: build ../bin/nfs ## measure an NFS failover beside Pacemaker in the kernel lab, as root (ONLY='.*/work', WRITE=1)
-	@cd .. && bin/nfs -bench $(call default,RUNS,3) -long $(strip $(LONG_RUNS)) $(if $(strip $(WRITE)),-write) \
+bench-nfs: build ../bin/chaos-nfs ## measure an NFS failover beside Pacemaker in the kernel lab, as root (ONLY='.*/work', WRITE=1)
+	@cd .. && bin/chaos-nfs -bench $(call default,RUNS,3) -long $(strip $(LONG_RUNS)) $(if $(strip $(WRITE)),-write) \
 		-only '$(strip $(ONLY))' $(addprefix -lease=,$(LEASE)) $(addprefix -modules=,$(MODULES))
 
 ##@ Releases:
 packages: ## build a release in bin/dist, and check the contents of its packages; as root also their installation
 	@rm -rf ../bin/dist
 	@$(MAKE) -C .. dist DIST=bin/dist
-	@cd .. && HAVEN_TEST_DIST=$$PWD/bin/dist $(GOTEST) -- -count 1 -timeout 20m ./test/packages
+	@cd .. && HAVEN_TEST_DIST=$$PWD/bin/dist $(GOTEST) -- -count 1 -timeout 20m ./test/repository/packages
 
 32bit: build ## run the core's tests as 386 programs, and witnesses for 386 and ARM beside this machine's nodes
 	@../scripts/test-32bit
@@ -228,7 +231,7 @@ demo-confined: ../bin/confine ## run the demo as in a default Docker container, 
 	../bin/confine docker $(MAKE) -C .. demo
 	../bin/confine ubuntu $(MAKE) -C .. demo
 
-pin: ## write this version's samples of the formats into testdata/vX.Y.Z, unless it is released (go doc ./test/pinned)
+pin: ## write this version's samples of the formats into testdata/vX.Y.Z, unless it is released (go doc ./test/repository/pinned)
 	@test -z "$$(git tag --list v$(VERSION))" || { echo "$(VERSION) is released: set the next version in internal/version/VERSION"; exit 1; }
 	cd .. && HAVEN_PIN=1 go test -count 1 -run '^TestPinned' \
 		$$(git grep --untracked -l '^func TestPinned' -- '*_test.go' | xargs dirname | sort -u | sed 's,^,./,')

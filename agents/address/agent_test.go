@@ -19,7 +19,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/network"
-	"haven/test/namespace"
+	"haven/test/support/namespace"
 )
 
 func TestMain(m *testing.M) { os.Exit(namespace.Main(m)) }

@@ -13,8 +13,8 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/network"
-	"haven/test/machine"
-	"haven/test/namespace"
+	"haven/test/support/machine"
+	"haven/test/support/namespace"
 )
 
 // recheck arms an address as after a change of the node, and returns what was fixed.

@@ -9,7 +9,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/test/namespace"
+	"haven/test/support/namespace"
 )
 
 // BenchmarkArm measures one renewal of the lifetimes.

@@ -14,8 +14,8 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/tcp"
-	"haven/test/machine"
-	"haven/test/namespace"
+	"haven/test/support/machine"
+	"haven/test/support/namespace"
 )
 
 // listenOn listens on all addresses; with tcp6 on those of both families.

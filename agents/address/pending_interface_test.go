@@ -9,7 +9,7 @@ import (
 	"haven/agents"
 	"haven/agents/internal/agentstest"
 	"haven/config"
-	"haven/test/namespace"
+	"haven/test/support/namespace"
 )
 
 func TestInterfaceFromGroup(t *testing.T) {

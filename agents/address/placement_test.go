@@ -14,8 +14,8 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/network"
-	"haven/test/machine"
-	"haven/test/namespace"
+	"haven/test/support/machine"
+	"haven/test/support/namespace"
 )
 
 func succeed(t *testing.T, errs ...error) {

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/internal/network"
-	"haven/test/namespace"
+	"haven/test/support/namespace"
 )
 
 func nicNamed(t testing.TB, name string) *network.Interface {

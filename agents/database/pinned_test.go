@@ -3,7 +3,7 @@ package database
 import (
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // The next daemon reads these files, and a job outlives the daemon that has started it.

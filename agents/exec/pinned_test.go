@@ -3,7 +3,7 @@ package exec
 import (
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // The next daemon finds the running command by this file.

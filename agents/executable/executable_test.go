@@ -16,7 +16,7 @@ import (
 	"haven/config"
 	"haven/internal/process"
 	"haven/problem"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // puppet answers as its parameters say.

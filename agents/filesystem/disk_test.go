@@ -14,7 +14,7 @@ import (
 	"haven/agents/filesystem"
 	"haven/cluster/api"
 	"haven/config"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // label is that of the test disks. An interrupted run can leave a disk behind, and the next

@@ -10,7 +10,7 @@ import (
 
 	"haven/agents/filesystem"
 	"haven/cluster/api"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // shortTimeout is the start timeout in these tests.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // inside means that this process has its own mount and PID namespaces,

@@ -11,7 +11,7 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/internal/process"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // volume is a started resource on a new disk. Its definition has no type, and its mount point was missing.

@@ -21,7 +21,7 @@ import (
 	"haven/internal/exports"
 	"haven/internal/mountinfo"
 	"haven/internal/process"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // The real server runs in test/scenarios/nfs-*.txt.

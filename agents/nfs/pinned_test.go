@@ -3,7 +3,7 @@ package nfs
 import (
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // The next daemon reads these files, and the next owner those on the volume.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // TestDebianMysql runs MariaDB: killed, it comes back with what was committed.

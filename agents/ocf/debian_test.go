@@ -29,7 +29,7 @@ import (
 	"haven/internal/process"
 	"haven/problem"
 	"haven/resources"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // node is a Manager on which Debian's own agents run, as in the daemon.

@@ -12,7 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 const stage = "HAVEN_TEST_OCF_STAGE"

@@ -5,7 +5,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // Agents name their files after the instance. With another one, the next daemon would not find what runs.

@@ -18,7 +18,7 @@ import (
 	"haven/agents/internal/agentstest"
 	"haven/agents/internal/realserver"
 	"haven/config"
-	"haven/test/namespace"
+	"haven/test/support/namespace"
 )
 
 func TestMain(m *testing.M) { os.Exit(namespace.Main(m)) }

@@ -3,7 +3,7 @@ package reservation
 import (
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // The other nodes read the key from the disk.

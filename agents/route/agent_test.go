@@ -12,8 +12,8 @@ import (
 	"haven/agents/internal/agentstest"
 	"haven/config"
 	"haven/internal/network"
-	"haven/test/machine"
-	"haven/test/namespace"
+	"haven/test/support/machine"
+	"haven/test/support/namespace"
 )
 
 func TestMain(m *testing.M) { os.Exit(namespace.Main(m)) }

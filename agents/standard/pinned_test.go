@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // The names of the native agents, their parameters and defaults are part of what a haven.toml means.

@@ -22,7 +22,7 @@ import (
 	"haven/internal/diag"
 	"haven/resources"
 	"haven/test/lab/nspawn"
-	"haven/test/scenario"
+	"haven/test/lab/scenario"
 )
 
 // machine is a disposable host that runs systemd, and the

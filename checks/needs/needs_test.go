@@ -15,7 +15,7 @@ import (
 
 	"haven/cluster/protocol"
 	"haven/config"
-	"haven/test/namespace"
+	"haven/test/support/namespace"
 )
 
 func TestMain(m *testing.M) { os.Exit(namespace.Main(m)) }

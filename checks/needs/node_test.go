@@ -19,7 +19,7 @@ import (
 	"haven/checks"
 	"haven/cluster/protocol"
 	"haven/config"
-	"haven/test/namespace"
+	"haven/test/support/namespace"
 )
 
 // says returns the result of a check of the node itself; empty: all is well.

@@ -20,7 +20,7 @@ import (
 
 	"haven/checks"
 	"haven/cluster/protocol"
-	"haven/test/namespace"
+	"haven/test/support/namespace"
 )
 
 func TestMain(m *testing.M) { os.Exit(namespace.Main(m)) }

@@ -7,7 +7,7 @@ import (
 
 	"haven/cmd/haven/internal/cli"
 	"haven/cmd/haven/root"
-	"haven/test/pages"
+	"haven/test/repository/pages"
 )
 
 // Every haven command on every page exists, and has the flags that the page gives it.

@@ -16,7 +16,7 @@ import (
 	"haven/cmd/haven/internal/setup"
 	"haven/cmd/haven/root"
 	"haven/control/health"
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // What the commands print beside the answers of the API, which package control pins. The exit codes are there too.

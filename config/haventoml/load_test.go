@@ -18,7 +18,7 @@ import (
 	"haven/config/configtest"
 	"haven/config/consistency"
 	"haven/problem"
-	"haven/test/golden"
+	"haven/test/support/golden"
 )
 
 func mustParse(t testing.TB, text string) *Loaded {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // A file means the same, with all its defaults, and has the same digest: nodes compare that.

@@ -19,7 +19,7 @@ import (
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/problem"
-	"haven/test/golden"
+	"haven/test/support/golden"
 )
 
 // fakeNetwork is a machine with interfaces and an /etc/hosts.

@@ -14,7 +14,7 @@ import (
 	"haven/config/consistency"
 	"haven/config/haventoml"
 	"haven/problem"
-	"haven/test/noneignored"
+	"haven/test/support/noneignored"
 )
 
 // TestLinesOfANode: all haresources lines of a node form one group, so they start in order

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // Heartbeat's files mean the same, and give the same digest and keys.

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 const (

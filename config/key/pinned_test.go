@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // A key file gives the same keys, and they give the same secrets.

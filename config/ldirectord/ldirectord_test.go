@@ -24,7 +24,7 @@ import (
 	"haven/config/haventoml"
 	"haven/internal/process"
 	"haven/problem"
-	"haven/test/golden"
+	"haven/test/support/golden"
 )
 
 // hosts is a resolver that knows some names.

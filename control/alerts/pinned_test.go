@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // What programs and webhooks get.

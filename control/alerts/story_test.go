@@ -11,7 +11,7 @@ import (
 	"haven/config"
 	"haven/control/health"
 	"haven/internal/clock"
-	"haven/test/simulation"
+	"haven/test/core/simulation"
 )
 
 // story is what the nodes of a simulated cluster have alerted at the default level.

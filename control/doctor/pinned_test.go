@@ -3,7 +3,7 @@ package doctor
 import (
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // The facts that daemons exchange.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 const (

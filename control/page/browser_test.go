@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"haven/control/server"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // TestPageInABrowser: the browser applies the style, a healthy cluster fits a laptop's screen, and nothing

@@ -16,7 +16,7 @@ import (
 	"haven/config"
 	"haven/internal/clock/sysclock"
 	"haven/test/lab"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // The tests in this file run a minimal daemon on a lab node. The node's watchdog kills all

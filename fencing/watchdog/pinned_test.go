@@ -3,7 +3,7 @@ package watchdog
 import (
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // The next daemon reads this file.

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/internal/clock"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // fake is a watchdog device that records its feeds and timeouts.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // A replica may fetch its copy from a daemon of another version.

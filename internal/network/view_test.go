@@ -14,7 +14,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"haven/test/namespace"
+	"haven/test/support/namespace"
 )
 
 func TestMain(m *testing.M) { os.Exit(namespace.Main(m)) }

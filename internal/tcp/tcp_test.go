@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/test/machine"
-	"haven/test/namespace"
+	"haven/test/support/machine"
+	"haven/test/support/namespace"
 )
 
 func TestMain(m *testing.M) { os.Exit(namespace.Main(m)) }

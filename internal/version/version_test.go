@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 func TestFull(t *testing.T) {
@@ -40,7 +40,7 @@ func TestChangelog(t *testing.T) {
 }
 
 // All that a build takes from outside the files is what scripts/version prints. It is the same in a clone
-// and in its archive. test/packages compares the programs and the packages themselves.
+// and in its archive. test/repository/packages compares the programs and the packages themselves.
 func TestArchiveIsLikeClone(t *testing.T) {
 	if _, err := os.Stat("../../.git"); err != nil {
 		t.Skip("this tree is an archive already")

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"haven/config/key"
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // The messages and the secrets of a join.

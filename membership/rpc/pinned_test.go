@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 func TestPinned(t *testing.T) {

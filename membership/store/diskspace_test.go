@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/cluster/protocol"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // mounted reruns the calling test in new user and mount namespaces. In the inner run it

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"haven/cluster/protocol"
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // The samples are what real daemons have left: NODE.db.gz is /var/lib/haven/haven.db, NODE.copy.gz is /run/haven/store,

@@ -16,7 +16,7 @@ import (
 
 	"haven/cluster/protocol"
 	"haven/internal/clock"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // model is the store as documented, in memory.

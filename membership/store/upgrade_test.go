@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"haven/cluster/protocol"
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 const legacySample = "testdata/v0.3.0/n2.db.gz"

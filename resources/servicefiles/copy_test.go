@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/config"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // pair plays two nodes in one directory: the other node's files are scanned and read, and then removed.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // selection makes the files of specs below a new root, and describes what is selected for the unit shop.service. A path

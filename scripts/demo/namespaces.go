@@ -10,7 +10,7 @@ import (
 
 	"haven/test/lab"
 	"haven/test/lab/testcluster"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 const namespaceConfig = settings + `

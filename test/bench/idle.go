@@ -13,8 +13,8 @@ import (
 
 	"haven/cluster/api"
 	"haven/internal/phrase"
+	"haven/test/bench/sample"
 	"haven/test/lab/testcluster"
-	"haven/test/sample"
 )
 
 const (

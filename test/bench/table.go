@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"haven/test/bench/sample"
 	"haven/test/lab"
-	"haven/test/sample"
 )
 
 // table prints one line per measurement as soon as it is known.

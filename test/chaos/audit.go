@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/test/campaign"
+	"haven/test/chaos/campaign"
 	"haven/test/lab"
 )
 

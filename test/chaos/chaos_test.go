@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/test/campaign"
+	"haven/test/chaos/campaign"
 	"haven/test/lab"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 func TestMain(m *testing.M) {

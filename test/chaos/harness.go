@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"haven/control"
-	"haven/test/campaign"
+	"haven/test/chaos/campaign"
 	"haven/test/lab"
 	"haven/test/lab/testcluster"
 )

@@ -21,7 +21,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/test/campaign"
+	"haven/test/chaos/campaign"
 	"haven/test/lab"
 	"haven/test/lab/testcluster"
 )

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"haven/test/campaign"
+	"haven/test/chaos/campaign"
 
 	"golang.org/x/sys/unix"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 func TestMain(m *testing.M) { Main(m.Run) }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // roleVariable selects the role of a re-executed program.

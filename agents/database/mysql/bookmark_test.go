@@ -8,7 +8,7 @@ import (
 
 	"haven/agents/database"
 	"haven/agents/database/internal/databasetest"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 func TestResetHistory(t *testing.T) {

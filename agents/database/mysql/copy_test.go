@@ -11,7 +11,7 @@ import (
 
 	"haven/agents/database/internal/databasetest"
 	"haven/config"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 func init() { blockageTimeout = 4 * time.Second }

@@ -12,7 +12,7 @@ import (
 	"haven/agents/database"
 	"haven/agents/database/internal/databasetest"
 	"haven/cluster/replication"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 func sqlOn(n *node, statements ...string) {

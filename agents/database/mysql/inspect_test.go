@@ -9,7 +9,7 @@ import (
 
 	"haven/agents/database"
 	"haven/cluster/replication"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 func TestInspect(t *testing.T) {

@@ -3,7 +3,7 @@ package mysql
 import (
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // The next daemon reads this file.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // The status lists old data only beside the directories that it knows.

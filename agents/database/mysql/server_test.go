@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"haven/agents/database/internal/databasetest"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 type node = databasetest.Node

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"haven/agents/database"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 func TestSlowDemotionsAndPromotions(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"haven/agents/database/internal/databasetest"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // forward passes the connections to a new address on to a node, as a virtual IP would, and returns that address.

@@ -14,7 +14,7 @@ import (
 
 	"haven/agents/database"
 	"haven/agents/database/postgresql/internal/pgconf"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 func TestBacklog(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"haven/agents/database/postgresql/internal/pgconf"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // slowArchive is a shared archive whose command refuses duplicates, and stalls in the middle of a file on request.

@@ -14,7 +14,7 @@ import (
 	"haven/agents/database/postgresql/internal/pgconf"
 	"haven/config"
 	"haven/internal/process"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 type node = databasetest.Node

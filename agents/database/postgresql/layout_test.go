@@ -12,7 +12,7 @@ import (
 	"haven/agents/database/internal/databasetest"
 	"haven/agents/database/internal/datadir"
 	"haven/agents/systemd"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 func TestTheUnitLocatesTheServer(t *testing.T) {

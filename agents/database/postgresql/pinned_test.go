@@ -3,7 +3,7 @@ package postgresql
 import (
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // The next daemon reads this file.

@@ -16,7 +16,7 @@ import (
 
 	"haven/agents/database/internal/databasetest"
 	"haven/internal/process"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 var fixture = databasetest.Fixture{

@@ -13,7 +13,7 @@ import (
 
 	"haven/agents/database"
 	"haven/cluster/replication"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 const (

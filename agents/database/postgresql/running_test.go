@@ -13,7 +13,7 @@ import (
 
 	"haven/agents/database/internal/databasetest"
 	"haven/cluster/replication"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 const debianConf = "etc/postgresql/15/main/postgresql.conf"

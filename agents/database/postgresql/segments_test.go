@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 func TestNoWrongSegmentHidesTheCheckpoint(t *testing.T) {

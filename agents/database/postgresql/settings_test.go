@@ -15,7 +15,7 @@ import (
 	"haven/agents/database/internal/databasetest"
 	"haven/agents/database/postgresql/internal/pguser"
 	"haven/internal/process"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 type noPrograms struct{}

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 
 	"haven/agents/drbd"
-	testmachine "haven/test/machine"
+	testmachine "haven/test/support/machine"
 )
 
 func TestDataWithoutASignatureIsKept(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/internal/network"
-	"haven/test/namespace"
+	"haven/test/support/namespace"
 )
 
 func TestMain(m *testing.M) { os.Exit(namespace.Main(m)) }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"haven/config"
-	"haven/test/namespace"
+	"haven/test/support/namespace"
 )
 
 func TestMain(m *testing.M) { os.Exit(namespace.Main(m)) }

@@ -10,7 +10,7 @@ import (
 	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
 	"haven/config/key"
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // A node opens the log that a witness has kept for a node of an earlier version.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // What goes into the log and its snapshots.

@@ -12,7 +12,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/state/legacy"
 	"haven/config"
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 func mustUnmarshal(t *testing.T, snapshot []byte) *State {

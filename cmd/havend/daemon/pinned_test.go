@@ -7,7 +7,7 @@ import (
 	"haven/cmd/havend/internal/vet"
 	"haven/control/health"
 	"haven/membership/rotation"
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // The calls between daemons.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 func TestWatcher(t *testing.T) {

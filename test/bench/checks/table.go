@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/test/sample"
+	"haven/test/bench/sample"
 )
 
 // limits holds the limits for figures. Zero means no limit.

@@ -11,7 +11,7 @@ import (
 
 	"haven/test/bench/nfsincident"
 	"haven/test/bench/published"
-	"haven/test/scenario"
+	"haven/test/lab/scenario"
 )
 
 // root is the top of the repository.

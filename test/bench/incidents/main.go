@@ -7,7 +7,7 @@
 // Each setup gets a new site for each incident. The sites of several incidents are built together, and then play side
 // by side, so that no site is built while another one measures. The journals are saved in bin/incidents-logs.
 //
-// The incidents of NFS need real kernels. bin/nfs plays them afterwards in the kernel lab, one site at a time.
+// The incidents of NFS need real kernels. bin/chaos-nfs plays them afterwards in the kernel lab, one site at a time.
 //
 // docs/internals/incidents.md lists the incidents, and docs/reference/performance.md explains the method.
 package main
@@ -26,8 +26,8 @@ import (
 	"time"
 
 	"haven/test/bench/published"
-	"haven/test/campaign"
-	"haven/test/scenario"
+	"haven/test/chaos/campaign"
+	"haven/test/lab/scenario"
 )
 
 var (

@@ -24,7 +24,7 @@ var (
 )
 
 const (
-	nfsProgram = "bin/nfs"
+	nfsProgram = "bin/chaos-nfs"
 	// nfsExitTime lets that program save its logs after an interrupt.
 	nfsExitTime = 3 * time.Minute
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/test/sample"
+	"haven/test/bench/sample"
 )
 
 // observations is what a client has seen.

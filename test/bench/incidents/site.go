@@ -12,7 +12,7 @@ import (
 
 	"haven/internal/process"
 	"haven/test/lab/nspawn"
-	"haven/test/scenario"
+	"haven/test/lab/scenario"
 )
 
 // The hosts of a site. A setup has only those that it needs.

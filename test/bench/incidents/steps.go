@@ -9,7 +9,7 @@ import (
 
 	"haven/internal/process"
 	"haven/test/lab/nspawn"
-	"haven/test/scenario"
+	"haven/test/lab/scenario"
 )
 
 // step is one action of an incident. A step for a host that the setup does not have does nothing.

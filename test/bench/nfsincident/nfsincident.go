@@ -1,5 +1,5 @@
 // Package nfsincident names the incidents of an NFS server's storage. The program in test/bench/incidents chooses and
-// publishes them, and runs the one in test/nfs to play them in the kernel lab.
+// publishes them, and runs the one in test/chaos/nfs to play them in the kernel lab.
 package nfsincident
 
 import "time"
@@ -21,7 +21,7 @@ const (
 // Window is the longest time for which a client measures. It includes the 120 s after which an iSCSI initiator gives up.
 const Window = 180 * time.Second
 
-// Key names a cell of the table, for the flag -only of test/nfs.
+// Key names a cell of the table, for the flag -only of test/chaos/nfs.
 func Key(setup, incident string) string { return setup + "/" + incident }
 
 // Result is what the client of one setup has seen in one incident. It is passed on as a line of JSON.

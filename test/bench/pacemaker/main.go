@@ -18,10 +18,10 @@ import (
 	"os"
 	"slices"
 
-	"haven/test/campaign"
+	"haven/test/bench/sample"
+	"haven/test/chaos/campaign"
 	"haven/test/lab/nspawn"
-	"haven/test/sample"
-	"haven/test/scenario"
+	"haven/test/lab/scenario"
 )
 
 // hosts has the packages of the scenario from-pacemaker, so that both use the same Debian tree.

@@ -16,7 +16,7 @@ import (
 	"sync"
 
 	"haven/test/lab"
-	"haven/test/scenario"
+	"haven/test/lab/scenario"
 )
 
 // These directories survive a power cut.

@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"haven/test/lab/image"
-	"haven/test/scenario"
+	"haven/test/lab/scenario"
 )
 
 var _ scenario.DiskFaults = (*Host)(nil)

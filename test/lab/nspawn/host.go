@@ -21,7 +21,7 @@ import (
 
 	"haven/test/lab"
 	"haven/test/lab/image"
-	"haven/test/scenario"
+	"haven/test/lab/scenario"
 )
 
 // bootTimeout is how long a host may take to boot on a busy machine.

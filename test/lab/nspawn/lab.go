@@ -12,8 +12,8 @@ import (
 
 	"haven/test/lab"
 	"haven/test/lab/image"
-	"haven/test/machine"
-	"haven/test/scenario"
+	"haven/test/lab/scenario"
+	"haven/test/support/machine"
 )
 
 // basePackages are installed on every host, in addition to the scenario's.

@@ -8,7 +8,7 @@ import (
 	"net"
 	"sync"
 
-	"haven/test/scenario"
+	"haven/test/lab/scenario"
 )
 
 // channel is the lab's end of a machine's virtio-serial port, for one boot. It is

@@ -3,7 +3,7 @@ package vm
 import (
 	"fmt"
 
-	"haven/test/scenario"
+	"haven/test/lab/scenario"
 )
 
 var _ scenario.DiskFaults = (*Machine)(nil)

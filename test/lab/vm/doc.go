@@ -1,7 +1,7 @@
 // Package vm builds labs of virtual machines: Debian's own kernel and a real
 // systemd under QEMU, without hardware support, so that it runs anywhere. Use
 // it to test DRBD, the NFS server, ext4 after a power cut and the kernel's
-// watchdog. It implements [haven/test/scenario.Lab].
+// watchdog. It implements [haven/test/lab/scenario.Lab].
 //
 // A program that calls [Open] has to call [Main] first: the same file runs in the
 // machines.

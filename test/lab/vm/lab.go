@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/test/lab/image"
-	"haven/test/scenario"
+	"haven/test/lab/scenario"
 )
 
 // basePackages are installed on every machine, in addition to the scenario's.

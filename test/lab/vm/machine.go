@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/test/scenario"
+	"haven/test/lab/scenario"
 )
 
 // bootTimeout limits a boot, whatever the caller's deadline. On idle processors a

@@ -10,7 +10,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"haven/test/scenario"
+	"haven/test/lab/scenario"
 )
 
 // network holds the lab's switches: one bridge per link, in an otherwise empty

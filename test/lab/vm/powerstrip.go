@@ -12,7 +12,7 @@ import (
 
 	"github.com/vishvananda/netns"
 
-	"haven/test/scenario"
+	"haven/test/lab/scenario"
 )
 
 // StripPort is where the lab's power strip listens, on the first address of

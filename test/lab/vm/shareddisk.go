@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/test/scenario"
+	"haven/test/lab/scenario"
 )
 
 // exportDisk is the script that makes a client an iSCSI target, with LIO. Its arguments are the backing device, the

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/test/scenario"
+	"haven/test/lab/scenario"
 )
 
 // connected returns a channel to the guest program, which runs on the host in these tests.

@@ -21,7 +21,7 @@ import (
 
 	"haven/agents/ipvs/director/ipvs"
 	"haven/config"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // ipvsVariable names the environment variable that turns skips into failures. Set it where the

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // Each line of entries.jsonl is an entry of the log, and a state that it has been applied to. effects.txt has the effects

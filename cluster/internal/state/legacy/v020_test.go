@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // Each line of replay.jsonl was recorded in the simulator of 0.2.0: an entry, and the states before and after it.

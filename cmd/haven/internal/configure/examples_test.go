@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"haven/cmd/haven/internal/clitest"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // TestExamples: every file in etc/examples can be used as it is, once its

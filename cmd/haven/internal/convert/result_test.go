@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"haven/cmd/haven/internal/clitest"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // run gives a converter a part of its input: lines of a vrrp_instance, the resources of a CIB or of a line of

@@ -10,7 +10,7 @@ import (
 	"haven/config/configtest"
 	"haven/config/consistency"
 	"haven/config/haventoml"
-	"haven/test/golden"
+	"haven/test/support/golden"
 )
 
 // TestReport checks what `haven configure verify` prints.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // files returns the contents of the files in a directory, by name.

@@ -3,7 +3,7 @@ package evidence
 import (
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // A call between daemons, and a file that the next daemon reads.

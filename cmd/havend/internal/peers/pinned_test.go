@@ -3,7 +3,7 @@ package peers
 import (
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 func TestPinned(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // The niceness of an autogroup applies to a whole session, so the daemon changes it only if it is alone there.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"haven/config/key"
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // What one daemon leaves for the next.

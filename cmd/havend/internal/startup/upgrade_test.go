@@ -15,7 +15,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/config/key"
 	"haven/membership/store"
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // The samples are the stores that real daemons of 0.3.0 have left. PostgreSQL and MariaDB had been moved to n2, maria was

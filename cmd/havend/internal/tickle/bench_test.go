@@ -18,7 +18,7 @@ import (
 	"haven/config"
 	"haven/internal/tcp"
 	"haven/membership/rpc"
-	"haven/test/namespace"
+	"haven/test/support/namespace"
 )
 
 func TestMain(m *testing.M) { os.Exit(namespace.Main(m)) }

@@ -3,7 +3,7 @@ package tickle
 import (
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // A call between daemons.

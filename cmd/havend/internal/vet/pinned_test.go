@@ -3,7 +3,7 @@ package vet
 import (
 	"testing"
 
-	"haven/test/pinned"
+	"haven/test/repository/pinned"
 )
 
 // A call between daemons. Package daemon pins the exported ones.

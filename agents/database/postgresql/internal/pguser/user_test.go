@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // Without CAP_IPC_LOCK, a daemon that locks its memory ends when its heap grows on that thread.

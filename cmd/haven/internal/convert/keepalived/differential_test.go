@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 const twoInstances = `global_defs {

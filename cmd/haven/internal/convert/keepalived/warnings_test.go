@@ -8,7 +8,7 @@ import (
 
 	"haven/config/haventoml"
 	"haven/problem"
-	"haven/test/noneignored"
+	"haven/test/support/noneignored"
 )
 
 // everything uses the common keywords, with non-default values. %[1]s is the node's number

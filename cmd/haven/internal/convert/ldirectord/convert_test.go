@@ -7,7 +7,7 @@ import (
 	"haven/config/haventoml"
 	"haven/config/ldirectord"
 	"haven/problem"
-	"haven/test/noneignored"
+	"haven/test/support/noneignored"
 )
 
 // TestNoWordIsIgnored: `haven convert ldirectord` drops no directive or value silently.

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"haven/config"
-	"haven/test/machine"
-	"haven/test/simulation"
+	"haven/test/core/simulation"
+	"haven/test/support/machine"
 )
 
 // TestSameFaults puts five clusters through the same faults in Pacemaker's scheduler and, converted, in Haven's

@@ -16,7 +16,7 @@ import (
 	"haven/config/haventoml"
 	"haven/problem"
 	"haven/resources"
-	"haven/test/machine"
+	"haven/test/support/machine"
 )
 
 // registry asks no OCF agent for its meta-data, so the results do not depend on what is installed.

@@ -1,0 +1,299 @@
+// Command mutants removes the rules in ARCHITECTURE.md's table of invariants one at a time, and checks that a script
+// fails for each. A mutant is a text replacement in package cluster that only the compiler sees, so the core needs no
+// test hooks. The command in the folder operands generates the mutants for other rules.
+//
+// Run it at the root of the module. It fails if a mutant no longer matches the source, or if
+// the script that it names does not notice it. It then looks for other scripts that do. The mutants of the
+// rules on leases, grants and votes must also be caught by the random seeds alone, and some by the enumeration.
+package main
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// mutant is one deliberate fault.
+type mutant struct {
+	rule   string // which rule is taken away; no two are equal
+	script string // in cluster/testdata, without .txt: it goes differently without the rule
+	file   string // relative to cluster/
+	old    string // must occur exactly once in file, in the body of a function
+	new    string
+	// breaks names the invariant that the script must then break. The mutant of a safety rule must name one, because
+	// -update accepts any transcript. For other rules it may be empty, and another transcript is enough.
+	breaks string
+	// seed, if not 0, says that the seeds of `make -C test sim` must catch the mutant too, and which to try first. That
+	// only saves time: if this seed no longer catches it, the others are tried.
+	seed uint64
+	// enumerated, if set, says that the short form of test/core/enumerate must catch the mutant too. It is an expression for
+	// the names of the cases to try, to save time.
+	enumerated string
+	// also lists further edits, for rules that are enforced in several places.
+	also []edit
+}
+
+// lostWrite is the invariant that replicated storage loses no acknowledged write.
+const lostWrite = "I27"
+
+// makeSimSeeds is how many seeds `make -C test sim` plays.
+const makeSimSeeds = 300
+
+// makeSimLeaseSeeds is how many of those are for leases: see simulation.IsLeaseSeed.
+const makeSimLeaseSeeds = makeSimSeeds / 8
+
+// makeSimDirectedSeeds is how many of them draw one rare sequence: see simulation.IsDirectedSeed.
+const makeSimDirectedSeeds = makeSimSeeds / 16
+
+// edit is one replacement.
+type edit struct{ file, old, new string }
+
+// edits returns all the mutant's replacements, by file.
+func (m *mutant) edits() map[string][]edit {
+	edits := map[string][]edit{m.file: {{m.file, m.old, m.new}}}
+	for _, e := range m.also {
+		edits[e.file] = append(edits[e.file], e)
+	}
+	return edits
+}
+
+func main() {
+	only := flag.String("only", "", "only mutants whose rule matches this expression")
+	seeds := flag.Uint64("seeds", 0, "let the seeds look for every mutant, and try this many")
+	flag.Parse()
+	pattern, err := regexp.Compile(*only)
+	if err == nil {
+		selected := slices.DeleteFunc(mutants, func(m mutant) bool { return !pattern.MatchString(m.rule) })
+		err = run(os.Stdout, selected, *seeds)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "mutants:", err)
+		os.Exit(1)
+	}
+}
+
+// run tries the mutants, one on each processor, and prints a line for each in their order.
+func run(out io.Writer, mutants []mutant, seeds uint64) error {
+	if len(mutants) == 0 {
+		return errors.New("no rule matches")
+	}
+	dir, err := os.MkdirTemp("", "haven-mutants-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	program, err := build(dir, mutants)
+	if err != nil {
+		return err
+	}
+
+	// Many mutants share a script, which needs to be played only once with all rules.
+	baselines := map[string]func() error{}
+	for _, m := range mutants {
+		baselines[m.script] = sync.OnceValue(func() error { return simulator{program: program}.checkPasses(m.script) })
+	}
+	verdicts := make([]chan verdict, len(mutants))
+	todo := make(chan int, len(mutants))
+	for i := range mutants {
+		verdicts[i] = make(chan verdict, 1)
+		todo <- i
+	}
+	close(todo)
+	for range runtime.GOMAXPROCS(0) {
+		go func() {
+			for i := range todo {
+				m := mutants[i]
+				verdicts[i] <- m.try(program, baselines[m.script], seeds)
+			}
+		}()
+	}
+
+	var missed []error
+	for i, m := range mutants {
+		v := <-verdicts[i]
+		fmt.Fprintf(out, "%-90s %s\n", m.rule, v.summary)
+		if v.err != nil {
+			missed = append(missed, fmt.Errorf("%s: %w", m.rule, v.err))
+		}
+	}
+	fmt.Fprintf(out, "%d mutants, %d not noticed\n", len(mutants), len(missed))
+	return errors.Join(missed...)
+}
+
+// verdict says what has caught a mutant. It has an error if something that must catch it has not.
+type verdict struct {
+	summary string
+	err     error
+}
+
+// try plays the mutant's script, and its seeds. baseline returns an error if the script fails with all rules too.
+func (m *mutant) try(program string, baseline func() error, seeds uint64) verdict {
+	sim := simulator{program, m.rule, m.breaks}
+	err := baseline()
+	if err != nil {
+		return verdict{"NOT NOTICED", err}
+	}
+	v := verdict{summary: m.script}
+	err = sim.checkDetected(m.script)
+	if err != nil {
+		v = verdict{"NOT NOTICED", err}
+	}
+	if m.enumerated != "" {
+		caught, err := sim.enumerate(m.enumerated)
+		v.summary += "; " + cmp.Or(caught, "NOT ENUMERATED")
+		v.err = errors.Join(v.err, err)
+	}
+	if m.seed == 0 && seeds == 0 {
+		return v
+	}
+	caught, err := sim.search(m.seed, cmp.Or(seeds, makeSimSeeds))
+	if err != nil {
+		caught = err.Error()
+	}
+	v.summary += "; " + caught
+	if m.seed > 0 {
+		v.err = errors.Join(v.err, err)
+	}
+	return v
+}
+
+// simulator is test/core/sim without one rule; with all of them if rule is empty.
+type simulator struct {
+	program, rule string
+	breaks        string // see mutant
+}
+
+// cpuLimitScript ends a simulator that a mutant has sent into an endless loop. It counts seconds of processor time,
+// because .ci/run gives the mutants only idle processors, and there may be none for minutes.
+const cpuLimitScript = `ulimit -t 600; exec "$@"`
+
+// run returns the simulator's output, and its exit code: 1 if it found a fault, 2 if it crashed.
+func (s simulator) run(args ...string) (string, int, error) {
+	command := exec.Command("sh", append([]string{"-c", cpuLimitScript, "sh", s.program}, args...)...)
+	command.Env = append(os.Environ(), selector+"="+s.rule)
+	out, err := command.CombinedOutput()
+	exit, failed := errors.AsType[*exec.ExitError](err)
+	switch {
+	case !failed:
+		return string(out), 0, err
+	case !exit.Exited():
+		return "", 0, fmt.Errorf("the simulator has not ended by itself: %w", err)
+	}
+	return string(out), exit.ExitCode(), nil
+}
+
+var errCrash = errors.New("the core panics") // as the simulator prints it
+
+// play returns the scripts that match a pattern and fail.
+func (s simulator) play(pattern string) ([]string, error) {
+	out, code, err := s.run("-scripts", "cluster/testdata/"+pattern+".txt", "-breaks", s.breaks)
+	if scripts, ok := strings.CutPrefix(out, errCrash.Error()); ok {
+		return nil, fmt.Errorf("%w%s", errCrash, strings.TrimRight(scripts, "\n"))
+	}
+	if code > 1 {
+		return nil, errors.New(strings.TrimSpace(out))
+	}
+	return strings.Fields(strings.ReplaceAll(out, ".txt", "")), err
+}
+
+// checkPasses returns an error if the script fails. The name may be empty, as it is for a new mutant.
+func (s simulator) checkPasses(script string) error {
+	if script == "" {
+		return nil
+	}
+	failed, err := s.play(script)
+	if err != nil || len(failed) > 0 {
+		return fmt.Errorf("%s does not pass with the rule either: %w", script, cmp.Or(err, errors.New("see go test ./cluster")))
+	}
+	return nil
+}
+
+// checkDetected returns nil if the script fails without the rule. Otherwise the error names the scripts that do.
+func (s simulator) checkDetected(script string) error {
+	if script != "" {
+		if failed, err := s.play(script); err != nil || len(failed) > 0 {
+			return err
+		}
+	}
+	others, err := s.play("*")
+	switch {
+	case err != nil:
+		return err
+	case len(others) == 0:
+		return errors.New("no script notices it: write one, or remove a rule that the core does not need")
+	}
+	return fmt.Errorf("set its script in test/core/mutants to one of those that notice it: %s", strings.Join(others, " "))
+}
+
+var failedCasePattern = regexp.MustCompile(`(?m)^# (.*): rule (I\d+) broken$`)
+
+// enumerate plays the cases of the short enumeration that match an expression, and says which breaks an invariant first.
+func (s simulator) enumerate(only string) (string, error) {
+	s.program = filepath.Join(filepath.Dir(s.program), "enumerate")
+	out, _, err := s.run("-short", "-stop", "1", "-only", only)
+	if err != nil {
+		return "", err
+	}
+	hit := failedCasePattern.FindStringSubmatch(out)
+	if hit == nil {
+		return "", fmt.Errorf("the enumeration does not catch it: %s", strings.TrimSpace(out))
+	}
+	return fmt.Sprintf("%q breaks %s", hit[1], hit[2]), nil
+}
+
+var failurePattern = regexp.MustCompile(`(?m)^seed (\d+): rule (I\d+) broken`)
+
+// search runs random clusters until one breaks an invariant, and says which. It begins with the seed first, unless
+// that is 0, and then with those seeds of `make -C test sim` that are directed or made for leases.
+func (s simulator) search(first, seeds uint64) (string, error) {
+	if first > 0 {
+		caught, err := s.firstViolation(first, 1)
+		if caught != "" || err != nil {
+			return caught, err
+		}
+	}
+	caught, err := s.firstViolation(1, makeSimDirectedSeeds, "-directed")
+	if caught == "" && err == nil {
+		caught, err = s.firstViolation(1, makeSimLeaseSeeds, "-leases")
+	}
+	if caught == "" && err == nil {
+		caught, err = s.firstViolation(1, seeds)
+	}
+	switch {
+	case err != nil:
+		return "", err
+	case caught == "":
+		return "", fmt.Errorf("none of %d seeds catches it: test/core/simulation must draw the case, or check the rule", seeds)
+	case first > 0:
+		caught += fmt.Sprintf(" (seed %d no longer does: replace it, to save time)", first)
+	}
+	return caught, nil
+}
+
+// firstViolation runs consecutive seeds, and describes the first that breaks an invariant. It returns "" if none does.
+func (s simulator) firstViolation(from, seeds uint64, flags ...string) (string, error) {
+	args := append([]string{"-from", fmt.Sprint(from), "-seeds", fmt.Sprint(seeds), "-stop", "1", "-shrink", "0"}, flags...)
+	if s.breaks == lostWrite {
+		args = append(args, "-storage")
+	}
+	out, code, err := s.run(args...)
+	switch hit := failurePattern.FindStringSubmatch(out); {
+	case err != nil:
+		return "", err
+	case hit != nil:
+		return fmt.Sprintf("seed %s breaks %s", hit[1], hit[2]), nil
+	case code != 0:
+		return "", errors.New("the simulator fails without a broken invariant")
+	}
+	return "", nil
+}

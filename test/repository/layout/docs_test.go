@@ -1,0 +1,208 @@
+package layout
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestFailureScenarios: each row of docs/internals/failures.md names at least one test,
+// script or scenario, and they all exist. The page lists every end-to-end test and script.
+func TestFailureScenarios(t *testing.T) {
+	text, err := os.ReadFile(root + "/docs/internals/failures.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	named := map[string]bool{}
+	for _, m := range regexp.MustCompile("`(Test[A-Za-z0-9]+|[a-z0-9-]+\\.txt)`").FindAllStringSubmatch(string(text), -1) {
+		named[m[1]] = true
+	}
+	there := map[string]bool{}
+	scripts, err := filepath.Glob(root + "/cluster/testdata/*.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range scripts {
+		there[filepath.Base(path)] = true
+	}
+	sources, err := filepath.Glob(root + "/test/lab/e2e/*_test.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range sources {
+		source, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range regexp.MustCompile(`(?m)^func (Test\w+)\(\w+ \*testing\.T\)`).FindAllStringSubmatch(string(source), -1) {
+			there[m[1]] = true
+		}
+	}
+	delete(there, "TestQuickTestsExist") // it tests no failure
+	if len(scripts) == 0 || len(sources) == 0 {
+		t.Fatalf("%d scripts, %d files of end-to-end tests", len(scripts), len(sources))
+	}
+	for name := range named {
+		if !there[name] {
+			t.Errorf("the page names %s, which does not exist", name)
+		}
+	}
+	// The last column names the tests that cover the row. They may be of any kind.
+	for line := range strings.Lines(string(text)) {
+		cells := strings.Split(strings.TrimSuffix(strings.TrimSpace(line), "|"), "|")
+		if !strings.HasPrefix(line, "| ") || strings.HasPrefix(line, "| failure |") {
+			continue
+		}
+		shown := regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(cells[len(cells)-1], -1)
+		if len(shown) == 0 {
+			t.Errorf("the row names no test: %s", line)
+		}
+		for _, m := range shown {
+			if !there[m[1]] && !shows(t, m[1]) {
+				t.Errorf("the page names %s, which does not exist", m[1])
+			}
+		}
+	}
+	for name := range there {
+		if !named[name] {
+			t.Errorf("the page has no row for %s", name)
+		}
+	}
+	// A row needs four columns to render correctly.
+	for line := range strings.Lines(string(text)) {
+		if strings.HasPrefix(line, "|") && strings.Count(line, "|") != 5 {
+			t.Errorf("not four columns: %s", line)
+		}
+	}
+}
+
+// TestSecurity: each row of docs/internals/security-claims.md names at least one test, and they all exist.
+func TestSecurity(t *testing.T) {
+	text, err := os.ReadFile(root + "/docs/internals/security-claims.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows := 0
+	for line := range strings.Lines(string(text)) {
+		cells := strings.Split(strings.TrimSpace(line), "|")
+		if cells[0] != "" || len(cells) < 2 || strings.HasPrefix(cells[1], "---") || strings.Contains(line, "| shown by |") {
+			continue
+		}
+		rows++
+		if len(cells) != 4 {
+			t.Errorf("not two columns: %s", line)
+			continue
+		}
+		shown := regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(cells[2], -1)
+		if len(shown) == 0 {
+			t.Errorf("the row names no test: %s", line)
+		}
+		for _, m := range shown {
+			name := m[1]
+			if strings.HasPrefix(name, "Test") {
+				name = "test/lab/e2e." + name
+			}
+			if _, err := os.Stat(filepath.Join(root, "cluster/testdata", name)); err != nil && !shows(t, name) {
+				t.Errorf("the page names %s, which does not exist", m[1])
+			}
+		}
+	}
+	if rows == 0 {
+		t.Error("the page has no rows")
+	}
+}
+
+// TestNamedCode: the files and functions named in the developer docs exist. If a table row
+// starts with a function, the row's other identifiers must appear in that function.
+func TestNamedCode(t *testing.T) {
+	least := map[string]int{
+		"ARCHITECTURE.md": 15, "extending.md": 15, "walkthrough.md": 60,
+		"log.md": 20, "one-owner.md": 20, "quorum.md": 20, "groups.md": 20, "changes.md": 20, "daemon.md": 20, "databases.md": 5,
+	}
+	pages, err := filepath.Glob(root + "/docs/internals/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range append(pages, root+"/CONTRIBUTING.md", root+"/ARCHITECTURE.md") {
+		page := filepath.Base(path)
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		named := 0
+		for line := range strings.Lines(string(text)) {
+			about, of := "", ""
+			for i, m := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(line, -1) {
+				file, name, _ := strings.Cut(m[1], ":")
+				switch {
+				case strings.HasSuffix(file, ".go") && !strings.Contains(file, "…"):
+					named++
+					code, err := declared(file, name)
+					if err != nil {
+						t.Errorf("%s: %v", page, err)
+					}
+					if i == 0 && strings.HasPrefix(line, "| `"+m[1]+"` |") {
+						about, of = code, m[1]
+					}
+				case about != "" && !regexp.MustCompile(`\b`+regexp.QuoteMeta(m[1])+`\b`).MatchString(about):
+					t.Errorf("%s: there is no %s in %s", page, m[1], of)
+				}
+			}
+		}
+		if named < least[page] {
+			t.Errorf("%s names code in only %d places", page, named)
+		}
+		delete(least, page)
+	}
+	for page := range least {
+		t.Errorf("there is no page %s", page)
+	}
+}
+
+// declared returns the source of the named function or type, or the whole file if name is
+// empty. The path may leave out cluster/ or cluster/internal/.
+func declared(file, name string) (string, error) {
+	path := filepath.Join(root, file)
+	for _, dir := range []string{"cluster", "cluster/internal"} {
+		if _, err := os.Stat(path); err != nil {
+			path = filepath.Join(root, dir, file)
+		}
+	}
+	source, err := os.ReadFile(path)
+	if err != nil || name == "" {
+		return string(source), err
+	}
+	// A declaration is a single line, or ends at the first closing brace in column one.
+	found := regexp.MustCompile(`(?m)^(?:func (?:\([^)]*\) )?|type )`+name+`\b(?:.*\}$|[\s\S]*?^\})`).FindAllString(string(source), -1)
+	if found == nil {
+		return "", fmt.Errorf("there is no %s in %s", name, file)
+	}
+	return strings.Join(found, "\n"), nil
+}
+
+// shows reports whether name is an existing lab scenario, or an existing test written as
+// PACKAGE.Test… or PACKAGE.Fuzz….
+func shows(t *testing.T, name string) bool {
+	dir, test, ok := strings.Cut(name, ".")
+	if !ok {
+		_, err := os.Stat(filepath.Join(root, "test/scenarios", name+".txt"))
+		return err == nil
+	}
+	files, err := filepath.Glob(filepath.Join(root, dir, "*_test.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(string(source), "\nfunc "+test+"(t *testing.T) {") || strings.Contains(string(source), "\nfunc "+test+"(f *testing.F) {") {
+			return true
+		}
+	}
+	return false
+}
