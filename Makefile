@@ -23,7 +23,7 @@ demo: build ## watch a failover between two nodes on this machine; KEEP=1 leaves
 	@$(GOBUILD) -o bin/demo ./scripts/demo
 	@bin/demo -havend bin/havend -haven bin/haven $(if $(KEEP),-keep)
 
-check: ## before a commit: run gofmt, go vet, and the short tests of the packages that you have changed
+check: ## before a commit: check formatting, pages and lint, and run the short tests that your change can break
 	@scripts/check
 
 test: ## run the tests, also with real daemons; SLOW=1 adds the slow cases
