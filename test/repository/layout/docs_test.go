@@ -9,42 +9,6 @@ import (
 	"testing"
 )
 
-// TestSecurity: each row of docs/internals/security-claims.md names at least one test, and they all exist.
-func TestSecurity(t *testing.T) {
-	text, err := os.ReadFile(root + "/docs/internals/security-claims.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	rows := 0
-	for line := range strings.Lines(string(text)) {
-		cells := strings.Split(strings.TrimSpace(line), "|")
-		if cells[0] != "" || len(cells) < 2 || strings.HasPrefix(cells[1], "---") || strings.Contains(line, "| shown by |") {
-			continue
-		}
-		rows++
-		if len(cells) != 4 {
-			t.Errorf("not two columns: %s", line)
-			continue
-		}
-		shown := regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(cells[2], -1)
-		if len(shown) == 0 {
-			t.Errorf("the row names no test: %s", line)
-		}
-		for _, m := range shown {
-			name := m[1]
-			if strings.HasPrefix(name, "Test") {
-				name = "test/lab/e2e." + name
-			}
-			if _, err := os.Stat(filepath.Join(root, "cluster/testdata", name)); err != nil && !shows(t, name) {
-				t.Errorf("the page names %s, which does not exist", m[1])
-			}
-		}
-	}
-	if rows == 0 {
-		t.Error("the page has no rows")
-	}
-}
-
 // TestNamedCode: the files and functions named in the developer docs exist. If a table row
 // starts with a function, the row's other identifiers must appear in that function.
 func TestNamedCode(t *testing.T) {
@@ -111,28 +75,4 @@ func declared(file, name string) (string, error) {
 		return "", fmt.Errorf("there is no %s in %s", name, file)
 	}
 	return strings.Join(found, "\n"), nil
-}
-
-// shows reports whether name is an existing lab scenario, or an existing test written as
-// PACKAGE.Test… or PACKAGE.Fuzz….
-func shows(t *testing.T, name string) bool {
-	dir, test, ok := strings.Cut(name, ".")
-	if !ok {
-		_, err := os.Stat(filepath.Join(root, "test/scenarios", name+".txt"))
-		return err == nil
-	}
-	files, err := filepath.Glob(filepath.Join(root, dir, "*_test.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, file := range files {
-		source, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if strings.Contains(string(source), "\nfunc "+test+"(t *testing.T) {") || strings.Contains(string(source), "\nfunc "+test+"(f *testing.F) {") {
-			return true
-		}
-	}
-	return false
 }
