@@ -1,5 +1,5 @@
 // Package lifecycle has the tables in which the core lists the transitions of a life cycle, such as that of a resource on a
-// node. The diagrams in docs/internals/phases.md are generated from these tables.
+// node.
 package lifecycle
 
 import "slices"
