@@ -8,12 +8,13 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/problem"
+	"haven/test/support/golden"
 )
 
-// TestDocumentation checks docs/reference/agents.md against the agents: its resource words are
-// accepted, and it lists every parameter with its default.
-func TestDocumentation(t *testing.T) {
-	b, err := os.ReadFile("../docs/reference/agents.md")
+const reference = "../docs/reference/agents.md"
+
+func TestDocsWordsAreAccepted(t *testing.T) {
+	b, err := os.ReadFile(reference)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,26 +42,42 @@ func TestDocumentation(t *testing.T) {
 			t.Errorf("%s: %v", word, p)
 		}
 	}
+}
+
+// The tables of parameters in the reference are generated from the agents' metadata.
+func TestDocsListEveryParameter(t *testing.T) {
+	text, err := os.ReadFile(reference)
+	if err != nil {
+		t.Fatal(err)
+	}
+	reg := newNode(t).registry(false)
+	tables := map[string]string{}
 	for _, name := range reg.Names() {
 		info, err := reg.Info(name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		section := text
-		if _, after, ok := strings.Cut(text, "\nForm: `"+info.Metadata.Usage+"`"); ok && info.Metadata.Usage != "" {
-			section, _, _ = strings.Cut(after, "\n## ")
+		m := info.Metadata
+		if form := "Form: `" + m.Usage + "`"; !strings.Contains(string(text), "\n"+form) {
+			t.Errorf("%s needs a section about %s, with a paragraph that begins with: %s", reference, m.Name, form)
 		}
-		for _, p := range info.Metadata.Params {
-			_, row, ok := strings.Cut(section, "\n| `"+p.Name+"` | ")
-			row, _, _ = strings.Cut(row, "\n")
-			if !ok {
-				t.Errorf("%s: parameter %s is not documented", name, p.Name)
-			} else if d := strings.Replace(p.Default, "RUNDIR", "/run/haven", 1); d != "" && !strings.HasPrefix(strings.ReplaceAll(row, "`", ""), d+" |") {
-				t.Errorf("%s: parameter %s: documented as %q, default is %q", name, p.Name, row, d)
-			}
-		}
-		if m := info.Metadata; m.Usage != "" && !strings.Contains(text, "\nForm: `"+m.Usage+"`") {
-			t.Errorf("%s: usage %q is not documented", name, m.Usage)
+		if len(m.Params) > 0 {
+			tables[m.Name] = parameterTable(m)
 		}
 	}
+	golden.Tables(t, reference, "./agents", tables)
+}
+
+func parameterTable(m agents.Metadata) string {
+	table := "| parameter | default | meaning |\n|---|---|---|\n"
+	for _, p := range m.Params {
+		value := strings.Replace(p.Default, "RUNDIR", "/run/haven", 1)
+		if p.Required {
+			value = "required"
+		} else if value != "" && !strings.Contains(value, " ") {
+			value = "`" + value + "`"
+		}
+		table += golden.Row("`"+p.Name+"`", value, p.Doc)
+	}
+	return table
 }

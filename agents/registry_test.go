@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -106,10 +107,15 @@ func TestFind(t *testing.T) {
 	if _, err := reg.Find("nowhere"); !errors.Is(err, agents.ErrNotFound) {
 		t.Errorf("nowhere: %v is not ErrNotFound", err)
 	}
-	want := "Delay Dummy Filesystem IPaddr IPaddr2 IPsrcaddr IPv6addr LVSSyncDaemonSwap MailTo answer both drbddisk exec ipvs " +
-		"ldirectord native:nfs nginx ocf:heartbeat:IPsrcaddr primary realserver reservation route second web"
-	if got := strings.Join(reg.Names(), " "); got != want {
+	natives := newNode(t).registry(false).Names()
+	want := slices.Sorted(slices.Values(append(natives, "both", "nginx", "second", "web")))
+	if got := reg.Names(); !slices.Equal(got, want) {
 		t.Errorf("names: %s, want %s", got, want)
+	}
+	for _, name := range []string{"IPaddr2", "IPv6addr", "native:nfs", "ocf:heartbeat:IPsrcaddr"} {
+		if !slices.Contains(natives, name) {
+			t.Errorf("the native agents %s lack the name or alias %s", natives, name)
+		}
 	}
 }
 

@@ -1,37 +1,42 @@
 package ocf
 
 import (
-	"os"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
+
+	"haven/test/support/golden"
 )
 
-// TestDocumentation: the page has each of Heartbeat's wrapper scripts with its parameters, and each refused agent.
-func TestDocumentation(t *testing.T) {
-	b, err := os.ReadFile("../../docs/reference/agents.md")
-	if err != nil {
-		t.Fatal(err)
+func TestDocsListWrappersAndRefusedAgents(t *testing.T) {
+	golden.Tables(t, "../../docs/reference/agents.md", "./agents/ocf", map[string]string{
+		"wrappers":       wrapperTable(),
+		"refused agents": refusalTable(),
+	})
+}
+
+func wrapperTable() string {
+	table := "| word | parameters |\n|---|---|\n"
+	for _, name := range slices.Sorted(maps.Keys(wrappers)) {
+		table += golden.Row("`"+name+wrappers[name].usage+"`", codeList(wrappers[name].names))
 	}
-	text := string(b)
-	for name, w := range wrappers {
-		row := "| `" + strings.ReplaceAll(name+w.usage, "|", `\|`) + "` |"
-		_, rest, ok := strings.Cut(text, row)
-		line, _, _ := strings.Cut(rest, "\n")
-		if !ok {
-			t.Errorf("%s is not documented as %s", name, row)
-		}
-		for _, p := range w.names {
-			if !strings.Contains(line, "`"+p+"`") {
-				t.Errorf("%s: parameter %s is not documented in %q", name, p, line)
-			}
-		}
+	return table
+}
+
+func refusalTable() string {
+	byReason := map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(unsupportedAgents)) {
+		reason := unsupportedAgents[name].reason
+		byReason[reason] = append(byReason[reason], strings.TrimPrefix(name, "heartbeat:"))
 	}
-	_, refused, _ := strings.Cut(text, "**Refused**")
-	refused, _, _ = strings.Cut(refused, "### ")
-	for name := range unsupportedAgents {
-		_, short, _ := strings.Cut(name, ":")
-		if !strings.Contains(refused, "`"+short+"`") && !strings.Contains(refused, "`"+name+"`") && name != "heartbeat:drbd" {
-			t.Errorf("%s is refused, which is not documented", name)
-		}
+	table := "| agent | is refused because |\n|---|---|\n"
+	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
+		table += golden.Row(codeList(byReason[reason]), reason)
 	}
+	return table
+}
+
+func codeList(names []string) string {
+	return "`" + strings.Join(names, "`, `") + "`"
 }

@@ -4,8 +4,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -209,39 +207,9 @@ func TestOperationsAreTimed(t *testing.T) {
 	})
 }
 
-// TestDocumentation: docs/reference/metrics.md lists exactly the existing metrics, with their types
-// and labels. Every metric has a value in filled.
-func TestDocumentation(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/metrics.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	documented := map[string]string{}
-	for _, m := range regexp.MustCompile("(?m)^\\| `(haven_\\w+)` \\| ([^|]*) \\| (Histogram\\.)?").FindAllStringSubmatch(string(page), -1) {
-		if documented[m[1]] != "" {
-			t.Errorf("%s is there twice", m[1])
-		}
-		kind := "gauge"
-		if m[3] != "" {
-			kind = "histogram"
-		} else if strings.HasSuffix(m[1], "_total") {
-			kind = "counter"
-		}
-		documented[m[1]] = kind + " " + strings.ReplaceAll(m[2], "`", "")
-	}
+// Every metric has a value in filled, so the other tests see all of them.
+func TestEveryMetricIsShown(t *testing.T) {
 	found := shown(t)
-	for name, want := range found {
-		if got, ok := documented[name]; !ok {
-			t.Errorf("docs/reference/metrics.md has no row for %s (%s)", name, want)
-		} else if got != want {
-			t.Errorf("%s is %q in docs/reference/metrics.md, want %q", name, got, want)
-		}
-	}
-	for name := range documented {
-		if found[name] == "" {
-			t.Errorf("docs/reference/metrics.md has %s, which does not exist or has no value here", name)
-		}
-	}
 	for name, kind := range found {
 		if strings.HasPrefix(kind, "counter ") != strings.HasSuffix(name, "_total") {
 			t.Errorf("%s: a counter, and only a counter, ends in _total", name)

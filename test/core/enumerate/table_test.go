@@ -2,10 +2,7 @@ package main
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
-	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,9 +10,8 @@ import (
 
 	"haven/config"
 	"haven/test/core/simulation"
+	"haven/test/support/golden"
 )
-
-var update = flag.Bool("update", false, "write the tables of the page again")
 
 const page = "../../../docs/reference/configuration.md"
 
@@ -111,28 +107,12 @@ func isPlainPair(c cluster) bool {
 
 // TestFailoverBehavior checks that the page says what the core does. -update writes its tables.
 func TestFailoverBehavior(t *testing.T) {
-	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
 	clusters := validClusters()
+	measured := map[string]string{}
 	for _, table := range tables {
-		marker := fmt.Sprintf("<!-- generated: %s -->\n\n", table.name)
-		old := regexp.MustCompile(regexp.QuoteMeta(marker) + `(\|.*\n)*`)
-		if !old.Match(text) {
-			t.Fatalf("%s lacks the line %q", page, marker)
-		}
-		measured := marker + table.generate(t, clusters)
-		if string(old.Find(text)) != measured && !*update {
-			t.Errorf("%s differs from what was measured. If the change is intended, run this test with -update:\n%s", page, measured)
-		}
-		text = old.ReplaceAllLiteral(text, []byte(measured))
+		measured[table.name] = table.generate(t, clusters)
 	}
-	if *update && !t.Failed() {
-		if err := os.WriteFile(page, text, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
+	golden.Tables(t, page, "./test/core/enumerate", measured)
 }
 
 // generate measures the clusters, and returns the table in Markdown.

@@ -6,7 +6,7 @@
 //	---
 //	output
 //
-// go test -update rewrites the outputs; the inputs stay.
+// go test -update rewrites the outputs; the inputs stay. Tables does the same for the tables of a page.
 package golden
 
 import (
