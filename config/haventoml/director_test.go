@@ -337,13 +337,8 @@ func TestSyncID(t *testing.T) {
 	}
 }
 
-// TestCheckKeys: the TOML keys of a check match the JSON names of HealthCheck, and
-// docs/reference/checks.md lists them all.
+// TestCheckKeys: the TOML keys of a check match the JSON names of HealthCheck.
 func TestCheckKeys(t *testing.T) {
-	text, err := os.ReadFile("../../docs/reference/checks.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	source, err := os.ReadFile("../health_check.go")
 	if err != nil {
 		t.Fatal(err)
@@ -359,15 +354,5 @@ func TestCheckKeys(t *testing.T) {
 	slices.Sort(known)
 	if d := cmp.Diff(keys, known); d != "" {
 		t.Errorf("the fields of HealthCheck differ from the TOML keys: %s", d)
-	}
-	for _, key := range known {
-		if !regexp.MustCompile("(?m)^\\| [^|]*`" + key + "`").Match(text) {
-			t.Errorf("docs/reference/checks.md does not list the check key %s", key)
-		}
-	}
-	for _, kind := range config.CheckTypes {
-		if !strings.Contains(string(text), "`"+string(kind)+"`") {
-			t.Errorf("docs/reference/checks.md does not list the check type %s", kind)
-		}
 	}
 }

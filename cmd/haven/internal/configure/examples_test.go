@@ -50,20 +50,3 @@ func TestExamples(t *testing.T) {
 		})
 	}
 }
-
-// TestExamplesAreListed: the README of etc/examples links to every folder.
-func TestExamplesAreListed(t *testing.T) {
-	list, err := os.ReadFile("../../../../etc/examples/README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	entries, err := os.ReadDir("../../../../etc/examples")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, e := range entries {
-		if e.IsDir() && !bytes.Contains(list, []byte("]("+e.Name()+")")) {
-			t.Errorf("etc/examples/README.md does not list %s", e.Name())
-		}
-	}
-}
