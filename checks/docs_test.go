@@ -15,7 +15,7 @@ import (
 
 // docs/reference/checks.md lists every check type with its default port, and Prepare accepts every
 // example.
-func TestDocumentation(t *testing.T) {
+func TestDocsExamplesAreRight(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../docs/reference/checks.md")
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 )
 
 // A new field has to be put into one of these lists, so that somebody decides whether a witness may see it.
-func TestEveryFieldIsPublicOrNot(t *testing.T) {
+func TestListedFieldsArePublicOrNot(t *testing.T) {
 	public := strings.Fields("Name Profile Keepalive Deadtime Warntime Initdead Port Realtime Nodes Metrics Page PageNames")
 	private := strings.Fields("Rehearse TwoNode BootAlone FailbackDelay StorageTimeout Fencing FenceDelay Watchdog Ping Groups Checks Directors Alerts")
 	for field := range reflect.TypeFor[Cluster]().Fields() {

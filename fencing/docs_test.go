@@ -13,7 +13,7 @@ import (
 
 // Every configuration in the how-to on fencing must be valid and match its agents' metadata.
 // Missing password files are ignored.
-func TestDocumentation(t *testing.T) {
+func TestDocsConfigurationsAreRight(t *testing.T) {
 	text, err := os.ReadFile("../docs/how-to/fencing.md")
 	if err != nil {
 		t.Fatal(err)

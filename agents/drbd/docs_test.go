@@ -10,9 +10,9 @@ import (
 	"haven/config"
 )
 
-// TestDocumentation checks the reference against the agent: no problem is reported
+// TestDocsConfigurationsAreRight checks the reference against the agent: no problem is reported
 // for its drbd.conf, the old words are recognised, and the codes and times match.
-func TestDocumentation(t *testing.T) {
+func TestDocsConfigurationsAreRight(t *testing.T) {
 	page, err := os.ReadFile("../../docs/reference/drbd.md")
 	if err != nil {
 		t.Fatal(err)

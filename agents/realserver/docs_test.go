@@ -12,9 +12,9 @@ import (
 	"haven/config/haventoml"
 )
 
-// TestDocumentation: the example of docs/how-to/ipvs-load-balancer.md can be used as it is, and
+// TestDocsExampleIsRight: the example of docs/how-to/ipvs-load-balancer.md can be used as it is, and
 // with lvs_support in its place, and no problem is reported.
-func TestDocumentation(t *testing.T) {
+func TestDocsExampleIsRight(t *testing.T) {
 	b, err := os.ReadFile("../../docs/how-to/ipvs-load-balancer.md")
 	if err != nil {
 		t.Fatal(err)

@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// TestExcludes: Excludes knows the reasons against a node, and no others. With one missing,
+// TestListedReasonsExclude: Excludes knows the reasons against a node, and no others. With one missing,
 // ban and standby would not warn that a group has no node left.
-func TestExcludes(t *testing.T) {
+func TestListedReasonsExclude(t *testing.T) {
 	source, err := os.ReadFile("reason.go")
 	if err != nil {
 		t.Fatal(err)

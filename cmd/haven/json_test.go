@@ -37,8 +37,8 @@ var otherwise = map[string]string{
 	"completion bash":   "a script", "completion zsh": "a script", "completion fish": "a script",
 }
 
-// TestJSON: every command has its JSON output in a golden file, and an example in its help.
-func TestJSON(t *testing.T) {
+// TestListedCommandsPrintJSON: every command has its JSON output in a golden file, and an example in its help.
+func TestListedCommandsPrintJSON(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) string {
 		path := filepath.Join(dir, name)

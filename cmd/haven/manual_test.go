@@ -28,7 +28,7 @@ import (
 	"haven/cmd/haven/root"
 )
 
-func TestReferenceOfCommands(t *testing.T) {
+func TestDocsOfCommands(t *testing.T) {
 	m := manual{root: root.Command(&cli.Env{})}
 	m.common = m.flagsOf("resource stop")
 	m.apply = m.flagsOf("configure apply")

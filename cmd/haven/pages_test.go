@@ -11,7 +11,7 @@ import (
 )
 
 // Every haven command on every page exists, and has the flags that the page gives it.
-func TestPagesNameRealCommands(t *testing.T) {
+func TestDocsNameRealCommands(t *testing.T) {
 	inline := regexp.MustCompile("`haven ([a-z][^`]*)`")
 	for _, page := range pages.All(t, "../..") {
 		if page.Path == "CHANGELOG.md" {

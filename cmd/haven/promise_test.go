@@ -40,10 +40,10 @@ var printed = map[string]any{
 	"error":    control.Error{},
 }
 
-// TestReferenceOfJSON generates docs/reference/json.md. Its template lists the fields that are promised to programs, and
+// TestDocsOfJSON generates docs/reference/json.md. Its template lists the fields that are promised to programs, and
 // each must exist. The first paragraph of a field's doc comment is its description for users, with the markup of the
 // help texts. Further paragraphs are for developers.
-func TestReferenceOfJSON(t *testing.T) {
+func TestDocsOfJSON(t *testing.T) {
 	generate(t, "json", template.FuncMap{"fields": fieldComments{}.table})
 }
 

@@ -337,8 +337,8 @@ func TestSyncID(t *testing.T) {
 	}
 }
 
-// TestCheckKeys: the TOML keys of a check match the JSON names of HealthCheck.
-func TestCheckKeys(t *testing.T) {
+// TestListedCheckKeysMatchTheFields: the TOML keys of a check match the JSON names of HealthCheck.
+func TestListedCheckKeysMatchTheFields(t *testing.T) {
 	source, err := os.ReadFile("../health_check.go")
 	if err != nil {
 		t.Fatal(err)

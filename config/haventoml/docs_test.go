@@ -14,9 +14,9 @@ import (
 	"haven/config/consistency"
 )
 
-// TestKeysAreDocumented compares the tables of the reference with those of keys.go: both
+// TestDocsListEveryKey compares the tables of the reference with those of keys.go: both
 // have the same keys, and writing a documented default changes nothing.
-func TestKeysAreDocumented(t *testing.T) {
+func TestDocsListEveryKey(t *testing.T) {
 	text, err := os.ReadFile("../../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
@@ -85,8 +85,8 @@ func TestKeysAreDocumented(t *testing.T) {
 	}
 }
 
-// TestSamples: every TOML file in etc loads without mistakes or warnings.
-func TestSamples(t *testing.T) {
+// TestDocsSamplesLoad: every TOML file in etc loads without mistakes or warnings.
+func TestDocsSamplesLoad(t *testing.T) {
 	n := 0
 	err := filepath.WalkDir("../../etc", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".toml") {

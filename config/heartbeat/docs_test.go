@@ -10,8 +10,8 @@ import (
 	"haven/config"
 )
 
-// TestDocumentation: the table of directives in docs/reference/heartbeat.md matches Directives.
-func TestDocumentation(t *testing.T) {
+// TestDocsListEveryDirective: the table of directives in docs/reference/heartbeat.md matches Directives.
+func TestDocsListEveryDirective(t *testing.T) {
 	text, err := os.ReadFile("../../docs/reference/heartbeat.md")
 	if err != nil {
 		t.Fatal(err)
@@ -41,8 +41,8 @@ func TestDocumentation(t *testing.T) {
 	}
 }
 
-// TestExample: the example in etc/examples is identical to testdata/directors.
-func TestExample(t *testing.T) {
+// TestDocsExampleIsTheTestedOne: the example in etc/examples is identical to testdata/directors.
+func TestDocsExampleIsTheTestedOne(t *testing.T) {
 	for _, name := range []string{"ha.cf", "haresources", "authkeys"} {
 		want, err := os.ReadFile(filepath.Join("testdata/directors", name))
 		if err != nil {

@@ -9,9 +9,9 @@ import (
 	"haven/config"
 )
 
-// TestDocumentation: the table in docs/reference/ldirectord.md matches Directives, and the example on
+// TestDocsListEveryDirective: the table in docs/reference/ldirectord.md matches Directives, and the example on
 // that page parses without warnings.
-func TestDocumentation(t *testing.T) {
+func TestDocsListEveryDirective(t *testing.T) {
 	text, err := os.ReadFile("../../docs/reference/ldirectord.md")
 	if err != nil {
 		t.Fatal(err)

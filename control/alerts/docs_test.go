@@ -13,7 +13,7 @@ import (
 )
 
 // docs/reference/alerts.md must list the kinds, event names, variables and limits of the code.
-func TestDocumentation(t *testing.T) {
+func TestDocsMatchTheCode(t *testing.T) {
 	text, err := os.ReadFile("../../docs/reference/alerts.md")
 	if err != nil {
 		t.Fatal(err)

@@ -20,9 +20,9 @@ const (
 	dashboard = "../../etc/grafana/haven.json"
 )
 
-// TestFilesNameMetrics: the rules, their tests and the dashboard name only metrics that
+// TestDocsRulesAndDashboardNameRealMetrics: the rules, their tests and the dashboard name only metrics that
 // exist. The test series have the same labels as the real ones. Every alert is tested.
-func TestFilesNameMetrics(t *testing.T) {
+func TestDocsRulesAndDashboardNameRealMetrics(t *testing.T) {
 	found := shown(t)
 	texts := map[string]string{}
 	for _, file := range []string{rules, ruleTests, dashboard} {

@@ -208,7 +208,7 @@ func TestOperationsAreTimed(t *testing.T) {
 }
 
 // Every metric has a value in filled, so the other tests see all of them.
-func TestEveryMetricIsShown(t *testing.T) {
+func TestListedMetricsHaveValues(t *testing.T) {
 	found := shown(t)
 	for name, kind := range found {
 		if strings.HasPrefix(kind, "counter ") != strings.HasSuffix(name, "_total") {

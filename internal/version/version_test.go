@@ -26,7 +26,7 @@ func TestFull(t *testing.T) {
 }
 
 // The changelog begins with this version and its date, or with Unreleased between releases.
-func TestChangelog(t *testing.T) {
+func TestDocsChangelogHasThisVersion(t *testing.T) {
 	want := "## Unreleased"
 	if m := regexp.MustCompile(`^(\d+\.\d+\.\d+(?:-rc\d+)?) (\d{4}-\d\d-\d\d)\n$`).FindStringSubmatch(versionFile); m != nil {
 		want = "## " + m[1] + " (" + m[2] + ")"

@@ -13,7 +13,7 @@ import (
 const commandBudget = 101
 
 // Hidden commands count too. A shortcut such as haven move has the summary of its command, and counts once with that.
-func TestCommandBudget(t *testing.T) {
+func TestListedCommandsStayWithinBudget(t *testing.T) {
 	summaries := map[string]bool{}
 	var walk func(*cobra.Command)
 	walk = func(cmd *cobra.Command) {

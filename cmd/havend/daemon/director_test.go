@@ -63,7 +63,7 @@ func TestUnitOfAFileThatHasGone(t *testing.T) {
 
 // With the haven.toml from docs/reference/ldirectord.md and an ldirectord.cf, a single machine works
 // like a standalone ldirectord.
-func TestOneMachineWithItsLdirectordFile(t *testing.T) {
+func TestDocsOneMachineWithItsLdirectordFile(t *testing.T) {
 	server, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

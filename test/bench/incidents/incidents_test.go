@@ -26,7 +26,7 @@ func read(t *testing.T, file string) string {
 	return string(text)
 }
 
-func TestTheListHasEveryIncident(t *testing.T) {
+func TestDocsListEveryIncident(t *testing.T) {
 	var listed, played []string
 	rows := regexp.MustCompile("(?m)^\\| `(.*?)` \\|.*\\| (\\d+) s \\|")
 	for _, match := range rows.FindAllStringSubmatch(read(t, "docs/internals/incidents.md"), -1) {
@@ -43,7 +43,7 @@ func TestTheListHasEveryIncident(t *testing.T) {
 	}
 }
 
-func TestThePageShowsAllResults(t *testing.T) {
+func TestDocsShowAllResults(t *testing.T) {
 	all, err := published.Read[results](root + resultsFile)
 	if err != nil {
 		t.Fatal(err)

@@ -105,8 +105,8 @@ func isPlainPair(c cluster) bool {
 	return c.setup.twoNode != "" && c.bootAlone == config.BootWait && c.requirement.name != "quorum-service"
 }
 
-// TestFailoverBehavior checks that the page says what the core does. -update writes its tables.
-func TestFailoverBehavior(t *testing.T) {
+// TestDocsFailoverBehavior checks that the page says what the core does. -update writes its tables.
+func TestDocsFailoverBehavior(t *testing.T) {
 	clusters := validClusters()
 	measured := map[string]string{}
 	for _, table := range tables {

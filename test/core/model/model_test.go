@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-func TestEachRuleNamesAFunction(t *testing.T) {
+func TestListedRulesNameAFunction(t *testing.T) {
 	models, err := readModels(".")
 	if err != nil {
 		t.Fatal(err)

@@ -10,9 +10,9 @@ import (
 	"haven/test/core/simulation"
 )
 
-// TestMutantsFit: every mutant still applies to the core, and its script exists.
+// TestListedMutantsFit: every mutant still applies to the core, and its script exists.
 // `make -C test mutants` builds and plays them.
-func TestMutantsFit(t *testing.T) {
+func TestListedMutantsFit(t *testing.T) {
 	t.Chdir("../../..")
 	seen := map[string]bool{}
 	for _, m := range mutants {
@@ -41,7 +41,7 @@ var withoutInvariant = map[string]bool{
 
 // A safety rule is one that the table of invariants in ARCHITECTURE.md locates. -update accepts any transcript, so a
 // mutant of such a rule must break an invariant.
-func TestSafetyMutantsNameAnInvariant(t *testing.T) {
+func TestDocsSafetyMutantsNameAnInvariant(t *testing.T) {
 	t.Chdir("../../..")
 	page, err := os.ReadFile("ARCHITECTURE.md")
 	if err != nil {
@@ -65,7 +65,7 @@ func TestSafetyMutantsNameAnInvariant(t *testing.T) {
 		if !strings.Contains(table, file) {
 			continue
 		}
-		branches, _ := branchesIn(m.file, m.rule, m.edits()[m.file]) // TestMutantsFit reports the error
+		branches, _ := branchesIn(m.file, m.rule, m.edits()[m.file]) // TestListedMutantsFit reports the error
 		for _, b := range branches {
 			place := file + ":" + b.function
 			if strings.Contains(table, place+"`") && !withoutInvariant[place] && !withoutInvariant[m.rule] {

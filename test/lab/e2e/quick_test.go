@@ -118,7 +118,7 @@ func slowUnlessListed(t *testing.T) {
 }
 
 // A renamed test would leave `make test` unnoticed.
-func TestQuickTestsExist(t *testing.T) {
+func TestListedQuickTestsExist(t *testing.T) {
 	files, err := filepath.Glob("*_test.go")
 	if err != nil {
 		t.Fatal(err)

@@ -163,8 +163,8 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
-// TestScenarios parses all scenarios.
-func TestScenarios(t *testing.T) {
+// TestListedScenariosParse parses all scenarios.
+func TestListedScenariosParse(t *testing.T) {
 	files, err := filepath.Glob("../../scenarios/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("there are no scenarios: %v", err)

@@ -12,9 +12,9 @@ import (
 	"haven/test/support/machine"
 )
 
-// TestExamples: every file in etc/examples can be used as it is, once its
+// TestDocsExamplesAreValid: every file in etc/examples can be used as it is, once its
 // passwords are there.
-func TestExamples(t *testing.T) {
+func TestDocsExamplesAreValid(t *testing.T) {
 	files, err := filepath.Glob("../../../../etc/examples/*/haven.toml")
 	if err != nil || len(files) < 4 {
 		t.Fatalf("found %q, %v", files, err)
