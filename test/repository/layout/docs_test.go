@@ -2,9 +2,11 @@ package layout
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -46,4 +48,23 @@ func checkDeclared(file, name string) error {
 		return fmt.Errorf("there is no %s in %s", name, file)
 	}
 	return nil
+}
+
+// The gate finds the tests of pages by their names.
+func TestPagesAreReadByTestDocs(t *testing.T) {
+	const needsALab = "test/lab/pairs" // it compares a page with what a real keepalived does
+	readsAPage := regexp.MustCompile(`"(\.\./)+[\w/-]+\.md"|ReadFile\("[\w/-]+\.md"|"haven/test/repository/pages"`)
+	err := fs.WalkDir(os.DirFS(root), ".", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(name, "_test.go") || within(name, "test/repository") || within(name, needsALab) {
+			return err
+		}
+		text, err := os.ReadFile(filepath.Join(root, name))
+		if readsAPage.Match(text) && !strings.Contains(string(text), "\nfunc TestDocs") {
+			t.Errorf("%s reads a page: begin the name of that test with TestDocs, so that the gate runs it", name)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 }
