@@ -270,10 +270,6 @@ type Metadata struct {
 	// NoRehearsal is true if the resource cannot be started in a sandbox, which has the node's files and addresses, but no
 	// network, no devices and no privileges in the kernel. Storage is never rehearsed.
 	NoRehearsal bool
-	// Rehearsable has no effect. It remains so that agents which were written for version 0.3.0 still compile.
-	//
-	// Deprecated: A resource is rehearsed unless NoRehearsal is set.
-	Rehearsable bool
 	// Details is the command that explains a degraded resource, if there is one.
 	Details string
 }

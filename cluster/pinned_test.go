@@ -14,7 +14,7 @@ import (
 // What goes over the wire and into the store.
 func TestPinnedFormats(t *testing.T) {
 	pinned.JSON(t, map[string]any{"message": protocol.Message{}, "voters": consensus.ChangeContext{}, "store": protocol.Store{}})
-	// Whoever raises one of these must go on writing the old format until all nodes know the new one.
+	// Builds with different formats refuse each other, so a rolling upgrade cannot cross a change of format.
 	pinned.Lines(t, "formats.txt", []string{fmt.Sprintf("message %d", protocol.MessageFormat)})
 	var kinds []string
 	for f := range reflect.TypeFor[protocol.Message]().Fields() {

@@ -26,7 +26,6 @@
 //	POST /v1/database         DatabaseRequest in, DatabaseAnswer out: about this node's server
 //	POST /v1/files/copy       FilesRequest in, []FilesCopy out: one step of haven files copy
 //	POST /v1/drbd/volume      VolumeRequest in: one step of haven drbd create, resync or grow
-//	POST /v1/drbd/outdate     OutdateRequest in, Outdated out: obsolete, and changes nothing
 //
 // Unprivileged users have a second socket; see ReaderSocket. Like the port of the status page, it has
 // only read-only routes, and its responses are redacted.

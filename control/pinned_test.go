@@ -12,7 +12,7 @@ func TestPinned(t *testing.T) {
 		"status": Report{}, "history": Record{}, "error": Error{}, "director": DirectorReport{}, "diagnosis": Diagnosis{},
 		"configuration": Configuration{}, "apply": ApplyRequest{}, "applied": Applied{}, "invitation": Invitation{}, "rotated": Rotated{},
 		"agents": AgentSummary{}, "agent": AgentInfo{}, "agent-call": AgentCall{}, "agent-run": AgentRun{},
-		"alert-test": AlertTest{}, "alert-tested": AlertTested{}, "outdate": OutdateRequest{}, "outdated": Outdated{},
+		"alert-test": AlertTest{}, "alert-tested": AlertTested{},
 		"reloaded": Reloaded{}, "rotate-line": RotateEvent{}, "database-request": DatabaseRequest{}, "database-answer": DatabaseAnswer{},
 		"files-request": FilesRequest{}, "files-copy": FilesCopy{}, "rehearsal-request": RehearsalRequest{}, "rehearsal": Rehearsal{},
 		"volume-request": VolumeRequest{},

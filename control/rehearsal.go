@@ -57,19 +57,10 @@ type Rehearsal struct {
 	// Partial is true if the rehearsal is unproven, but got as far as on the node that runs the group. "reason" says
 	// how far that is.
 	Partial bool `json:"partial,omitempty"`
-	// Control is true if the node has rehearsed as the group's owner, for comparison. Version 0.3.0 never sets this
-	// field.
+	// Control is true if the node has rehearsed as the group's owner, for comparison.
 	Control bool `json:"control,omitempty"`
 	// Problems lists the problems of a failed rehearsal, and anything outside the sandbox that would prevent the start.
 	Problems []problem.Problem `json:"problems,omitempty"`
-}
-
-// AllFailures returns Failures, or the one failure that a node with version 0.3.0 reports.
-func (r Rehearsal) AllFailures() []api.RehearsalFailure {
-	if len(r.Failures) == 0 && r.Failure != nil {
-		return []api.RehearsalFailure{*r.Failure}
-	}
-	return r.Failures
 }
 
 // Rehearse has a node rehearse a group, and waits until the rehearsal or ctx ends.

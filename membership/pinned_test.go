@@ -50,7 +50,7 @@ func TestPinnedFrames(t *testing.T) {
 		words := strings.SplitN(line, " ", 3)
 		b, _ := hex.DecodeString(words[1])
 		if got := meaning(t, words[0], b); got != words[2] {
-			t.Errorf("a frame has meant\n%s\nand now means\n%s", words[2], got)
+			t.Errorf("a frame has meant\n%s\nand now means\n%s\n%s", words[2], got, pinned.Advice)
 		}
 		seen[strings.Fields(words[2])[0]] = true
 	}
@@ -104,11 +104,11 @@ func meaning(t *testing.T, to string, b []byte) string {
 	}
 	f, err := parseFrame(b)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("%v; %s", err, pinned.Advice)
 	}
 	from, err := newSenders(key.NewRing(keys), to).authenticate(&f)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("%v; %s", err, pinned.Advice)
 	}
 	var body []any
 	switch f.kind {

@@ -156,9 +156,6 @@ lab-systemd: lab-packages ## play scenarios on containers with a real systemd (D
 lab-agent: ## test the systemd agent in a container with a real systemd
 	@cd .. && HAVEN_TEST_SYSTEMD=lab $(GOTEST) -- -count 1 -timeout 20m -run '^TestReal$$' ./agents/systemd
 
-lab-upgrade: lab-packages ## upgrade from real releases, which are built from git's history (LABS=systemd)
-	@../scripts/test-upgrade $(or $(LABS),systemd kernel)
-
 keepalived-pairs: build ## apply the same faults to pairs of real keepalived, and to what they are converted to (PAIR=name)
 	@cd .. && HAVEN_TEST_PAIRS=$$PWD/bin $(GOTEST) -- -count 1 -timeout 40m -parallel 32 -run 'TestPairs/$(PAIR)' ./test/lab/pairs
 
@@ -234,7 +231,7 @@ demo-confined: ../bin/confine ## run the demo as in a default Docker container, 
 	../bin/confine docker $(MAKE) -C .. demo
 	../bin/confine ubuntu $(MAKE) -C .. demo
 
-pin: ## write this version's samples of the formats into testdata/vX.Y.Z, unless it is released (go doc ./test/repository/pinned)
+pin: ## rewrite this version's samples of the formats in testdata/vX.Y.Z, unless it is released (go doc ./test/repository/pinned)
 	@test -z "$$(git tag --list v$(VERSION))" || { echo "$(VERSION) is released: set the next version in internal/version/VERSION"; exit 1; }
 	cd .. && HAVEN_PIN=1 go test -count 1 -run '^TestPinned' \
 		$$(git grep --untracked -l '^func TestPinned' -- '*_test.go' | xargs dirname | sort -u | sed 's,^,./,')

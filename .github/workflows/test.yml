@@ -31,7 +31,6 @@ jobs:
         uses: actions/checkout@v5
         with:
           persist-credentials: false
-          fetch-depth: 0 # make -C test lab-upgrade builds earlier releases
       - &trust
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - &cache
@@ -59,7 +58,7 @@ jobs:
           - databases-long databases-mysql databases-13
           - systemd-all systemd-13 fresh fresh-13
           - kernel-all kernel-13
-          - nfs-long nfs-shared slow-disk upgrade
+          - nfs-long nfs-shared slow-disk
     steps:
       - *checkout
       - *trust

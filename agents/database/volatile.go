@@ -37,12 +37,6 @@ func NameTables(tables []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(tables[:maxTableNames], ", "), len(tables)-maxTableNames)
 }
 
-// These are the parts that version 0.3.0 gives the findings, so that their acknowledgements outlast an upgrade.
-const (
-	partEmptied          = "51562c4b"
-	partNonTransactional = "849ee621"
-)
-
 // findings returns one finding for each kind of table. The key of VolatileTables has no names, so that an acknowledgement
 // lasts while such tables come and go.
 func (v Volatile) findings() (found []problem.Problem) {
@@ -59,9 +53,9 @@ func (v Volatile) findings() (found []problem.Problem) {
 			Fix:      v.Fix,
 		})
 	}
-	add(v.Emptied, partEmptied, "a failover can empty some tables",
+	add(v.Emptied, "emptied", "a failover can empty some tables",
 		"these tables can lose all their rows at a failover, a move or a restart")
-	add(v.NonTransactional, partNonTransactional, "a crash can damage some tables",
+	add(v.NonTransactional, "non-transactional", "a crash can damage some tables",
 		"these tables have no transactions, so after a crash their rows can differ between the servers")
 	if len(v.Memory) > 0 {
 		found = append(found, problem.Problem{

@@ -28,9 +28,8 @@ const (
 	// defaultLease is a compromise. A client renews after two thirds of the lease, so an idle client delays the others
 	// for at most 20 s after a power cut, and any client can be unreachable for 10 s without risk.
 	defaultLease = 30 * time.Second
-	// unrecordedLease is the lease of a state that records no lease. It is the default of the kernel, and of version
-	// 0.3.0, which has recorded only other values. The value must not change: the grace period would be too short for
-	// the clients of those servers.
+	// unrecordedLease is the lease of a state that records no lease. It is the default of the kernel, and longer
+	// than defaultLease, because a grace period that is too short would cost clients their locks.
 	unrecordedLease = 90 * time.Second
 	minLease        = 10 * time.Second // the limit of nfsd
 	maxLease        = 4 * time.Minute  // the limit of lockd's grace period

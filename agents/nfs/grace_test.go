@@ -53,8 +53,8 @@ func TestGraceCoversTheOldLease(t *testing.T) {
 	serve(10, 90, "Y")
 }
 
-// Version 0.3.0 has served with a lease of 90 s, and has not recorded that.
-func TestGraceCoversTheFormerDefault(t *testing.T) {
+// The previous server may have had a longer lease than the next one.
+func TestGraceCoversThePreviousLease(t *testing.T) {
 	a := newAgent(t)
 	write(t, a.state().path(nameFile), "haven-x")
 	write(t, a.path(threadsFile), "8\n")

@@ -26,7 +26,5 @@ func TestPinned(t *testing.T) {
 			today = append(today, fmt.Sprintf("%s: %s = %q", name, p.Name, p.Default))
 		}
 	}
-	// Version 0.4.0 has changed this default on purpose; see nfs.TestGraceCoversTheFormerDefault.
-	today = append(today, `native:nfs: lease_time = "90s"`)
 	pinned.Lines(t, "agents.txt", today)
 }

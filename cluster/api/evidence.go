@@ -45,7 +45,7 @@ type RehearsalFailure struct {
 
 	// Progress says how far the resource got: "not-installed", "not-executed", "exited", "starting" or "running".
 	//
-	// It is empty after a failed stop, and from a node with version 0.3.0.
+	// It is empty after a failed stop.
 	Progress Progress `json:"progress,omitempty"`
 	// Network says whether the resource has tried to use the network: "tried", "untried" or "unclear".
 	Network NetworkUse `json:"network,omitempty"`

@@ -61,7 +61,6 @@ const (
 	NoticeRegained     NoticeKind = "regained"      // Group has stopped on the other side of a healed partition
 	NoticeTrim         NoticeKind = "trim"          // Node stops a part of Group for its new resource list
 	NoticeAmend        NoticeKind = "amend"         // Node has the new resource list of Group
-	NoticeRequires     NoticeKind = "requires"      // only up to 0.3.0; see NoticeActivate
 	NoticeIn           NoticeKind = "in"            // Node has joined
 	NoticeOut          NoticeKind = "out"           // Node has left
 	NoticeFailure      NoticeKind = "failure"       // a failure of Resource is counted
@@ -74,7 +73,6 @@ const (
 	NoticeThawed       NoticeKind = "thawed"        // Node knows that its maintenance has ended
 	NoticeActivate     NoticeKind = "activate"      // a configuration is in force
 	NoticeCanceled     NoticeKind = "canceled"      // the pending configuration Digest cannot become active
-	NoticeTiming       NoticeKind = "timing"        // only up to 0.3.0; see NoticeActivate
 	NoticeRemove       NoticeKind = "remove"        // Node is no longer part of the cluster
 	NoticeOutage       NoticeKind = "outage"        // the whole cluster was down
 	NoticeBlocked      NoticeKind = "blocked"       // Resource cannot be stopped on Node

@@ -138,7 +138,6 @@ const (
 	ReasonRemoved          ReasonCode = "removed"           // from the configuration
 	ReasonFrozen           ReasonCode = "frozen"            // in maintenance, or unmanaged
 	ReasonOldLine          ReasonCode = "old-line"          // the owner is about to get the new list of resources
-	ReasonOldRequires      ReasonCode = "old-requires"      // only up to 0.3.0: a stricter requires is not in force yet
 	ReasonAfterStopped     ReasonCode = "after-stopped"     // an operator has stopped a prerequisite
 	ReasonWaitingAfter     ReasonCode = "waiting-after"     // the group starts once a prerequisite runs
 	ReasonInterrupted      ReasonCode = "interrupted"       // the group must stop, because a prerequisite stops or has failed

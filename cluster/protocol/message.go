@@ -13,9 +13,6 @@ import (
 // MessageFormat is the format of the messages that this program writes and reads.
 const MessageFormat = 2
 
-// LegacyMessageFormat is the format of version 0.3.0. This program reads no such message, but may send one as a sign of life.
-const LegacyMessageFormat = 1
-
 // ErrNewerFormat is returned by DecodeMessage for a message of a newer Haven.
 var ErrNewerFormat = errors.New("the message format is newer than this version supports")
 
@@ -105,9 +102,7 @@ func (m *Message) Topic() string {
 
 // Encode returns the bytes that go over the wire.
 func (m *Message) Encode() ([]byte, error) {
-	if m.Format != LegacyMessageFormat {
-		m.Format = MessageFormat
-	}
+	m.Format = MessageFormat
 	b, err := json.Marshal(m)
 	if err != nil {
 		return nil, fmt.Errorf("encode message: %w", err)

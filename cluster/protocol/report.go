@@ -61,7 +61,7 @@ type GroupReport struct {
 	// "ok", what is missing, or empty if there is no result yet.
 	Inspection      string `json:"k,omitempty"`
 	InspectedDigest string `json:"kd,omitempty"`
-	// MissingPart is Inspected.Part, or else the resource that Missing is about. Version 0.3.0 does not set it.
+	// MissingPart is Inspected.Part, or else the resource that Missing is about.
 	MissingPart string `json:"kp,omitempty"`
 	// InspectionOverdue is Inspected.Overdue.
 	InspectionOverdue bool `json:"ko,omitempty"`

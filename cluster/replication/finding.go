@@ -1,8 +1,6 @@
 package replication
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"slices"
 	"time"
 
@@ -77,9 +75,6 @@ func SortFindings(findings []problem.Problem) {
 // completeFinding adds the subject, the level and a headline with the node's name to a finding from a Report. If a
 // failover may fail or lose writes, the headline says so instead of naming the cause.
 func completeFinding(f problem.Problem, group, node string) problem.Problem {
-	if f.Part == "" { // from version 0.3.0, which derives this key on its own nodes too
-		f.Part = fmt.Sprintf("%.4x", sha256.Sum256([]byte(f.Cause)))
-	}
 	f.Subject = problem.Subject{Group: group, Node: node, Part: f.Part}
 	f.Level = problem.Warn
 	switch {

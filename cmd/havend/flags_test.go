@@ -13,7 +13,7 @@ func TestPinnedFlags(t *testing.T) {
 		"--heartbeat h --split-brain accepted", "--instance office", "--dir d",
 	}) {
 		if s, code := parse(strings.Fields(line)); s == nil {
-			t.Errorf("havend %s ends with %d", line, code)
+			t.Errorf("havend %s ends with %d; %s", line, code, pinned.Advice)
 		}
 	}
 	pinned.Lines(t, "exit-codes.txt", pinned.Constants(t, "exit"))

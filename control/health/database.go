@@ -241,7 +241,7 @@ func replicaError(g api.GroupStatus, x api.DatabaseServer) serverFault {
 	if x.Fix == "" && x.Role == replication.RoleDetached && primaryIsUnprepared(g) {
 		f.fix = lines(runOn(g.Owner, replication.PrepareCommand(g.Name)), f.fix)
 	}
-	if first := memoryTablesFix(g); first != "" && needsCopy(g, x) {
+	if first := memoryTablesFix(g); first != "" && x.NeedsCopy {
 		f.fix = lines(first, f.fix)
 	}
 	return f

@@ -23,7 +23,7 @@ func (a *assessment) assessFindings(g api.GroupStatus) {
 
 func findingProblems(g api.GroupStatus, x api.DatabaseServer) (problems []problem.Problem) {
 	for _, f := range x.Findings {
-		if needsCopy(g, x) && f.Fix == replication.PrepareCommand(g.Name) {
+		if x.NeedsCopy && f.Fix == replication.PrepareCommand(g.Name) {
 			continue
 		}
 		f.Headline = g.Name + ": " + f.Headline
@@ -36,11 +36,6 @@ func findingProblems(g api.GroupStatus, x api.DatabaseServer) (problems []proble
 		problems = append(problems, f.Fit())
 	}
 	return problems
-}
-
-// needsCopy reports whether the remedy for a server includes a new copy of the data.
-func needsCopy(g api.GroupStatus, x api.DatabaseServer) bool {
-	return x.NeedsCopy || x.Fix == replication.CopyCommand(g.Name) // version 0.3.0 reports only the command
 }
 
 // memoryTablesFix returns the fix for the tables because of which a copy would be refused, or "".

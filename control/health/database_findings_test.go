@@ -95,6 +95,7 @@ func TestACopyIncludesPrepare(t *testing.T) {
 		x.n2.Findings[0].Fix = replication.PrepareCommand(x.g.Name)
 		x.n2.Error = "the server holds a different database"
 		x.n2.Fix = replication.CopyCommand(x.g.Name)
+		x.n2.NeedsCopy = true
 	})
 	if all := health.Assess(x.Status, nil).Problems; len(all) != 1 || all[0].Fix != "on n2: "+x.n2.Fix {
 		t.Errorf("%+v", all)

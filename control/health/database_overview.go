@@ -139,7 +139,7 @@ func promotionObstacle(s api.Status, g api.GroupStatus, x api.DatabaseServer) st
 		return s.Node + " is without quorum"
 	case i >= 0 && !isDataReason(g.Why[i]):
 		return describeReason(g.Why[i])
-	case needsCopy(g, x):
+	case x.NeedsCopy:
 		return "it needs a new copy"
 	case !x.InSync && primary != x.Node && primary != "":
 		return "it may be missing acknowledged writes"

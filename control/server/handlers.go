@@ -198,10 +198,3 @@ func (s *Server) serveTestAgent(w http.ResponseWriter, r *http.Request, call con
 func (s *Server) whatIf(r *http.Request) (api.RequestResult, error) {
 	return s.daemon.Request(r.Context(), api.Request{ID: rand.Text(), Verb: api.RequestWhatIf, Node: r.FormValue("node")})
 }
-
-// serveOutdate answers a route that released versions have promised. The cluster state has replaced the mark on the disk.
-func serveOutdate(w http.ResponseWriter, _ *http.Request, _ control.OutdateRequest) {
-	const peerUnknown = 1
-	text := "nodes no longer mark each other's disks as outdated: use the haven command of the same version as havend"
-	writeJSON(w, http.StatusOK, control.Outdated{Code: peerUnknown, Text: text})
-}

@@ -87,7 +87,6 @@ func New(o Options) *Server {
 	s.mux.Handle("GET /v1/agents/{name}", withTimeout(wire.QueryTimeout, s.serveAgent))
 	s.mux.Handle("POST /v1/agents/{name}/test", withTimeout(wire.AgentTestTimeout, withBody(wire.MaxBodySize, s.serveTestAgent)))
 	s.mux.Handle("POST /v1/database", withTimeout(wire.DatabaseTimeout, withBody(wire.MaxBodySize, s.serveDatabase)))
-	s.mux.Handle("POST /v1/drbd/outdate", withBody(wire.MaxBodySize, serveOutdate))
 	s.mux.Handle("POST /v1/drbd/volume", withTimeout(wire.VolumeTimeout, withBody(wire.MaxBodySize, s.serveVolume)))
 	s.mux.Handle("POST /v1/rehearsals", withTimeout(wire.RehearsalTimeout, withBody(wire.MaxBodySize, s.serveRehearse)))
 	s.mux.Handle("POST /v1/files/copy", withTimeout(wire.RequestTimeout, withBody(wire.MaxBodySize, s.serveCopyFiles)))

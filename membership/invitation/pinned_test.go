@@ -3,6 +3,9 @@ package invitation
 import (
 	"encoding/hex"
 	"fmt"
+	"os"
+	"slices"
+	"strings"
 	"testing"
 
 	"haven/config/key"
@@ -24,10 +27,20 @@ func TestPinned(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, line := range pinned.Samples(t, "grant.txt", []string{hex.EncodeToString(sealed)}) {
+	opens := func(line string) bool {
 		b, _ := hex.DecodeString(line)
-		if got, err := s.open(b); err != nil || got.File != g.File || got.Keys[0] != g.Keys[0] {
-			t.Errorf("a sealed grant gives %v, %v", got, err)
+		got, err := s.open(b)
+		return err == nil && got.File == g.File && slices.Equal(got.Keys, g.Keys)
+	}
+	// Each seal is random, so a sample that still opens is kept.
+	previous, _ := os.ReadFile(pinned.CurrentFile("grant.txt"))
+	current := strings.TrimSpace(string(previous))
+	if !opens(current) {
+		current = hex.EncodeToString(sealed)
+	}
+	for _, line := range pinned.Samples(t, "grant.txt", []string{current}) {
+		if !opens(line) {
+			t.Errorf("the sealed grant %s cannot be opened; %s", line, pinned.Advice)
 		}
 	}
 }

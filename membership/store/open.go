@@ -30,9 +30,6 @@ func Open(dir string) (*Store, protocol.Stored, error) {
 	}
 	stored := s.state
 	stored.Entries = slices.Clone(stored.Entries) // the store modifies its own slice
-	if s.legacyFile {
-		_ = s.Flush() // after a failure, the next write tries again and reports the error
-	}
 	return s, stored, nil
 }
 
@@ -108,11 +105,10 @@ func (s *Store) open() (err error) {
 		return s.db.View(func(tx *bbolt.Tx) (err error) {
 			s.state, err = s.read(tx)
 			s.count = transactionCount(tx)
-			s.legacyFile = hasLegacyHeader(tx)
 			return err
 		})
 	})
-	if err == nil && (s.db.IsReadOnly() || s.legacyFile) {
+	if err == nil && s.db.IsReadOnly() {
 		_ = s.closeFiles()
 	}
 	return err

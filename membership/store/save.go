@@ -84,9 +84,6 @@ func (s *Store) rewrite() (err error) {
 	if err := s.writeArchives(); err != nil {
 		return err
 	}
-	if err := s.upgrade(); err != nil {
-		return err
-	}
 	if err := create(s.path, s.state, s.count); err != nil {
 		return err
 	}

@@ -55,8 +55,7 @@ var (
 // stateKeys are the records of raft and the core. Any of them may be absent.
 var stateKeys = [][]byte{keyIdentity, keySnapshot, keyHardState}
 
-// fileHeader is the file's header. It is written when the file is created,
-// and when its format changes.
+// fileHeader is the file's header. It is written when the file is created.
 type fileHeader struct {
 	Format int `json:"format"`
 }
@@ -74,7 +73,6 @@ type Store struct {
 	unarchived []protocol.Stored // old stores not yet written to their own files
 	count      uint64            // of transactions
 	copy       bootCopy
-	legacyFile bool // the file is still that of version 0.3.0; see upgrade.go
 }
 
 // read validates all records and returns copies of them.
@@ -128,7 +126,7 @@ func (s *Store) checkLayout(tx *bbolt.Tx) error {
 		if err != nil {
 			return s.damagedError("file header", err)
 		}
-		if decoded.Format < legacyFormat {
+		if decoded.Format < protocol.StoreFormat {
 			return olderFormatError{path: s.path, format: decoded.Format}
 		}
 	}
@@ -150,10 +148,10 @@ func (olderFormatError) Unwrap() error { return ErrOlderFormat }
 
 // Error begins its advice with the data, because only the store knows which copy is the newest.
 func (e olderFormatError) Error() string {
-	return fmt.Sprintf("%s: %v: its format is %d, but this version needs at least %d; with the previous version, "+
+	return fmt.Sprintf("%s: %v: its format is %d, but this version reads only %d; with the previous version, "+
 		"wait until haven status is OK and each group runs on the first node of its line; then stop the groups, "+
 		"stop havend on all nodes and witnesses, move this file aside on each, and start this version; standby, bans and manual moves are reset",
-		e.path, ErrOlderFormat, e.format, legacyFormat)
+		e.path, ErrOlderFormat, e.format, protocol.StoreFormat)
 }
 
 func (s *Store) newerFormatError(format int) error {

@@ -84,14 +84,8 @@ func (s *server) accountWorks(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, ctx.Err() // also if the server is busy: recreating an account does no harm
 	}
-	defer c.close()
-	if c.maria {
-		return true, nil
-	}
-	// An earlier version of Haven has not granted this privilege.
-	granted, err := c.row(ctx, "select 1 from information_schema.user_privileges where grantee = ? and privilege_type = 'BACKUP_ADMIN'",
-		"'"+sharedAccount+"'@'%'")
-	return granted != nil, err
+	c.close()
+	return true, nil
 }
 
 // createAccount creates the account under a temporary name first, so that the account never exists without its

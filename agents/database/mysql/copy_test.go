@@ -264,14 +264,6 @@ func TestACopyGivesUpOnALockedTable(t *testing.T) {
 	sqlOn(n1, "create table app.later (n int)")
 }
 
-func TestAnOlderAccountGetsThePrivilegeToClone(t *testing.T) {
-	n1, n2 := newPrimary(t, mySQL(t))
-	sqlOn(n1, "set sql_log_bin = 0", "revoke backup_admin on *.* from haven")
-	n1.SetWaitFor()
-	n2.Clone(n1)
-	n2.ExpectRows(1)
-}
-
 func TestCanReadFiles(t *testing.T) {
 	for pair, want := range map[[2]string]bool{
 		{"10.11.6", "10.11.19"}: true,

@@ -48,9 +48,6 @@ func (m *Member) applyRecords(e *pb.Entry) error {
 	if len(e.GetData()) == 0 || l.OfWitness() {
 		return nil
 	}
-	if applied := m.applyLegacyEntry(e); applied {
-		return nil
-	}
 	entry, err := state.UnmarshalEntry(e.GetIndex(), e.GetData())
 	if err != nil {
 		return err

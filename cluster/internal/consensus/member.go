@@ -40,7 +40,6 @@ type Member struct {
 	lastMessage    map[string]messageSeq    // sequence number of each node's newest message
 	formerMessage  map[string]messageSeq    // the same for the boot of each node that was heard before the current one
 	resumedAt      clock.Instant            // the end of the last pause that exceeded deadtime, or zero
-	lifeShownAt    clock.Instant            // see showLifeToLegacyPeer
 
 	waitReason waitReason
 	announced  announcements

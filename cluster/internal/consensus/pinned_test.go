@@ -25,12 +25,12 @@ func TestPinnedSeals(t *testing.T) {
 	for _, line := range pinned.Samples(t, "handover.txt", []string{string(today)}) {
 		var h protocol.Handover
 		if err := json.Unmarshal([]byte(line), &h); err != nil {
-			t.Fatal(err)
+			t.Fatalf("%v; %s", err, pinned.Advice)
 		}
 		msg, end, err := m.openHandover(&h)
 		if err != nil || end != (api.Position{Term: 3, Index: 8}) || msg.GetCommit() != 8 ||
 			string(msg.GetSnapshot().GetData()) != "state" || string(msg.GetEntries()[0].GetData()) != "entry" {
-			t.Errorf("%s gives %v, which ends at %v: %v", line, msg, end, err)
+			t.Errorf("%s gives %v, which ends at %v: %v; %s", line, msg, end, err, pinned.Advice)
 		}
 	}
 	pinned.Lines(t, "key-mark.txt", []string{protocol.KeyMark(ring)})

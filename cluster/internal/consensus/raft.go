@@ -132,13 +132,11 @@ func (l *Log) StateAtEnd(fits func(*state.State) bool) (*state.State, error) {
 				changeVoters(s, e.GetIndex(), cc)
 			}
 		case len(e.GetData()) > 0:
-			if _, applied := s.ApplyLegacy(e.GetIndex(), e.GetData()); !applied {
-				entry, err := state.UnmarshalEntry(e.GetIndex(), e.GetData())
-				if err != nil {
-					return nil, err
-				}
-				s.Apply(e.GetIndex(), entry, func(state.Record, bool) {})
+			entry, err := state.UnmarshalEntry(e.GetIndex(), e.GetData())
+			if err != nil {
+				return nil, err
 			}
+			s.Apply(e.GetIndex(), entry, func(state.Record, bool) {})
 			if !fits(s) {
 				return nil, nil
 			}

@@ -81,9 +81,6 @@ func (rc *recovery) lostVoters() (lost []string) {
 // AwaitedVoters returns the voters that an operator has to confirm as lost before this node can continue.
 // There are none if this is one of two nodes and the other is silent: two_node applies then.
 func (m *Member) AwaitedVoters() []string {
-	if m.legacyObstacle() != "" {
-		return nil // the silent voters are not lost, and the remedy is to upgrade them
-	}
 	rc := &m.recovery
 	if m.isOneOfTwoVoters() && !slices.ContainsFunc(m.Config().Voters(), rc.isEmpty) {
 		return nil

@@ -71,15 +71,6 @@ func TestAwaitedVoters(t *testing.T) {
 	}
 }
 
-// An operator who confirmed such a voter as lost would remove a node that still runs its groups.
-func TestVoterWithTheLegacyVersionIsNotLost(t *testing.T) {
-	n := startSurvivor(t, "n1", clusterOf("n1", "n2", "n3"), nil)
-	n.Gossip.Members = []protocol.Member{{Name: "n2", Alive: true, Version: "0.3.0"}}
-	if got := n.AwaitedVoters(); got != nil {
-		t.Errorf("n1 reports %v as lost, although n2 only waits for its upgrade", got)
-	}
-}
-
 func TestUnheardWitnessIsNotEmptyAfterABoot(t *testing.T) {
 	n := startNode(t, "n1", clusterOf("n1", "n2", "w3"))
 	n.expect("the witness is empty", n.recovery.isEmpty("w3"), false)

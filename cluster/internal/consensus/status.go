@@ -15,9 +15,6 @@ func (m *Member) ObstacleToQuorum() (reason string, unheard []string) {
 	if reason := m.localObstacle(); reason != "" {
 		return reason, nil
 	}
-	if reason := m.legacyObstacle(); reason != "" {
-		return reason, nil
-	}
 	for _, voter := range m.Config().Voters() {
 		if voter != m.Self && !m.Hears(voter) {
 			unheard = append(unheard, voter)

@@ -38,15 +38,10 @@ func (m *Member) continueWithoutPeer() {
 	peer := voters[1-slices.Index(voters, m.Self)]
 	if m.continuesWithout(peer) {
 		m.fenceRace.end()
-		m.showLifeToLegacyPeer(peer)
 		return
 	}
 	if m.Log != nil && !m.Log.State.OnlyVoters(m.Self, peer) {
 		return // a third voter may still connect the two
-	}
-	if m.waitsForUpgradeOf(peer) {
-		m.setUpgradeWaitReason(peer)
-		return
 	}
 
 	switch cfg.TwoNode {

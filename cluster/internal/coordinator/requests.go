@@ -30,7 +30,6 @@ var requestChecks = map[api.Verb]func(*Coordinator, *api.Request) *api.RequestRe
 	api.RequestForget:  (*Coordinator).checkPoweredOff,
 	api.RequestReplace: (*Coordinator).checkReplace,
 	api.RequestReboot:  (*Coordinator).checkReboot,
-	api.RequestReady:   (*Coordinator).checkUpgradeIsComplete,
 	api.RequestWhatIf:  (*Coordinator).whatIf,
 	api.RequestConfig:  (*Coordinator).checkConfig,
 	api.RequestDrain:   (*Coordinator).checkServer,

@@ -37,9 +37,6 @@ func (v View) SameTopology(other View) bool {
 // Alive reports whether memberlist knows a member, and considers the member neither failed nor gone.
 func (v View) Alive(name string) bool { return v.member(name).Alive }
 
-// Version returns the version of Haven that a member has announced, or "".
-func (v View) Version(name string) string { return versionOf(v.member(name)) }
-
 // Path returns the direct path from a to b, if both are alive and have one. A probe makes a round trip, so the report of
 // either end is enough. A witness is not trusted, so only the report of the node at the other end counts.
 func (v View) Path(a, b string) (api.Path, bool) { return pathBetween(v.member(a), v.member(b)) }

@@ -61,7 +61,7 @@ func predictLoss(c coordinator.Rules, node string) *loss {
 	switch {
 	case len(cutOff) > 0 && l.SpareVoters() < 0:
 		l.noQuorum = fmt.Sprintf("there is no quorum, because %s cannot reach %s", leader, phrase.And(cutOff))
-	case voter && l.SpareVoters() < 0 || onlyWitnessesLeft, pair && s.PairWaitsForPeer():
+	case voter && l.SpareVoters() < 0 || onlyWitnessesLeft:
 		l.noQuorum = "there is no quorum"
 	case pair && cfg.UsesTwoNodeFencing():
 		if !l.IsFenceable(node) {

@@ -54,7 +54,6 @@ func (s *State) EvictPeer(peer string) {
 
 // Fork begins a new lineage whose only voter is node, with the given raft id.
 func (s *State) Fork(lineage, node string, id uint64) {
-	s.legacy = nil // no entry of version 0.3.0 can follow
 	s.Ancestors = append(slices.Clone(s.Ancestors), s.Lineage)
 	if len(s.Ancestors) > maxAncestors {
 		s.Ancestors = slices.Delete(s.Ancestors, 1, 2) // the first ancestor stays; see Origin

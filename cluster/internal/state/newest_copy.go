@@ -96,12 +96,11 @@ func (s *State) RejectNewest(req *api.Request) *api.RequestResult {
 // storageOfRequest returns the record that a RequestNewest is about, with the result of UserOf. The record is nil if no
 // group has that storage.
 func (s *State) storageOfRequest(req *api.Request) (st *Storage, g *Group, resource string) {
-	name := cmp.Or(req.Storage, s.storageOfLegacyRequest(req))
-	g, resource = s.UserOf(StorageID{Name: name, Nodes: []string{req.Node}})
+	g, resource = s.UserOf(StorageID{Name: req.Storage, Nodes: []string{req.Node}})
 	if g == nil {
 		return nil, nil, ""
 	}
-	return FindStorage(s.Storage, StorageID{Name: name, Nodes: g.Spec.Nodes}), g, resource
+	return FindStorage(s.Storage, StorageID{Name: req.Storage, Nodes: g.Spec.Nodes}), g, resource
 }
 
 // NewestOf returns which node alone has the newest data of a resource of the group, or a zero value.

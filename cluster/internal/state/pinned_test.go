@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -20,27 +21,77 @@ func TestPinnedFormats(t *testing.T) {
 		values["record-"+kind] = reflect.Zero(recordType).Interface()
 	}
 	pinned.JSON(t, values)
-	// Whoever raises one of these must go on writing the old format until all nodes know the new one.
+	// Builds with different formats refuse each other, so a rolling upgrade cannot cross a change of format.
 	pinned.Lines(t, "formats.txt", []string{fmt.Sprintf("entry %d, snapshot %d", entryFormat, snapshotFormat)})
 }
 
-// All nodes must come to the same state, whatever their versions. Each line of entries.jsonl is an entry of the log,
-// and a state that it has been applied to.
+// entrySample is a line of entries.jsonl: an entry of the log, and a state that it has been applied to.
+type entrySample struct {
+	Index uint64          `json:"index"`
+	Entry json.RawMessage `json:"entry"`
+	State json.RawMessage `json:"state"`
+}
+
+func readEntrySamples(t *testing.T, path string) (samples []entrySample) {
+	t.Helper()
+	for line := range bytes.Lines(pinned.Read(t, path)) {
+		var sample entrySample
+		if err := json.Unmarshal(line, &sample); err != nil {
+			t.Fatal(err)
+		}
+		samples = append(samples, sample)
+	}
+	return samples
+}
+
+// rewriteEntrySamples brings this version's samples into the current formats. It drops the fields, and the kinds of
+// records and requests, that no longer exist. A field with a new name or type must be edited by hand.
+func rewriteEntrySamples(t *testing.T, path string) {
+	var text []byte
+	for i, sample := range readEntrySamples(t, path) {
+		s, err := Unmarshal(withFormat(t, sample.State, "format", snapshotFormat))
+		entry, err2 := UnmarshalEntry(sample.Index, withFormat(t, sample.Entry, "v", entryFormat))
+		if err := cmp.Or(err, err2); err != nil {
+			t.Fatalf("%s:%d: %v; edit or delete that field in the sample", path, i+1, err)
+		}
+		entry.Records = slices.DeleteFunc(entry.Records, func(r Record) bool {
+			request, ok := r.(*RequestRecord)
+			return ok && requestAppliers[request.Request.Verb] == nil
+		})
+		if len(entry.Records) > 0 {
+			rewritten := entrySample{Index: sample.Index, Entry: entry.Marshal(), State: s.Marshal()}
+			text = fmt.Appendf(text, "%s\n", mustMarshal(rewritten))
+		}
+	}
+	pinned.Write(t, "entries.jsonl", text)
+}
+
+// withFormat returns a JSON object with another format number under the given key.
+func withFormat(t *testing.T, object []byte, key string, format int) []byte {
+	t.Helper()
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(object, &fields); err != nil {
+		t.Fatal(err)
+	}
+	fields[key] = mustMarshal(format)
+	return mustMarshal(fields)
+}
+
+// All nodes must come to the same state, whatever their versions.
 func TestPinnedEntries(t *testing.T) {
 	var today, sampled []string
 	for _, path := range pinned.Files(t, "entries.jsonl") {
-		for i, line := range slices.Collect(strings.Lines(string(pinned.Read(t, path)))) {
-			var sample struct {
-				Index        uint64
-				Entry, State json.RawMessage
-			}
-			if err := json.Unmarshal([]byte(line), &sample); err != nil {
-				t.Fatal(err)
-			}
+		if pinned.Writing() && path == pinned.CurrentFile("entries.jsonl") {
+			rewriteEntrySamples(t, path)
+		}
+		for i, sample := range readEntrySamples(t, path) {
 			s, err := Unmarshal(sample.State)
 			entry, err2 := UnmarshalEntry(sample.Index, sample.Entry)
 			if err := cmp.Or(err, err2); err != nil {
-				t.Fatalf("%s:%d: %v", path, i+1, err)
+				t.Fatalf("%s:%d: %v; %s", path, i+1, err, pinned.Advice)
+			}
+			if len(entry.Records) == 0 {
+				t.Fatalf("%s:%d: this kind of record is gone; %s", path, i+1, pinned.Advice)
 			}
 			kind := kindOf(entry.Records[0])
 			if len(entry.Records) > 1 {

@@ -45,7 +45,6 @@ func Batchable(r Record) bool {
 // Apply carries out the committed entry with the given index, and returns the notices that were added to the history.
 // The function applied is called after each record; ok is false for a no-op.
 func (s *State) Apply(index uint64, entry Entry, applied func(r Record, ok bool)) []api.Notice {
-	s.legacy = nil
 	var notices []api.Notice
 	for _, r := range entry.Records {
 		n, ok := r.apply(s, entryInfo{index: index, timestamp: entry.Timestamp})

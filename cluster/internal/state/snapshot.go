@@ -6,18 +6,11 @@ import (
 	"fmt"
 	"reflect"
 
-	"haven/cluster/internal/state/legacy"
 	"haven/config"
 )
 
 // snapshotFormat is the format of the snapshots that this program writes.
 const snapshotFormat = 5
-
-// snapshot is the JSON form of a State.
-type snapshot struct {
-	*State
-	Legacy json.RawMessage `json:"v030,omitempty"` // State.legacy
-}
 
 // Marshal returns the state as the data of a snapshot. Equal states give equal bytes.
 func (s *State) Marshal() []byte {
@@ -29,21 +22,13 @@ func (s *State) Marshal() []byte {
 		def, _ = s.Configured(name)
 		stored.Groups[name] = g.forSnapshot(&def)
 	}
-	encoded := snapshot{State: &stored}
-	if s.legacy != nil {
-		encoded.Legacy = s.legacy.Marshal()
-	}
-	return mustMarshal(&encoded)
+	return mustMarshal(&stored)
 }
 
 // Unmarshal reads what Marshal has written. It fails for damaged data and for an unsupported format.
 func Unmarshal(b []byte) (*State, error) {
 	s := new(State)
-	decoded := snapshot{State: s}
-	err := json.Unmarshal(b, &decoded)
-	if legacy.IsSnapshotFormat(s.Format) {
-		return unmarshalLegacy(b)
-	}
+	err := json.Unmarshal(b, s)
 	if s.Format > snapshotFormat { // before err: a newer format may change a field's type
 		return nil, fmt.Errorf("read stored state: format %d is newer than this version supports (%d): "+
 			"reinstall the newer version", s.Format, snapshotFormat)
@@ -59,12 +44,6 @@ func Unmarshal(b []byte) (*State, error) {
 	}
 	if s.Nodes == nil || s.Groups == nil {
 		return nil, errors.New("read stored state: incomplete")
-	}
-	if decoded.Legacy != nil {
-		s.legacy, err = legacy.Unmarshal(decoded.Legacy)
-		if err != nil {
-			return nil, err
-		}
 	}
 
 	// Restore what forSnapshot has left out.

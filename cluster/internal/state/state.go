@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cluster/internal/state/legacy"
 	"haven/config"
 )
 
@@ -64,10 +63,6 @@ type State struct {
 
 	// noOpRequestID is the id of the newest request that had nothing to change. It is not stored.
 	noOpRequestID string
-
-	// legacy is set until the first entry of this version is applied. It is the state as version 0.3.0 has it, from
-	// which all other fields are derived; see upgrade.go.
-	legacy *legacy.State
 
 	// indexCache is derived from Config and Groups on first use (index), and is not stored. Whatever changes
 	// them must reset it to nil.

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"haven/cluster/api"
-	"haven/cluster/internal/state/legacy"
 	"haven/config"
 )
 
@@ -18,9 +17,6 @@ type VoterChange struct {
 
 // ApplyVoterChange is Apply for an entry that changes raft's configuration.
 func (s *State) ApplyVoterChange(index uint64, change VoterChange) {
-	if s.legacy != nil {
-		s.legacy.ApplyVoterChange(index, legacy.VoterChange(change))
-	}
 	before := len(s.Voters)
 	s.Voters = withID(s.Voters, change.ID, change.Voter)
 	s.Learners = withID(s.Learners, change.ID, change.Learner)

@@ -171,15 +171,11 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 // accepts the record only from the latest owner. The record also keeps the peer from starting with its old copy.
 func (f *fencePeer) recordNewest(ctx context.Context, node string, in *config.Cluster, known drbd.Answer) (text string,
 	a drbd.Answer, ok bool) {
-	g, r, found := drbd.GroupOf(in, f.Resource)
+	_, r, found := drbd.GroupOf(in, f.Resource)
 	if !found {
 		return "", known, true
 	}
 	request := api.Request{Verb: api.RequestNewest, Storage: r.StorageName(), Node: node}
-	if len(r.Claims) == 0 {
-		// The daemon is still that of version 0.3.0, although the new package is installed. It refuses the field Storage.
-		request = api.Request{Verb: api.RequestNewest, Group: g.Name, Resource: r.Name, Node: node}
-	}
 	result, err := f.Client.Request(ctx, request)
 	switch {
 	case err != nil:

@@ -199,27 +199,6 @@ func TestFencePeer(t *testing.T) {
 	}
 }
 
-// The handler is replaced when the package is installed, but the daemon of 0.3.0 keeps running until it is renewed.
-func TestFencePeerAsksADaemonOfVersion030(t *testing.T) {
-	t.Setenv("DRBD_RESOURCE", "r0")
-	t.Setenv("DRBD_PEER", "n2")
-	s, in := drbdCluster("quorum")
-	markOffline(&s)
-	in.Groups[0].Resources[0].Claims = nil
-	x := newScene(t, s)
-	x.drbd = drbdtest.Kernel(t, "proc/alone")
-	x.daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) { return control.Configuration{Active: in}, nil }
-	x.daemon.RequestFunc = func(_ context.Context, req api.Request) (api.RequestResult, error) {
-		if req.Storage != "" || req.Group != "nfs" || req.Resource != "drbddisk" || req.Node != "n1" {
-			t.Errorf("requested %+v", req)
-		}
-		return api.RequestResult{}, nil
-	}
-	if text, code := x.fencePeer(t, 20*time.Second); code != drbd.PeerOutdated {
-		t.Errorf("exit code %d: %s", code, text)
-	}
-}
-
 // TestPromotedByHand: "drbdadm primary" on a node that does not own the group must not
 // outdate the peer's copy, which may be newer.
 func TestPromotedByHand(t *testing.T) {

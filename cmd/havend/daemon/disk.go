@@ -36,7 +36,7 @@ const (
 // to no cluster yet.
 func (d *daemon) openStore() (stored protocol.Stored, delay time.Duration, err error) {
 	copyPath := filepath.Join(d.settings.RunDir, "store")
-	d.store, stored, err = store.Open(d.settings.StateDir)
+	d.store, _, err = store.Open(d.settings.StateDir)
 	if errors.Is(err, store.ErrInUse) || errors.Is(err, store.ErrNewerFormat) || errors.Is(err, store.ErrOlderFormat) {
 		return stored, 0, err
 	}
@@ -48,10 +48,6 @@ func (d *daemon) openStore() (stored protocol.Stored, delay time.Duration, err e
 		}
 		d.log.Error("cannot read the cluster state from disk: rewriting it from memory; check the disk",
 			"error", err)
-	}
-	if store.IsLegacy(stored) {
-		d.log.Info("taking over the cluster state of Haven 0.3.0; its file is kept for a rollback",
-			"file", filepath.Join(d.settings.StateDir, store.LegacyFileName))
 	}
 
 	stored, rolledBack, err := d.store.RecoverRollback(copyPath, d.boot)

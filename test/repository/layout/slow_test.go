@@ -66,7 +66,7 @@ func TestTheWorkflowRunsEveryLongStep(t *testing.T) {
 	}
 }
 
-// The labs play all scenarios of the top folder, and `make -C test packet-loss` and `make -C test lab-upgrade` play their own.
+// The labs play all scenarios of the top folder, and `make -C test packet-loss` plays its own.
 // Any other scenario must be named in .ci/run.
 func TestEveryScenarioIsPlayed(t *testing.T) {
 	names, err := fs.Glob(os.DirFS(path.Join(root, "test/scenarios")), "*/*.txt")
@@ -81,7 +81,7 @@ func TestEveryScenarioIsPlayed(t *testing.T) {
 		if strings.Contains(string(steps), "test/scenarios/"+name) {
 			continue
 		}
-		if !within(name, "files") && !within(name, "upgrade") && !strings.HasPrefix(name, "long/packet-loss-") {
+		if !within(name, "files") && !strings.HasPrefix(name, "long/packet-loss-") {
 			t.Errorf("no step of .ci/run plays %s", name)
 		}
 	}

@@ -52,6 +52,9 @@ func pinConstants(t *testing.T, named map[reflect.Type]bool) {
 		}
 	}
 	if len(current) == 0 {
+		if Writing() {
+			remove(t, "constants.txt")
+		}
 		return
 	}
 

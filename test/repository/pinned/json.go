@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net/netip"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -39,16 +38,16 @@ func JSON(t *testing.T, values map[string]any) {
 		name, sample, _ := strings.Cut(line, " ")
 		names = append(names, name)
 		if values[name] == nil {
-			t.Errorf("no type reads the sample %s", name)
+			t.Errorf("no type reads the sample %s; %s", name, Advice)
 			continue
 		}
 		v := reflect.New(reflect.TypeOf(values[name]))
 		if err := json.Unmarshal([]byte(sample), v.Interface()); err != nil {
-			t.Errorf("the sample %s cannot be read: %v", name, err)
+			t.Errorf("the sample %s cannot be read: %v; %s", name, err, Advice)
 			continue
 		}
 		lost := missing(Flatten(t, name, json.RawMessage(sample)), Flatten(t, name, v.Interface()))
-		reportLost(t, "json.txt", slices.DeleteFunc(lost, removedField.MatchString))
+		reportLost(t, "json.txt", lost)
 		reportLost(t, "json.txt", swappedFields(v))
 	}
 	if added := missing(slices.Collect(maps.Keys(values)), names); len(added) > 0 {
@@ -56,12 +55,6 @@ func JSON(t *testing.T, values map[string]any) {
 	}
 	pinConstants(t, f.named)
 }
-
-// removedField matches the fields whose settings were removed in version 0.4.0: no_quorum, the split brain of a
-// database, the NFS agent's list of connections, the scan of a DRBD disk, and what earlier rehearsals had passed. A reader
-// ignores them.
-var removedField = regexp.MustCompile(`(\.no_quorum|database\.split_brain|` +
-	`clients\.connections\[0\]\.(local|remote)|\.scan\.(next|end|found)|record\.passed\[0\]|record\.trial\.unjudged) = `)
 
 func marshal(t testing.TB, v any) []byte {
 	t.Helper()

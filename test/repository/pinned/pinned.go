@@ -1,11 +1,11 @@
-// Package pinned compares the current code with the samples of released versions, so that
+// Package pinned compares the current code with samples of its formats, so that no format changes by accident, and
 // docs/reference/releases.md stays true. A package keeps its samples in testdata/vX.Y.Z, a folder for each
 // version, and reads them in tests whose names begin with TestPinned.
 //
-// Additions pass, removals and changes fail. If such a test fails, fix the code: the samples of a released
-// version never change. `make -C test pin` writes those of the version in internal/version/VERSION, as far as they are new.
-// A version that needs maintenance mode for its upgrade deletes the earlier samples of the messages that it no longer
-// reads, and keeps those of the stores.
+// Additions pass, removals and changes fail. The version in internal/version/VERSION may still change its formats:
+// `make -C test pin` rewrites its samples, and git diff then shows what has changed. The samples of a released version
+// never change, so fix the code if one of those fails. A version that no longer reads the formats of an earlier one
+// deletes that version's folders, after moving the samples that were written by hand to its own.
 package pinned
 
 import (
@@ -24,8 +24,12 @@ func Writing() bool { return os.Getenv("HAVEN_PIN") != "" }
 // isRelease reports whether this version is a release. What that does not pin, the next one could change unnoticed.
 func isRelease() bool { return !strings.Contains(version.Number(), "-") }
 
-// currentFile is the path of a sample of this version.
-func currentFile(name string) string {
+// Advice says what to do if the code no longer matches a sample.
+const Advice = "if the change is intended, run make -C test pin, which rewrites the samples of the unreleased version " +
+	"(go doc ./test/repository/pinned)"
+
+// CurrentFile returns the path of a sample of this version.
+func CurrentFile(name string) string {
 	number, _, _ := strings.Cut(version.Number(), "-")
 	return filepath.Join("testdata", "v"+number, name)
 }
@@ -40,7 +44,7 @@ func Files(t testing.TB, pattern string) []string {
 	return paths
 }
 
-// Name is the path of a sample without testdata, such as v0.2.0/haven.toml.
+// Name is the path of a sample without testdata, such as v1.2.0/haven.toml.
 func Name(path string) string { return strings.TrimPrefix(path, "testdata/") }
 
 // Read returns the content of a sample.
@@ -53,29 +57,43 @@ func Read(t testing.TB, path string) []byte {
 	return b
 }
 
-// Samples returns the lines of a sample file in all versions. If [Writing], it first writes the current lines
-// that no earlier version has to this version's file.
+// Write replaces a sample of this version.
+func Write(t testing.TB, name string, content []byte) {
+	t.Helper()
+	path := CurrentFile(name)
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, content, 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// remove deletes a sample of this version, if it exists.
+func remove(t testing.TB, name string) {
+	t.Helper()
+	if err := os.RemoveAll(CurrentFile(name)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Samples returns the lines of a sample file in all versions. If [Writing], it first replaces this version's file by
+// the current lines that no earlier version has.
 func Samples(t testing.TB, name string, current []string) []string {
 	t.Helper()
-	read := func(except string) (lines []string) {
+	read := func() (lines []string) {
 		for _, path := range Files(t, name) {
-			if path != except {
-				lines = append(lines, strings.Split(strings.TrimSuffix(string(Read(t, path)), "\n"), "\n")...)
-			}
+			lines = append(lines, strings.Split(strings.TrimSuffix(string(Read(t, path)), "\n"), "\n")...)
 		}
 		return lines
 	}
-	if own := currentFile(name); Writing() {
-		if added := missing(current, read(own)); len(added) > 0 {
-			if err := os.MkdirAll(filepath.Dir(own), 0o755); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.WriteFile(own, []byte(strings.Join(added, "\n")+"\n"), 0o644); err != nil {
-				t.Fatal(err)
-			}
+	if Writing() {
+		remove(t, name)
+		if added := missing(current, read()); len(added) > 0 {
+			Write(t, name, []byte(strings.Join(added, "\n")+"\n"))
 		}
 	}
-	return read("")
+	return read()
 }
 
 // Lines checks that every line that a version has pinned in the named file is among the current ones.
@@ -96,8 +114,8 @@ func Kinds(t testing.TB, name string, current []string) {
 func reportLost(t testing.TB, name string, lost []string) {
 	t.Helper()
 	if len(lost) > 0 {
-		t.Errorf("%s: a released version relies on %d things that have changed (see go doc ./test/repository/pinned):\n%s",
-			name, len(lost), strings.Join(lost[:min(len(lost), 20)], "\n"))
+		t.Errorf("%s: %d things in the samples have changed or are gone:\n%s\n%s",
+			name, len(lost), strings.Join(lost[:min(len(lost), 20)], "\n"), Advice)
 	}
 }
 

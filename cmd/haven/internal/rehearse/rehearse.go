@@ -128,7 +128,7 @@ func describeUnproven(r control.Rehearsal) string {
 	if r.Partial {
 		text = fmt.Sprintf("%s: %s cannot be rehearsed completely: %s\n", r.Node, r.Group, r.Reason)
 	}
-	for _, f := range r.AllFailures() {
+	for _, f := range r.Failures {
 		text += fmt.Sprintf("  %s: %s\n", f.Resource, diag.Join(f.Cause, f.Output))
 	}
 	return text

@@ -45,7 +45,8 @@ func TestRehearse(t *testing.T) {
 	}}}, "rehearse web")
 	text += show(control.Rehearsal{Verdict: control.RehearsalPassed, Took: 412}, "rehearse", "--json rehearse", "rehearse web/nginx", "rehearse shop")
 	text += show(control.Rehearsal{
-		Verdict: control.RehearsalUnproven, Reason: "mysql fails in a sandbox on n1 too", Failure: failure, Omitted: omitted,
+		Verdict: control.RehearsalUnproven, Reason: "mysql fails in a sandbox on n1 too", Omitted: omitted,
+		Failure: failure, Failures: []api.RehearsalFailure{*failure},
 	}, "rehearse db")
 	text += show(control.Rehearsal{Verdict: control.RehearsalPostponed, Reason: "the node is not online"}, "rehearse db web")
 	clitest.Golden(t, "rehearse", text)

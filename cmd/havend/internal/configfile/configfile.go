@@ -243,7 +243,6 @@ func (f *File) check() {
 
 	if s.State != "" {
 		s.Manual = f.isManual(in)
-		s.hasActiveText = in.Text != "" && f.content == in.Text
 		s.Reason = api.Output(shorten(string(s.Reason)))
 		s.Refusal = shorten(f.refusal.headline)
 		s.Refused = api.Output(shorten(string(f.refusal.details)))

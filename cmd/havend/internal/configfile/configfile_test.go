@@ -41,18 +41,6 @@ func TestCauseDoesNotQuoteTheFile(t *testing.T) {
 	}
 }
 
-func TestFixForAnActiveTextThatThisVersionRefuses(t *testing.T) {
-	const text = fileOne + "[quorum]\nno_quorum = \"stop\"\n"
-	k := newKeptFile(t)
-	k.put(text)
-	k.SetActive(protocol.Configured{Digest: "of 0.3.0", Text: text})
-	k.Sync(t.Context())
-	k.stop()
-	if fix := k.explain(k.Status()).Fix; !strings.Contains(fix, "correct the file") {
-		t.Errorf("the fix is %q", fix)
-	}
-}
-
 // keptFile is a File that runs, with fileOne in force and on the disk.
 type keptFile struct {
 	*File

@@ -21,9 +21,6 @@ type Status struct {
 	// Manual means that Haven cannot write the file: this node, or the active configuration, uses
 	// heartbeat's files.
 	Manual bool
-	// hasActiveText means that the file has the text of the active configuration, which an earlier version of Haven has
-	// read differently.
-	hasActiveText bool
 }
 
 // explain returns the problem of a file that differs from the active configuration.
@@ -43,10 +40,7 @@ func (f *File) explain(s Status) problem.Problem {
 		p.Cause = "the file is an earlier version"
 	case api.FileEdited:
 		p.Cause = "the file has edits that have not been applied"
-		if s.hasActiveText {
-			p.Cause = "the file is unchanged, but it was applied by an earlier version of Haven"
-			p.Fix = "on " + f.node + ": haven configure reload"
-		} else if !s.Manual {
+		if !s.Manual {
 			p.Fix = "to review the edits, on " + f.node + ": haven configure diff\n" +
 				"to keep them, apply that file with haven configure apply\n" +
 				"to discard them, " + rollback
@@ -59,10 +53,6 @@ func (f *File) explain(s Status) problem.Problem {
 	default:
 		p.Cause = s.Cause
 		p.Output = s.Reason
-		if s.hasActiveText { // a rollback would write the same file again
-			p.Fix = "to see what to change, on " + f.node + ": haven configure verify\n" +
-				"correct the file there, and then run: haven configure reload"
-		}
 	}
 	if s.Refusal != "" {
 		failure := "the last reload on " + f.node + " failed"

@@ -33,10 +33,10 @@ func parseFailure(text string) api.RehearsalFailure {
 }
 
 // parseOutcome reads "passed", "none", "error", or failures with commas between them.
-// The prefix "old" stands for version 0.3.0.
+// The prefix "moved" means that the node was no longer the owner when it rehearsed.
 func parseOutcome(text string) control.Rehearsal {
-	text, isOld := strings.CutPrefix(text, "old ")
-	r := control.Rehearsal{Node: "n1", Verdict: control.RehearsalUnproven, Control: !isOld, Omitted: []api.Omission{{Resource: "fs"}}}
+	text, hasMoved := strings.CutPrefix(text, "moved ")
+	r := control.Rehearsal{Node: "n1", Verdict: control.RehearsalUnproven, Control: !hasMoved, Omitted: []api.Omission{{Resource: "fs"}}}
 	switch text {
 	case "none":
 		return control.Rehearsal{}
@@ -48,9 +48,6 @@ func parseOutcome(text string) control.Rehearsal {
 			r.Failures = append(r.Failures, parseFailure(failure))
 		}
 		r.Failure = &r.Failures[0]
-	}
-	if isOld {
-		r.Failures = nil
 	}
 	return r
 }
@@ -102,11 +99,8 @@ func TestJudge(t *testing.T) {
 		// The owner has no progress to compare with.
 		{"app exited", "error", "unproven"},
 		{"app not-installed", "error", "app"},
-		{"app exited", "old passed", "unproven"},
-		{"app exited tried 5s", "old passed", "unproven"},
-		{"app exited", "old app", "unproven"},
-		{"app not-installed", "old app", "app"},
-		{"first exited, app exited", "old first", "unproven"},
+		{"app exited", "moved passed", "unproven"},
+		{"app exited tried 5s", "moved passed", "unproven"},
 
 		{"app exited", "none", "app"},
 		{"app exited tried", "none", "unproven"},

@@ -139,8 +139,5 @@ func (s *Settings) DryRun() error {
 		return fmt.Errorf("a new daemon would be isolated from the other nodes: %s does not match the running daemon's key; %s",
 			s.KeyFile(), "restore the previous file, or distribute a new key with haven key rotate")
 	}
-	if store.IsLegacy(stored) {
-		return s.checkUpgrade(state)
-	}
 	return nil
 }

@@ -106,7 +106,7 @@ func (t *Tracker) sendUpdate(ctx context.Context, p *peer, number uint64) bool {
 
 	reply, err := t.deliver(ctx, p.name, peers.JSON(u))
 	if err != nil || reply.Code != int(api.CodeOK) {
-		return false // an older version refuses, and sends its own first update after an upgrade
+		return false
 	}
 	t.setSent(p, u.To, sent.without(removed).with(added))
 	t.mu.Lock()
