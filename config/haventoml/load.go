@@ -382,7 +382,6 @@ func (f *fileReader) readNodes() []config.Node {
 // readQuorum runs after the nodes and fence devices are read, because the defaults of [quorum] depend on both.
 func (f *fileReader) readQuorum(c *config.Cluster) {
 	t, _ := f.subtable("quorum", "add [quorum] with two_node, boot_alone or fence_delay below it")
-	refuseRemovedQuorumSettings(t, c)
 	quorumKeys.read(t, c)
 	if voters := len(c.Voters()); voters != 2 && t.has("boot_alone") {
 		verb := "vote"
@@ -401,45 +400,6 @@ func (f *fileReader) readQuorum(c *config.Cluster) {
 	} else if t.has("fence_delay") && len(c.Fencing) == 0 {
 		t.warn(t.at("fence_delay"), "fence_delay has no effect: there is no [fencing]", "remove it")
 	}
-}
-
-// refuseRemovedQuorumSettings reports the settings of [quorum] that earlier versions had, and deletes them from t, so
-// that they are not reported again as unknown.
-func refuseRemovedQuorumSettings(t table, c *config.Cluster) {
-	if policy := t.values["two_node"]; policy == "stop" || policy == "tiebreaker" {
-		t.fail(t.at("two_node"), fmt.Sprintf("two_node = %q is no longer supported", policy), suggestTwoNode(c))
-		delete(t.values, "two_node")
-	}
-	if t.has("no_quorum") {
-		t.fail(t.at("no_quorum"),
-			"no_quorum is no longer supported: a node without quorum keeps the groups that require fencing, and stops the others",
-			suggestRequires(c, t.values["no_quorum"]))
-		delete(t.values, "no_quorum")
-	}
-}
-
-// suggestTwoNode returns what replaces a removed value of two_node.
-func suggestTwoNode(c *config.Cluster) string {
-	switch {
-	case len(c.Voters()) != 2:
-		return "remove the line: it has no effect unless there are exactly two voters"
-	case len(c.Fencing) > 0:
-		return `use two_node = "fence": a node then continues alone only after it has powered off the other one`
-	}
-	return `use two_node = "fence", and add [fencing.operator] with agent = "manual" and targets = ` + quoteList(c.Voters()) +
-		": a node then continues alone only when you confirm that the other one is off" +
-		"\n   or: for automatic failover, remove the line, and add a witness as a third vote"
-}
-
-// suggestRequires returns what replaces a value of no_quorum.
-func suggestRequires(c *config.Cluster, noQuorum any) string {
-	switch {
-	case noQuorum == "ignore" && len(c.Voters()) > 2:
-		return `remove the line; to keep a group running without quorum, give it requires = "fencing", and its nodes a [fencing.NAME]`
-	case noQuorum == "stop" && len(c.Voters()) > 2 && len(c.Fencing) > 0:
-		return `remove the line; to stop a group on quorum loss, give it requires = "quorum", which needs a [watchdog] for more than virtual IPs`
-	}
-	return "remove the line"
 }
 
 func (f *fileReader) readGroups(c *config.Cluster, failback bool) []config.Group {

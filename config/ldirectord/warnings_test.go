@@ -20,8 +20,8 @@ func TestTemplates(t *testing.T) {
 	}
 }
 
-// Version 0.3.0 ignored these directives, so a file in use may have them wrong.
-func TestFormerlyIgnoredDirectivesOnlyWarn(t *testing.T) {
+// A check that cannot use its directives falls back to a simpler one, so that the file still loads.
+func TestUnusableDirectivesOnlyWarn(t *testing.T) {
 	for _, c := range []struct {
 		directives string
 		check      config.CheckType
@@ -31,8 +31,6 @@ func TestFormerlyIgnoredDirectivesOnlyWarn(t *testing.T) {
 		{`service=radius secret="c" checktype=3 checkport=1645`, config.CheckPing, "only pinged"},
 		{`service=radius login="a" passwd="b"`, config.CheckPing, "only pinged"},
 		{`service=ldap request="index.html" receive="OK"`, config.CheckLDAP, "not the DN"},
-		{`service=ldaps request="dc=a" receive="a(?!b)"`, config.CheckLDAPS, "RE2"},
-		{`service=ftp request="alive" receive="a(?!b)"`, config.CheckFTP, "RE2"},
 		{`service=imap passwd="b"`, config.CheckIMAP, "without login"},
 	} {
 		f := parse(t, "virtual=10.0.0.100:99\n\treal=10.0.0.21:99 gate\n\t"+strings.ReplaceAll(c.directives, " ", "\n\t")+"\n")

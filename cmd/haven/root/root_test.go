@@ -43,16 +43,6 @@ func TestUsage(t *testing.T) {
 	clitest.Golden(t, "usage", b.String())
 }
 
-func TestRemovedCommands(t *testing.T) {
-	x := clitest.NewFixture(t, clitest.Office())
-	for _, args := range []string{"events", "ipvs realserver-setup 10.0.0.100 --print systemd"} {
-		text, code := x.Haven(t, strings.Fields(args)...)
-		if code != int(api.CodeUsage) || !strings.Contains(text, "was removed: use") {
-			t.Errorf("haven %s: exit code %d: %s", args, code, text)
-		}
-	}
-}
-
 // A command with a missing or wrong noun either works or suggests the right command.
 func TestNaturalGuesses(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())

@@ -59,17 +59,8 @@ func lookUpStatus(ctx context.Context, env cli.Env, global []string) api.Status 
 	return report.Status
 }
 
-// replacements has the commands of earlier versions that are gone.
-var replacements = map[string]string{
-	"events":                "use haven history, or haven history --follow",
-	"ipvs realserver-setup": "use the unit in /usr/share/doc/haven/how-to/ipvs-load-balancer.md, or the resource realserver on a node",
-}
-
 func withSuggestion(e *cli.UnknownCommand) error {
 	typed := strings.TrimSpace(cli.Name(e.Parent) + " " + e.Word)
-	if replacements[typed] != "" {
-		return cli.Usagef("%s was removed: %s", typed, replacements[typed])
-	}
 	if verbs := crm.Ambiguous(e.Parent, e.Word); len(verbs) > 0 {
 		return cli.Usagef("%s is ambiguous: %s", typed, strings.Join(verbs, ", "))
 	}

@@ -22,7 +22,7 @@ func Command(env *cli.Env) *cobra.Command {
 		Long:  configureHelp,
 	}, verifyCommand(env), showConfigCommand(env), editCommand(env), diffCommand(env), applyCommand(env), groupCommand(env),
 		getCommand(env), setCommand(env), unsetCommand(env), addCommand(env), removeCommand(env),
-		deleteCommand(env), historyCommand(env), rollbackCommand(env), reloadCommand(env), restoreCommand())
+		deleteCommand(env), historyCommand(env), rollbackCommand(env), reloadCommand(env))
 }
 
 // printWarnings prints a configuration's warnings to standard error.
@@ -95,22 +95,6 @@ func reload(ctx context.Context, env *cli.Env, client *control.Client, force boo
 		return nil
 	}
 	return printAnswer(env, r.RequestResult, err)
-}
-
-// restoreCommand only names its replacement. A suggestion by spelling would be reload, which has the opposite effect.
-func restoreCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:                "restore",
-		Short:              "Replaced by haven configure rollback",
-		Hidden:             true,
-		Args:               cobra.ArbitraryArgs,
-		DisableFlagParsing: true,
-		RunE: func(*cobra.Command, []string) error {
-			return cli.Usagef("configure restore has been replaced\n" +
-				"  to discard the edits in a node's file, run there: haven configure rollback current\n" +
-				"  to return to an earlier version: haven configure rollback [VERSION]")
-		},
-	}
 }
 
 // printAnswer prints an answer of the daemon, or returns it as an error if it is a refusal.

@@ -74,7 +74,7 @@ func TestHistoryAndRollback(t *testing.T) {
 	text := x.Show(t, "configure rollback")
 	x.store("bob", control.ApplyRequest{Text: "failback_delay = \"1m\"\n" + clitest.SmallConfig + mailLine})
 	text += x.Show(t, "configure rollback --dry-run", "configure rollback", "configure history", "--json configure history", "configure show 2",
-		"configure diff 2", "configure diff 1 3", "configure diff 1 2", "configure show 9", "configure rollback latest", "configure restore n2")
+		"configure diff 2", "configure diff 1 3", "configure diff 1 2", "configure show 9", "configure rollback latest")
 	if x.active().Text != clitest.SmallConfig {
 		t.Errorf("after the rollback the configuration is\n%s", x.active().Text)
 	}
