@@ -26,6 +26,6 @@ func LoneDatabase() api.GroupStatus {
 	g.Why[1] = api.Reason{Node: "n2", Code: "older", Text: "its data on n2 may be old"}
 	g.Database.Exposure = api.ExposureAlone
 	g.Database.Servers[1] = api.DatabaseServer{Node: "n2", Role: "stopped", Error: "the server needs a new copy of the data",
-		Fix: "haven database copy shop", DivergedBackups: []string{"/var/lib/postgresql/15/main.aside"}}
+		Fix: "haven database copy shop", NeedsCopy: true, DivergedBackups: []string{"/var/lib/postgresql/15/main.aside"}}
 	return g
 }
