@@ -43,8 +43,18 @@ jobs:
           restore-keys: go-
       - run: .ci/run
 
-  test-all:
+  list:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' || github.ref_type == 'tag'
+    runs-on: ubuntu-24.04
+    outputs:
+      steps: ${{ steps.list.outputs.steps }}
+    steps:
+      - *checkout
+      - id: list
+        run: echo "steps=$(.ci/run --list | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
+
+  test-all:
+    needs: list
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     container: *debian
@@ -52,15 +62,9 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps:
-          - ci test-slow race-slow race-daemons fuzz sim-long enumerate-all 32bit module-path
-          - chaos-long life-long soak loss-long keepalived
-          - databases-long databases-mysql databases-13
-          - systemd-all systemd-13 fresh fresh-13
-          - kernel-all kernel-13
-          - nfs-long nfs-shared slow-disk
+        step: ${{ fromJSON(needs.list.outputs.steps) }}
     steps:
       - *checkout
       - *trust
       - *cache
-      - run: .ci/run ${{ matrix.steps }}
+      - run: .ci/run ${{ matrix.step }}

@@ -49,23 +49,6 @@ func TestAllRunsTheSlowCases(t *testing.T) {
 	}
 }
 
-// The nightly workflow spreads the long steps over several jobs, and so has to name each of them.
-func TestTheWorkflowRunsEveryLongStep(t *testing.T) {
-	script, err := os.ReadFile(path.Join(root, ".ci/run"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	workflow, err := os.ReadFile(path.Join(root, ".github/workflows/test.yml"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, step := range stepsIn(t, script, "long") {
-		if !slices.Contains(strings.Fields(string(workflow)), step) {
-			t.Errorf("no job in .github/workflows/test.yml runs the step %s", step)
-		}
-	}
-}
-
 // The labs play all scenarios of the top folder, and `make -C test packet-loss` plays its own.
 // Any other scenario must be named in .ci/run.
 func TestEveryScenarioIsPlayed(t *testing.T) {
