@@ -430,9 +430,13 @@ func (c *checkBuilder) setReceive(k *config.HealthCheck, l *line, receive string
 		c.setDNSAnswer(k, l, receive)
 		return
 	}
-	if err != nil {
-		c.fail(l.place, fmt.Sprintf("receive is a Perl regular expression that RE2 does not support: %v", err),
-			"use a simpler expression; it may match anywhere in the response, so one keyword is usually enough")
+	const fix = "use a simpler expression; it may match anywhere in the response, so one keyword is usually enough"
+	switch {
+	case err != nil && needsRequest: // the request alone still tests such a service
+		k.Expect, k.Match = "", ""
+		c.warnOnce(l.place, fmt.Sprintf("receive has no effect, because RE2 does not support this Perl regular expression: %v", err), fix)
+	case err != nil:
+		c.fail(l.place, fmt.Sprintf("receive is a Perl regular expression that RE2 does not support: %v", err), fix)
 	}
 }
 

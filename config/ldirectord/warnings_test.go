@@ -31,6 +31,8 @@ func TestUnusableDirectivesOnlyWarn(t *testing.T) {
 		{`service=radius secret="c" checktype=3 checkport=1645`, config.CheckPing, "only pinged"},
 		{`service=radius login="a" passwd="b"`, config.CheckPing, "only pinged"},
 		{`service=ldap request="index.html" receive="OK"`, config.CheckLDAP, "not the DN"},
+		{`service=ldaps request="dc=a" receive="a(?!b)"`, config.CheckLDAPS, "RE2"},
+		{`service=ftp request="alive" receive="a(?!b)"`, config.CheckFTP, "RE2"},
 		{`service=imap passwd="b"`, config.CheckIMAP, "without login"},
 	} {
 		f := parse(t, "virtual=10.0.0.100:99\n\treal=10.0.0.21:99 gate\n\t"+strings.ReplaceAll(c.directives, " ", "\n\t")+"\n")

@@ -18,8 +18,8 @@ func TestAChangeAffectsItsPackageAndItsDependents(t *testing.T) {
 		also, not      []string
 	}{
 		// Only the tests of ./agents import the agents. ./cmd/havend imports them indirectly.
-		{"agents/filesystem/mount.go", "./agents/filesystem", []string{"./agents", "./cmd/havend"}, []string{"./cluster", "./agents/address"}},
-		{"agents/filesystem/mount_test.go", "./agents/filesystem", nil, []string{"./agents"}},
+		{"agents/filesystem/monitor.go", "./agents/filesystem", []string{"./agents", "./cmd/havend"}, []string{"./cluster", "./agents/address"}},
+		{"agents/filesystem/monitor_test.go", "./agents/filesystem", nil, []string{"./agents"}},
 		{"cluster/testdata/story-power-cut.txt", "./cluster", nil, []string{"./cmd/havend"}},
 	} {
 		script := exec.CommandContext(t.Context(), filepath.Join(root, "scripts/affected"))
