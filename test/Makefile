@@ -68,7 +68,7 @@ build:
 all: ## run everything that CI runs, the slow cases and the long runs: hours, as root on Debian 12 or 13
 	@../.ci/run all
 
-gate: ## check formatting, pages and lists, and run the linters; `make check` and .ci/run begin with this
+gate: ## check formatting, pages and lists, and run the linters; .ci/run begins with this
 	@../scripts/gate
 
 deps: ## install the programs that the tests need, as root on Debian 12 or 13
