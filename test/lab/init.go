@@ -82,8 +82,7 @@ func setUpNode(spec initSpec) error {
 		return err
 	}
 	for _, dir := range append(spec.OverlayDirs, spec.EmptyDirs...) {
-		own := filepath.Join(spec.Dir, "own", dir)
-		if err := mountPrivateDir(dir, own, slices.Contains(spec.OverlayDirs, dir)); err != nil {
+		if err := mountPrivateDir(dir, PrivatePath(spec.Dir, dir), slices.Contains(spec.OverlayDirs, dir)); err != nil {
 			return fmt.Errorf("give the node a %s of its own: %w", dir, err)
 		}
 	}
@@ -147,6 +146,10 @@ func overlayEtc(spec initSpec) error {
 	}
 	return nil
 }
+
+// PrivatePath returns where a path below a node's EmptyDirs or OverlayDirs is stored. nodeDir is [Node.Dir]. The result
+// is valid also while the node is off.
+func PrivatePath(nodeDir, path string) string { return filepath.Join(nodeDir, "own", path) }
 
 // mountPrivateDir mounts the node's private directory over dir. With mirror, it starts
 // with the host's files, and otherwise empty.
