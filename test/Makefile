@@ -161,13 +161,13 @@ keepalived-pairs: build ## apply the same faults to pairs of real keepalived, an
 
 ##@ Chaos runs (SEED=n repeats a run):
 chaos: build ../bin/chaos ## apply random faults to real daemons for CHAOS, and audit them from outside (STEPS=n)
-	@cd .. && bin/chaos -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS))
+	@cd .. && bin/chaos -mix faults -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS))
 
-chaos-life: build ../bin/chaos-lifecycle ## init, join, apply, reboot and break machines for CHAOS: is OK true, and does each fix help?
-	@cd .. && bin/chaos-lifecycle -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS)) -clusters $(strip $(CLUSTERS))
+chaos-life: build ../bin/chaos ## init, join, apply, reboot and break machines for CHAOS: is OK true, and does each fix help?
+	@cd .. && bin/chaos -mix life -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS)) -clusters $(strip $(CLUSTERS))
 
-chaos-life-mutants: ../bin/chaos-lifecycle ## take fixes out of the daemon one at a time: chaos-life has to complain about each
-	@cd .. && bin/chaos-lifecycle -mutants .
+chaos-life-mutants: ../bin/chaos ## take fixes out of the daemon one at a time: chaos-life has to complain about each
+	@cd .. && bin/chaos -mutants .
 
 chaos-databases: build ../bin/chaos-databases ## apply FAULTS faults to a real DATABASE while a client writes, as root (ONLY=kind, DEBIAN=13)
 	@cd .. && printf '%s\n' $(DATABASE) | xargs -P 0 -n 1 bin/chaos-databases -steps $(strip $(FAULTS)) -seed $(strip $(SEED)) \
@@ -180,8 +180,8 @@ chaos-nfs: build ../bin/chaos-nfs ## apply FAULTS=20 faults to NFS in the kernel
 packet-loss: build ../bin/play ## run real daemons at 20 % packet loss, with and without a witness: 20 minutes
 	@cd .. && bin/play -lab namespaces test/scenarios/long/packet-loss-*.txt
 
-soak: build ../bin/chaos-soak ## move groups and apply configurations for SOAK: do memory, descriptors, goroutines and the store level off?
-	@cd .. && bin/chaos-soak -for $(strip $(SOAK)) -seed $(strip $(SEED))
+soak: build ../bin/chaos ## move groups and apply configurations for SOAK: do memory, descriptors, goroutines and the store level off?
+	@cd .. && bin/chaos -mix soak -v=false -for $(strip $(SOAK)) -seed $(strip $(SEED))
 
 ##@ Benchmarks (RUNS=n of each measurement; run nothing else beside them):
 bench: build ../bin/bench ## measure failovers and the cost of many groups, beside keepalived if it is installed (ONLY=idle SIZES=30)

@@ -1,372 +1,361 @@
 package main
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"io"
+	"math"
+	"os"
 	"slices"
-	"strings"
 	"time"
 
+	"haven/cluster/api"
 	"haven/test/chaos/campaign"
+	"haven/test/chaos/draft"
+	"haven/test/chaos/observer"
+	"haven/test/chaos/site"
+	"haven/test/chaos/span"
 	"haven/test/lab"
 )
 
 const (
-	// convergeTimeout is how long a repaired cluster may take to converge. It covers
-	// boots, initdead, request timeouts and failed starts.
-	convergeTimeout = 60 * time.Second
-	// stablePeriod is how long it must stay converged.
-	stablePeriod = time.Second
-	// cleanupDelay is the wait before failed groups are cleaned up, as an
-	// operator would.
-	cleanupDelay = 12 * time.Second
 	// slack is the allowance for measuring and for a busy machine.
 	slack = 600 * time.Millisecond
-	// arpRetryInterval is how long a kernel may take to ask again for the hardware
-	// address of a neighbour that did not answer (retrans_time of arp(7)).
+	// arpRetryInterval is how long a kernel may take to ask again for the hardware address of a neighbor that did not
+	// answer (retrans_time of arp(7)).
 	arpRetryInterval = time.Second
-	// recoveryTimeout is how long a daemon may take from its start, or from being
-	// resumed, until services that do not belong on its node are stopped.
+	// recoveryTimeout is how long a daemon may take from its start, or from being resumed, until services that do not
+	// belong on its node are stopped.
 	recoveryTimeout = 3 * time.Second
-	// jitter is the uncertainty of a process's exit time in the service log.
+	// jitter is the uncertainty of the time at which a service's process has exited.
 	jitter = 50 * time.Millisecond
-	// maxARPGap is the longest gap between a node's ARP replies within one
-	// interval.
-	maxARPGap = 50 * time.Millisecond
+	// absentAfter is the silence after which the cluster counts a voter as absent, less one keepalive of the default
+	// timing: silence counts from the last answer.
+	absentAfter = 4500 * time.Millisecond
 	// maxExtraFiles is how many more open files a daemon may have than at its first audit.
 	maxExtraFiles = 24
 )
 
-// observer watches the groups' addresses from the client during one step.
-type observer struct {
-	begin   time.Time
-	watches map[string]*lab.Watch
-	probes  map[string]*lab.Probe
+// toleratesTwoOwners reports whether any fault can excuse two owners of a group. Its file must say that it requires
+// nothing.
+func (c *cluster) toleratesTwoOwners(g draft.Group) bool {
+	return c.settings.Options[g].Requires == "nothing"
 }
 
-func (r *harness) observe() (*observer, error) {
-	o := &observer{begin: time.Now(), watches: map[string]*lab.Watch{}, probes: map[string]*lab.Probe{}}
-	for _, g := range r.groups {
-		w, err := r.lab.Client().WatchAddress(g.address, 10*time.Millisecond)
-		if err != nil {
-			return nil, err
-		}
-		o.watches[g.name] = w
-		o.probes[g.name], err = r.lab.Client().Probe(g.address, 10*time.Millisecond)
-		if err != nil {
-			return nil, err
-		}
-	}
-	return o, nil
-}
-
-func (o *observer) stop() {
-	for _, w := range o.watches {
-		w.Stop()
-	}
-	for _, p := range o.probes {
-		p.Stop()
+// judgeConflict ends the test as soon as the observer sees two owners that nothing can excuse.
+func (c *cluster) judgeConflict(resource string, err error) {
+	if !c.toleratesTwoOwners(draft.GroupOf(resource)) {
+		c.Abort(fmt.Errorf("two owners: %w", err))
 	}
 }
 
-// claim is an interval in which a node had an address or ran a service.
-type claim struct {
-	node string
-	span
+// overlaps returns the times of the step in which a resource of the group had two owners.
+func (s *step) overlaps(g draft.Group) (all []observer.Overlap) {
+	for _, r := range s.settings.KnownResources(g) {
+		all = append(all, s.window.Overlaps(r)...)
+	}
+	return all
 }
 
-// overlap is an interval in which the claims of two nodes overlap.
-type overlap struct {
-	a, b string
-	span
-}
-
-func overlaps(claims []claim) (list []overlap) {
-	for i, x := range claims {
-		for _, y := range claims[i+1:] {
-			if both := x.intersect(y.span); x.node != y.node && both.length() > 0 {
-				list = append(list, overlap{x.node, y.node, both})
+// auditOwners checks that no group had two owners for longer than the faults explain.
+func (s *step) auditOwners() (err error) {
+	for _, g := range draft.Groups {
+		requires := s.settings.Options[g].Requires
+		for _, o := range s.overlaps(g) {
+			if o.IsService && o.Length() <= jitter {
+				continue
+			}
+			what := "an address"
+			if o.IsService {
+				what = "a service"
+			}
+			s.Stats.Time(fmt.Sprintf("two owners of %s that requires %s", what, requires), o.Length())
+			if unexplained, limit := s.unexplainedOverlap(g, o); unexplained > limit {
+				err = errors.Join(err, fmt.Errorf("two owners: %s on %s and on %s for %v from %s (group %s requires %q; not excused %v, allowed %v)",
+					o.Evidence, o.A, o.B, o.Length().Round(time.Millisecond), o.From.Format(campaign.TimeLayout), g.Name(),
+					requires, unexplained.Round(time.Millisecond), limit.Round(time.Millisecond)))
 			}
 		}
 	}
-	return list
+	return err
 }
 
-// evidence lists the claims on one address or service, from one source.
-type evidence struct {
-	what    string
-	service bool
-	claims  []claim
-}
-
-func (r *harness) evidence(g group, o *observer) (list []evidence) {
-	for _, a := range g.addresses() {
-		e := evidence{what: "the kernels had " + a.String()}
-		for _, h := range r.sampler.since(a, o.begin) {
-			e.claims = append(e.claims, claim{h.node, span{h.from, h.to}})
-		}
-		list = append(list, e)
+// unexplainedOverlap returns the part of an overlap that no fault explains, and the limit for that time.
+func (s *step) unexplainedOverlap(g draft.Group, o observer.Overlap) (unexplained, limit time.Duration) {
+	if !s.toleratesTwoOwners(g) || s.shape.twoNode == "fence" { // in the latter case no node takes over without fencing
+		return o.Length(), 0
+	}
+	timing := s.active.Timing
+	// A node may run groups without contact for this long. The lab's stores are in memory, so no disk adds to it.
+	lease := (timing.Deadtime + 3*timing.Keepalive + 100*time.Millisecond) * 101 / 100
+	stalled := s.stalls.Total(o.From.Add(-lease), o.To)
+	if !s.has(ambiguous) {
+		return o.Length(), stalled
 	}
 
-	if w := o.watches[g.name]; w != nil {
-		e := evidence{what: "ARP was answered for " + g.address.String()}
-		for mac, held := range w.Holders(maxARPGap) {
-			for _, i := range held {
-				e.claims = append(e.claims, claim{r.lab.NodeOf(mac), span{i.From, i.To}})
-			}
-		}
-		list = append(list, e)
-	}
-
-	lifetimes := r.serviceLog.since(o.begin)
-	for _, name := range g.services {
-		e := evidence{what: "service " + name + " ran", service: true}
-		for _, s := range lifetimes {
-			if s.Service == name {
-				end := s.exited
-				if end.IsZero() {
-					end = time.Now()
-				}
-				e.claims = append(e.claims, claim{s.Node, span{s.started, end}})
-			}
-		}
-		list = append(list, e)
-	}
-	return list
-}
-
-// auditOwners checks that no group had two owners at once.
-func (r *harness) auditOwners(o *observer, kinds []string) (violations []string) {
-	isFencing := func(x lab.PowerRequest) bool { return x.Action == "off" && x.Done.After(o.begin) }
-	faults := circumstances{
-		ambiguous:   containsAny(kinds, ambiguousFaults),
-		absentVoter: containsAny(kinds, shutdownFaults) || r.fencing && slices.ContainsFunc(r.lab.Power().Requests(), isFencing),
-	}
-	for _, s := range r.serviceLog.since(o.begin) {
-		if g := r.groupOf(s.Service); s.LockHolder != "" && s.started.After(o.begin) && g.requires != "nothing" {
-			violations = append(violations, fmt.Sprintf("%s: %s requires %s and was started on %s while %s",
-				s.started.Format(campaign.TimeLayout), s.Service, g.requires, s.Node, s.LockHolder))
-		}
-	}
-
-	for _, g := range append(slices.Clone(r.groups), r.extra) {
-		for _, e := range r.evidence(g, o) {
-			for _, d := range overlaps(e.claims) {
-				unexplained := d.length()
-				limit := time.Duration(0)
-				if e.service && unexplained <= jitter {
-					continue
-				}
-				r.recordOverlap(g, e.service, d.length())
-				if g.requires == "nothing" {
-					unexplained, limit = r.unexplainedOverlap(g, d, e.service, faults, o.begin)
-				}
-				if unexplained > limit {
-					violations = append(violations, fmt.Sprintf("%s on %s and on %s for %v from %s (group %s requires %s; not excused %v, allowed %v)",
-						e.what, d.a, d.b, d.length().Round(time.Millisecond), d.from.Format(campaign.TimeLayout), g.name,
-						g.requires, unexplained.Round(time.Millisecond), limit.Round(time.Millisecond)))
-				}
-			}
-		}
-	}
-	return violations
-}
-
-// recordOverlap adds a time with two owners to the statistics, whether it is a violation or not.
-func (r *harness) recordOverlap(g group, service bool, length time.Duration) {
-	what := "an address"
-	if service {
-		what = "a service"
-	}
-	r.stats.Time(fmt.Sprintf("two owners of %s that requires %s", what, g.requires), length)
-}
-
-// circumstances are the facts about a step that can excuse two owners of a group that requires nothing.
-type circumstances struct {
-	ambiguous   bool // it has one of ambiguousFaults
-	absentVoter bool // a member has shut down or was fenced
-}
-
-// absentAfter is the silence after which the cluster counts a voter as absent, less one keepalive of the default timing:
-// silence counts from the last answer.
-const absentAfter = 4500 * time.Millisecond
-
-// hadLongSilence reports whether a member had been down or cut off for absentAfter before an overlap began.
-func (r *harness) hadLongSilence(d overlap, begin time.Time) bool {
-	isLong := func(s span) bool { return s.to.Sub(s.from) >= absentAfter && d.from.Sub(s.from) >= absentAfter }
-	for _, n := range r.lab.Nodes() {
-		silences := r.absences(n.Name(), begin)
-		for _, other := range r.lab.Nodes() {
-			silences = append(silences, r.net.partitions(n.Name(), other.Name(), begin)...)
-		}
-		if slices.ContainsFunc(silences, isLong) {
-			return true
-		}
-	}
-	return false
-}
-
-// unexplainedOverlap judges an overlap of two owners of a group that requires nothing. It
-// returns the time that no fault explains, and the limit for that time.
-func (r *harness) unexplainedOverlap(g group, d overlap, service bool, faults circumstances, begin time.Time) (unexplained, limit time.Duration) {
-	stalled := r.stalls.Total(d.from.Add(-r.nodeLease()), d.to)
-	if r.twoNode == "fence" {
-		return d.length(), 0 // no node takes over without fencing
-	}
-	if !faults.ambiguous {
-		return d.length(), stalled
-	}
-	var excuses []span
+	var excuses []span.Span
 	// An owner that is cut off while a voter is absent keeps the group, even if that voter returns to the other side.
-	if r.twoNode == "takeover" || faults.absentVoter || r.hadLongSilence(d, begin) {
-		for _, s := range r.net.partitions(d.a, d.b, begin) {
-			excuses = append(excuses, span{s.from, s.to.Add(2*r.keepalive + arpRetryInterval + slack)})
+	if s.shape.twoNode == "takeover" || s.hadAbsentVoter() || s.hadLongSilence(o.From) {
+		for _, p := range s.site.Network.Partitions(o.A, o.B, s.window.Begin) {
+			excuses = append(excuses, p.Extend(2*timing.Keepalive+arpRetryInterval+slack))
 		}
 	}
-	if service {
-		for _, n := range []string{d.a, d.b} {
-			for _, s := range r.absences(n, begin) {
-				excuses = append(excuses, span{s.from, s.to.Add(recoveryTimeout)})
-			}
-			excuses = append(excuses, r.hangs(g, n)...)
+	if o.IsService {
+		for _, unable := range append(s.unableToStop(g, o.A), s.unableToStop(g, o.B)...) {
+			excuses = append(excuses, unable.Extend(recoveryTimeout))
 		}
 	}
-	// Address lifetimes are whole seconds, and the kernel enforces them to within
-	// 200 ms.
+	// Address lifetimes are whole seconds, and the kernel enforces them to within 200 ms.
 	const expiryDelay = 1200 * time.Millisecond
-	limit = r.nodeLease() - r.deadtime + r.keepalive + expiryDelay + slack + stalled
-	return total(d.subtract(excuses)), limit
+	return span.Total(o.Subtract(excuses)), lease - timing.Deadtime + timing.Keepalive + expiryDelay + slack + stalled
 }
 
-func containsAny(kinds, wanted []string) bool {
-	return slices.ContainsFunc(kinds, func(k string) bool { return slices.Contains(wanted, k) })
-}
-
-func (r *harness) groupOf(service string) group {
-	for _, g := range append(slices.Clone(r.groups), r.extra) {
-		if slices.Contains(g.services, service) {
-			return g
+// unableToStop returns the spans in which a node could not stop the services of a group.
+func (s *step) unableToStop(g draft.Group, node string) []span.Span {
+	spans := s.site.Machine(node).Absences(s.window.Begin)
+	for _, h := range s.hangs {
+		if h.group == g && h.node == node {
+			spans = append(spans, h.Span)
 		}
 	}
-	return group{}
+	return spans
 }
 
-// auditHeal checks the end of a partition of two nodes without a witness. A
-// group that ran on both must soon stop on one, once, and must not restart on
-// the other.
-func (r *harness) auditHeal(s step, o *observer) (violations []string) {
-	if r.twoNode != "takeover" || len(s.actions) != 1 {
+// hadAbsentVoter reports whether a member has shut down or was fenced in this step.
+func (s *step) hadAbsentVoter() bool {
+	isFencing := func(r lab.PowerRequest) bool { return r.Action == "off" && r.Done.After(s.window.Begin) }
+	return s.has(shutsDown) || slices.ContainsFunc(s.site.Power().Requests(), isFencing)
+}
+
+// hadLongSilence reports whether a member had been down or cut off for absentAfter before t.
+func (s *step) hadLongSilence(t time.Time) bool {
+	var silences []span.Span
+	for _, m := range s.members {
+		silences = append(silences, m.Absences(s.window.Begin)...)
+		for _, other := range s.members {
+			silences = append(silences, s.site.Network.Partitions(m.Name(), other.Name(), s.window.Begin)...)
+		}
+	}
+	return slices.ContainsFunc(silences, func(x span.Span) bool { return x.Length() >= absentAfter && t.Sub(x.From) >= absentAfter })
+}
+
+// auditHeal checks the end of a single partition of two nodes that take over. A group that ran on both must soon stop
+// on one, once, and must not restart on the other.
+func (s *step) auditHeal() (err error) {
+	if s.shape.twoNode != "takeover" || len(s.actors) != 1 || !s.has(partitions) {
 		return nil
 	}
-	extra := time.Duration(0)
-	switch s.actions[0].kind {
-	case "cut off", "split", "one way cut", "path cut", "deaf", "mute", "link down":
-	case "unplugged", "one link unplugged":
-		extra = arpRetryInterval
-	default:
-		return nil
-	}
-	splits := r.net.partitions(r.nodes[0], r.nodes[1], o.begin)
+	splits := s.site.Network.Partitions(s.members[0].Name(), s.members[1].Name(), s.window.Begin)
 	if len(splits) != 1 {
 		return nil
 	}
-	healed := splits[0].to
+	healed := splits[0].To
+	allowed := 2*s.active.Timing.Keepalive + slack
+	if s.has(unplugs) {
+		allowed += arpRetryInterval
+	}
 
-	for _, g := range r.configuredGroups() {
-		if g.failback {
+	for _, line := range s.active.Lines {
+		if s.settings.Options[line.Group()].Failback {
 			continue
 		}
-		for _, e := range r.evidence(g, o) {
-			for _, d := range overlaps(e.claims) {
-				if d.from.After(healed) || d.to.Before(healed) {
-					continue
-				}
-				took := d.to.Sub(healed)
-				limit := 2*r.keepalive + extra + slack + r.stalls.Total(healed, d.to)
-				if e.service {
-					limit += time.Duration(len(g.services)) * 200 * time.Millisecond // their stops, one after the other
-				} else {
-					r.stats.Time("from the heal of a split to one address", took)
-				}
-				if took > limit {
-					violations = append(violations, fmt.Sprintf("%s on both nodes for %v after the partition ended; the limit is %v",
-						e.what, took.Round(time.Millisecond), limit.Round(time.Millisecond)))
-				}
-			}
-		}
-		violations = append(violations, r.auditRestarts(g, o, healed)...)
-	}
-	return violations
-}
-
-// auditRestarts checks that after a partition no service of g was restarted, or
-// stopped more than once.
-func (r *harness) auditRestarts(g group, o *observer, healed time.Time) (violations []string) {
-	for _, name := range g.services {
-		ended := 0
-		for _, x := range r.serviceLog.since(healed) {
-			if x.Service != name {
+		for _, o := range s.overlaps(line.Group()) {
+			if o.From.After(healed) || o.To.Before(healed) {
 				continue
 			}
-			// A node that took the group over may still be starting it when the
-			// partition ends.
-			before := func(y lifetime) bool { return y.Service == name && y.Node == x.Node && y.started.Before(x.started) }
-			if x.started.After(healed) && slices.ContainsFunc(r.serviceLog.since(o.begin), before) {
-				violations = append(violations, fmt.Sprintf("%s was started again on %s after the partition ended",
-					name, x.Node))
+			took := o.To.Sub(healed)
+			limit := allowed + s.stalls.Total(healed, o.To)
+			if o.IsService {
+				limit += time.Duration(len(line.Processes())) * 200 * time.Millisecond // their stops, one after the other
+			} else {
+				s.Stats.Time("from the heal of a split to one address", took)
 			}
-			if !x.exited.IsZero() {
-				ended++
+			if took > limit {
+				err = errors.Join(err, fmt.Errorf("%s on both nodes for %v after the partition ended; the limit is %v",
+					o.Evidence, took.Round(time.Millisecond), limit.Round(time.Millisecond)))
 			}
 		}
-		if ended > 1 {
-			violations = append(violations, fmt.Sprintf("%s was stopped %d times after the partition ended", name, ended))
+		for _, service := range line.Processes() {
+			err = errors.Join(err, s.auditRestarts(service, healed))
 		}
 	}
-	return violations
+	return err
 }
 
-// neverFenced are the faults that must not lead to fencing: every node stays
-// responsive.
-var neverFenced = []string{
-	"service killed", "address removed", "reload", "daemon stopped", "maintenance", "unmanage", "apply",
-	"interface renamed",
-}
-
-// mayCauseFencing reports whether a step with these kinds of actions can justify fencing.
-func mayCauseFencing(kinds []string) bool {
-	// In maintenance a daemon stops without a goodbye. If maintenance ends before
-	// it is back, its node counts as lost.
-	inMaintenance := slices.Contains(kinds, "maintenance") || slices.Contains(kinds, "unmanage")
-	if inMaintenance && slices.Contains(kinds, "daemon stopped") {
-		return true
-	}
-	for _, kind := range kinds {
-		if !slices.Contains(neverFenced, kind) && !strings.HasPrefix(kind, "order ") {
-			return true
+// auditRestarts checks that after a partition a service was not restarted, or stopped more than once.
+func (s *step) auditRestarts(service string, healed time.Time) error {
+	// A node that took the group over may still be starting it when the partition ends, so only a second start counts.
+	ranOn := map[string]bool{}
+	stops := 0
+	for _, p := range s.observer.Since(s.window.Begin) {
+		if p.Service != service {
+			continue
+		}
+		if p.Started.After(healed) && ranOn[p.Node] {
+			return fmt.Errorf("%s was started again on %s after the partition ended", service, p.Node)
+		}
+		ranOn[p.Node] = true
+		if p.Exited.After(healed) {
+			stops++
 		}
 	}
-	return false
+	if stops > 1 {
+		return fmt.Errorf("%s was stopped %d times after the partition ended", service, stops)
+	}
+	return nil
+}
+
+// mayCauseFencing reports whether the actions of the step can justify fencing.
+func (s *step) mayCauseFencing() bool {
+	// In maintenance a daemon stops without a goodbye. If maintenance ends before it is back, its node counts as lost.
+	inMaintenance := s.played(func(a action) bool { return a.name == "order-maintenance" })
+	return inMaintenance && s.has(shutsDown) || s.played(func(a action) bool { return !a.is(harmless) })
 }
 
 // auditFencing checks that no node was fenced needlessly, or by itself.
-func (r *harness) auditFencing(s step, o *observer) (violations []string) {
-	justified := mayCauseFencing(s.kinds())
-	for _, x := range r.lab.Power().Requests() {
-		if x.Action != "off" || x.At.Before(o.begin) {
+func (s *step) auditFencing() (err error) {
+	for _, r := range s.site.Power().Requests() {
+		if r.Action != "off" || r.At.Before(s.window.Begin) {
 			continue
 		}
-		outcome := ""
-		if x.Done.IsZero() {
-			outcome = ", without success"
+		s.Stats.Count("fencing requests")
+		s.logf("%s is fenced by %s; with success: %t", r.Target, r.From, !r.Done.IsZero())
+		if !s.mayCauseFencing() && s.stalls.Total(s.window.Begin, r.At) < s.active.Timing.Deadtime/2 {
+			err = errors.Join(err, fmt.Errorf("%s was fenced by %s needlessly", r.Target, r.From))
 		}
-		r.log.Printf("%s is fenced by %s%s", x.Target, x.From, outcome)
-
-		if !justified && r.stalls.Total(o.begin, x.At) < r.deadtime/2 {
-			violations = append(violations, fmt.Sprintf("%s was fenced by %s needlessly", x.Target, x.From))
-		}
-		if x.From == x.Target {
-			violations = append(violations, fmt.Sprintf("%s has fenced itself", x.Target))
+		if r.From == r.Target {
+			err = errors.Join(err, fmt.Errorf("%s has fenced itself", r.Target))
 		}
 	}
-	return violations
+	return err
+}
+
+// auditInterfaces moves a group to each node whose interfaces have changed. A node that can no longer hold an address
+// would otherwise go unnoticed, because the others run its groups.
+func (s *step) auditInterfaces() error {
+	for _, m := range without(s.changed, s.witness) {
+		lines := s.residentLines()
+		i := slices.IndexFunc(lines, func(l draft.Line) bool {
+			return len(s.orders.EligibleNodes(l.Name, []string{m.Name()}, new(api.Status))) > 0
+		})
+		if i < 0 || s.ownerOf(lines[i]) == m {
+			continue
+		}
+		line := lines[i]
+		s.cleanUp()
+		// The node may still be finding out that its interface is back.
+		err := s.await(s.mix.timeout, func() error {
+			s.request(m, api.Request{Verb: api.RequestMove, Group: line.Name, Node: m.Name()})
+			return s.await(recoveryTimeout, func() error {
+				_, err := s.checkServesOn(line, m.Name())
+				return err
+			})
+		})
+		if err != nil {
+			return fmt.Errorf("%s does not take %s after its interface has changed: %w", m, line.Name, err)
+		}
+		if err := s.converge(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkOwnExits fails if a daemon has ended by itself, unless an action of the mix can give it a reason to.
+func (c *cluster) checkOwnExits() error {
+	if c.mix.has(endsDaemon) {
+		return nil
+	}
+	return forEach(c.site.Machines, (*site.Machine).OwnExit)
+}
+
+// auditRecords checks what the services and the daemons have recorded since the last call.
+func (c *cluster) auditRecords() error {
+	err := errors.Join(c.observer.CheckOrder(), c.observer.CheckReleased())
+	for _, m := range c.site.Machines {
+		err = errors.Join(err, c.auditLog(m))
+	}
+	return err
+}
+
+// auditLog looks for crashes and data races in the new lines of a daemon's log.
+func (c *cluster) auditLog(m *site.Machine) error {
+	log, err := os.Open(m.LogFile())
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	text, err := io.ReadAll(io.NewSectionReader(log, c.logOffsets[m.Name()], math.MaxInt32))
+	if err != nil {
+		return err
+	}
+	text = text[:bytes.LastIndexByte(text, '\n')+1]
+	c.logOffsets[m.Name()] += int64(len(text))
+
+	// Go ends a program that gets no thread, as during exhaustProcesses. Elsewhere checkOwnExits reports that.
+	text = bytes.ReplaceAll(text, []byte("fatal error: newosproc"), nil)
+	for _, bad := range []string{"WARNING: DATA RACE", "panic: ", "fatal error: "} {
+		if bytes.Contains(text, []byte(bad)) {
+			return fmt.Errorf("havend on %s printed %q", m, bad)
+		}
+	}
+	return nil
+}
+
+// auditOrphans checks that no process is left behind. Damage may have processes of its own.
+func (c *cluster) auditOrphans() error {
+	if c.site.HasDamage() {
+		return nil
+	}
+	return forEach(c.site.Machines, func(m *site.Machine) error {
+		list := func() []site.Process {
+			var services []int
+			for _, p := range c.observer.Running() {
+				if p.Node == m.Name() {
+					services = append(services, p.PID)
+				}
+			}
+			return m.Orphans(services)
+		}
+		orphans := list()
+		// Monitors and their scripts come and go.
+		return c.await(2*time.Second, func() error {
+			now := list()
+			for _, p := range orphans {
+				if slices.ContainsFunc(now, p.Is) {
+					return fmt.Errorf("process %d on %s is an orphan: %s", p.PID, m, p.Command)
+				}
+			}
+			return nil
+		})
+	})
+}
+
+// auditOpenFiles checks that no daemon has many more open files than at its first audit.
+func (c *cluster) auditOpenFiles() error {
+	for _, m := range c.members {
+		pid := m.DaemonHostPID()
+		files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
+		if err != nil {
+			continue // it has just ended
+		}
+		if _, seen := c.firstFiles[pid]; !seen {
+			c.firstFiles[pid] = len(files)
+		}
+		c.Stats.Peak("peak of a daemon: open files", len(files))
+		c.Stats.Peak("peak of a daemon: MiB of memory", residentBytes(pid)>>20)
+		if len(files) > c.firstFiles[pid]+maxExtraFiles {
+			return fmt.Errorf("havend on %s has %d open files; at its first audit it had %d", m, len(files), c.firstFiles[pid])
+		}
+	}
+	return nil
+}
+
+// residentBytes returns the resident set size of a process, or 0 if it has exited.
+func residentBytes(pid int) int {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
+	var size, resident int
+	_, _ = fmt.Sscan(string(text), &size, &resident)
+	return resident * os.Getpagesize()
 }

@@ -1,301 +1,290 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"haven/cluster/api"
+	_ "haven/agents/standard" // registers the agents' syntax
+	"haven/config/haventoml"
 	"haven/test/chaos/campaign"
+	"haven/test/chaos/draft"
+	"haven/test/chaos/observer"
+	"haven/test/chaos/site"
+	"haven/test/chaos/span"
 	"haven/test/lab"
 	"haven/test/support/machine"
 )
 
 func TestMain(m *testing.M) {
-	if len(os.Args) > 2 && os.Args[1] == serviceCommand {
-		os.Exit(serviceMain(os.Args[2:]))
-	}
+	runRole()
 	lab.Main(m.Run)
 }
 
-// watched builds a harness without daemons: two nodes, a group "web" with two services, and
-// all observers.
-func watched(t *testing.T, requires string) (*harness, *observer) {
+const testTimeout = 10 * time.Second
+
+// drawn returns the cluster of a seed, and the context that its audit cancels.
+func drawn(t *testing.T, m mix, seed uint64) (*cluster, context.Context) {
+	t.Helper()
+	aborted, abort := context.WithCancelCause(t.Context())
+	trial := &campaign.Trial{Seed: seed, Log: campaign.NewLog("test", false), Stats: new(campaign.Stats), Abort: abort}
+	all, _ := campaign.Matching("")
+	c, err := drawCluster(t.Context(), trial, m, campaign.Options{Only: all})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c, aborted
+}
+
+// watched returns a step of three machines without daemons. Their only group has an address and two units.
+func watched(t *testing.T, requires string) (*step, context.Context) {
 	t.Helper()
 	machine.Require(t, machine.Namespaces)
-	dir, remove, err := lab.MemoryDir()
+	m := faultsMix
+	m.shapes = []shape{{nodes: 3}}
+	m.configure = func(_ *rand.Rand, s shape) *draft.File {
+		f := s.newFile(1)
+		f.Timing = shortTimings[0]
+		f.Options[web] = draft.Options{Requires: requires, Resources: []string{web.Address(0).String(), web.Unit(1), web.Unit(2)}}
+		f.Add(web, "n1")
+		return f
+	}
+	c, aborted := drawn(t, m, 1)
+	if err := c.openSite(""); err != nil {
+		t.Fatal(err)
+	}
+	c.stalls.Stop()
+	c.stalls = new(lab.Stalls) // on a busy machine they would excuse an overlap
+	t.Cleanup(c.site.Close)
+	t.Cleanup(c.observer.Close)
+
+	window, err := c.observer.Watch([]netip.Addr{web.Address(0)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	g := group{name: "web", preferred: "n1", address: netip.MustParseAddr("10.77.1.100"), services: []string{"web1", "web2"}, requires: requires}
-	r := &harness{
-		clusterSpec: clusterSpec{shape: shape{nodes: []string{"n1", "n2"}}, timing: timings[0], links: 1, groups: []group{g}},
-		dir:         dir, hosts: map[string]*host{"n1": {}, "n2": {}}, baselineFiles: map[int]int{},
-		closed: make(chan struct{}), remove: remove, log: campaign.NewLog("test", false), stats: &campaign.Stats{},
-	}
-	etc := map[string]string{"ha.d/resource.d/svc": serviceScript(self, dir)}
-	if r.lab, err = lab.New(lab.Topology{Nodes: []lab.NodeSpec{{Name: "n1", Etc: etc}, {Name: "n2", Etc: etc}}, Dir: dir}); err != nil {
-		t.Fatal(err)
-	}
-	if r.serviceLog, err = newServiceLog(dir, r.neighbours); err != nil {
-		t.Fatal(err)
-	}
-	r.net, r.model = newNetwork(r.lab, 1), newModel()
-	r.sampler, r.stalls = newAddressSampler(r.lab.Nodes(), []netip.Addr{g.address}), lab.WatchStalls()
-	t.Cleanup(r.release)
-	o, err := r.observe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(o.stop)
-	return r, o
+	t.Cleanup(window.Stop)
+	return &step{cluster: c, window: window}, aborted
 }
 
-// service runs the resource script of a service on a node.
-func (r *harness) service(t *testing.T, node, name, action string) {
+// pretend makes the step look as if it had played an action.
+func (s *step) pretend(name string) *step {
+	s.actors = nil
+	s.add(actions[slices.IndexFunc(actions, func(a action) bool { return a.name == name })], 0)
+	return s
+}
+
+// unit runs the script of a unit on a node.
+func (s *step) unit(t *testing.T, node string, number int, operation string) {
 	t.Helper()
-	if out, err := r.lab.Node(node).Run(commandTimeout, "/etc/ha.d/resource.d/svc", name, action); err != nil {
-		t.Fatalf("%s %s on %s: %v: %s", name, action, node, err, out)
+	if err := s.site.Machine(node).Exec(t.Context(), observer.UnitDir+web.Unit(number)+" "+operation); err != nil {
+		t.Fatalf("%s of unit %d on %s: %v", operation, number, node, err)
 	}
 }
 
-func expect(t *testing.T, wrong []string, words ...string) {
+func (s *step) addAddress(t *testing.T, node string) {
 	t.Helper()
-	text := strings.Join(wrong, "\n")
-	for _, w := range words {
-		if !strings.Contains(text, w) {
-			t.Errorf("no audit reports %q:\n%s", w, text)
+	if err := s.site.Machine(node).AddAddress(0, netip.PrefixFrom(web.Address(0), 24)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// reports returns nil if err has all the phrases, or if there is neither an error nor a phrase.
+func reports(err error, phrases ...string) error {
+	for _, phrase := range phrases {
+		if !strings.Contains(fmt.Sprint(err), phrase) {
+			return errors.Join(fmt.Errorf("no audit reports %q", phrase), err)
 		}
 	}
-	if len(words) == 0 && len(wrong) > 0 {
-		t.Errorf("an audit complains:\n%s", text)
+	if len(phrases) == 0 {
+		return err
+	}
+	return nil
+}
+
+func expect(t *testing.T, err error, phrases ...string) {
+	t.Helper()
+	if err := reports(err, phrases...); err != nil {
+		t.Error(err)
 	}
 }
 
 // A group that runs as it should: no audit complains.
 func TestOneOwnerPasses(t *testing.T) {
-	r, o := watched(t, "fencing")
-	web := netip.PrefixFrom(r.groups[0].address, 24)
+	s, aborted := watched(t, "fencing")
 	for _, node := range []string{"n1", "n2"} {
-		if err := r.lab.Node(node).AddAddress(0, web); err != nil {
-			t.Fatal(err)
-		}
-		r.service(t, node, "web1", "start")
-		r.service(t, node, "web2", "start")
-		if err := lab.Eventually(commandTimeout, func() error { return r.checkPlacement(r.groups[0], []string{node}) }); err != nil {
-			t.Error(err)
-		}
-		r.service(t, node, "web2", "stop")
-		r.service(t, node, "web1", "stop")
-		if err := r.lab.Node(node).RemoveAddress(r.groups[0].address); err != nil {
-			t.Fatal(err)
-		}
+		s.addAddress(t, node)
+		s.unit(t, node, 1, "start")
+		s.unit(t, node, 2, "start")
+		_, err := s.checkServesOn(s.active.Lines[0], node)
+		expect(t, errors.Join(err, s.auditOrphans()))
+		s.unit(t, node, 2, "stop")
+		s.unit(t, node, 1, "stop")
+		expect(t, s.site.Machine(node).RemoveAddress(web.Address(0)))
 	}
-	o.stop()
-	expect(t, r.serviceLog.takeViolations())
-	expect(t, r.auditOwners(o, []string{"power cut"}))
+	expect(t, errors.Join(s.auditRecords(), s.pretend("power-cut").auditOwners(), context.Cause(aborted)))
 }
 
-// The lock, the kernels and ARP each detect two owners. No fault excuses two owners of a
-// group that requires fencing.
+// The lock, the kernels and ARP each detect two owners. No fault excuses two owners, unless the group requires nothing.
 func TestTwoOwnersAreSeen(t *testing.T) {
-	for _, requires := range []string{"fencing", "quorum", "nothing"} {
+	for _, requires := range []string{"fencing", "quorum", "", "nothing"} {
 		t.Run(requires, func(t *testing.T) {
-			r, o := watched(t, requires)
-			web := netip.PrefixFrom(r.groups[0].address, 24)
-			for _, node := range []string{"n1", "n2"} {
-				if err := r.lab.Node(node).AddAddress(0, web); err != nil {
-					t.Fatal(err)
-				}
-				r.service(t, node, "web1", "start")
+			s, aborted := watched(t, requires)
+			tolerant := requires == "nothing"
+			s.unit(t, "n1", 1, "start")
+			s.unit(t, "n2", 1, "start")
+			if tolerant {
+				expect(t, context.Cause(aborted))
+			} else {
+				expect(t, context.Cause(aborted), "g1-unit1 was started on n2 while it ran on n1")
 			}
-			words := []string{"the kernels had 10.77.1.100", "ARP was answered for 10.77.1.100", "service web1 ran"}
-			if requires != "nothing" {
-				words = append(words, "was started on n2 while held by n1")
-			}
-			var wrong []string
-			stalls := r.stalls
-			r.stalls = new(lab.Stalls) // on a busy machine they would excuse the overlap
-			_ = lab.Eventually(commandTimeout, func() error {
-				wrong = r.auditOwners(o, []string{"power cut"})
-				text := strings.Join(wrong, "\n")
-				if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(text, w) }) {
-					return fmt.Errorf("some findings are still missing")
-				}
-				return nil
-			})
-			o.stop()
-			r.stalls = stalls
-			expect(t, wrong, words...)
-			if err := r.checkPlacement(r.groups[0], []string{"n1", "n2"}); err == nil {
-				t.Error("inOnePlace accepts two owners")
-			}
-			// A partition excuses two owners for a while, if the group requires nothing.
-			unclear := r.auditOwners(o, []string{"cut off"})
-			if requires == "nothing" && len(unclear) > 0 {
-				t.Errorf("not excused: %v", unclear)
-			}
-			if requires != "nothing" && len(unclear) == 0 {
-				t.Error("excused by a partition")
-			}
-			// A hanging stop does not excuse a group that requires quorum or fencing.
-			r.hung = []hang{{"web", "n1", span{o.begin, time.Now()}}}
-			hung := r.auditOwners(o, []string{"cut off", "stop hangs"})
-			if (requires != "nothing") != strings.Contains(strings.Join(hung, "\n"), "service web1 ran") {
-				t.Errorf("with a stop that hangs: %v", hung)
+
+			s.addAddress(t, "n1")
+			s.addAddress(t, "n2")
+			evidence := []string{"the kernels had 10.77.1.110", "ARP was answered for 10.77.1.110", "service g1-unit1 ran"}
+			expect(t, lab.Eventually(testTimeout, func() error { return reports(s.pretend("power-cut").auditOwners(), evidence...) }))
+			_, err := s.checkServesOn(s.active.Lines[0], "n1", "n2")
+			expect(t, err, "is on [n1 n2]")
+
+			// A partition and a hanging stop excuse two owners for a while, if the group requires nothing.
+			s.hangs = []hang{{web, "n1", span.Since(s.window.Begin)}}
+			if err := s.pretend("cut-off").auditOwners(); tolerant {
+				expect(t, err)
+			} else {
+				expect(t, err, evidence...)
 			}
 		})
 	}
 }
 
-// The service log detects starts and stops in the wrong order.
-func TestRequestIsSeen(t *testing.T) {
-	r, _ := watched(t, "nothing")
-	r.service(t, "n1", "web2", "start")
-	expect(t, r.serviceLog.takeViolations(), "web2 was started on n1 before web1")
-	r.service(t, "n1", "web1", "start")
-	expect(t, r.serviceLog.takeViolations(), "web1 was started on n1 while web2")
-	r.service(t, "n1", "web1", "stop")
-	expect(t, r.serviceLog.takeViolations(), "web1 was stopped on n1 before web2")
-	if len(r.serviceLog.nodesRunning("web1")) > 0 {
-		t.Error("web1 still runs after its stop")
+func TestAnAddressOnTwoMachinesEndsTheTest(t *testing.T) {
+	s, aborted := watched(t, "")
+	s.addAddress(t, "n1")
+	s.addAddress(t, "n2")
+	expect(t, lab.Eventually(testTimeout, func() error { return reports(context.Cause(aborted), "two owners", "have 10.77.1.110") }))
+}
+
+// The observer detects starts and stops in the wrong order, unless an edit allows that order.
+func TestOrderIsChecked(t *testing.T) {
+	s, _ := watched(t, "nothing")
+	s.observer.AllowOrder([]string{web.Unit(2), web.Unit(1)})
+	s.unit(t, "n2", 2, "start")
+	s.unit(t, "n2", 2, "stop")
+	expect(t, s.auditRecords())
+
+	s.observer.SetOrder(s.active.Order()...)
+	s.unit(t, "n1", 2, "start")
+	expect(t, s.auditRecords(), "g1-unit2 was started on n1 before g1-unit1")
+	s.unit(t, "n1", 1, "start")
+	expect(t, s.auditRecords(), "g1-unit1 was started on n1 while g1-unit2")
+	s.unit(t, "n1", 1, "stop")
+	expect(t, s.auditRecords(), "g1-unit1 was stopped on n1 before g1-unit2")
+	if on := s.observer.Holders(web.Unit(1)); len(on) > 0 {
+		t.Errorf("the unit still runs on %v after its stop", on)
 	}
 }
 
-// If the stop hangs on a cut-off owner, its services run until the operator steps in. The
-// audit excuses these services, but not the address, other groups or other nodes.
+func TestTracesAreSeen(t *testing.T) {
+	s, _ := watched(t, "nothing")
+	expect(t, s.observer.Release(web.Unit(1)))
+	s.unit(t, "n1", 1, "status")
+	expect(t, s.auditRecords(), "released resource: status of g1-unit1 on n1")
+
+	expect(t, s.site.Machine("n2").Exec(t.Context(), "echo 'panic: test' >"+site.LogPipe+"; sleep 100 >/dev/null 2>&1 &"))
+	expect(t, s.auditOrphans(), "on n2 is an orphan")
+	expect(t, s.auditRecords(), `havend on n2 printed "panic: "`)
+}
+
+// If the stop hangs on a cut-off owner, its services run until the operator steps in. The audit excuses these services,
+// but not the address, other groups or other nodes.
 func TestHangingStopExplainsOverlap(t *testing.T) {
-	r, o := watched(t, "nothing")
-	web, long := r.groups[0], span{o.begin, o.begin.Add(time.Minute)}
-	r.hosts["n3"] = &host{}
-	r.hung = []hang{{"web", "n1", long}}
+	s, _ := watched(t, "nothing")
+	s.settings.Options[gateway] = draft.Options{Requires: "nothing"}
+	long := span.Span{From: s.window.Begin, To: s.window.Begin.Add(time.Minute)}
+	s.hangs = []hang{{web, "n1", long}}
 	for _, c := range []struct {
 		what    string
-		g       group
-		d       overlap
-		service bool
-		unclear bool
+		group   draft.Group
+		overlap observer.Overlap
+		action  string
 		excused bool
 	}{
-		{"its services", web, overlap{"n1", "n2", long}, true, true, true},
-		{"... on the other side", web, overlap{"n2", "n1", long}, true, true, true},
-		{"long after", web, overlap{"n1", "n2", span{long.from, long.to.Add(time.Minute)}}, true, true, false},
-		{"its address", web, overlap{"n1", "n2", long}, false, true, false},
-		{"another group", group{name: "mail"}, overlap{"n1", "n2", long}, true, true, false},
-		{"other nodes", web, overlap{"n2", "n3", long}, true, true, false},
-		{"without a cut", web, overlap{"n1", "n2", long}, true, false, false},
+		{"its services", web, observer.Overlap{Span: long, A: "n1", B: "n2", IsService: true}, "cut-off", true},
+		{"... on the other side", web, observer.Overlap{Span: long, A: "n2", B: "n1", IsService: true}, "cut-off", true},
+		{"long after", web, observer.Overlap{Span: long.Extend(time.Minute), A: "n1", B: "n2", IsService: true}, "cut-off", false},
+		{"its address", web, observer.Overlap{Span: long, A: "n1", B: "n2"}, "cut-off", false},
+		{"another group", gateway, observer.Overlap{Span: long, A: "n1", B: "n2", IsService: true}, "cut-off", false},
+		{"other nodes", web, observer.Overlap{Span: long, A: "n2", B: "n3", IsService: true}, "cut-off", false},
+		{"without a cut", web, observer.Overlap{Span: long, A: "n1", B: "n2", IsService: true}, "stop-hangs", false},
 	} {
-		if bad, limit := r.unexplainedOverlap(c.g, c.d, c.service, circumstances{ambiguous: c.unclear}, o.begin); (bad <= limit) != c.excused {
+		if bad, limit := s.pretend(c.action).unexplainedOverlap(c.group, c.overlap); (bad <= limit) != c.excused {
 			t.Errorf("%s: not excused %v, allowed %v", c.what, bad, limit)
 		}
 	}
 }
 
-// The file hang.NODE.SERVICE makes a stop hang.
 func TestStopHangs(t *testing.T) {
-	r, _ := watched(t, "nothing")
-	r.service(t, "n1", "web1", "start")
-	if err := os.WriteFile(filepath.Join(r.dir, "hang.n1.web1"), nil, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := r.lab.Node("n1").Run(300*time.Millisecond, "/etc/ha.d/resource.d/svc", "web1", "stop"); err == nil {
-		t.Error("the stop has succeeded")
-	}
-	if on := r.serviceLog.nodesRunning("web1"); !reflect.DeepEqual(on, []string{"n1"}) {
-		t.Errorf("web1 runs on %v", on)
+	s, _ := watched(t, "nothing")
+	s.unit(t, "n1", 1, "start")
+	_, err := s.observer.HangStop(web.Unit(1), "n1")
+	expect(t, err)
+	expect(t, s.site.Machine("n1").Exec(t.Context(), "timeout 0.3 "+observer.UnitDir+web.Unit(1)+" stop"), "exit code 124")
+	if on := s.observer.Holders(web.Unit(1)); !slices.Equal(on, []string{"n1"}) {
+		t.Errorf("the unit runs on %v", on)
 	}
 }
 
-// An acknowledged request must show in the status. A refused request need not.
-func TestModel(t *testing.T) {
-	status := func(wanted, standby bool, banned ...string) api.Status {
-		s := api.Status{
-			Nodes:  []api.NodeStatus{{Name: "n1", Standby: standby}, {Name: "n2"}},
-			Groups: []api.GroupStatus{{Name: "web", Wanted: wanted}},
-		}
-		for _, n := range banned {
-			s.Groups[0].Bans = append(s.Groups[0].Bans, api.Ban{Node: n})
-		}
-		return s
-	}
-	nodes := []string{"n1", "n2"}
-	b := newModel()
-	done, alone, refused := api.RequestResult{}, api.RequestResult{Alone: true}, api.RequestResult{Code: 113}
-	b.record(api.Request{Verb: api.RequestStop, Group: "web"}, nodes, done, nil)
-	b.record(api.Request{Verb: api.RequestBan, Group: "web", Node: "n1"}, nodes, done, nil)
-	b.record(api.Request{Verb: api.RequestStart, Group: "web"}, nodes, refused, nil)
-	expect(t, b.reconcile("n1", status(false, false, "n1")))
-	if may := b.eligibleNodes("web", nodes); may != nil {
-		t.Errorf("a stopped group may run on %v", may)
-	}
-	expect(t, b.reconcile("n2", status(true, false, "n1")), `order "stop web" was acknowledged`)
-	b.record(api.Request{Verb: api.RequestStandby, Node: "n1"}, nodes, alone, nil)
-	expect(t, b.reconcile("n1", status(true, true, "n1")))
-	expect(t, b.reconcile("n2", status(true, false, "n1")), `order "standby n1" was acknowledged`)
-	b.record(api.Request{Verb: api.RequestClear, Group: "web"}, nodes, done, nil)
-	expect(t, b.reconcile("n1", status(true, false)))
-	if may := b.eligibleNodes("web", nodes); !reflect.DeepEqual(may, nodes) {
-		t.Errorf("it may run on %v", may)
-	}
-}
-
-// The same seed draws the same cluster and the same kinds of steps.
+// The same seed draws the same cluster and the same steps. Every action is drawn by some mix, and every weight has one.
 func TestSeedsRepeat(t *testing.T) {
 	seen := map[string]bool{}
-	for seed := uint64(1); seed < 300; seed++ {
-		a, b := generateCluster(seed, shapes), generateCluster(seed, shapes)
-		if !reflect.DeepEqual(a, b) {
-			t.Fatalf("seed %d draws %v and %v", seed, a, b)
-		}
-		for n := range 5 {
-			x, y := generateStep(a, n), generateStep(b, n)
-			if !reflect.DeepEqual(x.kinds(), y.kinds()) {
-				t.Fatalf("seed %d, step %d: %v and %v", seed, n, x.kinds(), y.kinds())
+	for _, m := range mixes {
+		for seed := range uint64(100) {
+			a, _ := drawn(t, m, seed)
+			b, _ := drawn(t, m, seed)
+			if a.shape != b.shape || !reflect.DeepEqual(a.active, b.active) {
+				t.Fatalf("seed %d of %s draws %v and %v", seed, m.name, a, b)
 			}
-			for _, k := range x.kinds() {
-				seen[k] = true
+			a.shape.grows, b.shape.grows = false, false // as if the clusters had been built
+			for n := 1; n <= 20; n++ {
+				x, y := a.Next(n).(*step), b.Next(n).(*step)
+				if x.Name() != y.Name() {
+					t.Fatalf("seed %d of %s, step %d: %s and %s", seed, m.name, n, x.Name(), y.Name())
+				}
+				for _, actor := range x.actors {
+					seen[actor.name] = true
+				}
 			}
-		}
-		seen[a.name] = true
-	}
-	for _, want := range append(ambiguousFaults, neverFenced...) {
-		if !seen[want] {
-			t.Errorf("%q is never drawn", want)
 		}
 	}
-	for _, s := range shapes {
-		if !seen[s.name] {
-			t.Errorf("%q is never drawn", s.name)
+	for _, m := range mixes {
+		for _, w := range []weights{m.actions, m.orders, evenly(actions)} {
+			for name := range w {
+				if !seen[name] {
+					t.Errorf("%q is never drawn", name)
+				}
+			}
 		}
+	}
+	if len(seen) != len(actions) {
+		t.Errorf("%d actions have %d names", len(actions), len(seen))
 	}
 }
 
-func TestSpans(t *testing.T) {
-	at := func(s int) time.Time { return time.Unix(int64(s), 0) }
-	s := span{at(0), at(10)}
-	for _, c := range []struct {
-		others []span
-		left   time.Duration
-	}{
-		{nil, 10 * time.Second},
-		{[]span{{at(2), at(4)}}, 8 * time.Second},
-		{[]span{{at(3), at(5)}, {at(2), at(4)}}, 7 * time.Second},
-		{[]span{{at(-5), at(1)}, {at(9), at(20)}}, 8 * time.Second},
-		{[]span{{at(-5), at(20)}}, 0},
-		{[]span{{at(20), at(30)}, {at(-3), at(0)}}, 10 * time.Second},
-	} {
-		if got := total(s.subtract(c.others)); got != c.left {
-			t.Errorf("without %v: %v, not %v", c.others, got, c.left)
+func TestEachRoutineConfigurationIsValidAndNew(t *testing.T) {
+	c, _ := drawn(t, soakMix, 1)
+	seen := map[string]bool{}
+	for revision := 1; revision <= 10; revision++ {
+		text := c.active.Text()
+		if _, err := haventoml.Parse("haven.toml", []byte(text)); err != nil || seen[text] {
+			t.Errorf("revision %d: seen before: %t, %v", revision, seen[text], err)
 		}
+		seen[text] = true
+		reviseRoutinely(c.active, revision)
 	}
 }

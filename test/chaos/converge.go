@@ -1,251 +1,282 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"haven/cluster/api"
-	"haven/control/health"
 	"haven/internal/process"
-	"haven/test/lab"
+	"haven/test/chaos/campaign"
+	"haven/test/chaos/draft"
+	"haven/test/chaos/ledger"
+	"haven/test/chaos/site"
 )
 
-// checkConverged returns nil if all nodes are online and agree, and every group runs
-// completely on one eligible node, or nowhere if there is none. The kernels and
-// the services are the evidence.
-func (r *harness) checkConverged(violations *[]string) error {
-	reports, err := r.agreedStatus()
-	if err != nil {
+const (
+	// pollInterval is the interval between two queries of the status. It is shorter while the cluster must stay
+	// converged.
+	pollInterval       = 50 * time.Millisecond
+	stablePollInterval = 20 * time.Millisecond
+	// detectionTimeout is how long all nodes may say OK while a group does not serve: the time that its check needs to
+	// fail, and two seconds for the result to propagate.
+	detectionTimeout = 8 * time.Second
+)
+
+// falseOK is something that is wrong although all nodes say OK.
+type falseOK struct{ error }
+
+// streak measures for how long a condition has held at every poll.
+type streak struct{ since func() time.Duration }
+
+// outlasts records a poll, and reports whether the condition has held for at least that long.
+func (s *streak) outlasts(c *cluster, holds bool, limit time.Duration) bool {
+	if !holds {
+		s.since = nil
+		return false
+	}
+	if s.since == nil {
+		s.since = c.observer.Stopwatch()
+	}
+	return s.since() >= limit
+}
+
+// converge waits until the cluster has converged, with the help of the mix's operator, and records its new state.
+func (c *cluster) converge() error {
+	if err := c.site.BootAll(c.newRandom(partBoot)); err != nil {
 		return err
 	}
-	if err := checkSameRequests(reports); err != nil {
-		return err
-	}
-	for _, name := range r.members() {
-		*violations = append(*violations, r.model.reconcile(name, reports[name])...)
-	}
-
-	for _, g := range r.configuredGroups() {
-		if err := r.checkPlacement(g, r.model.eligibleNodes(g.name, r.nodes)); err != nil {
-			return err
-		}
-		owner := r.ownerOf(g)
-		for name, status := range reports {
-			i := slices.IndexFunc(status.Groups, func(x api.GroupStatus) bool { return x.Name == g.name })
-			if i < 0 {
-				return fmt.Errorf("%s does not know group %s", name, g.name)
-			}
-			x := status.Groups[i]
-			running := x.State == api.GroupRunning
-			agrees := !running
-			if owner != "" {
-				agrees = running && x.Owner == owner
-			}
-			if !agrees {
-				return fmt.Errorf("%s says that %s is %s on %q; it runs on %q", name, g.name, x.State, x.Owner, owner)
-			}
-		}
-	}
-	if len(r.configuredGroups()) == len(r.groups) {
-		return r.checkPlacement(r.extra, nil)
-	}
-	return nil
-}
-
-// checkSameRequests returns nil if all nodes are at the same log entry and show the same requests. A
-// node shows the coordinator's view, which arrives a moment after a request is acknowledged.
-func checkSameRequests(reports map[string]api.Status) error {
-	first := ""
-	for name, s := range reports {
-		first = cmp.Or(first, name)
-		other := reports[first]
-		if s.Index != other.Index || !slices.Equal(health.ActiveOverrides(s), health.ActiveOverrides(other)) {
-			return fmt.Errorf("%s is at entry %d with the orders %v, %s at %d with %v",
-				name, s.Index, health.ActiveOverrides(s), first, other.Index, health.ActiveOverrides(other))
-		}
-	}
-	return nil
-}
-
-// agreedStatus returns every node's status, provided that all nodes are up, vote
-// and have the same configuration.
-func (r *harness) agreedStatus() (map[string]api.Status, error) {
-	digest := ""
-	reports := map[string]api.Status{}
-	for _, name := range r.members() {
-		if err := r.checkDaemonRunning(name); err != nil {
-			return nil, err
-		}
-		report, err := r.cluster.Status(name)
-		if err != nil {
-			return nil, err
-		}
-		if report.Coordinator == "" || report.Waiting != "" {
-			return nil, fmt.Errorf("%s has no coordinator: %s", name, report.Waiting)
-		}
-		for _, n := range report.Nodes {
-			up := n.State == api.NodeOnline || n.State == api.NodeStandby
-			if !up || !n.Voter || n.Learner {
-				return nil, fmt.Errorf("%s says that %s is %s, voter %v, learner %v",
-					name, n.Name, n.State, n.Voter, n.Learner)
-			}
-			if n.DiskFault != "" { // it has no vote, and a request may still wait for it
-				return nil, fmt.Errorf("%s says that %s cannot write its disk: %s", name, n.Name, n.DiskFault)
-			}
-		}
-		if report.Pending != "" || report.FileDiffers() {
-			return nil, fmt.Errorf("%s: configuration pending %q, file differs: %v",
-				name, report.Pending, report.FileDiffers())
-		}
-		if digest != "" && report.Digest != digest {
-			return nil, fmt.Errorf("%s has configuration %s, another node %s", name, report.Digest, digest)
-		}
-		digest = report.Digest
-		reports[name] = report.Status
-	}
-	return reports, nil
-}
-
-// checkCaughtUp returns nil if all nodes are at the same log index. A node that is
-// behind would overwrite a newer file with an applied configuration.
-func (r *harness) checkCaughtUp() error {
-	index := uint64(0)
-	for _, name := range r.members() {
-		if err := r.checkDaemonRunning(name); err != nil {
-			return err
-		}
-		status, err := r.cluster.Status(name)
-		if err != nil {
-			return err
-		}
-		if status.Coordinator == "" || index != 0 && status.Index != index {
-			return fmt.Errorf("%s has entry %d of coordinator %q, another node %d",
-				name, status.Index, status.Coordinator, index)
-		}
-		index = status.Index
-	}
-	return nil
-}
-
-// checkDaemonRunning returns nil if a node is on and its daemon runs.
-func (r *harness) checkDaemonRunning(name string) error {
-	h := r.host(name)
-	h.mu.Lock() // wait for a power change in progress
-	defer h.mu.Unlock()
-	p := r.cluster.Daemon(name)
-	if r.lab.Node(name).PID() == 0 {
-		return fmt.Errorf("%s is off", name)
-	}
-	if !p.Running() {
-		return permanentError{fmt.Errorf("havend on %s has ended by itself: %w", name, p.Err())}
-	}
-	return nil
-}
-
-// permanentError is an error that waiting does not fix.
-type permanentError struct{ error }
-
-// checkPlacement returns nil if the whole group runs on exactly one of these nodes;
-// nowhere, if there are none.
-func (r *harness) checkPlacement(g group, eligible []string) error {
-	holders := r.sampler.holders(g.address)
-	if len(eligible) == 0 {
-		if len(holders) > 0 {
-			return fmt.Errorf("%s should run nowhere, but its address is on %v", g.name, holders)
-		}
-	} else if len(holders) != 1 || !slices.Contains(eligible, holders[0]) {
-		return fmt.Errorf("the address of %s is on %v; it should be on one of %v", g.name, holders, eligible)
-	}
-	for _, a := range g.addresses()[1:] {
-		if has := r.sampler.holders(a); !slices.Equal(has, holders) {
-			return fmt.Errorf("%s is on %v, the first address of %s is on %v", a, has, g.name, holders)
-		}
-	}
-	for _, s := range g.services {
-		if runs := r.serviceLog.nodesRunning(s); !slices.Equal(runs, holders) {
-			return fmt.Errorf("%s runs on %v, the address of %s is on %v", s, runs, g.name, holders)
-		}
-	}
-	return nil
-}
-
-// awaitConvergence waits until the cluster has converged.
-func (r *harness) awaitConvergence(ctx context.Context) (took time.Duration, violations []string, err error) {
-	begin := time.Now()
-	cleaned := false
+	total := c.observer.Stopwatch()
+	help := c.mix.operator.attend(c)
+	lasting := lastingProblems{}
+	var converged, untrue streak
 	for {
-		err := r.checkConverged(&violations)
-		if err == nil {
-			err = lab.Throughout(stablePeriod, func() error { return r.checkConverged(&violations) })
+		v := c.fetchStatus()
+		if err := errors.Join(v.checkForm(), lasting.check(c, v), c.checkOwnExits()); err != nil {
+			return err
 		}
-		if err == nil {
-			return time.Since(begin) - stablePeriod, violations, nil
+		active, err := c.checkConverged(v)
+		_, isViolation := errors.AsType[campaign.Violation](err)
+		_, isUntrue := errors.AsType[falseOK](err)
+		interval := pollInterval
+		switch {
+		case isViolation:
+			return err
+		case untrue.outlasts(c, isUntrue, detectionTimeout):
+			return fmt.Errorf("all nodes keep saying OK, but %w", err)
+		case converged.outlasts(c, err == nil, c.mix.stable):
+			return c.recordConverged(v, active)
+		case err == nil:
+			interval = stablePollInterval
+		case total() > c.mix.timeout:
+			return fmt.Errorf("the cluster has not converged after %v: %w", c.mix.timeout, err)
+		default:
+			help(v)
 		}
-		if permanent, ok := errors.AsType[permanentError](err); ok {
-			return time.Since(begin), violations, permanent
-		}
-		if time.Since(begin) > convergeTimeout {
-			return time.Since(begin), violations, fmt.Errorf("the cluster has not converged after %v: %w",
-				convergeTimeout, err)
-		}
-
-		if time.Since(begin) > cleanupDelay && !cleaned {
-			cleaned = true
-			// A fenced node stays off if the fencing node could not power it on
-			// again.
-			for _, name := range r.members() {
-				if r.lab.Node(name).PID() == 0 {
-					r.log.Printf("%s is off, and is turned on", name)
-					if err := r.powerOn(name); err != nil {
-						return time.Since(begin), violations, err
-					}
-				}
-			}
-			r.cleanup(r.log.Printf)
-		}
-		if err := process.Pause(ctx, 50*time.Millisecond); err != nil {
-			return time.Since(begin), violations, err
+		if process.Pause(c.ctx, interval) != nil {
+			return context.Cause(c.ctx)
 		}
 	}
 }
 
-// cleanup requests a cleanup of every failed group.
-func (r *harness) cleanup(logf logFunc) {
-	asked := r.coordinator()
-	if asked == "" {
-		return
+// checkConverged returns the active configuration if the nodes agree, and the machines do what it and the orders say.
+func (c *cluster) checkConverged(v view) (*draft.File, error) {
+	if len(v.silent) > 0 || c.mix.needsOK && !v.isOK() {
+		return nil, fmt.Errorf("not all nodes say OK:\n%s", v)
 	}
-	report, err := r.cluster.Status(asked)
+	if len(v.reports) == 0 {
+		return nil, nil // an init was interrupted, and there is no cluster
+	}
+	status := &v.reports[0].Status
+	if undo := c.undoCommands(status); len(undo) > 0 {
+		return nil, fmt.Errorf("an order is left over, which %q would cancel", undo[0])
+	}
+	for _, g := range status.Groups {
+		// A group that has left the configuration is still being stopped, which takes seconds on a slow disk.
+		if !g.Wanted && !c.orders.WasSent(ledger.Order{Verb: api.RequestStop, Group: g.Name}) {
+			return nil, fmt.Errorf("%s is not wanted, but nobody has stopped it", g.Name)
+		}
+	}
+
+	unsettled := c.checkOrders(v)
+	active, err := c.readActive(v)
+	if err == nil {
+		err = errors.Join(v.checkOneCluster(), c.checkPlacement(v, active), c.checkLeftovers(v, active))
+	}
+	if err != nil && v.isOK() {
+		err = falseOK{err}
+	}
+	return active, errors.Join(unsettled, err)
+}
+
+// checkOrders fails while the nodes have not settled, and with a violation if they have lost an acknowledged request. A
+// damaged machine may lag behind for good, although the status rightly says OK.
+func (c *cluster) checkOrders(v view) error {
+	if c.site.HasDamage() {
+		return nil
+	}
+	if err := v.checkSettled(); err != nil {
+		return err
+	}
+	for _, r := range v.reports {
+		if err := c.orders.Reconcile(&r.Status); err != nil {
+			return campaign.Violation{Err: err}
+		}
+	}
+	return nil
+}
+
+// readActive returns the active configuration, from a node of v.
+func (c *cluster) readActive(v view) (*draft.File, error) {
+	i := slices.IndexFunc(v.reports, func(r *report) bool { return !r.OnWitness() })
+	if i < 0 {
+		return nil, errors.New("only a witness answers")
+	}
+	if v.reports[i].Digest == c.digest {
+		return c.active, nil
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, site.QueryTimeout)
+	defer cancel()
+	client := v.reports[i].machine.Dial()
+	defer client.Close()
+	shown, err := client.Configuration(ctx)
+	return c.settings.Read(&shown.Active), err
+}
+
+// checkPlacement fails unless each line serves on a node that the orders allow, or runs nowhere if there is none, and
+// all nodes say so.
+func (c *cluster) checkPlacement(v view, active *draft.File) error {
+	for _, line := range active.Lines {
+		eligible := c.orders.EligibleNodes(line.Name, active.EligibleNodes(), &v.reports[0].Status)
+		owner := ""
+		var err error
+		if len(eligible) > 0 {
+			owner, err = c.checkServesOn(line, eligible...)
+		} else if m := c.ownerOf(line); m != nil {
+			err = fmt.Errorf("%s should run nowhere, but runs on %s", line.Name, m)
+		}
+		if err != nil {
+			return err
+		}
+		if err := v.checkOwner(line.Name, owner); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkServing returns an error about the first line of a file that does not serve.
+func (c *cluster) checkServing(f *draft.File) error {
+	for _, line := range f.Lines {
+		if _, err := c.checkServesOn(line, f.EligibleNodes()...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkServesOn returns the one of these nodes on which a line serves: that node alone has all of its resources, has
+// run its hook, and answers the client.
+func (c *cluster) checkServesOn(line draft.Line, eligible ...string) (owner string, err error) {
+	holders := c.observer.Holders(line.Resources[0])
+	if len(holders) != 1 || !slices.Contains(eligible, holders[0]) {
+		return "", fmt.Errorf("the address of %s is on %v; it should be on one of %v", line.Name, holders, eligible)
+	}
+	owner = holders[0]
+	for _, r := range line.Resources[1:] {
+		if has := c.observer.Holders(r); !slices.Equal(has, holders) {
+			return "", fmt.Errorf("%s is on %v, but the first address of %s is on %s", r, has, line.Name, owner)
+		}
+		if g := draft.GroupOf(r); r == g.Service() {
+			err = errors.Join(err, c.checkAnswer(g, owner))
+		}
+	}
+	if c.settings.Options[line.Group()].Hooks == draft.RecordingHooks {
+		if hook, _ := os.ReadFile(c.site.Machine(owner).LivePath(draft.HookFile)); string(hook) != "start\n" {
+			return "", fmt.Errorf("the last hook of %s on its owner %s was %q", line.Name, owner, hook)
+		}
+	}
+	return owner, err
+}
+
+// checkAnswer fails unless the owner answers the client's request to the service of a group.
+func (c *cluster) checkAnswer(g draft.Group, owner string) error {
+	const timeout = 500 * time.Millisecond
+	var answer []byte
+	err := c.site.Client().Do(func() error {
+		conn, err := net.DialTimeout("tcp", netip.AddrPortFrom(g.Address(0), g.Port()).String(), timeout)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		_ = conn.SetDeadline(time.Now().Add(timeout))
+		if _, err := io.WriteString(conn, "GET / HTTP/1.0\r\n\r\n"); err != nil {
+			return err
+		}
+		answer, err = io.ReadAll(conn)
+		return err
+	})
 	if err != nil {
-		return
+		return fmt.Errorf("%s on %s does not answer the client: %w", g.Name(), owner, err)
 	}
-	for _, g := range report.Groups {
-		if len(g.Failures) == 0 && g.State != api.GroupBlocked && g.State != api.GroupFailed {
-			continue
-		}
-		r.stats.Count("cleanups of failed groups")
-		for _, f := range g.Failures {
-			logf("%s is %s: %s failed %d times on %s: %s", g.Name, g.State, f.Resource, f.Count, f.Node, f.Reason)
-		}
-		r.sendRequest(api.Request{Verb: api.RequestCleanup, Group: g.Name}, asked, logf)
-		if g.State == api.GroupBlocked {
-			r.prolongHang(g.Name)
-		}
+	if !strings.HasSuffix(string(answer), owner) {
+		return fmt.Errorf("%s on %s answers %q", g.Name(), owner, answer)
 	}
+	return nil
 }
 
-// prolongHang extends a group's recent hanging stop until now. It is needed when the fault's own cleanup
-// came before that stop had timed out.
-func (r *harness) prolongHang(group string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for i, h := range r.hung {
-		if h.group == group && time.Since(h.to) < convergeTimeout {
-			r.hung[i].to = time.Now()
+// checkLeftovers fails if a member still has a resource that is not in the configuration.
+func (c *cluster) checkLeftovers(v view, active *draft.File) error {
+	for _, resource := range without(c.knownResources(), slices.Concat(active.Resources(), c.outside)...) {
+		holders := c.observer.Holders(resource)
+		for _, r := range v.reports {
+			if slices.Contains(holders, r.machine.Name()) {
+				return fmt.Errorf("%s has left the configuration, and is still on %s", resource, r.machine)
+			}
 		}
 	}
+	return nil
+}
+
+// recordConverged records the members and the configuration, and verifies the edits. The units that have left the
+// configuration belong to the operator from now on, until a file names them again.
+func (c *cluster) recordConverged(v view, active *draft.File) error {
+	if active == nil {
+		return nil
+	}
+	err := c.edits.Verify(c.active.Groups(), active.Groups())
+	c.active = active
+	c.digest = v.reports[0].Digest
+	c.members = nil
+	c.witness = nil
+	for _, r := range v.reports {
+		c.members = append(c.members, r.machine)
+		if r.OnWitness() {
+			c.witness = r.machine
+		}
+	}
+	c.observer.SetOrder(active.Order()...)
+	for _, r := range without(c.knownResources(), active.Resources()...) {
+		if draft.IsUnit(r) {
+			err = errors.Join(err, c.observer.Release(r))
+		}
+	}
+	return err
+}
+
+// checkMonitoring fails if the mix needs all nodes to say OK, and the command for monitoring systems does not say so.
+func (c *cluster) checkMonitoring() error {
+	if !c.mix.needsOK || c.site.HasDamage() {
+		return nil
+	}
+	return c.await(c.mix.timeout, func() error {
+		return forEach(c.members, func(m *site.Machine) error { return m.Exec(c.ctx, "haven status -s") })
+	})
 }

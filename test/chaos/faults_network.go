@@ -1,172 +1,148 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
+
+	"haven/test/chaos/site"
 )
 
-func (d generator) networkFaults(target func(*harness) string, hold time.Duration) []weightedFault {
-	all := d.c.members()
-	return []weightedFault{
-		{6, func() action {
-			return d.cutPaths("cut off", hold, func(r *harness) ([]path, string) {
-				n := target(r)
-				return r.net.between([]string{n}, without(all, n)), n + " is cut off from the other nodes"
-			})
-		}},
-		{4, func() action { return d.unplugNode("unplugged", hold, target, -1) }},
-		{2, func() action { return d.unplugNode("one link unplugged", hold, target, d.IntN(d.c.links)) }},
-		{3, func() action {
-			some := slices.DeleteFunc(slices.Clone(all), func(string) bool { return d.IntN(2) == 0 })
-			if len(some) == 0 {
-				some = all[:1]
-			}
-			others := slices.DeleteFunc(slices.Clone(all), func(n string) bool { return slices.Contains(some, n) })
-			return d.cutPaths("split", hold, func(r *harness) ([]path, string) {
-				text := fmt.Sprintf("the network splits into {%s} and {%s}",
-					strings.Join(some, " "), strings.Join(others, " "))
-				return r.net.between(some, others), text
-			})
-		}},
-		{3, func() action {
-			a := d.pick(all)
-			b := d.pick(without(all, a))
-			return d.cutPaths("one way cut", hold, func(r *harness) ([]path, string) {
-				return r.net.oneWay(a, b), "the path from " + a + " to " + b + " is cut"
-			})
-		}},
-		{3, func() action {
-			a := d.pick(all)
-			b := d.pick(without(all, a))
-			return d.cutPaths("path cut", hold, func(r *harness) ([]path, string) {
-				return r.net.between([]string{a}, []string{b}), a + " and " + b + " do not reach each other"
-			})
-		}},
-		{2, func() action {
-			return d.cutPaths("deaf", hold, func(r *harness) (paths []path, _ string) {
-				n := target(r)
-				for _, o := range without(all, n) {
-					paths = append(paths, r.net.oneWay(o, n)...)
-				}
-				return paths, n + " cannot receive"
-			})
-		}},
-		{2, func() action {
-			return d.cutPaths("mute", hold, func(r *harness) (paths []path, _ string) {
-				n := target(r)
-				for _, o := range without(all, n) {
-					paths = append(paths, r.net.oneWay(n, o)...)
-				}
-				return paths, n + " cannot send"
-			})
-		}},
-		{2, func() action {
-			link := d.IntN(d.c.links)
-			return d.cutPaths("link down", hold, func(r *harness) (paths []path, _ string) {
-				for _, p := range r.net.between(all, all) {
-					if p.link == link {
-						paths = append(paths, p)
-					}
-				}
-				return paths, fmt.Sprintf("link %d is down for all", link)
-			})
-		}},
-		{2, func() action { return d.flapNetwork(target) }},
-		{3, func() action { return d.restartNetwork(hold, target) }},
+// This file has the passing faults of the network and of interfaces.
+
+// holdCuts makes cuts for a while.
+func (t *actor) holdCuts(cuts []site.Cut) error {
+	if err := t.site.Network.Break(cuts...); err != nil {
+		return err
 	}
+	t.hold()
+	return t.site.Network.Restore(cuts...)
 }
 
-// cutPaths cuts paths for the duration hold. what returns the paths and their description when the fault begins.
-func (d generator) cutPaths(kind string, hold time.Duration, what func(*harness) ([]path, string)) action {
-	return action{kind: kind, play: func(r *harness, logf logFunc) error {
-		paths, text := what(r)
-		logf("%s for %v", text, hold)
-		if err := r.net.cut(paths...); err != nil {
-			return err
-		}
-		time.Sleep(hold)
-		return r.net.restore(paths...)
-	}}
+func only(m *site.Machine) []*site.Machine { return []*site.Machine{m} }
+
+func (t *actor) cutOff() error { return t.holdCuts(t.site.Network.Between(only(t.target), t.others())) }
+
+func (t *actor) deafen() error { return t.holdCuts(t.site.Network.Paths(t.others(), only(t.target))) }
+
+func (t *actor) mute() error { return t.holdCuts(t.site.Network.Paths(only(t.target), t.others())) }
+
+func (t *actor) unplug() error { return t.holdCuts(t.site.Network.Cables(t.target)) }
+
+func (t *actor) unplugOneLink() error {
+	cable := pick(t.random, t.site.Network.Cables(t.target))
+	t.logf("%s is unplugged from link %d", t.target, cable.Link)
+	return t.holdCuts([]site.Cut{cable})
 }
 
-// unplugNode unplugs one link of a node, or all if link is -1.
-func (d generator) unplugNode(kind string, hold time.Duration, target func(*harness) string, link int) action {
-	return action{kind: kind, play: func(r *harness, logf logFunc) error {
-		n := target(r)
-		ports := r.net.portsOf(n)
-		if link >= 0 {
-			ports = ports[link : link+1]
-			logf("%s is unplugged from link %d for %v", n, link, hold)
-		} else {
-			logf("%s is unplugged for %v", n, hold)
-		}
-		if err := r.net.unplug(ports...); err != nil {
-			return err
-		}
-		time.Sleep(hold)
-		return r.net.plug(ports...)
-	}}
-}
-
-// restartNetwork takes the addresses of one node away, or those of all at
-// once. It is unreachable meanwhile, as if it were unplugged.
-func (d generator) restartNetwork(hold time.Duration, target func(*harness) string) action {
-	everywhere := d.IntN(3) == 0
-	return action{kind: "network restarted", play: func(r *harness, logf logFunc) error {
-		nodes := []string{target(r)}
-		if everywhere {
-			nodes = r.members()
-		}
-		logf("the network of %s is restarted and takes %v", strings.Join(nodes, ", "), hold)
-		var ports []port
-		for _, n := range nodes {
-			ports = append(ports, r.net.portsOf(n)...)
-		}
-		if err := r.net.unplug(ports...); err != nil {
-			return err
-		}
-		for _, p := range ports {
-			if err := r.lab.Node(p.node).StopNetwork(p.link); err != nil {
-				return err
-			}
-		}
-		time.Sleep(hold)
-		for _, p := range ports {
-			if err := r.lab.Node(p.node).StartNetwork(p.link); err != nil {
-				return err
-			}
-		}
-		for _, n := range nodes {
-			if err := r.reapplyCuts(n); err != nil {
-				return err
-			}
-		}
-		return r.net.plug(ports...)
-	}}
-}
-
-// flapNetwork repeatedly isolates and reconnects a node.
-func (d generator) flapNetwork(target func(*harness) string) action {
-	var times []time.Duration
-	for range 2 * (2 + d.IntN(4)) {
-		times = append(times, d.duration(0.1, 1.3))
+func (t *actor) split() error {
+	some := slices.DeleteFunc(slices.Clone(t.members), func(*site.Machine) bool { return t.random.IntN(2) == 0 })
+	if len(some) == 0 {
+		some = t.members[:1]
 	}
-	return action{kind: "flapping", play: func(r *harness, logf logFunc) error {
-		n := target(r)
-		logf("%s is cut off and joined again: %v", n, times)
-		paths := r.net.between([]string{n}, without(r.members(), n))
-		for i, t := range times {
-			change := r.net.cut
-			if i%2 == 1 {
-				change = r.net.restore
-			}
-			if err := change(paths...); err != nil {
-				return err
-			}
-			time.Sleep(t)
+	rest := without(t.members, some...)
+	t.logf("the network splits into %v and %v", some, rest)
+	return t.holdCuts(t.site.Network.Between(some, rest))
+}
+
+func (t *actor) cutOneWay() error {
+	peer := pick(t.random, t.others())
+	t.logf("the path from %s to %s is cut", t.target, peer)
+	return t.holdCuts(t.site.Network.Paths(only(t.target), only(peer)))
+}
+
+func (t *actor) cutBothWays() error {
+	peer := pick(t.random, t.others())
+	t.logf("%s and %s do not reach each other", t.target, peer)
+	return t.holdCuts(t.site.Network.Between(only(t.target), only(peer)))
+}
+
+func (t *actor) takeLinkDown() error {
+	link := t.random.IntN(t.links())
+	t.logf("link %d is down for all", link)
+	paths := t.site.Network.Paths(t.members, t.members)
+	return t.holdCuts(slices.DeleteFunc(paths, func(c site.Cut) bool { return c.Link != link }))
+}
+
+// flap repeatedly isolates and reconnects the target.
+func (t *actor) flap() error {
+	cuts := t.site.Network.Between(only(t.target), t.others())
+	for range 2 + t.random.IntN(4) {
+		if err := t.site.Network.Break(cuts...); err != nil {
+			return err
 		}
-		return nil
-	}}
+		t.holdFor(t.deadtimes(t.random, 0.1, 1.3))
+		if err := t.site.Network.Restore(cuts...); err != nil {
+			return err
+		}
+		t.pause(t.deadtimes(t.random, 0.1, 1.3))
+	}
+	return nil
+}
+
+// restartNetwork takes the addresses of one machine away, or those of all at once. It is unreachable meanwhile, as if
+// it were unplugged.
+func (t *actor) restartNetwork() error {
+	network := t.site.Network
+	cables := network.Cables(t.targetOrAll()...)
+	err := network.Break(cables...)
+	for _, c := range cables {
+		err = errors.Join(err, t.site.Machine(c.From).StopNetwork(c.Link))
+	}
+	t.hold()
+	for _, c := range cables {
+		err = errors.Join(err, t.site.Machine(c.From).StartNetwork(c.Link), network.ReapplyCuts(c.From))
+	}
+	return errors.Join(err, network.Restore(cables...))
+}
+
+// changeInterface draws the link of the target's interface that is about to change, and asks for auditInterfaces. Most
+// often that is link 0, which has the groups' addresses.
+func (t *actor) changeInterface() (link int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.changed = append(t.changed, t.target)
+	link = t.random.IntN(t.links()) * t.random.IntN(2)
+	t.logf("the interface of %s on link %d changes", t.target, link)
+	return link
+}
+
+func (t *actor) renameInterface() error {
+	err := t.target.RenameInterface(t.changeInterface(), fmt.Sprintf("lan%d", t.random.Uint32()))
+	return errors.Join(err, t.site.Network.ReapplyCuts(t.target.Name()))
+}
+
+func (t *actor) removeInterface() error { return t.recreateInterface(t.hold) }
+
+// recreateInterface removes an interface of the target, waits, and creates it again. Meanwhile its cable counts as
+// unplugged.
+func (t *actor) recreateInterface(wait func()) error {
+	network := t.site.Network
+	cable := site.Cut{From: t.target.Name(), Link: t.changeInterface()}
+	if err := errors.Join(t.target.RemoveInterface(cable.Link), network.Break(cable)); err != nil {
+		return err
+	}
+	wait()
+	return errors.Join(t.target.MakeInterface(cable.Link), network.Restore(cable), network.ReapplyCuts(cable.From))
+}
+
+// loseEvents replaces an interface while the kernel drops the daemon's events. A daemon that does not notice the loss
+// goes on using an index that no longer exists.
+func (t *actor) loseEvents() error {
+	pid := t.target.DaemonHostPID()
+	begin := time.Now()
+	t.target.PauseDaemon()
+	defer t.target.ResumeDaemon()
+	lost, err := t.target.OverflowEvents()
+	if err != nil {
+		return err
+	}
+	// Another fault may have ended the daemon, or started one that does not listen yet.
+	_, audited := t.firstFiles[pid]
+	if audited && t.target.DaemonHostPID() == pid && !lost {
+		return fmt.Errorf("the events of havend on %s do not overflow", t.target)
+	}
+	t.logf("the daemon of %s is paused, and its events overflow after %v: %v", t.target, time.Since(begin).Round(time.Millisecond), lost)
+	return t.recreateInterface(func() {})
 }

@@ -1,14 +1,25 @@
-// Command chaos injects random faults into clusters of real daemons in network
-// namespaces, and checks Haven's guarantees from outside.
+// Command chaos does random things to clusters of real daemons in the namespaces lab, and audits them from outside.
 //
-// A seed determines a cluster (shape, timing, groups) and its steps:
-// partitions, pauses, kills, power cuts, stops, changed interfaces, lost
-// netlink events, requests and reloads, alone or together. Package campaign has the flags.
+// The flag -mix chooses what happens; package campaign has most other flags.
 //
-// The audits ask the nodes' kernels, the services themselves (each holds a lock
-// that is exclusive across all nodes, and a connection that ends with it), and
-// the network by ARP. The daemons are asked only what they alone can know:
-// whether they agree, and which requests they have stored.
+//	faults  partitions, pauses, kills, power cuts, full disks, changed interfaces and orders, alone or together
+//	life    months' worth of operators' commands and broken machines, from `haven init` on
+//	soak    moves and applies at a steady pace, to find leaks
+//
+// A mix (mixes.go) is a weighted selection from the table of actions (actions.go), and the shapes of its clusters
+// (shapes.go). A seed determines a cluster and its steps. A step (step.go) is one or more actions at once, after which
+// the cluster has to converge.
+//
+// There is one audit. Each of its checks applies to every mix in which its precondition holds.
+//
+//   - At all times (audit.go): no group has two owners, services start and stop in order, a resource that has left the
+//     configuration sees no operation, no node is fenced needlessly, and no daemon crashes or leaks.
+//   - After each step (converge.go): the nodes agree, nothing that was acknowledged is lost, and every group runs
+//     completely on one node that may run it. When all nodes say OK, that is true. A lasting problem is alerted, once.
+//   - In the mix life (drills.go): a cluster that says OK survives a failure, as `haven what-if` has predicted.
+//   - In the mix soak (package usage): what each daemon uses levels off.
+//
+// The evidence comes from package observer. The daemons are asked only what they alone can know.
 package main
 
 import (
@@ -16,25 +27,40 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
+	"os/exec"
 	"slices"
 	"strings"
 	"time"
 
 	"haven/test/chaos/campaign"
+	"haven/test/chaos/observer"
+	"haven/test/chaos/site"
 	"haven/test/lab"
-	"haven/test/lab/testcluster"
 )
 
 func main() {
-	if len(os.Args) > 2 && os.Args[1] == serviceCommand {
-		os.Exit(serviceMain(os.Args[2:]))
-	}
+	runRole()
 	lab.Main(func() int { return campaign.Main("chaos", run) })
 }
 
+// runRole does not return if a machine of the lab has started this program as a service, or as systemctl.
+func runRole() {
+	roles := map[string]func([]string) error{observer.ServiceCommand: observer.Serve, site.SystemctlCommand: site.Systemctl}
+	if len(os.Args) < 2 || roles[os.Args[1]] == nil {
+		return
+	}
+	if err := roles[os.Args[1]](os.Args[2:]); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	os.Exit(0)
+}
+
 func run(ctx context.Context) error {
-	shapeName := flag.String("shape", "", "only shapes whose name contains this")
+	mixName := flag.String("mix", faultsMix.name, "what happens to the clusters: faults, life or soak")
+	shapeName := flag.String("shape", "", "only the shapes of clusters whose name contains this")
+	interval := flag.Duration("interval", soakMix.interval, "between the beginnings of two steps of the soak; 0: as fast as possible")
+	mutated := flag.String("mutants", "", "take out the fixes of mutants.go that match this, and expect a complaint for each")
 	o, err := campaign.ParseFlags(campaign.Options{Length: 30 * time.Minute, Verbose: true})
 	if err != nil {
 		return err
@@ -42,21 +68,33 @@ func run(ctx context.Context) error {
 	if err := lab.Available(); err != nil {
 		return err
 	}
-	programs, err := testcluster.Find(filepath.Join(o.Bin, "havend"), filepath.Join(o.Bin, "haven"))
-	if err != nil {
-		return err
-	}
-	from := slices.DeleteFunc(slices.Clone(shapes), func(s shape) bool { return !strings.Contains(s.name, *shapeName) })
-	if len(from) == 0 {
-		return fmt.Errorf("no shape is called %q", *shapeName)
+	if *mutated != "" {
+		return tryMutants(ctx, *mutated)
 	}
 
-	open := func(_ context.Context, t *campaign.Trial) (campaign.Cluster, error) {
-		c := generateCluster(t.Seed, from)
-		c.faults = o.Only
-		t.Log.Printf("%v", c)
-		t.Stats.Count("clusters of " + c.name)
-		return newHarness(c, programs, t)
+	i := slices.IndexFunc(mixes, func(m mix) bool { return m.name == *mixName })
+	if i < 0 {
+		return fmt.Errorf("no mix is called %q", *mixName)
 	}
-	return campaign.Run(ctx, o, campaign.Program{Name: "chaos", Open: open, StepsPerCluster: 6})
+	m := mixes[i]
+	m.shapes = slices.DeleteFunc(slices.Clone(m.shapes), func(s shape) bool { return !strings.Contains(s.name, *shapeName) })
+	if len(m.shapes) == 0 {
+		return fmt.Errorf("no shape of the mix %s is called %q", m.name, *shapeName)
+	}
+	if m.isSoak() {
+		m.interval = *interval
+	}
+	return play(ctx, m, o)
+}
+
+func play(ctx context.Context, m mix, o campaign.Options) error {
+	for _, program := range m.programs {
+		if _, err := exec.LookPath(program); err != nil {
+			return fmt.Errorf("the mix %s needs a program (make -C test deps): %w", m.name, err)
+		}
+	}
+	open := func(ctx context.Context, t *campaign.Trial) (campaign.Cluster, error) {
+		return openCluster(ctx, t, m, o)
+	}
+	return campaign.Run(ctx, o, campaign.Program{Name: m.name, Open: open, StepsPerCluster: m.stepsPerCluster})
 }

@@ -1,6 +1,6 @@
-// Package campaign drives the programs that inject faults into real clusters: test/chaos, test/chaos/lifecycle,
-// test/chaos/databases, test/chaos/nfs and test/chaos/soak. It has their flags, seeds, loop, log, statistics and failure report. A program
-// supplies a [Cluster] and its faults.
+// Package campaign drives the programs that inject faults into real clusters: test/chaos, test/chaos/databases and
+// test/chaos/nfs. It has their flags, seeds, loop, log, statistics and failure report. A program supplies a [Cluster]
+// and its faults.
 //
 // A seed determines a cluster and its faults. Real processes do not repeat their timing exactly, so replay a failed
 // seed a few times.

@@ -21,7 +21,7 @@ const enableDaemon = `if ` + hasSystemd + `; then systemctl enable havend 2>&1; 
 // Without systemd a loop replaces the unit: it restarts the daemon except after
 // wrong flags and a wrong configuration. It writes nothing itself: the log may be blocked.
 const restartLoop = `cd / && rm -f /run/lab-havend.stop && setsid sh -c 'while :; do
-	` + havendFile + ` 9>&- & echo $! >/run/lab-havend.pid; wait $! 2>/dev/null; code=$?
+	` + havendFile + ` & echo $! >/run/lab-havend.pid; wait $! 2>/dev/null; code=$?
 	[ -e /run/lab-havend.stop ] && break
 	case $code in 64|78) break;; esac
 	sleep 0.1
@@ -30,47 +30,6 @@ done' >>/var/log/havend.log 2>&1 </dev/null &`
 // bootDaemon starts the daemon of a host that has just booted, where systemd
 // does not.
 const bootDaemon = hasSystemd + ` || { ` + restartLoop + ` }`
-
-// Systemctl is a program that stands in for systemctl on a host without systemd. It knows only the
-// daemon's unit. As with systemd, a job goes on when its caller is killed, and jobs run one at a
-// time. `systemctl boot` starts the daemon if it is enabled.
-const Systemctl = `#!/bin/sh
-[ "$1" = job ] || exec setsid -w flock -o /run/lab-havend.job "$0" job "$@"
-supervised() { ! flock -n /run/lab-havend.loop true; }
-start() {
-	if ! supervised; then
-		rm -f /run/lab-havend.pid
-		(flock 9; ` + restartLoop + `) 9>/run/lab-havend.loop
-	fi
-	until [ -s /run/lab-havend.pid ]; do sleep 0.02; done
-	pid=$(cat /run/lab-havend.pid)
-	until haven status >/dev/null 2>&1; do
-		kill -0 "$pid" 2>/dev/null || { echo "havend has ended"; return 1; }
-		sleep 0.1
-	done
-}
-stop() {
-	touch /run/lab-havend.stop
-	while supervised; do
-		pid=$(cat /run/lab-havend.pid)
-		[ "$pid" = "$told" ] || kill "$pid" 2>/dev/null
-		told=$pid
-		sleep 0.05
-	done
-}
-enabled=/etc/haven.enabled
-case $2 in
-start) start ;;
-stop) stop ;;
-restart) stop && start ;;
-reload) haven configure reload ;;
-enable) touch $enabled && { [ "$3" != --now ] || start; } ;;
-disable) rm -f $enabled && { [ "$3" != --now ] || stop; } ;;
-boot) [ ! -e $enabled ] || start ;;
-status) supervised ;;
-*) exit 1 ;;
-esac
-`
 
 // WithoutBoot is a shell filter for the journal of one boot. It drops the messages of the early boot.
 const WithoutBoot = `tac | sed '/ systemd\[1\]: Reached target sysinit.target/q' | tac`
