@@ -274,6 +274,8 @@ func (c *Core) handleMessage(m *protocol.Message) {
 		}
 	case m.Echo != nil:
 		c.local.HandleEcho(m)
+	case m.ProbeRequest != nil:
+		c.local.HandleProbeRequest(m.ProbeRequest)
 	case m.Forward != nil:
 		c.handleForward(m, late)
 	case m.View != nil:

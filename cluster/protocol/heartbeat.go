@@ -118,9 +118,22 @@ type GrantIndex struct {
 	Index uint64     `json:"i"`
 }
 
-// Permission names an action that the coordinator must confirm right before a node begins the action. Exactly one field
-// is set.
+// Permission names an action that the coordinator must confirm right before a node begins the action. Either Start or
+// Fence is set.
 type Permission struct {
-	Start string `json:"s,omitempty"` // the group to start
-	Fence string `json:"f,omitempty"` // the node to fence
+	Start   string `json:"s,omitempty"` // the group to start
+	StartID string `json:"i,omitempty"` // see GroupReport.Start
+	Fence   string `json:"f,omitempty"` // the node to fence
+}
+
+// ProbeRequest asks a node to find out whether it runs groups that other nodes are starting, and to answer in
+// GroupReport.ProbedFor. The coordinator repeats the request with each heartbeat, until the starts have ended.
+type ProbeRequest struct {
+	Starts []Start `json:"s"`
+}
+
+// Start is one start of a group by its owner.
+type Start struct {
+	Group string `json:"g"`
+	ID    string `json:"i"` // see GroupReport.Start
 }

@@ -56,6 +56,7 @@ type Message struct {
 	Leave     *LeaveMessage `json:"bye,omitempty"`
 	View      *View         `json:"view,omitempty"`
 
+	ProbeRequest *ProbeRequest `json:"probe,omitempty"`
 	Introduction *Introduction `json:"intro,omitempty"`
 	Removal      *Removal      `json:"removal,omitempty"`
 
@@ -74,6 +75,8 @@ func (m *Message) Replaces(old *Message) bool {
 		return m.Heartbeat.NoMajority == old.Heartbeat.NoMajority && len(old.Heartbeat.Announce) == 0
 	case m.Answer != nil:
 		return old.Answer != nil
+	case m.ProbeRequest != nil:
+		return old.ProbeRequest != nil
 	}
 	return m.View != nil && old.View != nil
 }
@@ -90,6 +93,8 @@ func (m *Message) Topic() string {
 		return "answer"
 	case m.Echo != nil:
 		return "echo"
+	case m.ProbeRequest != nil:
+		return "probe"
 	case m.View != nil:
 		return "view"
 	case m.Form != nil:

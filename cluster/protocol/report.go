@@ -43,10 +43,10 @@ type GroupReport struct {
 	OwnedAlone bool `json:"oa,omitempty"`
 	// Trimmed means that the owner has stopped the resources that the state.TrimRecord in entry Index has released.
 	Trimmed bool `json:"t,omitempty"`
-	// Unverified means that an operator may have started the group on this node by hand, in maintenance or while the group
-	// was unmanaged. The node clears it when it owns the group, or when the group is stopped or its probe has failed after
-	// the maintenance.
-	Unverified bool `json:"uv,omitempty"`
+	// Start identifies the start of a gated group that this node has in progress, or is empty. No two starts have the same ID.
+	Start string `json:"sa,omitempty"`
+	// ProbedFor is the Start of another node for which this node has probed all resources of the group, or is empty.
+	ProbedFor string `json:"pf,omitempty"`
 	// Foreign means that the node has found the group active, and leaves the group untouched until the adoption is decided;
 	// see state.Adoption. State is then GroupRunning if all resources run, and GroupStopping if only some do.
 	Foreign      bool               `json:"a,omitempty"`
@@ -121,7 +121,7 @@ func SameReport(x, y *GroupReport) bool {
 		return false
 	case !slices.Equal(x.Resources, y.Resources), !slices.Equal(x.Failures, y.Failures):
 		return false
-	case x.InspectionOverdue != y.InspectionOverdue, x.Evidence != y.Evidence, x.Unverified != y.Unverified:
+	case x.InspectionOverdue != y.InspectionOverdue, x.Evidence != y.Evidence, x.Start != y.Start, x.ProbedFor != y.ProbedFor:
 		return false
 	case !slices.Equal(x.Interference, y.Interference), x.SelfFencing != y.SelfFencing, x.SelfFencingConfig != y.SelfFencingConfig:
 		return false

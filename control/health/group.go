@@ -280,6 +280,12 @@ func (a *assessment) progressOf(g api.GroupStatus) (progress, advice string) {
 		}
 		return progress, advice
 	}
+	if g.State == api.GroupStarting && g.HasReason(placement.ReasonWaitingStop) {
+		for _, p := range mergeReasons(g.Why, placement.ReasonWaitingStop) {
+			progress = lines(progress, p.String())
+		}
+		return progress, awaitedStopFix(a.status, g)
+	}
 	return "", ""
 }
 
@@ -340,7 +346,7 @@ func (a *assessment) degradedFix(g api.GroupStatus, r api.ResourceStatus) string
 
 // assessNotRunning reports a wanted group that waits for a node.
 func (a *assessment) assessNotRunning(g api.GroupStatus) {
-	fix := cmp.Or(bootFix(g), recoveryFix(g), findingFix(g), dataFix(a.status, g), eligibilityFix(g))
+	fix := cmp.Or(bootFix(g), recoveryFix(g), findingFix(g), dataFix(a.status, g), awaitedStopFix(a.status, g), eligibilityFix(g))
 	g.Why = slices.DeleteFunc(slices.Clone(g.Why), func(w api.Reason) bool {
 		return w.Code == placement.ReasonWaitingFencing // reported with the node
 	})

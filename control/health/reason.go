@@ -116,6 +116,22 @@ func eligibilityFix(g api.GroupStatus) string {
 	return cmp.Or(exclusionFix(g, g.Why), showReasons)
 }
 
+// awaitedStopFix returns how to end a wait for nodes on which a group may be running, or "" if it ends by itself.
+func awaitedStopFix(s api.Status, g api.GroupStatus) string {
+	var fixes []string
+	for _, w := range g.Why {
+		n, known := s.FindNode(w.Node)
+		switch {
+		case w.Code != placement.ReasonWaitingStop || !known:
+		case !n.IsPresent():
+			fixes = append(fixes, "start havend on "+n.Name+", or restore contact with it", confirmIfOff(n.Name))
+		case n.Maintenance:
+			fixes = append(fixes, "to let Haven stop the group on "+n.Name+": haven node ready "+n.Name)
+		}
+	}
+	return lines(fixes...)
+}
+
 // exclusionFix returns the ways to lift these reasons against the group's nodes, or "". None of them loses data.
 func exclusionFix(g api.GroupStatus, reasons []api.Reason) string {
 	var options []string

@@ -15,8 +15,8 @@ import (
 //  4. receiveInLineage handles the other kinds.
 //
 // Receive returns the message if the caller has to act, and otherwise nil. The caller gets a Heartbeat that must be
-// answered, an Answer, an Echo, a Forward, a Refusal or a View. late means that the message is a duplicate, or was
-// overtaken.
+// answered, an Answer, an Echo, a ProbeRequest, a Forward, a Refusal or a View. late means that the message is a
+// duplicate, or was overtaken.
 func (m *Member) Receive(msg *protocol.Message) (forCaller *protocol.Message, late bool) {
 	msg = m.screenMessage(msg)
 	if msg == nil {

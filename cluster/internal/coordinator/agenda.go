@@ -65,7 +65,7 @@ func (c *Coordinator) dueGroups() (due []int) {
 // rules read facts that invalidate nothing, such as the time of a node's last answer.
 func (c *Coordinator) IsInTransition(g *state.Group) bool {
 	name := g.Spec.Name
-	if g.Removed() || len(g.Blocks) > 0 || g.Ownership == state.Displacing {
+	if g.Removed() || len(g.Blocks) > 0 || g.Ownership == state.Displacing || c.ownersStart(g) != nil {
 		return true
 	}
 	_, losesReplicas := c.losingReplicas[name]

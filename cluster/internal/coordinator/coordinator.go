@@ -17,6 +17,8 @@ type LocalNode interface {
 	ReportSince(base uint64) protocol.Report
 	// Contacted delivers an echo of the given send time. index confirms the node's permissions.
 	Contacted(sent clock.Instant, index func(protocol.Permission) (uint64, bool))
+	// HandleProbeRequest delivers a request to probe groups that other nodes are starting.
+	HandleProbeRequest(*protocol.ProbeRequest)
 	// SurvivedFencing reports whether the log says that this boot of the node has been fenced.
 	SurvivedFencing() bool
 }

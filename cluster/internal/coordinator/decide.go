@@ -49,6 +49,7 @@ func (c *Coordinator) runGroupRules(g *state.Group) {
 	c.decideHungStorage(name, g)
 	selfFencing{c, g}.decideSelfFencing()
 	selfFencing{c, g}.decideVacated()
+	selfFencing{c, g}.decideDisplacedStop()
 	c.decideDatabase(name, g)
 	c.decideForcedMove(g)
 	c.decideTimedMove(name, g)
@@ -120,6 +121,7 @@ func (c *Coordinator) decideOwned(name string, g *state.Group, p placement.Decis
 	} else if p.Node != "" && p.Node != g.Owner && len(g.Blocks) == 0 {
 		c.tryGrant(name, g, p) // the owner may be unreachable: fail over as soon as that is safe
 	} else if p.Node == g.Owner && len(g.Blocks) == 0 && !c.decideStalledFailover(name, g, p) {
+		c.fenceForStart(g)
 		c.decideResourceChange(name, g, p)
 		c.decideStartHookRerun(name, g)
 	}

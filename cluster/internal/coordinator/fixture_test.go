@@ -252,11 +252,14 @@ func (idleObserver) FenceAttempt(string) *consensus.FenceAttempt { return nil }
 type fakeNode struct {
 	condition protocol.Condition
 	echoed    bool
+	asked     []protocol.Start
 }
 
 func (n *fakeNode) Condition() protocol.Condition      { return n.condition }
 func (n *fakeNode) ReportSince(uint64) protocol.Report { return protocol.Report{} }
 func (n *fakeNode) SurvivedFencing() bool              { return false }
+
+func (n *fakeNode) HandleProbeRequest(r *protocol.ProbeRequest) { n.asked = r.Starts }
 
 func (n *fakeNode) Contacted(clock.Instant, func(protocol.Permission) (uint64, bool)) {
 	n.echoed = true
@@ -465,9 +468,13 @@ func reports(node string, s api.GroupState) change {
 	return reporting(node, func(r *protocol.GroupReport) { r.State = s })
 }
 
-// unverified lets a node report that it has not probed the group since a maintenance.
-func unverified(node string) change {
-	return reporting(node, func(r *protocol.GroupReport) { r.Unverified = true })
+// leftInMaintenance makes a node one whose daemon has shut down during a maintenance.
+func leftInMaintenance(node string) change {
+	return func(f *fixture) {
+		f.state.Nodes[node].Joined = false
+		f.peers[node].out = true
+		f.web.LeftInMaintenance = []string{node}
+	}
 }
 
 func reportsNothing(node string) change { return func(f *fixture) { clear(f.peers[node].report) } }

@@ -160,13 +160,14 @@ func (c *Coordinator) possibleHosts(name string, g *state.Group) []string {
 //
 //	(a) the node's current daemon has answered "stopped" after applying the
 //	    group's newest entry, and so will start nothing under an older entry;
-//	(b) the node is out, having left with everything stopped or been fenced in
-//	    its last known boot;
+//	(b) the node is out, having been fenced in its last known boot, or having left
+//	    with everything stopped and outside a maintenance;
 //	(c) requires = "quorum": the node's lease has surely expired, and the resources must be gone;
 //	(d) requires = "nothing": the node has been silent for deadtime, or isLaggingStandby holds.
 func (c *Coordinator) knownStopped(name string, g *state.Group, node string, requires config.Requires) (ok, confirmed bool) {
 	if c.isOut(node) {
-		return true, true
+		needsProof := requires == config.RequiresQuorum || requires == config.RequiresFencing
+		return !needsProof || !slices.Contains(g.LeftInMaintenance, node), true
 	}
 	p := c.peers[node]
 	if p != nil && !c.isSilent(node) {
@@ -175,7 +176,7 @@ func (c *Coordinator) knownStopped(name string, g *state.Group, node string, req
 				return true, false
 			}
 			// A stop that the owner reports does not count, because the owner may be about to start the group.
-			stopped := p.Probed && r.State == api.GroupStopped && !c.mayRunAfterMaintenance(g, node)
+			stopped := p.Probed && r.State == api.GroupStopped
 			return stopped && r.Index >= g.Index && node != g.Owner, true
 		}
 	}
@@ -196,14 +197,6 @@ func (c *Coordinator) knownStopped(name string, g *state.Group, node string, req
 		return c.surelyExpired(node, g), false
 	}
 	return false, false
-}
-
-// mayRunAfterMaintenance reports whether a standby has yet to find out what an operator has done to a group during a
-// maintenance that has ended, or has yet to stop what it has found. Its last report may still say "stopped", because
-// nothing is monitored in maintenance. A prediction looks past this wait.
-func (c *Coordinator) mayRunAfterMaintenance(g *state.Group, node string) bool {
-	hasEnded := !c.log.State.Frozen(g) && !c.log.State.Node(node).Maintenance
-	return c.actual == nil && hasEnded && c.peers.report(node, g.Spec.Name).Unverified
 }
 
 // isLaggingStandby reports whether a node answers, but does not receive the entry after which it would have to confirm
@@ -236,7 +229,7 @@ func (c *Coordinator) noRecentExtension(node string) bool {
 // ends all other resources by resetting the node, so stop timeouts do not matter. Without a watchdog, the rule holds
 // only for a group that consists of addresses.
 func (c *Coordinator) surelyExpired(node string, g *state.Group) bool {
-	if all := g.PossibleOn(node); all.AddressesOnly() {
+	if all := g.WithOldResources(); all.AddressesOnly() {
 		return c.addressesExpired(node)
 	}
 	return c.surelyReset(node)

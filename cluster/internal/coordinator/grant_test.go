@@ -86,9 +86,9 @@ func TestKnownStopped(t *testing.T) {
 		{"a reported stop is confirmed", result{stopped: true, confirmed: true}, nil},
 		{"nothing is known of a node that has not answered", result{}, given(unknown("n2"))},
 		{"an answer without a report confirms nothing", result{}, given(reportsNothing("n2"))},
-		{"a report from before the end of a maintenance is outdated", result{confirmed: true}, given(unverified("n2"))},
-		{"that report counts while the maintenance lasts", result{stopped: true, confirmed: true}, given(unverified("n2"), frozen)},
-		{"a prediction looks past the probes", result{stopped: true, confirmed: true}, given(unverified("n2"), assumedLost("n3"))},
+		{"a shutdown in maintenance is enough for a group that requires nothing", result{stopped: true, confirmed: true}, given(leftInMaintenance("n2"))},
+		{"it is not enough for quorum", result{confirmed: true}, given(leftInMaintenance("n2"), requires(config.RequiresQuorum))},
+		{"it is not enough for fencing", result{confirmed: true}, given(leftInMaintenance("n2"), requires(config.RequiresFencing))},
 		{"silence is enough for a group that requires nothing", result{stopped: true}, given(silent("n2"))},
 		{
 			"the silence of a node in maintenance proves nothing", result{},

@@ -5,10 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
-	"haven/config"
 	"haven/internal/clock"
 )
 
@@ -82,6 +80,7 @@ func (c *Coordinator) Heartbeat() {
 	}
 	c.watchCommit()
 	c.SendHeartbeats()
+	c.requestProbes()
 	ls.repeatHeartbeats()
 	if c.testIndex > 0 {
 		c.consensus.ResendEntries(c.canWrite) // HandOverIfDiskFails waits until the followers have stored these entries
@@ -344,56 +343,10 @@ func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 	if len(c.log.State.AwaitedAfterBoot(g)) > 0 {
 		return 0, false // an owner keeps its grant over a reboot
 	}
-	if len(c.awaitedByOwner(g)) > 0 {
+	if c.log.State.IsGated(g) && !c.passesGate(g, p.StartID) {
 		return 0, false
 	}
 	return g.Index, true
-}
-
-// awaitedByOwner returns the nodes on which a group must be known to have stopped before its owner starts a resource.
-func (c *Coordinator) awaitedByOwner(g *state.Group) []string {
-	isTolerated := func(node string) bool {
-		blocks := slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == node })
-		return blocks && state.OwnerMayStart(g)
-	}
-	if g.Unproven {
-		return slices.DeleteFunc(c.awaitedStops(g, g.Owner, c.requiredProof(g)), isTolerated)
-	}
-	if nodes := c.survivingOwners(g); len(nodes) > 0 {
-		return nodes
-	}
-	return slices.DeleteFunc(c.unverifiedStandbys(g), isTolerated)
-}
-
-// unverifiedStandbys returns the responding nodes to which an operator may have moved a group by hand. The owner keeps its
-// grant through a maintenance, so no new grant asks them. A node that does not receive the log never learns of the end of
-// the maintenance, and is not awaited.
-func (c *Coordinator) unverifiedStandbys(g *state.Group) (nodes []string) {
-	for _, node := range g.Spec.Nodes {
-		if c.presenceOf(node) == Present && !c.peers[node].logLag.late && c.mayRunAfterMaintenance(g, node) {
-			nodes = append(nodes, node)
-		}
-	}
-	return nodes
-}
-
-// survivingOwners returns the former owners that still run a group, although the failover has assumed that they had
-// stopped. That happens when a virtual machine resumes from a pause in which its clocks and its watchdog stood still.
-// A former owner whose stop has failed counts too: if its watchdog is about to reset it, nothing else blocks the group.
-func (c *Coordinator) survivingOwners(g *state.Group) (nodes []string) {
-	if c.requiredProof(g) == config.RequiresNothing {
-		return nil
-	}
-	active := []api.GroupState{api.GroupStarting, api.GroupRunning, api.GroupStopping, api.GroupBlocked}
-	for _, node := range g.MayRunOnNodes {
-		if node == g.Owner || node == g.UnfencedOwner || c.presenceOf(node) != Present {
-			continue
-		}
-		if slices.Contains(active, c.peers.report(node, g.Spec.Name).State) {
-			nodes = append(nodes, node)
-		}
-	}
-	return nodes
 }
 
 // echoLocally is the echo for the coordinator's own node. The local lease and the permissions to start count from the

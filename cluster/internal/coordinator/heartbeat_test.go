@@ -81,15 +81,6 @@ func TestEchoAsksToStay(t *testing.T) {
 }
 
 func TestConfirmStart(t *testing.T) {
-	unproven := func(f *fixture) {
-		f.web.Unproven = true
-		failedToStop("n3")(f)
-		reports("n3", api.GroupStopping)(f)
-	}
-	formerOwnerRuns := func(f *fixture) {
-		f.web.MayRunOnNodes = append(f.web.MayRunOnNodes, "n3")
-		reports("n3", api.GroupRunning)(f)
-	}
 	isConfirmed := func(f *fixture) bool {
 		_, ok := f.lease.confirm(protocol.Permission{Start: "web"})
 		return ok
@@ -98,23 +89,7 @@ func TestConfirmStart(t *testing.T) {
 		{"the owner may start its group", true, nil},
 		{"a deleted group must not start", false, given(func(f *fixture) { delete(f.state.Groups, "web") })},
 		{"a group in maintenance must not start", false, given(frozen)},
-		{"a group that may run twice starts despite a failed stop elsewhere", true, given(unproven)},
-		{"any other group waits for that stop", false, given(unproven, requires(config.RequiresQuorum))},
-		{"a group that may run twice does not wait for a former owner", true, given(formerOwnerRuns)},
-		{"any other group waits while a former owner runs it", false, given(formerOwnerRuns, requires(config.RequiresQuorum))},
-		{
-			"a group that requires quorum waits while a former owner fails to stop it", false,
-			given(formerOwnerRuns, reports("n3", api.GroupBlocked), requires(config.RequiresQuorum)),
-		},
-		{
-			"an owner without proof waits for a standby that is still stopping", false,
-			given(func(f *fixture) { f.web.Unproven = true }, reports("n3", api.GroupStopping)),
-		},
-		{"after maintenance the owner waits for a standby's probes", false, given(unverified("n3"))},
-		{"it does not wait for a silent standby", true, given(unverified("n3"), silent("n3"))},
-		{
-			"it does not wait for a standby that cannot learn of the end of the maintenance", true,
-			given(unverified("n3"), func(f *fixture) { f.peers["n3"].logLag.late = true }),
-		},
+		{"a group that may run twice does not wait for another node", true, given(reportsResource("n3", "ip", api.ResourceRunning))},
+		{"any other group has to pass the gate", false, given(requires(config.RequiresQuorum))},
 	})
 }

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -31,6 +32,7 @@ type peer struct {
 	viewSent        clock.Instant
 	version         uint64 // version of report
 	report          map[string]protocol.GroupReport
+	pendingStarts   map[string]*pendingStart        // by group
 	checks          map[string]protocol.CheckReport // by name
 	problems        []problem.Problem               // only for the status
 	out             bool                            // the log says that this daemon has left or been fenced
@@ -239,6 +241,8 @@ func (c *Coordinator) updateReport(node string, p *peer, rep protocol.Report) {
 		c.Invalidate() // the failover prediction of each group cites these problems
 	}
 	p.version = rep.Version
+	var newStart bool
+	var owners []string // whose starts this report may let pass the gate
 	for i := range rep.Groups {
 		r := &rep.Groups[i]
 		was, known := p.report[r.Group]
@@ -253,6 +257,10 @@ func (c *Coordinator) updateReport(node string, p *peer, rep protocol.Report) {
 		if ownedElsewhere && justStopped {
 			c.lease.announce[r.Group] = 3 // the next three heartbeats ask the owner to announce its addresses
 		}
+		newStart = c.trackStart(p, r) || newStart
+		if g != nil && c.awaitsPermit(g) && !slices.Contains(owners, g.Owner) {
+			owners = append(owners, g.Owner)
+		}
 		c.InvalidateGroup(r.Group)
 	}
 	if rep.Base == 0 && len(rep.Groups) < len(p.report) {
@@ -260,8 +268,13 @@ func (c *Coordinator) updateReport(node string, p *peer, rep protocol.Report) {
 		for _, r := range rep.Groups {
 			p.report[r.Group] = r
 		}
+		maps.DeleteFunc(p.pendingStarts, func(name string, _ *pendingStart) bool { return p.report[name].Start == "" })
 		c.Invalidate()
 	}
+	if newStart {
+		c.requestProbes()
+	}
+	c.promptOwners(owners)
 	c.Changed = true
 	c.Stale = true
 }

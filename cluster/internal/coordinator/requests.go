@@ -352,6 +352,9 @@ func (c *Coordinator) checkFence(req *api.Request) *api.RequestResult {
 	case len(c.log.State.DevicesOf(req.Node)) == 0:
 		return state.Refuse(api.CodeUnsatisfied,
 			"no fence device is configured for %s: see [fencing] in the configuration", req.Node)
+	case c.isOut(req.Node) && s.HasLeftInMaintenance(req.Node):
+		return state.Refuse(api.CodeUnsatisfied,
+			"%s has left the cluster, so Haven does not fence it: power it off manually, then run `haven node confirm-fenced %[1]s`", req.Node)
 	case c.isOut(req.Node) && !ns.Unconfirmed:
 		return &api.RequestResult{
 			Text: req.Node + " has already shut down or been fenced, and runs nothing", Unchanged: true,
@@ -401,7 +404,8 @@ func (c *Coordinator) checkPoweredOff(req *api.Request) *api.RequestResult {
 		return state.Refuse(api.CodeAgain, "%s has just become the coordinator, and %s may still answer: if that node is powered off, try again in %v",
 			c.Self, req.Node, c.consensus.Deadtime())
 	}
-	if out && req.Verb == api.RequestConfirm && !c.log.State.Node(req.Node).Unconfirmed {
+	inDoubt := c.log.State.Node(req.Node).Unconfirmed || c.log.State.HasLeftInMaintenance(req.Node)
+	if out && req.Verb == api.RequestConfirm && !inDoubt {
 		return &api.RequestResult{
 			Text: req.Node + " has already shut down or been fenced, and runs nothing", Unchanged: true,
 		}
@@ -464,8 +468,12 @@ func (c *Coordinator) checkReplace(req *api.Request) *api.RequestResult {
 // grant, a group can only have been started outside the cluster's control: in maintenance, or before an adoption.
 func (c *Coordinator) mayRunOnOldMachine(node string, g *state.Group) bool {
 	s, name := c.log.State, g.Spec.Name
-	if c.isOut(node) || !slices.Contains(c.possibleHosts(name, g), node) {
+	if !slices.Contains(c.possibleHosts(name, g), node) {
 		return false
+	}
+	if c.isOut(node) {
+		stopped, _ := c.knownStopped(name, g, node, c.requiredProof(g))
+		return !stopped
 	}
 	if slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == node }) {
 		return true

@@ -98,6 +98,23 @@ func (f selfFencing) decideVacated() {
 	}
 }
 
+// isShutOut reports whether a node is a displaced owner that has not been seen to stop the group. The owner's starts do
+// not wait for such a node: the storage shuts it out, and the addresses wait for isVacated.
+func (f selfFencing) isShutOut(node string) bool {
+	return node == f.g.UnfencedOwner && f.g.MayRunOn(node) && !f.c.mayBeInMaintenance(f.g, node)
+}
+
+// decideDisplacedStop records that a displaced owner has stopped the group, and is a standby like any other again.
+func (f selfFencing) decideDisplacedStop() {
+	g := f.g
+	if g.UnfencedOwner == "" || !g.MayRunOn(g.UnfencedOwner) || g.AddressesHeld() {
+		return
+	}
+	if stopped, confirmed := f.c.knownStopped(g.Spec.Name, g, g.UnfencedOwner, config.RequiresFencing); stopped && confirmed {
+		f.c.proposeOnce(&state.StoppedRecord{Group: g.Spec.Name, Node: g.UnfencedOwner, Prev: g.Index})
+	}
+}
+
 // decideSelfFencing records in the log whether the owner has found that the storage fences itself. The finding must
 // outlast this coordinator, which may be the very owner that fails.
 func (f selfFencing) decideSelfFencing() {

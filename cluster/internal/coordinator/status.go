@@ -109,9 +109,13 @@ func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p place
 	case p.Wait != "":
 		add(p.Wait, placement.ReasonAwaited, "waiting for "+p.Wait+" to respond")
 	case p.Node != "" && (p.Node != g.Owner || g.Redefined()):
-		out.Why = append(out.Why, explainAwaitedStops(c.awaitedByGrant(g, p.Node))...)
-	case p.Node != "" && out.State != api.GroupRunning:
-		out.Why = append(out.Why, explainAwaitedStops(c.awaitedByOwner(g))...)
+		for _, node := range c.awaitedByGrant(g, p.Node) {
+			add(node, placement.ReasonWaitingStop, c.whyStopIsUnknown(g, node))
+		}
+	case p.Node != "":
+		for _, node := range c.awaitedByStart(g) {
+			add(node, placement.ReasonWaitingStop, c.explainGate(g, node))
+		}
 	}
 
 	if c.log.State.DatabaseOf(g).Electing {
@@ -149,12 +153,12 @@ func (c *Coordinator) awaitedStops(g *state.Group, target string, requires confi
 	return nodes
 }
 
-func explainAwaitedStops(nodes []string) (reasons []api.Reason) {
-	for _, n := range nodes {
-		text := n + " has not confirmed that it stopped the group"
-		reasons = append(reasons, api.Reason{Node: n, Code: placement.ReasonWaitingStop, Text: text})
+// whyStopIsUnknown says why knownStopped does not hold for a node.
+func (c *Coordinator) whyStopIsUnknown(g *state.Group, node string) string {
+	if c.isOut(node) {
+		return node + " has left the cluster during a maintenance, so Haven cannot tell whether the group was started there by hand"
 	}
-	return reasons
+	return node + " has not confirmed that it stopped the group"
 }
 
 // withLinkProblems returns a copy of placement's reasons in which no node with a linkProblem counts as ready.

@@ -57,8 +57,9 @@ type batch struct {
 	results   []protocol.Result
 	remaining int // results still to come
 	cancelled bool
-	abandoned bool // the resources belong to another group now; see abandonOperations
-	adoptable bool // these monitors began while the group could be adopted
+	abandoned bool   // the resources belong to another group now; see abandonOperations
+	forStart  string // the probeRequest that was in force when these monitors began
+	adoptable bool   // these monitors began while the group could be adopted
 }
 
 // beginBatch emits an operation for each member, and returns the ID of the first. prepare fills in each operation.

@@ -43,11 +43,13 @@ type localGroup struct {
 	permitSent  clock.Instant
 	requestedAt clock.Instant // when the group last entered groupAwaitingPermit
 
+	start        string // see protocol.GroupReport.Start
+	probeRequest probeRequest
+
 	retryAt clock.Instant // when to retry a start that came too early or too late, or found the address in use
 
 	policy        state.KeepPolicy
 	inMaintenance bool              // the group was in maintenance at the last advance
-	unverified    bool              // see protocol.GroupReport.Unverified
 	lifetime      protocol.Lifetime // the lifetime that was last requested for the addresses
 	lifetimeSet   bool              // the kernel has the requested lifetime
 
@@ -105,6 +107,7 @@ type localResource struct {
 	monitor      uint64        // ID of the running monitor, or 0
 	next         clock.Instant // when the next monitor or probe is due
 	suspect      bool          // something may have changed since the last monitor began, so the next monitor is due at once
+	probedFor    string        // the start for which the last monitor was made; see recordProbe
 	check        checkHistory
 	interference interference // how often another manager has undone a start or stop
 

@@ -73,7 +73,12 @@ var groupTransitions = lifecycle.Table[groupPhase, groupEvent]{
 }
 
 // on moves the group to the phase that follows an event.
-func (lg *localGroup) on(event groupEvent) { lg.phase = groupTransitions.Next(lg.phase, event) }
+func (lg *localGroup) on(event groupEvent) {
+	lg.phase = groupTransitions.Next(lg.phase, event)
+	if event == groupStartWithdrawn || !lg.held() {
+		lg.start = ""
+	}
+}
 
 // held reports whether a part of the group may run on this node under lg.def, or is about to start.
 func (lg *localGroup) held() bool { return lg.phase == groupHeld || lg.phase == groupAwaitingPermit }

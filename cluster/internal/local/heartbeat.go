@@ -141,7 +141,7 @@ func (ln *Node) Contacted(sent clock.Instant, index func(protocol.Permission) (u
 		if sent.Boot < lg.requestedAt.Boot {
 			break // this group and all later groups have requested a permit after the echoed send time
 		}
-		if i, ok := index(protocol.Permission{Start: lg.name}); ok && sent.Boot >= lg.permitSent.Boot {
+		if i, ok := index(lg.startPermission()); ok && sent.Boot >= lg.permitSent.Boot {
 			lg.permitIndex = i
 			lg.permitSent = sent
 			ln.Stale = true
@@ -168,6 +168,7 @@ func (ln *Node) acquireStartPermit(lg *localGroup) bool {
 		lg.requestedAt = ln.Now
 		ln.newPermitRequest = true
 	}
+	ln.nameStart(lg)
 	g := ln.consensus.Log.State.Groups[lg.name]
 	if ln.watchdog.blocksStart(g) {
 		return false
@@ -189,7 +190,7 @@ func (ln *Node) wantedPermits() []protocol.Permission {
 	}
 	for lg := range ln.index.awaitingPermit.all() {
 		if lg.phase == groupAwaitingPermit {
-			ask = append(ask, protocol.Permission{Start: lg.name})
+			ask = append(ask, lg.startPermission())
 		}
 	}
 	return ask

@@ -19,6 +19,7 @@ type leaveProgress struct {
 	waitingSince clock.Instant // start of the timeout for the leave entry
 	appliedAt    clock.Instant // when this node applied the leave entry
 	index        uint64        // the applied index at appliedAt
+	handingOver  clock.Instant // when a group last waited to get a new owner; see exitWithFrozenGroup
 }
 
 // Coordinator is the part of the coordinator that a shutdown consults if this node is the coordinator.
@@ -109,11 +110,16 @@ func (ln *Node) advanceRequestedLeave(coordinator Coordinator) {
 
 // exitWithFrozenGroup ends the daemon, and leaves the group running. No leave entry follows, so the daemon first waits
 // for the log to record the stops of the other groups. Those groups would otherwise stay down, or get this node fenced.
+// For the same reason the daemon then stays for one more deadtime, in which their new owners' starts need its probes.
 func (ln *Node) exitWithFrozenGroup(name string) {
 	if len(ln.batches) > 0 {
 		return
 	}
 	if slices.ContainsFunc(ln.sortedGroups(), ln.stopIsUnrecorded) && !ln.SurelyElapsed(ln.leave.waitingSince, ln.decisionTimeout()) {
+		ln.leave.handingOver = ln.Now
+		return
+	}
+	if !ln.leave.handingOver.IsZero() && !ln.SurelyElapsed(ln.leave.handingOver, ln.consensus.Deadtime()) {
 		return
 	}
 	ln.watchdog.disarm()

@@ -1,7 +1,5 @@
 package local
 
-import "haven/cluster/api"
-
 // isFrozen reports whether this node must neither start nor stop a group, because the group is in maintenance,
 // unmanaged, or not adopted yet.
 func (ln *Node) isFrozen(lg *localGroup) bool {
@@ -41,24 +39,6 @@ func (ln *Node) reprobeAfterMaintenance(lg *localGroup, inMaintenance bool) {
 		ln.InvalidateGroup(lg.name)
 	}
 	lg.inMaintenance = inMaintenance
-}
-
-// updateUnverified tracks whether an operator may have started the group on this standby. A probe that has failed ends the
-// doubt too, because a broken standby must not keep the owner from restarting a resource for good.
-func (ln *Node) updateUnverified(lg *localGroup, probing bool) {
-	if !ln.consensus.Log.HasState() {
-		return
-	}
-	s := ln.consensus.Log.State
-	switch g := s.Groups[lg.name]; {
-	case g == nil, g.Owner == ln.Self:
-		lg.unverified = false
-	case lg.inMaintenance, s.Frozen(g):
-		lg.unverified = true
-	case lg.unverified && !probing:
-		state := ln.stateOf(lg)
-		lg.unverified = state != api.GroupStopped && state != api.GroupUnknown
-	}
 }
 
 // recheckFailed schedules an immediate monitor of each resource that failed while unmanaged, and reports whether the

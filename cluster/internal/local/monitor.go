@@ -72,15 +72,21 @@ func (ln *Node) wantsMonitor(lg *localGroup, lr *localResource) bool {
 
 // monitorsForStray reports whether a stopped resource is monitored for a stray instance, which a package script, a
 // socket unit or an administrator may start on this node. A stray instance gets stopped, so this node must be sure that
-// the cluster still manages the resource, and that this node is not the owner. A database needs no such monitor,
-// because the replication task watches the server.
+// the cluster still manages the resource, and that this node is not the owner. A database needs no periodic
+// monitor, because the replication task watches the server. A start on another node has every resource monitored.
 func (ln *Node) monitorsForStray(lg *localGroup, lr *localResource) bool {
 	g := ln.loggedGroup(lg)
-	if g == nil || !ln.hasJoined() || ln.leaseExpired || ln.Leaving {
+	if g == nil || g.Owner == ln.Self {
+		return false
+	}
+	if lg.isAskedToProbe() {
+		return true
+	}
+	if !ln.hasJoined() || ln.leaseExpired || ln.Leaving {
 		return false
 	}
 	configured := !lg.retired() && state.SameResources(lg.def.Resources, g.Spec.Resources)
-	return g.Owner != ln.Self && configured && lr.def.MonitorInterval > 0 && lr.def.Replication == ""
+	return configured && lr.def.MonitorInterval > 0 && lr.def.Replication == ""
 }
 
 // beginMonitors emits monitors of the resources with these indexes, and returns the ID of the first.
@@ -110,6 +116,7 @@ func (ln *Node) beginMonitors(lg *localGroup, members []int) uint64 {
 		}
 	})
 	ln.batches[first].adoptable = ln.adoptable(lg)
+	ln.batches[first].forStart = lg.probeRequest.start
 	return first
 }
 
@@ -207,6 +214,7 @@ func (ln *Node) monitorsEnded(b *batch) {
 			lr.suspect = lr.suspect || lr.def.Address // the driver sends no second MonitorNow for the same change
 			continue
 		}
+		ln.recordProbe(b, lr, ev)
 		if soughtStray && ev.Outcome != api.Running && ev.Outcome != api.Soft {
 			continue // the resource was known to be stopped, and doubt alone must not block the owner
 		}

@@ -34,6 +34,7 @@ type Node struct {
 	advanced         []*localGroup     // groups that the last operate did not skip
 	newPermitRequest bool              // a group has decided to start, and operate has not asked for permission yet
 	failSeq          int64             // numbers the failures of all groups
+	startSeq         uint64            // numbers the starts of all gated groups
 	taskSeq          uint64            // numbers the tasks of all databases
 
 	formerStorage []state.Storage // the records of abandoned lineages, kept until this node has joined the next lineage

@@ -130,6 +130,7 @@ func (ln *Node) advance(lg *localGroup) {
 	ln.updateSelfFencing(lg)
 	ln.updateDisplacement(lg)
 	ln.updatePredecessor(lg)
+	ln.expireProbeRequest(lg)
 	ln.cancelStrayMonitors(lg)
 	ln.superviseAbandoned(lg)
 	if len(lg.awaitedBatches) > 0 {
@@ -151,7 +152,6 @@ func (ln *Node) advance(lg *localGroup) {
 	ln.reprobeAfterMaintenance(lg, inMaintenance)
 	ln.reprobeAfterHang(lg)
 	probing := ln.probe(lg)
-	ln.updateUnverified(lg, probing)
 	if probing {
 		return
 	}
@@ -161,7 +161,8 @@ func (ln *Node) advance(lg *localGroup) {
 
 	if frozen {
 		lg.on(groupStartWithdrawn)
-		if !inMaintenance && !ln.leave.requested { // the daemon exits only when no monitor is in progress
+		monitored := !inMaintenance || lg.isAskedToProbe()
+		if monitored && !ln.leave.requested { // the daemon exits only when no monitor is in progress
 			ln.monitor(lg)
 			return
 		}
@@ -441,6 +442,7 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 	}
 	var restarts map[string]bool
 	if a == api.Stop {
+		lg.start = ""
 		restarts = ln.expectedRestarts(lg)
 		if !ln.mayKeep(lg) {
 			lg.runningSince = 0

@@ -71,15 +71,16 @@ func (ln *Node) ReportSince(base uint64) protocol.Report {
 func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 	s := ln.consensus.Log.State
 	rep := protocol.GroupReport{
-		Group:      lg.name,
-		State:      ln.stateOf(lg),
-		Since:      lg.runningSince,
-		StartTook:  lg.lastStart.took.Milliseconds(),
-		Evidence:   ln.evidence[lg.name],
-		Failures:   slices.Clone(lg.failures),
-		Unverified: lg.unverified && !lg.retired(), // a retired group is never probed again
-		Foreign:    lg.reportedAsForeign(),
-		Permanent:  lg.lifetime == protocol.LifetimeForever && lg.lifetimeSet && !ln.consensus.DiskBusy(),
+		Group:     lg.name,
+		State:     ln.stateOf(lg),
+		Since:     lg.runningSince,
+		StartTook: lg.lastStart.took.Milliseconds(),
+		Evidence:  ln.evidence[lg.name],
+		Failures:  slices.Clone(lg.failures),
+		Start:     lg.start,
+		ProbedFor: lg.probedFor(),
+		Foreign:   lg.reportedAsForeign(),
+		Permanent: lg.lifetime == protocol.LifetimeForever && lg.lifetimeSet && !ln.consensus.DiskBusy(),
 	}
 	if g := s.Groups[lg.name]; g != nil {
 		rep.Index = g.Index

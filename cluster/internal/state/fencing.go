@@ -116,6 +116,10 @@ func (r *FenceResultRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	}
 	s.recoverIfLastUnconfirmed(ns, at.timestamp)
 	s.markOff(r.Node, ns)
+	if r.Executor == "" {
+		// A watchdog does not reset a node that has stopped all groups but those that are left to the administrator.
+		s.recordLeaveInMaintenance(r.Node)
+	}
 	n.Level = api.LevelWarn
 	n.Fence = api.FenceSucceeded
 	n.Text = fmt.Sprintf("%s has been fenced: %s", r.Node, r.Reason)
@@ -227,6 +231,7 @@ func (s *State) markOff(node string, ns *Node) {
 	ns.Unconfirmed = false
 	ns.endBoot()
 	s.clearBlocksOn(node)
+	s.forgetLeaveInMaintenance(node)
 }
 
 // endBoot clears the fields that hold only while the node's last known boot is running.
@@ -284,6 +289,7 @@ func (s *State) confirmOff(req *appliedRequest) {
 	}
 	req.notice.Level = api.LevelWarn
 	req.notice.Text = req.Node + " is powered off: confirmed by an operator"
+	s.forgetLeaveInMaintenance(req.Node)
 	if ns.MayBeRunning(ns.Boot) {
 		s.recoverIfLastUnconfirmed(ns, req.notice.Timestamp)
 		s.markOff(req.Node, ns)

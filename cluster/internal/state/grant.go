@@ -79,7 +79,7 @@ func (r *ReleaseRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	return n, true
 }
 
-// StoppedRecord says that Group has stopped on Node, and gets no new owner.
+// StoppedRecord says that Group has stopped on Node, which is not its owner.
 type StoppedRecord struct {
 	Group string `json:"g,omitempty"`
 	Node  string `json:"n,omitempty"`
@@ -88,7 +88,7 @@ type StoppedRecord struct {
 
 func (r *StoppedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	g := s.Groups[r.Group]
-	if g == nil || g.Index != r.Prev || g.Owner != "" {
+	if g == nil || g.Index != r.Prev {
 		return api.Notice{}, false
 	}
 	g.markStoppedOn(r.Node)

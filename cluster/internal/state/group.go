@@ -27,8 +27,12 @@ type Group struct {
 	// MayRunOnNodes lists the nodes that may still run the group: the owner, and previous owners that
 	// have not reported a stop.
 	MayRunOnNodes []string `json:"may_run_on,omitempty"`
-	// Unproven means that proof is missing that the group is stopped on the other nodes, which can happen in every phase
-	// of Ownership. The owner keeps running resources, but the coordinator confirms no start without that proof.
+	// LeftInMaintenance lists the nodes that have left the cluster while the group was in maintenance there, or unmanaged.
+	// An administrator may have started the group on such a node, so its absence is no proof of a stop. A node leaves
+	// the list when it joins again, or is known to be off.
+	LeftInMaintenance []string `json:"left_in_maintenance,omitempty"`
+	// Unproven means that the owner has the group without proof that it is stopped on the other nodes, which can happen in
+	// every phase of Ownership. A change of the resource list then needs that proof.
 	Unproven bool `json:"unproven,omitempty"`
 	// RanTwice means that a heal has found the group on two nodes, and the owner has yet to run its start hook
 	// again. Regained is the entry of the newest RegainedRecord, which tells the owner to do so.
@@ -262,18 +266,6 @@ func (g *Group) RecordedHosts() []string {
 	return append(slices.Clip(g.MayRunOnNodes), g.Adoption.Found...)
 }
 
-// PossibleOn returns the definition with every resource that may be active on a node. An owner starts no resource of a
-// new list before that list is granted.
-func (g *Group) PossibleOn(node string) config.Group {
-	all := g.WithOldResources()
-	if node == g.Owner && g.Redefined() && !g.Unproven {
-		all.Resources = slices.DeleteFunc(all.Resources, func(r config.Resource) bool {
-			return !ContainsSame(g.Granted, r) && !containsEquivalent(r, g.Old)
-		})
-	}
-	return all
-}
-
 // WithOldResources returns the group's definition plus the resources in Old.
 func (g *Group) WithOldResources() config.Group {
 	all := g.Spec
@@ -331,6 +323,12 @@ func (g *Group) DownReason() api.Reason {
 		return api.Reason{Code: placement.ReasonHalted, Text: g.Halted}.Until("haven resource start %s", g.Spec.Name)
 	}
 	return api.Reason{}
+}
+
+// IsGated reports whether the other nodes must have found a group stopped before its owner starts a resource. Only a
+// group that may run twice, and has no data that this would damage, starts without asking them.
+func (s *State) IsGated(g *Group) bool {
+	return g.Spec.Requires != config.RequiresNothing || s.Config.UsesTwoNodeFencing() || g.HasData()
 }
 
 // HasData reports whether a group has shared or replicated storage, or a database.

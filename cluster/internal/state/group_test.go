@@ -73,18 +73,6 @@ func TestEquivalentResources(t *testing.T) {
 	}
 }
 
-func TestPossibleOn(t *testing.T) {
-	added := withResources(service("a"), service("b"))
-	failedOver := grantedAs(GrantRecord{Node: "n2"})
-	given := running(2, service("a"))
-	verify(t, given, func(f *fixture) []string { return api.NamesOf(f.web.PossibleOn("n1").Resources) }, []rule[[]string]{
-		{"the owner has not started a resource that awaits its grant", added, []string{"a"}},
-		{"another node may run any resource", steps(failedOver, added), []string{"a", "b"}},
-		{"an owner from another lineage may run any resource", steps(keptOn("n1"), added), []string{"a", "b"}},
-		{"a running resource may be active under its new name", withResources(config.Resource{Name: "b", Agent: "a"}), []string{"b", "a"}},
-	})
-}
-
 func TestSurvivesLeaseExpiryDuringChange(t *testing.T) {
 	fencing, quorum := config.RequiresFencing, config.RequiresQuorum
 	verify(t, running(3, serviceAddress), func(f *fixture) bool { return f.web.SurvivesLeaseExpiry(f.State, "n1") }, []rule[bool]{

@@ -67,6 +67,7 @@ func (r *LeaveRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	ns.Joined = false
 	ns.Offline = true
 	ns.Watchdog = 0
+	s.recordLeaveInMaintenance(r.Node)
 	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeOut, Node: r.Node, Text: r.Reason}, true
 }
 
@@ -75,6 +76,7 @@ func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 	ns := s.ensureNode(r.Node)
 	returned := !ns.Joined || ns.Boot != r.Boot
 	s.endAbsence(index, r.Node)
+	s.forgetLeaveInMaintenance(r.Node)
 	if r.BootedAlone {
 		s.presumePeerContinued(index, r.Node)
 	}

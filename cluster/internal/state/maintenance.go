@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 
 	"haven/cluster/api"
 )
@@ -43,12 +44,42 @@ func (s *State) MayRunFrozen(node string) bool {
 	return false
 }
 
+// recordLeaveInMaintenance adds a node that is leaving to LeftInMaintenance of each group that Haven does not manage there.
+func (s *State) recordLeaveInMaintenance(node string) {
+	wholeNode := s.Maintenance || s.Node(node).Maintenance
+	for _, g := range s.Groups {
+		if (wholeNode || g.Maintenance || g.Unmanaged) && slices.Contains(g.Spec.Nodes, node) {
+			g.LeftInMaintenance = append(g.LeftInMaintenance, node)
+		}
+	}
+}
+
+// HasLeftInMaintenance reports whether LeftInMaintenance of any group has the node.
+func (s *State) HasLeftInMaintenance(node string) bool {
+	for _, g := range s.Groups {
+		if slices.Contains(g.LeftInMaintenance, node) {
+			return true
+		}
+	}
+	return false
+}
+
+// forgetLeaveInMaintenance removes a node from LeftInMaintenance of all groups.
+func (s *State) forgetLeaveInMaintenance(node string) {
+	for _, g := range s.Groups {
+		g.LeftInMaintenance = slices.DeleteFunc(g.LeftInMaintenance, func(n string) bool { return n == node })
+	}
+}
+
 // awaitThaw marks the nodes that may not know yet that a maintenance has ended. The silence of such a node proves
 // nothing until the node has applied the entry.
 func (s *State) awaitThaw(index uint64, req *api.Request) {
 	g := s.Groups[req.Group]
+	mayRunOn := func(node string) bool {
+		return g.MayRunOn(node) || s.IsGated(g) && slices.Contains(g.Spec.Nodes, node) // started by hand
+	}
 	for name, ns := range s.Nodes {
-		affected := matches(req.Node, name) && (g == nil || g.MayRunOn(name))
+		affected := matches(req.Node, name) && (g == nil || mayRunOn(name))
 		if ns.Joined && affected {
 			ns.ThawIndex = index
 		}

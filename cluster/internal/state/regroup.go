@@ -376,6 +376,7 @@ func (s *State) buildRegrouped(index uint64, scope Scope, def config.Group) *Gro
 		}
 		g.Maintenance = g.Maintenance || origin.Maintenance
 		g.Unmanaged = g.Unmanaged || origin.Unmanaged
+		g.LeftInMaintenance = append(g.LeftInMaintenance, origin.LeftInMaintenance...)
 		g.inheritBans(origin, plan.Node)
 		running := s.keptResources(scope, origin, def)
 		for _, name := range running {

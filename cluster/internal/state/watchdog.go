@@ -35,7 +35,7 @@ func WatchdogFenced(cfg *config.Cluster, node string) bool {
 
 // applyReset records that the watchdog will reset a node after a failed stop. The group needs no block, because no
 // grant is made while the node reports the group as active, nor before the node's silence proves the reset. If the
-// group already has a new owner, that owner must wait for the same proof before starting a resource again.
+// group already has a new owner, the gate makes that owner's starts wait for the same proof.
 func (s *State) applyReset(n api.Notice, g *Group, r *FailureRecord) api.Notice {
 	s.ensureNode(r.Node).ResetBoot = r.Boot
 	if g.Owner == "" {

@@ -237,6 +237,7 @@ func deepCopy(m *protocol.Message) {
 	}
 	m.PublicState = cloneSlice(m.PublicState)
 	m.Handover = copyJSON(m.Handover)
+	m.ProbeRequest = copyJSON(m.ProbeRequest)
 	m.Form = copyJSON(m.Form)
 	m.Welcome = copyJSON(m.Welcome)
 	m.Forward = copyJSON(m.Forward)

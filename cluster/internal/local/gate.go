@@ -1,0 +1,104 @@
+package local
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+)
+
+// This file has both sides of the gate that the start of a group passes; package coordinator has the rule. The owner
+// names its start, and the other nodes probe the group for that start. These probes are monitors of stopped resources,
+// so a probe that fails or hangs leaves the group stopped, and causes no stop, block or fencing.
+
+// nameStart gives the start of a gated group an ID, unless the start has one. A start lasts from the request of its
+// first permit until the group runs, a resource is stopped, or the start is withdrawn.
+func (ln *Node) nameStart(lg *localGroup) {
+	s := ln.consensus.Log.State
+	if lg.start == "" && s.IsGated(s.Groups[lg.name]) {
+		ln.startSeq++
+		lg.start = fmt.Sprintf("%s/%s/%d", ln.Self, ln.Options.RunID, ln.startSeq)
+	}
+}
+
+// startPermission returns what the group has to ask the coordinator for.
+func (lg *localGroup) startPermission() protocol.Permission {
+	return protocol.Permission{Start: lg.name, StartID: lg.start}
+}
+
+// probeRequest is the coordinator's request to probe a group that another node is starting. The zero value is no request.
+type probeRequest struct {
+	start    string        // see protocol.Start.ID
+	received clock.Instant // when the request was last repeated
+	probed   clock.Instant // when the resources were last made due
+}
+
+// probeInterval is the time between the probes for one start. A start can wait or last for minutes, and the answer must
+// not be that old.
+const probeInterval = time.Second
+
+// HandleProbeRequest makes the resources of the requested groups due for a monitor, even in maintenance.
+func (ln *Node) HandleProbeRequest(request *protocol.ProbeRequest) {
+	for _, start := range request.Starts {
+		lg := ln.groups[start.Group]
+		if lg == nil {
+			continue
+		}
+		r := &lg.probeRequest
+		if r.start != start.ID {
+			for _, lr := range lg.resources {
+				ln.cancelMonitor(lr) // it cannot answer this request, and may hang
+			}
+		}
+		if r.start != start.ID || ln.Now.Longest(r.probed) >= probeInterval {
+			r.probed = ln.Now
+			for _, lr := range lg.resources {
+				lr.suspect = true
+			}
+		}
+		r.start = start.ID
+		r.received = ln.Now
+		ln.enqueue(lg)
+		ln.Stale = true
+	}
+}
+
+// expireProbeRequest drops a request that is no longer repeated, because the start has ended or this node has lost contact.
+func (ln *Node) expireProbeRequest(lg *localGroup) {
+	if !lg.isAskedToProbe() || !ln.MaybeElapsed(lg.probeRequest.received, ln.consensus.Deadtime()) {
+		return
+	}
+	lg.probeRequest = probeRequest{}
+	for _, lr := range lg.resources {
+		lr.probedFor = ""
+	}
+}
+
+func (lg *localGroup) isAskedToProbe() bool { return lg.probeRequest.start != "" }
+
+// recordProbe records that a monitor in the batch b has answered the request that was in force when it began.
+//
+// A monitor that has failed or timed out counts too. This node knows the resource to be stopped, and its broken agent must
+// not keep the group down everywhere. Maintenance is the exception, because it invites an administrator to start resources.
+func (ln *Node) recordProbe(b *batch, lr *localResource, ev protocol.Result) {
+	lg := b.group
+	ev.Action = api.Probe
+	inDoubt := ev.Outcome == api.Failed || ev.Outcome == api.Unfinished || ev.Outcome == api.NoResult
+	if lg.inMaintenance && inDoubt && !ln.presumedStopped(lg, lr, ev) {
+		lr.probedFor = ""
+		return
+	}
+	lr.probedFor = b.forStart
+}
+
+// probedFor returns GroupReport.ProbedFor.
+func (lg *localGroup) probedFor() string {
+	isOutstanding := func(lr *localResource) bool { return lr.probedFor != lg.probeRequest.start }
+	if slices.ContainsFunc(lg.resources, isOutstanding) {
+		return ""
+	}
+	return lg.probeRequest.start
+}
