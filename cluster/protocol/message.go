@@ -11,7 +11,7 @@ import (
 )
 
 // MessageFormat is the format of the messages that this program writes and reads.
-const MessageFormat = 2
+const MessageFormat = 3
 
 // ErrNewerFormat is returned by DecodeMessage for a message of a newer Haven.
 var ErrNewerFormat = errors.New("the message format is newer than this version supports")

@@ -87,8 +87,6 @@ func TestKnownStopped(t *testing.T) {
 		{"nothing is known of a node that has not answered", result{}, given(unknown("n2"))},
 		{"an answer without a report confirms nothing", result{}, given(reportsNothing("n2"))},
 		{"a shutdown in maintenance is enough for a group that requires nothing", result{stopped: true, confirmed: true}, given(leftInMaintenance("n2"))},
-		{"it is not enough for quorum", result{confirmed: true}, given(leftInMaintenance("n2"), requires(config.RequiresQuorum))},
-		{"it is not enough for fencing", result{confirmed: true}, given(leftInMaintenance("n2"), requires(config.RequiresFencing))},
 		{"silence is enough for a group that requires nothing", result{stopped: true}, given(silent("n2"))},
 		{
 			"the silence of a node in maintenance proves nothing", result{},

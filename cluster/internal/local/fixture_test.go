@@ -119,7 +119,7 @@ func (f *fixture) echo(grants ...protocol.GrantIndex) *protocol.Message {
 
 // permit returns an echo that permits a start of the group.
 func (f *fixture) permit() *protocol.Message {
-	return f.echo(protocol.GrantIndex{For: protocol.Permission{Start: "web"}, Index: f.logged.Index})
+	return f.echo(protocol.GrantIndex{For: f.group.startPermission(), Index: f.logged.Index})
 }
 
 func (f *fixture) setResources(phase resourcePhase) {

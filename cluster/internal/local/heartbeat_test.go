@@ -91,6 +91,12 @@ func TestWhenAPermitAllowsAStart(t *testing.T) {
 			m.Echo.Grants[0].Index--
 			f.HandleEcho(m)
 		}, true},
+		{"a permit for an earlier start does not count", func(f *fixture) {
+			m := f.permit()
+			f.group.dropPermit()
+			f.Reconcile()
+			f.HandleEcho(m)
+		}, false},
 		{"storage does not start without a required watchdog", func(f *fixture) { f.state.Config.Watchdog.Mode = config.WatchdogRequired }, false},
 		{"storage does not start before the log has the watchdog's timeout", func(f *fixture) {
 			f.state.Config.Watchdog.Mode = config.WatchdogAutomatic

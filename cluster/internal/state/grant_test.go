@@ -68,7 +68,7 @@ func TestLateStop(t *testing.T) {
 		{"a current stop is recorded", asGiven, true},
 		{"a stop proves nothing about a later grant", steps(grantedTo("n1"), released), false},
 		{"no stop is recorded for a deleted group", deleted, false},
-		{"no stop is recorded while the group has an owner", steps(grantedTo("n2"), stop), false},
+		{"the stop of a former owner is recorded although the group has a new one", steps(grantedTo("n2"), stop), true},
 	})
 }
 

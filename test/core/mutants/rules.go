@@ -104,6 +104,38 @@ var mutants = []mutant{
 		new: "if !stopped && false || ",
 	},
 
+	// A protected group starts only after the other nodes have found it stopped.
+	{
+		rule:   "gate: the probe is made for this start",
+		script: "story-gate-moved-outside-maintenance", file: "internal/coordinator/gate.go",
+		old: ".ProbedFor != id {",
+		new: ".ProbedFor == \"?\" {",
+	},
+	{
+		rule:   "gate: a probe that fails in maintenance is no answer",
+		script: "story-gate-standby-in-maintenance", file: "internal/local/gate.go",
+		old: "if lg.inMaintenance && inDoubt &&",
+		new: "if false && inDoubt &&",
+	},
+	{
+		rule:   "gate: a shutdown in maintenance is no proof",
+		script: "story-gate-daemon-stopped-in-maintenance", file: "internal/state/join.go",
+		old: "\ts.recordLeaveInMaintenance(r.Node)\n",
+		new: "",
+	},
+	{
+		rule:   "gate: a watchdog does not end what was started in maintenance",
+		script: "story-gate-watchdog-as-fence-device", file: "internal/state/fencing.go",
+		old: "\t\ts.recordLeaveInMaintenance(r.Node)\n",
+		new: "",
+	},
+	{
+		rule:   "gate: a standby has to learn of the end of a maintenance",
+		script: "story-gate-silent-standby", file: "internal/state/maintenance.go",
+		old: "|| s.IsGated(g) &&",
+		new: "|| false &&",
+	},
+
 	// A start needs a fresh echo that names the current grant.
 	{
 		rule:   "a start needs an echo that names the newest grant (23)",

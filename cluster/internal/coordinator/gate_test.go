@@ -1,0 +1,112 @@
+package coordinator
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/config"
+)
+
+// starting lets a node report the start with the ID "present".
+func starting(node string) change {
+	return func(f *fixture) {
+		reporting(node, func(r *protocol.GroupReport) { r.Start = "present" })(f)
+		report := f.peers.report(node, "web")
+		f.trackStart(f.peers[node], &report)
+	}
+}
+
+func probedFor(node, id string) change {
+	return reporting(node, func(r *protocol.GroupReport) { r.ProbedFor = id })
+}
+
+func permitted(f *fixture) { f.ownersStart(f.web).permitted = true }
+
+func addStorage(name string) change {
+	return func(f *fixture) {
+		f.web.Spec.Resources = append(slices.Clone(f.web.Spec.Resources), config.Resource{Name: name, Agent: "Filesystem", Exclusive: true})
+	}
+}
+
+// holdingData gives web storage, which its owner reports as running.
+func holdingData(f *fixture) {
+	addStorage("disk")(f)
+	reportsResource("n2", "disk", api.ResourceRunning)(f)
+}
+
+func TestGate(t *testing.T) {
+	probed := probedFor("n3", "present")
+	runs := reportsResource("n3", "ip", api.ResourceRunning)
+	lacksNewestEntry := reporting("n3", func(r *protocol.GroupReport) { r.Index-- })
+	lags := func(f *fixture) { f.peers["n3"].logLag.late = true }
+	displaced := func(f *fixture) {
+		f.web.UnfencedOwner = "n3"
+		f.web.MayRunOnNodes = append(f.web.MayRunOnNodes, "n3")
+	}
+	common := given(requires(config.RequiresFencing), starting("n2"), probedFor("n1", "present"))
+	verify(t, common, func(f *fixture) bool { return f.passesGate(f.web, "present") }, []example[bool]{
+		{"a start passes when all other nodes have probed for it", true, given(probed)},
+		{"an earlier report of a stop is not enough", false, nil},
+		{"nor is a probe for an earlier start", false, given(probedFor("n3", "earlier"))},
+		{"a start that the owner has not reported waits", false, given(probed, func(f *fixture) { f.ownersStart(f.web).id = "earlier" })},
+		{"so does one of an owner that has not answered", false, given(probed, unknown("n2"))},
+		{"a node on which the group is active holds up the start", false, given(probed, runs)},
+		{"a node that may act on an older entry holds it up", false, given(probed, lacksNewestEntry)},
+		{"a standby that does not receive the log only has to probe", true, given(probed, lacksNewestEntry, lags)},
+		{"a node that has left the group only has to have stopped it", true, given(func(f *fixture) { f.web.Spec.Nodes = []string{"n1", "n2"} })},
+
+		{"a silent node has to be fenced", false, given(probed, silent("n3"))},
+		{"a fenced node counts as stopped", true, given(fenced("n3"), markedOut("n3"))},
+		{"a node that has left in maintenance does not", false, given(leftInMaintenance("n3"))},
+		{"nor does it for a group that requires quorum", false, given(leftInMaintenance("n3"), requires(config.RequiresQuorum))},
+
+		{"the rest of a permitted start does not wait for a silent node", true, given(permitted, silent("n3"))},
+		{"nor for probes", true, given(permitted)},
+		{"but it waits for a node on which the group is active", false, given(permitted, runs)},
+
+		{"an owner with the data does not wait for a silent node", true, given(holdingData, silent("n3"))},
+		{"it gives the other nodes time to probe", false, given(holdingData)},
+		{"it does not wait for probes that hang", true, given(holdingData, surelyAfter(restartPatience))},
+		{
+			"a node that is still probing has not found the group active", true,
+			given(holdingData, reportsResource("n3", "ip", api.ResourceUnknown), surelyAfter(restartPatience)),
+		},
+		{"it waits for a node on which the group is active", false, given(holdingData, runs, surelyAfter(restartPatience))},
+		{"an owner without data waits for probes that hang", false, given(surelyAfter(restartPatience))},
+		{
+			"all of the data has to be running", false,
+			given(holdingData, addStorage("second"), silent("n3")),
+		},
+
+		{"a displaced owner is shut out by the storage", true, given(displaced, runs)},
+		{"a displaced owner that has stopped the group is asked again", false, given(func(f *fixture) { f.web.UnfencedOwner = "n3" })},
+		{"so is one that is in maintenance", false, given(displaced, func(f *fixture) { f.state.Nodes["n3"].Maintenance = true })},
+	})
+}
+
+func TestProbeRequests(t *testing.T) {
+	askedNodes := func(f *fixture) string {
+		f.Effects = nil
+		f.requestProbes()
+		var nodes []string
+		if slices.Contains(f.own.asked, protocol.Start{Group: "web", ID: "present"}) {
+			nodes = append(nodes, "n1")
+		}
+		for _, effect := range f.Effects {
+			if send, ok := effect.(protocol.Send); ok && send.Message.ProbeRequest != nil {
+				nodes = append(nodes, send.To)
+			}
+		}
+		return strings.Join(nodes, " ")
+	}
+	verify(t, nil, askedNodes, []example[string]{
+		{"nobody is asked while nothing starts", "", nil},
+		{"the other nodes of the group are asked", "n1 n3", given(starting("n2"))},
+		{"the start of a silent owner does not count", "", given(starting("n2"), silent("n2"))},
+		{"nor does the start of a former owner", "", given(starting("n3"))},
+		{"nor that of a deleted group", "", given(starting("n2"), func(f *fixture) { delete(f.state.Groups, "web") })},
+	})
+}
