@@ -62,7 +62,7 @@ func TestUnknownFieldsAreSkipped(t *testing.T) {
 	if r, err := state.UnmarshalEntry(1, []byte(`{"v":4,"later":[1],"rs":[{"k":"fence","p":{"later":1}}]}`)); err != nil || len(r.Records) != 1 {
 		t.Errorf("an entry: %+v, %v", r, err)
 	}
-	if m, err := protocol.DecodeMessage([]byte(`{"f":2,"later":[1],"from":"n1","boot":"b","start":"s"}`)); err != nil || m.From != "n1" {
+	if m, err := protocol.DecodeMessage([]byte(`{"f":3,"later":[1],"from":"n1","boot":"b","start":"s"}`)); err != nil || m.From != "n1" {
 		t.Errorf("a message: %+v, %v", m, err)
 	}
 }

@@ -100,7 +100,7 @@ func FuzzReceived(f *testing.F) {
 			add(protocol.Message{Lineage: lineage, Raft: consensus.MustMarshal(rm)})
 		}
 	}
-	f.Add([]byte(`{"f":2}`))
+	f.Add([]byte(`{"f":3}`))
 	f.Add([]byte(`null`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		messages, _ := protocol.DecodePacket(b)

@@ -23,7 +23,7 @@ func TestWitnessIsNotTakenForANode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		messages, _ := decode([]byte(`{"f":2,"from":"n2","boot":"b","start":"s","n":1,"hello":{"d":"another"}}`))
+		messages, _ := decode([]byte(`{"f":3,"from":"n2","boot":"b","start":"s","n":1,"hello":{"d":"another"}}`))
 		if c.Step(protocol.Received{Message: messages[0]}, now); c.consensus.Hears("n2") != want {
 			t.Errorf("n2 is heard: %t, want %t", !want, want)
 		}

@@ -12,14 +12,14 @@ func TestMessageOfAnotherFormatIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	newer := strings.Replace(string(b), `"f":2`, `"f":3`, 1)
+	newer := strings.Replace(string(b), `"f":3`, `"f":4`, 1)
 	// A newer format may also change the type of a field.
 	for _, text := range []string{newer, strings.Replace(newer, `"bye":{}`, `"bye":"now"`, 1)} {
 		if _, err := DecodeMessage([]byte(text)); !errors.Is(err, ErrNewerFormat) {
 			t.Errorf("%s: got %v, want ErrNewerFormat", text, err)
 		}
 	}
-	older := strings.Replace(string(b), `"f":2`, `"f":1`, 1)
+	older := strings.Replace(string(b), `"f":3`, `"f":2`, 1)
 	if _, err := DecodeMessage([]byte(older)); !errors.Is(err, ErrOlderFormat) {
 		t.Errorf("%s: got %v, want ErrOlderFormat", older, err)
 	}

@@ -15,7 +15,7 @@ func TestWitnessPacketsAreBounded(t *testing.T) {
 	if got, err := DecodeWitnessPacket(honest); err != nil || !reflect.DeepEqual(got[0].Handover, long.Handover) {
 		t.Errorf("a long log does not pass: %v", err)
 	}
-	const head = `{"f":2,"from":"w1","boot":"b","start":"s"`
+	const head = `{"f":3,"from":"w1","boot":"b","start":"s"`
 	for _, hostile := range []string{
 		head + `,"answer":{"g":[` + strings.Repeat("{},", 5000) + `{}]}}`,
 		head + `,"handover":{"e":"` + strings.Repeat("AAAA ", 5000) + `"}}`,
