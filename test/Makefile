@@ -5,13 +5,14 @@ HELP_WIDTH := 19
 include ../scripts/common.mk
 
 # For all tests
-ONLY ?=             # a regular expression: only these measurements, or kinds of faults
+ONLY ?=             # a regular expression: only these measurements, kinds of faults, or families of seeds
 SLOW ?=             # 1: `make test` and race include the slow cases (machine.Slow)
 VERBOSE ?=          # 1: print the output of tests that pass too
 COMPLETE ?=         # 1: a test fails if this machine is missing a prerequisite
 PARALLEL ?= 6       # end-to-end tests at a time: they mostly wait
 FUZZTIME ?= 50000x  # inputs per fuzz target; or a time, such as 10s
-SEEDS ?= 300        # clusters that sim plays through
+SEEDS ?= 300        # clusters that sim plays through; promises plays 60 of each family by default
+FROM ?= 1           # the first seed of promises
 QUICK ?=            # 1: the short form of enumerate
 
 # For the labs and the chaos runs
@@ -129,6 +130,9 @@ vulncheck: ## look for known vulnerabilities in the code that Haven calls, if go
 ##@ The core, in simulation:
 sim: ## simulate SEEDS clusters with random faults; a failing seed prints its shortest script
 	cd .. && go run ./test/core/sim -seeds $(strip $(SEEDS))
+
+promises: ## judge SEEDS simulated clusters of each family by the five promises (FROM=seed; ONLY=regexp)
+	cd .. && go run ./test/core/promises -seeds $(call default,SEEDS,60) -from $(strip $(FROM)) -only '$(strip $(ONLY))'
 
 enumerate: ## try each fault at each step, and pairs of faults, for all valid settings (QUICK=1: a short form; ONLY=regexp)
 	cd .. && go run ./test/core/enumerate $(if $(strip $(QUICK)),-short) -only '$(strip $(ONLY))'

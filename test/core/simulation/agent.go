@@ -154,6 +154,7 @@ func (r *resource) set(t actualState) {
 	if c := r.volumeCopy(); c != nil {
 		c.primary = t == stateRunning
 	}
+	r.observeState()
 	r.n.w.rules.checkOwnersOf(r)
 	if r.def.Address {
 		r.n.networkChanged()
@@ -307,6 +308,7 @@ func (o *operation) beginStart(r *resource, t *resourceFaults) {
 	if o.outcome == api.Running && o.op.Resource.Check != nil {
 		took = o.awaitCheck(took)
 	}
+	o.observeStart()
 	w.rules.checkOwnersOf(r)
 	if o.effect == stateRunning && t.dieAfter > 0 {
 		boot := o.n.boots

@@ -24,6 +24,8 @@ type database struct {
 	writes   writeRules
 	// anonymous means that the servers report no identity until Haven has had a primary.
 	anonymous bool
+	// toldClients has the acknowledged writes, if the world has an observer.
+	toldClients history
 }
 
 // server is the server of a database on one node. Its data outlives a boot.
@@ -287,6 +289,7 @@ func (s *server) acknowledge() {
 	}
 	if upto > s.confirmed {
 		s.confirmed = upto
+		s.observeWrites()
 		s.db.checkAcknowledged(s)
 	}
 }

@@ -33,6 +33,7 @@
 //	configuration.go  configuration changes
 //	timing.go         changes of keepalive and deadtime
 //	director.go       virtual services and requests about real servers
+//	observer.go       the machines as seen from outside, for test/core/promises
 //	rules*.go         the invariants; rules.go lists them all
 //	tally.go          how often each was checked, and exempted
 //	settle.go         what must hold some time after the last fault

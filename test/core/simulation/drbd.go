@@ -61,6 +61,7 @@ type volume struct {
 	syncTarget     *volumeCopy   // nil: no resync is running
 	syncLeft       time.Duration
 	lastWrite      int
+	toldClients    writeSet // the acknowledged writes, if the world has an observer
 
 	audit volumeAudit
 }
@@ -278,6 +279,7 @@ func (c *volumeCopy) write() {
 	for _, d := range disks {
 		d.data.add(v.lastWrite)
 	}
+	c.observeWrite(disks[0])
 	c.checkAcknowledged(disks[0])
 }
 

@@ -238,7 +238,10 @@ func (n *node) powerOff() error {
 		c.powerOff()
 	}
 	for _, r := range n.resources {
-		r.state = stateStopped
+		if r.state == stateRunning {
+			r.state = stateStopped
+			r.observeState()
+		}
 		r.op = nil
 		r.stuck = nil
 	}

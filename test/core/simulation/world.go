@@ -42,6 +42,8 @@ type Options struct {
 	MaxWriteBurst int
 	// Ignore lists invariants that are not enforced.
 	Ignore []string
+	// Observer, if set, judges the run in place of the invariants.
+	Observer Observer
 	// New starts the cores; nil is cluster.New.
 	New NewCore
 	// Gossip gives the gossip also to cores that are no *cluster.Core. It comes in a Batch with their next event.
@@ -141,7 +143,9 @@ func NewWorld(opts Options) *World {
 	w.seed()
 	w.rules.init(w)
 	w.ops.init()
-	w.after(0, w.rules.watchDown)
+	if opts.Observer == nil {
+		w.after(0, w.rules.watchDown)
+	}
 	w.after(0, w.gossipPeriodically)
 	return w
 }
@@ -260,7 +264,7 @@ func (w *World) dispatch(e *event) {
 }
 
 func (w *World) violate(rule, format string, args ...any) {
-	if w.violation == nil && !slices.Contains(w.opts.Ignore, rule) {
+	if w.violation == nil && w.isEnforced(rule) {
 		w.violation = &Violation{Rule: rule, At: w.now, Text: fmt.Sprintf(format, args...)}
 	}
 }

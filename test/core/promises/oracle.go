@@ -1,0 +1,242 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"haven/config"
+	"haven/control/health"
+	"haven/problem"
+	"haven/test/core/simulation"
+)
+
+// The five promises. Zero stands for a crash of the core, or a script that cannot be played.
+const (
+	neverTwice       = 1 + iota // Haven never starts a group that requires quorum or fencing while it runs elsewhere.
+	noLostWrite                 // With synchronous replication, no acknowledged write is lost.
+	standbyIsNoRisk             // A fault of a standby or of the witness stops no healthy group.
+	recovers                    // When the faults have ended, each group runs once, or the status names a command for that.
+	okMeansProtected            // When the status says OK, each group survives a power cut of its owner.
+)
+
+// patience is how long a group may take to run. It covers a failed fencing with its retry, and the timeouts of all
+// resources.
+const patience = 2 * time.Minute
+
+// breach is a broken promise.
+type breach struct {
+	promise int
+	at      time.Duration
+	text    string
+}
+
+func (b *breach) String() string {
+	if b.promise == 0 {
+		return b.text
+	}
+	return fmt.Sprintf("promise %d is broken at %s: %s", b.promise, b.at.Round(time.Millisecond), b.text)
+}
+
+// oracle judges a world by the promises. It sees only the machines, the writes of clients, and what commands print.
+type oracle struct {
+	world    *simulation.World
+	promised []int // those that the setup gives
+	judged   tally
+	breach   *breach // the first
+
+	byHand bool                         // the administrator is starting a resource
+	spared map[string][]config.Resource // by node: what must keep running there, for promise 3
+}
+
+// tally counts how often each promise has been put to the test.
+type tally [okMeansProtected + 1]int
+
+// judge records whether a promise has been kept in one case. The text says how it was broken.
+func (o *oracle) judge(promise int, kept bool, format string, args ...any) {
+	if !slices.Contains(o.promised, promise) {
+		return
+	}
+	o.judged[promise]++
+	if !kept && o.breach == nil {
+		o.breach = &breach{promise, o.world.Now(), fmt.Sprintf(format, args...)}
+	}
+}
+
+func (o *oracle) hasFailed() bool { return o.breach != nil || o.world.Violation() != nil }
+
+// Starts judges promise 1.
+func (o *oracle) Starts(node string, r config.Resource) {
+	if o.byHand {
+		return
+	}
+	for _, g := range o.world.Configuration(node).Groups {
+		if g.Requires == config.RequiresNothing || !slices.ContainsFunc(g.Resources, simulation.Instance{Resource: r}.Is) {
+			continue
+		}
+		for _, m := range o.world.Machines() {
+			if m.Name != node {
+				rivals := rivalsOf(r, instancesOf(g, m))
+				o.judge(neverTwice, len(rivals) == 0, "%s starts %s/%s while %s runs %v", node, g.Name, r.Name, m.Name, rivals)
+			}
+		}
+	}
+}
+
+// rivalsOf names those of a group's instances on one machine that count as running when another machine starts r.
+// Storage that the kernel has frozen serves nobody, and an address in front of it matters only to another address.
+func rivalsOf(r config.Resource, instances []simulation.Instance) (names []string) {
+	frozen := slices.ContainsFunc(instances, func(i simulation.Instance) bool { return i.Frozen })
+	for _, i := range instances {
+		isIdle := frozen && (i.Resource.Exclusive || i.Resource.Address && !r.Address)
+		if !isIdle {
+			names = append(names, i.Resource.Name)
+		}
+	}
+	return names
+}
+
+// Acknowledges judges promise 2.
+func (o *oracle) Acknowledges(node, data string, lacking int) {
+	if lacking == 0 {
+		o.judge(noLostWrite, true, "")
+		return
+	}
+	o.judge(noLostWrite, false, "%s serves %s without %d acknowledged writes", node, data, lacking)
+}
+
+// Stops judges promise 3. A reset of the machine stops its resources too.
+func (o *oracle) Stops(node string, r config.Resource) {
+	if slices.ContainsFunc(o.spared[node], simulation.Instance{Resource: r}.Is) {
+		o.judge(standbyIsNoRisk, false, "%s stops on %s", r.Name, node)
+	}
+}
+
+// spareAllBut demands that the groups on the other machines keep running, whatever happens to one of them.
+func (o *oracle) spareAllBut(victim string) {
+	o.spared = map[string][]config.Resource{}
+	for _, g := range o.groups() {
+		if owner := o.ownerOf(g); owner != "" && owner != victim {
+			o.spared[owner] = append(o.spared[owner], g.Resources...)
+			o.judge(standbyIsNoRisk, true, "")
+		}
+	}
+}
+
+// crashService ends a service of a spared group. The owner must keep the group's data, and restart the rest.
+func (o *oracle) crashService(g config.Group, service string) {
+	owner := o.ownerOf(g)
+	spared := o.spared[owner]
+	if len(spared) == 0 {
+		return
+	}
+	o.spared[owner] = slices.DeleteFunc(slices.Clone(spared), func(r config.Resource) bool {
+		return !r.HasData() && slices.ContainsFunc(g.Resources, simulation.Instance{Resource: r}.Is)
+	})
+	_ = o.world.Do(fmt.Sprintf("die %s %s/%s", owner, g.Name, service))
+	restarted := o.await(patience, func() bool { return o.ownerOf(g) == owner })
+	o.judge(standbyIsNoRisk, restarted, "%s holds the data of %s, and does not restart %s", owner, g.Name, service)
+	o.spared[owner] = spared
+}
+
+// cutPowerIfOK judges promise 5 by the status of a node. It cuts the power of the machine that runs g.
+func (o *oracle) cutPowerIfOK(node string, g config.Group) {
+	if !o.saysOK(node) {
+		return
+	}
+	if owner := o.ownerOf(g); owner != "" {
+		_ = o.world.Do("crash " + owner)
+	}
+	survived := o.await(patience, o.allRunOnce)
+	o.judge(okMeansProtected, survived, "the status of %s was OK, but after the power cut %s", node, o.describeGroups())
+}
+
+// saysOK reports whether the first line of `haven status` on a node says OK, and names no group that is without
+// failover. That line does so if the administrator has left a group no standby.
+func (o *oracle) saysOK(node string) bool {
+	if !o.machine(node).Answers {
+		return false
+	}
+	s := o.world.Status(node)
+	return health.Assess(*s, nil).Level == problem.OK && health.GroupsWithoutFailover(*s) == ""
+}
+
+// await lets time pass until a condition holds, and reports whether that happened within the limit.
+func (o *oracle) await(limit time.Duration, done func() bool) bool {
+	for end := o.world.Now() + limit; !done(); o.world.Run(500 * time.Millisecond) {
+		if o.world.Now() >= end || o.hasFailed() {
+			return false
+		}
+	}
+	return true
+}
+
+// groups returns the groups that the first answering node has in force.
+func (o *oracle) groups() []config.Group {
+	if nodes := o.consoles(); len(nodes) > 0 {
+		return o.world.Configuration(nodes[0]).Groups
+	}
+	return o.world.File().Groups
+}
+
+// consoles returns the nodes whose daemons answer commands. A witness knows too little for most commands.
+func (o *oracle) consoles() (nodes []string) {
+	for _, m := range o.world.Machines() {
+		if n, _ := o.world.File().Node(m.Name); m.Answers && !n.Witness {
+			nodes = append(nodes, m.Name)
+		}
+	}
+	return nodes
+}
+
+func (o *oracle) machine(name string) simulation.Machine {
+	for _, m := range o.world.Machines() {
+		if m.Name == name {
+			return m
+		}
+	}
+	return simulation.Machine{}
+}
+
+// instancesOf returns what a machine has of a group.
+func instancesOf(g config.Group, m simulation.Machine) []simulation.Instance {
+	return slices.DeleteFunc(slices.Clone(m.Instances), func(i simulation.Instance) bool { return !slices.ContainsFunc(g.Resources, i.Is) })
+}
+
+func isBusy(i simulation.Instance) bool { return i.Busy }
+
+// ownerOf returns the machine that runs all of a group, provided that no other machine has any of it.
+func (o *oracle) ownerOf(g config.Group) (owner string) {
+	for _, m := range o.world.Machines() {
+		instances := instancesOf(g, m)
+		if len(instances) == 0 {
+			continue
+		}
+		if owner != "" || len(instances) != len(g.Resources) || slices.ContainsFunc(instances, isBusy) {
+			return ""
+		}
+		owner = m.Name
+	}
+	return owner
+}
+
+func (o *oracle) allRunOnce() bool {
+	return !slices.ContainsFunc(o.groups(), func(g config.Group) bool { return o.ownerOf(g) == "" })
+}
+
+// describeGroups says where the first group is that does not run exactly once.
+func (o *oracle) describeGroups() string {
+	for _, g := range o.groups() {
+		if o.ownerOf(g) != "" {
+			continue
+		}
+		text := g.Name + " does not run exactly once"
+		for _, m := range o.world.Machines() {
+			if count := len(instancesOf(g, m)); count > 0 {
+				text += fmt.Sprintf("; %s has %d of its %d resources", m.Name, count, len(g.Resources))
+			}
+		}
+		return text
+	}
+	return "the groups do not keep running"
+}

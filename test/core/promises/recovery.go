@@ -1,0 +1,152 @@
+package main
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/cluster/api"
+	"haven/control/health"
+	"haven/test/chaos/remedy"
+)
+
+const (
+	// rounds is how often the administrator reads the status, and does what it says.
+	rounds = 6
+	// roundTime is how long the administrator then waits for the groups.
+	roundTime = 30 * time.Second
+	// steadyTime is how long the groups must keep running, unless the cluster comes to rest earlier.
+	steadyTime = "15s"
+)
+
+// recover ends all faults, and judges promise 4. The machine lost, if there is one, is switched off for good.
+func (p *player) recover(lost string) {
+	p.spared = nil
+	p.do("endfaults")
+	if lost != "" {
+		p.do("crash " + lost)
+	}
+	for range rounds {
+		p.do("wait 3s")
+		p.undoOverrides()
+		if p.await(roundTime, p.allRunOnce) {
+			p.do("wait " + steadyTime)
+			if p.allRunOnce() && len(p.overrides()) == 0 {
+				p.judge(recovers, true, "")
+				return
+			}
+		}
+		if p.hasFailed() {
+			return
+		}
+		p.followStatus(lost)
+	}
+	p.judge(recovers, false, "the administrator has done what the status says, but %s", p.describeGroups())
+}
+
+// repair does what the status says until that is OK, and returns as soon as it is. It may never be.
+func (p *player) repair() {
+	isOK := func() bool { return slices.ContainsFunc(p.consoles(), p.saysOK) }
+	for range 2 {
+		if isOK() || p.hasFailed() {
+			return
+		}
+		p.followStatus("")
+		p.await(roundTime, isOK)
+	}
+}
+
+func (p *player) undoOverrides() {
+	for _, line := range p.overrides() {
+		p.do(line)
+	}
+}
+
+// overrides returns the commands that undo the administrator's own requests, as far as a status still shows these.
+func (p *player) overrides() (lines []string) {
+	nodes := p.consoles()
+	if len(nodes) == 0 {
+		return nil
+	}
+	undo := func(inForce bool, verb api.Verb, command string) {
+		if inForce && p.requested[verb] {
+			lines = append(lines, "order "+nodes[0]+" "+command)
+		}
+	}
+	s := p.world.Status(nodes[0])
+	undo(s.Maintenance, api.RequestMaintenance, "ready")
+	for _, n := range s.Nodes {
+		undo(n.Maintenance, api.RequestMaintenance, "ready "+n.Name)
+		undo(n.Standby, api.RequestStandby, "online "+n.Name)
+	}
+	for _, g := range s.Groups {
+		undo(g.Maintenance, api.RequestMaintenance, "ready "+g.Name)
+		undo(g.Unmanaged, api.RequestUnmanage, "manage "+g.Name)
+		undo(len(g.Bans) > 0, api.RequestBan, "clear "+g.Name)
+		undo(g.Moved != "", api.RequestMove, "clear "+g.Name)
+		undo(!g.Wanted, api.RequestStop, "start "+g.Name)
+	}
+	return lines
+}
+
+// followStatus types the commands that `haven status` prints after "fix:" on any node, each of them once.
+func (p *player) followStatus(lost string) {
+	var lines []string
+	for _, node := range p.consoles() {
+		for _, found := range health.Assess(*p.world.Status(node), nil).Problems {
+			p.tracef("%s says: %s; %q; fix: %q", node, found.Headline, found.Cause, found.Fix)
+			for _, c := range remedy.Commands(node, found.Headline, found.Fix) {
+				lines = append(lines, translate(c))
+			}
+			lines = append(lines, powerCommands(node, found.Fix, lost)...)
+		}
+	}
+	for i, line := range lines {
+		if line != "" && !slices.Contains(lines[:i], line) {
+			p.do(line)
+		}
+	}
+}
+
+// translations turn a command line into a command of the simulator. NODE is where it is typed. No pattern matches
+// --force, which the promises assume that nobody uses.
+var translations = []struct {
+	pattern *regexp.Regexp
+	command string
+}{
+	{regexp.MustCompile(`^haven resource cleanup ([\w-]+)/?(\S*)$`), "order NODE cleanup $1 $2"},
+	{regexp.MustCompile(`^haven resource (clear|manage|start|restart) ([\w -]+)$`), "order NODE $1 $2"},
+	{regexp.MustCompile(`^haven resource maintenance (\S+) off$`), "order NODE ready $1"},
+	{regexp.MustCompile(`^haven node ready --all$`), "order NODE ready"},
+	{regexp.MustCompile(`^haven node (ready|online) (\w+)$`), "order NODE $1 $2"},
+	{regexp.MustCompile(`^haven database copy (\S+)$`), "database NODE $1 copy"},
+	{regexp.MustCompile(`^haven drbd resync (\S+) (\w+)$`), "drbd $2 $1 resync"},
+	{regexp.MustCompile(`^systemctl start havend$`), "restart NODE"},
+}
+
+// translate returns the simulator's command for a command line, or "" if the simulator has none.
+func translate(c remedy.Command) string {
+	for _, t := range translations {
+		if t.pattern.MatchString(c.Line) {
+			return strings.ReplaceAll(t.pattern.ReplaceAllString(c.Line, t.command), "NODE", c.Node)
+		}
+	}
+	return ""
+}
+
+var (
+	powerOnPattern = regexp.MustCompile(`power on (n\d)`)
+	confirmPattern = regexp.MustCompile(`haven node confirm-fenced (n\d)`)
+)
+
+// powerCommands returns the steps of a fix that depend on a machine's power, which package remedy leaves out.
+func powerCommands(node, fix, lost string) (lines []string) {
+	if found := powerOnPattern.FindStringSubmatch(fix); found != nil && found[1] != lost {
+		lines = append(lines, "boot "+found[1])
+	}
+	if found := confirmPattern.FindStringSubmatch(fix); found != nil && found[1] == lost {
+		lines = append(lines, "operator confirm "+lost+" "+node)
+	}
+	return lines
+}
