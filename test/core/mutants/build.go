@@ -69,9 +69,8 @@ func build(dir string, mutants []mutant) (string, error) {
 
 // branch is a statement that runs a mutant's version of a function, and where to insert it.
 type branch struct {
-	offset   int
-	text     string
-	function string // its name
+	offset int
+	text   string
 }
 
 // branchesIn applies one mutant's edits to a file of the core, and returns a branch for each
@@ -116,14 +115,13 @@ func branchesIn(file, rule string, edits []edit) ([]branch, error) {
 		// The line directives keep the compiler's errors and a panic's stack true to the source.
 		text := fmt.Sprintf("if activeMutant == %q { /*line %s:%d*/%s }; /*line %[2]s:%[5]d*/",
 			rule, filepath.Base(file), f.line, call, before[i].line)
-		branches = append(branches, branch{before[i].offset + 1, text, f.name})
+		branches = append(branches, branch{before[i].offset + 1, text})
 	}
 	return branches, nil
 }
 
 // function is the text of a function at the top level of a file.
 type function struct {
-	name          string
 	offset, line  int    // of the opening brace
 	results, body string // the body has its braces
 }
@@ -144,7 +142,7 @@ func splitFunctions(file, source string) (list []function, rest string, err erro
 		}
 		begin := offset(d.Body.Pos())
 		end := offset(d.Body.End())
-		f := function{name: d.Name.Name, offset: begin, line: positions.Position(d.Body.Pos()).Line, body: source[begin:end]}
+		f := function{offset: begin, line: positions.Position(d.Body.Pos()).Line, body: source[begin:end]}
 		if results := d.Type.Results; results != nil {
 			f.results = source[offset(results.Pos()):offset(results.End())]
 		}

@@ -30,8 +30,8 @@ type mutant struct {
 	file   string // relative to cluster/
 	old    string // must occur exactly once in file, in the body of a function
 	new    string
-	// breaks names the invariant that the script must then break. The mutant of a safety rule must name one, because
-	// -update accepts any transcript. For other rules it may be empty, and another transcript is enough.
+	// breaks, if set, names the invariant that the script must then break. Otherwise another transcript is enough, and
+	// that transcript should show the harm.
 	breaks string
 	// seed, if not 0, says that the seeds of `make -C test sim` must catch the mutant too, and which to try first. That
 	// only saves time: if this seed no longer catches it, the others are tried.
@@ -42,9 +42,6 @@ type mutant struct {
 	// also lists further edits, for rules that are enforced in several places.
 	also []edit
 }
-
-// lostWrite is the invariant that replicated storage loses no acknowledged write.
-const lostWrite = "I27"
 
 // makeSimSeeds is how many seeds `make -C test sim` plays.
 const makeSimSeeds = 300
@@ -283,9 +280,6 @@ func (s simulator) search(first, seeds uint64) (string, error) {
 // firstViolation runs consecutive seeds, and describes the first that breaks an invariant. It returns "" if none does.
 func (s simulator) firstViolation(from, seeds uint64, flags ...string) (string, error) {
 	args := append([]string{"-from", fmt.Sprint(from), "-seeds", fmt.Sprint(seeds), "-stop", "1", "-shrink", "0"}, flags...)
-	if s.breaks == lostWrite {
-		args = append(args, "-storage")
-	}
 	out, code, err := s.run(args...)
 	switch hit := failurePattern.FindStringSubmatch(out); {
 	case err != nil:

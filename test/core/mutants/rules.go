@@ -47,8 +47,6 @@ var mutants = []mutant{
 	},
 	{
 		rule:   "silence never counts in maintenance (9)",
-		seed:   55,
-		breaks: "I11",
 		script: "attack-09-maintenance", file: "internal/coordinator/grant.go",
 		old:  "if c.mayBeInMaintenance(g, node) {",
 		new:  "if false {",
@@ -316,26 +314,26 @@ var mutants = []mutant{
 	// Stale data is not started, and no replica is promoted that may lack a synchronous write.
 	{
 		rule:   "storage: a former owner may not write alone",
-		script: "story-drbd-paused-owner", breaks: lostWrite, file: "internal/state/newest_copy.go",
+		script: "story-drbd-paused-owner", file: "internal/state/newest_copy.go",
 		old:  "case cmp.Or(g.Owner, g.Last) != req.Node:",
 		new:  "case cmp.Or(g.Owner, g.Last) == \"?\":",
 		also: []edit{{"internal/state/newest_copy.go", "st.Newest.Exists() && !st.Newest.Holder.Is(req.Node)", "false"}},
 	},
 	{
 		rule:   "storage: the record makes every other copy old",
-		script: "story-drbd-without-handlers", breaks: lostWrite, file: "internal/state/newest_copy.go",
+		script: "story-drbd-without-handlers", file: "internal/state/newest_copy.go",
 		old: "return n.Exists() && (!n.Holder.Is(node) || n.Disputed)",
 		new: "return false",
 	},
 	{
 		rule:   "storage: a presumption does not make an old copy the newest",
-		script: "story-drbd-newest-boots-alone", breaks: lostWrite, file: "internal/state/newest_copy.go",
+		script: "story-drbd-newest-boots-alone", file: "internal/state/newest_copy.go",
 		old: "n.Disputed = disputed",
 		new: "_ = disputed",
 	},
 	{
 		rule:   "a forced move of a database loses no write that is made after the order",
-		script: "attack-forced-move-database", breaks: "I26", file: "internal/database/promotion.go",
+		script: "attack-forced-move-database", file: "internal/database/promotion.go",
 		old: "\tcase len(d.MayHaveDiverged) > 0:\n\t\treturn d.DescribeDivergence()",
 		new: "\tcase g.IsForcedTo(node):\n\t\treturn \"\"\n\tcase len(d.MayHaveDiverged) > 0:\n\t\treturn d.DescribeDivergence()",
 		also: []edit{
@@ -353,7 +351,6 @@ var mutants = []mutant{
 	},
 	{
 		rule:   "a recording from another lineage delays no failover (26)",
-		breaks: "I16",
 		script: "attack-26-replayed-to-a-restarted-daemon", file: "internal/consensus/messages.go",
 		old: "if !late { // a replayed",
 		new: "if true { // a replayed",
@@ -376,7 +373,7 @@ var mutants = []mutant{
 	// A running service is not restarted again and again for a failing check.
 	{
 		rule:   "a service is not restarted again for a check that its last start has not cured",
-		script: "story-check-fails-everywhere", breaks: "I43", file: "internal/local/unhealthy.go",
+		script: "story-check-fails-everywhere", file: "internal/local/unhealthy.go",
 		old: "if ln.isUncured(lg, lr) {",
 		new: "if false {",
 	},
@@ -384,11 +381,10 @@ var mutants = []mutant{
 	// A hung disk takes a group from its owner only while a standby's disk answers.
 	{
 		rule:   "hung disk: a hang of all nodes resets nobody",
-		script: "attack-hung-disk-everywhere", breaks: "I14", file: "internal/coordinator/hung_storage.go",
-		old:        "case !report.Disk.Phase.Works():",
-		new:        "case false:",
-		enumerated: "at rest.*hung data disks of all nodes",
-		also:       []edit{{"internal/coordinator/hung_storage.go", "if !disk.Phase.IsStuck() {", "if true {"}},
+		script: "attack-hung-disk-everywhere", file: "internal/coordinator/hung_storage.go",
+		old:  "case !report.Disk.Phase.Works():",
+		new:  "case false:",
+		also: []edit{{"internal/coordinator/hung_storage.go", "if !disk.Phase.IsStuck() {", "if true {"}},
 	},
 
 	// Doubt, such as a pause of the observer, never causes an action against a healthy node.

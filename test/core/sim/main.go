@@ -25,7 +25,7 @@ func main() {
 	one := flag.Uint64("seed", 0, "run only this seed and print its script")
 	trace := flag.Bool("trace", false, "with -seed: print everything that happens")
 	scripts := flag.String("scripts", "", "instead of seeds, play the scripts that match this pattern, and name those that fail")
-	breaks := flag.String("breaks", "", "with -scripts: a script fails only if it breaks this invariant, such as I27")
+	breaks := flag.String("breaks", "", "with -scripts: a script fails only if it breaks this invariant, such as I32")
 	workers := flag.Int("workers", 0, "how many at once; 0: one a processor")
 	shrink := flag.Int("shrink", 400, "how many runs a search for the shortest script may take; 0: print the whole script")
 	stop := flag.Int("stop", 5, "give up after so many failing seeds; 0: never")

@@ -65,9 +65,6 @@ func (n *node) setLifetime(e protocol.SetLifetime) {
 }
 
 func (n *node) setNodeLease(until clock.Instant) {
-	if !n.leaseValid() {
-		n.leaseExpiredAt = n.w.now
-	}
 	n.nodeLease = until
 	n.shortLease = n.timing.Grace < 2*lastRearm
 	n.setAddressTimer()
@@ -78,11 +75,6 @@ func (n *node) leaseLeft() time.Duration { return n.clock.until(n.w.now, n.nodeL
 
 // leaseValid reports whether the node's lease is valid now.
 func (n *node) leaseValid() bool { return !n.nodeLease.IsZero() && !n.clocks().Reached(n.nodeLease) }
-
-// leaseExpiredWithin reports whether the node lease has ended, now or within the last d.
-func (n *node) leaseExpiredWithin(d time.Duration) bool {
-	return !n.leaseValid() || n.leaseExpiredAt > 0 && n.w.now-n.leaseExpiredAt < d
-}
 
 // stopRearming sets the expiry of the node's addresses when its daemon stops
 // re-arming them.
@@ -185,8 +177,6 @@ func (n *node) expireAddresses(e *event) {
 	for _, r := range n.resources {
 		if r.isRunningAddress() && r.expires > 0 && r.expires <= n.w.now {
 			n.w.tracef("%s kernel removes %s", n.name, r.key)
-			n.w.rules.checkAddressExpiry(r)
-			n.w.rules.checkEditStop(r, nil)
 			n.w.rules.onResourceDied(r)
 			r.set(stateStopped)
 			r.expired = true

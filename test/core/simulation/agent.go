@@ -44,14 +44,13 @@ type resource struct {
 	expired bool
 
 	// The current daemon's knowledge.
-	knownRunning      bool // known to run
-	unchecked         bool // the last check was Unable: if started here, it counts as running
-	falselyRunning    bool // its status has reported "running" regardless of the actual state
-	stopUnable        bool // the last stop was Unable: if started here, the stop has failed
-	unstoppable       bool // its last stop has not succeeded, or an operation could not be killed
-	changedAt         time.Duration
-	carrierRestoredAt time.Duration // when its soft fault last ended
-	lastMonitor       monitorResult // of an address; zero: no MonitorNow will come
+	knownRunning   bool // known to run
+	unchecked      bool // the last check was Unable: if started here, it counts as running
+	falselyRunning bool // its status has reported "running" regardless of the actual state
+	stopUnable     bool // the last stop was Unable: if started here, the stop has failed
+	unstoppable    bool // its last stop has not succeeded, or an operation could not be killed
+	changedAt      time.Duration
+	lastMonitor    monitorResult // of an address; zero: no MonitorNow will come
 
 	foreign bool // another manager has started it, and it has not been adopted
 	unarmed bool // its address still has the lifetime that the other manager gave it
@@ -61,9 +60,6 @@ type resource struct {
 	refusedIn string // the lineage that has found the foreign resource, and has refused to adopt it
 
 	ran bool // it ran here, and no daemon has seen it stopped since
-
-	// ranAfter has the resources before this one in its group, when an operation last found it running.
-	ranAfter []config.Resource
 
 	// distrust is the reason why a probe distrusts a "stopped" status, as package
 	// resources records it: Unmonitored, or Unfinished after a failed stop or a
@@ -263,9 +259,6 @@ func (o *operation) begin() {
 func (o *operation) beginStart(r *resource, t *resourceFaults) {
 	n := o.n
 	w := o.n.w
-	if n.daemon != nil {
-		n.daemon.hasStarted = true
-	}
 	if s := r.server(); s != nil {
 		s.recordStart(r.group)
 	}

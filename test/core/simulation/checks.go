@@ -49,9 +49,6 @@ func (c *command) check() error {
 		}
 		return err
 	})
-	if len(w.file.Checks) == 0 {
-		w.after(0, w.rules.watchNeeds)
-	}
 	w.file.Checks = append(slices.Clone(w.file.Checks), s)
 	if !w.started() {
 		w.distributeFile()
@@ -98,7 +95,6 @@ func (n *node) setFailing(check string, failing bool) {
 		return
 	}
 	n.failing[check] = failing
-	n.failingChangedAt = n.w.now
 	n.checkLater(check, n.w.between(checkDelay, 2*checkDelay))
 }
 
@@ -183,7 +179,6 @@ func (n *node) inspect() {
 
 // failCheck makes the check of a resource fail: until it is repaired or, if the service only hangs, until it is stopped.
 func (n *node) failCheck(id string, hangs bool) {
-	n.w.rules.checkChangedAt = n.w.now
 	n.faults[id].failCheck = n.faults[id].failCheck || !hangs
 	if r := n.resourceWithID(id); r != nil && r.state == stateRunning {
 		r.hung = r.hung || hangs

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"haven/cluster/api"
-	"haven/cluster/protocol"
 )
 
 // clone copies a node's machine with its disk. The copy is called NODE-twin in scripts, and is off.
@@ -82,28 +81,6 @@ func (w *World) machines() []*node {
 		}
 	}
 	return all
-}
-
-// noteFormerBoot records a message that arrives although a later boot of its sender has been up for two keepalives. The
-// receiver cannot tell such a delay from a clone, and may block the sender's groups until a cleanup.
-func (w *World) noteFormerBoot(m *protocol.Message) {
-	sender := w.byName[m.From]
-	if sender != nil && sender.upFor(2*w.timing.Keepalive) && m.Boot != sender.bootID() {
-		sender.seemedClonedAt = w.now
-	}
-}
-
-// cloneRetention is for how many deadtimes after its last message a clone counts as present.
-const cloneRetention = 10
-
-// mayBeBlockedAsClone reports whether delayed packets of the node may have blocked a group. Such a block can begin for as
-// long as the others remember the clone, and a later cleanup ends it.
-func (n *node) mayBeBlockedAsClone(group string) bool {
-	forgottenAt := n.seemedClonedAt + cloneRetention*n.w.timing.Deadtime
-	return n.seemedClonedAt > 0 && !slices.ContainsFunc(n.w.ops.requests, func(req *issuedRequest) bool {
-		cleansUp := req.request.Verb == api.RequestCleanup && req.request.Group == group
-		return cleansUp && req.at > forgottenAt && req.answered && req.result.Code == api.CodeOK
-	})
 }
 
 // mayBeReplaced reports whether an operator has given the machine's name to another one.

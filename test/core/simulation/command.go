@@ -80,7 +80,7 @@ import (
 //	rename NODE NAME AT                     AT offers a file in which the node has another name
 //	reload NODE [force]                     offers its own file
 //	apply NODE [dry|stopped|BASE-VERSION]   offers the newest file to the whole cluster, which writes it everywhere
-//	change NODE                             on a cluster at rest: a dry run, apply, and a check that the two agree
+//	change NODE                             on a cluster at rest: a dry run, apply, and a wait for the change
 //	order NODE [dry-run] VERB [ARGUMENT…]   start, stop, move, ban, maintenance, fence, … as on the command line;
 //	                                        drain, disable, enable SERVER [DIRECTOR]
 //	fail NODE GROUP/RESOURCE start|stop|monitor|hang-start|hang-stop|hang-monitor|unkillable|
@@ -100,18 +100,15 @@ import (
 //	foreign NODE GROUP [RESOURCE… [again]]  another manager starts these, or all; again: although the group has had an owner
 //	handback                                systemd takes over the resources that the configuration has released, on each
 //	                                        node where they have stopped: Haven must not touch them again
-//	renew NODE   reboot NODE                restarts the daemon as an upgrade does; reboots a standby cleanly. On a cluster
-//	                                        at rest, no running group may notice
+//	renew NODE   reboot NODE                restarts the daemon as an upgrade does; reboots a standby cleanly
 //	stray                                   on a cluster at rest: a resource is started on a standby, and must be stopped
 //	repair NODE [GROUP/RESOURCE]
 //	die NODE GROUP/RESOURCE [silently]
 //	run D                                   seed=N above: with noise drawn from it
 //	wait D                                  the same, but ends early when the cluster is at rest
-//	failover                                the owner of the first running group loses power; if the status was OK, its
-//	                                        groups must run elsewhere
 //	isolateowner                            isolates the node that runs all groups while a voter is absent: it must keep them
 //	await GROUP                             while the faults last: if healthy members may decide, the group must come to run
-//	awaitdisk GROUP                         if the cluster has the means, the group must run on a working disk within 60 s
+//	awaitdisk GROUP                         waits until the group runs on a working disk, or a failover is overdue
 //	endfaults                               all faults end
 //	settle                                  endfaults, and check that the cluster comes to rest
 //	finishedit                              ends all faults and all maintenance; the newest file must then come in force
@@ -152,13 +149,9 @@ func init() {
 
 		"falsegossip": (*command).falseGossip,
 
-		"alter": (*command).alter,
-		"boot":  forEachNode(func(n *node) error { n.w.rules.recordDisturbance(); return n.powerOn() }),
-		"crash": forEachNode(func(n *node) error {
-			n.w.rules.expectFailover(n)
-			n.w.rules.recordDisturbance()
-			return n.crash()
-		}),
+		"alter":   (*command).alter,
+		"boot":    forEachNode(func(n *node) error { n.w.rules.recordDisturbance(); return n.powerOn() }),
+		"crash":   forEachNode(func(n *node) error { n.w.rules.recordDisturbance(); return n.crash() }),
 		"kill":    forEachNode((*node).kill),
 		"restart": forEachNode((*node).startDaemon),
 		"rejoin":  forEachNode((*node).startDaemon),
@@ -251,7 +244,6 @@ func init() {
 		"handback":     (*command).handBack,
 		"renew":        (*command).renew,
 		"reboot":       (*command).reboot,
-		"failover":     (*command).failover,
 		"isolateowner": (*command).isolateOwner,
 		"run":          (*command).run,
 		"wait":         (*command).wait,

@@ -370,3 +370,31 @@ func (w *World) dropApart() {
 		}
 	}
 }
+
+// changeTimeout is longer than a change takes on a cluster without faults.
+const changeTimeout = 15 * time.Second
+
+// change makes a dry run of the newest file, applies the file, and waits for the change. A transcript then shows
+// the prediction beside what has happened.
+func (c *command) change() error {
+	w := c.w
+	n, err := c.node()
+	if err != nil {
+		return err
+	}
+	if !n.responsive() {
+		return fmt.Errorf("the daemon of %s does not run", n.name)
+	}
+	if err := w.validateFile(); err != nil {
+		return err
+	}
+	before := n.activeConfig()
+	w.apply(n, true)
+	w.Run(time.Second)
+	w.apply(n, false)
+	w.Run(changeTimeout + 2*w.file.Keepalive)
+	if before.Keepalive != w.file.Keepalive || before.Deadtime != w.file.Deadtime {
+		w.Run(leaseGrace(config.Timing{Keepalive: before.Keepalive, Deadtime: before.Deadtime})) // the old leases expire first
+	}
+	return nil
+}

@@ -263,7 +263,6 @@ func (c *command) fail() error {
 			}
 			defer n.reinspect()
 		case word == "soft":
-			c.w.rules.measureAll()
 			t.soft = true
 		default:
 			return fmt.Errorf("unknown failure mode %q", word)
@@ -287,7 +286,6 @@ func (c *command) repair() error {
 // repairResource ends the faults of a resource, or of all if key is empty. The daemon is
 // notified of prerequisites that have returned.
 func (n *node) repairResource(key string) {
-	n.w.rules.measureAll()
 	back := false
 	for _, k := range slices.Sorted(maps.Keys(n.faults)) {
 		if key != "" && k != n.w.identityOf(key) {
@@ -295,15 +293,8 @@ func (n *node) repairResource(key string) {
 		}
 		unable := n.faults[k].unable
 		r := n.resourceWithID(k)
-		if r != nil && n.faults[k].soft {
-			r.carrierRestoredAt = n.w.now
-		}
-		if unable {
-			n.repairedAt = n.w.now
-		}
 		if r != nil && (n.faults[k].failCheck || r.hung) {
 			r.hung = false // with on_failure = "block" or "ignore", no stop would end it
-			n.w.rules.checkChangedAt = n.w.now
 			n.suspect(r)
 		}
 		delete(n.faults, k)
@@ -367,11 +358,51 @@ func (c *command) foreign() error {
 	complete := len(c.words) == 0 && n.hasPartOf(def.Name) && !n.missesDependencyOf(&def)
 	if g.adoption.adopter == nil && complete && !n.mayRunClone(&def) {
 		g.adoption.adopter = n
-		g.adoption.version = g.version
 	}
-	conflicts := func(other *node) bool { return other != g.adoption.adopter && other.conflictsWithAdoption(&def) }
-	if slices.ContainsFunc(c.w.nodes, conflicts) {
-		g.adoption.version = -1
+	return nil
+}
+
+// renew restarts a daemon as a package upgrade does.
+func (c *command) renew() error {
+	n, err := c.node()
+	if err != nil {
+		return err
 	}
+	if err := n.kill(); err != nil {
+		return err
+	}
+	c.w.Run(n.timing.Keepalive / 4)
+	return c.w.bringBack(n.startDaemon)
+}
+
+// reboot shuts down a node that runs nothing, and boots it again.
+func (c *command) reboot() error {
+	w := c.w
+	n, err := c.node()
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(n.resources, (*resource).present) {
+		return fmt.Errorf("%s is no standby", n.name)
+	}
+	if err := n.leave(); err != nil {
+		return err
+	}
+	w.Run(4*w.timing.Deadtime + 5*time.Second)
+	w.rules.recordDisturbance()
+	if err := n.crash(); err != nil {
+		return err
+	}
+	w.Run(20 * time.Second)
+	w.rules.recordDisturbance()
+	return w.bringBack(n.powerOn)
+}
+
+// bringBack starts a daemon or a machine, and gives it time to rejoin.
+func (w *World) bringBack(start func() error) error {
+	if err := start(); err != nil {
+		return err
+	}
+	w.Run(w.timing.Initdead + 2*w.timing.Deadtime)
 	return nil
 }

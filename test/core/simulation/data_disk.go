@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -69,7 +70,6 @@ func (n *node) endHang() {
 	}
 	n.endStateHang()
 	n.hang = nil
-	n.hangEndedAt = n.w.now
 }
 
 func (n *node) endStateHang() {
@@ -208,4 +208,22 @@ func (o *operation) waitForDisk() {
 	}
 	w.rules.onHungOperation(o)
 	o.deliverResult(o.outcome, o.reason)
+}
+
+// hangFailoverTime is longer than a failover takes after storage_timeout.
+const hangFailoverTime = time.Minute
+
+// awaitDisk waits until a group runs on a disk that answers, or until a failover is overdue.
+func (c *command) awaitDisk() error {
+	w := c.w
+	def, ok := w.groupNamed(c.next())
+	if !ok {
+		return errors.New("there is no such group")
+	}
+	works := func(n *node) bool { return n.runs(&def) && !n.diskHangs(def.Resources...) }
+	end := w.now + w.configInForce().EffectiveStorageTimeout() + hangFailoverTime
+	for w.now < end && w.violation == nil && !slices.ContainsFunc(w.nodes, works) {
+		w.Run(time.Second)
+	}
+	return nil
 }

@@ -54,9 +54,9 @@ type server struct {
 	job     *job
 
 	// As the primary.
-	promotion  int           // zero: it takes no writes
-	promotedAt time.Duration // of its last promotion
-	superseded bool          // another node had a later grant and was promoted, before this promotion ended
+	promotion  int  // zero: it takes no writes
+	superseded bool // another node had a later grant and was promoted, before this promotion ended
+	overtaken  bool // it has acknowledged a synchronous write that its successor lacks
 	mode       config.Replication
 	waitFor    []string
 	confirmed  uint64 // up to here no commit waits any more
@@ -187,7 +187,6 @@ func (db *database) tick() {
 	for _, s := range db.servers {
 		s.reconcile()
 	}
-	db.writes.trackOverruled()
 }
 
 func hasDatabase(def *config.Group) bool {
@@ -290,7 +289,7 @@ func (s *server) acknowledge() {
 	if upto > s.confirmed {
 		s.confirmed = upto
 		s.observeWrites()
-		s.db.checkAcknowledged(s)
+		s.db.recordAcknowledged(s)
 	}
 }
 
@@ -322,8 +321,7 @@ func (s *server) promote(r *resource) {
 	if r.foreign {
 		s.waitFor = nil
 	}
-	s.db.checkPromoted(s, r.foreign)
-	s.promotedAt = s.db.w.now
+	s.db.recordPromotion(s, r.foreign)
 	s.replicate()
 }
 
@@ -334,7 +332,6 @@ func (s *server) demote() {
 			r.history.setPrefix(s.history, s.history.position())
 		}
 	}
-	s.db.writes.recordDemotion(s)
 	s.terminate()
 }
 
@@ -421,9 +418,6 @@ func (c *command) database() error {
 	}
 	s := db.serverOn(n)
 	word, value, _ := strings.Cut(c.next(), "=")
-	if s == db.writes.primary && (word == "kill" || word == "hang") {
-		db.writes.demotedAt = 0 // it may not answer the election
-	}
 	switch word {
 	case "kill":
 		s.kill()

@@ -364,14 +364,6 @@ func (s *server) switchover() replication.Switchover {
 	return replication.Switchover{Successor: node, Step: replication.SwitchoverCatchUp, Overdue: overdue, Stalled: overdue}
 }
 
-// preparesSwitchover reports whether a primary of the group has been asked to prepare for a planned move.
-func (w *World) preparesSwitchover(def *config.Group) bool {
-	db := w.databaseIn(def)
-	return db != nil && slices.ContainsFunc(db.servers, func(s *server) bool {
-		return s.promotion > 0 && s.agent.task.Successor != ""
-	})
-}
-
 // recordStart is called when a start of the primary role begins, however that ends.
 func (s *server) recordStart(group string) {
 	_, grant := s.n.ownerOf(group)

@@ -55,14 +55,11 @@ func (d *disk) fill(now time.Duration) {
 	}
 }
 
-// freeSpace undoes fill. Faults and requests since then may take effect only now.
+// freeSpace undoes fill. Faults since then may take effect only now.
 func (n *node) freeSpace() {
 	if r := &n.w.rules; n.disk.full {
 		if r.disturbedAt >= n.disk.filledAt {
 			r.recordDisturbance()
-		}
-		if r.requestedAt >= n.disk.filledAt {
-			r.requestedAt = n.w.now
 		}
 		n.disk.freedAt = n.w.now
 	}

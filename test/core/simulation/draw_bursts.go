@@ -63,7 +63,7 @@ func (d *generator) burstCluster(seed uint64) {
 	}
 }
 
-// splitBrain partitions the two nodes until both have written, so that Haven has to choose a copy (I17).
+// splitBrain partitions the two nodes until both have written, so that Haven has to choose a copy.
 func (d *generator) splitBrain() {
 	d.set++
 	d.at += 2 * time.Minute

@@ -49,7 +49,7 @@ var stagePatterns = map[string]string{
 	"a past":                `\ngroup past\d .*(drbddisk::data|primary::)`,
 	"bursts":                `\noperator repair\n`,
 	"leases":                `\ntiming keepalive=2s deadtime=15s\n`,
-	"degradation":           `\nfailover\n`,
+	"degradation":           `\nrun 45s\ncrash \w+\nwait 1m\n`,
 	"edits":                 `\nfinishedit\n`,
 	"hangs":                 `\nhangdisk `,
 }
@@ -92,7 +92,7 @@ func TestDataMeetsEveryStage(t *testing.T) {
 	for stage, pattern := range stagePatterns {
 		requireCombinations(t, scripts, stage, regexp.MustCompile(pattern).MatchString)
 	}
-	for _, command := range []string{"operator repair", "handback", "failover", "finishedit", "hangdisk"} {
+	for _, command := range []string{"operator repair", "handback", "wait 1m\n", "finishedit", "hangdisk"} {
 		requireCombinations(t, scripts, command+" under a forced move", func(script string) bool {
 			_, rest, _ := strings.Cut(script, " force\n")
 			rest, _, _ = strings.Cut(rest, " clear ")

@@ -8,13 +8,13 @@ import (
 // evidenceTime is how long the status may take to notice a lasting fault of the disks or the network.
 const evidenceTime = 45 * time.Second
 
-// degradation makes the disks or the network of a settled cluster bad, but not dead, for a long time. Then an owner
-// loses power (I33). These commands take time of their own, so they are all at the script's end, in order.
+// degradation makes the disks or the network of a settled cluster bad, but not dead, for a long time. Then a node
+// loses power. These commands take time of their own, so they are all at the script's end, in order.
 func (d *generator) degradation() {
 	for range 3 {
 		d.set++
 		lines := append([]string{"settle"}, d.lastingFault()...)
-		for _, line := range append(lines, fmt.Sprintf("run %s", evidenceTime), "failover") {
+		for _, line := range append(lines, fmt.Sprintf("run %s", evidenceTime), "crash "+pick(d, d.workers...), "wait 1m") {
 			d.add(d.script.Length, "%s", line)
 		}
 	}

@@ -123,7 +123,7 @@ func (d *generator) editAndApply(l *layout) {
 	d.then("apply %s", pick(d, d.workers...))
 }
 
-// editAtRest also compares the edit with its dry run.
+// editAtRest also makes a dry run of the edit.
 func (d *generator) editAtRest(l *layout) {
 	d.editFile(l)
 	d.then("change %s", pick(d, d.workers...))

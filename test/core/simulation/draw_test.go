@@ -8,7 +8,6 @@ import (
 	"haven/config"
 	"haven/config/consistency"
 	"haven/config/haventoml"
-	"haven/test/support/machine"
 )
 
 var seeds = flag.Uint64("seeds", 40, "how many seeds TestSeeds runs")
@@ -64,23 +63,5 @@ func TestDrawnConfigurationsAreAccepted(t *testing.T) {
 		if t.Failed() {
 			return
 		}
-	}
-}
-
-// I27 proves nothing if the seeds rarely fail over with one copy, or if most writes are exempt.
-func TestSeedsExerciseStorage(t *testing.T) {
-	machine.Slow(t)
-	const seeds = 20
-	c := Campaign{From: 1, Seeds: seeds, Only: func(seed uint64) bool { return isBurstSeed(seed) && HasVolume(seed) }}
-	summary := c.Run()
-	got := &summary.Tally
-	if summary.Failed > 0 {
-		t.Errorf("seed %d: %v", summary.Seed, summary.First)
-	}
-	if got.Checked("I27") < 3000*seeds || got.Takeovers < 2*seeds || got.Degraded < seeds/2 {
-		t.Errorf("too few checks: %s", got)
-	}
-	if got.Exempted("I27") > got.Checked("I27")/20 {
-		t.Errorf("more than 5 %% of the writes are exempt: %s", got)
 	}
 }

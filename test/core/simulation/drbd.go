@@ -158,7 +158,6 @@ func (v *volume) tick() {
 	if v.replicating() && !v.copies[0].diskHangs() && !v.copies[1].diskHangs() {
 		v.synchronize()
 	}
-	v.observe()
 	for _, c := range v.copies {
 		if !c.running() {
 			continue
@@ -280,7 +279,7 @@ func (c *volumeCopy) write() {
 		d.data.add(v.lastWrite)
 	}
 	c.observeWrite(disks[0])
-	c.checkAcknowledged(disks[0])
+	c.recordAcknowledged(disks[0])
 }
 
 // isAbandoned reports whether the copy is Primary only because its demotion has failed. The file system on it has been
@@ -339,7 +338,7 @@ func (c *volumeCopy) overwrite() error {
 		return fmt.Errorf("the copy of %s on %s cannot be overwritten now", c.v.name, c.n.name)
 	}
 	c.v.w.tracef("an operator overwrites %s on %s", c.v.name, c.n.name)
-	c.v.exempt(exemptOverwritten, &c.peer.data)
+	c.v.audit.acknowledged.keepOnly(&c.peer.data)
 	c.erase()
 	c.blank = false
 	c.attach()

@@ -71,8 +71,6 @@ func (f *fencePeerCall) poll() {
 // request gives a request that, unlike an operator's, excuses no stop.
 func (f *fencePeerCall) request(req api.Request) *issuedRequest {
 	w := f.c.v.w
-	requestedAt := w.rules.requestedAt
-	defer func() { w.rules.requestedAt = requestedAt }()
 	return w.request(f.c.n, req)
 }
 
@@ -103,6 +101,5 @@ func (f *fencePeerCall) await(issued *issuedRequest) {
 // allowWrites is an exit code that tells the kernel that the peer will not become Primary.
 func (f *fencePeerCall) allowWrites() {
 	f.c.peerDisk = diskOutdated
-	f.c.audit.protected = true
 	f.c.handler = nil
 }

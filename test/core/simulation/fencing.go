@@ -48,41 +48,32 @@ type fenceOp struct {
 	generation  uint64
 	effect      protocol.Fence
 	target      *node
-	targetBoot  int // boot of the target when fencing was requested
-	requestedAt time.Duration
 	levels      [][]config.FenceDevice
 	level       int
 	deviceIndex int // of the device within the level
 	tries       int
 	acted       int  // devices of this level that have cut their supply
-	irregular   bool // a device misbehaved, or the node has just booted: I13 does not apply
 	cancelled   bool // its agents are killed; a device still completes a command that it has accepted
 	unkillable  bool // it cannot be cancelled
-	race        bool // one of two nodes fences the other
 	reasons     []string
-
-	fencedBoot    string // ID of the boot that is off, until the log or a new lineage has that result
-	heardNextBoot bool   // the fencing daemon has got a message of another boot since, and that boot has a log
 }
 
 // fence executes a Fence effect.
 func (n *node) fence(e protocol.Fence) {
 	w := n.w
 	op := &fenceOp{
-		w:           w,
-		by:          n,
-		boot:        n.boots,
-		generation:  n.daemon.generation,
-		effect:      e,
-		target:      w.byName[e.Target],
-		requestedAt: w.now,
+		w:          w,
+		by:         n,
+		boot:       n.boots,
+		generation: n.daemon.generation,
+		effect:     e,
+		target:     w.byName[e.Target],
 	}
 	w.tracef("%s fences %s", n.name, e.Target)
 	w.rules.checkFence(op)
 	if w.violation != nil {
 		return
 	}
-	op.targetBoot = op.target.boots
 	for _, d := range e.Devices {
 		if l := len(op.levels) - 1; l >= 0 && op.levels[l][0].Level == d.Level {
 			op.levels[l] = append(op.levels[l], d)
@@ -141,9 +132,6 @@ func (f *fenceOp) call() {
 	took := w.between(d.latency, 2*d.latency)
 	if d.unpowered(w) {
 		m.kind = "dead"
-	}
-	if m.kind != "ok" {
-		f.irregular = true
 	}
 	if took > def.Timeout {
 		took = def.Timeout
@@ -209,7 +197,6 @@ func (w *World) switchOff(op *fenceOp, def config.FenceDevice, regular bool) {
 	n.powerGeneration++ // cancels a pending boot
 	if n.powered {
 		w.tracef("%s is switched off by %s", n.name, def.Name)
-		w.rules.checkFenceRace(op, regular)
 		w.rules.recordDisturbance()
 		_ = n.powerOff()
 		if !regular && def.Action != "off" {
@@ -265,7 +252,6 @@ func (f *fenceOp) answer(off bool, reason string) {
 		return
 	}
 	if off {
-		f.fencedBoot = f.target.bootID()
 		w.tracef("%s has fenced %s", f.by.name, f.target.name)
 	} else {
 		w.tracef("%s could not fence %s: %s", f.by.name, f.target.name, reason)

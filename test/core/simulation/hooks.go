@@ -31,7 +31,6 @@ func (n *node) runHook(d *daemon, h protocol.RunHook) {
 		w.violate("contract", "%s: hook %s of %s begins while another one runs", n.name, h.Hook, h.Group)
 	}
 	w.rules.checkReleasedHook(n, h.Group, h.Hook)
-	w.rules.checkEditHook(n, h)
 	d.hooks[h.Group] = true
 	w.tracef("%s runs hook %s of %s: %s", n.name, h.Hook, h.Group, h.Reason)
 	takes, _ := time.ParseDuration(h.Command[1]) // allHooks has checked it

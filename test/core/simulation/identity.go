@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"haven/config"
 )
@@ -178,7 +177,6 @@ func (r *resource) groupInForce() string {
 type newestConfiguration struct {
 	version   int
 	digest    string
-	since     time.Duration
 	config    config.Cluster
 	resources []groupedResource // those that have ever changed their group
 }
@@ -212,8 +210,6 @@ func (r *rules) setInForce(version int, digest string, c *config.Cluster) {
 		r.inForce.version = version
 		return
 	}
-	r.regroupFreezes(&r.inForce.config, c)
-	r.trackRemovals(&r.inForce.config, c)
 	for _, def := range c.Groups {
 		if db := r.w.databaseIn(&def); db != nil {
 			db.group = def.Name
@@ -221,15 +217,12 @@ func (r *rules) setInForce(version int, digest string, c *config.Cluster) {
 		if exchangesResources(def.Name, &r.inForce.config, c) {
 			g := r.group(def.Name)
 			g.regroupedAt = r.w.now
-			for _, origin := range originsOf(&def, &r.inForce.config, c) {
-				g.inheritsFailure = g.inheritsFailure || r.group(origin).mayBeHalted()
-			}
 			g.setRequires(def.Requires) // it is a new group, whose resources run on without a start
 		}
 	}
 	// A resource that is deleted stays in its last group, even if its node has not probed it there yet.
-	deleted := slices.DeleteFunc(r.inForce.resources, func(x groupedResource) bool { return groupWith(c, x.def) != nil })
-	r.inForce = newestConfiguration{version: version, digest: digest, config: *c, since: r.w.now, resources: deleted}
+	deleted := slices.DeleteFunc(r.inForce.resources, func(x groupedResource) bool { return hasResource(c, x.def) })
+	r.inForce = newestConfiguration{version: version, digest: digest, config: *c, resources: deleted}
 	for _, g := range c.Groups {
 		for _, def := range g.Resources {
 			if r.w.hasChangedGroup(def, g.Name) {
@@ -281,7 +274,6 @@ func (r *rules) onRegrouped(p *resource, former string) {
 	old, g := r.group(former), r.group(p.group)
 	if g.version == 1 { // the group is new, but its resources are not
 		r.redefine(g)
-		g.noteStorage()
 	}
 	g.redefinedAt = r.w.now
 	g.started = g.started || old.started
@@ -289,12 +281,21 @@ func (r *rules) onRegrouped(p *resource, former string) {
 	if at, failed := old.failedAt[n.name]; failed {
 		g.failedAt[n.name] = max(g.failedAt[n.name], at)
 	}
-	if f := old.failedStops[n]; f != nil && p.present() {
-		g.failedStops[n] = f
+	if old.failedStops[n] && p.present() {
+		g.failedStops[n] = true
 	}
 	if old.displaced.node == n {
 		g.displaced = old.displaced
 	}
 	r.checkSingleOwner(old.name)
 	r.checkOwnersOf(p)
+}
+
+func sameResource(a, b config.Resource) bool {
+	return a.Name == b.Name && sameDefinition(a, b)
+}
+
+// hasResource reports whether some group of a configuration has the resource.
+func hasResource(c *config.Cluster, def config.Resource) bool {
+	return slices.ContainsFunc(c.Groups, func(g config.Group) bool { return hasDefinition(&g, def) })
 }

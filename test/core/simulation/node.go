@@ -30,15 +30,12 @@ type node struct {
 	powerGeneration   int           // incremented on every power action
 	falselyOffAt      time.Duration // when it was last falsely reported as off
 	recovered         int64         // the newest Status.Recovered that it has had
-	seemedClonedAt    time.Duration // when two of its boots were last heard side by side; see noteFormerBoot
 	stillIsolated     bool          // it was falsely reported as off, and lost power again before it reached the others
 	bootedAsSoleVoter bool          // by the store that it has booted with
 	clock             nodeClock
 	boots             int // number of boots; the boot ID derives from it
 	starts            int
 	leaveRequestedAt  time.Duration // when a daemon was last asked to leave
-	repairedAt        time.Duration // when a missing program last came back
-	fencing           *fenceOp      // the last fencing that it has requested
 
 	// suspended: the machine does not run, though its clocks may (suspended, or
 	// paused by its hypervisor in a way the guest can see). Its events wait in
@@ -55,15 +52,13 @@ type node struct {
 	copies   []*volumeCopy
 	snapshot *memorySnapshot
 
-	hang        *diskHang // nil: its data disks answer
-	hangEndedAt time.Duration
+	hang *diskHang // nil: its data disks answer
 
-	watchdog         watchdog
-	falselyFailed    bool            // the gossip says that it has failed, whatever it does
-	pingFails        bool            // it reaches none of the ping hosts
-	failing          map[string]bool // checks whose service actually fails here
-	failingChangedAt time.Duration   // when that last changed
-	nonMembers       map[string]bool // names that its membership layer does not talk to
+	watchdog      watchdog
+	falselyFailed bool            // the gossip says that it has failed, whatever it does
+	pingFails     bool            // it reaches none of the ping hosts
+	failing       map[string]bool // checks whose service actually fails here
+	nonMembers    map[string]bool // names that its membership layer does not talk to
 
 	nodeLease      clock.Instant                // the last NodeLease of this boot
 	roles          map[string]protocol.HookRole // the last KeepRole of this boot, by group
@@ -76,13 +71,10 @@ type node struct {
 	byKey     map[string]*resource
 	faults    map[string]*resourceFaults // by resource.id; outlives boots
 
-	resumedAt      time.Duration // when the daemon or the machine last resumed
-	startedAt      time.Duration // when the daemon last started
-	endedAt        time.Duration // when it last ended
-	quickRestart   bool          // the daemon restarted fast enough to keep its groups
-	leaseExpiredAt time.Duration // the last moment known at which it had no node lease
-	outOfContactAt time.Duration // see rules.watchContact
-	wokeAt         time.Duration // when the machine last resumed
+	resumedAt time.Duration // when the daemon or the machine last resumed
+	startedAt time.Duration // when the daemon last started
+	endedAt   time.Duration // when it last ended
+	wokeAt    time.Duration // when the machine last resumed
 
 	knowsOfAbsence bool                     // its newest daemon counts a voter as absent
 	promise        promise                  // it outlasts daemons and boots
@@ -91,8 +83,6 @@ type node struct {
 
 // daemon is one run of havend: a core and what drives it.
 type daemon struct {
-	firstLease bool // no earlier daemon of this boot has had a node lease
-
 	core       Core
 	cached     *api.Status // cached until the next step
 	published  *api.Status // cached until the core announces a change
@@ -106,7 +96,6 @@ type daemon struct {
 	wakeAt  time.Duration // when the core wants a Tick
 	wakeSet time.Duration // time of the queued evWake; zero: none
 
-	hasStarted    bool                         // it has started a resource, so it has been admitted to the cluster
 	feedsWatchdog bool                         // it has opened the watchdog
 	shortage      bool                         // as last delivered
 	pingState     string                       // last reported state of the ping hosts: up or down
@@ -315,7 +304,6 @@ func (n *node) startDaemon() error {
 		generation:    w.seq,
 		start:         opts.RunID,
 		startedAt:     w.now,
-		firstLease:    n.nodeLease.IsZero(),
 		lifetimes:     map[string]protocol.Lifetime{},
 		nextLifetimes: map[string]protocol.Lifetime{},
 		inspected:     n.file.Digest(),
@@ -326,11 +314,6 @@ func (n *node) startDaemon() error {
 		storedLineage: n.lineage(),
 		lease:         newLeaseAudit(),
 	}
-	// A quick restart must go unnoticed: running groups are adopted. (Its vote is
-	// held back for the promise, and an election must still fit into the grace.)
-	quickRestart := n.starts > 1 && n.leaseValid() && w.now-n.endedAt <= 2*n.timing.Keepalive
-	wasEstablished := n.quickRestart || n.endedAt-n.startedAt > time.Minute
-	n.quickRestart = quickRestart && wasEstablished
 	n.startedAt = w.now
 	n.resumedAt = w.now
 
@@ -489,9 +472,6 @@ func (n *node) receivePacket(e *event) {
 	}
 	if n.daemon.paused && len(n.daemon.queue) >= socketBuffer {
 		return
-	}
-	if !e.replayed {
-		n.w.noteFormerBoot(e.msg)
 	}
 	n.deliver(protocol.Received{Message: *e.msg})
 }
@@ -656,7 +636,6 @@ func (n *node) execute(d *daemon, e protocol.Effect) {
 	case protocol.Note:
 		w.activeAt = w.now
 		w.rules.onNotice(n, e.Note)
-		n.recordFenceOutcome(e.Note)
 		n.recordNotice(e.Note)
 	case protocol.Wake:
 		d.wakeAt = w.now + max(unscale(e.After, n.clock.bootRate), 0) + w.between(0, time.Millisecond)

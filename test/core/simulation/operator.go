@@ -36,10 +36,7 @@ type issuedRequest struct {
 	answered bool
 	result   api.RequestResult
 	took     time.Duration
-	failed   map[*node]*failedStop // the failed stops that a cleanup clears
-	failing  map[string]bool       // the checks that fail on the target of a forced move
-	database *database             // the database that the group of a move had when the request was given
-	restarts []*resource           // the resources that were running when a restart of their group was requested
+	failed   map[*node]bool // the failed stops that a cleanup clears
 
 	lineage string // of the node's store when it got a confirmation, or acknowledged another request
 	last    uint64 // the last entry of that store when it got a confirmation
@@ -49,35 +46,8 @@ type issuedRequest struct {
 	recovered int64 // Status.Recovered of the node when it answered
 }
 
-// presentResourcesOf returns the resources of a group that are present on any node.
-func (w *World) presentResourcesOf(group string) (present []*resource) {
-	for _, n := range w.nodes {
-		for _, r := range n.resources {
-			if r.group == group && r.present() {
-				present = append(present, r)
-			}
-		}
-	}
-	return present
-}
-
-// awaitsRestart reports whether an accepted restart has yet to stop the resource, as during maintenance.
-func (r *resource) awaitsRestart() bool {
-	return slices.ContainsFunc(r.n.w.ops.requests, func(req *issuedRequest) bool {
-		return req.succeeded() && r.changedAt <= req.at && slices.Contains(req.restarts, r)
-	})
-}
-
 // succeeded reports whether the request has been answered with success.
 func (req *issuedRequest) succeeded() bool { return req.answered && req.result.Code == api.CodeOK }
-
-// mayForceMoveTo reports whether the request is a forced move to the node that has not been refused. One that has timed
-// out may still have been stored.
-func (req *issuedRequest) mayForceMoveTo(n *node) bool {
-	refused := req.answered && req.result.Code != api.CodeOK && req.result.Code != api.CodeNoQuorum
-	isTarget := req.request.Node == n.name || req.request.Node == "" // without a node, the cluster chooses
-	return req.request.IsForcedMove() && isTarget && !refused
-}
 
 // durable reports whether the request is durable: stored by a majority, or by a lone
 // node that has made sure that the other is off.
@@ -110,27 +80,13 @@ func (w *World) request(n *node, req api.Request) *issuedRequest {
 	w.ops.count++
 	req.ID = fmt.Sprintf("order-%d", w.ops.count)
 	req.By = "operator"
-	w.rules.onRequest(n, &req)
 	issued := &issuedRequest{request: req, node: n.name, at: w.now}
-	if req.Verb == api.RequestRestart {
-		issued.restarts = w.presentResourcesOf(req.Group)
-	}
 	w.ops.requests = append(w.ops.requests, issued)
 	w.ops.byID[req.ID] = issued
-	w.rules.requestedAt = w.now
 	if req.Verb == api.RequestCleanup {
 		issued.failed = w.rules.clearFailedStops(req.Group, n)
 	}
 	switch req.Verb {
-	case api.RequestFence:
-		if t := w.byName[req.Node]; t != nil {
-			w.rules.fencing.requested[t] = true
-		}
-	case api.RequestMove:
-		issued.database = w.databaseNamed(req.Group)
-		if target := w.byName[req.Node]; target != nil && req.Force {
-			issued.failing = maps.Clone(target.failing)
-		}
 	case api.RequestNewest:
 		issued.storage = req.Storage
 		for _, g := range n.activeConfig().Groups {
@@ -144,8 +100,6 @@ func (w *World) request(n *node, req api.Request) *issuedRequest {
 		w.ops.confirmed = true
 		issued.lineage = n.lineage()
 		_, issued.last = lastEntry(&n.disk.stored)
-	case api.RequestReady, api.RequestManage:
-		w.rules.endFreeze(&req)
 	case api.RequestMaintenance, api.RequestUnmanage:
 		w.rules.maintenanceAt = w.now
 	}
@@ -176,12 +130,10 @@ func (w *World) reload(n *node, force bool) *issuedRequest {
 	for i := range file.Groups {
 		w.rules.reclaim(&file.Groups[i]) // the node's file may have resources that the operator's newest file has released
 	}
-	w.rules.onRequest(n, &req)
 	issued := &issuedRequest{request: req, reload: true, node: n.name, at: w.now}
 	w.ops.configs[digest] = n.file
 	w.ops.requests = append(w.ops.requests, issued)
 	w.ops.byID[id] = issued
-	w.rules.requestedAt = w.now
 	n.deliver(protocol.Reload{Request: req})
 	return issued
 }
@@ -218,9 +170,6 @@ func (ops *operators) reply(w *World, n *node, id string, result api.RequestResu
 	if issued.durable(w) && result.Index > 0 {
 		issued.lineage = n.lineage()
 		w.rules.acked[issued.lineage] = max(w.rules.acked[issued.lineage], result.Index)
-		if issued.request.Verb == api.RequestMaintenance || issued.request.Verb == api.RequestUnmanage {
-			w.rules.recordFreeze(n, issued)
-		}
 	}
 }
 

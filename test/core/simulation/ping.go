@@ -15,7 +15,6 @@ func (n *node) setPingReachable(ok bool) {
 	if n.pingFails == !ok {
 		return
 	}
-	n.w.rules.measureAll()
 	n.pingFails = !ok
 	if n.daemon == nil || len(n.file.Ping) == 0 {
 		return

@@ -67,6 +67,6 @@ func (w *World) recordPacket(from, to *node, m *protocol.Message, arrives bool) 
 	sameDaemons := l.by == to.daemon.generation && l.boot == old.msg.Boot && l.start == old.msg.RunID
 	if sameDaemons && w.now-l.at < replayWindow {
 		old.receivedBy = to.daemon.generation
-		w.push(w.transit(old.from, to, 1), event{kind: evPacket, node: to, msg: w.copyMessage(old.msg), replayed: true})
+		w.push(w.transit(old.from, to, 1), event{kind: evPacket, node: to, msg: w.copyMessage(old.msg)})
 	}
 }

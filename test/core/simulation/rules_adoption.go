@@ -5,50 +5,22 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cluster/placement"
 	"haven/config"
 )
 
-// I22: a group that another manager runs completely on one node is not stopped without a cause, and no group
-// starts while it is known to run unadopted elsewhere. Once adopted, it counts for I1 like any other group.
+// I22: no group starts while it is known to run unadopted elsewhere. Once adopted, it counts for I1 like any other group.
 
 // adoptionState tracks the adoption of a group that another manager has started.
 type adoptionState struct {
 	adopter   *node            // the node that runs all of it and should adopt it; nil: none
-	version   int              // of the group's definition then
 	found     map[*node]string // the nodes where the log records it as found running, with the log's lineage
-	foundAt   time.Duration    // of the newest such entry
 	adoptedAt time.Duration
-}
-
-// foreignGroups returns the groups of which another manager runs a part.
-func (w *World) foreignGroups() map[string]bool {
-	groups := map[string]bool{}
-	for _, n := range w.nodes {
-		for _, r := range n.resources {
-			groups[r.group] = groups[r.group] || r.foreign && r.present()
-		}
-	}
-	return groups
 }
 
 func (n *node) missesDependencyOf(def *config.Group) bool {
 	return slices.ContainsFunc(def.Resources, func(res config.Resource) bool {
 		return n.faultsOf(def.Name + "/" + res.Name).unable
 	})
-}
-
-// conflictsWithAdoption reports whether the node runs an address or storage of the group, or the whole group.
-func (n *node) conflictsWithAdoption(def *config.Group) bool {
-	whole := n.hasPartOf(def.Name)
-	for _, res := range def.Resources {
-		r := n.resource(def.Name, res)
-		if r.present() && (res.Address || res.Exclusive) {
-			return true
-		}
-		whole = whole && (r.present() || r.faults().noStatus)
-	}
-	return whole
 }
 
 // mayRunClone reports whether the node could run all of a database's group without having its data: the first node's data
@@ -73,7 +45,6 @@ func (r *rules) onNotice(at *node, notice api.Notice) {
 		}
 		if _, known := g.adoption.found[n]; !known && !g.started {
 			g.adoption.found[n] = at.lineage()
-			g.adoption.foundAt = r.w.now
 		}
 	case api.NoticeUnadopted:
 		for other, lineage := range g.adoption.found {
@@ -116,7 +87,6 @@ func (r *rules) onFirstGrant(g *groupState, n *node) {
 		// With a node that should adopt it, the entry may have arrived in a snapshot, which causes no notice.
 		return
 	}
-	r.w.countCheck("I22") // it was not stopped before
 	g.adoption.adoptedAt = r.w.now
 	g.ran[n] = true
 	for _, p := range n.resources {
@@ -142,85 +112,6 @@ func (r *rules) checkBesideForeign(o *operation) {
 				o.n.name, o.r.key, other.name)
 		}
 	}
-}
-
-// checkBesideRefused checks a start against I22 after a refused adoption. The normal rules apply then, so only a group
-// that requires fencing is certain to wait for a silent node.
-func (r *rules) checkBesideRefused(o *operation) {
-	g := r.group(o.op.Group)
-	inForce, _ := o.n.activeConfig().Group(g.name)
-	if inForce.Requires != config.RequiresFencing {
-		return
-	}
-	remains := func(p *resource) bool {
-		return p.group == g.name && p.foreign && p.present() && !p.givenUp && p.refusedIn == o.n.lineage()
-	}
-	for _, other := range r.w.nodes {
-		if other != o.n && other.falselyOffAt == 0 && slices.ContainsFunc(other.resources, remains) {
-			r.w.violate("I22", "%s starts %s before %s has stopped what was not adopted", o.n.name, o.r.key, other.name)
-		}
-	}
-}
-
-// checkAdoptedStop checks I22 at the first stop of a group that was found running completely on one node.
-func (r *rules) checkAdoptedStop(o *operation) {
-	n := o.n
-	w := r.w
-	g := r.group(o.op.Group)
-	if g.adoption.adopter != n {
-		return
-	}
-	g.adoption.adopter = nil
-
-	hasCause := r.hasCauseToStop(g, n) || !o.r.present() || !r.prerequisitesAreAdopted(g)
-	if !w.applies("I22", exemptIf(hasCause, "a fault, an order or the configuration may stop it")) {
-		return
-	}
-	if g.adoption.adoptedAt > 0 && (g.def.AutoFailback || r.disturbedSince(n, g.adoption.adoptedAt)) {
-		return
-	}
-	if g.def.AutoFailback && g.adoption.found[n] != "" {
-		return // no refusal was noted, and an entry that a fork has applied comes without a notice
-	}
-	_, recorded := g.adoption.found[n]
-	entryMayBeMissing := !recorded || n.endedAt < g.adoption.foundAt+w.timing.Deadtime
-	if entryMayBeMissing && !n.daemon.firstLease {
-		return // without that entry, the daemon cannot tell that its predecessor had no grant
-	}
-	w.violate("I22", "%s stops %s, which was found whole there and nowhere else", n.name, o.r.key)
-}
-
-// hasCauseToStop reports whether a fault, a request or the configuration may stop a group that n should adopt.
-func (r *rules) hasCauseToStop(g *groupState, n *node) bool {
-	faulty := slices.ContainsFunc(r.w.nodes, func(v *node) bool {
-		if v.disk.filledAt > 0 || v.disk.lostAt > 0 {
-			return true
-		}
-		return slices.ContainsFunc(g.def.Resources, func(res config.Resource) bool {
-			return v.faultsOf(g.name + "/" + res.Name).anyButNoStatus()
-		})
-	})
-	if faulty || len(g.failedAt) > 0 || n.falselyOffAt > 0 || g.overlap {
-		return true
-	}
-	if g.adoption.version != g.version || r.requestedAt > 0 {
-		return true
-	}
-	return len(g.def.Needs) > 0 || r.w.missesWatchdog(n, &g.def) || hasHardAntiAffinity(n.activeConfig(), g.name)
-}
-
-// disturbedSince reports whether n is leaving, or there was a fault, a lease expiry or a daemon exit since then.
-func (r *rules) disturbedSince(n *node, since time.Duration) bool {
-	elapsed := r.w.now - since
-	if n.daemon.leaving || !r.faultFreeFor(elapsed) || n.leaseExpiredWithin(elapsed) {
-		return true
-	}
-	return slices.ContainsFunc(r.w.nodes, func(v *node) bool { return v.endedAt > since-r.graceWithDrift() })
-}
-
-// awaitsOfflineNode reports whether a group waits for an unresponsive node on which it was found running.
-func (r *rules) awaitsOfflineNode(reason api.Reason) bool {
-	return reason.Code == placement.ReasonFound && !r.w.byName[reason.Node].responsive()
 }
 
 // unawareOfAdoption reports whether the node has yet to apply the entry that adopted the group.

@@ -51,40 +51,6 @@ func (r *rules) checkApart(o *operation) {
 	}
 }
 
-// mayBeDisplaced reports whether g may have to move because of a group that is linked to it by anti-affinities.
-func (r *rules) mayBeDisplaced(inForce *config.Cluster, g *groupState) bool {
-	w := r.w
-	set := []string{g.name}
-	for i := 0; i < len(set); i++ {
-		for _, name := range r.groupNames() {
-			now, _ := areApart(inForce, set[i], name)
-			next, _ := areApart(&w.file, set[i], name)
-			if (now || next) && !slices.Contains(set, name) {
-				set = append(set, name)
-			}
-		}
-	}
-	if len(set) == 1 {
-		return false
-	}
-	return !r.faultFreeFor(lookback) || slices.ContainsFunc(set, r.placementMayChange)
-}
-
-// placementMayChange reports whether anything has happened that may move the group.
-func (r *rules) placementMayChange(group string) bool {
-	g := r.group(group)
-	if r.isRedefining(g) || g.def.AutoFailback {
-		return true
-	}
-	return slices.ContainsFunc(r.w.nodes, func(n *node) bool {
-		if !n.upFor(lookback) || n.hasFault(&g.def) || len(g.failedAt) > 0 {
-			return true
-		}
-		needsChanged := len(g.def.Needs) > 0 && n.failingChangedAt > 0
-		return needsChanged || r.w.recent(n.repairedAt, lookback) || r.whyStopIsExpected(n, g) != ""
-	})
-}
-
 // checkApartSettled checks that no two groups that must be apart have one owner.
 func (w *World) checkApartSettled(s *api.Status) *Violation {
 	file := w.activeConfigOf(s)

@@ -8,7 +8,7 @@ import (
 	"haven/config"
 )
 
-// I16 while the faults last: healthy members that may decide run the group. Only the simulated world is asked whether
+// I16: while the faults last, healthy members that may decide run the group. Only the simulated world is asked whether
 // they may, so no reason of a core excuses a group that is down.
 
 // await waits until the group runs on a node that may decide, or until nothing demands that any more.
@@ -24,8 +24,11 @@ func (c *command) await() error {
 		reachesAble := func(n *node) bool {
 			return n.runs(&def) && slices.ContainsFunc(able, func(a *node) bool { return a == n || w.connected(a, n) })
 		}
-		if len(able) == 0 || slices.ContainsFunc(w.nodes, reachesAble) {
-			w.tally.count("I16", exemptIf(len(able) == 0, exemptFault), 1)
+		if len(able) == 0 {
+			return nil
+		}
+		w.countCheck("I16")
+		if slices.ContainsFunc(w.nodes, reachesAble) {
 			return nil
 		}
 		if w.now >= end {
@@ -116,4 +119,19 @@ func (w *World) Serving(group string) (names []string) {
 		}
 	}
 	return names
+}
+
+// hasFault reports whether a resource of the group has a fault on the node.
+func (n *node) hasFault(def *config.Group) bool {
+	if n.diskHangs(def.Resources...) {
+		return true
+	}
+	if c := n.copyOf(def.Resources...); c != nil && c.mayBeRefused() {
+		return true
+	}
+	return slices.ContainsFunc(def.Resources, func(res config.Resource) bool {
+		faults := *n.faultsOf(def.Name + "/" + res.Name)
+		faults.failCheck = false // that is no reason for a group to be down
+		return faults != resourceFaults{}
+	})
 }

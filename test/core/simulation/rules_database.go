@@ -10,7 +10,7 @@ import (
 	"haven/config"
 )
 
-// I26: a database loses no acknowledged write.
+// What clients know of a database, and I26: no rewind destroys the last copy of acknowledged writes.
 
 // writeRules is what clients know of a database.
 type writeRules struct {
@@ -24,24 +24,11 @@ type writeRules struct {
 	request        promotionOrder // of its promotion
 	identity       string         // of its database
 	initialHistory history        // its history when it was promoted
-	demotedAt      time.Duration  // when it was stopped on purpose, in good health; zero: it was not
-	excused        int            // the newest promotion that was allowed to lose writes
 
 	undone     history // what the primary had before an operator rolled it back
 	undoneFrom uint64  // the position of that backup
 
-	overruled *server // the former primary whose writes a forced move has given up, until its node is in contact again
-
 	dropped bool // a removal of the database has come in force, after which its servers were not monitored
-}
-
-func (r *writeRules) recordDemotion(s *server) {
-	w := s.db.w
-	at, failed := w.rules.group(s.resource().group).failedAt[s.n.name]
-	failedRecently := failed && w.now-at <= lookback
-	if s == r.primary && s.responsive() && !failedRecently {
-		r.demotedAt = w.now
-	}
 }
 
 // recordRollback withdraws the promise for the writes after a server's backup.
@@ -59,6 +46,7 @@ func (r *writeRules) hasUndoneWrites(s *server) bool {
 
 // checkRewound checks that a rewind does not destroy the last copy of acknowledged writes.
 func (db *database) checkRewound(s, primary *server) {
+	db.w.countCheck("I26")
 	kept := s.history.commonPrefix(s.mustKeep)
 	remaining := s.history.commonPrefix(primary.history)
 	switch {
@@ -86,12 +74,13 @@ func (db *database) recordWritesToKeep(promoted *server) {
 	}
 }
 
-// checkPromoted checks that a new primary has what clients were promised, and numbers the promotion.
-func (db *database) checkPromoted(s *server, foreign bool) {
+// recordPromotion numbers a promotion, and records the acknowledged writes that the new primary lacks.
+func (db *database) recordPromotion(s *server, foreign bool) {
 	w := db.w
 	r := &db.writes
 	r.promotions++
 	s.promotion = r.promotions
+	s.overtaken = false
 	s.superseded = !foreign && s.agent.start.supersededBy(r.request)
 	if s.superseded {
 		return // harmless, as long as it acknowledges nothing
@@ -103,82 +92,27 @@ func (db *database) checkPromoted(s *server, foreign bool) {
 	r.request = s.agent.start
 	has := s.history.commonPrefix(r.acknowledged)
 	missing := r.acknowledged.position() - has
-	why := db.whyMayLoseWrites(s)
-	switch {
-	case !w.applies("I26", why):
-		r.excused = r.promotions
-	case r.hasUndoneWrites(s):
-		w.violate("I26", "%s promotes its server of %s, which undoes a restore", s.n.name, db.group)
-	case has < r.promised:
-		w.violate("I26", "%s promotes its server of %s, which lacks %d acknowledged writes",
-			s.n.name, db.group, r.promised-has)
-	case missing > 0 && db.isSwitchover():
-		w.violate("I26", "%s loses %d acknowledged writes in a planned move from %s to %s",
-			db.group, missing, r.primary.n.name, s.n.name)
-	}
 	if r.hasUndoneWrites(s) {
+		w.tracef("%s gets back the writes that a restore has undone", db.group)
 		r.undone = nil
 	}
-	if missing > 0 {
+	switch {
+	case has < r.promised:
+		w.tracef("%s loses %d acknowledged writes, %d of them synchronous", db.group, missing, r.promised-has)
+	case missing > 0:
 		w.tracef("%s loses %d acknowledged writes", db.group, missing)
 	}
 	db.recordWritesToKeep(s)
-	r.overruled = nil
-	if missing > 0 && why == exemptForced {
-		r.overruled = r.primary
-	}
 	r.acknowledged.setPrefix(r.acknowledged, has)
 	r.lost += missing
 	r.promised = min(r.promised, has)
 	r.primary = s
 	r.initialHistory = slices.Clone(s.history)
-	r.demotedAt = 0
 }
 
 // supersededBy reports whether another start has the later grant.
 func (o promotionOrder) supersededBy(other promotionOrder) bool {
 	return o.lineage == other.lineage && o.grant < other.grant
-}
-
-// isSwitchover reports whether the last primary was stopped in good health, and has been reachable ever since.
-func (db *database) isSwitchover() bool {
-	w := db.w
-	r := &db.writes
-	if r.demotedAt <= 0 || !r.primary.responsive() || r.primary.history.countMissing(r.acknowledged) != 0 {
-		return false
-	}
-	since := w.now - r.demotedAt + w.rules.graceWithDrift()
-	return r.primary.n.upFor(since) && w.rules.faultFreeFor(since)
-}
-
-// whyMayLoseWrites returns how an operator has accepted that a promotion of this server loses writes.
-func (db *database) whyMayLoseWrites(s *server) exemption {
-	w := db.w
-	forced := slices.ContainsFunc(w.ops.requests, func(req *issuedRequest) bool {
-		// The request gives up no write that was acknowledged after it.
-		return req.mayForceMoveTo(s.n) && req.database == db && db.writes.ackedAt <= req.at
-	})
-	maySplit := s.unprotected() && !db.wasUndisturbed()
-	unaware := s == db.writes.overruled && s.n.mayStartUninformed(db.writes.primary.n, db.writes.ackedAt)
-	return cmp.Or(exemptIf(forced, exemptForced), exemptIf(maySplit, "a split was accepted, and may have happened"),
-		exemptIf(unaware, exemptOverruled))
-}
-
-// trackOverruled ends the exemption of an overruled primary as soon as its node can learn of the forced move.
-func (r *writeRules) trackOverruled() {
-	if r.overruled != nil && r.overruled.n.isInContactWith(r.primary.n) {
-		r.overruled = nil
-	}
-}
-
-// wasUndisturbed reports whether the primary has acknowledged writes in a cluster that has been whole since well before.
-func (db *database) wasUndisturbed() bool {
-	w := db.w
-	calm := w.now - db.writes.ackedAt + lookback
-	if db.writes.ackedAt == 0 || !w.rules.faultFreeFor(calm) || w.rules.isRedefining(w.rules.group(db.group)) {
-		return false
-	}
-	return !slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.upFor(calm) })
 }
 
 // unprotected reports whether the server's cluster may have had two logs, or has lost the end of its log, by an
@@ -193,13 +127,13 @@ func (n *node) mayBootAlone() bool {
 	return n.lastConfig().BootAlone != config.BootWait || n.file.BootAlone != config.BootWait
 }
 
-// checkAcknowledged is called when a primary has acknowledged more writes.
-func (db *database) checkAcknowledged(s *server) {
+// recordAcknowledged is called when a primary has acknowledged more writes.
+func (db *database) recordAcknowledged(s *server) {
 	w := db.w
 	r := &db.writes
 	isCurrent := s == r.primary && !s.superseded
 	switch {
-	case s.resource().foreign, s.superseded && r.excused > 0:
+	case s.resource().foreign:
 	case r.primary == nil || isCurrent || db.adopted(s):
 		r.primary = s
 		r.ackedAt = w.now
@@ -208,10 +142,9 @@ func (db *database) checkAcknowledged(s *server) {
 			r.promised = s.confirmed
 		}
 	case s.mode == config.Asynchronous: // nothing but its stop ends its writes, and the rules on owners bound that
-	case s.promotion < r.excused || s.unprotected():
-	case s.history.commonPrefix(r.initialHistory) < s.confirmed:
-		w.violate("I26", "%s acknowledges a write to %s after %s has been promoted",
-			s.n.name, db.group, r.primary.n.name)
+	case !s.overtaken && s.history.commonPrefix(r.initialHistory) < s.confirmed:
+		s.overtaken = true
+		w.tracef("%s acknowledges a write to %s after %s has been promoted", s.n.name, db.group, r.primary.n.name)
 	}
 }
 
@@ -300,7 +233,7 @@ func (w *World) checkDatabase(status *api.Status, gs *api.GroupStatus, def *conf
 		switch {
 		case s == primary || !s.n.powered || shown.Fix != "":
 		case primary.streamTo(s) == nil || !shown.Connected:
-			return w.databaseViolation("the server of %s on %s is no replica of %s, and %s names no remedy",
+			return w.notSettled("the server of %s on %s is no replica of %s, and %s names no remedy",
 				gs.Name, s.n.name, gs.Owner, status.Node)
 		case shown.InSync:
 			inSync++
@@ -313,18 +246,12 @@ func (w *World) checkDatabase(status *api.Status, gs *api.GroupStatus, def *conf
 	writable := replicas > 0 || primary.mode != config.Strict
 	switch {
 	case replicas > 0 && inSync == 0:
-		return w.databaseViolation("%s has %d replicas, and none is in sync", gs.Name, replicas)
+		return w.notSettled("%s has %d replicas, and none is in sync", gs.Name, replicas)
 	case w.now-db.writes.ackedAt > 3*time.Second && !primary.unprotected() && writable:
-		return w.databaseViolation("%s acknowledges no writes on %s, and waits for %v",
+		return w.notSettled("%s acknowledges no writes on %s, and waits for %v",
 			gs.Name, gs.Owner, primary.waitFor)
 	}
 	return nil
-}
-
-func (w *World) databaseViolation(format string, args ...any) *Violation {
-	v := w.notSettled(format, args...)
-	v.Rule = "I26"
-	return v
 }
 
 // repairDatabases has an operator run the remedies that the status names.

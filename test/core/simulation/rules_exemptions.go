@@ -80,14 +80,6 @@ func (n *node) hasOtherDefinition(g *groupState) bool {
 	})
 }
 
-// definitionOf returns the definition in force on the operation's node, and whether the operation acts on that one. An
-// owner keeps the old resources until it is granted the new ones.
-func definitionOf(o *operation) (def config.Group, current bool) {
-	def, _ = o.n.activeConfig().Group(o.op.Group)
-	actsOn := slices.Concat(o.op.Earlier, []config.Resource{o.op.Resource}, o.op.Later)
-	return def, slices.EqualFunc(actsOn, def.Resources, sameResource)
-}
-
 // watchMaintenance records whether a node shows maintenance. A request may take effect long after it was given.
 func (r *rules) watchMaintenance() {
 	if r.maintenanceAt > 0 && slices.ContainsFunc(r.w.nodes, (*node).showsMaintenance) {

@@ -78,7 +78,6 @@ func (n *node) recordFork(s *protocol.Store) {
 	if slices.Equal(first.GetMetadata().GetConfState().GetVoters(), []uint64{s.Identity.RaftID}) {
 		n.daemon.lease.extension.forkSeq = s.Seq
 		n.daemon.lease.extension.forks = true
-		n.w.rules.checkFencedBoot(n)
 	}
 }
 

@@ -218,3 +218,19 @@ func (r *rules) checkPermit(o *operation) {
 	r.w.violate("I29", "%s starts %s/%s without a fresh echo that names its grant, entry %d",
 		n.name, o.op.Group, o.op.Resource.Name, grant)
 }
+
+// showsMaintenance reports whether the node shows maintenance of any kind.
+func (n *node) showsMaintenance() bool {
+	if n.daemon == nil {
+		return false
+	}
+	s := n.daemon.publishedStatus()
+	return s.Maintenance || slices.ContainsFunc(s.Nodes, func(s api.NodeStatus) bool { return s.Maintenance }) ||
+		slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool { return g.Maintenance || g.Unmanaged })
+}
+
+// owns reports whether the group is the node's by the newest entry it knows.
+func (n *node) owns(group string) bool {
+	owner, _ := n.ownerOf(group)
+	return owner == n.name
+}

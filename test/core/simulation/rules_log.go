@@ -117,10 +117,6 @@ func (r *rules) checkSend(n *node, e *protocol.Send) {
 		r.w.violate("contract", "%s sends a message as %s, boot %s, start %s", n.name, m.From, m.Boot, m.RunID)
 		return
 	}
-	if m.Heartbeat != nil && m.Heartbeat.Term > r.term {
-		r.term = m.Heartbeat.Term
-		r.electedAt = r.w.now
-	}
 	if m.Echo == nil {
 		return
 	}

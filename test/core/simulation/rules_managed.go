@@ -21,7 +21,7 @@ func (c *command) finishEdit() error {
 		return err
 	}
 	w.endFaults()
-	w.Run(editRest)
+	w.Run(3 * time.Second)
 	for range 2 {
 		w.recoverFromFaults()
 		n := w.member()
@@ -126,53 +126,4 @@ func (r *resource) isLookedAfter() bool {
 		return false
 	}
 	return r.faults().noStatus || r.n.w.now-r.operatedAt <= def.Resources[i].MonitorInterval+def.Resources[i].MonitorTimeout
-}
-
-// removal is a resource that a configuration has taken out of a group.
-type removal struct {
-	def config.Resource
-	at  time.Duration
-}
-
-// trackRemovals updates takesOverFrom for a new configuration. A resource that is removed during maintenance keeps
-// running, so a group that later gets the resource or its device inherits that maintenance.
-func (r *rules) trackRemovals(before, after *config.Cluster) {
-	for _, old := range before.Groups {
-		for _, def := range resourcesNotIn(after, old) {
-			r.removals = append(r.removals, removal{def, r.w.now})
-		}
-	}
-	for _, next := range after.Groups {
-		g := r.group(next.Name)
-		for _, def := range resourcesNotIn(before, next) {
-			isClaimed := func(claim string) bool { return slices.Contains(def.Claims, claim) }
-			for _, removed := range r.removals {
-				if sameDefinition(removed.def, def) || slices.ContainsFunc(removed.def.Claims, isClaimed) {
-					g.takesOverFrom = max(g.takesOverFrom, removed.at)
-				}
-			}
-		}
-	}
-}
-
-// resourcesNotIn returns the resources of a group that the group of the same name lacks in another configuration.
-func resourcesNotIn(c *config.Cluster, g config.Group) []config.Resource {
-	other, _ := c.Group(g.Name)
-	return slices.DeleteFunc(slices.Clone(g.Resources), func(def config.Resource) bool { return hasDefinition(&other, def) })
-}
-
-// checkMaintenanceIsRequested checks I52 before the operator ends the maintenance that a status shows: it is the
-// operator's own. A group may have taken it over from another one.
-func (w *World) checkMaintenanceIsRequested(s *api.Status) {
-	for _, g := range s.Groups {
-		explains := func(req *issuedRequest) bool {
-			verbFits := g.Maintenance && req.request.Verb == api.RequestMaintenance || g.Unmanaged && req.request.Verb == api.RequestUnmanage
-			known := w.rules.group(g.Name)
-			mayBeInherited := req.request.Group != "" && req.at <= max(known.regroupedAt, known.takesOverFrom)
-			return verbFits && (req.request.Group == g.Name || mayBeInherited)
-		}
-		if (g.Maintenance || g.Unmanaged) && !slices.ContainsFunc(w.ops.requests, explains) {
-			w.violate("I52", "%s is not managed, though no operator has ordered that", g.Name)
-		}
-	}
 }

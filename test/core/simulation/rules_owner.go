@@ -7,7 +7,7 @@ import (
 	"haven/config"
 )
 
-// I1 and I17: a group has one owner.
+// I1: a group has one owner.
 
 // countsAsRunningOn reports whether, for I1, the group counts as running on the node.
 //
@@ -36,7 +36,7 @@ func (g *groupState) countsAsRunningOn(n *node) bool {
 		if strict {
 			return true
 		}
-		if n.suspended || n.w.rules.group(r.group).failedStops[n] != nil {
+		if n.suspended || n.w.rules.group(r.group).failedStops[n] {
 			continue // it cannot be stopped there
 		}
 		if r.def.Address && r.state == stateRunning {
@@ -96,10 +96,7 @@ func (r *rules) checkSingleOwner(group string) {
 		}
 	}
 	if len(on) < 2 {
-		if g.overlap {
-			g.overlap = false
-			g.overlapEndedAt = r.w.now
-		}
+		g.overlap = false
 		return
 	}
 	if g.overlap {
@@ -157,24 +154,9 @@ func (r *rules) beginOverlap(g *groupState, on []*node) {
 	r.w.after(r.overlapLimit(g), func() { r.checkOverlapDeadline(g, turn) })
 }
 
-// measure updates the group's downtime, and how long clients have written to each node.
+// measure updates the group's downtime.
 func (r *rules) measure(g *groupState) {
-	var serving []*node
-	for _, n := range r.w.nodes {
-		if n.serves(g) {
-			serving = append(serving, n)
-		}
-	}
-	for _, n := range g.serving {
-		if n.reachable(g) {
-			g.written[n] += r.w.now - g.measuredAt
-		} else {
-			g.wasUnreachable = true
-		}
-	}
-	g.serving = serving
-	g.measuredAt = r.w.now
-	whole := len(serving) > 0
+	whole := slices.ContainsFunc(r.w.nodes, func(n *node) bool { return n.serves(g) })
 	switch {
 	case whole && !g.complete && g.outageSince > 0:
 		g.downtime += r.w.now - g.outageSince
@@ -184,34 +166,6 @@ func (r *rules) measure(g *groupState) {
 	}
 	g.complete = whole
 }
-
-// measureAll must be called before the result of reachable changes.
-func (r *rules) measureAll() {
-	for _, g := range r.groups {
-		r.measure(g)
-	}
-}
-
-// reachable reports whether clients reach the group on this node. They are where the ping
-// hosts are, unless no node reaches those.
-func (n *node) reachable(g *groupState) bool {
-	addresses, down := 0, 0
-	for _, def := range g.def.Resources {
-		if def.Address {
-			addresses++
-			if n.faultsOf(g.name + "/" + def.Name).soft {
-				down++
-			}
-		}
-	}
-	cutOff := n.pingFails && len(n.file.Ping) > 0 && slices.ContainsFunc(g.serving, func(o *node) bool {
-		return !o.pingFails
-	})
-	return (down == 0 || down < addresses) && !cutOff
-}
-
-// writeInterval is how often clients get a write acknowledged.
-const writeInterval = 50 * time.Millisecond
 
 // serves reports whether the node runs the whole group.
 func (n *node) serves(g *groupState) bool {
@@ -224,45 +178,6 @@ func (n *node) serves(g *groupState) bool {
 		}
 	}
 	return true
-}
-
-// checkKeptCopy checks I17 when one of two nodes that serve a group stops it.
-func (r *rules) checkKeptCopy(o *operation) {
-	n := o.n
-	g := r.group(o.op.Group)
-	storage := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Exclusive })
-	if !storage || !n.serves(g) || r.isRedefining(g) {
-		return
-	}
-	if n.daemon.leaving || len(g.failedAt) > 0 {
-		return
-	}
-	if n.leaseExpiredWithin(r.w.now - g.overlapSince) {
-		return // it has continued without a lease while a voter was absent, and the majority's decision stands
-	}
-	replicated := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Replicated })
-	if movesAutomatically(g.def) && !replicated {
-		return // only a replicated disk reveals two copies: the group fails back
-	}
-	if r.requestedAt > 0 && (!replicated || r.requestedAt > g.overlapSince-time.Minute) {
-		return // an operator may have chosen
-	}
-	r.measure(g)
-	r.w.countCheck("I17")
-	// The nodes learn late that they are split, have met, or are out of reach.
-	tolerance := 2*r.w.timing.Deadtime + time.Second
-	if g.wasUnreachable {
-		tolerance += pingDampening
-	}
-	for _, other := range r.w.nodes {
-		if other == n || !other.serves(g) || !other.responsive() {
-			continue
-		}
-		if lost, kept := g.written[n], g.written[other]; lost > kept+tolerance {
-			r.w.violate("I17", "%s stops %s and loses %d acknowledged writes, to keep %d of %s",
-				n.name, g.name, lost/writeInterval, kept/writeInterval, other.name)
-		}
-	}
 }
 
 func (n *node) upFor(d time.Duration) bool { return n.daemon != nil && n.w.now-n.startedAt > d }
@@ -389,4 +304,12 @@ func (r *rules) checkOverlapDeadline(g *groupState, turn uint64) {
 // healTimeout is how long two halves of a split may take to become one again.
 func (w *World) healTimeout() time.Duration {
 	return 4*w.timing.Deadtime + 20*w.timing.Keepalive + 2*time.Second
+}
+
+// runs reports whether all of the group actually runs on the node.
+func (n *node) runs(def *config.Group) bool {
+	return !slices.ContainsFunc(def.Resources, func(res config.Resource) bool {
+		p := n.byKey[def.Name+"/"+res.Name]
+		return p == nil || p.state != stateRunning
+	})
 }

@@ -4,14 +4,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
-	"time"
 
 	"haven/cluster/api"
 	"haven/config"
 )
 
-// The rules for a cluster with a past: I40 and I41.
+// I40: Haven leaves alone what the configuration has released.
 
 // releasedResource is a resource that systemd has taken over on a node. What systemd does with it is not simulated:
 // any operation of Haven's is a violation.
@@ -100,15 +98,10 @@ func (r *rules) checkReleased(n *node, group string, res config.Resource, what s
 	if len(r.released) == 0 {
 		return
 	}
-	i := r.findReleased(n, group, res)
-	if i < 0 {
-		r.w.countCheck("I40")
-		return
-	}
-	if r.w.applies("I40", r.whyMayTouch(r.released[i])) {
+	r.w.countCheck("I40")
+	if r.findReleased(n, group, res) >= 0 {
 		r.w.violate("I40", "%s orders %s of %s/%s, which the configuration has released", n.name, what, group, res.Name)
 	}
-	r.released = slices.DeleteFunc(r.released, func(x releasedResource) bool { return x.n == n && x.group == group })
 }
 
 // checkReleasedHook checks I40 for a hook of a group that has been removed. The stop hook may follow the stop.
@@ -130,25 +123,6 @@ func (r *rules) checkReleasedHook(n *node, group string, hook config.Hook) {
 	}
 }
 
-// whyMayTouch returns why a node cannot know that a resource is released.
-func (r *rules) whyMayTouch(x releasedResource) exemption {
-	n := x.n
-	def, _ := n.activeConfig().Group(x.group)
-	if !gives(&def, n, x.def) && n.leaseValid() {
-		return ""
-	}
-	storage := slices.ContainsFunc(def.Resources, func(res config.Resource) bool { return res.Exclusive })
-	exclusive := storage || def.Requires != config.RequiresNothing
-	waited := r.w.now-n.startedAt > r.w.timing.Initdead*9/10
-	switch {
-	case n.leaseValid() && !strings.HasPrefix(n.lineage(), x.lineage):
-		return "it is configured on this side of a partition"
-	case exclusive && waited && !n.leaseValid():
-		return "the node reaches no coordinator, and the group must not run twice"
-	}
-	return ""
-}
-
 // checkHoldings checks that at rest only a group's owner has a record of it. I40 relies on these records.
 func (w *World) checkHoldings(status *api.Status) *Violation {
 	for _, n := range w.nodes {
@@ -161,92 +135,4 @@ func (w *World) checkHoldings(status *api.Status) *Violation {
 		}
 	}
 	return nil
-}
-
-// renew restarts a daemon as a package upgrade does, and checks I41.
-func (c *command) renew() error {
-	n, err := c.node()
-	if err != nil {
-		return err
-	}
-	return c.w.checkUndisturbed("the restart of the daemon of "+n.name, func() error {
-		if err := n.kill(); err != nil {
-			return err
-		}
-		c.w.Run(n.timing.Keepalive / 4)
-		return n.startDaemon()
-	})
-}
-
-// reboot shuts down a node that runs nothing, boots it again, and checks I41.
-func (c *command) reboot() error {
-	w := c.w
-	n, err := c.node()
-	if err != nil {
-		return err
-	}
-	if slices.ContainsFunc(n.resources, (*resource).present) {
-		return fmt.Errorf("%s is no standby", n.name)
-	}
-	return w.checkUndisturbed("the reboot of "+n.name, func() error {
-		if err := n.leave(); err != nil {
-			return err
-		}
-		w.Run(4*w.timing.Deadtime + 5*time.Second)
-		w.rules.recordDisturbance()
-		if err := n.crash(); err != nil {
-			return err
-		}
-		w.Run(20 * time.Second)
-		w.rules.recordDisturbance()
-		return n.powerOn()
-	})
-}
-
-// checkUndisturbed carries out some routine work, and checks that no running resource has stopped meanwhile.
-func (w *World) checkUndisturbed(what string, work func() error) error {
-	checked := w.applies("I41", w.whyMayBeDisturbed())
-	began := w.now
-	var running []*resource
-	for _, n := range w.nodes {
-		for _, r := range n.resources {
-			if r.state == stateRunning && !r.foreign {
-				running = append(running, r)
-			}
-		}
-	}
-	if err := work(); err != nil {
-		return err
-	}
-
-	w.Run(w.timing.Initdead + 2*w.timing.Deadtime)
-	for _, r := range running {
-		if checked && (r.state != stateRunning || r.changedAt > began) {
-			w.violate("I41", "%s on %s has not survived %s", r.key, r.n.name, what)
-			break
-		}
-	}
-	return nil
-}
-
-// whyMayBeDisturbed returns why a running group may stop in the next minute without any fault.
-func (w *World) whyMayBeDisturbed() exemption {
-	status, violation := w.agreedStatus()
-	isFaulty := func(n *node) bool {
-		return n.inNewestFile() && (!n.upFor(w.timing.Initdead) || n.disk.full || n.hasFaultyResource())
-	}
-	if violation != nil || !w.rules.faultFreeFor(w.timing.Initdead) || slices.ContainsFunc(w.nodes, isFaulty) {
-		return exemptFault
-	}
-	if w.recent(w.rules.requestedAt, w.timing.Initdead) || w.whyUnsettled(status) != nil {
-		return exemptRequest
-	}
-	for _, g := range status.Groups {
-		def, _ := w.definition(status.Digest, g.Name)
-		failsBack := def.AutoFailback && g.Owner != def.Nodes[0]
-		if failsBack || def.MoveByWeight || g.Home != "" {
-			return "a group may return to a better node"
-		}
-	}
-	return ""
 }

@@ -63,17 +63,6 @@ func (r *rules) checkDisplacement(coordinator *node, g *groupState, displaced st
 	}
 }
 
-// overstaysDisplacement reports whether the node still has a part of a group that was taken from it more than stop_time
-// ago. A valid lease does not spare such a node the reset.
-func (r *rules) overstaysDisplacement(n *node) bool {
-	for _, g := range r.groups {
-		if g.isDisplaced(n) && r.w.now-g.displaced.at > n.lastConfig().Watchdog.EffectiveStopTime() {
-			return true
-		}
-	}
-	return false
-}
-
 // isDisplaced reports whether the node has yet to stop what it ran when it was displaced.
 func (g *groupState) isDisplaced(n *node) bool {
 	if g.displaced.node != n {

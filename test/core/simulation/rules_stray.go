@@ -8,8 +8,7 @@ import (
 	"haven/config"
 )
 
-// I35: a service or storage that something else starts on a standby is stopped within a monitor interval. I8 checks
-// that the owner does not notice.
+// I35: a service or storage that something else starts on a standby is stopped within a monitor interval.
 
 // stray starts a resource of a running group on one of its standbys, if there is one, and waits for its stop. The
 // cluster must be at rest.

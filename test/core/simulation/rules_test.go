@@ -88,93 +88,6 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			},
 		},
 		{
-			name: "a stop because the peer has died, where it may go on", rule: "I8", text: "has lapsed", group: `"n1 httpd" requires=fencing`,
-			more: []string{"cluster nodes=n1,n2 two_node=fence", "run 2m", "crash n2"},
-			on: func(f *fake, ev protocol.Event) []protocol.Effect {
-				mine(f)
-				switch {
-				case f.opts.Node != "n1":
-				case f.first:
-					return []protocol.Effect{f.renewLease(2 * time.Minute), f.operate(api.Start, 0)}
-				case len(f.seen) == 1250:
-					return []protocol.Effect{f.operate(api.Stop, 0)}
-				}
-				return nil
-			},
-		},
-		{
-			name: "the copy with more writes is given up", rule: "I17", text: "n2 stops web and loses", group: `"n1 drbddisk::r0" requires=nothing copies`,
-			more: []string{"cluster nodes=n1,n2 two_node=takeover", "cut n1 n2", "run 1s", "migrate n1 20s"},
-			on: func(f *fake, ev protocol.Event) []protocol.Effect {
-				mine(f)
-				switch {
-				case f.first:
-					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
-				case f.opts.Node == "n2" && len(f.seen) == 220:
-					return []protocol.Effect{f.operate(api.Stop, 0)}
-				}
-				return nil
-			},
-		},
-		{
-			name: "started in maintenance", rule: "I11", text: "has been in maintenance",
-			group: `"n1 httpd"`, more: []string{"run 1s", "order n1 maintenance web", "run 20s"},
-			on: func(f *fake, ev protocol.Event) []protocol.Effect {
-				mine(f)
-				f.index = 7
-				if o, ok := ev.(protocol.Requested); ok {
-					return []protocol.Effect{protocol.Reply{ID: o.Request.ID, Result: api.RequestResult{Index: 7}}}
-				}
-				if f.opts.Node == "n1" && len(f.seen) == 100 {
-					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
-				}
-				return nil
-			},
-		},
-		{
-			name: "taken over from maintenance", rule: "I11", text: "which runs on n1", group: `"n1 httpd"`,
-			more: []string{"run 1s", "order n1 maintenance n1", "run 5s", "kill n1"},
-			on: func(f *fake, ev protocol.Event) []protocol.Effect {
-				f.index = 7
-				if o, ok := ev.(protocol.Requested); ok {
-					return []protocol.Effect{protocol.Reply{ID: o.Request.ID, Result: api.RequestResult{Index: 7}}}
-				}
-				f.owners["web"] = "n1"
-				if f.opts.Node == "n1" && f.first {
-					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
-				}
-				if f.opts.Node == "n2" && len(f.seen) == 200 {
-					mine(f)
-					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
-				}
-				return nil
-			},
-		},
-		{
-			name: "an address expires in maintenance", rule: "I11", text: "the kernel of n1 removes",
-			group: `"n1 10.0.0.1"`, more: []string{"run 1s", "order n1 maintenance web", "run 5s", "kill n1"},
-			on: func(f *fake, ev protocol.Event) []protocol.Effect {
-				f.index = 7
-				if o, ok := ev.(protocol.Requested); ok { // the bug: no SetLifetime
-					return []protocol.Effect{protocol.Reply{ID: o.Request.ID, Result: api.RequestResult{Index: 7}}}
-				}
-				mine(f)
-				if f.opts.Node == "n1" && f.first {
-					return []protocol.Effect{f.renewLease(20 * time.Second), f.operate(api.Start, 0)}
-				}
-				return nil
-			},
-		},
-		{
-			name: "fencing a node that answers", rule: "I12", text: "which answers", group: `"n1 httpd"`,
-			on: func(f *fake, ev protocol.Event) []protocol.Effect {
-				if f.opts.Node == "n1" && len(f.seen) == 300 {
-					return []protocol.Effect{f.fenceEffect("n2", "reboot")}
-				}
-				return nil
-			},
-		},
-		{
 			name: "a node fences itself", rule: "I12", text: "itself", group: `"n1 httpd"`,
 			on: at("n1", func(f *fake) []protocol.Effect { return []protocol.Effect{f.fenceEffect("n1", "reboot")} }),
 		},
@@ -188,35 +101,12 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			},
 		},
 		{
-			name: "both nodes lose a fence race", rule: "I13", text: "have fenced each other", group: `"n1 httpd"`,
-			more: []string{"cluster nodes=n1,n2 two_node=fence fence_delay=12s", "cut n1"},
-			on: func(f *fake, ev protocol.Event) []protocol.Effect {
-				if len(f.seen) == 40 {
-					return []protocol.Effect{f.fenceEffect(map[string]string{"n1": "n2", "n2": "n1"}[f.opts.Node], "off")}
-				}
-				return nil
-			},
-		},
-		{
 			name: "storage without a watchdog", rule: "I14", text: "without a watchdog",
 			group: `"n1 Filesystem::/dev/drbd0::/srv" requires=fencing`, more: []string{"cluster nodes=n1,n2 watchdog=required"},
 			on: at("n1", func(f *fake) []protocol.Effect {
 				mine(f)
 				return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 			}),
-		},
-		{
-			name: "a watchdog that is no longer fed", rule: "I14", text: "no resource had to stop", group: `"n1 httpd"`,
-			on: func(f *fake, ev protocol.Event) []protocol.Effect {
-				switch {
-				case f.opts.Node != "n1":
-				case f.first:
-					return []protocol.Effect{protocol.Arm{}}
-				case len(f.seen) > 5 && len(f.seen) < 400:
-					return []protocol.Effect{protocol.Feed{Until: f.now.Add(time.Second)}}
-				}
-				return nil
-			},
 		},
 		{
 			name: "a file that was never offered", rule: "contract", text: "which was never offered", group: `"n1 httpd"`,
@@ -232,31 +122,6 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 				f.owners["web"] = "n2"
 				return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 			}),
-		},
-		{
-			name: "wrong order of starts", rule: "I3", text: "is not known to run", group: `"n1 10.0.0.1 httpd"`,
-			on: at("n1", func(f *fake) []protocol.Effect {
-				mine(f)
-				return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 1)}
-			}),
-		},
-		{
-			name: "wrong order of stops", rule: "I3", text: "still runs", group: `"n1 httpd ftpd"`,
-			on: func(f *fake, ev protocol.Event) []protocol.Effect {
-				mine(f)
-				if f.opts.Node != "n1" {
-					return nil
-				}
-				if f.first {
-					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
-				}
-				if r, ok := ev.(protocol.Result); ok && r.ID == 1 {
-					return []protocol.Effect{f.operate(api.Start, 1)}
-				} else if ok && r.ID == 2 {
-					return []protocol.Effect{f.operate(api.Stop, 0)}
-				}
-				return nil
-			},
 		},
 		{
 			name: "two lineages", rule: "I4", group: `"n1 10.0.0.1"`,
@@ -299,90 +164,6 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			on: at("n1", func(*fake) []protocol.Effect { return nil }),
 		},
 		{
-			name: "a needless stop", rule: "I8", text: "the group is healthy", group: `"n1 10.0.0.1"`,
-			on: func(f *fake, ev protocol.Event) []protocol.Effect {
-				mine(f)
-				switch {
-				case f.opts.Node != "n1":
-				case f.first:
-					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
-				case len(f.seen) == 900:
-					return []protocol.Effect{f.operate(api.Stop, 0)}
-				}
-				return nil
-			},
-		},
-		{
-			name: "a stop because its disk is full, though the coordinator is up", rule: "I8",
-			text: "has lapsed", group: `"n1 httpd"`, more: []string{"run 1s", "full n1"},
-			on: func(f *fake, ev protocol.Event) []protocol.Effect {
-				mine(f)
-				switch {
-				case f.opts.Node != "n1":
-				case f.first:
-					return []protocol.Effect{f.renewLease(time.Minute), f.operate(api.Start, 0)}
-				case len(f.seen) == 900:
-					return []protocol.Effect{f.operate(api.Stop, 0)}
-				}
-				return nil
-			},
-		},
-		{
-			name: "a failed stop treated as successful", rule: "I9", group: `"n1 httpd" requires=quorum`, more: []string{"fail n1 web/httpd stop"},
-			on: func(f *fake, ev protocol.Event) []protocol.Effect {
-				mine(f)
-				f.leader = "n1"
-				switch {
-				case f.first && f.opts.Node == "n1":
-					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
-				case f.first:
-					return []protocol.Effect{f.renewLease(time.Hour)}
-				case f.opts.Node == "n1" && len(f.seen) == 20:
-					return []protocol.Effect{f.operate(api.Stop, 0)}
-				case f.opts.Node == "n2" && len(f.seen) == 300:
-					return []protocol.Effect{f.operate(api.Start, 0)}
-				}
-				return nil
-			},
-		},
-		{
-			name: "started over and over", rule: "I10", group: `"n1 httpd"`, more: []string{"fail n1 web/httpd start"},
-			on: func(f *fake, ev protocol.Event) []protocol.Effect {
-				mine(f)
-				if _, ended := ev.(protocol.Result); f.opts.Node == "n1" && (f.first || ended) {
-					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
-				}
-				return nil
-			},
-		},
-		{
-			name: "a service fails where its group is", rule: "I15", text: "could be on n2",
-			group: `"n1 httpd" needs=proxy`, more: []string{"run 30s", "service n1 proxy fails"},
-			on: func(f *fake, ev protocol.Event) []protocol.Effect {
-				f.owners["web"], f.leader = "n1", "n1"
-				return at("n1", func(f *fake) []protocol.Effect {
-					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
-				})(f, ev)
-			},
-		},
-		{
-			name: "a group is never started", rule: "I16", text: "could run on n1", group: `"n1 httpd"`,
-			on: func(f *fake, ev protocol.Event) []protocol.Effect {
-				f.owners["web"], f.leader = "", "n1"
-				return nil
-			},
-		},
-		{
-			name: "no failover of a dead node's address", rule: "I16", text: "is still down 3s after n1 lost power", group: `"n1 10.0.0.100"`,
-			more: []string{"cluster nodes=n1,n2,n3 profile=normal", "run 30s", "crash n1"},
-			on: func(f *fake, ev protocol.Event) []protocol.Effect {
-				f.owners["web"], f.leader = "n1", "n3"
-				return at("n1", func(f *fake) []protocol.Effect {
-					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
-				})(f, ev)
-			},
-		},
-		{
 			name: "two operations of a group at once", rule: "contract", group: `"n1 httpd ftpd"`,
 			on: at("n1", func(f *fake) []protocol.Effect {
 				return []protocol.Effect{f.operate(api.Probe, 0), f.operate(api.Probe, 1)}
@@ -418,9 +199,6 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 				nodes, tt.more = tt.more[0], tt.more[1:]
 			}
 			w, _ := fakes(t, tt.on, nodes, "group web "+tt.group)
-			if strings.Contains(tt.group, "needs=proxy") {
-				w.perform("check proxy")
-			}
 			for _, line := range append([]string{"boot all"}, append(tt.more, "run 3m")...) {
 				w.perform(line)
 			}

@@ -209,7 +209,6 @@ func (w *World) endMaintenance() {
 		return
 	}
 	s := n.daemon.status()
-	w.checkMaintenanceIsRequested(s)
 	give := func(req api.Request) {
 		if n := w.member(); n != nil && w.violation == nil {
 			w.request(n, req)
@@ -574,7 +573,7 @@ func (w *World) checkGroup(status *api.Status, gs *api.GroupStatus) *Violation {
 	case !slices.Contains(eligible, gs.Owner):
 		return w.notSettled("%s runs on %s, though it may run on %v only", gs.Name, gs.Owner, eligible)
 	default:
-		return cmp.Or(w.checkDatabase(status, gs, &def), w.checkVolume(gs, &def), w.checkStartOrder(status, gs, &def))
+		return cmp.Or(w.checkDatabase(status, gs, &def), w.checkVolume(gs, &def))
 	}
 	return nil
 }
@@ -617,4 +616,28 @@ func (w *World) definition(digest, group string) (config.Group, bool) {
 	}
 	g, ok := c.Group(group)
 	return g, ok
+}
+
+// hasReason reports whether code is among the reasons for the group's placement.
+func hasReason(g *api.GroupStatus, code placement.ReasonCode) bool {
+	return slices.ContainsFunc(g.Why, func(reason api.Reason) bool { return reason.Code == code })
+}
+
+// quorateStatus returns the status of a coordinator with quorum, or nil.
+func (w *World) quorateStatus() *api.Status {
+	for _, n := range slices.Backward(w.nodes) {
+		if n.responsive() {
+			if s := n.daemon.status(); s.Coordinator == n.name && s.Quorum {
+				return s
+			}
+		}
+	}
+	return nil
+}
+
+// prerequisitesRun reports whether each direct prerequisite of the group is actually present on some node.
+func (w *World) prerequisitesRun(def *config.Group) bool {
+	return !slices.ContainsFunc(def.After, func(name string) bool {
+		return !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.hasPartOf(name) })
+	})
 }

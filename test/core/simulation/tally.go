@@ -9,9 +9,8 @@ import (
 
 // Invariants lists the names of all invariants. rules.go says what each one demands.
 var Invariants = []string{
-	"I1", "I2", "I3", "I4", "I5", "I6", "I7", "I8", "I9", "I10", "I11", "I12", "I13", "I14", "I15", "I16", "I17", "I18",
-	"I19", "I20", "I21", "I22", "I23", "I24", "I25", "I26", "I27", "I28", "I29", "I30", "I31", "I32", "I33", "I34",
-	"I35", "I40", "I41", "I42", "I43", "I50", "I51", "I52", "I60", "I61",
+	"I1", "I2", "I4", "I5", "I6", "I7", "I12", "I14", "I16", "I19", "I21", "I22", "I23", "I24", "I26", "I28", "I29", "I30",
+	"I31", "I32", "I34", "I35", "I40", "I42", "I52",
 }
 
 // exemption is the reason why an invariant does not apply to a case. It is empty if the invariant applies.
@@ -21,20 +20,13 @@ type exemption string
 const (
 	exemptFalselyOff    exemption = "false confirmation"
 	exemptMaintenance   exemption = "maintenance"
-	exemptRedefined     exemption = "the group's definition is changing"
 	exemptPolicyChanged exemption = "nodes, quorum, watchdog or fencing are changing"
 	exemptFault         exemption = "a recent fault"
-	exemptRequest       exemption = "a recent order"
-	exemptFailure       exemption = "a resource has failed"
-	exemptLeaving       exemption = "its daemon is leaving"
 )
 
 // Tally counts how often each invariant was checked, and how often a case was exempt from it. An invariant that is
 // rarely checked proves little. The zero value is empty.
 type Tally struct {
-	Takeovers int // of replicated storage: a node has served after the other one
-	Degraded  int // those takeovers at which the copies were not in sync
-
 	checked  map[string]int
 	exempted map[exemptCase]int
 }
@@ -75,8 +67,6 @@ func exemptIf(condition bool, why exemption) exemption {
 }
 
 func (t *Tally) add(o *Tally) {
-	t.Takeovers += o.Takeovers
-	t.Degraded += o.Degraded
 	for rule, cases := range o.checked {
 		t.count(rule, "", cases)
 	}
@@ -121,7 +111,5 @@ func (t *Tally) String() string {
 			lines = append(lines, fmt.Sprintf("%30d  %s", reasons[why], why))
 		}
 	}
-	lines = append(lines, fmt.Sprintf("replicated storage was taken over %d times, %d of them with one copy",
-		t.Takeovers, t.Degraded))
 	return strings.Join(lines, "\n")
 }

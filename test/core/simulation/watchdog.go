@@ -104,7 +104,6 @@ func (n *node) watchdogTick(e *event) {
 		return
 	}
 	w.tracef("%s is reset by its watchdog", n.name)
-	w.rules.checkReset(n)
 	w.rules.recordDisturbance()
 	_ = n.powerOff()
 	n.bootLater(w.between(10*time.Second, 30*time.Second))

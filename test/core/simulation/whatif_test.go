@@ -10,6 +10,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/replication"
+	"haven/config"
 )
 
 var whatIfSeeds = flag.Uint64("what-if", 40, "how many clusters TestWhatIfHolds tries")
@@ -124,4 +125,11 @@ func follows(w *World, x api.Transition, after time.Duration, last bool) (done b
 		return true, "it does not run there"
 	}
 	return x.What == api.TransitionMove && runs == x.To, ""
+}
+
+// busyWith reports whether a resource of the group is starting or stopping on the node.
+func (n *node) busyWith(def *config.Group) bool {
+	return slices.ContainsFunc(n.resources, func(p *resource) bool {
+		return p.group == def.Name && (p.stuck != nil || p.op != nil)
+	})
 }

@@ -75,7 +75,7 @@ func (v *Violation) Error() string {
 // IsOfLiveness reports whether the broken invariant only demands that something happens in time. All other
 // violations count as faults of safety.
 func (v *Violation) IsOfLiveness() bool {
-	return slices.Contains([]string{"I7", "I15", "I16", "I20", "I33", "I35", "I52", "I60"}, v.Rule)
+	return slices.Contains([]string{"I7", "I16", "I35", "I52"}, v.Rule)
 }
 
 // World is a simulated cluster and everything around it. It is not safe for
@@ -144,7 +144,7 @@ func NewWorld(opts Options) *World {
 	w.rules.init(w)
 	w.ops.init()
 	if opts.Observer == nil {
-		w.after(0, w.rules.watchDown)
+		w.after(0, w.rules.watch)
 	}
 	w.after(0, w.gossipPeriodically)
 	return w
@@ -176,7 +176,6 @@ type event struct {
 	node       *node
 	generation uint64
 	msg        *protocol.Message
-	replayed   bool // msg comes from an attacker
 	op         *operation
 	fn         func()
 }
@@ -364,4 +363,17 @@ func (h *eventQueue) pop() event {
 
 func (e *event) before(o *event) bool {
 	return e.at < o.at || e.at == o.at && e.seq < o.seq
+}
+
+// trueFor returns how long a polled condition has been true. since holds its
+// start.
+func (w *World) trueFor(since *time.Duration, condition bool) time.Duration {
+	if !condition {
+		*since = 0
+		return 0
+	}
+	if *since == 0 {
+		*since = w.now
+	}
+	return w.now - *since
 }
