@@ -47,6 +47,7 @@ var mutants = []mutant{
 	},
 	{
 		rule:   "silence never counts in maintenance (9)",
+		breaks: "I32",
 		script: "attack-09-maintenance", file: "internal/coordinator/grant.go",
 		old:  "if c.mayBeInMaintenance(g, node) {",
 		new:  "if false {",
@@ -59,6 +60,19 @@ var mutants = []mutant{
 		script: "attack-grant-after-maintenance", file: "internal/coordinator/grant.go",
 		old: "ns.Maintenance || ns.ThawIndex > 0",
 		new: "ns.Maintenance",
+	},
+	{
+		rule:   "a replaced machine of a fencing pair may still run a group that requires nothing",
+		breaks: "I1",
+		script: "attack-twin-in-a-fencing-pair", file: "internal/coordinator/presence.go",
+		old: "mayHold(g, node) && c.requiredProof(g) != ",
+		new: "mayHold(g, node) && g.Spec.Requires != ",
+	},
+	{
+		rule:   "a node is not reset while it may run an unmanaged group as a former owner",
+		script: "attack-reset-beside-a-group-unmanaged-in-a-move", file: "internal/state/maintenance.go",
+		old: "frozen && g.MayRunOn(node)",
+		new: "frozen && g.Owner == node",
 	},
 
 	// The exception is storage that fences itself. Its addresses still wait for that proof.
