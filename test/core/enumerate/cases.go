@@ -32,8 +32,7 @@ func (t testCase) script() *simulation.Script {
 }
 
 const (
-	// longWait outlasts every timer after which a cluster treats a missing member differently, and the minute for which
-	// the invariants excuse the effects of a request.
+	// longWait outlasts every timer after which a cluster treats a missing member differently.
 	longWait = "run 70s"
 	// shortWait ends after deadtime and before the leases do: the cluster is still reacting.
 	shortWait = "run 3s"

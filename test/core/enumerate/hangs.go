@@ -31,7 +31,7 @@ func storageClusters() []cluster {
 	return onlyValid(all)
 }
 
-// hangs returns the ways in which data disks hang. The invariants forbid a reset or a fencing that does not help.
+// hangs returns the ways in which data disks hang.
 func (c cluster) hangs() []injection {
 	var all []injection
 	var everywhere []string

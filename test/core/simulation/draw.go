@@ -30,7 +30,7 @@ func Draw(seed uint64) *Script {
 		d.drawAllStages(seed)
 	}
 	slices.SortStableFunc(d.script.Actions, func(a, b Action) int { return cmp.Compare(a.At, b.At) })
-	// Some seeds wait in full, for the long timers and for the invariants that need a minute without faults.
+	// Some seeds wait in full, for the long timers.
 	waitsInFull := newRandom(seed, 99).Float64() < 1.0/16
 	aimsAtTimers := IsDirectedSeed(seed) || seed%failingCheckSeedInterval == failingCheckSeed
 	d.script.EndsWaitsAtRest = !waitsInFull && !aimsAtTimers
