@@ -31,7 +31,7 @@ var mutants = []mutant{
 	{
 		rule:   "\"stopped\" counts only for the newest entry (4)",
 		breaks: "I29",
-		seed:   45,
+		seed:   119,
 		script: "attack-grant-overtaken", file: "internal/coordinator/grant.go",
 		old:  "return stopped && r.Index >= g.Index && node != g.Owner, true",
 		new:  "return stopped, true",
@@ -160,7 +160,7 @@ var mutants = []mutant{
 	{
 		rule:   "that echo names the grant acted on (23)",
 		breaks: "I2",
-		seed:   45,
+		seed:   119,
 		script: "attack-23-stopped-before-the-grant-is-stored", file: "internal/local/heartbeat.go",
 		old: "lg.permitIndex == g.Index && ",
 		new: "g != nil && ",
