@@ -117,12 +117,25 @@ func (r *relationValidator) validateApart(i int, weights map[[2]int]int) {
 				fmt.Sprintf("group %q is apart from %q %s, but %[2]q from %[1]q %[4]s", g.Name, a.Group, how(a.Weight),
 					how(weight)),
 				"set apart in only one of the two groups: it applies to both")
+		case !named && a.Weight > 0 && (r.runsAfter(i, o) || r.runsAfter(o, i)):
+			// The dependent stops for the move of its prerequisite. That takes away the reason for the move, without end.
+			r.fail(where,
+				fmt.Sprintf(`group %q is apart from %q with a weight, but "after" connects the two groups: they could restart without end`,
+					g.Name, a.Group),
+				fmt.Sprintf(`remove "after"; or give the groups different preferred nodes instead of "apart" or "reads"; `+
+					`or write apart = [%s], so that they never share a node`, tomltext.Quote(a.Group)))
 		case !named && a.Weight == 0 && slices.ContainsFunc(g.Nodes, isShared):
 			r.conflicts[i] = append(r.conflicts[i], o)
 			r.conflicts[o] = append(r.conflicts[o], i)
 		}
 		weights[pair] = a.Weight
 	}
+}
+
+// runsAfter reports whether one group runs after another, directly or through other groups.
+func (r *relationValidator) runsAfter(dependent, prerequisite int) bool {
+	groups := r.cluster.Groups
+	return slices.Contains(r.cluster.Prerequisites(&groups[dependent], r.position), &groups[prerequisite])
 }
 
 func (r *relationValidator) validateAfter(i int) {

@@ -207,7 +207,7 @@ func clusterText(t *rapid.T) string {
 			line("%s = %s", name, text)
 		}
 		other := tomltext.Quote(strings.Trim(name, `"`))
-		relations = append(relations, ", after = "+other, ", after = ["+other+"], apart = [{ group = "+other+", weight = 3 }]")
+		relations = append(relations, ", after = "+other, ", after = ["+other+"]", ", apart = [{ group = "+other+", weight = 3 }]")
 	}
 	b.WriteString(strings.Join(checks, "") + strings.Join(directors, ""))
 	return b.String()

@@ -90,6 +90,7 @@ func (d *generator) prerequisites(seed uint64) {
 	if d.chance(0.4) && !d.keptApart {
 		slices.Reverse(names) // with apart, a prerequisite must be listed first
 	}
+	d.dropWeightedApart(names[:min(len(names), 3)])
 	d.addOption(names[1], " after="+names[0])
 	if len(names) > 2 {
 		d.addOption(names[2], " after="+pick(d, names[0], names[1], names[1], names[0]+","+names[1]))
@@ -106,6 +107,30 @@ func (d *generator) prerequisites(seed uint64) {
 		d.set++
 		d.plannedStop(at, names)
 		at += pick(d, 50*time.Millisecond, time.Second, 20*time.Second)
+	}
+}
+
+// dropWeightedApart removes the anti-affinities with a weight from the definitions of the groups, because a file is
+// invalid if after connects the same groups.
+func (d *generator) dropWeightedApart(groups []string) {
+	edited := func(line string) string {
+		words := strings.Split(line, " ")
+		i := slices.IndexFunc(words, func(word string) bool { return strings.HasPrefix(word, "apart=") })
+		if words[0] != "group" || i < 0 || !slices.Contains(groups, words[1]) {
+			return line
+		}
+		entries := strings.Split(strings.TrimPrefix(words[i], "apart="), ",")
+		entries = slices.DeleteFunc(entries, func(entry string) bool { return strings.Contains(entry, ":") })
+		if words[i] = "apart=" + strings.Join(entries, ","); len(entries) == 0 {
+			words = slices.Delete(words, i, i+1)
+		}
+		return strings.Join(words, " ")
+	}
+	for i, line := range d.script.Setup {
+		d.script.Setup[i] = edited(line)
+	}
+	for i, a := range d.script.Actions {
+		d.script.Actions[i].Line = edited(a.Line)
 	}
 }
 

@@ -200,6 +200,7 @@ func (c *converter) sortGroups() {
 // convertRelations converts the relations between groups, and reports those that a group violates.
 func (c *converter) convertRelations() {
 	after := map[*havenGroup][]*havenGroup{}
+	var antiColocations []relation
 	for _, t := range c.relations {
 		switch base, dependent := t.base.havenGroup, t.dependent.havenGroup; {
 		case base == nil || dependent == nil:
@@ -213,8 +214,11 @@ func (c *converter) convertRelations() {
 		case t.isOrder:
 			c.convertGroupOrder(t, after)
 		default:
-			c.convertAntiColocation(t)
+			antiColocations = append(antiColocations, t)
 		}
+	}
+	for _, t := range antiColocations {
+		c.convertAntiColocation(t, after)
 	}
 }
 
@@ -238,9 +242,16 @@ func (p *primitive) isGroupedSensor() bool {
 	return p.use == asSensor && p.group != nil && p.clone == nil
 }
 
-func (c *converter) convertAntiColocation(t relation) {
+// convertAntiColocation converts a negative colocation of two groups. after has all orders between groups.
+func (c *converter) convertAntiColocation(t relation, after map[*havenGroup][]*havenGroup) {
 	apart := config.Apart{Group: t.base.havenGroup.Name}
 	l := t.dependent.havenGroup
+	if t.score > -infinity && (reaches(after, l, t.base.havenGroup) || reaches(after, t.base.havenGroup, l)) {
+		c.reportUnsupported(t.element,
+			fmt.Sprintf("%s, an optional anti-colocation of groups %s and %s, which an order connects", t.element, l.Name, apart.Group),
+			fmt.Sprintf("give the groups different preferred nodes; if they must never share a node, set apart = [%q] in %s", apart.Group, l.Name))
+		return
+	}
 	if t.score > -infinity {
 		apart.Weight = min(-t.score, config.MaxNeedWeight)
 		c.warn(t.element, fmt.Sprintf("%s becomes a weight, which takes precedence over the node order, and is not added to other scores", t.element),
