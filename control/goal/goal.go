@@ -184,7 +184,19 @@ func (g *Goal) checkObstacles(s api.Status, x api.GroupStatus, waiting Progress)
 		return failed(api.CodeUnsatisfied, "%s is not running because it depends on %s\ncause: %s",
 			x.Name, first.Name, describeGroup(*first))
 	}
+	if fix := health.AwaitedStopFix(s, x); fix != "" && waitsForMaintenance(s, x) {
+		waiting.Text += "\nfix: " + fix
+	}
 	return waiting
+}
+
+// waitsForMaintenance reports whether the start of a group waits for a node that is in maintenance, or has shut down
+// during one. Haven neither fences such a node nor stops anything there, so only an operator can end the wait.
+func waitsForMaintenance(s api.Status, x api.GroupStatus) bool {
+	return slices.ContainsFunc(x.Why, func(w api.Reason) bool {
+		n, known := s.FindNode(w.Node)
+		return known && w.Code == placement.ReasonWaitingStop && (n.Maintenance || n.State == api.NodeLeft)
+	})
 }
 
 // node returns the node that the request names, or that the cluster has chosen for it.

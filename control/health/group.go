@@ -284,7 +284,7 @@ func (a *assessment) progressOf(g api.GroupStatus) (progress, advice string) {
 		for _, p := range mergeReasons(g.Why, placement.ReasonWaitingStop) {
 			progress = lines(progress, p.String())
 		}
-		return progress, awaitedStopFix(a.status, g)
+		return progress, AwaitedStopFix(a.status, g)
 	}
 	return "", ""
 }
@@ -346,7 +346,7 @@ func (a *assessment) degradedFix(g api.GroupStatus, r api.ResourceStatus) string
 
 // assessNotRunning reports a wanted group that waits for a node.
 func (a *assessment) assessNotRunning(g api.GroupStatus) {
-	fix := cmp.Or(bootFix(g), recoveryFix(g), findingFix(g), dataFix(a.status, g), awaitedStopFix(a.status, g), eligibilityFix(g))
+	fix := cmp.Or(bootFix(g), recoveryFix(g), findingFix(g), dataFix(a.status, g), AwaitedStopFix(a.status, g), eligibilityFix(g))
 	g.Why = slices.DeleteFunc(slices.Clone(g.Why), func(w api.Reason) bool {
 		return w.Code == placement.ReasonWaitingFencing // reported with the node
 	})

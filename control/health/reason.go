@@ -116,8 +116,8 @@ func eligibilityFix(g api.GroupStatus) string {
 	return cmp.Or(exclusionFix(g, g.Why), showReasons)
 }
 
-// awaitedStopFix returns how to end a wait for nodes on which a group may be running, or "" if it ends by itself.
-func awaitedStopFix(s api.Status, g api.GroupStatus) string {
+// AwaitedStopFix returns how to end a wait for nodes on which a group may be running, or "" if it ends by itself.
+func AwaitedStopFix(s api.Status, g api.GroupStatus) string {
 	var fixes []string
 	for _, w := range g.Why {
 		n, known := s.FindNode(w.Node)
