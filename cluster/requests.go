@@ -17,9 +17,9 @@ import (
 // requestTimeout is how long a request waits for a coordinator before it fails.
 const requestTimeout = 8 * time.Second
 
-// A forced move, or a request that declares a node powered off, is repeated after repeatInterval if the coordinator has
-// answered with CodeAgain, for up to repeatTimeout. That is enough for the election of a database, which waits five
-// seconds for a slow server, and for the default deadtime.
+// A forced move, a request that declares a node powered off, or a dry run of the end of a maintenance is repeated
+// after repeatInterval if the coordinator has answered with CodeAgain, for up to repeatTimeout. That is enough for the
+// election of a database, which waits five seconds for a slow server, and for the default deadtime.
 const (
 	repeatInterval = 50 * time.Millisecond
 	repeatTimeout  = 6 * time.Second
@@ -100,7 +100,8 @@ func (c *Core) submit(unanswered *unansweredRequest) {
 // handleResult handles the coordinator's answer to a request that did not go into the log.
 func (c *Core) handleResult(unanswered *unansweredRequest, res api.RequestResult) {
 	// Without a coordinator, CodeAgain asks the operator to confirm further nodes, so a repetition would not help.
-	repeatable := unanswered.request.IsForcedMove() || unanswered.request.Verb.PowersOff() && c.leader() != ""
+	req := &unanswered.request
+	repeatable := req.IsForcedMove() || req.AsksAboutEndOfMaintenance() || req.Verb.PowersOff() && c.leader() != ""
 	if res.Code == api.CodeAgain && repeatable && c.step.Now.Longest(unanswered.since) < repeatTimeout {
 		unanswered.sent = c.step.Now
 		unanswered.again = true

@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -113,6 +114,11 @@ type Request struct {
 
 // IsForcedMove reports whether the request is a move with Force.
 func (req *Request) IsForcedMove() bool { return req.Verb == RequestMove && req.Force }
+
+// AsksAboutEndOfMaintenance reports whether the request is a dry run with a command that ends a maintenance.
+func (req *Request) AsksAboutEndOfMaintenance() bool {
+	return slices.ContainsFunc(req.Commands, func(c Command) bool { return c.Verb.EndsMaintenance() })
+}
 
 // Command is the part of a Request that decides where groups run.
 type Command struct {

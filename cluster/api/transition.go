@@ -13,7 +13,7 @@ type Transition struct {
 	// Group is the group that the prediction concerns.
 	Group string `json:"group"`
 	// What says what would happen to the group: "stay", "move", "restart", "stop" or "wait". A dry run can also have
-	// "start" and "nowhere".
+	// "start", "nowhere" and, for a node, "fence".
 	//
 	// TransitionKind has the further kinds, for a new configuration.
 	What TransitionKind `json:"what"`
@@ -51,7 +51,7 @@ type Transition struct {
 // TransitionKind is what happens in a Transition.
 type TransitionKind string
 
-// The kinds of transitions. Join and leave are about a node, timing is about the cluster, the others about a group.
+// The kinds of transitions. Join, leave and fence are about a node, timing is about the cluster, the others about a group.
 const (
 	TransitionStart   TransitionKind = "start"
 	TransitionStop    TransitionKind = "stop"
@@ -65,6 +65,7 @@ const (
 	TransitionJoin    TransitionKind = "join"
 	TransitionTiming  TransitionKind = "timing"
 	TransitionLeave   TransitionKind = "leave"
+	TransitionFence   TransitionKind = "fence" // the end of a maintenance exposes the silent node From to fencing
 
 	// TransitionProtection is a change of a group's requires or, without a group, of the watchdog.
 	TransitionProtection TransitionKind = "protection"

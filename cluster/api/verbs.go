@@ -112,3 +112,6 @@ func undoMaintenance(req *Request) string {
 	}
 	return "haven node ready " + cmp.Or(req.Node, "--all")
 }
+
+// EndsMaintenance reports whether the verb lets Haven manage groups or nodes again.
+func (v Verb) EndsMaintenance() bool { return v == RequestReady || v == RequestManage }

@@ -112,11 +112,11 @@ func (c *cluster) runFix(fix remedy.Command) {
 // such orders, although they prevent some failovers.
 func (c *cluster) undoCommands(s *api.Status) (commands []string) {
 	if s.Maintenance {
-		commands = append(commands, "haven node ready --all --no-wait")
+		commands = append(commands, "haven node ready --all --yes --no-wait")
 	}
 	for _, n := range s.Nodes {
 		if n.Maintenance {
-			commands = append(commands, "haven node ready --no-wait "+n.Name)
+			commands = append(commands, "haven node ready --yes --no-wait "+n.Name)
 		}
 		if n.Standby && !c.orders.WasSent(ledger.Order{Verb: api.RequestStandby, Node: n.Name}) {
 			commands = append(commands, "haven node online --no-wait "+n.Name)

@@ -264,9 +264,9 @@ func (t *actor) loseMajority() error {
 func (t *actor) maintenance() error {
 	ofGroup := "haven resource maintenance " + t.active.NameOf(1)
 	commands := pick(t.random, [][]string{
-		{"haven node maintenance", "systemctl restart havend", "haven node ready --no-wait"},
-		{"haven node maintenance --all", "systemctl restart havend", "haven node ready --all --no-wait"},
-		{ofGroup + " on", "sleep 0.5", ofGroup + " off --no-wait"},
+		{"haven node maintenance", "systemctl restart havend", "haven node ready --yes --no-wait"},
+		{"haven node maintenance --all", "systemctl restart havend", "haven node ready --all --yes --no-wait"},
+		{ofGroup + " on", "sleep 0.5", ofGroup + " off --yes --no-wait"},
 	})
 	t.logf("%s", strings.Join(commands, "; "))
 	return t.exec(strings.Join(commands, " && "))

@@ -48,6 +48,7 @@ type Coordinator struct {
 	returned       step.Stopwatches // by node: the node is present
 	released       step.Stopwatches // by group: since the running group was released
 	losingReplicas step.Stopwatches // by group: since the heartbeat that tests a primary without replicas; see ownerReceives
+	dryRuns        step.Stopwatches // by request ID: since a dry run arrived; see pollNodes
 	timedMoves     step.Laps        // by group: since the latest timed move began
 	stalledMoves   step.Stopwatches // by group: since the target replica of a move stopped applying writes
 

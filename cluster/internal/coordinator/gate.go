@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -184,6 +185,23 @@ func (c *Coordinator) promptOwners(owners []string) {
 			c.lease.sendHeartbeats([]string{owner}, nil)
 		}
 	}
+}
+
+// whyKeptDown returns why a new start of a group on the target would wait until an operator acts, because of a maintenance
+// on another node, and what to do. Otherwise the result is "".
+func (c *Coordinator) whyKeptDown(g *state.Group, target string) string {
+	for _, node := range c.possibleHosts(g.Spec.Name, g) {
+		absent := c.isOut(node) || c.isSilent(node) && c.mayBeInMaintenance(g, node) && !c.fencer.fenceable(node)
+		switch {
+		case node == g.Owner, node == target:
+		case absent && !c.stoppedWhileAbsent(g, node):
+			return fmt.Sprintf("%s is not responding, and the group may have been started there by hand during a maintenance; "+
+				"first start havend on %[1]s, or power it off and run `haven node confirm-fenced %[1]s`", node)
+		case !absent && c.log.State.Node(node).Maintenance && c.reportsActive(g, node):
+			return fmt.Sprintf("the group is also active on %s, which is in maintenance; first run `haven node ready %[1]s`", node)
+		}
+	}
+	return ""
 }
 
 // explainGate says why the start of a group waits for a node.

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
 	"haven/config"
+	"haven/internal/clock"
 )
 
 // retryLater is the result of a check that cannot decide yet. The sender repeats the request.
@@ -56,7 +58,7 @@ func (c *Coordinator) Accept(req api.Request) *api.RequestResult {
 	}
 	res := c.check(&req)
 	if req.Verb == api.RequestDryRun {
-		res = c.dryRun(req.Commands)
+		res = c.dryRun(&req)
 	}
 	if res == retryLater {
 		c.placer.timeSuspicions()
@@ -98,9 +100,9 @@ func (c *Coordinator) check(req *api.Request) *api.RequestResult {
 }
 
 // dryRun checks commands like real requests, and predicts their effects.
-func (c *Coordinator) dryRun(commands []api.Command) *api.RequestResult {
+func (c *Coordinator) dryRun(question *api.Request) *api.RequestResult {
 	var requests []api.Request
-	for _, command := range commands {
+	for _, command := range question.Commands {
 		req := command.Request()
 		res := c.check(&req)
 		if res == nil {
@@ -109,7 +111,37 @@ func (c *Coordinator) dryRun(commands []api.Command) *api.RequestResult {
 			return res
 		}
 	}
-	return c.predictor.DryRun(c.Rules(), requests)
+	var missing []string
+	if question.AsksAboutEndOfMaintenance() {
+		var known bool
+		if missing, known = c.pollNodes(question.ID); !known {
+			return state.Refuse(api.CodeAgain, "waiting for an answer from %s: try again", strings.Join(missing, ", "))
+		}
+	}
+	return c.predictor.DryRun(c.Rules(), requests, missing)
+}
+
+// answerTimeout is how long a dry run waits for the nodes to answer a heartbeat.
+const answerTimeout = 2 * time.Second
+
+// pollNodes sends each node a heartbeat when the dry run with the given ID first arrives, and returns the nodes that have
+// not answered since. A daemon that was stopped a moment ago is missing long before it counts as silent. known is false
+// while answers may still come.
+func (c *Coordinator) pollNodes(id string) (missing []string, known bool) {
+	if _, asked := c.dryRuns[id]; !asked {
+		maps.DeleteFunc(c.dryRuns, func(_ string, at clock.Instant) bool { return c.Now.Shortest(at) > time.Minute })
+		c.lease.sendHeartbeats(c.consensus.OtherNodes(), nil)
+	}
+	since := c.dryRuns.Start(id, c.Now)
+	for _, node := range c.consensus.OtherNodes() {
+		p := c.peers[node]
+		answered := p != nil && p.silentSince.Boot >= since.Boot
+		n, _ := c.consensus.Config().Node(node)
+		if !answered && !n.Witness && !c.isSilent(node) && !c.isOut(node) {
+			missing = append(missing, node)
+		}
+	}
+	return missing, len(missing) == 0 || c.SurelyElapsed(since, answerTimeout)
 }
 
 func (c *Coordinator) whatIf(req *api.Request) *api.RequestResult {

@@ -18,8 +18,8 @@ type Predictor interface {
 	WhatIf(r Rules, node string) *api.RequestResult
 	// WhyNeeded returns why an orderly shutdown of a node would leave a group down or cost the quorum, or "".
 	WhyNeeded(r Rules, node string) string
-	// DryRun returns what requests, which have passed their checks, would do together.
-	DryRun(r Rules, requests []api.Request) *api.RequestResult
+	// DryRun returns what requests, which have passed their checks, would do together. The missing nodes count as silent.
+	DryRun(r Rules, requests []api.Request, missing []string) *api.RequestResult
 	// Preview returns what a RequestConfig would do to groups and nodes.
 	Preview(r Rules, req *api.Request) []api.Transition
 }
@@ -141,6 +141,9 @@ func (r Rules) KnownStopped(g *state.Group, node string) bool {
 	stopped, _ := r.c.knownStopped(g.Spec.Name, g, node, r.c.requiredProof(g))
 	return stopped
 }
+
+// WhyKeptDown returns why a new start of a group on the target would wait for an operator, and what to do; or "".
+func (r Rules) WhyKeptDown(g *state.Group, target string) string { return r.c.whyKeptDown(g, target) }
 
 // SkipsWatchdog reports whether the failover of a group from a silent node would not wait for that node's watchdog.
 func (r Rules) SkipsWatchdog(g *state.Group, node string) bool {

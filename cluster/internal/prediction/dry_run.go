@@ -9,13 +9,15 @@ import (
 	"haven/cluster/internal/coordinator"
 	"haven/cluster/internal/state"
 	"haven/config"
+	"haven/internal/phrase"
 )
 
 // DryRun applies the requests to a copy of the state, and runs the coordinator's rules on that copy. The simulator checks
 // the result (TestDryRunHolds).
-func (p Predictor) DryRun(c coordinator.Rules, requests []api.Request) *api.RequestResult {
+func (p Predictor) DryRun(c coordinator.Rules, requests []api.Request, missing []string) *api.RequestResult {
 	s := c.State.WithRequests(c.Member.Log.Applied+1, requests)
 	after := prediction{c.WithState(s, nil)}
+	after.AssumeCutOff(missing)
 	for _, req := range requests {
 		if req.Shutdown {
 			after.AssumeShutdown(req.Node)
@@ -37,6 +39,13 @@ func (p Predictor) DryRun(c coordinator.Rules, requests []api.Request) *api.Requ
 		if x.To == "" {
 			continue
 		}
+		if cause := after.WhyKeptDown(s.Groups[x.Group], x.To); cause != "" && x.StopsAndStarts() && !x.Deferred {
+			res.Changes[i] = api.Transition{
+				Group: x.Group, What: api.TransitionStop, From: x.From, Stops: x.Stops,
+				Text: fmt.Sprintf("%s will stop on %s, and cannot start again: %s", x.Group, x.From, cause),
+			}
+			continue
+		}
 		if fails := after.Fitness(s.Groups[x.Group], x.To).Fails; fails.Code != "" {
 			res.Changes[i].Text += ", although " + fails.Text
 		}
@@ -51,7 +60,37 @@ func (p Predictor) DryRun(c coordinator.Rules, requests []api.Request) *api.Requ
 			res.Changes = append(res.Changes, after.predictFailback(g)...)
 		}
 	}
+	if slices.ContainsFunc(requests, func(req api.Request) bool { return req.Verb.EndsMaintenance() }) {
+		res.Changes = append(res.Changes, after.predictFencing(c)...)
+	}
 	return res
+}
+
+// predictFencing returns the silent nodes that only a maintenance in the state of before protects from fencing. A standby
+// counts even while the group seems to be running: the owner may find the group stopped when the maintenance ends.
+func (c prediction) predictFencing(before coordinator.Rules) (changes []api.Transition) {
+	for _, node := range c.Member.NodeNames() {
+		var groups []string
+		for _, g := range c.State.OrderedGroups() {
+			wasProtected := !before.IsFenceable(node) || before.State.Frozen(before.State.Groups[g.Spec.Name])
+			if wasProtected && c.waitsForFencing(g, node) {
+				groups = append(groups, g.Spec.Name)
+			}
+		}
+		if len(groups) > 0 {
+			text := fmt.Sprintf("%s is not responding, and will be fenced as soon as %s has to fail over or start", node, phrase.Or(groups))
+			changes = append(changes, api.Transition{What: api.TransitionFence, From: node, Text: text})
+		}
+	}
+	return changes
+}
+
+// waitsForFencing reports whether the next start of a group would have a node fenced.
+func (c prediction) waitsForFencing(g *state.Group, node string) bool {
+	if c.State.Frozen(g) || !g.Wanted() && g.Owner != node || !slices.Contains(c.PossibleHosts(g), node) {
+		return false
+	}
+	return c.NeedsFencing(g, node) && c.IsFenceable(node) && !c.KnownStopped(g, node)
 }
 
 // concerns reports whether the operator who makes a request wants to hear about a group even if the request does not

@@ -102,7 +102,8 @@ func EvacuationWarning(before api.Status, node string, changes []api.Transition)
 }
 
 // ConfirmEffects asks for confirmation if the requests would stop or move a running resource that the command does not
-// name, or if a ban or standby would leave a group without a node. It fails if the cluster would refuse one of the requests.
+// name, if a group would stay down after a ban, standby, move or restart, or if the end of a maintenance would get a node
+// fenced. It fails if the cluster would refuse one of the requests.
 func (env *Env) ConfirmEffects(ctx context.Context, w *WaitFlags, f ForceFlags, before api.Status, named bystander.Named,
 	requests ...api.Request) error {
 	evicts := slices.ContainsFunc(requests, func(req api.Request) bool { return req.Verb == api.RequestBan || req.Verb == api.RequestStandby })
@@ -118,10 +119,35 @@ func (env *Env) ConfirmEffects(ctx context.Context, w *WaitFlags, f ForceFlags, 
 	if evicts {
 		text = cmp.Or(outageWarning(changes), text)
 	}
+	text = strings.TrimSpace(fencingWarning(changes) + keptDownWarning(changes, requests) + text)
 	if text == "" {
 		return nil
 	}
 	return env.Confirm(ctx, &ConfirmFlags{}, "yes", text)
+}
+
+// fencingWarning describes the nodes that would be fenced, in whole lines. It returns "" if there are none.
+func fencingWarning(changes []api.Transition) (text string) {
+	for _, x := range changes {
+		if x.What == api.TransitionFence {
+			text += x.Text + ".\nTo prevent that, start havend on " + x.From + " first, and wait until haven status shows that it responds.\n"
+		}
+	}
+	return text
+}
+
+// keptDownWarning describes the groups that a move or restart would only stop, in whole lines. It returns "" if there are
+// none.
+func keptDownWarning(changes []api.Transition, requests []api.Request) (text string) {
+	for _, x := range changes {
+		isToStartAgain := func(req api.Request) bool {
+			return req.Group == x.Group && (req.Verb == api.RequestMove || req.Verb == api.RequestRestart)
+		}
+		if x.What == api.TransitionStop && x.CausesOutage() && slices.ContainsFunc(requests, isToStartAgain) {
+			text += "This would leave " + x.Group + " DOWN:\n  " + x.Text + "\n"
+		}
+	}
+	return text
 }
 
 // mayStopGroups is false for the requests that keep Haven from starting and stopping anything.

@@ -27,7 +27,10 @@ command acts on this node. To end the maintenance, run "haven node ready".`
 
 const readyHelp = `Ends the maintenance of a node. Without a name, the command acts on this node. A
 maintenance that began with --all must end with --all. Haven probes the
-resources before it starts or stops anything.`
+resources before it starts or stops anything.
+
+The command asks for confirmation if a node that does not respond would then be
+fenced. To prevent the fencing, start havend on that node first.`
 
 const listHelp = `Lists the nodes with their state, their version, and the other nodes that they
 reach directly. The versions and connections are available even without quorum.

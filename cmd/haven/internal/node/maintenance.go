@@ -27,15 +27,20 @@ func nodeMaintenanceCommand(env *cli.Env, verb api.Verb, use, short string) *cob
 			if err != nil {
 				return err
 			}
-			if all {
-				return env.SendRequests(cmd.Context(), client, &w, report.Status, api.Request{Verb: verb})
-			}
 
-			requests, err := nodeRequests(report, verb, names)
-			if err != nil {
-				return err
+			requests := []api.Request{{Verb: verb}}
+			var named bystander.Named
+			if all {
+				for _, n := range report.Nodes {
+					named.Nodes = append(named.Nodes, n.Name)
+				}
+			} else {
+				if requests, err = nodeRequests(report, verb, names); err != nil {
+					return err
+				}
+				named = bystander.NodesOf(requests)
 			}
-			if err := env.ConfirmEffects(cmd.Context(), &w, force, report.Status, bystander.NodesOf(requests), requests...); err != nil {
+			if err := env.ConfirmEffects(cmd.Context(), &w, force, report.Status, named, requests...); err != nil {
 				return err
 			}
 			return env.SendRequests(cmd.Context(), client, &w, report.Status, requests...)
