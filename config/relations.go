@@ -18,6 +18,20 @@ func (c *Cluster) GroupIndexes() map[string]int {
 	return position
 }
 
+// RelatedGroups returns the set of groups that apart or after connects to another group.
+func (c *Cluster) RelatedGroups() map[string]bool {
+	related := map[string]bool{}
+	for _, g := range c.Groups {
+		for _, a := range g.Apart {
+			related[g.Name], related[a.Group] = true, true
+		}
+		for _, prerequisite := range g.After {
+			related[g.Name], related[prerequisite] = true, true
+		}
+	}
+	return related
+}
+
 // Prerequisites returns the groups that g runs after, directly or through others, the nearest first.
 // position is the result of GroupIndexes.
 func (c *Cluster) Prerequisites(g *Group, position map[string]int) []*Group {

@@ -7,7 +7,6 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
-	"haven/cluster/replication"
 	"haven/config"
 )
 
@@ -98,36 +97,6 @@ func (pl *placer) describeApart(g *state.Group, out *placement.Group) {
 		}
 		out.AwaitsSilentNode = c.mayRunOnSilentNode(g, c.requiredProof(g)) || slices.ContainsFunc(prerequisites, isHeldUp)
 	}
-}
-
-// awaitsRival reports whether it is too early for a running group to yield its node. Just after a change of the other
-// group, placement may still find that both groups need the node, although one of them does not.
-func (c *Coordinator) awaitsRival(g *state.Group, p placement.Decision) bool {
-	rival := c.log.State.Groups[p.YieldsTo]
-	if rival == nil || c.log.State.Frozen(rival) || len(rival.Blocks) > 0 {
-		return false // such a rival stays, whatever its nodes report
-	}
-	if c.whyDown(g) != "" {
-		return false // a move interrupts nothing, and the group cannot restart beside the rival
-	}
-	if rival.Owner == g.Owner && c.needsRestart(rival) {
-		// The rival is placed anew after its stop, and may leave the node.
-		return !c.stopIsBlocked(rival, c.pendingStops(rival, c.placer.place(rival)))
-	}
-	if rival.Owner == g.Owner && rival.HasDatabase() && c.databaseReport(rival, rival.Owner).Role == replication.RoleUnknown {
-		return true // no replica counts as in sync until the primary has reported
-	}
-	// A node that has not reported on a group seems to have no usable replica. Any group of the plan can cause the move.
-	return slices.ContainsFunc(c.log.State.PlannedWith(g.Spec.Name), c.awaitsReportOn)
-}
-
-// awaitsReportOn reports whether a node that follows the log has yet to report on the newest entry of a group. A
-// prediction looks past this wait.
-func (c *Coordinator) awaitsReportOn(name string) bool {
-	g := c.log.State.Groups[name]
-	return c.actual == nil && slices.ContainsFunc(g.Spec.Nodes, func(node string) bool {
-		return c.presenceOf(node) == Present && !c.peers[node].logLag.late && c.peers.report(node, name).Index < g.Index
-	})
 }
 
 // mayRunOnSilentNode reports whether a start that requires the given proof would have to wait for a silent node.

@@ -148,7 +148,6 @@ func (c *Coordinator) whyReleased(name string, g *state.Group, p placement.Decis
 		return fmt.Sprintf("stopping %s on %s: its primary is not running there; the servers will elect a new primary", name, g.Owner)
 	case p.Node == g.Owner || p.Wait != "":
 	case c.keepsWorkingPart(g, p):
-	case c.awaitsRival(g, p):
 	case p.Node == "":
 		return fmt.Sprintf("no node can run %s: %s", name, p.Brief())
 	default:

@@ -153,9 +153,6 @@ func (c *Coordinator) whyStopping(g *state.Group, p placement.Decision) string {
 	if reason := c.whyReleased(name, g, p); reason != "" {
 		return reason
 	}
-	if stops, _ := c.log.State.PendingScope().Stops(g); len(stops) > 0 {
-		return name + " is stopping resources for a new configuration"
-	}
 	if p.Node != g.Owner || len(g.Blocks) > 0 {
 		return ""
 	}

@@ -73,9 +73,6 @@ func (c *Coordinator) obstacleInGroup(scope state.Scope, g *state.Group) string 
 		return fmt.Sprintf("%s was found running and is not adopted yet: see `haven status`, and make the change again afterwards", name)
 	case s.Frozen(g) && len(stops) > 0:
 		return fmt.Sprintf("resources of %s would have to stop first, but %s", name, s.FrozenBy(g))
-	case len(stops) > 0 && c.stopIsBlocked(g, c.pendingStops(g, placement.Decision{})):
-		return fmt.Sprintf("%s would have to stop %s first, but a group that depends on it cannot be stopped: see `haven status`",
-			name, phrase.And(api.NamesOf(stops)))
 	}
 
 	// Only the owner hands its resources to the new groups. Any other node would stop them, even in maintenance.
@@ -216,7 +213,7 @@ func (c *Coordinator) decideRegrouped(name string, g *state.Group, pending *stat
 	stops, _ := pending.Scope.Stops(g)
 	names := api.NamesOf(stops)
 	trimmed := g.Line == state.LineTrimming && slices.Equal(g.Trimmed, names)
-	if len(stops) == 0 || trimmed || c.presenceOf(g.Owner) != Present || c.stopDependentsFirst(g, p) {
+	if len(stops) == 0 || trimmed || c.presenceOf(g.Owner) != Present {
 		return
 	}
 	c.proposeOnce(&state.TrimRecord{

@@ -39,7 +39,7 @@ type placer struct {
 	newGroups []string         // the keys of firstSeen that ageNewGroups has yet to look at, oldest first
 	elections step.Stopwatches // see database.Rules.Elections
 	starting  step.Stopwatches // by group: since the new owner began to start the group after a failover
-	redefined step.Laps        // by group: since a new definition began to await inspection or a prerequisite
+	redefined step.Laps        // by group: since a new definition began to await inspection
 }
 
 // noteGrant records the time of a grant for failbackReady. Only as many grants are kept as can lengthen the delay.

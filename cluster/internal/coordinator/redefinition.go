@@ -66,12 +66,10 @@ func (pl *placer) isNew(name string, g *state.Group, p placement.Decision) bool 
 // awaitsInspection reports whether a new definition still waits for the result of a present node. The wait is limited,
 // because a node that does not report must not hold up the change.
 func (pl *placer) awaitsInspection(name, node string) bool {
-	return pl.inspectionOf(name, node) == "" && pl.mayDelayChange(name, node)
-}
-
-// mayDelayChange reports whether a group's new definition has waited for less than inspectionTimeout.
-func (pl *placer) mayDelayChange(name, node string) bool {
 	c := pl.coordinator
+	if pl.inspectionOf(name, node) != "" {
+		return false
+	}
 	since := pl.redefined.Since(name, c.inspectionOccasion(node), c.actualNow())
 	return !c.SurelyElapsed(since, inspectionTimeout)
 }
@@ -106,7 +104,7 @@ func (c *Coordinator) decideResourceChange(name string, g *state.Group, p placem
 	if !c.changesInPlace(g) || c.presenceOf(g.Owner) != Present || c.whyChangeIsDeferred(g) != "" {
 		return
 	}
-	if c.placer.awaitsInspection(name, g.Owner) || c.awaitsInterruption(g) {
+	if c.placer.awaitsInspection(name, g.Owner) {
 		c.placer.redefined.Start(name, c.inspectionOccasion(g.Owner), c.Now)
 		return
 	}
@@ -162,9 +160,6 @@ func (c *Coordinator) whyChangeIsDeferred(g *state.Group) string {
 	if c.peers.condition(g.Owner).Shortage {
 		return g.Owner + " is short of system resources"
 	}
-	if other := c.conflictingGroup(g.Spec.Name, g.Owner); other != "" {
-		return fmt.Sprintf("%s must not share a node with %s, and has not yet stopped on %s", other, g.Spec.Name, g.Owner)
-	}
 	return ""
 }
 
@@ -175,16 +170,6 @@ func (c *Coordinator) changeIsHeldUp(g *state.Group) bool {
 		return false
 	}
 	return c.whyChangeIsDeferred(g) != "" || c.mayRunOnSilentNode(g, c.requiredProofInPlace(g))
-}
-
-// awaitsInterruption reports whether a group's new resources would be stopped again at once, because a prerequisite is
-// about to stop. The wait is limited, because the prerequisite may itself be waiting for an operator.
-func (c *Coordinator) awaitsInterruption(g *state.Group) bool {
-	if !isAboutToAddResources(g) {
-		return false
-	}
-	prerequisites := config.Reachable(c.log.State.Prerequisites, g)
-	return slices.ContainsFunc(prerequisites, c.aboutToStop) && c.placer.mayDelayChange(g.Spec.Name, g.Owner)
 }
 
 // hasTrimmed reports whether the owner has confirmed the stop of all resources that a TrimRecord has removed from the

@@ -198,6 +198,9 @@ func (c *Coordinator) checkConfig(req *api.Request) *api.RequestResult {
 	if res := c.checkScope(req); res != nil {
 		return res
 	}
+	if res := c.checkRelatedStops(req); res != nil {
+		return res
+	}
 
 	if req.DryRun {
 		return &api.RequestResult{Text: "this is what would change", Changes: c.predictor.Preview(c.Rules(), req)}

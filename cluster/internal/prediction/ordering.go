@@ -66,29 +66,13 @@ func (l *loss) startsAfter(g *state.Group, x api.Transition, prerequisite *state
 type outlook struct {
 	prediction
 	known map[*state.Group]api.Transition // the results so far
-	// stopped is the cluster at the moment when all groups that restart or move have stopped, or nil if there are none.
-	stopped *prediction
 }
 
-// newOutlook finds the groups that restart or move. Such a group is placed anew after its stop, and so may lose its node
-// or take the node of another group.
 func (c prediction) newOutlook() outlook {
-	o := outlook{prediction: c, known: map[*state.Group]api.Transition{}}
-	var released []*state.Group
-	for _, g := range c.State.OrderedGroups() {
-		x := o.predictInOrder(g)
-		if x.StopsAndStarts() && !x.Deferred {
-			released = append(released, g)
-		}
-	}
-	if len(released) > 0 {
-		o.stopped = &prediction{c.WithState(c.State.WithReleased(released), nil)}
-		clear(o.known)
-	}
-	return o
+	return outlook{prediction: c, known: map[*state.Group]api.Transition{}}
 }
 
-// predictInOrder extends predictGroup by the effects of the group's prerequisites, and of restarts.
+// predictInOrder extends predictGroup by the effects of the group's prerequisites.
 func (o outlook) predictInOrder(g *state.Group) api.Transition {
 	x, ok := o.known[g]
 	if ok {
@@ -99,9 +83,6 @@ func (o outlook) predictInOrder(g *state.Group) api.Transition {
 		if runsAfter(g, x) {
 			x = followPrerequisite(g, x, prerequisite, o.predictInOrder(prerequisite))
 		}
-	}
-	if o.stopped != nil && runsAfter(g, x) {
-		x = o.followRestarts(g, x)
 	}
 	if x.What != "" {
 		blocked := o.DescribeBlockedStop(g)
@@ -115,24 +96,6 @@ func (o outlook) predictInOrder(g *state.Group) api.Transition {
 // runsAfter reports whether a group would run after the transition x.
 func runsAfter(g *state.Group, x api.Transition) bool {
 	return x.What == api.TransitionStart || g.Owner != "" && x.What != api.TransitionStop
-}
-
-// followRestarts adjusts x, the prediction for a group that would run, to the group's placement once the groups that
-// restart or move have stopped.
-func (o outlook) followRestarts(g *state.Group, x api.Transition) api.Transition {
-	name := g.Spec.Name
-	later := o.stopped.State.Groups[name]
-	p := o.stopped.Place(later)
-	unaffected := later.Owner != "" && p.YieldsTo == ""
-	switch {
-	case unaffected, p.Wait != "", p.Node == cmp.Or(x.To, g.Owner):
-		return x
-	case g.Owner == "":
-		return o.predictStart(g, p)
-	case p.Node == g.Owner:
-		return transition(api.TransitionRestart, p.Node, "%s will restart on %s", name, p.Node)
-	}
-	return predictDeparture(g, p)
 }
 
 // predictDeparture returns the move or the stop of a group that the placement p takes from its owner.

@@ -86,20 +86,16 @@ func describeRegrouped(x api.Transition, scope state.Scope, old, g *state.Group)
 	}
 	x.Stops = append(stops, x.Stops...)
 	x.From = cmp.Or(g.Owner, old.Owner)
-	cause := "its resources change"
-	if state.SameResources(old.Spec.Resources, g.Spec.Resources) {
-		cause = "a group that it depends on changes"
-	}
 	switch {
 	case x.From != old.Owner: // the group takes over resources that run on another node
 		x.Text += fmt.Sprintf("; %s will first stop %s", old.Owner, phrase.And(stops))
 	case g.Owner != "":
 	case x.What == api.TransitionStart && x.To == x.From:
 		x.What = api.TransitionRestart
-		x.Text = fmt.Sprintf("%s will restart on %s: %s", name, x.From, cause)
+		x.Text = fmt.Sprintf("%s will restart on %s: its resources change", name, x.From)
 	case x.What == api.TransitionStart:
 		x.What = api.TransitionMove
-		x.Text = fmt.Sprintf("%s will move from %s to %s: %s", name, x.From, x.To, cause)
+		x.Text = fmt.Sprintf("%s will move from %s to %s: its resources change", name, x.From, x.To)
 	default:
 		x.What = api.TransitionStop
 		x.Text = fmt.Sprintf("%s will stop on %s, and %s", name, x.From, x.Text)

@@ -251,22 +251,8 @@ func (g *Group) keepOldResources(next []config.Resource) {
 func (s *State) WithConfig(index uint64, req *api.Request) *State {
 	preview := s.Clone()
 	preview.offer(index, 0, &api.Request{Config: req.Config, Digest: s.Digest, Stopped: req.Stopped})
-	if preview.Pending == nil {
-		return preview
-	}
-	scope := preview.Pending.Scope
-	preview.activate(index)
-
-	// The stops come before the activation, so they restart the dependents that the active configuration has.
-	for _, g := range s.OrderedGroups() {
-		if stops, _ := scope.Stops(g); len(stops) == 0 {
-			continue
-		}
-		for _, dependent := range config.Reachable(s.Dependents, g) {
-			if name := dependent.Spec.Name; !scope.Regroups(name) {
-				preview.interrupt(preview.Groups[name], g, "that group is about to stop resources")
-			}
-		}
+	if preview.Pending != nil {
+		preview.activate(index)
 	}
 	return preview
 }

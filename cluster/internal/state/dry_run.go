@@ -2,7 +2,6 @@ package state
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"haven/cluster/api"
@@ -71,19 +70,4 @@ func Itemize(t *api.Transition, old, g *Group) {
 	if len(ch.Stops) > 0 && len(ch.Starts) > 0 {
 		t.Within = (&config.Group{Resources: ch.Stops}).StopBudget() + (&config.Group{Resources: ch.Starts}).StartBudget()
 	}
-}
-
-// WithReleased returns a copy of the state in which the given groups have been released for a restart. The copy shares
-// memory with s, and must not be modified.
-func (s *State) WithReleased(groups []*Group) *State {
-	trial := *s
-	trial.indexCache = nil
-	trial.Groups = maps.Clone(s.Groups)
-	for _, g := range groups {
-		released := *g
-		released.release(g.Index)
-		released.Restart = true
-		trial.Groups[g.Spec.Name] = &released
-	}
-	return &trial
 }

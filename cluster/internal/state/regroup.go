@@ -33,6 +33,16 @@ func (sc Scope) Regroups(name string) bool {
 	return ok
 }
 
+// Heirs returns the groups of the next configuration that have the name or resources of an old group.
+func (sc Scope) Heirs(old string, next *config.Cluster) (names []string) {
+	for _, def := range next.Groups {
+		if def.Name == old || slices.Contains(sc.Groups[def.Name].Origins, old) {
+			names = append(names, def.Name)
+		}
+	}
+	return names
+}
+
 // Stops returns the resources that the owner of a group must stop before the activation, in start order. The result all
 // is true if none of the group's resources keeps running.
 func (sc Scope) Stops(g *Group) (stops []config.Resource, all bool) {
@@ -76,15 +86,10 @@ func (s *State) planRegrouping(c *comparison) map[string]Regrouped {
 		p.include(name)
 		p.include(others...)
 	}
-	// Which groups restart depends on what the regrouped ones keep, so the two steps alternate.
-	for before := -1; before != len(p.plans); {
-		before = len(p.plans)
-		p.findKept(c, origins)
-		p.includeDroppedDependencies()
-	}
 	if len(p.plans) == 0 {
 		return nil
 	}
+	p.findKept(c, origins)
 
 	for name, line := range p.running {
 		plan := p.plans[name]
@@ -99,7 +104,7 @@ func (s *State) planRegrouping(c *comparison) map[string]Regrouped {
 	return p.plans
 }
 
-// findKept places the groups that the plans include so far, and decides which of their resources keep running.
+// findKept places the groups that the plans include, and decides which of their resources keep running.
 func (p *planner) findKept(c *comparison, origins map[string][]string) {
 	p.running = map[string][]*groupResource{}
 	p.lines = map[string][]*groupResource{}
@@ -133,71 +138,6 @@ func (p *planner) include(groups ...string) {
 func (p *planner) includes(group string) bool {
 	_, included := p.plans[group]
 	return included
-}
-
-// includeDroppedDependencies adds a dependent and a prerequisite to the plans if both have to stop resources, and the
-// next configuration drops the dependency. Only the active configuration can stop the two groups in the right order.
-func (p *planner) includeDroppedDependencies() {
-	var dropped []string
-	for name, def := range p.next {
-		for _, origin := range append([]string{name}, p.plans[name].Origins...) {
-			g := p.state.Groups[origin]
-			if g == nil {
-				continue
-			}
-			for _, first := range p.state.Prerequisites(g) {
-				if p.includes(first.Spec.Name) {
-					continue // it stops under the active configuration anyway, or is only renamed
-				}
-				// The last two conditions follow every path through the prerequisites, which can take long.
-				if !slices.Contains(def.After, first.Spec.Name) && p.interrupts(name, g) && p.stopsSomething(first) {
-					dropped = append(dropped, origin, first.Spec.Name)
-				}
-			}
-		}
-	}
-	p.include(dropped...)
-}
-
-// interrupts reports whether an old group has to stop resources for the named group of the next configuration: because
-// it is that group, and stops something; or because resources that it hands over would restart for a new prerequisite.
-func (p *planner) interrupts(name string, old *Group) bool {
-	if old.Spec.Name == name && p.stopsSomething(old) {
-		return true
-	}
-	isHandedOver := func(m *groupResource) bool { return p.kept[m.counterpart] && m.counterpart.group == old.Spec.Name }
-	return slices.ContainsFunc(p.lines[name], isHandedOver) && slices.ContainsFunc(p.next[name].After, p.restartsDependents)
-}
-
-// stopsSomething reports whether a running group has to stop resources for the next configuration: because the group is
-// removed, because its line or its nodes change, or because of a group that it will run after.
-func (p *planner) stopsSomething(g *Group) bool {
-	if g.Owner == "" {
-		return false
-	}
-	def := p.next[g.Spec.Name]
-	if def == nil || !slices.Contains(def.Nodes, g.Owner) {
-		return true
-	}
-	losesResources := len(UnchangedResources(g.Granted, def.Resources)) < len(g.Granted)
-	return losesResources || slices.ContainsFunc(def.After, p.restartsDependents)
-}
-
-// restartsDependents reports whether a group of the next configuration stops resources, or has yet to start any other
-// than added virtual IPs. LineChange.Disturbs states the same rule for the time after the activation.
-func (p *planner) restartsDependents(name string) bool {
-	if p.includes(name) {
-		keeps := func(m *groupResource) bool { return p.kept[m.counterpart] }
-		disturbs := func(m *groupResource) bool { return !keeps(m) && !m.Address }
-		return !slices.ContainsFunc(p.lines[name], keeps) || slices.ContainsFunc(p.lines[name], disturbs)
-	}
-	g := p.state.Groups[name]
-	if g == nil || g.Owner == "" {
-		return true
-	}
-	edited := *g
-	edited.Spec = *p.next[name]
-	return edited.Change().Disturbs() || p.stopsSomething(g)
 }
 
 // findLines collects the resources that each old group runs, and those that each new group gets.
@@ -299,18 +239,16 @@ func (p *planner) stopAfterGaps(name string) {
 	}
 }
 
-// stopLaterStages plans a stop of the resources of an old group that were started after a resource that stops, whether
-// in the same group or in a prerequisite. If a database must be demoted, the whole group stops.
+// stopLaterStages plans a stop of the resources of an old group that were started after a resource that stops.
+// If a database must be demoted, the whole group stops.
 func (p *planner) stopLaterStages(name string) {
 	line := p.running[name]
 	stops := func(m *groupResource) bool { return !p.kept[m] }
-	isDisturbed := func(first *Group) bool { return slices.ContainsFunc(p.running[first.Spec.Name], stops) }
 	demotes := slices.ContainsFunc(line, func(m *groupResource) bool { return m.Replication != "" && stops(m) })
-	stopsAll := demotes || slices.ContainsFunc(config.Reachable(p.state.Prerequisites, p.state.Groups[name]), isDisturbed)
 
 	first := slices.IndexFunc(line, stops)
 	for _, m := range line {
-		if stopsAll || first >= 0 && p.stage[m] > p.stage[line[first]] {
+		if demotes || first >= 0 && p.stage[m] > p.stage[line[first]] {
 			delete(p.kept, m)
 		}
 	}

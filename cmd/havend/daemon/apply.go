@@ -197,7 +197,13 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, req 
 	// A reload has had no preview. If its base is outdated, the core refuses it with better advice.
 	isCurrent := req.Base == "" || req.Base == in.Digest
 	if !req.Force && isCurrent {
-		out.Objections = vet.Unconfirmed(out.Withdrawn, cf.predictBystanders(ctx, req, out))
+		preview := cf.preview(ctx, req, out)
+		if preview.Code == api.CodeUnsatisfied { // the advice to use --force would not help
+			out.RequestResult = preview
+			return out, nil
+		}
+		bystanders := bystander.Find(*cf.view.Status(), preview.Changes, bystander.Named{Resources: out.Redefined})
+		out.Objections = vet.Unconfirmed(out.Withdrawn, bystanders)
 	}
 	if len(out.Objections) > 0 {
 		out.Code = api.CodeUnsafe
@@ -244,17 +250,16 @@ func (cf *configurator) submitReload(ctx context.Context, req api.Request, in *v
 	return out, nil
 }
 
-// predictBystanders returns the running resources that the request for a configuration would stop, although the file leaves
-// them as they are. It returns none if the coordinator refuses the request, which is then refused again when it is submitted.
-func (cf *configurator) predictBystanders(ctx context.Context, req api.Request, file control.Applied) []bystander.Stop {
-	status := cf.view.Status()
-	if len(file.Diff) == 0 || cf.self.witness || !status.Quorum {
-		return nil
+// preview returns the coordinator's answer to a dry run of the request for a configuration, or a zero result if there is
+// nothing to predict or nobody to ask.
+func (cf *configurator) preview(ctx context.Context, req api.Request, file control.Applied) api.RequestResult {
+	if len(file.Diff) == 0 || cf.self.witness || !cf.view.Status().Quorum {
+		return api.RequestResult{}
 	}
 	req.ID = cf.requests.newID()
 	req.DryRun = true
 	preview, _ := cf.requests.submit(ctx, req.ID, protocol.Requested{Request: req})
-	return bystander.Find(*status, preview.Changes, bystander.Named{Resources: file.Redefined})
+	return preview
 }
 
 // submit passes the event of a vetted configuration to the core, and completes out with the result.

@@ -28,13 +28,40 @@ func (c *command) finishEdit() error {
 		if w.violation != nil || n.daemon.status().Digest == w.file.Digest() {
 			return nil
 		}
-		w.apply(n, false)
+		answer := w.apply(n, false)
+		w.Run(time.Second)
+		if answer.result.Code == api.CodeUnsatisfied {
+			w.applyWhileStopped()
+		}
 	}
 	w.recoverFromFaults()
 	if last := w.ops.lastEdit(); w.violation == nil && w.member().daemon.status().Digest != w.file.Digest() {
 		w.violate("I52", "the edit is not in force, though the faults have ended: %d %s", last.result.Code, last.result.Text)
 	}
 	return nil
+}
+
+// applyWhileStopped makes an edit in the way that the cluster asks for if apart or after connects the groups. The operator
+// stops the groups, applies the file, and starts the groups again.
+func (w *World) applyWhileStopped() {
+	orderAll := func(verb api.Verb) {
+		n := w.member()
+		if n == nil || w.violation != nil {
+			return
+		}
+		for _, g := range n.activeConfig().Groups {
+			w.request(n, api.Request{Verb: verb, Group: g.Name})
+		}
+		w.Run(3 * time.Second)
+		w.recoverFromFaults()
+	}
+	orderAll(api.RequestStop)
+	if n := w.member(); n != nil && w.violation == nil {
+		w.apply(n, false)
+		w.Run(3 * time.Second)
+		w.recoverFromFaults()
+	}
+	orderAll(api.RequestStart)
 }
 
 func (ops *operators) lastEdit() *issuedRequest {
