@@ -45,8 +45,8 @@ func (c *Coordinator) awaitsPermit(g *state.Group) bool {
 	return start != nil && !start.permitted
 }
 
-// passesGate reports whether the owner of a gated group may start the next resource of the start with the given ID.
-func (c *Coordinator) passesGate(g *state.Group, id string) bool {
+// permitStart lets the start with the given ID pass the gate if no node is awaited, and reports whether it has passed.
+func (c *Coordinator) permitStart(g *state.Group, id string) bool {
 	start := c.ownersStart(g)
 	if start == nil || start.id != id || len(c.awaitedByStart(g)) > 0 {
 		return false

@@ -343,7 +343,7 @@ func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 	if len(c.log.State.AwaitedAfterBoot(g)) > 0 {
 		return 0, false // an owner keeps its grant over a reboot
 	}
-	if c.log.State.IsGated(g) && !c.passesGate(g, p.StartID) {
+	if c.log.State.IsGated(g) && !c.permitStart(g, p.StartID) {
 		return 0, false
 	}
 	return g.Index, true
