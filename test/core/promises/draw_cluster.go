@@ -82,9 +82,12 @@ func (d *generator) drawCluster(options string) {
 		d.groups = append(d.groups, g)
 		d.then("%s", g.command())
 	}
-	if d.requires == "nothing" {
+	switch {
+	case d.requires == "nothing":
 		d.then("promises 3 4 5")
-	} else {
+	case d.promotesByHand && slices.ContainsFunc(d.groups, func(g group) bool { return g.database }):
+		d.then("promises 1 3 4 5")
+	default:
 		d.then("promises 1 2 3 4 5")
 	}
 	d.then("boot all; wait 20s")
@@ -107,7 +110,11 @@ func (d *generator) drawGroup() group {
 	case "drbd":
 		g.volume = fmt.Sprintf("r%d", number)
 		g.options += " nodes=n1,n2"
-		d.then("volume %s n1 n2 handlers timeout=%s resync=%s%s", g.volume,
+		handlers := " handlers"
+		if d.requires == "nothing" {
+			handlers = "" // haven doctor reports them in a plain pair, where nothing could end a freeze of the writes
+		}
+		d.then("volume %s n1 n2%s timeout=%s resync=%s%s", g.volume, handlers,
 			pick(d, "500ms", "2s", "6s"), pick(d, "300ms", "3s", "20s"), pick(d, "", " dedicated"))
 		storage := []string{"drbddisk::" + g.volume, fmt.Sprintf("Filesystem::/dev/drbd%d::/srv/%[1]d", number)}
 		g.resources = append(storage, g.resources[pick(d, 0, 0, 1):]...) // without a service, the group fences itself

@@ -41,7 +41,7 @@ func (p *player) startByHand(g config.Group, node string, count int) {
 		if hasInstance(instancesOf(g, p.machine(node)), r) {
 			continue
 		}
-		if !p.world.MayPromote(node, r) {
+		if !p.mayPromote(g, r, node) {
 			return
 		}
 		p.do(fmt.Sprintf("foreign %s %s %s again", node, g.Name, r.Name))
@@ -75,6 +75,17 @@ func (p *player) mayStartOn(g config.Group, node string) bool {
 		return false
 	}
 	return p.hasEnteredMaintenance(g, node) || m.Undisturbed && p.isOnline(node)
+}
+
+// mayPromote reports whether the administrator may start a resource that could be a replica. No replica follows a database
+// server that was promoted by hand, so its writes are not replicated synchronously. A script that claims promise 2
+// therefore only starts the primary again.
+func (p *player) mayPromote(g config.Group, r config.Resource, node string) bool {
+	if r.Replication == "" || !slices.Contains(p.promised, noLostWrite) {
+		return p.world.MayPromote(node, r)
+	}
+	isPrimary := func(shown api.GroupStatus) bool { return shown.Name == g.Name && shown.Owner == node }
+	return p.machine(node).Answers && slices.ContainsFunc(p.world.Status(node).Groups, isPrimary) && p.world.MayPromote(node, r)
 }
 
 // isOnline reports whether the status on all nodes shows a node as a working member.
