@@ -65,7 +65,7 @@ func (c *Coordinator) awaitedByStart(g *state.Group) (nodes []string) {
 	if start == nil {
 		return nil
 	}
-	holdsData := c.ownerHoldsData(g)
+	holdsData := c.ownerHoldsData(g, start.id)
 	for _, node := range c.possibleHosts(g.Spec.Name, g) {
 		var cleared bool
 		switch {
@@ -85,12 +85,16 @@ func (c *Coordinator) awaitedByStart(g *state.Group) (nodes []string) {
 	return nodes
 }
 
-// ownerHoldsData reports whether a group has storage or a database, and the owner reports all of that as running.
-func (c *Coordinator) ownerHoldsData(g *state.Group) bool {
-	reported := c.ownersReport(g).Resources
+// ownerHoldsData reports whether a group has storage or a database, and the owner has found all of that running since
+// it began the start with the given ID.
+func (c *Coordinator) ownerHoldsData(g *state.Group, id string) bool {
+	report := c.ownersReport(g)
+	if report.ProbedFor != id {
+		return false
+	}
 	for _, r := range g.Spec.Resources {
 		runs := func(s api.ResourceStatus) bool { return s.Name == r.Name && s.State == api.ResourceRunning }
-		if r.HasData() && !slices.ContainsFunc(reported, runs) {
+		if r.HasData() && !slices.ContainsFunc(report.Resources, runs) {
 			return false
 		}
 	}

@@ -35,6 +35,7 @@ func addStorage(name string) change {
 func holdingData(f *fixture) {
 	addStorage("disk")(f)
 	reportsResource("n2", "disk", api.ResourceRunning)(f)
+	probedFor("n2", "present")(f)
 }
 
 func TestGate(t *testing.T) {
@@ -68,6 +69,7 @@ func TestGate(t *testing.T) {
 		{"but it waits for a node on which the group is active", false, given(permitted, runs)},
 
 		{"an owner with the data does not wait for a silent node", true, given(holdingData, silent("n3"))},
+		{"it has to find the data running for this start", false, given(holdingData, silent("n3"), probedFor("n2", ""))},
 		{"it gives the other nodes time to probe", false, given(holdingData)},
 		{"it does not wait for probes that hang", true, given(holdingData, surelyAfter(restartPatience))},
 		{

@@ -58,7 +58,7 @@ type batch struct {
 	remaining int // results still to come
 	cancelled bool
 	abandoned bool   // the resources belong to another group now; see abandonOperations
-	forStart  string // the probeRequest that was in force when these monitors began
+	forStart  string // the localGroup.currentStart when these monitors began
 	adoptable bool   // these monitors began while the group could be adopted
 }
 

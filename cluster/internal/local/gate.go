@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -16,11 +17,20 @@ import (
 
 // nameStart gives the start of a gated group an ID, unless the start has one. A start lasts from the request of its
 // first permit until the group runs, a resource is stopped, or the start is withdrawn.
+//
+// The coordinator asks less of the other nodes while the owner holds the group's data. An administrator may have moved
+// the storage since its last monitor, so the owner monitors its data again.
 func (ln *Node) nameStart(lg *localGroup) {
 	s := ln.consensus.Log.State
-	if lg.start == "" && s.IsGated(s.Groups[lg.name]) {
-		ln.startSeq++
-		lg.start = fmt.Sprintf("%s/%s/%d", ln.Self, ln.Options.RunID, ln.startSeq)
+	if lg.start != "" || !s.IsGated(s.Groups[lg.name]) {
+		return
+	}
+	ln.startSeq++
+	lg.start = fmt.Sprintf("%s/%s/%d", ln.Self, ln.Options.RunID, ln.startSeq)
+	for _, lr := range lg.resources {
+		if lr.def.HasData() && lr.phase == resourceRunning {
+			lr.suspect = true
+		}
 	}
 }
 
@@ -96,9 +106,13 @@ func (ln *Node) recordProbe(b *batch, lr *localResource, ev protocol.Result) {
 
 // probedFor returns GroupReport.ProbedFor.
 func (lg *localGroup) probedFor() string {
-	isOutstanding := func(lr *localResource) bool { return lr.probedFor != lg.probeRequest.start }
+	start := lg.currentStart()
+	isOutstanding := func(lr *localResource) bool { return lr.probedFor != start && (lg.start == "" || lr.def.HasData()) }
 	if slices.ContainsFunc(lg.resources, isOutstanding) {
 		return ""
 	}
-	return lg.probeRequest.start
+	return start
 }
+
+// currentStart returns the start for which a monitor that begins now is made: this node's own, or that of another node.
+func (lg *localGroup) currentStart() string { return cmp.Or(lg.start, lg.probeRequest.start) }

@@ -116,7 +116,7 @@ func (ln *Node) beginMonitors(lg *localGroup, members []int) uint64 {
 		}
 	})
 	ln.batches[first].adoptable = ln.adoptable(lg)
-	ln.batches[first].forStart = lg.probeRequest.start
+	ln.batches[first].forStart = lg.currentStart()
 	return first
 }
 

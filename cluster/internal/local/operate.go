@@ -477,6 +477,7 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 // prepareStart marks a resource as starting, and fills in its operation.
 func (ln *Node) prepareStart(lg *localGroup, lr *localResource, op *protocol.Operation) {
 	lr.started = true
+	lr.probedFor = lg.start // the result of the start is as fresh as that of a monitor
 	op.Before = ln.nodeLease
 	op.Adopt = lr.probe == probeAdopted
 	op.CheckWait = ln.checkWait(lg, lr)

@@ -158,7 +158,7 @@ func (d *generator) agentFault(n string) {
 }
 
 func (d *generator) probeFault(n string) {
-	d.breakAgent(n, pick(d, "monitor", "hang-monitor", "hang-monitor", "hang-monitor unkillable", "hang-monitor needs-earlier", "short"))
+	d.breakAgent(n, pick(d, "monitor", "hang-monitor", "hang-all", "hang-monitor unkillable", "hang-monitor needs-earlier", "short"))
 }
 
 func (d *generator) serviceCrash(n string) {

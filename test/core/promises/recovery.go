@@ -136,7 +136,7 @@ func translate(c remedy.Command) string {
 }
 
 var (
-	powerOnPattern = regexp.MustCompile(`power on (n\d)`)
+	powerOnPattern = regexp.MustCompile(`(?:power on|check power.*\non) (n\d)`)
 	confirmPattern = regexp.MustCompile(`haven node confirm-fenced (n\d)`)
 )
 

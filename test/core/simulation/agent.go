@@ -77,6 +77,7 @@ type resourceFaults struct {
 	failStart, failStop, failMonitor bool
 	hangStart, hangStop, hangMonitor bool
 	unkillable                       bool          // a hung operation cannot be killed
+	hangAll                          bool          // even the stop of a stopped resource hangs, as its probe does
 	failCheck                        bool          // it runs, but its check fails
 	warmup                           time.Duration // its check passes only this long after each start
 	dieAfter                         time.Duration // it dies this long after each start
@@ -357,6 +358,11 @@ func (o *operation) beginStop(r *resource, t *resourceFaults) {
 		o.outcome = api.Failed
 		o.effect = r.state
 		o.reason = "its status still says that it runs"
+	case t.hangAll:
+		o.outcome = api.Failed
+		o.effect = r.state
+		o.reason = "the stop hangs"
+		took = o.op.Timeout
 	case r.state == stateStopped:
 		took = o.drawDuration(5*time.Millisecond, 50*time.Millisecond)
 	case t.hangStop:

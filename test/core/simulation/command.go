@@ -83,7 +83,7 @@ import (
 //	change NODE                             on a cluster at rest: a dry run, apply, and a wait for the change
 //	order NODE [dry-run] VERB [ARGUMENT…]   start, stop, move, ban, maintenance, fence, … as on the command line;
 //	                                        drain, disable, enable SERVER [DIRECTOR]
-//	fail NODE GROUP/RESOURCE start|stop|monitor|hang-start|hang-stop|hang-monitor|unkillable|
+//	fail NODE GROUP/RESOURCE start|stop|monitor|hang-start|hang-stop|hang-monitor|hang-all|unkillable|
 //	                         no-status|soft|unable|short|late|always-running|address-taken|needs-earlier|dies=D|
 //	                         slow-start=D|slow-stop=D
 //	fail NODE GROUP/RESOURCE check|hung|warmup=D   it runs, but its check fails: until repaired, until stopped, or after each start

@@ -241,6 +241,10 @@ func (c *command) fail() error {
 			t.hangStop = true
 		case word == "hang-monitor":
 			t.hangMonitor = true
+		case word == "hang-all":
+			t.hangStart = true
+			t.hangMonitor = true
+			t.hangAll = true
 		case word == "unkillable":
 			t.unkillable = true
 		case word == "no-status":
