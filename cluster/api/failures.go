@@ -63,6 +63,8 @@ type FailureReport struct {
 	NeverRan bool   `json:"s,omitempty"` // the node has not run the group in this boot, whichever node is the owner
 	Reason   string `json:"t"`
 	Output   Output `json:"o,omitempty"`
+	// OnlyInDoubt means that the node has tried the stop only because a probe has failed, and has found nothing running.
+	OnlyInDoubt bool `json:"od,omitempty"`
 	// OnlyCheck means that the outcome was Unhealthy.
 	OnlyCheck bool `json:"c,omitempty"`
 	// Warmup is the time from the resource's last successful start until its check passed, in milliseconds; 0: unknown.
@@ -81,6 +83,8 @@ type BlockingFailure struct {
 	Fence    bool   `json:"fence,omitempty"`     // the node is to be fenced because of this failure
 	NeverRan bool   `json:"never_ran,omitempty"` // see FailureReport
 	Boot     string `json:"boot,omitempty"`      // the boot in which the stop failed, which the log may not know yet
+	// OnlyInDoubt means that the node has tried the stop only because a probe has failed, and has found nothing running.
+	OnlyInDoubt bool `json:"only_in_doubt,omitempty"`
 	// Replaced means that no resource has failed: another machine has taken the node's name, and Boot may still be up.
 	Replaced bool `json:"replaced,omitempty"`
 }

@@ -43,6 +43,9 @@ type GroupReport struct {
 	OwnedAlone bool `json:"oa,omitempty"`
 	// Trimmed means that the owner has stopped the resources that the state.TrimRecord in entry Index has released.
 	Trimmed bool `json:"t,omitempty"`
+	// OnlyInDoubt means that the group counts as active only because probes have failed. Since the group was last
+	// known to be stopped there, the node has neither owned it, nor found any of it running.
+	OnlyInDoubt bool `json:"od,omitempty"`
 	// Start identifies the start of a gated group that this node has in progress, or is empty. No two starts have the same ID.
 	Start string `json:"sa,omitempty"`
 	// ProbedFor is the Start of another node for which this node has probed all resources of the group, or is empty.
@@ -118,7 +121,7 @@ func SameReport(x, y *GroupReport) bool {
 		return false
 	case x.CopyState != y.CopyState, x.Sampled != y.Sampled, !slices.Equal(x.Copies, y.Copies), x.Disk != y.Disk:
 		return false
-	case x.AwaitHooks != y.AwaitHooks, !slices.Equal(x.HookFailures, y.HookFailures):
+	case x.OnlyInDoubt != y.OnlyInDoubt, x.AwaitHooks != y.AwaitHooks, !slices.Equal(x.HookFailures, y.HookFailures):
 		return false
 	case !slices.Equal(x.Resources, y.Resources), !slices.Equal(x.Failures, y.Failures):
 		return false

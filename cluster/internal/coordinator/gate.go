@@ -107,9 +107,11 @@ func (c *Coordinator) stoppedWhileAbsent(g *state.Group, node string) bool {
 	return stopped
 }
 
-// reportsActive reports whether a node has a resource of the group that is running, or that it has yet to stop.
+// reportsActive reports whether a node has a resource of the group that is running, or that it has yet to stop. A stop
+// that follows only from a failed probe is doubt, like that probe.
 func (c *Coordinator) reportsActive(g *state.Group, node string) bool {
-	return slices.ContainsFunc(c.peers.report(node, g.Spec.Name).Resources, func(r api.ResourceStatus) bool {
+	report := c.peers.report(node, g.Spec.Name)
+	return !report.OnlyInDoubt && slices.ContainsFunc(report.Resources, func(r api.ResourceStatus) bool {
 		return r.State != api.ResourceStopped && r.State != api.ResourceUnknown
 	})
 }

@@ -41,6 +41,8 @@ func holdingData(f *fixture) {
 func TestGate(t *testing.T) {
 	probed := probedFor("n3", "present")
 	runs := reportsResource("n3", "ip", api.ResourceRunning)
+	stopFailed := reportsResource("n3", "ip", api.ResourceStopFailed)
+	onlyInDoubt := reporting("n3", func(r *protocol.GroupReport) { r.OnlyInDoubt = true })
 	lacksNewestEntry := reporting("n3", func(r *protocol.GroupReport) { r.Index-- })
 	lags := func(f *fixture) { f.peers["n3"].logLag.late = true }
 	displaced := func(f *fixture) {
@@ -77,6 +79,8 @@ func TestGate(t *testing.T) {
 			given(holdingData, reportsResource("n3", "ip", api.ResourceUnknown), surelyAfter(restartPatience)),
 		},
 		{"it waits for a node on which the group is active", false, given(holdingData, runs, surelyAfter(restartPatience))},
+		{"but not for one that only fails to probe", true, given(holdingData, stopFailed, onlyInDoubt, surelyAfter(restartPatience))},
+		{"a failed stop of something that was found running holds it up", false, given(holdingData, stopFailed, surelyAfter(restartPatience))},
 		{"an owner without data waits for probes that hang", false, given(surelyAfter(restartPatience))},
 		{
 			"all of the data has to be running", false,

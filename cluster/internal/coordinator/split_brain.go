@@ -28,6 +28,7 @@ func blocksOf(node string, p *peer) []state.GroupBlock {
 				block := api.BlockingFailure{Node: node, Resource: res.Name, Reason: res.Reason, Output: res.Output}
 				if res.State == api.ResourceStopFailed {
 					block.Boot = p.boot
+					block.OnlyInDoubt = p.report[name].OnlyInDoubt
 				}
 				out = append(out, state.GroupBlock{Group: name, Block: block})
 			}

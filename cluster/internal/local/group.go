@@ -107,6 +107,7 @@ type localResource struct {
 	monitor      uint64        // ID of the running monitor, or 0
 	next         clock.Instant // when the next monitor or probe is due
 	suspect      bool          // something may have changed since the last monitor began, so the next monitor is due at once
+	wasActive    bool          // this daemon has started the resource or found it running, and has not seen it stopped since
 	probedFor    string        // the start for which the last monitor was made; see recordProbe
 	check        checkHistory
 	interference interference // how often another manager has undone a start or stop

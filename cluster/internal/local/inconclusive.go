@@ -24,6 +24,17 @@ func (lg *localGroup) stoppedBefore(lr *localResource) (stopped []*localResource
 	return stopped
 }
 
+// isOnlyInDoubt returns GroupReport.OnlyInDoubt.
+func (ln *Node) isOnlyInDoubt(lg *localGroup) bool {
+	mayRun := func(lr *localResource) bool { return lr.phase != resourceStopped && lr.phase != resourceUnknown }
+	wasActive := func(lr *localResource) bool { return lr.wasActive }
+	if slices.ContainsFunc(lg.resources, wasActive) || !slices.ContainsFunc(lg.resources, mayRun) {
+		return false
+	}
+	g := ln.loggedGroup(lg)
+	return g != nil && !g.MayRunOn(ln.Self) // only the log knows what an earlier daemon may have started
+}
+
 // presumedStopped reports whether a resource counts as stopped although the probe or stop in ev has failed. Storage and
 // databases are never presumed to be stopped, because they must not run twice, even if Haven has not started them.
 func (ln *Node) presumedStopped(lg *localGroup, lr *localResource, ev protocol.Result) bool {

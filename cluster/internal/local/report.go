@@ -79,8 +79,10 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 		Failures:  slices.Clone(lg.failures),
 		Start:     lg.start,
 		ProbedFor: lg.probedFor(),
-		Foreign:   lg.reportedAsForeign(),
-		Permanent: lg.lifetime == protocol.LifetimeForever && lg.lifetimeSet && !ln.consensus.DiskBusy(),
+
+		OnlyInDoubt: ln.isOnlyInDoubt(lg),
+		Foreign:     lg.reportedAsForeign(),
+		Permanent:   lg.lifetime == protocol.LifetimeForever && lg.lifetimeSet && !ln.consensus.DiskBusy(),
 	}
 	if g := s.Groups[lg.name]; g != nil {
 		rep.Index = g.Index

@@ -112,6 +112,12 @@ func (lr *localResource) on(event resourceEvent) {
 	if lr.phase == resourceRunning {
 		lr.firstRun.on(seenRunning)
 	}
+	switch lr.phase {
+	case resourceStarting, resourceStartingEarly, resourceRunning:
+		lr.wasActive = true
+	case resourceStopped:
+		lr.wasActive = false
+	}
 }
 
 // state returns the state that this node reports for the resource's phase.

@@ -253,6 +253,7 @@ func (ln *Node) queueFailure(lg *localGroup, lr *localResource, f api.FailureRep
 	f.Number = ln.failSeq
 	f.Resource = lr.def.Name
 	f.NeverRan = lg.neverRan()
+	f.OnlyInDoubt = f.Block && ln.isOnlyInDoubt(lg)
 	if f.Reason == "" {
 		f.Reason = "no reason given"
 	}

@@ -118,7 +118,8 @@ func (j Join) KeptGroups() []state.KeptGroup {
 	for _, g := range s.OrderedGroups() {
 		name := g.Spec.Name
 		r := j.Report(j.Node, name)
-		active := r.State != "" && r.State != api.GroupStopped && !r.Foreign
+		neverRan := r.Foreign || r.OnlyInDoubt && !r.OwnedAlone
+		active := r.State != "" && r.State != api.GroupStopped && !neverRan
 		if !active || !j.mayKeep(g) || !j.mayKeepDatabase(g, &r) {
 			continue
 		}

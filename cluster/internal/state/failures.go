@@ -153,6 +153,8 @@ func (s *State) applyBlock(n api.Notice, g *Group, r *FailureRecord) api.Notice 
 		Fence:    fence,
 		NeverRan: f.NeverRan,
 		Boot:     r.Boot,
+
+		OnlyInDoubt: f.OnlyInDoubt,
 	})
 	n.Kind = api.NoticeBlocked
 	if fence && s.WhyNotFenced(g, r.Node) == "" {
@@ -178,15 +180,19 @@ func (g *Group) HasFailedStop(node, resource string) bool {
 // OwnerMayStart reports whether the owner may start resources despite the blocks of the group, if any. A failed stop on
 // another node does not prevent a start if the group may run twice anyway: the owner's instance serves the clients, and
 // must stay supervised. A group that has data or requires proof is never started beside an instance that may still run.
+// But if another node has only failed to probe a group with data, the gate for starts decides.
 func OwnerMayStart(g *Group) bool {
 	if len(g.Blocks) == 0 {
 		return true
 	}
-	holdsData := HasStorage(g.WithOldResources()) || g.HasDatabase()
-	if g.Owner == "" || holdsData || g.Spec.Requires != config.RequiresNothing {
+	blocksOwner := func(b api.BlockingFailure) bool { return b.Node == g.Owner || !b.IsFailedStop() }
+	if g.Owner == "" || slices.ContainsFunc(g.Blocks, blocksOwner) {
 		return false
 	}
-	return !slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == g.Owner || !b.IsFailedStop() })
+	if HasStorage(g.WithOldResources()) || g.HasDatabase() {
+		return !slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return !b.OnlyInDoubt })
+	}
+	return g.Spec.Requires == config.RequiresNothing
 }
 
 // UnblockRecord ends the block for a failed stop of Resource on Node. The record alone permits no start: a grant, or a

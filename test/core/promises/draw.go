@@ -46,6 +46,7 @@ type generator struct {
 	groups []group
 	named  int // how many names and addresses have been given out
 
+	sparesOwner    bool // all faults are those of a standby or the witness
 	promotesByHand bool // the administrator may promote the replica of a database; see player.mayPromote
 
 	now     time.Duration // since the last flush
@@ -115,6 +116,7 @@ func (d *generator) machineFaults() {
 
 // standbyFaults draws any faults of one machine after the other, none of which is preferred by a group.
 func (d *generator) standbyFaults() {
+	d.sparesOwner = true
 	d.drawCluster("")
 	crashes := 0 // the third would reach failure_limit, and move the group
 	for range 1 + d.random.IntN(2) {

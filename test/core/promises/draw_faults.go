@@ -80,7 +80,9 @@ func (d *generator) cut(n string) {
 
 func (d *generator) oneWayCut(n string) {
 	paths := n + ">all"
-	if d.oneIn(2) {
+	// In a pair, a standby that receives nothing is the very same fault as an owner that sends nothing.
+	wouldHitOwner := d.sparesOwner && len(d.nodes()) == 2
+	if !wouldHitOwner && d.oneIn(2) {
 		paths = strings.Join(d.nodes(), ">"+n+" ") + ">" + n
 	}
 	d.then("cut %s", paths)
