@@ -133,6 +133,7 @@ sim: ## simulate SEEDS clusters with random faults; a failing seed prints its sh
 
 promises: ## judge SEEDS simulated clusters of each family by the five promises (FROM=seed; ONLY=regexp)
 	cd .. && go run ./test/core/promises -seeds $(call default,SEEDS,60) -from $(strip $(FROM)) -only '$(strip $(ONLY))'
+	cd .. && go run ./test/core/mutants -promises
 
 enumerate: ## try each fault at each step, and pairs of faults, for all valid settings (QUICK=1: a short form; ONLY=regexp)
 	cd .. && go run ./test/core/enumerate $(if $(strip $(QUICK)),-short) -only '$(strip $(ONLY))'

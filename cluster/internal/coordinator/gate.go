@@ -59,13 +59,14 @@ func (c *Coordinator) permitStart(g *state.Group, id string) bool {
 //
 // A node that reports a part of the group as active always holds up the start. Doubt does so only until the start has
 // been permitted, so that the loss of a standby does not leave a group half started. And while the owner holds the
-// group's data, no other node can serve the group. The owner then restarts a failed service as a single server would.
+// group's data, no other node can serve the group. The owner then restarts a failed service as a single server would,
+// once it has checked its data for this start.
 func (c *Coordinator) awaitedByStart(g *state.Group) (nodes []string) {
 	start := c.ownersStart(g)
 	if start == nil {
 		return nil
 	}
-	holdsData := c.ownerHoldsData(g, start.id)
+	holdsData := c.ownerReportsData(g) && c.ownersReport(g).ProbedFor == start.id
 	for _, node := range c.possibleHosts(g.Spec.Name, g) {
 		var cleared bool
 		switch {
@@ -85,16 +86,12 @@ func (c *Coordinator) awaitedByStart(g *state.Group) (nodes []string) {
 	return nodes
 }
 
-// ownerHoldsData reports whether a group has storage or a database, and the owner has found all of that running since
-// it began the start with the given ID.
-func (c *Coordinator) ownerHoldsData(g *state.Group, id string) bool {
-	report := c.ownersReport(g)
-	if report.ProbedFor != id {
-		return false
-	}
+// ownerReportsData reports whether a group has storage or a database, and the owner reports all of that as running.
+func (c *Coordinator) ownerReportsData(g *state.Group) bool {
+	reported := c.ownersReport(g).Resources
 	for _, r := range g.Spec.Resources {
 		runs := func(s api.ResourceStatus) bool { return s.Name == r.Name && s.State == api.ResourceRunning }
-		if r.HasData() && !slices.ContainsFunc(report.Resources, runs) {
+		if r.HasData() && !slices.ContainsFunc(reported, runs) {
 			return false
 		}
 	}
@@ -128,6 +125,9 @@ func (c *Coordinator) foundStopped(g *state.Group, node, id string) bool {
 
 // fenceForStart marks the silent nodes that hold up a start for fencing, if that is the proof which the group requires.
 func (c *Coordinator) fenceForStart(g *state.Group) {
+	if c.ownerReportsData(g) {
+		return // the start waits only until the owner has checked its data
+	}
 	for _, node := range c.awaitedByStart(g) {
 		if c.needsFencing(node, c.requiredProof(g)) {
 			c.fencer.markForFencing(node, g.Spec.Name)

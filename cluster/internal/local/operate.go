@@ -168,6 +168,7 @@ func (ln *Node) advance(lg *localGroup) {
 		}
 		for _, lr := range lg.resources {
 			ln.cancelMonitor(lr)
+			lr.probedFor = "" // the answer would no longer be renewed
 		}
 		return
 	}

@@ -21,18 +21,18 @@ const selector = "HAVEN_MUTANT"
 // switchSource is the file that each mutated package gets. It takes the package's name and selector.
 const switchSource = "package %s\n\nimport \"os\"\n\nvar activeMutant = os.Getenv(%q)\n"
 
-// build compiles the simulator once, with all the given mutants in it, and returns the
-// program's path in dir; the enumeration is beside it. A build for each mutant would take a hundred times as long.
+// build compiles programs into dir, with all the given mutants in them. A build for each mutant would take a hundred
+// times as long.
 //
 // A function that a mutant changes gets a first statement: if that mutant is switched on,
 // run its version of the body instead. Only the compiler sees this (go build -overlay).
-func build(dir string, mutants []mutant) (string, error) {
+func build(dir string, mutants []mutant, packages ...string) error {
 	branches := map[string][]branch{} // by file
 	for _, m := range mutants {
 		for file, edits := range m.edits() {
 			found, err := branchesIn(file, m.rule, edits)
 			if err != nil {
-				return "", fmt.Errorf("mutant %q: %w", m.rule, err)
+				return fmt.Errorf("mutant %q: %w", m.rule, err)
 			}
 			branches[file] = append(branches[file], found...)
 		}
@@ -46,7 +46,7 @@ func build(dir string, mutants []mutant) (string, error) {
 
 		source, err := readCore(file)
 		if err != nil {
-			return "", err
+			return err
 		}
 		// From the end, so that the other offsets stay right.
 		slices.SortStableFunc(list, func(a, b branch) int { return cmp.Compare(b.offset, a.offset) })
@@ -58,13 +58,13 @@ func build(dir string, mutants []mutant) (string, error) {
 
 	overlay, err := writeOverlay(dir, sources)
 	if err != nil {
-		return "", err
+		return err
 	}
-	command := exec.Command("go", "build", "-overlay", overlay, "-o", dir, "./test/core/sim", "./test/core/enumerate")
+	command := exec.Command("go", append([]string{"build", "-overlay", overlay, "-o", dir}, packages...)...)
 	if out, err := command.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build the mutants: %w\n%s", err, out)
+		return fmt.Errorf("build the mutants: %w\n%s", err, out)
 	}
-	return filepath.Join(dir, "sim"), nil
+	return nil
 }
 
 // branch is a statement that runs a mutant's version of a function, and where to insert it.

@@ -67,9 +67,12 @@ func (m *mutant) edits() map[string][]edit {
 func main() {
 	only := flag.String("only", "", "only mutants whose rule matches this expression")
 	seeds := flag.Uint64("seeds", 0, "let the seeds look for every mutant, and try this many")
+	promises := flag.Bool("promises", false, "instead, check that test/core/promises notices a deliberate fault for each promise")
 	flag.Parse()
 	pattern, err := regexp.Compile(*only)
-	if err == nil {
+	if *promises {
+		err = runSabotages(os.Stdout)
+	} else if err == nil {
 		selected := slices.DeleteFunc(mutants, func(m mutant) bool { return !pattern.MatchString(m.rule) })
 		err = run(os.Stdout, selected, *seeds)
 	}
@@ -89,10 +92,10 @@ func run(out io.Writer, mutants []mutant, seeds uint64) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	program, err := build(dir, mutants)
-	if err != nil {
+	if err := build(dir, mutants, "./test/core/sim", "./test/core/enumerate"); err != nil {
 		return err
 	}
+	program := filepath.Join(dir, "sim")
 
 	// Many mutants share a script, which needs to be played only once with all rules.
 	baselines := map[string]func() error{}

@@ -86,7 +86,7 @@ func (d *generator) drawCluster(options string) {
 	case d.requires == "nothing":
 		d.then("promises 3 4 5")
 	case d.promotesByHand && slices.ContainsFunc(d.groups, func(g group) bool { return g.database }):
-		d.then("promises 1 3 4 5")
+		d.then("promises 1 5")
 	default:
 		d.then("promises 1 2 3 4 5")
 	}

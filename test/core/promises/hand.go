@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/placement"
 	"haven/config"
 	"haven/test/core/simulation"
 )
@@ -77,9 +78,9 @@ func (p *player) mayStartOn(g config.Group, node string) bool {
 	return p.hasEnteredMaintenance(g, node) || m.Undisturbed && p.isOnline(node)
 }
 
-// mayPromote reports whether the administrator may start a resource that could be a replica. No replica follows a database
-// server that was promoted by hand, so its writes are not replicated synchronously. A script that claims promise 2
-// therefore only starts the primary again.
+// mayPromote reports whether the administrator may start a resource that could be a replica. Promises 2 and 4 assume that
+// nobody promotes a database's replica by hand: no other server follows it, so its writes are not replicated. In a script
+// that claims promise 2, the administrator therefore only starts the primary again.
 func (p *player) mayPromote(g config.Group, r config.Resource, node string) bool {
 	if r.Replication == "" || !slices.Contains(p.promised, noLostWrite) {
 		return p.world.MayPromote(node, r)
@@ -116,7 +117,8 @@ func (p *player) isActiveElsewhere(g config.Group, node string) bool {
 			return false
 		}
 		isStarting := func(shown api.GroupStatus) bool {
-			return shown.Name == g.Name && shown.Owner == m.Name && shown.State == api.GroupStarting
+			waits := shown.HasReason(placement.ReasonWaitingStop) || shown.HasReason(placement.ReasonWaitingFencing)
+			return shown.Name == g.Name && shown.Owner == m.Name && (shown.State == api.GroupStarting || waits)
 		}
 		return len(instancesOf(g, m)) > 0 || m.Answers && slices.ContainsFunc(p.world.Status(m.Name).Groups, isStarting)
 	})

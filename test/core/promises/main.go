@@ -24,6 +24,7 @@ func main() {
 	flag.Uint64Var(&c.from, "from", 1, "the first seed")
 	flag.IntVar(&c.stop, "stop", 5, "give up a family after so many failing seeds; 0: never")
 	flag.BoolVar(&c.shrink, "shrink", true, "print the shortest script of a failing seed, instead of the whole one")
+	flag.IntVar(&c.breaks, "breaks", 0, "a seed fails only if it breaks the promise with this number; for test/core/mutants")
 	only := flag.String("only", "", "only the families whose names match this expression")
 	file := flag.String("script", "", "instead of seeds, play this script, and print everything that happens")
 	flag.Parse()
@@ -58,6 +59,7 @@ func replay(file string, trace io.Writer) error {
 type campaign struct {
 	from, seeds uint64
 	stop        int
+	breaks      int // the only promise that counts; 0: all
 	shrink      bool
 	out         io.Writer
 }
@@ -126,7 +128,8 @@ func (c *campaign) runSeed(f family, seed uint64) (p *player, report string) {
 	s := f.script(seed)
 	p = play(s, nil)
 	b := p.breach
-	if b == nil {
+	if b == nil || c.breaks != 0 && b.promise != c.breaks {
+		p.breach = nil
 		return p, ""
 	}
 	if c.shrink {

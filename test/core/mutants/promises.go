@@ -1,0 +1,100 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+)
+
+// sabotage is a deliberate fault that shows that test/core/promises can find a broken promise.
+type sabotage struct {
+	mutant
+	promise int
+	family  string // of the seeds that must catch it, from mutant.seed on
+}
+
+// sabotageSeeds is how many seeds may be needed, if a change has made the first one useless.
+const sabotageSeeds = 1000
+
+var sabotages = []sabotage{
+	{promise: 1, family: "hand", mutant: mutant{
+		rule: "a start does not wait for the other nodes", seed: 3, file: "internal/coordinator/gate.go",
+		old: "len(c.awaitedByStart(g)) > 0",
+		new: "false",
+	}},
+	{promise: 2, family: "machines", mutant: mutant{
+		rule: "an outdated DRBD replica counts as up to date", seed: 1, file: "internal/state/newest_copy.go",
+		old:  "return n.Exists() && (!n.Holder.Is(node) || n.Disputed)",
+		new:  "return false",
+		also: []edit{{"internal/state/newest_copy.go", "st.Newest.Exists() && !st.Newest.Holder.Is(req.Node)", "false"}},
+	}},
+	{promise: 3, family: "standby", mutant: mutant{
+		rule: "the owner of a pair stops its groups when it loses its standby", seed: 15, file: "internal/local/lease.go",
+		old: "if ln.survivesLeaseExpiry(lg) {\n\t\t\tlg.dropPermit()",
+		new: "if false {\n\t\t\tlg.dropPermit()",
+	}},
+	{promise: 4, family: "hand", mutant: mutant{
+		rule: "the status does not say how to confirm that a node is off", seed: 130, file: "../control/health/fencing.go",
+		old: "powered off: haven node confirm-fenced %[1]s",
+		new: "powered off, continue without %[1]s",
+	}},
+	{promise: 5, family: "standby", mutant: mutant{
+		rule: "the coordinator predicts a failover, but does not grant the group", seed: 1, file: "internal/coordinator/grant.go",
+		old: "if grant == nil {",
+		new: "if grant == nil || g.Owner != \"\" {",
+	}},
+}
+
+// runSabotages checks that each sabotage breaks its promise, and prints a line for each.
+func runSabotages(out io.Writer) error {
+	dir, err := os.MkdirTemp("", "haven-mutants-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	var faults []mutant
+	for _, s := range sabotages {
+		faults = append(faults, s.mutant)
+	}
+	if err := build(dir, faults, "./test/core/promises"); err != nil {
+		return err
+	}
+
+	var missed []error
+	for _, s := range sabotages {
+		caught, err := s.try(filepath.Join(dir, "promises"))
+		if err != nil {
+			missed = append(missed, fmt.Errorf("%s: %w", s.rule, err))
+			caught = "NOT NOTICED"
+		}
+		fmt.Fprintf(out, "promise %d: %-70s %s\n", s.promise, s.rule, caught)
+	}
+	fmt.Fprintf(out, "%d passed, %d failed, 0 skipped\n", len(sabotages)-len(missed), len(missed))
+	return errors.Join(missed...)
+}
+
+// try says which seed breaks the promise with the sabotage, and passes without it.
+func (s *sabotage) try(program string) (string, error) {
+	pattern := regexp.MustCompile(fmt.Sprintf(`(?m)^# \S+, seed (\d+): promise %d is broken`, s.promise))
+	play := func(rule, from string, seeds int) (string, int, error) {
+		return simulator{program: program, rule: rule}.run("-only", "^"+s.family+"$", "-from", from, "-seeds", strconv.Itoa(seeds),
+			"-breaks", strconv.Itoa(s.promise), "-stop", "1", "-shrink=false")
+	}
+	first := strconv.FormatUint(s.seed, 10)
+	out, _, err := play(s.rule, first, sabotageSeeds)
+	if err != nil {
+		return "", err
+	}
+	hit := pattern.FindStringSubmatch(out)
+	if hit == nil {
+		return "", fmt.Errorf("none of %d seeds of the family %s breaks promise %d", sabotageSeeds, s.family, s.promise)
+	}
+	if _, code, err := play("", hit[1], 1); err != nil || code != 0 {
+		return "", errors.Join(err, fmt.Errorf("seed %s of the family %s fails without the sabotage too", hit[1], s.family))
+	}
+	return fmt.Sprintf("%s, seed %s", s.family, hit[1]), nil
+}
