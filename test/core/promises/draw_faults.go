@@ -74,6 +74,10 @@ func (d *generator) cleanStop(n string) {
 }
 
 func (d *generator) cut(n string) {
+	if d.sparesOwner && d.requires == "nothing" {
+		d.powerCut(n) // a partition makes both nodes of a plain pair owners, and one of them must stop when it ends
+		return
+	}
 	d.then("cut %s", n)
 	d.after(d.duration(), "heal %s", n)
 }

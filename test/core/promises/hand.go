@@ -72,7 +72,7 @@ func hasInstance(instances []simulation.Instance, r config.Resource) bool {
 // mayStartOn reports whether Haven can see a machine, or else has been told to expect work by hand there.
 func (p *player) mayStartOn(g config.Group, node string) bool {
 	m := p.machine(node)
-	if !m.Powered || slices.ContainsFunc(instancesOf(g, m), isBusy) {
+	if !m.Powered || !slices.Contains(g.Nodes, node) || slices.ContainsFunc(instancesOf(g, m), isBusy) {
 		return false
 	}
 	return p.hasEnteredMaintenance(g, node) || m.Undisturbed && p.isOnline(node)
