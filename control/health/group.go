@@ -130,13 +130,22 @@ func (a *assessment) assessGroup(g api.GroupStatus) {
 		a.assessMissingRequirements(g)
 		a.assessFailover(g)
 		a.assessDegraded(g)
-	case g.State == api.GroupStarting || g.State == api.GroupStopping:
+	case g.State == api.GroupStarting || g.State == api.GroupStopping && !a.awaitsStopInMaintenance(g):
 		a.assessTransition(g)
 	case NotFormed(a.status), !a.status.Quorum:
 		// The missing quorum is reported already.
 	default:
 		a.assessNotRunning(g)
 	}
+}
+
+// awaitsStopInMaintenance reports whether a group without an owner waits for its stop on a node in maintenance. That
+// node reports the group as stopping, but stops nothing until an operator steps in.
+func (a *assessment) awaitsStopInMaintenance(g api.GroupStatus) bool {
+	return g.Owner == "" && slices.ContainsFunc(g.Why, func(w api.Reason) bool {
+		n, _ := a.status.FindNode(w.Node)
+		return w.Code == placement.ReasonWaitingStop && n.Maintenance
+	})
 }
 
 func (a *assessment) assessBlocked(g api.GroupStatus) {
@@ -548,6 +557,11 @@ func (a *assessment) assessStrayResources(g api.GroupStatus, unmanaged, undo str
 		Plural:   "are also active on " + abbreviate(nodes),
 		Cause:    lines(found...),
 		Fix:      "none needed; Haven is stopping the extra instance",
+	}
+	for _, name := range nodes {
+		if n, _ := a.status.FindNode(name); n.Maintenance && unmanaged == "" {
+			unmanaged, undo = "node "+name+" is in maintenance", "haven node ready "+name
+		}
 	}
 	if unmanaged != "" {
 		p.Level = problem.Crit

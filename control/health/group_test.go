@@ -1,6 +1,7 @@
 package health
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -119,6 +120,25 @@ func TestAcknowledgementCoversOnlyItsFault(t *testing.T) {
 		}
 		if left := Assess(after, nil).Problems; (len(left) == 0) != test.covered {
 			t.Errorf("%s: the problems that count are %v", name, left)
+		}
+	}
+}
+
+// Haven stops nothing on a node in maintenance. So a resource that was started there by hand needs an operator.
+func TestResourceOnANodeInMaintenanceHasAFix(t *testing.T) {
+	awaited := pair(webIs("stopping", ""))
+	awaited.Groups[0].Why = []api.Reason{{Node: "n2", Code: placement.ReasonWaitingStop, Text: "n2 has not confirmed that it stopped the group"}}
+	duplicate := pair()
+	duplicate.Groups[0].Elsewhere = []api.ResourceStatus{{Name: "nginx", Node: "n2"}}
+
+	for name, s := range map[string]api.Status{"the start waits": awaited, "the owner runs the group too": duplicate} {
+		s.Nodes[1].Maintenance = true
+		problems := Assess(s, nil).Problems
+		helps := func(p problem.Problem) bool {
+			return p.Level == problem.Crit && strings.Contains(p.Cause, "n2") && strings.Contains(p.Fix, "haven node ready n2")
+		}
+		if !slices.ContainsFunc(problems, helps) {
+			t.Errorf("%s: no critical problem names n2 and the command: %+v", name, problems)
 		}
 	}
 }
