@@ -23,6 +23,12 @@ type Expiring interface {
 	Watch(ctx context.Context, changed func()) error
 }
 
+// Removable is an Expiring agent whose resources an operator may move to another node by hand.
+type Removable interface {
+	// IsRemoved reports whether this node is known not to have the resource. It does not block.
+	IsRemoved(r config.Resource) bool
+}
+
 // Armed is the result of Arm for one resource.
 type Armed struct {
 	Fixed    string // the problem that Arm fixed, if any; the resource must be announced again

@@ -82,7 +82,8 @@ func TestPermanent(t *testing.T) {
 	until(t, 5*time.Second, "gone with the right to it", func() bool { return !present(t) })
 }
 
-// TestPermanentIsNotTouched: an operator may remove an address during maintenance.
+// TestPermanentIsNotTouched: an operator may remove an address during maintenance, and add it on another node. So only a
+// start brings it back.
 func TestPermanentIsNotTouched(t *testing.T) {
 	b := lab(t, slow)
 	b.SetNodeLease(now().Add(time.Hour))
@@ -93,7 +94,9 @@ func TestPermanentIsNotTouched(t *testing.T) {
 	never(t, 1200*time.Millisecond, func() bool { return present(t) })
 	b.want(api.Stopped, api.Monitor, vip)
 	b.set(protocol.LifetimeNodeLease)
-	until(t, 10*time.Second, "put back after the end of it", func() bool { return present(t) })
+	b.want(api.Stopped, api.Monitor, vip)
+	never(t, 1200*time.Millisecond, func() bool { return present(t) })
+	b.want(api.Running, api.Start, vip)
 }
 
 // TestNewAddressHasTheGroupsLifetime.

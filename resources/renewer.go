@@ -464,6 +464,11 @@ func (rn *renewer) moveToGroup(x *heldAddress, group string) {
 // reassign moves the addresses that have a new group, or whose group has a new kind, to the renewal of that kind.
 func (rn *renewer) reassign() {
 	rn.regroup()
+	rn.changeRenewals()
+	rn.forgetRemoved()
+}
+
+func (rn *renewer) changeRenewals() {
 	rn.leaseMu.Lock()
 	defer rn.leaseMu.Unlock()
 	for group := range rn.reassigned {
@@ -479,6 +484,20 @@ func (rn *renewer) reassign() {
 		}
 	}
 	clear(rn.reassigned)
+}
+
+// forgetRemoved drops the addresses that were removed while they were permanent, before they are armed again. An operator
+// may have moved them to another node during maintenance. So restoring one would be a start, which only the core may permit.
+func (rn *renewer) forgetRemoved() {
+	for _, kind := range expiringKinds {
+		for key, x := range rn.renewals[kind].pending {
+			agent, ok := x.agent.(agents.Removable)
+			if ok && x.kind == protocol.LifetimeForever && agent.IsRemoved(x.resource) {
+				rn.forget(key)
+				rn.options.Deliver(protocol.MonitorNow{Group: x.group, Resource: x.resource.Name})
+			}
+		}
+	}
 }
 
 // renew arms the expiring addresses of one kind and returns the time until the next renewal.

@@ -77,6 +77,20 @@ func (a *Agent) Arm(_ context.Context, resources []config.Resource, lifetime age
 	return buf.results
 }
 
+// IsRemoved implements agents.Removable.
+func (a *Agent) IsRemoved(r config.Resource) bool {
+	k, err := openKernel()
+	if err != nil {
+		return false
+	}
+	x, err := a.definitions.parse(&r)
+	if err != nil {
+		return false
+	}
+	ours, _ := k.find(x)
+	return len(ours) == 0
+}
+
 // ensure ensures that the address is on the right interface, with a route to its subnet. An address that has to be
 // added gets the given lifetime. The result describes the problem that was fixed, if any.
 func (k kernel) ensure(x *address, lifetime agents.Lifetime) (fixed string, err error) {
