@@ -21,7 +21,7 @@ MODULES ?=          # a directory of extra modules for the kernel lab, such as t
 CHAOS ?= 30m        # how long chaos and chaos-life run
 SEED ?= 0           # of the first cluster; 0: random
 STEPS ?= 0          # of that cluster alone; 0: one cluster after the other
-CLUSTERS ?= 3       # of chaos-life side by side: they mostly wait
+CLUSTERS ?= 3       # side by side: they mostly wait; chaos plays one at a time by default
 SOAK ?= 1h          # how long soak runs
 DATABASE ?= postgresql # of chaos-databases: postgresql, mariadb or mysql; several run side by side
 FAULTS ?= 50        # for each database
@@ -165,13 +165,14 @@ keepalived-pairs: build ## apply the same faults to pairs of real keepalived, an
 	@cd .. && HAVEN_TEST_PAIRS=$$PWD/bin $(GOTEST) -- -count 1 -timeout 40m -parallel 32 -run 'TestPairs/$(PAIR)' ./test/lab/pairs
 
 ##@ Chaos runs (SEED=n repeats a run):
-chaos: build ../bin/chaos ## apply random faults to real daemons for CHAOS, and audit them from outside (STEPS=n)
-	@cd .. && bin/chaos -mix faults -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS))
+chaos: build ../bin/chaos ## apply random faults and work by hand to real daemons for CHAOS, and audit them from outside (STEPS=n)
+	@cd .. && bin/chaos -mix faults,hands -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS)) \
+		-clusters $(call default,CLUSTERS,1)
 
 chaos-life: build ../bin/chaos ## init, join, apply, reboot and break machines for CHAOS: is OK true, and does each fix help?
 	@cd .. && bin/chaos -mix life -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS)) -clusters $(strip $(CLUSTERS))
 
-chaos-life-mutants: ../bin/chaos ## take fixes out of the daemon one at a time: chaos-life has to complain about each
+chaos-life-mutants: ../bin/chaos ## take fixes out of the daemon one at a time: the mix life or hands has to complain about each
 	@cd .. && bin/chaos -mutants .
 
 chaos-databases: build ../bin/chaos-databases ## apply FAULTS faults to a real DATABASE while a client writes, as root (ONLY=kind, DEBIAN=13)

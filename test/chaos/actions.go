@@ -51,13 +51,15 @@ const (
 	endsDaemon
 	// An action that leavesPast gives the log a configuration that no longer holds. The drill then restarts a daemon.
 	leavesPast
+	// A fault that sparesOwner hits only a standby or the witness.
+	sparesOwner
 
 	partition = robust | ambiguous | partitions
 )
 
 func (a action) is(t trait) bool { return a.traits&t != 0 }
 
-var actions = slices.Concat(faultActions, orderActions, routineActions, editActions, memberActions, damageActions)
+var actions = slices.Concat(faultActions, orderActions, handActions, routineActions, editActions, memberActions, damageActions)
 
 // faultActions have been undone when they return.
 var faultActions = []action{
@@ -106,6 +108,14 @@ var orderActions = []action{
 	{"order-fence", (*actor).orderFence, robust | needsFencing, 0},
 	{"force-reload", (*actor).forceReload, robust | harmless, 0},
 	{"force-apply", (*actor).forceApply, robust | harmless, 0},
+}
+
+// handActions are for a cluster whose only group is storage. What they leave undone, the status has to ask for.
+var handActions = []action{
+	{"work-in-maintenance", (*actor).workInMaintenance, robust, 0},
+	{"move-outside-maintenance", (*actor).moveOutsideMaintenance, robust | harmless, 0},
+	{"start-beside-a-mount", (*actor).startBesideMount, robust | harmless, 0},
+	{"bystander-fails", (*actor).failBystander, robust | sparesOwner, 0},
 }
 
 // routineActions are the daily work on a healthy cluster.

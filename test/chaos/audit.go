@@ -46,8 +46,24 @@ func (c *cluster) toleratesTwoOwners(g draft.Group) bool {
 // judgeConflict ends the test as soon as the observer sees two owners that nothing can excuse.
 func (c *cluster) judgeConflict(resource string, err error) {
 	if !c.toleratesTwoOwners(draft.GroupOf(resource)) {
-		c.Abort(fmt.Errorf("two owners: %w", err))
+		c.Abort(campaign.NoSecondStart.BrokenBy(fmt.Errorf("two owners: %w", err)))
 	}
+}
+
+// checkUndisturbed fails unless the same processes run as before an event.
+func (c *cluster) checkUndisturbed(before []observer.Process, event string) error {
+	if after := c.observer.Running(); !slices.Equal(before, after) {
+		return fmt.Errorf("%s, and that has disturbed a service:\nbefore: %v\nafter: %v", event, before, after)
+	}
+	return nil
+}
+
+// auditNoNeedlessStop checks that a fault of a standby or of the witness has stopped nothing.
+func (s *step) auditNoNeedlessStop() error {
+	if !s.has(sparesOwner) {
+		return nil
+	}
+	return campaign.NoNeedlessStop.BrokenBy(s.checkUndisturbed(s.processes, "a member without groups has failed"))
 }
 
 // overlaps returns the times of the step in which a resource of the group had two owners.

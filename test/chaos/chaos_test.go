@@ -36,7 +36,7 @@ func drawn(t *testing.T, m mix, seed uint64) (*cluster, context.Context) {
 	aborted, abort := context.WithCancelCause(t.Context())
 	trial := &campaign.Trial{Seed: seed, Log: campaign.NewLog("test", false), Stats: new(campaign.Stats), Abort: abort}
 	all, _ := campaign.Matching("")
-	c, err := drawCluster(t.Context(), trial, m, campaign.Options{Only: all})
+	c, err := drawCluster(t.Context(), trial, []mix{m}, campaign.Options{Only: all})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -168,6 +168,23 @@ func TestAnAddressOnTwoMachinesEndsTheTest(t *testing.T) {
 	s.addAddress(t, "n1")
 	s.addAddress(t, "n2")
 	expect(t, lab.Eventually(testTimeout, func() error { return reports(context.Cause(aborted), "two owners", "have 10.77.1.110") }))
+}
+
+// A second mount breaks the first promise, unless the administrator has made it.
+func TestASecondMountIsSeen(t *testing.T) {
+	s, aborted := watched(t, "fencing")
+	administrator := &actor{step: s, ctx: t.Context(), random: s.newRandom(partActors)}
+	for _, node := range []string{"n1", "n2"} {
+		administrator.mount(s.site.Machine(node))
+	}
+	if on := s.observer.Holders(storage.Disk()); !slices.Equal(on, []string{"n1", "n2"}) {
+		t.Errorf("the disk is mounted on %v", on)
+	}
+
+	expect(t, s.site.Machine("n3").Exec(t.Context(), "mkdir /root/g1-disk && mount -t tmpfs g1-disk /root/g1-disk"))
+	expect(t, lab.Eventually(testTimeout, func() error {
+		return reports(context.Cause(aborted), string(campaign.NoSecondStart), "g1-disk was mounted on n3 while")
+	}))
 }
 
 // The observer detects starts and stops in the wrong order, unless an edit allows that order.

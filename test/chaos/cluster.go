@@ -83,10 +83,13 @@ func without[T comparable](list []T, unwanted ...T) []T {
 	return slices.DeleteFunc(slices.Clone(list), func(x T) bool { return slices.Contains(unwanted, x) })
 }
 
-// drawCluster returns the cluster that a trial's seed determines. It has no site yet.
-func drawCluster(ctx context.Context, t *campaign.Trial, m mix, o campaign.Options) (_ *cluster, err error) {
+// drawCluster returns the cluster that a trial's seed determines. It has no site yet. Consecutive seeds take the mixes
+// in turn.
+func drawCluster(ctx context.Context, t *campaign.Trial, mixes []mix, o campaign.Options) (_ *cluster, err error) {
+	round, turn := t.Seed/uint64(len(mixes)), t.Seed%uint64(len(mixes))
+	m := mixes[turn]
 	c := &cluster{Trial: t, ctx: ctx, mix: m, length: o.Length, firstFiles: map[int]int{}, logOffsets: map[string]int64{}}
-	c.shape = m.shapes[t.Seed%uint64(len(m.shapes))]
+	c.shape = m.shapes[round%uint64(len(m.shapes))]
 	c.active = m.configure(c.newRandom(partCluster), c.shape)
 	c.settings = c.active.Settings
 	if o.Steps > 0 {
@@ -96,8 +99,8 @@ func drawCluster(ctx context.Context, t *campaign.Trial, m mix, o campaign.Optio
 	return c, err
 }
 
-func openCluster(ctx context.Context, t *campaign.Trial, m mix, o campaign.Options) (*cluster, error) {
-	c, err := drawCluster(ctx, t, m, o)
+func openCluster(ctx context.Context, t *campaign.Trial, mixes []mix, o campaign.Options) (*cluster, error) {
+	c, err := drawCluster(ctx, t, mixes, o)
 	if err != nil {
 		return nil, err
 	}

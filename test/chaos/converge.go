@@ -70,13 +70,13 @@ func (c *cluster) converge() error {
 		case isViolation:
 			return err
 		case untrue.outlasts(c, isUntrue, detectionTimeout):
-			return fmt.Errorf("all nodes keep saying OK, but %w", err)
+			return campaign.Recovery.BrokenBy(fmt.Errorf("all nodes keep saying OK, but %w", err))
 		case converged.outlasts(c, err == nil, c.mix.stable):
 			return c.recordConverged(v, active)
 		case err == nil:
 			interval = stablePollInterval
 		case total() > c.mix.timeout:
-			return fmt.Errorf("the cluster has not converged after %v: %w", c.mix.timeout, err)
+			return campaign.Recovery.BrokenBy(fmt.Errorf("the cluster has not converged after %v: %w", c.mix.timeout, err))
 		default:
 			help(v)
 		}
@@ -187,12 +187,12 @@ func (c *cluster) checkServing(f *draft.File) error {
 func (c *cluster) checkServesOn(line draft.Line, eligible ...string) (owner string, err error) {
 	holders := c.observer.Holders(line.Resources[0])
 	if len(holders) != 1 || !slices.Contains(eligible, holders[0]) {
-		return "", fmt.Errorf("the address of %s is on %v; it should be on one of %v", line.Name, holders, eligible)
+		return "", fmt.Errorf("%s of %s is on %v; it should be on one of %v", line.Resources[0], line.Name, holders, eligible)
 	}
 	owner = holders[0]
 	for _, r := range line.Resources[1:] {
 		if has := c.observer.Holders(r); !slices.Equal(has, holders) {
-			return "", fmt.Errorf("%s is on %v, but the first address of %s is on %s", r, has, line.Name, owner)
+			return "", fmt.Errorf("%s is on %v, but the first resource of %s is on %s", r, has, line.Name, owner)
 		}
 		if g := draft.GroupOf(r); r == g.Service() {
 			err = errors.Join(err, c.checkAnswer(g, owner))

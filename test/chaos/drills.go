@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/test/chaos/campaign"
 	"haven/test/chaos/draft"
 	"haven/test/chaos/observer"
 	"haven/test/chaos/site"
@@ -30,20 +31,28 @@ const (
 type drill struct {
 	*cluster
 	random *rand.Rand
+	after  action // the first one of the step
 }
 
-// drill plays a random drill if the mix has them, and brings the cluster back to OK.
+// drill plays the drill of the mix if it has one, and brings the cluster back to OK.
 func (s *step) drill() error {
-	if !s.mix.drills || len(s.active.Lines) == 0 {
+	if s.mix.drill == nil || len(s.active.Lines) == 0 {
 		return nil
 	}
-	d := drill{s.cluster, s.newRandom(partDrill)}
-	hasNewPast := s.actors[0].is(leavesPast)
+	if err := s.mix.drill(drill{s.cluster, s.newRandom(partDrill), s.actors[0].action}); err != nil {
+		return err
+	}
+	return s.converge()
+}
+
+// playAny plays a random drill.
+func (d drill) playAny() error {
+	hasNewPast := d.after.is(leavesPast)
 	withSnapshot := d.random.IntN(3) == 0 && hasNewPast
 	withRestart := d.random.IntN(4) == 0 || hasNewPast
 	choice := d.random.IntN(7)
 	// Damage may well delay a restart until the groups fail over, or slow a majority down.
-	healthy := !s.site.HasDamage()
+	healthy := !d.site.HasDamage()
 	if healthy && withSnapshot {
 		if err := d.forceSnapshot(); err != nil {
 			return err
@@ -54,10 +63,7 @@ func (s *step) drill() error {
 			return err
 		}
 	}
-	if err := d.choose(choice, healthy)(); err != nil {
-		return err
-	}
-	return s.converge()
+	return d.choose(choice, healthy)()
 }
 
 func (d drill) choose(choice int, healthy bool) func() error {
@@ -72,7 +78,7 @@ func (d drill) choose(choice int, healthy bool) func() error {
 	case choice == 4 && healthy && d.settings.Alerts:
 		return d.alertOnce
 	}
-	return d.pullPlug
+	return func() error { return d.pullPlug(pick(d.random, d.members)) }
 }
 
 // awaitServing waits until every group serves.
@@ -83,12 +89,17 @@ func (d drill) awaitServing(limit time.Duration) error {
 // isBeingBuilt reports whether the cluster has only one node so far, and so guarantees nothing.
 func (d drill) isBeingBuilt() bool { return len(d.nodes()) < 2 }
 
+func (d drill) pullOwnersPlug() error { return d.pullPlug(d.ownerOf(pick(d.random, d.active.Lines))) }
+
 // pullPlug cuts a member's power, and checks that the failover matches the prediction of what-if.
-func (d drill) pullPlug() error {
+func (d drill) pullPlug(victim *site.Machine) error {
 	if d.isBeingBuilt() {
 		return nil
 	}
-	victim := pick(d.random, d.members)
+	promise := campaign.OKMeansFailover
+	if d.isIdle(victim) {
+		promise = campaign.NoNeedlessStop
+	}
 	var predicted api.RequestResult
 	err := pick(d.random, d.nodes()).Query(d.ctx, "what-if "+victim.Name()+" down", &predicted)
 	if err != nil || len(predicted.Changes) != len(d.active.Lines) {
@@ -99,12 +110,12 @@ func (d drill) pullPlug() error {
 	since := d.observer.Stopwatch()
 	victim.PowerCut()
 	if err := forEach(predicted.Changes, func(ch api.Transition) error { return d.awaitTransition(ch, since) }); err != nil {
-		return fmt.Errorf("all nodes said OK, and then %s lost its power: %w", victim, err)
+		return promise.BrokenBy(fmt.Errorf("all nodes said OK, and then %s lost its power: %w", victim, err))
 	}
 
 	// A group that stays must also outlast the lease that it had.
 	d.pause(randomDuration(d.random, 5*time.Second) - since())
-	return d.awaitServing(startTimeout)
+	return promise.BrokenBy(d.awaitServing(startTimeout))
 }
 
 // awaitTransition waits until a group serves where and when what-if has predicted.
@@ -251,10 +262,11 @@ func (d drill) restartDaemon() error {
 	if err := d.converge(); err != nil {
 		return err
 	}
-	if after := d.observer.Running(); !slices.Equal(before, after) {
-		return fmt.Errorf("%s was %s, and that has disturbed a service:\nbefore: %v\nafter: %v", victim, how, before, after)
+	err = d.checkUndisturbed(before, victim.Name()+" was "+how)
+	if how == "renewed" {
+		return err
 	}
-	return nil
+	return campaign.NoNeedlessStop.BrokenBy(err)
 }
 
 // startOutside starts the services of the groups that are not in the configuration, as an init system would.

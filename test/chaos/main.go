@@ -3,6 +3,7 @@
 // The flag -mix chooses what happens; package campaign has most other flags.
 //
 //	faults  partitions, pauses, kills, power cuts, full disks, changed interfaces and orders, alone or together
+//	hands   an administrator's work by hand on a group with a mount, and faults of its standbys and the witness
 //	life    months' worth of operators' commands and broken machines, from `haven init` on
 //	soak    moves and applies at a steady pace, to find leaks
 //
@@ -10,13 +11,16 @@
 // (shapes.go). A seed determines a cluster and its steps. A step (step.go) is one or more actions at once, after which
 // the cluster has to converge.
 //
-// There is one audit. Each of its checks applies to every mix in which its precondition holds.
+// There is one audit. Each of its checks applies to every mix in which its precondition holds. Those that judge one of
+// the five promises name it (campaign.Promise). No machine of this lab has data that could be lost, so the promise on
+// acknowledged writes is left to the programs for databases and for NFS.
 //
 //   - At all times (audit.go): no group has two owners, services start and stop in order, a resource that has left the
 //     configuration sees no operation, no node is fenced needlessly, and no daemon crashes or leaks.
 //   - After each step (converge.go): the nodes agree, nothing that was acknowledged is lost, and every group runs
 //     completely on one node that may run it. When all nodes say OK, that is true. A lasting problem is alerted, once.
-//   - In the mix life (drills.go): a cluster that says OK survives a failure, as `haven what-if` has predicted.
+//   - In the mixes hands and life (drills.go): a cluster that says OK survives a failure, as `haven what-if` has
+//     predicted.
 //   - In the mix soak (package usage): what each daemon uses levels off.
 //
 // The evidence comes from package observer. The daemons are asked only what they alone can know.
@@ -57,7 +61,7 @@ func runRole() {
 }
 
 func run(ctx context.Context) error {
-	mixName := flag.String("mix", faultsMix.name, "what happens to the clusters: faults, life or soak")
+	mixNames := flag.String("mix", faultsMix.name, "what happens to the clusters: faults, hands, life or soak; faults,hands plays both in turn")
 	shapeName := flag.String("shape", "", "only the shapes of clusters whose name contains this")
 	interval := flag.Duration("interval", soakMix.interval, "between the beginnings of two steps of the soak; 0: as fast as possible")
 	mutated := flag.String("mutants", "", "take out the fixes of mutants.go that match this, and expect a complaint for each")
@@ -72,29 +76,47 @@ func run(ctx context.Context) error {
 		return tryMutants(ctx, *mutated)
 	}
 
-	i := slices.IndexFunc(mixes, func(m mix) bool { return m.name == *mixName })
-	if i < 0 {
-		return fmt.Errorf("no mix is called %q", *mixName)
+	var chosen []mix
+	for name := range strings.SplitSeq(*mixNames, ",") {
+		m, err := findMix(name, *shapeName)
+		if err != nil {
+			return err
+		}
+		if m.isSoak() {
+			m.interval = *interval
+		}
+		chosen = append(chosen, m)
 	}
-	m := mixes[i]
-	m.shapes = slices.DeleteFunc(slices.Clone(m.shapes), func(s shape) bool { return !strings.Contains(s.name, *shapeName) })
-	if len(m.shapes) == 0 {
-		return fmt.Errorf("no shape of the mix %s is called %q", m.name, *shapeName)
-	}
-	if m.isSoak() {
-		m.interval = *interval
-	}
-	return play(ctx, m, o)
+	return play(ctx, chosen, o)
 }
 
-func play(ctx context.Context, m mix, o campaign.Options) error {
-	for _, program := range m.programs {
-		if _, err := exec.LookPath(program); err != nil {
-			return fmt.Errorf("the mix %s needs a program (make -C test deps): %w", m.name, err)
+// findMix returns the mix of that name, with only the shapes whose names contain shapeName.
+func findMix(name, shapeName string) (mix, error) {
+	i := slices.IndexFunc(mixes, func(m mix) bool { return m.name == name })
+	if i < 0 {
+		return mix{}, fmt.Errorf("no mix is called %q", name)
+	}
+	m := mixes[i]
+	m.shapes = slices.DeleteFunc(slices.Clone(m.shapes), func(s shape) bool { return !strings.Contains(s.name, shapeName) })
+	if len(m.shapes) == 0 {
+		return mix{}, fmt.Errorf("no shape of the mix %s is called %q", m.name, shapeName)
+	}
+	return m, nil
+}
+
+// play runs the clusters of some mixes in turn. Each has as many steps as those of the first mix.
+func play(ctx context.Context, chosen []mix, o campaign.Options) error {
+	var names []string
+	for _, m := range chosen {
+		names = append(names, m.name)
+		for _, program := range m.programs {
+			if _, err := exec.LookPath(program); err != nil {
+				return fmt.Errorf("the mix %s needs a program (make -C test deps): %w", m.name, err)
+			}
 		}
 	}
 	open := func(ctx context.Context, t *campaign.Trial) (campaign.Cluster, error) {
-		return openCluster(ctx, t, m, o)
+		return openCluster(ctx, t, chosen, o)
 	}
-	return campaign.Run(ctx, o, campaign.Program{Name: m.name, Open: open, StepsPerCluster: m.stepsPerCluster})
+	return campaign.Run(ctx, o, campaign.Program{Name: strings.Join(names, "+"), Open: open, StepsPerCluster: chosen[0].stepsPerCluster})
 }

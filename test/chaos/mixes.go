@@ -28,13 +28,14 @@ type mix struct {
 	stable   time.Duration // for which it must stay converged
 	needsOK  bool          // it has converged only if all nodes say OK
 	operator operator      // the help that it gets meanwhile
-	drills   bool          // each step ends with a drill
+
+	drill func(drill) error // ends each step; nil: there is none
 }
 
 // weights are the relative frequencies of actions, by name.
 type weights map[string]int
 
-var mixes = []mix{faultsMix, lifeMix, soakMix}
+var mixes = []mix{faultsMix, handsMix, lifeMix, soakMix}
 
 var faultsMix = mix{
 	name:            "faults",
@@ -61,6 +62,24 @@ var faultsMix = mix{
 	operator: operator{12 * time.Second, (*cluster).cleanUpOnce},
 }
 
+// handsMix draws only what is within the assumptions of the promises, so it pauses no machine.
+var handsMix = mix{
+	name:            "hands",
+	programs:        []string{"mount"},
+	shapes:          storageShapes,
+	configure:       configureForHands,
+	stepsPerCluster: faultsMix.stepsPerCluster,
+	actions: weights{
+		"work-in-maintenance": 6, "move-outside-maintenance": 1, "start-beside-a-mount": 1, "bystander-fails": 2,
+	},
+	companions: []int{0}, // a fault at a random moment could hide from Haven what is started by hand
+	timeout:    90 * time.Second,
+	stable:     time.Second,
+	needsOK:    true,
+	operator:   operator{4 * time.Second, (*cluster).followAdvice},
+	drill:      drill.pullOwnersPlug,
+}
+
 // In lifeMix a machine keeps its damage for as long as the status says OK.
 var lifeMix = mix{
 	name:            "life",
@@ -74,7 +93,7 @@ var lifeMix = mix{
 	stable:          time.Second,
 	needsOK:         true,
 	operator:        operator{2500 * time.Millisecond, (*cluster).followAdvice},
-	drills:          true,
+	drill:           drill.playAny,
 }
 
 // In soakMix an hour has 5,100 moves and 1,000 applies, which leaves a margin for a busy machine. Most moves are of

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,7 +20,8 @@ import (
 type mutant struct {
 	name         string // the scenario that reproduces the bug, if there is one
 	replacements []replacement
-	only         string // matches the actions of the mix life that lead to the fault soon
+	mix          *mix   // nil: life
+	only         string // matches the actions of the mix that lead to the fault soon
 	seed         uint64
 	wantError    string // a regular expression
 }
@@ -66,6 +68,10 @@ var mutants = []mutant{
 		name: "a service hangs, and nothing checks it", only: "service-hangs", seed: 1, wantError: "does not answer the client",
 		replacements: []replacement{{"resources/check.go", "case op.Resource.Check == nil:", "case true:"}},
 	},
+	{
+		name: "ready-one-node-at-a-time", mix: &handsMix, only: "work-in-maintenance", seed: 1, wantError: string(campaign.NoSecondStart),
+		replacements: []replacement{{"cluster/internal/coordinator/gate.go", " || len(c.awaitedByStart(g)) > 0 {", " {"}},
+	},
 }
 
 // The timing of a seed does not repeat exactly, so a mutant gets several attempts, with seeds of one shape.
@@ -99,6 +105,8 @@ func tryMutants(ctx context.Context, pattern string) error {
 	return errors.Join(missed...)
 }
 
+func (m mutant) playedMix() mix { return *cmp.Or(m.mix, &lifeMix) }
+
 // try returns how the audit has found the mutant.
 func (m mutant) try(ctx context.Context) (string, error) {
 	dir, err := os.MkdirTemp("", "haven-mutant-")
@@ -116,8 +124,8 @@ func (m mutant) try(ctx context.Context) (string, error) {
 
 	begin := time.Now()
 	for i := 0; i < mutantAttempts && ctx.Err() == nil; i++ {
-		seed := m.seed + uint64(i*len(lifeMix.shapes))
-		err := play(ctx, lifeMix, campaign.Options{Bin: dir, Seed: seed, Steps: mutantSteps, Only: only, Verbose: true})
+		seed := m.seed + uint64(i*len(m.playedMix().shapes))
+		err := play(ctx, []mix{m.playedMix()}, campaign.Options{Bin: dir, Seed: seed, Steps: mutantSteps, Only: only, Verbose: true})
 		if err != nil && regexp.MustCompile(m.wantError).MatchString(err.Error()) {
 			first, _, _ := strings.Cut(err.Error(), "\n")
 			return fmt.Sprintf("seed %d, %s: %s", seed, time.Since(begin).Round(time.Second), first), nil

@@ -17,7 +17,7 @@ func TestMutantsFit(t *testing.T) {
 		for name := range strings.SplitSeq(m.only, "|") {
 			only, err := campaign.Matching(name)
 			if err == nil {
-				_, err = lifeMix.actions.deck(shape{}, only)
+				_, err = m.playedMix().actions.deck(shape{}, only)
 			}
 			if err != nil {
 				t.Errorf("%s: action %s: %v", m.name, name, err)

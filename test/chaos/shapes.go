@@ -48,6 +48,15 @@ var protectedShapes = []shape{
 	{name: "two nodes and a witness, watchdogs", nodes: 2, witness: true, watchdog: true},
 }
 
+// storageShapes are those in which all promises hold.
+var storageShapes = []shape{
+	{name: "two nodes and a witness, watchdogs", nodes: 2, witness: true, watchdog: true},
+	{name: "three nodes, fencing", nodes: 3, fencing: true},
+	{name: "two nodes, fencing", nodes: 2, twoNode: "fence", fencing: true},
+	{name: "two nodes and a witness, fencing", nodes: 2, witness: true, fencing: true},
+	{name: "three nodes, watchdogs", nodes: 3, watchdog: true},
+}
+
 var growingShapes = []shape{
 	{name: "three nodes", nodes: 3, grows: true},
 	{name: "two nodes", nodes: 2, grows: true},
@@ -124,6 +133,25 @@ func configureForLife(_ *rand.Rand, s shape) *draft.File {
 		}
 		f.Options[g] = options
 	}
+	return f
+}
+
+// storage is the only group of the clusters with work by hand. So each of their nodes is its owner or a standby.
+const storage draft.Group = 1
+
+// configureForHands draws a group with a mount, a unit and an address.
+func configureForHands(random *rand.Rand, s shape) *draft.File {
+	f := s.newFile(1)
+	f.Timing = pick(random, shortTimings[1:]) // with the shortest, a busy machine is a fault of the owner
+	f.Initdead = 5 * time.Second
+	f.QuickUnits = true
+
+	options := draft.Options{Requires: "quorum", Resources: []string{storage.Disk(), storage.Unit(1), storage.Address(0).String()}}
+	if s.fencing {
+		options.Requires = "fencing"
+	}
+	f.Options[storage] = options
+	f.Add(storage, pick(random, f.EligibleNodes()))
 	return f
 }
 

@@ -25,8 +25,9 @@ type step struct {
 	interrupted bool     // the first action is cut off by a kill or a power cut
 	retry       bool     // it is the second attempt to build the cluster, which is undisturbed and must succeed
 
-	window  *observer.Window
-	running []draft.Line // the lines that had an owner before the step
+	window    *observer.Window
+	running   []draft.Line       // the lines that had an owner before the step
+	processes []observer.Process // that ran before the step
 
 	mu       sync.Mutex
 	deferred []func() error  // to be done when all actions have ended
@@ -116,6 +117,7 @@ func (s *step) Inject(context.Context) (err error) {
 		addresses = append(addresses, g.Address(0))
 	}
 	s.running = slices.DeleteFunc(s.residentLines(), func(l draft.Line) bool { return s.ownerOf(l) == nil })
+	s.processes = s.observer.Running()
 	s.window, err = s.observer.Watch(addresses)
 	if err != nil {
 		return err
@@ -198,7 +200,7 @@ func (s *step) Converge(context.Context) error {
 	err := s.converge()
 	took := time.Since(begin) - s.mix.stable
 	s.window.Stop()
-	if err := errors.Join(err, s.auditOwners(), s.auditFencing(), s.auditRecords()); err != nil {
+	if err := errors.Join(err, s.auditOwners(), s.auditNoNeedlessStop(), s.auditFencing(), s.auditRecords()); err != nil {
 		return err
 	}
 	s.Stats.Time("convergence", took)

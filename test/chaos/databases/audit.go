@@ -54,7 +54,7 @@ func (s *site) audit(ctx context.Context, begin time.Time) error {
 		return err
 	}
 	if lost := missingWrites(writes, rows[p.node]); len(lost) > 0 {
-		return campaign.Violation{Err: fmt.Errorf("the primary on %s %s", p.node, describeLoss(lost))}
+		return campaign.Violation{Err: campaign.NoLostWrite.BrokenBy(fmt.Errorf("the primary on %s %s", p.node, describeLoss(lost)))}
 	}
 	s.primary = p
 	if err := s.compareSamples(ctx); err != nil {

@@ -242,10 +242,19 @@ start = "10s"
 stop = %[2]q
 `
 
+const diskTable = `
+[resources.%[1]s]
+agent = "Filesystem"
+params = { device = %[1]q, directory = %[2]q, fstype = "tmpfs" }
+monitor = { interval = "1s" }
+`
+
 func (f *File) writeResource(b *strings.Builder, name string) {
 	switch g := GroupOf(name); {
 	case name == g.Service():
 		fmt.Fprintf(b, serviceTable, name, observer.CommandLine(name, g.Port()), g.Port(), f.checkInterval())
+	case name == g.Disk():
+		fmt.Fprintf(b, diskTable, name, observer.MountPoint(name))
 	case IsUnit(name) && f.QuickUnits:
 		fmt.Fprintf(b, quickUnitTable, name, UnitStopTimeout)
 	}

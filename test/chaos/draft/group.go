@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"haven/test/chaos/observer"
 )
 
 // Group is the number of a set of resources, from 1. The name of each resource shows its group. A group has a line of
@@ -39,6 +41,9 @@ func (g Group) Port() uint16 { return uint16(8000 + g) }
 // Unit returns the name of one of the group's resource scripts, from 1.
 func (g Group) Unit(i int) string { return fmt.Sprintf("%s-unit%d", g.Name(), i) }
 
+// Disk returns the name of the group's resource of the agent Filesystem.
+func (g Group) Disk() string { return g.Name() + observer.DiskSuffix }
+
 // GroupOf returns the group to which a resource belongs or after which a line is named, or 0.
 func GroupOf(name string) (g Group) {
 	if address, err := netip.ParseAddr(name); err == nil {
@@ -67,5 +72,7 @@ type Line struct {
 // Group returns the group after which the line is named.
 func (l Line) Group() Group { return GroupOf(l.Name) }
 
-// Processes returns the resources that are not virtual IPs.
-func (l Line) Processes() []string { return slices.DeleteFunc(slices.Clone(l.Resources), IsAddress) }
+// Processes returns the resources that are neither virtual IPs nor disks.
+func (l Line) Processes() []string {
+	return slices.DeleteFunc(slices.Clone(l.Resources), func(r string) bool { return IsAddress(r) || r == GroupOf(r).Disk() })
+}

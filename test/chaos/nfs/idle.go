@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"golang.org/x/sys/unix"
+
+	"haven/test/chaos/campaign"
 )
 
 // idleClientCount is how many idle clients a site has.
@@ -60,7 +62,7 @@ func (c *idleClient) verify() error {
 	}
 	found, err := f.read()
 	if err == nil && found != c.counter {
-		return fmt.Errorf("lost write: %s reads %d, but %d was acknowledged", c.name, found, c.counter)
+		return campaign.NoLostWrite.BrokenBy(fmt.Errorf("lost write: %s reads %d, but %d was acknowledged", c.name, found, c.counter))
 	}
 	return errors.Join(err, f.close())
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"haven/test/chaos/campaign"
 )
 
 // lockFile is one client's view of a lock's file; see Files. Reads come from the server.
@@ -86,7 +88,8 @@ func (l *lock) increment(f lockFile, state lockState, writes *progress) error {
 		return err
 	}
 	if found != state.counter {
-		return fmt.Errorf("lost write: %s reads %d in %s, but %d was acknowledged", state.holder, found, l.name, state.counter)
+		lost := fmt.Errorf("lost write: %s reads %d in %s, but %d was acknowledged", state.holder, found, l.name, state.counter)
+		return campaign.NoLostWrite.BrokenBy(lost)
 	}
 	if err := f.write(found + 1); err != nil {
 		return err

@@ -19,7 +19,7 @@ const (
 )
 
 // addressSampler records when each machine's kernel had an address. A claim runs from the first to the last consecutive
-// sample, so it is never too long.
+// sample, so it is never too long. It also drives the sampler of the mounts.
 type addressSampler struct {
 	onConflict func(resource string, err error)
 	stop       chan struct{}
@@ -38,6 +38,7 @@ func newAddressSampler(machines []*site.Machine, onConflict func(string, error))
 		all:        map[netip.Addr][]*claim{},
 		current:    map[*site.Machine]map[netip.Addr]*claim{},
 	}
+	mounts := mountSampler{onConflict: onConflict, last: map[*site.Machine][]mount{}}
 	s.done.Go(func() {
 		for {
 			before := time.Now()
@@ -51,6 +52,7 @@ func newAddressSampler(machines []*site.Machine, onConflict func(string, error))
 			}
 			for _, m := range machines {
 				s.sample(m)
+				mounts.sample(m)
 			}
 		}
 	})

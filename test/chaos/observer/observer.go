@@ -1,12 +1,13 @@
-// Package observer watches who owns what in a site, without asking the daemons. It has three sources: the addresses in
-// the machines' kernels, the answers to ARP requests, and the services themselves. Each service holds a lock that is
-// exclusive across all machines, and a connection that ends with its process.
+// Package observer watches who owns what in a site, without asking the daemons. It has four sources: the addresses in
+// the machines' kernels, their mount tables, the answers to ARP requests, and the services themselves. Each service
+// holds a lock that is exclusive across all machines, and a connection that ends with its process.
 //
-// A resource is named as in a group's line: an address without its prefix length, or the name of a service.
+// A resource is named as in a group's line: an address without its prefix length, or the name of a service or disk.
 package observer
 
 import (
 	"net/netip"
+	"strings"
 	"sync"
 	"time"
 
@@ -48,14 +49,15 @@ func (o *Observer) Stopwatch() func() time.Duration {
 // Holders returns the names of the machines that have a resource now.
 func (o *Observer) Holders(resource string) (names []string) {
 	address, err := netip.ParseAddr(resource)
-	if err != nil {
+	isAddress, isDisk := err == nil, strings.HasSuffix(resource, DiskSuffix)
+	if !isAddress && !isDisk {
 		for _, p := range o.Running(resource) {
 			names = append(names, p.Node)
 		}
 		return names
 	}
 	for _, m := range o.site.Machines {
-		if m.HasAddress(address) {
+		if isAddress && m.HasAddress(address) || isDisk && hasDisk(mountsOf(m), resource) {
 			names = append(names, m.Name())
 		}
 	}

@@ -23,6 +23,7 @@ read -r node <` + site.NameFile + `
 runs() { read -r pid 2>/dev/null </run/$unit.pid && kill -0 $pid 2>/dev/null; }
 case $1 in
 status)
+	while [ -e $shared/$unit.probe-hangs-on-$node ]; do sleep 0.1; done
 	if runs; then echo running; else echo stopped; fi ;;
 start)
 	runs || [ "$(setsid ` + site.Program + ` ` + ServiceCommand + ` $unit 2>/dev/null &)" = ready ] ;;
@@ -36,7 +37,17 @@ esac
 
 // HangStop makes every stop of a unit on that machine hang, until undo is called.
 func (o *Observer) HangStop(unit, node string) (undo func() error, err error) {
-	file := filepath.Join(o.site.Dir(), unit+".hangs-on-"+node)
+	return o.createFlag(unit + ".hangs-on-" + node)
+}
+
+// HangProbe makes every status of a unit on that machine hang, until undo is called.
+func (o *Observer) HangProbe(unit, node string) (undo func() error, err error) {
+	return o.createFlag(unit + ".probe-hangs-on-" + node)
+}
+
+// createFlag creates a file for which UnitScript looks.
+func (o *Observer) createFlag(name string) (remove func() error, err error) {
+	file := filepath.Join(o.site.Dir(), name)
 	return func() error { return os.RemoveAll(file) }, os.WriteFile(file, nil, 0o644)
 }
 
