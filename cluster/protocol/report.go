@@ -50,6 +50,7 @@ type GroupReport struct {
 	Start string `json:"sa,omitempty"`
 	// ProbedFor is the Start of another node for which this node has probed all resources of the group, or is empty.
 	// It is this node's own Start once the node has checked its storage and database for that start.
+	// A node that is leaving probes without a request, and then reports a value that is no Start.
 	ProbedFor string `json:"pf,omitempty"`
 	// Foreign means that the node has found the group active, and leaves the group untouched until the adoption is decided;
 	// see state.Adoption. State is then GroupRunning if all resources run, and GroupStopping if only some do.

@@ -180,7 +180,7 @@ func (ad *admission) decideLeave(node string, ns *state.Node, p *peer) {
 		ad.proposeVoters(consensus.ToLearner, ns.RaftID, node)
 		return
 	}
-	if ns.Joined && ns.ThawIndex == 0 { // after a maintenance, the reports count only once the node has probed again
+	if ns.Joined && c.hasProbedForLeave(node) {
 		c.proposeOnce(&state.LeaveRecord{Node: node, Boot: ns.Boot, RunID: ns.RunID, Reason: node + " shut down cleanly"})
 	}
 }

@@ -123,6 +123,16 @@ func (c *Coordinator) foundStopped(g *state.Group, node, id string) bool {
 	return stopped || c.peers[node].hasAnswered() && c.isLaggingStandby(g, node)
 }
 
+// hasProbedForLeave reports whether a leaving node has just probed its gated groups. Later starts cannot ask the node, and
+// take its shutdown for a proof. That does not apply to the groups in maintenance; see state.Group.LeftInMaintenance.
+func (c *Coordinator) hasProbedForLeave(node string) bool {
+	s := c.log.State
+	return !slices.ContainsFunc(s.OrderedGroups(), func(g *state.Group) bool {
+		needsProbe := s.IsGated(g) && s.IsManagedOn(g, node) && slices.Contains(g.Spec.Nodes, node) && !g.Removed()
+		return needsProbe && c.peers.report(node, g.Spec.Name).ProbedFor == ""
+	})
+}
+
 // fenceForStart marks the silent nodes that hold up a start for fencing, if that is the proof which the group requires.
 func (c *Coordinator) fenceForStart(g *state.Group) {
 	if c.ownerReportsData(g) {

@@ -7,6 +7,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
+	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
 	"haven/problem"
@@ -227,8 +228,7 @@ func (c *Coordinator) LocalReportChanged() {
 	c.updateReport(c.Self, p, c.local.ReportSince(p.version))
 }
 
-// updateReport updates a node's report. When a group stops on a node other than the owner, the owner announces the
-// addresses again, because ARP caches may still point to the other node.
+// updateReport updates a node's report.
 func (c *Coordinator) updateReport(node string, p *peer, rep protocol.Report) {
 	// An incremental report is usable only if this coordinator has the base version. Otherwise a group that has started
 	// in between would count as stopped. The echo tells the node which base to use.
@@ -251,11 +251,8 @@ func (c *Coordinator) updateReport(node string, p *peer, rep protocol.Report) {
 		}
 		p.report[r.Group] = *r
 		g := c.log.State.Groups[r.Group]
-		ownedElsewhere := g != nil && g.Owner != "" && g.Owner != node
-		wasFound := known && was.State != api.GroupStopped && was.State != api.GroupUnknown
-		justStopped := r.State == api.GroupStopped && wasFound
-		if ownedElsewhere && justStopped {
-			c.lease.announce[r.Group] = 3 // the next three heartbeats ask the owner to announce its addresses
+		if known && g != nil {
+			c.announceAfterStop(g, node, was.State, r.State)
 		}
 		newStart = c.trackStart(p, r) || newStart
 		if g != nil && c.awaitsPermit(g) && !slices.Contains(owners, g.Owner) {
@@ -277,4 +274,14 @@ func (c *Coordinator) updateReport(node string, p *peer, rep protocol.Report) {
 	c.promptOwners(owners)
 	c.Changed = true
 	c.Stale = true
+}
+
+// announceAfterStop has the owner announce a group's addresses again if the group has just stopped on another node,
+// because ARP caches may still point to that node.
+func (c *Coordinator) announceAfterStop(g *state.Group, node string, before, now api.GroupState) {
+	ownedElsewhere := g.Owner != "" && g.Owner != node
+	wasFound := before != api.GroupStopped && before != api.GroupUnknown
+	if ownedElsewhere && wasFound && now == api.GroupStopped {
+		c.lease.announce[g.Spec.Name] = 3 // the next three heartbeats ask the owner to announce its addresses
+	}
 }

@@ -50,40 +50,52 @@ type probeRequest struct {
 // not be that old.
 const probeInterval = time.Second
 
-// HandleProbeRequest makes the resources of the requested groups due for a monitor, even in maintenance.
+// HandleProbeRequest has the requested groups probed, even in maintenance.
 func (ln *Node) HandleProbeRequest(request *protocol.ProbeRequest) {
 	for _, start := range request.Starts {
-		lg := ln.groups[start.Group]
-		if lg == nil {
-			continue
+		if lg := ln.groups[start.Group]; lg != nil {
+			ln.probeFor(lg, start.ID)
+			ln.enqueue(lg)
+			ln.Stale = true
 		}
-		r := &lg.probeRequest
-		if r.start != start.ID {
-			for _, lr := range lg.resources {
-				ln.cancelMonitor(lr) // it cannot answer this request, and may hang
-			}
-		}
-		if r.start != start.ID || ln.Now.Longest(r.probed) >= probeInterval {
-			r.probed = ln.Now
-			for _, lr := range lg.resources {
-				lr.suspect = true
-			}
-		}
-		r.start = start.ID
-		r.received = ln.Now
-		ln.enqueue(lg)
-		ln.Stale = true
 	}
 }
 
-// expireProbeRequest drops a request that is no longer repeated, because the start has ended or this node has lost contact.
-func (ln *Node) expireProbeRequest(lg *localGroup) {
-	if !lg.isAskedToProbe() || !ln.MaybeElapsed(lg.probeRequest.received, ln.consensus.Deadtime()) {
+// probeFor makes the group's resources due for a monitor, unless they have just been monitored for the same start.
+func (ln *Node) probeFor(lg *localGroup, start string) {
+	r := &lg.probeRequest
+	isNew := r.start != start
+	if isNew || ln.Now.Longest(r.probed) >= probeInterval {
+		r.probed = ln.Now
+		for _, lr := range lg.resources {
+			lr.suspect = true
+			if isNew {
+				ln.cancelMonitor(lr) // it cannot answer this request, and may hang
+			}
+		}
+	}
+	r.start = start
+	r.received = ln.Now
+}
+
+// laterStarts stands for the starts that this node cannot be asked about, because it will have left the cluster.
+const laterStarts = "leave"
+
+// updateProbeRequest drops a request that is no longer repeated, because the start has ended or this node has lost contact.
+// A node that is leaving probes of its own accord, because its shutdown will count as a proof that the group is stopped.
+func (ln *Node) updateProbeRequest(lg *localGroup) {
+	r := &lg.probeRequest
+	if lg.isAskedToProbe() && r.start != laterStarts && ln.MaybeElapsed(r.received, ln.consensus.Deadtime()) {
+		*r = probeRequest{}
+		for _, lr := range lg.resources {
+			lr.probedFor = ""
+		}
+	}
+	if !ln.leave.requested || lg.isAskedToProbe() {
 		return
 	}
-	lg.probeRequest = probeRequest{}
-	for _, lr := range lg.resources {
-		lr.probedFor = ""
+	if g := ln.loggedGroup(lg); g != nil && g.Owner != ln.Self && ln.consensus.Log.State.IsGated(g) {
+		ln.probeFor(lg, laterStarts)
 	}
 }
 

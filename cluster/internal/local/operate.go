@@ -130,7 +130,7 @@ func (ln *Node) advance(lg *localGroup) {
 	ln.updateSelfFencing(lg)
 	ln.updateDisplacement(lg)
 	ln.updatePredecessor(lg)
-	ln.expireProbeRequest(lg)
+	ln.updateProbeRequest(lg)
 	ln.cancelStrayMonitors(lg)
 	ln.superviseAbandoned(lg)
 	if len(lg.awaitedBatches) > 0 {

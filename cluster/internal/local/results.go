@@ -240,6 +240,7 @@ func (ln *Node) stopEnded(lg *localGroup, lr *localResource, ev protocol.Result)
 		lr.on(stopSucceeded)
 		lr.reason = ""
 		lr.started = false
+		lr.probedFor = lg.currentStart() // the result of a stop is as fresh as that of a monitor
 		ln.noteResource(api.LevelInfo, api.NoticeStopped, lg, lr, " stopped")
 		return
 	}

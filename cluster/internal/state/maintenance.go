@@ -44,11 +44,15 @@ func (s *State) MayRunFrozen(node string) bool {
 	return false
 }
 
+// IsManagedOn reports whether a node starts and stops a group's resources, instead of leaving that to the administrator.
+func (s *State) IsManagedOn(g *Group, node string) bool {
+	return !s.Maintenance && !s.Node(node).Maintenance && !g.Maintenance && !g.Unmanaged
+}
+
 // recordLeaveInMaintenance adds a node that is leaving to LeftInMaintenance of each group that Haven does not manage there.
 func (s *State) recordLeaveInMaintenance(node string) {
-	wholeNode := s.Maintenance || s.Node(node).Maintenance
 	for _, g := range s.Groups {
-		if (wholeNode || g.Maintenance || g.Unmanaged) && slices.Contains(g.Spec.Nodes, node) {
+		if !s.IsManagedOn(g, node) && slices.Contains(g.Spec.Nodes, node) {
 			g.LeftInMaintenance = append(g.LeftInMaintenance, node)
 		}
 	}

@@ -14,6 +14,7 @@ mtype = {
 	ProofOfSilence, // RunsOnce  coordinator/gate.go:stoppedWhileAbsent
 	Unattended,     // RunsOnce  coordinator/grant.go:mayBeInMaintenance
 	Thaw,           // RunsOnce  state/maintenance.go:awaitThaw
+	ProbeForLeave,  // RunsOnce  coordinator/gate.go:hasProbedForLeave
 	LeaveIsNoProof  // RunsOnce  state/maintenance.go:recordLeaveInMaintenance
 }
 
@@ -49,6 +50,7 @@ bit expired   // it has been silent for as long as its watchdog needs
 #define inMaintenance ((maintenance || thawing) && RULE(Unattended))
 #define foundStopped  (standby == answering && (probedFor || !RULE(FreshProbe)) && (!reported || !RULE(StillActive)))
 #define provenSilent  (standby == silent && (expired || !RULE(ProofOfSilence)) && !inMaintenance)
+#define probedForLeave (maintenance || !standbyRuns || !RULE(ProbeForLeave))
 #define isOut         (standby == off || standby == left && !leftInMaintenance)
 
 proctype member(byte m) {
@@ -76,7 +78,7 @@ proctype member(byte m) {
 		// It falls silent, shuts down, is fenced, and returns.
 		:: step(standby == answering && !isUnnoticed, standby = silent)
 		:: step(standby == silent && !expired, expired = 1; standbyRuns = standbyRuns && (knowsMaintenance || !reported))
-		:: step(standby == answering && !reported && !isUnnoticed && !thawing, standby = left; leftInMaintenance = maintenance && RULE(LeaveIsNoProof))
+		:: step(standby == answering && !reported && probedForLeave, standby = left; leftInMaintenance = maintenance && RULE(LeaveIsNoProof))
 		:: step(standby != off, standby = off; standbyRuns = 0; knowsMaintenance = 0; leftInMaintenance = 0)
 		:: step(standby == silent, standby = answering; expired = 0)
 		:: step(standby == left || standby == off, standby = answering; reported = 1; probing = 0; probedFor = 0; expired = 0; leftInMaintenance = 0)

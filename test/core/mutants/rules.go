@@ -136,6 +136,13 @@ var mutants = []mutant{
 		new: "",
 	},
 	{
+		rule:   "gate: a node probes before it leaves",
+		script: "story-gate-probe-before-leaving", file: "internal/local/gate.go",
+		old:  "\t\tln.probeFor(lg, laterStarts)\n",
+		new:  "",
+		also: []edit{{"internal/coordinator/admission.go", " && c.hasProbedForLeave(node)", ""}},
+	},
+	{
 		rule:   "gate: a watchdog does not end what was started in maintenance",
 		script: "story-gate-watchdog-as-fence-device", file: "internal/state/fencing.go",
 		old: "\t\ts.recordLeaveInMaintenance(r.Node)\n",

@@ -34,9 +34,6 @@ func (w *World) applyEdit(n *node, dry bool, version int, stopped bool) *issuedR
 			}
 		}
 	}
-	if w.changesOnlyTiming(n.activeConfig()) {
-		// A change of timing must not excuse a stop or a delay, as other requests do.
-	}
 	return w.request(n, api.Request{
 		Verb:                api.RequestConfig,
 		Config:              &file,

@@ -126,14 +126,3 @@ func (c *command) retime() error {
 	return err
 }
 
-// changesOnlyTiming reports whether the operator's file differs from a configuration in nothing but its timing.
-func (w *World) changesOnlyTiming(old *config.Cluster) bool {
-	f := w.file
-	f.Profile = old.Profile
-	f.Keepalive = old.Keepalive
-	f.Deadtime = old.Deadtime
-	f.Warntime = old.Warntime
-	f.Initdead = old.Initdead
-	f.FenceDelay = old.FenceDelay
-	return w.retimed && f.Digest() == old.Digest()
-}
