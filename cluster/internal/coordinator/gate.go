@@ -45,14 +45,17 @@ func (c *Coordinator) awaitsPermit(g *state.Group) bool {
 	return start != nil && !start.permitted
 }
 
-// permitStart lets the start with the given ID pass the gate if no node is awaited, and reports whether it has passed.
-func (c *Coordinator) permitStart(g *state.Group, id string) bool {
+// passesGate reports whether the owner of a gated group may start the next resource of the start with the given ID.
+func (c *Coordinator) passesGate(g *state.Group, id string) bool {
 	start := c.ownersStart(g)
-	if start == nil || start.id != id || len(c.awaitedByStart(g)) > 0 {
-		return false
+	return start != nil && start.id == id && len(c.awaitedByStart(g)) == 0
+}
+
+// recordPermit records that the owner has got a permit for a start of the group with the given name, which may be empty.
+func (c *Coordinator) recordPermit(group string) {
+	if g := c.log.State.Groups[group]; g != nil && c.awaitsPermit(g) {
+		c.ownersStart(g).permitted = true
 	}
-	start.permitted = true
-	return true
 }
 
 // awaitedByStart returns the nodes for which the owner's start of a group has to wait.

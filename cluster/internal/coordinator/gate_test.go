@@ -50,7 +50,7 @@ func TestGate(t *testing.T) {
 		f.web.MayRunOnNodes = append(f.web.MayRunOnNodes, "n3")
 	}
 	common := given(requires(config.RequiresFencing), starting("n2"), probedFor("n1", "present"))
-	verify(t, common, func(f *fixture) bool { return f.permitStart(f.web, "present") }, []example[bool]{
+	verify(t, common, func(f *fixture) bool { return f.passesGate(f.web, "present") }, []example[bool]{
 		{"a start passes when all other nodes have probed for it", true, given(probed)},
 		{"an earlier report of a stop is not enough", false, nil},
 		{"nor is a probe for an earlier start", false, given(probedFor("n3", "earlier"))},

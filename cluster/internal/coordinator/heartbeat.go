@@ -314,11 +314,20 @@ func (ls *leaderLease) echo(node string, p *peer, a *protocol.Answer) {
 		Stay: p.Leaving && c.VoteNeeded(node),
 	}
 	for _, g := range a.Ask {
-		if i, ok := ls.confirm(g); ok {
+		if i, ok := ls.permit(g); ok {
 			e.Grants = append(e.Grants, protocol.GrantIndex{For: g, Index: i})
 		}
 	}
 	c.consensus.Send(node, protocol.Message{Echo: e})
+}
+
+// permit gives a permission if confirm allows that, and records it.
+func (ls *leaderLease) permit(p protocol.Permission) (uint64, bool) {
+	index, ok := ls.confirm(p)
+	if ok {
+		ls.coordinator.recordPermit(p.Start)
+	}
+	return index, ok
 }
 
 // confirm returns the index of the entry that permits a start or a fencing. Nothing is confirmed while a newer entry is
@@ -343,7 +352,7 @@ func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 	if len(c.log.State.AwaitedAfterBoot(g)) > 0 {
 		return 0, false // an owner keeps its grant over a reboot
 	}
-	if c.log.State.IsGated(g) && !c.permitStart(g, p.StartID) {
+	if c.log.State.IsGated(g) && !c.passesGate(g, p.StartID) {
 		return 0, false
 	}
 	return g.Index, true
@@ -356,5 +365,5 @@ func (ls *leaderLease) echoLocally() {
 	if c.LeaseExpired() || c.lead.Resigned {
 		return
 	}
-	c.local.Contacted(ls.heardMajority(), ls.confirm)
+	c.local.Contacted(ls.heardMajority(), ls.permit)
 }

@@ -125,4 +125,3 @@ func (c *command) retime() error {
 	w.allowTiming(f)
 	return err
 }
-
