@@ -123,7 +123,7 @@ func (c *Coordinator) foundStopped(g *state.Group, node, id string) bool {
 		return false
 	}
 	stopped, _ := c.knownStopped(g.Spec.Name, g, node, c.requiredProof(g))
-	return stopped || c.peers[node].hasAnswered() && c.isLaggingStandby(g, node)
+	return stopped || c.peers[node] != nil && c.isLaggingStandby(g, node)
 }
 
 // hasProbedForLeave reports whether a leaving node has just probed its gated groups. Later starts cannot ask the node, and

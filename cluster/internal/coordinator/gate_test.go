@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"haven/cluster/api"
+	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/config"
 )
@@ -54,12 +55,18 @@ func TestGate(t *testing.T) {
 		{"a start passes when all other nodes have probed for it", true, given(probed)},
 		{"an earlier report of a stop is not enough", false, nil},
 		{"nor is a probe for an earlier start", false, given(probedFor("n3", "earlier"))},
-		{"a start that the owner has not reported waits", false, given(probed, func(f *fixture) { f.ownersStart(f.web).id = "earlier" })},
-		{"so does one of an owner that has not answered", false, given(probed, unknown("n2"))},
+		{"a permit of an earlier start does not count", false, given(permitted, func(f *fixture) { f.ownersStart(f.web).id = "earlier" })},
+		{"a new start replaces the earlier one", true, given(probed, func(f *fixture) { f.ownersStart(f.web).id = "earlier" }, starting("n2"))},
+		{"a new start begins without that permit", false, given(permitted, func(f *fixture) { f.ownersStart(f.web).id = "earlier" }, starting("n2"))},
+		{"the start of an owner that has not answered waits", false, given(probed, unknown("n2"))},
 		{"a node on which the group is active holds up the start", false, given(probed, runs)},
 		{"a node that may act on an older entry holds it up", false, given(probed, lacksNewestEntry)},
 		{"a standby that does not receive the log only has to probe", true, given(probed, lacksNewestEntry, lags)},
 		{"a node that has left the group only has to have stopped it", true, given(func(f *fixture) { f.web.Spec.Nodes = []string{"n1", "n2"} })},
+		{
+			"such a node is awaited until it answers", false,
+			given(func(f *fixture) { f.web.Spec.Nodes, f.web.MayRunOnNodes = []string{"n1", "n2"}, []string{"n2", "n3"} }, unknown("n3")),
+		},
 
 		{"a silent node has to be fenced", false, given(probed, silent("n3"))},
 		{"a fenced node counts as stopped", true, given(fenced("n3"), markedOut("n3"))},
@@ -114,5 +121,70 @@ func TestProbeRequests(t *testing.T) {
 		{"the start of a silent owner does not count", "", given(starting("n2"), silent("n2"))},
 		{"nor does the start of a former owner", "", given(starting("n3"))},
 		{"nor that of a deleted group", "", given(starting("n2"), func(f *fixture) { delete(f.state.Groups, "web") })},
+	})
+}
+
+func TestGateOfAFencingPair(t *testing.T) {
+	pair := withConfig(func(cfg *config.Cluster) {
+		cfg.Nodes = cfg.Nodes[:2]
+		cfg.Groups[0].Nodes = []string{"n1", "n2"}
+		cfg.TwoNode = config.TwoNodeFence
+	})
+	verify(t, nil, func(f *fixture) bool { return f.state.IsGated(f.web) }, []example[bool]{
+		{"a group without data that requires nothing is not gated", false, nil},
+		{"every group of a pair with fencing is", true, given(pair)},
+	})
+}
+
+func TestProbesBeforeALeave(t *testing.T) {
+	verify(t, given(requires(config.RequiresFencing)), func(f *fixture) bool { return f.hasProbedForLeave("n3") }, []example[bool]{
+		{"an earlier report of a stop is not enough", false, nil},
+		{"a new probe is", true, given(probedFor("n3", "leave"))},
+		{"a group that is not gated needs no probe", true, given(requires(config.RequiresNothing))},
+		{"nor does a group in maintenance", true, given(frozen)},
+		{"nor a group of other nodes", true, given(func(f *fixture) { f.web.Spec.Nodes = []string{"n1", "n2"} })},
+		{"nor a removed group", true, given(func(f *fixture) { f.web.Target = state.TargetRemoved })},
+	})
+}
+
+func TestWhatKeepsAGroupDown(t *testing.T) {
+	inMaintenance := func(node string) change { return func(f *fixture) { f.state.Nodes[node].Maintenance = true } }
+	runs := reportsResource("n3", "ip", api.ResourceRunning)
+	fenceable := withConfig(func(cfg *config.Cluster) {
+		cfg.Fencing = []config.FenceDevice{{Name: "pdu", Agent: "fence_pdu", Targets: []string{"n3"}}}
+		cfg.Groups[0].Requires = config.RequiresFencing
+	})
+	isKeptDown := func(f *fixture) bool { return f.whyKeptDown(f.web, "n1") != "" }
+	verify(t, given(requires(config.RequiresFencing)), isKeptDown, []example[bool]{
+		{"a node that has left in maintenance keeps the group down", true, given(leftInMaintenance("n3"))},
+		{"a fenced node does not", false, given(fenced("n3"), markedOut("n3"))},
+		{"nor does a fenced node whose last report has the group", false, given(inMaintenance("n3"), runs, fenced("n3"), markedOut("n3"))},
+		{"a node that is silent in maintenance does", true, given(inMaintenance("n3"), silent("n3"))},
+		{"silence alone is no matter of maintenance", false, given(silent("n3"))},
+		{"nor is a silent node that will be fenced", false, given(fenceable, thawing("n3"), silent("n3"))},
+		{"a node in maintenance that runs the group does", true, given(inMaintenance("n3"), runs)},
+		{"one that does not run the group does not", false, given(inMaintenance("n3"))},
+		{"a node that is not in maintenance stops the group by itself", false, given(runs)},
+		{"the owner is not awaited", false, given(inMaintenance("n2"), reportsResource("n2", "ip", api.ResourceRunning))},
+		{"nor is the target", false, given(inMaintenance("n1"), reportsResource("n1", "ip", api.ResourceRunning))},
+	})
+}
+
+func TestExplainGate(t *testing.T) {
+	namesMaintenance := func(f *fixture) bool { return strings.Contains(f.explainGate(f.web, "n3"), "maintenance") }
+	verify(t, nil, namesMaintenance, []example[bool]{
+		{"a node that has just left in maintenance is not described as probing", true, given(leftInMaintenance("n3"))},
+	})
+}
+
+func TestPromptOwners(t *testing.T) {
+	sends := func(f *fixture) bool {
+		f.Effects = nil
+		f.promptOwners([]string{"n2"})
+		return len(only[protocol.Send](f.Effects)) > 0
+	}
+	verify(t, nil, sends, []example[bool]{
+		{"the owner gets a heartbeat", true, nil},
+		{"a coordinator that has resigned sends none, which would delay the election", false, given(func(f *fixture) { f.lead.Resigned = true })},
 	})
 }

@@ -107,10 +107,11 @@ func (f selfFencing) isShutOut(node string) bool {
 // decideDisplacedStop records that a displaced owner has stopped the group, and is a standby like any other again.
 func (f selfFencing) decideDisplacedStop() {
 	g := f.g
-	if g.UnfencedOwner == "" || !g.MayRunOn(g.UnfencedOwner) || g.AddressesHeld() {
+	if g.UnfencedOwner == "" || !g.MayRunOn(g.UnfencedOwner) {
 		return
 	}
-	if stopped, confirmed := f.c.knownStopped(g.Spec.Name, g, g.UnfencedOwner, config.RequiresFencing); stopped && confirmed {
+	// Under this requirement, silence is never enough.
+	if stopped, _ := f.c.knownStopped(g.Spec.Name, g, g.UnfencedOwner, config.RequiresFencing); stopped {
 		f.c.proposeOnce(&state.StoppedRecord{Group: g.Spec.Name, Node: g.UnfencedOwner, Prev: g.Index})
 	}
 }

@@ -113,6 +113,8 @@ func TestWhoKeepsAnAddress(t *testing.T) {
 		{"the link does not count if the group would fail back at once", "n2", changes{lostLink, failsBack}},
 		{"the link counts if the failback is delayed", "", changes{lostLink, failsBack, func(f *fixture) { f.state.Config.FailbackDelay = time.Minute }}},
 		{"a stray part is not kept", "", changes{ownerNeverRan, joinerStarting}},
+		{"a node that has only failed to probe keeps nothing", "", changes{func(f *fixture) { f.joiner.OnlyInDoubt = true }}},
+		{"unless it has owned the group alone", "n2", changes{func(f *fixture) { f.joiner.OnlyInDoubt, f.joiner.OwnedAlone = true, true }}},
 		{"a former owner keeps a part", "n2", changes{ownerNeverRan, joinerStarting, func(f *fixture) { f.group.MayRunOnNodes = []string{"n2"} }}},
 		{"the owner in the other lineage keeps a part", "n2", changes{ownerNeverRan, joinerStarting, func(f *fixture) { f.joiner.OwnedAlone = true }}},
 	})
