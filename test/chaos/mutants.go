@@ -70,7 +70,7 @@ var mutants = []mutant{
 	},
 	{
 		name: "ready-one-node-at-a-time", mix: &handsMix, only: "work-in-maintenance", seed: 1, wantError: string(campaign.NoSecondStart),
-		replacements: []replacement{{"cluster/internal/coordinator/gate.go", " || len(c.awaitedByStart(g)) > 0 {", " {"}},
+		replacements: []replacement{{"cluster/internal/coordinator/gate.go", " && len(c.awaitedByStart(g)) == 0", ""}},
 	},
 }
 

@@ -7,8 +7,8 @@ import (
 	"haven/test/chaos/campaign"
 )
 
-// TestMutantsFit: every mutant still applies to the source. `make -C test chaos-life-mutants` plays them.
-func TestMutantsFit(t *testing.T) {
+// TestListedMutantsFit: every mutant still applies to the source. `make -C test chaos-life-mutants` plays them.
+func TestListedMutantsFit(t *testing.T) {
 	t.Chdir("../..")
 	for _, m := range mutants {
 		if _, err := m.sources(); err != nil {

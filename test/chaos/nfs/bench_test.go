@@ -115,7 +115,7 @@ func TestTheBenchmarkHasTheDefaultLease(t *testing.T) {
 	}
 }
 
-func TestThePageShowsTheResults(t *testing.T) {
+func TestDocsShowTheResults(t *testing.T) {
 	t.Chdir("../../..")
 	all, err := published.Read[report](resultsFile)
 	if err != nil {

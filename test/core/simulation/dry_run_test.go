@@ -70,8 +70,14 @@ func predictAndRequest(w *World, before api.Status, req api.Request) (changes in
 	at := w.byName[before.Coordinator]
 	asked := w.request(at, api.DryRunOf(req))
 	w.Run(time.Millisecond)
+	if req.Verb == api.RequestReady || req.Verb == api.RequestManage {
+		// These dry runs first ask all nodes, because a daemon that has just stopped does not count as silent yet.
+		for deadline := w.now + 3*time.Second; !asked.answered && w.now < deadline; {
+			w.Run(10 * time.Millisecond)
+		}
+	}
 	if s := w.quorateStatus(); s == nil || !asked.answered || s.Index != before.Index {
-		return 0, "the dry run was not answered at once, or has changed the cluster state"
+		return 0, "the dry run was not answered in time, or has changed the cluster state"
 	}
 	given := w.request(at, req)
 	grants := firstGrants(w, before, req)
