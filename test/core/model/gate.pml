@@ -50,7 +50,7 @@ bit expired   // it has been silent for as long as its watchdog needs
 #define inMaintenance ((maintenance || thawing) && RULE(Unattended))
 #define foundStopped  (standby == answering && (probedFor || !RULE(FreshProbe)) && (!reported || !RULE(StillActive)))
 #define provenSilent  (standby == silent && (expired || !RULE(ProofOfSilence)) && !inMaintenance)
-#define probedForLeave (maintenance || !standbyRuns || !RULE(ProbeForLeave))
+#define probedForLeave (maintenance || !knowsMaintenance && !standbyRuns || !RULE(ProbeForLeave))
 #define isOut         (standby == off || standby == left && !leftInMaintenance)
 
 proctype member(byte m) {

@@ -46,3 +46,15 @@ func TestEditsThatDoNotFit(t *testing.T) {
 		}
 	}
 }
+
+// TestListedSabotagesFit: every deliberate fault for `make -C test promises` still applies to the product.
+func TestListedSabotagesFit(t *testing.T) {
+	t.Chdir("../../..")
+	for _, s := range sabotages {
+		for file, edits := range s.edits() {
+			if _, err := branchesIn(file, s.rule, edits); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+}

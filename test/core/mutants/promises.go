@@ -23,8 +23,8 @@ const sabotageSeeds = 1000
 var sabotages = []sabotage{
 	{promise: 1, family: "hand", mutant: mutant{
 		rule: "a start does not wait for the other nodes", seed: 3, file: "internal/coordinator/gate.go",
-		old: "len(c.awaitedByStart(g)) > 0",
-		new: "false",
+		old: "len(c.awaitedByStart(g)) == 0",
+		new: "true",
 	}},
 	{promise: 2, family: "machines", mutant: mutant{
 		rule: "an outdated DRBD replica counts as up to date", seed: 1, file: "internal/state/newest_copy.go",

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"runtime/debug"
+	"slices"
 	"strings"
 
 	"haven/test/core/simulation"
@@ -67,7 +68,9 @@ func main() {
 	if summary.Failed > 0 {
 		os.Exit(1)
 	}
-	if unchecked := summary.Tally.Unchecked(); len(unchecked) > 0 && c.Only == nil && *seeds >= enoughSeeds {
+	// I16 is the command await, which only scripts and the enumeration give.
+	unchecked := slices.DeleteFunc(summary.Tally.Unchecked(), func(rule string) bool { return rule == "I16" })
+	if len(unchecked) > 0 && c.Only == nil && *seeds >= enoughSeeds {
 		fmt.Println("no seed has checked", strings.Join(unchecked, ", "))
 		os.Exit(1)
 	}

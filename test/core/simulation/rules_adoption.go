@@ -100,13 +100,15 @@ func (r *rules) onFirstGrant(g *groupState, n *node) {
 // checkBesideForeign checks a start against I22.
 func (r *rules) checkBesideForeign(o *operation) {
 	g := r.group(o.op.Group)
+	if g.adoption.found != nil { // a node has found the group at some time
+		r.w.countCheck("I22")
+	}
 	for _, other := range r.w.nodes {
 		lineage := g.adoption.found[other]
 		recorded := lineage != "" && lineage == o.n.lineage()
 		if other == o.n || !recorded || other.falselyOffAt != 0 {
 			continue
 		}
-		r.w.countCheck("I22")
 		if slices.ContainsFunc(other.resources, func(p *resource) bool { return p.group == g.name && p.foreign && p.present() }) {
 			r.w.violate("I22", "%s starts %s, which %s is known to run for another manager",
 				o.n.name, o.r.key, other.name)
