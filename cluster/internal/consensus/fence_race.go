@@ -3,9 +3,11 @@ package consensus
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
@@ -158,6 +160,7 @@ func (m *Member) StoreFenceIntent(intent protocol.FenceIntent) {
 //	the peer                                   this node
 //	is in maintenance, or has no fence device  waits
 //	owns nothing, but runs an unadopted group  waits
+//	is an owner, and this node in maintenance  waits
 //	is being fenced from here for a log entry  waits for the result
 //	was fenced from here, or is out            continues alone
 //	otherwise                                  fences it after its delay
@@ -210,7 +213,7 @@ func (fr *fenceRace) run(peer string) {
 func (fr *fenceRace) handleSilentPeer(peer string, since clock.Instant) {
 	m := fr.member
 	ns := m.Log.State.Node(peer)
-	exempt := m.Log.State.Maintenance || ns.Maintenance || m.Log.State.HasOnlyUnadopted(peer)
+	exempt := m.Log.State.Maintenance || ns.Maintenance || m.Log.State.HasOnlyUnadopted(peer) || fr.wouldRaceAlone(peer)
 	leftOrFenced := ns.EverJoined && !ns.Joined
 	if exempt && !leftOrFenced {
 		return
@@ -236,6 +239,14 @@ func (fr *fenceRace) handleSilentPeer(peer string, since clock.Instant) {
 		return
 	}
 	fr.fenceAfterDelay(peer, since.Add(m.Deadtime()))
+}
+
+// wouldRaceAlone reports whether this node is in maintenance, and the peer owns a group. The peer does not fence a node in
+// maintenance, so this node would always win against a healthy owner, and could not even start the group afterwards.
+func (fr *fenceRace) wouldRaceAlone(peer string) bool {
+	s := fr.member.Log.State
+	isPeers := func(g *state.Group) bool { return g.Owner == peer }
+	return s.Node(fr.member.Self).Maintenance && slices.ContainsFunc(s.OrderedGroups(), isPeers)
 }
 
 // forkAfterFencing continues without a peer that this node has fenced. result is the fence agent's report.

@@ -29,6 +29,9 @@ func (p *player) recover(lost string) {
 	}
 	for range rounds {
 		p.do("wait 3s")
+		if len(p.consoles()) == 0 {
+			p.bringBackNodes(lost)
+		}
 		p.undoOverrides()
 		if p.await(roundTime, p.allRunOnce) {
 			p.do("wait " + steadyTime)
@@ -43,6 +46,20 @@ func (p *player) recover(lost string) {
 		p.followStatus(lost)
 	}
 	p.judge(recovers, false, "the administrator has done what the status says, but %s", p.describeGroups())
+}
+
+// bringBackNodes starts all machines and daemons but the lost one. A shutdown or a fence device can still be at work when
+// the faults end, and leave no node on which the administrator could read the status.
+func (p *player) bringBackNodes(lost string) {
+	for _, m := range p.world.Machines() {
+		switch {
+		case m.Name == lost, m.Answers:
+		case m.Powered:
+			p.do("restart " + m.Name)
+		default:
+			p.do("boot " + m.Name)
+		}
+	}
 }
 
 // repair does what the status says until that is OK, and returns as soon as it is. It may never be.
