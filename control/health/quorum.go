@@ -151,7 +151,7 @@ func (a *assessment) quorumAdvice() (causes, fix string) {
 
 	causes, steps := a.explainSilence(missing)
 	fix = lines("bring "+describeNeededVotes(need, missing)+" back online; groups then start automatically", steps)
-	if votes == 2 {
+	if votes == 2 || len(a.status.Nodes) == 2 { // a node of a pair gets its vote back only some time after its return
 		lost = missing
 	}
 	switch {
