@@ -99,15 +99,23 @@ func (p *player) isOnline(node string) bool {
 }
 
 // hasEnteredMaintenance reports whether the status on a node shows that it leaves a group alone, or did so just before
-// its daemon was stopped.
+// its daemon was stopped. That does not count once the cluster has ended the maintenance: a node that was fenced and has
+// booted without contact still shows it, and no cluster manager could see a start there.
 func (p *player) hasEnteredMaintenance(g config.Group, node string) bool {
-	s := p.lastStatus[node]
-	if p.machine(node).Answers {
-		s = p.world.Status(node)
+	showsMaintenance := func(s *api.Status) bool {
+		return s != nil && slices.ContainsFunc(s.Groups, func(shown api.GroupStatus) bool {
+			return shown.Name == g.Name && (shown.Unmanaged || s.InMaintenance(shown, node))
+		})
 	}
-	return s != nil && slices.ContainsFunc(s.Groups, func(shown api.GroupStatus) bool {
-		return shown.Name == g.Name && (shown.Unmanaged || s.InMaintenance(shown, node))
+	hasEnded := slices.ContainsFunc(p.consoles(), func(console string) bool {
+		s := p.world.Status(console)
+		return s.Quorum && !showsMaintenance(s)
 	})
+	own := p.lastStatus[node]
+	if p.machine(node).Answers {
+		own = p.world.Status(node)
+	}
+	return showsMaintenance(own) && !hasEnded
 }
 
 // isActiveElsewhere reports whether another machine runs any of a group, or says that it is starting the group.
