@@ -114,7 +114,8 @@ func (c *Coordinator) dryRun(question *api.Request) *api.RequestResult {
 	var missing []string
 	if question.AsksAboutEndOfMaintenance() {
 		var known bool
-		if missing, known = c.pollNodes(question.ID); !known {
+		missing, known = c.pollNodes(question.ID)
+		if !known {
 			return state.Refuse(api.CodeAgain, "waiting for an answer from %s: try again", strings.Join(missing, ", "))
 		}
 	}

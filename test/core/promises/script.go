@@ -30,7 +30,8 @@ type script []string
 
 func parseScript(text string) (s script) {
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
+		line = strings.TrimSpace(line)
+		if line != "" && !strings.HasPrefix(line, "#") {
 			s = append(s, line)
 		}
 	}

@@ -121,7 +121,8 @@ func (d *generator) dropWeightedApart(groups []string) {
 		}
 		entries := strings.Split(strings.TrimPrefix(words[i], "apart="), ",")
 		entries = slices.DeleteFunc(entries, func(entry string) bool { return strings.Contains(entry, ":") })
-		if words[i] = "apart=" + strings.Join(entries, ","); len(entries) == 0 {
+		words[i] = "apart=" + strings.Join(entries, ",")
+		if len(entries) == 0 {
 			words = slices.Delete(words, i, i+1)
 		}
 		return strings.Join(words, " ")
