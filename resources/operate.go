@@ -126,7 +126,7 @@ func (m *Manager) beforeStart(ctx context.Context, op protocol.Operation, call *
 		return fmt.Sprintf("not started: the permission to start had expired on %s", m.options.Node)
 	}
 	if expiring {
-		call.Lifetime = m.renewer.startLifetime(op.Group)
+		call.Lifetime = m.renewer.startLifetime(op)
 		if _, err := call.Lifetime(); err != nil {
 			return fmt.Sprintf("not started on %s: %v", m.options.Node, err)
 		}

@@ -131,8 +131,10 @@ func TestLifetimeOfTheDaemon(t *testing.T) {
 	}
 	remove(t)
 	until(t, 10*time.Second, "put back", func() bool { return present(t) })
-	// Nothing is newly started.
-	if res := b.do(protocol.Operation{Action: api.Start, Resource: vip}); res.Outcome != api.Late || !strings.Contains(message(res), "has expired") {
+	// A start that relies on the lease is refused. A restart without a lease has no deadline.
+	b.want(api.Running, api.Start, vip)
+	start := protocol.Operation{Action: api.Start, Resource: vip, Before: now().Add(time.Minute)}
+	if res := b.do(start); res.Outcome != api.Late || !strings.Contains(message(res), "has expired") {
 		t.Errorf("started after the lease expiry: %s (%s)", res.Outcome, res.Reason)
 	}
 	b.Close()

@@ -278,15 +278,14 @@ func (rn *renewer) lifetimeOf(kind protocol.Lifetime) agents.Lifetime {
 	return rn.lifetime
 }
 
-// startLifetime returns the lifetime function for a start. A start needs a valid lease, whatever
-// the group's kind.
-func (rn *renewer) startLifetime(group string) agents.Lifetime {
+// startLifetime returns the lifetime function for a start. A start needs a valid lease, whatever the group's kind,
+// unless the core has decided to restart a group that runs without a lease.
+func (rn *renewer) startLifetime(op protocol.Operation) agents.Lifetime {
 	return func() (time.Duration, error) {
-		life, err := rn.lifetime()
-		if kind := rn.kind(group); err == nil && kind != protocol.LifetimeNodeLease {
-			return rn.lifetimeOf(kind)()
+		if _, err := rn.lifetime(); err != nil && !op.Before.IsZero() {
+			return 0, err
 		}
-		return life, err
+		return rn.lifetimeOf(rn.kind(op.Group))()
 	}
 }
 

@@ -24,7 +24,7 @@ type Operation struct {
 	Timeout time.Duration     `json:"timeout"`         // when this has passed, all processes of the operation are killed
 
 	// Before is the end of the node lease. A Start that has not begun by then fails without calling
-	// the agent. It is zero for other actions.
+	// the agent. It is zero for other actions, and for the restart of a group that runs without a lease.
 	Before clock.Instant `json:"before"`
 	// Uncontested means that the previous owner has just confirmed its stop, so an address
 	// need not be probed for a duplicate. For a database it means that no former primary can still run.

@@ -56,8 +56,13 @@ func (c *Coordinator) databaseReport(g *state.Group, node string) protocol.Datab
 	return protocol.DatabaseReport{}
 }
 
-// decideDatabase withdraws a failed promotion, or else keeps the recorded set of synchronous replicas up to date.
+// decideDatabase records a promotion by hand, withdraws a failed promotion, or else keeps the recorded set of synchronous
+// replicas up to date.
 func (c *Coordinator) decideDatabase(name string, g *state.Group) {
+	if r := c.databases().ManualPromotion(g); r != nil {
+		c.proposeOnce(r)
+		return
+	}
 	if r := c.databases().Withdrawal(g); r != nil {
 		c.proposeOnce(r)
 		return

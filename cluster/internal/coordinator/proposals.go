@@ -107,6 +107,8 @@ func subjectOf(record state.Record) string {
 		return "unblock " + r.Group + " " + r.Resource + " " + r.Node
 	case *state.SynchronousRecord:
 		return aboutStorage(r.Storage)
+	case *state.ManualPromotionRecord:
+		return aboutStorage(r.Storage)
 	case *state.SwitchoverRecord:
 		return "switchover " + r.Group
 	case *state.ForcedMoveRecord:

@@ -44,6 +44,24 @@ func (db Rules) suspectRestore(g *state.Group, id state.StorageID) *state.Synchr
 	}
 }
 
+// ManualPromotion returns the record of a switchover that an operator has made by hand in maintenance, or nil. Its signs
+// are that a replica which was in sync accepts writes, and that the primary does not. The old primary lacks the writes
+// that follow, and must not be started again. Outside maintenance, a replica that accepts writes is demoted at once.
+func (db Rules) ManualPromotion(g *state.Group) *state.ManualPromotionRecord {
+	d := db.State.DatabaseOf(g)
+	isWritable := func(node string) bool { return db.Nodes.Report(g, node).Role == replication.RolePrimary }
+	i := slices.IndexFunc(d.InSync, func(node string) bool { return isWritable(node) && !db.State.IsManagedOn(g, node) })
+	if i < 0 || isWritable(d.Primary.Member()) {
+		return nil
+	}
+	node := d.InSync[i]
+	id, _ := g.DatabaseID()
+	return &state.ManualPromotionRecord{
+		Storage: id, Node: node, Prev: d.Index,
+		Reason: fmt.Sprintf("the server of %s on %s has been promoted by hand, and is the primary now", g.Spec.Name, node),
+	}
+}
+
 // trustsReplicas reports whether the replicas in sync take part in an election. After a possible restore, the replicas
 // take part only if the primary's data has been wiped, or if the operator has kept the primary's node out of the
 // election.

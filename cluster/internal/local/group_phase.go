@@ -25,7 +25,7 @@ const (
 	// The node owns the group and has a lease, and the next resource is ready to start. Adjacent addresses start together.
 	groupPermitRequested groupEvent = iota
 	// The coordinator has answered the request and named the current grant, which is the log entry that makes the node the owner.
-	// The permit itself is part of a heartbeat, and is not written to the log.
+	// The permit itself is part of a heartbeat, and is not written to the log. See also restartsWithoutLease.
 	groupPermitArrived
 	// The start is no longer wanted or allowed, for example because the lease has expired or the group has another owner.
 	groupStartWithdrawn

@@ -160,7 +160,7 @@ func (ln *Node) LastAnswer() clock.Instant {
 
 // acquireStartPermit requests a permit to start the next stage, and reports whether the permit has arrived. A permit is
 // an echo that names the current grant and answers a message sent after the decision to start. Each permit is valid for
-// one stage.
+// one stage. A restart without a lease has no coordinator to ask, and only waits for the owner's check of its data.
 func (ln *Node) acquireStartPermit(lg *localGroup) bool {
 	if lg.phase != groupAwaitingPermit {
 		ln.index.awaitingPermit.set(lg, false) // reindex adds the group again, at the end
@@ -173,11 +173,14 @@ func (ln *Node) acquireStartPermit(lg *localGroup) bool {
 	if ln.watchdog.blocksStart(g) {
 		return false
 	}
-	if lg.permitIndex == g.Index && lg.permitSent.Boot >= lg.requestedAt.Boot {
-		lg.on(groupPermitArrived)
-		return true
+	permitted := lg.permitIndex == g.Index && lg.permitSent.Boot >= lg.requestedAt.Boot
+	if ln.leaseExpired {
+		permitted = lg.start == "" || lg.probedFor() == lg.start
 	}
-	return false
+	if permitted {
+		lg.on(groupPermitArrived)
+	}
+	return permitted
 }
 
 // wantedPermits returns the starts and fencing attempts that wait for permission.

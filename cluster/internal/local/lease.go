@@ -1,6 +1,7 @@
 package local
 
 import (
+	"slices"
 	"time"
 
 	"haven/cluster/api"
@@ -114,6 +115,19 @@ func (ln *Node) survivesLeaseExpiry(lg *localGroup) bool {
 	}
 	s := ln.consensus.Log.State
 	return g.SurvivesLeaseExpiry(s, ln.Self) || ln.claims.isUnclaimed(lg.name) && g.MayKeepUnclaimed(s, ln.Self)
+}
+
+// restartsWithoutLease reports whether this node may restart the failed part of a group that has outlived the lease. A
+// single server would restart a crashed service, and the restart is no more dangerous than keeping the group. A gated
+// group cannot ask the other nodes, so its data must still be running here, which shows that no other node serves it.
+func (ln *Node) restartsWithoutLease(lg *localGroup) bool {
+	g := ln.loggedGroup(lg)
+	if g == nil || lg.runningSince == 0 || !ln.survivesLeaseExpiry(lg) {
+		return false
+	}
+	isDataDown := func(lr *localResource) bool { return lr.def.HasData() && lr.phase != resourceRunning }
+	holdsData := g.HasData() && !slices.ContainsFunc(lg.resources, isDataDown)
+	return holdsData || !ln.consensus.Log.State.IsGated(g)
 }
 
 // updateLifetimes sets the kernel lifetime of each group's addresses in advance. By the time that the lease expires,

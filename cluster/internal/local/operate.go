@@ -382,7 +382,11 @@ func (ln *Node) awaitsCleanup(lg *localGroup, stage []*localResource) bool {
 
 // start starts the resources with these indexes, once their monitors have ended and the start permit has arrived.
 func (ln *Node) start(lg *localGroup, members []int) {
-	if !ln.IsDue(lg.retryAt) || ln.leaseExpired || !ln.hasJoined() {
+	if !ln.IsDue(lg.retryAt) || !ln.hasJoined() {
+		return
+	}
+	if ln.leaseExpired && !ln.restartsWithoutLease(lg) {
+		lg.on(groupStartWithdrawn)
 		return
 	}
 	idle := ln.cancelMonitors(lg, members)
@@ -479,7 +483,9 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 func (ln *Node) prepareStart(lg *localGroup, lr *localResource, op *protocol.Operation) {
 	lr.started = true
 	lr.probedFor = lg.start // the result of the start is as fresh as that of a monitor
-	op.Before = ln.nodeLease
+	if !ln.leaseExpired {
+		op.Before = ln.nodeLease
+	}
 	op.Adopt = lr.probe == probeAdopted
 	op.CheckWait = ln.checkWait(lg, lr)
 

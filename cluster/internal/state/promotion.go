@@ -151,6 +151,36 @@ func (d *Database) unverifiedAfter(g *Group, node string, forced bool) (unverifi
 	return unverified
 }
 
+// ManualPromotionRecord says that an operator has promoted the replica on Node, which is therefore the primary now. No
+// other server has its writes. The record is a no-op if the database has changed since the report.
+type ManualPromotionRecord struct {
+	Storage StorageID `json:"s"`
+	Node    string    `json:"n,omitempty"`
+	Prev    uint64    `json:"p,omitempty"` // the Index of the database
+	Reason  string    `json:"y,omitempty"`
+}
+
+func (r *ManualPromotionRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
+	g := s.GroupWithDatabase(r.Storage)
+	if g == nil || s.DatabaseOf(g).Index != r.Prev {
+		return api.Notice{}, false
+	}
+	d := s.DatabaseOf(g)
+	*d = Database{
+		Index:           at.index,
+		Version:         d.Version.Next(),
+		Primary:         replication.On(r.Node),
+		Identity:        d.Identity,
+		AloneSince:      at.timestamp,
+		Unverified:      g.OtherNodes(r.Node), // no election has compared them with the new primary
+		MayHaveDiverged: d.MayHaveDiverged,
+	}
+	if res, _ := g.Spec.Database(); res.Replication == config.Strict {
+		d.WaitFor = g.OtherNodes(r.Node)
+	}
+	return s.storageNotice(r.Storage, api.NoticeSynchronous, r.Node, r.Reason), true
+}
+
 // OtherNodes returns the group's nodes except one, sorted.
 func (g *Group) OtherNodes(node string) []string {
 	return slices.DeleteFunc(slices.Sorted(slices.Values(g.Spec.Nodes)), func(n string) bool { return n == node })

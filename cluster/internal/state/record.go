@@ -85,6 +85,7 @@ var recordTypes = map[string]reflect.Type{
 	"unadopted":     reflect.TypeFor[RefuseAdoptionRecord](),
 	"detach":        reflect.TypeFor[DetachRecord](),
 	"synchronous":   reflect.TypeFor[SynchronousRecord](),
+	"promoted":      reflect.TypeFor[ManualPromotionRecord](),
 	"switchover":    reflect.TypeFor[SwitchoverRecord](),
 	"forced-move":   reflect.TypeFor[ForcedMoveRecord](),
 	"newest":        reflect.TypeFor[NewestCopyRecord](),

@@ -149,6 +149,18 @@ var mutants = []mutant{
 		new: "",
 	},
 	{
+		rule:   "gate: without a lease, only a group that still has its data is restarted",
+		script: "story-restart-without-quorum", file: "internal/local/lease.go",
+		old: "return holdsData || !ln",
+		new: "return holdsData || true || !ln",
+	},
+	{
+		rule:   "gate: without a lease, the owner checks its data before a restart",
+		script: "story-restart-without-quorum-checks-the-storage", file: "internal/local/heartbeat.go",
+		old: "lg.probedFor() == lg.start",
+		new: "true",
+	},
+	{
 		rule:   "gate: a standby has to learn of the end of a maintenance",
 		script: "story-gate-silent-standby", file: "internal/state/maintenance.go",
 		old: "|| s.IsGated(g) &&",
@@ -161,8 +173,8 @@ var mutants = []mutant{
 		breaks: "I29",
 		seed:   24,
 		script: "attack-23-term-change-in-mid-start", file: "internal/local/heartbeat.go",
-		old: "if lg.permitIndex == g.Index && lg.permitSent.Boot >= lg.requestedAt.Boot {",
-		new: "if g != nil {",
+		old: "permitted := lg.permitIndex == g.Index && lg.permitSent.Boot >= lg.requestedAt.Boot",
+		new: "permitted := g != nil",
 	},
 	{
 		rule:   "that echo names the grant acted on (23)",

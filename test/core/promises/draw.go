@@ -46,8 +46,7 @@ type generator struct {
 	groups []group
 	named  int // how many names and addresses have been given out
 
-	sparesOwner    bool // all faults are those of a standby or the witness
-	promotesByHand bool // the administrator may promote the replica of a database; see player.mayPromote
+	sparesOwner bool // all faults are those of a standby or the witness
 
 	now     time.Duration // since the last flush
 	planned []step
@@ -138,7 +137,6 @@ func (d *generator) standbyFaults() {
 
 // workByHand draws starts, stops and moves by hand, between any beginnings and ends of maintenance, and stopped daemons.
 func (d *generator) workByHand() {
-	d.promotesByHand = d.oneIn(2)
 	d.drawCluster(pick(d, "", "", " auto_failback"))
 	for range 1 + d.random.IntN(2) {
 		g := pick(d, d.groups...)

@@ -82,12 +82,9 @@ func (d *generator) drawCluster(options string) {
 		d.groups = append(d.groups, g)
 		d.then("%s", g.command())
 	}
-	switch {
-	case d.requires == "nothing":
+	if d.requires == "nothing" {
 		d.then("promises 3 4 5")
-	case d.promotesByHand && slices.ContainsFunc(d.groups, func(g group) bool { return g.database }):
-		d.then("promises 1 5")
-	default:
+	} else {
 		d.then("promises 1 2 3 4 5")
 	}
 	d.then("boot all; wait 20s")

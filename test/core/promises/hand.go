@@ -17,6 +17,9 @@ import (
 // noticeTime is how long a daemon takes to find a resource that was started by hand: a monitor interval and a probe.
 const noticeTime = 12 * time.Second
 
+// promotionNoticeTime is how long the cluster takes to learn of a replica that was promoted by hand.
+const promotionNoticeTime = 2 * time.Second
+
 // stopByHand stops the last count resources that a machine has of a group, in reverse order.
 func (p *player) stopByHand(g config.Group, node string, count int) {
 	instances := instancesOf(g, p.machine(node))
@@ -42,13 +45,20 @@ func (p *player) startByHand(g config.Group, node string, count int) {
 		if hasInstance(instancesOf(g, p.machine(node)), r) {
 			continue
 		}
-		if !p.mayPromote(g, r, node) {
+		promotesReplica := r.Replication != "" && !p.showsServer(g, node, isPrimary)
+		if !p.world.MayPromote(node, r) || promotesReplica && !p.mayPromoteReplica(g, node) {
 			return
 		}
 		p.do(fmt.Sprintf("foreign %s %s %s again", node, g.Name, r.Name))
 		p.startsByHand++
 		if !p.hasEnteredMaintenance(g, node) {
 			p.unnoticedUntil = p.world.Now() + noticeTime
+		}
+		if promotesReplica {
+			// The new writes are on one machine only, so no cluster manager could protect them before it knows of them.
+			p.byHand = false
+			p.do("run " + promotionNoticeTime.String())
+			return
 		}
 	}
 }
@@ -78,15 +88,25 @@ func (p *player) mayStartOn(g config.Group, node string) bool {
 	return p.hasEnteredMaintenance(g, node) || m.Undisturbed && p.isOnline(node)
 }
 
-// mayPromote reports whether the administrator may start a resource that could be a replica. Promises 2 and 4 assume that
-// nobody promotes a database's replica by hand: no other server follows it, so its writes are not replicated. In a script
-// that claims promise 2, the administrator therefore only starts the primary again.
-func (p *player) mayPromote(g config.Group, r config.Resource, node string) bool {
-	if r.Replication == "" || !slices.Contains(p.promised, noLostWrite) {
-		return p.world.MayPromote(node, r)
-	}
-	isPrimary := func(shown api.GroupStatus) bool { return shown.Name == g.Name && shown.Owner == node }
-	return p.machine(node).Answers && slices.ContainsFunc(p.world.Status(node).Groups, isPrimary) && p.world.MayPromote(node, r)
+// mayPromoteReplica reports whether a database's replica is in maintenance, and Haven sees it and shows it to be in sync.
+func (p *player) mayPromoteReplica(g config.Group, node string) bool {
+	isSeen := p.machine(node).Undisturbed && p.isOnline(node)
+	return isSeen && p.hasEnteredMaintenance(g, node) && p.showsServer(g, node, isInSync)
+}
+
+// showsServer reports whether `haven database` says something of a node's server, on all nodes that answer.
+func (p *player) showsServer(g config.Group, node string, says func(*api.DatabaseStatus, string) bool) bool {
+	consoles := p.consoles()
+	return len(consoles) > 0 && !slices.ContainsFunc(consoles, func(console string) bool {
+		shown, _ := p.world.Status(console).FindGroup(g.Name)
+		return shown.Database == nil || !says(shown.Database, node)
+	})
+}
+
+func isPrimary(d *api.DatabaseStatus, node string) bool { return d.Primary == node }
+
+func isInSync(d *api.DatabaseStatus, node string) bool {
+	return slices.ContainsFunc(d.Servers, func(s api.DatabaseServer) bool { return s.Node == node && s.InSync })
 }
 
 // isOnline reports whether the status on all nodes shows a node as a working member.

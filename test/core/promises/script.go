@@ -194,5 +194,5 @@ func shrink(s script, promise int) script {
 // isOptional reports whether a script stays within the assumptions without a line.
 func isOptional(line string) bool {
 	verb, _, _ := strings.Cut(line, " ")
-	return verb != "victim" && verb != "recover"
+	return verb != "victim" && verb != "recover" && !strings.HasPrefix(line, "boot all")
 }

@@ -223,7 +223,7 @@ func (o *operation) begin() {
 	o.at = w.now
 	r.operatedAt = w.now
 	if o.op.Action == api.Start {
-		tooLateToArm := o.op.Resource.Address && !n.shortLease && n.leaseLeft() < lastRearm
+		tooLateToArm := o.op.Resource.Address && !o.op.Before.IsZero() && !n.shortLease && n.leaseLeft() < lastRearm
 		if r.faults().late || tooLateToArm {
 			o.deliverResult(api.Late, "too little time is left to arm the address's lifetime")
 			return

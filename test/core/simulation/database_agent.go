@@ -132,11 +132,17 @@ func (s *server) converged() bool {
 	return true
 }
 
-// execute does what can be done now for a task. Only a start promotes a server, and only a stop demotes it.
+// execute does what can be done now for a task. Only a start promotes a server, and only a stop demotes it,
+// unless an administrator has promoted it.
 func (s *server) execute(task replication.Task, mode config.Replication) {
 	a := &s.agent
 	r := s.resource()
 	operationPending := r != nil && (r.op != nil || r.stuck != nil)
+	mustBeReadOnly := task.Duty == replication.Follow || task.Duty == replication.Detach
+	if mustBeReadOnly && s.promotion > 0 && r.foreign && !operationPending && !s.hangs() {
+		s.db.w.tracef("%s demotes the server of %s", s.n.name, s.db.group)
+		r.set(stateStopped)
+	}
 	wrongRole := (task.Duty == replication.Lead) != (s.promotion > 0)
 	switch {
 	case task.Duty == replication.Watch:

@@ -304,8 +304,7 @@ func (r *rules) checkStart(o *operation) {
 	name := o.op.Group + "/" + o.op.Resource.Name
 	w.countCheck("I2")
 	if o.op.Before.IsZero() {
-		w.violate("I2", "%s starts %s without a deadline", n.name, name)
-		return
+		return // checkRestartWithoutLease has judged the request
 	}
 	if !n.leaseValid() {
 		w.violate("I2", "%s starts %s without a valid node lease", n.name, name)

@@ -199,6 +199,10 @@ func (r *rules) checkPermit(o *operation) {
 	n := o.n
 	audit := &n.daemon.lease
 	r.w.countCheck("I29")
+	if o.op.Before.IsZero() {
+		r.checkRestartWithoutLease(o)
+		return
+	}
 	isFresh := func(sent clock.Instant) bool {
 		return !sent.IsZero() && sent.Boot >= audit.startEnded[o.op.Group].Boot
 	}
@@ -233,4 +237,15 @@ func (n *node) showsMaintenance() bool {
 func (n *node) owns(group string) bool {
 	owner, _ := n.ownerOf(group)
 	return owner == n.name
+}
+
+// checkRestartWithoutLease checks I29 for a start that has no deadline. Only the owner of a group that outlives the
+// lease may request one, and never for storage or a database.
+func (r *rules) checkRestartWithoutLease(o *operation) {
+	n := o.n
+	g := r.group(o.op.Group)
+	isKept := n.mayKeepWithoutQuorum(g.name) || n.keepsForAbsentVoter(g) || n.keepsUnclaimed(g)
+	if n.leaseValid() || !isKept || o.op.Resource.HasData() {
+		r.w.violate("I29", "%s starts %s/%s without a deadline", n.name, g.name, o.op.Resource.Name)
+	}
 }
