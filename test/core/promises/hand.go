@@ -17,9 +17,6 @@ import (
 // noticeTime is how long a daemon takes to find a resource that was started by hand: a monitor interval and a probe.
 const noticeTime = 12 * time.Second
 
-// promotionNoticeTime is how long the cluster takes to learn of a replica that was promoted by hand.
-const promotionNoticeTime = 2 * time.Second
-
 // stopByHand stops the last count resources that a machine has of a group, in reverse order.
 func (p *player) stopByHand(g config.Group, node string, count int) {
 	instances := instancesOf(g, p.machine(node))
@@ -57,7 +54,7 @@ func (p *player) startByHand(g config.Group, node string, count int) {
 		if promotesReplica {
 			// The new writes are on one machine only, so no cluster manager could protect them before it knows of them.
 			p.byHand = false
-			p.do("run " + promotionNoticeTime.String())
+			p.await(patience, func() bool { return p.showsServer(g, node, isPrimary) })
 			return
 		}
 	}
@@ -88,9 +85,12 @@ func (p *player) mayStartOn(g config.Group, node string) bool {
 	return p.hasEnteredMaintenance(g, node) || m.Undisturbed && p.isOnline(node)
 }
 
-// mayPromoteReplica reports whether a database's replica is in maintenance, and Haven sees it and shows it to be in sync.
+// mayPromoteReplica reports whether a database's replica is in maintenance and in sync, and the cluster can take note of
+// its promotion.
 func (p *player) mayPromoteReplica(g config.Group, node string) bool {
-	isSeen := p.machine(node).Undisturbed && p.isOnline(node)
+	machines := p.world.Machines()
+	undisturbed := slices.DeleteFunc(slices.Clone(machines), func(m simulation.Machine) bool { return !m.Undisturbed })
+	isSeen := p.machine(node).Undisturbed && p.isOnline(node) && 2*len(undisturbed) > len(machines)
 	return isSeen && p.hasEnteredMaintenance(g, node) && p.showsServer(g, node, isInSync)
 }
 
