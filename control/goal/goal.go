@@ -184,6 +184,11 @@ func (g *Goal) checkObstacles(s api.Status, x api.GroupStatus, waiting Progress)
 		return failed(api.CodeUnsatisfied, "%s is not running because it depends on %s\ncause: %s",
 			x.Name, first.Name, describeGroup(*first))
 	}
+	return withMaintenanceFix(s, x, waiting)
+}
+
+// withMaintenanceFix adds to the progress of a waiting group how to end a wait that a maintenance has caused.
+func withMaintenanceFix(s api.Status, x api.GroupStatus, waiting Progress) Progress {
 	if fix := health.AwaitedStopFix(s, x); fix != "" && waitsForMaintenance(s, x) {
 		waiting.Text += "\nfix: " + fix
 	}
@@ -558,7 +563,20 @@ func (g *Goal) checkMaintenance(s api.Status) Progress {
 	if on {
 		return done("%s is in maintenance%s; undo: %s", what, offline, Undo(g.request, g.accepted))
 	}
-	return done("%s is out of maintenance", what)
+	return done("%s is out of maintenance%s", what, remainingMaintenance(s))
+}
+
+// remainingMaintenance names the maintenance of the cluster and of nodes that is still in force, or returns "".
+func remainingMaintenance(s api.Status) (text string) {
+	if s.Maintenance {
+		text = "\nthe whole cluster is still in maintenance; to end that: haven node ready --all"
+	}
+	for _, n := range s.Nodes {
+		if n.Maintenance {
+			text += fmt.Sprintf("\nnode %s is still in maintenance; to end that: haven node ready %[1]s", n.Name)
+		}
+	}
+	return text
 }
 
 // pendingPermanent is the progress of a group in maintenance whose virtual IPs would still expire without the daemon.

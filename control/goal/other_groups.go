@@ -70,7 +70,7 @@ func (g *Goal) awaitOthers(s api.Status, reached Progress) Progress {
 	}
 	for _, x := range g.affected(s) {
 		if g.inTransit(s, x) {
-			return pendingGroup(x)
+			return withMaintenanceFix(s, x, pendingGroup(x))
 		}
 		if x.State != api.GroupRunning || !g.changed(x) {
 			continue

@@ -600,7 +600,7 @@ func (a *assessment) assessUnmanagedFailures(g api.GroupStatus, reason, undo str
 			Headline: headline("%s is not failing over from %s, which is %s", g.Name, g.Owner, owner.State),
 			Plural:   fmt.Sprintf("are not failing over from %s, which is %s", g.Owner, owner.State),
 			Cause:    reason,
-			Fix:      undo,
+			Fix:      lines("if only havend was stopped, "+runOn(g.Owner, startDaemon), "if "+g.Owner+" has failed: "+undo),
 		})
 		return
 	}

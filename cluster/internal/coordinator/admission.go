@@ -181,7 +181,10 @@ func (ad *admission) decideLeave(node string, ns *state.Node, p *peer) {
 		return
 	}
 	if ns.Joined && c.hasProbedForLeave(node) {
-		c.proposeOnce(&state.LeaveRecord{Node: node, Boot: ns.Boot, RunID: ns.RunID, Reason: node + " shut down cleanly"})
+		c.proposeOnce(&state.LeaveRecord{
+			Node: node, Boot: ns.Boot, RunID: ns.RunID, Thaw: ns.ThawIndex,
+			Reason: node + " shut down cleanly",
+		})
 	}
 }
 

@@ -61,7 +61,7 @@ func (c *Coordinator) recordPermit(group string) {
 // awaitedByStart returns the nodes for which the owner's start of a group has to wait.
 //
 // A node that reports a part of the group as active always holds up the start. Doubt does so only until the start has
-// been permitted, so that the loss of a standby does not leave a group half started. And while the owner holds the
+// been permitted, so that the loss of a standby does not hold up the rest of the start. And while the owner holds the
 // group's data, no other node can serve the group. The owner then restarts a failed service as a single server would,
 // once it has checked its data for this start.
 func (c *Coordinator) awaitedByStart(g *state.Group) (nodes []string) {

@@ -167,7 +167,8 @@ func (c *Coordinator) possibleHosts(name string, g *state.Group) []string {
 func (c *Coordinator) knownStopped(name string, g *state.Group, node string, requires config.Requires) (ok, confirmed bool) {
 	if c.isOut(node) {
 		needsProof := requires == config.RequiresQuorum || requires == config.RequiresFencing
-		return !needsProof || !slices.Contains(g.LeftInMaintenance, node), true
+		ok = !needsProof || !slices.Contains(g.LeftInMaintenance, node)
+		return ok, ok
 	}
 	p := c.peers[node]
 	if p != nil && !c.isSilent(node) {

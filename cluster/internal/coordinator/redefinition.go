@@ -182,12 +182,13 @@ func (c *Coordinator) hasTrimmed(g *state.Group) bool {
 	return r.Trimmed && r.Index >= g.Index
 }
 
-// requiredProofInPlace returns the proof that is required of a silent node before the owner gets a new resource list.
-// The original grant has already shown that the group does not run on the silent node, and no node starts anything
-// without a grant. So silence is enough, unless the original proof is missing or the new list adds storage.
+// requiredProofInPlace returns the proof that is required of a silent node before the owner gets a new resource list. It
+// is the proof that the gate will ask for, so that nothing is stopped for a start that would have to wait.
 func (c *Coordinator) requiredProofInPlace(g *state.Group) config.Requires {
-	if g.Unproven || state.HasStorage(config.Group{Resources: g.Change().Starts}) {
-		return c.requiredProof(g)
+	starts := g.Change().Starts
+	keepsData := g.HasData() && !slices.ContainsFunc(starts, func(r config.Resource) bool { return r.HasData() })
+	if len(starts) == 0 || keepsData {
+		return config.RequiresNothing
 	}
-	return config.RequiresNothing
+	return c.requiredProof(g)
 }

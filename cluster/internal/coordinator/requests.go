@@ -516,9 +516,8 @@ func (c *Coordinator) mayRunOnOldMachine(node string, g *state.Group) bool {
 	}
 	inMaintenance := s.Node(node).Maintenance || s.Node(node).ThawIndex > 0
 	byHand := s.Frozen(g) || g.Adoption.FoundOn(node) || inMaintenance
-	had := mayHold(g, node) || g.Unproven
 	stopped, _ := c.knownStopped(name, g, node, c.requiredProof(g))
-	return (had || byHand) && !stopped
+	return (mayHold(g, node) || byHand) && !stopped
 }
 
 // mayHold reports whether the node is the group's owner, or is a former owner for which the log has neither a stop nor

@@ -246,10 +246,13 @@ func (c *Coordinator) DescribeNode(out *api.NodeStatus) Presence {
 	}
 
 	joined := c.log.State.Node(out.Name).Joined
+	if joined && c.isSilent(out.Name) {
+		current = Silent // also if its daemon has exited without a leave entry
+	}
 	if current == Silent && joined {
 		out.SilentSince = c.silentSince(out.Name).Wall
 	}
-	if p.Leaving && joined {
+	if c.IsLeaving(out.Name) && joined {
 		out.State = api.NodeLeaving
 	} else if p.crashLooping {
 		out.Starts = len(p.starts)

@@ -49,9 +49,10 @@ func (db Rules) suspectRestore(g *state.Group, id state.StorageID) *state.Synchr
 // that follow, and must not be started again. Outside maintenance, a replica that accepts writes is demoted at once.
 func (db Rules) ManualPromotion(g *state.Group) *state.ManualPromotionRecord {
 	d := db.State.DatabaseOf(g)
-	isWritable := func(node string) bool { return db.Nodes.Report(g, node).Role == replication.RolePrimary }
-	i := slices.IndexFunc(d.InSync, func(node string) bool { return isWritable(node) && !db.State.IsManagedOn(g, node) })
-	if i < 0 || isWritable(d.Primary.Member()) {
+	i := slices.IndexFunc(d.InSync, func(node string) bool {
+		return db.Nodes.Report(g, node).Role == replication.RolePrimary && !db.State.IsManagedOn(g, node)
+	})
+	if i < 0 || db.mayStillWrite(g, d.Primary.Member()) {
 		return nil
 	}
 	node := d.InSync[i]
@@ -60,6 +61,13 @@ func (db Rules) ManualPromotion(g *state.Group) *state.ManualPromotionRecord {
 		Storage: id, Node: node, Prev: d.Index,
 		Reason: fmt.Sprintf("the server of %s on %s has been promoted by hand, and is the primary now", g.Spec.Name, node),
 	}
+}
+
+// mayStillWrite reports whether the primary on a node may be serving clients. A primary that has not reported its role is
+// given the benefit of the doubt, unless it is in maintenance too, where the choice is the operator's.
+func (db Rules) mayStillWrite(g *state.Group, node string) bool {
+	role := db.Nodes.Report(g, node).Role
+	return role == replication.RolePrimary || role == replication.RoleUnknown && db.State.IsManagedOn(g, node)
 }
 
 // trustsReplicas reports whether the replicas in sync take part in an election. After a possible restore, the replicas

@@ -58,7 +58,7 @@ type batch struct {
 	remaining int // results still to come
 	cancelled bool
 	abandoned bool   // the resources belong to another group now; see abandonOperations
-	forStart  string // the localGroup.currentStart when these monitors began
+	forStart  string // the start for which these monitors are made; see localGroup.currentStart
 	adoptable bool   // these monitors began while the group could be adopted
 }
 

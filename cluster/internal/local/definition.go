@@ -73,15 +73,6 @@ func (lg *localGroup) trimDone(g *state.Group, node string) bool {
 	return !slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.trimmed && !lr.fullyStopped() })
 }
 
-// isReducedTo reports whether def is another resource list for a held group, and has only resources that can keep
-// running. A regrouping leaves the owner with such a list.
-func (lg *localGroup) isReducedTo(def config.Group) bool {
-	if !lg.held() || state.SameResources(lg.def.Resources, def.Resources) {
-		return false
-	}
-	return len(state.UnchangedResources(lg.def.Resources, def.Resources)) == len(def.Resources)
-}
-
 // replaceResources gives the group a new definition. Nothing changes while a resource that the new definition removes
 // or restarts has an operation in progress, or may still run in a held group. Resources that are new to this node are
 // probed next.

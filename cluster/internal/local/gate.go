@@ -105,11 +105,14 @@ func (lg *localGroup) isAskedToProbe() bool { return lg.probeRequest.start != ""
 //
 // A monitor that has failed or timed out counts too. This node knows the resource to be stopped, and its broken agent must
 // not keep the group down everywhere. Maintenance is the exception, because it invites an administrator to start resources.
+//
+// The owner's check of its data counts only if the data is found, even if on_failure ignores the resource's failures.
 func (ln *Node) recordProbe(b *batch, lr *localResource, ev protocol.Result) {
 	lg := b.group
 	ev.Action = api.Probe
 	inDoubt := ev.Outcome == api.Failed || ev.Outcome == api.Unfinished || ev.Outcome == api.NoResult
-	if lg.inMaintenance && inDoubt && !ln.presumedStopped(lg, lr, ev) {
+	isFound := ev.Outcome == api.Running || ev.Outcome == api.Soft || ev.Outcome == api.Unmonitored
+	if lg.inMaintenance && inDoubt && !ln.presumedStopped(lg, lr, ev) || lg.start != "" && !isFound {
 		lr.probedFor = ""
 		return
 	}

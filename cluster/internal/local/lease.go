@@ -120,9 +120,10 @@ func (ln *Node) survivesLeaseExpiry(lg *localGroup) bool {
 // restartsWithoutLease reports whether this node may restart the failed part of a group that has outlived the lease. A
 // single server would restart a crashed service, and the restart is no more dangerous than keeping the group. A gated
 // group cannot ask the other nodes, so its data must still be running here, which shows that no other node serves it.
+// Only a coordinator knows whether a group's prerequisites are running.
 func (ln *Node) restartsWithoutLease(lg *localGroup) bool {
 	g := ln.loggedGroup(lg)
-	if g == nil || lg.runningSince == 0 || !ln.survivesLeaseExpiry(lg) {
+	if g == nil || len(g.Spec.After) > 0 || lg.runningSince == 0 || !ln.survivesLeaseExpiry(lg) {
 		return false
 	}
 	isDataDown := func(lr *localResource) bool { return lr.def.HasData() && lr.phase != resourceRunning }

@@ -19,7 +19,7 @@ type leaveProgress struct {
 	waitingSince clock.Instant // start of the timeout for the leave entry
 	appliedAt    clock.Instant // when this node applied the leave entry
 	index        uint64        // the applied index at appliedAt
-	handingOver  clock.Instant // when a group last waited to get a new owner; see exitWithFrozenGroup
+	lastHandover clock.Instant // when a group last waited to get a new owner; see exitWithFrozenGroup
 }
 
 // Coordinator is the part of the coordinator that a shutdown consults if this node is the coordinator.
@@ -116,10 +116,10 @@ func (ln *Node) exitWithFrozenGroup(name string) {
 		return
 	}
 	if slices.ContainsFunc(ln.sortedGroups(), ln.stopIsUnrecorded) && !ln.SurelyElapsed(ln.leave.waitingSince, ln.decisionTimeout()) {
-		ln.leave.handingOver = ln.Now
+		ln.leave.lastHandover = ln.Now
 		return
 	}
-	if !ln.leave.handingOver.IsZero() && !ln.SurelyElapsed(ln.leave.handingOver, ln.consensus.Deadtime()) {
+	if !ln.leave.lastHandover.IsZero() && !ln.SurelyElapsed(ln.leave.lastHandover, ln.consensus.Deadtime()) {
 		return
 	}
 	ln.watchdog.disarm()
@@ -200,13 +200,15 @@ func (ln *Node) exit(reason string) {
 }
 
 // tooEarlyToLeave reports whether the timeout for the leave entry must not begin yet: this node is still stopping
-// its groups, or another node needs its vote.
+// or probing its groups, or another node needs its vote.
 func (ln *Node) tooEarlyToLeave(runs bool, coordinator Coordinator) bool {
 	if runs {
 		stopping := !ln.leaseExpired && ln.hasStopsLeft()
 		if stopping || ln.keepsAnyWhileLeaving() {
 			return true
 		}
+	} else if len(ln.batches) > 0 {
+		return true // each probe has its own timeout
 	}
 	return ln.voteNeeded(coordinator)
 }

@@ -447,7 +447,7 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 	}
 	var restarts map[string]bool
 	if a == api.Stop {
-		lg.start = ""
+		lg.dropPermit() // the next start is a new one, and passes the gate again
 		restarts = ln.expectedRestarts(lg)
 		if !ln.mayKeep(lg) {
 			lg.runningSince = 0

@@ -75,8 +75,8 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 	}
 
 	// An owner must apply the granted definition at once. Otherwise mayKeep would find the wrong resources, and the
-	// group would stop. An owner without a grant, as after a heal, needs none for a list that adds nothing.
-	granted := g.GrantedTo(ln.Self) || g.Owner == ln.Self && lg.isReducedTo(g.Definition(ln.Self))
+	// group would stop.
+	granted := g.GrantedTo(ln.Self)
 	if granted && ln.hasJoined() || ln.catchUp.trusts(g.Spec) {
 		def := g.Spec
 		if ln.consensus.Log.State.Node(ln.Self).Boot == ln.Options.Boot {

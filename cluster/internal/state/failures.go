@@ -210,9 +210,6 @@ func (r *UnblockRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 		return api.Notice{}, false
 	}
 	g.Blocks = slices.DeleteFunc(g.Blocks, failedStopOf(r.Node, r.Resource))
-	if r.Node != g.Owner {
-		g.Unproven = true
-	}
 	n := api.Notice{Level: api.LevelWarn, Kind: api.NoticeUnblocked, Group: r.Group, Node: r.Node, Resource: r.Resource}
 	n.Text = fmt.Sprintf("%s/%s on %s no longer blocks the group: %s", r.Group, r.Resource, r.Node, r.Reason)
 	return n, true

@@ -112,7 +112,6 @@ func (s *State) Recover(r Recovery) {
 // recoverGroup assumes that the group may have been granted to any node, and that a lost node may have
 // written its data.
 func (s *State) recoverGroup(g *Group, r Recovery) {
-	g.Unproven = g.Owner != ""
 	if g.Owner != "" && r.Survives(g.Owner) {
 		sameBoot := r.Boot(g.Owner) == s.Node(g.Owner).Boot
 		keptRunning := g.SurvivesLeaseExpiry(s, g.Owner) && !slices.Contains(r.FoundStopped, g.Spec.Name)
@@ -144,13 +143,9 @@ func (s *State) recoverGroup(g *Group, r Recovery) {
 func (s *State) AssumeStale(node, peer string) {
 	for _, g := range s.Groups {
 		s.markMayHaveDiverged(g, peer)
-		switch g.Owner {
-		case "":
-		case node:
+		if g.Owner == node {
 			g.Last = node
 			g.advanceOwnership(ownerForgotten)
-		default:
-			g.Unproven = true
 		}
 	}
 }

@@ -31,9 +31,6 @@ type Group struct {
 	// An administrator may have started the group on such a node, so its absence is no proof of a stop. A node leaves
 	// the list when it joins again, or is known to be off.
 	LeftInMaintenance []string `json:"left_in_maintenance,omitempty"`
-	// Unproven means that the owner has the group without proof that it is stopped on the other nodes, which can happen in
-	// every phase of Ownership. A change of the resource list then needs that proof.
-	Unproven bool `json:"unproven,omitempty"`
 	// RanTwice means that a heal has found the group on two nodes, and the owner has yet to run its start hook
 	// again. Regained is the entry of the newest RegainedRecord, which tells the owner to do so.
 	RanTwice bool   `json:"ran_twice,omitempty"`
@@ -135,7 +132,6 @@ func (g *Group) release(index uint64) {
 func (g *Group) grantLine(index uint64, uncontested bool) {
 	g.Index = index
 	g.Restart = false
-	g.Unproven = false
 
 	g.Granted = g.Spec.Resources
 	g.advanceLine(lineGranted)
@@ -153,7 +149,6 @@ func (g *Group) grantLine(index uint64, uncontested bool) {
 func (g *Group) keepOn(index uint64, node string) {
 	g.Index = index
 	g.setOwner(node, groupKept)
-	g.Unproven = true
 	g.UnfencedOwner = ""
 	g.advanceLine(trimOutdated)
 	g.Added = nil
@@ -175,7 +170,7 @@ func (g *Group) Redefined() bool {
 // Definition returns.
 func (g *Group) GrantedTo(node string) bool {
 	restarting := g.Restart && !g.Redefined()
-	return g.Owner == node && !restarting && !g.Unproven
+	return g.Owner == node && !restarting
 }
 
 // Definition returns the definition that a node acts on. An owner keeps the granted resource list until the new list is
@@ -263,7 +258,7 @@ func (g *Group) MayRunOn(node string) bool {
 // RecordedHosts returns the nodes that may run the group according to the log: under a grant, or because another
 // manager has started it. Callers must not modify the slice.
 func (g *Group) RecordedHosts() []string {
-	return append(slices.Clip(g.MayRunOnNodes), g.Adoption.Found...)
+	return slices.Concat(g.MayRunOnNodes, g.Adoption.Found, g.LeftInMaintenance)
 }
 
 // WithOldResources returns the group's definition plus the resources in Old.

@@ -29,7 +29,6 @@ func TestGrantedTo(t *testing.T) {
 		{"another node has no grant", grantedTo("n2"), false},
 		{"a restart needs a new grant", restart, false},
 		{"the grant for an old resource list lasts until the release", steps(withResources(service("nginx")), restart), true},
-		{"a heal is no grant", keptOn("n1"), false},
 	})
 }
 

@@ -51,17 +51,19 @@ type GroupBlock struct {
 	Block api.BlockingFailure `json:"b"`
 }
 
-// LeaveRecord says that Node has shut down cleanly.
+// LeaveRecord says that Node has shut down cleanly. The record is a no-op if a maintenance has ended since, because the
+// node has to probe that maintenance's groups first.
 type LeaveRecord struct {
 	Node   string `json:"n,omitempty"`
 	Boot   string `json:"b,omitempty"`
 	RunID  string `json:"s,omitempty"`
+	Thaw   uint64 `json:"t,omitempty"` // the ThawIndex of Node
 	Reason string `json:"y,omitempty"`
 }
 
 func (r *LeaveRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	ns := s.Nodes[r.Node]
-	if !ns.HasJoined(r.Boot, r.RunID) {
+	if !ns.HasJoined(r.Boot, r.RunID) || ns.ThawIndex != r.Thaw {
 		return api.Notice{}, false
 	}
 	ns.Joined = false

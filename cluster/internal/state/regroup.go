@@ -322,7 +322,6 @@ func (s *State) buildRegrouped(index uint64, scope Scope, def config.Group) *Gro
 		}
 		if len(running) > 0 {
 			g.setOwner(plan.Node, groupKept)
-			g.Unproven = g.Unproven || origin.Unproven
 			g.Interrupted = cmp.Or(g.Interrupted, origin.Interrupted)
 		}
 		g.inheritFailures(origin, len(running) > 0 || len(origins) == 1)

@@ -164,9 +164,6 @@ func (s *State) cleanUpGroup(req *appliedRequest) {
 		g.Last = "" // placement must not prefer the node on which the group failed last
 		g.Destination = ""
 	}
-	if slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node != g.Owner }) {
-		g.Unproven = true
-	}
 	g.Blocks = slices.DeleteFunc(g.Blocks, func(b api.BlockingFailure) bool {
 		return matches(req.Resource, b.Resource) && matches(req.Node, b.Node)
 	})

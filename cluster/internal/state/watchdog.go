@@ -40,8 +40,6 @@ func (s *State) applyReset(n api.Notice, g *Group, r *FailureRecord) api.Notice 
 	s.ensureNode(r.Node).ResetBoot = r.Boot
 	if g.Owner == "" {
 		s.recordFencedNode(r.Group, r.Node)
-	} else {
-		g.Unproven = true
 	}
 	n.Kind = api.NoticeFencing
 	n.Fence = api.FenceDecided

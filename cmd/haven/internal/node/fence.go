@@ -137,7 +137,7 @@ func describeLastContact(n api.NodeStatus) string {
 	case n.Fenced:
 		return "has been fenced"
 	case n.State == api.NodeLeft:
-		return "has shut down cleanly"
+		return "has left the cluster, but its machine may still be on"
 	case n.Silent > 0:
 		return "has sent no heartbeat for " + phrase.Duration(time.Duration(n.Silent)*time.Millisecond)
 	}
