@@ -64,10 +64,13 @@ func (db Rules) ManualPromotion(g *state.Group) *state.ManualPromotionRecord {
 }
 
 // mayStillWrite reports whether the primary on a node may be serving clients. A primary that has not reported its role is
-// given the benefit of the doubt, unless it is in maintenance too, where the choice is the operator's.
+// given the benefit of the doubt, unless its node is out, or in maintenance too.
 func (db Rules) mayStillWrite(g *state.Group, node string) bool {
 	role := db.Nodes.Report(g, node).Role
-	return role == replication.RolePrimary || role == replication.RoleUnknown && db.State.IsManagedOn(g, node)
+	if role == replication.RoleUnknown {
+		return db.State.Node(node).Joined && db.State.IsManagedOn(g, node)
+	}
+	return role == replication.RolePrimary
 }
 
 // trustsReplicas reports whether the replicas in sync take part in an election. After a possible restore, the replicas

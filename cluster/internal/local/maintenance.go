@@ -25,8 +25,12 @@ func (ln *Node) freezeState(lg *localGroup) (frozen, inMaintenance bool) {
 	return inMaintenance || g.Unmanaged || lg.foreign(), inMaintenance
 }
 
-// reprobeAfterMaintenance schedules new probes of a group whose maintenance has just ended.
+// reprobeAfterMaintenance schedules new probes of a group whose maintenance has just ended. On a standby, an unmanaged
+// group counts as in maintenance, because its monitors there cannot tell a failure from a stop.
 func (ln *Node) reprobeAfterMaintenance(lg *localGroup, inMaintenance bool) {
+	if g := ln.loggedGroup(lg); g != nil && g.Unmanaged && g.Owner != ln.Self {
+		inMaintenance = true
+	}
 	if lg.inMaintenance && !inMaintenance {
 		if lg.database != nil {
 			lg.database.maintenanceEnded = true

@@ -85,13 +85,14 @@ func (p *player) mayStartOn(g config.Group, node string) bool {
 	return p.hasEnteredMaintenance(g, node) || m.Undisturbed && p.isOnline(node)
 }
 
-// mayPromoteReplica reports whether a database's replica is in maintenance and in sync, and the cluster can take note of
-// its promotion.
+// mayPromoteReplica reports whether a database's replica is in sync, its group is in maintenance on all nodes, and the
+// cluster can take note of the promotion.
 func (p *player) mayPromoteReplica(g config.Group, node string) bool {
 	machines := p.world.Machines()
 	undisturbed := slices.DeleteFunc(slices.Clone(machines), func(m simulation.Machine) bool { return !m.Undisturbed })
 	isSeen := p.machine(node).Undisturbed && p.isOnline(node) && 2*len(undisturbed) > len(machines)
-	return isSeen && p.hasEnteredMaintenance(g, node) && p.showsServer(g, node, isInSync)
+	isManagedOn := func(node string) bool { return !p.hasEnteredMaintenance(g, node) }
+	return isSeen && !slices.ContainsFunc(g.Nodes, isManagedOn) && p.showsServer(g, node, isInSync)
 }
 
 // showsServer reports whether `haven database` says something of a node's server, on all nodes that answer.
@@ -127,15 +128,21 @@ func (p *player) hasEnteredMaintenance(g config.Group, node string) bool {
 			return shown.Name == g.Name && (shown.Unmanaged || s.InMaintenance(shown, node))
 		})
 	}
-	hasEnded := slices.ContainsFunc(p.consoles(), func(console string) bool {
-		s := p.world.Status(console)
-		return s.Quorum && !showsMaintenance(s)
+	own := p.newestStatus(node)
+	hasEnded := slices.ContainsFunc(slices.Concat(g.Nodes, p.consoles()), func(other string) bool {
+		s := p.newestStatus(other)
+		isNewer := p.machine(other).Answers || own != nil && !own.Quorum
+		return s != nil && s.Quorum && isNewer && !showsMaintenance(s)
 	})
-	own := p.lastStatus[node]
-	if p.machine(node).Answers {
-		own = p.world.Status(node)
-	}
 	return showsMaintenance(own) && !hasEnded
+}
+
+// newestStatus returns what the status on a node says, or has said just before the node's fault. It may be nil.
+func (p *player) newestStatus(node string) *api.Status {
+	if p.machine(node).Answers {
+		return p.world.Status(node)
+	}
+	return p.lastStatus[node]
 }
 
 // isActiveElsewhere reports whether another machine runs any of a group, or says that it is starting the group.
