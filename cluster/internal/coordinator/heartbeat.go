@@ -145,7 +145,9 @@ func (ls *leaderLease) repeatHeartbeats() {
 	}
 }
 
-// isOverdue reports whether a joined node has missed a heartbeat or an echo, and is not silent yet.
+// isOverdue reports whether a joined node has missed a heartbeat or an echo, and is not silent yet. A node that is
+// still heard, such as a daemon that has just restarted, is asked for longer: in a pair, its answer decides whether the
+// owner keeps its lease.
 func (ls *leaderLease) isOverdue(node string) bool {
 	c := ls.coordinator
 	last := c.lead.ElectedAt
@@ -158,7 +160,11 @@ func (ls *leaderLease) isOverdue(node string) bool {
 	if waited <= c.consensus.Overdue() && !missedEcho {
 		return false
 	}
-	return waited < c.consensus.LongestDeadtime() && c.log.State.Node(node).Joined
+	limit := c.consensus.LongestDeadtime()
+	if c.consensus.Hears(node) {
+		limit *= 2
+	}
+	return waited < limit && c.log.State.Node(node).Joined
 }
 
 // sendHeartbeats sends a heartbeat to the given nodes. The owner of each group in announced is asked to announce the

@@ -144,7 +144,12 @@ func (f *fenceOp) call() {
 		f.later(took, func() { f.onFailure(def.Name + " refuses") })
 	case "times-out":
 		if w.opts.Noise && w.random.IntN(2) == 0 {
-			w.after(w.between(0, 2*def.Timeout), func() { f.cutSupply(def, false) })
+			turn := w.fences.generation
+			w.after(w.between(0, 2*def.Timeout), func() {
+				if turn == w.fences.generation { // otherwise the device has been repaired meanwhile
+					f.cutSupply(def, false)
+				}
+			})
 		}
 		f.later(def.Timeout, func() { f.onFailure(def.Name + " timed out") })
 	case "late":
