@@ -153,14 +153,18 @@ func translate(c remedy.Command) string {
 }
 
 var (
-	powerOnPattern = regexp.MustCompile(`(?:power on|check power.*\non) (n\d)`)
+	powerOnPattern = regexp.MustCompile(`(?:power on|check power.*\non) (n\d)(?:.*\non (n\d))?`)
 	confirmPattern = regexp.MustCompile(`haven node confirm-fenced (n\d)`)
 )
 
 // powerCommands returns the steps of a fix that depend on a machine's power, which package remedy leaves out.
 func powerCommands(node, fix, lost string) (lines []string) {
-	if found := powerOnPattern.FindStringSubmatch(fix); found != nil && found[1] != lost {
-		lines = append(lines, "boot "+found[1])
+	if found := powerOnPattern.FindStringSubmatch(fix); found != nil {
+		for _, name := range found[1:] {
+			if name != "" && name != lost {
+				lines = append(lines, "boot "+name)
+			}
+		}
 	}
 	if found := confirmPattern.FindStringSubmatch(fix); found != nil && found[1] == lost {
 		lines = append(lines, "operator confirm "+lost+" "+node)
