@@ -66,6 +66,14 @@ type Restartable interface {
 	// ChangedWithin reports whether the resource was restarted or reloaded within the last d. If it cannot tell, it
 	// returns false.
 	ChangedWithin(ctx context.Context, d time.Duration) bool
+	// IsRestarting reports whether the resource is being stopped or started now. If it cannot tell, it returns false.
+	IsRestarting(ctx context.Context) bool
+}
+
+// ProcessOwner is an agent that knows the processes of its resource.
+type ProcessOwner interface {
+	// PIDs returns the IDs of the processes. If it cannot tell, it returns none.
+	PIDs(ctx context.Context, c *Call) []int
 }
 
 // Preparer is an agent that can do slow work ahead of a start. Both methods may be called

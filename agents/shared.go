@@ -29,8 +29,8 @@ func (a groupResource) locate(p problem.Problem) problem.Problem {
 var shared = problem.Declare("resource-shared", problem.Kind{
 	Meaning: "Two resources that may run on the same node control the same service or the same storage. Stopping one of them " +
 		"would also stop the other.",
-	Advice: "Put shared storage, and everything that uses it, in one group. For a service that several groups need, define a " +
-		"`[checks.NAME]` with `unit` and `everywhere = true` instead.",
+	Advice: "Put shared storage, and everything that uses it, in one group. For a service that several groups need, set " +
+		"`everywhere = true` in its `[resources.NAME]`.",
 })
 
 // conflictsWith reports whether a and b control the same thing from two groups that may share a node.
@@ -72,8 +72,8 @@ func (reg *Registry) sharedResources(c *config.Cluster) (problems []problem.Prob
 			other := earlier[i]
 			p := problem.Problem{Code: shared, Level: problem.Warn}
 			p.Headline = fmt.Sprintf("it is also in group %s: if both groups are on one node, "+
-				"stopping one group also stops the resource for the other group; make both groups depend on a check of it instead "+
-				"([checks.NAME] with unit and everywhere = true)", other.group.Name)
+				"stopping one group also stops the resource for the other group; let it run on all nodes instead "+
+				"(everywhere = true in its [resources.NAME])", other.group.Name)
 			if r.Exclusive {
 				p.Level = reg.refusalLevel()
 				p.Headline = fmt.Sprintf("it is the same storage as %s/%s: put it and everything that uses it in one group",

@@ -7,7 +7,7 @@ import (
 )
 
 // handleGossip stores memberlist's newest view, which changes the status and the predictions. The coordinator decides
-// again only if a planned move is waiting for such a change.
+// again only if a move may depend on the change.
 func (c *Core) handleGossip(ev protocol.Gossip) {
 	old := c.step.Gossip
 	c.step.Gossip = gossip.View(ev)

@@ -35,6 +35,10 @@ type Group struct {
 	Files        []string   `json:"files,omitempty"` // paths that must match on the nodes; "!" excludes a pattern
 	Text         string     `json:"text"`            // the line as written, for messages
 
+	// Everywhere lists the words of the line whose services run on all nodes of the group. They are not in Resources.
+	// Each word is the name of a ServiceCheck instead, which is in Needs.
+	Everywhere []string `json:"everywhere,omitempty"`
+
 	// MoveByWeight moves the running group to a node whose failing checks weigh less, also without AutoFailback.
 	MoveByWeight bool `json:"move_by_weight,omitempty"`
 	// Preference is the penalty for each position that a node is behind the first one in the line. Failing

@@ -128,6 +128,10 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 			continue
 		}
 		r, ok := defined[word]
+		if r.Everywhere {
+			g.Everywhere = append(g.Everywhere, word)
+			continue
+		}
 		if !ok {
 			base, _, _ := strings.Cut(word, "::")
 			if _, ok := defined[base]; ok {
@@ -156,6 +160,13 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 		g.Resources = append(g.Resources, r)
 	}
 
+	if len(g.Resources) == 0 && len(g.Everywhere) > 0 {
+		errs = append(errs, WordProblem{
+			Headline: fmt.Sprintf("group %q has nothing to move, because all its resources have everywhere = true", name),
+			Fix:      "add a virtual IP to the line, or remove everywhere",
+		})
+	}
+
 	// Number the remaining resources whose names collide.
 	for i := range g.Resources {
 		if named[i] {
@@ -182,7 +193,7 @@ func (g *Group) WordOf(r *Resource) string {
 	return ""
 }
 
-// ResourceWords returns the word in the line of each resource. Items together have the word that begins each.
+// ResourceWords returns the word in the line of each of Resources. Items together have the word that begins each.
 func (g *Group) ResourceWords() []string {
 	_, resources, _ := strings.Cut(g.Text, " ")
 	var words []string
@@ -190,6 +201,7 @@ func (g *Group) ResourceWords() []string {
 	for word := range strings.FieldsSeq(resources) {
 		s, name := itemSyntax(word)
 		switch {
+		case slices.Contains(g.Everywhere, word):
 		case s == nil:
 			words = append(words, word)
 		case !seen[s]:
@@ -198,6 +210,14 @@ func (g *Group) ResourceWords() []string {
 		}
 	}
 	return words
+}
+
+// Before returns those of Resources that come before a word of Everywhere in the line.
+func (g *Group) Before(word string) []Resource {
+	words := strings.Fields(g.Text)
+	end := 1 + max(slices.Index(words[1:], word), 0)
+	head := Group{Text: strings.Join(words[:end], " "), Everywhere: g.Everywhere}
+	return g.Resources[:min(len(head.ResourceWords()), len(g.Resources))]
 }
 
 // preferredNodes parses the first word of the named group's line.

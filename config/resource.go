@@ -47,6 +47,10 @@ type Resource struct {
 	OwnStartTimeout bool `json:"own_start_timeout,omitempty"`
 	OwnStopTimeout  bool `json:"own_stop_timeout,omitempty"`
 
+	// Everywhere means that the resource is a systemd unit that runs on all nodes of its groups. A Cluster has such a
+	// resource only as a ServiceCheck; see Group.Everywhere.
+	Everywhere bool `json:"-"`
+
 	// Check probes the running service; nil: only the agent monitors the service.
 	Check *ResourceCheck `json:"check,omitempty"`
 

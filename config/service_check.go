@@ -1,9 +1,14 @@
 package config
 
-import "slices"
+import (
+	"reflect"
+	"slices"
+	"strings"
+)
 
-// ServiceCheck is one [checks.NAME]: a periodic check that something works on a node. It runs on every node that may
-// own a group that needs the check. If no group does, a check with Everywhere runs on all nodes.
+// ServiceCheck is a periodic check that something works on a node: one [checks.NAME], or the check of a [resources.NAME]
+// with everywhere = true. It runs on every node that may own a group that needs the check.
+// If no group needs it, a check with Everywhere runs on all nodes.
 //
 // Its HealthCheck probes the node itself (127.0.0.1) by default.
 type ServiceCheck struct {
@@ -43,6 +48,31 @@ type Need struct {
 	// Strict keeps the group off a node where the check fails even if the group can then run nowhere. Strict excludes a
 	// Weight.
 	Strict bool `json:"strict,omitempty"`
+}
+
+// EverywhereCheck returns the form in which a Cluster has a resource with Everywhere. Without a check of its own, the
+// resource works while its unit is active.
+func EverywhereCheck(r *Resource) ServiceCheck {
+	unit := strings.TrimPrefix(r.Agent, "systemd:")
+	s := ServiceCheck{Name: r.Name, HealthCheck: DefaultCheck(CheckUnit), Subject: unit, Everywhere: unit, Line: r.Line}
+	if r.Check != nil {
+		s.HealthCheck = r.Check.HealthCheck
+		s.Subject = r.Check.Subject
+	}
+	return s
+}
+
+// Resource is the inverse of EverywhereCheck, for a check with Everywhere.
+func (s *ServiceCheck) Resource() Resource {
+	r := newResource()
+	r.Name = s.Name
+	r.Agent = s.Everywhere
+	r.Everywhere = true
+	r.Line = s.Line
+	if !reflect.DeepEqual(EverywhereCheck(&r), *s) {
+		r.Check = &ResourceCheck{HealthCheck: s.HealthCheck, Subject: s.Subject}
+	}
+	return r
 }
 
 // AppliesTo reports whether Nodes allows the check on that node.

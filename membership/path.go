@@ -17,8 +17,8 @@ const protocolVersion = 1
 type meta struct {
 	Protocol int    `json:"v"`
 	Version  string `json:"r"`
-	// Paths has pathSize bytes for each member that this member reaches directly: the CRC-32 of the name, the loss in
-	// one byte, and the round-trip time in two. Names would not fit into memberlist.MetaMaxSize.
+	// Paths has pathSize bytes for each member that this member reaches directly: the CRC-32 of the name, the loss and
+	// dropsLargeFlag in one byte, and the round-trip time in two. Names would not fit into memberlist.MetaMaxSize.
 	Paths []byte `json:"p"`
 }
 
@@ -29,12 +29,15 @@ const (
 	maxVersionLength = 64
 )
 
+// dropsLargeFlag stands for api.Path.DropsLarge.
+const dropsLargeFlag = 0x80
+
 // ownPaths returns this node's direct paths, each over the link with the least loss.
 func (t *transport) ownPaths() (paths []api.Path) {
 	for _, p := range t.roster.Load().order {
 		var best api.Path
 		for _, l := range p.links {
-			if path, ok := l.path(p.name); ok && (best.Peer == "" || path.Loss < best.Loss) {
+			if path, ok := l.path(p.name); ok && (best.Peer == "" || isBetter(path, best)) {
 				best = path
 			}
 		}
@@ -43,6 +46,13 @@ func (t *transport) ownPaths() (paths []api.Path) {
 		}
 	}
 	return paths
+}
+
+func isBetter(a, b api.Path) bool {
+	if a.Loss != b.Loss {
+		return a.Loss < b.Loss
+	}
+	return b.DropsLarge && !a.DropsLarge
 }
 
 // hasPath reports whether a link to the peer works in both directions.
@@ -57,14 +67,18 @@ func (p *peer) hasPath() bool {
 func (l *peerLink) path(peer string) (api.Path, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	path := api.Path{Peer: peer, Loss: l.meter.loss, RTT: max(int(l.meter.rtt.Milliseconds()), 1)}
+	path := api.Path{Peer: peer, Loss: l.meter.loss, RTT: max(int(l.meter.rtt.Milliseconds()), 1), DropsLarge: l.reducedMTU}
 	return path, l.up.Load() && !l.meter.outage
 }
 
 func encodePaths(paths []api.Path) (b []byte) {
 	for _, p := range paths[:min(len(paths), maxPaths)] {
 		b = binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE([]byte(p.Peer)))
-		b = append(b, byte(p.Loss))
+		loss := byte(p.Loss)
+		if p.DropsLarge {
+			loss |= dropsLargeFlag
+		}
+		b = append(b, loss)
 		b = binary.BigEndian.AppendUint16(b, uint16(min(p.RTT, math.MaxUint16)))
 	}
 	return b
@@ -77,7 +91,8 @@ func decodePaths(b []byte, names []string) (paths []api.Path) {
 		for entry := range slices.Chunk(b, pathSize) {
 			if len(entry) == pathSize && binary.BigEndian.Uint32(entry) == sum {
 				rtt := binary.BigEndian.Uint16(entry[5:])
-				paths = append(paths, api.Path{Peer: name, Loss: min(int(entry[4]), 100), RTT: int(rtt)})
+				loss := min(int(entry[4]&^dropsLargeFlag), 100)
+				paths = append(paths, api.Path{Peer: name, Loss: loss, RTT: int(rtt), DropsLarge: entry[4]&dropsLargeFlag != 0})
 				break
 			}
 		}

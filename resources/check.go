@@ -32,6 +32,7 @@ type check struct {
 	engine          *checks.Engine
 	changed         chan struct{} // signals that the check's health has changed
 	warmup          time.Duration // from the start until the check passed; 0: unknown. Only operations use this
+	restartSeen     time.Time     // when a monitor last found a restart by hand in progress; only operations use this
 	failureReported bool          // the last monitor has reported its last failed probe; only operations use this
 }
 
@@ -162,6 +163,10 @@ func (m *Manager) operateChecked(
 		outcome, reason = m.operate(ctx, op, standbyDone)
 	}
 
+	if monitors && outcome == api.Soft && m.isRestarting(ctx, op) {
+		return m.awaitRestart(ctx, op), reason
+	}
+
 	runs := outcome == api.Running || outcome == api.Soft || outcome == api.Unmonitored
 	checkable := runs || (outcome == api.Unable && !op.Resource.Address)
 	switch {
@@ -218,10 +223,10 @@ func (c *check) describeFailure() diag.Message {
 }
 
 // warmupOf returns Result.Warmup.
-func (m *Manager) warmupOf(op protocol.Operation, outcome api.Outcome) time.Duration {
+func (m *Manager) warmupOf(op protocol.Operation) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if c := m.checks[operationKey(op)]; c != nil && (outcome == api.Unhealthy || op.Action == api.Start) {
+	if c := m.checks[operationKey(op)]; c != nil && op.Action == api.Start {
 		return c.warmup
 	}
 	return 0
@@ -297,10 +302,10 @@ func (m *Manager) checkOutcome(ctx context.Context, op protocol.Operation) (api.
 		return api.Running, diag.Message{}
 	}
 
-	left := time.Until(h.Since.Add(op.Resource.StartTimeout))
+	left := op.Resource.StartTimeout - min(time.Since(h.Since), time.Since(c.restartSeen))
 	if left > 0 && !h.Passed.IsZero() && m.restartedSince(ctx, op, h.Passed) {
 		m.scheduleMonitor(min(left, time.Second), op)
-		return api.Soft, diag.Sprintf("it was restarted or reloaded, and %s has not passed since", diag.Own(c.name))
+		return api.Restarting, diag.Sprintf("it was restarted or reloaded, and %s has not passed since", diag.Own(c.name))
 	}
 	c.failureReported = true
 	return api.Unhealthy, c.describeFailure()
@@ -349,7 +354,31 @@ func missingCheckFileContext(ctx context.Context, r config.Resource) (string, er
 // no failure: as after a start, the resource has the start timeout to pass its check.
 func (m *Manager) restartedSince(ctx context.Context, op protocol.Operation, t time.Time) bool {
 	a, ok := m.agent(op.Resource.Agent).(agents.Restartable)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restartQueryTimeout)
+	defer cancel()
 	return ok && a.ChangedWithin(ctx, time.Since(t))
+}
+
+// restartQueryTimeout limits a question about a restart by hand. The question does not share the monitor's timeout,
+// which the wait for that restart may have used up.
+const restartQueryTimeout = 2 * time.Second
+
+// isRestarting reports whether an administrator or an upgrade is restarting the resource now.
+func (m *Manager) isRestarting(ctx context.Context, op protocol.Operation) bool {
+	a, ok := m.agent(op.Resource.Agent).(agents.Restartable)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restartQueryTimeout)
+	defer cancel()
+	return ok && a.IsRestarting(ctx)
+}
+
+// awaitRestart returns the outcome of a monitor that has found a restart in progress. The check does not count until
+// the restart has ended, and the next monitor follows soon.
+func (m *Manager) awaitRestart(ctx context.Context, op protocol.Operation) api.Outcome {
+	if op.Resource.Check != nil {
+		m.ensureCheck(ctx, op).restartSeen = time.Now()
+	}
+	m.scheduleMonitor(time.Second, op)
+	return api.Restarting
 }
 
 // pauseChecks ends the checks of groups in maintenance, until the context ends. Afterwards the

@@ -61,6 +61,8 @@ func (s *service) ChangedWithin(_ context.Context, d time.Duration) bool {
 	return at != nil && time.Since(*at) < d
 }
 
+func (s *service) IsRestarting(context.Context) bool { return false }
+
 func (s *service) options(o *resources.Options) {
 	o.Registry = agents.NewRegistry(agents.Options{Natives: []agents.Agent{s}})
 	o.CheckTypes = map[config.CheckType]checks.Constructor{config.CheckFile: func(checks.Target, checks.Options) (checks.Probe, error) {
@@ -137,7 +139,7 @@ func TestStartWithFailingCheck(t *testing.T) {
 	defer b.Close()
 	b.want(api.Running, api.Probe, r)
 	monitor := protocol.Operation{Action: api.Monitor, Resource: r, CheckFailing: true}
-	if res := b.do(monitor); res.Outcome != api.Unhealthy || res.Warmup != 0 {
+	if res := b.do(monitor); res.Outcome != api.Unhealthy {
 		t.Errorf("%+v", res)
 	}
 	s.set(t, good)
@@ -145,11 +147,9 @@ func TestStartWithFailingCheck(t *testing.T) {
 		t.Errorf("%+v", res)
 	}
 
-	// A failure after a good start says how long the check took to pass.
+	// A good start says how long the check took to pass.
 	b.want(api.Stopped, api.Stop, r)
-	b.want(api.Running, api.Start, r)
-	s.set(t, bad)
-	if res := b.do(monitor); res.Outcome != api.Unhealthy || res.Warmup <= 0 {
+	if res := b.do(protocol.Operation{Action: api.Start, Resource: r}); res.Outcome != api.Running || res.Warmup <= 0 {
 		t.Errorf("%+v", res)
 	}
 }
@@ -213,7 +213,7 @@ func TestCheckAfterRestartByHand(t *testing.T) {
 	b.want(api.Running, api.Start, r)
 	s.set(t, bad)
 	s.restarted.Store(new(time.Now()))
-	b.want(api.Soft, api.Monitor, r)
+	b.want(api.Restarting, api.Monitor, r)
 	short := r
 	short.StartTimeout = time.Millisecond
 	b.want(api.Unhealthy, api.Monitor, short)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"haven/agents"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/internal/process"
@@ -14,17 +15,19 @@ import (
 
 // Many servers stop gracefully: they close their listening sockets at once, and then wait until the open connections have
 // ended. Debian's nginx waits for 5 s. A single long poll or WebSocket would thus keep all other clients out for that
-// long, at each restart and each move, and would be cut off in the end all the same.
+// long, at each move, and would be cut off in the end all the same.
 
 // drainTime is how long the connections of a service that has stopped listening may delay its stop. An ordinary request
 // completes within that time.
 const drainTime = 500 * time.Millisecond
 
-// limitDrain watches the stop of a service that is to start again, on this node or another. Every drainTime it resets
-// the connections to the group's virtual IPs on the ports that the service has closed. A service that keeps listening
-// keeps its connections too. The caller must call the returned function when the stop has ended.
-func (m *Manager) limitDrain(ctx context.Context, op protocol.Operation) (end func()) {
-	if op.Action != api.Stop || !op.Resumes || op.Resource.Address {
+// limitDrain watches the stop of a service that is to start on another node. Every drainTime it resets the connections
+// to the group's virtual IPs on the ports that the service has closed. A service that keeps listening keeps its
+// connections too, and so does one whose processes the agent does not know. The caller must call the returned function
+// when the stop has ended.
+func (m *Manager) limitDrain(ctx context.Context, op protocol.Operation, a agents.Agent, call *agents.Call) (end func()) {
+	owner, knowsProcesses := a.(agents.ProcessOwner)
+	if op.Action != api.Stop || !op.Moves || !knowsProcesses {
 		return func() {}
 	}
 	var addresses []netip.Addr
@@ -36,7 +39,10 @@ func (m *Manager) limitDrain(ctx context.Context, op protocol.Operation) (end fu
 	if len(addresses) == 0 {
 		return func() {}
 	}
-	before, err := listeningPorts(addresses)
+	limited, cancelQuery := context.WithTimeout(ctx, drainTime)
+	own := process.Sockets(owner.PIDs(limited, call))
+	cancelQuery()
+	before, err := listeningPorts(addresses, func(s tcp.Socket) bool { return own[s.Inode] })
 	if err != nil || len(before) == 0 {
 		return func() {} // the stop of the address reports a kernel that cannot list its sockets
 	}
@@ -59,8 +65,8 @@ func (m *Manager) limitDrain(ctx context.Context, op protocol.Operation) (end fu
 	return cancel
 }
 
-// listeningPorts returns the TCP ports on which this node accepts connections to any of the addresses.
-func listeningPorts(addresses []netip.Addr) (map[uint16]bool, error) {
+// listeningPorts returns the TCP ports on which the chosen sockets accept connections to any of the addresses.
+func listeningPorts(addresses []netip.Addr, chosen func(tcp.Socket) bool) (map[uint16]bool, error) {
 	table, err := tcp.OpenTable()
 	if err != nil {
 		return nil, err
@@ -70,7 +76,9 @@ func listeningPorts(addresses []netip.Addr) (map[uint16]bool, error) {
 	ports := map[uint16]bool{}
 	withWildcards := append([]netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}, addresses...)
 	err = table.Each(withWildcards, tcp.Listening, func(s tcp.Socket) bool {
-		ports[s.Local.Port()] = true
+		if chosen(s) {
+			ports[s.Local.Port()] = true
+		}
 		return true
 	})
 	return ports, err
@@ -79,7 +87,7 @@ func listeningPorts(addresses []netip.Addr) (map[uint16]bool, error) {
 // resetDraining resets the connections to the addresses on those of the ports that no longer listen, and returns their
 // number. Outgoing connections have other local ports, so the service can still write its data to other hosts.
 func resetDraining(addresses []netip.Addr, ports map[uint16]bool) (count int, err error) {
-	listening, err := listeningPorts(addresses)
+	listening, err := listeningPorts(addresses, func(tcp.Socket) bool { return true })
 	if err != nil {
 		return 0, err
 	}

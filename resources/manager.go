@@ -175,7 +175,7 @@ func (m *Manager) Run(op protocol.Operation) {
 		reason = reason.Or("see the output of its agent")
 		m.options.Deliver(protocol.Result{
 			ID: op.ID, Action: op.Action, Outcome: outcome, Reason: reason.Cause, Output: reason.Output,
-			Recovering: recoveryOf(m.options.Registry, op, outcome), SelfFencing: selfFencing, Warmup: m.warmupOf(op, outcome),
+			Recovering: recoveryOf(m.options.Registry, op, outcome), SelfFencing: selfFencing, Warmup: m.warmupOf(op),
 		})
 		if outcome == api.Unable {
 			m.inspectNow(op.Group)

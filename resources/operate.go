@@ -78,7 +78,7 @@ func (m *Manager) operate(
 		return api.Unfinished, diag.Sprintf("%s on %s: %v", op.Action, m.options.Node, err)
 	}
 
-	endDrain := m.limitDrain(ctx, op)
+	endDrain := m.limitDrain(ctx, op, found.Agent, call)
 	outcome, reason = m.execute(ctx, op, found, call)
 	endDrain()
 	if op.Action == api.Probe && outcome == api.Soft {

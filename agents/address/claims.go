@@ -30,7 +30,8 @@ type claimWatch struct {
 	addresses []linkAddress        // one for each resource, in order; zero if the address cannot be watched
 	claimed   map[linkAddress]bool // has a key for each watched address
 	polls     int
-	asked     map[linkAddress]int // for each address of another node, the last poll with an answer, or 0
+	asked     map[linkAddress]int              // for each address of another node, the last poll with an answer, or 0
+	hardware  map[linkAddress]net.HardwareAddr // for each address of another node, the sender of the last answer
 }
 
 // linkAddress is an address on the link of an interface.
@@ -53,6 +54,7 @@ func (a *Agent) WatchClaims(resources []config.Resource, self config.Node, other
 		addresses:  make([]linkAddress, len(resources)),
 		claimed:    map[linkAddress]bool{},
 		asked:      map[linkAddress]int{},
+		hardware:   map[linkAddress]net.HardwareAddr{},
 	}
 	for i := range resources {
 		if x, err := a.definitions.parse(&resources[i]); err == nil && x.Addr.Is4() {
@@ -93,15 +95,26 @@ func (w *claimWatch) receive(link *network.Interface, packet []byte) {
 	}
 	if _, asked := w.asked[linkAddress{link.Index, sender}]; asked && isARPReply(packet) {
 		w.asked[linkAddress{link.Index, sender}] = w.polls
+		w.hardware[linkAddress{link.Index, sender}] = slices.Clone(from)
 	}
 
 	claim := linkAddress{link.Index, sender}
-	if sender.IsUnspecified() { // a duplicate address probe
+	if sender.IsUnspecified() && w.isOfNode(from) { // switches send duplicate address probes too, to track devices
 		claim.ip = arpTarget(packet)
 	}
 	if _, watched := w.claimed[claim]; watched {
 		w.claimed[claim] = true
 	}
+}
+
+// isOfNode reports whether another node has answered from a hardware address.
+func (w *claimWatch) isOfNode(address net.HardwareAddr) bool {
+	for _, known := range w.hardware {
+		if bytes.Equal(known, address) {
+			return true
+		}
+	}
+	return false
 }
 
 // askOthers sends ARP requests to each other node, and reports whether all have answered a recent one. link may be nil.

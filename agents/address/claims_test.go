@@ -1,9 +1,12 @@
 package address
 
 import (
+	"net"
 	"net/netip"
 	"slices"
 	"testing"
+
+	"golang.org/x/sys/unix"
 
 	"haven/agents"
 	"haven/config"
@@ -35,7 +38,7 @@ func awaitUnclaimed(t *testing.T, w agents.ClaimWatch, want ...bool) {
 	eventually(t, func() bool { return slices.Equal(w.Poll(), want) })
 }
 
-// TestClaims: a probe or an announcement of another machine claims that address for good.
+// TestClaims: a probe of another node or an announcement of any machine claims that address for good.
 func TestClaims(t *testing.T) {
 	h := cable(t, []string{"10.9.0.1/24", "2001:db8::1/64"}, []string{"10.9.0.2/24"})
 	w := watchClaims(t, []string{"10.9.0.100", "10.9.0.101", "10.9.0.102", "2001:db8::100"}, "10.9.0.2")
@@ -44,6 +47,11 @@ func TestClaims(t *testing.T) {
 
 	var theirs neighbours
 	h.Do(func() {
+		// A switch probes an address to track its device.
+		probe := arp(arpRequest, net.HardwareAddr{2, 0, 0, 0, 0, 9}, netip.IPv4Unspecified(), unknownMAC, netip.MustParseAddr("10.9.0.102"))
+		if err := theirs.send(nicNamed(t, "v1"), unix.ETH_P_ARP, broadcast, probe); err != nil {
+			t.Error(err)
+		}
 		if _, err := theirs.findDuplicate(t.Context(), nicNamed(t, "v1"), netip.MustParseAddr("10.9.0.100")); err != nil {
 			t.Error(err)
 		}

@@ -38,9 +38,10 @@ type Agent struct {
 }
 
 var (
-	_ agents.Agent     = (*Agent)(nil)
-	_ agents.Waiter    = (*Agent)(nil)
-	_ agents.Diagnoser = (*Agent)(nil)
+	_ agents.Agent        = (*Agent)(nil)
+	_ agents.Waiter       = (*Agent)(nil)
+	_ agents.Diagnoser    = (*Agent)(nil)
+	_ agents.ProcessOwner = (*Agent)(nil)
 )
 
 // Metadata describes the agent.
@@ -396,6 +397,22 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Reportf(agents.Stopped, "the command has exited: %s", s.tail(d.log)).Because(a.exits.take(ctx, c.Key()))
 	}
 	return agents.Report{Outcome: agents.Running}
+}
+
+// PIDs returns the command's process and its descendants.
+func (a *Agent) PIDs(_ context.Context, c *agents.Call) (pids []int) {
+	s, found, err := a.load(c)
+	if err != nil || !found {
+		return nil
+	}
+	members, err := s.scope().Members()
+	if err != nil {
+		return nil
+	}
+	for _, p := range members {
+		pids = append(pids, p.PID)
+	}
+	return pids
 }
 
 // Wait returns when the command has ended. Meanwhile Wait limits the size of a log outside the run directory, even if

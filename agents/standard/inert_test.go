@@ -23,7 +23,7 @@ trial = { line = "n1 Dummy", needs = ["ssh"] }
 		"web = 'n1 nginx'":                                                                  false,
 		"web = { line = 'n1 Dummy', hooks = { start = '/bin/true' } }":                      false,
 		"[resources.Dummy]\nagent = 'nginx'":                                                false,
-		"[checks.proxy]\nunit = 'haproxy'\neverywhere = true":                               false,
+		"[resources.proxy]\nagent = 'haproxy'\neverywhere = true":                           false,
 		"[watchdog]\ntimeout = '5s'":                                                        false,
 		"[fencing.hand]\nagent = 'manual'\ntargets = ['n1', 'n2']":                          false,
 		"[ipvs.www]\nvirtual = '10.0.0.100:80'\nservers = ['10.0.0.21']\neverywhere = true": false,

@@ -34,6 +34,8 @@ type bus interface {
 	Stop(ctx context.Context, unit string, done chan<- string) (job uint32, err error)
 	// StopNow stops a unit as if no other depended on it or was ordered after it.
 	StopNow(ctx context.Context, unit string, done chan<- string) (job uint32, err error)
+	// Restart queues a restart of a unit that is running.
+	Restart(ctx context.Context, unit string) error
 	// Scope creates a scope for a process and queues its start. Attach adds a process to a
 	// running scope.
 	Scope(ctx context.Context, unit, description string, pid int, done chan<- string) (job uint32, err error)
@@ -257,6 +259,11 @@ func (c *connection) Stop(ctx context.Context, unit string, done chan<- string) 
 func (c *connection) StopNow(ctx context.Context, unit string, done chan<- string) (uint32, error) {
 	id, err := c.StopUnitContext(ctx, unit, "ignore-dependencies", done)
 	return uint32(id), err
+}
+
+func (c *connection) Restart(ctx context.Context, unit string) error {
+	_, err := c.TryRestartUnitContext(ctx, unit, "replace", nil)
+	return err
 }
 
 func (c *connection) Kill(ctx context.Context, unit string) error {

@@ -259,6 +259,11 @@ func (c *fakeBus) StopNow(_ context.Context, name string, done chan<- string) (u
 	return c.queue(name, "stop", done)
 }
 
+func (c *fakeBus) Restart(_ context.Context, name string) error {
+	_, err := c.queue(name, "start", make(chan string, 1))
+	return err
+}
+
 // Scope is refused where the scope runs already.
 func (c *fakeBus) Scope(_ context.Context, name, _ string, pid int, done chan<- string) (uint32, error) {
 	c.w.mu.Lock()

@@ -11,12 +11,18 @@ import (
 	"haven/internal/process"
 )
 
-// Monitor reports the state of the unit and its members. It waits for a unit that is starting or stopping.
+// Monitor reports the state of the unit and its members. It waits for a unit that is starting or stopping, except for
+// a slow restart by hand, which the status has to show.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	t := a.units.session()
 	defer t.close()
-	s, err := t.pollUntil(ctx, t.query, a.unit, func(s state) bool { return s.isUp() || s.isDown() })
+	began := time.Now()
+	s, err := t.pollUntil(ctx, t.query, a.unit, func(s state) bool {
+		return s.isUp() || s.isDown() || isRestartByHand(c, s) && time.Since(began) >= quickRestart
+	})
 	switch {
+	case err == nil && !s.isUp() && !s.isDown():
+		return agents.Reportf(agents.Soft, "%s is %s", a.unit, s.describe())
 	case err != nil && s.Active != "":
 		return agents.Reportf(unsettledOutcome(c, s), "%s is %s: %w", a.unit, s.describe(), err)
 	case err != nil:
@@ -49,13 +55,24 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Stopped}
 }
 
-// unsettledOutcome returns the outcome of a monitor that has timed out while a unit was starting or stopping. A job
-// means that an administrator or an upgrade is restarting the unit. That is not a failure as long as the unit's own
-// timeouts apply, and recovery would only interrupt the restart. The unit may have no timeout, so stallTimeout is the
-// limit.
-func unsettledOutcome(c *agents.Call, s state) agents.Outcome {
+// quickRestart is how long a monitor waits for the end of a restart by hand before it reports that restart.
+const quickRestart = time.Second
+
+// isRestartByHand reports whether an administrator or an upgrade is restarting a unit that is neither up nor down. That is
+// not a failure within the start timeout, and a recovery would only interrupt the restart. If the unit's own timeouts
+// apply, it may have none, so stallTimeout is the limit.
+func isRestartByHand(c *agents.Call, s state) bool {
+	limit := c.Resource.StartTimeout
+	if c.Resource.OwnStartTimeout {
+		limit = stallTimeout
+	}
 	expectedToRun := !c.Probe && !c.Idle
-	if expectedToRun && c.Resource.OwnStartTimeout && s.Job != 0 && s.changedWithin(stallTimeout) {
+	return expectedToRun && s.Job != 0 && s.changedWithin(limit)
+}
+
+// unsettledOutcome returns the outcome of a monitor that has timed out while a unit was starting or stopping.
+func unsettledOutcome(c *agents.Call, s state) agents.Outcome {
+	if isRestartByHand(c, s) {
 		return agents.Soft
 	}
 	return agents.Failed
@@ -149,4 +166,17 @@ func (a *Agent) poll(ctx context.Context, wanted func(state) bool) (state, error
 	t := a.units.session()
 	defer t.close()
 	return t.pollUntil(ctx, t.peekMain, a.unit, wanted)
+}
+
+var _ agents.ProcessOwner = (*Agent)(nil)
+
+// PIDs returns the processes in the unit's control group.
+func (a *Agent) PIDs(ctx context.Context, _ *agents.Call) []int {
+	t := a.units.session()
+	defer t.close()
+	s, err := t.inspect(ctx, a.unit)
+	if err != nil {
+		return nil
+	}
+	return a.units.processes(s)
 }

@@ -20,6 +20,14 @@ func (a *Agent) ChangedWithin(ctx context.Context, d time.Duration) bool {
 	return err == nil && s.changedWithin(d)
 }
 
+// IsRestarting reports whether systemd is stopping or starting the unit.
+func (a *Agent) IsRestarting(ctx context.Context) bool {
+	t := a.units.session()
+	defer t.close()
+	s, err := t.peek(ctx, a.unit)
+	return err == nil && !s.isUp() && !s.isDown()
+}
+
 // changedWithin reports whether Active or Sub has changed within the last d.
 func (s state) changedWithin(d time.Duration) bool {
 	var now unix.Timespec

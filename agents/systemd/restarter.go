@@ -71,6 +71,27 @@ func (u *Units) KeepRunning(ctx context.Context, name string, runner process.Run
 	}
 }
 
+// RestartUnchanged restarts a unit that is active, unless its state has changed within the last d. It returns when the
+// restart is queued, so the unit's own timeouts apply.
+func (u *Units) RestartUnchanged(ctx context.Context, name string, d time.Duration, log *slog.Logger) {
+	log = log.With("unit", name)
+	found, _, err := u.Unit(name)
+	if err != nil {
+		return // KeepRunning has reported the cause
+	}
+	unit := found.(*Agent).unit
+	t := u.session()
+	defer t.close()
+	s, err := t.query(ctx, unit)
+	if err != nil || !s.isUp() || s.changedWithin(d) {
+		return
+	}
+	log.Warn("this unit is active, but its check fails: restarting it once")
+	if err := t.retry(ctx, func(ctx context.Context, b bus) error { return b.Restart(ctx, unit) }); err != nil {
+		log.Warn("cannot restart this unit", "reason", err)
+	}
+}
+
 // restarter keeps one unit running.
 type restarter struct {
 	*Agent

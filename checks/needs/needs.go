@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,6 +30,8 @@ type Options struct {
 	Active func(ctx context.Context, unit string) error
 	// KeepRunning keeps a systemd unit running until the context ends, and never stops the unit.
 	KeepRunning func(ctx context.Context, unit string)
+	// RestartUnchanged restarts a unit that is active, unless it has been started or reloaded within the last d.
+	RestartUnchanged func(ctx context.Context, unit string, d time.Duration)
 	// Status returns the newest status, which is not changed afterwards.
 	Status func() *api.Status
 	Log    *slog.Logger
@@ -42,6 +45,8 @@ type View interface {
 	// InMaintenanceOrStandby reports whether an operator may be working on this node, so that no unit must be
 	// started: during node or cluster maintenance, and in standby.
 	InMaintenanceOrStandby() bool
+	// Frozen reports whether a group is in maintenance or unmanaged.
+	Frozen(group string) bool
 	// IsStoppingResources reports whether a group may be stopping resources, or is about to.
 	IsStoppingResources() bool
 	// Changed returns a channel that is closed when the other results may have changed.
@@ -55,7 +60,7 @@ const reasonReportInterval = 3 * time.Second
 // Run runs the checks and keeps the units running until the context ends.
 func Run(ctx context.Context, o Options, v View) {
 	healthChanged := make(chan struct{}, 1)
-	s := &runner{o: o, running: map[string]context.CancelFunc{}}
+	s := &runner{o: o, running: map[string]context.CancelFunc{}, hung: map[string]hang{}}
 	types := NodeTypes(o.Active)
 	types[config.CheckReplica] = replicaType(o)
 	s.engine = checks.New(checks.Options{
@@ -90,6 +95,7 @@ func Run(ctx context.Context, o Options, v View) {
 		case <-reasons:
 			reasons = nil
 			s.report(true)
+			s.restartHung(ctx, v)
 		}
 	}
 }
@@ -104,11 +110,13 @@ type runner struct {
 
 	tasks   sync.WaitGroup
 	running map[string]context.CancelFunc // background tasks, by unit or target
+	hung    map[string]hang               // by check
 }
 
 type check struct {
 	config.ServiceCheck
-	target string // the check's key in the engine
+	target string    // the check's key in the engine
+	since  time.Time // when the configuration was applied
 }
 
 // Target returns what a check probes: by default the node itself.
@@ -133,26 +141,37 @@ func (r *runner) applyConfig(c *config.Cluster) {
 	for _, def := range c.ChecksOn(r.o.Node) {
 		t := Target(def)
 		targets = append(targets, t)
-		r.checks = append(r.checks, check{def, t.Key()})
+		r.checks = append(r.checks, check{def, t.Key(), time.Now()})
 	}
 	r.engine.Set(targets)
 }
 
 // mayKeepRunning reports whether a check's unit may be started. A newly added unit waits while resources stop: the unit
 // may be one of those resources, and a restart would make that stop fail, which blocks the group or fences the node.
-func (r *runner) mayKeepRunning(unit string, v View) bool {
-	if v.InMaintenanceOrStandby() {
+func (r *runner) mayKeepRunning(c check, v View) bool {
+	if v.InMaintenanceOrStandby() || slices.ContainsFunc(r.groupsWith(c), v.Frozen) {
 		return false
 	}
-	return r.running["unit "+unit] != nil || !v.IsStoppingResources()
+	return r.running["unit "+c.Everywhere] != nil || !v.IsStoppingResources()
+}
+
+// groupsWith returns the names of the groups whose lines have the unit of a check.
+func (r *runner) groupsWith(c check) (names []string) {
+	for _, g := range r.config.Groups {
+		if slices.Contains(g.Everywhere, c.Name) {
+			names = append(names, g.Name)
+		}
+	}
+	return names
 }
 
 // syncTasks starts and stops the background tasks that keep units and watch interfaces.
 func (r *runner) syncTasks(ctx context.Context, v View) {
 	wanted := map[string]func(context.Context){}
 	for _, c := range r.checks {
-		if unit := c.Everywhere; unit != "" && r.mayKeepRunning(unit, v) {
+		if unit := c.Everywhere; unit != "" && r.mayKeepRunning(c, v) {
 			wanted["unit "+unit] = func(ctx context.Context) { r.o.KeepRunning(ctx, unit) }
+			wanted["first result "+c.target] = func(ctx context.Context) { r.probeDuringStart(ctx, c) }
 		}
 		if c.Type == config.CheckInterface {
 			wanted[c.target] = func(ctx context.Context) {
@@ -175,11 +194,32 @@ func (r *runner) syncTasks(ctx context.Context, v View) {
 	}
 }
 
+// A unit that runs on all nodes is started together with its check. For startGrace, the check is repeated quickly, and its
+// failures are not reported. Otherwise chance would decide which node passes first, and gets the group.
+const (
+	startGrace         = 2 * time.Second
+	startProbeInterval = 100 * time.Millisecond
+)
+
+// mayBeStarting reports whether a check with the given health is within its startGrace.
+func (c check) mayBeStarting(h checks.Health) bool {
+	return c.Everywhere != "" && h.Passed.IsZero() && time.Since(c.since) < startGrace
+}
+
+func (r *runner) probeDuringStart(ctx context.Context, c check) {
+	for process.Pause(ctx, startProbeInterval) == nil {
+		if h, _ := r.engine.Health(c.target); !c.mayBeStarting(h) {
+			return
+		}
+		r.engine.Retry(c.target)
+	}
+}
+
 // report delivers changed results. If reasons is set, it includes results where only the reason changed.
 func (r *runner) report(reasons bool) {
 	for _, c := range r.checks {
 		h, _ := r.engine.Health(c.target)
-		if !h.Known {
+		if !h.Known || c.mayBeStarting(h) {
 			continue
 		}
 		failure := h.Failure()

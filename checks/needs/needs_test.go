@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/test/support/namespace"
@@ -34,6 +35,9 @@ type fixture struct {
 	asked    map[string]int
 	events   []string
 	kept     []string
+	restarts int
+	owner    string // of each group
+	frozen   bool
 }
 
 func play(t *testing.T, test func(s *fixture)) {
@@ -43,7 +47,10 @@ func play(t *testing.T, test func(s *fixture)) {
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			Run(ctx, Options{Node: "n1", Deliver: s.deliver, Active: s.active, KeepRunning: s.keep, Log: slog.New(slog.DiscardHandler)}, s)
+			Run(ctx, Options{
+				Node: "n1", Deliver: s.deliver, Active: s.active, KeepRunning: s.keep, RestartUnchanged: s.restart, Status: s.status,
+				Log: slog.New(slog.DiscardHandler),
+			}, s)
 		}()
 		test(s)
 		cancel()
@@ -63,6 +70,24 @@ func (s *fixture) Config() (*config.Cluster, string) {
 func (s *fixture) InMaintenanceOrStandby() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.attended }
 
 func (s *fixture) IsStoppingResources() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.stopping }
+
+func (s *fixture) Frozen(string) bool { s.mu.Lock(); defer s.mu.Unlock(); return s.frozen }
+
+func (s *fixture) restart(context.Context, string, time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.restarts++
+}
+
+func (s *fixture) status() *api.Status {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	status := &api.Status{Quorum: true}
+	for _, g := range s.config.Groups {
+		status.Groups = append(status.Groups, api.GroupStatus{Name: g.Name, Owner: s.owner, State: api.GroupRunning, Wanted: true})
+	}
+	return status
+}
 
 func (s *fixture) Changed() <-chan struct{} {
 	s.mu.Lock()
@@ -240,6 +265,50 @@ func TestOnlyANewUnitWaitsForStops(t *testing.T) {
 			if kept := len(s.kept) > 0; kept != step.kept {
 				t.Errorf("%+v: kept %v", step, s.kept)
 			}
+		}
+	})
+}
+
+// clusterWithService is a configuration whose group web has nginx on all nodes.
+func clusterWithService() *config.Cluster {
+	check := unitCheck("web", "nginx")
+	check.Everywhere = "nginx"
+	c := clusterOf(check)
+	c.Groups[0].Everywhere = []string{"web"}
+	return c
+}
+
+func TestHungInstanceIsRestartedOnceAfterTheAddressHasLeft(t *testing.T) {
+	play(t, func(s *fixture) {
+		after := func(what string, change func(), want int) {
+			s.set(change)
+			time.Sleep(time.Minute)
+			s.set(func() {
+				if s.restarts != want {
+					t.Errorf("%s: %d restarts in all, want %d", what, s.restarts, want)
+				}
+			})
+		}
+		after("it has never passed its check", func() { s.config, s.owner, s.states["nginx"] = clusterWithService(), "n2", "hung" }, 0)
+		after("it passes", func() { s.owner, s.states["nginx"] = "n1", "" }, 0)
+		after("it fails beside the address", func() { s.states["nginx"] = "hung" }, 0)
+		after("the group is in maintenance", func() { s.owner, s.frozen = "n2", true }, 0)
+		after("the address has left", func() { s.frozen = false }, 1)
+		after("it keeps failing", func() {}, 1)
+		after("it passes again", func() { s.states["nginx"] = "" }, 1)
+		after("it fails again", func() { s.states["nginx"] = "hung" }, 2)
+	})
+}
+
+func TestMaintenanceOfAGroupLeavesItsServiceAlone(t *testing.T) {
+	play(t, func(s *fixture) {
+		for _, frozen := range []bool{false, true, false} {
+			s.set(func() { s.config, s.frozen = clusterWithService(), frozen })
+			s.set(func() {
+				if isKept := len(s.kept) > 0; isKept == frozen {
+					t.Errorf("in maintenance: %v; kept running: %v", frozen, s.kept)
+				}
+			})
 		}
 	})
 }

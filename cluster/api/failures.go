@@ -23,21 +23,20 @@ type Failure struct {
 	FirstIndex uint64 `json:"first_index,omitempty"`
 	// Check is set if the resource kept running, and only its health check failed the last time.
 	Check CheckFailure `json:"check,omitempty"`
-	// Warmup and GroupWarmup are those of the FailureReport.
-	Warmup      int64 `json:"warmup_ms,omitempty"`
-	GroupWarmup int64 `json:"group_warmup_ms,omitempty"`
+	// Warmup is that of the FailureReport.
+	Warmup int64 `json:"warmup_ms,omitempty"`
 	// Until is when the count expires (failure_timeout), in Unix milliseconds by the coordinator's clock, or 0 if only a
 	// cleanup resets the count. The field is set only in a Status.
 	Until int64 `json:"until,omitempty"`
 }
 
-// CheckFailure says whether a failing health check had passed on the node before.
+// CheckFailure says whether the failure of a health check has lasted through a start.
 type CheckFailure string
 
 // The kinds of CheckFailure.
 const (
-	CheckStoppedPassing CheckFailure = "stopped-passing"
-	CheckNeverPassed    CheckFailure = "never-passed" // the check has not passed since the group came to the node
+	CheckUncured CheckFailure = "uncured" // the check has failed after a start on the node, and has passed nowhere since
+	CheckEarlier CheckFailure = "earlier" // a restart or a failover has helped, or is still being tried
 )
 
 // IsLastResort reports whether the failure makes its node the last resort: any other node that can run the group is
@@ -50,8 +49,8 @@ func (f Failure) IsLastResort() bool {
 // for a retry. A failing health check never excludes a node, because an unhealthy service is no worse than a stopped one.
 func (f Failure) Excludes() bool { return f.IsLastResort() && f.Check == "" }
 
-// IsUncured reports whether the resource was started on the node, and its health check has not passed since.
-func (f Failure) IsUncured() bool { return f.Fatal && f.Check != "" }
+// IsUncured reports whether the resource was started on the node, and its health check has passed nowhere since.
+func (f Failure) IsUncured() bool { return f.Check == CheckUncured }
 
 // FailureReport is a failure that a node reports for the log.
 type FailureReport struct {
@@ -67,10 +66,9 @@ type FailureReport struct {
 	OnlyInDoubt bool `json:"od,omitempty"`
 	// OnlyCheck means that the outcome was Unhealthy.
 	OnlyCheck bool `json:"c,omitempty"`
-	// Warmup is the time from the resource's last successful start until its check passed, in milliseconds; 0: unknown.
+	// Warmup is the longest time that a resource of the group has needed from its start until its check passed, in
+	// milliseconds; 0: unknown.
 	Warmup int64 `json:"w,omitempty"`
-	// GroupWarmup is the longest Warmup of all resources of the group that have a check; 0: unknown.
-	GroupWarmup int64 `json:"g,omitempty"`
 }
 
 // BlockingFailure is a failure that keeps a group from starting anywhere. Every block ends with `cleanup`, or when the

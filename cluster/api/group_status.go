@@ -223,6 +223,8 @@ type ResourceStatus struct {
 	// Recovering says what clients must still wait for although the resource is running, such as the grace period of
 	// NFS.
 	Recovering string `json:"recovering,omitempty"`
+	// Restarting means that somebody else is restarting the service, which does not serve its clients yet.
+	Restarting bool `json:"restarting,omitempty"`
 	// Unmonitored means that the agent cannot tell whether the resource runs, so a failure goes unnoticed.
 	Unmonitored bool `json:"unmonitored,omitempty"`
 	// Unchecked means that the resource was started, and its agent can no longer be run to

@@ -93,7 +93,7 @@ type MemberStatus struct {
 	// Suspected says why no planned move or failback goes to the node. It is empty for a healthy node.
 	Suspected string `json:"suspected,omitempty"`
 	// Paths lists each "peer" that the node reaches directly, with the packet "loss" in percent and the round-trip time
-	// "rtt_ms".
+	// "rtt_ms". "drops_large" is true if the path loses all large packets.
 	Paths []Path `json:"paths,omitempty"`
 	// Unreached lists the live nodes that the node does not reach directly.
 	Unreached []string `json:"unreachable,omitempty"`
@@ -104,6 +104,8 @@ type Path struct {
 	Peer string `json:"peer"`
 	Loss int    `json:"loss,omitempty"` // packet loss, in percent of the round trips
 	RTT  int    `json:"rtt_ms"`         // round-trip time, in milliseconds; at least 1
+	// DropsLarge means that all packets above some size are lost, although the sender's MTU allows them.
+	DropsLarge bool `json:"drops_large,omitempty"`
 }
 
 // FileState is what a node has found in its configuration file.

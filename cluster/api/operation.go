@@ -32,6 +32,9 @@ const (
 	// Soft is a problem that causes no restart and counts as no failure, such as an interface
 	// without carrier. The status shows it.
 	Soft Outcome = "soft"
+	// Restarting is a monitor of a service that an administrator or an upgrade is restarting, and that does not serve
+	// its clients yet. Like Soft, it counts as no failure.
+	Restarting Outcome = "restarting"
 	// AddressInUse is a start that found its address in use by another machine. The start is retried for as long as the
 	// previous owner may still hold the address. Agents report this outcome as agents.Contested.
 	AddressInUse Outcome = "contested"

@@ -109,7 +109,7 @@ const (
 	ReasonOwner      ReasonCode = "owner"
 	ReasonMoved      ReasonCode = "moved"
 	ReasonPinned     ReasonCode = "pinned" // the node has the only complete copy of the data
-	ReasonLink       ReasonCode = "link"   // the node's interface is up, and the owner's is down
+	ReasonLink       ReasonCode = "link"   // the node's interface is up, and the owner's is down or loses packets
 	ReasonFailback   ReasonCode = "failback"
 	ReasonBest       ReasonCode = "best"        // the node has the best copy of the data
 	ReasonChecksPass ReasonCode = "checks-pass" // the checks pass on the node, and fail on the owner

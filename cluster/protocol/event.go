@@ -73,7 +73,7 @@ type (
 		Output  api.Output
 		// Recovering is api.ResourceStatus.Recovering.
 		Recovering string
-		// Warmup is set for a successful start and an Unhealthy monitor: how long the check took to pass after the start; 0: unknown.
+		// Warmup is set for a successful start of a resource with a check: how long the check took to pass.
 		Warmup time.Duration
 
 		SelfFencing SelfFencing // see Operation.CheckSelfFencing

@@ -39,9 +39,9 @@ type Operation struct {
 	// Urgent means that recovery from a fault waits for this Stop. A systemd unit then gets its own stop timeout only for
 	// as long as the unit is doing work.
 	Urgent bool `json:"urgent,omitempty"`
-	// Resumes means that a service is expected to start again after this Stop, on this node or another one. So its clients
-	// are waiting for the Stop to end.
-	Resumes bool `json:"resumes,omitempty"`
+	// Moves means that a service is expected to start on another node after this Stop. So its clients are waiting for the
+	// end of the stop.
+	Moves bool `json:"moves,omitempty"`
 	// Idle means that the resource is believed to be stopped. A Monitor then also checks whether the resource could run.
 	Idle bool `json:"idle,omitempty"`
 	// Watch qualifies Idle: the Monitor only asks whether something else has started the resource. Any outcome but

@@ -32,9 +32,6 @@ type GroupReport struct {
 	// operation under an older entry.
 	Index uint64 `json:"i"`
 	Since int64  `json:"w,omitempty"` // when the group began to run, in Unix milliseconds
-	// StartTook is how long the group's last start on this node took, in milliseconds. It is 0 if that start has not
-	// completed, or was a previous daemon's.
-	StartTook int64 `json:"st,omitempty"`
 	// Served is how long the group served on this node during a partition, and Unpinged is the part of that time in which
 	// the node reached no ping host. Both are in milliseconds, and set only while Rejoining.
 	Served   int64 `json:"v,omitempty"`
@@ -112,7 +109,7 @@ const CannotCheck = "its status cannot be checked: "
 // runs for every report.
 func SameReport(x, y *GroupReport) bool {
 	switch {
-	case x.Group != y.Group, x.State != y.State, x.Index != y.Index, x.Since != y.Since, x.StartTook != y.StartTook:
+	case x.Group != y.Group, x.State != y.State, x.Index != y.Index, x.Since != y.Since:
 		return false
 	case x.Served != y.Served, x.Unpinged != y.Unpinged, x.OwnedAlone != y.OwnedAlone:
 		return false

@@ -6,6 +6,9 @@
 package consistency
 
 import (
+	"fmt"
+	"slices"
+
 	"haven/config"
 	"haven/problem"
 )
@@ -15,6 +18,7 @@ func Check(c *config.Cluster, at config.Locate) (errs, warnings problem.List) {
 	v := validator{cluster: c, at: at}
 	v.validateRelations()
 	v.validateDirectorGroups()
+	v.validateEverywhere()
 	v.validateQuorumAndFencing()
 	return v.errs, v.warnings
 }
@@ -32,6 +36,23 @@ func (v *validator) fail(p problem.Place, what, fix string) {
 
 func (v *validator) warn(p problem.Place, what, fix string) {
 	v.warnings = append(v.warnings, problem.Problem{Place: p, Headline: what, Fix: fix})
+}
+
+// validateEverywhere refuses a service on all nodes that follows storage in a line. The storage is on one node only, so
+// the other instances would run without it, and the owner's instance would keep it from stopping.
+func (v *validator) validateEverywhere() {
+	isStorage := func(r config.Resource) bool { return r.HasData() || r.MountPoint() != "" }
+	for i := range v.cluster.Groups {
+		g := &v.cluster.Groups[i]
+		for _, word := range g.Everywhere {
+			earlier := g.Before(word)
+			if k := slices.IndexFunc(earlier, isStorage); k >= 0 {
+				v.fail(v.at("resources", word, "everywhere"),
+					fmt.Sprintf("%s cannot run on all nodes: it follows %s in group %q, which is on one node only", word, earlier[k].Name, g.Name),
+					fmt.Sprintf("remove everywhere; or, if %s does not use that storage, put it before the storage in the line", word))
+			}
+		}
+	}
 }
 
 // ResourcePlace returns the place of a group's resource: its [resources.NAME], or its word in the group's

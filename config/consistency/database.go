@@ -85,10 +85,10 @@ func (v *validator) validateDatabaseUnit(g *config.Group, r *config.Resource, wh
 		}
 	}
 	for _, s := range v.cluster.Checks {
-		sharesNode := len(s.Nodes) == 0 || overlaps(s.Nodes)
+		sharesNode := slices.ContainsFunc(g.Nodes, func(node string) bool { return v.cluster.RunsCheck(node, s.Name) })
 		if s.Everywhere != "" && services.UnitWithSuffix(s.Everywhere) == unit && sharesNode {
-			v.fail(v.at("checks", s.Name, "everywhere"),
-				fmt.Sprintf("check %q keeps %s running, which is the database of group %q: it would start a server that is being demoted or copied",
+			v.fail(v.at("resources", s.Name, "everywhere"),
+				fmt.Sprintf("resource %q keeps %s running, which is the database of group %q: it would start a server that is being demoted or copied",
 					s.Name, s.Everywhere, g.Name),
 				`remove the setting "everywhere": Haven already runs that server on all nodes of the group`)
 		}

@@ -50,7 +50,11 @@ func namedTables(c *config.Cluster, failback bool) (all []namedTable) {
 			all = append(all, namedTable{"resources", word, resourceSettings(word, &g.Resources[i])})
 		}
 	}
-	for _, s := range c.Checks {
+	plain, everywhere := splitChecks(c)
+	for _, s := range everywhere {
+		all = append(all, namedTable{"resources", s.Name, everywhereSettings(c, &s)})
+	}
+	for _, s := range plain {
 		all = append(all, namedTable{"checks", s.Name, serviceCheckSettings(&s, config.DefaultCheck)})
 	}
 	for _, d := range c.Fencing {

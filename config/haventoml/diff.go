@@ -26,8 +26,7 @@ func Diff(old, new *config.Cluster) []config.Change {
 			describeDevice, diffDevice),
 		diffNamed("alert", old.Alerts, new.Alerts, func(a config.Alert) string { return a.Name }, describeAlert,
 			diffByDescription(describeAlert)),
-		diffNamed("check", old.Checks, new.Checks, func(s config.ServiceCheck) string { return s.Name },
-			describeServiceCheck, diffServiceCheck),
+		diffChecks(old, new),
 	)
 	changes := slices.Concat(mapSlice(general, settingsChange), diffGroups(old, new), diffDirectors(old, new))
 	for i := range changes {
@@ -175,6 +174,18 @@ func describeDevice(d *config.FenceDevice) string { return d.Agent + " for " + j
 
 func diffDevice(a, b *config.FenceDevice) []string { return deviceKeys.diff(a, b, "") }
 
+func diffChecks(old, next *config.Cluster) []string {
+	oldPlain, oldEverywhere := splitChecks(old)
+	newPlain, newEverywhere := splitChecks(next)
+	nameOf := func(s config.ServiceCheck) string { return s.Name }
+	describeUnit := func(*config.ServiceCheck) string { return "it runs on all nodes" }
+	diffUnit := func(a, b *config.ServiceCheck) []string { return diffResource(new(a.Resource()), new(b.Resource())) }
+	return slices.Concat(
+		diffNamed("check", oldPlain, newPlain, nameOf, describeServiceCheck, diffServiceCheck),
+		diffNamed("service", oldEverywhere, newEverywhere, nameOf, describeUnit, diffUnit),
+	)
+}
+
 func describeServiceCheck(s *config.ServiceCheck) string { return string(s.Type) }
 
 func diffServiceCheck(a, b *config.ServiceCheck) []string {
@@ -202,10 +213,21 @@ func diffGroups(old, new *config.Cluster) []config.Change {
 }
 
 func diffGroup(a, b *config.Group) []string {
-	changes := groupKeys.diff(a, b, "")
+	changes := groupKeys.diff(asWritten(a), asWritten(b), "")
+	for _, name := range b.Everywhere {
+		if !slices.Contains(a.Everywhere, name) {
+			changes = append(changes, "resource "+name+" runs on all its nodes")
+		}
+	}
+	for _, name := range a.Everywhere {
+		if !slices.Contains(b.Everywhere, name) {
+			changes = append(changes, "resource "+name+" no longer runs on all its nodes")
+		}
+	}
 	all, reordered := matchByName(a.Resources, b.Resources, func(r config.Resource) string { return r.Name }, "start order")
 	for _, v := range all {
 		switch {
+		case slices.Contains(a.Everywhere, v.name), slices.Contains(b.Everywhere, v.name):
 		case v.old == nil:
 			changes = append(changes, "resource "+v.name+" added")
 		case v.new == nil:

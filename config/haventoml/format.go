@@ -161,7 +161,11 @@ func resourceSettings(name string, r *config.Resource) settings {
 }
 
 func (w *writer) writeChecksAndDirectors(c *config.Cluster) {
-	for _, s := range c.Checks {
+	plain, everywhere := splitChecks(c)
+	for _, s := range everywhere {
+		w.writeTable(everywhereSettings(c, &s), "resources", s.Name)
+	}
+	for _, s := range plain {
 		w.writeTable(serviceCheckSettings(&s, config.DefaultCheck), "checks", s.Name)
 	}
 	for _, d := range c.Directors {
@@ -218,7 +222,7 @@ func (w *writer) groupSettings(c *config.Cluster, g *config.Group) settings {
 		"nodes":         len(g.Nodes) == len(eligible),
 		"requires":      !g.RequiresExplicit && hasDefaultRequires(c, g),
 	}
-	return slices.DeleteFunc(groupKeys.write(g), func(s setting) bool { return omit[s.key] })
+	return slices.DeleteFunc(groupKeys.write(asWritten(g)), func(s setting) bool { return omit[s.key] })
 }
 
 // hasDefaultRequires reports whether DefaultRequires certainly gives a group its present value of requires.

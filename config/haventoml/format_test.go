@@ -180,6 +180,7 @@ func clusterText(t *rapid.T) string {
 	checks := serviceChecksText(t)
 	line("[groups]")
 	relations := []string{""}
+	var everywhere string // the tables of the services that run on all nodes
 	for i := range rapid.IntRange(0, 4).Draw(t, "groups") {
 		first := rapid.IntRange(0, len(runners)-1).Draw(t, "first")
 		words := []string{strings.Join(runners[first:min(first+rapid.IntRange(1, 3).Draw(t, "preferred"), len(runners))], ",")}
@@ -188,6 +189,11 @@ func clusterText(t *rapid.T) string {
 		words = append(words, rapid.SliceOfNDistinct(rapid.SampledFrom(known), 0, 4, rapid.ID).Draw(t, "words")...)
 		if i < len(directors) && maybe("director in the group") {
 			words = append(words, fmt.Sprintf("10.8.%d.100", i), fmt.Sprintf("ipvs::d%d", i))
+		}
+		if maybe("a service on all nodes") {
+			words = slices.Insert(words, 1, fmt.Sprint("u", i))
+			keys := pick("its keys", "", "check = 'http'\n", "check = { unit = 'other' }\n", "agent = 'systemd:v"+fmt.Sprint(i)+"'\n")
+			everywhere += fmt.Sprintf("[resources.u%d]\neverywhere = true\n%s", i, keys)
 		}
 		text := tomltext.Quote(strings.Join(words, pick("blank", " ", "  ", "\t")))
 		name := tomltext.QuoteKey(fmt.Sprintf(pick("group name", "g%d", "10.0.0.%d/24", "x::%d"), i))
@@ -209,7 +215,7 @@ func clusterText(t *rapid.T) string {
 		other := tomltext.Quote(strings.Trim(name, `"`))
 		relations = append(relations, ", after = "+other, ", after = ["+other+"]", ", apart = [{ group = "+other+", weight = 3 }]")
 	}
-	b.WriteString(strings.Join(checks, "") + strings.Join(directors, ""))
+	b.WriteString(everywhere + strings.Join(checks, "") + strings.Join(directors, ""))
 	return b.String()
 }
 
@@ -223,10 +229,6 @@ func serviceChecksText(t *rapid.T) []string {
 			"unit = 'mysql'", "type = 'unit'\nunit = 'run-nfs.mount'", "process = 'a b'", "interface = 'eth1'\nretry = 2",
 			"route = 'default'", "route = '10.1.0.0/16'", "route = '::/0'", "file = '/run/x'",
 		}).Draw(t, "service check") + "\n"
-		if rapid.Bool().Draw(t, "everywhere") && !strings.Contains(text, "unit") {
-			text += fmt.Sprintf("type = %q\nunit = 'u%d'\neverywhere = true\n", map[bool]string{true: "redis", false: "ping"}[i == 1], i)
-			text = fmt.Sprintf("[checks.c%d]\n", i) + text[strings.Index(text, "type = \""):]
-		}
 		all = append(all, text+fmt.Sprintf("interval = \"%dms\"\n", rapid.IntRange(600, 5000).Draw(t, "service interval")))
 	}
 	return all
@@ -567,7 +569,7 @@ func FuzzParse(f *testing.F) {
 	f.Add(configtest.CompleteFile(samplePool))
 	f.Add(configtest.CompleteFile("[groups]\nweb = { line = 'n1 10.0.0.100', needs = ['a', { check = 'b', weight = 5 }] }\n" +
 		"dns = { line = 'n2 10.0.0.101', needs = 'a' }\n" +
-		"[checks.a]\ntype = 'http'\nunit = 'haproxy'\neverywhere = true\n[checks.b]\nroute = '10.1.0.0/16'\n"))
+		"[resources.haproxy]\neverywhere = true\n[checks.a]\ntype = 'http'\n[checks.b]\nroute = '10.1.0.0/16'\n"))
 	f.Add("[checks.a]\nunit = 1\neverywhere = 'x'\nfile = 'x'\n[checks.b.c]\n[groups]\nx = { line = '', needs = [1, {}, { weight = -1 }] }\n")
 	f.Add("[ipvs.a]\nvirtual = ['fwmark:1', '[2001:db8::1]:0/udp']\n" +
 		"servers = ['local weight=2', { address = '10.0.0.1-10.0.0.9', check = { type = 'exec', command = '/x' } }]\n" +

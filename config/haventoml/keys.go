@@ -136,6 +136,7 @@ var resourceKeys = section[config.Resource]{
 		format:  func(r *config.Resource) string { return formatResourceCheck(r.Check) },
 		compare: diffResourceCheck,
 	},
+	boolKey("everywhere", func(r *config.Resource) *bool { return &r.Everywhere }),
 	choiceKey("on_failure", func(r *config.Resource) *config.OnFailure { return &r.OnFailure },
 		config.FailRestart, config.FailMove, config.FailStop, config.FailIgnore, config.FailBlock, config.FailFence).
 		withDefault(config.FailRestart),
@@ -347,7 +348,7 @@ var checkKeys = section[config.HealthCheck]{
 	onlyFor(boolKey("daemonizes", func(c *config.HealthCheck) *bool { return &c.Daemonizes }), config.CheckExec),
 }
 
-// serviceCheckKeys is the rest of [checks.NAME]. table.serviceCheck reads the subjects and everywhere together.
+// serviceCheckKeys is the rest of [checks.NAME]. table.serviceCheck reads the subjects.
 var serviceCheckKeys = section[config.ServiceCheck]{
 	subjectKey(config.CheckProcess),
 	subjectKey(config.CheckInterface),
@@ -356,7 +357,6 @@ var serviceCheckKeys = section[config.ServiceCheck]{
 	subjectKey(config.CheckReplica),
 	subjectKey(config.CheckUnit),
 	listKey("nodes", func(s *config.ServiceCheck) *[]string { return &s.Nodes }, stringList(`use nodes = ["n1"]`)),
-	custom[config.ServiceCheck]{name: "everywhere", format: formatEverywhere},
 }
 
 var pageKeys = section[config.Page]{

@@ -330,7 +330,10 @@ func (f *fileReader) readCluster() config.Cluster {
 	c.Alerts = f.readAlerts()
 	c.Checks = f.readChecks()
 	c.Directors = f.readDirectors(c.Name)
-	c.Groups = f.readGroups(&c, f.boolean("auto_failback", false))
+	defined, unused := f.readResources()
+	c.Groups = f.readGroups(&c, defined, unused)
+	f.reportUnused(unused, defined, c.Groups)
+	c.Checks = append(c.Checks, everywhereChecks(defined)...)
 	f.readQuorum(&c)
 	return c
 }
@@ -402,11 +405,11 @@ func (f *fileReader) readQuorum(c *config.Cluster) {
 	}
 }
 
-func (f *fileReader) readGroups(c *config.Cluster, failback bool) []config.Group {
-	defined, used := f.readResources()
+// readGroups reads [groups]. It deletes the resources that a line names from unused.
+func (f *fileReader) readGroups(c *config.Cluster, defined map[string]config.Resource, unused map[string]bool) []config.Group {
+	failback := f.boolean("auto_failback", false)
 	t, ok := f.subtable("groups", `add [groups] with one line per group: web = "n1 10.0.0.100/24"`)
 	if !ok {
-		f.reportUnused(used, nil)
 		return nil
 	}
 	var groups []config.Group
@@ -445,13 +448,14 @@ func (f *fileReader) readGroups(c *config.Cluster, failback bool) []config.Group
 		for _, m := range errs {
 			f.errs = append(f.errs, m.At(where))
 		}
-		for _, word := range g.ResourceWords() {
-			delete(used, word)
+		for _, word := range slices.Concat(g.ResourceWords(), g.Everywhere) {
+			delete(unused, word)
 		}
 		g.AutoFailback = failback
 		g.RequiresExplicit = nested.has("requires")
 		groupKeys.fill(nested, &g)
 		nested.expandReads(c, &g)
+		nested.needEverywhere(&g)
 		if nested.has("nodes") {
 			f.restrictNodes(nested, &g, c.Nodes)
 		}
@@ -464,7 +468,6 @@ func (f *fileReader) readGroups(c *config.Cluster, failback bool) []config.Group
 		}
 		groups = append(groups, g)
 	}
-	f.reportUnused(used, groups)
 	return groups
 }
 

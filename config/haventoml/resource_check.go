@@ -50,7 +50,7 @@ func (t table) resourceCheck(r *config.Resource) {
 		if nested.has(key) {
 			t.fail(nested.at(key),
 				fmt.Sprintf("the check of resource %q has %s, but runs only where the resource runs", r.Name, key),
-				"remove it; for a service that runs on every node, define a [checks.NAME] and add it to the group's needs instead of its line")
+				"remove it; to run the service on all nodes, set everywhere = true beside check")
 			return
 		}
 	}

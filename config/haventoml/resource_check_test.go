@@ -56,7 +56,6 @@ func TestNeedThatOnlyPassesOnTheOwner(t *testing.T) {
 		{"worker", "type = 'http'", false},
 		{"nginx", "type = 'mysql'", false},
 		{"nginx", "type = 'http'\naddress = '10.0.0.1'", false},
-		{"nginx", "type = 'http'\nunit = 'haproxy'\neverywhere = true", false},
 		{"nginx", "type = 'http'\n[resources.nginx]\ncheck = { port = 8080 }", false},
 		{"Filesystem::/dev/x::/srv", "file = '/srv'", false},
 		{"Filesystem::/dev/x::/srv", "file = '/srv2/ready'", false},

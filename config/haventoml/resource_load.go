@@ -13,8 +13,9 @@ import (
 )
 
 // reportUnused reports resources that no line names. A table without an agent can only be meant for a word of a line.
-// If the table's name is misspelt, that resource would run without its check.
-func (f *fileReader) reportUnused(names map[string]bool, groups []config.Group) {
+// If the table's name is misspelt, that resource would run without its check. A table with an agent and
+// everywhere = true needs no line: its unit runs on all nodes.
+func (f *fileReader) reportUnused(names map[string]bool, defined map[string]config.Resource, groups []config.Group) {
 	var words []string
 	for _, g := range groups {
 		words = append(words, g.ResourceWords()...)
@@ -25,6 +26,8 @@ func (f *fileReader) reportUnused(names map[string]bool, groups []config.Group) 
 		fix := fmt.Sprintf("add %s to a group's line, or remove the table", name)
 		if keys, ok := tables[name].(map[string]any); ok && keys["agent"] == nil {
 			report = f.fail
+		} else if defined[name].Everywhere {
+			continue
 		}
 		same := slices.IndexFunc(words, func(w string) bool { return services.Name(w) == services.Name(name) })
 		if same >= 0 {
@@ -101,6 +104,9 @@ func (f *fileReader) readResource(name string, t table) config.Resource {
 		}
 	}
 	f.errs = append(f.errs, r.CheckTable(t.at)...)
+	if r.Everywhere {
+		t.validateEverywhere(&r)
+	}
 	if config.IsAddressAgent(r.Agent) {
 		r.Name = config.ResourceName(name)
 		hasTimeouts := t.has("start") || t.has("stop") || t.has("monitor")

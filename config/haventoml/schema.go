@@ -165,6 +165,7 @@ func Describe(c *config.Cluster) Schema {
 			nodes = append(nodes, n.Name)
 		}
 	}
+	checks, _ := splitChecks(c)
 	return clusterKeys.describe("", c,
 		durationSchema("storage_timeout", config.DefaultStorageTimeout),
 		booleanSchema("auto_failback", false),
@@ -175,8 +176,8 @@ func Describe(c *config.Cluster) Schema {
 		entriesOf("nodes", KindTable, c.Nodes, func(n config.Node) Schema { return nodeKeys.describe(n.Name, &n).shortFor("addresses") }),
 		entriesOf("groups", KindTable, c.Groups, groupSchema),
 		entriesOf("resources", KindTable, resourcesByWord(c), resourceSchema),
-		entriesOf("checks", KindTable, c.Checks, func(check config.ServiceCheck) Schema {
-			return serviceCheckSchema(check, subsetSchema("nodes", nodes), booleanSchema("everywhere", false))
+		entriesOf("checks", KindTable, checks, func(check config.ServiceCheck) Schema {
+			return serviceCheckSchema(check, subsetSchema("nodes", nodes))
 		}),
 		entriesOf("ipvs", KindTable, c.Directors, directorSchema),
 	)
@@ -198,7 +199,7 @@ func groupSchema(g config.Group) Schema {
 		g.Hooks.User = cmp.Or(g.Hooks.User, "root")
 		g.Hooks.Timeout = g.Hooks.EffectiveTimeout()
 	}
-	return groupKeys.describe(g.Name, &g,
+	return groupKeys.describe(g.Name, asWritten(&g),
 		subsetSchema("nodes", g.Nodes),
 		Schema{Name: "needs", Kind: KindList, Entry: new(need.withoutValues())},
 		Schema{Name: "apart", Kind: KindList, Entry: &apart},
@@ -217,6 +218,10 @@ func resourcesByWord(c *config.Cluster) (all []config.Resource) {
 				all = append(all, r)
 			}
 		}
+	}
+	_, everywhere := splitChecks(c)
+	for _, s := range everywhere {
+		all = append(all, s.Resource())
 	}
 	return all
 }

@@ -9,25 +9,14 @@ import (
 	"haven/internal/tomltext"
 )
 
-// subjectKey returns the key that holds the Subject of a check of the given type. With other
-// types, unit names the unit that Haven keeps running.
+// subjectKey returns the key that holds the Subject of a check of the given type.
 func subjectKey(kind config.CheckType) row[config.ServiceCheck] {
 	return custom[config.ServiceCheck]{name: string(kind), format: func(s *config.ServiceCheck) string {
-		switch {
-		case s.Type == kind && s.Subject != "":
+		if s.Type == kind && s.Subject != "" {
 			return tomltext.Quote(s.Subject)
-		case kind == config.CheckUnit && s.Everywhere != "":
-			return tomltext.Quote(s.Everywhere)
 		}
 		return ""
 	}}
-}
-
-func formatEverywhere(s *config.ServiceCheck) string {
-	if s.Everywhere == "" {
-		return ""
-	}
-	return "true"
 }
 
 func formatNeeds(needs []config.Need) string {
@@ -66,6 +55,12 @@ func (f *fileReader) readChecks() []config.ServiceCheck {
 		nested, ok := t.subtable(name, fmt.Sprintf(serviceCheckExample, tomltext.QuoteKey(name)))
 		if !ok {
 			// The error is already reported. Keep the check, so that groups may need it.
+			all = append(all, config.ServiceCheck{Name: name, HealthCheck: config.DefaultCheck(config.CheckOn)})
+			continue
+		}
+		if nested.has("everywhere") {
+			nested.fail(nested.at("everywhere"), fmt.Sprintf("check %q has everywhere, which is a key of a resource", name),
+				"put the unit into the group's line instead of needs, and give it a [resources.UNIT] with everywhere = true and check = { … }")
 			all = append(all, config.ServiceCheck{Name: name, HealthCheck: config.DefaultCheck(config.CheckOn)})
 			continue
 		}
@@ -109,30 +104,12 @@ func (t table) serviceCheck(name string, defaults checkDefaults) config.ServiceC
 	check := t.check(defaults(impliedCheckType(t.has)), slices.Concat(config.CheckTypes, config.NodeCheckTypes), defaults)
 	s := config.ServiceCheck{Name: name, HealthCheck: check, Line: t.doc.keyAt(t.path...).Line}
 	serviceCheckKeys.fill(t, &s)
-	if text, ok := t.values["everywhere"].(string); ok {
-		t.fail(t.at("everywhere"), fmt.Sprintf("%s = %q is not true or false", t.name("everywhere"), text),
-			fmt.Sprintf("use unit = %s and everywhere = true: Haven keeps that unit running", tomltext.Quote(text)))
-		return s
-	}
-	everywhere := t.boolean("everywhere", false)
-	unit := t.text("unit", "", "haproxy")
-	if everywhere {
-		s.Everywhere = unit
-		if unit == "" {
-			t.fail(t.at("everywhere"), fmt.Sprintf("check %q has everywhere = true but no unit", name),
-				`add the systemd unit that Haven should keep running, such as unit = "haproxy"`)
-		}
-	}
 	for _, k := range config.NodeCheckTypes {
 		key := string(k)
 		switch {
 		case !t.has(key):
 		case k == s.Type:
 			s.Subject = t.text(key, "", subjectExamples[k])
-		case k == config.CheckUnit && everywhere:
-		case k == config.CheckUnit:
-			t.fail(t.at(key), fmt.Sprintf("unit is not valid for the %s check %q", s.Type, name),
-				`set everywhere = true to have Haven keep that unit running, or use type = "unit"`)
 		default:
 			t.fail(t.at(key), fmt.Sprintf("%s is not valid for the %s check %q", key, s.Type, name),
 				fmt.Sprintf("use type = %q, or remove %s", key, key))

@@ -27,12 +27,9 @@ rise = 3
 [checks.mysqld]
 type = "unit"
 unit = "mariadb"
-everywhere = true
 [checks.nginx]
 port = 80
-unit = "nginx.service"
 type = "tcp"
-everywhere = true
 [checks.worker]
 process = "/usr/bin/worker"
 [checks.uplink]
@@ -58,8 +55,8 @@ needs = ["uplink"]
 	want := []config.ServiceCheck{
 		{Name: "haproxy", HealthCheck: config.HealthCheck{Type: "http", Interval: time.Second,
 			Timeout: time.Second, Fall: 2, Rise: 3, Port: 8080, Path: "/alive", Method: "GET"}},
-		{Name: "mysqld", HealthCheck: check("unit"), Subject: "mariadb", Everywhere: "mariadb"},
-		{Name: "nginx", HealthCheck: tcp(80), Everywhere: "nginx.service"},
+		{Name: "mysqld", HealthCheck: check("unit"), Subject: "mariadb"},
+		{Name: "nginx", HealthCheck: tcp(80)},
 		{Name: "worker", HealthCheck: check("process"), Subject: "/usr/bin/worker"},
 		{Name: "uplink", HealthCheck: check("interface"), Subject: "eth1"},
 		{Name: "out", HealthCheck: check("route"), Subject: "default"},
@@ -115,7 +112,7 @@ unit = "x"
 [groups]
 web = { line = "n1 10.0.0.100/24", needs = ["haproxy", "db", "gone"] }
 `
-	after := strings.NewReplacer("password_file = \"/x\"\n", "unit = \"haproxy\"\neverywhere = true\n", `"a"`, `"b"`,
+	after := strings.NewReplacer("password_file = \"/x\"\n", "port = 8080\n", `"a"`, `"b"`,
 		"gone]\nunit", "new]\nprocess", `"db", "gone"]`, `{ check = "new", weight = 5 }, "db"]`).Replace(before)
 	old := mustParse(t, configtest.CompleteFile(strings.Replace(before, "password_file = \"/x\"\n", "", 1))).Cluster
 	new := mustParse(t, configtest.CompleteFile(after)).Cluster
@@ -124,12 +121,45 @@ web = { line = "n1 10.0.0.100/24", needs = ["haproxy", "db", "gone"] }
 		got = append(got, c.What)
 	}
 	want := []string{
-		`check haproxy: unit none → "haproxy"; everywhere none → true`,
+		"check haproxy: port none → 8080",
 		"check db: password changed",
 		"check new added: process",
 		"check gone removed",
 		`group web changed: needs ["haproxy", "db", "gone"] → ["haproxy", { check = "new", weight = 5 }, "db"]`,
 	}
+	if d := cmp.Diff(want, got); d != "" {
+		t.Error(d)
+	}
+}
+
+const serviceOnAllNodes = `
+[groups]
+web = "n1 10.0.0.100/24 nginx 10.0.0.101/24"
+[resources.nginx]
+check = { type = "http" }
+everywhere = true
+`
+
+func TestServiceOnAllNodes(t *testing.T) {
+	c := mustParse(t, configtest.CompleteFile(serviceOnAllNodes)).Cluster
+	g := c.Groups[0]
+	if d := cmp.Diff([]string{"10.0.0.100/24", "10.0.0.101/24"}, g.ResourceWords()); d != "" || len(g.Resources) != 2 {
+		t.Errorf("the resources that move: %v\n%s", g.Resources, d)
+	}
+	check, _ := c.ServiceCheck("nginx")
+	if check.Everywhere != "nginx" || check.Type != config.CheckHTTP || !cmp.Equal(g.Needs, []config.Need{{Check: "nginx"}}) {
+		t.Errorf("the group needs %v, and the check is %+v", g.Needs, check)
+	}
+	if text := Format(&c); !strings.HasSuffix(strings.ReplaceAll(text, "\n\n", "\n"), serviceOnAllNodes) {
+		t.Errorf("it is written as:\n%s", text)
+	}
+
+	onOneNode := mustParse(t, configtest.CompleteFile(strings.TrimSuffix(serviceOnAllNodes, "everywhere = true\n"))).Cluster
+	var got []string
+	for _, change := range Diff(&onOneNode, &c) {
+		got = append(got, change.What)
+	}
+	want := []string{"service nginx added: it runs on all nodes", "group web changed: resource nginx runs on all its nodes"}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)
 	}

@@ -35,9 +35,9 @@ var subjectDescriptions = map[config.CheckType]string{
 // validateServiceChecks validates all [checks.NAME].
 func (v *validator) validateServiceChecks() {
 	names := map[string]string{}
-	checkByUnit := map[string]string{}
-	for i := range v.cluster.Checks {
-		s := &v.cluster.Checks[i]
+	plain, _ := splitChecks(v.cluster)
+	for i := range plain {
+		s := &plain[i]
 		v.validateSectionName(v.at("checks", s.Name), "a check", s.Name, names)
 		v.validateServiceCheck(s, v.below("checks", s.Name))
 		if s.Type == config.CheckReplica && s.Subject != "" {
@@ -48,24 +48,6 @@ func (v *validator) validateServiceChecks() {
 				v.fail(v.at("checks", s.Name, "nodes"),
 					fmt.Sprintf("check %q is for node %q, which is not in [nodes]", s.Name, name),
 					"use names from [nodes], or remove nodes")
-			}
-		}
-		if s.Everywhere == "" {
-			continue
-		}
-		unit := services.UnitWithSuffix(s.Everywhere)
-		if other, ok := checkByUnit[unit]; ok {
-			v.fail(v.at("checks", s.Name, "everywhere"),
-				fmt.Sprintf("checks %q and %q both keep unit %s running", other, s.Name, s.Everywhere),
-				"set everywhere = true in only one of them")
-		}
-		checkByUnit[unit] = s.Name
-		for _, g := range v.cluster.Groups {
-			if r := services.ResourceForUnit(&g, unit); r != nil {
-				v.fail(v.at("checks", s.Name, "everywhere"),
-					fmt.Sprintf("check %q keeps unit %s running on every node, but group %q stops it where the group does not run",
-						s.Name, s.Everywhere, g.Name),
-					fmt.Sprintf(`remove %s from the line of group %q, or remove "everywhere" from this check`, g.WordOf(r), g.Name))
 			}
 		}
 	}
@@ -104,16 +86,6 @@ func (v *validator) validateServiceCheck(s *config.ServiceCheck, place config.Lo
 	} else if s.Subject != "" {
 		v.fail(p.place("type"),
 			fmt.Sprintf("%s names %q as the thing to check, but its type does not use that", p.description, s.Subject), "remove it")
-	}
-	switch {
-	case s.Everywhere == "":
-	case s.Type == config.CheckUnit && s.Everywhere != s.Subject:
-		v.fail(p.place("everywhere"),
-			fmt.Sprintf("%s checks %s but keeps %s running", p.description, s.Subject, s.Everywhere), "use the same unit for both")
-	case s.Type != config.CheckUnit:
-		if fix := subjectFix(config.CheckUnit, s.Everywhere); fix != "" {
-			v.fail(p.place("unit"), fmt.Sprintf("%q is not the name of a systemd unit", s.Everywhere), fix)
-		}
 	}
 }
 
@@ -207,7 +179,7 @@ func (v *validator) validateNeeds() {
 			seen[n.Check] = true
 			v.validateNeedWeight(where, g, n)
 		}
-		if len(g.Nodes) == 1 && slices.ContainsFunc(g.Needs, func(n config.Need) bool { return !n.Strict }) {
+		if len(g.Nodes) == 1 && slices.ContainsFunc(asWritten(g).Needs, func(n config.Need) bool { return !n.Strict }) {
 			v.warn(v.at("groups", g.Name, "needs"),
 				fmt.Sprintf("group %q can run only on %s: if a check that it needs fails, the failure is reported but the group stays there",
 					g.Name, g.Nodes[0]), "add another node to the group, or remove needs")
@@ -257,7 +229,7 @@ func (v *validator) validateNeedTarget(where problem.Place, g *config.Group, s *
 			fix += "; to check a service that runs on every node, remove the virtual IP from the check"
 		} else if !strings.Contains(word, "::") {
 			fix = fmt.Sprintf("to check %s where it runs, remove the check from needs and add [resources.%s] with check = %s; "+
-				"to run it on every node, remove it from the line", word, tomltext.QuoteKey(word), check)
+				"to run it on every node, also set everywhere = true there", word, tomltext.QuoteKey(word), check)
 		}
 		port := services.LocalPort(&s.HealthCheck)
 		if port != 0 && r.Check == nil && slices.Contains(services.WellKnownPortsOf(r), port) {

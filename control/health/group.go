@@ -224,15 +224,19 @@ func isRetriedInPlace(g api.GroupStatus) bool {
 const retriesAutomatically = "correct the cause; Haven retries automatically"
 
 // assessTransition reports a wanted group that is starting or stopping. That is critical if the transition follows a
-// fault.
+// fault, or is slow.
 func (a *assessment) assessTransition(g api.GroupStatus) {
 	phase := string(g.State) + phrase.On(g.Owner)
 	progress, advice := a.progressOf(g)
 	o := g.Outage
 	if o == nil {
+		level := problem.Warn
+		if slices.ContainsFunc(g.Resources, func(r api.ResourceStatus) bool { return r.Since != 0 }) {
+			level = problem.Crit // nobody has served the clients for many seconds
+		}
 		a.report(problem.Problem{
 			Code:     groupChanging,
-			Level:    problem.Warn,
+			Level:    level,
 			Headline: headline("%s is %s", g.Name, phase),
 			Plural:   "are " + phase,
 			Cause:    progress,
@@ -315,6 +319,10 @@ func (a *assessment) assessDegraded(g api.GroupStatus) {
 			a.reportUnhealthy(g, r)
 			continue
 		}
+		if r.Restarting {
+			a.reportRestart(g, r)
+			continue
+		}
 		if r.State != api.ResourceFailed && r.Reason == "" {
 			continue
 		}
@@ -337,6 +345,20 @@ func (a *assessment) assessDegraded(g api.GroupStatus) {
 			Fix:      a.degradedFix(g, r),
 		})
 	}
+}
+
+// reportRestart reports a service that somebody else is restarting. Its clients are not served, but the restart is planned
+// work, so it raises an alert only if it does not end.
+func (a *assessment) reportRestart(g api.GroupStatus, r api.ResourceStatus) {
+	a.report(problem.Problem{
+		Code:     groupChanging,
+		Subject:  problem.Subject{Resource: r.Name},
+		Level:    problem.Crit,
+		Headline: headline("%s/%s is DOWN for a restart%s", g.Name, r.Name, phrase.On(r.Node)),
+		Plural:   "are DOWN for a restart" + phrase.On(r.Node),
+		Cause:    r.Reason,
+		Fix:      lines("wait: Haven does not interrupt a restart that it has not begun", "if it hangs: haven resource move "+g.Name),
+	})
 }
 
 // degradedFix advises a move only where that can help.

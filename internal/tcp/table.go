@@ -26,7 +26,8 @@ type Connection struct {
 // Socket is this host's end of a connection.
 type Socket struct {
 	Connection
-	Interface int // index of the interface that the socket is bound to; 0: none
+	Inode     uint64 // as in the links of /proc/PID/fd; 0: no process has the socket
+	Interface int    // index of the interface that the socket is bound to; 0: none
 
 	family uint8
 	id     socketID
@@ -113,7 +114,8 @@ type socketID [48]byte
 
 // parseSocket parses a struct inet_diag_msg.
 func parseSocket(message []byte) (Socket, bool) {
-	if len(message) < 4+len(socketID{}) {
+	const inodeOffset = 4 + len(socketID{}) + 16
+	if len(message) < inodeOffset+4 {
 		return Socket{}, false
 	}
 	s := Socket{family: message[0], id: socketID(message[4:])}
@@ -127,6 +129,7 @@ func parseSocket(message []byte) (Socket, bool) {
 	s.Local = end(s.id[4:], s.id[0:])
 	s.Remote = end(s.id[20:], s.id[2:])
 	s.Interface = int(binary.NativeEndian.Uint32(s.id[36:]))
+	s.Inode = uint64(binary.NativeEndian.Uint32(message[inodeOffset:]))
 	return s, true
 }
 

@@ -83,7 +83,11 @@ func Of(c *config.Cluster) map[string]Set {
 func ofGroup(c *config.Cluster, g *config.Group, storage []string) Set {
 	s := Set{Storage: storage}
 	if !slices.Contains(g.Files, config.NoDefaultFiles) {
-		s.addResources(g)
+		s.addResources(g.Name, g.Resources)
+		for _, name := range g.Everywhere {
+			check, _ := c.ServiceCheck(name)
+			s.addResources(g.Name, []config.Resource{check.Resource()})
+		}
 	}
 	for _, n := range c.Nodes {
 		if len(s.Services) > 0 && slices.Contains(g.Nodes, n.Name) {
@@ -102,12 +106,12 @@ func ofGroup(c *config.Cluster, g *config.Group, storage []string) Set {
 	return s
 }
 
-func (s *Set) addResources(g *config.Group) {
-	for i := range g.Resources {
-		r := &g.Resources[i]
+func (s *Set) addResources(group string, resources []config.Resource) {
+	for i := range resources {
+		r := &resources[i]
 		s.Defaults = append(s.Defaults, services.FilesOf(r)...)
-		if service, ok := serviceOf(g.Name, r); ok {
-			service.HasStorage = slices.ContainsFunc(g.Resources[:i], func(r config.Resource) bool { return r.MountPoint() != "" })
+		if service, ok := serviceOf(group, r); ok {
+			service.HasStorage = slices.ContainsFunc(resources[:i], func(r config.Resource) bool { return r.MountPoint() != "" })
 			s.Services = append(s.Services, service)
 			s.Defaults = append(s.Defaults, service.localUnitFiles()...)
 		}

@@ -27,10 +27,7 @@ func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
 	if f.Weight > 0 {
 		f.WeightReason = "preferred node"
 	}
-	if failure := g.LastResortOn(node); failure != nil && failure.Check != "" {
-		f.Fails = placement.ReasonOn(node, placement.ReasonFailed, "the check of "+failure.Resource+" has failed", failure.Reason).
-			Quoting(failure.Output).Until("haven resource cleanup %s", g.Spec.Name)
-	}
+	addResourceChecks(&f, g, node)
 	for _, need := range g.Spec.Needs {
 		if g.IgnoresCheck(node, need.Check) && !need.Strict {
 			continue // a forced move overrides this check
@@ -61,6 +58,26 @@ func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
 		addFailure(&f, need, reason.Quoting(r.Output))
 	}
 	return f
+}
+
+// addResourceChecks adds the failed checks of a group's resources to a node's fitness. While a check keeps failing, the
+// group fails over exactly once: a second move would stop the service on a guess, and an earlier incident on the standby
+// must not prevent the first move.
+func addResourceChecks(f *placement.Fitness, g *state.Group, node string) {
+	failure := g.LastResortOn(node)
+	if failure == nil || failure.Check == "" {
+		return
+	}
+	reason := placement.ReasonOn(node, placement.ReasonFailed, "the check of "+failure.Resource+" has failed", failure.Reason).
+		Quoting(failure.Output).Until("haven resource cleanup %s", g.Spec.Name)
+	uncured := g.UncuredNodes()
+	switch {
+	case len(uncured) > 1 && node == cmp.Or(g.Owner, g.Last):
+	case len(uncured) > 0 && !slices.Contains(uncured, node):
+		addFailure(f, config.Need{Weight: config.MaxNeedWeight}, reason)
+	default:
+		addFailure(f, config.Need{}, reason)
+	}
 }
 
 // addFailure adds the failure of a needed check to a node's fitness.

@@ -22,6 +22,7 @@ func (c *Coordinator) Decide() {
 	}
 
 	c.fencer.unmark()
+	c.placer.updateBadPaths() // a new coordinator has not seen the gossip change
 	for _, n := range c.consensus.Nodes() {
 		c.admission.decideNode(n)
 		c.admission.decideOnline(n.Name)
@@ -44,6 +45,7 @@ func (c *Coordinator) runGroupRules(g *state.Group) {
 	name := g.Spec.Name
 	c.fencer.expireFencedNode(name, g)
 	c.decideFailures(name, g)
+	c.decideSoundPath(g)
 	c.decideBlocks(name, g)
 	c.decideNewestCopy(name, g)
 	c.decideHungStorage(name, g)
@@ -114,13 +116,14 @@ func (c *Coordinator) decideOwned(name string, g *state.Group, p placement.Decis
 			c.released.Set(name, c.Now)
 		}
 		release := &state.ReleaseRecord{Group: name, Prev: g.Index, Reason: reason}
+		release.BadPath = p.On(p.Node).Code == placement.ReasonLink && c.placer.hasBadPath(g, g.Owner)
 		if c.isResetting(g.Owner) {
 			release.Destination = p.Node // the owner may be back from its reset before the grant
 		}
 		c.proposeOnce(release)
 	} else if p.Node != "" && p.Node != g.Owner && len(g.Blocks) == 0 {
 		c.tryGrant(name, g, p) // the owner may be unreachable: fail over as soon as that is safe
-	} else if p.Node == g.Owner && len(g.Blocks) == 0 && !c.decideStalledFailover(name, g, p) {
+	} else if p.Node == g.Owner && len(g.Blocks) == 0 {
 		c.fenceForStart(g)
 		c.decideResourceChange(name, g, p)
 		c.decideStartHookRerun(name, g)

@@ -22,6 +22,7 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 	for _, f := range g.Failures {
 		c.decideExpiry(name, g, f)
 	}
+	c.decidePassingChecks(g)
 
 	for _, f := range g.FailedStarts {
 		_, configured := g.Resource(f.Resource)
@@ -69,7 +70,6 @@ func (c *Coordinator) decideExpiry(name string, g *state.Group, f api.Failure) {
 	case f.Check != "" && res.Check == nil:
 		r.Reason = fmt.Sprintf("%s/%s: fail count on %s reset because the check was removed", name, f.Resource, f.Node)
 	case c.awaitsPassingCheck(g, f):
-		c.decideFailingCheck(name, g, f)
 		return
 	case res.FailureTimeout > 0 && c.isFailureOlderThan(f, res.FailureTimeout):
 		r.Reason = fmt.Sprintf("%s/%s: fail count on %s reset after %v", name, f.Resource, f.Node, res.FailureTimeout)
@@ -98,33 +98,22 @@ func (c *Coordinator) awaitsPassingCheck(g *state.Group, f api.Failure) bool {
 		return ownerFailure != nil && f.Node != g.Owner && f.Index > ownerFailure.FirstIndex
 	}
 	report := c.ownersReport(g)
-	return g.UncuredOn(g.Owner) != nil || report.State != api.GroupRunning || len(report.Failures) > 0
+	return len(g.UncuredNodes()) > 0 || report.State != api.GroupRunning || len(report.Failures) > 0
 }
 
-// decideFailingCheck ends a failure for which awaitsPassingCheck holds.
-//
-// A failure on the owner ends when the check passes. If the check does not pass within the start timeout, the group
-// returns, once, to a node on which the check used to pass. The fault on that node may have been brief, while the
-// current owner may be broken for good. Without a cluster, the service would have stayed on that node too.
-func (c *Coordinator) decideFailingCheck(name string, g *state.Group, f api.Failure) {
-	if f.Node == g.Owner {
-		passes := func(r api.ResourceStatus) bool { return r.Name == f.Resource && r.Check == api.CheckOK }
-		if f.IsUncured() && slices.ContainsFunc(c.ownersReport(g).Resources, passes) {
-			c.proposeOnce(&state.ExpireFailuresRecord{
-				Group: name, Node: f.Node, Resource: f.Resource,
-				Reason: fmt.Sprintf("%s/%s: its check is passing again on %s", name, f.Resource, f.Node),
-			})
-		}
+// decidePassingChecks records that all checks of a group pass on the owner, if the log says that one of them has not passed
+// since a start.
+func (c *Coordinator) decidePassingChecks(g *state.Group) {
+	isOutdated := func(f api.Failure) bool { return f.IsUncured() || f.Node == g.Owner && f.Fatal && f.Check != "" }
+	if !slices.ContainsFunc(g.Failures, isOutdated) {
 		return
 	}
-	ownerFailure := g.UncuredOn(g.Owner)
-	if ownerFailure == nil || f.Check != api.CheckStoppedPassing || c.ownersReport(g).State == api.GroupStarting {
-		return
-	}
-	if res, _ := g.Resource(ownerFailure.Resource); c.isFailureOlderThan(*ownerFailure, res.StartTimeout) {
+	report := c.ownersReport(g)
+	isInDoubt := func(r api.ResourceStatus) bool { return r.Check != "" && r.Check != api.CheckOK }
+	if report.State == api.GroupRunning && !slices.ContainsFunc(report.Resources, isInDoubt) {
 		c.proposeOnce(&state.ExpireFailuresRecord{
-			Group: name, Node: f.Node, Resource: f.Resource,
-			Reason: fmt.Sprintf("%s is being retried on %s: the check of %s passed most recently on that node", name, f.Node, f.Resource),
+			Group: g.Spec.Name, Node: g.Owner, ChecksPass: true,
+			Reason: fmt.Sprintf("the checks of %s are passing again on %s", g.Spec.Name, g.Owner),
 		})
 	}
 }

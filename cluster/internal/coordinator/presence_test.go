@@ -34,6 +34,7 @@ func TestSilence(t *testing.T) {
 	rule := func(f *fixture) bool { return f.isSilent("n3") }
 	verify(t, nil, rule, []example[bool]{
 		{"a former coordinator that is up gets one deadtime", true, given(ledBefore("n3"), silent("n3"), saysHello("n3", lineage))},
+		{"a former coordinator that has not joined gets more time", false, given(ledBefore("n3"), silent("n3"), saysHello("n3", lineage), hasLeft("n3"))},
 		{"another node that seeks a coordinator gets more time", false, given(silent("n3"), saysHello("n3", lineage))},
 		{"a former coordinator that has left the lineage gets more time", false, given(ledBefore("n3"), silent("n3"), saysHello("n3", ""))},
 	})

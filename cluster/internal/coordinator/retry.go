@@ -14,8 +14,7 @@ import (
 // service down. The cause may be gone at any moment, so the group is retried, on one node after the other.
 //
 // A group may have a part that works, such as a web server before a broken mail server. Stopping the working part
-// cannot help. So that part keeps running on the node that failed first, and the failed resource is retried on the same
-// node. The other nodes are tried too, but less and less often, because each move interrupts the working part.
+// cannot help. So that part keeps running where it is, and the failed resource is retried on the same node.
 
 const (
 	// The pause before a retry begins at retryMin, and grows by retryStep each time, up to retryMax. The pause thus
@@ -23,10 +22,6 @@ const (
 	retryMin, retryStep, retryMax = time.Second, 50 * time.Millisecond, 10 * time.Second
 	// retryStable is how long a group must run until its next failure begins with retryMin again.
 	retryStable = time.Minute
-	// firstStay is how long a partly working group is retried on one node before the other nodes are tried. The stay
-	// doubles each time. After failure_timeout the other nodes are tried in any case, because their failures have
-	// expired.
-	firstStay = 30 * time.Second
 )
 
 // retryBackoff returns the pause before the next retry, given the number of earlier ones.
@@ -39,10 +34,6 @@ type retryState struct {
 	tries int
 	since clock.Instant // start of the pause, or of the group's current run
 	due   int64         // next retry, in Unix milliseconds; 0: none
-
-	home      string        // the node of the first retry, which is the one that failed first
-	homeSince clock.Instant // when the group last returned to home for a retry
-	stay      time.Duration // how long a partly working group stays on home
 }
 
 // count returns the number of retries so far. retry may be nil.
@@ -94,15 +85,19 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 
 	node := g.NextRetry(p, retry.count())
 	why := "it has failed on all nodes, and its failure on that node is the oldest"
-	if cannotMove {
+	switch {
+	case cannotMove:
 		node = g.Owner
 		why = "it cannot move, because a stop has failed on another node"
+	case partlyWorks:
+		node = g.Owner
+		why = "it has failed on all nodes, and some of its resources are running on that node"
 	}
 	if node == "" {
 		return
 	}
 	if retry == nil {
-		retry = &retryState{home: node, homeSince: c.Now, stay: firstStay}
+		retry = &retryState{}
 		pl.retries[name] = retry
 	}
 	pl.scheduleRetry(name, retry)
@@ -110,10 +105,6 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 		return
 	}
 
-	if partlyWorks && pl.keepAtHome(g, retry, node) {
-		node = g.Owner
-		why = "it has failed on all nodes, and some of its resources are running on that node"
-	}
 	retry.tries++
 	retry.due = 0
 	for _, f := range g.Failures {
@@ -125,21 +116,6 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 			c.proposeOnce(r)
 		}
 	}
-}
-
-// keepAtHome decides whether a partly working group is retried on the owner, although the node next is due. The time of
-// the stay restarts while the group is away from retry.home, and the stay doubles whenever the group leaves that node.
-func (pl *placer) keepAtHome(g *state.Group, retry *retryState, next string) bool {
-	c := pl.coordinator
-	switch {
-	case g.Owner != retry.home:
-		retry.homeSince = c.Now
-	case !c.SurelyElapsed(retry.homeSince, retry.stay):
-		return true
-	case next != g.Owner:
-		retry.stay *= 2
-	}
-	return false
 }
 
 // scheduleRetry begins the pause before a retry if necessary, and keeps the time that the status shows up to date.

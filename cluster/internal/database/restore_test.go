@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"haven/cluster/internal/state"
+	"haven/cluster/replication"
 )
 
 func TestSuspectRestore(t *testing.T) {
@@ -46,4 +47,19 @@ func TestForceHint(t *testing.T) {
 		{"an unrelated database is not suggested", given{identity("b", "y")}, ""},
 		{"the primary's database may have been replaced on purpose", given{identity("b", "y"), recordedPrimary("b")}, force + " accepts the new database)"},
 	}.check(t, func(f *fixture) string { return f.forceHint(f.group, "b") }, released, alone, received("b", 80))
+}
+
+func TestManualPromotion(t *testing.T) {
+	const primary, unknown = replication.RolePrimary, replication.RoleUnknown
+	joined := func(f *fixture) { f.State.Nodes["a"].Joined = true }
+	left := func(f *fixture) { f.State.Nodes["a"].Joined = false }
+	managed := func(f *fixture) { f.State.Nodes["b"].Maintenance = false }
+	examples[bool]{
+		{"the replica accepts writes, and the primary does not", given{role("a", replication.RoleDetached)}, true},
+		{"outside maintenance, the replica is demoted instead", given{role("a", replication.RoleDetached), managed}, false},
+		{"two primaries are no switchover", nil, false},
+		{"a primary that has not reported may still serve", given{role("a", unknown)}, false},
+		{"a primary whose node has left serves nobody", given{role("a", unknown), left}, true},
+		{"a primary in maintenance is the operator's business", given{role("a", unknown), maintenance("a")}, true},
+	}.check(t, func(f *fixture) bool { return f.ManualPromotion(f.group) != nil }, joined, maintenance("b"), role("b", primary))
 }

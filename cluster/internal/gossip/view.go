@@ -1,6 +1,6 @@
 // Package gossip draws conclusions from what memberlist reports: who is alive, who reaches whom, and who is suspected.
-// The conclusions serve the status, predictions and planned moves, and never decide a failover
-// (docs/internals/membership.md). Nothing in this package is safe for concurrent use.
+// The conclusions serve the status, predictions and the choice among nodes that answer. They never make a node count as
+// lost (docs/internals/membership.md). Nothing in this package is safe for concurrent use.
 package gossip
 
 import (
@@ -27,7 +27,7 @@ func (v View) member(name string) protocol.Member {
 // SameTopology reports whether two views have the same members and paths, with the same packet loss. Round-trip times
 // vary on a busy machine, and no prediction depends on them.
 func (v View) SameTopology(other View) bool {
-	samePath := func(a, b api.Path) bool { return a.Peer == b.Peer && a.Loss == b.Loss }
+	samePath := func(a, b api.Path) bool { return a.Peer == b.Peer && a.Loss == b.Loss && a.DropsLarge == b.DropsLarge }
 	return slices.EqualFunc(v.Members, other.Members, func(a, b protocol.Member) bool {
 		sameMember := a.Name == b.Name && a.Witness == b.Witness && a.Alive == b.Alive
 		return sameMember && slices.EqualFunc(a.Paths, b.Paths, samePath)
@@ -123,6 +123,27 @@ func (v View) Suspicion(self, node string) string {
 		}
 	}
 	return reason
+}
+
+// badLoss is the packet loss, in percent of the round trips, from which TCP clients notice a path's fault.
+const badLoss = 10
+
+// HasBadPaths reports whether a node finds that its paths to all other live members lose many packets, or all large ones.
+// The fault is then most likely the node's own. It takes at least two paths to tell that, so a witness cannot bring it
+// about by dropping packets.
+func (v View) HasBadPaths(node string) bool {
+	self := v.member(node)
+	bad := 0
+	for _, other := range v.Members {
+		if other.Name == node || !other.Alive {
+			continue
+		}
+		if path, _ := reportedPath(self, other); path.Loss < badLoss && !path.DropsLarge {
+			return false
+		}
+		bad++
+	}
+	return self.Alive && bad >= 2
 }
 
 // unreached returns the live members to which a live member has no direct path.

@@ -57,8 +57,6 @@ type localGroup struct {
 	cleaned      uint64              // the newest cleanup that this node has carried out
 	runningSince int64               // when the group began to run, ignoring restarts, in Unix milliseconds; or BeforeThisDaemon
 
-	lastStart startTiming
-
 	selfFencing  selfFencing
 	displacement displacement
 	predecessor  predecessor
@@ -92,6 +90,7 @@ type localResource struct {
 	reason       string
 	softFailure  string     // a soft failure, which causes no restart
 	unchecked    bool       // the soft failure is that the status cannot be checked
+	restarting   bool       // the soft failure is that somebody else is restarting the resource
 	recovering   string     // see api.ResourceStatus
 	output       api.Output // what the newest operation has printed
 	missing      string     // the missing program, interface or device, or ""

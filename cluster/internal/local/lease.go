@@ -122,8 +122,11 @@ func (ln *Node) survivesLeaseExpiry(lg *localGroup) bool {
 // group cannot ask the other nodes, so its data must still be running here, which shows that no other node serves it.
 // Only a coordinator knows whether a group's prerequisites are running.
 func (ln *Node) restartsWithoutLease(lg *localGroup) bool {
+	if lg.runningSince == 0 || !ln.survivesLeaseExpiry(lg) {
+		return false
+	}
 	g := ln.loggedGroup(lg)
-	if g == nil || len(g.Spec.After) > 0 || lg.runningSince == 0 || !ln.survivesLeaseExpiry(lg) {
+	if len(g.Spec.After) > 0 {
 		return false
 	}
 	isDataDown := func(lr *localResource) bool { return lr.def.HasData() && lr.phase != resourceRunning }

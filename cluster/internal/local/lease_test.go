@@ -104,3 +104,19 @@ func TestWhenAddressesAreReportedAsPermanent(t *testing.T) {
 		return f.reportOf(f.group).Permanent
 	})
 }
+
+func TestWhichGroupsRestartWithoutALease(t *testing.T) {
+	restarts := func(f *fixture, change func()) bool {
+		f.requireFencing()
+		f.group.runningSince = fixtureIndex
+		change()
+		return f.restartsWithoutLease(f.group)
+	}
+	checkRules(t, sharedDisk, []rule[bool]{
+		{"a group whose storage is running here is restarted", asIs, true},
+		{"storage that has stopped may be in use elsewhere", (*fixture).stopGroup, false},
+		{"a group that has to stop without a lease is not restarted", (*fixture).requireQuorum, false},
+		{"a prerequisite may have failed", func(f *fixture) { f.logged.Spec.After = []string{"db"} }, false},
+		{"a group that the log lacks is not restarted", (*fixture).deleteFromLog, false},
+	}, restarts)
+}

@@ -9,7 +9,6 @@ import (
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/config"
-	"haven/internal/clock"
 )
 
 // monitor starts the group's monitors that are due. The monitors of plain addresses form one batch.
@@ -300,6 +299,7 @@ func (ln *Node) stoppedMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
 	lr.output = ev.Output
 	lr.recovering = ev.Recovering
+	lr.restarting = ev.Outcome == api.Restarting
 	soft := ""
 	if lr.isFailing() {
 		lr.health.on(faultSuperseded)
@@ -315,9 +315,8 @@ func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 	case ev.Outcome == api.Unable:
 		soft = protocol.CannotCheck + ev.Reason // an unknown state is no reason to stop the resource
 	case ev.Outcome == api.Running || ev.Outcome == api.Unmonitored:
-		lr.check.failingSince = clock.Instant{}
 		lr.reason = ev.Reason
-	case ev.Outcome == api.Soft:
+	case ev.Outcome == api.Soft || ev.Outcome == api.Restarting:
 		soft = ev.Reason
 	case ev.Outcome == api.Expired:
 		ln.addressExpired(lg, lr, ev.Reason)
@@ -349,17 +348,13 @@ func (ln *Node) monitorFailed(lg *localGroup, lr *localResource, ev protocol.Res
 		return // the failure is only shown in the status
 	}
 	onlyCheck := ev.Outcome == api.Unhealthy
-	if onlyCheck && lr.check.failingSince.IsZero() && !ln.isUncured(lg, lr) {
-		lr.check.failingSince = ln.Now
+	if onlyCheck && ln.isUncured(lg, lr) {
+		return // a restart has not helped
 	}
-	if onlyCheck && ln.toleratesFailingCheck(lg, lr) {
-		return
-	}
-	lr.check.diedUncured = ln.isUncured(lg, lr)
 
 	ln.queueFailure(lg, lr, api.FailureReport{
 		Action: api.Monitor, OnlyCheck: onlyCheck, Reason: ev.Reason, Output: ev.Output,
-		Warmup: ev.Warmup.Milliseconds(), GroupWarmup: lg.longestWarmup().Milliseconds(),
+		Warmup: ln.longestWarmup(lg).Milliseconds(),
 	})
 	if lr.def.OnFailure == config.FailBlock || lr.def.OnFailure == config.FailFence {
 		lr.on(monitorFoundBlock)

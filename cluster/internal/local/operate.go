@@ -305,9 +305,6 @@ func (ln *Node) advanceAsOwner(lg *localGroup) {
 	}
 
 	lg.on(groupStartWithdrawn)
-	if began := lg.lastStart.began; !began.IsZero() {
-		lg.lastStart = startTiming{took: max(ln.Now.Boot-began.Boot, time.Millisecond)}
-	}
 	if lg.runningSince == 0 {
 		lg.runningSince = consensus.BeforeThisDaemon
 		if lg.operated {
@@ -442,9 +439,6 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 	}
 	lg.operated = lg.operated || a != api.Probe
 	urgent := a == api.Stop && ln.stopIsUrgent(lg)
-	if a == api.Start && lg.allStopped() {
-		lg.lastStart = startTiming{began: ln.Now}
-	}
 	var restarts map[string]bool
 	if a == api.Stop {
 		lg.dropPermit() // the next start is a new one, and passes the gate again
@@ -469,7 +463,7 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 			lr.on(stopBegan)
 			op.Restart = lr.def.Address && restarts[lr.def.Name]
 			op.Urgent = urgent
-			op.Resumes = ln.shouldRunSomewhere(lg, lr)
+			op.Moves = !restarts[lr.def.Name] && ln.shouldRunSomewhere(lg, lr)
 		}
 		if a != api.Stop {
 			// A stop keeps the soft failure, or the group would return to an interface that is still down.

@@ -6,7 +6,6 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
-	"haven/internal/clock"
 )
 
 // slowOperation is the time after which the status shows the duration of a start or stop, and after which an operator's
@@ -23,9 +22,7 @@ func (ln *Node) superviseOperation(lg *localGroup) {
 		ln.InvalidateGroup(lg.name)
 	}
 	mayRunElsewhere := lg.leaseExpired || ln.ownedElsewhere(lg)
-	g := ln.loggedGroup(lg)
-	isStalled := g != nil && g.Destination != "" // the group is about to move to g.Destination
-	if mayRunElsewhere || (b.slow || isStalled) && ln.startIsUnwanted(lg, b) {
+	if mayRunElsewhere || b.slow && ln.startIsUnwanted(lg, b) {
 		ln.cancelStart(lg)
 	}
 }
@@ -72,10 +69,4 @@ func (ln *Node) slowSince(lg *localGroup, lr *localResource) int64 {
 		return 0
 	}
 	return b.began.Wall
-}
-
-// startTiming times the start of a whole group, for GroupReport.StartTook.
-type startTiming struct {
-	began clock.Instant // zero if no start is in progress
-	took  time.Duration // zero until the start has completed
 }

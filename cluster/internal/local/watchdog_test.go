@@ -40,6 +40,7 @@ func TestWhichGroupsTheWatchdogGuards(t *testing.T) {
 		{"a service that the log lacks is judged by its definition", (*fixture).deleteFromLog, false},
 		{"a node without a log goes by the definition", func(f *fixture) { f.consensus.Log = nil }, false},
 	}, guarded)
+	checkRules(t, sharedDisk, []rule[bool]{{"storage is guarded whatever it requires", asIs, true}}, guarded)
 	checkRules(t, virtualIP, []rule[bool]{{"an address is never guarded", (*fixture).requireQuorum, false}}, guarded)
 }
 

@@ -88,10 +88,9 @@ func (g *Group) countFailure(at entryInfo, r *FailureRecord, res config.Resource
 	if res.OnFailure == config.FailMove {
 		total.Limit = 1
 	}
-	total.Fatal = f.Fatal || total.Fatal && !total.IsUncured()
-	total.Check = checkFailureAfter(total.Check, f)
+	total.Fatal = f.Fatal || total.Fatal && total.Check == ""
+	total.Check = checkFailureOf(f)
 	total.Warmup = cmp.Or(f.Warmup, total.Warmup)
-	total.GroupWarmup = cmp.Or(f.GroupWarmup, total.GroupWarmup)
 	total.Action = f.Action
 	total.Reason = f.Reason
 	total.Output = f.Output
@@ -110,15 +109,15 @@ func (g *Group) countFailure(at entryInfo, r *FailureRecord, res config.Resource
 	return count
 }
 
-// checkFailureAfter returns Failure.Check after another failure.
-func checkFailureAfter(before api.CheckFailure, f api.FailureReport) api.CheckFailure {
+// checkFailureOf returns Failure.Check after a failure.
+func checkFailureOf(f api.FailureReport) api.CheckFailure {
 	switch {
 	case !f.OnlyCheck:
 		return ""
-	case f.Action == api.Monitor:
-		return api.CheckStoppedPassing
+	case f.Fatal:
+		return api.CheckUncured
 	}
-	return cmp.Or(before, api.CheckNeverPassed)
+	return api.CheckEarlier
 }
 
 // applyOnFailure applies the resource's on_failure policy, and returns a text for the history, or "".
@@ -223,6 +222,10 @@ type ExpireFailuresRecord struct {
 	Reason   string `json:"y,omitempty"`
 	// FailedStart means that the record clears the entry in Group.FailedStarts, and leaves Group.Failures unchanged.
 	FailedStart bool `json:"s,omitempty"`
+	// ChecksPass means that the checks of all resources pass on Node; see Group.recordPassingChecks.
+	ChecksPass bool `json:"c,omitempty"`
+	// BadPath means that the record clears Group.LeftBadPath, and nothing else.
+	BadPath bool `json:"b,omitempty"`
 }
 
 func (r *ExpireFailuresRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
@@ -235,11 +238,13 @@ func (r *ExpireFailuresRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 		return api.Notice{}, true
 	}
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeExpire, Group: r.Group, Node: r.Node, Text: r.Reason}
-	if r.Node == g.Owner && g.FailureOf(r.Resource, r.Node).IsUncured() {
-		// The check passes again without a restart, so the starts that failed this check say nothing lasting about the
-		// other nodes. The fail counts remain until they expire, so that a flapping check does not move the group each
-		// time.
-		g.FailedStarts = slices.DeleteFunc(g.FailedStarts, func(f api.Failure) bool { return f.Resource == r.Resource && f.Check != "" })
+	if r.BadPath {
+		g.LeftBadPath = ""
+		return n, true
+	}
+	if r.ChecksPass {
+		g.recordPassingChecks(r.Node)
+		return n, true
 	}
 	cleared := g.ClearFailures(r.Resource, r.Node)
 	if r.Resource == "" && g.FencedNode == r.Node {
@@ -247,6 +252,24 @@ func (r *ExpireFailuresRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 		return n, true
 	}
 	return n, cleared
+}
+
+// recordPassingChecks ends an incident in which a resource's check has kept failing. If a check had failed on this node
+// too, the cause was common to the nodes, and all failures of checks are forgotten. Otherwise the failover has helped.
+// The failures on the other nodes then remain until they expire, so that the group does not fail back to them.
+func (g *Group) recordPassingChecks(node string) {
+	isOfCheck := func(f api.Failure) bool { return f.Check != "" }
+	if g.UncuredOn(node) != nil {
+		g.Failures = slices.DeleteFunc(g.Failures, isOfCheck)
+		g.FailedStarts = slices.DeleteFunc(g.FailedStarts, isOfCheck)
+		return
+	}
+	g.Failures = slices.DeleteFunc(g.Failures, func(f api.Failure) bool { return isOfCheck(f) && f.Node == node && f.Fatal })
+	for i, f := range g.Failures {
+		if isOfCheck(f) {
+			g.Failures[i].Check = api.CheckEarlier
+		}
+	}
 }
 
 // DescribeBlock returns what failed, where and how.
@@ -280,6 +303,16 @@ func (g *Group) LastResortOn(node string) *api.Failure {
 // UncuredOn returns a failure on the node for which IsUncured holds, or nil.
 func (g *Group) UncuredOn(node string) *api.Failure {
 	return g.firstFailure(node, api.Failure.IsUncured)
+}
+
+// UncuredNodes returns the nodes for which UncuredOn finds a failure.
+func (g *Group) UncuredNodes() (nodes []string) {
+	for _, f := range g.Failures {
+		if f.IsUncured() && !slices.Contains(nodes, f.Node) {
+			nodes = append(nodes, f.Node)
+		}
+	}
+	return nodes
 }
 
 // firstFailure returns the first failure on the node that meets a condition, or nil.

@@ -65,6 +65,7 @@ type ReleaseRecord struct {
 	Reason string `json:"y,omitempty"`
 	// Destination replaces Group.Destination. An empty value changes nothing.
 	Destination string `json:"d,omitempty"`
+	BadPath     bool   `json:"b,omitempty"` // the cause is the owner's bad network paths
 }
 
 func (r *ReleaseRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
@@ -74,6 +75,9 @@ func (r *ReleaseRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	}
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeRelease, Group: r.Group, Text: r.Reason}
 	n.Node = g.Owner
+	if r.BadPath {
+		g.LeftBadPath = g.Owner
+	}
 	g.release(at.index)
 	g.Destination = cmp.Or(r.Destination, g.Destination)
 	return n, true

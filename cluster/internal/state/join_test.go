@@ -25,6 +25,7 @@ func TestLateLeave(t *testing.T) {
 	verify(t, steps(idle(2), proposedAs(&LeaveRecord{Node: "n1", Boot: firstBoot})), isApplied, []rule[bool]{
 		{"the daemon that has joined can leave", asGiven, true},
 		{"a shutdown proves nothing about the next daemon", committed(&JoinRecord{Node: "n1", Boot: firstBoot, RunID: "next"}), false},
+		{"a maintenance has ended since, whose groups the node has not probed", func(f *fixture) { f.Nodes["n1"].ThawIndex = f.last }, false},
 	})
 }
 

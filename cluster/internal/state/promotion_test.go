@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/config"
 )
 
 func detached(f *fixture) { f.commit(&DetachRecord{Group: "web", Prev: f.web.Index}) }
@@ -132,5 +133,29 @@ func TestPreparesPlainMove(t *testing.T) {
 		{"a move to another node is not being prepared", movedTo("n3"), false},
 		{"a forced move is not plain", forcedTo("n2"), false},
 		{"a timed move is not plain", timedMove, false},
+	})
+}
+
+func manualPromotionProposed(f *fixture) {
+	f.proposal = &ManualPromotionRecord{Storage: f.Storage[0].StorageID, Node: "n2", Prev: f.database().Index}
+}
+
+func TestLateManualPromotion(t *testing.T) {
+	verify(t, steps(replicating(2), manualPromotionProposed), isApplied, []rule[bool]{
+		{"a replica that was in sync becomes the primary", asGiven, true},
+		{"the replica may have fallen out of sync since", withReplicas(), false},
+		{"the group has been removed", deleted, false},
+	})
+}
+
+func TestCommitsWaitAfterAManualPromotion(t *testing.T) {
+	strict := func(f *fixture) { f.web.Spec.Resources[0].Replication = config.Strict }
+	waits := func(f *fixture) bool {
+		f.commit(f.proposal)
+		return len(f.database().WaitFor) > 0
+	}
+	verify(t, steps(replicating(2), manualPromotionProposed), waits, []rule[bool]{
+		{"a primary without replicas continues alone", asGiven, false},
+		{"strict replication never continues alone", strict, true},
 	})
 }

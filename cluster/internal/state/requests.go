@@ -160,6 +160,7 @@ func (s *State) cleanUpGroup(req *appliedRequest) {
 	g.ClearFailures(req.Resource, req.Node)
 	g.forgetFailedStarts(req.Resource, req.Node)
 	g.Halted = ""
+	g.LeftBadPath = ""
 	if g.Owner == "" {
 		g.Last = "" // placement must not prefer the node on which the group failed last
 		g.Destination = ""

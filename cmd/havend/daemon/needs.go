@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"time"
 
 	"haven/agents/systemd"
 	"haven/checks"
@@ -23,6 +24,9 @@ func (d *daemon) runNeeds(ctx context.Context) {
 		Active:      units.Active,
 		Status:      d.view.Status,
 		KeepRunning: func(ctx context.Context, unit string) { units.KeepRunning(ctx, unit, programs, d.log) },
+		RestartUnchanged: func(ctx context.Context, unit string, since time.Duration) {
+			units.RestartUnchanged(ctx, unit, since, d.log)
+		},
 	}, d.view)
 }
 

@@ -406,9 +406,21 @@ var mutants = []mutant{
 	// A running service is not restarted again and again for a failing check.
 	{
 		rule:   "a service is not restarted again for a check that its last start has not cured",
-		script: "story-check-fails-everywhere", file: "internal/local/unhealthy.go",
-		old: "if ln.isUncured(lg, lr) {",
+		script: "story-check-fails-everywhere", file: "internal/local/monitor.go",
+		old: "if onlyCheck && ln.isUncured(lg, lr) {",
 		new: "if false {",
+	},
+	{
+		rule:   "a failing check causes only one failover",
+		script: "story-check-fails-on-three-nodes", file: "internal/coordinator/checks.go",
+		old: "case len(uncured) > 1 &&",
+		new: "case false &&",
+	},
+	{
+		rule:   "a bad path causes only one move",
+		script: "story-bad-path", file: "internal/coordinator/bad_path.go",
+		old: "return !hasMovedOnce &&",
+		new: "return (hasMovedOnce || true) &&",
 	},
 
 	// A hung disk takes a group from its owner only while a standby's disk answers.

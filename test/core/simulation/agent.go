@@ -623,7 +623,7 @@ func (o *operation) deliverResult(outcome api.Outcome, reason string) {
 	result := protocol.Result{
 		ID: o.op.ID, Action: o.op.Action, Outcome: outcome, Reason: reason, Output: outputWith(reason), SelfFencing: o.selfFencing(),
 	}
-	reportsWarmup := outcome == api.Unhealthy || o.op.Action == api.Start && o.op.Resource.Check != nil
+	reportsWarmup := o.op.Action == api.Start && o.op.Resource.Check != nil
 	if reportsWarmup && o.begun {
 		result.Warmup = o.r.warmup
 	}

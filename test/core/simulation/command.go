@@ -46,6 +46,7 @@ import (
 //	watchdog NODE ok|none|round=D|pauses    the machine's; one that pauses stands still with it
 //	ping NODE… up|down                      whether it reaches the ping hosts
 //	falsegossip NODE… on|off                the others' memberlist declares it failed, although it runs
+//	badpaths NODE… on|off                   the gossip reports packet loss on all its paths, although packets arrive
 //	service NODE… CHECK fails|works         the checked service
 //	kill NODE…        restart NODE…         SIGKILL the daemon, start it again
 //	leave NODE        rejoin = restart      the daemon leaves the cluster cleanly
@@ -148,6 +149,7 @@ func init() {
 		"director": (*command).director,
 
 		"falsegossip": (*command).falseGossip,
+		"badpaths":    (*command).badPaths,
 
 		"alter":   (*command).alter,
 		"boot":    forEachNode(func(n *node) error { n.w.rules.recordDisturbance(); return n.powerOn() }),

@@ -20,6 +20,7 @@ const (
 	gossipInterval = 500 * time.Millisecond
 	pathTimeout    = 2 * time.Second // without an answered probe, a path is down
 	memberTimeout  = 4 * time.Second // without contact, a member has failed
+	badPathLoss    = 30              // in percent
 )
 
 // gossiper is the state of one daemon's memberlist. Its slices are indexed by node.id.
@@ -37,6 +38,7 @@ type memberState struct {
 	met, alive bool
 	paths      uint64 // a bit for each node.id
 	loss       int    // on each of them, in percent of the probes
+	lossy      uint64 // the paths that have badPathLoss instead
 }
 
 // gossipPeriodically runs a round now, and then every gossipInterval. There is another when a daemon starts or a
@@ -84,6 +86,9 @@ func (n *node) probeMembers() {
 		if w.recent(g.probed[id], pathTimeout) {
 			g.own.paths |= 1 << id
 		}
+		if n.hasBadPaths || member.hasBadPaths {
+			g.own.lossy |= 1 << id
+		}
 	}
 }
 
@@ -130,8 +135,12 @@ func (w *World) gossipEvent(states []memberState) (ev protocol.Gossip) {
 		}
 		m := protocol.Member{Name: w.nodes[id].name, Witness: w.nodes[id].witness, Alive: state.alive}
 		for _, peer := range w.nodes {
+			path := api.Path{Peer: peer.name, Loss: state.loss, RTT: 1}
+			if state.lossy&(1<<peer.id) != 0 {
+				path.Loss = badPathLoss
+			}
 			if state.paths&(1<<peer.id) != 0 {
-				m.Paths = append(m.Paths, api.Path{Peer: peer.name, Loss: state.loss, RTT: 1})
+				m.Paths = append(m.Paths, path)
 			}
 		}
 		ev.Members = append(ev.Members, m)
@@ -141,6 +150,16 @@ func (w *World) gossipEvent(states []memberState) (ev protocol.Gossip) {
 
 // falseGossip makes the gossip wrong: the others' memberlist declares the nodes failed, although they run.
 func (c *command) falseGossip() error {
+	return c.switchNodes(func(n *node, on bool) { n.falselyFailed = on })
+}
+
+// badPaths makes the gossip report packet loss on all paths of the nodes.
+func (c *command) badPaths() error {
+	return c.switchNodes(func(n *node, on bool) { n.hasBadPaths = on })
+}
+
+// switchNodes carries out a command whose arguments are nodes, and then "on" or "off".
+func (c *command) switchNodes(set func(n *node, on bool)) error {
 	nodes, err := c.leadingNodes(1)
 	if err != nil {
 		return err
@@ -150,7 +169,7 @@ func (c *command) falseGossip() error {
 		return fmt.Errorf("expected on or off, not %q", word)
 	}
 	for _, n := range nodes {
-		n.falselyFailed = word == "on"
+		set(n, word == "on")
 	}
 	return nil
 }

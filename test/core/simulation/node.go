@@ -55,6 +55,7 @@ type node struct {
 	hang *diskHang // nil: its data disks answer
 
 	watchdog      watchdog
+	hasBadPaths   bool            // the gossip reports packet loss on all its paths
 	falselyFailed bool            // the gossip says that it has failed, whatever it does
 	pingFails     bool            // it reaches none of the ping hosts
 	failing       map[string]bool // checks whose service actually fails here

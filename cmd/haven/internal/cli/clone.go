@@ -5,11 +5,12 @@ import (
 	"strings"
 
 	"haven/cluster/api"
+	"haven/config"
 	"haven/internal/phrase"
 )
 
-// A Clone is a systemd unit that Haven keeps running on every node. It is configured as a check with everywhere, and so
-// is not a group, but users of crmsh and pcs look for a clone among the resources.
+// A Clone is a systemd unit that Haven keeps running on every node. It is a resource with everywhere = true, which the
+// status has only as a check.
 type Clone struct {
 	Name   string // of the check
 	Unit   string
@@ -40,6 +41,11 @@ func FindClone(s api.Status, name string) (Clone, bool) {
 		}
 	}
 	return Clone{}, false
+}
+
+// IsPartOf reports whether the line of a group names the clone.
+func (c Clone) IsPartOf(g api.GroupStatus) bool {
+	return slices.ContainsFunc(g.Needs, func(n config.Need) bool { return n.Check == c.Name })
 }
 
 // Nodes returns the nodes on which the clone's check has that state.

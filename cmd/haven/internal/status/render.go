@@ -290,6 +290,11 @@ func (t *statusText) writeGroups(s api.Status, verdict health.Verdict) {
 				t.writeDatabase(health.DatabaseOf(s, g))
 			}
 		}
+		for _, c := range cli.Clones(s) {
+			if c.IsPartOf(g) {
+				t.writeLine("    * %s:  %s", c.Name, c.Summary())
+			}
+		}
 		for _, r := range g.Elsewhere {
 			t.writeLine("    * %s:  %s %s", resourceTitle(g, r), t.resourceState(g, r, s.Timestamp), t.red("(DUPLICATE)"))
 		}
@@ -301,7 +306,9 @@ func (t *statusText) writeGroups(s api.Status, verdict health.Verdict) {
 		}
 	}
 	for _, c := range clones {
-		t.writeLine("  * Clone %s (unit %s):  %s", c.Name, c.Unit, c.Summary())
+		if !slices.ContainsFunc(s.Groups, c.IsPartOf) {
+			t.writeLine("  * Clone %s (unit %s):  %s", c.Name, c.Unit, c.Summary())
+		}
 	}
 }
 

@@ -124,8 +124,17 @@ func (l *line) need(check string, strict bool) {
 	l.Needs = g.Needs
 }
 
+// colocate lets the group run where a clone or a check works.
+func (l *line) colocate(check *config.ServiceCheck) {
+	l.need(check.Name, false)
+	if check.Everywhere != "" {
+		l.Everywhere = appendNew(l.Everywhere, check.Name)
+	}
+}
+
 func (l *line) dropNeed(check string) {
 	l.Needs = slices.DeleteFunc(l.Needs, func(n config.Need) bool { return n.Check == check })
+	l.Everywhere = without(l.Everywhere, check)
 }
 
 func (l *line) dropApart(other *line) {
@@ -184,10 +193,10 @@ func relate(d *draft, a, b string, score int, join func(a, b []*member) error) e
 	case errA == nil && errB == nil:
 		return join(first, second)
 	case score >= 0 && errB == nil && d.check(a) != nil:
-		second[0].line.need(d.check(a).Name, false)
+		second[0].line.colocate(d.check(a))
 	case score >= 0 && errA == nil && d.check(b) != nil:
 		d.note("%s is a clone, which runs on every node and waits for nothing; %s runs on a node where %[1]s is healthy", b, a)
-		first[0].line.need(d.check(b).Name, false)
+		first[0].line.colocate(d.check(b))
 	default:
 		return refusal(fmt.Sprintf("this constraint between %s and %s has no equivalent in Haven", a, b),
 			"to order two clones, set the dependencies of their units in systemd")

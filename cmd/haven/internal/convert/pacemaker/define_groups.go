@@ -32,7 +32,7 @@ func (m *member) position() int { return slices.Index(m.line.members, m) }
 
 func readLine(g config.Group, owner string) *line {
 	l := &line{Group: g, owner: owner}
-	words := strings.Fields(g.Text)[1:]
+	words := without(strings.Fields(g.Text)[1:], g.Everywhere...)
 	for _, r := range g.Resources {
 		n := max(len(r.Items), 1)
 		l.members = append(l.members, &member{Resource: r, id: g.Name + "/" + r.Name, words: strings.Join(words[:n], " "), line: l})
@@ -44,11 +44,17 @@ func readLine(g config.Group, owner string) *line {
 func (l *line) result() config.Group {
 	g := l.Group
 	g.Resources = nil
-	g.Text = strings.Join(g.Nodes[:g.Preferred], ",")
+	words := []string{strings.Join(g.Nodes[:g.Preferred], ",")}
 	for _, m := range l.members {
 		g.Resources = append(g.Resources, m.Resource)
-		g.Text += " " + m.words
+		words = append(words, strings.Fields(m.words)...)
 	}
+	// A clone keeps its place in the line. A new one comes first, because it must not follow storage.
+	for _, clone := range g.Everywhere {
+		position := max(slices.Index(strings.Fields(l.Text), clone), 1)
+		words = slices.Insert(words, min(position, len(words)), clone)
+	}
+	g.Text = strings.Join(words, " ")
 	return g
 }
 
@@ -120,7 +126,9 @@ func (d *draft) find(name string) ([]*member, error) {
 			break
 		}
 	}
-	if check := d.check(name); check != nil {
+	if check := d.check(name); check != nil && check.Everywhere != "" {
+		return nil, refusal(name+" is a clone, which has no such settings in Haven", "haven configure get resources.%s", check.Name)
+	} else if check != nil {
 		return nil, refusal(name+" is a check in Haven", "haven configure get checks.%s; haven configure set checks.%[1]s.KEY=VALUE", check.Name)
 	}
 	return nil, fmt.Errorf("there is no group %s, and %w\n    fix: see haven resource constraints", name, ErrNoResource)
@@ -197,6 +205,7 @@ func (l *line) inherit(from *line) error {
 	}
 	l.MoveByWeight = l.MoveByWeight || from.MoveByWeight
 	l.Needs = appendNew(l.Needs, from.Needs...)
+	l.Everywhere = appendNew(l.Everywhere, from.Everywhere...)
 	l.Files = appendNew(l.Files, from.Files...)
 	l.Apart = appendNew(l.Apart, from.Apart...)
 	l.After = appendNew(l.After, without(from.After, l.Name)...)

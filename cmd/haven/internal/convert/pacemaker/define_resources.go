@@ -311,6 +311,10 @@ func (d *draft) putCheck(s config.ServiceCheck) {
 		return
 	}
 	d.cluster.Checks = append(d.cluster.Checks, s)
+	if s.Everywhere != "" {
+		d.note("%s runs on all nodes; to run a group only where it works: haven constraint colocation add GROUP with %[1]s", s.Name)
+		return
+	}
 	d.note("%s becomes a check; to run a group only where it passes: haven constraint colocation add GROUP with %[1]s", s.Name)
 }
 
@@ -392,7 +396,7 @@ func cloneMember(d *draft, m *member, name string, meta map[string]string) error
 	d.putCheck(config.ServiceCheck{Name: name, HealthCheck: config.DefaultCheck(config.CheckUnit), Subject: unit, Everywhere: unit})
 	for _, l := range d.lines {
 		if l == m.line || len(m.line.members) == 1 && slices.Contains(l.After, m.line.Name) {
-			l.need(name, false)
+			l.colocate(d.check(name))
 		}
 	}
 	return d.remove(m)
