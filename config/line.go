@@ -83,6 +83,17 @@ func newResource() Resource {
 	return Resource{OnFailure: FailRestart, FailureLimit: DefaultFailureLimit, FailureTimeout: DefaultFailureTimeout}
 }
 
+// withOtherNodes returns the preferred nodes, followed by the other nodes that can run groups.
+func withOtherNodes(preferred []string, nodes []Node) []string {
+	all := slices.Clone(preferred)
+	for _, n := range nodes {
+		if !n.Witness && !slices.Contains(preferred, n.Name) {
+			all = append(all, n.Name)
+		}
+	}
+	return all
+}
+
 // NewGroup parses a group's line: the preferred nodes, joined by commas, then the resources in
 // start order. The other nodes follow in the order of nodes, except witnesses. A word that is a
 // key of defined refers to that resource. NewGroup returns the group with default settings, and
@@ -97,13 +108,8 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 			Fix: `use "NODE RESOURCE…", as in "n1 10.0.0.100/24"`}}
 	}
 	preferred, errs := preferredNodes(name, words[0], nodes)
-	g.Nodes = preferred
+	g.Nodes = withOtherNodes(preferred, nodes)
 	g.Preferred = len(preferred)
-	for _, n := range nodes {
-		if !n.Witness && !slices.Contains(preferred, n.Name) {
-			g.Nodes = append(g.Nodes, n.Name)
-		}
-	}
 	if len(words) == 1 {
 		return g, append(errs, WordProblem{
 			Headline: fmt.Sprintf("group %q has no resources", name),

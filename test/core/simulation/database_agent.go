@@ -138,10 +138,8 @@ func (s *server) execute(task replication.Task, mode config.Replication) {
 	a := &s.agent
 	r := s.resource()
 	operationPending := r != nil && (r.op != nil || r.stuck != nil)
-	mustBeReadOnly := task.Duty == replication.Follow || task.Duty == replication.Detach
-	if mustBeReadOnly && s.promotion > 0 && r.foreign && !operationPending && !s.hangs() {
-		s.db.w.tracef("%s demotes the server of %s", s.n.name, s.db.group)
-		r.set(stateStopped)
+	if !operationPending {
+		s.undoManualPromotion(task.Duty)
 	}
 	wrongRole := (task.Duty == replication.Lead) != (s.promotion > 0)
 	switch {
@@ -173,6 +171,15 @@ func (s *server) execute(task replication.Task, mode config.Replication) {
 		s.follow(s.db.w.byName[task.Primary.Member()], task.KeepData)
 	}
 	a.done = task
+}
+
+// undoManualPromotion demotes a server that an administrator has promoted, if its duty is to be read-only.
+func (s *server) undoManualPromotion(duty replication.Duty) {
+	mustBeReadOnly := duty == replication.Follow || duty == replication.Detach
+	if mustBeReadOnly && s.promotion > 0 && s.resource().foreign && !s.hangs() {
+		s.db.w.tracef("%s demotes the server of %s", s.n.name, s.db.group)
+		s.resource().set(stateStopped)
+	}
 }
 
 func (s *server) follow(n *node, keepData bool) {
