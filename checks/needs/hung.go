@@ -48,6 +48,7 @@ func (r *runner) mayServeClients(c check) bool {
 	return !s.Quorum || slices.ContainsFunc(r.groupsWith(c), func(name string) bool {
 		g, _ := s.FindGroup(name)
 		runsElsewhere := g.State == api.GroupRunning && g.Owner != r.o.Node
-		return !runsElsewhere && g.ShouldRun()
+		hasNoPlace := g.Owner == "" && g.IsExcludedEverywhere() // as when a strict check fails on all nodes
+		return !runsElsewhere && !hasNoPlace && g.ShouldRun()
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/placement"
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/test/support/namespace"
@@ -38,6 +39,7 @@ type fixture struct {
 	restarts int
 	owner    string // of each group
 	frozen   bool
+	excluded bool // each group is down, because no node may run it
 }
 
 func play(t *testing.T, test func(s *fixture)) {
@@ -84,7 +86,11 @@ func (s *fixture) status() *api.Status {
 	defer s.mu.Unlock()
 	status := &api.Status{Quorum: true}
 	for _, g := range s.config.Groups {
-		status.Groups = append(status.Groups, api.GroupStatus{Name: g.Name, Owner: s.owner, State: api.GroupRunning, Wanted: true})
+		group := api.GroupStatus{Name: g.Name, Owner: s.owner, State: api.GroupRunning, Wanted: true}
+		if s.excluded {
+			group.State, group.Why = api.GroupStopped, []api.Reason{{Node: "n1", Code: placement.ReasonStrict}}
+		}
+		status.Groups = append(status.Groups, group)
 	}
 	return status
 }
@@ -297,6 +303,8 @@ func TestHungInstanceIsRestartedOnceAfterTheAddressHasLeft(t *testing.T) {
 		after("it keeps failing", func() {}, 1)
 		after("it passes again", func() { s.states["nginx"] = "" }, 1)
 		after("it fails again", func() { s.states["nginx"] = "hung" }, 2)
+		after("it passes beside the address", func() { s.owner, s.states["nginx"] = "n1", "" }, 2)
+		after("a strict check fails on all nodes", func() { s.owner, s.excluded, s.states["nginx"] = "", true, "hung" }, 3)
 	})
 }
 

@@ -12,7 +12,8 @@ import (
 )
 
 var checkFailing = problem.Declare(api.ProblemCheckFailing, problem.Kind{
-	Meaning: "A health check that a group lists in `needs` is failing on a node. The group avoids that node.",
+	Meaning: "A health check is failing on a node, and the groups that need it avoid that node. It is a check in `needs`, or " +
+		"that of a service that runs on all nodes.",
 	Advice: "Run `haven check NAME` to see the result on each node, and correct the cause. Haven then recovers automatically. " +
 		"See [health checks](checks.md).",
 	Delay:             problem.AtOnce,
@@ -90,7 +91,7 @@ func (a *assessment) reportCheck(f checkFailure, nodes []string) {
 		Since:    f.Since,
 	}
 	p.Fix = lines("correct the cause; Haven then recovers automatically", "to see the result on each node: haven check "+name)
-	if g := a.passesOnlyWith(name); g != "" {
+	if g := a.passesOnlyWith(name); g != "" && !a.isOfService(name) {
 		p.Fix = lines(p.Fix, fmt.Sprintf("the check passes only where %s is running; if it tests a service of that group, "+
 			"remove it from needs, and make it the check of that service in [resources.NAME]", g))
 	}
@@ -153,6 +154,8 @@ func (a *assessment) checkEffect(g api.GroupStatus, need config.Need, node strin
 	unmanaged, _ := a.unmanagedReason(g)
 	forced := g.Moved == node && g.Movable()
 	switch {
+	case runs && unmanaged == "" && a.isOfService(need.Check) && (need.Weight > 0 || forced):
+		return problem.Crit, "%s keeps running %s, although the service does not work there"
 	case need.Weight > 0 && here.Node != "" && !here.Excludes():
 		return problem.Warn, "%s is now a less preferred node for %s"
 	case need.Weight > 0:
@@ -167,4 +170,9 @@ func (a *assessment) checkEffect(g api.GroupStatus, need config.Need, node strin
 		return problem.Warn, "%s cannot run %s"
 	}
 	return problem.OK, ""
+}
+
+// isOfService reports whether a check is that of a service that runs on all nodes.
+func (a *assessment) isOfService(check string) bool {
+	return slices.ContainsFunc(a.status.Checks, func(c api.CheckStatus) bool { return c.Name == check && c.Everywhere != "" })
 }

@@ -357,7 +357,7 @@ func (a *assessment) reportRestart(g api.GroupStatus, r api.ResourceStatus) {
 		Headline: headline("%s/%s is DOWN for a restart%s", g.Name, r.Name, phrase.On(r.Node)),
 		Plural:   "are DOWN for a restart" + phrase.On(r.Node),
 		Cause:    r.Reason,
-		Fix:      lines("wait: Haven does not interrupt a restart that it has not begun", "if it hangs: haven resource move "+g.Name),
+		Fix:      lines("wait: Haven interrupts the restart only when it has timed out", "if it hangs: haven resource move "+g.Name),
 	})
 }
 

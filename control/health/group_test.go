@@ -9,6 +9,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
+	"haven/config"
 	"haven/problem"
 )
 
@@ -140,5 +141,22 @@ func TestResourceOnANodeInMaintenanceHasAFix(t *testing.T) {
 		if !slices.ContainsFunc(problems, helps) {
 			t.Errorf("%s: no critical problem names n2 and the command: %+v", name, problems)
 		}
+	}
+}
+
+func TestRestartByHandIsCritical(t *testing.T) {
+	s := pair(webIs("running", "n1"))
+	s.Groups[0].Resources[0].Restarting = true
+	if p := Assess(s, nil).Problems; len(p) == 0 || p[0].Level != problem.Crit {
+		t.Errorf("the problems are %+v", p)
+	}
+}
+
+func TestServiceThatFailsOnItsOwnerIsCriticalDespiteAWeight(t *testing.T) {
+	s := pair(webIs("running", "n1"))
+	s.Groups[0].Needs = []config.Need{{Check: "proxy", Weight: 5}}
+	s.Checks = []api.CheckStatus{{Name: "proxy", Node: "n1", State: api.CheckFailed, Everywhere: "haproxy"}}
+	if p := Assess(s, nil).Problems; len(p) == 0 || p[0].Level != problem.Crit {
+		t.Errorf("the problems are %+v", p)
 	}
 }

@@ -32,10 +32,11 @@ func (pl *placer) hasBadPath(g *state.Group, node string) bool {
 	return !hasMovedOnce && c.SurelyElapsed(since, softFailureDelay) // the other nodes may be about to find the same fault
 }
 
-// movesWithoutStop reports whether a move of the group stops no service, neither directly, nor through a hook or a
-// dependent group.
+// movesWithoutStop reports whether a move of the group stops no service, neither directly, nor through a hook, a
+// dependent group, or a group that would have to make room.
 func (c *Coordinator) movesWithoutStop(g *state.Group) bool {
-	return g.Spec.AddressesOnly() && !g.Spec.Hooks.Any() && len(c.log.State.Dependents(g)) == 0
+	s := c.log.State
+	return g.Spec.AddressesOnly() && !g.Spec.Hooks.Any() && len(s.Dependents(g)) == 0 && len(s.ApartFrom(g.Spec.Name)) == 0
 }
 
 // updateBadPaths times the bad paths of all nodes, and reports whether a node's paths have become bad or sound.
@@ -50,6 +51,9 @@ func (pl *placer) updateBadPaths() (changed bool) {
 			pl.badPaths.Set(node, c.Now)
 		default:
 			delete(pl.badPaths, node)
+			for other := range pl.badPaths {
+				pl.badPaths.Set(other, c.Now) // the fault may be about to end there too
+			}
 		}
 		changed = true
 	}

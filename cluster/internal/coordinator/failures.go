@@ -71,6 +71,8 @@ func (c *Coordinator) decideExpiry(name string, g *state.Group, f api.Failure) {
 		r.Reason = fmt.Sprintf("%s/%s: fail count on %s reset because the check was removed", name, f.Resource, f.Node)
 	case c.awaitsPassingCheck(g, f):
 		return
+	case f.Node != g.Owner && c.worksOnlyUpTo(g, f.Resource):
+		return // another attempt on that node would stop the part that works
 	case res.FailureTimeout > 0 && c.isFailureOlderThan(f, res.FailureTimeout):
 		r.Reason = fmt.Sprintf("%s/%s: fail count on %s reset after %v", name, f.Resource, f.Node, res.FailureTimeout)
 	default:
@@ -109,7 +111,10 @@ func (c *Coordinator) decidePassingChecks(g *state.Group) {
 		return
 	}
 	report := c.ownersReport(g)
-	isInDoubt := func(r api.ResourceStatus) bool { return r.Check != "" && r.Check != api.CheckOK }
+	isInDoubt := func(r api.ResourceStatus) bool {
+		def, _ := g.Resource(r.Name)
+		return r.Check != "" && r.Check != api.CheckOK && def.OnFailure != config.FailIgnore
+	}
 	if report.State == api.GroupRunning && !slices.ContainsFunc(report.Resources, isInDoubt) {
 		c.proposeOnce(&state.ExpireFailuresRecord{
 			Group: g.Spec.Name, Node: g.Owner, ChecksPass: true,

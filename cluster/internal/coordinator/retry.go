@@ -59,8 +59,17 @@ func (c *Coordinator) keepsWorkingPart(g *state.Group, p placement.Decision) boo
 	if failed.Address {
 		return false // no client reaches the rest, and a database must stop before its replica can take over
 	}
-	for _, r := range c.ownersReport(g).Resources {
-		if r.Name == failed.Name || r.State != api.ResourceRunning {
+	return c.worksOnlyUpTo(g, failed.Name)
+}
+
+// worksOnlyUpTo reports whether a resource is down on the owner, while a service or storage before it is running.
+func (c *Coordinator) worksOnlyUpTo(g *state.Group, resource string) bool {
+	resources := c.ownersReport(g).Resources
+	if slices.ContainsFunc(resources, func(r api.ResourceStatus) bool { return r.Name == resource && r.State == api.ResourceRunning }) {
+		return false
+	}
+	for _, r := range resources {
+		if r.Name == resource || r.State != api.ResourceRunning {
 			break // the later resources depend on this one
 		}
 		if def, _ := g.Resource(r.Name); !def.Address {

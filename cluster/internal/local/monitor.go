@@ -225,7 +225,7 @@ func (ln *Node) monitorsEnded(b *batch) {
 		}
 		before := lr.phase
 		ln.monitorEnded(b, lr, ev)
-		conclusive := ev.Outcome == api.Running || ev.Outcome == api.Soft || ev.Outcome == api.Stopped
+		conclusive := slices.Contains([]api.Outcome{api.Running, api.Soft, api.Restarting, api.Stopped}, ev.Outcome)
 		if conclusive && lr.phase == before && !lr.isFailing() {
 			lr.onMonitor(monitorConfirmed)
 		}

@@ -257,9 +257,12 @@ func (r *ExpireFailuresRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 // recordPassingChecks ends an incident in which a resource's check has kept failing. If a check had failed on this node
 // too, the cause was common to the nodes, and all failures of checks are forgotten. Otherwise the failover has helped.
 // The failures on the other nodes then remain until they expire, so that the group does not fail back to them.
+//
+// The check may have failed here only because the service was slower to start than expected. With auto_failback, the
+// group would then return to a broken node again and again, so the failures on the other nodes remain in that case too.
 func (g *Group) recordPassingChecks(node string) {
 	isOfCheck := func(f api.Failure) bool { return f.Check != "" }
-	if g.UncuredOn(node) != nil {
+	if g.UncuredOn(node) != nil && !g.Spec.AutoFailback {
 		g.Failures = slices.DeleteFunc(g.Failures, isOfCheck)
 		g.FailedStarts = slices.DeleteFunc(g.FailedStarts, isOfCheck)
 		return

@@ -21,8 +21,7 @@ type Group struct {
 	Owner     string         `json:"owner,omitempty"` // empty in the phases without an owner
 	Last      string         `json:"last,omitempty"`  // the previous owner, which placement prefers
 	// Destination is a node that placement prefers to Last until the next grant. Destination is set when a move is
-	// cleared while the group has no owner, when the group returns from a stalled failover, and when the owner is being
-	// reset.
+	// cleared while the group has no owner, and when the owner is being reset.
 	Destination string `json:"destination,omitempty"`
 	// MayRunOnNodes lists the nodes that may still run the group: the owner, and previous owners that
 	// have not reported a stop.

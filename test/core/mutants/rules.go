@@ -395,7 +395,7 @@ var mutants = []mutant{
 		new: "msg.Raft != nil",
 	},
 
-	// Gossip neither causes nor prevents a failover, and a witness gains no power through it.
+	// Gossip stops no service and prevents no failover, and a witness gains no power through it.
 	{
 		rule:   "a move does not go to a suspected node",
 		script: "story-suspected", file: "internal/coordinator/placer.go",
@@ -403,7 +403,7 @@ var mutants = []mutant{
 		new: "if false {",
 	},
 
-	// A running service is not restarted again and again for a failing check.
+	// A failing check causes one restart and one failover.
 	{
 		rule:   "a service is not restarted again for a check that its last start has not cured",
 		script: "story-check-fails-everywhere", file: "internal/local/monitor.go",
