@@ -154,8 +154,8 @@ func (a *assessment) checkEffect(g api.GroupStatus, need config.Need, node strin
 	unmanaged, _ := a.unmanagedReason(g)
 	forced := g.Moved == node && g.Movable()
 	switch {
-	case runs && unmanaged == "" && a.isOfService(need.Check) && (need.Weight > 0 || forced):
-		return problem.Crit, "%s keeps running %s, although the service does not work there"
+	case runs && unmanaged == "" && a.isOfService(need.Check):
+		return problem.Crit, "%s is running %s, although the service does not work there"
 	case need.Weight > 0 && here.Node != "" && !here.Excludes():
 		return problem.Warn, "%s is now a less preferred node for %s"
 	case need.Weight > 0:
