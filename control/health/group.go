@@ -637,6 +637,16 @@ func (a *assessment) assessUnmanagedFailures(g api.GroupStatus, reason, undo str
 				Output:   r.Output,
 				Fix:      undo,
 			})
+		} else if g.Unmanaged && g.State == api.GroupRunning && r.Reason != "" {
+			a.report(problem.Problem{
+				Code:     notRecovering,
+				Subject:  problem.Subject{Resource: r.Name},
+				Level:    problem.Warn,
+				Headline: headline("the monitor of %s/%s reports a problem%s", g.Name, r.Name, phrase.On(r.Node)),
+				Cause:    lines(r.Reason, reason),
+				Output:   r.Output,
+				Fix:      undo,
+			})
 		}
 	}
 	if g.State == api.GroupRunning || g.State == api.GroupUnknown || !g.ShouldRun() {

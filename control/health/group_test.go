@@ -160,3 +160,12 @@ func TestServiceThatFailsOnItsOwnerIsCriticalDespiteAWeight(t *testing.T) {
 		t.Errorf("the problems are %+v", p)
 	}
 }
+
+func TestStoppedServiceOfAnUnmanagedGroupIsNotOK(t *testing.T) {
+	s := pair(webIs("running", "n1"))
+	s.Groups[0].Unmanaged = true
+	s.Groups[0].Resources[0].Reason = "it stopped unexpectedly"
+	if p := Assess(s, nil).Problems; len(p) == 0 || !strings.Contains(p[0].Fix, "haven resource manage web") {
+		t.Errorf("the problems are %+v", p)
+	}
+}

@@ -207,10 +207,22 @@ func (ln *Node) tooEarlyToLeave(runs bool, coordinator Coordinator) bool {
 		if stopping || ln.keepsAnyWhileLeaving() {
 			return true
 		}
-	} else if len(ln.batches) > 0 {
+	} else if ln.isProbing() {
 		return true // each probe has its own timeout
 	}
 	return ln.voteNeeded(coordinator)
+}
+
+// isProbing reports whether an operation is in progress that the leave entry has to wait for. Periodic monitors do not
+// count, because they never end. Neither do the monitors of a frozen group, for which a shutdown proves nothing.
+func (ln *Node) isProbing() bool {
+	for _, b := range ln.batches {
+		isOutstanding := func(lr *localResource) bool { return b.forStart != "" && lr.probedFor != b.forStart }
+		if b.action != api.Monitor || !ln.isFrozen(b.group) && slices.ContainsFunc(b.members, isOutstanding) {
+			return true
+		}
+	}
+	return false
 }
 
 // voteNeeded reports whether this node is the coordinator, and the other nodes cannot do without its vote yet.
