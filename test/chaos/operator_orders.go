@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"haven/cluster/api"
@@ -121,6 +122,7 @@ func (t *actor) toggleGuest() *draft.File {
 // forceReload gives all members a new file, also those that are off, and reloads their daemons.
 func (t *actor) forceReload() error {
 	f := t.toggleGuest()
+	var reloads sync.WaitGroup
 	reload := func() error {
 		text := t.prepare(f)
 		for _, m := range t.members {
@@ -130,11 +132,11 @@ func (t *actor) forceReload() error {
 		}
 		t.edits.Supersede(guest, f.Has(guest))
 		for _, m := range t.members {
-			go func() { // without quorum this takes a while
+			reloads.Go(func() { // without quorum this takes a while
 				client := m.Dial()
 				defer client.Close()
 				_, _ = client.Reload(t.cluster.ctx, true) // the audit finds out whether it has worked
-			}()
+			})
 		}
 		return nil
 	}
@@ -142,6 +144,7 @@ func (t *actor) forceReload() error {
 		if err := t.await(t.mix.timeout, t.checkCaughtUp); err != nil {
 			return err
 		}
+		defer reloads.Wait() // a reload that is still on its way would overwrite the files of the next one
 		return reload()
 	})
 	return reload()
