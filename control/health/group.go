@@ -627,27 +627,23 @@ func (a *assessment) assessUnmanagedFailures(g api.GroupStatus, reason, undo str
 		return
 	}
 	for _, r := range g.Resources {
-		if r.IsUnhealthy() { // an unmanaged group is still monitored
-			a.report(problem.Problem{
-				Code:     notRecovering,
-				Subject:  problem.Subject{Resource: r.Name},
-				Level:    problem.Warn,
-				Headline: headline("the check of %s/%s is failing on %s", g.Name, r.Name, r.Node),
-				Cause:    lines(r.Reason, reason),
-				Output:   r.Output,
-				Fix:      undo,
-			})
-		} else if g.Unmanaged && g.State == api.GroupRunning && r.Reason != "" {
-			a.report(problem.Problem{
-				Code:     notRecovering,
-				Subject:  problem.Subject{Resource: r.Name},
-				Level:    problem.Warn,
-				Headline: headline("the monitor of %s/%s reports a problem%s", g.Name, r.Name, phrase.On(r.Node)),
-				Cause:    lines(r.Reason, reason),
-				Output:   r.Output,
-				Fix:      undo,
-			})
+		p := problem.Problem{
+			Code:    notRecovering,
+			Subject: problem.Subject{Resource: r.Name},
+			Level:   problem.Warn,
+			Cause:   lines(r.Reason, reason),
+			Output:  r.Output,
+			Fix:     undo,
 		}
+		switch { // an unmanaged group is still monitored
+		case r.IsUnhealthy():
+			p.Headline = headline("the check of %s/%s is failing on %s", g.Name, r.Name, r.Node)
+		case g.Unmanaged && g.State == api.GroupRunning && r.Reason != "":
+			p.Headline = headline("the monitor of %s/%s reports a problem%s", g.Name, r.Name, phrase.On(r.Node))
+		default:
+			continue
+		}
+		a.report(p)
 	}
 	if g.State == api.GroupRunning || g.State == api.GroupUnknown || !g.ShouldRun() {
 		return
