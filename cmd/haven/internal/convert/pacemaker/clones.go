@@ -26,8 +26,8 @@ func (c *converter) classifyClone(p *primitive) {
 	case p.agentType() == "Filesystem" || strings.HasPrefix(p.agentType(), "LVM"):
 		c.lose(p, "it is storage that is active on several nodes at once", fixSharedStorage)
 	default:
-		c.lose(p, "Haven has no clones", "let systemd run the service on each node, and give the groups that need it "+
-			"a check of it, as in "+howTo+"haproxy.md")
+		c.lose(p, "Haven has no clones", "put the service's systemd unit into the line of each group that needs it, and set "+
+			"everywhere = true, as in "+howTo+"haproxy.md")
 	}
 }
 
