@@ -9,11 +9,11 @@ import (
 
 // A node whose network paths are bad (gossip.View.HasBadPaths) counts like a node whose link is down. That is a guess
 // about the clients' paths, so it applies only where a move stops no service. An overload causes packet loss too, and
-// follows the virtual IP. So a group moves only once for this reason, until its paths have been sound for a while.
+// follows the virtual IP. So a group moves only once for this reason, until its paths have been healthy for a while.
 
-// soundPathTime is how long the owner's paths must be sound until a group may move for a bad path again, or fail back to
+// healthyPathTime is how long the owner's paths must be healthy until a group may move for a bad path again, or fail back to
 // the node that it has left.
-const soundPathTime = config.DefaultFailureTimeout
+const healthyPathTime = config.DefaultFailureTimeout
 
 // hasBadPath reports whether the network paths of a node count against it as a place for a group.
 func (pl *placer) hasBadPath(g *state.Group, node string) bool {
@@ -39,7 +39,7 @@ func (c *Coordinator) movesWithoutStop(g *state.Group) bool {
 	return g.Spec.AddressesOnly() && !g.Spec.Hooks.Any() && len(s.Dependents(g)) == 0 && len(s.ApartFrom(g.Spec.Name)) == 0
 }
 
-// updateBadPaths times the bad paths of all nodes, and reports whether a node's paths have become bad or sound.
+// updateBadPaths times the bad paths of all nodes, and reports whether a node's paths have become bad or healthy.
 func (pl *placer) updateBadPaths() (changed bool) {
 	c := pl.coordinator
 	for _, node := range c.consensus.NodeNames() {
@@ -60,14 +60,14 @@ func (pl *placer) updateBadPaths() (changed bool) {
 	return changed
 }
 
-// decideSoundPath forgets that a group has left a bad path, once its owner's paths have been sound for soundPathTime.
-func (c *Coordinator) decideSoundPath(g *state.Group) {
+// decideHealthyPath forgets that a group has left a bad path, once its owner's paths have been healthy for healthyPathTime.
+func (c *Coordinator) decideHealthyPath(g *state.Group) {
 	name := g.Spec.Name
 	if _, isBad := c.placer.badPaths[g.Owner]; isBad || g.LeftBadPath == "" {
-		delete(c.placer.soundPaths, name)
+		delete(c.placer.healthyPaths, name)
 		return
 	}
-	if c.SurelyElapsed(c.placer.soundPaths.Start(name, c.Now), soundPathTime) {
+	if c.SurelyElapsed(c.placer.healthyPaths.Start(name, c.Now), healthyPathTime) {
 		c.proposeOnce(&state.ExpireFailuresRecord{
 			Group: name, Node: g.LeftBadPath, BadPath: true,
 			Reason: fmt.Sprintf("the packet loss on %s no longer keeps %s from returning there", g.LeftBadPath, name),

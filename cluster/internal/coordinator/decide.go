@@ -45,7 +45,7 @@ func (c *Coordinator) runGroupRules(g *state.Group) {
 	name := g.Spec.Name
 	c.fencer.expireFencedNode(name, g)
 	c.decideFailures(name, g)
-	c.decideSoundPath(g)
+	c.decideHealthyPath(g)
 	c.decideBlocks(name, g)
 	c.decideNewestCopy(name, g)
 	c.decideHungStorage(name, g)

@@ -29,18 +29,18 @@ type placer struct {
 	sample    int64               // the number of the newest sampling
 	sampledAt clock.Instant       // when the newest sampling began
 
-	ready      step.Stopwatches // by node: since the node became available, for failback_delay
-	suspected  step.Stopwatches // by node: a request has begun to wait for the end of a suspicion
-	noResult   step.Stopwatches // by node and check: since the wait for a first result began
-	recovered  step.Stopwatches // by node and check: since the check began to pass again
-	flipped    step.Stopwatches // by check: since the result on any node first arrived or changed
-	soft       step.Stopwatches // by group and node: since the node reported a soft failure
-	firstSeen  step.Stopwatches // by group: since a group that has never run was first seen; zero after inspectionTimeout
-	newGroups  []string         // the keys of firstSeen that ageNewGroups has yet to look at, oldest first
-	elections  step.Stopwatches // see database.Rules.Elections
-	badPaths   step.Stopwatches // by node: since its network paths became bad
-	soundPaths step.Stopwatches // by group: since the paths of the owner of a group with LeftBadPath became sound
-	redefined  step.Laps        // by group: since a new definition began to await inspection
+	ready        step.Stopwatches // by node: since the node became available, for failback_delay
+	suspected    step.Stopwatches // by node: a request has begun to wait for the end of a suspicion
+	noResult     step.Stopwatches // by node and check: since the wait for a first result began
+	recovered    step.Stopwatches // by node and check: since the check began to pass again
+	flipped      step.Stopwatches // by check: since the result on any node first arrived or changed
+	soft         step.Stopwatches // by group and node: since the node reported a soft failure
+	firstSeen    step.Stopwatches // by group: since a group that has never run was first seen; zero after inspectionTimeout
+	newGroups    []string         // the keys of firstSeen that ageNewGroups has yet to look at, oldest first
+	elections    step.Stopwatches // see database.Rules.Elections
+	badPaths     step.Stopwatches // by node: since its network paths became bad
+	healthyPaths step.Stopwatches // by group: since the paths of the owner of a group with LeftBadPath became healthy
+	redefined    step.Laps        // by group: since a new definition began to await inspection
 }
 
 // noteGrant records the time of a grant for failbackReady. Only as many grants are kept as can lengthen the delay.
@@ -55,7 +55,7 @@ func (pl *placer) forgetGroup(name string) {
 	delete(pl.samplings, name)
 	delete(pl.firstSeen, name)
 	delete(pl.elections, name)
-	delete(pl.soundPaths, name)
+	delete(pl.healthyPaths, name)
 	delete(pl.redefined, name)
 }
 

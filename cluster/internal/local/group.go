@@ -88,13 +88,12 @@ type localResource struct {
 	retry      stopRetry
 
 	reason       string
-	softFailure  string     // a soft failure, which causes no restart
-	unchecked    bool       // the soft failure is that the status cannot be checked
-	restarting   bool       // the soft failure is that somebody else is restarting the resource
-	recovering   string     // see api.ResourceStatus
-	output       api.Output // what the newest operation has printed
-	missing      string     // the missing program, interface or device, or ""
-	missingCount int        // how many operations in a row have found something missing
+	softFailure  string      // a soft failure, which causes no restart
+	softOutcome  api.Outcome // of the operation that has found the soft failure
+	recovering   string      // see api.ResourceStatus
+	output       api.Output  // what the newest operation has printed
+	missing      string      // the missing program, interface or device, or ""
+	missingCount int         // how many operations in a row have found something missing
 
 	started    bool          // started by this daemon or in an abandoned lineage, and not stopped since
 	grant      uint64        // the grant of the last start

@@ -3,6 +3,7 @@ package local
 import (
 	"time"
 
+	"haven/cluster/api"
 	"haven/internal/clock"
 )
 
@@ -39,7 +40,7 @@ func (lg *localGroup) linkFault() (reason string) {
 		if !lr.def.Address {
 			continue
 		}
-		if lr.softFailure == "" || lr.unchecked {
+		if lr.softFailure == "" || lr.softOutcome == api.Unable {
 			return ""
 		}
 		reason = lr.softFailure

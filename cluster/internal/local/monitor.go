@@ -292,14 +292,13 @@ func (ln *Node) stoppedMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 	case api.Stopped:
 		soft = ev.Reason
 	}
-	ln.setSoftFailure(lg, lr, soft, false)
+	ln.setSoftFailure(lg, lr, soft, ev.Outcome)
 }
 
 // runningMonitorEnded handles the monitor result of a resource that should be running.
 func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
 	lr.output = ev.Output
 	lr.recovering = ev.Recovering
-	lr.restarting = ev.Outcome == api.Restarting
 	soft := ""
 	if lr.isFailing() {
 		lr.health.on(faultSuperseded)
@@ -328,7 +327,7 @@ func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 	default:
 		ln.monitorFailed(lg, lr, ev)
 	}
-	ln.setSoftFailure(lg, lr, soft, ev.Outcome == api.Unable)
+	ln.setSoftFailure(lg, lr, soft, ev.Outcome)
 }
 
 // monitorFailed handles a monitor that has found a running resource stopped, broken or unhealthy.
@@ -384,10 +383,10 @@ func (ln *Node) keepIgnoringFailures(lg *localGroup) {
 }
 
 // setSoftFailure records and logs a soft failure. An empty string clears the failure.
-func (ln *Node) setSoftFailure(lg *localGroup, lr *localResource, soft string, unchecked bool) {
+func (ln *Node) setSoftFailure(lg *localGroup, lr *localResource, soft string, outcome api.Outcome) {
+	lr.softOutcome = outcome
 	if soft != lr.softFailure {
 		lr.softFailure = soft
-		lr.unchecked = unchecked
 		if soft != "" {
 			ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": "+soft)
 		}

@@ -155,8 +155,8 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		lr.on(assumedRunning)
 		lr.reason = ""
 		lr.softFailure = protocol.CannotCheck + ev.Reason
+		lr.softOutcome = api.Unable
 		lr.probe.on(agentCannotRun)
-		lr.unchecked = true
 		lr.next = ln.Now.Add(minRecheckInterval)
 		ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": "+lr.softFailure)
 	default:

@@ -84,6 +84,7 @@ type resourceFaults struct {
 	slowStart, slowStop              time.Duration // it takes this long, within its timeout
 	noStatus                         bool          // its status always says stopped
 	soft                             bool          // its monitor returns a warning
+	restarting                       bool          // an administrator is restarting it
 	alwaysRunning                    bool          // its status is always "running", even after a stop
 	late                             bool          // its starts miss their deadline
 	unable                           bool          // the node lacks a prerequisite: every operation returns Unable
@@ -502,6 +503,8 @@ func (r *resource) monitor() monitorResult {
 		return monitorResult{outcome: api.Stopped}
 	case t.failMonitor || r.server() != nil && r.server().hung:
 		return monitorResult{api.Failed, "it runs badly"}
+	case t.restarting:
+		return monitorResult{api.Restarting, "it is starting"}
 	case t.soft:
 		return monitorResult{api.Soft, "its monitor warns"}
 	case r.volumeCopy() != nil:
@@ -658,7 +661,7 @@ func (r *resource) recordResult(o *operation) {
 		r.stopUnable = o.op.Action == api.Stop && o.outcome == api.Unable && !r.def.Address
 		r.unstoppable = o.op.Action == api.Stop && o.outcome != api.Stopped || o.outcome == api.Unfinished
 	}
-	r.knownRunning = slices.Contains([]api.Outcome{api.Running, api.Unmonitored, api.Soft, api.Unhealthy}, o.outcome)
+	r.knownRunning = slices.Contains([]api.Outcome{api.Running, api.Unmonitored, api.Soft, api.Restarting, api.Unhealthy}, o.outcome)
 	missedByProbe := r.def.Address && o.op.Action == api.Probe && o.outcome == api.Stopped
 	r.expired = missedByProbe || r.expired && !(r.knownRunning && r.state == stateRunning)
 }

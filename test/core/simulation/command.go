@@ -86,7 +86,7 @@ import (
 //	                                        drain, disable, enable SERVER [DIRECTOR]
 //	fail NODE GROUP/RESOURCE start|stop|monitor|hang-start|hang-stop|hang-monitor|hang-all|unkillable|
 //	                         no-status|soft|unable|short|late|always-running|address-taken|needs-earlier|dies=D|
-//	                         slow-start=D|slow-stop=D
+//	                         slow-start=D|slow-stop=D|restarting
 //	fail NODE GROUP/RESOURCE check|hung|warmup=D   it runs, but its check fails: until repaired, until stopped, or after each start
 //	drbd NODE VOLUME cut|heal|slow-status=D   the replication link alone; the age of the agent's reports
 //	drbd NODE VOLUME no-handlers            an operator takes the fencing policy from the running resource

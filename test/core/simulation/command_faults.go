@@ -268,6 +268,8 @@ func (c *command) fail() error {
 			defer n.reinspect()
 		case word == "soft":
 			t.soft = true
+		case word == "restarting":
+			t.restarting = true
 		default:
 			return fmt.Errorf("unknown failure mode %q", word)
 		}
