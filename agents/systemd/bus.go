@@ -85,6 +85,7 @@ type state struct {
 	StopWhenUnneeded bool     // the unit stops when no active unit pulls it in
 
 	Changed time.Duration // when Active or Sub last changed, on CLOCK_MONOTONIC
+	Started time.Duration // when the unit last became active, on CLOCK_MONOTONIC; a reload does not count
 
 	// Query does not set the following fields.
 
@@ -340,6 +341,8 @@ func parseState(p map[string]any) state {
 	}
 	changed, _ := p["StateChangeTimestampMonotonic"].(uint64)
 	s.Changed = time.Duration(changed) * time.Microsecond
+	started, _ := p["ActiveEnterTimestampMonotonic"].(uint64)
+	s.Started = time.Duration(started) * time.Microsecond
 	s.DropIns, _ = p["DropInPaths"].([]string)
 	if job, ok := p["Job"].([]any); ok && len(job) > 0 {
 		s.Job, _ = job[0].(uint32)

@@ -29,8 +29,11 @@ func (a *Agent) IsRestarting(ctx context.Context) bool {
 }
 
 // changedWithin reports whether Active or Sub has changed within the last d.
-func (s state) changedWithin(d time.Duration) bool {
+func (s state) changedWithin(d time.Duration) bool { return isWithin(s.Changed, d) }
+
+// isWithin reports whether a time on CLOCK_MONOTONIC lies within the last d.
+func isWithin(t, d time.Duration) bool {
 	var now unix.Timespec
 	err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &now)
-	return err == nil && s.Changed > time.Duration(now.Nano())-d
+	return err == nil && t > time.Duration(now.Nano())-d
 }

@@ -57,10 +57,9 @@ const (
 //
 // runner runs journalctl to get the unit's last log lines.
 func (u *Units) KeepRunning(ctx context.Context, name string, runner process.Runner, log *slog.Logger) {
-	log = log.With("unit", name)
 	found, _, err := u.Unit(name)
 	if err != nil {
-		log.Error("cannot keep this unit running", "reason", err)
+		log.Error("cannot keep a unit running", "unit", name, "reason", err)
 		return
 	}
 	rs := restarter{Agent: found.(*Agent), runner: runner, log: log}
@@ -71,10 +70,9 @@ func (u *Units) KeepRunning(ctx context.Context, name string, runner process.Run
 	}
 }
 
-// RestartUnchanged restarts a unit that is active, unless its state has changed within the last d. It returns when the
+// RestartUnlessNew restarts a unit that is active, unless it has been started within the last d. It returns when the
 // restart is queued, so the unit's own timeouts apply.
-func (u *Units) RestartUnchanged(ctx context.Context, name string, d time.Duration, log *slog.Logger) {
-	log = log.With("unit", name)
+func (u *Units) RestartUnlessNew(ctx context.Context, name string, d time.Duration, log *slog.Logger) {
 	found, _, err := u.Unit(name)
 	if err != nil {
 		return // KeepRunning has reported the cause
@@ -83,12 +81,12 @@ func (u *Units) RestartUnchanged(ctx context.Context, name string, d time.Durati
 	t := u.session()
 	defer t.close()
 	s, err := t.query(ctx, unit)
-	if err != nil || !s.isUp() || s.changedWithin(d) {
+	if err != nil || !s.isUp() || isWithin(s.Started, d) {
 		return
 	}
-	log.Warn("this unit is active, but its check fails: restarting it once")
+	log.Warn("a unit is active, but its check fails: restarting it once", "unit", unit)
 	if err := t.retry(ctx, func(ctx context.Context, b bus) error { return b.Restart(ctx, unit) }); err != nil {
-		log.Warn("cannot restart this unit", "reason", err)
+		log.Warn("cannot restart a unit", "unit", unit, "reason", err)
 	}
 }
 
@@ -115,7 +113,7 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 	}
 	if reason := rs.unusableReason(s); reason != "" && !s.isUp() {
 		if reason != rs.lastReason {
-			rs.log.Error("cannot keep this unit running", "reason", reason)
+			rs.log.Error("cannot keep a unit running", "unit", rs.unit, "reason", reason)
 		}
 		rs.lastReason = reason
 		return stoppedPollInterval
@@ -134,7 +132,7 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 	if !rs.ordered {
 		rs.ordered = true
 		if err := rs.adopt(ctx, t, managedUnits(s, members), &agents.Call{Log: rs.log}); err != nil {
-			rs.log.Warn("a system shutdown may stop the unit before havend", "error", err)
+			rs.log.Warn("a system shutdown may stop a unit before havend", "unit", rs.unit, "error", err)
 		}
 	}
 
@@ -174,7 +172,8 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 
 // start starts the stopped unit. Only the unit's own timeout applies.
 func (rs *restarter) start(ctx context.Context, t *session, s state) {
-	rs.log.Info("this unit is not active: starting it", "was", rs.describeFailure(ctx, rs.runner, s.describe(), s, time.Time{}).String())
+	was := rs.describeFailure(ctx, rs.runner, s.describe(), s, time.Time{})
+	rs.log.Info("a unit is not active: starting it", "unit", rs.unit, "was", was.String())
 	rs.backoff = min(max(2*rs.backoff, minBackoff), maxBackoff)
 	rs.nextStart = time.Time{}
 	// The unit may have failed too often for systemd to start it.
@@ -184,11 +183,11 @@ func (rs *restarter) start(ctx context.Context, t *session, s state) {
 	switch {
 	case ctx.Err() != nil: // cancelled: nothing to log
 	case err != nil:
-		rs.log.Warn("this unit failed to start: retrying", "after", rs.backoff, "reason", err)
+		rs.log.Warn("a unit failed to start: retrying", "unit", rs.unit, "after", rs.backoff, "reason", err)
 	case !s.isUp():
 		reason := rs.describeFailure(ctx, rs.runner, rs.notRunningReason(s, result), s, began).String()
-		rs.log.Warn("this unit failed to start: retrying", "after", rs.backoff, "reason", reason)
+		rs.log.Warn("a unit failed to start: retrying", "unit", rs.unit, "after", rs.backoff, "reason", reason)
 	default:
-		rs.log.Info("this unit is active")
+		rs.log.Info("a unit has become active", "unit", rs.unit)
 	}
 }

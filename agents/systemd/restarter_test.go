@@ -88,7 +88,7 @@ func TestKeep(t *testing.T) {
 		}
 		for _, part := range []string{
 			"Result=exit-code, main process exit code 3: journal: it says | why",
-			`after=4s reason="its job ended with \"failed\"`, "this unit is active",
+			`after=4s reason="its job ended with \"failed\"`, "a unit has become active",
 		} {
 			if !strings.Contains(logged, part) {
 				t.Errorf("no %q in\n%s", part, logged)

@@ -37,7 +37,7 @@ func (r *runner) restartHung(ctx context.Context, v View) {
 			r.hung[c.Name] = hangSeen
 		default:
 			r.hung[c.Name] = hangHandled
-			r.tasks.Go(func() { r.o.RestartUnchanged(ctx, c.Everywhere, time.Since(h.Passed)) })
+			r.tasks.Go(func() { r.o.RestartUnlessNew(ctx, c.Everywhere, time.Since(h.Passed)) })
 		}
 	}
 }

@@ -30,8 +30,8 @@ type Options struct {
 	Active func(ctx context.Context, unit string) error
 	// KeepRunning keeps a systemd unit running until the context ends, and never stops the unit.
 	KeepRunning func(ctx context.Context, unit string)
-	// RestartUnchanged restarts a unit that is active, unless it has been started or reloaded within the last d.
-	RestartUnchanged func(ctx context.Context, unit string, d time.Duration)
+	// RestartUnlessNew restarts a unit that is active, unless it has been started within the last d.
+	RestartUnlessNew func(ctx context.Context, unit string, d time.Duration)
 	// Status returns the newest status, which is not changed afterwards.
 	Status func() *api.Status
 	Log    *slog.Logger

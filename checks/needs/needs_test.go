@@ -50,7 +50,7 @@ func play(t *testing.T, test func(s *fixture)) {
 		go func() {
 			defer close(ended)
 			Run(ctx, Options{
-				Node: "n1", Deliver: s.deliver, Active: s.active, KeepRunning: s.keep, RestartUnchanged: s.restart, Status: s.status,
+				Node: "n1", Deliver: s.deliver, Active: s.active, KeepRunning: s.keep, RestartUnlessNew: s.restart, Status: s.status,
 				Log: slog.New(slog.DiscardHandler),
 			}, s)
 		}()

@@ -24,8 +24,8 @@ func (d *daemon) runNeeds(ctx context.Context) {
 		Active:      units.Active,
 		Status:      d.view.Status,
 		KeepRunning: func(ctx context.Context, unit string) { units.KeepRunning(ctx, unit, programs, d.log) },
-		RestartUnchanged: func(ctx context.Context, unit string, since time.Duration) {
-			units.RestartUnchanged(ctx, unit, since, d.log)
+		RestartUnlessNew: func(ctx context.Context, unit string, since time.Duration) {
+			units.RestartUnlessNew(ctx, unit, since, d.log)
 		},
 	}, d.view)
 }
