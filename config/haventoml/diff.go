@@ -216,12 +216,12 @@ func diffGroup(a, b *config.Group) []string {
 	changes := groupKeys.diff(asWritten(a), asWritten(b), "")
 	for _, name := range b.Everywhere {
 		if !slices.Contains(a.Everywhere, name) {
-			changes = append(changes, "resource "+name+" runs on all its nodes")
+			changes = append(changes, "resource "+name+" runs on all nodes of the group")
 		}
 	}
 	for _, name := range a.Everywhere {
 		if !slices.Contains(b.Everywhere, name) {
-			changes = append(changes, "resource "+name+" no longer runs on all its nodes")
+			changes = append(changes, "resource "+name+" no longer runs on all nodes of the group")
 		}
 	}
 	all, reordered := matchByName(a.Resources, b.Resources, func(r config.Resource) string { return r.Name }, "start order")

@@ -17,12 +17,14 @@ import (
 // everywhereKeys are the keys that a resource with everywhere = true can have.
 var everywhereKeys = []string{"agent", "check", "everywhere"}
 
-// validateEverywhere checks a resource with everywhere = true, which was read from t.
+// validateEverywhere checks a resource with everywhere = true, which was read from t. It clears the setting of a resource
+// that cannot have it, so that no further errors follow from that mistake.
 func (t table) validateEverywhere(r *config.Resource) {
 	unit := strings.TrimPrefix(r.Agent, "systemd:")
-	if len(r.Args) > 0 || strings.Contains(unit, ":") || subjectFix(config.CheckUnit, unit) != "" {
+	if len(r.Args) > 0 || config.IsAddressAgent(r.Agent) || strings.Contains(unit, ":") || subjectFix(config.CheckUnit, unit) != "" {
 		t.fail(t.at("everywhere"), fmt.Sprintf("resource %q has everywhere = true, but is not a systemd unit", r.Name),
 			"remove everywhere, or run the service by a unit")
+		r.Everywhere = false
 		return
 	}
 	for _, key := range t.keys() {

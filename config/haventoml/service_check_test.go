@@ -159,7 +159,7 @@ func TestServiceOnAllNodes(t *testing.T) {
 	for _, change := range Diff(&onOneNode, &c) {
 		got = append(got, change.What)
 	}
-	want := []string{"service nginx added: it runs on all nodes", "group web changed: resource nginx runs on all its nodes"}
+	want := []string{"service nginx added: it runs on all nodes", "group web changed: resource nginx runs on all nodes of the group"}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)
 	}

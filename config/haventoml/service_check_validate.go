@@ -220,6 +220,12 @@ func (v *validator) validateNeedTarget(where problem.Place, g *config.Group, s *
 		if what == "" {
 			continue
 		}
+		if s.Everywhere != "" {
+			v.fail(v.at("resources", s.Name, "check"),
+				fmt.Sprintf("the check of resource %q monitors %s, which is only on the owner of group %q", s.Name, what, g.Name),
+				"let the check probe the node's own service, at 127.0.0.1 by default: with everywhere = true, it runs on each node")
+			return
+		}
 		suggested := config.ResourceCheck{HealthCheck: s.HealthCheck, Subject: s.Subject}
 		suggested.Fall = max(s.Fall, config.DefaultResourceCheck(s.Type).Fall)
 		check := DescribeCheck(&suggested)
