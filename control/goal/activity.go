@@ -1,6 +1,7 @@
 package goal
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
+	"haven/config"
 	"haven/control/health"
 	"haven/internal/phrase"
 )
@@ -136,7 +138,7 @@ func (a *Activity) Remarks(group string) string {
 	if x == nil || !x.changed || x.last.State != api.GroupRunning {
 		return ""
 	}
-	text := recoveryRemark(x.last)
+	text := cmp.Or(recoveryRemark(x.last), serviceRemark(a.latest, x.last))
 	switch {
 	case text != "": // the downtime has not ended
 	case x.downtime > 0 && x.atMost:
@@ -146,7 +148,7 @@ func (a *Activity) Remarks(group string) string {
 	}
 	for _, need := range x.last.Needs {
 		failsThere := func(c api.CheckStatus) bool {
-			return c.Name == need.Check && c.Node == x.last.Owner && c.State == api.CheckFailed
+			return c.Name == need.Check && c.Node == x.last.Owner && c.State == api.CheckFailed && c.Everywhere == ""
 		}
 		if slices.ContainsFunc(a.latest.Checks, failsThere) {
 			text += fmt.Sprintf("; check %s is failing on %s", need.Check, x.last.Owner)
@@ -159,6 +161,18 @@ func (a *Activity) Remarks(group string) string {
 func recoveryRemark(x api.GroupStatus) string {
 	if r, ok := x.Recovery(); ok {
 		return "; " + r.Recovering
+	}
+	return ""
+}
+
+// serviceRemark returns a clause about a service that runs on all nodes, if its check has not passed on the group's
+// owner. Otherwise it returns "".
+func serviceRemark(s api.Status, g api.GroupStatus) string {
+	for _, c := range s.Checks {
+		isNeeded := slices.ContainsFunc(g.Needs, func(n config.Need) bool { return n.Check == c.Name })
+		if isNeeded && c.Everywhere != "" && c.Node == g.Owner && c.State != api.CheckOK {
+			return fmt.Sprintf("; %s does not pass its check there, so clients may not be served", c.Name)
+		}
 	}
 	return ""
 }

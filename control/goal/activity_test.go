@@ -7,6 +7,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
+	"haven/config"
 )
 
 // webAt returns a status in which web has an owner and a grant, and its resource is in a state on a node.
@@ -33,6 +34,9 @@ func TestActivity(t *testing.T) {
 		s.Groups[0].Resources = append(s.Groups[0].Resources, api.ResourceStatus{Name: "cron", Node: "n1", State: added})
 		return s
 	}
+	unready := webAt("n2", 12, running, "n2")
+	unready.Groups[0].Needs = []config.Need{{Check: "nginx"}}
+	unready.Checks = []api.CheckStatus{{Name: "nginx", Node: "n2", State: api.CheckUnknown, Everywhere: "nginx"}}
 	update := []string{"updating web on n1"}
 	move := []string{"stopping web on n1", "starting web on n2"}
 	for _, c := range []struct {
@@ -44,6 +48,8 @@ func TestActivity(t *testing.T) {
 		{"move", []api.Status{before, webAt("", 11, running, "n1"), webAt("", 11, stopping, "n1"), webAt("n2", 12, starting, "n2"),
 			webAt("n2", 12, running, "n2")}, move, "web is running on n2; downtime 200ms"},
 		{"move between two statuses", []api.Status{before, webAt("n2", 12, running, "n2")}, move, "web is running on n2; downtime at most 100ms"},
+		{"move to a service that is still starting", []api.Status{before, unready}, move,
+			"web is running on n2; nginx does not pass its check there, so clients may not be served"},
 		{"restart", []api.Status{before, webAt("n1", 12, starting, "n1"), webAt("n1", 12, running, "n1")},
 			[]string{"stopping web on n1", "starting web on n1"}, "web is running on n1; downtime 100ms"},
 		{"start", []api.Status{webAt("", 11, api.GroupStopped, ""), webAt("n2", 12, starting, "n2"), webAt("n2", 12, running, "n2")},

@@ -91,7 +91,9 @@ func (a *assessment) reportCheck(f checkFailure, nodes []string) {
 		Since:    f.Since,
 	}
 	p.Fix = lines("correct the cause; Haven then recovers automatically", "to see the result on each node: haven check "+name)
-	if g := a.passesOnlyWith(name); g != "" && !a.isOfService(name) {
+	if f.Everywhere != "" {
+		p.Fix = lines(p.Fix, fmt.Sprintf("if the service hangs, on %s: systemctl restart %s", f.Node, f.Everywhere))
+	} else if g := a.passesOnlyWith(name); g != "" {
 		p.Fix = lines(p.Fix, fmt.Sprintf("the check passes only where %s is running; if it tests a service of that group, "+
 			"remove it from needs, and make it the check of that service in [resources.NAME]", g))
 	}

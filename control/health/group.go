@@ -354,8 +354,8 @@ func (a *assessment) reportRestart(g api.GroupStatus, r api.ResourceStatus) {
 		Code:     groupChanging,
 		Subject:  problem.Subject{Resource: r.Name},
 		Level:    problem.Crit,
-		Headline: headline("%s/%s is DOWN for a restart%s", g.Name, r.Name, phrase.On(r.Node)),
-		Plural:   "are DOWN for a restart" + phrase.On(r.Node),
+		Headline: headline("%s/%s is DOWN while it restarts%s", g.Name, r.Name, phrase.On(r.Node)),
+		Plural:   "are DOWN while they restart" + phrase.On(r.Node),
 		Cause:    r.Reason,
 		Fix:      lines("wait: Haven interrupts the restart only when it has timed out", "if it hangs: haven resource move "+g.Name),
 	})

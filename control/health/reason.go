@@ -167,7 +167,7 @@ func dataFix(s api.Status, g api.GroupStatus) string {
 	older := slices.IndexFunc(g.Why, func(w api.Reason) bool { return w.Code == placement.ReasonOlder })
 	if fix == "" && older >= 0 {
 		first := "bring the node with the newest data back online"
-		if isDoubtedEverywhere(s, g) {
+		if mayAllBeOutdated(s, g) {
 			first = "each replica may have writes that another lacks: compare them, and decide which one to keep"
 		}
 		fix = lines(first, forceMoveHint(g, g.Why[older].Node))
@@ -182,9 +182,9 @@ func dataFix(s api.Status, g api.GroupStatus) string {
 	return fix
 }
 
-// isDoubtedEverywhere reports whether all nodes of a group are present, and each may have outdated data, as after a
+// mayAllBeOutdated reports whether all nodes of a group are present, and each may have outdated data, as after a
 // split brain. No node is then left that could bring the newest data back.
-func isDoubtedEverywhere(s api.Status, g api.GroupStatus) bool {
+func mayAllBeOutdated(s api.Status, g api.GroupStatus) bool {
 	return !slices.ContainsFunc(g.Why, func(w api.Reason) bool {
 		n, _ := s.FindNode(w.Node)
 		return w.Code != placement.ReasonOlder || !n.IsPresent()

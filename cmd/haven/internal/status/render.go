@@ -160,7 +160,7 @@ func (t *statusText) writeNodeCounts(s api.Status) {
 
 // writeGroupCounts prints the summary's line about groups and resources.
 func (t *statusText) writeGroupCounts(r control.Report) {
-	resources := 0
+	resources := len(cli.Clones(r.Status))
 	stopped := 0
 	blocked := 0
 	for _, g := range r.Groups {
@@ -265,9 +265,10 @@ func (t *statusText) writeGroups(s api.Status, verdict health.Verdict) {
 	if !t.groupsOnly {
 		t.writeLine("Full List of Groups:")
 	}
+	allClones := cli.Clones(s)
 	var clones []cli.Clone
 	if !t.groupsOnly {
-		clones = cli.Clones(s)
+		clones = allClones
 	}
 	if !knowsGroups(&s) {
 		t.writeLine("  * unknown: this witness has no contact with a coordinator")
@@ -290,7 +291,7 @@ func (t *statusText) writeGroups(s api.Status, verdict health.Verdict) {
 				t.writeDatabase(health.DatabaseOf(s, g))
 			}
 		}
-		for _, c := range cli.Clones(s) {
+		for _, c := range allClones {
 			if c.IsPartOf(g) {
 				t.writeLine("    * %s:  %s", c.Name, c.Summary())
 			}
