@@ -95,7 +95,22 @@ func (h *Host) install() error {
 			return err
 		}
 	}
-	return h.disableServices(etc)
+	return errors.Join(h.disableServices(etc), maskConsoleUnits(etc))
+}
+
+// maskConsoleUnits masks the units that wait for a person at the console. Each would take one of the machine's inotify
+// instances, whose number limits how many hosts can run. etc is that of the upper layer.
+func maskConsoleUnits(etc string) error {
+	dir := filepath.Join(etc, "systemd", "system")
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	for _, unit := range []string{"console-getty.service", "systemd-ask-password-console.path", "systemd-ask-password-wall.path"} {
+		if err := os.Symlink(os.DevNull, filepath.Join(dir, unit)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // disableServices hides what Debian's packages have enabled: the cluster starts it. etc is that of the upper layer.
@@ -272,7 +287,11 @@ func (h *Host) nspawnCommand(p *container, notifySocket string) *exec.Cmd {
 		// A rehearsal records the files that it opens, as on a machine.
 		"--system-call-filter=fanotify_init fanotify_mark")
 	for i, v := range h.volumes {
-		cmd.Args = append(cmd.Args, "--bind="+h.volumeDir(i)+":"+v.Path)
+		option := "--bind=" + h.volumeDir(i)
+		if v.Source != "" {
+			option = "--bind-ro=" + v.Source
+		}
+		cmd.Args = append(cmd.Args, option+":"+v.Path)
 	}
 	cmd.Args = append(cmd.Args, h.diskOptions()...)
 	cmd.Env = []string{

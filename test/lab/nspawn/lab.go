@@ -45,6 +45,9 @@ type Volume struct {
 	// Size, in bytes, makes each node's file system an ext4 on a loop device, which can fill up and which fsfreeze(8)
 	// can block. It does not apply to a shared volume.
 	Size int64
+	// Source is an existing directory of this machine that a shared volume shows, read-only. Without it, a shared volume
+	// starts empty.
+	Source string
 }
 
 // Open builds a lab and boots its hosts in parallel. It installs missing tools
