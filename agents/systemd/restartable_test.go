@@ -19,7 +19,7 @@ func TestIsRestartingOnlyWhileTheUnitChanges(t *testing.T) {
 	})
 }
 
-func TestRestartUnchangedLeavesOtherUnitsAlone(t *testing.T) {
+func TestRestartUnlessNewLeavesOtherUnitsAlone(t *testing.T) {
 	const longAgo, justNow = -time.Hour, noTimeout
 	for name, c := range map[string]struct {
 		unit      state
@@ -34,7 +34,7 @@ func TestRestartUnchangedLeavesOtherUnitsAlone(t *testing.T) {
 		within(t, func(t *testing.T, w *fakeSystemd) {
 			w.put(&unit{state: c.unit})
 			units := &Units{Root: w.root, dial: w.dial}
-			units.RestartUnchanged(t.Context(), "web", time.Minute, slog.New(slog.DiscardHandler))
+			units.RestartUnlessNew(t.Context(), "web", time.Minute, slog.New(slog.DiscardHandler))
 			if calls := w.called(); (calls != "") != c.restarted {
 				t.Errorf("%s: the calls are %q, but a restart is expected: %t", name, calls, c.restarted)
 			}
