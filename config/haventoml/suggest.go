@@ -60,8 +60,6 @@ func foreignKey(path []string, key string) string {
 		return `set the weight in the group that needs the check: needs = [{ check = "…", weight = 5 }]`
 	case key == "strict" && (path[0] == "checks" || directlyInGroup):
 		return `set strict in the group that needs the check: needs = [{ check = "…", strict = true }]`
-	case directlyInGroup && key == "everywhere":
-		return "move everywhere to the [resources.NAME] of the service that is to run on all nodes"
 	case path[0] == "groups" && foreignGroupKeys[key] != "":
 		return "use Haven's equivalent: " + foreignGroupKeys[key]
 	case path[0] == "groups" && tracksCheck:
@@ -90,6 +88,9 @@ func (t table) suggestPlace(key string) string {
 	}
 	if slices.Contains(clusterKeys.names(), key) {
 		return fmt.Sprintf("move %s above the first [table]: it is a top-level key", key)
+	}
+	if t.path[0] == "groups" && key == "everywhere" {
+		return "move everywhere to the [resources.NAME] of the service that is to run on all nodes"
 	}
 	misspeltLine := t.path[0] == "groups" && !t.has("line")
 	if !misspeltLine && looksLikeGroup(t.values[key]) {
