@@ -2,6 +2,7 @@ package goal
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -152,5 +153,21 @@ func TestRecoveryIsDowntime(t *testing.T) {
 	a.Observe(recovered, time.Unix(62, 0))
 	if got := a.Outcomes()[0].Downtime; got != 60_000 {
 		t.Errorf("a downtime of %d ms", got)
+	}
+}
+
+func TestReadyDoesNotWaitForAGroupThatAnotherMaintenanceHoldsUp(t *testing.T) {
+	s := webAt("n1", 10, api.GroupWaiting, "n1")
+	s.Index = 11
+	s.Nodes = []api.NodeStatus{{Name: "n1", State: api.NodeOnline}, {Name: "n2", State: api.NodeMaintenance, Maintenance: true}}
+	s.Groups[0].Why = []api.Reason{{Node: "n2", Code: placement.ReasonWaitingStop}}
+	goal := New(api.Request{Verb: api.RequestReady}, api.RequestResult{Index: 11})
+	if p := goal.Evaluate(s); p.Final {
+		t.Errorf("while n2 probes the group: %+v", p)
+	}
+
+	s.Groups[0].Elsewhere = []api.ResourceStatus{{Name: "nginx", Node: "n2", State: api.ResourceRunning}}
+	if p := goal.Evaluate(s); !p.Final || !strings.Contains(p.Text, "haven node ready n2") {
+		t.Errorf("after n2 has found the group: %+v", p)
 	}
 }

@@ -97,12 +97,21 @@ func (g *Goal) inTransit(s api.Status, x api.GroupStatus) bool {
 		return false
 	case x.State == api.GroupRunning, x.State == api.GroupStarting, x.State == api.GroupStopping:
 		return true
-	case !x.ShouldRun(), staysDown(x), deadPrerequisite(s, x) != nil:
+	case !x.ShouldRun(), staysDown(x), deadPrerequisite(s, x) != nil, isActiveInMaintenance(s, x):
 		return false
 	case x.State == api.GroupFailed:
 		return x.Owner != ""
 	}
 	return g.changed(x) || !waitsForOthers(s, x) // ignore a wait that began before the request
+}
+
+// isActiveInMaintenance reports whether a part of a group is active on a node in maintenance that is not its owner. The
+// group cannot start until an operator stops that part, or ends the maintenance.
+func isActiveInMaintenance(s api.Status, x api.GroupStatus) bool {
+	return slices.ContainsFunc(x.Elsewhere, func(r api.ResourceStatus) bool {
+		n, _ := s.FindNode(r.Node)
+		return n.Maintenance
+	})
 }
 
 // waitsForOthers reports whether a group, or one of its prerequisites, waits for an offline node or for another cluster
