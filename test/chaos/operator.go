@@ -126,6 +126,9 @@ func (c *cluster) undoCommands(s *api.Status) (commands []string) {
 		if g.Maintenance {
 			commands = append(commands, "haven resource maintenance "+g.Name+" off --no-wait")
 		}
+		if g.Unmanaged {
+			commands = append(commands, "haven resource manage --no-wait "+g.Name)
+		}
 	}
 	return commands
 }
