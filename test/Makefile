@@ -39,7 +39,7 @@ BUSY ?= 10m         # and how long it watches the last one
 LATE ?= 20s         # how long bench-late measures each time,
 MANY ?= 1,300,500   # and with how many groups
 SETUPS ?=           # a regular expression: only these setups of bench-incidents,
-AT_ONCE ?= 10       # how many incidents it plays at a time,
+AT_ONCE ?= 8        # how many incidents it plays at a time,
 DEADTIME ?=         # and Haven's deadtime in those of NFS, if the emulator is too slow for the default
 LOAD ?= idle pgbench # of bench-databases
 LONG_RUNS ?= 0      # of bench-nfs under Pacemaker, and with an open file; 0: RUNS
@@ -212,7 +212,7 @@ bench-pacemaker: build ../bin/bench-pacemaker ## measure failovers and memory be
 
 bench-incidents: build ../bin/bench-incidents ../bin/chaos-nfs ## measure downtime with slow and hung servers beside the peers, as root (WRITE=1)
 	@cd .. && bin/bench-incidents -only '$(strip $(ONLY))' -setups '$(strip $(SETUPS))' -at-once $(strip $(AT_ONCE)) \
-		-deadtime '$(strip $(DEADTIME))' $(if $(strip $(WRITE)),-write)
+		-runs $(call default,RUNS,3) -deadtime '$(strip $(DEADTIME))' $(if $(strip $(WRITE)),-write)
 
 bench-nfs: build ../bin/chaos-nfs ## measure an NFS failover beside Pacemaker in the kernel lab, as root (ONLY='.*/work', WRITE=1)
 	@cd .. && bin/chaos-nfs -bench $(call default,RUNS,3) -long $(strip $(LONG_RUNS)) $(if $(strip $(WRITE)),-write) \

@@ -20,12 +20,15 @@ const (
 	tick = 100 * time.Millisecond
 	// patience is how long the client may have to wait for an answer or an event, and still count as served.
 	patience = time.Second
+	// readTimeout is how long the waiting connection may be silent before the client gives it up.
+	readTimeout = 10 * time.Second
 	// reconnectTimeout is short, so that a lost SYN does not keep the waiting connection closed for a second.
 	reconnectTimeout = 2 * tick
 )
 
 // client makes a short request on a new connection at every tick. It also keeps one connection waiting for events, on
-// which it sends nothing, not even TCP keepalives. It opens that connection again only when it is closed or reset.
+// which it sends nothing, not even TCP keepalives. It opens a new one when that connection is closed, reset, or
+// silent for readTimeout.
 type client struct {
 	host    *nspawn.Host
 	cancel  context.CancelFunc
@@ -102,6 +105,8 @@ func (c *client) get(ctx context.Context, path string, connectTimeout time.Durat
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	silence := time.AfterFunc(readTimeout, func() { conn.Close() })
+	defer silence.Stop()
 
 	if _, err := io.WriteString(conn, "GET "+path+" HTTP/1.1\r\nHost: shop\r\nConnection: close\r\n\r\n"); err != nil {
 		return err
@@ -116,6 +121,7 @@ func (c *client) get(ctx context.Context, path string, connectTimeout time.Durat
 	}
 	lines := bufio.NewScanner(response.Body)
 	for lines.Scan() {
+		silence.Reset(readTimeout)
 		received()
 	}
 	return lines.Err()

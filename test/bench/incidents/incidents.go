@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"haven/test/lab/nspawn"
@@ -10,7 +11,7 @@ import (
 // incident is a row of docs/internals/incidents.md, which describes it and names its source.
 type incident struct {
 	name   string
-	title  string        // for readers of the chart and the table; it must fit into titleWidth
+	title  string        // for readers of the tables
 	window time.Duration // the client measures for this long from the first step
 
 	hasSecondLink bool   // a second network connects the hosts, and carries heartbeats too
@@ -33,7 +34,10 @@ const (
 	allPages = "/"
 )
 
-const removeHomePage = "rm /var/www/html/index.nginx-debian.html"
+const (
+	removeHomePage = "rm /var/www/html/index.nginx-debian.html"
+	enlargePage    = "head -c 20000 /dev/zero >/var/www/html/shop.html"
+)
 
 // thrash imitates a host that swaps: for most of the time, only processes with locked memory run. Then the OOM killer
 // ends nginx's workers.
@@ -52,8 +56,45 @@ var (
 	stallService = sequence(signalService("STOP"), wait(10*time.Second), signalService("CONT"))
 	backendAway  = sequence(stopBackend, wait(2*time.Minute), restartBackend)
 	// nginx does not start without the directory of its logs.
-	breakStandby = on(standby, "systemctl stop nginx; rm -r /var/log/nginx")
+	breakStandby = on(standby, "rm -r /var/log/nginx; systemctl stop nginx")
 )
+
+// These incidents are played twice: as they are, and with a start of 20 s.
+var (
+	checkFailsOnOwner = incident{
+		name: "check-fails-on-owner", title: "False alarm on one node", window: shortWindow,
+		steps: []step{on(owner, removeHomePage)},
+	}
+	checkFailsEverywhere = incident{
+		name: "check-fails-everywhere", title: "False alarm on all nodes", window: longWindow,
+		steps: []step{on(standby, removeHomePage), on(owner, removeHomePage)},
+	}
+	checkSlowEverywhere = incident{
+		name: "check-slow-everywhere", title: "Slow check on all nodes", window: longWindow, proxied: homePage,
+		steps: []step{delayBackend(5 * time.Second), wait(time.Minute), delayBackend(0)},
+	}
+	checkBackendAway = incident{
+		name: "backend-away", title: "Check's backend is down", window: longWindow, proxied: homePage,
+		steps: []step{backendAway},
+	}
+	switchReboot = incident{
+		name: "switch-reboot", title: "Switch reboots", window: shortWindow,
+		steps: []step{rebootSwitch(5 * time.Second)},
+	}
+	// A cluster manager may cancel the restart, which makes the command fail.
+	restartByHand = incident{
+		name: "restart-by-hand", title: "Restart by hand", window: shortWindow,
+		steps: []step{on(owner, "systemctl restart nginx || true")},
+	}
+)
+
+// withSlowStart returns the same incident for a service that takes 20 s to start.
+func (i incident) withSlowStart() incident {
+	i.name += "-20s"
+	i.title += ", start of 20 s"
+	i.prepare = append(slices.Clone(i.prepare), extendUnit("ExecStartPre=/bin/sleep 20"))
+	return i
+}
 
 var incidents = []incident{
 	{name: "service-crash", title: "Service crashes", window: shortWindow, steps: []step{signalService("KILL")}},
@@ -74,19 +115,10 @@ var incidents = []incident{
 		steps:   []step{reboot},
 	},
 
-	{
-		name: "check-fails-on-owner", title: "False alarm on one node", window: shortWindow,
-		steps: []step{on(owner, removeHomePage)},
-	},
-	{
-		name: "check-fails-everywhere", title: "False alarm on all nodes", window: longWindow,
-		steps: []step{on(standby, removeHomePage), on(owner, removeHomePage)},
-	},
-	{
-		name: "check-slow-everywhere", title: "Slow check on all nodes", window: longWindow, proxied: homePage,
-		steps: []step{delayBackend(5 * time.Second), wait(time.Minute), delayBackend(0)},
-	},
-	{name: "backend-away", title: "Check's backend is down", window: longWindow, proxied: homePage, steps: []step{backendAway}},
+	checkFailsOnOwner, checkFailsOnOwner.withSlowStart(),
+	checkFailsEverywhere, checkFailsEverywhere.withSlowStart(),
+	checkSlowEverywhere, checkSlowEverywhere.withSlowStart(),
+	checkBackendAway, checkBackendAway.withSlowStart(),
 	{
 		name: "backend-away-for-all", title: "Clients' backend is down", window: longWindow, proxied: allPages,
 		steps: []step{backendAway},
@@ -108,7 +140,12 @@ var incidents = []incident{
 
 	{
 		name: "packet-loss", title: "20 % of packets are lost", window: shortWindow,
-		steps: []step{drop(40*time.Second, ownerLosesFifth)},
+		steps: []step{drop(40*time.Second, ownerLoses(everyFifth))},
+	},
+	{
+		name: "large-packets-lost", title: "Large packets are lost", window: shortWindow,
+		prepare: []step{on(owner, enlargePage), on(standby, enlargePage)},
+		steps:   []step{ownerLoses(large).begin()},
 	},
 	{
 		name: "flapping-link", title: "Link goes down and up", window: shortWindow,
@@ -130,6 +167,7 @@ var incidents = []incident{
 		name: "network-freeze", title: "Whole network freezes", window: shortWindow,
 		steps: []step{drop(20*time.Second, everywhere)},
 	},
+	switchReboot, switchReboot.withSlowStart(),
 
 	{
 		name: "daemon-frozen", title: "Cluster software hangs", window: shortWindow,
@@ -152,6 +190,7 @@ var incidents = []incident{
 	{name: "power-cut", title: "Power cut", window: shortWindow, steps: []step{powerCut}},
 	{name: "reboot", title: "Reboot", window: shortWindow, steps: []step{reboot}},
 	{name: "planned-move", title: "Planned move", window: shortWindow, steps: []step{move}},
+	restartByHand, restartByHand.withSlowStart(),
 }
 
 func move(ctx context.Context, s *site) error { return on(owner, s.setup.move)(ctx, s) }

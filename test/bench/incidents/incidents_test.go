@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -65,7 +66,7 @@ func TestDocsShowAllResults(t *testing.T) {
 func TestEverySetUpParses(t *testing.T) {
 	for _, i := range incidents {
 		for _, s := range setups {
-			if _, err := scenario.Parse(i.name+" with "+s.title, s.scenario(i)); err != nil {
+			if _, err := scenario.Parse(i.name+" with "+s.name, s.scenario(i)); err != nil {
 				t.Error(err)
 			}
 		}
@@ -80,12 +81,12 @@ func TestOutcome(t *testing.T) {
 		want            outcome
 	}{
 		"no fault":                             {},
-		"the connection is reset at once":      {period{10, 40}, period{10, 40}, outcome{Requests: 30}},
-		"the connection is reset late":         {period{10, 40}, period{10, 90}, outcome{Requests: 30, Waiting: 50}},
-		"the connection is never reset":        {period{10, 40}, period{10, 2 * window}, outcome{Requests: 30, Waiting: 160}},
+		"the connection is reset at once":      {period{10, 40}, period{10, 40}, outcome{Lost: 30}},
+		"the connection is reset late":         {period{10, 40}, period{10, 90}, outcome{Lost: 80}},
+		"the connection is never reset":        {period{10, 40}, period{10, 2 * window}, outcome{Lost: 190}},
 		"events are less than a second late":   {period{}, period{10, 18}, outcome{}},
-		"the service returns just in time":     {period{10, window - 1}, period{}, outcome{Requests: 189}},
-		"the service is still down at the end": {period{10, 2 * window}, period{}, outcome{Requests: 190, NeedsOperator: true}},
+		"the service returns just in time":     {period{10, window - 1}, period{}, outcome{Lost: 189}},
+		"the service is still down at the end": {period{10, 2 * window}, period{}, outcome{Lost: 190, NeedsOperator: true}},
 	} {
 		begin := time.Now()
 		var seen observations
@@ -102,17 +103,40 @@ func TestOutcome(t *testing.T) {
 	}
 }
 
-func TestTargetsApplyToBothFigures(t *testing.T) {
-	measured := results{"power-cut": row{
-		single.name:     {Requests: 10, Waiting: 20},
-		keepalived.name: {Requests: 30, Waiting: 500},
-		pacemaker.name:  {Requests: 90, Waiting: 100},
-		haven.name:      {Requests: 50, Waiting: 150},
-	}}
-	table := measured.table()
-	for _, want := range []string{"| 5.0 / 20.0 | **missed:** overall +17.0 | **missed:** requests +2.0 |", "requests: 5.0 s against 3.0 s, **missed**"} {
+func TestACellIsTheMedianOfAllItsRuns(t *testing.T) {
+	measured := measurements{
+		{"power-cut", haven.name}:  {{Lost: 900, NeedsOperator: true}, {Lost: 20}, {Lost: 30}},
+		{"power-cut", single.name}: {{Lost: 300}, {Lost: 310}},
+	}.medians(3)
+	want := row{haven.name: {Lost: 30, Worst: 900}}
+	if got := measured["power-cut"]; !maps.Equal(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestEachTableComparesItsOwnSetups(t *testing.T) {
+	table := results{"power-cut": row{
+		single.name:          {Lost: 10},
+		keepalived.name:      {Lost: 200},
+		pacemakerClone.name:  {Lost: 100},
+		havenEverywhere.name: {Lost: 70},
+		pacemaker.name:       {Lost: 400},
+		haven.name:           {Lost: 80},
+	}}.table()
+	for _, want := range []string{
+		"| 1.0 | 20.0 | 10.0 | 7.0 |\n", "| 0.10 | 2.00 | 1.00 | 0.70 |\n", "* `power-cut`: 6.0 s more",
+		"| 1.0 | 40.0 | 8.0 |\n", "| 1.00 | 0.20 |\n",
+	} {
 		if !strings.Contains(table, want) {
 			t.Errorf("the table lacks %q:\n%s", want, table)
+		}
+	}
+}
+
+func TestChartedIncidentsExist(t *testing.T) {
+	for _, c := range charted {
+		if !slices.ContainsFunc(incidents, func(i incident) bool { return i.name == c.name }) {
+			t.Errorf("the chart shows %s, which is not an incident", c.name)
 		}
 	}
 }

@@ -2,10 +2,10 @@
 // the lab with a real systemd. It reports for how many seconds a client was without service. It needs root, and runs
 // at the top of the repository.
 //
-//	incidents [-only REGEXP] [-setups REGEXP] [-at-once 10] [-deadtime TIME] [-write]
+//	incidents [-only REGEXP] [-setups REGEXP] [-runs 3] [-at-once 8] [-deadtime TIME] [-write]
 //
-// Each setup gets a new site for each incident. The sites of several incidents are built together, and then play side
-// by side, so that no site is built while another one measures. The journals are saved in bin/incidents-logs.
+// Each setup gets a new site for each run. The sites of several incidents are built together, and then play side by
+// side, so that no site is built while another one measures. The journals are saved in bin/incidents-logs.
 //
 // The incidents of NFS need real kernels. bin/chaos-nfs plays them afterwards in the kernel lab, one site at a time.
 //
@@ -32,13 +32,16 @@ import (
 
 var (
 	only       = flag.String("only", "", "a regular expression: only these incidents")
-	onlySetups = flag.String("setups", "", "a regular expression: only these of single, keepalived, pacemaker and haven")
-	atOnce     = flag.Int("at-once", 10, "how many incidents are played at a time; each needs about 1 GiB of memory")
+	onlySetups = flag.String("setups", "", "a regular expression: only these of single, keepalived, pacemaker-clone, haven-everywhere, pacemaker and haven")
+	runs       = flag.Int("runs", publishedRuns, "how often each incident of nginx is played; a cell is the median")
+	atOnce     = flag.Int("at-once", 8, "how many incidents are played at a time; each needs about 1 GiB of memory")
 	deadtime   = flag.String("deadtime", "", "Haven's deadtime in the incidents of NFS, if the emulator is too slow for the default")
 	write      = flag.Bool("write", false, "update the rows that were measured in "+published.Page+", and its chart")
 )
 
 const (
+	// publishedRuns is the number of runs that the performance page and the chart state.
+	publishedRuns = 3
 	// settleTime lets the work of the set-up end, such as Haven's first rehearsal.
 	settleTime = 10 * time.Second
 	// stagger separates the beginnings of two incidents, so that their failovers do not compete for the processors.
@@ -66,8 +69,8 @@ func run(ctx context.Context) error {
 	if !hasNginx && len(nfsCells) == 0 {
 		return fmt.Errorf("-only %q and -setups %q choose nothing: docs/internals/incidents.md lists the incidents", *only, *onlySetups)
 	}
-	if hasNginx && *write && len(chosenSetups) < len(setups) {
-		return errors.New("-write needs all setups for the incidents of nginx, because a row compares figures of one run")
+	if hasNginx && *write && (len(chosenSetups) < len(setups) || *runs != publishedRuns) {
+		return fmt.Errorf("-write needs all setups and %d runs for the incidents of nginx, so that the cells of a row are comparable", publishedRuns)
 	}
 
 	if hasNginx {
@@ -81,28 +84,64 @@ func run(ctx context.Context) error {
 
 // playNginx plays incidents in the lab with a real systemd, and prints their table.
 func playNginx(ctx context.Context, chosenIncidents []incident, chosenSetups []setup) error {
-	programs, err := scenario.ReadPrograms("bin/havend", "bin/haven", "etc/systemd/havend.service")
+	unit, err := os.ReadFile("etc/systemd/havend.service")
 	if err != nil {
 		return err
 	}
+	programs := scenario.Programs{Havend: launcher("havend"), Haven: launcher("haven"), Unit: unit}
 
-	// A batch takes as long as its longest window, so the long incidents share one.
-	slices.SortStableFunc(chosenIncidents, func(a, b incident) int { return cmp.Compare(a.window, b.window) })
-	measured := results{}
+	all := measurements{}
 	var failures []error
-	for batch := range slices.Chunk(chosenIncidents, max(*atOnce, 1)) {
-		failures = append(failures, playBatch(ctx, batch, chosenSetups, programs, measured))
+	for batch := range slices.Chunk(plan(chosenIncidents, *runs), max(*atOnce, 1)) {
+		failures = append(failures, playBatch(ctx, batch, chosenSetups, programs, all))
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 	}
 
+	measured := all.medians(*runs)
 	fmt.Print("\n" + measured.table())
 	if *write {
 		maps.DeleteFunc(measured, func(_ string, r row) bool { return !r.isComplete() })
 		failures = append(failures, publish(measured))
 	}
 	return errors.Join(failures...)
+}
+
+// play is one run of an incident, which all setups go through at the same time.
+type play struct {
+	incident incident
+	run      int // from 1
+}
+
+// plan returns the order of the plays. The runs of an incident are far apart, so that one disturbance of the machine
+// does not affect them all. A batch takes as long as its longest window, so the long incidents are played together.
+func plan(chosen []incident, runs int) []play {
+	var plays []play
+	for run := 1; run <= runs; run++ {
+		for _, i := range chosen {
+			plays = append(plays, play{incident: i, run: run})
+		}
+	}
+	slices.SortStableFunc(plays, func(a, b play) int { return cmp.Compare(a.incident.window, b.incident.window) })
+	return plays
+}
+
+// cell names an incident and a setup.
+type cell struct{ incident, setup string }
+
+// measurements has the outcome of each run.
+type measurements map[cell][]outcome
+
+// medians returns the cells for which all runs have been measured.
+func (m measurements) medians(runs int) results {
+	measured := results{}
+	for c, outcomes := range m {
+		if len(outcomes) == runs {
+			measured.add(c.incident, c.setup, median(outcomes))
+		}
+	}
+	return measured
 }
 
 // choose returns the items whose name matches a pattern.
@@ -112,7 +151,7 @@ func choose[T any](items []T, pattern *regexp.Regexp, name func(T) string) []T {
 
 // playBatch plays incidents side by side, and adds the outcomes to measured. A site that fails has no outcome, and does
 // not stop the others.
-func playBatch(ctx context.Context, batch []incident, chosen []setup, programs scenario.Programs, measured results) error {
+func playBatch(ctx context.Context, batch []play, chosen []setup, programs scenario.Programs, measured measurements) error {
 	var (
 		built, played, ended sync.WaitGroup
 		mu                   sync.Mutex
@@ -121,10 +160,10 @@ func playBatch(ctx context.Context, batch []incident, chosen []setup, programs s
 	fmt.Printf("%s building %d sites\n", time.Now().Format(time.TimeOnly), len(batch)*len(chosen))
 	built.Add(len(batch) * len(chosen))
 	played.Add(len(batch) * len(chosen))
-	for position, incident := range batch {
+	for position, p := range batch {
 		for _, setup := range chosen {
 			ended.Go(func() {
-				s := &site{incident: incident, setup: setup}
+				s := &site{incident: p.incident, setup: setup, run: p.run}
 				err := s.build(ctx, programs)
 				built.Done()
 				built.Wait()
@@ -140,10 +179,11 @@ func playBatch(ctx context.Context, batch []incident, chosen []setup, programs s
 				mu.Lock()
 				defer mu.Unlock()
 				if err == nil {
-					measured.add(incident.name, setup.name, result)
+					c := cell{incident: p.incident.name, setup: setup.name}
+					measured[c] = append(measured[c], result)
 				}
 				if err := errors.Join(err, closeErr); err != nil {
-					failures = append(failures, fmt.Errorf("%s with %s: %w", incident.name, setup.title, err))
+					failures = append(failures, fmt.Errorf("%s with %s: %w", p.incident.name, setup.name, err))
 				}
 			})
 		}

@@ -81,7 +81,7 @@ func (r results) receiveNFS(input io.Reader) error {
 			return fmt.Errorf("read a result of %s: %w", nfsProgram, err)
 		}
 		r.add(result.Incident, result.Setup, outcome{
-			Requests:      ticks(result.Lost.Round(tick) / tick),
+			Lost:          ticks(result.Lost.Round(tick) / tick),
 			NeedsOperator: result.NeedsOperator,
 			SawErrors:     result.SawErrors,
 			Deadtime:      result.Deadtime,
@@ -119,10 +119,7 @@ func (r row) nfsCell(s setup) string {
 	if !measured {
 		return published.NotMeasured
 	}
-	text := o.Requests.String()
-	if o.NeedsOperator {
-		text += " †"
-	}
+	text := o.String()
 	if o.SawErrors {
 		text += ", **errors**"
 	} else {

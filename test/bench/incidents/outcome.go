@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -91,14 +92,16 @@ type ticks int
 
 func (t ticks) String() string { return fmt.Sprintf("%.1f", (time.Duration(t) * tick).Seconds()) }
 
+func (t ticks) wholeSeconds() int { return int((t + second/2) / second) }
+
 const second = ticks(time.Second / tick)
 
 // outcome is the result of one setup in one incident.
 type outcome struct {
-	// Requests is the time during which short requests failed.
-	Requests ticks `json:"requests"`
-	// Waiting is the further time during which only the waiting connection was without service.
-	Waiting ticks `json:"waiting"`
+	// Lost is the time during which short requests failed, or the waiting connection was without service.
+	Lost ticks `json:"lost"`
+	// Worst is set if the outcome is the median of several runs. It is the longest time that any of them has lost.
+	Worst ticks `json:"worst,omitempty"`
 	// NeedsOperator means that no short request was answered in the last five seconds of the window.
 	NeedsOperator bool `json:"needs_operator,omitempty"`
 	// SawErrors and Deadtime are set only for NFS: see nfsincident.Result.
@@ -109,12 +112,8 @@ type outcome struct {
 func (t timeline) outcome() outcome {
 	var o outcome
 	for _, s := range t {
-		switch s {
-		case requestsFail:
-			o.Requests++
-		case onlyWaitsFail:
-			o.Waiting++
-		case served:
+		if s != served {
+			o.Lost++
 		}
 	}
 	end := t[len(t)-int(5*second):]
@@ -122,15 +121,18 @@ func (t timeline) outcome() outcome {
 	return o
 }
 
-func (o outcome) requests() ticks { return o.Requests }
-
-func (o outcome) total() ticks { return o.Requests + o.Waiting }
+// median returns the run in the middle by the time lost. Of two such runs, it returns the worse one.
+func median(runs []outcome) outcome {
+	sorted := slices.SortedFunc(slices.Values(runs), func(a, b outcome) int { return cmp.Compare(a.Lost, b.Lost) })
+	middle := sorted[len(sorted)/2]
+	middle.Worst = sorted[len(sorted)-1].Lost
+	return middle
+}
 
 // String returns a cell of the table.
 func (o outcome) String() string {
-	text := fmt.Sprintf("%s / %s", o.Requests, o.total())
 	if o.NeedsOperator {
-		text += " †"
+		return o.Lost.String() + " †"
 	}
-	return text
+	return o.Lost.String()
 }

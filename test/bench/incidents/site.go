@@ -30,6 +30,8 @@ const (
 	packages = "nginx-light curl nftables keepalived pacemaker pacemaker-cli-utils corosync resource-agents"
 	diskSize = 128 << 20
 	logDir   = "bin/incidents-logs"
+	// programDir is where all hosts see the same executables of Haven. A copy for each host would take gigabytes.
+	programDir = "/opt/haven"
 	// connectionAge is how long the waiting connection has been open when the incident begins.
 	connectionAge = 5 * time.Second
 )
@@ -38,6 +40,7 @@ const (
 type site struct {
 	incident incident
 	setup    setup
+	run      int // from 1
 
 	lab      *nspawn.Lab
 	topology scenario.Topology
@@ -45,15 +48,24 @@ type site struct {
 	log      bytes.Buffer // the set-up and the client's view
 }
 
+// launcher returns a script that runs an executable in programDir.
+func launcher(name string) []byte {
+	return fmt.Appendf(nil, "#!/bin/sh\nexec %s/%s \"$@\"\n", programDir, name)
+}
+
 // build boots the hosts, and returns when the owner serves and the incident is prepared. The caller must close the
 // site, even after an error.
 func (s *site) build(ctx context.Context, programs scenario.Programs) error {
-	setUp, err := scenario.Parse("the set-up of "+s.setup.title, s.setup.scenario(s.incident))
+	setUp, err := scenario.Parse("the set-up of "+s.setup.name, s.setup.scenario(s.incident))
 	if err != nil {
 		return err
 	}
 	s.topology = setUp.Topology
-	var volumes []nspawn.Volume
+	bin, err := filepath.Abs("bin")
+	if err != nil {
+		return err
+	}
+	volumes := []nspawn.Volume{{Path: programDir, Shared: true, Source: bin}}
 	if s.incident.hasDisk {
 		volumes = append(volumes, nspawn.Volume{Path: "/var", Size: diskSize})
 	}
@@ -67,9 +79,6 @@ func (s *site) build(ctx context.Context, programs scenario.Programs) error {
 		return err
 	}
 
-	if s.setup.name != haven.name {
-		programs = scenario.Programs{Unit: programs.Unit} // the executables would only take memory
-	}
 	player := &scenario.Player{Programs: programs, Out: &s.log}
 	if err := player.Play(ctx, setUp, s.lab); err != nil {
 		return err
@@ -107,7 +116,7 @@ func (s *site) measure(ctx context.Context, delay time.Duration) (outcome, error
 	c.stop()
 	seen := c.observations.timeline(begin, s.incident.window)
 	result := seen.outcome()
-	line := fmt.Sprintf("%s %-24s %-10s %-18s %s\n", begin.Format("15:04:05.0"), s.incident.name, s.setup.name, result, seen)
+	line := fmt.Sprintf("%s %-27s %-16s %-8s %s\n", begin.Format("15:04:05.0"), s.incident.name, s.setup.name, result, seen)
 	if stall := c.observations.longestStall(); stall > patience/2 {
 		line += fmt.Sprintf("           the machine is overloaded: this client was not scheduled for %.1f s\n", stall.Seconds())
 	}
@@ -140,7 +149,8 @@ func (s *site) saveLogs(ctx context.Context) error {
 	if err := os.MkdirAll(logDir, 0o755); err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(logDir, s.incident.name+"."+s.setup.name+".txt"), s.log.Bytes(), 0o644)
+	name := fmt.Sprintf("%s.%s.%d.txt", s.incident.name, s.setup.name, s.run)
+	return os.WriteFile(filepath.Join(logDir, name), s.log.Bytes(), 0o644)
 }
 
 // runScript runs a script on a host, and returns an error unless the script succeeds.

@@ -97,6 +97,16 @@ func pullCable(d time.Duration) step {
 		do(owner, func(host *nspawn.Host) error { return host.Join(1) }))
 }
 
+// rebootSwitch takes all hosts' links to the clients' network down for a time.
+func rebootSwitch(d time.Duration) step {
+	var cut, join []step
+	for _, name := range []string{owner, standby, witness, clientHost} {
+		cut = append(cut, do(name, func(host *nspawn.Host) error { return host.Cut(1) }))
+		join = append(join, do(name, func(host *nspawn.Host) error { return host.Join(1) }))
+	}
+	return sequence(together(cut...), wait(d), together(join...))
+}
+
 // extendUnit adds lines to the section [Service] of nginx's unit on all nodes.
 func extendUnit(lines string) step {
 	script := "mkdir -p /etc/systemd/system/nginx.service.d\n" +
@@ -131,30 +141,47 @@ type loss map[string]string
 // The lab numbers the hardware addresses, and the owner is always the first host.
 const fromOwner = "ether saddr 02:77:00:00:00:0b"
 
-const everyFifth = "numgen random mod 5 0"
+const (
+	everyFifth = "numgen random mod 5 0"
+	large      = "meta length gt 1200"
+)
+
+// The client's host also has the router's address.
+const (
+	fromClient    = "ip saddr { " + clientHost + ", " + routerAddress + " }"
+	notFromClient = "ip saddr != { " + clientHost + ", " + routerAddress + " }"
+)
 
 var (
-	ownerLosesFifth = loss{
-		owner:      everyFifth,
-		standby:    fromOwner + " " + everyFifth,
-		witness:    fromOwner + " " + everyFifth,
-		clientHost: fromOwner + " " + everyFifth,
-	}
-	betweenOwnerAndClient = loss{owner: "ip saddr " + clientHost, clientHost: fromOwner}
-	betweenMembers        = loss{owner: "ip saddr != " + clientHost, standby: "ip saddr != " + clientHost, witness: "ip saddr != " + clientHost}
+	betweenOwnerAndClient = loss{owner: fromClient, clientHost: fromOwner}
+	betweenMembers        = loss{owner: notFromClient, standby: notFromClient, witness: notFromClient}
 	everywhere            = loss{owner: "", standby: "", witness: "", clientHost: ""}
 )
 
-// drop makes the first link lose frames for a time.
-func drop(d time.Duration, lost loss) step {
-	var begin, end []step
-	for host, frames := range lost {
-		begin = append(begin, on(host, "nft 'add table netdev loss; "+
+// ownerLoses returns the loss of such frames on their way to the owner, and from it.
+func ownerLoses(frames string) loss {
+	sent := fromOwner + " " + frames
+	return loss{owner: frames, standby: sent, witness: sent, clientHost: sent}
+}
+
+// begin makes the first link lose the frames.
+func (l loss) begin() step {
+	var steps []step
+	for host, frames := range l {
+		steps = append(steps, on(host, "nft 'add table netdev loss; "+
 			"add chain netdev loss arriving { type filter hook ingress device eth0 priority 0; }; "+
 			"add rule netdev loss arriving "+frames+" drop'"))
+	}
+	return together(steps...)
+}
+
+// drop makes the first link lose frames for a time.
+func drop(d time.Duration, lost loss) step {
+	var end []step
+	for host := range lost {
 		end = append(end, on(host, "nft delete table netdev loss"))
 	}
-	return sequence(together(begin...), wait(d), together(end...))
+	return sequence(lost.begin(), wait(d), together(end...))
 }
 
 func stopBackend(_ context.Context, s *site) error { return s.backend.pages.Close() }

@@ -2,23 +2,12 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
-// Haven's targets: how much more it may lose in an incident.
-const (
-	marginOverSingle = 5 * second
-	marginOverPeer   = 1 * second
-)
-
-// figures are the two ways to count the time without service. The targets apply to each.
-var figures = []struct {
-	name string
-	of   func(outcome) ticks
-}{
-	{"requests", outcome.requests},
-	{"overall", outcome.total},
-}
+// marginOverSingle is how much more than one server Haven may lose in an incident, if the service runs on all nodes.
+const marginOverSingle = 5 * second
 
 // row has the outcomes of an incident, by the name of the setup.
 type row map[string]outcome
@@ -35,35 +24,21 @@ func (r results) add(incident, setup string, o outcome) {
 
 func (r row) isComplete() bool { return len(r) == len(setups) }
 
-func (r row) betterPeer(figure func(outcome) ticks) ticks {
-	return min(figure(r[keepalived.name]), figure(r[pacemaker.name]))
+// betterPeer returns the least time that a peer of a comparison has lost.
+func (r row) betterPeer(c comparison) ticks {
+	var lost []ticks
+	for _, peer := range c.peers {
+		lost = append(lost, r[peer.name].Lost)
+	}
+	return slices.Min(lost)
 }
 
-// verdict says whether Haven loses at most margin more than a rival, and otherwise by which figures it is behind.
-func (r row) verdict(rival func(figure func(outcome) ticks) ticks, margin ticks) string {
-	if !r.isComplete() {
-		return ""
-	}
-	var misses []string
-	for _, figure := range figures {
-		if behind := figure.of(r[haven.name]) - rival(figure.of); behind > margin {
-			misses = append(misses, fmt.Sprintf("%s +%s", figure.name, behind))
-		}
-	}
-	if len(misses) == 0 {
-		return "met"
-	}
-	return "**missed:** " + strings.Join(misses, ", ")
-}
-
-func (r row) singleServer(figure func(outcome) ticks) ticks { return figure(r[single.name]) }
-
-// cells returns the outcomes in the order of the columns.
-func (r row) cells() string {
+// cells returns one cell of a table for each setup.
+func (r row) cells(columns []setup, format func(outcome) string) string {
 	var cells []string
-	for _, s := range setups {
+	for _, s := range columns {
 		if o, measured := r[s.name]; measured {
-			cells = append(cells, o.String())
+			cells = append(cells, format(o))
 		} else {
 			cells = append(cells, "")
 		}
@@ -79,25 +54,29 @@ func (r results) total() row {
 			continue
 		}
 		for name, o := range outcomes {
-			sum[name] = outcome{Requests: sum[name].Requests + o.Requests, Waiting: sum[name].Waiting + o.Waiting}
+			sum[name] = outcome{Lost: sum[name].Lost + o.Lost, Worst: sum[name].Worst + o.Worst}
 		}
 	}
 	return sum
 }
 
-// table returns the results in Markdown.
+// table returns the results of all comparisons in Markdown.
 func (r results) table() string {
+	return r.compare(onAllNodes) + "\n" + r.lossesAgainstSingle() + "\n" + r.compare(onOneNode)
+}
+
+// compare returns the table of one comparison.
+func (r results) compare(c comparison) string {
+	columns := append([]setup{single}, c.setups()...)
 	var b strings.Builder
-	b.WriteString("| seconds without service: requests / overall |")
-	for _, s := range setups {
+	fmt.Fprintf(&b, "| seconds without service, **%s** |", c.title)
+	for _, s := range columns {
 		fmt.Fprintf(&b, " %s |", s.title)
 	}
-	b.WriteString(" target: at most 5 s more than one server | target: at most 1 s more than the better peer |\n")
-	b.WriteString("|---|" + strings.Repeat("--:|", len(setups)) + "---|---|\n")
+	b.WriteString("\n|---|" + strings.Repeat("--:|", len(columns)) + "\n")
 	for _, i := range incidents {
 		if outcomes := r[i.name]; outcomes != nil {
-			fmt.Fprintf(&b, "| %s (`%s`) | %s | %s | %s |\n", i.title, i.name, outcomes.cells(),
-				outcomes.verdict(outcomes.singleServer, marginOverSingle), outcomes.verdict(outcomes.betterPeer, marginOverPeer))
+			fmt.Fprintf(&b, "| %s (`%s`) | %s |\n", i.title, i.name, outcomes.cells(columns, outcome.String))
 		}
 	}
 
@@ -105,14 +84,28 @@ func (r results) table() string {
 	if !sum.isComplete() {
 		return b.String()
 	}
-	fmt.Fprintf(&b, "| total | %s | | |\n\nA further target is that Haven's total is at most half of the better peer's total:\n\n", sum.cells())
-	for _, figure := range figures {
-		ours, theirs := figure.of(sum[haven.name]), sum.betterPeer(figure.of)
-		verdict := "met"
-		if 2*ours > theirs {
-			verdict = "**missed**"
-		}
-		fmt.Fprintf(&b, "* %s: %s s against %s s, %s\n", figure.name, ours, theirs, verdict)
-	}
+	peer := sum.betterPeer(c)
+	ratio := func(o outcome) string { return fmt.Sprintf("%.2f", float64(o.Lost)/float64(peer)) }
+	worst := func(o outcome) string { return o.Worst.String() }
+	fmt.Fprintf(&b, "| **total** | %s |\n", sum.cells(columns, outcome.String))
+	fmt.Fprintf(&b, "| ratio to the lowest total of a peer | %s |\n", sum.cells(columns, ratio))
+	fmt.Fprintf(&b, "| total of each incident's worst run | %s |\n", sum.cells(columns, worst))
 	return b.String()
+}
+
+// lossesAgainstSingle says in which incidents Haven misses marginOverSingle.
+func (r results) lossesAgainstSingle() string {
+	var misses strings.Builder
+	for _, i := range incidents {
+		outcomes := r[i.name]
+		behind := outcomes[onAllNodes.haven.name].Lost - outcomes[single.name].Lost
+		if outcomes.isComplete() && behind > marginOverSingle {
+			fmt.Fprintf(&misses, "* `%s`: %s s more\n", i.name, behind)
+		}
+	}
+	target := fmt.Sprintf("The target is that Haven loses at most %d s more than one server in each incident.", marginOverSingle/second)
+	if misses.Len() == 0 {
+		return target + " Haven meets it.\n"
+	}
+	return target + " **Haven misses it** in these:\n\n" + misses.String()
 }
