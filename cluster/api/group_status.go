@@ -147,6 +147,11 @@ func (g GroupStatus) HasReason(code placement.ReasonCode) bool {
 // AwaitsFencing reports whether a blocked group's node is being fenced, which will unblock the group.
 func (g GroupStatus) AwaitsFencing() bool { return g.HasReason(placement.ReasonFencing) }
 
+// NeedsCheck reports whether the group needs the check with that name.
+func (g GroupStatus) NeedsCheck(name string) bool {
+	return slices.ContainsFunc(g.Needs, func(n config.Need) bool { return n.Check == name })
+}
+
 // IsExcludedEverywhere reports whether a wanted group is excluded from every node, and so needs an operator.
 func (g GroupStatus) IsExcludedEverywhere() bool {
 	active := g.State == GroupRunning || g.State == GroupStarting || g.State == GroupStopping

@@ -10,7 +10,6 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
-	"haven/config"
 	"haven/control/health"
 	"haven/internal/phrase"
 )
@@ -169,8 +168,7 @@ func recoveryRemark(x api.GroupStatus) string {
 // owner. Otherwise it returns "".
 func serviceRemark(s api.Status, g api.GroupStatus) string {
 	for _, c := range s.Checks {
-		isNeeded := slices.ContainsFunc(g.Needs, func(n config.Need) bool { return n.Check == c.Name })
-		if isNeeded && c.Everywhere != "" && c.Node == g.Owner && c.State != api.CheckOK {
+		if g.NeedsCheck(c.Name) && c.Everywhere != "" && c.Node == g.Owner && c.State != api.CheckOK {
 			return fmt.Sprintf("; %s does not pass its check there, so clients may not be served", c.Name)
 		}
 	}

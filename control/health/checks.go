@@ -137,8 +137,7 @@ func (a *assessment) passesOnlyWith(check string) string {
 		}
 	}
 	for _, g := range a.status.Groups {
-		needed := slices.ContainsFunc(g.Needs, func(n config.Need) bool { return n.Check == check })
-		if needed && g.HasServices && slices.Equal(passes, []string{g.Owner}) {
+		if g.NeedsCheck(check) && g.HasServices && slices.Equal(passes, []string{g.Owner}) {
 			return g.Name
 		}
 	}

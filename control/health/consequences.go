@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/config"
 	"haven/problem"
 )
 
@@ -66,7 +65,7 @@ func affectedGroups(s *api.Status, p problem.Problem) (names []string) {
 		slices.Contains([]problem.Code{noPing, nodeUnarmed, diskFault, api.ProblemShortage, standbyForgotten, standbyByScript}, p.Code)
 	for _, g := range s.Groups {
 		usesNode := g.Owner == p.Node || slices.ContainsFunc(g.Why, func(w api.Reason) bool { return w.Node == p.Node })
-		needsCheck := slices.ContainsFunc(g.Needs, func(n config.Need) bool { return n.Check == p.Part })
+		needsCheck := g.NeedsCheck(p.Part)
 		switch {
 		case !g.ShouldRun():
 		case slices.Contains(paralysis, p.Code), p.Code == diskSlow, p.Code == deviceFailing:

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"haven/cluster/api"
-	"haven/config"
 	"haven/internal/phrase"
 )
 
@@ -45,7 +44,7 @@ func FindClone(s api.Status, name string) (Clone, bool) {
 
 // IsPartOf reports whether the line of a group names the clone.
 func (c Clone) IsPartOf(g api.GroupStatus) bool {
-	return slices.ContainsFunc(g.Needs, func(n config.Need) bool { return n.Check == c.Name })
+	return g.NeedsCheck(c.Name)
 }
 
 // Nodes returns the nodes on which the clone's check has that state.
