@@ -65,7 +65,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 				Doc: "second argument: addresses, networks, host names, @netgroups or *, separated by commas"},
 			{Name: "OPTIONS", Default: "rw,sync,no_subtree_check",
 				Doc: "third argument: further options of exports(5), separated by commas"},
-			{Name: leaseParam, Default: "30s",
+			{Name: leaseParam, Default: "90s",
 				Doc: "the NFS 4 lease time, set in [resources.nfs]; it limits how long an unreachable client keeps its locks, " +
 					"and how long an idle client can delay the others after a failover"},
 		},

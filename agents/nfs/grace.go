@@ -21,18 +21,15 @@ import (
 //
 // So a stop removes the records of the clients that have no state. After a power cut the records remain. Nothing can
 // replace that step: while the server is reachable, a client may lock a file just after any check of its state, and
-// then stay silent. Only a shorter lease brings an idle client back sooner.
+// then stay silent. Only the client itself can come back sooner, by using its mount.
 
 const (
 	leaseParam = "lease_time"
-	// defaultLease is a compromise. A client renews after two thirds of the lease, so an idle client delays the others
-	// for at most 20 s after a power cut, and any client can be unreachable for 10 s without risk.
-	defaultLease = 30 * time.Second
-	// unrecordedLease is the lease of a state that records no lease. It is the default of the kernel, and longer
-	// than defaultLease, because a grace period that is too short would cost clients their locks.
-	unrecordedLease = 90 * time.Second
-	minLease        = 10 * time.Second // the limit of nfsd
-	maxLease        = 4 * time.Minute  // the limit of lockd's grace period
+	// kernelLease is the lease time of a stock server (rpc.nfsd(8)). A client renews after two thirds of the lease, so
+	// any client can be unreachable for 30 s without risk, which outlasts DRBD's wait for a standby whose disk hangs.
+	kernelLease = 90 * time.Second
+	minLease    = 10 * time.Second // the limit of nfsd
+	maxLease    = 4 * time.Minute  // the limit of lockd's grace period
 	// minGrace leaves time for the virtual IP to follow the server, and for an NFS 4 client's delay between two
 	// reconnects, which Linux limits by the lease.
 	minGrace = 30 * time.Second
@@ -47,7 +44,7 @@ const (
 func leaseOf(r config.Resource) (time.Duration, error) {
 	text, ok := r.Params[leaseParam]
 	if !ok {
-		return defaultLease, nil
+		return kernelLease, nil
 	}
 	lease, err := time.ParseDuration(text)
 	if err != nil || lease < minLease || lease > maxLease || lease%time.Second != 0 {
@@ -72,7 +69,7 @@ func (s state) lease() time.Duration {
 	b, _ := os.ReadFile(s.path(leaseFile))
 	lease, err := time.ParseDuration(string(b))
 	if err != nil {
-		return unrecordedLease
+		return kernelLease
 	}
 	return lease
 }
