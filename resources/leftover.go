@@ -5,6 +5,7 @@ import (
 	"os"
 
 	"haven/agents"
+	"haven/cluster/api"
 	"haven/internal/diag"
 	"haven/internal/process"
 )
@@ -15,9 +16,17 @@ type leftover struct {
 	scope    process.Scope
 	record   string               // the path of the operation's record, which is removed when the leftover has ended
 	returned <-chan agents.Report // nil: the agent has returned
-	// readOnly marks a probe or monitor that the previous daemon left. Such an operation changes nothing and was not
-	// overdue, so only a start or stop waits for it.
+	// readOnly marks a probe or monitor that the previous daemon left, or whose agent has reached a verdict. Such an
+	// operation changes nothing and has not failed, so only a start or stop waits for it.
 	readOnly bool
+}
+
+func isReadOnly(action api.Action) bool { return action == api.Monitor || action == api.Probe }
+
+// isAlive reports whether a process of the leftover may still exist.
+func (l *leftover) isAlive() bool {
+	members, err := l.scope.Members()
+	return err != nil || len(members) > 0
 }
 
 var errNotReturned = diag.New("the agent of an earlier operation is still running")
@@ -58,7 +67,7 @@ func (m *Manager) killLeftovers(key string, changes bool) error {
 
 	var errs []error
 	for _, r := range list {
-		if r.readOnly && !changes {
+		if r.readOnly && !changes && r.isAlive() {
 			m.addLeftover(key, r)
 			continue
 		}

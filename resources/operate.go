@@ -419,6 +419,8 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 		}
 	}
 
+	// A probe or monitor changes nothing. So a program that is stuck cannot undo what the agent has concluded without it.
+	verdictStands := isReadOnly(op.Action) && !failed && late == nil && errors.As(err, new(*unkillableError))
 	_ = s.noteShortage(err)
 	if err != nil || late != nil {
 		// Keep the record, so that the next daemon ends the operation.
@@ -426,21 +428,25 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 			scope:    s.Processes(),
 			record:   s.record,
 			returned: late,
+			readOnly: verdictStands,
 		})
 	} else {
 		s.close()
 	}
-
-	var left *unkillableError
-	switch {
-	case errors.As(err, &left):
-		reason.Cause = strings.TrimPrefix(reason.Cause+"; "+left.Error(), "; ")
-		return api.Unfinished, reason
-	case err != nil:
-		reason.Cause = strings.TrimPrefix(reason.Cause+"; cannot check whether its processes have exited: "+err.Error(), "; ")
-		return api.Unfinished, reason
+	if err == nil || verdictStands {
+		return outcome, reason
 	}
-	return outcome, reason
+	reason.Cause = strings.TrimPrefix(reason.Cause+"; "+whyUnfinished(err), "; ")
+	return api.Unfinished, reason
+}
+
+// whyUnfinished describes a failure to end the processes of an operation.
+func whyUnfinished(err error) string {
+	var left *unkillableError
+	if errors.As(err, &left) {
+		return left.Error()
+	}
+	return "cannot check whether its processes have exited: " + err.Error()
 }
 
 // drain waits for the processes that an operation has left, and returns those it had to kill.

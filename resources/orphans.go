@@ -64,8 +64,7 @@ func (m *Manager) killOrphan(r record, path string) (wait func() error) {
 	// Once the leader has exited, its session ID may be reused.
 	r.Processes = slices.DeleteFunc(r.Processes, process.ID.Exited)
 	key := r.key()
-	action := api.Action(r.Action)
-	l := leftover{scope: r.scope(), record: path, readOnly: action == api.Monitor || action == api.Probe}
+	l := leftover{scope: r.scope(), record: path, readOnly: isReadOnly(api.Action(r.Action))}
 	m.addLeftover(key, l)
 
 	wait = sync.OnceValue(func() error {

@@ -10,7 +10,7 @@ import (
 )
 
 // checkSelfFencing checks whether a group's storage fences itself. It does so only after a monitor that asks for the
-// check and has found its resource running.
+// check and has found its resource running. If the check times out, the answer is unknown.
 func checkSelfFencing(ctx context.Context, options *Options, op protocol.Operation, outcome api.Outcome) protocol.SelfFencing {
 	if !op.CheckSelfFencing || outcome != api.Running && outcome != api.Soft {
 		return protocol.SelfFencing{}
@@ -19,7 +19,11 @@ func checkSelfFencing(ctx context.Context, options *Options, op protocol.Operati
 		Group: op.Group, Resource: op.Resource, Earlier: op.Earlier, Later: op.Later,
 		Runner: Programs{Purpose: "self-fencing"}.Transient(), Log: options.Log,
 	}
-	if err := agents.CheckSelfFencing(ctx, options.Registry, call, "/sys"); err != nil {
+	err := agents.CheckSelfFencing(ctx, options.Registry, call, "/sys")
+	if err != nil && ctx.Err() != nil {
+		return protocol.SelfFencing{}
+	}
+	if err != nil {
 		return protocol.SelfFencing{WhyNot: diag.Of(err).Cause}
 	}
 	return protocol.SelfFencing{Holds: true}
