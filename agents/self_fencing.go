@@ -66,6 +66,24 @@ func CheckSelfFencing(ctx context.Context, reg *Registry, c *Call, sys string) e
 	return nil
 }
 
+// MayFenceItself predicts from the definitions alone whether CheckSelfFencing will accept a group with these resources,
+// which must have their traits. The prediction is wrong if the storage is not set up to fence itself.
+func MayFenceItself(reg *Registry, resources []config.Resource) bool {
+	fenced := false
+	for _, r := range resources {
+		if r.Address || r.WithAddress {
+			continue
+		}
+		fenced = fenced || r.SelfFencing
+		found, _ := reg.Find(r.Agent)
+		_, confined := found.Agent.(Confined)
+		if !fenced || !confined || found.Kind != Native && !r.Exclusive { // of the OCF agents, only those for storage qualify
+			return false
+		}
+	}
+	return fenced
+}
+
 // isFenced reports whether a block device is one of the fenced ones, or is built on nothing else.
 func isFenced(sys, device string, fenced []string) bool {
 	if slices.Contains(fenced, device) {

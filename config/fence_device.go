@@ -70,6 +70,29 @@ type Watchdog struct {
 // EffectiveStopTime is StopTime, or its default.
 func (w *Watchdog) EffectiveStopTime() time.Duration { return max(w.StopTime, MinStopTime) }
 
+// These are the watchdog timeouts that Haven offers, unless twice deadtime is longer.
+const (
+	// ShortWatchdogTimeout is for a cluster in which a failover waits for the watchdog. It is also sbd's default.
+	ShortWatchdogTimeout = 5 * time.Second
+	// LongWatchdogTimeout is for any other cluster, in which a long timeout costs nothing and prevents needless resets.
+	LongWatchdogTimeout = 30 * time.Second
+)
+
+// MinWatchdogTimeout returns the shortest timeout with which a watchdog does not reset a machine that stalls for less
+// than deadtime. A stall can begin just before a feed, and the machine is slow afterwards, so the result is twice
+// deadtime. It is rounded up to whole seconds, as the kernel's drivers require.
+func MinWatchdogTimeout(deadtime time.Duration) time.Duration {
+	return (2*deadtime + time.Second - 1).Truncate(time.Second)
+}
+
+// RecommendedWatchdogTimeout returns the timeout that Haven offers, depending on whether any failover waits for it.
+func RecommendedWatchdogTimeout(deadtime time.Duration, failoverWaits bool) time.Duration {
+	if failoverWaits {
+		return max(ShortWatchdogTimeout, MinWatchdogTimeout(deadtime))
+	}
+	return max(LongWatchdogTimeout, MinWatchdogTimeout(deadtime))
+}
+
 // Enabled reports whether a watchdog is to be armed.
 func (w *Watchdog) Enabled() bool { return w.Mode == WatchdogAutomatic || w.Mode == WatchdogRequired }
 

@@ -683,7 +683,7 @@ stonith_host n1 ipmilan n1 10.0.9.1 623 straight operator root secret
 	if got := pings(&c); got != "10.0.0.1 10.0.0.2 fd00::fe [10.0.0.2 10.0.0.3]" {
 		t.Error(got)
 	}
-	if w := (config.Watchdog{Device: "/dev/watchdog1", Mode: config.WatchdogAutomatic, Timeout: 11 * time.Second}); c.Watchdog != w {
+	if w := (config.Watchdog{Device: "/dev/watchdog1", Mode: config.WatchdogAutomatic, Timeout: 20 * time.Second}); c.Watchdog != w {
 		t.Errorf("watchdog %+v", c.Watchdog)
 	}
 	got := fmt.Sprint(c.TwoNode, c.BootAlone, c.FenceDelay, c.Groups[0].Requires)

@@ -257,8 +257,7 @@ func (cf *haCF) configureFencing(c *config.Cluster) {
 	c.FenceDelay = config.DefaultFenceDelay(c)
 }
 
-// setWatchdog is the setter of watchdog. Heartbeat continued if it could not open the device. Heartbeat's watchdog
-// timeout was deadtime plus 10 ms, in whole seconds.
+// setWatchdog is the setter of watchdog. Heartbeat continued if it could not open the device.
 func setWatchdog(cf *haCF, args []string, _ problem.Place) error {
 	cf.watchdog = args[0]
 	return nil
@@ -268,7 +267,7 @@ func (cf *haCF) configureWatchdog(c *config.Cluster) {
 	if cf.watchdog == "" {
 		return
 	}
-	timeout := (c.Deadtime + 10*time.Millisecond + time.Second - 1).Truncate(time.Second)
+	timeout := config.MinWatchdogTimeout(c.Deadtime) // Heartbeat's own timeout, barely above deadtime, leaves no margin
 	c.Watchdog = config.Watchdog{
 		Device:  cf.watchdog,
 		Mode:    config.WatchdogAutomatic,

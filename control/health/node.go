@@ -225,6 +225,7 @@ func (a *assessment) assessNode(n api.NodeStatus) {
 			Fix:      runOn(n.Name, "haven doctor"),
 		})
 	}
+	a.assessWatchdogTimeout(n)
 	a.assessAutomaticStandby(n)
 	a.assessClock(n)
 	switch {

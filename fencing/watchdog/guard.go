@@ -255,6 +255,15 @@ func (g *Guard) Feed(until clock.Instant) {
 	}
 }
 
+// Reset ends the feeding, and lets the watchdog reset the machine after config.ShortWatchdogTimeout if its own timeout
+// is longer. That leaves time to hand over the cluster's coordination, and to write the journal. Reset waits as Feed does.
+func (g *Guard) Reset() {
+	if w := g.current(); w != nil {
+		w.Hasten(config.ShortWatchdogTimeout)
+	}
+	g.Feed(g.options.Now())
+}
+
 // setDeadline does the work of Feed. For an earlier deadline it returns a channel that is closed after the write.
 func (g *Guard) setDeadline(until clock.Instant) <-chan struct{} {
 	g.mu.Lock()

@@ -51,9 +51,10 @@ type Watchdog struct {
 	device  device
 	timeout time.Duration
 
-	mu    sync.Mutex
-	until clock.Instant
-	wake  chan struct{}
+	mu      sync.Mutex
+	until   clock.Instant
+	request timeoutRequest // zero unless Hasten has been called, and the feeder has yet to act on that
+	wake    chan struct{}
 
 	stop  sync.Once
 	quit  chan struct{}
@@ -61,8 +62,14 @@ type Watchdog struct {
 
 	// Used only by the feeder.
 	expired   bool // the device is no longer fed
-	shortened bool // the device's timeout was made shorter after a feed that came too late
+	shortened bool // the device's timeout was made shorter, by Hasten or after a feed that came too late
 	failed    bool // the newest feed failed
+}
+
+// timeoutRequest asks for a shorter timeout. Setting a timeout feeds the device, so the request lapses with the deadline.
+type timeoutRequest struct {
+	timeout time.Duration
+	until   clock.Instant
 }
 
 // Open opens the device, sets the timeout, reads the timeout back and feeds once. From then on the watchdog has to be
@@ -147,10 +154,25 @@ func (w *Watchdog) Feed(until clock.Instant) {
 	w.mu.Lock()
 	w.until = until
 	w.mu.Unlock()
+	w.wakeFeeder()
+}
+
+func (w *Watchdog) wakeFeeder() {
 	select {
 	case w.wake <- struct{}{}:
 	default: // a wake-up is already pending
 	}
+}
+
+// Hasten feeds for the last time, with a shorter timeout. If the deadline has passed already, if the device refuses the
+// timeout, or if the present timeout is already that short, Hasten only ends the feeding. It never waits for the device.
+func (w *Watchdog) Hasten(timeout time.Duration) {
+	now := w.options.Now()
+	w.mu.Lock()
+	w.request = timeoutRequest{timeout: timeout, until: w.until}
+	w.until = now
+	w.mu.Unlock()
+	w.wakeFeeder()
 }
 
 // Disarm stops the countdown and closes the device. Feeding stops even if
@@ -188,6 +210,7 @@ func (w *Watchdog) run() {
 		case <-w.wake:
 		case <-timer.C:
 		}
+		w.hastenIfAsked()
 		if !w.feedIfAllowed() {
 			return
 		}
@@ -202,6 +225,23 @@ func inheritPriority() {
 	if a, err := unix.SchedGetAttr(os.Getpid(), 0); err == nil {
 		_ = unix.SchedSetAttr(0, a, 0) // best effort: needs privileges
 	}
+}
+
+// hastenIfAsked is the feeder's part of Hasten.
+func (w *Watchdog) hastenIfAsked() {
+	w.mu.Lock()
+	r := w.request
+	w.request = timeoutRequest{}
+	w.mu.Unlock()
+	if r.timeout == 0 || r.timeout >= w.timeout || w.options.Now().Reached(r.until) {
+		return
+	}
+	w.shortened = true
+	if err := w.device.setTimeout(r.timeout); err != nil {
+		w.options.Log.Warn("the watchdog rejected a shorter timeout, so the reset takes longer", "watchdog", w.device.String(), "error", err)
+		return
+	}
+	w.options.Log.Warn("the watchdog is about to reset this node", "watchdog", w.device.String(), "timeout", r.timeout)
 }
 
 // feedIfAllowed feeds unless the deadline has passed. It returns false if the device has vanished.

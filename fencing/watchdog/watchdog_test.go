@@ -409,3 +409,31 @@ func TestFeederIsAsUrgentAsTheProcess(t *testing.T) {
 		t.Errorf("the feeder runs with %+v", a)
 	}
 }
+
+// A shorter timeout feeds the device, so it must never move the reset beyond the time on which the other nodes rely.
+func TestHasten(t *testing.T) {
+	for name, c := range map[string]struct {
+		timeout, hastenAt, resetsAt time.Duration
+	}{
+		"a long timeout is shortened":  {30 * time.Second, 2 * time.Second, 7 * time.Second},
+		"a short timeout stays":        {4 * time.Second, 500 * time.Millisecond, 4 * time.Second},
+		"the deadline has long passed": {30 * time.Second, 28 * time.Second, 30 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFake()
+			now := fakeClock(f.began)
+			w, err := start(Options{Timeout: c.timeout, Now: now}, f)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer w.Abandon()
+			w.Feed(now().Add(3 * time.Second))
+			time.Sleep(c.hastenAt)
+			w.Hasten(5 * time.Second)
+			time.Sleep(time.Minute)
+			if at := f.resetsAt(); at != c.resetsAt {
+				t.Errorf("%s: resets at %v, want %v", name, at, c.resetsAt)
+			}
+		})
+	}
+}

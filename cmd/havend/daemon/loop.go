@@ -49,6 +49,7 @@ func (d *daemon) setTiming(t protocol.Timing) {
 type eventLoop struct {
 	daemon  *daemon
 	outbox  *outbox
+	alive   *sdnotify.Watchdog
 	outages health.Outages
 
 	pendingReplies  []pendingReply
@@ -67,7 +68,6 @@ const maxEventsPerRound = 1000
 // run steps the core until an error occurs or the core emits Exit.
 func (l *eventLoop) run(ctx context.Context, signals <-chan os.Signal) error {
 	d := l.daemon
-	alive := sdnotify.NewWatchdog()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var events []protocol.Event
@@ -114,7 +114,7 @@ func (l *eventLoop) run(ctx context.Context, signals <-chan os.Signal) error {
 			after = o.wake
 		}
 		after = min(after, l.flush(false))
-		next := alive.Tick(after)
+		next := l.alive.Tick(after)
 		if len(events) > 0 {
 			timer.Reset(next)
 		}
@@ -240,6 +240,8 @@ func (l *eventLoop) step(ev protocol.Event) (o outcome) {
 			d.guard.Arm(e.Watchdog)
 		case protocol.Feed:
 			d.guard.Feed(e.Until)
+		case protocol.Reset:
+			d.guard.Reset()
 		case protocol.Disarm:
 			d.guard.Disarm()
 		case protocol.Members:
@@ -249,6 +251,7 @@ func (l *eventLoop) step(ev protocol.Event) (o outcome) {
 			}
 		case protocol.Timing:
 			d.setTiming(e)
+			l.alive.SetDeadtime(e.Deadtime)
 		case protocol.Configured:
 			d.file.SetActive(e)
 			d.hooks.put(e)

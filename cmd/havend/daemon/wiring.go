@@ -14,6 +14,7 @@ import (
 	"haven/cmd/havend/internal/incidents"
 	"haven/cmd/havend/internal/keys"
 	"haven/cmd/havend/internal/peers"
+	"haven/cmd/havend/internal/sdnotify"
 	"haven/cmd/havend/internal/startup"
 	"haven/cmd/havend/internal/tickle"
 	"haven/cmd/havend/internal/vet"
@@ -93,7 +94,7 @@ const journalLength = 5000
 
 // makeLoop creates the event loop with its inputs and outputs.
 func (d *daemon) makeLoop() {
-	d.eventLoop = &eventLoop{daemon: d}
+	d.eventLoop = &eventLoop{daemon: d, alive: sdnotify.NewWatchdog()}
 	d.view = view.New(d.self.node)
 	d.problems = &problemCollector{node: d.self.node, censor: d.censor, deliver: d.inbox.put}
 	d.requests = &requestQueue{

@@ -160,8 +160,8 @@ func TestOfferWatchdog(t *testing.T) {
 	}{
 		{name: "no terminal", file: threeVotes, want: "--watchdog"},
 		{name: "declined", file: threeVotes, typed: "\n", want: "--watchdog"},
-		{name: "yes", file: threeVotes, typed: "y\n", enabled: true, want: "armed on n1 (5s) and n2 (5s)"},
-		{name: "flag", file: threeVotes, accepted: true, enabled: true, want: "armed on n1 (5s) and n2 (5s)"},
+		{name: "yes", file: threeVotes, typed: "y\n", enabled: true, want: "armed on n1 (30s) and n2 (30s)"},
+		{name: "flag", file: threeVotes, accepted: true, enabled: true, want: "armed on n1 (30s) and n2 (30s)"},
 		{name: "two votes", file: twoVotes, want: "add a witness"},
 		{name: "two votes and flag", file: twoVotes, accepted: true, fails: true},
 		{name: "fencing", file: threeVotes + "[fencing.a]\nagent = 'manual'\ntargets = ['n1', 'n2']\n", accepted: true},

@@ -8,17 +8,16 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"haven/agents"
+	"haven/agents/standard"
 	"haven/cluster/api"
 	"haven/cmd/haven/internal/cli"
 	"haven/cmd/haven/internal/editor"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/control"
 	"haven/internal/phrase"
 )
-
-// watchdogTimeout is the timeout of the offered watchdog, and sbd's default too. Every failover waits for this timeout,
-// and the drivers' own defaults are 30 or 60 s.
-const watchdogTimeout = 5 * time.Second
 
 // armTimeout bounds the wait for the nodes to arm their watchdogs.
 const armTimeout = 20 * time.Second
@@ -65,7 +64,7 @@ func OfferWatchdog(ctx context.Context, env *cli.Env, client *control.Client, ac
 		fmt.Fprintln(env.Err, "To enable the watchdog, add --watchdog to this command or to haven configure group.")
 		return nil
 	}
-	return ap.enableWatchdog(ctx)
+	return ap.enableWatchdog(ctx, unchanged)
 }
 
 // lacksWatchdog reports whether a required watchdog is all that c lacks to protect storage.
@@ -73,8 +72,37 @@ func lacksWatchdog(c *config.Cluster) bool {
 	return len(c.Fencing) == 0 && len(c.Voters()) >= 3 && c.Watchdog.Mode != config.WatchdogRequired
 }
 
-func addWatchdog(text string, _ *config.Cluster) (string, error) {
-	return editor.RequireWatchdog(text, watchdogTimeout), nil
+// requireWatchdog returns a change that requires the watchdog, with the timeout that suits the configuration after the
+// change next. A timeout that the file already has stays.
+func requireWatchdog(next editFunc) editFunc {
+	return func(text string, c *config.Cluster) (string, error) {
+		changed, err := next(text, c)
+		if err != nil {
+			return "", err
+		}
+		return editor.RequireWatchdog(text, offeredTimeout(changed, c.Deadtime)), nil
+	}
+}
+
+func unchanged(text string, _ *config.Cluster) (string, error) { return text, nil }
+
+// offeredTimeout returns the watchdog's timeout for the text of a haven.toml. It can only predict whether a failover will
+// wait for the watchdog. The status warns if the running groups prove the prediction wrong.
+func offeredTimeout(text string, deadtime time.Duration) time.Duration {
+	loaded, err := haventoml.Parse("", []byte(text))
+	if err != nil {
+		return config.RecommendedWatchdogTimeout(deadtime, true) // the daemon reports the error
+	}
+	registry := standard.Source{}.Agents("", false).Registry
+	waits := slices.ContainsFunc(loaded.Cluster.Groups, func(g config.Group) bool {
+		for i := range g.Resources {
+			registry.SetTraits(&g.Resources[i])
+		}
+		hasStorage := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive })
+		requiresQuorum := g.Requires == config.RequiresQuorum || hasStorage && !g.RequiresExplicit
+		return requiresQuorum && !g.AddressesOnly() && !agents.MayFenceItself(registry, g.Resources)
+	})
+	return config.RecommendedWatchdogTimeout(loaded.Cluster.Deadtime, waits)
 }
 
 // protect enables the watchdog if the operator has accepted in advance, and offers the watchdog if a change is invalid
@@ -90,7 +118,12 @@ func (ap *applier) protect(ctx context.Context, change editFunc, accepted bool) 
 		}
 	}
 	both := func(text string, c *config.Cluster) (string, error) {
-		return change(editor.RequireWatchdog(text, watchdogTimeout), c)
+		// The change runs twice: first to choose the timeout, and then on the text that has the watchdog.
+		text, err := requireWatchdog(change)(text, c)
+		if err != nil {
+			return "", err
+		}
+		return change(text, c)
 	}
 	preview, err := ap.preview(ctx, both)
 	valid := len(preview.Errors) == 0
@@ -119,7 +152,7 @@ func (ap *applier) protect(ctx context.Context, change editFunc, accepted bool) 
 		return both, err // nothing may change before the operator has answered the questions
 	}
 	// The watchdog comes first, or the group would start on whichever node has armed its watchdog first.
-	return change, ap.enableWatchdog(ctx)
+	return change, ap.enableWatchdog(ctx, change)
 }
 
 // preview returns the dry run of a change.
@@ -145,12 +178,13 @@ func (ap *applier) askForWatchdog(ctx context.Context, accepted bool) (bool, err
 	return ap.askYesNo(ctx, "Enable the watchdog?")
 }
 
-// enableWatchdog adds [watchdog] to the configuration, and waits until the watchdog is armed.
-func (ap *applier) enableWatchdog(ctx context.Context) error {
+// enableWatchdog adds [watchdog] to the configuration, and waits until the watchdog is armed. next is the change that
+// will follow.
+func (ap *applier) enableWatchdog(ctx context.Context, next editFunc) error {
 	step := *ap
 	step.interim = true
 	step.wait.Wait = true
-	result, err := step.edit(ctx, addWatchdog)
+	result, err := step.edit(ctx, requireWatchdog(next))
 	if err != nil {
 		return err
 	}

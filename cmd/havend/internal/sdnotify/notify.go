@@ -45,16 +45,29 @@ func (d datagrams) Write(b []byte) (int, error) {
 }
 
 // Watchdog notifies systemd's watchdog from the loop, so that a stuck core does not look alive.
+// It is not safe for concurrent use.
 type Watchdog struct {
-	timeout time.Duration // systemd's WatchdogSec; 0: disabled
-	last    time.Time
-	notify  func()
+	configured time.Duration // the unit's WatchdogSec; 0: disabled
+	timeout    time.Duration // what systemd applies now
+	last       time.Time
+	send       func(state string)
 }
 
 // NewWatchdog returns the notifier for this process. It does nothing if the unit has no WatchdogSec.
 func NewWatchdog() *Watchdog {
 	limit, _ := sd.SdWatchdogEnabled(false)
-	return &Watchdog{timeout: limit, notify: func() { Send(sd.SdNotifyWatchdog) }}
+	return &Watchdog{configured: limit, timeout: limit, send: Send}
+}
+
+// SetDeadtime extends systemd's timeout to twice deadtime if WatchdogSec is shorter than that. Otherwise systemd would
+// abort a healthy daemon after a stall of the whole machine that the cluster is configured to tolerate.
+func (n *Watchdog) SetDeadtime(deadtime time.Duration) {
+	timeout := max(n.configured, 2*deadtime)
+	if n.configured == 0 || timeout == n.timeout {
+		return
+	}
+	n.timeout = timeout
+	n.send(fmt.Sprintf("WATCHDOG_USEC=%d", timeout.Microseconds()))
 }
 
 // Tick is called in each round with the time the core may sleep. It returns the time the loop
@@ -65,7 +78,7 @@ func (n *Watchdog) Tick(sleep time.Duration) time.Duration {
 	}
 	if time.Since(n.last) >= n.timeout/3 {
 		n.last = time.Now()
-		n.notify()
+		n.send(sd.SdNotifyWatchdog)
 	}
 	return min(sleep, time.Until(n.last.Add(n.timeout/3)))
 }

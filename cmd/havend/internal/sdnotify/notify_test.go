@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,7 +17,7 @@ func TestWatchdogNotifier(t *testing.T) {
 	for _, rest := range []time.Duration{time.Millisecond, 3 * time.Second, 10 * time.Second, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
 			var given []time.Time
-			p := Watchdog{timeout: limit, notify: func() { given = append(given, time.Now()) }}
+			p := Watchdog{timeout: limit, send: func(string) { given = append(given, time.Now()) }}
 			for began := time.Now(); time.Since(began) < 3*time.Minute; {
 				time.Sleep(p.Tick(rest))
 			}
@@ -32,6 +33,27 @@ func TestWatchdogNotifier(t *testing.T) {
 	}
 	if got := (&Watchdog{}).Tick(time.Minute); got != time.Minute {
 		t.Errorf("without a watchdog the loop sleeps for %v", got)
+	}
+}
+
+// TestWatchdogFollowsDeadtime: systemd waits for at least twice deadtime, unless the unit has disabled its watchdog.
+func TestWatchdogFollowsDeadtime(t *testing.T) {
+	for _, c := range []struct {
+		configured time.Duration
+		want       []string
+	}{
+		{10 * time.Second, []string{"WATCHDOG_USEC=30000000", "WATCHDOG_USEC=10000000"}},
+		{time.Minute, nil},
+		{0, nil},
+	} {
+		var sent []string
+		w := Watchdog{configured: c.configured, timeout: c.configured, send: func(state string) { sent = append(sent, state) }}
+		for _, deadtime := range []time.Duration{2 * time.Second, 15 * time.Second, 15 * time.Second, 2 * time.Second} {
+			w.SetDeadtime(deadtime)
+		}
+		if !slices.Equal(sent, c.want) {
+			t.Errorf("WatchdogSec=%v: sent %q, want %q", c.configured, sent, c.want)
+		}
 	}
 }
 

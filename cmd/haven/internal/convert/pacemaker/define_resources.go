@@ -412,7 +412,7 @@ func renameResource(d *draft, operands []string) error {
 		return errors.New("expected only the old and the new name")
 	case d.line(operands[1]) != nil:
 		return fmt.Errorf("group %s already exists: choose another name", operands[1])
-	case members[0].Name == operands[0]:
+	case d.line(operands[0]) == nil && members[0].Name == operands[0]:
 		return renameMember(d, members[0], operands[1])
 	}
 	return d.renameLine(members[0].line, operands[1])

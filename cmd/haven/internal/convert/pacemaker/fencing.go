@@ -185,7 +185,7 @@ func (c *converter) addFallbackFencing(wait *element) {
 	if c.sbd && len(k.Voters()) >= 3 {
 		half, _ := parseDuration(wait.get("value")) // Pacemaker waits twice as long as the watchdog takes
 		k.Watchdog = config.Watchdog{Device: config.DefaultWatchdog, Mode: config.WatchdogRequired,
-			Timeout: min(max((half/2).Truncate(time.Second), 5*time.Second), time.Hour)}
+			Timeout: min(max((half/2).Truncate(time.Second), config.RecommendedWatchdogTimeout(k.Deadtime, true)), time.Hour)}
 		k.Fencing = append(k.Fencing, d)
 		c.warn(wait, "Haven's watchdog replaces SBD and needs no disk; sbd must not run alongside it",
 			"compare [watchdog] with SBD_WATCHDOG_DEV and SBD_WATCHDOG_TIMEOUT (/usr/share/doc/haven/how-to/watchdog.md)")
