@@ -1,6 +1,9 @@
 package agents
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // Replicated is an agent whose resources keep a copy of their data on each node.
 type Replicated interface {
@@ -17,7 +20,8 @@ const RankUnknown = 100
 type CopyState struct {
 	// Rank is 0 for a current copy. Placement prefers nodes with a lower rank.
 	Rank int `json:"rank,omitempty"`
-	// Unfit is the reason why the resource must not start on this node now; empty if it may.
+	// Unfit is the reason why the resource must not start on this node now; empty if it may. If the resource is running
+	// here, its group moves to a node whose copy is fit.
 	Unfit string `json:"unfit,omitempty"`
 	// Sole is the reason why no other node could take over now; empty if one could.
 	Sole string `json:"sole,omitempty"`
@@ -28,6 +32,12 @@ type CopyState struct {
 	ServesPeer bool `json:"serves_peer,omitempty"`
 	// PeerUpToDate is true if another node was just seen to have all of this node's data. False means unknown.
 	PeerUpToDate bool `json:"peer_up_to_date,omitempty"`
+	// Latency is the mean time that the copy's disk has needed for a request, in the last 30 s. It is 0 unless all copies
+	// have received the same writes during that time, and no other work such as a resync.
+	Latency time.Duration `json:"latency,omitempty"`
+	// Disconnect is the command that disconnects this copy, to be run on its node. It is empty unless the disk has kept
+	// writes waiting during all of that time.
+	Disconnect string `json:"disconnect,omitempty"`
 	// Detail is a one-line summary for the status.
 	Detail string `json:"detail,omitempty"`
 }

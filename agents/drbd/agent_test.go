@@ -423,7 +423,8 @@ func TestMonitorV9(t *testing.T) {
 	}
 }
 
-// TestUnknownStatus: a restart of the group would not make the status readable, but a probe must not guess.
+// TestUnknownStatus: a restart of the group would not make the status readable. A probe does not guess either, but says
+// that it cannot run.
 func TestUnknownStatus(t *testing.T) {
 	h := newHost(t, "nine/version")
 	a := h.agent()
@@ -438,8 +439,8 @@ func TestUnknownStatus(t *testing.T) {
 			t.Errorf("a monitor: %s, %v", outcome, err)
 		}
 		call.Probe = true
-		if outcome, _ := monitor(); outcome != agents.Failed {
-			t.Errorf("a probe: %s", outcome)
+		if outcome, err := monitor(); outcome != agents.Unable || err != nil {
+			t.Errorf("a probe: %s, %v", outcome, err)
 		}
 	})
 }

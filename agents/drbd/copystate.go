@@ -48,6 +48,10 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 		out.Rank = max(out.Rank, s.Rank)
 		out.PeerUpToDate = out.PeerUpToDate && s.PeerUpToDate
 		out.ServesPeer = out.ServesPeer || s.ServesPeer
+		if load := a.loads.measure(k, &all[i]); load.Latency > out.Latency {
+			out.Latency = load.Latency
+			out.Disconnect = disconnectCommand(&all[i], load)
+		}
 		name := all[i].Resource + ": "
 		if s.Unfit != "" {
 			unfit = append(unfit, name+s.Unfit)
@@ -77,7 +81,14 @@ func (s *Status) CopyState(contacted bool) agents.CopyState {
 		return p.Connected() && p.Role == primary && diskStateRank(p.diskState()) >= diskStateRank(Inconsistent)
 	})
 	if s.Primary() {
-		if s.diskState() == UpToDate { // otherwise the newest data is on the peer, even if the peer is gone
+		switch {
+		case s.hasLostDisk():
+			out.Unfit = fmt.Sprintf("this node has lost its disk (%s)", s.diskState())
+		case s.diskState() != UpToDate: // the newest data is on the peer, even if the peer is gone
+		case s.Suspended != "" && !s.anyConnected():
+			// A frozen Primary acknowledges nothing, so a failover loses no more than a power cut at the moment of the
+			// freeze would have. The fence-peer handler outdates the peer before the writes resume.
+		default:
 			out.Sole = s.noFailoverReason()
 		}
 		return out

@@ -2,7 +2,7 @@
 // the drbddisk script under Heartbeat. On the other nodes it keeps the resource up as Secondary.
 //
 // It runs drbdadm and reads /proc/drbd (8.4, drbd(8)) or drbdsetup status (9, drbdsetup(8)).
-// All state comes from the kernel, except for that in contacts.go. The package also serves
+// All state comes from the kernel, except for that in contacts.go and load.go. The package also serves
 // the command line: it formats the status, and provides DRBD's configuration.
 package drbd
 
@@ -36,6 +36,7 @@ type Agent struct {
 
 	obstacles sync.Map // the headline of each resource's latest handlerObstacle
 	contacts  peerContacts
+	loads     diskLoads
 	comingUp  atomic.Int32 // the number of resources that Standby is bringing up
 
 	seenDevices sync.Map // []string by storage name; see Disks
@@ -254,19 +255,15 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Reportf(agents.Stopped, "%s", diag.Own(reason))
 	}
 	// DRBD 9 reports its status only through a program, which a busy machine delays. A monitor that reaches its timeout
-	// would count as failed.
-	believedPrimary := !c.Probe && !c.Idle
-	if believedPrimary {
+	// would count as failed, and a failed probe would be followed by a stop.
+	if !c.Idle {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, process.Remaining(ctx)/2)
 		defer cancel()
 	}
 	all, err := statuses(ctx, k, d)
-	if err != nil && believedPrimary {
-		return agents.Reportf(agents.Soft, "cannot read the DRBD status: %w", err)
-	}
 	if err != nil {
-		return agents.Fail("monitor: %w", err)
+		return unreadableStatus(ctx, c, err)
 	}
 
 	report := agents.Report{Outcome: agents.Stopped}
@@ -300,6 +297,19 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 			diag.Own(strings.Join(primaries, ", ")), diag.Own(strings.Join(others, ", ")), report.Message())
 	}
 	return report
+}
+
+// unreadableStatus returns the result of a monitor that has failed to read DRBD's status. That is no reason to restart a
+// group that is running.
+func unreadableStatus(ctx context.Context, c *agents.Call, err error) agents.Report {
+	switch {
+	case !c.Probe && !c.Idle:
+		return agents.Reportf(agents.Soft, "cannot read the DRBD status: %w", err)
+	case c.Probe && ctx.Err() != nil:
+		// This leaves the state unknown, whereas a failed probe would be followed by a stop.
+		return agents.Missing("cannot read the DRBD status: %w", err)
+	}
+	return agents.Fail("monitor: %w", err)
 }
 
 // statuses returns the status of a definition's resources. A definition without a name covers all resources in

@@ -3,6 +3,7 @@ package drbd
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"haven/agents"
@@ -38,18 +39,26 @@ func (s *Status) primaryProblems() (agents.Outcome, []problem.Problem) {
 	var all []problem.Problem
 	switch disk := s.diskState(); {
 	case disk == UpToDate:
+	case !reachable && s.Suspended != "" && slices.ContainsFunc(s.Peers, mayReturnWithData):
+		// The clients continue when the peer returns, whereas a restart would hang, and could not promote this node again.
+		all = append(all, problem.Problem{
+			Code:     codeDisk,
+			Headline: fmt.Sprintf("this node's disk is %s and no peer is connected", disk),
+			Impact:   "all reads and writes wait for " + s.peerNames(),
+		})
 	case !reachable:
 		return agents.Failed, []problem.Problem{{
 			Code:     codeDisk,
 			Headline: fmt.Sprintf("this node's disk is %s and no peer with good data is connected", disk),
 			Impact:   "nothing can be read or written",
 		}}
-	case diskStateRank(disk) > diskStateRank(Inconsistent):
+	case s.hasLostDisk():
 		all = append(all, problem.Problem{
 			Code:     codeDisk,
 			Headline: fmt.Sprintf("LOCAL DISK LOST (%s)", disk),
 			Impact:   fmt.Sprintf("all I/O goes to %s only", good.name()),
-			Fix:      "move the group to " + good.name() + "\n" + s.replaceDiskFix(),
+			Fix: fmt.Sprintf("Haven moves the group to %s as soon as that node can take over; see: haven status --why\n", good.name()) +
+				s.replaceDiskFix(),
 		})
 	default:
 		all = append(all, problem.Problem{
@@ -77,11 +86,18 @@ func (s *Status) primaryProblems() (agents.Outcome, []problem.Problem) {
 	return agents.Running, nil
 }
 
+// mayReturnWithData reports whether a peer is away, and is not known to have outdated or incomplete data.
+func mayReturnWithData(p Peer) bool {
+	return !p.Connected() && p.diskState() != Outdated && p.diskState() != Inconsistent
+}
+
 // peerProblem returns the problem with one of a Primary's peers, without a code. The result is zero if the peer has no
 // problem.
 func (s *Status) peerProblem(p *Peer) problem.Problem {
 	v, syncing := p.syncing()
 	switch {
+	case !p.Connected() && s.diskState() != UpToDate: // resuming the I/O would give the clients errors
+		return problem.Problem{Headline: p.notConnected(), Fix: "bring " + p.name() + " and the replication link back"}
 	case !p.Connected() && s.Suspended != "":
 		return problem.Problem{
 			Headline: p.notConnected(),

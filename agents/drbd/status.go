@@ -108,6 +108,11 @@ func (s *Status) diskState() string {
 	return worst
 }
 
+// hasLostDisk reports whether a disk of this node is detached, or is not fully attached.
+func (s *Status) hasLostDisk() bool {
+	return diskStateRank(s.diskState()) > diskStateRank(Inconsistent)
+}
+
 // diskStates lists the disk states in DRBD's own order, the best first.
 var diskStates = []string{
 	UpToDate, Consistent, Outdated, Inconsistent, "Negotiating", "Detaching", "Failed", "Attaching", Diskless,

@@ -356,6 +356,11 @@ func (v *verifier) checkOptions(r *ConfResource) {
 		v.warn("on-io-error",
 			"%s: on-io-error pass_on: a disk error reaches the file system although the peer's data is good; set on-io-error detach", r.position())
 	}
+	if r.option("options", "on-no-data-accessible") != "suspend-io" {
+		v.warn("on-no-data-accessible", "%s: resource %s: if the Primary's disk has failed, an interruption of the replication "+
+			"gives clients I/O errors; set options { on-no-data-accessible suspend-io; } on both nodes, and run drbdadm adjust %[2]s",
+			r.position(), r.Name)
+	}
 	if strings.HasPrefix(v.version, "9") && r.option("options", "auto-promote") != "no" {
 		v.warn("auto-promote",
 			"%s: resource %s: DRBD 9 promotes a node automatically when its device is opened; set options { auto-promote no; }", r.position(), r.Name)

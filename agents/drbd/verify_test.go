@@ -52,6 +52,7 @@ resource r0 {
 	handlers { fence-peer "/usr/bin/haven drbd fence-peer"; after-resync-target "/usr/bin/haven drbd unfence-peer"; }
 	disk { fencing resource-and-stonith; on-io-error detach; }
 	net { protocol C; after-sb-0pri discard-zero-changes; ko-count 3; }
+	options { on-no-data-accessible suspend-io; }
 	device /dev/drbd0 minor 0; disk /dev/vdb; meta-disk internal;
 	on n1 { address ipv4 10.0.0.11:7788; }
 	on n2 { address 10.0.0.12:7788; }
@@ -107,7 +108,8 @@ func TestVerify(t *testing.T) {
 		{name: "data thrown away", old: "after-sb-0pri discard-zero-changes", new: "after-sb-1pri discard-secondary",
 			want: "after-sb-1pri discard-secondary discards one node's writes without confirmation"},
 		{name: "least changes", old: "discard-zero-changes", new: "discard-least-changes", want: "after-sb-0pri discard-least-changes discards"},
-		{name: "quorum", old: "net {", new: "options { quorum majority; }\n	net {",
+		{name: "errors without a disk", old: "on-no-data-accessible suspend-io;", want: "set options { on-no-data-accessible suspend-io; }"},
+		{name: "quorum", old: "options {", new: "options { quorum majority;",
 			want: "quorum majority is not supported"},
 		{name: "at boot", old: "net {", new: "startup { become-primary-on both; } net {",
 			want: "become-primary-on makes a node Primary at boot"},

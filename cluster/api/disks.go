@@ -15,3 +15,16 @@ type StuckDisk struct {
 	// Obstacle says why the group does not fail over automatically. It is empty if the group will fail over.
 	Obstacle string `json:"obstacle,omitempty"`
 }
+
+// SlowReplica is a copy of a group's replicated storage whose disk is much slower than that of another copy, and keeps the
+// writes waiting.
+type SlowReplica struct {
+	Node string `json:"node"`
+	// Latency is the mean time that the disk on Node has needed for a request, in milliseconds.
+	Latency int64 `json:"latency_ms"`
+	// Peer is the node with the fastest disk, and PeerLatency is the Latency of that disk.
+	Peer        string `json:"peer"`
+	PeerLatency int64  `json:"peer_latency_ms"`
+	// Disconnect is the command that disconnects the slow copy, to be run on Node.
+	Disconnect string `json:"disconnect"`
+}

@@ -86,6 +86,8 @@ type GroupStatus struct {
 	// SelfFencing is true if the group's storage locks out the node that used it before, so that a failover would not
 	// wait for that node's watchdog.
 	SelfFencing bool `json:"self_fencing,omitempty"`
+	// WaitsForWatchdog is true if a failover would wait for the timeout of the owner's watchdog.
+	WaitsForWatchdog bool `json:"waits_for_watchdog,omitempty"`
 	// WhyNotSelfFencing is the resource that makes a failover wait for the watchdog, although the group has such
 	// storage.
 	WhyNotSelfFencing string `json:"why_not_self_fencing,omitempty"`
@@ -98,6 +100,9 @@ type GroupStatus struct {
 	// StuckDisks lists the group's disks that complete no I/O, at most one for each node. The list is empty without contact
 	// with a coordinator.
 	StuckDisks []StuckDisk `json:"stuck_disks,omitempty"`
+	// SlowReplica is present if the disk of one replica holds up the group's writes. It is absent without contact with a
+	// coordinator.
+	SlowReplica *SlowReplica `json:"slow_replica,omitempty"`
 	// Permanent means that the group's addresses stay on the owner even if the owner's daemon stops.
 	Permanent bool  `json:"permanent,omitempty"`
 	Bans      []Ban `json:"bans,omitempty"`

@@ -84,6 +84,8 @@ type Status struct {
 	// Preparing says what the pending configuration waits for, unless that configuration changes the voters. The text is a
 	// clause such as "waiting for n2 to confirm the change".
 	Preparing string `json:"preparing,omitempty"`
+	// Deadtime is the deadtime of the active configuration, in milliseconds.
+	Deadtime int64 `json:"deadtime_ms,omitempty"`
 	// Timing is the change of keepalive and deadtime in the pending configuration, or nil.
 	Timing *TimingChange `json:"timing,omitempty"`
 	// Devices has the results of this node's checks of the fence devices.

@@ -10,6 +10,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"haven/config"
 )
@@ -76,7 +77,8 @@ type Candidate struct {
 type CopyState struct {
 	// Rank orders the candidates for a failover: 0 is best.
 	Rank int `json:"r,omitempty"`
-	// Unfit says why the resource must not be started on this node now, or is empty.
+	// Unfit says why the resource must not be started on this node now, or is empty. An owner gives the group
+	// away if another node can take it.
 	Unfit string `json:"u,omitempty"`
 	// Sole says why no other node could take over now, or is empty. While Sole is set, a request needs --force to move
 	// the group.
@@ -88,6 +90,12 @@ type CopyState struct {
 	ServesPeer bool `json:"p,omitempty"`
 	// PeerUpToDate means that another node is known to have a complete copy.
 	PeerUpToDate bool `json:"w,omitempty"`
+	// Latency is the mean time that the copy's disk has needed for a request, in the last 30 s. It is 0 unless all copies
+	// have received the same writes during that time, and no other work such as a resync.
+	Latency time.Duration `json:"l,omitempty"`
+	// Disconnect is the command that disconnects this copy, to be run on its node. It is empty unless the disk has kept
+	// writes waiting during all of that time.
+	Disconnect string `json:"x,omitempty"`
 	// Detail is one human-readable line.
 	Detail string `json:"d,omitempty"`
 }

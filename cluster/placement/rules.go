@@ -59,7 +59,7 @@ func (c *choice) reset(g *Group) *choice {
 }
 
 // whyForbidden returns why a node must not run the group, or a zero Reason. Neither the state of the data nor a pending
-// check excludes the owner. A failing strict check excludes even an owner with the only complete copy, because a stop
+// check forbids the owner. A failing strict check excludes even an owner with the only complete copy, because a stop
 // loses no data.
 func (c *choice) whyForbidden(o *option) Reason {
 	switch {
@@ -119,6 +119,23 @@ func (c *choice) avoidLastResorts() {
 	c.avoidShortages()
 	c.avoidFailedDisks()
 	c.avoidLowerRanks()
+	c.avoidUnfitOwner()
+}
+
+// avoidUnfitOwner excludes an owner whose own copy of the data has become unusable, if another node can serve the clients.
+// Such an owner depends on the network for every request. It keeps the group otherwise, because the group could not
+// start there again.
+func (c *choice) avoidUnfitOwner() {
+	owner := c.find(c.Owner)
+	if !owner.eligible() || owner.Copy.Unfit == "" {
+		return
+	}
+	canServe := func(o *option) bool {
+		return o != owner && o.Copy.Rank == 0 && !o.LinkDown && !o.Shortage && o.Suspected == ""
+	}
+	if c.anyEligible(canServe) {
+		owner.exclude(ReasonOn(owner.Node, ReasonUnfit, "its data", owner.Copy.Unfit))
+	}
 }
 
 // avoidLowerRanks leaves only the best servers of a database.

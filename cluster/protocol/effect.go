@@ -71,6 +71,11 @@ type (
 	// Feed sets the time until which the driver may feed the watchdog. Nothing else may feed the watchdog.
 	Feed struct{ Until clock.Instant }
 
+	// Reset ends the feeding for good, because the cluster has decided to reset this node. The driver first shortens the
+	// device's timeout to config.ShortWatchdogTimeout, if the deadline of the last Feed still allows that. No other node
+	// relies on the shorter timeout, so a device may refuse it.
+	Reset struct{}
+
 	// Disarm closes the watchdog cleanly, once no group depends on it.
 	Disarm struct{}
 
@@ -189,6 +194,7 @@ func (Arm) effect() {}
 
 func (Feed) effect() {}
 
+func (Reset) effect()  {}
 func (Disarm) effect() {}
 
 func (Configured) effect() {}

@@ -145,6 +145,10 @@ func (rep *GroupReport) MergeCopyState(name string, s CopyState) {
 	if rep.CopyState.Unfit == "" && s.Unfit != "" {
 		rep.CopyState.Unfit = name + ": " + s.Unfit
 	}
+	if s.Latency > rep.CopyState.Latency {
+		rep.CopyState.Latency = s.Latency
+		rep.CopyState.Disconnect = s.Disconnect
+	}
 	rep.CopyState.NeedsPeer = cmp.Or(rep.CopyState.NeedsPeer, s.NeedsPeer)
 	if rep.CopyState.Sole == "" && s.Sole != "" {
 		rep.CopyState.Sole = name + ": " + s.Sole

@@ -130,6 +130,8 @@ func (a *assessment) assessGroup(g api.GroupStatus) {
 		a.assessMissingRequirements(g)
 		a.assessFailover(g)
 		a.assessDegraded(g)
+		a.assessSlowReplica(g)
+		a.assessWatchdogDelay(g)
 	case g.State == api.GroupStarting || g.State == api.GroupStopping && !a.awaitsStopInMaintenance(g):
 		a.assessTransition(g)
 	case NotFormed(a.status), !a.status.Quorum:

@@ -15,6 +15,38 @@ var storageHung = problem.Declare("storage-hung", problem.Kind{
 		"node, because a clean shutdown would hang. See [disks that hang](hung-storage.md).",
 })
 
+var replicaSlow = problem.Declare("replica-slow", problem.Kind{
+	Meaning: "For 30 s, the disk of one replica has been much slower than that of the other, and has kept the group's writes " +
+		"waiting. Disks often behave like this before they fail.",
+	Advice: "Check the disk, and read the kernel log with `dmesg`. Haven takes no action by itself. See [a slow " +
+		"disk](drbd.md#a-slow-disk).",
+})
+
+// assessSlowReplica reports a replica that slows down all writes of a running group.
+func (a *assessment) assessSlowReplica(g api.GroupStatus) {
+	s := g.SlowReplica
+	if s == nil {
+		return
+	}
+	fix := fmt.Sprintf("check the disk; see the kernel log of %s (dmesg)", s.Node)
+	disconnect := "to continue without this replica, and so without a failover, " + runOn(s.Node, s.Disconnect)
+	if s.Node == g.Owner {
+		disconnect = lines(fmt.Sprintf("to continue without this replica, first: haven resource move %s %s", g.Name, s.Peer),
+			"then, "+runOn(s.Node, s.Disconnect))
+	}
+	a.report(problem.Problem{
+		Code:     replicaSlow,
+		Subject:  problem.Subject{Node: s.Node},
+		Level:    problem.Warn,
+		Headline: headline("%s is slowed down by its disk on %s", g.Name, s.Node),
+		Plural:   "are slowed down by their disks on " + s.Node,
+		Cause: fmt.Sprintf("for 30s, a request has taken about %s on %s, against %s on %s",
+			milliseconds(s.Latency), s.Node, milliseconds(s.PeerLatency), s.Peer),
+		Impact: "every write waits for the slower disk",
+		Fix:    lines(fix, disconnect),
+	})
+}
+
 // assessStuckDisks reports the disks of a group that do not respond. It returns whether the group is waiting for one of
 // those disks. That explains the state of the group, and the usual advice to restart or move the group would not work.
 func (a *assessment) assessStuckDisks(g api.GroupStatus) (waits bool) {

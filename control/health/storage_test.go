@@ -33,3 +33,22 @@ func TestStuckDisk(t *testing.T) {
 		}
 	}
 }
+
+// Disconnecting the owner's replica would leave the slow disk in use, so the advice begins with a move.
+func TestSlowReplica(t *testing.T) {
+	for node, peer := range map[string]string{"n1": "n2", "n2": "n1"} {
+		s := pair()
+		s.Groups[0].SlowReplica = &api.SlowReplica{Node: node, Latency: 300, Peer: peer, PeerLatency: 2, Disconnect: "drbdadm disconnect r0"}
+		v := Assess(s, nil)
+		if len(v.Problems) != 1 || v.Level != problem.Warn {
+			t.Fatalf("%s: %+v", node, v)
+		}
+		p := v.Problems[0]
+		if !strings.Contains(p.Cause, "300ms on "+node+", against 2ms on "+peer) || !strings.Contains(p.Fix, "on "+node+": drbdadm disconnect r0") {
+			t.Errorf("%s: %+v", node, p)
+		}
+		if strings.Contains(p.Fix, "haven resource move web n2") != (node == "n1") {
+			t.Errorf("%s: the fix is %q", node, p.Fix)
+		}
+	}
+}

@@ -52,7 +52,7 @@ func (sys Sysfs) Find(path string) []Disk {
 	}
 
 	var disks []Disk
-	for _, local := range sys.localDevices(name) {
+	for _, local := range sys.LocalDevices(name) {
 		d := blockDevice(local)
 		if isDirectory && unix.Access(d.Path, unix.R_OK) != nil {
 			d.Path = path // as in a container
@@ -108,14 +108,14 @@ func (sys Sysfs) nameOf(number uint64) string {
 	return filepath.Base(link)
 }
 
-// localDevices returns the device itself or, if DRBD is involved, the uppermost devices that do not depend on DRBD.
-func (sys Sysfs) localDevices(name string) (local []string) {
+// LocalDevices returns the device itself or, if DRBD is involved, the uppermost devices that do not depend on DRBD.
+func (sys Sysfs) LocalDevices(name string) (local []string) {
 	isDRBD := func(name string) bool { return strings.HasPrefix(name, "drbd") }
 	if !slices.ContainsFunc(sys.stack(name), isDRBD) {
 		return []string{name}
 	}
 	for _, lower := range sys.below(name) {
-		local = append(local, sys.localDevices(lower)...)
+		local = append(local, sys.LocalDevices(lower)...)
 	}
 	return local
 }

@@ -204,7 +204,7 @@ func TestDisksBelowDRBD(t *testing.T) {
 		"dm-0":  {"dm-0"},
 		"drbd1": nil, // it is diskless
 	} {
-		if got := m.sys.localDevices(name); !slices.Equal(got, want) {
+		if got := m.sys.LocalDevices(name); !slices.Equal(got, want) {
 			t.Errorf("%s: %v, want %v", name, got, want)
 		}
 	}

@@ -31,6 +31,9 @@ resource "%[1]s" {
 	handlers {
 		fence-peer "%[3]s drbd fence-peer";
 	}
+	options {
+		on-no-data-accessible suspend-io;%[9]s
+	}
 	disk {
 		on-io-error detach;
 		resync-rate 100M;
@@ -83,14 +86,13 @@ func (g Create) resourceFiles(s *situation) (files [2]string, err error) {
 	}
 
 	const fencing = "\n\t\tfencing resource-and-stonith;"
-	inDisk, inNet := fencing, ""
+	inDisk, inNet, inOptions := fencing, "", ""
 	if !a.Host.isVersion8() {
-		inDisk, inNet = "", fencing
-		sections = "\toptions {\n\t\tauto-promote no;\n\t}\n" + sections
+		inDisk, inNet, inOptions = "", fencing, "\n\t\tauto-promote no;"
 	}
 	for i, c := range s.copies {
 		files[i] = fmt.Sprintf(fileTemplate,
-			s.resource, minor, c.Host.Haven, inDisk, pingTimeout(g.Cluster.Deadtime), inNet, sections, g.Secret)
+			s.resource, minor, c.Host.Haven, inDisk, pingTimeout(g.Cluster.Deadtime), inNet, sections, g.Secret, inOptions)
 	}
 	return files, nil
 }

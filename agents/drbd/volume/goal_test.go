@@ -147,6 +147,10 @@ func TestResyncDecides(t *testing.T) {
 			n1.Device.Primary = false
 			n2.Host.Version = "9.2.16"
 		}), both, "do n2 wipe"},
+		{"Primary without a disk", func(_, n2 *Copy) {
+			n2.Device.Primary = true
+			n2.Device.State = drbd.Diskless
+		}, both, "only on a Secondary"},
 		{"Primary target", after(splitBrain, func(_, n2 *Copy) { n2.Device.Primary = true }), both, "n2 is Primary"},
 		{"unrelated data", unrelatedData, both, "do n2 wipe"},
 		{"out of sync", func(n1, _ *Copy) { n1.Device.OutOfSync = true }, "", "confirm n2"},

@@ -31,6 +31,10 @@ func (g Resync) decide(s *situation) (decision, error) {
 	}
 
 	switch {
+	case target.Device.Primary && (!target.isAttached() || !target.ownsDisk()):
+		// Attaching a disk to a Primary can deadlock DRBD 9, with all I/O frozen.
+		return decision{}, fmt.Errorf("%s is Primary for %s, and a disk is repaired or replaced only on a Secondary. "+
+			"First move its group to %s, or stop the group", target.Node, s.resource, source.Node)
 	case !target.isAttached():
 		return g.attach(s, source, target)
 	case !target.ownsDisk():

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -164,4 +165,37 @@ func newestCopyRecord(s *state.State, g *state.Group, node string, r protocol.Co
 		return nil
 	}
 	return record
+}
+
+// A replica counts as slow if its disk needs slowLatency for a request, and slowFactor times as long as another replica's.
+// A healthy hard disk stays well below slowLatency, so that it may be paired with a solid-state disk.
+const (
+	slowLatency = 50 * time.Millisecond
+	slowFactor  = 10
+)
+
+// slowReplica returns GroupStatus.SlowReplica. No decision depends on it: only an operator can weigh slow writes against
+// running without a replica.
+func (c *Coordinator) slowReplica(g *state.Group) *api.SlowReplica {
+	copyOn := func(node string) protocol.CopyState { return c.peers.report(node, g.Spec.Name).CopyState }
+	var measured []string
+	for _, node := range g.Spec.Nodes {
+		if copyOn(node).Latency > 0 && c.presenceOf(node) == Present {
+			measured = append(measured, node)
+		}
+	}
+	if len(measured) < 2 {
+		return nil
+	}
+
+	byLatency := func(a, b string) int { return cmp.Compare(copyOn(a).Latency, copyOn(b).Latency) }
+	node, peer := slices.MaxFunc(measured, byLatency), slices.MinFunc(measured, byLatency)
+	slow, fast := copyOn(node), copyOn(peer)
+	if slow.Disconnect == "" || slow.Latency < max(slowLatency, slowFactor*fast.Latency) {
+		return nil
+	}
+	return &api.SlowReplica{
+		Node: node, Latency: slow.Latency.Milliseconds(), Disconnect: slow.Disconnect,
+		Peer: peer, PeerLatency: fast.Latency.Milliseconds(),
+	}
 }

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"math"
 	"testing"
+	"time"
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
@@ -88,5 +89,29 @@ func TestNewestCopy(t *testing.T) {
 			"a split brain is not forgotten", "",
 			given(newestOn("n3"), func(f *fixture) { f.state.Storage[0].Newest.Diverged = &api.DivergedCopy{} }),
 		},
+	})
+}
+
+func TestSlowReplica(t *testing.T) {
+	measures := func(node string, latency time.Duration, disconnect string) change {
+		return reporting(node, func(r *protocol.GroupReport) {
+			r.CopyState = protocol.CopyState{Latency: latency, Disconnect: disconnect}
+		})
+	}
+	rule := func(f *fixture) string {
+		if slow := f.slowReplica(f.web); slow != nil {
+			return slow.Node
+		}
+		return ""
+	}
+	const command = "disconnect"
+	common := given(withStorage, measures("n2", time.Millisecond, ""), measures("n3", 300*time.Millisecond, command))
+	verify(t, common, rule, []example[string]{
+		{"a disk that holds up writes is named", "n3", nil},
+		{"a slow disk that is mostly idle is not named", "", given(measures("n3", 300*time.Millisecond, ""))},
+		{"a hard disk beside a solid-state disk is not named", "", given(measures("n3", 20*time.Millisecond, command))},
+		{"two disks under equal load are not named", "", given(measures("n2", 200*time.Millisecond, command))},
+		{"a disk without a comparison is not named", "", given(measures("n2", 0, ""))},
+		{"the report of a silent node does not count", "", given(silent("n3"))},
 	})
 }

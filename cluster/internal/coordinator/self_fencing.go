@@ -20,7 +20,7 @@ type selfFencing struct {
 // node must still have a watchdog, because only a reset recovers a node whose storage has suspended I/O.
 func (f selfFencing) skipsWatchdog(node string) bool {
 	s := f.c.log.State
-	if node != f.g.Owner || f.c.requiredProof(f.g) != config.RequiresQuorum || s.Node(node).Watchdog == 0 {
+	if node != f.g.Holder() || f.c.requiredProof(f.g) != config.RequiresQuorum || s.Node(node).Watchdog == 0 {
 		return false
 	}
 	return s.FencesItself(f.g)
@@ -51,16 +51,17 @@ func (f selfFencing) silenceCounts(node string) bool {
 	return stopped && !confirmed
 }
 
-// unfencedOwner returns the owner from which a self-fencing group is being taken without proof of a stop, or "".
+// unfencedOwner returns the node from which a self-fencing group is being taken without proof of a stop, or "".
 func (f selfFencing) unfencedOwner() string {
 	g := f.g
-	if !f.skipsWatchdog(g.Owner) {
+	holder := g.Holder()
+	if !f.skipsWatchdog(holder) || !f.c.isSilent(holder) {
 		return ""
 	}
-	if stopped, _ := f.c.knownStopped(g.Spec.Name, g, g.Owner, f.c.requiredProof(g)); stopped {
+	if stopped, _ := f.c.knownStopped(g.Spec.Name, g, holder, f.c.requiredProof(g)); stopped {
 		return ""
 	}
-	return g.Owner
+	return holder
 }
 
 // isVacated reports whether an unfenced former owner no longer has any address of the group. Until then the former
@@ -135,10 +136,22 @@ func (f selfFencing) decideSelfFencing() {
 	}
 }
 
+// waitsForWatchdog reports whether the group's resources make every failover wait for the owner's watchdog. A group that
+// is still being inspected does not count, and neither does one that is written without its replica.
+func (f selfFencing) waitsForWatchdog() bool {
+	g := f.g
+	if f.c.log.State.Node(g.Owner).Watchdog == 0 || f.c.requiredProof(g) != config.RequiresQuorum || g.Spec.AddressesOnly() {
+		return false
+	}
+	mayFenceItself := slices.ContainsFunc(g.Spec.Resources, func(r config.Resource) bool { return r.SelfFencing })
+	return !mayFenceItself || f.c.peers.report(g.Owner, g.Spec.Name).SelfFencing.WhyNot != ""
+}
+
 // explain says whether the group's failover waits for the watchdog, and what its addresses wait for.
 func (f selfFencing) explain(out *api.GroupStatus) {
 	g := f.g
 	out.SelfFencing = f.skipsWatchdog(g.Owner)
+	out.WaitsForWatchdog = f.waitsForWatchdog()
 	out.WhyNotSelfFencing = f.c.peers.report(g.Owner, out.Name).SelfFencing.WhyNot
 	if g.Ownership == state.Displacing && len(g.Spec.Addresses()) > 0 {
 		text := g.UnfencedOwner + " may still have the virtual IPs"

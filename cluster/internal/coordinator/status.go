@@ -22,6 +22,7 @@ func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 	out.StopPending = c.whyStopping(g, p) != ""
 	out.MayRunOn = c.unconfirmedHosts(g)
 	out.StuckDisks = c.stuckDisks(g)
+	out.SlowReplica = c.slowReplica(g)
 	out.Pinned = cmp.Or(out.Pinned, c.databases().WhyPinned(g))
 	if g.Redefined() {
 		text := g.Owner + " has not received the new resource list yet"

@@ -220,7 +220,8 @@ func (ln *Node) monitorsEnded(b *batch) {
 		if ln.ignoresMonitor(lg, lr, ev.Outcome) {
 			continue
 		}
-		if ev.ID == lg.selfFencing.monitorID {
+		// An inspection without an answer, as on a hung disk, has not shown that anything has changed.
+		if ev.ID == lg.selfFencing.monitorID && ev.SelfFencing != (protocol.SelfFencing{}) {
 			lg.selfFencing.finding = ev.SelfFencing
 		}
 		before := lr.phase

@@ -21,7 +21,7 @@ type watchdog struct {
 	softdog        bool          // the device is a software watchdog, which matters only for the status
 	reason         string        // why the watchdog is not armed
 	fedUntil       clock.Instant // the deadline in the last Feed effect
-	feedingStopped bool          // feeding has stopped, to force a reset
+	feedingStopped bool          // the Reset effect has been emitted
 }
 
 // guarded reports whether other nodes may rely on an armed watchdog to end the group, even if the watchdog is no longer
@@ -67,11 +67,16 @@ func (ln *Node) UpdateWatchdog() {
 		return
 	}
 
-	until := w.limitForDisplaced(w.feedUntil())
-	w.feedingStopped = w.feedingStopped || w.mustSelfFence(cfg)
 	if w.feedingStopped {
-		until = ln.Now
+		return
 	}
+	if w.mustSelfFence(cfg) {
+		w.feedingStopped = true
+		ln.Emit(protocol.Reset{})
+		return
+	}
+
+	until := w.limitForDisplaced(w.feedUntil())
 	// A small extension of the deadline can wait. An earlier deadline is sent at once, because the other nodes are
 	// about to rely on that deadline.
 	if until.Boot > w.fedUntil.Boot+ln.consensus.Keepalive()/4 || until.Boot < w.fedUntil.Boot {

@@ -145,6 +145,7 @@ func (s *State) AssumeStale(node, peer string) {
 		s.markMayHaveDiverged(g, peer)
 		if g.Owner == node {
 			g.Last = node
+			g.SelfFencing = Revision{}
 			g.advanceOwnership(ownerForgotten)
 		}
 	}

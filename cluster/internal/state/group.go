@@ -124,6 +124,9 @@ func (g *Group) Kept() bool { return g.Owner != "" && g.Index != g.Started }
 func (g *Group) release(index uint64) {
 	g.Last = g.Owner
 	g.advanceOwnership(groupReleased)
+	if g.SelfFencing.Grant == g.Index {
+		g.SelfFencing.Grant = index // a stop starts nothing that the owner has not inspected
+	}
 	g.Index = index
 	g.advanceLine(trimOutdated)
 }

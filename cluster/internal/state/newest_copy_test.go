@@ -116,3 +116,13 @@ func TestWhyHolderIsOutdated(t *testing.T) {
 		},
 	})
 }
+
+func TestOwnerOfOldCopyMayNotWriteAlone(t *testing.T) {
+	mayClaim := func(f *fixture) bool {
+		return f.RejectNewest(&api.Request{Storage: f.Storage[0].Name, Node: "n1"}) == nil
+	}
+	verify(t, running(2, volume("r0")), mayClaim, []rule[bool]{
+		{"the holder of the newest copy may ask again", writtenAloneBy("n1"), true},
+		{"an owner may not while its peer has the newest copy", writtenAloneBy("n2"), false},
+	})
+}

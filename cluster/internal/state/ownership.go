@@ -77,6 +77,8 @@ var ownershipTransitions = lifecycle.Table[OwnershipPhase, ownershipEvent]{
 	// A lost owner cannot be asked to stop, so the group goes to another node without a release.
 	{From: withOwner, On: groupFailedOver, To: Owned},
 	{From: withOwner, On: ownerDisplaced, To: Displacing},
+	// The previous owner was lost while it was stopping the group, as after the reset for a hung disk.
+	{From: withoutOwner, On: ownerDisplaced, To: Displacing},
 	// The new owner may now start the rest of the group.
 	{From: []OwnershipPhase{Displacing}, On: addressesVacated, To: Owned},
 	// After a partition, the node from the other side may replace the owner.

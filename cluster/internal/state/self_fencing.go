@@ -20,10 +20,19 @@ type Revision struct {
 // RevisionOf returns the group's present Revision.
 func (s *State) RevisionOf(g *Group) Revision { return Revision{Grant: g.Index, Config: s.ConfigIndex} }
 
-// FencesItself reports whether the group's owner can do no harm once another node has started the storage, except with
-// the virtual IPs. The owner's finding holds only for the grant and the configuration that the owner has inspected.
+// Holder returns the group's owner, or else the previous owner if that node has yet to confirm its stop, or else "".
+func (g *Group) Holder() string {
+	if g.Owner == "" && g.MayRunOn(g.Last) {
+		return g.Last
+	}
+	return g.Owner
+}
+
+// FencesItself reports whether the group's Holder can do no harm once another node has started the storage, except with
+// the virtual IPs. The owner's finding holds only for the grant and the configuration that the owner has inspected, and
+// for the stop that ends this grant.
 func (s *State) FencesItself(g *Group) bool {
-	if g.Owner == "" || g.SelfFencing != s.RevisionOf(g) {
+	if g.Holder() == "" || g.SelfFencing != s.RevisionOf(g) {
 		return false
 	}
 	if s.HasNewestCopy(g) {

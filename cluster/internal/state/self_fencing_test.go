@@ -6,9 +6,13 @@ import (
 
 func TestFencesItself(t *testing.T) {
 	inspected := func(f *fixture) { f.commit(&SelfFencingRecord{Group: "web", Found: f.RevisionOf(f.web)}) }
+	stopConfirmed := func(f *fixture) { f.commit(&StoppedRecord{Group: "web", Node: "n1", Prev: f.web.Index}) }
 	given := steps(running(2, volume("r0"), service("nfs")), inspected)
 	verify(t, given, func(f *fixture) bool { return f.FencesItself(f.web) }, []rule[bool]{
 		{"the finding of the owner counts", asGiven, true},
+		{"the finding holds while the released group stops", released, true},
+		{"the finding ends with the stop", steps(released, stopConfirmed), false},
+		{"the finding ends with the next grant", steps(released, grantedTo("n1")), false},
 		{"the finding of a forgotten owner does not count", func(f *fixture) { f.AssumeStale("n1", "n2") }, false},
 		{"storage does not fence an owner that writes alone", writtenAloneBy("n1"), false},
 		{"the finding does not cover a removed resource that may still run", steps(withResources(volume("r0")), inspected), false},
@@ -32,5 +36,13 @@ func TestAddressesOfDisplacedOwner(t *testing.T) {
 		{"a current proof frees the addresses", asGiven, true},
 		{"the proof does not cover the next displaced node", grantedAs(GrantRecord{Node: "n3", UnfencedOwner: "n2"}), false},
 		{"a proof about a deleted group is dropped", deleted, false},
+	})
+}
+
+func TestHolder(t *testing.T) {
+	verify(t, running(3, volume("r0"), serviceAddress), func(f *fixture) string { return f.web.Holder() }, []rule[string]{
+		{"the owner holds the group", asGiven, "n1"},
+		{"a previous owner holds the group while it stops", released, "n1"},
+		{"a displaced owner does not", steps(released, grantedAs(GrantRecord{Node: "n2", UnfencedOwner: "n1"})), "n2"},
 	})
 }

@@ -208,6 +208,7 @@ func (rep *Reporter) buildSummary() *api.Status {
 	s.Term = rep.consensus.Log.Term()
 	s.Index = rep.consensus.Log.Applied
 	s.Digest = st.Digest
+	s.Deadtime = st.Config.Deadtime.Milliseconds()
 	s.LogID = st.Lineage[:min(8, len(st.Lineage))]
 	s.Alone = rep.consensus.Log.Alone()
 	s.Absent = st.AbsentVoters(rep.step.Self)

@@ -9,6 +9,7 @@ resource r0 {
 	handlers {
 		fence-peer "/usr/bin/haven drbd fence-peer";
 	}
+	options { on-no-data-accessible suspend-io; }
 	disk { fencing resource-and-stonith; on-io-error detach; }
 
 	net {

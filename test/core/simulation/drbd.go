@@ -333,8 +333,7 @@ func (c *volumeCopy) attach() {
 // overwrite is haven drbd resync: the copy is discarded, and filled from the peer.
 func (c *volumeCopy) overwrite() error {
 	isOnlyCopy := c.peer.detached || c.peer.disk == diskInconsistent
-	inUse := c.primary && !c.detached
-	if !c.v.reachable() || isOnlyCopy || inUse {
+	if !c.v.reachable() || isOnlyCopy || c.primary {
 		return fmt.Errorf("the copy of %s on %s cannot be overwritten now", c.v.name, c.n.name)
 	}
 	c.v.w.tracef("an operator overwrites %s on %s", c.v.name, c.n.name)

@@ -83,7 +83,7 @@ func (c *volumeCopy) report() {
 	a.dueAt = now + copyInterval
 	if report := a.pending; report != nil {
 		a.pending = nil
-		if report.CopyState.Sole != "" || report.CopyState.ServesPeer {
+		if s := report.CopyState; s.Sole != "" || s.Unfit != "" || s.ServesPeer {
 			a.dueAt = now + soleCopyInterval
 		}
 		c.audit.reportedSole = report.CopyState.Sole != ""

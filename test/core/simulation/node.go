@@ -622,6 +622,8 @@ func (n *node) execute(d *daemon, e protocol.Effect) {
 		n.armWatchdog(e.Watchdog)
 	case protocol.Feed:
 		n.feedWatchdog(e.Until)
+	case protocol.Reset:
+		n.hastenWatchdog()
 	case protocol.Disarm:
 		n.disarmWatchdog()
 	case protocol.Configured:

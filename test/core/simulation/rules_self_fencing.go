@@ -32,6 +32,9 @@ func (o *operation) selfFencing() protocol.SelfFencing {
 	if !o.op.CheckSelfFencing || o.outcome != api.Running && o.outcome != api.Soft {
 		return protocol.SelfFencing{}
 	}
+	if o.r.faults().soft {
+		return protocol.SelfFencing{} // as when DRBD's programs time out
+	}
 	for _, r := range slices.Concat(o.op.Earlier, []config.Resource{o.op.Resource}, o.op.Later) {
 		if !o.n.w.isConfined(r) {
 			return protocol.SelfFencing{WhyNot: r.Name + ": it does not fence itself"}

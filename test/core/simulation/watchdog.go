@@ -41,8 +41,7 @@ func (n *node) armWatchdog(c config.Watchdog) {
 	if timeout <= 0 {
 		timeout = defaultWatchdogTimeout
 	}
-	round := max(g.round, time.Second)
-	timeout = (timeout + round - 1) / round * round
+	timeout = g.rounded(timeout)
 	if g.open {
 		timeout = g.timeout // the others rely on the timeout of the previous daemon
 	} else {
@@ -71,6 +70,24 @@ func (n *node) feedWatchdog(until clock.Instant) {
 	if !n.clocks().Reached(until) {
 		g.fedAt = n.w.now
 	}
+}
+
+// hastenWatchdog handles a Reset: the daemon feeds for the last time, with a short timeout.
+func (n *node) hastenWatchdog() {
+	g := &n.watchdog
+	if !n.clocks().Reached(g.until) && g.timeout > g.rounded(config.ShortWatchdogTimeout) {
+		g.timeout = g.rounded(config.ShortWatchdogTimeout)
+		g.fedAt = n.w.now
+		g.generation++
+		n.scheduleWatchdogTick(0)
+	}
+	n.feedWatchdog(n.clocks())
+}
+
+// rounded returns the timeout that the driver makes of a requested one.
+func (g *watchdog) rounded(timeout time.Duration) time.Duration {
+	round := max(g.round, time.Second)
+	return (timeout + round - 1) / round * round
 }
 
 // disarmWatchdog closes the watchdog cleanly.
