@@ -179,8 +179,8 @@ chaos-databases: build ../bin/chaos-databases ## apply FAULTS faults to a real D
 	@cd .. && printf '%s\n' $(DATABASE) | xargs -P 0 -n 1 bin/chaos-databases -steps $(strip $(FAULTS)) -seed $(strip $(SEED)) \
 		-only '$(strip $(ONLY))' -nodes '$(strip $(NODES))' -size $(strip $(DATA)) $(addprefix -debian=,$(DEBIAN)) -database
 
-chaos-nfs: build ../bin/chaos-nfs ## apply FAULTS=20 faults to NFS in the kernel lab, as root (ONLY=kind, STORAGE=shared, MODULES=dir)
-	@cd .. && bin/chaos-nfs -steps $(call default,FAULTS,20) -seed $(strip $(SEED)) -only '$(strip $(ONLY))' \
+chaos-nfs: build ../bin/chaos-nfs ## apply FAULTS=25 faults to NFS in the kernel lab, as root (ONLY=kind, STORAGE=shared, MODULES=dir)
+	@cd .. && bin/chaos-nfs -steps $(call default,FAULTS,25) -seed $(strip $(SEED)) -only '$(strip $(ONLY))' \
 		-storage $(strip $(STORAGE)) $(addprefix -lease=,$(LEASE)) $(addprefix -modules=,$(MODULES))
 
 packet-loss: build ../bin/play ## run real daemons at 20 % packet loss, with and without a witness: 20 minutes

@@ -18,7 +18,7 @@ import (
 const (
 	probeInterval = 100 * time.Millisecond
 	quietTime     = 3 * time.Second  // before each fault
-	defaultLease  = 30 * time.Second // that of Haven's agent
+	defaultLease  = 90 * time.Second // that of the kernel, and of Haven's agent
 )
 
 // printConditions prints the settings on the owner that must be the same for both managers. The kernel does not know
@@ -204,7 +204,11 @@ func (b *benchmark) measureAll(ctx context.Context, plan []row) error {
 		if err := b.prepare(ctx, r); err != nil {
 			return fmt.Errorf("before %s: %w", r, err)
 		}
-		m, err := b.measure(ctx, func() error { return r.inject(b, ctx) })
+		measure := b.measure
+		if r.outcome == mustStay {
+			measure = b.measureInPlace
+		}
+		m, err := measure(ctx, func() error { return r.inject(b, ctx) })
 		if err != nil {
 			return fmt.Errorf("%s: %w", r, err)
 		}
@@ -296,6 +300,32 @@ func (b *benchmark) measure(ctx context.Context, inject func() error) (m measure
 	operations, err := b.readOperations(ctx)
 	m.stages = breakDown(operations, begin, m.write, resumed.Sub(addressUp))
 	return m, err
+}
+
+// measureInPlace injects a fault after which the owner continues. The whole stall is then the wait for a timer.
+func (b *benchmark) measureInPlace(ctx context.Context, inject func() error) (m measurement, err error) {
+	if process.Pause(ctx, quietTime+rand.N(time.Second)) != nil {
+		return m, context.Cause(ctx)
+	}
+	begin := time.Now()
+	if err := inject(); err != nil {
+		return m, err
+	}
+	if err := b.awaitProbes(ctx); err != nil {
+		return m, err
+	}
+	m.write, _ = b.writes.stall(begin)
+	m.open, _ = b.opens.stall(begin)
+	m.stages = []stage{{name: detectionStage, took: m.write}}
+	return m, nil
+}
+
+func (b *benchmark) hangOwnersDisk(context.Context) error { return b.machine(b.owner).HangDisks() }
+
+func (b *benchmark) hangStandbysDisk(context.Context) error { return b.machine(b.standby).HangDisks() }
+
+func (b *benchmark) restoreStandbysDisk(context.Context) error {
+	return b.machine(b.standby).RestoreDisks()
 }
 
 func (b *benchmark) requestMove(ctx context.Context) error {

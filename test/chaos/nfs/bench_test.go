@@ -109,7 +109,9 @@ func TestBenchmarkSetUpsParse(t *testing.T) {
 
 func TestTheBenchmarkHasTheDefaultLease(t *testing.T) {
 	params := new(nfs.Agent).Metadata(config.Resource{}).Params
-	isSame := func(p agents.Param) bool { return p.Name == "lease_time" && p.Default == defaultLease.String() }
+	isSame := func(p agents.Param) bool {
+		return p.Name == "lease_time" && p.Default == fmt.Sprintf("%.0fs", defaultLease.Seconds())
+	}
 	if !slices.ContainsFunc(params, isSame) {
 		t.Errorf("the agent's default lease time is not %v: change defaultLease, and measure again", defaultLease)
 	}

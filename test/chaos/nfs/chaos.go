@@ -14,7 +14,6 @@ import (
 	"haven/problem"
 	"haven/test/chaos/campaign"
 	"haven/test/chaos/remedy"
-	"haven/test/lab/vm"
 )
 
 // handOverInterval is the number of faults after which the locks change hands. That has to wait for lockd's grace
@@ -254,9 +253,6 @@ func (c *cluster) repair(ctx context.Context) error {
 func isHarmless(p problem.Problem) bool {
 	return p.Level == problem.OK || p.Code == "resource-recovering"
 }
-
-// machine returns a host with what only the kernel lab can do.
-func (c *cluster) machine(host string) *vm.Machine { return c.hosts[host].(*vm.Machine) }
 
 func (c *cluster) isOff(host string) bool { return c.machine(host).IsOff() }
 

@@ -26,18 +26,18 @@ func TestSetUpsParse(t *testing.T) {
 	}
 }
 
-func TestTwentyFaultsCoverEveryKind(t *testing.T) {
+func TestTheDefaultFaultsCoverEveryKind(t *testing.T) {
 	for name, s := range storages {
 		deck, err := newDeck(s, regexp.MustCompile(""))
 		if err != nil {
 			t.Fatal(err)
 		}
 		dealt := map[string]bool{}
-		for step := 1; step <= 20; step++ {
+		for step := 1; step <= defaultFaults; step++ {
 			dealt[deck.At(1, step).name] = true
 		}
 		if want := len(commonFaults) + len(s.faults); len(dealt) != want {
-			t.Errorf("20 faults on %s have %d of the %d kinds", name, len(dealt), want)
+			t.Errorf("%d faults on %s have %d of the %d kinds", defaultFaults, name, len(dealt), want)
 		}
 	}
 }

@@ -23,7 +23,9 @@ var drbdStorage = storage{
 	inSync:    hasState("disk:UpToDate .*replication:Established peer-disk:UpToDate"),
 	check:     "blockdev --flushbufs " + backingDisk + " && e2fsck -fn " + backingDisk, // each copy by itself
 	faults: []fault{
-		{"disk-error", (*cluster).failDisk, mayMove},
+		{"disk-error-owner", (*cluster).failOwnersDisk, mayMove},
+		{"disk-error-and-cut", (*cluster).failDiskAndCutReplication, mayMove},
+		{"disk-error-standby", (*cluster).failStandbysDisk, mustStay},
 		{"power-cut-sync-source", (*cluster).powerCutSyncSource, mayMove},
 		{"power-cut-sync-target", (*cluster).powerCutSyncTarget, mayMove},
 		{"cut-replication-link", (*cluster).cutReplicationLink, mustStay},
@@ -66,9 +68,14 @@ func (c *cluster) cutReplicationLink(ctx context.Context) error {
 	return owner.Join(storageLink)
 }
 
-func (c *cluster) slowOwner(ctx context.Context) error { return c.slowDown(ctx, c.owner) }
+func (c *cluster) slowOwner(ctx context.Context) error { return c.slowDownReplica(ctx, c.owner) }
 
-func (c *cluster) slowStandby(ctx context.Context) error { return c.slowDown(ctx, c.standby) }
+func (c *cluster) slowStandby(ctx context.Context) error { return c.slowDownReplica(ctx, c.standby) }
+
+// slowDownReplica throttles the disk of one node, which the status must then name.
+func (c *cluster) slowDownReplica(ctx context.Context, node string) error {
+	return c.slowDown(ctx, node, []string{node})
+}
 
 // These scripts replace the table of the logical volume.
 const (
@@ -77,22 +84,52 @@ const (
 	repairDisk = "cat /run/lab-table" + loadTable
 )
 
-// failDisk makes all I/O on the owner's disk fail, until the clients have written without it.
-func (c *cluster) failDisk(ctx context.Context) error {
-	if err := c.run(ctx, c.owner, breakDisk); err != nil {
+// failDisk makes all I/O on a node's disk fail. It calls meanwhile once DRBD has detached the disk, and repairs the disk
+// when the clients have written without it.
+func (c *cluster) failDisk(ctx context.Context, node string, meanwhile func() error) error {
+	if err := c.run(ctx, node, breakDisk); err != nil {
 		return err
 	}
-	if err := c.awaitScript(ctx, c.owner, hasState("disk:Diskless")); err != nil {
+	if err := c.awaitScript(ctx, node, hasState("disk:Diskless")); err != nil {
+		return err
+	}
+	if err := meanwhile(); err != nil {
 		return err
 	}
 	if err := c.workload.awaitWrites(ctx); err != nil {
 		return err
 	}
-	// The status advises this in words, before the repair.
-	if err := c.move(ctx); err != nil {
-		return err
-	}
-	return c.run(ctx, c.owner, repairDisk)
+	return c.run(ctx, node, repairDisk)
+}
+
+func (c *cluster) failStandbysDisk(ctx context.Context) error {
+	return c.failDisk(ctx, c.standby, func() error { return c.watchForResets(ctx, aftermathTime) })
+}
+
+// failOwnersDisk expects the owner to hand the group over, without an operator and without a reset.
+func (c *cluster) failOwnersDisk(ctx context.Context) error {
+	return c.failDisk(ctx, c.owner, func() error { return c.awaitScript(ctx, c.standby, hasAddress) })
+}
+
+// replicationOutage is long enough for DRBD to drop its peer.
+const replicationOutage = 13 * time.Second
+
+// failDiskAndCutReplication takes the only good disk from an owner that has not handed the group over yet. The clients must
+// wait, and get no error.
+func (c *cluster) failDiskAndCutReplication(ctx context.Context) error {
+	return c.failDisk(ctx, c.owner, func() error {
+		owner := c.hosts[c.owner]
+		if err := owner.Cut(storageLink); err != nil {
+			return err
+		}
+		if err := c.watchForResets(ctx, replicationOutage); err != nil {
+			return err
+		}
+		if err := owner.Join(storageLink); err != nil {
+			return err
+		}
+		return c.awaitScript(ctx, c.standby, hasAddress)
+	})
 }
 
 // These scripts set the resync rate. Both nodes need them, since they exchange their rates when they connect. A reboot

@@ -38,6 +38,9 @@ var commonFaults = []fault{
 	{"partition", (*cluster).partitionOwner, mayMove},
 	{"cut-cluster-link", (*cluster).cutClusterLink, mayMove},
 	{"pause", (*cluster).pauseOwner, mayMove},
+	{"stall-owner", (*cluster).stallOwner, mustStay},
+	{"stall-standby", (*cluster).stallStandby, mustStay},
+	{"stall-all", (*cluster).stallAll, mustStay},
 	{"reboot-all", (*cluster).shutDownAll, mayMove},
 	{"power-cut-all", (*cluster).powerCutAll, mayMove},
 }
@@ -96,6 +99,20 @@ func (c *cluster) pauseOwner(ctx context.Context) error {
 	}
 	owner := c.hosts[c.owner]
 	return c.isolateOwner(ctx, owner.Pause, func() error { return c.resume(ctx, c.owner) })
+}
+
+// stallTime is below the deadtime of chaosTiming, by more than the interval between two heartbeats.
+const stallTime = 8 * time.Second
+
+func (c *cluster) stallOwner(ctx context.Context) error { return c.stall(ctx, c.owner) }
+
+func (c *cluster) stallStandby(ctx context.Context) error { return c.stall(ctx, c.standby) }
+
+func (c *cluster) stallAll(ctx context.Context) error { return c.stall(ctx, c.Hosts()...) }
+
+// stall runs nothing on the hosts while their clocks go on, as an overloaded hypervisor does.
+func (c *cluster) stall(ctx context.Context, hosts ...string) error {
+	return onEach(hosts, func(host string) error { return c.machine(host).Freeze(ctx, stallTime) })
 }
 
 // resume ends a pause, and corrects the host's clock, as NTP would. Until then the status warns of it.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"haven/internal/process"
@@ -17,6 +16,7 @@ import (
 // What Haven promises about hung storage, with its default storage_timeout.
 const (
 	codeStorageHung problem.Code = "storage-hung"
+	codeReplicaSlow problem.Code = "replica-slow"
 
 	storageTimeout  = 30 * time.Second // no owner is reset earlier
 	maxResetDelay   = 60 * time.Second // from the beginning of the owner's hang
@@ -25,7 +25,8 @@ const (
 
 const (
 	// lastingTime is the least duration of a fault that must cause no failover. By then a node has noticed a hang, the
-	// storage timeout has passed, and a watchdog would have fired.
+	// storage timeout has passed, and a watchdog would have fired. Even with reportTimeout, it is shorter than the lease of
+	// a busy NFS client, so a single server would lose no lock.
 	lastingTime = storageTimeout + 20*time.Second
 	// reportTimeout is how much longer the status may take to show a hang.
 	reportTimeout = 20 * time.Second
@@ -74,7 +75,7 @@ func (h hang) onOwner(c *cluster, ctx context.Context) error {
 	reported := false
 	err := c.await(ctx, func() error {
 		if !reported {
-			reported = c.checkReported(ctx, c.owner) == nil
+			reported = c.checkReported(ctx, codeStorageHung, c.owner) == nil
 		}
 		if len(owner.Resets()) == earlierResets {
 			return fmt.Errorf("%s has not been reset, although only its storage hangs", c.owner)
@@ -91,7 +92,7 @@ func (h hang) onOwner(c *cluster, ctx context.Context) error {
 		c.failAtEnd(fmt.Errorf("%s was reset after %v, instead of %v to %v", c.owner, delay, storageTimeout, maxResetDelay))
 	}
 	if !reported {
-		c.failAtEnd(c.checkReported(ctx, c.owner))
+		c.failAtEnd(c.checkReported(ctx, codeStorageHung, c.owner))
 	}
 
 	if err := c.workload.awaitWrites(ctx); err != nil {
@@ -129,25 +130,24 @@ func (h hang) onBothStandbyLonger(c *cluster, ctx context.Context) error {
 
 // onBoth lets the storage of both nodes hang, and then answer again in the given order.
 func (h hang) onBoth(ctx context.Context, c *cluster, first, second string) error {
-	return c.workload.withoutRivals(ctx, func() error {
-		if err := onEach(c.Nodes, func(node string) error { return h.begin(ctx, c, node) }); err != nil {
-			return err
-		}
-		if err := c.outlastHang(ctx, c.Nodes...); err != nil {
-			return err
-		}
-		if err := h.end(ctx, c, first); err != nil {
-			return err
-		}
-		if err := c.watchForResets(ctx, recoveryGap); err != nil {
-			return err
-		}
-		return h.end(ctx, c, second)
-	})
+	if err := onEach(c.Nodes, func(node string) error { return h.begin(ctx, c, node) }); err != nil {
+		return err
+	}
+	if err := c.outlastHang(ctx, c.Nodes...); err != nil {
+		return err
+	}
+	if err := h.end(ctx, c, first); err != nil {
+		return err
+	}
+	if err := c.watchForResets(ctx, recoveryGap); err != nil {
+		return err
+	}
+	return h.end(ctx, c, second)
 }
 
-// slowDown throttles the disks of a host. The clients must go on, and the status must not call that a hang.
-func (c *cluster) slowDown(ctx context.Context, host string) error {
+// slowDown throttles the disks of a host. The clients must go on, and the status must not call that a hang. It must
+// report a slow replica on exactly the given nodes.
+func (c *cluster) slowDown(ctx context.Context, host string, slowReplicas []string) error {
 	if err := c.machine(host).ThrottleDisks(slowDiskRate); err != nil {
 		return err
 	}
@@ -162,13 +162,8 @@ func (c *cluster) slowDown(ctx context.Context, host string) error {
 		return err
 	}
 
-	hung, err := c.hungNodes(ctx)
-	if err != nil {
-		return err
-	}
-	if len(hung) > 0 {
-		c.failAtEnd(fmt.Errorf("the status has %s for %s, but the disk is only slow", codeStorageHung, strings.Join(hung, " and ")))
-	}
+	c.failAtEnd(c.checkReported(ctx, codeStorageHung))
+	c.failAtEnd(c.checkReported(ctx, codeReplicaSlow, slowReplicas...))
 	return c.machine(host).RestoreDisks()
 }
 
@@ -177,31 +172,31 @@ func (c *cluster) outlastHang(ctx context.Context, nodes ...string) error {
 	if err := c.watchForResets(ctx, lastingTime); err != nil {
 		return err
 	}
-	c.failAtEnd(campaign.Await(ctx, c.log, reportTimeout, func() error { return c.checkReported(ctx, nodes...) }))
+	c.failAtEnd(campaign.Await(ctx, c.log, reportTimeout, func() error { return c.checkReported(ctx, codeStorageHung, nodes...) }))
 	return nil
 }
 
-// checkReported fails unless the status says that the storage hangs on exactly these nodes, which must be sorted.
-func (c *cluster) checkReported(ctx context.Context, nodes ...string) error {
-	hung, err := c.hungNodes(ctx)
+// checkReported fails unless the status has a problem with that code for exactly these nodes, which must be sorted.
+func (c *cluster) checkReported(ctx context.Context, code problem.Code, nodes ...string) error {
+	reported, err := c.nodesWith(ctx, code)
 	if err != nil {
 		return err
 	}
-	if !slices.Equal(hung, nodes) {
-		return fmt.Errorf("the status has %s for %v, instead of %v", codeStorageHung, hung, nodes)
+	if !slices.Equal(reported, nodes) {
+		return fmt.Errorf("the status has %s for %v, instead of %v", code, reported, nodes)
 	}
 	return nil
 }
 
-// hungNodes returns the sorted names of the nodes whose storage hangs, according to the standby's status.
-func (c *cluster) hungNodes(ctx context.Context) ([]string, error) {
+// nodesWith returns the sorted names of the nodes that have a problem with that code, according to the standby's status.
+func (c *cluster) nodesWith(ctx context.Context, code problem.Code) ([]string, error) {
 	report, err := c.status(ctx, c.standby)
 	if err != nil {
 		return nil, err
 	}
 	var nodes []string
 	for _, p := range report.Health.Problems {
-		if p.Code == codeStorageHung {
+		if p.Code == code {
 			nodes = append(nodes, p.Node)
 		}
 	}

@@ -18,6 +18,9 @@ import (
 	"haven/test/lab/vm"
 )
 
+// defaultFaults is enough to play each kind of fault once.
+const defaultFaults = 25
+
 type options struct {
 	campaign.Options
 	programs scenario.Programs
@@ -56,7 +59,7 @@ func run(ctx context.Context) (err error) {
 	flag.DurationVar(&o.lease, "lease", defaultLease, "the NFS server's lease time")
 	flag.StringVar(&o.modules, "modules", "", "a directory of extra kernel modules, such as those of DRBD 9")
 	storageName := flag.String("storage", "drbd", "what the faults' file system lies on")
-	o.Options, err = campaign.ParseFlags(campaign.Options{Steps: 20, Logs: "bin/nfs-logs", Keep: true})
+	o.Options, err = campaign.ParseFlags(campaign.Options{Steps: defaultFaults, Logs: "bin/nfs-logs", Keep: true})
 	if err != nil {
 		return err
 	}

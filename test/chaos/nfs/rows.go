@@ -11,10 +11,11 @@ type manager struct {
 	name      string
 	setUp     func(lease time.Duration) string // returns a scenario
 	failovers []failover
-	ready     string // succeeds when all three members are online, and nothing is pending
-	armed     string // succeeds on the owner when it has recorded what it needs to wake the writer up; may be empty
-	move      string // to the node %s; it does not wait
-	clear     string // removes the constraint that move has created
+	hangs     []failover // these are measured without an open file
+	ready     string     // succeeds when all three members are online, and nothing is pending
+	armed     string     // succeeds on the owner when it has recorded what it needs to wake the writer up; may be empty
+	move      string     // to the node %s; it does not wait
+	clear     string     // removes the constraint that move has created
 }
 
 var haven = manager{
@@ -26,12 +27,15 @@ var haven = manager{
 	clear:     "haven resource clear nfs --no-wait",
 }
 
-// havenWithWatchdog is the how-to's set-up. A planned move does not depend on the kind of fencing.
+// havenWithWatchdog is the how-to's set-up.
 var havenWithWatchdog = manager{
 	name:      "Haven-watchdog",
 	setUp:     watchdogSetUp,
-	failovers: []failover{powerCut},
+	failovers: haven.failovers,
+	hangs:     []failover{hungStandby, hungOwner}, // the last row must move the server
 	ready:     haven.ready,
+	move:      haven.move,
+	clear:     haven.clear,
 }
 
 // pacemaker is ready when DRBD's handler has removed its constraint, and the agent gives both copies the full score.
@@ -52,11 +56,14 @@ var managers = []manager{haven, havenWithWatchdog, pacemaker}
 type failover struct {
 	name         string
 	inject, undo func(*benchmark, context.Context) error
+	outcome      outcome
 }
 
 var (
-	plannedMove = failover{"move", (*benchmark).requestMove, (*benchmark).clearMove}
-	powerCut    = failover{"power-cut", (*benchmark).switchOwnerOff, (*benchmark).switchOwnerOn}
+	plannedMove = failover{"move", (*benchmark).requestMove, (*benchmark).clearMove, mayMove}
+	powerCut    = failover{"power-cut", (*benchmark).switchOwnerOff, (*benchmark).switchOwnerOn, mayMove}
+	hungOwner   = failover{"hung-owner", (*benchmark).hangOwnersDisk, (*benchmark).switchOwnerOn, mayMove} // after its reset
+	hungStandby = failover{"hung-standby", (*benchmark).hangStandbysDisk, (*benchmark).restoreStandbysDisk, mustStay}
 )
 
 // row is what a manager is measured with.
@@ -79,6 +86,9 @@ func (m manager) key(r row) string { return m.name + "/" + r.String() }
 func (m manager) rows() (rows []row) {
 	for _, f := range m.failovers {
 		rows = append(rows, row{f, false}, row{f, true})
+	}
+	for _, f := range m.hangs {
+		rows = append(rows, row{f, false})
 	}
 	return rows
 }

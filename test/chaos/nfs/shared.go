@@ -126,18 +126,16 @@ func (c *cluster) interruptPath(ctx context.Context) error {
 // hangTarget lets the disk behind the target hang. The nodes keep their sessions, and commands that need no data, such
 // as those for reservations, are still answered.
 func (c *cluster) hangTarget(ctx context.Context) error {
-	return c.workload.withoutRivals(ctx, func() error {
-		if err := hungController.begin(ctx, c, targetHost); err != nil {
-			return err
-		}
-		if err := c.outlastHang(ctx, c.Nodes...); err != nil {
-			return err
-		}
-		return hungController.end(ctx, c, targetHost)
-	})
+	if err := hungController.begin(ctx, c, targetHost); err != nil {
+		return err
+	}
+	if err := c.outlastHang(ctx, c.Nodes...); err != nil {
+		return err
+	}
+	return hungController.end(ctx, c, targetHost)
 }
 
-func (c *cluster) slowTarget(ctx context.Context) error { return c.slowDown(ctx, targetHost) }
+func (c *cluster) slowTarget(ctx context.Context) error { return c.slowDown(ctx, targetHost, nil) }
 
 // These scripts write the node's name to a block of the file system, and read it. Both bypass the page cache.
 const (

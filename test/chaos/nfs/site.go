@@ -110,6 +110,9 @@ func (s *site) findOwner(ctx context.Context) error {
 	return nil
 }
 
+// machine returns a host with what only the kernel lab can do.
+func (s *site) machine(host string) *vm.Machine { return s.hosts[host].(*vm.Machine) }
+
 func (s *site) powerCut(host string) error {
 	s.log.Printf("power cut of %v", host)
 	return s.hosts[host].PowerCut()

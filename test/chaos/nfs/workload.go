@@ -43,9 +43,6 @@ type workload struct {
 
 	visits progress // of the idle clients
 
-	rivalsPaused atomic.Bool  // no client asks for a lock that it does not hold
-	rivalsAsking atomic.Int32 // the requests for locks that are in flight
-
 	stopping atomic.Bool
 	workers  atomic.Int32
 }
@@ -122,7 +119,7 @@ func (w *workload) compete(ctx context.Context, c *client, l *lock) error {
 		return err
 	}
 	for !w.stopping.Load() {
-		if err := w.step(l, c.name, f); err != nil {
+		if err := l.step(c.name, f, w.writes[c.name]); err != nil {
 			return err
 		}
 		if err := process.Pause(ctx, lockInterval); err != nil {
@@ -130,39 +127,6 @@ func (w *workload) compete(ctx context.Context, c *client, l *lock) error {
 		}
 	}
 	return nil // the file stays open: closing it would release the lock to a rival that has not stopped yet
-}
-
-// step takes a client's next action on a lock, unless the client is the rival and the rivals are paused.
-func (w *workload) step(l *lock, client string, f lockFile) error {
-	if l.state().holder != client {
-		w.rivalsAsking.Add(1)
-		defer w.rivalsAsking.Add(-1)
-		if w.rivalsPaused.Load() {
-			return nil
-		}
-	}
-	return l.step(client, f, w.writes[client])
-}
-
-// withoutRivals plays a stall of the server that outlasts the NFS lease time. No client can renew its lease during such
-// a stall, so the server may give a lock to a rival (docs/known-limits.md#nfs-clients-can-lose-their-locks). The rivals
-// therefore ask again only when the holders have written again. The holders must still keep their locks.
-func (w *workload) withoutRivals(ctx context.Context, stall func() error) error {
-	w.rivalsPaused.Store(true)
-	defer w.rivalsPaused.Store(false)
-	err := w.await(ctx, func() error {
-		if w.rivalsAsking.Load() > 0 {
-			return errors.New("a request for a lock has not been answered")
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	if err := stall(); err != nil {
-		return err
-	}
-	return w.awaitWrites(ctx)
 }
 
 func (w *workload) visitRarely(ctx context.Context, c *idleClient) error {

@@ -83,6 +83,7 @@
 //	power-cut HOSTS           as a pulled plug does
 //	power-on HOSTS            boots it, with the disks it had; its daemon starts at boot
 //	pause HOSTS, resume HOSTS all processes freeze, and thaw
+//	freeze HOSTS TIME         nothing runs for that long, but the clocks do; only in the kernel lab
 //	cut HOSTS [LINK]          unplugs one link, or all; join plugs it back in
 //	join HOSTS [LINK]
 //	hang-disks HOSTS          their extra disks stop answering; see [DiskFaults]

@@ -24,6 +24,7 @@ var stepParsers = map[string]func(*reader) action{
 	"power-on":   readPower("power-on"),
 	"pause":      readPower("pause"),
 	"resume":     readPower("resume"),
+	"freeze":     readFreeze,
 	"cut":        readCable("cut"),
 	"join":       readCable("join"),
 	"background": func(r *reader) action { return r.job(false) },

@@ -267,6 +267,8 @@ func (pb *playback) runStep(ctx context.Context, s Step) (note string, err error
 		return "", pb.runHostStep(ctx, do)
 	case diskStep:
 		return "", pb.forEachHost(do.hosts, do.applyTo)
+	case freezeStep:
+		return "", pb.forEachHost(do.hosts, func(h Host) error { return do.applyTo(ctx, h) })
 	case orderStep:
 		return "", pb.order(ctx, do)
 	case fileStep:

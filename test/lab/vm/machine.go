@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"haven/internal/process"
 	"haven/test/lab/scenario"
 )
 
@@ -354,6 +355,25 @@ func (m *Machine) Pause() error { return m.monitorCommand("stop", nil) }
 
 // Resume implements scenario.Host.
 func (m *Machine) Resume() error { return m.monitorCommand("cont", nil) }
+
+var _ scenario.Freezer = (*Machine)(nil)
+
+// Freeze implements scenario.Freezer. QEMU does not notice that its process is stopped, so the guest's clocks follow the
+// host's.
+func (m *Machine) Freeze(ctx context.Context, duration time.Duration) error {
+	p, err := m.currentProcess()
+	if err != nil {
+		return err
+	}
+	if err := p.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+		return fmt.Errorf("freeze %s: %w", m.name, err)
+	}
+	interrupted := process.Pause(ctx, duration)
+	if err := p.cmd.Process.Signal(syscall.SIGCONT); err != nil {
+		return fmt.Errorf("thaw %s: %w", m.name, err)
+	}
+	return interrupted
+}
 
 func (m *Machine) monitorCommand(name string, args arguments) error {
 	p, err := m.currentProcess()
