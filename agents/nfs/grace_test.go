@@ -59,8 +59,7 @@ func TestGraceCoversThePreviousLease(t *testing.T) {
 	write(t, a.state().path(nameFile), "haven-x")
 	write(t, a.path(threadsFile), "8\n")
 	write(t, a.path(nfsdGraceFile), "Y\n")
-	lease, err := leaseOf(config.Resource{})
-	must(t, err)
+	const lease = 30 * time.Second
 
 	for _, running := range []time.Duration{90 * time.Second, 30 * time.Second} {
 		must(t, a.save(server{Lease: running}))
