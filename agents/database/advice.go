@@ -69,4 +69,7 @@ func (rc *reconciler) reportCannotFollow(err error) {
 	case copied && !errors.Is(err, ErrForeign):
 		rc.adviseCopyAfter("find and correct the cause of this error", "the last copy did not solve the problem")
 	}
+	if surplus, ok := errors.AsType[*SurplusError](err); ok {
+		rc.report.Fix = surplus.Advice + "\nto replace this server's data, " + rc.report.Fix
+	}
 }

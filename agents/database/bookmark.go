@@ -10,11 +10,11 @@ import (
 	"slices"
 	"time"
 
-	"haven/agents/database/internal/datadir"
 	"haven/cluster/replication"
 	"haven/internal/atomicfile"
 	"haven/internal/blocking"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 )
 
 // A restored server has the identity that it had before, and soon reaches the same positions with other writes. So
@@ -156,13 +156,8 @@ func (rc *reconciler) refuseForeign(ctx context.Context, s observation) error {
 // Digest returns a short digest of length bytes at an offset in one of the server's logs, for use in a bookmark. It
 // returns io.EOF if the file is too short.
 func Digest(file string, offset, length int64) (string, error) {
-	f, err := datadir.OpenFile(file)
+	part, err := fileproxy.ReadAt(file, offset, length)
 	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	part := make([]byte, length)
-	if _, err := f.ReadAt(part, offset); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("%.8x", sha256.Sum256(part)), nil

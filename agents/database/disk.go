@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -16,6 +16,7 @@ import (
 	"haven/internal/atomicfile"
 	"haven/internal/blocking"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 )
 
 // storage probes the server's directories. Any access may block forever, so each access runs in a goroutine of its own,
@@ -57,9 +58,9 @@ func (k *storage) listAside(ctx context.Context, s Server) (changedAt map[string
 	return blocking.CallGated(ctx, &k.reading, func(ctx context.Context) (map[string]int64, error) {
 		aside := map[string]int64{}
 		for _, dir := range k.directories(ctx, s, time.Minute) {
-			found, _ := filepath.Glob(datadir.RealPath(dir) + datadir.AsideSuffix + "*") // a path that is no valid pattern has no matches
+			found, _ := fileproxy.Glob(datadir.RealPath(dir) + datadir.AsideSuffix + "*") // a path that is no valid pattern has no matches
 			for _, path := range found {
-				if info, err := os.Lstat(path); err == nil {
+				if info, err := fileproxy.Lstat(path); err == nil {
 					aside[path] = info.ModTime().UnixMilli()
 				}
 			}
@@ -80,15 +81,18 @@ func (k *storage) probe(ctx context.Context, s Server, write bool) error {
 	_, err := blocking.CallGated(ctx, g, func(ctx context.Context) (any, error) {
 		tried := map[uint64]bool{}
 		for _, dir := range k.directories(ctx, s, anyAge) {
-			var info unix.Stat_t
-			err := unix.Stat(dir, &info)
+			info, err := fileproxy.Stat(dir)
 			if errors.Is(err, unix.EIO) {
 				return nil, diag.Errorf("the server's disk is failing: %s: %w", dir, err)
 			}
-			if err != nil || tried[info.Dev] {
+			if err != nil {
 				continue
 			}
-			tried[info.Dev] = true
+			device := info.Sys().(*syscall.Stat_t).Dev
+			if tried[device] {
+				continue
+			}
+			tried[device] = true
 
 			if err := datadir.CheckSpace(dir); err != nil {
 				return nil, err

@@ -267,3 +267,14 @@ var (
 	// ErrWiped is Observe's error for a server process whose files have been deleted.
 	ErrWiped = diag.New("the server's data directory has been deleted or emptied")
 )
+
+// SurplusError is an ErrOwnWrites from a server that can tell an operator more about those writes.
+type SurplusError struct {
+	Err error // wraps ErrOwnWrites
+	// Advice says how to display the writes and, if there is a way, how to do without a copy if they have changed no
+	// data. It has one line for each step.
+	Advice string
+}
+
+func (e *SurplusError) Error() string { return e.Err.Error() }
+func (e *SurplusError) Unwrap() error { return e.Err }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"haven/agents/database"
 	"haven/agents/database/internal/datadir"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 	"haven/internal/process"
 )
 
@@ -88,12 +88,12 @@ func (s *server) startTruncating(ctx context.Context, o *options, logs, flags []
 	return datadir.WithAside(o.dataDir(), func(aside string) error {
 		for _, log := range logs {
 			saved := filepath.Join(aside, filepath.Base(log))
-			size, err := copyFile(saved, log)
+			size, err := fileproxy.Copy(saved, log)
 			defer func() {
-				info, _ := os.Stat(log)
+				info, _ := fileproxy.Stat(log)
 				intact := ctx.Err() == nil && info != nil && info.Size() >= size
 				if err != nil || intact {
-					_ = os.Remove(saved)
+					_ = fileproxy.Remove(saved)
 				}
 			}()
 			if err != nil {
@@ -110,15 +110,6 @@ func (o *options) wasReplica() bool {
 	return slices.ContainsFunc(strings.Fields(string(info)), isHavenAccount)
 }
 
-func copyFile(to, from string) (int64, error) {
-	in, err := datadir.OpenFile(from)
-	if err != nil {
-		return 0, err
-	}
-	defer in.Close()
-	return datadir.SaveCopy(to, in)
-}
-
 // crashedLogs returns the binary logs that may have waiting commits, if the server has not closed the last one.
 func (o *options) crashedLogs() []string {
 	index, _ := datadir.ReadFile(o.binlogIndex())
@@ -131,18 +122,13 @@ func (o *options) crashedLogs() []string {
 		logs[i] = o.inDataDir(log)
 	}
 
-	last, err := datadir.OpenFile(logs[len(logs)-1])
-	if err != nil {
-		return nil
-	}
-	defer last.Close()
+	last := logs[len(logs)-1]
 	// The magic number has 4 bytes, and the flags of the first event are at 17. The lowest bit is
 	// LOG_EVENT_BINLOG_IN_USE_F.
-	var flags [1]byte
-	if _, err := last.ReadAt(flags[:], 4+17); err != nil || flags[0]&1 == 0 {
+	if flags, err := fileproxy.ReadAt(last, 4+17, 1); err != nil || flags[0]&1 == 0 {
 		return nil
 	}
-	if info, err := last.Stat(); err == nil && info.Size() > 1<<20 { // the log has not just been rotated
+	if info, err := fileproxy.Stat(last); err == nil && info.Size() > 1<<20 { // the log has not just been rotated
 		return logs[len(logs)-1:]
 	}
 	return logs

@@ -308,23 +308,12 @@ func (s *server) ensureCompatible(ctx context.Context, c *session, st status, h 
 	local := h.executed.latestPerDomain().union(h.retrieved)
 	errant := local.notIn(from.transactions.executed).without(fromPrimary)
 	if len(errant) > 0 {
-		return explainSurplus(errant, st, h, from)
+		return c.explainSurplus(ctx, s.Node, errant, st, h, from)
 	}
 	if err := st.permanentError("sql"); err != nil || identity != "" {
 		return err
 	}
 	return c.setIdentity(ctx, from.identity)
-}
-
-// explainSurplus returns the error for a server that has transactions which the primary lacks, and says where those
-// transactions are from.
-func explainSurplus(surplus gtidSet, st status, h transactions, from source) error {
-	if surplus.countFrom(h.self) > 0 && st.slave != nil {
-		return diag.Errorf("%w: it has errant transactions (up to GTID %s), which were written on this server; stop any client that still writes to it",
-			database.ErrOwnWrites, surplus)
-	}
-	return diag.Errorf("%w: %s never received these transactions of a former primary (up to GTID %s), and this may be their only copy",
-		database.ErrOwnWrites, from.Node, surplus)
 }
 
 // permanentError returns the error that has stopped the thread "io" or "sql", if another attempt would not help.

@@ -46,10 +46,14 @@ func (s *server) Inspect(ctx context.Context) (result database.Inspection, err e
 		if err != nil {
 			return err
 		}
+		privileges, err := c.inspectPrivileges(ctx)
+		if err != nil {
+			return err
+		}
 		plugins, err := s.readPlugins(ctx, c)
 		product, _, _ := strings.Cut(c.engine(), " ")
 		result.Version = product + " " + releaseOf(c.version)
-		result.Findings = slices.Concat(activeFilters(o, running), outsiders, s.changedAtRunTime(o, running), eventFindings(o, st, events))
+		result.Findings = slices.Concat(privileges, activeFilters(o, running), outsiders, s.changedAtRunTime(o, running), eventFindings(o, st, events))
 		if c.maria && st.role() != replication.RolePrimary {
 			result.Findings = append(result.Findings, s.tables.inspect(ctx, s, c)...)
 		}

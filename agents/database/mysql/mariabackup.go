@@ -16,6 +16,7 @@ import (
 	"haven/agents/database/internal/datadir"
 	"haven/internal/backupstream"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 	"haven/internal/process"
 )
 
@@ -82,9 +83,9 @@ func (o *options) checkBackup() error {
 	if o.lacksBackupProgram() {
 		return errNoBackupProgram
 	}
-	ariaFiles, _ := filepath.Glob(o.inDataDir("*/*.MA[DI]"))
+	ariaFiles, _ := fileproxy.Glob(o.inDataDir("*/*.MA[DI]"))
 	for _, file := range ariaFiles {
-		if info, err := os.Lstat(file); err == nil && info.Mode()&fs.ModeSymlink != 0 {
+		if info, err := fileproxy.Lstat(file); err == nil && info.Mode()&fs.ModeSymlink != 0 {
 			return diag.Errorf("mariadb-backup cannot read %s, an Aria table with DATA DIRECTORY or INDEX DIRECTORY; "+
 				"run ALTER TABLE … ENGINE = InnoDB for it", file)
 		}

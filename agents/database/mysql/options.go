@@ -13,6 +13,7 @@ import (
 	"haven/agents/database"
 	"haven/agents/database/internal/datadir"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 	"haven/internal/process"
 )
 
@@ -78,7 +79,7 @@ func (o *options) readServerOptions() error {
 	}
 	if only := o.argument("--defaults-file"); only != "" {
 		files = []string{only}
-		if _, err := os.Stat(only); err != nil {
+		if _, err := fileproxy.Stat(only); err != nil {
 			return diag.Errorf("cannot read the server's settings: %w", err)
 		}
 	}
@@ -129,7 +130,10 @@ func (o *options) groupSuffix() string {
 func (o *options) path(name string) string { return filepath.Join("/", o.root, name) }
 
 func (o *options) read(file string, sections []string, depth int) error {
-	text, err := os.ReadFile(file)
+	if datadir.RealPath(file) == os.DevNull { // that is how an administrator disables a file
+		return nil
+	}
+	text, err := datadir.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) || depth > 10 { // the server stops at that depth too
 		return nil
 	}
@@ -167,7 +171,7 @@ func (o *options) read(file string, sections []string, depth int) error {
 func (o *options) include(words []string, sections []string, depth int) error {
 	files := words[1:]
 	if words[0] == "!includedir" && len(words) > 1 {
-		files, _ = filepath.Glob(filepath.Join(words[1], "*.cnf"))
+		files, _ = fileproxy.Glob(filepath.Join(words[1], "*.cnf"))
 		if depth == 0 {
 			o.lastFile = filepath.Join(words[1], "zz-haven.cnf")
 		}
@@ -245,7 +249,7 @@ func (o *options) binlogIndex() string {
 	if name := cmp.Or(o.get("log_bin_index"), o.get("log_bin")); name != valueOn {
 		return o.inDataDir(strings.TrimSuffix(name, filepath.Ext(name)) + ".index")
 	}
-	found, _ := filepath.Glob(o.inDataDir(cmp.Or(o.get("log_basename"), "*") + "-bin.index"))
+	found, _ := fileproxy.Glob(o.inDataDir(cmp.Or(o.get("log_basename"), "*") + "-bin.index"))
 	found = slices.DeleteFunc(found, func(f string) bool { return strings.HasSuffix(f, "-relay-bin.index") })
 	if len(found) == 1 {
 		return found[0]
@@ -265,6 +269,6 @@ func (o *options) program(name string) string {
 }
 
 func exists(path string) bool {
-	_, err := os.Stat(path)
+	_, err := fileproxy.Stat(path)
 	return err == nil
 }

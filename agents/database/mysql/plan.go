@@ -17,6 +17,7 @@ import (
 	"haven/config"
 	"haven/internal/backupstream"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 	"haven/internal/process"
 )
 
@@ -39,7 +40,7 @@ func (s *server) Directories(context.Context) (dirs []string, err error) {
 // to such tables in the data directory, but allows the tables only below innodb_directories.
 func (o *options) externalSchemas() (dirs []string) {
 	for parent := range strings.FieldsFuncSeq(o.get("innodb_directories"), func(r rune) bool { return r == ';' }) {
-		tables, _ := filepath.Glob(filepath.Join(o.inDataDir(parent), "*", "*.ibd"))
+		tables, _ := fileproxy.Glob(filepath.Join(o.inDataDir(parent), "*", "*.ibd"))
 		for _, table := range tables {
 			if dir := filepath.Dir(table); !strings.Contains(filepath.Base(dir), datadir.AsideSuffix) {
 				dirs = append(dirs, dir)
@@ -76,7 +77,7 @@ func (o *options) filePatterns() (patterns []string) {
 	}
 
 	// A table with DATA DIRECTORY leaves a file with the table's path.
-	links, _ := filepath.Glob(o.inDataDir("*/*.isl"))
+	links, _ := fileproxy.Glob(o.inDataDir("*/*.isl"))
 	for _, link := range links {
 		text, _ := datadir.ReadFile(link) // the table may have been dropped
 		if path := strings.TrimSpace(string(text)); filepath.IsAbs(path) && filepath.Ext(path) == ".ibd" {
@@ -162,7 +163,7 @@ func (o *options) planDirectories(total uint64, external map[string]uint64) (pla
 
 // keyFiles returns the paths at which the server may have certificates and keys.
 func (o *options) keyFiles() []string {
-	paths, _ := filepath.Glob(o.inDataDir("*.pem"))
+	paths, _ := fileproxy.Glob(o.inDataDir("*.pem"))
 	for _, name := range []string{"ssl_ca", "ssl_cert", "ssl_key", "ssl_crl", "file_key_management_filename", "keyring_file_data"} {
 		paths = append(paths, o.inDataDir(o.get(name)))
 	}

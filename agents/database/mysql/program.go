@@ -14,6 +14,7 @@ import (
 	"haven/agents/database"
 	"haven/agents/database/internal/datadir"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 	"haven/internal/process"
 )
 
@@ -43,7 +44,7 @@ var (
 // readBuiltIn asks an executable for its defaults. While a package is being upgraded, the previous answer stands.
 func (s *server) readBuiltIn(program string) (builtIn, error) {
 	cached, known := builtIns.Load(program)
-	info, err := os.Stat(program)
+	info, err := fileproxy.Stat(program)
 	if known && (err != nil || cached.(builtIn).modified.Equal(info.ModTime())) {
 		return cached.(builtIn), nil
 	}
@@ -67,7 +68,7 @@ func (s *server) askBuiltIn(program string) (builtIn, error) {
 	// The whole text is more than a Runner keeps.
 	const filter = `grep -E -A1 ' Ver |^(Default options|The following groups|datadir |socket )'`
 	script := fmt.Sprintf("%s --no-defaults --help --verbose 2>/dev/null | %s", process.Quote(program), filter)
-	command := process.Command{Path: "/bin/sh", Args: []string{"-c", script}}
+	command := process.Command{Path: "/bin/sh", Args: []string{"-c", script}, SeparateStdout: true}
 	if os.Geteuid() == 0 {
 		command.User = "nobody" // some versions open files in the default data directory
 	}
@@ -175,7 +176,7 @@ func (s *server) checkNotWiped() error {
 // is starting has not changed to its data directory yet.
 func isWiped(pid int, dataDir string) bool {
 	cwd := fmt.Sprintf("/proc/%d/cwd", pid)
-	if _, err := os.Stat(cwd + "/mysql"); !os.IsNotExist(err) {
+	if _, err := fileproxy.Stat(cwd + "/mysql"); !os.IsNotExist(err) {
 		return false
 	}
 	dir, err := os.Readlink(cwd)

@@ -13,6 +13,7 @@ import (
 
 	"haven/agents/database"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 )
 
 // With archive_mode = on only a primary archives. A standby marks each file that it receives as archived, whether or
@@ -103,7 +104,7 @@ func (l *layout) removeBacklog() error {
 	if !exists(l.dataPath("pg_wal", backlogDir)) {
 		return nil // removing even a missing directory would block on a frozen file system
 	}
-	return l.owner.RunAs(func() error { return os.RemoveAll(l.dataPath("pg_wal", backlogDir)) })
+	return l.owner.RunAs(func() error { return fileproxy.RemoveAll(l.dataPath("pg_wal", backlogDir)) })
 }
 
 // archiveQueue is the work that a primary's archiver has left.
@@ -223,7 +224,7 @@ func (s *server) trackPrimaryArchiver(ctx context.Context, c *session, primary d
 // even after the replica has recycled its own file. A slot would keep the segment instead, but would fill the disk
 // whenever Haven is not running.
 func (l *layout) mirrorBacklog(ctx context.Context, up *session, q archiveQueue, wal walState) error {
-	copies, _ := filepath.Glob(l.dataPath("pg_wal", backlogDir, "*"))
+	copies, _ := fileproxy.Glob(l.dataPath("pg_wal", backlogDir, "*"))
 	for _, file := range copies {
 		name := filepath.Base(file)
 		if segmentPattern().MatchString(name) && !q.mark.covers(name) {
@@ -260,18 +261,16 @@ func (l *layout) fetchSegment(ctx context.Context, up *session, name string, siz
 		binaryFormat = 1
 	)
 	target := l.dataPath("pg_wal", backlogDir, name)
-	var f *os.File
-	err := l.owner.RunAs(func() (err error) {
-		if err := os.MkdirAll(filepath.Dir(target), 0o700); err != nil {
+	draft := target + ".new"
+	err := l.owner.RunAs(func() error {
+		if err := fileproxy.MkdirAll(filepath.Dir(target), 0o700); err != nil {
 			return err
 		}
-		f, err = os.OpenFile(target+".new", os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-		return err
+		return fileproxy.Write(draft, nil, os.O_CREATE|os.O_EXCL, 0o600)
 	})
 	if err != nil {
 		return err
 	}
-	defer f.Close()
 
 	for offset := uint64(0); offset < size; offset += chunkSize {
 		query := fmt.Sprintf("select pg_read_binary_file('pg_wal/%s', %d, %d, false)", name, offset, chunkSize)
@@ -282,14 +281,17 @@ func (l *layout) fetchSegment(ctx context.Context, up *session, name string, siz
 		if len(result.Rows) != 1 || len(result.Rows[0][0]) != chunkSize {
 			return diag.New("the file is too short")
 		}
-		if _, err := f.Write(result.Rows[0][0]); err != nil {
+		err := l.owner.RunAs(func() error { return fileproxy.WriteAt(draft, result.Rows[0][0], int64(offset)) })
+		if err != nil {
 			return err
 		}
 	}
-	if err := f.Sync(); err != nil {
-		return err
-	}
-	return l.owner.RunAs(func() error { return os.Rename(f.Name(), target) })
+	return l.owner.RunAs(func() error {
+		if err := fileproxy.Sync(draft); err != nil {
+			return err
+		}
+		return fileproxy.Rename(draft, target)
+	})
 }
 
 // inheritBacklog queues the WAL that is not known to be archived, on a detached standby that is about to be promoted.
@@ -379,7 +381,7 @@ func (m archiveMark) backlog(h history, wal walState) (names []string) {
 func (l *layout) enqueue(name string) error {
 	file := l.dataPath("pg_wal", name)
 	if !exists(file) {
-		if err := os.Rename(l.dataPath("pg_wal", backlogDir, name), file); err != nil {
+		if err := fileproxy.Rename(l.dataPath("pg_wal", backlogDir, name), file); err != nil {
 			return err
 		}
 	}
@@ -389,7 +391,7 @@ func (l *layout) enqueue(name string) error {
 // dequeueArchived takes out of the queue what another primary has archived since this server was the primary, or was
 // rewound. The caller must run as the server's user.
 func (l *layout) dequeueArchived(m archiveMark) error {
-	files, err := os.ReadDir(l.dataPath("pg_wal", "archive_status"))
+	files, err := fileproxy.ReadDir(l.dataPath("pg_wal", "archive_status"))
 	for _, file := range files {
 		name := withoutStatus(file.Name())
 		if filepath.Ext(file.Name()) != statusArchived && m.covers(name) {
@@ -406,7 +408,7 @@ func (l *layout) archiveStatusPath(file string) string {
 // setArchiveStatus replaces the status of a file. The size of the status file, which the server ignores, counts how
 // often the archive has refused the file. The caller must run as the server's user.
 func (l *layout) setArchiveStatus(name, status string, refusals int64) error {
-	err := os.WriteFile(l.archiveStatusPath(name+status), make([]byte, refusals), 0o600)
+	err := fileproxy.Write(l.archiveStatusPath(name+status), make([]byte, refusals), os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
@@ -414,7 +416,7 @@ func (l *layout) setArchiveStatus(name, status string, refusals int64) error {
 		if other == status {
 			continue
 		}
-		err := os.Remove(l.archiveStatusPath(name + other))
+		err := fileproxy.Remove(l.archiveStatusPath(name + other))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 
 	"haven/cluster/replication"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 	"haven/problem"
 )
 
@@ -89,7 +90,7 @@ func (s *server) skipDuplicates(ctx context.Context, c *session, q archiveQueue)
 
 	changed := false
 	for _, file := range q.files {
-		info, err := os.Stat(c.archiveStatusPath(file))
+		info, err := fileproxy.Stat(c.archiveStatusPath(file))
 		if err != nil || !q.inherited(file) {
 			continue // the file has just been archived
 		}

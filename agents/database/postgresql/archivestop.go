@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"haven/agents/database"
+	"haven/internal/fileproxy"
 	"haven/internal/process"
 )
 
@@ -156,7 +157,7 @@ func (l *layout) recordFinalMark(stop archiverStop) error {
 	if mark == (archiveMark{}) {
 		return nil
 	}
-	files, err := os.ReadDir(l.dataPath("pg_wal", "archive_status"))
+	files, err := fileproxy.ReadDir(l.dataPath("pg_wal", "archive_status"))
 	if err != nil {
 		return err
 	}

@@ -3,13 +3,13 @@ package postgresql
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"strconv"
 	"strings"
 
 	"haven/agents/database"
 	"haven/agents/database/internal/datadir"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 )
 
 const walPageSize = 8192 // bytes
@@ -55,7 +55,7 @@ func segmentName(id uint32, position, segmentSize uint64) string {
 
 // segments returns the local files of a timeline.
 func (l *layout) segments(id uint32) []string {
-	files, _ := filepath.Glob(l.dataPath("pg_wal", fmt.Sprintf("%08X%s", id, strings.Repeat("[0-9A-F]", 16))))
+	files, _ := fileproxy.Glob(l.dataPath("pg_wal", fmt.Sprintf("%08X%s", id, strings.Repeat("[0-9A-F]", 16))))
 	return files
 }
 

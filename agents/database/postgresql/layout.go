@@ -21,6 +21,7 @@ import (
 	"haven/agents/database/postgresql/internal/pguser"
 	"haven/agents/systemd"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 	"haven/internal/process"
 )
 
@@ -93,7 +94,7 @@ func (s *server) readLayout(command systemd.Command) (*layout, error) {
 func (l *layout) readSettings() (err error) {
 	l.settings = pgconf.Settings{}
 	l.included, err = l.settings.Read(l.config, 0)
-	_, statErr := os.Stat(l.config)
+	_, statErr := fileproxy.Stat(l.config)
 	awaitsCopy := os.IsNotExist(statErr) && datadir.IsInside(l.data, l.config)
 	if !l.inUse {
 		l.data = filepath.Clean(cmp.Or(l.options["data_directory"].Value, l.settings["data_directory"].Value, l.data))
@@ -170,7 +171,7 @@ func (l *layout) hbaFile() string {
 }
 
 func exists(path string) bool {
-	_, err := os.Stat(path)
+	_, err := fileproxy.Stat(path)
 	return err == nil
 }
 
@@ -207,6 +208,7 @@ func (s *server) Directories(context.Context) ([]string, error) {
 // environment, which other users cannot read.
 func (s *server) run(ctx context.Context, l *layout, program string, args ...string) (string, error) {
 	c := l.command(program, args...)
+	c.SeparateStdout = true
 	if slices.Contains(args, "--no-password") || program == "pg_rewind" {
 		c.Env = append(c.Env, "PGPASSWORD="+s.Password(), "PGOPTIONS="+clientOptions(l.dataVersion()))
 	}

@@ -9,6 +9,7 @@ import (
 
 	"haven/agents/database/internal/datadir"
 	"haven/internal/atomicfile"
+	"haven/internal/fileproxy"
 )
 
 // placement is the part of a server's layout that only its data directory records. Haven keeps a copy outside that
@@ -39,13 +40,13 @@ func (s *server) savedPlacement(l *layout) (p placement) {
 // readPlacement reads the placement from the data directory. complete is false if the directory holds no database.
 func (l *layout) readPlacement() (p placement, complete bool) {
 	p = placement{Data: l.data, Port: l.settings["port"].Value, Tablespaces: map[string]string{}}
-	links, _ := os.ReadDir(l.dataPath("pg_tblspc"))
+	links, _ := fileproxy.ReadDir(l.dataPath("pg_tblspc"))
 	for _, link := range links {
 		if link.Type()&os.ModeSymlink != 0 {
 			p.Tablespaces[link.Name()] = datadir.RealPath(l.dataPath("pg_tblspc", link.Name()))
 		}
 	}
-	wal, walErr := os.Lstat(l.dataPath("pg_wal"))
+	wal, walErr := fileproxy.Lstat(l.dataPath("pg_wal"))
 	if walErr == nil && wal.Mode()&os.ModeSymlink != 0 {
 		p.WAL = datadir.RealPath(l.dataPath("pg_wal"))
 	}
@@ -91,7 +92,7 @@ func (l *layout) certificateFiles() (paths []string) {
 		paths = append(paths, datadir.AbsPath(l.data, l.settings[name].Value))
 	}
 	for _, pattern := range []string{"*.crt", "*.key", "*.pem"} {
-		found, _ := filepath.Glob(l.dataPath(pattern))
+		found, _ := fileproxy.Glob(l.dataPath(pattern))
 		paths = append(paths, found...)
 	}
 	return paths
@@ -99,7 +100,7 @@ func (l *layout) certificateFiles() (paths []string) {
 
 // configFiles returns the paths at which the server may have its configuration.
 func (l *layout) configFiles() []string {
-	paths, _ := filepath.Glob(l.dataPath("*.conf"))
+	paths, _ := fileproxy.Glob(l.dataPath("*.conf"))
 	paths = append(paths, l.hbaFile(), datadir.AbsPath(l.data, l.settings["ident_file"].Value))
 	return append(paths, l.included...)
 }

@@ -12,6 +12,7 @@ import (
 	"haven/agents/database/internal/datadir"
 	"haven/agents/database/postgresql/internal/pguser"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 )
 
 // source is what a copy needs to know of the primary.
@@ -192,7 +193,7 @@ func prepareTarget(owner pguser.User, dir datadir.Directory, all []datadir.Direc
 		if err := os.MkdirAll(dir.Path, 0o700); err != nil {
 			return err
 		}
-		info, err := os.Stat(dir.Path)
+		info, err := fileproxy.Stat(dir.Path)
 		if err != nil {
 			return err
 		}
@@ -203,7 +204,7 @@ func prepareTarget(owner pguser.User, dir datadir.Directory, all []datadir.Direc
 			dir.Path, owner.Name, dir.Path, err)
 	}
 
-	entries, err := os.ReadDir(dir.Path)
+	entries, err := fileproxy.ReadDir(dir.Path)
 	for _, e := range entries {
 		path := filepath.Join(dir.Path, e.Name())
 		if dir.Owns(e.Name()) || e.Name() == lostAndFound && isEmptyDir(path) {
@@ -218,7 +219,7 @@ func prepareTarget(owner pguser.User, dir datadir.Directory, all []datadir.Direc
 const lostAndFound = "lost+found"
 
 func isEmptyDir(path string) bool {
-	entries, err := os.ReadDir(path)
+	entries, err := fileproxy.ReadDir(path)
 	return err == nil && len(entries) == 0
 }
 
@@ -228,7 +229,7 @@ func makeEmpty(owner pguser.User, dir string) error {
 		if err := os.Remove(filepath.Join(dir, lostAndFound)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		info, err := os.Stat(dir)
+		info, err := fileproxy.Stat(dir)
 		if err != nil || info.Mode().Perm() == 0o750 {
 			return err
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"haven/agents/database/internal/databasetest"
+	"haven/internal/fileproxy"
 	"haven/internal/process"
 	"haven/test/support/machine"
 )
@@ -111,6 +112,7 @@ func install(t testing.TB, n *databasetest.Node, debian, withData bool) {
 func TestMain(m *testing.M) {
 	postmasterTimeout, sessionsTimeout, drainTimeout, stepTimeout = time.Minute, time.Minute, time.Minute, time.Minute // the machine may be busy
 	failingArchiverGrace = 0
+	fileproxy.Enable() // as in the daemon
 	// The servers sync thousands of files, which takes most of the time on a disk.
 	var shm syscall.Statfs_t
 	if syscall.Statfs("/dev/shm", &shm) == nil && shm.Bavail*uint64(shm.Bsize) > 2<<30 {

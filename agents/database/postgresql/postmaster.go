@@ -10,6 +10,7 @@ import (
 
 	"haven/agents/database/internal/datadir"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 	"haven/internal/process"
 )
 
@@ -49,17 +50,17 @@ func (l *layout) process(pid int) (process.ID, bool) {
 	if p.Command != "postgres" && p.Command != "postmaster" {
 		return process.ID{}, false
 	}
-	cwd, err := os.Stat(fmt.Sprintf("/proc/%d/cwd", pid))
+	cwd, err := fileproxy.Stat(fmt.Sprintf("/proc/%d/cwd", pid))
 	if errors.Is(err, os.ErrPermission) { // root in a container may lack CAP_SYS_PTRACE
 		return p.ID, true
 	}
-	data, _ := os.Stat(l.data)
-	return p.ID, err == nil && os.SameFile(cwd, data)
+	data, _ := fileproxy.Stat(l.data)
+	return p.ID, err == nil && fileproxy.SameFile(cwd, data)
 }
 
 // isWiped reports whether the data directory is known to hold no database.
 func (l *layout) isWiped() bool {
-	_, err := os.Stat(l.dataPath("global", "pg_control"))
+	_, err := fileproxy.Stat(l.dataPath("global", "pg_control"))
 	return errors.Is(err, os.ErrNotExist)
 }
 

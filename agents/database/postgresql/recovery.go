@@ -12,6 +12,7 @@ import (
 	"haven/agents/database/internal/datadir"
 	"haven/agents/database/postgresql/internal/pgconf"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 	"haven/internal/process"
 )
 
@@ -93,7 +94,7 @@ func (l *layout) bootRole() role {
 
 // hasSegment reports whether pg_wal has a segment, on any timeline.
 func (l *layout) hasSegment(name string) bool {
-	found, _ := filepath.Glob(l.dataPath("pg_wal", "????????"+name[min(len(name), 8):]))
+	found, _ := fileproxy.Glob(l.dataPath("pg_wal", "????????"+name[min(len(name), 8):]))
 	return len(found) > 0
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"haven/agents/database"
 	"haven/agents/database/postgresql/internal/pgconf"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 )
 
 // role is what Haven sets in a running server.
@@ -195,7 +195,7 @@ func (c *session) role(ctx context.Context) (_ role, stale bool, _ error) {
 	if err != nil {
 		return role{}, false, err
 	}
-	info, err := os.Stat(c.hbaFile()) // the file gets lines when a node joins
+	info, err := fileproxy.Stat(c.hbaFile()) // the file gets lines when a node joins
 	stale = err == nil && info.ModTime().UnixMicro() > int64(r.number(2))
 	return role{conninfo: r[0], standbys: r[1], usesArchive: r.isTrue(3), slots: parseSlotRole(r[4:])}, stale, nil
 }

@@ -3,10 +3,9 @@ package postgresql
 import (
 	"encoding/binary"
 	"errors"
-	"os"
 
-	"haven/agents/database/internal/datadir"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 )
 
 // The segment in which a timeline begins exists twice: under that timeline, and under its parent. The server reads
@@ -24,7 +23,7 @@ func (l *layout) removeUnfinishedSegments() error {
 		if len(files) == 0 {
 			continue
 		}
-		info, err := os.Stat(files[0])
+		info, err := fileproxy.Stat(files[0])
 		if err != nil || info.Size() == 0 {
 			continue
 		}
@@ -49,14 +48,9 @@ func checkPageBefore(file string, position, size uint64) error {
 	if position%size == 0 {
 		return nil
 	}
-	f, err := datadir.OpenFile(file)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
 	want := (position - 1) / walPageSize * walPageSize
-	address := make([]byte, 8)
-	if _, err := f.ReadAt(address, int64(want%size+addressAt)); err != nil {
+	address, err := fileproxy.ReadAt(file, int64(want%size+addressAt), 8)
+	if err != nil {
 		return err
 	}
 	if binary.NativeEndian.Uint64(address) != want {

@@ -107,6 +107,10 @@ func (l *layout) connectDatabase(ctx context.Context, name string, keep ...strin
 	}
 
 	conn, err := pgconn.ConnectConfig(ctx, c)
+	if hasCode(err, insufficientPrivilege) { // only a superuser may log in with superuserSettings
+		return nil, diag.Errorf("the role %s must be a superuser, or Haven cannot promote this server; "+
+			"as another superuser, run on the primary: ALTER ROLE %[1]s SUPERUSER", diag.Own(c.User))
+	}
 	if hasCode(err, tooManyConnections) {
 		// Waiting commits can use up all connections, and Haven must log in to release them. A replication connection
 		// counts against max_wal_senders instead.

@@ -6,9 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"haven/cluster/replication"
+	"haven/internal/fileproxy"
 	"haven/problem"
 )
 
@@ -101,8 +100,8 @@ func (s *server) inspectSlots(ctx context.Context, c *session) ([]problem.Proble
 	if len(slots) == 0 {
 		return nil, nil
 	}
-	var disk unix.Statfs_t
-	if err := unix.Statfs(c.dataPath("pg_wal"), &disk); err != nil {
+	disk, err := fileproxy.Statfs(c.dataPath("pg_wal"))
+	if err != nil {
 		return nil, err
 	}
 

@@ -3,15 +3,13 @@ package postgresql
 import (
 	"context"
 	"encoding/binary"
-	"io"
-	"os"
 	"slices"
 	"syscall"
 	"time"
 
-	"haven/agents/database/internal/datadir"
 	"haven/cluster/replication"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 	"haven/internal/process"
 )
 
@@ -54,22 +52,18 @@ func (s *server) OfflinePosition(context.Context) (p replication.Position) {
 	if err != nil || c.State != stateShutDown || len(segments) == 0 {
 		return p
 	}
-	info, err := os.Stat(segments[0])
+	info, err := fileproxy.Stat(segments[0])
 	if err != nil || info.Size() == 0 {
 		return p
 	}
 
 	size := uint64(info.Size())
-	f, err := datadir.OpenFile(l.dataPath("pg_wal", segmentName(c.Timeline, c.Checkpoint, size)))
+	segment := l.dataPath("pg_wal", segmentName(c.Timeline, c.Checkpoint, size))
+	header, err := fileproxy.ReadAt(segment, int64(c.Checkpoint%size), 4)
 	if err != nil {
 		return p
 	}
-	defer f.Close()
-	var length uint32
-	record := io.NewSectionReader(f, int64(c.Checkpoint%size), 4)
-	if err := binary.Read(record, binary.NativeEndian, &length); err != nil {
-		return p
-	}
+	length := binary.NativeEndian.Uint32(header)
 
 	// Records are aligned to eight bytes. If the checkpoint record reaches into the next page, the boot finds its end.
 	end := c.Checkpoint + (uint64(length)+7)&^7

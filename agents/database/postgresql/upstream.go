@@ -11,8 +11,8 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"haven/agents/database"
-	"haven/agents/database/internal/datadir"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 )
 
 // errWALRemoved means that the primary no longer has the WAL at which a replica would resume.
@@ -143,16 +143,12 @@ func (up *upstream) walMatchesBefore(ctx context.Context, l *layout, h history, 
 	}
 
 	for _, t := range h { // the segment in which a timeline begins starts as a copy of its parent's
-		f, err := datadir.OpenFile(l.dataPath("pg_wal", segmentName(t.id, from, up.segmentSize)))
+		segment := l.dataPath("pg_wal", segmentName(t.id, from, up.segmentSize))
+		ours, err := fileproxy.ReadAt(segment, int64(from%up.segmentSize), int64(len(theirs)))
 		if errors.Is(err, os.ErrNotExist) {
 			continue
 		}
-		if err != nil {
-			return false, err
-		}
-		ours := make([]byte, len(theirs))
-		_, err = f.ReadAt(ours, int64(from%up.segmentSize))
-		return bytes.Equal(ours, theirs), errors.Join(err, f.Close())
+		return bytes.Equal(ours, theirs), err
 	}
 	return false, diag.Errorf("%w: it no longer has its own WAL from %s on", database.ErrNeedsCopy, lsn(from))
 }

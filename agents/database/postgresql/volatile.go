@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"haven/agents/database"
+	"haven/internal/fileproxy"
 )
 
 // Volatile implements database.Server. Each database has its own catalog, so Volatile logs in only to the databases
@@ -37,7 +38,7 @@ func (s *server) Volatile(ctx context.Context) (database.Volatile, error) {
 
 func hasUnlogged(dataDir, databaseOID string) bool {
 	return slices.ContainsFunc([]string{"base", "pg_tblspc/*/*"}, func(dir string) bool {
-		forks, _ := filepath.Glob(filepath.Join(dataDir, dir, databaseOID, "*_init")) // the pattern is valid
+		forks, _ := fileproxy.Glob(filepath.Join(dataDir, dir, databaseOID, "*_init")) // the pattern is valid
 		return len(forks) > 0
 	})
 }

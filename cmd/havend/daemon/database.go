@@ -11,6 +11,7 @@ import (
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/control"
+	"haven/internal/fileproxy"
 	"haven/membership"
 	"haven/resources"
 )
@@ -20,6 +21,7 @@ const DatabaseJobCommand = "database-job"
 
 // attachDatabases connects the agent "primary" to this daemon. It starts nothing.
 func (d *daemon) attachDatabases() {
+	fileproxy.Enable()
 	program, _ := os.Executable() // without the path, the start of a job fails with an error
 	d.agents.Databases.Attach(database.Host{
 		StateDir: d.settings.StateDir, JobCommand: []string{program, DatabaseJobCommand}, Log: d.log,

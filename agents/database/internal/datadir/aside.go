@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 	"haven/internal/process"
 	"haven/internal/safefile"
 )
@@ -26,7 +27,7 @@ func NewAsidePath(data string) string {
 	base := RealPath(data) + AsideSuffix + time.Now().Format("20060102-150405")
 	name := base
 	for n := 2; ; n++ {
-		if _, err := os.Lstat(name); err != nil {
+		if _, err := fileproxy.Lstat(name); err != nil {
 			return name
 		}
 		name = fmt.Sprintf("%s-%d", base, n)
@@ -61,14 +62,14 @@ func WithAside(data string, f func(aside string) error) error {
 	if err != nil {
 		return err
 	}
-	defer unix.Rmdir(path) //nolint:errcheck // only an empty directory is removed
+	defer fileproxy.Remove(path) //nolint:errcheck // only an empty directory is removed
 	defer d.Close()
 	return f(d.Path(""))
 }
 
 // makeAside makes or opens a directory for old data.
 func makeAside(path string) (directory, error) {
-	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := fileproxy.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return directory{}, err
 	}
 	d, err := openDirectory(path)

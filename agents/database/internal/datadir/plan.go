@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 	"haven/internal/safefile"
 )
 
@@ -70,14 +71,14 @@ func RealPath(path string) string {
 		if parent == path {
 			break
 		}
-		resolved, err := filepath.EvalSymlinks(parent)
+		resolved, err := fileproxy.EvalSymlinks(parent)
 		if errors.Is(err, fs.ErrNotExist) {
 			resolved = RealPath(parent)
 		} else if err != nil {
 			break
 		}
 		path = filepath.Join(resolved, filepath.Base(path))
-		target, err := os.Readlink(path)
+		target, err := fileproxy.Readlink(path)
 		if err != nil {
 			break
 		}

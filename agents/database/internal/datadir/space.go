@@ -3,13 +3,13 @@ package datadir
 import (
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 
 	"golang.org/x/sys/unix"
 
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 	"haven/internal/phrase"
 )
 
@@ -81,7 +81,7 @@ type spaceNeed struct {
 
 func (n spaceNeeds) add(dir string, bytes int64) {
 	for dir != filepath.Dir(dir) {
-		if _, err := os.Stat(dir); err == nil {
+		if _, err := fileproxy.Stat(dir); err == nil {
 			break
 		}
 		dir = filepath.Dir(dir)
@@ -120,8 +120,8 @@ func CheckSpace(dir string) error {
 
 // freeSpace returns the bytes available to unprivileged users, or 0 if no inode is free.
 func freeSpace(dir string) (uint64, error) {
-	var fs unix.Statfs_t
-	if err := unix.Statfs(dir, &fs); err != nil {
+	fs, err := fileproxy.Statfs(dir)
+	if err != nil {
 		return 0, err
 	}
 	if fs.Files > 0 && fs.Ffree == 0 {

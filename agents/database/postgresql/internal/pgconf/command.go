@@ -11,6 +11,7 @@ import (
 	"haven/agents/database/internal/datadir"
 	"haven/agents/systemd"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 	"haven/internal/process"
 )
 
@@ -165,14 +166,14 @@ func (in *invocation) parseCtlCluster(args []string, root, confRoot string) erro
 
 	confDir := filepath.Join(confRoot, m[1], m[2])
 	config := filepath.Join(confDir, "postgresql.conf")
-	if _, err := os.Stat(config); os.IsNotExist(err) {
+	if _, err := fileproxy.Stat(config); os.IsNotExist(err) {
 		return diag.Errorf("there is no %s; %s", config, diag.Own(unitHint))
 	}
 	in.Debian = true
 	in.BinDir = cmp.Or(binDir, filepath.Join("/", root, "usr/lib/postgresql", m[1], "bin"))
 	in.Dir = confDir
 	link := filepath.Join(confDir, "pgdata")
-	if _, err := os.Stat(link); err == nil {
+	if _, err := fileproxy.Stat(link); err == nil {
 		in.Dir = datadir.RealPath(link)
 	}
 

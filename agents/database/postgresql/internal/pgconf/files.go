@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"haven/agents/database"
 	"haven/agents/database/internal/datadir"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 )
 
 // Settings has the last value of each setting in a server's files (PostgreSQL, "Setting Parameters").
@@ -81,7 +81,7 @@ func (s Settings) include(directive, path string, depth int) (paths []string, er
 		return paths, err
 	}
 	paths = []string{path}
-	files, err := os.ReadDir(path)
+	files, err := fileproxy.ReadDir(path)
 	if err != nil {
 		return paths, err
 	}

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents/database/internal/datadir"
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
+	"haven/internal/fileproxy"
 )
 
 // User is the account that runs the server. The server's superuser has the same name.
@@ -31,9 +31,12 @@ type User struct {
 func Find(unitUser string, files ...string) (User, error) {
 	lookup := func() (*user.User, error) { return user.Lookup("postgres") }
 	for _, file := range files {
-		var st unix.Stat_t
-		if unix.Stat(file, &st) == nil && st.Uid != 0 {
-			lookup = func() (*user.User, error) { return user.LookupId(fmt.Sprint(st.Uid)) }
+		info, err := fileproxy.Stat(file)
+		if err != nil {
+			continue
+		}
+		if uid := info.Sys().(*syscall.Stat_t).Uid; uid != 0 {
+			lookup = func() (*user.User, error) { return user.LookupId(fmt.Sprint(uid)) }
 			break
 		}
 	}
@@ -142,35 +145,34 @@ func (o User) Write(file, text string) error {
 			return nil
 		}
 		mode := fs.FileMode(0o600)
-		if info, err := os.Stat(file); err == nil {
+		if info, err := fileproxy.Stat(file); err == nil {
 			mode = info.Mode().Perm()
 		}
 		dir := filepath.Dir(file)
-		if err := os.MkdirAll(dir, 0o700); err != nil {
+		if err := fileproxy.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
 
-		f, err := os.OpenFile(file+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
-		if err != nil {
+		draft := file + ".new"
+		if err := fileproxy.Write(draft, []byte(text), os.O_CREATE|os.O_TRUNC, mode); err != nil {
 			return err
 		}
-		_, err = f.WriteString(text)
-		if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		if err := fileproxy.Sync(draft); err != nil {
 			return err
 		}
-		if err := os.Rename(f.Name(), file); err != nil {
+		if err := fileproxy.Rename(draft, file); err != nil {
 			return err
 		}
-		return atomicfile.SyncDir(dir)
+		return fileproxy.Sync(dir)
 	})
 }
 
 // Remove removes a file if it exists.
 func (o User) Remove(file string) error {
-	if _, err := os.Lstat(file); os.IsNotExist(err) {
+	if _, err := fileproxy.Lstat(file); os.IsNotExist(err) {
 		return nil // on a frozen file system, unlink(2) blocks even for a missing file
 	}
-	if err := o.RunAs(func() error { return os.Remove(file) }); !errors.Is(err, fs.ErrNotExist) {
+	if err := o.RunAs(func() error { return fileproxy.Remove(file) }); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
