@@ -32,7 +32,7 @@ const (
 	// Routine precedes each start, and is repeated as often as every second, so it must be cheap. Only
 	// MissingPrerequisite counts.
 	Routine Depth = iota
-	// Survey is repeated as often as every 30 seconds, and may read files or run one quick program. Only FailoverRisk
+	// Survey is repeated about every minute, in a child process, and may read files or run one quick program. Only FailoverRisk
 	// counts, and other codes that endanger a failover.
 	Survey
 	// Review checks the definition against this node's files and Call.Cluster, and may take seconds. Everything

@@ -277,6 +277,18 @@ func TestEvidenceOnlyWarns(t *testing.T) {
 	}
 }
 
+func TestDifferentFilesAreNoRiskAfterAStart(t *testing.T) {
+	w := withService(t)
+	differ := problem.Problem{Code: api.ProblemFilesDiffer, Subject: problem.Subject{Group: "web"}, Level: problem.Warn}
+	w.Deliver("n1", protocol.Observed{Problems: protocol.LimitProblems("n1", []problem.Problem{differ})})
+	for kind, want := range map[api.EvidenceKind]string{
+		"": "n1 files-differ n1", api.EvidencePartial: "n1 files-differ n1", api.EvidenceRehearsed: "n1", api.EvidenceRan: "n1",
+	} {
+		w.Deliver("n1", protocol.Attested{Group: "web", Evidence: api.Evidence{Kind: kind}})
+		expectReadiness(t, w, "run 1s", want)
+	}
+}
+
 func TestFailingFenceDeviceIsARisk(t *testing.T) {
 	w := simulation.NewWorld(simulation.Options{})
 	play(t, w, `cluster nodes=n1,n2,n3 profile=normal; fence pdu targets=n1,n2,n3 monitor=5s; `+

@@ -45,10 +45,11 @@ func (t *headTail) String() string {
 
 // collector reads a program's output from one pipe, or from two for Command.SeparateStdout.
 type collector struct {
-	mu       sync.Mutex
-	all, out headTail
-	stdout   *outputPipe
-	pipes    []*outputPipe // stdout, then stderr if separate
+	mu     sync.Mutex
+	all    headTail
+	out    []byte // stops growing once it is longer than process.MaxStdout
+	stdout *outputPipe
+	pipes  []*outputPipe // stdout, then stderr if separate
 }
 
 type outputPipe struct {
@@ -84,8 +85,8 @@ func (c *collector) collect(t *outputPipe, isStdout bool) {
 		n, err := t.read.Read(b)
 		c.mu.Lock()
 		_, _ = c.all.Write(b[:n])
-		if isStdout {
-			_, _ = c.out.Write(b[:n])
+		if isStdout && len(c.out) <= process.MaxStdout {
+			c.out = append(c.out, b[:n]...)
 		}
 		c.mu.Unlock()
 		if err != nil {
@@ -114,10 +115,16 @@ func (c *collector) finish(grace time.Duration) {
 	}
 }
 
-func (c *collector) output(exit int) process.Output {
+// output returns what has been collected. It fails if the standard output is incomplete.
+func (c *collector) output(exit int) (process.Output, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return process.Output{Exit: exit, Stdout: c.out.String(), All: c.all.String()}
+	out := process.Output{Exit: exit, All: c.all.String()}
+	if len(c.out) > process.MaxStdout {
+		return out, process.ErrOutputTooLong
+	}
+	out.Stdout = string(c.out)
+	return out, nil
 }
 
 // BoundLogs limits the size of the files in the run directory to which services write, until the context ends. That

@@ -39,8 +39,9 @@ func (p Programs) Run(ctx context.Context, c process.Command) (process.Output, e
 	}
 
 	out, err := s.Run(ctx, c)
-	if err == nil && !c.Daemonizes && s.mayHaveForked() {
-		err = s.kill()
+	hasExited := err == nil || errors.Is(err, process.ErrOutputTooLong)
+	if hasExited && !c.Daemonizes && s.mayHaveForked() {
+		err = cmp.Or(s.kill(), err)
 	}
 	var left *unkillableError
 	if !errors.As(err, &left) {

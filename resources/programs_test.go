@@ -113,3 +113,18 @@ func TestProgramThatDaemonizes(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A parser that gets a part of the output would take it for the whole.
+func TestLongOutputIsCompleteOrAnError(t *testing.T) {
+	p := resources.Programs{Dir: t.TempDir(), Boot: "boot", Purpose: "test"}
+	printBytes := func(count int) (process.Output, error) {
+		args := []string{"-c", "head -c " + strconv.Itoa(count) + " /dev/zero"}
+		return p.Run(t.Context(), process.Command{Path: "/bin/sh", Args: args, SeparateStdout: true})
+	}
+	if out, err := printBytes(process.MaxStdout); err != nil || len(out.Stdout) != process.MaxStdout {
+		t.Errorf("at the limit: got %d bytes and the error %v", len(out.Stdout), err)
+	}
+	if out, err := printBytes(process.MaxStdout + 1); !errors.Is(err, process.ErrOutputTooLong) || out.Stdout != "" {
+		t.Errorf("above the limit: got %d bytes and the error %v", len(out.Stdout), err)
+	}
+}

@@ -296,14 +296,15 @@ func (s *scope) Run(ctx context.Context, c process.Command) (process.Output, err
 	case <-ended:
 		// The program's children may hold the pipe open.
 		out.finish(100 * time.Millisecond)
-		o := out.output(exitCode(cmd))
+		o, err := out.output(exitCode(cmd))
 		o.Killed = signaled(cmd)
-		return explainExecFailure(c, o), nil
+		return explainExecFailure(c, o), err
 	case <-ctx.Done():
 	}
 	killed := s.kill()
 	out.finish(100 * time.Millisecond)
-	return out.output(-1), s.overrunError(ctx, killed)
+	o, _ := out.output(-1) // the timeout says more
+	return o, s.overrunError(ctx, killed)
 }
 
 // overrunError returns the error of an operation that had to be killed.

@@ -68,7 +68,7 @@ func (m *Manager) WatchShortages(ctx context.Context) {
 		}
 
 		err := process.CheckDescriptors()
-		if err == nil && (inShortage || process.IsNearForkLimit()) { // an idle node starts no program
+		if err == nil && (inShortage || process.IsNearForkLimit()) { // a trial would cost an idle node CPU time
 			err = process.CheckFork()
 		}
 		inShortage = m.recordShortageTest(cmp.Or(err, process.CheckDiskSpace(m.options.Dir)))

@@ -99,11 +99,17 @@ func (r *runner) Run(ctx context.Context, c agents.Command) (agents.Output, erro
 	cmd.Stderr = all
 
 	out, err := r.wait(ctx, cmd)
-	if c.SeparateStdout {
-		out.Stdout = readEnds(stdout)
+	out.All = readEnds(all)
+	if !c.SeparateStdout {
+		return out, err
 	}
-	out.All = out.Stdout + readEnds(all)
-	return out, err
+	out.All = readEnds(stdout) + out.All
+	text, readErr := io.ReadAll(io.NewSectionReader(stdout, 0, process.MaxStdout+1))
+	if len(text) > process.MaxStdout {
+		return out, cmp.Or(err, process.ErrOutputTooLong)
+	}
+	out.Stdout = string(text)
+	return out, cmp.Or(err, readErr)
 }
 
 // wait runs a program, and kills all programs of the action if the context ends first.

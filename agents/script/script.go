@@ -130,7 +130,7 @@ func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, proc
 	}
 
 	cmd := a.command(c, "status")
-	cmd.SeparateStdout = a.Kind == agents.Heartbeat
+	cmd.SeparateStdout = true
 	out, err := c.Runner.Run(ctx, cmd)
 	if err != nil {
 		return agents.Fail("%s status: %w", a.Path, err), out
@@ -166,7 +166,7 @@ func (a *Agent) parseLSBStatus(out process.Output) agents.Report {
 	switch {
 	case (out.Exit == 0 || out.Exit == 3) && usagePattern.MatchString(out.All):
 		return noStatus
-	case out.Exit == 3, out.Exit == 0 && reportsStopped(out.All):
+	case out.Exit == 3, out.Exit == 0 && (reportsStopped(out.Stdout) || reportsStopped(out.All)): // All may lack its middle
 		return agents.Report{Outcome: agents.Stopped}
 	case out.Exit == 0:
 		return agents.Report{Outcome: agents.Running}

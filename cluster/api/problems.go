@@ -1,6 +1,10 @@
 package api
 
-import "haven/problem"
+import (
+	"time"
+
+	"haven/problem"
+)
 
 // These are the codes of problems that other packages look for. Every other code is declared in the package that finds
 // the problem.
@@ -33,6 +37,14 @@ var (
 			"has edited the file and has not applied it.",
 		Advice: "Run `haven configure diff` on that node. Then apply the file with `haven configure apply`, or discard the edits " +
 			"with `haven configure rollback current`.",
+	})
+	// ProblemFilesDiffer counts as a risk only for a node on which the group has not been tried with its present files.
+	ProblemFilesDiffer = problem.Declare("files-differ", problem.Kind{
+		Meaning: "A file that a group uses, or lists in `files`, is missing on a standby, or has a different content, owner or " +
+			"mode than on the node that runs the group. Haven does not know whether the difference matters.",
+		Advice: "Copy the correct files with `haven files copy GROUP --from NODE`. If a file is meant to differ, exclude it with " +
+			"`\"!PATH\"` in the group's `files`.",
+		Delay: 5 * time.Minute, // an operator edits one node, and then the next
 	})
 )
 

@@ -14,6 +14,7 @@ import (
 	"haven/agents"
 	"haven/agents/standard"
 	"haven/cmd/havend/daemon"
+	"haven/cmd/havend/internal/child"
 	"haven/cmd/havend/internal/logging"
 	"haven/cmd/havend/internal/realtime"
 	"haven/cmd/havend/internal/startup"
@@ -40,6 +41,9 @@ func run(args []string) int {
 	}
 	if len(args) == 2 && args[0] == rehearsal.Command {
 		return runRehearsal(args[1])
+	}
+	if len(args) == 2 && args[0] == child.Command {
+		return child.Main(args[1], daemon.ChildTasks()...)
 	}
 	s, code := parse(args)
 	if s == nil {

@@ -1,6 +1,5 @@
 // Package services infers from a resource's definition which units, processes, ports and file systems it
-// provides. Validation uses that to find checks and resources that refer to the same service, and
-// the doctor to find the ports that a firewall must leave open.
+// provides. Validation uses that to find checks and resources that refer to the same service.
 package services
 
 import (

@@ -33,10 +33,6 @@ type check struct {
 	// affects selects the groups that the findings would harm. A Surveyor runs the check only for those groups, or for
 	// all groups if affects is nil.
 	affects func(m *Machine, g *config.Group) bool
-	// cheap means that each survey can afford to run the check.
-	cheap bool
-	// readsFirewall means that the check depends on the answers of the firewallPrograms.
-	readsFirewall bool
 }
 
 func (c check) run(ctx context.Context, m *Machine) (found []problem.Problem) {
@@ -50,8 +46,6 @@ const scriptFault problem.Code = "scripts"
 
 // checks are ordered by how many outages they would have prevented.
 var checks = []check{
-	{find: checkFirewall, readsFirewall: true, kind: kindFirewall},
-	{find: checkReplicationPort, readsFirewall: true, kind: kindReplication},
 	{find: checkNetworkd, kind: kindNetworkd},
 	{find: checkNetworkManager, kind: kindNetworkManager},
 	{find: checkConfiguration, kind: kindConfiguration},
@@ -67,7 +61,7 @@ var checks = []check{
 	{find: checkRPFilter, kind: kindFilter},
 	{find: checkARPFlux, kind: kindNeighbours},
 	{find: checkSourceRoutes, kind: kindSource},
-	{find: checkMasquerade, readsFirewall: true, kind: kindMasquerade},
+	{find: checkMasquerade, kind: kindMasquerade},
 	{find: checkRestartPolicies, kind: kindContainers},
 	{find: checkShutdownOrder, kind: kindShutdown},
 	{find: checkSharedNIC, kind: kindCable},

@@ -62,7 +62,6 @@ var comparisons = []comparison{
 		fix: "install the same version on both: first upgrade the node that does not run the group",
 	},
 	{kind: kindImages, prefix: factImage, compare: mustBeEqual, fix: "pull or load the same image on every node"},
-	{kind: kindPorts, prefix: factPorts, compare: comparePorts, oneSided: true},
 	{
 		kind: kindStartHook, prefix: factHook, compare: compareHooks, oneSided: true,
 		fix: "install that executable, as on the group's other nodes",
@@ -146,7 +145,6 @@ func userFacts(ctx context.Context, m *Machine, known map[string]string) {
 // collectFacts collects the values to compare with other nodes.
 func collectFacts(ctx context.Context, m *Machine) map[string]string {
 	known := map[string]string{}
-	addPortFacts(ctx, m, known)
 	imageFacts(ctx, m, known)
 	hookFacts(m, known)
 	userFacts(ctx, m, known)

@@ -1,5 +1,5 @@
-// Package doctor checks a machine for common causes of outages: a firewall, a program that removes
-// addresses, a second cluster manager. It reads files and runs queries, and changes nothing.
+// Package doctor checks a machine for common causes of outages, such as a program that removes
+// addresses, or a second cluster manager. It reads files and runs queries, and changes nothing.
 // Only [Machine.TryChecks] and [Machine.ProbeResources] run the operator's own programs.
 package doctor
 
@@ -15,6 +15,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/control"
+	"haven/internal/diag"
 	"haven/problem"
 )
 
@@ -42,18 +43,25 @@ func runChecks(ctx context.Context, m *Machine) (found []problem.Problem) {
 func Diagnose(ctx context.Context, m *Machine, version string, files bool) control.Diagnosis {
 	limitPrograms(m, runTimeout)
 	e := control.Diagnosis{Node: m.Node, Version: version, Findings: runChecks(ctx, m), Facts: collectFacts(ctx, m)}
-	if ctx.Err() != nil || len(m.hanging) > 0 {
-		p := problem.Problem{Headline: "the checks timed out on this node", Fix: "check the load with uptime, then run haven doctor again"}
-		if len(m.hanging) > 0 {
-			p.Cause = fmt.Sprintf("%s did not respond within %s", m.hanging[0], runTimeout)
-		}
-		e.Findings = append(e.Findings, timedOut.complete(m.Node, p))
+	if err := m.whyIncomplete(ctx); err != nil {
+		e.Findings = append(e.Findings, NotChecked(m.Node, err))
 	}
 	if files {
 		e.Files = collectFiles(ctx, m)
 	}
 	e.Timestamp = time.Now().UnixMilli()
 	return e
+}
+
+// NotChecked returns the problem of a node whose checks have not been completed.
+func NotChecked(node string, reason error) problem.Problem {
+	why := diag.Of(reason)
+	return kindNotChecked.complete(node, problem.Problem{
+		Headline: "Haven cannot check for faults that would break a failover",
+		Cause:    why.Cause,
+		Output:   why.Output,
+		Fix:      "check the load with uptime and the memory with free; then run haven doctor",
+	})
 }
 
 // AddProblem records why the configuration cannot be used.

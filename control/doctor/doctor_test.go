@@ -33,10 +33,9 @@ type fixture struct {
 	programs map[string]string // by command line; any other command fails
 	change   func(*Machine)
 
-	units    map[string]unit
-	devices  map[string]string // by destination
-	routes   []route
-	firewall string // its version
+	units   map[string]unit
+	devices map[string]string // by destination
+	routes  []route
 }
 
 // good is a machine with two links on which nothing is wrong.
@@ -49,7 +48,6 @@ func good() (files, programs map[string]string) {
 		"/sys/class/dmi/id/sys_vendor": "Dell Inc.\n",
 	}
 	programs = map[string]string{
-		"nft list ruleset":        "",
 		"getent ahosts localhost": "127.0.0.1 STREAM localhost\n",
 	}
 	return files, programs
@@ -70,19 +68,9 @@ func (f fakeSystem) deviceTo(address netip.Addr) string {
 	return cmp.Or(f.fixture.devices[address.String()], good[address.String()])
 }
 
-func (f fakeSystem) routes() []route         { return f.fixture.routes }
-func (f fakeSystem) firewallVersion() string { return f.fixture.firewall }
-
-const filtered = `table inet filter {
-	chain input {
-		type filter hook input priority filter; policy drop;
-		iifname "lo" accept
-		ct state established,related accept
-		tcp dport 22 accept
-RULE
-	}
+func (f fakeSystem) routesFrom(sources []netip.Addr) []route {
+	return slices.DeleteFunc(slices.Clone(f.fixture.routes), func(r route) bool { return !slices.Contains(sources, r.Source) })
 }
-`
 
 func service(active, file string) unit {
 	return unit{isLoaded: true, activeState: active, fileState: file}
@@ -112,59 +100,6 @@ func routeFrom(source, to, via, device string, protocol uint8) route {
 var fixtures = []fixture{
 	{name: "a good machine"},
 	{name: "before there is a cluster", change: func(m *Machine) { m.Cluster, m.Node = nil, "" }},
-
-	{name: "firewalld", check: "firewall", cause: "firewalld blocks port 694/udp from 10.0.0.12 on eth0: no rule accepts it in zone public",
-		fix: "firewall-cmd --permanent --zone=public --add-port=694/udp --add-port=694/tcp && firewall-cmd --reload",
-		programs: map[string]string{
-			"firewall-cmd --state": "running\n", "firewall-cmd --get-default-zone": "public\n",
-			"firewall-cmd --list-all-zones":             zone("ssh", ""),
-			"firewall-cmd --permanent --list-all-zones": zone("ssh", ""),
-		}},
-	{name: "firewalld, UDP alone",
-		programs: map[string]string{
-			"firewall-cmd --state": "running\n", "firewall-cmd --get-default-zone": "public\n",
-			"firewall-cmd --list-all-zones":             zone("ssh", "694/udp"),
-			"firewall-cmd --permanent --list-all-zones": zone("ssh", "694/udp"),
-		}},
-	{name: "firewalld, open until the next boot", check: "firewall", cause: "after the next boot or reload",
-		programs: map[string]string{
-			"firewall-cmd --state": "running\n", "firewall-cmd --get-default-zone": "public\n",
-			"firewall-cmd --list-all-zones":             zone("ssh haven", ""),
-			"firewall-cmd --permanent --list-all-zones": zone("ssh", ""),
-		}},
-	{name: "firewalld, open",
-		programs: map[string]string{
-			"firewall-cmd --state": "running\n", "firewall-cmd --get-default-zone": "public\n",
-			"firewall-cmd --list-all-zones":             zone("ssh", "600-700/udp 694/tcp"),
-			"firewall-cmd --permanent --list-all-zones": zone("haven", ""),
-		}},
-	{name: "ufw", check: "firewall", cause: "ufw blocks port 694/udp",
-		fix: "ufw allow from 10.0.0.0/24 to any port 694; ufw allow from 192.168.9.0/24 to any port 694",
-		programs: map[string]string{
-			"ufw status verbose": ufwText("22/tcp                     ALLOW IN    Anywhere\n" +
-				"694/tcp                    ALLOW IN    10.0.0.0/24\nAnywhere                   ALLOW OUT   Anywhere"),
-		}},
-	{name: "ufw, open", programs: map[string]string{"ufw status verbose": ufwText("694 (Haven)                ALLOW IN    Anywhere")}},
-	{name: "ufw, open for a node", programs: map[string]string{"ufw status verbose": ufwText(
-		"Anywhere                   ALLOW IN    10.0.0.12\nAnywhere on eth1           ALLOW IN    Anywhere")}},
-	{name: "nft", check: "firewall", cause: "on eth0: no rule accepts it in table inet filter, chain input",
-		fix:      "nft insert rule inet filter input ip saddr 10.0.0.0/24 meta l4proto '{ tcp, udp }' th dport 694 accept",
-		programs: map[string]string{"nft list ruleset": filtered}},
-	{name: "nft, other ports from the nodes", check: "firewall", cause: "no accept rule for port 694",
-		programs: map[string]string{"nft list ruleset": strings.Replace(filtered, "RULE", "\t\tip saddr 10.0.0.0/24 tcp dport { 80, 443 } accept", 1)}},
-	{name: "nft on Red Hat", check: "firewall", fix: "the same rule to /etc/sysconfig/nftables.conf",
-		files: map[string]string{"/etc/sysconfig/nftables.conf": ""}, programs: map[string]string{"nft list ruleset": filtered}},
-	{name: "nft, open", programs: map[string]string{"nft list ruleset": strings.Replace(filtered, "RULE", "\t\tth dport { 22, 690-700 } accept", 1)}},
-	{name: "iptables' rules that nft does not know", programs: map[string]string{"nft list ruleset": strings.Replace(filtered,
-		"RULE", "\t\tmeta l4proto udp # xt_multiport accept\n\t\tmeta l4proto tcp # xt_multiport accept", 1)}},
-	{name: "nft, open for the nodes",
-		programs: map[string]string{"nft list ruleset": strings.Replace(filtered, "RULE", "\t\tip saddr { 10.0.0.0/8, 192.168.9.12 } accept", 1)}},
-	{name: "iptables that ends with a reject", check: "firewall", cause: "table ip filter, chain INPUT",
-		fix: "iptables -I INPUT -s 10.0.0.0/24 -p udp --dport 694 -j ACCEPT; iptables -I INPUT -s 10.0.0.0/24 -p tcp --dport 694 -j ACCEPT",
-		programs: map[string]string{
-			"nft list ruleset": "table ip filter {\n\tchain INPUT {\n\t\ttype filter hook input priority filter; policy accept;\n" +
-				"\t\ttcp dport 22 counter packets 694 bytes 694 accept\n\t\tcounter packets 5 bytes 300 reject with icmp type host-prohibited\n\t}\n}\n",
-		}},
 
 	{name: "networkd", check: "networkd", cause: "removes addresses from eth0", fix: "/etc/systemd/network/lan.network.d/haven.conf",
 		programs: map[string]string{
@@ -288,9 +223,9 @@ var fixtures = []fixture{
 	{name: "the subnet of an adopted virtual IP",
 		routes: []route{routeFrom("10.0.0.100", "10.0.0.0/24", "", "vrrp.51", unix.RTPROT_KERNEL)}},
 	{name: "masquerade", check: "masquerade", cause: "eth0", fix: "snat", files: map[string]string{"/etc/conntrackd/conntrackd.conf": "Sync {}"},
-		programs: map[string]string{"nft list ruleset": "\t\toifname \"eth0\" masquerade\n"}},
+		programs: map[string]string{"nft --terse list ruleset": "\t\toifname \"eth0\" masquerade\n"}},
 	{name: "masquerade for containers", files: map[string]string{"/etc/conntrackd/conntrackd.conf": "Sync {}"},
-		programs: map[string]string{"nft list ruleset": "\t\toifname != \"docker0\" masquerade\n"}},
+		programs: map[string]string{"nft --terse list ruleset": "\t\toifname != \"docker0\" masquerade\n"}},
 
 	{name: "two interfaces in one network", check: "neighbours", cause: "eth0 and eth2 answer ARP for each other's addresses: both are in 10.0.0.0/24",
 		fix: "net.ipv4.conf.all.arp_ignore = 1", change: thirdCard},
@@ -340,21 +275,11 @@ func thirdCard(m *Machine) {
 	m.Interfaces = append(m.Interfaces, Interface{"eth2", []netip.Prefix{netip.MustParsePrefix("10.0.0.51/24")}})
 }
 
-func ufwText(rules string) string {
-	return "Status: active\nLogging: on (low)\nDefault: deny (incoming), allow (outgoing), disabled (routed)\nNew profiles: skip\n\n" +
-		"To                         Action      From\n--                         ------      ----\n" + rules + "\n"
-}
-
-func zone(services, ports string) string {
-	return "trusted\n  target: ACCEPT\n  interfaces: \n  sources: \n  services: \n\npublic (default, active)\n  target: default\n" +
-		"  interfaces: \n  sources: \n  services: " + services + "\n  ports: " + ports + "\n  protocols: \n  rich rules: \n"
-}
-
 // TestChecks: every check finds its fault on a machine that has it, names the remedy for
 // that system, and reports nothing on other machines.
 func TestChecks(t *testing.T) {
 	tried := map[string]bool{}
-	for _, s := range slices.Concat(fixtures, containerFixtures, replicationFixtures, scriptFixtures) {
+	for _, s := range slices.Concat(fixtures, containerFixtures, scriptFixtures) {
 		tried[s.check] = true
 		t.Run(s.name, func(t *testing.T) {
 			found := runChecks(t.Context(), s.machine(t))

@@ -17,33 +17,16 @@ func declare(code problem.Code, k problem.Kind) problem.Code {
 
 // The kinds of the checks and of the comparisons.
 var (
-	timedOut = kind{
-		code: declare("time", problem.Kind{
-			Meaning:           "A program that Haven runs to check a node has not responded in time, so some checks were not run on that node.",
-			Advice:            "Check the node's load with `uptime`, and find out why the program hangs. Then run `haven doctor` again.",
+	kindNotChecked = kind{
+		code: declare("not-checked", problem.Kind{
+			Meaning: "Haven cannot check a node for what would break a failover, because the checks have failed or timed out. " +
+				"The groups are not affected, but a new fault of that node may go unnoticed.",
+			Advice: "Check the node's load with `uptime`, and its free memory with `free`. If the cause names a program, find out " +
+				"why that program fails. Haven retries automatically.",
 			EndangersFailover: true,
 		}),
 		level:  problem.Warn,
-		impact: "some checks were not run on this node",
-	}
-	kindFirewall = kind{
-		code: declare("firewall", problem.Kind{
-			Meaning:           "A node's firewall blocks the cluster's port (694 by default), or will block it after the next boot.",
-			Advice:            "Open the port with the command that `haven doctor` prints for your firewall.",
-			EndangersFailover: true,
-		}),
-		level:  problem.Crit,
-		impact: "nodes cannot reach each other, now or after the next boot",
-	}
-	kindReplication = kind{
-		code: declare("replication", problem.Kind{
-			Meaning: "A firewall blocks the port of a running database server for another node of its group. That node cannot copy or " +
-				"replicate the database from this server.",
-			Advice:            "Open the port for the group's other nodes. `haven doctor` prints the command.",
-			EndangersFailover: true,
-		}),
-		level:  problem.Crit,
-		impact: "no other node can copy or replicate the database from this one",
+		impact: "a fault of this node's network, units, users, hooks or agents may go unnoticed",
 	}
 	kindNetworkd = kind{
 		code: declare("networkd", problem.Kind{
@@ -324,16 +307,6 @@ var (
 		}),
 		level:  problem.Warn,
 		impact: "a failover has to download the image first, or fails",
-	}
-	kindPorts = kind{
-		code: declare("ports", problem.Kind{
-			Meaning: "A firewall blocks a port of a group on one node, although the port is open on another node. After a failover to " +
-				"the first node, clients cannot connect.",
-			Advice:            "Open the port on that node. `haven doctor` prints the command.",
-			EndangersFailover: true,
-		}),
-		level:  problem.Crit,
-		impact: "after a failover to this node, clients cannot connect",
 	}
 	kindStartHook = kind{
 		code: declare("start-hook", problem.Kind{

@@ -14,6 +14,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/network"
 	"haven/internal/process"
 	"haven/problem"
@@ -46,12 +47,10 @@ type Machine struct {
 
 	system       systemReader
 	timeout      time.Duration     // of one program
-	runFailed    bool              // a program has given no exit status, as in a shortage of processes
+	runError     error             // why the first program has given no complete answer, as in a shortage of processes
 	hanging      []string          // see limitPrograms
 	registry     *agents.Registry  // see LookUpAgents
 	failedChecks []problem.Problem // see TryChecks
-	filters      []filter          // see firewall
-	firewallRead bool
 }
 
 // Daemon describes the running havend.
@@ -86,7 +85,7 @@ func Local(r process.Runner) *Machine {
 	return m
 }
 
-// runTimeout is the timeout of one program while an operator waits. firewall-cmd takes seconds on a busy machine.
+// runTimeout is the timeout of one program while an operator waits.
 const runTimeout = 8 * time.Second
 
 // limitPrograms sets the timeout of one program. A program that exceeds the timeout is added to m.hanging, and is not
@@ -116,9 +115,22 @@ func runner(r process.Runner, m *Machine) func(context.Context, string, ...strin
 		ctx, cancel := context.WithTimeout(ctx, m.timeout)
 		defer cancel()
 		out, err := r.Run(ctx, process.Command{Path: path, Args: args, Env: []string{"LC_ALL=C"}, SeparateStdout: true})
-		m.runFailed = m.runFailed || err != nil
+		if err != nil && m.runError == nil {
+			m.runError = diag.Errorf("%s has failed: %w", diag.Own(program), err)
+		}
 		return out.Stdout, err == nil && out.Exit == 0
 	}
+}
+
+// whyIncomplete returns why the checks may have missed something, or nil.
+func (m *Machine) whyIncomplete(ctx context.Context) error {
+	switch {
+	case len(m.hanging) > 0:
+		return diag.Errorf("%s did not respond within %s", diag.Own(m.hanging[0]), diag.Own(m.timeout.String()))
+	case ctx.Err() != nil:
+		return diag.New("the checks have timed out")
+	}
+	return m.runError
 }
 
 // read returns a file's trimmed content, or "" if it cannot be read.

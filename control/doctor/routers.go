@@ -19,8 +19,8 @@ func checkSourceRoutes(_ context.Context, m *Machine) (found []problem.Problem) 
 	if len(vips) == 0 {
 		return nil
 	}
-	for _, r := range m.system.routes() {
-		if slices.Contains(vips, r.Source) && (r.Protocol != unix.RTPROT_KERNEL || servesOwnAddress(m, r, vips)) {
+	for _, r := range m.system.routesFrom(vips) {
+		if r.Protocol != unix.RTPROT_KERNEL || servesOwnAddress(m, r, vips) {
 			source := r.Source.String()
 			found = append(found, problem.Problem{
 				Subject:  problem.Subject{Part: r.destination()},
@@ -77,7 +77,7 @@ func checkMasquerade(ctx context.Context, m *Machine) (found []problem.Problem) 
 	if len(vips) == 0 || !strings.Contains(m.read("/etc/conntrackd/conntrackd.conf"), "Sync") {
 		return nil
 	}
-	rules, _ := m.Run(ctx, "nft", "list", "ruleset")
+	rules, _ := m.Run(ctx, "nft", "--terse", "list", "ruleset") // without the elements of sets
 	for _, i := range m.interfacesFor(vips) {
 		own := slices.ContainsFunc(i.Prefixes, func(p netip.Prefix) bool {
 			return p.Addr().Is4() && !slices.Contains(vips, p.Addr())

@@ -14,143 +14,136 @@ import (
 )
 
 const (
-	// surveyMaxAge is how long a Surveyor keeps what is costly to find out, unless it sees a sign of a change.
-	surveyMaxAge = 10 * time.Minute
-	// firstSurveyMaxAge replaces surveyMaxAge after a new configuration, whose services may not have started yet.
-	firstSurveyMaxAge = time.Minute
+	// completeInterval is the time between two complete examinations of a machine on which nothing is wrong.
+	completeInterval = 10 * time.Minute
+	// firstCompleteInterval replaces completeInterval after a new configuration, whose services may not have started yet.
+	firstCompleteInterval = time.Minute
 	// freshFault is for how long a new fault is likely to be repaired at any moment.
 	freshFault = time.Minute
 	// surveyTimeout is the timeout of one program. Nobody waits for a survey, and a slow machine is not a broken one.
 	surveyTimeout = 20 * time.Second
-	// surveyAttempts is how many surveys in a row may time out before that is reported. One or two timeouts are normal
+	// surveyAttempts is how many examinations in a row may fail before that is reported. One or two timeouts are normal
 	// on a busy machine.
 	surveyAttempts = 3
 )
 
-// Surveyor repeats the checks and comparisons that endanger a failover to this node, for the status. While
-// nothing changes and nothing is wrong, it runs no program, except those of container engines and of some agents. The
-// zero value is ready for use. It is not safe for concurrent use.
-type Surveyor struct {
-	cluster  *config.Cluster
-	expires  time.Time // of all that is costly
-	found    time.Time // when a check last began to report a fault
-	timeouts int       // of consecutive surveys
-	hanging  string    // the program that has caused the last timeout
-
-	// A survey replaces these maps, and never modifies them.
-	faults   map[problem.Code][]problem.Problem
-	facts    map[string]string
-	costly   map[string]string // the facts of imageFacts
-	ports    map[string]string // the facts of addPortFacts
-	firewall firewallCache
+// Findings are what a part of an examination has found. They are never modified.
+type Findings struct {
+	Faults []problem.Problem `json:"faults,omitempty"`
+	Facts  map[string]string `json:"facts,omitempty"`
 }
 
-// Survey examines m, which must be a new Machine with a Cluster. If recheck is set, it also renews the facts that are
-// costly to collect. If a program times out, the previous results are kept.
-func (s *Surveyor) Survey(ctx context.Context, m *Machine, recheck bool) {
+// Examination is the result of Examine.
+type Examination struct {
+	Quick  Findings `json:"quick"`
+	Costly Findings `json:"costly"` // zero unless the examination was complete
+}
+
+// Examine looks for what endangers a failover to m, which must be a new Machine with a Cluster. Unless complete is set,
+// it only asks the agents, and collects the facts that need no program. It fails if it may have missed something.
+func Examine(ctx context.Context, m *Machine, complete bool) (Examination, error) {
 	limitPrograms(m, surveyTimeout)
-	next := *s
-	next.collect(ctx, m, recheck)
-	switch {
-	case ctx.Err() != nil:
-	case len(m.hanging) > 0:
-		s.timeouts++
-		s.hanging = m.hanging[0]
-	default:
-		*s = next
-		s.timeouts = 0
+	var e Examination
+	e.Quick = Findings{Faults: agentRisks.run(ctx, m), Facts: map[string]string{}}
+	hookFacts(m, e.Quick.Facts)
+	userFacts(ctx, m, e.Quick.Facts)
+	if complete {
+		e.Costly.Facts = map[string]string{}
+		imageFacts(ctx, m, e.Costly.Facts)
+		for _, c := range checks {
+			if c.code.Kind().EndangersFailover {
+				e.Costly.Faults = append(e.Costly.Faults, c.run(ctx, m.affectedBy(c))...)
+			}
+		}
 	}
+	return e, m.whyIncomplete(ctx)
 }
 
-// collect renews what is cheap or due.
-func (s *Surveyor) collect(ctx context.Context, m *Machine, recheck bool) {
+// Surveyor keeps the results of repeated examinations of this node, for the status. It does no I/O. The zero value is
+// ready for use. It is not safe for concurrent use.
+type Surveyor struct {
+	cluster *config.Cluster
+	due     time.Time // of the next complete examination
+	latest  Examination
+	found   time.Time // when a new fault last appeared
+
+	failures int // of consecutive examinations
+	failure  error
+}
+
+// Survey calls examine, which stands for Examine on this node with that cluster. If recheck is set, it also renews the
+// facts that are costly to collect. If the examination fails, the previous results are kept.
+func (s *Surveyor) Survey(cluster *config.Cluster, recheck bool, examine func(complete bool) (Examination, error)) {
 	now := time.Now()
-	due := true
+	isNew := cluster != s.cluster
+	isDue := isNew || now.After(s.due)
+	awaitsRepair := len(s.latest.Costly.Faults) > 0 || recheck && len(s.latest.Costly.Facts) > 0
+	complete := isDue || awaitsRepair || s.failures > 0
+
+	next, err := examine(complete)
+	if err != nil {
+		s.failures++
+		s.failure = err
+		return
+	}
+	if !complete {
+		next.Costly = s.latest.Costly
+	}
+	if slices.ContainsFunc(next.faults(), s.isNewFault) {
+		s.found = time.Now()
+	}
+	s.cluster = cluster
+	s.latest = next
+	s.failures = 0
 	switch {
-	case m.Cluster != s.cluster:
-		*s = Surveyor{cluster: m.Cluster, expires: now.Add(firstSurveyMaxAge)}
-	case now.After(s.expires):
-		s.expires = now.Add(surveyMaxAge)
-	default:
-		due = false
-	}
-
-	// An element of a firewall's set can expire unnoticed, and that expiry may resolve the reported problem.
-	if recheck || s.reportsFirewall() {
-		s.firewall = firewallCache{}
-	}
-	var rulesChanged bool
-	s.firewall, rulesChanged = s.firewall.renew(m, due)
-	s.firewall.attach(m)
-
-	if due || rulesChanged {
-		s.ports = map[string]string{}
-		addPortFacts(ctx, m, s.ports)
-	}
-	if due || recheck && len(s.costly) > 0 {
-		s.costly = map[string]string{}
-		imageFacts(ctx, m, s.costly)
-	}
-	s.facts = maps.Clone(s.costly)
-	maps.Copy(s.facts, s.ports)
-	hookFacts(m, s.facts)
-	userFacts(ctx, m, s.facts)
-
-	s.runChecks(ctx, m, due)
-	if m.runFailed {
-		s.firewall = firewallCache{} // a program that could not run must not pass for a firewall that is off
+	case isNew:
+		s.due = now.Add(firstCompleteInterval)
+	case isDue:
+		s.due = now.Add(completeInterval)
 	}
 }
 
-// runChecks renews the faults: all if due is set, and otherwise those that are cheap or reported.
-func (s *Surveyor) runChecks(ctx context.Context, m *Machine, due bool) {
-	previous := s.faults
-	s.faults = map[problem.Code][]problem.Problem{}
-	for _, c := range append(slices.Clip(checks), agentRisks) {
-		isReported := len(previous[c.code]) > 0 // the repair of a reported fault should be noticed soon
-		if c.code.Kind().EndangersFailover && (due || c.cheap || isReported) {
-			s.faults[c.code] = c.run(ctx, m.affectedBy(c))
-		}
-		if len(s.faults[c.code]) == 0 {
-			delete(s.faults, c.code)
-		} else if !isReported {
-			s.found = time.Now()
-		}
+func (e Examination) faults() []problem.Problem {
+	return slices.Concat(e.Costly.Faults, e.Quick.Faults)
+}
+
+func (s *Surveyor) isNewFault(p problem.Problem) bool {
+	return !slices.ContainsFunc(s.latest.faults(), func(known problem.Problem) bool { return known.Code == p.Code })
+}
+
+// IsUrgent reports whether the next survey should follow soon, because the last one has found a new fault, or has
+// failed without being reported yet.
+func (s *Surveyor) IsUrgent() bool {
+	if s.failures > 0 {
+		return s.failures < surveyAttempts
 	}
+	return len(s.latest.faults()) > 0 && time.Since(s.found) < freshFault
 }
 
-// HasFreshFault reports whether the next survey should follow soon, because a check has just found a fault.
-func (s *Surveyor) HasFreshFault() bool { return len(s.faults) > 0 && time.Since(s.found) < freshFault }
-
-// reportsFirewall reports whether the previous survey has found a fault in the firewall.
-func (s *Surveyor) reportsFirewall() bool {
-	return slices.ContainsFunc(checks, func(c check) bool { return c.readsFirewall && len(s.faults[c.code]) > 0 })
+// Facts returns a copy of the facts of the newest survey, for the other nodes.
+func (s *Surveyor) Facts() map[string]string {
+	facts := map[string]string{}
+	maps.Copy(facts, s.latest.Costly.Facts)
+	maps.Copy(facts, s.latest.Quick.Facts)
+	return facts
 }
-
-// Facts returns the facts of the newest survey, for the other nodes. They are never modified.
-func (s *Surveyor) Facts() map[string]string { return s.facts }
 
 // Problems returns what endangers a failover to node, for the status: the node's faults, and the facts in which the
 // node differs from a group's owner. A fact that both nodes share cannot matter, since the group works on its owner.
 // ownerOf returns the name and the Facts of a group's owner, or the zero value.
 func (s *Surveyor) Problems(node string, ownerOf func(group string) control.Diagnosis) []problem.Problem {
 	var found []problem.Problem
-	for _, code := range slices.Sorted(maps.Keys(s.faults)) {
-		for _, p := range s.faults[code] {
-			p.Headline = "on " + node + ", " + p.Headline
-			found = append(found, p)
-		}
+	faults := s.latest.faults()
+	if s.failures >= surveyAttempts { // missing evidence must warn
+		faults = append(faults, NotChecked(node, s.failure))
 	}
-	if s.timeouts >= surveyAttempts { // missing evidence must warn
-		found = append(found, timedOut.complete(node, problem.Problem{
-			Subject:  problem.Subject{Part: s.hanging},
-			Headline: fmt.Sprintf("%s cannot be checked: %s did not respond within %s", node, s.hanging, surveyTimeout),
-			Fix:      "find out why " + s.hanging + " hangs",
-		}))
+	for _, p := range faults {
+		p.Headline = "on " + node + ", " + p.Headline
+		found = append(found, p)
 	}
 
-	own := control.Diagnosis{Node: node, Facts: s.facts}
-	for _, key := range slices.Sorted(maps.Keys(s.facts)) {
+	own := control.Diagnosis{Node: node, Facts: s.Facts()}
+	for _, key := range slices.Sorted(maps.Keys(own.Facts)) {
 		_, group, _ := strings.Cut(key, groupSeparator)
 		owner := ownerOf(group)
 		c, _ := comparisonOf(key) // a survey has no other facts
@@ -177,7 +170,7 @@ func forStatus(found []problem.Problem) (adapted []problem.Problem) {
 		p.Level = problem.Warn
 
 		// Read-only users must not see the rules, routes and scripts that these problems quote.
-		if declared[p.Code] {
+		if declared[p.Code] && p.Code != kindNotChecked.code {
 			p.Output = problem.Output(strings.ReplaceAll(p.Cause, "\n", "; "))
 			p.Cause = ""
 		}

@@ -2,30 +2,25 @@ package doctor
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/coreos/go-systemd/v22/dbus"
 	"golang.org/x/sys/unix"
 
 	"haven/internal/network"
-	"haven/internal/process"
 )
 
-// systemReader asks systemd and the kernel what no file tells. It starts no program, so that a Surveyor can use it on
-// an idle node. The results omit whatever cannot be determined.
+// systemReader asks systemd and the kernel what no file tells. The results omit whatever cannot be determined.
 type systemReader interface {
 	// units returns those of the services that are loaded, by the given names, which lack .service.
 	units(ctx context.Context, names []string) map[string]unit
 	// deviceTo returns the interface by which packets to an address leave, or "".
 	deviceTo(address netip.Addr) string
-	// routes returns the IPv4 routes of the main table, without those of routing daemons and DHCP clients.
-	routes() []route
-	// firewallVersion returns a text that changes with the rules of nftables, or "".
-	firewallVersion() string
+	// routesFrom returns the IPv4 routes of the main table that have one of these source addresses, without those of
+	// routing daemons and DHCP clients.
+	routesFrom(sources []netip.Addr) []route
 }
 
 // unit holds the properties of a systemd service (org.freedesktop.systemd1(5)). The zero value is one that is not loaded.
@@ -38,7 +33,6 @@ type unit struct {
 	workingDirectory string
 	after            []string
 	restarts         int
-	mainPID          int
 	execStart        []execCommand
 }
 
@@ -102,7 +96,6 @@ func parseUnit(properties map[string]any) unit {
 		user:             text("User"),
 		workingDirectory: text("WorkingDirectory"),
 		restarts:         number("NRestarts"),
-		mainPID:          number("MainPID"),
 	}
 	u.after, _ = properties["After"].([]string)
 	commands, _ := properties["ExecStart"].([][]any) // a(sasbttttuii)
@@ -124,7 +117,7 @@ func (localSystem) deviceTo(address netip.Addr) string {
 	return v.InterfaceTo(address)
 }
 
-func (localSystem) routes() (all []route) {
+func (localSystem) routesFrom(sources []netip.Addr) (all []route) {
 	v, err := network.Shared()
 	if err != nil {
 		return nil
@@ -134,22 +127,10 @@ func (localSystem) routes() (all []route) {
 		names[i.Index] = i.Name
 	}
 	for _, protocol := range []uint8{unix.RTPROT_KERNEL, unix.RTPROT_BOOT, unix.RTPROT_STATIC} {
-		found, _ := network.MainRoutes(protocol) // after an error there are none
+		found, _ := network.MainRoutesFrom(protocol, sources) // after an error there are none
 		for _, r := range found {
 			all = append(all, route{r, names[r.Index]})
 		}
 	}
 	return all
-}
-
-func (localSystem) firewallVersion() string {
-	installed := slices.DeleteFunc(slices.Clone(firewallPrograms), func(program string) bool { return process.Find(program) == "" })
-	if len(installed) == 0 {
-		return "" // the question would load a kernel module that nobody needs
-	}
-	generation, err := network.RulesetGeneration()
-	if err != nil {
-		return ""
-	}
-	return fmt.Sprint(generation, installed)
 }

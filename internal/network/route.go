@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -93,11 +94,12 @@ func (v *View) InterfaceTo(to netip.Addr) string {
 	return ""
 }
 
-// MainRoutes returns the IPv4 routes of the main table that have a protocol, such as RTPROT_STATIC.
+// MainRoutesFrom returns the IPv4 routes of the main table that have a protocol, such as RTPROT_STATIC, and one of the
+// source addresses.
 //
 // The message is built by hand, because package netlink filters in the process, and a router may have a million other
 // routes.
-func MainRoutes(protocol uint8) (routes []Route, err error) {
+func MainRoutesFrom(protocol uint8, sources []netip.Addr) (routes []Route, err error) {
 	socket, err := rawnetlink.Open(unix.NETLINK_ROUTE, netns.None())
 	if err != nil {
 		return nil, err
@@ -108,7 +110,8 @@ func MainRoutes(protocol uint8) (routes []Route, err error) {
 	request := nl.NewNetlinkRequest(unix.RTM_GETROUTE, unix.NLM_F_DUMP)
 	request.AddData(&nl.RtMsg{RtMsg: unix.RtMsg{Family: unix.AF_INET, Table: unix.RT_TABLE_MAIN, Protocol: protocol}})
 	err = socket.Execute(request, func(body []byte) bool {
-		if r := parseRoute(body); r.Protocol == protocol && r.Table == unix.RT_TABLE_MAIN {
+		r := parseRoute(body)
+		if r.Protocol == protocol && r.Table == unix.RT_TABLE_MAIN && slices.Contains(sources, r.Source) {
 			routes = append(routes, r)
 		}
 		return true

@@ -395,12 +395,13 @@ func TestMainRoutes(t *testing.T) {
 	for _, r := range []netlink.Route{
 		{Dst: ipNet(addr("10.1.0.0"), 16), Protocol: unix.RTPROT_STATIC, Src: addr("10.9.0.1").AsSlice()},
 		{Dst: ipNet(addr("10.2.0.0"), 16), Protocol: unix.RTPROT_BGP},
+		{Dst: ipNet(addr("10.4.0.0"), 16), Protocol: unix.RTPROT_STATIC},
 		{Dst: ipNet(addr("10.3.0.0"), 16), Protocol: unix.RTPROT_STATIC, Table: 100},
 	} {
 		r.LinkIndex = l.Attrs().Index
 		must(t, netlink.RouteAdd(&r))
 	}
-	routes, err := MainRoutes(unix.RTPROT_STATIC)
+	routes, err := MainRoutesFrom(unix.RTPROT_STATIC, []netip.Addr{addr("10.9.0.1")})
 	must(t, err)
 	if len(routes) != 1 || routes[0].To.String() != "10.1.0.0/16" || routes[0].Source != addr("10.9.0.1") {
 		t.Errorf("the static routes are %+v", routes)

@@ -27,8 +27,9 @@ type Command struct {
 	// Daemonizes means that the program's children are meant to stay, as after a start. The output then goes to a file,
 	// which the children can keep open.
 	Daemonizes bool
-	// SeparateStdout captures standard output separately, in Output.Stdout. The interleaving with
-	// standard error in Output.All is then approximate.
+	// SeparateStdout captures the whole standard output in Output.Stdout, for a parser. If the output is longer than
+	// MaxStdout, running the command fails with ErrOutputTooLong. The interleaving with standard error in Output.All
+	// is approximate.
 	SeparateStdout bool
 	// Log is the file that Spawn appends the output to.
 	Log string
@@ -40,9 +41,17 @@ type Command struct {
 type Output struct {
 	Exit   int    // exit code; 128 + n when signal n ended the program
 	Killed bool   // a signal has ended the program
-	Stdout string // at most the first and last 32 KiB; set only with Command.SeparateStdout
-	All    string // standard output and error in the order written, cut the same way
+	Stdout string // set only with Command.SeparateStdout; never cut off
+	// All has standard output and error in the order written, but only the first and the last 32 KiB. It is for messages,
+	// and must not be parsed as a whole.
+	All string
 }
+
+// MaxStdout is the largest Output.Stdout, in bytes.
+const MaxStdout = 4 << 20
+
+// ErrOutputTooLong means that a program has printed more than MaxStdout. A parser must not take a part for the whole.
+var ErrOutputTooLong = diag.New("its output is longer than 4 MiB")
 
 // Tail joins the last three non-empty lines of the output, for use in a reason.
 func (o Output) Tail() diag.Output {
@@ -57,8 +66,8 @@ func (o Output) Tail() diag.Output {
 	return diag.Output(strings.Join(kept, " | "))
 }
 
-// RunChecked runs a program that must exit with 0, and returns its output. An error includes the program's name and
-// the tail of its output.
+// RunChecked runs a program that must exit with 0, and returns its standard output if c has SeparateStdout. An
+// error includes the program's name and the tail of its output.
 func RunChecked(ctx context.Context, r Runner, c Command) (string, error) {
 	out, err := r.Run(ctx, c)
 	if err != nil {
@@ -67,7 +76,7 @@ func RunChecked(ctx context.Context, r Runner, c Command) (string, error) {
 	if out.Exit != 0 {
 		return "", diag.Errorf("%s failed with exit code %d: %s", filepath.Base(c.Path), out.Exit, out.Tail())
 	}
-	return out.All, nil
+	return out.Stdout, nil
 }
 
 // escapeSequences matches the colours and cursor movements of ECMA-48.

@@ -193,7 +193,7 @@ func (g *Guest) requestGrant(ctx context.Context, s *session, w *jsonConn) (*Gra
 	problems = append(problems, validated.Problems...)
 	if len(problems) > 0 {
 		return nil, append(problems,
-			fmt.Sprintf("allow UDP %s between the two nodes in both directions: haven doctor on each shows the firewall command",
+			fmt.Sprintf("allow UDP %s between the two nodes in both directions, in their own firewalls and in any firewall between them",
 				describePorts(own, host, hello.Port)))
 	}
 	g.Progress("%s", describeLinks(own, host, hello.Port))

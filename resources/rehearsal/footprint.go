@@ -125,18 +125,18 @@ func unwritable(group string, paths []string) (found []problem.Problem) {
 		if unix.Statfs(path, &fs) != nil || unix.Stat(path, &stat) != nil || reported[stat.Dev] {
 			continue
 		}
-		p := problem.Problem{Code: unwritableCode, Subject: problem.Subject{Group: group, Part: path}, Level: problem.Warn}
+		p := problem.Problem{Code: unwritableCode, Subject: problem.Subject{Group: group, Part: problem.PartOf(path)}, Level: problem.Warn}
 		switch {
 		case fs.Flags&unix.ST_RDONLY != 0:
 			p.Headline = "a file system that group " + group + " writes to is read-only"
-			p.Fix = "to see its mount, run on that node: findmnt --target " + process.Quote(path)
+			p.Fix = "to see its mount, run on that node: findmnt --options ro"
 		case fs.Blocks > 0 && fs.Bavail*uint64(fs.Bsize) < minFreeSpace, fs.Files > 0 && fs.Ffree == 0:
 			p.Headline = "a file system that group " + group + " writes to is full"
-			p.Fix = "free space or inodes; to see them, run on that node: df --output " + process.Quote(path)
+			p.Fix = "free space or inodes; to see them, run on that node: df --output"
 		default:
 			continue
 		}
-		p.Cause = "in its rehearsal, the group wrote to " + path
+		p.Output = problem.Output("in its rehearsal, the group wrote to " + process.Printable(path)) // a witness learns no names of files
 		reported[stat.Dev] = true
 		found = append(found, p)
 	}

@@ -14,12 +14,16 @@ import (
 
 	"github.com/rogpeppe/go-internal/diff"
 
+	"haven/config"
 	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
 // maxCopied limits the contents of one copy, on each side. The contents and their diff travel in one message each.
 const maxCopied = 4 << 20
+
+// configurationDir is where a copy may write to paths that are not listed. Tests replace it.
+var configurationDir = "/etc"
 
 // Difference is a path that is not the same on this node and on another.
 type Difference struct {
@@ -42,7 +46,7 @@ func (s Set) Compare(here, there Manifest) (found []Difference) {
 		if len(d.Aspects()) == 0 || equivalent[name] || s.mayBeData(d) || s.isDisabled(d) || slices.ContainsFunc(lineage(name), isDoubtful) {
 			continue
 		}
-		d.ByHand = !d.canBeCopied() || byHand[path.Dir(name)]
+		d.ByHand = !s.canCopy(d) || byHand[path.Dir(name)]
 		byHand[name] = d.ByHand && !d.isClosed()
 		found = append(found, d)
 	}
@@ -71,17 +75,20 @@ func (d Difference) isClosed() bool {
 	return d.There.Rule == MustExist && d.Here.Kind == Directory && d.There.Kind == Directory && isRootsAlone(d.Here) && !isRootsAlone(d.There)
 }
 
-// canBeCopied reports whether the other node's version of a path is right for this node too.
-func (d Difference) canBeCopied() bool {
-	if d.There.Neutral == nodeCredential {
+// canCopy reports whether a copy may give this node the other node's version of a path. Outside /etc, Haven knows only
+// some of an application's files, unless they are listed. To copy only those could break a node that works.
+func (s Set) canCopy(d Difference) bool {
+	switch {
+	case !config.IsWithin(d.Path, configurationDir) && !s.isListed(d.Path):
+		return false
+	case d.There.Neutral == nodeCredential:
 		return d.hasSameContent()
 	}
 	return d.There.Rule == MustBeEqual || d.isConfigurationDir() && !d.isClosed()
 }
 
 // isConfigurationDir reports whether the path is a directory in /etc on the other node. A copy creates such a directory
-// for the files in it. Elsewhere a new directory would make an application or a site seem installed, although only some
-// of its files are known.
+// for the files in it.
 func (d Difference) isConfigurationDir() bool {
 	return d.There.Kind == Directory && placeOf(d.Path) == placeConfiguration
 }
@@ -136,6 +143,8 @@ func (d Difference) Step(thisNode, otherNode string) string {
 		return fmt.Sprintf("give %[1]s its own %[2]s, or copy it by hand: the one on %[3]s was issued for %[3]s", thisNode, d.Path, otherNode)
 	case placeOf(d.Path) == placePackages:
 		return fmt.Sprintf("on %s, install or reinstall the package that has %s", thisNode, d.Path)
+	case d.Here.Kind != Missing:
+		return fmt.Sprintf("compare %s on %s with the one on %s, and deploy the same version on both", d.Path, thisNode, otherNode)
 	}
 	return fmt.Sprintf("create %s on %s, or copy it from %s with rsync -a", d.Path, thisNode, otherNode)
 }
@@ -224,7 +233,7 @@ func (s Set) Plan(here, there Manifest, read func(names []string) (map[string][]
 		if !isInSet && d.There.Kind != Missing {
 			return nil, fmt.Errorf("cannot copy %s: it is not among the group's files", d.Path)
 		}
-		if err := s.checkCopy(d, there); err != nil {
+		if err := s.checkCopy(d, there, p.Differences); err != nil {
 			return nil, fmt.Errorf("cannot copy %s: %w", d.Path, err)
 		}
 		names = append(names, d.Path)
@@ -296,8 +305,8 @@ func (s Set) reaches(roots []string, m Manifest, name string) bool {
 	return path.Clean(name) == name && dir != name && m[dir].Kind == Directory && !s.excludes(name) && s.reaches(roots, m, dir)
 }
 
-// checkCopy returns why a difference must not be copied to this node.
-func (s Set) checkCopy(d Difference, there Manifest) error {
+// checkCopy returns why a difference must not be copied to this node. all has the whole copy.
+func (s Set) checkCopy(d Difference, there Manifest, all []Difference) error {
 	if d.There.Kind == Missing {
 		return nil
 	}
@@ -308,18 +317,28 @@ func (s Set) checkCopy(d Difference, there Manifest) error {
 		return errors.New("its directory is missing on this node: create the directory, or list it in the group's files")
 	}
 	if d.There.Kind == Link {
-		return s.checkLink(d, there)
+		return s.checkLink(d, all)
 	}
 	_, _, err := d.There.ids()
 	return err
 }
 
-// checkLink refuses a link that works on the other node, and would lead nowhere on this node.
-func (s Set) checkLink(d Difference, there Manifest) error {
-	destination := destinationOf(d.Path, d.There)
-	_, err := os.Stat(destination)
-	if err != nil && d.There.Leads && there[destination].Kind == Missing && !s.isOnStorage(destination) {
-		return fmt.Errorf("it links to %s, which is missing on this node: install that file, or add it to the group's files", destination)
+// checkLink refuses a link that would lead nowhere on this node after the copy. A group's storage is absent on a standby.
+func (s Set) checkLink(link Difference, all []Difference) error {
+	destination := destinationOf(link.Path, link.There)
+	if s.isOnStorage(destination) {
+		return nil
+	}
+	var exists bool
+	if i := slices.IndexFunc(all, func(d Difference) bool { return d.Path == destination }); i >= 0 {
+		exists = all[i].There.Kind != Missing
+	} else {
+		_, err := os.Stat(destination)
+		exists = err == nil
+	}
+	if !exists {
+		return fmt.Errorf("it links to %s, which would be missing on this node: install that file, add it to the group's files, "+
+			"or remove the link", destination)
 	}
 	return nil
 }

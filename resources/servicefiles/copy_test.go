@@ -50,7 +50,7 @@ func (p *pair) create(specs ...string) {
 }
 
 func (p *pair) scan() Manifest {
-	m, err := p.set.Scan(nil)
+	m, err := p.set.Scan()
 	must(p.T, err)
 	return m
 }
@@ -80,7 +80,7 @@ func (p *pair) differences() string {
 func (p *pair) everything() string {
 	defer func(old []string) { leftovers = old }(leftovers)
 	leftovers = nil
-	m, err := Set{Listed: []string{p.dir}}.Scan(nil)
+	m, err := Set{Listed: []string{p.dir}}.Scan()
 	must(p.T, err)
 	var all []string
 	for name, e := range m {
@@ -180,7 +180,6 @@ func TestRefusedCopies(t *testing.T) {
 		spoil func(*pair)
 		want  string
 	}{
-		{forge("/outside/x"), "not among"},
 		{forge("/etc/../outside/x"), "not among"},
 		{forge("/etc/link/x"), "not among"},
 		{forge("/etc/x.own"), "not among"},
@@ -189,7 +188,7 @@ func TestRefusedCopies(t *testing.T) {
 		{func(p *pair) { p.there[p.dir+"/etc/a"] = Entry{Kind: File, User: "no such user"} }, "does not exist on this node"},
 		{func(p *pair) { p.there[p.dir+"/etc/a"] = Entry{Kind: File, User: "0", Group: "root"} }, "is root on this one"},
 		{func(p *pair) { p.there[p.dir+"/etc/a"] = Entry{Kind: File, User: "root", Group: "0"} }, "is root on this one"},
-		{func(p *pair) { p.there[p.dir+"/etc/cert"] = Entry{Kind: Link, Content: "../archive/2", Leads: true} }, "missing on this node"},
+		{func(p *pair) { p.there[p.dir+"/etc/cert"] = Entry{Kind: Link, Content: "../archive/2"} }, "missing on this node"},
 		{func(p *pair) { p.create("etc/a=" + strings.Repeat("x", maxCopied+1)) }, "by hand"},
 	} {
 		p := newPair(t)
@@ -315,18 +314,22 @@ func FuzzLocalLines(f *testing.F) {
 	})
 }
 
-func TestUnchangedFileIsNotRead(t *testing.T) {
-	const name = "/etc/passwd" // it is older than settleTime
-	s := Set{Listed: []string{name}}
-	m, err := s.Scan(nil)
-	must(t, err)
-	e := m[name]
-	e.Content = "remembered"
-	for version, remembered := range map[string]bool{e.version: true, "other": false} {
-		e.version = version
-		m, err = s.Scan(Manifest{name: e})
-		if err != nil || (m[name].Content == e.Content) != remembered {
-			t.Errorf("version %q: %+v, %v", version, m[name].Content, err)
+func TestLinkNeedsItsTargetAfterTheCopy(t *testing.T) {
+	for name, c := range map[string]struct {
+		there, here []string
+		isRefused   bool
+	}{
+		"the copy brings the target":  {[]string{"etc/b=", "etc/link->b"}, []string{"etc/a="}, false},
+		"the copy removes the target": {[]string{"etc/a=", "etc/link->b"}, []string{"etc/b="}, true},
+		"the target is not compared":  {[]string{"etc/b.own=", "etc/link->b.own"}, []string{"etc/a="}, true},
+		"this node has its own":       {[]string{"etc/b.own=", "etc/link->b.own"}, []string{"etc/b.own="}, false},
+	} {
+		p := newPair(t)
+		p.create(c.there...)
+		p.handOver()
+		p.create(c.here...)
+		if _, err := p.plan(); (err != nil) != c.isRefused {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
@@ -337,7 +340,7 @@ func TestTooManyFiles(t *testing.T) {
 	for i := range maxEntries {
 		must(t, os.Link("etc/a", fmt.Sprint("etc/", i)))
 	}
-	if _, err := p.set.Scan(nil); err == nil {
+	if _, err := p.set.Scan(); err == nil {
 		t.Error("no error")
 	}
 }

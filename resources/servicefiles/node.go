@@ -195,12 +195,12 @@ func publicKeyOf(block *pem.Block) string {
 func (m Manifest) markNodeCredentials() {
 	own := map[string]bool{}
 	for _, e := range m {
-		if e.summary.isNodeCertificate {
-			own[e.summary.publicKey] = true
+		if e.isNodeCertificate {
+			own[e.publicKey] = true
 		}
 	}
 	for name, e := range m {
-		if own[e.summary.publicKey] && e.Neutral != "" {
+		if own[e.publicKey] && e.Neutral != "" {
 			e.Neutral = nodeCredential
 			m[name] = e
 		}

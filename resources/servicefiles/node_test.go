@@ -15,6 +15,8 @@ func usingPair(t *testing.T) *pair {
 	p := newPair(t)
 	p.set = Set{Services: []Service{{}}, Nodes: []string{"n1", "n2"}}.With(Selection{NodeWords: []string{"n1", "n2", "10.0.0.1", "10.0.0.2"}}, "n1")
 	p.set.used.Compared = []string{p.dir + "/etc"} // With would refuse a temporary directory
+	configurationDir = p.dir + "/etc"
+	t.Cleanup(func() { configurationDir = "/etc" })
 	return p
 }
 
@@ -106,6 +108,19 @@ func TestDerivedFileMustBeRebuilt(t *testing.T) {
 	p.create("etc/virtual.db=3")
 	if got := p.differences(); got != "" {
 		t.Error(got)
+	}
+}
+
+func TestUnlistedFileOutsideEtcIsNeverCopied(t *testing.T) {
+	p := usingPair(t)
+	configurationDir = "/etc"
+	p.create("etc/page=new", "etc/style=")
+	p.handOver()
+	p.create("etc/page=old")
+	plan, err := p.plan()
+	must(t, err)
+	if len(plan.Differences) != 0 || len(plan.Remaining) != 2 {
+		t.Errorf("would copy %v, and leave %v", plan.Differences, plan.Remaining)
 	}
 }
 

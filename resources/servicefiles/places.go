@@ -21,9 +21,6 @@ const (
 	placeSite                       // /opt, /srv, /usr/local, /var/www and all others, whose files come from an administrator
 )
 
-// WatchedDirs are the directories in which it is worth observing a running service, the most important first.
-var WatchedDirs = []string{"/etc", "/srv", "/var/www", "/opt", "/usr/local"}
-
 // nodeDirs matches the directories and files outside /etc that have placeNode.
 var nodeDirs = strings.Fields(`
 	/boot /dev /proc /run /sys /tmp /root/.* /home/*/.*
@@ -95,7 +92,7 @@ func placeOf(name string) place {
 	return placeSite
 }
 
-// MayBeCompared reports whether the use of a path by a service is worth recording. It does no I/O.
+// MayBeCompared reports whether a path may be expected to be the same on two nodes. It does no I/O.
 func MayBeCompared(name string) bool { return placeOf(name) != placeNode }
 
 // isShared reports whether a directory has the files of unrelated services, so that using one file says nothing about

@@ -22,8 +22,6 @@ import (
 const (
 	// maxHashed is the size of the largest file that is read. Larger ones are compared by their size.
 	maxHashed = 16 << 20
-	// settleTime is longer than a tick of any file system's clock. Until then, a file may change without a new time.
-	settleTime = 2 * time.Second
 	// accessACL is the extended attribute that has a file's ACL; see acl(5).
 	accessACL = "system.posix_acl_access"
 )
@@ -60,7 +58,6 @@ type Entry struct {
 	Group   string      `json:"group,omitempty"`
 	Mode    fs.FileMode `json:"mode,omitempty"`
 	Changed int64       `json:"changed,omitempty"` // content, owner or mode, in Unix seconds
-	Leads   bool        `json:"leads,omitempty"`   // a link's destination exists
 	HasACL  bool        `json:"has_acl,omitempty"` // then Mode has the ACL's mask in place of the group's permissions
 
 	Rule     Rule `json:"rule,omitempty"`
@@ -70,13 +67,7 @@ type Entry struct {
 	Neutral string `json:"neutral,omitempty"`
 	Record  Record `json:"record,omitzero"` // set if the entry stands for a record instead of a path
 
-	version string // what stat said when the file was hashed; empty if that proves nothing
-	summary summary
-}
-
-// summary is what a scan keeps of a file's content beside its digest.
-type summary struct {
-	neutral           string
+	// Only the scan uses these.
 	publicKey         string // of a certificate or a private key
 	isNodeCertificate bool
 }
@@ -87,16 +78,16 @@ type Manifest map[string]Entry
 
 // scan is one walk through a set.
 type scan struct {
-	set             Set
-	previous, found Manifest
-	limit           int                     // of found
-	owners          map[[2]uint32][2]string // the names of a user and a group, by their numbers
+	set    Set
+	found  Manifest
+	limit  int                     // of found
+	owners map[[2]uint32][2]string // the names of a user and a group, by their numbers
 }
 
-// Scan describes the set on this node. It reads only the files that have changed since previous, which may be nil. It
-// fails only if the set is too large, and may hang on an unresponsive file system.
-func (s Set) Scan(previous Manifest) (Manifest, error) {
-	w := scan{set: s, previous: previous, found: Manifest{}, limit: maxEntries, owners: map[[2]uint32][2]string{}}
+// Scan describes the set on this node. It reads every file. It fails only if the set is too large, and may hang on an
+// unresponsive file system.
+func (s Set) Scan() (Manifest, error) {
+	w := scan{set: s, found: Manifest{}, limit: maxEntries, owners: map[[2]uint32][2]string{}}
 	if len(s.Services) > 0 {
 		w.limit += maxSelected
 	}
@@ -201,8 +192,7 @@ func (w *scan) visit(dir *os.Root, name string) {
 
 func (w *scan) describe(dir *os.Root, name string, info fs.FileInfo) (e Entry, err error) {
 	st := info.Sys().(*syscall.Stat_t)
-	changed := time.Unix(st.Ctim.Unix())
-	e = Entry{Mode: info.Mode() &^ fs.ModeType, Changed: changed.Unix()}
+	e = Entry{Mode: info.Mode() &^ fs.ModeType, Changed: time.Unix(st.Ctim.Unix()).Unix()}
 	e.User, e.Group = w.ownerOf(st)
 	_, err = unix.Lgetxattr(name, accessACL, nil)
 	e.HasACL = err == nil
@@ -212,10 +202,6 @@ func (w *scan) describe(dir *os.Root, name string, info fs.FileInfo) (e Entry, e
 		return e, w.visitChildren(dir, name, info)
 	case fs.ModeSymlink: // a link's owner and mode mean nothing
 		e = Entry{Kind: Link, Changed: e.Changed}
-		if w.set.isListed(name) || placeOf(name) == placeConfiguration { // a link among documents may lead to a dead NFS server
-			_, err = os.Stat(name)
-			e.Leads = err == nil
-		}
 		e.Content, err = dir.Readlink(path.Base(name))
 		if !w.set.isListed(name) {
 			e.Neutral = string(w.set.neutral([]byte(e.Content)))
@@ -232,26 +218,18 @@ func (w *scan) describe(dir *os.Root, name string, info fs.FileInfo) (e Entry, e
 			return Entry{Kind: File, Rule: MustBeCurrent, Outdated: sourceInfo.ModTime().Unix() > info.ModTime().Unix()}, nil
 		}
 	}
-	if time.Since(changed).Abs() > settleTime {
-		e.version = fmt.Sprint(st.Ino, st.Size, st.Ctim, w.set.used.NodeWords, slices.Contains(w.set.Listed, name))
-	}
-	switch known := w.previous[name]; {
-	case e.version != "" && e.version == known.version:
-		e.Content = known.Content
-		e.summary = known.summary
-	case info.Size() > maxHashed:
+	if info.Size() > maxHashed {
 		e.Content = fmt.Sprint(info.Size(), " bytes")
-	default:
-		content, err := readFile(dir, path.Base(name), maxHashed)
-		if err != nil {
-			return e, err
-		}
-		e.Content = w.set.digest(name, content)
-		e.summary.neutral = w.set.digest(name, w.set.neutral(withoutTimestamps(content)))
-		e.summary.publicKey, e.summary.isNodeCertificate = w.set.credentialIn(content)
+		return e, nil
 	}
+	content, err := readFile(dir, path.Base(name), maxHashed)
+	if err != nil {
+		return e, err
+	}
+	e.Content = w.set.digest(name, content)
+	e.publicKey, e.isNodeCertificate = w.set.credentialIn(content)
 	if !w.set.isListed(name) {
-		e.Neutral = e.summary.neutral
+		e.Neutral = w.set.digest(name, w.set.neutral(withoutTimestamps(content)))
 	}
 	return e, nil
 }

@@ -71,7 +71,7 @@ type selector struct {
 	records        []Record
 }
 
-// Select returns what the group's services use on this node, by what this node and another node have observed, and by
+// Select returns what the group's services use on this node, by the rehearsals on this node and on another, and by
 // the paths in the services' units and configuration. It selects only what exists on this node. It reads files, and may
 // hang on a local disk, but it touches neither a group's storage nor a network file system.
 func (s Set) Select(here, there Usage) Selection { return s.selectIn("/", here, there) }
@@ -537,13 +537,7 @@ func (x *selector) resolve(name string) (resolved string, links []string, info f
 
 // children returns the paths in a directory, sorted, and at most one more than maxTreeEntries.
 func (x *selector) children(dir string) (paths []string) {
-	f, err := os.OpenFile(path.Join(x.root, dir), os.O_RDONLY|syscall.O_DIRECTORY, 0)
-	if err != nil {
-		return nil
-	}
-	defer f.Close()
-	names, _ := f.Readdirnames(maxTreeEntries + 1) // what cannot be read is not selected
-	for _, name := range slices.Sorted(slices.Values(names)) {
+	for _, name := range readNames(path.Join(x.root, dir), maxTreeEntries+1) {
 		paths = append(paths, path.Join(dir, name))
 	}
 	return paths

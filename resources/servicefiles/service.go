@@ -74,15 +74,6 @@ func (s Service) unitFile(root string) string {
 	return ""
 }
 
-// RealUnit returns the name under which systemd runs the service on this node. It is Unit, unless that is an alias.
-func (s Service) RealUnit() string {
-	destination, err := os.Readlink(s.unitFile("/"))
-	if err != nil || path.Ext(destination) != path.Ext(s.Unit) || strings.Contains(s.Unit, "@") {
-		return s.Unit
-	}
-	return path.Base(destination)
-}
-
 // productNames has the usual exceptions to the custom of conventionalFiles.
 var productNames = map[string]string{"named": "bind", "bind9": "bind", "smbd": "samba", "smb": "samba"}
 

@@ -6,24 +6,18 @@
 package servicefiles
 
 import (
-	"crypto/sha256"
-	"fmt"
-	"io/fs"
 	"maps"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/sys/unix"
-
 	"haven/config"
 	"haven/config/services"
 )
 
-// maxEntries limits the files and directories of a set, because they are examined every few seconds.
+// maxEntries limits the files and directories of a set, because their metadata is read every few seconds.
 const maxEntries = 5000
 
 // leftovers matches the names that editors, package managers and an interrupted copy leave behind.
@@ -205,49 +199,4 @@ func matches(patterns []string, name string) bool {
 
 func (s Set) isOnStorage(name string) bool {
 	return isWithinAny(name, s.Storage...)
-}
-
-// Stamp returns a value that changes when a file of the set changes on this node, including a file that is specific to
-// the node, or that a symbolic link points to. It includes the paths in more. It reads no file, and so tells nothing
-// about contents. It may hang on an unresponsive file system.
-func (s Set) Stamp(more ...string) string {
-	sum := sha256.New()
-	entries := 0
-	visit := func(name string, entry fs.DirEntry, err error) error {
-		entries++
-		if entries > maxEntries {
-			return fs.SkipAll
-		}
-		isSkipped := err != nil || s.isOnStorage(name) || matches(leftovers, name)
-		if isSkipped && entry != nil && entry.IsDir() {
-			return fs.SkipDir
-		}
-		if !isSkipped {
-			fmt.Fprintf(sum, "%q %s\n", name, s.stampOf(name))
-		}
-		return nil
-	}
-	for _, root := range append(s.Paths(), more...) {
-		_ = filepath.WalkDir(root, visit) // visit returns no error
-	}
-	return fmt.Sprintf("%x", sum.Sum(nil)[:16])
-}
-
-// stampOf describes the file that a path leads to.
-func (s Set) stampOf(name string) string {
-	if len(s.Storage) > 0 { // resolving takes a system call for each part of the path
-		resolved, err := filepath.EvalSymlinks(name)
-		if err != nil || s.isOnStorage(resolved) {
-			return ""
-		}
-	}
-	var st unix.Stat_t
-	if err := unix.Stat(name, &st); err != nil {
-		return ""
-	}
-	if st.Mode&unix.S_IFMT != unix.S_IFREG { // the times of a directory change with its leftovers
-		resolved, _ := filepath.EvalSymlinks(name) // empty if the path has just vanished
-		return fmt.Sprint(resolved, st.Mode, st.Uid, st.Gid)
-	}
-	return fmt.Sprint(st.Ino, st.Size, st.Ctim)
 }

@@ -70,3 +70,20 @@ func TestStamp(t *testing.T) {
 		}
 	}
 }
+
+func TestScanStamp(t *testing.T) {
+	dir := t.TempDir()
+	s := Set{Listed: []string{dir + "/etc"}, Local: []string{"own"}}
+	s.used.Required = []string{dir + "/program"}
+	write(t, dir+"/etc/a", "a")
+	for _, test := range []struct {
+		name    string
+		changes bool
+	}{{"etc/a", true}, {"etc/new/b", true}, {"program", true}, {"program", false}, {"etc/own", false}, {"other", false}} {
+		before := s.ScanStamp()
+		write(t, dir+"/"+test.name, "longer")
+		if changed := s.ScanStamp() != before; changed != test.changes {
+			t.Errorf("a write to %s changes the stamp: %t", test.name, changed)
+		}
+	}
+}

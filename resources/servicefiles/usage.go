@@ -16,7 +16,7 @@ const (
 	RehearsalPassed     Rehearsal = "passed"
 )
 
-// Usage is what one node has observed of a group's services, while they ran on that node or were rehearsed.
+// Usage is what a group's services have used in their newest rehearsal on one node.
 type Usage struct {
 	Read      []string  `json:"read,omitempty"`    // the files and directories that the services have opened
 	Written   []string  `json:"written,omitempty"` // the files that the services have written, and the directories that they have made

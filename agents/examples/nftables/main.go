@@ -115,9 +115,9 @@ func (agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem {
 
 // run runs nft, and returns its output.
 func run(ctx context.Context, c *agents.Call, input string, args ...string) (string, error) {
-	out, err := c.Runner.Run(ctx, agents.Command{Path: nft, Args: args, Stdin: input})
+	out, err := c.Runner.Run(ctx, agents.Command{Path: nft, Args: args, Stdin: input, SeparateStdout: true})
 	if err == nil && out.Exit != 0 {
 		err = fmt.Errorf("nft: exit code %d: %s", out.Exit, out.Tail())
 	}
-	return out.All, err
+	return out.Stdout, err
 }

@@ -103,14 +103,24 @@ func (l *loss) standbyRisks(g *state.Group, node string) (risks []problem.Proble
 			Fix:      "on " + node + ": look for an unresponsive file system, and for processes in state D",
 		})
 	}
+	evidence := l.ReportOf(node, g).Evidence
 	for _, p := range l.ProblemsOf(node) {
 		concernsGroup := p.Group == "" || p.Group == g.Spec.Name
-		if concernsGroup && p.Code.Kind().EndangersFailover {
+		if concernsGroup && isRisk(p, evidence) {
 			// The node's status has the details, so they are not repeated for each group.
 			risks = append(risks, problem.Problem{Code: p.Code, Subject: p.Subject, Headline: p.Headline})
 		}
 	}
 	return risks
+}
+
+// isRisk reports whether a problem of a standby endangers a failover. A difference between files is no verdict: it does not
+// count if the group has started with the standby's present files, in a rehearsal or for real.
+func isRisk(p problem.Problem, evidence api.Evidence) bool {
+	if p.Code == api.ProblemFilesDiffer {
+		return !slices.Contains([]api.EvidenceKind{api.EvidenceRehearsed, api.EvidenceRan}, evidence.Kind)
+	}
+	return p.Code.Kind().EndangersFailover
 }
 
 // diskRisks returns the slow disks that would delay a failover: the disk of target, which has to store the grant, and the

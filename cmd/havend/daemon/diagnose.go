@@ -3,32 +3,23 @@ package daemon
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"haven/agents/standard"
 	"haven/cluster/api"
 	"haven/cmd/havend/internal/peers"
-	"haven/config"
 	"haven/control"
 	"haven/control/doctor"
 	"haven/control/health"
 	"haven/internal/process"
-	"haven/internal/safefile"
 	"haven/internal/version"
 	"haven/membership/rpc"
 	"haven/problem"
-	"haven/resources"
 )
-
-// diagnoseTimeout limits the local checks. It is shorter than peers.SlowTimeout.
-const diagnoseTimeout = 15 * time.Second
 
 // loopStats holds the loop's timing, for the status and the doctor.
 type loopStats struct {
@@ -102,64 +93,24 @@ func (d *daemon) handleDiagnose(ctx context.Context, r rpc.Request) rpc.Reply {
 	return rpc.Reply{Code: int(api.CodeOK), Text: string(b)}
 }
 
-// newMachine describes this machine for the doctor's checks. purpose labels the programs that the checks run.
-func (d *daemon) newMachine(purpose string) *doctor.Machine {
-	programs := resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: purpose}
-	m := doctor.Local(programs)
-	m.AgentRisks = func(ctx context.Context, g *config.Group) problem.List {
-		return d.agents.Registry.FailoverRisks(ctx, m.Cluster, g, programs.Transient())
-	}
-	m.Unit = d.unit
-	m.Cluster = &d.view.Active().Config
-	m.Node = d.self.node
-	m.Daemon = &doctor.Daemon{Pause: d.loopStats.pause.Load()}
-	return m
-}
-
 // diagnose runs the doctor's checks on this machine.
 func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
-	ctx, cancel := context.WithTimeout(ctx, diagnoseTimeout)
-	defer cancel()
-	m := d.newMachine("doctor")
-	m.Observed = health.LocalProblems(d.Status(), d.Links())
-
-	// The doctor checks the active configuration, whatever the file contains. Only Heartbeat's files are read from the
-	// disk, because the cluster does not store them.
-	source := standard.Source{File: d.settings.ConfigFile, Text: d.file.Active().Text}
-	if source.Text == "" {
-		source.Heartbeat = d.settings.HeartbeatDir
-		source.SplitBrain = d.settings.SplitBrain != ""
+	cluster := &d.view.Active().Config
+	order := diagnosisOrder{
+		Node:     d.describeNode(cluster),
+		Text:     d.file.Active().Text,
+		Observed: health.LocalProblems(d.Status(), d.Links()),
+		Problems: slices.Concat(d.file.CheckWitnessSecrets(), d.keys.CheckWitnessKey()),
+		Files:    files,
 	}
-	r, err := d.configurator.read(ctx, source)
-	if r != nil {
-		m.Problems = r.Warnings
-	}
+	result, err := diagnosisTask.Run(ctx, order)
 	if err != nil {
-		m.AddProblem(err)
+		return control.Diagnosis{
+			Node: d.self.node, Version: version.Number(), Timestamp: time.Now().UnixMilli(),
+			Findings: []problem.Problem{doctor.NotChecked(d.self.node, err)},
+		}
 	}
-	m.Problems = append(m.Problems, d.file.CheckWitnessSecrets()...)
-	m.Problems = append(m.Problems, d.keys.CheckWitnessKey()...)
-
-	file := d.settings.ConfigFile
-	if d.settings.HeartbeatDir != "" {
-		file = filepath.Join(d.settings.HeartbeatDir, "haresources")
-	}
-	if err := safefile.CheckProtected(file); errors.Is(err, safefile.ErrUnsafe) && !d.self.witness {
-		m.Problems = append(m.Problems, problem.Problem{
-			Headline: "anyone who can change the configuration gains root on every node",
-			Fix:      err.Error(),
-		})
-	}
-	hasWebhook := slices.ContainsFunc(m.Cluster.Alerts, func(a config.Alert) bool { return a.Webhook != "" })
-	info, err := os.Stat(file)
-	worldReadable := err == nil && info.Mode()&0o004 != 0
-	if hasWebhook && worldReadable {
-		m.Problems = append(m.Problems, problem.Problem{
-			Headline: "all users can read a webhook URL in " + file,
-			Fix:      "chmod 600 " + file + "*",
-		})
-	}
-	return doctor.Diagnose(ctx, m, version.Number(), files)
+	return result
 }
 
 // sanitizeDiagnosis returns a witness's diagnosis under the witness's real name, and without anything that a terminal

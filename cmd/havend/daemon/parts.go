@@ -125,7 +125,6 @@ func (d *daemon) parts() []part {
 		{"configuration file", backgroundWithin(diskCloseTimeout, d.file.Run)},
 		{"survey", backgroundWithin(time.Second, func(ctx context.Context) { d.survey.run(ctx) })},
 		{"evidence", backgroundWithin(time.Second, d.evidence.Run)},
-		{"files in use", backgroundWithin(time.Second, d.files.Observe)},
 		{"files", backgroundWithin(0, d.files.Watch)}, // reading a file may hang
 		{"machine", backgroundWithin(0, d.watchMachine)},
 		{"key file", poll(problemPollInterval, func() { inspectIdentity(d) })},

@@ -39,7 +39,7 @@ func TestOrderOfParts(t *testing.T) {
 		"deadline",
 		"configuration file",
 		"survey", "evidence",
-		"files in use", "files",
+		"files",
 		"machine", "key file",
 		"connections",
 		"history", "memory",

@@ -21,7 +21,7 @@ import (
 
 const (
 	// surveyInterval is the time between two surveys of this machine.
-	surveyInterval = 30 * time.Second
+	surveyInterval = time.Minute
 	// surveyDelay is the pause after the daemon's start, a new configuration or a move. The pause gives priority to the
 	// groups that are starting.
 	surveyDelay = 3 * time.Second
@@ -32,7 +32,7 @@ type survey struct {
 	self         *identity
 	view         *view.View
 	peers        *peers.Client
-	newMachine   func(purpose string) *doctor.Machine
+	examine      func(ctx context.Context, c *config.Cluster, complete bool) (doctor.Examination, error)
 	report       func(...problem.Problem)
 	risksChanged <-chan struct{} // an agent asks for an early survey
 
@@ -50,21 +50,19 @@ func (s *survey) run(ctx context.Context) {
 	}
 	s.others = map[string]map[string]string{}
 	for process.Pause(ctx, surveyDelay) == nil {
-		m := s.newMachine("survey")
-		m.Cluster, _ = s.view.Config()
-		s.surveyor.Survey(ctx, m, slices.ContainsFunc(s.view.Status().Nodes, reportsDifference))
+		cluster, _ := s.view.Config()
+		recheck := slices.ContainsFunc(s.view.Status().Nodes, reportsDifference)
+		s.surveyor.Survey(cluster, recheck, func(complete bool) (doctor.Examination, error) {
+			return s.examine(ctx, cluster, complete)
+		})
 		owners := s.owners(s.view.Status())
-		if process.CheckDescriptors() != nil {
-			s.surveyor = doctor.Surveyor{} // without a free descriptor no program has run
-			continue
-		}
 		s.facts.Store(new(s.surveyor.Facts()))
 		s.compare(ctx, owners)
-		if s.surveyor.HasFreshFault() || process.Pause(ctx, surveyDelay) != nil {
+		if s.surveyor.IsUrgent() || process.Pause(ctx, surveyDelay) != nil {
 			continue
 		}
 		s.compare(ctx, owners) // compare again: after a start or a new configuration, the owners were surveying too
-		s.awaitChange(ctx, m.Cluster, owners)
+		s.awaitChange(ctx, cluster, owners)
 	}
 }
 

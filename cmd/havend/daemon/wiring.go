@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"haven/agents/systemd"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/cmd/havend/internal/configfile"
@@ -156,7 +155,7 @@ func (d *daemon) makeServices() {
 		self:         d.self,
 		view:         d.view,
 		peers:        d.peers,
-		newMachine:   d.newMachine,
+		examine:      d.examine,
 		report:       d.problems.setter("survey"),
 		risksChanged: d.agents.RisksChanged,
 	}
@@ -184,8 +183,6 @@ func (d *daemon) makeServices() {
 		Report:    d.problems.setter("files"),
 		Record:    d.reporter.journal.Append,
 		Rehearsed: d.evidence.Usage,
-		ScopeName: systemd.ScopeName,
-		HasScopes: systemd.Supervised("havend.service"),
 	})
 	d.vetter = &vet.Vetter{
 		Node:    d.self.node,

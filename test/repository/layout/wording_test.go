@@ -16,6 +16,7 @@ import (
 // readsWords lists the files that may match words, and whose words they are. Those offer nothing else.
 var readsWords = map[string]string{
 	"agents/database/mysql/demote.go":     "the server's list of sessions",
+	"agents/database/mysql/privileges.go": "the SQL statements that SHOW GRANTS returns",
 	"agents/drbd/history.go":              "the kernel's log",
 	"agents/drbd/drbdtest/kernel.go":      "the arguments of drbdadm and drbdsetup",
 	"agents/drbd/kernel.go":               "drbdadm",
@@ -27,11 +28,7 @@ var readsWords = map[string]string{
 	"config/haventoml/load.go":            "the TOML decoder",
 	"fencing/watchdog/discover.go":        "the kernel",
 	"control/doctor/addresses.go":         "networkctl",
-	"control/doctor/firewall.go":          "ufw",
-	"control/doctor/firewalld.go":         "firewall-cmd",
-	"control/doctor/nft.go":               "nft",
 	"control/doctor/scripts.go":           "an operator's scripts",
-	"control/doctor/ufw.go":               "ufw",
 	"agents/ipvs/director/ipvs/module.go": "modprobe",
 	"fencing/call.go":                     "fence agents",
 	"resources/servicefiles/node.go":      "the labels of PEM",

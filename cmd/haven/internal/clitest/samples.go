@@ -21,13 +21,12 @@ func Diagnoses() []control.Diagnosis {
 		Level: problem.Warn, Impact: "a failure goes unnoticed until a second failure takes the service down",
 		Headline: "failures are not reported", Cause: "there are no [alerts] and no metrics",
 		Fix: "haven configure set alerts.me.email=YOU@example.org, then haven alerts test"}
-	shut := problem.Problem{Code: "firewall",
-		Level: problem.Crit, Impact: "nodes cannot reach each other, now or after the next boot",
-		Headline: "firewalld will block port 694/udp on eth0 after the next boot or reload", Cause: "no rule accepts it in zone public",
-		Fix: "firewall-cmd --permanent --zone=public --add-port=694/udp --add-port=694/tcp && firewall-cmd --reload"}
+	disabled := problem.Problem{Code: "daemon",
+		Level: problem.Crit, Impact: "this node is not in the cluster, so no group can fail over to it",
+		Headline: "havend is not enabled at boot", Fix: "systemctl enable havend"}
 	return []control.Diagnosis{
 		{Node: "n1", Version: "1.2.3", Timestamp: Now3am, Findings: []problem.Problem{silent}},
-		{Node: "n2", Version: "1.2.3", Timestamp: Now3am, Findings: []problem.Problem{shut, silent}},
+		{Node: "n2", Version: "1.2.3", Timestamp: Now3am, Findings: []problem.Problem{disabled, silent}},
 		{Node: "w1", Unknown: "it is offline"},
 	}
 }

@@ -26,8 +26,8 @@ take a service down.`
 const doctorHelp = `Looks for common causes of outages on every node, and changes nothing. It prints
 each finding with its impact and a fix.
 
-The command checks the firewall, the network, the clock and stalls of the
-daemon. It looks for other cluster managers, for programs that remove addresses,
+The command checks the network, the clock and stalls of the daemon. It
+looks for other cluster managers, for programs that remove addresses,
 for services that start at boot although Haven manages them, and for differences
 between the nodes. It also shows what "haven configure verify" reports on each
 node, and what each daemon has found by itself, such as a full disk.
@@ -36,9 +36,9 @@ On a witness, the command checks only that machine. Without a running daemon it
 also checks only this machine; it then needs root, and runs each health check of
 haven.toml once.
 
-The command does not read iptables-legacy, ufw's before.rules, or firewalld's
-policies. It cannot detect a switch or router that ignores gratuitous ARP;
-"haven drill" finds that.
+The command does not interpret firewall rules. "haven link" shows whether the
+cluster's port is open. "haven drill" finds a service's port that is closed, and
+a switch or router that ignores gratuitous ARP.
 
 Exit codes: 0 nothing was found, 1 something could go wrong, 2 a failover or the
 next boot will take a service down.`

@@ -88,7 +88,7 @@ func TestReport(t *testing.T) {
 		}
 	}
 	for name, want := range map[string]string{
-		"summary.txt": "after the next boot or reload", "n1/havend.log": "REMOVED is refused",
+		"summary.txt": "havend is not enabled at boot", "n1/havend.log": "REMOVED is refused",
 		"n2/havend.log": "havend is up", "haven.toml": "fence_ipmilan", "history.txt": "alice",
 		"metrics.txt": "quorum 1",
 	} {

@@ -21,10 +21,10 @@ The previous files stay in an archive in /var/lib/haven/previous-files until you
 delete it. "haven history" on that node names the archive.
 "tar xpf ARCHIVE -C /" restores the files, but does not remove new ones.
 
-Lines that begin with "still to do:" name what the command cannot do for you:
-rebuild a derived file (as with postmap), install a missing package, or create a
-missing directory outside /etc, which may need more files than Haven has seen in
-use.
+The command writes only to /etc and to listed paths, because Haven knows only
+some of the files of an application elsewhere. Lines that begin with
+"still to do:" name what the command cannot do for you: deploy such a file,
+rebuild a derived file (as with postmap), or install a missing package.
 
 The command refuses to copy more than 4 MiB of differing files, a file of an
 unknown user, a file that would lose its ACL, and a symbolic link whose target

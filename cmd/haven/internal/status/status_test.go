@@ -42,7 +42,7 @@ var situations = []struct {
 		web.Risks = []problem.Problem{
 			{
 				Code: "start-failed", Subject: problem.Subject{Group: "web", Node: "n1"}, Level: problem.Warn,
-				Headline: "n1 differs from n2: ufw blocks port 80/tcp", Fix: "on n1: ufw allow 80/tcp",
+				Headline: "n1 differs from n2: its start hook will fail", Fix: "on n1: install that executable",
 			},
 			{Code: api.ProblemDiskSlow, Subject: problem.Subject{Node: "w1"}, Level: problem.Warn, Headline: "the disk of w1 is too slow for that"},
 		}

@@ -17,7 +17,6 @@ import (
 	"haven/cluster/placement"
 	"haven/cluster/protocol"
 	"haven/cmd/havend/internal/censor"
-	"haven/cmd/havend/internal/files"
 	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/control"
@@ -383,7 +382,7 @@ func (e *entry) problems(s *api.Status, owner string) []problem.Problem {
 	}
 	self, _ := s.FindNode(s.Node)
 	differs := slices.ContainsFunc(self.Problems, func(p problem.Problem) bool {
-		return p.Code == files.Differ && p.Group == e.group.Name
+		return p.Code == api.ProblemFilesDiffer && p.Group == e.group.Name
 	})
 	if !differs {
 		owner = ""

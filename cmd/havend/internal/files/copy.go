@@ -1,7 +1,6 @@
 package files
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -130,28 +129,33 @@ func (s *Service) plan(ctx context.Context, group, from string) (*servicefiles.P
 	if !hasFiles {
 		return nil, fmt.Errorf(`group %s has no files: list them in its table, as files = ["/etc/shop"]`, group)
 	}
-	usage := s.usageOf(group, set, s.observer.machine()).ForPeer()
+	usage := s.usageOf(group, set, machineOf(cluster)).ForPeer()
 	ask := func(q query) (answer, error) {
 		q.Set = fingerprint(set)
 		q.Usage = usage
 		var answers map[string]answer
 		err := s.call(ctx, from, peers.MethodFiles, map[string]query{group: q}, &answers)
 		a, ok := answers[group]
-		if err == nil && (!ok || a.Error != "") {
-			err = errors.New(cmp.Or(a.Error, from+" has a different configuration: repeat the command"))
+		switch {
+		case err != nil:
+			return a, err
+		case !ok:
+			return a, errors.New(from + " has a different configuration: repeat the command")
+		case a.Failure != nil:
+			return a, a.Failure
 		}
-		return a, err
+		return a, nil
 	}
-	there, err := ask(query{})
+	there, err := ask(query{Fresh: true})
 	if err != nil {
 		return nil, err
+	}
+	here := s.scanner.rescan(ctx, scanKey{s.opts.Node, group}, scanOrder{Set: set, Node: s.opts.Node, Used: &there.Used})
+	if here.Failure != nil {
+		return nil, here.Failure
 	}
 	set = set.With(there.Used, s.opts.Node)
-	here, err := s.scan(ctx, group, set)
-	if err != nil {
-		return nil, err
-	}
-	return set.Plan(here, there.Manifest, func(names []string) (map[string][]byte, error) {
+	return set.Plan(here.Manifest, there.Manifest, func(names []string) (map[string][]byte, error) {
 		a, err := ask(query{Known: fingerprint(there.inventory), Read: names})
 		return a.Contents, err
 	})

@@ -1,5 +1,6 @@
 // Package files compares the files of groups with those on other nodes, and copies them when an operator says so.
-// Contents and digests travel only in calls that a witness may not make, and are never reported or logged.
+// Contents and digests travel only in calls that a witness may not make, and are never reported or logged. The names of
+// files appear only in a problem's Output, which neither a witness nor a read-only user gets.
 package files
 
 import (
@@ -9,7 +10,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
+	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -18,6 +20,7 @@ import (
 	"haven/cmd/havend/internal/peers"
 	"haven/cmd/havend/internal/view"
 	"haven/config"
+	"haven/internal/mountinfo"
 	"haven/internal/phrase"
 	"haven/membership/rpc"
 	"haven/problem"
@@ -35,36 +38,25 @@ type Options struct {
 	Record   func(api.Notice) // adds to this node's history
 	// Rehearsed returns what a group has used in its newest rehearsal on this node.
 	Rehearsed func(group string) servicefiles.Usage
-	// ScopeName returns the systemd scope of a resource that is no unit. HasScopes is false if systemd does not run the daemon.
-	ScopeName func(group, resource string) string
-	HasScopes bool
 }
 
 // Service is the part of a daemon that handles the groups' files. It is safe for concurrent use.
 type Service struct {
-	opts     Options
-	observer *observer
-	copying  sync.Mutex
-	copied   chan struct{} // wakes Watch
+	opts    Options
+	scanner scanner
+	copying sync.Mutex
+	copied  chan struct{} // wakes Watch
 
 	isInstalling func() bool // tests replace it
-
-	// scanning guards the fields below. Unlike with a mutex, calls do not pile up behind a file system that hangs.
-	scanning  chan struct{}
-	manifests map[string]servicefiles.Manifest // this node's newest manifests, by group
-	answered  map[pairing]answered
 }
 
 // New returns a Service, which compares nothing until Watch runs.
 func New(o Options) *Service {
 	return &Service{
 		opts:         o,
-		observer:     newObserver(o),
-		answered:     map[pairing]answered{},
+		scanner:      scanner{run: ScanTask.Run, known: map[scanKey]knownScan{}},
 		copied:       make(chan struct{}, 1),
 		isInstalling: servicefiles.IsInstalling,
-		scanning:     make(chan struct{}, 1),
-		manifests:    map[string]servicefiles.Manifest{},
 	}
 }
 
@@ -73,6 +65,7 @@ type query struct {
 	Set   string   `json:"set"`             // the fingerprint of the caller's servicefiles.Set
 	Known string   `json:"known,omitempty"` // the fingerprint of the inventory which the caller has already
 	Read  []string `json:"read,omitempty"`  // the files whose contents the caller wants
+	Fresh bool     `json:"fresh,omitempty"` // the files must be selected anew, as for a copy
 
 	Usage servicefiles.Usage `json:"usage,omitzero"` // the files that the group has used on the caller
 }
@@ -83,25 +76,11 @@ type inventory struct {
 	Manifest servicefiles.Manifest  `json:"manifest"`
 }
 
-// pairing is a group, and a node that compares its files with those on this node.
-type pairing struct{ group, node string }
-
-// answered is the newest inventory of a pairing.
-type answered struct {
-	inventory
-	inputs   string // the fingerprint of what Used was selected from
-	selected time.Time
-}
-
-// selectInterval is how long a selection lasts while no selected file changes. The selection is then repeated, because
-// a path that was skipped may have appeared.
-const selectInterval = time.Minute
-
 // answer is the reply to a query.
 type answer struct {
 	inventory                    // Manifest is nil if the caller knows this inventory already
 	Contents   map[string][]byte `json:"contents,omitempty"`
-	Error      string            `json:"error,omitempty"`
+	Failure    *failure          `json:"failure,omitempty"`
 	Installing bool              `json:"installing,omitempty"` // a package manager is running on the answering node
 }
 
@@ -122,67 +101,45 @@ func (s *Service) find(c *config.Cluster, name string, nodes ...string) (*config
 	return g, nil
 }
 
-// usageOf returns what this node has observed of a group's services.
-func (s *Service) usageOf(group string, set servicefiles.Set, machine servicefiles.Machine) servicefiles.Usage {
+// usageOf returns what this node knows of the files that a group's services use.
+func (s *Service) usageOf(group string, set servicefiles.Set, machine func() servicefiles.Machine) servicefiles.Usage {
 	if len(set.Services) == 0 {
 		return servicefiles.Usage{}
 	}
 	u := s.opts.Rehearsed(group)
-	read, written := s.observer.usedBy(set.Services)
-	u.Read = slices.Concat(read, u.Read)
-	u.Written = slices.Concat(written, u.Written)
-	u.Machine = machine
+	u.Machine = machine()
 	return u
 }
 
-// lockScanning waits for its turn to read files.
-func (s *Service) lockScanning(ctx context.Context) (unlock func(), err error) {
-	select {
-	case s.scanning <- struct{}{}:
-		return func() { <-s.scanning }, nil
-	case <-ctx.Done():
-		return nil, errors.New("reading the files takes too long")
-	}
+// machineOf returns a function that reads this node's addresses and mounts when it is first called.
+func machineOf(c *config.Cluster) func() servicefiles.Machine {
+	return sync.OnceValue(func() servicefiles.Machine {
+		mounts, _ := mountinfo.Read(mountinfo.Self) // the groups' own mount points are known even after an error
+		m := servicefiles.MachineWith(mounts)
+		m.Addresses = ownAddresses(c)
+		return m
+	})
 }
 
-// scan returns this node's present manifest, which must not be modified.
-func (s *Service) scan(ctx context.Context, group string, set servicefiles.Set) (servicefiles.Manifest, error) {
-	unlock, err := s.lockScanning(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer unlock()
-	m, err := set.Scan(s.manifests[group])
-	s.manifests[group] = m
-	return m, err
-}
+// maxAddresses limits ownAddresses.
+const maxAddresses = 32
 
-// takeInventory selects and scans a group's files for another node. A selection reads the configuration, so it is
-// repeated only if something has changed, if the last selection is old, or if the other node begins anew, as for a
-// copy.
-func (s *Service) takeInventory(ctx context.Context, p pairing, set servicefiles.Set, q query, machine servicefiles.Machine) (inventory, error) {
-	unlock, err := s.lockScanning(ctx)
-	if err != nil {
-		return inventory{}, err
-	}
-	defer unlock()
-	maps.DeleteFunc(s.answered, func(_ pairing, a answered) bool { return time.Since(a.selected) > 10*selectInterval })
-
-	usage := s.usageOf(p.group, set, machine)
-	inputs := fingerprint([]any{set, usage, q.Usage})
-	last := s.answered[p]
-	if q.Known != "" && inputs == last.inputs && time.Since(last.selected) < selectInterval {
-		m, err := set.With(last.Used, s.opts.Node).Scan(last.Manifest)
-		if err == nil && maps.Equal(m, last.Manifest) {
-			return last.inventory, nil
+// ownAddresses returns the addresses of this node that do not belong to a group.
+func ownAddresses(c *config.Cluster) (own []string) {
+	virtual := map[netip.Addr]bool{}
+	for i := range c.Groups {
+		for _, a := range c.Groups[i].Addresses() {
+			virtual[a] = true
 		}
 	}
-
-	next := answered{inputs: inputs, selected: time.Now()}
-	next.Used = set.Select(usage, q.Usage)
-	next.Manifest, err = set.With(next.Used, s.opts.Node).Scan(last.Manifest)
-	s.answered[p] = next
-	return next.inventory, err
+	all, _ := net.InterfaceAddrs() // after an error, the addresses in [nodes] still count
+	for _, a := range all {
+		prefix, err := netip.ParsePrefix(a.String())
+		if err == nil && prefix.Addr().IsGlobalUnicast() && !virtual[prefix.Addr()] && len(own) < maxAddresses {
+			own = append(own, prefix.Addr().String())
+		}
+	}
+	return own
 }
 
 // HandleQuery handles peers.MethodFiles. It does not answer for a group that the two nodes define differently, as for
@@ -194,8 +151,9 @@ func (s *Service) HandleQuery(ctx context.Context, r rpc.Request) rpc.Reply {
 	}
 	cluster, _ := s.opts.View.Config()
 	sets := servicefiles.Of(cluster)
+	machine := machineOf(cluster)
 	isInstalling := s.isInstalling()
-	machine := s.observer.machine()
+	began := time.Now()
 	answers := map[string]answer{}
 	for group, q := range queries {
 		set := sets[group]
@@ -203,19 +161,35 @@ func (s *Service) HandleQuery(ctx context.Context, r rpc.Request) rpc.Reply {
 		if err != nil || fingerprint(set) != q.Set {
 			continue
 		}
-		a := answer{Installing: isInstalling}
-		a.inventory, err = s.takeInventory(ctx, pairing{group, r.From}, set, q, machine)
-		if err == nil {
-			a.Contents, err = set.Read(a.Manifest, q.Read)
+		scan := s.scanner.scan
+		if q.Fresh {
+			scan = s.scanner.rescan
 		}
-		if err != nil {
-			a = answer{Installing: isInstalling, Error: "on " + s.opts.Node + ", " + err.Error()}
-		} else if fingerprint(a.inventory) == q.Known {
-			a.inventory = inventory{}
-		}
+		order := scanOrder{Set: set, Node: s.opts.Node, Here: s.usageOf(group, set, machine), There: q.Usage}
+		a := s.answerFrom(scan(ctx, scanKey{r.From, group}, order), set, q)
+		a.Installing = isInstalling
 		answers[group] = a
+		if time.Since(began) > peers.SlowTimeout-ScanTask.Timeout-time.Second {
+			break // another scan could outlast the call, so the remaining groups wait for the next one
+		}
 	}
 	return rpc.Reply{Text: peers.JSON(answers)}
+}
+
+// answerFrom returns the answer to a query, given the result of its scan.
+func (s *Service) answerFrom(result scanResult, set servicefiles.Set, q query) answer {
+	if result.Failure != nil {
+		return answer{Failure: result.Failure}
+	}
+	contents, err := set.Read(result.Manifest, q.Read)
+	if err != nil {
+		return answer{Failure: &failure{Node: s.opts.Node, Output: problem.Output(err.Error())}}
+	}
+	a := answer{Contents: contents}
+	if fingerprint(result.inventory) != q.Known {
+		a.inventory = result.inventory
+	}
+	return a
 }
 
 // call calls a method on a node, and decodes the reply into result.

@@ -7,12 +7,15 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"haven/cluster/api"
 	"haven/cmd/havend/internal/peers"
 	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/control"
+	"haven/internal/diag"
 	"haven/membership/rpc"
 	"haven/problem"
 	"haven/resources/servicefiles"
@@ -23,6 +26,8 @@ type standby struct {
 	*Service
 	file, hidden string
 	installing   string // the node whose package manager is at work
+	scans        int
+	scanError    error
 	replies      []string
 	reported     []problem.Problem
 }
@@ -50,9 +55,20 @@ func newStandby(t *testing.T) *standby {
 			return rpc.Reply{Text: peers.JSON(answers)}, err
 		},
 	})
+	owner.scanner.run = x.scan
+	x.scanner.run = x.scan
 	owner.isInstalling = func() bool { return x.installing == "n1" }
 	x.isInstalling = func() bool { return x.installing == "n2" }
 	return x
+}
+
+// scan stands for a child process.
+func (x *standby) scan(ctx context.Context, order scanOrder) (scanResult, error) {
+	x.scans++
+	if x.scanError != nil {
+		return scanResult{}, x.scanError
+	}
+	return scanFiles(ctx, order)
 }
 
 func (x *standby) write(t *testing.T, text string) {
@@ -68,12 +84,15 @@ func TestDifferenceMustLast(t *testing.T) {
 		t.Errorf("reported at first sight: %v", x.reported)
 	}
 	known = x.compareAll(t.Context(), known)
-	digest := x.manifests["web"][x.file].Content
-	if len(x.reported) != 1 || !strings.Contains(x.reported[0].Cause, "conf: missing on n1, changed on n2 2") {
+	digest := x.scanner.recall(scanKey{"n2", "web"}).Manifest[x.file].Content
+	if len(x.reported) != 1 || !strings.Contains(string(x.reported[0].Output), "conf: missing on n1, changed on n2 2") {
 		t.Errorf("reported %v", x.reported)
 	}
 	if text := peers.JSON(x.reported); strings.Contains(text, "CANARY") || strings.Contains(text, digest[:8]) {
 		t.Errorf("the problem gives the content away: %s", text)
+	}
+	if text := peers.JSON(diag.Hide(x.reported)); strings.Contains(text, "/conf") {
+		t.Errorf("a witness would learn the file's name: %s", text)
 	}
 
 	x.opts.View.Status().Nodes[0].State = api.NodeOffline
@@ -107,6 +126,30 @@ func TestKnownManifestIsNotSentAgain(t *testing.T) {
 	if !strings.Contains(x.replies[0], x.file) || strings.Contains(x.replies[1], x.file) || len(x.reported) != 0 {
 		t.Errorf("replies %q, problems %v", x.replies, x.reported)
 	}
+}
+
+func TestOnlyAChangeStartsAScan(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newStandby(t)
+		x.hidden = ""
+		known := x.compareAll(t.Context(), x.compareAll(t.Context(), nil))
+		if x.scans != 2 {
+			t.Errorf("two nodes have scanned unchanged files %d times", x.scans)
+		}
+
+		x.write(t, "edited at last")
+		x.scanError = diag.New("it was killed")
+		known = x.compareAll(t.Context(), x.compareAll(t.Context(), known))
+		if len(x.reported) != 1 || x.reported[0].Code != notCompared || x.reported[0].Cause != "on n1, it was killed" || x.scans != 3 {
+			t.Errorf("after %d scans, of which the last has failed: %v", x.scans, x.reported)
+		}
+		x.scanError = nil
+		time.Sleep(retryInterval + time.Second)
+		x.compareAll(t.Context(), known)
+		if len(x.reported) != 0 {
+			t.Errorf("after a new scan: %v", x.reported)
+		}
+	})
 }
 
 func TestOnlyTheConfirmedPlanIsCarriedOut(t *testing.T) {
@@ -153,7 +196,7 @@ func TestListedPathThatNoNodeHas(t *testing.T) {
 	}{{[]string{x.file, typo}, 1}, {[]string{typo}, 1}, {[]string{x.file, "!" + typo}, 0}} {
 		x.opts.View.SetActive(config.Cluster{Groups: []config.Group{{Name: "web", Nodes: []string{"n1", "n2"}, Files: test.files}}}, "")
 		x.compareAll(t.Context(), x.compareAll(t.Context(), nil))
-		if len(x.reported) != test.problems || test.problems > 0 && !strings.Contains(x.reported[0].Cause, typo) {
+		if len(x.reported) != test.problems || test.problems > 0 && !strings.Contains(string(x.reported[0].Output), typo) {
 			t.Errorf("%v: reported %v", test.files, x.reported)
 		}
 	}

@@ -19,22 +19,12 @@ const (
 	maxNamed    = 4 // files in one problem
 )
 
-var (
-	// Differ is the code of a difference between a standby and the owner.
-	Differ = problem.Declare("files-differ", problem.Kind{
-		Meaning: "A file that a group uses, or lists in `files`, is missing on a standby, or has a different content, owner or " +
-			"mode than on the node that runs the group.",
-		Advice: "Copy the correct files with `haven files copy GROUP --from NODE`. If a file is meant to differ, exclude it with " +
-			"`\"!PATH\"` in the group's `files`.",
-		Delay:             5 * time.Minute, // an operator edits one node, and then the next
-		EndangersFailover: true,
-	})
-	notCompared = problem.Declare("files-not-compared", problem.Kind{
-		Meaning: "Haven cannot compare the files of a group between its nodes, because there are too many, or because the group " +
-			"lists a path that exists on neither node.",
-		Advice: "List fewer paths in the group's `files`, exclude some with `\"!PATH\"`, or correct the path that does not exist.",
-	})
-)
+var notCompared = problem.Declare("files-not-compared", problem.Kind{
+	Meaning: "Haven cannot compare the files of a group between its nodes. Either there are too many, or the group lists a " +
+		"path that exists on neither node, or reading the files has failed or timed out.",
+	Advice: "List fewer paths in the group's `files`, exclude some with `\"!PATH\"`, or correct the path that does not exist. " +
+		"After a timeout, look for a file system that does not respond.",
+})
 
 // reporter makes the problems of a comparison of a group's files on node with those on reference.
 type reporter struct{ group, node, reference string }
@@ -55,7 +45,7 @@ func (f fault) part() string {
 	if len(f) > 1 {
 		aspects += fmt.Sprint("+", len(f)-1)
 	}
-	return process.Printable(d.Path) + ":" + aspects
+	return problem.PartOf(d.Path, aspects)
 }
 
 func faultsOf(differences []servicefiles.Difference) (faults []fault) {
@@ -87,7 +77,7 @@ func (r reporter) differences(all []servicefiles.Difference, acknowledged []api.
 		merged = append(merged, f...)
 	}
 	if len(others) > maxSeparate {
-		return append(found, r.difference(fmt.Sprintf("%d-files-%.8s", len(merged), fingerprint(parts)), merged))
+		return append(found, r.difference(problem.PartOf(parts...), merged))
 	}
 	return append(found, others...)
 }
@@ -97,48 +87,47 @@ func isAcknowledged(p problem.Problem, all []api.Acknowledgement) bool {
 }
 
 func (r reporter) difference(part string, differences []servicefiles.Difference) problem.Problem {
-	var causes []string
+	var lines []string
 	for _, d := range differences[:min(len(differences), maxNamed)] {
-		causes = append(causes, r.describe(d))
+		lines = append(lines, r.describe(d))
 	}
 	if len(differences) > maxNamed {
-		causes = append(causes, fmt.Sprintf("and %d more", len(differences)-maxNamed))
+		lines = append(lines, fmt.Sprintf("and %d more", len(differences)-maxNamed))
+	}
+	if i := slices.IndexFunc(differences, isByHand); i >= 0 {
+		lines = append(lines, process.Printable(differences[i].Step(r.node, r.reference)))
 	}
 	return problem.Problem{
-		Code:     Differ,
+		Code:     api.ProblemFilesDiffer,
 		Subject:  problem.Subject{Group: r.group, Node: r.node, Part: part},
 		Level:    problem.Warn,
 		Headline: fmt.Sprintf("the files of %s differ between %s and %s", r.group, r.reference, r.node),
-		Cause:    strings.Join(causes, "\n"),
-		Impact:   "after a failover, the service may fail or behave differently",
+		Output:   problem.Output(strings.Join(lines, "\n")),
 		Fix:      r.fix(differences),
 	}
 }
 
+func isByHand(d servicefiles.Difference) bool { return d.ByHand }
+
 func (r reporter) fix(differences []servicefiles.Difference) string {
-	first := differences[0]
 	var steps []string
-	if first.ByHand {
-		steps = append(steps, process.Printable(first.Step(r.node, r.reference)))
+	if slices.ContainsFunc(differences, isByHand) {
+		steps = append(steps, "follow the last line of the output, which haven status shows to root on a node")
 	}
 	// Either side may be the right one. The command shows the diff and asks.
 	const copyFrom = "if the files on %[2]s are correct: haven files copy %[1]s --from %[2]s"
-	copied := slices.DeleteFunc(slices.Clone(differences), func(d servicefiles.Difference) bool { return d.ByHand })
+	copied := slices.DeleteFunc(slices.Clone(differences), isByHand)
 	if len(copied) > 0 {
 		steps = append(steps, fmt.Sprintf(copyFrom, r.group, r.reference))
 	}
 	if slices.ContainsFunc(copied, func(d servicefiles.Difference) bool { return d.Here.Kind != servicefiles.Missing }) {
 		steps = append(steps, fmt.Sprintf(copyFrom, r.group, r.node))
 	}
-	excluded := "PATH"
-	if config.IsWithin(differences[len(differences)-1].Path, first.Path) {
-		excluded = process.Printable(first.Path)
-	}
-	setting := process.Quote("groups." + r.group + ".files+=!" + excluded)
-	return strings.Join(append(steps, "if they should differ, exclude them: haven configure set "+setting), "\n")
+	setting := process.Quote("groups." + r.group + ".files+=!PATH")
+	return strings.Join(append(steps, "if a file should differ, put its name in place of PATH: haven configure set "+setting), "\n")
 }
 
-// describe says how a path differs, and when each side has changed. Read-only users and witnesses see the text.
+// describe says how a path differs, and when each side has changed.
 func (r reporter) describe(d servicefiles.Difference) string {
 	name := process.Printable(d.Path)
 	switch {
@@ -161,14 +150,19 @@ func (r reporter) describe(d servicefiles.Difference) string {
 }
 
 // failure returns the problem of a scan that has failed.
-func (r reporter) failure(cause string) problem.Problem {
+func (r reporter) failure(f *failure) problem.Problem {
+	fix := "on " + f.Node + ", look for an unresponsive file system, a high load, or a lack of memory; Haven retries automatically"
+	if f.IsTooLarge {
+		fix = `list fewer paths in the group's files setting, or exclude some with "!PATH"`
+	}
 	return problem.Problem{
 		Code:     notCompared,
 		Subject:  problem.Subject{Group: r.group, Node: r.node},
 		Level:    problem.Warn,
 		Headline: "the files of " + r.group + " cannot be compared",
-		Cause:    cause,
-		Fix:      `list fewer paths in the group's files setting, or exclude some with "!PATH"`,
+		Cause:    "on " + f.Node + ", " + f.Cause,
+		Output:   f.Output,
+		Fix:      fix,
 	}
 }
 
@@ -176,10 +170,10 @@ func (r reporter) failure(cause string) problem.Problem {
 func (r reporter) absence(name string) problem.Problem {
 	return problem.Problem{
 		Code:     notCompared,
-		Subject:  problem.Subject{Group: r.group, Node: r.node, Part: process.Printable(name)},
+		Subject:  problem.Subject{Group: r.group, Node: r.node, Part: problem.PartOf(name)},
 		Level:    problem.Warn,
 		Headline: fmt.Sprintf("%s lists files that neither %s nor %s has", r.group, r.reference, r.node),
-		Cause:    process.Printable(name),
-		Fix:      "correct the group's files in haven.toml, or create them",
+		Output:   problem.Output(process.Printable(name)),
+		Fix:      "correct the path in the group's files setting, or create the missing file",
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"haven/cluster/api"
@@ -46,7 +45,7 @@ func (s *Service) Watch(ctx context.Context) {
 		known = s.compareAll(ctx, known)
 		interval = idleInterval
 		for _, c := range known {
-			if slices.ContainsFunc(c.found, s.isOpen) && c.found[0].Code == Differ {
+			if slices.ContainsFunc(c.found, s.isOpen) && c.found[0].Code == api.ProblemFilesDiffer {
 				interval = alertInterval
 			}
 		}
@@ -73,7 +72,7 @@ func referenceOf(status *api.Status, g *config.Group) string {
 func (s *Service) compareAll(ctx context.Context, previous map[string]*comparison) map[string]*comparison {
 	cluster, _ := s.opts.View.Config()
 	sets := servicefiles.Of(cluster)
-	machine := sync.OnceValue(s.observer.machine)
+	machine := machineOf(cluster)
 	next := map[string]*comparison{}
 	queries := map[string]map[string]query{} // by node and group
 	for i := range cluster.Groups {
@@ -93,7 +92,7 @@ func (s *Service) compareAll(ctx context.Context, previous map[string]*compariso
 		if queries[c.reference] == nil {
 			queries[c.reference] = map[string]query{}
 		}
-		queries[c.reference][g.Name] = query{Set: fingerprint(c.set), Known: c.known, Usage: s.usageOf(g.Name, set, machine()).ForPeer()}
+		queries[c.reference][g.Name] = query{Set: fingerprint(c.set), Known: c.known, Usage: s.usageOf(g.Name, set, machine).ForPeer()}
 	}
 
 	for node, asked := range queries {
@@ -149,16 +148,16 @@ func (s *Service) compare(ctx context.Context, group string, c *comparison, a an
 	if isInstalling || a.Installing {
 		return c.reported
 	}
-	here, err := s.scan(ctx, group, c.set.With(c.there.Used, s.opts.Node))
-	if err != nil {
-		a.Error = "on " + s.opts.Node + ", " + err.Error()
-	}
 	r := reporter{group: group, node: s.opts.Node, reference: c.reference}
-	if a.Error != "" {
-		return []problem.Problem{r.failure(a.Error)}
+	if a.Failure != nil {
+		return []problem.Problem{r.failure(a.Failure)}
 	}
-	found := r.differences(c.set.Compare(here, c.there.Manifest), s.opts.View.Status().Acknowledgements)
-	for _, name := range c.set.Absent(here, c.there.Manifest) {
+	here := s.scanner.scan(ctx, scanKey{s.opts.Node, group}, scanOrder{Set: c.set, Node: s.opts.Node, Used: &c.there.Used})
+	if here.Failure != nil {
+		return []problem.Problem{r.failure(here.Failure)}
+	}
+	found := r.differences(c.set.Compare(here.Manifest, c.there.Manifest), s.opts.View.Status().Acknowledgements)
+	for _, name := range c.set.Absent(here.Manifest, c.there.Manifest) {
 		found = append(found, r.absence(name))
 	}
 	return found
