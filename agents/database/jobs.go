@@ -299,10 +299,12 @@ func (a *Agent) Progress(group string) (r replication.Report, failure string, er
 	if err != nil {
 		return r, "", err
 	}
-	if o := d.readJobStatus(); o.Role == replication.RoleCopying {
+	// A job writes its error before it exits. A caller that retried at that moment would only find the same job again.
+	r = d.lastReport()
+	if o := d.readJobStatus(); o.Role == replication.RoleCopying && r.Role != replication.RoleCopying {
 		failure = o.Error
 	}
-	return d.lastReport(), failure, nil
+	return r, failure, nil
 }
 
 // Restart restarts a group's server so that new settings take effect: a replica now, a primary at its next stop. It
