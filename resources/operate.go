@@ -419,8 +419,7 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 		}
 	}
 
-	// A probe or monitor changes nothing. So a program that is stuck cannot undo what the agent has concluded without it.
-	verdictStands := isReadOnly(op.Action) && !failed && late == nil && errors.As(err, new(*unkillableError))
+	verdictStands := outlivesStuckProgram(op.Action, outcome, err)
 	_ = s.noteShortage(err)
 	if err != nil || late != nil {
 		// Keep the record, so that the next daemon ends the operation.
@@ -438,6 +437,13 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 	}
 	reason.Cause = strings.TrimPrefix(reason.Cause+"; "+whyUnfinished(err), "; ")
 	return api.Unfinished, reason
+}
+
+// outlivesStuckProgram reports whether an outcome is valid although a program of its operation cannot be killed. A probe
+// or monitor changes nothing, so such a program cannot undo what the agent has concluded without it.
+func outlivesStuckProgram(action api.Action, outcome api.Outcome, killErr error) bool {
+	isConclusive := outcome != api.Failed && outcome != api.Unfinished
+	return isReadOnly(action) && isConclusive && errors.As(killErr, new(*unkillableError))
 }
 
 // whyUnfinished describes a failure to end the processes of an operation.

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -285,9 +284,3 @@ func parseAddresses(words []string) (addresses []netip.Addr) {
 
 // unit returns the daemon's systemd unit.
 func (m *Machine) unit() string { return cmp.Or(m.Unit, "havend") }
-
-// parseInt parses an integer, or returns 0.
-func parseInt(text string) int64 {
-	n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
-	return n
-}

@@ -426,7 +426,7 @@ func TestHasten(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer w.Abandon()
+			defer func() { _ = w.Abandon() }()
 			w.Feed(now().Add(3 * time.Second))
 			time.Sleep(c.hastenAt)
 			w.Hasten(5 * time.Second)
