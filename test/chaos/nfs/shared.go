@@ -51,7 +51,7 @@ run n1:
 
 // pauseOwnerUnplugged lets the owner resume with its disk, but keeps the clients from it while it has the virtual IP.
 // The disk fails its writes, and no program on it can act before nfsd passes that on: see
-// docs/known-limits.md#a-paused-virtual-machine-can-resume-after-a-failover.
+// docs/promises.md#a-paused-virtual-machine-resumes.
 func (c *cluster) pauseOwnerUnplugged(ctx context.Context) error {
 	owner := c.hosts[c.owner]
 	isolate := func() error {
