@@ -11,7 +11,8 @@ import (
 
 // holdingFile is the file of a protocol.Holding in the run directory.
 type holdingFile struct {
-	Boot string `json:"boot"`
+	Format int    `json:"format"` // protocol.StoreFormat
+	Boot   string `json:"boot"`
 	protocol.Holding
 }
 
@@ -23,7 +24,7 @@ func holdingPath(runDir, group string) string {
 // previous holding, which may say that a running group has stopped.
 func SaveHolding(dir, boot string, h protocol.Holding) error {
 	path := holdingPath(dir, h.Group)
-	b, err := json.Marshal(holdingFile{boot, h})
+	b, err := json.Marshal(holdingFile{Format: protocol.StoreFormat, Boot: boot, Holding: h})
 	if err == nil {
 		err = replaceFile(path, b)
 	}
@@ -34,11 +35,12 @@ func SaveHolding(dir, boot string, h protocol.Holding) error {
 }
 
 // LoadHoldings returns the holdings that SaveHolding has written to the run directory in this boot. It leaves out
-// what it cannot read: the stored log then decides.
+// what it cannot read: the stored log then decides. It also leaves out the holdings of another minor version, whose
+// groups the new cluster adopts.
 func LoadHoldings(dir, boot string) []protocol.Holding {
 	var holdings []protocol.Holding
 	for _, kept := range readJSONFiles[holdingFile](filepath.Join(dir, "holdings")) {
-		if kept.Boot == boot {
+		if kept.Boot == boot && kept.Format == protocol.StoreFormat {
 			holdings = append(holdings, kept.Holding)
 		}
 	}

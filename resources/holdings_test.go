@@ -1,6 +1,8 @@
 package resources_test
 
 import (
+	"os"
+	"path/filepath"
 	"reflect"
 	"testing"
 
@@ -27,5 +29,19 @@ func TestHoldingsLastForOneBoot(t *testing.T) {
 	resources.ForgetGroup(dir, "old")
 	if got := resources.LoadHoldings(dir, "this-boot"); !reflect.DeepEqual(got, want[1:]) {
 		t.Errorf("after ForgetGroup: %+v", got)
+	}
+}
+
+func TestHoldingsOfAnotherMinorVersionAreIgnored(t *testing.T) {
+	dir := t.TempDir()
+	if err := resources.SaveHolding(dir, "this-boot", protocol.Holding{Group: "web"}); err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(dir, "holdings", "web+holding.json")
+	if err := os.WriteFile(path, []byte(`{"boot":"this-boot"}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := resources.LoadHoldings(dir, "this-boot"); got != nil {
+		t.Errorf("got %+v, want no holdings", got)
 	}
 }

@@ -161,6 +161,9 @@ lab-systemd: lab-packages ## play scenarios on containers with a real systemd (D
 lab-agent: ## test the systemd agent in a container with a real systemd
 	@cd .. && HAVEN_TEST_SYSTEMD=lab $(GOTEST) -- -count 1 -timeout 20m -run '^TestReal$$' ./agents/systemd
 
+lab-upgrade: lab-packages ## upgrade from the previous minor version, which is built from git's history (LABS=systemd)
+	@../scripts/test-upgrade $(or $(LABS),systemd kernel)
+
 keepalived-pairs: build ## apply the same faults to pairs of real keepalived, and to what they are converted to (PAIR=name)
 	@cd .. && HAVEN_TEST_PAIRS=$$PWD/bin $(GOTEST) -- -count 1 -timeout 40m -parallel 32 -run 'TestPairs/$(PAIR)' ./test/lab/pairs
 

@@ -31,6 +31,7 @@ jobs:
         uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0 # the step "upgrade" builds the previous version
       - &trust
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - &cache

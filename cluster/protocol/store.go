@@ -16,8 +16,9 @@ type FenceIntent struct {
 	Boot       string `json:"boot,omitempty"`        // this node's boot id
 }
 
-// StoreFormat is the format of the stored data that this program writes.
-const StoreFormat = 3
+// StoreFormat is the format of the stored data that this program writes, and the only one that it reads. Before version
+// 1.0, each minor version has its own.
+const StoreFormat = 4
 
 // Entry is one stored log entry: a marshalled raftpb.Entry and its index.
 type Entry struct {

@@ -90,8 +90,8 @@ type Report struct {
 	// Identity is the same for all copies of one database, and differs between databases. A server may have no
 	// identity.
 	Identity string `json:"d,omitempty"`
-	// Source is the node from which the server replicates, as set up by an operator or another cluster manager. Source
-	// is set only while the server has no Identity.
+	// Source is the node from which the server is set up to replicate, if the engine can tell. Source matters only while
+	// the cluster state knows no primary: in a new cluster, and after an upgrade.
 	Source string `json:"u,omitempty"`
 	// Standalone means that the server was no replica before Haven took charge, and has been neither a replica nor
 	// Haven's primary since. Standalone is set only together with an Identity, which all machines that are cloned from

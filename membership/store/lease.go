@@ -8,14 +8,16 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"haven/cluster/protocol"
 	"haven/internal/clock"
 )
 
 // lease is the content of the file under /run/haven that tells a restarted
 // daemon until when the previous daemon was allowed to run groups.
 type lease struct {
-	Boot  string        `json:"boot_id"`
-	Until clock.Instant `json:"until"`
+	Format int           `json:"format"` // protocol.StoreFormat
+	Boot   string        `json:"boot_id"`
+	Until  clock.Instant `json:"until"`
 }
 
 // leaseSize is the size to which the content is padded with blanks. Every heartbeat
@@ -44,7 +46,7 @@ func (l *LeaseFile) Write(until clock.Instant) error {
 }
 
 func (l *LeaseFile) write(until clock.Instant) error {
-	b, err := json.Marshal(lease{Boot: l.boot, Until: until})
+	b, err := json.Marshal(lease{Format: protocol.StoreFormat, Boot: l.boot, Until: until})
 	if err != nil {
 		return err
 	}
@@ -93,6 +95,9 @@ func (l *LeaseFile) Close() error {
 
 // ReadLease returns the lease written during this boot. If the file is missing,
 // invalid or from another boot, it returns the zero Instant: no lease.
+//
+// A lease with another format is no lease either. It belongs to a cluster state that an upgrade has discarded, and its
+// expiry would stop the services that the new cluster is about to adopt.
 func ReadLease(path, bootID string) clock.Instant {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -103,7 +108,7 @@ func ReadLease(path, bootID string) clock.Instant {
 		return clock.Instant{}
 	}
 	sameBoot := bootID != "" && stored.Boot == bootID
-	if !sameBoot || stored.Until.Boot < 0 || stored.Until.Raw < 0 {
+	if !sameBoot || stored.Format != protocol.StoreFormat || stored.Until.Boot < 0 || stored.Until.Raw < 0 {
 		return clock.Instant{}
 	}
 	return stored.Until

@@ -121,7 +121,7 @@ func TestOlderStoreIsRefusedAndKept(t *testing.T) {
 	path := unpack(t, "testdata/format2.db.gz")
 	before := pinned.Read(t, path)
 	_, _, err := Open(filepath.Dir(path))
-	if !errors.Is(err, ErrOlderFormat) || !strings.Contains(err.Error(), "stop havend on all nodes") {
+	if !errors.Is(err, ErrOlderFormat) || !strings.Contains(err.Error(), "haven node maintenance --all") {
 		t.Errorf("got %v, want ErrOlderFormat with the steps to take", err)
 	}
 	_, err = Peek(filepath.Dir(path), t.TempDir())

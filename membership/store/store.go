@@ -146,11 +146,17 @@ type olderFormatError struct {
 
 func (olderFormatError) Unwrap() error { return ErrOlderFormat }
 
-// Error begins its advice with the data, because only the store knows which copy is the newest.
+// Error has the steps of docs/how-to/upgrade.md. They put the data first, because only the store knows which replica is
+// the newest.
 func (e olderFormatError) Error() string {
-	return fmt.Sprintf("%s: %v: its format is %d, but this version reads only %d; with the previous version, "+
-		"wait until haven status is OK and each group runs on the first node of its line; then stop the groups, "+
-		"stop havend on all nodes and witnesses, move this file aside on each, and start this version; standby, bans and manual moves are reset",
+	return fmt.Sprintf("%s: %v: its format is %d, but this version reads only %d, and will not start or stop any resource\n"+
+		"To upgrade without interrupting services:\n"+
+		"  1. When the previous version's haven status is OK and lists no overrides, run: haven node maintenance --all\n"+
+		"  2. On all nodes and witnesses, run: systemctl disable --now havend\n"+
+		"  3. If you use DRBD, check that drbdadm status shows both disks as UpToDate.\n"+
+		"  4. On all nodes and witnesses, install this version, and run: mv %[1]s %[1]s.old\n"+
+		"  5. On all nodes and witnesses, run: systemctl enable --now havend\n"+
+		"If step 1 or 3 fails, install the previous version again: only this file records which replica has the newest data.",
 		e.path, ErrOlderFormat, e.format, protocol.StoreFormat)
 }
 

@@ -534,7 +534,9 @@ func TestLeaseFile(t *testing.T) {
 	if got := ReadLease(path, ""); !got.IsZero() {
 		t.Errorf("without a boot id: %+v", got)
 	}
-	for _, garbage := range []string{"", "{", "null", `{"boot_id":"b1","until":{"boot":-1,"raw":5}}`, `{"boot_id":1}`, strings.Repeat("x", 1<<20)} {
+	negative := fmt.Sprintf(`{"format":%d,"boot_id":"b1","until":{"boot":-1,"raw":5}}`, protocol.StoreFormat)
+	const ofPreviousVersion = `{"boot_id":"b1","until":{"boot":5,"raw":5}}`
+	for _, garbage := range []string{"", "{", "null", negative, ofPreviousVersion, `{"boot_id":1}`, strings.Repeat("x", 1<<20)} {
 		if err := os.WriteFile(path, []byte(garbage), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -64,11 +64,14 @@ func (s *server) Observe(ctx context.Context) (database.State, error) {
 	}
 	schemas, err := c.column(ctx, `select 1 from information_schema.schemata
 		where schema_name not in ('mysql', 'sys', 'information_schema', 'performance_schema', '#mysql50#lost+found') limit 1`)
-	state := database.State{Engine: c.engine(), Role: st.role(), Identity: identity, Empty: len(schemas) == 0, Port: st.port()}
-	if identity == "" {
-		state.Source = s.sourceNode(ctx, st)
-	}
-	return state, err
+	return database.State{
+		Engine:   c.engine(),
+		Role:     st.role(),
+		Identity: identity,
+		Source:   s.sourceNode(ctx, st),
+		Empty:    len(schemas) == 0,
+		Port:     st.port(),
+	}, err
 }
 
 // status is a snapshot of a server's variables and replication status.
