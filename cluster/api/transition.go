@@ -40,7 +40,7 @@ type Transition struct {
 	// no decision depends on them. Each headline is a clause that can follow "but". A risk whose cause is a problem of
 	// its own has the key of that problem.
 	Risks []problem.Problem `json:"risks,omitempty"`
-	// The resources that a new configuration stops on From, starts on To, and keeps running. Stops and
+	// The resources that a new configuration stops on From, starts on To, and leaves unchanged. Stops and
 	// starts are in the order in which they happen. A group that takes over resources on From may first have to stop its
 	// old resources on its previous owner; Text then names that node.
 	Stops  []string `json:"stops,omitempty"`
@@ -80,7 +80,7 @@ func (t *Transition) Steps() (lines []string) {
 	}
 	add("stops", t.Stops)
 	add("starts", t.Starts)
-	add("keeps running", t.Keeps)
+	add("leaves unchanged", t.Keeps)
 	return lines
 }
 
