@@ -45,7 +45,7 @@ func (a *assessment) addObserved() {
 			if p.Code == api.ProblemShortage {
 				p = a.rateShortage(p)
 			}
-			a.problems = append(a.problems, asWarningOfGroup(p))
+			a.problems = append(a.problems, a.asWarningOfGroup(p))
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"haven/agents"
 	"haven/cluster/api"
 	"haven/control/health"
 	"haven/problem"
@@ -30,6 +31,26 @@ func TestLocalProblems(t *testing.T) {
 	want := []string{"disk-low", "disk-fault n1", "link-down n1 n2 link-0", "link-mtu n1 n4 link-1"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestRiskOnTheOwnerAnnouncesNoFailover(t *testing.T) {
+	risk := problem.Problem{
+		Code: agents.FailoverRisk, Subject: problem.Subject{Group: "web", Node: "n2"},
+		Level: problem.Warn, Headline: "the disk does not answer",
+	}
+	for owner, want := range map[string]string{
+		"n1": "web may not work after a failover to n2",
+		"n2": "web may not work properly on its owner n2",
+	} {
+		s := api.Status{
+			Nodes:  []api.NodeStatus{{Name: "n2", State: api.NodeOnline, Problems: []problem.Problem{risk}}},
+			Groups: []api.GroupStatus{{Name: "web", Owner: owner, State: api.GroupRunning}},
+		}
+		found := health.Assess(s, nil).Problems
+		if !slices.ContainsFunc(found, func(p problem.Problem) bool { return p.Headline == want }) {
+			t.Errorf("with the owner %s, no headline is %q: %+v", owner, want, found)
+		}
 	}
 }
 

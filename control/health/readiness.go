@@ -81,18 +81,24 @@ func (a *assessment) addRisks() {
 				continue
 			}
 			reported[r.Key()] = true
-			a.problems = append(a.problems, asWarningOfGroup(r))
+			a.problems = append(a.problems, a.asWarningOfGroup(r))
 		}
 	}
 }
 
-// asWarningOfGroup gives a problem that endangers the failover of one group a headline that says so.
-func asWarningOfGroup(p problem.Problem) problem.Problem {
+// asWarningOfGroup gives a problem that endangers the failover of one group a headline that says so. The node
+// of the problem may own the group already, for example because the failover has just happened.
+func (a *assessment) asWarningOfGroup(p problem.Problem) problem.Problem {
 	if p.Group == "" || !p.Code.Kind().EndangersFailover {
 		return p
 	}
 	if isShortened := strings.HasSuffix(p.Headline, "…"); !isShortened { // otherwise the cause has the headline in full
 		p.Cause = lines(p.Headline, p.Cause)
+	}
+	if g, _ := a.status.FindGroup(p.Group); g.Owner == p.Node {
+		p.Headline = headline("%s may not work properly on its owner %s", p.Group, p.Node)
+		p.Plural = "may not work properly on their owner " + p.Node
+		return p
 	}
 	p.Headline = headline("%s may not work after a failover to %s", p.Group, p.Node)
 	p.Plural = "may not work after a failover to " + p.Node
