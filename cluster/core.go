@@ -231,12 +231,13 @@ func (c *Core) reconcile() {
 	c.step.Wake = min(c.step.Wake, outer)
 }
 
-// reportPause warns that this daemon was not scheduled for some time.
+// reportPause warns of a long time between two steps. The core cannot tell whether the daemon was not scheduled, or has
+// needed that time for the previous step.
 func (c *Core) reportPause(d time.Duration) {
 	c.pauses++
 	if c.pauseLogged.IsZero() || c.step.Now.Longest(c.pauseLogged) >= time.Minute {
 		c.step.Note(api.LevelWarn, api.NoticePaused, "", "",
-			"havend was not scheduled for %v: dropping queued messages (%d times since startup; logged at most once a minute)",
+			"havend was not scheduled for %v, or was too busy: dropping queued messages (%d times since startup; logged at most once a minute)",
 			d.Round(time.Millisecond), c.pauses)
 		c.pauseLogged = c.step.Now
 	}
