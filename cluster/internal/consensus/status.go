@@ -46,8 +46,7 @@ func (m *Member) ObstacleToQuorum() (reason string, unheard []string) {
 	}
 	if m.Log.HasState() && m.election.missesDecisions() && m.SurelyElapsed(m.Started, m.Initdead()) {
 		return fmt.Sprintf("an election is in progress, and %s is missing changes that another node has; "+
-			"if this persists and %[1]s was restored from a backup or snapshot: stop havend there, "+
-			"delete its /var/lib/haven, and start it again", m.Self), nil
+			"if this persists and %[1]s was restored from a backup or snapshot: %s", m.Self, m.adviceToDeleteState(m.Self)), nil
 	}
 	return "an election is in progress", nil
 }
@@ -84,8 +83,17 @@ func (m *Member) obstacleToFormation() string {
 			witnesses[0], unheard[0])
 	}
 	return fmt.Sprintf("only the witness %s has a cluster state, and no node can continue from that; if the state "+
-		"directories of all nodes are permanently lost: stop havend on %[1]s, delete its /var/lib/haven, and start it again",
-		witnesses[0])
+		"directories of all nodes are permanently lost: %s", witnesses[0], m.adviceToDeleteState(witnesses[0]))
+}
+
+// adviceToDeleteState says how to restart a node with an empty store. A machine can be the witness of several clusters, and
+// /var/lib/haven may then belong to another cluster.
+func (m *Member) adviceToDeleteState(node string) string {
+	directory := "/var/lib/haven"
+	if m.IsWitness(node) {
+		directory += " (for the unit havend@NAME: /var/lib/haven@NAME)"
+	}
+	return fmt.Sprintf("stop havend on %s, delete its %s, and start it again", node, directory)
 }
 
 // localObstacle returns what keeps this node itself from taking part, or "".
