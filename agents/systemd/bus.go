@@ -350,17 +350,9 @@ func parseState(p map[string]any) state {
 	if e, ok := p["LoadError"].([]any); ok && len(e) > 1 {
 		s.LoadError, _ = e[1].(string)
 	}
-	for _, name := range []string{"ExecCondition", "ExecStartPre", "ExecStart", "ExecStartPost"} {
-		commands, _ := p[name].([][]any) // a(sasbttttuii)
-		for _, c := range commands {
-			if len(c) < 10 {
-				continue
-			}
-			path, _ := c[0].(string)
-			code, _ := c[8].(int32)
-			if status, _ := c[9].(int32); status != 0 {
-				s.FailedCommand = name + "=" + path + " " + describeExit(int(code), int(status))
-			}
+	for _, step := range s.Steps {
+		if step.Status != 0 {
+			s.FailedCommand = step.Setting + "=" + step.Path + " " + describeExit(step.Code, step.Status)
 		}
 	}
 	if at, _ := p["ConditionTimestampMonotonic"].(uint64); at > 0 {

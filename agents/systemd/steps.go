@@ -9,12 +9,17 @@ import (
 
 // step is a command of a service's start.
 type step struct {
-	Path       string
-	BeforeMain bool // the command is an ExecCondition or an ExecStartPre
-	Status     int  // its exit code or signal; 0 if it has succeeded, or has not ended
+	Setting  string // such as ExecStartPre
+	Path     string
+	Optional bool // systemd ignores a failure of the command
+	Code     int  // whether the command has exited or was killed; see describeExit
+	Status   int  // its exit code or signal; 0 if it has succeeded, or has not ended
 }
 
-// parseSteps returns the commands of a start in their order, except for those whose failure systemd ignores.
+// isBeforeMain reports whether the command runs before the service has a main process.
+func (s step) isBeforeMain() bool { return s.Setting == "ExecCondition" || s.Setting == "ExecStartPre" }
+
+// parseSteps returns the commands of a start in their order.
 func parseSteps(properties map[string]any) (steps []step) {
 	for _, name := range []string{"ExecCondition", "ExecStartPre", "ExecStart", "ExecStartPost"} {
 		commands, _ := properties[name].([][]any) // a(sasbttttuii)
@@ -24,10 +29,9 @@ func parseSteps(properties map[string]any) (steps []step) {
 			}
 			path, _ := c[0].(string)
 			isOptional, _ := c[2].(bool)
+			code, _ := c[8].(int32)
 			status, _ := c[9].(int32)
-			if !isOptional {
-				steps = append(steps, step{Path: path, BeforeMain: name == "ExecCondition" || name == "ExecStartPre", Status: int(status)})
-			}
+			steps = append(steps, step{Setting: name, Path: path, Optional: isOptional, Code: int(code), Status: int(status)})
 		}
 	}
 	return steps
@@ -61,11 +65,11 @@ func (s state) failure() agents.FailureKind {
 		return agents.NotExecuted
 	}
 	for _, step := range s.Steps {
-		if step.Status == 0 {
+		if step.Status == 0 || step.Optional {
 			continue
 		}
 		kind := failureOfExit(step.Status)
-		if kind == agents.Exited && step.BeforeMain {
+		if kind == agents.Exited && step.isBeforeMain() {
 			return agents.NotExecuted
 		}
 		return kind
@@ -108,7 +112,7 @@ func (a *Agent) Programs(ctx context.Context) (paths []string) {
 
 func (s state) programs() (paths []string) {
 	for _, step := range s.Steps {
-		if filepath.IsAbs(step.Path) && !s.HasOwnRoot {
+		if !step.Optional && filepath.IsAbs(step.Path) && !s.HasOwnRoot {
 			paths = append(paths, step.Path)
 		}
 	}
