@@ -25,6 +25,10 @@ type Mount struct {
 	SuperOptions string // of the file system, which all its mounts share; still escaped
 }
 
+// LocalTypes are the types of the common file systems whose data is on this machine. Reading any other could send packets,
+// hang, or reach into the kernel.
+var LocalTypes = []string{"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "bcachefs", "tmpfs", "squashfs", "erofs"}
+
 // Read returns the mounts in a mountinfo file, oldest first.
 func Read(file string) ([]Mount, error) {
 	b, err := os.ReadFile(file)

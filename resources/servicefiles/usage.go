@@ -31,9 +31,6 @@ type Machine struct {
 	OtherMounts []string `json:"other_mounts,omitempty"` // the mount points of network file systems and the like
 }
 
-// diskTypes are the types of the file systems in Machine.LocalMounts.
-var diskTypes = []string{"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "bcachefs", "tmpfs", "squashfs", "erofs"}
-
 // systemMounts belong to the operating system, however a node is partitioned.
 var systemMounts = []string{"/", "/etc", "/usr", "/usr/local", "/var", "/opt"}
 
@@ -42,7 +39,7 @@ func MachineWith(mounts []mountinfo.Mount) (m Machine) {
 	for _, mount := range mounts {
 		switch {
 		case mount.FSType == "overlay": // a host of containers has hundreds
-		case !slices.Contains(diskTypes, mount.FSType):
+		case !slices.Contains(mountinfo.LocalTypes, mount.FSType):
 			if mount.Point != "/" && !isWithinAny(mount.Point, "/proc", "/sys", "/dev", "/run") {
 				m.OtherMounts = append(m.OtherMounts, mount.Point)
 			}

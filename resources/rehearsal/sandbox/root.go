@@ -21,10 +21,6 @@ const (
 	newRoot = staging + "/root"
 )
 
-// localTypes are the file systems that a sandbox shows beside the root. Reading any other could send packets, hang, or
-// reach into the kernel.
-var localTypes = []string{"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "bcachefs", "tmpfs", "squashfs", "erofs"}
-
 // kernelDirs are those for which the sandbox has its own file systems.
 var kernelDirs = []string{"/proc", "/sys", "/dev"}
 
@@ -50,7 +46,7 @@ func visibleMounts(all []mountinfo.Mount, hidden []string) (visible []mountinfo.
 		case point == "/":
 			visible = append(visible, m)
 		case isWithin(point, hidden...):
-		case slices.Contains(localTypes, m.FSType), m.Dev == topmost["/"].Dev: // the latter is a bind mount
+		case slices.Contains(mountinfo.LocalTypes, m.FSType), m.Dev == topmost["/"].Dev: // the latter is a bind mount
 			visible = append(visible, m)
 		default:
 			hidden = append(hidden, point)

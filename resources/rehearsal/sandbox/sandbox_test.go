@@ -28,7 +28,7 @@ import (
 const labVariable = "HAVEN_TEST_SANDBOX"
 
 func TestMain(m *testing.M) {
-	localTypes = append(localTypes, "ramfs") // it stands for a disk, which a host of the lab may not have
+	mountinfo.LocalTypes = append(mountinfo.LocalTypes, "ramfs") // it stands for a disk, which a host of the lab may not have
 	if len(os.Args) == 3 && os.Args[1] == Command {
 		os.Exit(Main(os.Args[2], runScript))
 	}
