@@ -186,18 +186,6 @@ func (n *Node) RemoveAddress(address netip.Addr) error {
 	return fmt.Errorf("node %s does not have %s", n.spec.Name, address)
 }
 
-// SetInterface takes the node's interface on link i down or up, as `ip link set` on the node does.
-func (n *Node) SetInterface(i int, up bool) error {
-	dev, err := n.netlink.LinkByName(n.interfaceNames[i])
-	if err != nil {
-		return err
-	}
-	if up {
-		return n.netlink.LinkSetUp(dev)
-	}
-	return n.netlink.LinkSetDown(dev)
-}
-
 func setLinkUp(h *netlink.Handle, name string) error {
 	dev, err := h.LinkByName(name)
 	if err != nil {
