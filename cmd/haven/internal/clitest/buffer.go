@@ -41,3 +41,20 @@ func TimeoutContext(t *testing.T) (context.Context, context.CancelFunc) {
 	t.Cleanup(cancel)
 	return ctx, cancel
 }
+
+// expiringContext exceeds its deadline when a channel is closed, instead of at a certain time.
+type expiringContext struct {
+	context.Context
+	expired <-chan struct{}
+}
+
+func (c expiringContext) Done() <-chan struct{} { return c.expired }
+
+func (c expiringContext) Err() error {
+	select {
+	case <-c.expired:
+		return context.DeadlineExceeded
+	default:
+		return nil
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -39,6 +40,10 @@ type Fixture struct {
 	Actions []string // what the commands have done to the daemon, such as "stop"
 	Next    error    // why the next daemon would not start
 	Machine func(context.Context, bool) (control.Diagnosis, error)
+
+	// TimesOutAt, if set, makes a command time out as soon as it has printed this text. A short --timeout
+	// would not do: on a busy machine, it can expire before the command has got that far.
+	TimesOutAt string
 }
 
 // NewFixture starts a fake daemon with a status.
@@ -84,6 +89,12 @@ func (x *Fixture) Run(t *testing.T, out, err *bytes.Buffer, args ...string) int 
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
+	if x.TimesOutAt != "" {
+		printed := &WatchedBuffer{Want: x.TimesOutAt, Seen: make(chan struct{})}
+		env.Out = io.MultiWriter(out, printed)
+		env.Err = io.MultiWriter(err, printed)
+		ctx = expiringContext{Context: context.Background(), expired: printed.Seen}
+	}
 	return root.Run(ctx, env, append([]string{"--socket", socket}, args...))
 }
 

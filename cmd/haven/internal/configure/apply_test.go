@@ -124,7 +124,7 @@ func TestApply(t *testing.T) {
 		{"configure apply --from 1af8c87507d39a49 --to 55aa0c1d22e3f401 haven.toml", "", start, []func(*api.Status){inForce}, 0, 2},
 		{"configure apply --from 1af8c87507d39a49 --to 00000000 haven.toml", "", start, nil, 75, 1},
 		{"configure apply haven.toml", "", joining, []func(*api.Status){pending, inForce}, 0, 2},
-		{"configure apply haven.toml --timeout 100ms", "", joining, []func(*api.Status){pending}, 124, 2},
+		{"configure apply haven.toml --timeout 15s", "", joining, []func(*api.Status){pending}, 124, 2},
 		{"configure apply haven.toml", "", joining, []func(*api.Status){pending, overtaken}, 1, 2},
 		{"configure apply haven.toml", "", stop, nil, 107, 1},
 		{"configure apply haven.toml", "no\n", stop, nil, 1, 1},
@@ -135,7 +135,7 @@ func TestApply(t *testing.T) {
 		{"configure apply --exit-code same.toml", "", nil, nil, 0, 2},
 		{"configure apply --exit-code haven.toml", "", start, []func(*api.Status){inForce}, 2, 2},
 		{"configure apply --exit-code --dry-run haven.toml", "", start, nil, 2, 1},
-		{"configure apply --exit-code haven.toml --timeout 100ms", "", joining, []func(*api.Status){pending}, 124, 2},
+		{"configure apply --exit-code haven.toml --timeout 15s", "", joining, []func(*api.Status){pending}, 124, 2},
 		{"configure apply bad.toml", "", nil, nil, 78, 1},
 		{"configure apply none.toml", "", nil, nil, 66, 0},
 		{"--json configure apply same.toml", "", nil, nil, 0, 2},
@@ -144,6 +144,9 @@ func TestApply(t *testing.T) {
 	} {
 		x := clitest.NewFixture(t, clitest.Office())
 		x.Typed = c.typed
+		if c.code == int(api.CodeTimeout) {
+			x.TimesOutAt = "pending: "
+		}
 		got := applying(x, c.changes, c.after...)
 		words := strings.Fields(c.command)
 		for i, w := range words {

@@ -135,7 +135,7 @@ func TestIPVSRequests(t *testing.T) {
 		{[]status.Director{one(idle)}, "ipvs drain 10.0.0.21 --director www --no-wait"},
 		{[]status.Director{clitest.Pool()}, "ipvs enable 10.0.0.99 --no-wait"},
 		{[]status.Director{one(idle), one(idle), one(left(12)), one(left(12)), one(left(1)), one(left(0))}, "ipvs drain 10.0.0.21:80"},
-		{[]status.Director{one(idle), one(left(12))}, "ipvs drain 10.0.0.21:80 --timeout 100ms"},
+		{[]status.Director{one(idle), one(left(12))}, "ipvs drain 10.0.0.21:80 --timeout 15s"},
 		{[]status.Director{one(idle), one(left(12)), one(idle)}, "ipvs drain 10.0.0.21:80"},
 		{[]status.Director{one(idle), one(left(12)), clitest.KeepServers(clitest.Pool(), 1)}, "ipvs drain 10.0.0.21:80"},
 		{[]status.Director{one(idle), one(idle), one(out)}, "ipvs disable 10.0.0.21:80"},
@@ -147,6 +147,9 @@ func TestIPVSRequests(t *testing.T) {
 		{[]status.Director{one(idle), one(left(12)), one(left(0))}, "--json ipvs drain 10.0.0.21:80"},
 	} {
 		x := clitest.NewFixture(t, clitest.Balanced())
+		if strings.Contains(c.command, "--timeout") {
+			x.TimesOutAt = "12 active connections left"
+		}
 		acting(x, c.states...)
 		x.Daemon.RequestFunc = func(_ context.Context, req api.Request) (api.RequestResult, error) {
 			return api.RequestResult{
