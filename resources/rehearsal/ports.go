@@ -23,7 +23,7 @@ type Port struct {
 	Address  netip.AddrPort `json:"address"`
 	Unit     string         `json:"unit,omitempty"` // the systemd service that has the port, or "systemd" for a socket unit
 
-	inode string // of the socket
+	inode uint64 // of the socket
 }
 
 // overlaps reports whether two sockets cannot both be bound. An IPv6 wildcard is taken to cover IPv4, as it does by default.
@@ -119,7 +119,8 @@ func parseSockets(protocol string, table io.Reader) (ports []Port) {
 		}
 		address, ok := parseSocketAddress(fields[1])
 		if ok && (state == listening || state == unconnected) {
-			ports = append(ports, Port{Protocol: protocol, Address: address, inode: fields[9]})
+			inode, _ := strconv.ParseUint(fields[9], 10, 64) // without it, only the port's holder stays unknown
+			ports = append(ports, Port{Protocol: protocol, Address: address, inode: inode})
 		}
 	}
 	return ports
@@ -150,17 +151,11 @@ func findHolder(p Port) holder {
 	pids, _ := process.PIDs()
 	slices.Sort(pids) // systemd first: it keeps the sockets that it passes to services
 	for _, pid := range pids {
-		dir := "/proc/" + strconv.Itoa(pid)
-		descriptors, _ := os.ReadDir(dir + "/fd")
-		isSocket := func(fd os.DirEntry) bool {
-			target, _ := os.Readlink(dir + "/fd/" + fd.Name())
-			return target == "socket:["+p.inode+"]"
-		}
-		if !slices.ContainsFunc(descriptors, isSocket) {
+		if !process.Sockets([]int{pid})[p.inode] {
 			continue
 		}
 
-		name, _ := os.ReadFile(dir + "/comm")
+		name, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/comm")
 		h := holder{program: process.Printable(strings.TrimSpace(string(name)))}
 		unit := path.Base(process.Cgroup(pid))
 		if pid == 1 {

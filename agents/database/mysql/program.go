@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -140,17 +141,15 @@ func (in invocation) argument(name string) string {
 func listeningSocket(pid int) string {
 	const acceptsConnections = "00010000"
 	dir := fmt.Sprint("/proc/", pid)
-	descriptors, _ := filepath.Glob(dir + "/fd/*")
-	open := map[string]bool{}
-	for _, descriptor := range descriptors {
-		target, _ := os.Readlink(descriptor) // the descriptor may have been closed
-		open[target] = true
-	}
+	open := process.Sockets([]int{pid})
 	table, _ := os.ReadFile(dir + "/net/unix") // the process may have exited
 	for line := range strings.Lines(string(table)) {
 		f := strings.Fields(line)
-		listens := len(f) == 8 && f[3] == acceptsConnections && open["socket:["+f[6]+"]"]
-		if listens && filepath.IsAbs(f[7]) && !strings.Contains(f[7], "mysqlx") {
+		if len(f) != 8 || f[3] != acceptsConnections {
+			continue
+		}
+		inode, err := strconv.ParseUint(f[6], 10, 64)
+		if err == nil && open[inode] && filepath.IsAbs(f[7]) && !strings.Contains(f[7], "mysqlx") {
 			return dir + "/root" + f[7]
 		}
 	}
