@@ -167,7 +167,7 @@ func (m *Manager) operateChecked(
 		return m.awaitRestart(ctx, op), reason
 	}
 
-	runs := outcome == api.Running || outcome == api.Soft || outcome == api.Unmonitored
+	runs := outcome.CountsAsRunning()
 	checkable := runs || (outcome == api.Unable && !op.Resource.Address)
 	switch {
 	case op.Resource.Check == nil:

@@ -57,3 +57,9 @@ const (
 	// counts as running, and only its check can find a failure.
 	Unmonitored Outcome = "unmonitored"
 )
+
+// CountsAsRunning reports whether the resource runs without a failure. That does not include Restarting, because such a
+// service may be down at the moment.
+func (o Outcome) CountsAsRunning() bool {
+	return o == Running || o == Soft || o == Unmonitored
+}

@@ -239,7 +239,7 @@ func (a *attempt) begin(action api.Action, timeout time.Duration) uint64 {
 
 // expectRunning returns the failure that the result of a start or a monitor shows, if any.
 func (a *attempt) expectRunning(result protocol.Result) *api.RehearsalFailure {
-	if result.Outcome == api.Running || result.Outcome == api.Soft || result.Outcome == api.Unmonitored {
+	if result.Outcome.CountsAsRunning() {
 		return nil
 	}
 	return a.fail(result.Action, progressOf(result.Outcome, a.group.lastFailure), messageOf(result))

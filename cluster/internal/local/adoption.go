@@ -100,7 +100,7 @@ func (lg *localGroup) presumeFullyRunning() {
 // found a change. A start or stop by another cluster manager is not a failure. But that manager may have moved the
 // whole group, so all resources are probed again.
 func (ln *Node) foreignMonitorEnded(lg *localGroup, lr *localResource, ev protocol.Result) bool {
-	runs := slices.Contains([]api.Outcome{api.Running, api.Soft, api.Restarting, api.Unmonitored}, ev.Outcome)
+	runs := ev.Outcome.CountsAsRunning() || ev.Outcome == api.Restarting
 	unchanged := runs == (lr.phase == resourceRunning)
 	inconclusive := ev.Outcome == api.Unable && !lr.def.Address
 	if unchanged || inconclusive {

@@ -111,7 +111,7 @@ func (ln *Node) recordProbe(b *batch, lr *localResource, ev protocol.Result) {
 	lg := b.group
 	ev.Action = api.Probe
 	inDoubt := ev.Outcome == api.Failed || ev.Outcome == api.Unfinished || ev.Outcome == api.NoResult
-	isFound := ev.Outcome == api.Running || ev.Outcome == api.Soft || ev.Outcome == api.Unmonitored
+	isFound := ev.Outcome.CountsAsRunning()
 	if lg.inMaintenance && inDoubt && !ln.presumedStopped(lg, lr, ev) || lg.start != "" && !isFound {
 		lr.probedFor = ""
 		return
