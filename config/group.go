@@ -19,6 +19,11 @@ const (
 	RequiresFencing Requires = "fencing"
 )
 
+// NeedsProofOfStop reports whether a failover waits until the silent owner is known to have stopped the group.
+func (r Requires) NeedsProofOfStop() bool {
+	return r == RequiresQuorum || r == RequiresFencing
+}
+
 // Group is an ordered list of resources that run together on one node.
 type Group struct {
 	Name         string     `json:"name"`

@@ -166,8 +166,7 @@ func (c *Coordinator) possibleHosts(name string, g *state.Group) []string {
 //	(d) requires = "nothing": the node has been silent for deadtime, or isLaggingStandby holds.
 func (c *Coordinator) knownStopped(name string, g *state.Group, node string, requires config.Requires) (ok, confirmed bool) {
 	if c.isOut(node) {
-		needsProof := requires == config.RequiresQuorum || requires == config.RequiresFencing
-		ok = !needsProof || !slices.Contains(g.LeftInMaintenance, node)
+		ok = !requires.NeedsProofOfStop() || !slices.Contains(g.LeftInMaintenance, node)
 		return ok, ok
 	}
 	p := c.peers[node]

@@ -70,7 +70,7 @@ func (c *catchUp) waitIsOver() bool {
 // reaches no coordinator cannot know whether the definition is current. Such a node leaves the group alone, unless the
 // wait is over and a second instance could destroy data.
 func (c *catchUp) trusts(def config.Group) bool {
-	exclusive := state.HasStorage(def) || needsProofOfStop(def.Requires)
+	exclusive := state.HasStorage(def) || def.Requires.NeedsProofOfStop()
 	hasNoPast := c.local.consensus.Log.Pristine() // no earlier configuration exists
 	return !c.behind || hasNoPast || c.overdue && exclusive
 }

@@ -33,21 +33,17 @@ func (w *watchdog) guarded(lg *localGroup) bool {
 	if lg.def.AddressesOnly() {
 		return false
 	}
-	if state.HasStorage(lg.def) || needsProofOfStop(lg.def.Requires) {
+	if state.HasStorage(lg.def) || lg.def.Requires.NeedsProofOfStop() {
 		return true
 	}
 	s := ln.consensus.KnownState()
 	if s == nil {
 		return state.WatchdogFenced(ln.consensus.Config(), ln.Self)
 	}
-	if g := s.Groups[lg.name]; g != nil && (needsProofOfStop(g.Spec.Requires) || needsProofOfStop(s.NextRequires(g))) {
+	if g := s.Groups[lg.name]; g != nil && (g.Spec.Requires.NeedsProofOfStop() || s.NextRequires(g).NeedsProofOfStop()) {
 		return true
 	}
 	return s.MayBeWatchdogFenced(ln.Self)
-}
-
-func needsProofOfStop(r config.Requires) bool {
-	return r == config.RequiresQuorum || r == config.RequiresFencing
 }
 
 // UpdateWatchdog arms the watchdog before any exclusive resource can start, and then sets the time until which the
