@@ -69,7 +69,7 @@ func (c *Coordinator) decideHealthyPath(g *state.Group) {
 	}
 	if c.SurelyElapsed(c.placer.healthyPaths.Start(name, c.Now), healthyPathTime) {
 		c.proposeOnce(&state.ExpireFailuresRecord{
-			Group: name, Node: g.LeftBadPath, BadPath: true,
+			Kind: state.ExpireBadPath, Group: name, Node: g.LeftBadPath,
 			Reason: fmt.Sprintf("the packet loss on %s no longer keeps %s from returning there", g.LeftBadPath, name),
 		})
 	}

@@ -31,7 +31,7 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 		}
 		hasStarted := f.Node == g.Owner && slices.ContainsFunc(c.ownersReport(g).Resources, runs)
 		if hasStarted || !configured {
-			c.proposeOnce(&state.ExpireFailuresRecord{Group: name, Node: f.Node, Resource: f.Resource, FailedStart: true})
+			c.proposeOnce(&state.ExpireFailuresRecord{Kind: state.ExpireFailedStart, Group: name, Node: f.Node, Resource: f.Resource})
 		}
 	}
 }
@@ -117,7 +117,7 @@ func (c *Coordinator) decidePassingChecks(g *state.Group) {
 	}
 	if report.State == api.GroupRunning && !slices.ContainsFunc(report.Resources, isInDoubt) {
 		c.proposeOnce(&state.ExpireFailuresRecord{
-			Group: g.Spec.Name, Node: g.Owner, ChecksPass: true,
+			Kind: state.ExpireFailedChecks, Group: g.Spec.Name, Node: g.Owner,
 			Reason: fmt.Sprintf("the checks of %s are passing again on %s", g.Spec.Name, g.Owner),
 		})
 	}

@@ -214,44 +214,55 @@ func (r *UnblockRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	return n, true
 }
 
-// ExpireFailuresRecord clears the failures of a resource on Node.
+// ExpireFailuresRecord clears what a group remembers of a fault on Node.
 type ExpireFailuresRecord struct {
-	Group    string `json:"g,omitempty"`
-	Resource string `json:"m,omitempty"` // empty clears the failures of all resources, and Group.FencedNode too
-	Node     string `json:"n,omitempty"`
-	Reason   string `json:"y,omitempty"`
-	// FailedStart means that the record clears the entry in Group.FailedStarts, and leaves Group.Failures unchanged.
-	FailedStart bool `json:"s,omitempty"`
-	// ChecksPass means that the checks of all resources pass on Node; see Group.recordPassingChecks.
-	ChecksPass bool `json:"c,omitempty"`
-	// BadPath means that the record clears Group.LeftBadPath, and nothing else.
-	BadPath bool `json:"b,omitempty"`
+	Kind     ExpiryKind `json:"k,omitempty"`
+	Group    string     `json:"g,omitempty"`
+	Resource string     `json:"m,omitempty"`
+	Node     string     `json:"n,omitempty"`
+	Reason   string     `json:"y,omitempty"`
 }
+
+// ExpiryKind says what an ExpireFailuresRecord clears.
+type ExpiryKind string
+
+const (
+	// ExpireFailCount clears the resource's entry in Group.Failures. Without a resource, it clears the entries of all
+	// resources, and Group.FencedNode too.
+	ExpireFailCount ExpiryKind = ""
+	// ExpireFailedStart clears the resource's entry in Group.FailedStarts.
+	ExpireFailedStart ExpiryKind = "failed-start"
+	// ExpireFailedChecks records that the checks of all resources pass on the node; see Group.recordPassingChecks.
+	ExpireFailedChecks ExpiryKind = "failed-checks"
+	// ExpireBadPath clears Group.LeftBadPath.
+	ExpireBadPath ExpiryKind = "bad-path"
+)
 
 func (r *ExpireFailuresRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	g := s.Groups[r.Group]
 	if g == nil {
 		return api.Notice{}, false
 	}
-	if r.FailedStart {
+	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeExpire, Group: r.Group, Node: r.Node, Text: r.Reason}
+	switch r.Kind {
+	case ExpireFailCount:
+		cleared := g.ClearFailures(r.Resource, r.Node)
+		if r.Resource == "" && g.FencedNode == r.Node {
+			g.FencedNode = ""
+			return n, true
+		}
+		return n, cleared
+	case ExpireFailedStart:
 		g.forgetFailedStarts(r.Resource, r.Node)
 		return api.Notice{}, true
-	}
-	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeExpire, Group: r.Group, Node: r.Node, Text: r.Reason}
-	if r.BadPath {
+	case ExpireFailedChecks:
+		g.recordPassingChecks(r.Node)
+		return n, true
+	case ExpireBadPath:
 		g.LeftBadPath = ""
 		return n, true
 	}
-	if r.ChecksPass {
-		g.recordPassingChecks(r.Node)
-		return n, true
-	}
-	cleared := g.ClearFailures(r.Resource, r.Node)
-	if r.Resource == "" && g.FencedNode == r.Node {
-		g.FencedNode = ""
-		return n, true
-	}
-	return n, cleared
+	return api.Notice{}, false
 }
 
 // recordPassingChecks ends an incident in which a resource's check has kept failing. If a check had failed on this node
