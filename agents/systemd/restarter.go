@@ -62,7 +62,8 @@ func (u *Units) KeepRunning(ctx context.Context, name string, runner process.Run
 		log.Error("cannot keep a unit running", "unit", name, "reason", err)
 		return
 	}
-	rs := restarter{Agent: found.(*Agent), runner: runner, log: log}
+	agent := found.(*Agent)
+	rs := restarter{Agent: agent, runner: runner, log: log.With("unit", agent.unit)}
 	rs.keptRunning = true
 	for ctx.Err() == nil {
 		delay := rs.check(ctx)
@@ -113,7 +114,7 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 	}
 	if reason := rs.unusableReason(s); reason != "" && !s.isUp() {
 		if reason != rs.lastReason {
-			rs.log.Error("cannot keep a unit running", "unit", rs.unit, "reason", reason)
+			rs.log.Error("cannot keep a unit running", "reason", reason)
 		}
 		rs.lastReason = reason
 		return stoppedPollInterval
@@ -132,7 +133,7 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 	if !rs.ordered {
 		rs.ordered = true
 		if err := rs.adopt(ctx, t, managedUnits(s, members), &agents.Call{Log: rs.log}); err != nil {
-			rs.log.Warn("a system shutdown may stop a unit before havend", "unit", rs.unit, "error", err)
+			rs.log.Warn("a system shutdown may stop a unit before havend", "error", err)
 		}
 	}
 
@@ -173,7 +174,7 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 // start starts the stopped unit. Only the unit's own timeout applies.
 func (rs *restarter) start(ctx context.Context, t *session, s state) {
 	was := rs.describeFailure(ctx, rs.runner, s.describe(), s, time.Time{})
-	rs.log.Info("a unit is not active: starting it", "unit", rs.unit, "was", was.String())
+	rs.log.Info("a unit is not active: starting it", "was", was.String())
 	rs.backoff = min(max(2*rs.backoff, minBackoff), maxBackoff)
 	rs.nextStart = time.Time{}
 	// The unit may have failed too often for systemd to start it.
@@ -183,11 +184,11 @@ func (rs *restarter) start(ctx context.Context, t *session, s state) {
 	switch {
 	case ctx.Err() != nil: // cancelled: nothing to log
 	case err != nil:
-		rs.log.Warn("a unit failed to start: retrying", "unit", rs.unit, "after", rs.backoff, "reason", err)
+		rs.log.Warn("a unit failed to start: retrying", "after", rs.backoff, "reason", err)
 	case !s.isUp():
 		reason := rs.describeFailure(ctx, rs.runner, rs.notRunningReason(s, result), s, began).String()
-		rs.log.Warn("a unit failed to start: retrying", "unit", rs.unit, "after", rs.backoff, "reason", reason)
+		rs.log.Warn("a unit failed to start: retrying", "after", rs.backoff, "reason", reason)
 	default:
-		rs.log.Info("a unit has become active", "unit", rs.unit)
+		rs.log.Info("a unit has become active")
 	}
 }

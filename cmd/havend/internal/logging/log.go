@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -29,24 +29,27 @@ func NewHandler(w io.Writer, verbose bool) slog.Handler {
 	return slog.NewTextHandler(w, &slog.HandlerOptions{Level: level})
 }
 
-// journalHandler sends records to the systemd journal, attributes as fields
-// (systemd.journal-fields(7)).
+// journalHandler sends records to the systemd journal. Each attribute becomes a field (systemd.journal-fields(7)). It is
+// also appended to the message, because journalctl shows no fields by default.
 type journalHandler struct {
-	level  slog.Level
-	fields map[string]string
+	level slog.Level
+	attrs []slog.Attr // from WithAttrs; they precede the attributes of each record
 }
 
 func (h *journalHandler) Enabled(_ context.Context, l slog.Level) bool { return l >= h.level }
 
 func (h *journalHandler) Handle(_ context.Context, r slog.Record) error {
+	return send(h.fields(r))
+}
+
+// fields returns the journal's entry for a record.
+func (h *journalHandler) fields(r slog.Record) map[string]string {
 	fields := map[string]string{}
-	maps.Copy(fields, h.fields)
 	text := r.Message
-	r.Attrs(func(a slog.Attr) bool {
+	for _, a := range slices.AppendSeq(slices.Clone(h.attrs), r.Attrs) {
 		fields[fieldName(a.Key)] = a.Value.String()
 		text += fmt.Sprintf(" %s=%v", a.Key, a.Value)
-		return true
-	})
+	}
 
 	priority := journal.PriInfo
 	switch {
@@ -59,7 +62,7 @@ func (h *journalHandler) Handle(_ context.Context, r slog.Record) error {
 	}
 	fields["PRIORITY"] = strconv.Itoa(int(priority))
 	fields["MESSAGE"] = text
-	return send(fields)
+	return fields
 }
 
 // journalSocket is unconnected, so that it survives a restart of journald. The socket is opened at startup, because no
@@ -81,12 +84,7 @@ func send(fields map[string]string) error {
 }
 
 func (h *journalHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	next := &journalHandler{level: h.level, fields: map[string]string{}}
-	maps.Copy(next.fields, h.fields)
-	for _, a := range attrs {
-		next.fields[fieldName(a.Key)] = a.Value.String()
-	}
-	return next
+	return &journalHandler{level: h.level, attrs: slices.Concat(h.attrs, attrs)}
 }
 
 func (h *journalHandler) WithGroup(string) slog.Handler { return h }

@@ -13,6 +13,19 @@ import (
 	"haven/test/support/machine"
 )
 
+func TestJournalMessageHasAllAttributes(t *testing.T) {
+	handler := new(journalHandler).WithAttrs([]slog.Attr{slog.String("unit", "web.service")}).(*journalHandler)
+	record := slog.NewRecord(time.Time{}, slog.LevelInfo, "a unit is not active", 0)
+	record.Add("was", "failed")
+	fields := handler.fields(record)
+	if got, want := fields["MESSAGE"], "a unit is not active unit=web.service was=failed"; got != want {
+		t.Errorf("MESSAGE = %q, want %q", got, want)
+	}
+	if got, want := fields["HAVEN_UNIT"], "web.service"; got != want {
+		t.Errorf("HAVEN_UNIT = %q, want %q", got, want)
+	}
+}
+
 // TestJournalBusy: logging does not block while journald's queue is full. Otherwise it
 // would stall the main loop and the watchdog feeder.
 func TestJournalBusy(t *testing.T) {
