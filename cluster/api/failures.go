@@ -35,8 +35,8 @@ type CheckFailure string
 
 // The kinds of CheckFailure.
 const (
-	CheckUncured CheckFailure = "uncured" // the check has failed after a start on the node, and has passed nowhere since
-	CheckEarlier CheckFailure = "earlier" // a restart or a failover has helped, or is still being tried
+	CheckPersistent CheckFailure = "persistent" // the check has failed after a start on the node, and has passed nowhere since
+	CheckEarlier    CheckFailure = "earlier"    // a restart or a failover has helped, or is still being tried
 )
 
 // IsLastResort reports whether the failure makes its node the last resort: any other node that can run the group is
@@ -49,8 +49,8 @@ func (f Failure) IsLastResort() bool {
 // for a retry. A failing health check never excludes a node, because an unhealthy service is no worse than a stopped one.
 func (f Failure) Excludes() bool { return f.IsLastResort() && f.Check == "" }
 
-// IsUncured reports whether the resource was started on the node, and its health check has passed nowhere since.
-func (f Failure) IsUncured() bool { return f.Check == CheckUncured }
+// IsPersistent reports whether the resource was started on the node, and its health check has passed nowhere since.
+func (f Failure) IsPersistent() bool { return f.Check == CheckPersistent }
 
 // FailureReport is a failure that a node reports for the log.
 type FailureReport struct {

@@ -116,7 +116,7 @@ func (a *assessment) reportUnhealthy(g api.GroupStatus, r api.ResourceStatus) {
 	}
 	var tried []string
 	for _, f := range g.Failures {
-		if f.Resource == r.Name && f.IsUncured() {
+		if f.Resource == r.Name && f.IsPersistent() {
 			tried = append(tried, f.Node)
 		}
 	}

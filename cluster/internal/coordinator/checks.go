@@ -70,10 +70,10 @@ func addResourceChecks(f *placement.Fitness, g *state.Group, node string) {
 	}
 	reason := placement.ReasonOn(node, placement.ReasonFailed, "the check of "+failure.Resource+" has failed", failure.Reason).
 		Quoting(failure.Output).Until("haven resource cleanup %s", g.Spec.Name)
-	uncured := g.UncuredNodes()
+	failingNodes := g.PersistentlyFailingNodes()
 	switch {
-	case len(uncured) > 1 && node == cmp.Or(g.Owner, g.Last):
-	case len(uncured) > 0 && !slices.Contains(uncured, node):
+	case len(failingNodes) > 1 && node == cmp.Or(g.Owner, g.Last):
+	case len(failingNodes) > 0 && !slices.Contains(failingNodes, node):
 		addFailure(f, config.Need{Weight: config.MaxNeedWeight}, reason)
 	default:
 		addFailure(f, config.Need{}, reason)

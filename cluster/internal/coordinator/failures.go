@@ -96,17 +96,17 @@ func (c *Coordinator) isFailureOlderThan(f api.Failure, d time.Duration) bool {
 // then been tried, and each further attempt would stop the service again.
 func (c *Coordinator) awaitsPassingCheck(g *state.Group, f api.Failure) bool {
 	if f.Check == "" {
-		ownerFailure := g.UncuredOn(g.Owner)
+		ownerFailure := g.PersistentFailureOn(g.Owner)
 		return ownerFailure != nil && f.Node != g.Owner && f.Index > ownerFailure.FirstIndex
 	}
 	report := c.ownersReport(g)
-	return len(g.UncuredNodes()) > 0 || report.State != api.GroupRunning || len(report.Failures) > 0
+	return len(g.PersistentlyFailingNodes()) > 0 || report.State != api.GroupRunning || len(report.Failures) > 0
 }
 
 // decidePassingChecks records that all checks of a group pass on the owner, if the log says that one of them has not passed
 // since a start.
 func (c *Coordinator) decidePassingChecks(g *state.Group) {
-	isOutdated := func(f api.Failure) bool { return f.IsUncured() || f.Node == g.Owner && f.Fatal && f.Check != "" }
+	isOutdated := func(f api.Failure) bool { return f.IsPersistent() || f.Node == g.Owner && f.Fatal && f.Check != "" }
 	if !slices.ContainsFunc(g.Failures, isOutdated) {
 		return
 	}

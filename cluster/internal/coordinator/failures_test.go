@@ -12,7 +12,7 @@ func TestWhichChecksMustPassAgain(t *testing.T) {
 	exporterFails := func(onFailure config.OnFailure) change {
 		return func(f *fixture) {
 			withResource(config.Resource{Name: "exporter", Agent: "exporter", OnFailure: onFailure})(f)
-			f.web.Failures = []api.Failure{{Resource: "ip", Node: f.web.Owner, Fatal: true, Check: api.CheckUncured}}
+			f.web.Failures = []api.Failure{{Resource: "ip", Node: f.web.Owner, Fatal: true, Check: api.CheckPersistent}}
 			reporting(f.web.Owner, func(r *protocol.GroupReport) {
 				r.Resources = []api.ResourceStatus{{Name: "ip", Check: api.CheckOK}, {Name: "exporter", Check: api.CheckFailed}}
 			})(f)

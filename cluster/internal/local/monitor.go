@@ -102,7 +102,7 @@ func (ln *Node) beginMonitors(lg *localGroup, members []int) uint64 {
 			lr.onMonitor(monitorBegan)
 		}
 		op.NoStatus = lr.probe.lacksStatus()
-		op.CheckFailing = lr.def.Check != nil && ln.isUncured(lg, lr)
+		op.CheckFailing = lr.def.Check != nil && ln.failsPersistently(lg, lr)
 		if lr == lg.selfFencing.monitor {
 			op.CheckSelfFencing = true
 			lg.selfFencing.monitorID = op.ID
@@ -348,7 +348,7 @@ func (ln *Node) monitorFailed(lg *localGroup, lr *localResource, ev protocol.Res
 		return // the failure is only shown in the status
 	}
 	onlyCheck := ev.Outcome == api.Unhealthy
-	if onlyCheck && ln.isUncured(lg, lr) {
+	if onlyCheck && ln.failsPersistently(lg, lr) {
 		return // a restart has not helped
 	}
 

@@ -136,8 +136,8 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		lr.on(foundRunning)
 		lr.reason = ""
 		lr.next = ln.Now
-		ln.recallUncured(lg, lr)
-		if ln.isUncured(lg, lr) { // a probe does not run the health check
+		ln.recallPersistentFailure(lg, lr)
+		if ln.failsPersistently(lg, lr) { // a probe does not run the health check
 			lr.health.on(faultSeen)
 		}
 		if lr.probe.lacksStatus() {

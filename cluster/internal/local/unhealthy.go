@@ -15,7 +15,7 @@ import (
 // missing page or a dead backend, and an unhealthy service may still serve most clients. So two rules apply:
 //
 //   - When the check begins to fail, on_failure applies. By default the resource is restarted.
-//   - If the check does not pass after a start, the resource is called uncured. The resource keeps running, and the
+//   - If the check does not pass after a start, the failure is called persistent. The resource keeps running, and the
 //     failing check causes no further restart. The coordinator then lets the group fail over, once.
 
 // warmupMargin is added to twice the known warm-up of a service. assumedWarmup replaces an unknown warm-up, for example
@@ -25,25 +25,25 @@ const warmupMargin, assumedWarmup = time.Second, 500 * time.Millisecond
 // checkHistory is what this daemon has seen of a resource's check.
 type checkHistory struct {
 	warmup time.Duration // the time from the last successful start until the check passed, or 0 if unknown
-	// uncuredUntil is set if entries that are stored but not yet applied record the resource as uncured. The resource
-	// counts as uncured until this node has applied this index.
-	uncuredUntil uint64
+	// persistentUntil is set if entries that are stored but not yet applied record a persistent failure. The failure
+	// counts as persistent until this node has applied this index.
+	persistentUntil uint64
 }
 
-// isUncured reports whether the resource's check has not passed since the resource started on this node. The log keeps
+// failsPersistently reports whether the resource's check has not passed since the resource started on this node. The log keeps
 // this fact for the next daemon.
-func (ln *Node) isUncured(lg *localGroup, lr *localResource) bool {
-	if log := ln.consensus.Log; log != nil && log.Applied < lr.check.uncuredUntil {
+func (ln *Node) failsPersistently(lg *localGroup, lr *localResource) bool {
+	if log := ln.consensus.Log; log != nil && log.Applied < lr.check.persistentUntil {
 		return true
 	}
 	pending := func(f api.FailureReport) bool { return f.Resource == lr.def.Name && f.OnlyCheck && f.Fatal }
 	g := ln.loggedGroup(lg)
-	return slices.ContainsFunc(lg.failures, pending) || g != nil && g.FailureOf(lr.def.Name, ln.Self).IsUncured()
+	return slices.ContainsFunc(lg.failures, pending) || g != nil && g.FailureOf(lr.def.Name, ln.Self).IsPersistent()
 }
 
-// recallUncured looks for the resource's failure in the entries that a new daemon has not applied yet. The daemon would
+// recallPersistentFailure looks for the resource's failure in the entries that a new daemon has not applied yet. The daemon would
 // otherwise assume that the check passes, and restart the service after the first failed check.
-func (ln *Node) recallUncured(lg *localGroup, lr *localResource) {
+func (ln *Node) recallPersistentFailure(lg *localGroup, lr *localResource) {
 	log := ln.consensus.Log
 	if lr.def.Check == nil || log == nil || log.Applied == log.Last() {
 		return
@@ -52,8 +52,8 @@ func (ln *Node) recallUncured(lg *localGroup, lr *localResource) {
 	if err != nil || s == nil {
 		return
 	}
-	if g := s.Groups[lg.name]; g != nil && g.FailureOf(lr.def.Name, ln.Self).IsUncured() {
-		lr.check.uncuredUntil = log.Last()
+	if g := s.Groups[lg.name]; g != nil && g.FailureOf(lr.def.Name, ln.Self).IsPersistent() {
+		lr.check.persistentUntil = log.Last()
 	}
 }
 
@@ -94,7 +94,7 @@ func (ln *Node) hasFailedCheck(lg *localGroup) bool {
 	isPending := slices.ContainsFunc(lg.failures, func(f api.FailureReport) bool { return f.OnlyCheck })
 	isRecorded := len(ln.failedChecks(g)) > 0
 	return isPending || isRecorded || slices.ContainsFunc(ln.consensus.Log.State.Prerequisites(g), func(first *state.Group) bool {
-		return first.UncuredOn(first.Owner) != nil
+		return first.PersistentFailureOn(first.Owner) != nil
 	})
 }
 

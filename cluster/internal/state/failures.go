@@ -115,7 +115,7 @@ func checkFailureOf(f api.FailureReport) api.CheckFailure {
 	case !f.OnlyCheck:
 		return ""
 	case f.Fatal:
-		return api.CheckUncured
+		return api.CheckPersistent
 	}
 	return api.CheckEarlier
 }
@@ -273,7 +273,7 @@ func (r *ExpireFailuresRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 // group would then return to a broken node again and again, so the failures on the other nodes remain in that case too.
 func (g *Group) recordPassingChecks(node string) {
 	isOfCheck := func(f api.Failure) bool { return f.Check != "" }
-	if g.UncuredOn(node) != nil && !g.Spec.AutoFailback {
+	if g.PersistentFailureOn(node) != nil && !g.Spec.AutoFailback {
 		g.Failures = slices.DeleteFunc(g.Failures, isOfCheck)
 		g.FailedStarts = slices.DeleteFunc(g.FailedStarts, isOfCheck)
 		return
@@ -314,15 +314,15 @@ func (g *Group) LastResortOn(node string) *api.Failure {
 	return g.firstFailure(node, api.Failure.IsLastResort)
 }
 
-// UncuredOn returns a failure on the node for which IsUncured holds, or nil.
-func (g *Group) UncuredOn(node string) *api.Failure {
-	return g.firstFailure(node, api.Failure.IsUncured)
+// PersistentFailureOn returns a failure on the node for which IsPersistent holds, or nil.
+func (g *Group) PersistentFailureOn(node string) *api.Failure {
+	return g.firstFailure(node, api.Failure.IsPersistent)
 }
 
-// UncuredNodes returns the nodes for which UncuredOn finds a failure.
-func (g *Group) UncuredNodes() (nodes []string) {
+// PersistentlyFailingNodes returns the nodes for which PersistentFailureOn finds a failure.
+func (g *Group) PersistentlyFailingNodes() (nodes []string) {
 	for _, f := range g.Failures {
-		if f.IsUncured() && !slices.Contains(nodes, f.Node) {
+		if f.IsPersistent() && !slices.Contains(nodes, f.Node) {
 			nodes = append(nodes, f.Node)
 		}
 	}

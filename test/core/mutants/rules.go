@@ -407,13 +407,13 @@ var mutants = []mutant{
 	{
 		rule:   "a service is not restarted again for a check that its last start has not cured",
 		script: "story-check-fails-everywhere", file: "internal/local/monitor.go",
-		old: "if onlyCheck && ln.isUncured(lg, lr) {",
+		old: "if onlyCheck && ln.failsPersistently(lg, lr) {",
 		new: "if false {",
 	},
 	{
 		rule:   "a failing check causes only one failover",
 		script: "story-check-fails-on-three-nodes", file: "internal/coordinator/checks.go",
-		old: "case len(uncured) > 1 &&",
+		old: "case len(failingNodes) > 1 &&",
 		new: "case false &&",
 	},
 	{
