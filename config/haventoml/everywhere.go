@@ -23,7 +23,7 @@ func (t table) validateEverywhere(r *config.Resource) {
 	unit := strings.TrimPrefix(r.Agent, "systemd:")
 	if len(r.Args) > 0 || config.IsAddressAgent(r.Agent) || strings.Contains(unit, ":") || subjectFix(config.CheckUnit, unit) != "" {
 		t.fail(t.at("everywhere"), fmt.Sprintf("resource %q has everywhere = true, but is not a systemd unit", r.Name),
-			"remove everywhere, or run the service by a unit")
+			"remove everywhere, or write a systemd unit for the service")
 		r.Everywhere = false
 		return
 	}

@@ -90,7 +90,7 @@ func (t table) suggestPlace(key string) string {
 		return fmt.Sprintf("move %s above the first [table]: it is a top-level key", key)
 	}
 	if t.path[0] == "groups" && key == "everywhere" {
-		return "move everywhere to the [resources.NAME] of the service that is to run on all nodes"
+		return "everywhere is a key of a resource: move it to the [resources.NAME] table of the service"
 	}
 	misspeltLine := t.path[0] == "groups" && !t.has("line")
 	if !misspeltLine && looksLikeGroup(t.values[key]) {
