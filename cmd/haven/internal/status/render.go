@@ -297,7 +297,7 @@ func (t *statusText) writeGroups(s api.Status, verdict health.Verdict) {
 			}
 		}
 		for _, r := range g.Elsewhere {
-			t.writeLine("    * %s:  %s %s", resourceTitle(g, r), t.resourceState(g, r, s.Timestamp), t.red("(DUPLICATE)"))
+			t.writeLine("    * %s:  %s %s", resourceTitle(g, r), t.resourceState(g, r, s.Timestamp), t.red("(extra instance)"))
 		}
 		for _, line := range verdict.Failover(g, s.Timestamp) {
 			t.writeLine("    failover: %s", line)
