@@ -155,7 +155,7 @@ func TestHistoryReportsWhatLasts(t *testing.T) {
 }
 
 func TestBadPaths(t *testing.T) {
-	lossy, dropsLarge, sound := api.Path{Loss: 20}, api.Path{DropsLarge: true}, api.Path{Loss: 5}
+	lossy, dropsLarge, healthy := api.Path{Loss: 20}, api.Path{DropsLarge: true}, api.Path{Loss: 5}
 	for name, c := range map[string]struct {
 		toNode, toWitness api.Path
 		witnessIsDead     bool
@@ -163,8 +163,8 @@ func TestBadPaths(t *testing.T) {
 	}{
 		"both paths lose packets":           {toNode: lossy, toWitness: lossy, want: true},
 		"both paths drop large packets":     {toNode: dropsLarge, toWitness: dropsLarge, want: true},
-		"only the witness loses packets":    {toNode: sound, toWitness: lossy},
-		"the fault may be the other node's": {toNode: lossy, toWitness: sound},
+		"only the witness loses packets":    {toNode: healthy, toWitness: lossy},
+		"the fault may be the other node's": {toNode: lossy, toWitness: healthy},
 		"one path proves nothing":           {toNode: lossy, toWitness: lossy, witnessIsDead: true},
 	} {
 		v := view("n1", "n2 n1 w1", "w1 n1 n2")
