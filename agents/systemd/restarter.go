@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"haven/agents"
 	"haven/internal/diag"
 	"haven/internal/process"
 )
@@ -132,7 +131,7 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 	}
 	if !rs.ordered {
 		rs.ordered = true
-		if err := rs.adopt(ctx, t, managedUnits(s, members), &agents.Call{Log: rs.log}); err != nil {
+		if err := rs.adopt(ctx, t, managedUnits(s, members), rs.log); err != nil {
 			rs.log.Warn("a system shutdown may stop a unit before havend", "error", err)
 		}
 	}

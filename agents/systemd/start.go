@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"haven/agents"
@@ -40,7 +41,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		// Clear the start rate limit and the failed state, which keeps the unit loaded.
 		t.resetFailed(ctx, u.ID)
 	}
-	if err := a.adopt(ctx, t, units, c); err != nil {
+	if err := a.adopt(ctx, t, units, c.Log.With("unit", a.unit)); err != nil {
 		return agents.Fail("start %s: %w", a.unit, err)
 	}
 	return a.startAdopted(ctx, t, c, s, members)
@@ -135,13 +136,13 @@ func (a *Agent) notRunningReason(s state, result string) string {
 	return text
 }
 
-// adopt installs the shutdown ordering and activates the target that enforces it.
-func (a *Agent) adopt(ctx context.Context, t *session, units []state, c *agents.Call) error {
+// adopt installs the shutdown ordering and activates the target that enforces it. The logger must name the unit.
+func (a *Agent) adopt(ctx context.Context, t *session, units []state, log *slog.Logger) error {
 	if err := a.installOrdering(ctx, t, units); err != nil {
 		return err
 	}
 	if err := a.units.activateTarget(ctx, t); err != nil {
-		c.Log.Warn("a system shutdown may stop the unit before havend", "unit", a.unit, "error", err)
+		log.Warn("a system shutdown may stop the unit before havend", "error", err)
 	}
 	return nil
 }
