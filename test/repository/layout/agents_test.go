@@ -49,9 +49,9 @@ var agentExceptions = []agentException{
 		why:   "it is also the client of the init system, under which havend runs its programs, checks and rehearsals",
 	},
 	{
-		paths: []string{"control/outdate.go", "control/volume.go", "control/server/server.go"},
+		paths: []string{"control/volume.go", "control/server/server.go"},
 		known: []string{"drbd"},
-		why:   "the API promises these two routes of haven drbd and its fence-peer handler; havend only relays them",
+		why:   "the API has this route for haven drbd; havend only relays it",
 	},
 }
 
