@@ -30,8 +30,8 @@ type checkHistory struct {
 	persistentUntil uint64
 }
 
-// failsPersistently reports whether the resource's check has not passed since the resource started on this node. The log keeps
-// this fact for the next daemon.
+// failsPersistently reports whether the resource's check has not passed since the resource started on this node. The
+// log keeps this fact for the next daemon.
 func (ln *Node) failsPersistently(lg *localGroup, lr *localResource) bool {
 	if log := ln.consensus.Log; log != nil && log.Applied < lr.check.persistentUntil {
 		return true
@@ -41,8 +41,8 @@ func (ln *Node) failsPersistently(lg *localGroup, lr *localResource) bool {
 	return slices.ContainsFunc(lg.failures, pending) || g != nil && g.FailureOf(lr.def.Name, ln.Self).IsPersistent()
 }
 
-// recallPersistentFailure looks for the resource's failure in the entries that a new daemon has not applied yet. The daemon would
-// otherwise assume that the check passes, and restart the service after the first failed check.
+// recallPersistentFailure looks for the resource's failure in the entries that a new daemon has not applied yet. The
+// daemon would otherwise assume that the check passes, and restart the service after the first failed check.
 func (ln *Node) recallPersistentFailure(lg *localGroup, lr *localResource) {
 	log := ln.consensus.Log
 	if lr.def.Check == nil || log == nil || log.Applied == log.Last() {
