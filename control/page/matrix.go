@@ -200,6 +200,9 @@ func describeGroup(g *api.GroupStatus) string {
 func resourceItem(r api.ResourceStatus, owner string) item {
 	switch r.State {
 	case api.ResourceRunning:
+		if r.FoundStopped {
+			return item{r.Name, "stopped", bad}
+		}
 		if r.Node != owner && owner != "" {
 			return item{r.Name, "also running here", warning}
 		}

@@ -90,6 +90,7 @@ type localResource struct {
 	reason       string
 	softFailure  string      // a soft failure, which causes no restart
 	softOutcome  api.Outcome // of the operation that has found the soft failure
+	foundStopped bool        // the newest monitor has found the running resource stopped
 	recovering   string      // see api.ResourceStatus
 	output       api.Output  // what the newest operation has printed
 	missing      string      // the missing program, interface or device, or ""

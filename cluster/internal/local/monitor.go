@@ -300,6 +300,7 @@ func (ln *Node) stoppedMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
 	lr.output = ev.Output
 	lr.recovering = ev.Recovering
+	lr.foundStopped = ev.Outcome == api.Stopped
 	soft := ""
 	if lr.isFailing() {
 		lr.health.on(faultSuperseded)

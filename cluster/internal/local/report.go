@@ -156,6 +156,7 @@ func (lr *localResource) status(node string, inMaintenance bool) api.ResourceSta
 		Unmonitored: running && lr.probe.lacksStatus() && lr.def.Check == nil,
 		Changing:    !running && addedOrRemoved,
 
+		FoundStopped:   running && lr.isFailing() && lr.foundStopped,
 		FaultsFollow:   lr.def.FaultsFollow,
 		DetailsCommand: lr.def.Details,
 	}

@@ -110,6 +110,7 @@ func (lr *localResource) recordResult(ev protocol.Result) {
 	lr.output = ev.Output
 	lr.recovering = ev.Recovering
 	lr.health.on(faultSuperseded)
+	lr.foundStopped = false
 	lr.onMonitor(monitorOutdated)
 	lr.probe.on(agentAnswered)
 	switch ev.Outcome {

@@ -180,6 +180,9 @@ func (p *player) status(words []string) error {
 		p.printf("%s", groupHeadline(g))
 		for _, r := range g.Resources {
 			line := "  " + r.Name + " " + string(r.State)
+			if r.FoundStopped {
+				line += " (found stopped)"
+			}
 			if r.Reason != "" {
 				line += ": " + r.Reason
 			}

@@ -368,6 +368,9 @@ func (t *statusText) resourceState(g api.GroupStatus, r api.ResourceStatus, now 
 	switch r.State {
 	case api.ResourceRunning:
 		text = t.green("Started")
+		if r.FoundStopped {
+			text = t.red("Stopped")
+		}
 	case api.ResourceStopped:
 		text = "Stopped"
 		if g.ShouldRun() {

@@ -338,6 +338,13 @@ var situations = []struct {
 			clitest.Group(s, "db").Elsewhere = append(clitest.Group(s, "db").Elsewhere, r)
 		}
 	}, nil, 2},
+	{"unmanaged-and-stopped", func(s *api.Status) {
+		web := clitest.Group(s, "web")
+		web.Unmanaged = true
+		last := &web.Resources[len(web.Resources)-1]
+		last.FoundStopped = true
+		last.Reason = "it stopped unexpectedly"
+	}, nil, 1},
 	{"elsewhere-stopping", func(s *api.Status) {
 		r := clitest.Group(s, "web").Resources[0]
 		r.Node, r.State = map[string]string{"n1": "n2", "n2": "n1"}[r.Node], "stopping"
