@@ -3,26 +3,9 @@ package disk
 import (
 	"encoding/json"
 	"io"
-	"os"
 	"os/exec"
 	"sync"
-
-	"golang.org/x/sys/unix"
 )
-
-// proberName is the name of the child process that runs the probes. A thread that waits for a hung disk cannot be
-// killed, so in the daemon such a thread would prevent a restart.
-const proberName = "haven-disk-test"
-
-// init makes any program that contains this package act as its prober.
-func init() {
-	if len(os.Args) != 1 || os.Args[0] != proberName {
-		return
-	}
-	_ = os.WriteFile("/proc/self/comm", []byte(proberName), 0) // only for ps
-	serveProbes(os.Stdin, os.Stdout)
-	unix.Exit(0)
-}
 
 // probePhase is the progress of the newest probe of a disk.
 type probePhase int
@@ -100,31 +83,8 @@ func (p *childProber) begin(path string) {
 	_ = json.NewEncoder(p.requests).Encode(path) // followChild notices a child that has exited
 }
 
-// startSelf starts this program with another command line, and returns the child's standard input and output.
-func startSelf(args ...string) (*exec.Cmd, io.WriteCloser, io.Reader, error) {
-	cmd := &exec.Cmd{
-		Path: "/proc/self/exe", // the same version, even after an upgrade
-		Args: args,
-		Env:  []string{"GODEBUG=asyncpreemptoff=1"}, // the runtime's signals would interrupt I/O on CIFS and FUSE
-		Dir:  "/",
-	}
-	requests, err := cmd.StdinPipe()
-	if err != nil {
-		return nil, nil, nil, err
-	}
-	answers, err := cmd.StdoutPipe()
-	if err != nil {
-		requests.Close()
-		return nil, nil, nil, err
-	}
-	if err := cmd.Start(); err != nil {
-		return nil, nil, nil, err
-	}
-	return cmd, requests, answers, nil
-}
-
 func (p *childProber) startChild() error {
-	cmd, requests, updates, err := startSelf(proberName)
+	cmd, requests, updates, err := startSelf(proberArgs)
 	if err != nil {
 		return err
 	}

@@ -5,26 +5,11 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"os"
 	"os/exec"
-	"slices"
 	"sync"
 
 	"golang.org/x/sys/unix"
 )
-
-// writerArgs is the command line of the child process of a Writer.
-var writerArgs = []string{proberName, "write"}
-
-// init makes any program that contains this package act as the child of a Writer.
-func init() {
-	if !slices.Equal(os.Args, writerArgs) {
-		return
-	}
-	_ = os.WriteFile("/proc/self/comm", []byte(proberName), 0) // only for ps
-	serveWrites(os.Stdin, os.Stdout)
-	unix.Exit(0)
-}
 
 // serveWrites answers each directory that it reads with the error number of TryWrite, until the end of its input.
 func serveWrites(in io.Reader, out io.Writer) {
@@ -77,7 +62,7 @@ func (w *Writer) ensureChild() (*writerChild, error) {
 	if w.child != nil {
 		return w.child, nil
 	}
-	cmd, requests, answers, err := startSelf(writerArgs...)
+	cmd, requests, answers, err := startSelf(writerArgs)
 	if err != nil {
 		return nil, err
 	}
