@@ -2,11 +2,10 @@ package agents
 
 import (
 	"context"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"haven/config"
+	"haven/internal/blockdev"
 	"haven/internal/diag"
 )
 
@@ -89,12 +88,7 @@ func isFenced(sys, device string, fenced []string) bool {
 	if slices.Contains(fenced, device) {
 		return true
 	}
-	dir := filepath.Join(sys, "class/block", device)
-	if _, err := os.Stat(filepath.Join(dir, "partition")); err == nil {
-		link, err := os.Readlink(dir)
-		return err == nil && isFenced(sys, filepath.Base(filepath.Dir(link)), fenced)
-	}
-	below, _ := os.ReadDir(filepath.Join(dir, "slaves"))
-	unfenced := func(e os.DirEntry) bool { return !isFenced(sys, e.Name(), fenced) }
+	below := blockdev.Below(sys, device)
+	unfenced := func(lower string) bool { return !isFenced(sys, lower, fenced) }
 	return len(below) > 0 && !slices.ContainsFunc(below, unfenced)
 }

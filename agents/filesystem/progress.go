@@ -3,14 +3,12 @@ package filesystem
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"haven/agents"
+	"haven/internal/blockdev"
 	"haven/internal/phrase"
 	"haven/internal/process"
 )
@@ -120,19 +118,12 @@ func usageOfNewestProgram(runner process.Spawner) process.Usage {
 }
 
 // sampleDevice returns the counters of a device, without accessing the device. The counters are zero for an unmounted
-// image. Source: the kernel's Documentation/block/stat.rst.
+// image.
 func (a *Agent) sampleDevice(x device) (s workSample) {
-	const readField, writtenField, sectorSize = 2, 6, 512
 	for _, number := range x.devs {
-		text, _ := os.ReadFile(filepath.Join(a.Sys, "dev/block", number, "stat"))
-		fields := strings.Fields(string(text))
-		if len(fields) <= writtenField {
-			continue
-		}
-		read, _ := strconv.ParseUint(fields[readField], 10, 64)
-		written, _ := strconv.ParseUint(fields[writtenField], 10, 64)
-		s.read += read * sectorSize
-		s.written += written * sectorSize
+		counters := blockdev.ReadCounters(filepath.Join(a.Sys, "dev/block", number))
+		s.read += counters.BytesRead
+		s.written += counters.BytesWritten
 	}
 	return s
 }

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"haven/internal/blockdev"
 	"haven/internal/mountinfo"
 )
 
@@ -114,40 +115,16 @@ func (sys Sysfs) LocalDevices(name string) (local []string) {
 	if !slices.ContainsFunc(sys.stack(name), isDRBD) {
 		return []string{name}
 	}
-	for _, lower := range sys.below(name) {
+	for _, lower := range blockdev.Below(string(sys), name) {
 		local = append(local, sys.LocalDevices(lower)...)
 	}
 	return local
 }
 
-// below returns the block devices that the named device is built on directly. For a partition, that is the whole disk.
-func (sys Sysfs) below(name string) (names []string) {
-	if whole := sys.wholeDisk(name); whole != name {
-		return []string{whole}
-	}
-	entries, _ := os.ReadDir(sys.file(name, "slaves")) // the device may be gone
-	for _, e := range entries {
-		names = append(names, e.Name())
-	}
-	return names
-}
-
-// wholeDisk returns the disk of a partition. It returns any other device unchanged.
-func (sys Sysfs) wholeDisk(name string) string {
-	if !sys.has(name, "partition") {
-		return name
-	}
-	link, err := os.Readlink(sys.file(name, ""))
-	if err != nil {
-		return name
-	}
-	return filepath.Base(filepath.Dir(link))
-}
-
 // stack returns a block device and all that it is built on.
 func (sys Sysfs) stack(name string) []string {
 	names := []string{name}
-	for _, lower := range sys.below(name) {
+	for _, lower := range blockdev.Below(string(sys), name) {
 		names = append(names, sys.stack(lower)...)
 	}
 	return names
@@ -159,7 +136,7 @@ func (sys Sysfs) paths(d Disk) (paths []Disk) {
 		if !strings.HasPrefix(sys.read(name, "dm/uuid"), "mpath-") {
 			continue
 		}
-		for _, path := range sys.below(name) {
+		for _, path := range blockdev.Below(string(sys), name) {
 			paths = append(paths, blockDevice(path))
 		}
 	}
@@ -176,18 +153,12 @@ func (sys Sysfs) Label(d Disk) string {
 
 // completions returns a text that changes when a block device completes requests, even with an error.
 //
-// The text consists of the milliseconds that the completed requests have taken. The number of requests would not do:
+// The text consists of the times that the completed requests have taken. The number of requests would not do:
 // the device mapper of Linux 6.1 counts a request when it is submitted. A very quick request may add no time, which
 // only causes a probe.
 func (sys Sysfs) completions(name string) string {
-	const reads, writes, discards, flushes = 3, 7, 14, 16
-	var times []string
-	for i, field := range strings.Fields(sys.read(name, "stat")) {
-		if i == reads || i == writes || i == discards || i == flushes {
-			times = append(times, field)
-		}
-	}
-	return strings.Join(times, " ")
+	c := sys.counters(name)
+	return fmt.Sprint(c.ReadTime, c.WriteTime, c.DiscardTime, c.FlushTime)
 }
 
 // completionsBelow is completions for all devices that the named device is built on.
@@ -206,15 +177,19 @@ func (sys Sysfs) isWriting(name string) bool {
 	if _, err := fmt.Sscan(sys.read(name, "inflight"), &reads, &writes); err != nil || writes <= 0 {
 		return false
 	}
-	whole := sys.wholeDisk(name)
+	whole := blockdev.WholeDisk(string(sys), name)
 	if sys.read(whole, "queue/iostats") == "0" {
 		return false // completed requests would not be counted
 	}
 	return sys.has(whole, "mq") || sys.has(whole, "dm")
 }
 
+func (sys Sysfs) counters(name string) blockdev.Counters {
+	return blockdev.ReadCounters(blockdev.Dir(string(sys), name))
+}
+
 func (sys Sysfs) file(name, attribute string) string {
-	return filepath.Join(string(sys), "class/block", name, attribute)
+	return filepath.Join(blockdev.Dir(string(sys), name), attribute)
 }
 
 func (sys Sysfs) has(name, attribute string) bool {

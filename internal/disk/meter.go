@@ -1,10 +1,6 @@
 package disk
 
-import (
-	"strconv"
-	"strings"
-	"time"
-)
+import "time"
 
 // LoadWindow is the time that a Load describes.
 const LoadWindow = 30 * time.Second
@@ -30,17 +26,10 @@ type Reading struct {
 // Read returns the counters of the named block device. They are zero if there is no such device. Read never waits for the
 // device.
 func (sys Sysfs) Read(name string, now time.Time) Reading {
-	const reads, readTime, writes, writeTime = 0, 3, 4, 7
-	var counters [writeTime + 1]uint64
-	for i, field := range strings.Fields(sys.read(name, "stat")) {
-		if i < len(counters) {
-			counters[i], _ = strconv.ParseUint(field, 10, 64) // the kernel writes only numbers
-		}
-	}
+	c := sys.counters(name)
 	return Reading{
-		At: now, Reads: counters[reads], Writes: counters[writes], IsWriting: sys.isWriting(name),
-		ReadTime:  time.Duration(counters[readTime]) * time.Millisecond,
-		WriteTime: time.Duration(counters[writeTime]) * time.Millisecond,
+		At: now, Reads: c.Reads, Writes: c.Writes, ReadTime: c.ReadTime, WriteTime: c.WriteTime,
+		IsWriting: sys.isWriting(name),
 	}
 }
 
