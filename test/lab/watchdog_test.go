@@ -21,13 +21,15 @@ func TestWatchdogCountsFeedsThatTheLabReadsLate(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	send("timeout 0")
+	send("timeout 3600000") // a short timeout could expire before this test has the lock
 	if _, err := client.Read(make([]byte, 64)); err != nil {
 		t.Fatal(err)
 	}
 
 	w := n.watchdog
 	w.mu.Lock() // keeps the lab from handling the feeds
+	w.timeout = timeout
+	w.feed()
 	for range 6 {
 		send("feed")
 		time.Sleep(timeout / 4)
