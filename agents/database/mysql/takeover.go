@@ -9,14 +9,15 @@ import (
 )
 
 // A server that Haven has not managed yet has no identity. Only its replication setup shows which server it is a copy
-// of.
+// of. After an upgrade, that setup also shows the new cluster state which server was the primary.
 
 // lookupTimeout keeps a slow name server from making the database server look unresponsive.
 const lookupTimeout = 500 * time.Millisecond
 
-// sourceHosts returns the addresses of the server's master_host, or nil if the server has never replicated.
+// sourceHosts returns the addresses of the server's master_host, or nil if the server has never replicated. A replica
+// that Haven has set up replicates by GTID, and forgets the source's log file when it restarts.
 func (st status) sourceHosts(ctx context.Context) []string {
-	if st.slave["master_log_file"] == "" {
+	if st.slave["master_log_file"] == "" && !isHavenAccount(st.slave["master_user"]) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)

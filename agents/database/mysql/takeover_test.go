@@ -65,7 +65,7 @@ func TestAReplicaOfTheVirtualIPNeedsNoCopy(t *testing.T) {
 	joins(t, n1, n2)
 	n1.Write(3)
 	n2.ExpectRows(1, 2, 3)
-	if source := n2.EnsureRunning(false).Source; source != "" {
-		t.Fatalf("a replica that Haven manages has the source %q", source)
+	if source := n2.EnsureRunning(false).Source; source != "n1" {
+		t.Fatalf("under Haven, the replica's source is %q, want n1", source)
 	}
 }

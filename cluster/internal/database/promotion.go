@@ -73,6 +73,11 @@ func (b *ballot) assumeInitialPrimary(nodes []string) {
 	if b.Identity == "" || !first.Position.Known {
 		return
 	}
+	if i := slices.IndexFunc(nodes, b.mayHaveBeenPrimary); i >= 0 {
+		b.Primary = replication.On(nodes[i])
+		b.InSync = nodes
+		return
+	}
 	for _, n := range nodes {
 		own := b.Position(n)
 		unrelated := first.Standalone && b.Answers[n].Standalone
@@ -80,6 +85,18 @@ func (b *ballot) assumeInitialPrimary(nodes []string) {
 			b.InSync = append(b.InSync, n)
 		}
 	}
+}
+
+// mayHaveBeenPrimary reports whether a node's server cannot be compared with the assumed primary, and may have been its
+// source. After an upgrade, the cluster state is new but the database is not. The first node may then have an outdated
+// replica, and no server may be promoted until the node with the newest data has reported its position.
+func (b *ballot) mayHaveBeenPrimary(node string) bool {
+	assumed := b.Primary.Member()
+	own := b.Answers[node]
+	if b.Answers[assumed].Standalone || own.Position.Known {
+		return false
+	}
+	return !own.Empty && own.Source != assumed && !own.HasOtherDatabase(b.Identity)
 }
 
 // Withdrawal returns the record that takes back a failed promotion, or nil. Without a withdrawal, a server that has

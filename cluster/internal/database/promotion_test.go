@@ -43,12 +43,28 @@ func TestRivalsOfTheInitialPrimary(t *testing.T) {
 	examples[[]string]{
 		{"level copies take part", nil, []string{"b", "c"}},
 		{"a copy that is behind does not", given{position("b", 90)}, []string{"c"}},
-		{"an unknown position is not level with 0", given{position("a", 0), noPosition("b")}, []string{"c"}},
+		{"an unknown position is not level with 0", given{standalone("a"), position("a", 0), noPosition("b")}, []string{"c"}},
 		{"no copy can be compared with an unknown position", given{noPosition("a")}, nil},
 		{"a standalone server is related only to replicas", given{standalone("a"), standalone("b")}, []string{"c"}},
 		{"a standalone server may be the source of the first node", given{standalone("b")}, []string{"b", "c"}},
 		{"a group may have lost all its nodes", given{nodesRemoved}, nil},
 	}.check(t, func(f *fixture) []string { return f.ballot(f.group).InSync }, electing, neverPromoted)
+}
+
+// After an upgrade, the cluster state does not know the primary, and the first node may have an outdated replica.
+func TestFirstElectionAwaitsAPossiblePrimary(t *testing.T) {
+	const uncompared = "b may have newer writes, and its replication position is unknown"
+	replicaOfA := func(f *fixture) { f.reports["b"].Source = "a" }
+	examples[string]{
+		{"all positions are known", nil, ""},
+		{"a server is still recovering", given{noPosition("b")}, uncompared},
+		{"a node is offline", given{offline("b"), stale("b")}, uncompared},
+		{"an asynchronous database waits too", given{noPosition("b"), asynchronous}, uncompared},
+		{"the first server has never replicated", given{noPosition("b"), standalone("a")}, ""},
+		{"the other server is a replica of the first", given{noPosition("b"), replicaOfA}, ""},
+		{"the other server is empty", given{noPosition("b"), empty("b")}, ""},
+		{"the other server has another database", given{noPosition("b"), identity("b", "y")}, ""},
+	}.check(t, func(f *fixture) string { return f.whyIneligible(f.group, f.ballot(f.group), "a") }, electing, neverPromoted)
 }
 
 func TestWithdrawal(t *testing.T) {

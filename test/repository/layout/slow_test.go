@@ -49,7 +49,7 @@ func TestAllRunsTheSlowCases(t *testing.T) {
 	}
 }
 
-// The labs play all scenarios of the top folder, and `make -C test packet-loss` plays its own.
+// The labs play all scenarios of the top folder. `make -C test packet-loss` and `lab-upgrade` play their own.
 // Any other scenario must be named in .ci/run.
 func TestEveryScenarioIsPlayed(t *testing.T) {
 	names, err := fs.Glob(os.DirFS(path.Join(root, "test/scenarios")), "*/*.txt")
@@ -64,7 +64,7 @@ func TestEveryScenarioIsPlayed(t *testing.T) {
 		if strings.Contains(string(steps), "test/scenarios/"+name) {
 			continue
 		}
-		if !within(name, "files") && !strings.HasPrefix(name, "long/packet-loss-") {
+		if !within(name, "files") && !within(name, "upgrade") && !strings.HasPrefix(name, "long/packet-loss-") {
 			t.Errorf("no step of .ci/run plays %s", name)
 		}
 	}
