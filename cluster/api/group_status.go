@@ -235,8 +235,8 @@ type ResourceStatus struct {
 	Recovering string `json:"recovering,omitempty"`
 	// Restarting means that somebody else is restarting the service, which does not serve its clients yet.
 	Restarting bool `json:"restarting,omitempty"`
-	// FoundStopped means that a monitor has found the resource stopped, and Haven leaves it so, for example because the
-	// group is unmanaged. The state is then still "running".
+	// FoundStopped means that a monitor has found the resource stopped, but its state remains "running", because the
+	// group is unmanaged or the failure is ignored.
 	FoundStopped bool `json:"found_stopped,omitempty"`
 	// Unmonitored means that the agent cannot tell whether the resource runs, so a failure goes unnoticed.
 	Unmonitored bool `json:"unmonitored,omitempty"`

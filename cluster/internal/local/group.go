@@ -89,8 +89,7 @@ type localResource struct {
 
 	reason       string
 	softFailure  string      // a soft failure, which causes no restart
-	softOutcome  api.Outcome // of the operation that has found the soft failure
-	foundStopped bool        // the newest monitor has found the running resource stopped
+	lastOutcome  api.Outcome // of the newest monitor since the last start, or of a probe that could not run
 	recovering   string      // see api.ResourceStatus
 	output       api.Output  // what the newest operation has printed
 	missing      string      // the missing program, interface or device, or ""

@@ -40,7 +40,7 @@ func (lg *localGroup) linkFault() (reason string) {
 		if !lr.def.Address {
 			continue
 		}
-		if lr.softFailure == "" || lr.softOutcome == api.Unable {
+		if lr.softFailure == "" || lr.lastOutcome == api.Unable {
 			return ""
 		}
 		reason = lr.softFailure

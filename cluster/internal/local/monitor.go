@@ -300,7 +300,6 @@ func (ln *Node) stoppedMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
 	lr.output = ev.Output
 	lr.recovering = ev.Recovering
-	lr.foundStopped = ev.Outcome == api.Stopped
 	soft := ""
 	if lr.isFailing() {
 		lr.health.on(faultSuperseded)
@@ -386,7 +385,7 @@ func (ln *Node) keepIgnoringFailures(lg *localGroup) {
 
 // setSoftFailure records and logs a soft failure. An empty string clears the failure.
 func (ln *Node) setSoftFailure(lg *localGroup, lr *localResource, soft string, outcome api.Outcome) {
-	lr.softOutcome = outcome
+	lr.lastOutcome = outcome
 	if soft != lr.softFailure {
 		lr.softFailure = soft
 		if soft != "" {

@@ -468,6 +468,7 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 		if a != api.Stop {
 			// A stop keeps the soft failure, or the group would return to an interface that is still down.
 			lr.softFailure = ""
+			lr.lastOutcome = ""
 		}
 	})
 	ln.InvalidateGroup(lg.name)

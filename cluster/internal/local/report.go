@@ -150,13 +150,13 @@ func (lr *localResource) status(node string, inMaintenance bool) api.ResourceSta
 		Reason:      cmp.Or(lr.softFailure, lr.missing, lr.reason),
 		Output:      lr.output,
 		Recovering:  recovering,
-		Restarting:  running && lr.softOutcome == api.Restarting && lr.softFailure != "",
-		Unchecked:   lr.softFailure != "" && lr.softOutcome == api.Unable,
+		Restarting:  running && lr.lastOutcome == api.Restarting && lr.softFailure != "",
+		Unchecked:   lr.softFailure != "" && lr.lastOutcome == api.Unable,
 		Check:       lr.checkState(inMaintenance),
 		Unmonitored: running && lr.probe.lacksStatus() && lr.def.Check == nil,
 		Changing:    !running && addedOrRemoved,
 
-		FoundStopped:   running && lr.isFailing() && lr.foundStopped,
+		FoundStopped:   running && lr.isFailing() && lr.lastOutcome == api.Stopped,
 		FaultsFollow:   lr.def.FaultsFollow,
 		DetailsCommand: lr.def.Details,
 	}

@@ -110,7 +110,6 @@ func (lr *localResource) recordResult(ev protocol.Result) {
 	lr.output = ev.Output
 	lr.recovering = ev.Recovering
 	lr.health.on(faultSuperseded)
-	lr.foundStopped = false
 	lr.onMonitor(monitorOutdated)
 	lr.probe.on(agentAnswered)
 	switch ev.Outcome {
@@ -156,7 +155,7 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		lr.on(assumedRunning)
 		lr.reason = ""
 		lr.softFailure = protocol.CannotCheck + ev.Reason
-		lr.softOutcome = api.Unable
+		lr.lastOutcome = api.Unable
 		lr.probe.on(agentCannotRun)
 		lr.next = ln.Now.Add(minRecheckInterval)
 		ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": "+lr.softFailure)

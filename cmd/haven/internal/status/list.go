@@ -65,7 +65,8 @@ func groupRow(env *cli.Env, g api.GroupStatus, verdict health.Verdict) []string 
 	if g.Takeover != "" && !verdict.Ready(g) {
 		failover += ",at-risk"
 	}
-	started := countIf(g.Resources, func(r api.ResourceStatus) bool { return r.State == api.ResourceRunning && !r.FoundStopped })
+	isStarted := func(r api.ResourceStatus) bool { return r.State == api.ResourceRunning && !r.FoundStopped }
+	started := countIf(g.Resources, isStarted)
 	return []string{g.Name, env.Paint(groupState(g)), cmp.Or(g.Owner, "-"), failover,
 		fmt.Sprintf("%d/%d", started, len(names)), strconv.Itoa(failures), phrase.Shorten(strings.Join(names, " "), 50)}
 }
