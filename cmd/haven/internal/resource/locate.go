@@ -77,8 +77,12 @@ func locate(g api.GroupStatus, resource string) Location {
 	}
 	for _, r := range g.Resources {
 		if r.Name == resource && g.State != api.GroupUnknown { // otherwise the resource may run on another node
-			l.State = string(r.State)
-			if r.State == api.ResourceRunning {
+			state := r.State
+			if r.FoundStopped {
+				state = api.ResourceStopped
+			}
+			l.State = string(state)
+			if state == api.ResourceRunning {
 				l.Node = r.Node
 			}
 		}

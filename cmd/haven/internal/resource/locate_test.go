@@ -19,3 +19,11 @@ func TestLocate(t *testing.T) {
 	text += clitest.NewFixture(t, s).Show(t, "resource locate web web/nginx", "resource locate web db", "--json resource locate web")
 	clitest.Golden(t, "locate", text)
 }
+
+func TestLocateResourceThatWasFoundStopped(t *testing.T) {
+	s := clitest.Office()
+	web := clitest.Group(&s, "web")
+	web.Unmanaged = true
+	web.Resources[len(web.Resources)-1].FoundStopped = true
+	clitest.Golden(t, "locate-found-stopped", clitest.NewFixture(t, s).Show(t, "resource locate web/nginx"))
+}
