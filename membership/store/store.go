@@ -150,13 +150,14 @@ func (olderFormatError) Unwrap() error { return ErrOlderFormat }
 // the newest.
 func (e olderFormatError) Error() string {
 	return fmt.Sprintf("%s: %v: its format is %d, but this version reads only %d, and will not start or stop any resource\n"+
-		"To upgrade without interrupting services:\n"+
+		"Read the changelog and the manual's page on upgrades first. These steps interrupt no service:\n"+
 		"  1. When the previous version's haven status is OK and lists no overrides, run: haven node maintenance --all\n"+
 		"  2. On all nodes and witnesses, run: systemctl disable --now havend\n"+
 		"  3. If you use DRBD, check that drbdadm status shows both disks as UpToDate.\n"+
 		"  4. On all nodes and witnesses, install this version, and run: mv %[1]s %[1]s.old\n"+
-		"  5. On all nodes and witnesses, run: systemctl enable --now havend\n"+
-		"If step 1 or 3 fails, install the previous version again: only this file records which replica has the newest data.",
+		"  5. On all nodes and witnesses at the same time, run: systemctl enable --now havend\n"+
+		"If you have only missed step 4 on this member, do it now and restart havend. If you cannot do step 1 or 3, "+
+		"install the previous version again: only this file records which replica has the newest data.",
 		e.path, ErrOlderFormat, e.format, protocol.StoreFormat)
 }
 

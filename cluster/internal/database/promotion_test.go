@@ -54,14 +54,13 @@ func TestRivalsOfTheInitialPrimary(t *testing.T) {
 // After an upgrade, the cluster state does not know the primary, and the first node may have an outdated replica.
 func TestFirstElectionAwaitsAPossiblePrimary(t *testing.T) {
 	const uncompared = "b may have newer writes, and its replication position is unknown"
-	replicaOfA := func(f *fixture) { f.reports["b"].Source = "a" }
 	examples[string]{
 		{"all positions are known", nil, ""},
 		{"a server is still recovering", given{noPosition("b")}, uncompared},
-		{"a node is offline", given{offline("b"), stale("b")}, uncompared},
+		{"a node is offline", given{offline("b")}, uncompared},
 		{"an asynchronous database waits too", given{noPosition("b"), asynchronous}, uncompared},
 		{"the first server has never replicated", given{noPosition("b"), standalone("a")}, ""},
-		{"the other server is a replica of the first", given{noPosition("b"), replicaOfA}, ""},
+		{"the other server is a replica of the first", given{noPosition("b"), source("b", "a")}, ""},
 		{"the other server is empty", given{noPosition("b"), empty("b")}, ""},
 		{"the other server has another database", given{noPosition("b"), identity("b", "y")}, ""},
 	}.check(t, func(f *fixture) string { return f.whyIneligible(f.group, f.ballot(f.group), "a") }, electing, neverPromoted)

@@ -36,7 +36,7 @@ func Unmarshal(b []byte) (*State, error) {
 	if s.Format > 0 && s.Format < snapshotFormat {
 		// The snapshot of the older coordinator is already on disk here, so upgrading that node is not enough.
 		return nil, fmt.Errorf("read stored state: format %d is older than this version supports (%d): "+
-			"an older Haven wrote it, on this node or on another; stop havend here, upgrade all nodes as described in the changelog, "+
+			"an older Haven wrote it, on this node or on another; stop havend here, upgrade all members as the manual describes, "+
 			"and move haven.db aside on this node again", s.Format, snapshotFormat)
 	}
 	if err != nil {
