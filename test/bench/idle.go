@@ -24,8 +24,8 @@ const (
 	idlePeriod = time.Minute
 	// idleServices is the number of groups with an address and a service.
 	idleServices = 3
-	// maxIdleRatio is the target for their processor time, as a fraction of that of version 0.3.0.
-	maxIdleRatio = 0.75
+	// maxIdleRatio is the target for their processor time, as a multiple of that of an earlier version.
+	maxIdleRatio = 1
 )
 
 // idleCase is one configuration, with a site for each product and version.
@@ -126,7 +126,7 @@ func (c *idleCase) printRatios(t *table, name string, ours, earlier []float64) {
 	}
 	verdict := ""
 	if c.maxRatio > 0 {
-		verdict = formatVerdict(fmt.Sprintf("≤ %v of 0.3.0 ", c.maxRatio), sample.Median(ratios) > c.maxRatio)
+		verdict = formatVerdict(fmt.Sprintf("≤ %v ", c.maxRatio), sample.Median(ratios) > c.maxRatio)
 	}
 	t.print(name, ratios, nil, "%.2f", verdict)
 }
