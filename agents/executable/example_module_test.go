@@ -14,7 +14,8 @@ import (
 var linked = []string{
 	"example.com/nftables", "golang.org/x/sys/unix",
 	"haven/agents", "haven/agents/executable", "haven/config", "haven/internal/tomltext", "haven/problem",
-	"haven/internal/diag", "haven/internal/filewatch", "haven/internal/phrase", "haven/internal/process", "haven/internal/safefile",
+	"haven/internal/blockdev", "haven/internal/diag", "haven/internal/filewatch", "haven/internal/phrase",
+	"haven/internal/process", "haven/internal/safefile",
 }
 
 // TestExampleBuildsOutside follows docs/how-to/write-an-agent.md. Go itself keeps the module from internal packages.
