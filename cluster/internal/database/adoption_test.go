@@ -69,6 +69,7 @@ func TestInitialPrimaryIfTheFirstNodeIsAReplica(t *testing.T) {
 		{"the source has the data", nil, "b"},
 		{"a replica that is ahead has been promoted", given{position("a", 110)}, "a"},
 		{"a source without a position may have more", given{noPosition("b")}, "b"},
+		{"so may that of a replica without an identity", given{noPosition("b"), identity("a", "")}, "b"},
 		{"of two level mutual replicas, the first counts", given{mutual}, "a"},
 		{"of two mutual replicas, the one that is ahead counts", given{mutual, position("b", 110)}, "b"},
 		{"an unknown position is not level with 0", given{mutual, noPosition("a"), position("b", 0)}, "b"},

@@ -83,6 +83,7 @@ func TestWithdrawal(t *testing.T) {
 func TestAwaitedAnswer(t *testing.T) {
 	examples[string]{
 		{"an asynchronous primary is awaited while it starts", given{asynchronous, role("a", replication.RoleStarting)}, "a"},
+		{"the first election awaits every server", given{neverPromoted, stale("b")}, "b"},
 		{"a starting replica has answered", given{asynchronous, role("b", replication.RoleStarting)}, ""},
 	}.check(t, func(f *fixture) string { return f.AwaitedAnswer(f.group) }, electing)
 }
