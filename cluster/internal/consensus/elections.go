@@ -160,7 +160,7 @@ func (e *election) campaignAlone() {
 	}
 	// A sole voter listens for deadtime after its start. The other nodes may have continued without it
 	// meanwhile, and both sides would start the same groups.
-	if len(m.Config().Voters()) > 1 && !e.forked && !m.SurelyElapsed(e.start, m.Deadtime()) {
+	if m.mayHaveOtherVoters() && !e.forked && !m.SurelyElapsed(e.start, m.Deadtime()) {
 		return
 	}
 	// A coordinator that gave up its vote may still have a leader lease from this node's answer,
@@ -170,6 +170,14 @@ func (e *election) campaignAlone() {
 	}
 	m.Log.campaign()
 	m.ProcessReady()
+}
+
+// mayHaveOtherVoters reports whether the other nodes may know a configuration with more than one voter. A pending
+// configuration counts too: the commit index is stored last, so a restart can hide that the configuration has become
+// active.
+func (m *Member) mayHaveOtherVoters() bool {
+	s := m.Log.State
+	return len(s.Config.Voters()) > 1 || s.Pending != nil && len(s.Pending.Config.Voters()) > 1
 }
 
 // campaignByRank forgets a silent leader, and asks for votes when it is this node's turn.
