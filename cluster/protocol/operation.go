@@ -27,7 +27,7 @@ type Operation struct {
 	// the agent. It is zero for other actions, and for the restart of a group that runs without a lease.
 	Before clock.Instant `json:"before"`
 	// Uncontested means that the previous owner has just confirmed its stop, so an address
-	// need not be probed for a duplicate. For a database it means that no former primary can still run.
+	// need not be probed for a duplicate.
 	Uncontested bool `json:"uncontested,omitempty"`
 	// Grant is the entry of the log that allows a Start, and Origin is the log's first lineage. A fork of the log keeps the
 	// Origin, and continues the numbering of the entries.

@@ -99,6 +99,7 @@ func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 	ns.RunID = r.RunID
 	ns.Watchdog = r.Watchdog // if the node were lost before a later entry said so, its groups would never fail over
 
+	s.outdateHandovers(r.Node)
 	s.keepGroups(index, r.Kept)
 	s.mergeNewestCopies(index, r)
 	s.updateUnconfirmed(r)

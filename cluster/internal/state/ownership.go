@@ -55,7 +55,8 @@ const (
 	// groupKept means that a node becomes the owner of resources that it already runs: by an adoption, when a partition
 	// heals, or when groups are renamed, merged or split.
 	groupKept
-	// handoverOutdated means that the owner begins to change to a new resource list, which may have other virtual IPs.
+	// handoverOutdated means that the owner begins to change to a new resource list, which may have other virtual IPs,
+	// or that the owner's daemon has restarted. Another machine may have taken an address while no daemon was running.
 	handoverOutdated
 )
 
@@ -122,6 +123,16 @@ func (r *GrantRecord) eventFor(g *Group) ownershipEvent {
 
 // WasHandedOver reports whether the previous owner stopped the group just before the present grant.
 func (g *Group) WasHandedOver() bool { return g.Ownership == HandedOver }
+
+// outdateHandovers is called when a node joins. A new daemon cannot tell whether a start is the first one under its
+// grant.
+func (s *State) outdateHandovers(node string) {
+	for _, g := range s.Groups {
+		if g.Owner == node {
+			g.advanceOwnership(handoverOutdated)
+		}
+	}
+}
 
 // AddressesHeld reports whether UnfencedOwner may still have the group's virtual IPs.
 func (g *Group) AddressesHeld() bool {
