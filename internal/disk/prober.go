@@ -84,7 +84,7 @@ func (p *childProber) begin(path string) {
 }
 
 func (p *childProber) startChild() error {
-	cmd, requests, updates, err := startSelf(proberArgs)
+	cmd, requests, updates, err := probeHelper.Start()
 	if err != nil {
 		return err
 	}

@@ -62,7 +62,7 @@ func (w *Writer) ensureChild() (*writerChild, error) {
 	if w.child != nil {
 		return w.child, nil
 	}
-	cmd, requests, answers, err := startSelf(writerArgs)
+	cmd, requests, answers, err := writeHelper.Start()
 	if err != nil {
 		return nil, err
 	}

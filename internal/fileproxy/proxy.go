@@ -14,30 +14,27 @@ import (
 	"io"
 	"net/rpc"
 	"os"
-	"os/exec"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
+
+	"haven/internal/process"
 )
 
-// childArgs is the command line of the child process.
-var childArgs = []string{"haven-files", "serve"}
+// helper is the child process.
+var helper = process.Helper{Args: []string{"haven-files", "serve"}, Env: []string{"GOMAXPROCS=1"}}
 
 // init makes any program that contains this package act as the child.
-func init() {
-	if !slices.Equal(os.Args, childArgs) {
-		return
-	}
-	_ = os.WriteFile("/proc/self/comm", []byte(childArgs[0]), 0) // only for ps
+func init() { helper.ServeIfChild(serve) }
+
+func serve() {
 	server := rpc.NewServer()
 	if err := server.Register(Service{}); err != nil {
 		unix.Exit(1)
 	}
 	server.ServeConn(pipes{os.Stdin, os.Stdout})
-	unix.Exit(0)
 }
 
 // pipes is a connection that is made of two pipes.
@@ -115,22 +112,8 @@ func ensureChild() (*rpc.Client, error) {
 }
 
 func startChild() (*rpc.Client, error) {
-	cmd := &exec.Cmd{
-		Path: "/proc/self/exe", // the same version, even after an upgrade
-		Args: childArgs,
-		Env:  []string{"GODEBUG=asyncpreemptoff=1", "GOMAXPROCS=1"}, // the runtime's signals would interrupt I/O on CIFS and FUSE
-		Dir:  "/",
-	}
-	requests, err := cmd.StdinPipe()
+	cmd, requests, replies, err := helper.Start()
 	if err != nil {
-		return nil, err
-	}
-	replies, err := cmd.StdoutPipe()
-	if err != nil {
-		requests.Close()
-		return nil, err
-	}
-	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
 	go func() { _ = cmd.Wait() }() // the next call notices that the child has exited
