@@ -96,7 +96,7 @@ func (l *LeaseFile) Close() error {
 // ReadLease returns the lease written during this boot. If the file is missing,
 // invalid or from another boot, it returns the zero Instant: no lease.
 //
-// A lease with another format is no lease either. It belongs to a cluster state that an upgrade has discarded, and its
+// A lease with another format is ignored too. It belongs to a cluster state that an upgrade has discarded, and its
 // expiry would stop the services that the new cluster is about to adopt.
 func ReadLease(path, bootID string) clock.Instant {
 	b, err := os.ReadFile(path)
