@@ -80,6 +80,18 @@ func TestWhoCampaigns(t *testing.T) {
 		n := startNode(t, "n1", clusterOf("n1"))
 		n.expect("campaigns", campaigns(n), true)
 	})
+	t.Run("a single node does at once, even with a pending configuration", func(t *testing.T) {
+		n := startNode(t, "n1", clusterOf("n1"))
+		n.Log.State.Pending = &state.PendingConfig{Config: clusterOf("n1").Config}
+		n.expect("campaigns", campaigns(n), true)
+	})
+	t.Run("a single node listens first if the pending configuration has a second voter", func(t *testing.T) {
+		n := startNode(t, "n1", clusterOf("n1"))
+		n.Log.State.Pending = &state.PendingConfig{Config: clusterOf("n1", "n2").Config}
+		n.expect("campaigns after its boot", campaigns(n), false)
+		n.pass(pastDeadtime)
+		n.expect("campaigns after deadtime", campaigns(n), true)
+	})
 	t.Run("a sole voter does when its promise to the former coordinator has ended", func(t *testing.T) {
 		n := startNode(t, "n1", demote(clusterOf("n1", "n2"), "n2"))
 		n.pass(pastDeadtime)
