@@ -10,122 +10,71 @@
 package fileproxy
 
 import (
-	"errors"
-	"io"
-	"net/rpc"
 	"os"
-	"runtime"
 	"sync"
 	"sync/atomic"
-
-	"golang.org/x/sys/unix"
-
-	"haven/internal/process"
 )
-
-// helper is the child process.
-var helper = process.Helper{Args: []string{"haven-files", "serve"}, Env: []string{"GOMAXPROCS=1"}}
-
-// init makes any program that contains this package act as the child.
-func init() { helper.ServeIfChild(serve) }
-
-func serve() {
-	server := rpc.NewServer()
-	if err := server.Register(Service{}); err != nil {
-		unix.Exit(1)
-	}
-	server.ServeConn(pipes{os.Stdin, os.Stdout})
-}
-
-// pipes is a connection that is made of two pipes.
-type pipes struct {
-	io.Reader
-	io.WriteCloser
-}
-
-// Service is the child's side. It is exported only for package rpc.
-type Service struct{}
-
-// Do carries out a request with the user and the group of the caller (setfsuid(2)).
-func (Service) Do(q Request, r *Reply) error {
-	if q.UID != os.Geteuid() || q.GID != os.Getegid() {
-		runtime.LockOSThread() // the thread ends with this goroutine, and so does its identity
-		_ = unix.Setfsgid(q.GID)
-		_ = unix.Setfsuid(q.UID)
-		uid, _ := unix.SetfsuidRetUid(-1) // only a further call tells whether the change has succeeded
-		gid, _ := unix.SetfsgidRetGid(-1)
-		if uid != q.UID || gid != q.GID {
-			return errors.New("cannot act as the caller's user")
-		}
-	}
-	*r = q.execute()
-	return nil
-}
 
 var (
 	enabled atomic.Bool
 
-	mu    sync.Mutex
-	child *rpc.Client // nil if there is none
+	mu      sync.Mutex
+	current *child // nil if there is none
 )
 
 // Enable makes this process use a child from now on. The child starts with the first access, and exits with its parent.
 func Enable() { enabled.Store(true) }
 
 // call carries out a request.
-func call(q Request) (Reply, error) {
+func call(q request) (reply, error) {
 	q.UID, q.GID = os.Geteuid(), os.Getegid()
-	var r Reply
-	if !enabled.Load() || callChild(q, &r) != nil {
+	r, ok := callChild(q)
+	if !ok {
 		r = q.execute()
 	}
 	return r, r.Failure.err()
 }
 
-func callChild(q Request, r *Reply) error {
+// callChild passes a request to the child, and reports whether the child has carried it out.
+func callChild(q request) (reply, bool) {
+	if !enabled.Load() {
+		return reply{}, false
+	}
 	c, err := ensureChild()
 	if err != nil {
-		return err
+		return reply{}, false
 	}
-	err = c.Call("Service.Do", q, r)
-	if err != nil && !errors.As(err, new(rpc.ServerError)) {
+	r, err := c.call(q)
+	if err != nil {
 		forget(c)
+		return reply{}, false
 	}
-	return err
+	return r, !r.Refused
 }
 
-func ensureChild() (*rpc.Client, error) {
+func ensureChild() (*child, error) {
 	mu.Lock()
 	defer mu.Unlock()
-	if child != nil {
-		return child, nil
+	if current != nil {
+		return current, nil
 	}
 	// The calling thread may have given up its privileges, and the child would inherit that.
 	started := make(chan error)
 	go func() {
 		var err error
-		child, err = startChild()
+		current, err = startChild()
 		started <- err
 	}()
 	err := <-started
-	return child, err
-}
-
-func startChild() (*rpc.Client, error) {
-	cmd, requests, replies, err := helper.Start()
-	if err != nil {
-		return nil, err
-	}
-	go func() { _ = cmd.Wait() }() // the next call notices that the child has exited
-	return rpc.NewClient(pipes{replies, requests}), nil
+	return current, err
 }
 
 // forget discards a child that has failed, so that the next call starts another one.
-func forget(c *rpc.Client) {
+func forget(c *child) {
 	mu.Lock()
 	defer mu.Unlock()
-	if child == c {
-		child = nil
-		c.Close()
+	if current == c {
+		current = nil
+		c.requests.Close()
 	}
 }

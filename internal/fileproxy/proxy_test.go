@@ -95,3 +95,20 @@ func TestChildActsAsTheCallingThread(t *testing.T) {
 	}
 	must(t, Write(dir+"/file", nil, os.O_CREATE, 0o600))
 }
+
+// Opening a named pipe for writing blocks until the pipe has a reader, like an access to a hung disk.
+func TestBlockedAccessHoldsUpNoOther(t *testing.T) {
+	pipe := t.TempDir() + "/pipe"
+	must(t, unix.Mkfifo(pipe, 0o600))
+	written := make(chan error)
+	go func() { written <- Write(pipe, nil, 0, 0) }()
+	for range 100 {
+		if accessor(t) == os.Getpid() {
+			t.Fatal("the child has not answered")
+		}
+	}
+	reader, err := os.Open(pipe)
+	must(t, err)
+	defer reader.Close()
+	must(t, <-written)
+}

@@ -33,8 +33,9 @@ const (
 	opMkdirAll
 )
 
-// Request is one access. It is exported only for package rpc, like Reply.
-type Request struct {
+// request is one access.
+type request struct {
+	ID             uint64
 	Operation      operation
 	UID, GID       int
 	Path, NewPath  string
@@ -44,8 +45,10 @@ type Request struct {
 	Mode           fs.FileMode
 }
 
-// Reply is the result of a Request.
-type Reply struct {
+// reply is the result of a request.
+type reply struct {
+	ID      uint64 // of the request
+	Refused bool   // the child cannot act as the caller's user
 	Failure failure
 	Info    fileInfo
 	Entries []fileInfo // only with a name and a type
@@ -56,7 +59,7 @@ type Reply struct {
 	Size    int64
 }
 
-func (q Request) execute() (r Reply) {
+func (q request) execute() (r reply) {
 	var err error
 	switch q.Operation {
 	case opStat:
@@ -176,7 +179,7 @@ func read(path string, offset, length int64) (data []byte, size int64, err error
 	return data, info.Size(), err
 }
 
-func write(q Request) error {
+func write(q request) error {
 	f, err := os.OpenFile(q.Path, os.O_WRONLY|q.Flag, q.Mode)
 	if err != nil {
 		return err
