@@ -201,6 +201,11 @@ func (s *step) auditHeal() (err error) {
 
 // auditRestarts checks that after a partition a service was not restarted, or stopped more than once.
 func (s *step) auditRestarts(service string, healed time.Time) error {
+	// A stall of the whole lab is a second fault, in which an owner may lose its lease and stop its groups.
+	if s.stalls.Total(s.window.Begin, time.Now()) >= s.active.Timing.Deadtime {
+		return nil
+	}
+
 	// A node that took the group over may still be starting it when the partition ends, so only a second start counts.
 	ranOn := map[string]bool{}
 	stops := 0
