@@ -150,7 +150,7 @@ func (olderFormatError) Unwrap() error { return ErrOlderFormat }
 // the newest.
 func (e olderFormatError) Error() string {
 	return fmt.Sprintf("%s: %v: its format is %d, but this version reads only %d, and will not start or stop any resource\n"+
-		"Read the changelog and the manual's page on upgrades first, which lists the setups that need more care. In short:\n"+
+		"Read the changelog and the manual's page on upgrades first, because some setups need extra steps. In short:\n"+
 		"  1. When the previous version's haven status is OK and lists no overrides, run: haven node maintenance --all\n"+
 		"  2. On all nodes and witnesses, run: systemctl disable --now havend\n"+
 		"  3. If you use DRBD, check that drbdadm status shows both disks as UpToDate.\n"+

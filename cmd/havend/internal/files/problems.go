@@ -112,7 +112,7 @@ func isByHand(d servicefiles.Difference) bool { return d.ByHand }
 func (r reporter) fix(differences []servicefiles.Difference) string {
 	var steps []string
 	if slices.ContainsFunc(differences, isByHand) {
-		steps = append(steps, "run haven status as root on a node, and follow the last line of the output of this warning")
+		steps = append(steps, "run haven status as root on a node, and follow the instruction at the end of this warning's output")
 	}
 	// Either side may be the right one. The command shows the diff and asks.
 	const copyFrom = "if the files on %[2]s are correct: haven files copy %[1]s --from %[2]s"
