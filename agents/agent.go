@@ -103,6 +103,10 @@ type Call struct {
 	// cluster keeps until it is formed anew. Both are zero outside a cluster.
 	Grant  uint64
 	Origin string
+	// AcceptsLoss is true for a Start after a forced move: an operator has given up the writes that this node's copy lacks.
+	AcceptsLoss bool
+	// MayUsePeer is true if a Start may serve the data of the connected peer; see CopyState.ThroughPeer.
+	MayUsePeer bool
 	// Restart is true if a Start on this node is expected right after this Stop, so an address
 	// keeps its connections.
 	Restart bool
@@ -111,6 +115,9 @@ type Call struct {
 	// Probe is true if a Monitor only asks whether the resource runs on this node. The node need not be able to run the
 	// resource.
 	Probe bool
+	// Cleaned is true for the probe after an operator's cleanup. The operator has confirmed that a failed stop has left
+	// nothing behind, so the agent forgets that failure.
+	Cleaned bool
 	// Foreign is true for a probe of a group that may be adopted. Such a probe also looks where only another manager
 	// would have put the resource.
 	Foreign bool
@@ -118,7 +125,7 @@ type Call struct {
 	// The resource may already be running, and the later ones are.
 	Adopt bool
 	// Idle is true if the resource is believed to be stopped on this node. A Monitor then also checks whether the
-	// resource could run.
+	// resource could run. An instance that is starting, stopping or broken is Running, so that it gets stopped.
 	Idle bool
 	// Watch qualifies Idle: the Monitor is a standby's periodic check for an instance that something else has started.
 	// Only Running and Soft count, so an instance is Running whatever its health.
@@ -191,7 +198,8 @@ type Report struct {
 	// program's output. Reportf, Fail and Missing set Cause.
 	Cause string
 	// Inconclusive qualifies Stopped: the agent cannot detect an instance that another manager has started.
-	// Such a report does not prevent the group from being adopted; see Call.Adopt.
+	// Such a report does not prevent the group from being adopted; see Call.Adopt. After a script's Stop, it means that
+	// the result could not be verified. That stop has failed if the resource has been active on this node.
 	Inconclusive bool
 	// Shortage is the underlying error if the node ran out of system resources (process.IsShortage). The operation is
 	// then retried. Fail and Missing set Shortage from an error that is formatted with %w.

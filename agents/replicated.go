@@ -2,7 +2,11 @@ package agents
 
 import (
 	"context"
+	"log/slog"
 	"time"
+
+	"haven/config"
+	"haven/internal/process"
 )
 
 // Replicated is an agent whose resources keep a copy of their data on each node.
@@ -11,6 +15,29 @@ type Replicated interface {
 	// nothing and may be called at any time, even during an operation. Fields that it cannot determine stay zero,
 	// except for Rank, which is then RankUnknown.
 	CopyState(ctx context.Context, c *Call) CopyState
+}
+
+// CopyKeeper is a Replicated agent that also acts on what the cluster knows about its copies. The agent must be built in.
+// Both methods may be called during an operation.
+type CopyKeeper interface {
+	// KeepCopies is called after CopyState, about every three seconds, with all of the agent's copies on this node. It
+	// undoes its work for any other copy, including the work of a previous daemon.
+	KeepCopies(ctx context.Context, runner process.Runner, copies []*KeptCopy) error
+	// ReleaseCopies is called when the daemon exits. Resources may still be running, for the next daemon to adopt.
+	ReleaseCopies(ctx context.Context, runner process.Runner) error
+}
+
+// KeptCopy is what the cluster knows about this node's copy of a resource's data. It must not be modified.
+type KeptCopy struct {
+	Resource   config.Resource
+	Cluster    *config.Cluster
+	Definition *config.Group // with only its replicated resources
+	Node       string        // this node
+	Peers      []string      // the other nodes of the group
+	// Newest is the node that alone has the newest data. It is empty if the cluster only assumes that, or has no quorum.
+	Newest string
+	Frozen bool // the group is unmanaged or in maintenance
+	Log    *slog.Logger
 }
 
 // RankUnknown is the Rank of a copy whose state cannot be read. This rank is worse than that of any other copy.
@@ -23,6 +50,12 @@ type CopyState struct {
 	// Unfit is the reason why the resource must not start on this node now; empty if it may. If the resource is running
 	// here, its group moves to a node whose copy is fit.
 	Unfit string `json:"unfit,omitempty"`
+	// Stale qualifies Unfit: the copy is intact, but may lack writes. A forced move accepts that.
+	Stale bool `json:"stale,omitempty"`
+	// ThroughPeer qualifies Unfit: this node has no disk, but could serve the data of its connected peer.
+	ThroughPeer bool `json:"through_peer,omitempty"`
+	// Unprotected says why a failover from or to this node may lose acknowledged writes, or is empty.
+	Unprotected string `json:"unprotected,omitempty"`
 	// Sole is the reason why no other node could take over now; empty if one could.
 	Sole string `json:"sole,omitempty"`
 	// NeedsPeer is the reason why the resource could start on this node only while its peer is up; empty if the

@@ -32,37 +32,58 @@ type Footprint struct {
 	Uses []string
 }
 
+// UnfencedError says that a resource writes to a device which no earlier resource of its group fences.
+type UnfencedError struct {
+	Resource  string
+	Exclusive bool // the resource is storage, and no bind mount or export
+	cause     error
+}
+
+func (e *UnfencedError) Error() string { return e.cause.Error() }
+func (e *UnfencedError) Unwrap() error { return e.cause }
+
 // CheckSelfFencing returns why a group that runs on this node must be proved stopped before it starts elsewhere, or nil
-// if only its addresses must. c is a call for any of its resources. sys is a sysfs(5).
+// if only its addresses must. An *UnfencedError takes precedence, because a paused node endangers that device. c is a
+// call for any of its resources. sys is a sysfs(5).
 func CheckSelfFencing(ctx context.Context, reg *Registry, c *Call, sys string) error {
 	line := slices.Concat(c.Earlier, []config.Resource{c.Resource}, c.Later)
 	var fenced []string
+	var firstErr error
 	for i, r := range line {
-		if r.Address || r.WithAddress {
+		if r.Address || r.WithAddress || firstErr != nil && !r.Exclusive {
 			continue
 		}
-		found, _ := reg.Find(r.Agent)
-		agent, ok := found.Agent.(Confined)
-		if !ok {
-			return diag.Errorf("%s: %w", diag.Own(r.Name), ErrUnconfined)
+		footprint, err := footprintOf(ctx, reg, c, line, i)
+		if err != nil && firstErr == nil {
+			firstErr = diag.Errorf("%s: %w", diag.Own(r.Name), err)
 		}
-		call := *c
-		call.Earlier = line[:i]
-		call.Resource = r
-		call.Later = line[i+1:]
-		footprint, err := agent.Footprint(ctx, &call)
-		if err != nil {
-			return diag.Errorf("%s: %w", diag.Own(r.Name), err)
+		if err != nil && r.SelfFencing {
+			break // the later resources may well be built on its devices
 		}
 		// Only earlier resources count: the new owner must have fenced a device before using it.
 		fenced = append(fenced, footprint.Fences...)
 		for _, device := range footprint.Uses {
 			if !isFenced(sys, device, fenced) {
-				return diag.Errorf("%s: it uses %s, which no earlier resource fences", diag.Own(r.Name), diag.Own(device))
+				cause := diag.Errorf("%s: it uses %s, which no earlier resource fences", diag.Own(r.Name), diag.Own(device))
+				return &UnfencedError{Resource: r.Name, Exclusive: r.Exclusive, cause: cause}
 			}
 		}
 	}
-	return nil
+	return firstErr
+}
+
+// footprintOf inspects the resource at index i of a group's line.
+func footprintOf(ctx context.Context, reg *Registry, c *Call, line []config.Resource, i int) (Footprint, error) {
+	found, _ := reg.Find(line[i].Agent)
+	agent, ok := found.Agent.(Confined)
+	if !ok {
+		return Footprint{}, ErrUnconfined
+	}
+	call := *c
+	call.Earlier = line[:i]
+	call.Resource = line[i]
+	call.Later = line[i+1:]
+	return agent.Footprint(ctx, &call)
 }
 
 // MayFenceItself predicts from the definitions alone whether CheckSelfFencing will accept a group with these resources,

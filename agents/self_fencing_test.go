@@ -1,9 +1,13 @@
 package agents
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
+
+	"haven/config"
 )
 
 func TestADeviceIsFencedIfAllBelowItIs(t *testing.T) {
@@ -30,6 +34,52 @@ func TestADeviceIsFencedIfAllBelowItIs(t *testing.T) {
 	} {
 		if got := isFenced(sys, device, []string{"sdb", "drbd0"}); got != want {
 			t.Errorf("%s is fenced: %v, want %v", device, got, want)
+		}
+	}
+}
+
+// footprintAgent is a built-in agent that has only a name and a footprint.
+type footprintAgent struct {
+	Agent
+	name      string
+	footprint Footprint
+	err       error
+}
+
+func (a footprintAgent) Metadata(config.Resource) Metadata { return Metadata{Name: a.name} }
+
+func (a footprintAgent) Footprint(context.Context, *Call) (Footprint, error) {
+	return a.footprint, a.err
+}
+
+func TestAnUnfencedDiskIsFoundBehindAService(t *testing.T) {
+	registry := NewRegistry(Options{Natives: []Agent{
+		footprintAgent{name: "reserve", footprint: Footprint{Fences: []string{"sdb"}}},
+		footprintAgent{name: "unknown", err: errors.New("no answer")},
+		footprintAgent{name: "service", err: ErrUnconfined},
+		footprintAgent{name: "first", footprint: Footprint{Uses: []string{"sdb"}}},
+		footprintAgent{name: "second", footprint: Footprint{Uses: []string{"sdc"}}},
+	}})
+	reserve := config.Resource{Name: "reserve", Agent: "reserve", Exclusive: true, SelfFencing: true}
+	unknown := config.Resource{Name: "unknown", Agent: "unknown", Exclusive: true, SelfFencing: true}
+	service := config.Resource{Name: "service", Agent: "service"}
+	first := config.Resource{Name: "first", Agent: "first", Exclusive: true}
+	second := config.Resource{Name: "second", Agent: "second", Exclusive: true}
+	for name, c := range map[string]struct {
+		line     []config.Resource
+		unfenced string
+	}{
+		"all disks are reserved":           {[]config.Resource{reserve, service, first}, ""},
+		"a second disk is not":             {[]config.Resource{reserve, first, service, second}, "second"},
+		"the fenced devices are not known": {[]config.Resource{unknown, second}, ""},
+	} {
+		err := CheckSelfFencing(t.Context(), registry, &Call{Resource: c.line[0], Later: c.line[1:]}, t.TempDir())
+		got := ""
+		if unfenced, ok := errors.AsType[*UnfencedError](err); ok {
+			got = unfenced.Resource
+		}
+		if err == nil || got != c.unfenced {
+			t.Errorf("%s: %v; want the unfenced resource %q", name, err, c.unfenced)
 		}
 	}
 }

@@ -298,6 +298,12 @@ func (e *Engine) record(t *target, result Result, d depth, began time.Time) bool
 	if undecided {
 		check.Rise = 1
 	}
+	// A daemon is busiest while it starts, and may have been too slow itself. A server that the previous daemon has left
+	// in service must not lose its connections for that.
+	timedOut := now.Sub(began) >= t.timeout()
+	if timedOut && !t.state.health.Known && !e.options.Eager {
+		check.Fall = max(check.Fall, 2)
+	}
 	changed, retry := t.state.record(result, d, check, now, now.Sub(began))
 
 	for !t.nextSlot.After(now) {

@@ -61,6 +61,9 @@ func New(o protocol.Options, now clock.Instant) (*Core, error) {
 	if err := c.replay(); err != nil {
 		return nil, err
 	}
+	if c.consensus.YieldsTo040() { // only the replayed log tells
+		c.local.ForfeitLease()
+	}
 
 	_, inFile := o.Config.Node(o.Node)
 	inStore := c.consensus.Formed() && c.consensus.HasNode(c.step.Self)
@@ -142,6 +145,8 @@ func (c *Core) dispatch(ev protocol.Event) {
 		c.handleMessage(&ev.Message)
 	case protocol.UnknownSender:
 		c.consensus.NoteNonMember(ev.Node)
+	case protocol.OutdatedSender:
+		c.consensus.NoteOutdatedSender(ev)
 	case protocol.Batch:
 		for _, one := range ev {
 			c.dispatch(one)
@@ -166,7 +171,8 @@ func (c *Core) dispatchChange(ev protocol.Event) {
 	case protocol.FileRead:
 		c.consensus.FileRead(ev, c.status.Quorate)
 	case protocol.FenceResult:
-		if !c.consensus.HandleFenceResult(ev) {
+		answersQuery := c.coordinator != nil && c.coordinator.HandlePowerResult(ev)
+		if !answersQuery && !c.consensus.HandleFenceResult(ev) {
 			c.local.Handle(ev)
 		}
 	case protocol.DiskState:

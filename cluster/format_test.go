@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"encoding/json"
 	"errors"
 	"strings"
 	"testing"
@@ -20,18 +19,18 @@ import (
 
 // Data from a newer Haven is reported as a newer format, even if a field has changed type.
 func TestNewerFormatsAreNamed(t *testing.T) {
-	if _, err := state.Unmarshal([]byte(`{"format":9,"lineage":["a","b"]}`)); err == nil || !strings.Contains(err.Error(), "format 9 is newer") {
+	if _, err := state.Unmarshal([]byte(`{"format":9,"lineage":["a","b"]}`)); err == nil || !strings.Contains(err.Error(), "install Haven 0.9 or newer") {
 		t.Errorf("a state: %v", err)
 	}
 	if _, err := state.UnmarshalEntry(7, []byte(`{"rs":"grant","v":9}`)); err == nil ||
-		!strings.Contains(err.Error(), "entry 7 of the cluster state was written by a newer version of Haven (format 9") {
+		!strings.Contains(err.Error(), "entry 7 of the cluster state: the cluster version is 0.9") {
 		t.Errorf("an entry: %v", err)
 	}
 	if _, err := protocol.DecodeMessage([]byte(`{"f":9,"from":["n1"]}`)); !errors.Is(err, protocol.ErrNewerFormat) {
 		t.Errorf("a message: %v", err)
 	}
 	if _, err := consensus.DecodePublicState(consensus.MustMarshal(&pb.Snapshot{Data: []byte(`{"format":9}`)})); err == nil ||
-		!strings.Contains(err.Error(), "format 9 is newer") {
+		!strings.Contains(err.Error(), "install Haven 0.9 or newer") {
 		t.Errorf("a brief: %v", err)
 	}
 	if _, err := New(protocol.Options{Node: "n1", Boot: "boot", RunID: "1",
@@ -43,14 +42,26 @@ func TestNewerFormatsAreNamed(t *testing.T) {
 	}
 }
 
-// A node that is upgraded alone stores the older coordinator's snapshot, and does not start until that is gone.
-func TestOlderSnapshotSaysToMoveTheStore(t *testing.T) {
-	older, err := json.Marshal(&state.State{Format: 4})
-	if err != nil {
-		t.Fatal(err)
+// Version 0.4.0 converts what it has inherited only when it compacts its log. Until then its store is refused before the
+// first write, even if the entry is not committed.
+func TestDataOf030IsRefused(t *testing.T) {
+	const advice = `"From 0.3.0"`
+	if _, err := state.Unmarshal([]byte(`{"format":4}`)); err == nil || !strings.Contains(err.Error(), advice) {
+		t.Errorf("a snapshot: got %v, want the way through 0.4.0", err)
 	}
-	if _, err := state.Unmarshal(older); err == nil || !strings.Contains(err.Error(), "move haven.db aside") {
-		t.Errorf("got %v, want the advice to move the store away", err)
+
+	cfg := config.Cluster{Name: "one", Keepalive: time.Second, Deadtime: 3 * time.Second, Nodes: []config.Node{{Name: "n1", Votes: 1}}}
+	s := state.New(cfg, "digest", "l")
+	s.ClusterVersion = api.OldestVersion
+	entry := &pb.Entry{Term: proto.Uint64(1), Index: proto.Uint64(2), Data: []byte(`{"v":3,"rs":[]}`)}
+	_, err := New(protocol.Options{Node: "n1", Boot: "boot", RunID: "1", Stored: protocol.Stored{
+		Identity:  protocol.Identity{Format: protocol.StoreFormat040, Node: "n1", Lineage: "l", RaftID: 1},
+		Snapshot:  consensus.MustMarshal(consensus.MakeSnapshot(1, 1, s)),
+		HardState: consensus.MustMarshal(&pb.HardState{Term: proto.Uint64(1), Commit: proto.Uint64(1)}),
+		Entries:   []protocol.Entry{{Index: 2, Data: consensus.MustMarshal(entry)}},
+	}}, clock.Instant{Boot: time.Minute, Raw: time.Minute})
+	if err == nil || !strings.Contains(err.Error(), advice) {
+		t.Errorf("an entry: got %v, want the way through 0.4.0", err)
 	}
 }
 

@@ -297,6 +297,37 @@ func TestFailingFenceDeviceIsARisk(t *testing.T) {
 	expectReadiness(t, w, "device pdu fails n1 n3; run 20s", "n1 fence-device-failing n1 fence-device-failing n3")
 }
 
+// A device that does not know one node can still fence the others.
+func TestFenceDeviceFailsForOneTarget(t *testing.T) {
+	w := simulation.NewWorld(simulation.Options{})
+	play(t, w, `cluster nodes=n1,n2,n3 profile=normal; fence pdu targets=n1,n2,n3 monitor=1h; `+
+		`group web "n2 10.0.0.100" requires=fencing; boot all; run 10s`)
+	w.Deliver("n1", protocol.FenceHealth{Device: "pdu", Target: "n3", Reason: "no such outlet"})
+	w.Deliver("n3", protocol.FenceHealth{Device: "pdu", Target: "n1", Reason: "no such outlet"})
+	expectReadiness(t, w, "run 2s", "n1")
+	if d := w.Status("n3").Devices[0]; d.State != api.CheckFailed || !slices.Equal(d.FailedTargets, []string{"n1"}) {
+		t.Errorf("n3 shows %+v", d)
+	}
+	w.Deliver("n1", protocol.FenceHealth{Device: "pdu", Target: "n2", Reason: "no such outlet"})
+	w.Deliver("n3", protocol.FenceHealth{Device: "pdu", Target: "n2", Reason: "no such outlet"})
+	expectReadiness(t, w, "run 2s", "n1 fence-device-failing n1 fence-device-failing n3")
+}
+
+// A setting that the agent ignores is a problem with a fix, but no risk for a failover.
+func TestWrongFenceSettingIsNoRisk(t *testing.T) {
+	w := simulation.NewWorld(simulation.Options{})
+	play(t, w, `cluster nodes=n1,n2,n3 profile=normal; fence pdu targets=n2 monitor=1h; `+
+		`group web "n2 10.0.0.100" requires=fencing; boot all; run 10s`)
+	w.Deliver("n3", protocol.FenceHealth{Device: "pdu", Target: "n2", OK: true, Reason: "it ignores x", Fix: "remove x"})
+	expectReadiness(t, w, "run 2s", "n1")
+	saysFix := func(p problem.Problem) bool {
+		return p.Code == "fence-device-setting" && p.Fix == "in [fencing.pdu], remove x"
+	}
+	if problems := health.Assess(*w.Status("n3"), nil).Problems; !slices.ContainsFunc(problems, saysFix) {
+		t.Errorf("got %v", problems)
+	}
+}
+
 func TestFailedStandbyIsARisk(t *testing.T) {
 	w := simulation.NewWorld(simulation.Options{})
 	play(t, w, `cluster nodes=n1,n3 witness=w1 profile=normal; group web "n1 10.0.0.100 httpd"; boot all; run 10s`)

@@ -83,6 +83,13 @@ func (c *Core) advanceRequests() {
 
 // submit hands a request to the coordinator, if there is one.
 func (c *Core) submit(unanswered *unansweredRequest) {
+	if !c.consensus.Log.HasState() {
+		return // the cluster version is not known yet
+	}
+	if res := c.consensus.Log.State.RejectNovelty(unanswered.request); res != nil {
+		c.reply(unanswered.request.ID, *res)
+		return
+	}
 	if c.consensus.Active() {
 		unanswered.sent = c.step.Now
 		unanswered.again = false

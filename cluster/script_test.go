@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -17,10 +18,11 @@ import (
 	"haven/cluster/protocol"
 	"haven/internal/clock"
 	"haven/test/core/simulation"
+	"haven/test/core/transcript"
 	"haven/test/support/machine"
 )
 
-var update = flag.Bool("update", false, "rewrite the expected output of the scripts in testdata")
+var update = flag.Bool("update", false, "rewrite the expected output of the scripts in testdata, and list the changes")
 
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(800) // worlds are small, so by default the collector would take a third of the time
@@ -31,15 +33,38 @@ func TestMain(m *testing.M) {
 // script that violates an invariant of the simulation fails even if its output matches.
 // The codec would take 40 % of the time, so only every fifth message goes through it here.
 func TestScripts(t *testing.T) {
-	playScripts(t, simulation.Options{Codec: 5})
+	options := simulation.Options{Codec: 5}
+	if !*update {
+		playScripts(t, options, expectSame())
+		return
+	}
+	var report transcript.Report
+	t.Cleanup(func() { fmt.Print(report.String()) }) // after the parallel subtests
+	playScripts(t, options, func(t *testing.T, file, before, after string) {
+		if err := os.WriteFile(file, []byte(after), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		report.Add(filepath.Base(file), before, after)
+	})
 }
 
 func TestEveryMessageSurvivesTheCodec(t *testing.T) {
 	machine.Slow(t)
-	playScripts(t, simulation.Options{})
+	playScripts(t, simulation.Options{}, expectSame())
 }
 
-func playScripts(t *testing.T, options simulation.Options, compare ...cmp.Option) {
+// outputHandler receives the content of a script's file, and the same script with the output that it has now.
+type outputHandler func(t *testing.T, file, before, after string)
+
+func expectSame(compare ...cmp.Option) outputHandler {
+	return func(t *testing.T, _, before, after string) {
+		if diff := cmp.Diff(before, after, compare...); diff != "" {
+			t.Errorf("output differs (-want +got; accept it with `go test -C cluster -run TestScripts -update`):\n%s", diff)
+		}
+	}
+}
+
+func playScripts(t *testing.T, options simulation.Options, handle outputHandler) {
 	options.MaxWriteBurst = simulation.ScriptWriteBurst
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil {
@@ -59,15 +84,7 @@ func playScripts(t *testing.T, options simulation.Options, compare ...cmp.Option
 			if w.Violation() != nil {
 				t.Errorf("%v", w.Violation())
 			}
-			if *update {
-				if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
-					t.Fatal(err)
-				}
-				return
-			}
-			if diff := cmp.Diff(string(text), got, compare...); diff != "" {
-				t.Errorf("output differs (-want +got; accept it with `go test -short ./cluster -update`):\n%s", diff)
-			}
+			handle(t, file, string(text), got)
 		})
 	}
 }
@@ -111,7 +128,7 @@ func uncached(o protocol.Options, now clock.Instant) (simulation.Core, error) {
 // explained there may round a time to the next tenth of a second.
 func TestTranscriptsDoNotDependOnTheCache(t *testing.T) {
 	machine.Slow(t)
-	playScripts(t, simulation.Options{Codec: 16, New: uncached}, cmp.Comparer(equalButForRounding))
+	playScripts(t, simulation.Options{Codec: 16, New: uncached}, expectSame(cmp.Comparer(equalButForRounding)))
 }
 
 var eventTime = regexp.MustCompile(`(?m)^\+(\d+\.\d)s `)

@@ -50,3 +50,7 @@ func (c *Core) Digest() string { return c.consensus.ConfigDigest() }
 func (c *Core) Timing() protocol.Timing {
 	return c.consensus.DriverTiming()
 }
+
+// InheritsFrom040 reports whether the cluster state comes from Haven 0.4.0, and this node has not had a coordinator of this
+// version since.
+func (c *Core) InheritsFrom040() bool { return c.consensus.InheritsFrom040() }

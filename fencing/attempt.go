@@ -93,6 +93,9 @@ func (a *attempt) powerOffLevel(ctx context.Context, devices []config.FenceDevic
 		if reason, ok := builtinReason(d, a.fence.Target); ok {
 			return diag.Message{Cause: d.Name + " " + reason}
 		}
+		if err := a.fencer.checkUsable(ctx, d, a.fence.Target); err != nil {
+			return diag.Sprintf("%s (%s): %v", diag.Own(d.Name), diag.Own(d.Agent), err)
+		}
 	}
 	for _, d := range devices {
 		if err := a.powerOffDevice(ctx, d); err != nil {
@@ -204,7 +207,7 @@ func (a *attempt) powerOn(ctx context.Context) error {
 // exitError describes an action that has failed. output is the agent's, and may be empty.
 func exitError(action string, exit int, output string) error {
 	if output == "" {
-		return diag.Errorf("%s failed with exit code %d", action, exit)
+		return diag.Errorf("%s failed with exit code %d", diag.Own(action), exit)
 	}
-	return diag.Errorf("%s failed with exit code %d: %s", action, exit, diag.Output(output))
+	return diag.Errorf("%s failed with exit code %d: %s", diag.Own(action), exit, diag.Output(output))
 }

@@ -1,7 +1,6 @@
 package fencing
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -37,8 +36,11 @@ func newRequest(d config.FenceDevice, m *agentMetadata, action, target string) (
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(d.Params)) {
 		value := d.Params[name]
-		if strings.EqualFold(name, "action") || strings.EqualFold(name, "option") {
+		if strings.EqualFold(name, "action") || strings.EqualFold(name, "option") || whyWithheld(m, name, value) != "" {
 			continue
+		}
+		if sameParamName(name, "ssh_options") {
+			value = withPrompt(m, value)
 		}
 		if base, ok := fileParam(m, name); ok {
 			secret, err := config.ReadSecret(value)
@@ -94,8 +96,15 @@ func staticPlug(d config.FenceDevice) string {
 	return ""
 }
 
-// targetPort returns the device's name for a target.
-func targetPort(d config.FenceDevice, target string) string { return cmp.Or(d.Ports[target], target) }
+// withPrompt completes ssh_options. They replace the agent's default, in which fence_virsh and fence_vbox start a shell
+// with the prompt that they wait for. Options with -t are taken to start such a shell themselves.
+func withPrompt(m *agentMetadata, options string) string {
+	p, _ := m.param("ssh_options")
+	if !strings.Contains(p.Default, "PS1=") || strings.Contains(options, "PS1=") || slices.Contains(strings.Fields(options), "-t") {
+		return options
+	}
+	return options + " " + p.Default
+}
 
 // maskSecrets masks secrets in text.
 func (r request) maskSecrets(text string) string {
@@ -115,31 +124,64 @@ func agentTimeout(d config.FenceDevice) time.Duration {
 	return 60 * time.Second
 }
 
-// call runs a device's agent once, within its timeout. err is set if there is
-// no exit code, and wraps errTimeout after a timeout. reason is the agent's
-// error output.
+// call runs an action of a device's agent for a target, within the device's timeout. err is set if there is no exit
+// code, and wraps errTimeout after a timeout. reason is the agent's error output.
+//
+// The agent runs once for each plug of the target. Agents accept a list, but fence_apc_snmp and its relatives then
+// switch only the first plug, and report all as off. The result is the first failure. The status is exitOff only if
+// all plugs are off.
 func (p *Programs) call(ctx context.Context, d config.FenceDevice, action, target string) (exit int, reason string, err error) {
+	answers, err := p.callEachPlug(ctx, d, action, target)
+	if err != nil {
+		return 0, "", err
+	}
+	last := answers[len(answers)-1]
+	if last.exit == exitOff && action == "status" && slices.ContainsFunc(answers, plugAnswer.isOK) {
+		return exitOK, "", nil
+	}
+	return last.exit, last.reason, nil
+}
+
+// plugAnswer is an agent's answer for one plug.
+type plugAnswer struct {
+	exit   int
+	reason string // the agent's error output
+}
+
+func (a plugAnswer) isOK() bool  { return a.exit == exitOK }
+func (a plugAnswer) isOff() bool { return a.exit == exitOff }
+
+// callEachPlug is call with an answer for each plug, up to the first failure. There is at least one unless err is set.
+func (p *Programs) callEachPlug(ctx context.Context, d config.FenceDevice, action, target string) (answers []plugAnswer, err error) {
 	limit := agentTimeout(d)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, diag.Errorf("%w after %s", errTimeout, limit))
 	defer cancel()
 	path, err := p.find(d.Agent)
 	if err != nil {
-		return 0, "", err
+		return nil, err
 	}
 	// Call the agent even without metadata. Programs.Check reports why the metadata is missing.
 	m, err := p.metadata(ctx, d.Agent)
 	if err != nil && ctx.Err() != nil {
-		return 0, "", context.Cause(ctx)
+		return nil, context.Cause(ctx)
 	}
-	r, err := newRequest(d, m, action, target)
-	if err != nil {
-		return 0, "", err
+	for _, plug := range plugsOf(d, m, target) {
+		d.Ports = map[string]string{target: plug}
+		r, err := newRequest(d, m, action, target)
+		if err != nil {
+			return nil, err
+		}
+		out, err := p.Runner.Run(ctx, process.Command{Path: path, Stdin: r.text})
+		if err != nil {
+			return nil, err
+		}
+		answer := plugAnswer{exit: out.Exit, reason: r.maskSecrets(string(errorText(out)))}
+		answers = append(answers, answer)
+		if !answer.isOK() && (!answer.isOff() || action != "status") {
+			break
+		}
 	}
-	out, err := p.Runner.Run(ctx, process.Command{Path: path, Stdin: r.text})
-	if err != nil {
-		return 0, "", err
-	}
-	return out.Exit, r.maskSecrets(string(errorText(out))), nil
+	return answers, nil
 }
 
 // logPrefix matches the log prefix that many agents use.

@@ -1,14 +1,17 @@
 package fencing
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"haven/config"
 	"haven/problem"
@@ -16,7 +19,7 @@ import (
 
 // Check validates the configured fence devices against the fence agents on
 // this machine, without contacting any device. Each agent must exist, support
-// the actions for fencing, get its parameters, and distinguish its targets.
+// the actions for fencing, read its parameters as they are meant, and distinguish its targets.
 // All agents run once, in parallel, for their metadata. Package config checks
 // everything that needs no agent. at locates the devices in the files.
 func (p *Programs) Check(ctx context.Context, c *config.Cluster, at config.Locate) (errs, warnings problem.List) {
@@ -39,7 +42,9 @@ func (p *Programs) Check(ctx context.Context, c *config.Cluster, at config.Locat
 			k.reportNoMetadata(p, err)
 		} else {
 			k.metadata = metadata
-			k.checkDevice()
+		}
+		if len(k.errs) == 0 {
+			k.checkDevice(c.Fencing)
 		}
 		errs = append(errs, k.errs...)
 		warnings = append(warnings, k.warnings...)
@@ -51,7 +56,7 @@ func (p *Programs) Check(ctx context.Context, c *config.Cluster, at config.Locat
 type checker struct {
 	device         config.FenceDevice
 	at             config.Locate
-	metadata       *agentMetadata
+	metadata       *agentMetadata // nil if the agent gives none
 	errs, warnings problem.List
 }
 
@@ -87,29 +92,21 @@ func (k *checker) reportNoMetadata(p *Programs, err error) {
 	}
 }
 
-func (k *checker) checkDevice() {
-	k.checkActions()
-	if len(k.errs) > 0 {
+// checkDevice checks the device. all are the configuration's devices.
+func (k *checker) checkDevice(all []config.FenceDevice) {
+	d, m := k.device, k.metadata
+	for _, found := range findMistakes(d, m, all) {
+		k.fail(found.key, found.what, found.fix)
+	}
+	if unfit, _ := whyUnfit(d.Agent, m); m == nil || unfit != "" {
 		return
 	}
-	k.checkParams()
-	k.checkTargets()
-}
-
-// checkActions checks that the agent has the actions for fencing.
-func (k *checker) checkActions() {
-	d, m := k.device, k.metadata
-	switch {
-	case m.isFabric():
-		k.fail("agent", d.Agent+" isolates a node from its storage or network without powering it off, so its groups would keep running",
-			"use a power fencing device; or, for a shared disk, a watchdog and reservation::DISK (/usr/share/doc/haven/how-to/shared-disk.md)")
-	case !m.hasAction("off"):
-		k.fail("agent", d.Agent+" does not support the off action", "use another agent")
-	case !m.hasAction("status"):
-		k.fail("agent", d.Agent+" does not support the status action, so it cannot confirm that a node is off", "use another agent")
-	case d.Action != "off" && !m.hasAction("on"):
+	if d.Action != "off" && !m.hasAction("on") {
 		k.warn("agent", d.Agent+" does not support the on action, so a fenced node stays off", `action = "off"`)
 	}
+	k.checkParams()
+	k.checkPorts()
+	k.checkTimeout()
 }
 
 func (k *checker) checkParams() {
@@ -137,9 +134,7 @@ func (k *checker) checkParams() {
 		if sameParamName(name, "missing_as_off") && parseBool(value) {
 			k.warn("params."+name, "with "+name+", a mistyped port or a migrated virtual machine is treated as powered off", "remove it")
 		}
-		if param, known := m.param(sent); !known {
-			k.warn("params."+name, fmt.Sprintf("%s has no parameter %s and ignores it", d.Agent, name), k.suggest(sent))
-		} else if isSecretParam(sent) && sent == name && !param.Deprecated && value != "" {
+		if param, known := m.param(sent); known && isSecretParam(sent) && sent == name && !param.Deprecated && value != "" {
 			k.warn("params."+name, name+" is visible to anyone who can read the configuration",
 				fmt.Sprintf(`%s_file = "/etc/haven/%s.pass" with the value in a file of mode 0600`, name, d.Name))
 		}
@@ -162,50 +157,34 @@ func (k *checker) checkRequired(given map[string]bool) {
 	}
 }
 
-// suggest names a parameter that may have been meant.
-func (k *checker) suggest(name string) string {
-	var near []string
-	for _, p := range k.metadata.Params {
-		if !p.Deprecated && (strings.Contains(p.Name, name) || strings.Contains(name, p.Name)) {
-			near = append(near, p.Name)
-		}
-	}
-	if len(near) == 0 {
-		return ""
-	}
-	return "similar parameters: " + strings.Join(near, ", ")
-}
-
-// checkTargets checks that a device for several nodes can distinguish its targets. Otherwise the device could switch
-// off the wrong node and report success.
-func (k *checker) checkTargets() {
+// checkPorts warns of targets that the device may know by another name than the node's.
+func (k *checker) checkPorts() {
 	d, m := k.device, k.metadata
 	plug, hasPlug := m.plug()
-	var unmapped []string
-	for _, t := range d.Targets {
-		if d.Ports[t] == "" {
-			unmapped = append(unmapped, t)
-		}
+	unmapped := unmappedTargets(d)
+	if !hasPlug || len(unmapped) == 0 || whyTargetIgnored(d, m) != "" {
+		return
 	}
-	switch {
-	case !hasPlug && len(d.Ports) > 0:
-		k.warn("ports", d.Agent+" has no plug parameter, so ports is ignored", "")
-	case !hasPlug && len(d.Targets) > 1:
-		k.warn("targets", fmt.Sprintf("%s cannot distinguish %s: fencing any of them would switch the same outlet",
-			d.Agent, strings.Join(d.Targets, ", ")), "define a device for each node")
-	case hasPlug && plug.Required && len(unmapped) > 0:
-		k.warn("targets", fmt.Sprintf("%s will get the plug %q, because ports does not name another one", d.Agent, unmapped[0]), k.portsTemplate(unmapped))
-	case hasPlug && !plug.Required && len(d.Targets) > 1 && len(unmapped) > 0:
-		k.warn("targets", fmt.Sprintf("one %s usually serves one node, and this one has %s as targets", d.Agent, strings.Join(d.Targets, ", ")),
-			"define a device for each node, or set "+k.portsTemplate(unmapped))
+	if plug.Required && d.Agent != "fence_drac5" || len(d.Targets) > 1 { // a DRAC for one server needs no plug
+		k.warn("targets", fmt.Sprintf("%s will get the plug %q, because ports does not name another one", d.Agent, unmapped[0]), portsTemplate(unmapped))
 	}
 }
 
-// portsTemplate returns a template for the ports key.
-func (k *checker) portsTemplate(targets []string) string {
-	var list []string
-	for _, t := range targets {
-		list = append(list, fmt.Sprintf("%s = %q", t, "…"))
+// timeoutMargin is the time that an agent needs besides its wait for the power state: to log in, to read the state and
+// to switch.
+const timeoutMargin = 30 * time.Second
+
+// checkTimeout warns if the agent expects its device to take longer than Haven waits. The agent's default counts only
+// where it exceeds Haven's too, because a timeout that is shorter on purpose is no mistake.
+func (k *checker) checkTimeout() {
+	d := k.device
+	p, _ := k.metadata.param("power_timeout")
+	given := paramValue(d, k.metadata, "power_timeout")
+	seconds, err := strconv.Atoi(cmp.Or(given, p.Default))
+	wait := time.Duration(seconds) * time.Second
+	if err != nil || wait < agentTimeout(d) || given == "" && wait < config.DefaultFenceTimeout {
+		return
 	}
-	return "ports = { " + strings.Join(list, ", ") + " }"
+	k.warn("timeout", fmt.Sprintf("%s waits up to %ds for a node to power off, but Haven ends the call after %s",
+		d.Agent, seconds, config.FormatDuration(agentTimeout(d))), fmt.Sprintf(`timeout = "%.0fs"`, (wait+timeoutMargin).Seconds()))
 }

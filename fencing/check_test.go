@@ -54,7 +54,7 @@ func TestCheck(t *testing.T) {
 		{name: "no on is wanted", metadata: replace(`<action name="on" automatic="0"/>`, ""), change: func(d *config.FenceDevice) { d.Action = "off" }},
 		{name: "required", change: func(d *config.FenceDevice) { delete(d.Params, "ip") }, mistake: ": fence_a needs the parameter ip"},
 		{name: "required under its older name", change: func(d *config.FenceDevice) { delete(d.Params, "ip"); d.Params["ipaddr"] = "x" }},
-		{name: "unknown", change: func(d *config.FenceDevice) { d.Params["pass"] = "x" }, warnings: "params.pass: fence_a has no parameter pass"},
+		{name: "unknown", change: func(d *config.FenceDevice) { d.Params["pass"] = "x" }, mistake: "params.pass: fence_a has no parameter pass"},
 		{name: "spelt with dashes", change: func(d *config.FenceDevice) { delete(d.Params, "identity_file"); d.Params["identity-file"] = "x" }},
 		{name: "password in the file", change: func(d *config.FenceDevice) { delete(d.Params, "password_file"); d.Params["password"] = "x" },
 			warnings: "params.password: password is visible"},
@@ -71,10 +71,10 @@ func TestCheck(t *testing.T) {
 		{name: "no ports", change: func(d *config.FenceDevice) { d.Ports = nil }, warnings: `targets: fence_a will get the plug "n1"`},
 		{name: "no ports needed", metadata: optional, change: func(d *config.FenceDevice) { d.Ports = nil }},
 		{name: "one for two", metadata: optional, change: func(d *config.FenceDevice) { d.Targets, d.Ports = []string{"n1", "n2"}, nil },
-			warnings: "targets: one fence_a usually serves one node"},
-		{name: "no plug for ports", metadata: bare, warnings: "ports: fence_a has no plug parameter"},
+			warnings: `targets: fence_a will get the plug "n1"`},
+		{name: "no plug for ports", metadata: bare, mistake: "ports: fence_a has no plug parameter"},
 		{name: "no plug for two", metadata: bare, change: func(d *config.FenceDevice) { d.Targets, d.Ports = []string{"n1", "n2"}, nil },
-			warnings: "targets: fence_a cannot distinguish n1, n2:"},
+			mistake: "targets: fence_a has no plug parameter, so it cannot distinguish n1 and n2"},
 	}
 	if err := os.WriteFile(filepath.Join(dir, "fence_x"), nil, 0o600); err != nil {
 		t.Fatal(err)

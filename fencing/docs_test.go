@@ -11,15 +11,18 @@ import (
 	"haven/test/support/machine"
 )
 
-// Every configuration in the how-to on fencing must be valid and match its agents' metadata.
+// Every example of fence devices in the manual must be valid and match its agents' metadata.
 // Missing password files are ignored.
 func TestDocsConfigurationsAreRight(t *testing.T) {
-	text, err := os.ReadFile("../docs/how-to/fencing.md")
-	if err != nil {
-		t.Fatal(err)
+	var blocks [][]string
+	for _, page := range []string{"how-to/fencing.md", "how-to/clouds.md", "reference/configuration.md"} {
+		text, err := os.ReadFile("../docs/" + page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		blocks = append(blocks, regexp.MustCompile("(?ms)^```toml\n(\\[fencing\\..*?)^```$").FindAllStringSubmatch(string(text), -1)...)
 	}
-	blocks := regexp.MustCompile("(?ms)^```toml\n(.*?)^```$").FindAllStringSubmatch(string(text), -1)
-	if len(blocks) < 2 {
+	if len(blocks) < 4 {
 		t.Fatalf("%d TOML blocks found", len(blocks))
 	}
 	_, missing := os.Stat("/usr/sbin/fence_dummy")

@@ -49,6 +49,8 @@ type fakeAgents struct {
 	Do func(c call) answer
 	// Describe returns an agent's metadata; nil: plainMetadata.
 	Describe func(agent string) string
+	// Online is Options.IsOnline; nil: no node is.
+	Online func(node string) bool
 
 	mu       sync.Mutex
 	calls    []call
@@ -86,8 +88,20 @@ func newFakeAgents(t testing.TB) *fakeAgents {
 			t.Fatal(err)
 		}
 	}
+	s.restart()
+	return s
+}
+
+// restart makes a new Fencer, as a restarted daemon does.
+func (s *fakeAgents) restart() {
+	t := s.t
+	if s.Fencer != nil {
+		s.Close()
+	}
 	s.Fencer = New(Options{
-		Node: "n0", Runner: s, Dirs: []string{s.dir}, Now: func() clock.Instant { return s.now },
+		StateDir: filepath.Join(s.dir, "state"),
+		IsOnline: func(_ context.Context, node string) bool { return s.Online != nil && s.Online(node) },
+		Node:     "n0", Runner: s, Dirs: []string{s.dir}, Now: func() clock.Instant { return s.now },
 		Deliver: func(ev protocol.Event) {
 			switch ev := ev.(type) {
 			case protocol.FenceResult:
@@ -106,7 +120,6 @@ func newFakeAgents(t testing.TB) *fakeAgents {
 		},
 	})
 	t.Cleanup(s.Close)
-	return s
 }
 
 // Run implements the Fencer's Runner.

@@ -4,7 +4,8 @@
 // and it monitors the devices.
 //
 // The package makes no decisions. Fencing succeeds only if, for every device of one level, "off" succeeds and "status"
-// then confirms that the target is off. Anything else is a failure, especially a timeout.
+// then confirms that the target is off. Anything else is a failure, especially a timeout. A device is not called
+// if its settings could reach the wrong machine, or if it has reported the target as off while the target was online.
 package fencing
 
 import (
@@ -31,6 +32,12 @@ type Options struct {
 	// nil, the failure is only logged.
 	Notify func(node, text string, output diag.Output)
 	Log    *slog.Logger
+	// IsOnline reports whether a node answers a request that is sent during the call, and is not being fenced. It must
+	// return within seconds, and is called concurrently. If IsOnline is nil, no node counts as online.
+	IsOnline func(ctx context.Context, node string) bool
+	// StateDir is a directory for the Fencer alone, which is made when needed. It keeps which devices have reported an
+	// online node as off. If StateDir is empty, that is forgotten with the Fencer.
+	StateDir string
 
 	Dirs          []string      // where agents are; see Programs.Dirs
 	RetryInterval time.Duration // between retries of an action; default 1 s
@@ -42,12 +49,14 @@ type Options struct {
 type Fencer struct {
 	options  Options
 	programs *Programs
+	distrust *distrust
 	ctx      context.Context
 	stop     context.CancelFunc
 	work     sync.WaitGroup
 
 	mu       sync.Mutex
 	closed   bool
+	devices  []config.FenceDevice          // of the newest Configure
 	queues   map[string]*targetQueue       // by target
 	cancels  map[uint64]context.CancelFunc // of the attempts without a result, by ID
 	monitors map[string]*monitor
@@ -69,6 +78,9 @@ func New(o Options) *Fencer {
 	if o.Notify == nil {
 		o.Notify = func(string, string, diag.Output) {}
 	}
+	if o.IsOnline == nil {
+		o.IsOnline = func(context.Context, string) bool { return false }
+	}
 	if o.RetryInterval <= 0 {
 		o.RetryInterval = time.Second
 	}
@@ -78,7 +90,7 @@ func New(o Options) *Fencer {
 	f := &Fencer{
 		options: o, programs: &Programs{Runner: o.Runner, Dirs: o.Dirs},
 		queues: map[string]*targetQueue{}, monitors: map[string]*monitor{}, inUse: map[string]int{},
-		cancels: map[uint64]context.CancelFunc{},
+		cancels: map[uint64]context.CancelFunc{}, distrust: loadDistrust(o.StateDir, o.Log),
 	}
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	return f

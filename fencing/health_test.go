@@ -22,7 +22,7 @@ func TestHealth(t *testing.T) {
 		began := time.Now()
 		s.Configure(configuration(device("a", 1, "n1")))
 		first := <-s.health
-		if want := (protocol.FenceHealth{Device: "a", OK: true, Took: 3 * time.Second}); first != want {
+		if want := (protocol.FenceHealth{Device: "a", Target: "n1", OK: true, Took: 3 * time.Second}); first != want {
 			t.Errorf("got %+v, want %+v", first, want)
 		}
 		if waited := time.Since(began); waited > 8*time.Second {
@@ -31,8 +31,8 @@ func TestHealth(t *testing.T) {
 		<-s.health
 		<-s.health
 		for i, c := range s.seen() {
-			if c.action != "monitor" || c.words["nodename"] != "" || c.words["plug"] != "" {
-				t.Errorf("asked %q: a monitor has no target", c.lines)
+			if c.action != "status" || c.words["plug"] != "n1" {
+				t.Errorf("asked %q, want the status of n1", c.lines)
 			}
 			if i > 0 && c.at.Sub(s.seen()[i-1].at) != time.Minute {
 				t.Errorf("the next check after %s", c.at.Sub(s.seen()[i-1].at))
@@ -41,7 +41,7 @@ func TestHealth(t *testing.T) {
 	})
 }
 
-// Exit code 2 means that the target is off. The device is healthy.
+// Exit code 2 means that the target is off. Unless the target is online, the device is healthy.
 func TestHealthOff(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeAgents) {
 		s.Do = func(call) answer { return answer{exit: 2} }
@@ -52,18 +52,48 @@ func TestHealthOff(t *testing.T) {
 	})
 }
 
-// An agent without "monitor" is checked with "status", for a target other than this node.
-func TestHealthByStatus(t *testing.T) {
+// Each target other than this node is checked, and has a result of its own.
+func TestHealthOfEachTarget(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeAgents) {
-		s.Describe = func(string) string {
-			return strings.Replace(plainMetadata, `<action name="monitor"/>`, "", 1)
+		s.Do = func(c call) answer {
+			if c.words["plug"] == "99" {
+				return answer{exit: 1, out: "no such outlet"}
+			}
+			return answer{}
 		}
-		d := device("a", 1, "n0", "n2")
-		d.Ports = map[string]string{"n2": "9"}
+		d := device("a", 1, "n0", "n1", "n2")
+		d.Ports, d.Retries = map[string]string{"n1": "99", "n2": "9"}, 0
 		s.Configure(configuration(d))
+		if h := <-s.health; h.Target != "n1" || h.OK || h.Output != "no such outlet" {
+			t.Errorf("got %+v", h)
+		}
+		if h := <-s.health; h.Target != "n2" || !h.OK {
+			t.Errorf("got %+v", h)
+		}
+		s.wantCalls("fence_a status n1", "fence_a status n2")
+	})
+}
+
+// The agents for clouds fail to give the power state of a machine that is starting or stopping.
+func TestTargetInTransition(t *testing.T) {
+	bubble(t, func(t *testing.T, s *fakeAgents) {
+		var unknown, online atomic.Bool
+		s.Online = func(string) bool { return online.Load() }
+		s.Do = func(c call) answer {
+			if c.action == "status" && unknown.Load() {
+				return answer{exit: 1}
+			}
+			return answer{}
+		}
+		s.Configure(configuration(device("a", 1, "n1")))
 		<-s.health
-		if c := s.seen()[0]; c.action != "status" || c.words["plug"] != "9" {
-			t.Errorf("asked %q", c.lines)
+		unknown.Store(true)
+		if h := <-s.health; !h.OK {
+			t.Errorf("while n1 is away: %+v", h)
+		}
+		online.Store(true)
+		if h := <-s.health; h.OK {
+			t.Errorf("while n1 is online: %+v", h)
 		}
 	})
 }
@@ -93,7 +123,7 @@ func TestHealthFails(t *testing.T) {
 		if h := <-s.health; h.OK || calls.Load() != 4 || h.Took != 30*time.Second || !strings.Contains(h.Reason, "timed out after 30s") {
 			t.Errorf("got %+v after %d calls", h, calls.Load())
 		}
-		if h := <-s.health; h.OK || calls.Load() != 7 || h.Reason != "monitor failed with exit code 1" || h.Output != "no route" {
+		if h := <-s.health; h.OK || calls.Load() != 7 || h.Reason != "status of n1 failed with exit code 1" || h.Output != "no route" {
 			t.Errorf("got %+v after %d calls", h, calls.Load())
 		}
 	})
@@ -170,8 +200,10 @@ func TestFencingPreemptsHealthCheck(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeAgents) {
 		s.Do = func(c call) answer {
 			switch c.action {
-			case "monitor":
-				return answer{hang: true}
+			case "status":
+				if len(s.seen()) == 1 {
+					return answer{hang: true}
+				}
 			case "off":
 				return answer{took: 59 * time.Second}
 			}
@@ -182,7 +214,7 @@ func TestFencingPreemptsHealthCheck(t *testing.T) {
 		s.power(call{agent: "fence_a", action: "off", words: map[string]string{"nodename": "n1"}})
 		s.Configure(configuration(d))
 		time.Sleep(6 * time.Second)
-		if got := s.asked(); !slices.Equal(got, []string{"fence_a monitor"}) {
+		if got := s.asked(); !slices.Equal(got, []string{"fence_a status n1"}) {
 			t.Fatalf("asked %q", got)
 		}
 		began := time.Now()
@@ -190,7 +222,7 @@ func TestFencingPreemptsHealthCheck(t *testing.T) {
 		if took := time.Since(began); took != 59*time.Second || s.busiest() != 1 {
 			t.Errorf("took %s, %d programs at a time", took, s.busiest())
 		}
-		s.wantCalls("fence_a monitor", "fence_a off n1", "fence_a status n1")
+		s.wantCalls("fence_a status n1", "fence_a off n1", "fence_a status n1")
 		if len(s.health) > 0 {
 			t.Errorf("the interrupted check gave %+v", <-s.health)
 		}

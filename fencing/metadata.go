@@ -24,7 +24,16 @@ type agentParam struct {
 	Deprecated bool   // the name is an older name of another parameter
 	Obsoletes  string // the older name of this parameter
 	Default    string
+	Type       string   // such as typeBoolean
+	Choices    []string // the only valid values, if any
 }
+
+// The types of parameters whose values have a syntax.
+const (
+	typeBoolean = "boolean"
+	typeInteger = "integer"
+	typeSecond  = "second"
+)
 
 // agentAction is something a fence agent can do.
 type agentAction struct {
@@ -51,6 +60,10 @@ func parseMetadata(text []byte) (*agentMetadata, error) {
 			Obsoletes  string `xml:"obsoletes,attr"`
 			Content    struct {
 				Default string `xml:"default,attr"`
+				Type    string `xml:"type,attr"`
+				Options []struct {
+					Value string `xml:"value,attr"`
+				} `xml:"option"`
 			} `xml:"content"`
 		} `xml:"parameters>parameter"`
 		Actions []struct {
@@ -64,12 +77,17 @@ func parseMetadata(text []byte) (*agentMetadata, error) {
 	}
 	m := &agentMetadata{Name: doc.Name}
 	for _, p := range doc.Params {
-		if p.Name != "" {
-			m.Params = append(m.Params, agentParam{
-				Name: p.Name, Required: parseBool(p.Required), Deprecated: parseBool(p.Deprecated),
-				Obsoletes: p.Obsoletes, Default: p.Content.Default,
-			})
+		if p.Name == "" {
+			continue
 		}
+		param := agentParam{
+			Name: p.Name, Required: parseBool(p.Required), Deprecated: parseBool(p.Deprecated),
+			Obsoletes: p.Obsoletes, Default: p.Content.Default, Type: p.Content.Type,
+		}
+		for _, option := range p.Content.Options {
+			param.Choices = append(param.Choices, option.Value)
+		}
+		m.Params = append(m.Params, param)
 	}
 	for _, a := range doc.Actions {
 		if a.Name != "" {
@@ -90,14 +108,38 @@ func parseBool(s string) bool {
 	return false
 }
 
-// param returns the named parameter. Agents treat "-" and "_" in names as
-// equal.
+// isFalse reports whether agents read a value as false. They ignore a value that is neither true nor false.
+func isFalse(s string) bool {
+	return slices.Contains([]string{"0", "false", "no", "off"}, strings.ToLower(s))
+}
+
+// param returns the named parameter. Agents treat "-" and "_" as equal in current names, but not in older ones. m may
+// be nil.
 func (m *agentMetadata) param(name string) (agentParam, bool) {
-	i := slices.IndexFunc(m.Params, func(p agentParam) bool { return sameParamName(p.Name, name) })
+	if m == nil {
+		return agentParam{}, false
+	}
+	i := slices.IndexFunc(m.Params, func(p agentParam) bool { return p.Name == name || !p.Deprecated && sameParamName(p.Name, name) })
 	if i < 0 {
 		return agentParam{}, false
 	}
 	return m.Params[i], true
+}
+
+// hasParam reports whether the agent has a parameter. m may be nil.
+func (m *agentMetadata) hasParam(name string) bool {
+	_, ok := m.param(name)
+	return ok
+}
+
+// currentName returns the one name for all names and spellings of a parameter: ip for ipaddr. m may be nil.
+func (m *agentMetadata) currentName(name string) string {
+	if m != nil {
+		if i := slices.IndexFunc(m.Params, func(p agentParam) bool { return p.Obsoletes == name }); i >= 0 {
+			name = m.Params[i].Name
+		}
+	}
+	return strings.ReplaceAll(name, "-", "_")
 }
 
 func sameParamName(a, b string) bool {
@@ -122,13 +164,4 @@ func (m *agentMetadata) plug() (p agentParam, ok bool) {
 // isFabric reports whether the agent cuts a node off and leaves it running.
 func (m *agentMetadata) isFabric() bool {
 	return slices.ContainsFunc(m.Actions, func(a agentAction) bool { return a.Name == "on" && (a.OnTarget || a.Automatic) })
-}
-
-// monitorAction returns the action that tests the device: monitor, which
-// needs no target, or status.
-func (m *agentMetadata) monitorAction() string {
-	if m.hasAction("monitor") {
-		return "monitor"
-	}
-	return "status"
 }

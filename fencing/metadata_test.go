@@ -13,13 +13,13 @@ func TestParseMetadata(t *testing.T) {
 	want := &agentMetadata{
 		Name: "fence_a",
 		Params: []agentParam{
-			{Name: "action", Required: true, Default: "reboot"},
-			{Name: "ip", Required: true, Obsoletes: "ipaddr"},
-			{Name: "ipaddr", Required: true, Deprecated: true},
-			{Name: "password"},
-			{Name: "identity_file"},
-			{Name: "plug", Required: true, Obsoletes: "port"},
-			{Name: "port", Required: true, Deprecated: true},
+			{Name: "action", Required: true, Default: "reboot", Type: "string"},
+			{Name: "ip", Required: true, Obsoletes: "ipaddr", Type: "string"},
+			{Name: "ipaddr", Required: true, Deprecated: true, Type: "string"},
+			{Name: "password", Type: "string"},
+			{Name: "identity_file", Type: "string"},
+			{Name: "plug", Required: true, Obsoletes: "port", Type: "string"},
+			{Name: "port", Required: true, Deprecated: true, Type: "string"},
 		},
 		Actions: []agentAction{{Name: "on"}, {Name: "off"}, {Name: "status"}, {Name: "monitor"}},
 	}

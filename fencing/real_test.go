@@ -34,7 +34,8 @@ func newRealAgents(t testing.TB) *realAgents {
 	s := &realAgents{dir: t.TempDir(), results: make(chan protocol.FenceResult, 100), health: make(chan protocol.FenceHealth, 100)}
 	s.Fencer = New(Options{
 		Node: "n0", Dirs: []string{s.dir, "/usr/sbin"}, RetryInterval: 10 * time.Millisecond, FirstCheck: time.Millisecond,
-		Runner: resources.Programs{Dir: filepath.Join(s.dir, "run"), Boot: "boot", Purpose: "fencing"},
+		Runner:   resources.Programs{Dir: filepath.Join(s.dir, "run"), Boot: "boot", Purpose: "fencing"},
+		IsOnline: func(context.Context, string) bool { return true },
 		Now: func() clock.Instant {
 			var b, r unix.Timespec
 			_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &b)
@@ -301,7 +302,7 @@ func TestDeviceAway(t *testing.T) {
 	d := config.FenceDevice{Name: "bmc", Agent: "fence_redfish", Targets: []string{"n1"}, Timeout: time.Minute, MonitorInterval: time.Hour,
 		Params: map[string]string{"ip": "127.0.0.1", "ipport": "1", "username": "x", "password": "hush-hush", "ssl_insecure": "1"}}
 	s.Configure(configuration(d))
-	if h := s.checked(t); h.OK || !strings.Contains(h.Reason, "monitor failed with exit code 1") ||
+	if h := s.checked(t); h.OK || !strings.Contains(h.Reason, "status of n1 failed with exit code 1") ||
 		!strings.Contains(string(h.Output), "Max retries exceeded") || strings.Contains(h.Reason+string(h.Output), "hush") {
 		t.Errorf("health %+v", h)
 	}

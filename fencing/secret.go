@@ -26,6 +26,14 @@ func fileParam(m *agentMetadata, name string) (string, bool) {
 	return base, !own
 }
 
+// sentName returns the name under which an agent gets a parameter; see fileParam.
+func sentName(m *agentMetadata, name string) string {
+	if base, ok := fileParam(m, name); ok {
+		return base
+	}
+	return name
+}
+
 // isSecretParam reports whether a parameter's value must not be shown. Fence agents treat "-" and "_" in a
 // name alike, so credentials-file is a path just as credentials_file is.
 func isSecretParam(name string) bool {

@@ -24,8 +24,8 @@ const (
 
 // reportCopies polls and delivers the state of this node's replicated data, for running and
 // stopped groups, until the context ends. Without replicated resources it sleeps until the
-// configuration changes.
-func (m *Manager) reportCopies(ctx context.Context, v View) {
+// configuration changes. It signals sampled after each round.
+func (m *Manager) reportCopies(ctx context.Context, v View, sampled chan struct{}) {
 	var seen *config.Cluster
 	var replicated []config.Group
 	wasSole := map[string]bool{} // by resource
@@ -62,6 +62,10 @@ func (m *Manager) reportCopies(ctx context.Context, v View) {
 					})
 				}
 			}
+		}
+
+		if seen != nil {
+			wakeUp(sampled)
 		}
 
 		var again <-chan time.Time

@@ -57,7 +57,7 @@ func TestReportCopies(t *testing.T) {
 		v.groups(groups...)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
-		go func() { m.reportCopies(ctx, v); close(done) }()
+		go func() { m.reportCopies(ctx, v, nil); close(done) }()
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if len(j.asked) != 0 {
@@ -94,7 +94,7 @@ func TestSampleCopies(t *testing.T) {
 		}}
 		v := newFakeView()
 		v.groups(config.Group{Name: "nfs", Nodes: []string{"n1"}, Resources: []config.Resource{{Name: "drbddisk", Agent: "drbddisk", Replicated: true}}})
-		go m.reportCopies(t.Context(), v)
+		go m.reportCopies(t.Context(), v, nil)
 		before, began := <-samples, time.Now()
 		m.SampleCopies(7)
 		if after := <-samples; before != 0 || after != 7 || time.Since(began) > 0 {

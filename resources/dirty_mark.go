@@ -55,21 +55,28 @@ func (m *Manager) markDirty(op protocol.Operation, outcome api.Outcome) {
 }
 
 // readDirtyMark returns the mark of this boot, or the zero value.
-func (m *Manager) readDirtyMark(op protocol.Operation) dirtyMark {
+func (m *Manager) readDirtyMark(op protocol.Operation) (dirtyMark, error) {
 	b, err := os.ReadFile(m.dirtyMarkFile(op))
-	if err != nil {
-		return dirtyMark{}
+	if isAbsent(err) {
+		return dirtyMark{}, nil
 	}
 	var d dirtyMark
-	if err := json.Unmarshal(b, &d); err != nil || d.Boot != m.options.Boot {
-		return dirtyMark{}
+	if err == nil {
+		err = json.Unmarshal(b, &d)
 	}
-	return d
+	if err != nil || d.Boot != m.options.Boot {
+		return dirtyMark{}, err
+	}
+	return d, nil
 }
 
 // startWasInterrupted reports whether the resource's last start ended before its check had passed.
 func (m *Manager) startWasInterrupted(op protocol.Operation) bool {
-	return op.Resource.Check != nil && m.readDirtyMark(op) == dirtyMark{Boot: m.options.Boot, Action: api.Start}
+	if op.Resource.Check == nil {
+		return false
+	}
+	d, _ := m.readDirtyMark(op) // an unreadable mark is no reason to restart a running resource
+	return d == dirtyMark{Boot: m.options.Boot, Action: api.Start}
 }
 
 // applyDirtyMark corrects a probe's outcome if the resource is marked dirty, and updates the mark.
@@ -81,7 +88,9 @@ func (m *Manager) applyDirtyMark(op protocol.Operation, outcome api.Outcome, rea
 	case usesMark && outcome == api.Running && m.startWasInterrupted(op):
 		return api.Failed, diag.Message{Cause: "it is running, but its last start on this node ended before its check had passed"}
 	case usesMark && outcome == api.Stopped:
-		switch d := m.readDirtyMark(op); {
+		switch d, err := m.readDirtyMark(op); {
+		case err != nil:
+			return api.Failed, diag.Sprintf("its status is stopped, but the record of its last start or stop cannot be read: %v", err)
 		case d == dirtyMark{}:
 		case d.Outcome == api.Unmonitored:
 			return api.Unmonitored, diag.Message{Cause: "it was started on this node and has not been stopped since; it has no usable status"}

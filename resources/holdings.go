@@ -35,12 +35,11 @@ func SaveHolding(dir, boot string, h protocol.Holding) error {
 }
 
 // LoadHoldings returns the holdings that SaveHolding has written to the run directory in this boot. It leaves out
-// what it cannot read: the stored log then decides. It also leaves out the holdings of another minor version, whose
-// groups the new cluster adopts.
+// what it cannot read: the stored log then decides. It also leaves out the holdings of a newer format.
 func LoadHoldings(dir, boot string) []protocol.Holding {
 	var holdings []protocol.Holding
 	for _, kept := range readJSONFiles[holdingFile](filepath.Join(dir, "holdings")) {
-		if kept.Boot == boot && kept.Format == protocol.StoreFormat {
+		if kept.Boot == boot && kept.Format <= protocol.StoreFormat {
 			holdings = append(holdings, kept.Holding)
 		}
 	}

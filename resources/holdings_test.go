@@ -32,13 +32,13 @@ func TestHoldingsLastForOneBoot(t *testing.T) {
 	}
 }
 
-func TestHoldingsOfAnotherMinorVersionAreIgnored(t *testing.T) {
+func TestHoldingsOfANewerFormatAreIgnored(t *testing.T) {
 	dir := t.TempDir()
 	if err := resources.SaveHolding(dir, "this-boot", protocol.Holding{Group: "web"}); err != nil {
 		t.Fatal(err)
 	}
 	path := filepath.Join(dir, "holdings", "web+holding.json")
-	if err := os.WriteFile(path, []byte(`{"boot":"this-boot"}`), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte(`{"format":99,"boot":"this-boot"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if got := resources.LoadHoldings(dir, "this-boot"); got != nil {

@@ -36,8 +36,9 @@ func (m *Manager) operate(
 	call := &agents.Call{
 		Group: op.Group, Resource: op.Resource, Earlier: op.Earlier, Later: op.Later,
 		Uncontested: op.Uncontested, Grant: op.Grant, Origin: op.Origin, Restart: op.Restart, Urgent: op.Urgent,
-		Probe: op.Action == api.Probe, Idle: op.Idle, Watch: op.Watch,
+		Probe: op.Action == api.Probe, Cleaned: op.Cleaned, Idle: op.Idle, Watch: op.Watch,
 		Foreign: op.Foreign, Adopt: op.Adopt, Log: m.options.Log,
+		AcceptsLoss: op.AcceptsLoss, MayUsePeer: op.MayUsePeer,
 		Progress: func(text string) { m.options.Deliver(protocol.Progressed{ID: op.ID, Text: text}) },
 	}
 	found, err := m.findAgent(ctx, op)
@@ -87,7 +88,7 @@ func (m *Manager) operate(
 	if foundShared(m.options.Registry, m.view.Load(), op, outcome) {
 		// Otherwise a node that is the standby of one group would keep stopping the resource that it runs for the other
 		// group.
-		return api.Stopped, diag.Message{Cause: "it is running, but it also belongs to another group"}
+		return api.Stopped, diag.Message{Cause: "it may be running, but it also belongs to another group"}
 	}
 	m.track(op, found.Agent, call, outcome)
 
@@ -98,10 +99,10 @@ func (m *Manager) operate(
 	return outcome, reason
 }
 
-// foundShared reports whether a standby's monitor has found a running resource that another group of the active
-// configuration has too. view may be nil.
+// foundShared reports whether a standby's monitor has found a resource that another group of the active configuration
+// has too. A failed monitor counts, because a stop may follow it as well. view may be nil.
 func foundShared(reg *agents.Registry, view *View, op protocol.Operation, outcome api.Outcome) bool {
-	found := op.Watch && (outcome == api.Running || outcome == api.Soft)
+	found := op.Watch && (outcome == api.Running || outcome == api.Soft || outcome == api.Failed)
 	if !found || view == nil {
 		return false
 	}
@@ -251,6 +252,9 @@ func (m *Manager) execute(
 	service := serviceOf(&m.options, op, found)
 	service.remember(s, report.Outcome) // while the operation's own record still exists
 	outcome, reason = m.finishOperation(ctx, s, op, report, late)
+	if report.Inconclusive && outcome == api.Stopped && service.needsVerifiedStop() {
+		outcome = api.Failed
+	}
 	outcome, reason = service.endAfterStop(ctx, s, outcome, reason)
 	shortage := s.noteShortage(report.Shortage)
 	outcome, reason = m.adjustForShortage(op, s, shortage, outcome, reason)

@@ -1,12 +1,18 @@
 package resources
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"haven/internal/diag"
 	"haven/internal/process"
@@ -45,16 +51,23 @@ func (t *headTail) String() string {
 
 // collector reads a program's output from one pipe, or from two for Command.SeparateStdout.
 type collector struct {
-	mu     sync.Mutex
-	all    headTail
-	out    []byte // stops growing once it is longer than process.MaxStdout
 	stdout *outputPipe
 	pipes  []*outputPipe // stdout, then stderr if separate
+
+	mu  sync.Mutex // is held during each read of a pipe, so that no output is on its way between the pipe and these fields
+	all headTail
+	out []byte // stops growing once it is longer than process.MaxStdout
 }
 
 type outputPipe struct {
 	read, write *os.File
-	done        chan struct{}
+	raw         syscall.RawConn // of read, which does not block
+	isParsed    bool            // the pipe carries Output.Stdout
+	done        chan struct{}   // is closed when the reader has ended
+
+	// The collector's mutex guards these.
+	ended bool  // all writers have closed the pipe, or a read has failed
+	err   error // of that read
 }
 
 func newCollector(separateStdout bool) (*collector, error) {
@@ -69,30 +82,54 @@ func newCollector(separateStdout bool) (*collector, error) {
 			c.closeWriters() // this also ends the readers
 			return nil, diag.Errorf("open pipe: %w", err)
 		}
-		t := &outputPipe{read: read, write: write, done: make(chan struct{})}
+		raw, _ := read.SyscallConn() // fails only for a nil file
+		t := &outputPipe{read: read, write: write, raw: raw, isParsed: separateStdout && i == 0, done: make(chan struct{})}
 		c.pipes = append(c.pipes, t)
-		go c.collect(t, separateStdout && i == 0)
+		go c.collect(t)
 	}
 	c.stdout = c.pipes[0]
 	return c, nil
 }
 
-func (c *collector) collect(t *outputPipe, isStdout bool) {
+// collect reads a pipe until its end.
+func (c *collector) collect(t *outputPipe) {
 	defer close(t.done)
 	defer t.read.Close()
+	// Read fails only for a closed file, or after a deadline.
+	_ = t.raw.Read(func(fd uintptr) bool { return c.readWaiting(t, fd, math.MaxInt) })
+}
+
+// readWaiting reads a pipe until it is empty, or more than limit bytes are read. It reports whether the pipe has ended.
+func (c *collector) readWaiting(t *outputPipe, fd uintptr, limit int) (ended bool) {
 	b := make([]byte, 4096)
-	for {
-		n, err := t.read.Read(b)
-		c.mu.Lock()
-		_, _ = c.all.Write(b[:n])
-		if isStdout && len(c.out) <= process.MaxStdout {
-			c.out = append(c.out, b[:n]...)
+	for limit >= 0 {
+		n, ended := c.readOnce(t, fd, b)
+		if n == 0 {
+			return ended
 		}
-		c.mu.Unlock()
-		if err != nil {
-			return
-		}
+		limit -= n
 	}
+	return false
+}
+
+// readOnce moves the next bytes of a pipe to the output, through the buffer b.
+func (c *collector) readOnce(t *outputPipe, fd uintptr, b []byte) (n int, ended bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n, err := unix.Read(int(fd), b) // no signal interrupts a read that does not block
+	if errors.Is(err, unix.EAGAIN) {
+		return 0, false
+	}
+	if n <= 0 {
+		t.ended = true
+		t.err = cmp.Or(t.err, err)
+		return 0, true
+	}
+	_, _ = c.all.Write(b[:n])
+	if t.isParsed && len(c.out) <= process.MaxStdout {
+		c.out = append(c.out, b[:n]...)
+	}
+	return n, false
 }
 
 func (c *collector) closeWriters() {
@@ -101,25 +138,44 @@ func (c *collector) closeWriters() {
 	}
 }
 
-// finish waits up to grace for the remaining output. Reading continues afterwards, so that a
-// process that still holds the pipe gets no SIGPIPE.
+// childGrace is how long the output is awaited after the end of a program whose children hold its pipes open.
+const childGrace = 100 * time.Millisecond
+
+// finish collects all that an ended program has written, however far the readers have fallen behind. Its children get
+// up to grace to close the pipes. Reading continues afterwards, so that a process that still holds a pipe gets no SIGPIPE.
 func (c *collector) finish(grace time.Duration) {
-	late := time.NewTimer(grace)
-	defer late.Stop()
+	late, cancel := context.WithTimeout(context.Background(), grace)
+	defer cancel()
 	for _, t := range c.pipes {
 		select {
 		case <-t.done:
-		case <-late.C:
-			return
+		case <-late.Done():
+			// Control fails only if the reader has just reached the end, and has closed the pipe.
+			_ = t.raw.Control(func(fd uintptr) {
+				// The limit keeps a child that prints without end from holding up the caller.
+				waiting, _ := unix.IoctlGetInt(int(fd), unix.TIOCINQ) // FIONREAD works on every pipe
+				c.readWaiting(t, fd, waiting)
+			})
 		}
 	}
 }
 
-// output returns what has been collected. It fails if the standard output is incomplete.
-func (c *collector) output(exit int) (process.Output, error) {
+// isPending reports whether the standard output is empty, but may still come from a child such as tee(1).
+func (c *collector) isPending() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	out := process.Output{Exit: exit, All: c.all.String()}
+	return c.stdout.isParsed && !c.stdout.ended && len(c.out) == 0
+}
+
+// output returns what has been collected. It fails if the standard output is incomplete.
+func (c *collector) output(exit int) (process.Output, error) {
+	out := process.Output{Exit: exit, Pending: c.isPending()}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	out.All = c.all.String()
+	if c.stdout.err != nil {
+		return out, diag.Errorf("read its output: %w", c.stdout.err)
+	}
 	if len(c.out) > process.MaxStdout {
 		return out, process.ErrOutputTooLong
 	}

@@ -294,15 +294,17 @@ func (s *scope) Run(ctx context.Context, c process.Command) (process.Output, err
 	go func() { ended <- cmd.Wait() }()
 	select {
 	case <-ended:
-		// The program's children may hold the pipe open.
-		out.finish(100 * time.Millisecond)
+		out.finish(childGrace)
+		if out.isPending() {
+			out.finish(min(lingerTimeout, process.Remaining(ctx)/2))
+		}
 		o, err := out.output(exitCode(cmd))
 		o.Killed = signaled(cmd)
 		return explainExecFailure(c, o), err
 	case <-ctx.Done():
 	}
 	killed := s.kill()
-	out.finish(100 * time.Millisecond)
+	out.finish(childGrace)
 	o, _ := out.output(-1) // the timeout says more
 	return o, s.overrunError(ctx, killed)
 }

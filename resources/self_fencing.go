@@ -2,6 +2,7 @@ package resources
 
 import (
 	"context"
+	"errors"
 
 	"haven/agents"
 	"haven/cluster/api"
@@ -22,6 +23,9 @@ func checkSelfFencing(ctx context.Context, options *Options, op protocol.Operati
 	err := agents.CheckSelfFencing(ctx, options.Registry, call, "/sys")
 	if err != nil && ctx.Err() != nil {
 		return protocol.SelfFencing{}
+	}
+	if unfenced, ok := errors.AsType[*agents.UnfencedError](err); ok && unfenced.Exclusive {
+		return protocol.SelfFencing{WhyNot: diag.Of(unfenced.Unwrap()).Cause, Unfenced: unfenced.Resource}
 	}
 	if err != nil {
 		return protocol.SelfFencing{WhyNot: diag.Of(err).Cause}

@@ -3,9 +3,12 @@ package resources
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
+
+	"golang.org/x/sys/unix"
 
 	"haven/agents"
 	"haven/cluster/api"
@@ -27,7 +30,8 @@ type service struct {
 	path    string // of its serviceRecord
 }
 
-// serviceRecord selects the processes of each start since the last stop.
+// serviceRecord selects the processes of each start since the last stop. A service that was only found running
+// has a record without starts.
 type serviceRecord struct {
 	Boot   string          `json:"boot"`
 	Starts []process.Scope `json:"starts"`
@@ -42,26 +46,62 @@ func serviceOf(o *Options, op protocol.Operation, found agents.Found) *service {
 	return &service{options: o, op: op, path: filepath.Join(o.Dir, "services", resourceFile(op))}
 }
 
-// starts returns the recorded starts of this boot.
-func (s *service) starts() []process.Scope {
+// load returns the record of this boot, or the zero value if there is none.
+func (s *service) load() (serviceRecord, error) {
 	b, err := os.ReadFile(s.path)
+	if isAbsent(err) {
+		return serviceRecord{}, nil
+	}
 	if err != nil {
-		return nil
+		return serviceRecord{}, err
 	}
 	var r serviceRecord
 	if err := json.Unmarshal(b, &r); err != nil || r.Boot != s.options.Boot {
-		return nil
+		return serviceRecord{}, nil // no later attempt could find the processes of a damaged record either
 	}
-	return r.Starts
+	return r, nil
 }
 
-// remember records the processes of a successful start.
-func (s *service) remember(start *scope, outcome agents.Outcome) {
+// isAbsent reports whether an error means that a file does not exist, and not that it cannot be read.
+func isAbsent(err error) bool { return errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ENOTDIR) }
+
+// needsVerifiedStop reports whether the operation stops a service that may have been active since its last stop. For any
+// other service the exit code of the stop is enough, so that a status that hangs on a standby does not block the group.
+func (s *service) needsVerifiedStop() bool {
+	if s == nil || s.op.Action != api.Stop {
+		return false
+	}
+	r, err := s.load()
+	return err != nil || r.Boot != ""
+}
+
+// remember records that the service is running, and after a start also its processes.
+func (s *service) remember(operation *scope, outcome agents.Outcome) {
 	running := outcome == agents.Running || outcome == agents.Unmonitored
-	if s == nil || s.op.Action != api.Start || !running || !start.started() {
+	if s == nil || !running || !operation.started() {
+		return
+	}
+	r, err := s.load()
+	switch {
+	case s.op.Action == api.Start:
+		r.Starts = append(r.Starts, processesOfStart(operation))
+	case err != nil || r.Boot != "":
 		return
 	}
 
+	r.Boot = s.options.Boot
+	b, err := json.Marshal(r)
+	if err == nil {
+		err = replaceFile(s.path, b)
+	}
+	if err != nil && s.op.Action == api.Start { // the next monitor tries again
+		s.options.Log.Warn("cannot record the processes of a service: any that its stop action misses will keep running",
+			"group", s.op.Group, "resource", s.op.Resource.Name, "error", err)
+	}
+}
+
+// processesOfStart selects the processes that a successful start has left, in a way that holds until the stop.
+func processesOfStart(start *scope) process.Scope {
 	processes := start.Processes()
 	if processes.Cgroup == "" {
 		// Without a control group, some processes can be recognized only now, by their session or parent.
@@ -69,15 +109,7 @@ func (s *service) remember(start *scope, outcome agents.Outcome) {
 		processes.Known = idsOf(members)
 	}
 	processes.Sessions = nil // session IDs may be reused long before the stop
-
-	b, err := json.Marshal(serviceRecord{Boot: s.options.Boot, Starts: append(s.starts(), processes)})
-	if err == nil {
-		err = replaceFile(s.path, b)
-	}
-	if err != nil {
-		s.options.Log.Warn("cannot record the processes of a service: any that its stop action misses will keep running",
-			"group", s.op.Group, "resource", s.op.Resource.Name, "error", err)
-	}
+	return processes
 }
 
 // endAfterStop ends the processes that a successful stop has missed, and returns the final outcome. The processes may
@@ -89,9 +121,13 @@ func (s *service) endAfterStop(
 		return outcome, reason
 	}
 
+	r, err := s.load()
+	if err != nil {
+		return api.Unfinished, diag.Sprintf("cannot check whether its processes have exited: %v", err)
+	}
 	grace, cancel := context.WithTimeout(ctx, process.Remaining(ctx)/4)
 	defer cancel()
-	for _, processes := range s.starts() {
+	for _, processes := range r.Starts {
 		left, err := process.AskToExit(grace, processes)
 		if len(left) > 0 {
 			s.options.Log.Warn("terminating processes that are still running after their service was stopped",
@@ -115,10 +151,14 @@ func (s *service) checkAfterProbe(outcome api.Outcome, reason diag.Message) (api
 		return outcome, reason
 	}
 
-	for _, processes := range s.starts() {
+	r, err := s.load()
+	if err != nil {
+		return api.Failed, diag.Sprintf("its status is stopped, but the record of its processes cannot be read: %v", err)
+	}
+	for _, processes := range r.Starts {
 		left, err := processes.Members()
 		if err != nil {
-			return outcome, reason // the record stays for the next stop
+			return api.NoResult, noResult(s.op, err)
 		}
 		if len(left) > 0 {
 			return api.Failed, diag.Sprintf("its status is stopped, but its processes are still running, including %s",

@@ -22,12 +22,14 @@ CHAOS ?= 30m        # how long chaos and chaos-life run
 SEED ?= 0           # of the first cluster; 0: random
 STEPS ?= 0          # of that cluster alone; 0: one cluster after the other
 CLUSTERS ?= 3       # side by side: they mostly wait; chaos plays one at a time by default
+MIXED ?=            # a released version, such as 0.5.0: in chaos, members switch between it and this tree
 SOAK ?= 1h          # how long soak runs
 DATABASE ?= postgresql # of chaos-databases: postgresql, mariadb or mysql; several run side by side
 FAULTS ?= 50        # for each database
 NODES ?= 2          # and a witness, or 3; "2 3": half of the faults for each
 DATA ?= 500         # MB in the database
-STORAGE ?= drbd     # of chaos-nfs: drbd or shared
+STORAGE ?= drbd     # of chaos-nfs: drbd, plain or shared
+COMPARE ?=          # a directory with another havend and haven, whose stalls chaos-nfs measures too
 LEASE ?=            # the NFS lease time in bench-nfs and chaos-nfs, instead of the default
 
 # For the benchmarks
@@ -43,7 +45,7 @@ AT_ONCE ?= 8        # how many incidents it plays at a time,
 DEADTIME ?=         # and Haven's deadtime in those of NFS, if the emulator is too slow for the default
 LOAD ?= idle pgbench # of bench-databases
 LONG_RUNS ?= 0      # of bench-nfs under Pacemaker, and with an open file; 0: RUNS
-WRITE ?=            # 1: bench-incidents and bench-nfs update the performance page
+WRITE ?=            # 1: bench-incidents and bench-nfs update bench/README.md
 
 # The version that the scenarios upgrade to. apt must take it for the newer one.
 NEXT := 99.0.0-next
@@ -149,9 +151,11 @@ model: ## check the models of leases and quorum, and then again without each rul
 lab: build ../bin/play ## play scenarios on virtual machines with Debian's kernel (DEBIAN=13, MODULES=dir)
 	@cd .. && bin/play -lab kernel $(addprefix -debian=,$(DEBIAN)) $(addprefix -modules=,$(MODULES)) $(if $(KEEP),-keep) $(SCENARIO)
 
-lab-packages: build ../bin/play
-	@$(GOBUILD) -ldflags "-s -w -X $(MODULE)/internal/version.number=$(NEXT)" -o ../bin/next/ ../cmd/havend ../cmd/haven
+lab-package: build
 	@cd .. && ARCH=$$(go env GOARCH) BIN=bin VERSION=$(VERSION) scripts/package deb bin/haven.deb
+
+lab-packages: lab-package ../bin/play
+	@$(GOBUILD) -ldflags "-s -w -X $(MODULE)/internal/version.number=$(NEXT)" -o ../bin/next/ ../cmd/havend ../cmd/haven
 	@cd .. && ARCH=$$(go env GOARCH) BIN=bin/next VERSION=$(NEXT) scripts/package deb bin/next/haven.deb
 
 lab-systemd: lab-packages ## play scenarios on containers with a real systemd (DEBIAN=13)
@@ -161,16 +165,19 @@ lab-systemd: lab-packages ## play scenarios on containers with a real systemd (D
 lab-agent: ## test the systemd agent in a container with a real systemd
 	@cd .. && HAVEN_TEST_SYSTEMD=lab $(GOTEST) -- -count 1 -timeout 20m -run '^TestReal$$' ./agents/systemd
 
-lab-upgrade: lab-packages ## upgrade from the previous minor version, which is built from git's history (LABS=systemd)
-	@../scripts/test-upgrade $(or $(LABS),systemd kernel)
+releases: ## build the released versions from git's history, once, as bin/v0.5.0 and so on
+	@../scripts/test-upgrade
+
+lab-upgrade: lab-package ../bin/play ## upgrade from the released versions to this tree (LABS="namespaces systemd")
+	@SCENARIO='$(strip $(SCENARIO))' KEEP=$(KEEP) ../scripts/test-upgrade $(or $(LABS),namespaces systemd kernel)
 
 keepalived-pairs: build ## apply the same faults to pairs of real keepalived, and to what they are converted to (PAIR=name)
 	@cd .. && HAVEN_TEST_PAIRS=$$PWD/bin $(GOTEST) -- -count 1 -timeout 40m -parallel 32 -run 'TestPairs/$(PAIR)' ./test/lab/pairs
 
 ##@ Chaos runs (SEED=n repeats a run):
-chaos: build ../bin/chaos ## apply random faults and work by hand to real daemons for CHAOS, and audit them from outside (STEPS=n)
+chaos: build ../bin/chaos $(if $(strip $(MIXED)),releases) ## apply random faults and work by hand to real daemons for CHAOS, and audit them (STEPS=n, MIXED=0.5.0)
 	@cd .. && bin/chaos -mix faults,hands -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS)) \
-		-clusters $(call default,CLUSTERS,1)
+		-clusters $(call default,CLUSTERS,1) $(addprefix -mixed=bin/v,$(MIXED))
 
 chaos-life: build ../bin/chaos ## init, join, apply, reboot and break machines for CHAOS: is OK true, and does each fix help?
 	@cd .. && bin/chaos -mix life -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS)) -clusters $(strip $(CLUSTERS))
@@ -182,9 +189,9 @@ chaos-databases: build ../bin/chaos-databases ## apply FAULTS faults to a real D
 	@cd .. && printf '%s\n' $(DATABASE) | xargs -P 0 -n 1 bin/chaos-databases -steps $(strip $(FAULTS)) -seed $(strip $(SEED)) \
 		-only '$(strip $(ONLY))' -nodes '$(strip $(NODES))' -size $(strip $(DATA)) $(addprefix -debian=,$(DEBIAN)) -database
 
-chaos-nfs: build ../bin/chaos-nfs ## apply FAULTS=25 faults to NFS in the kernel lab, as root (ONLY=kind, STORAGE=shared, MODULES=dir)
-	@cd .. && bin/chaos-nfs -steps $(call default,FAULTS,25) -seed $(strip $(SEED)) -only '$(strip $(ONLY))' \
-		-storage $(strip $(STORAGE)) $(addprefix -lease=,$(LEASE)) $(addprefix -modules=,$(MODULES))
+chaos-nfs: build ../bin/chaos-nfs ## apply FAULTS=26 faults to NFS in the kernel lab, as root (ONLY=kind, STORAGE=shared, MODULES=dir)
+	@cd .. && bin/chaos-nfs -steps $(call default,FAULTS,26) -seed $(strip $(SEED)) -only '$(strip $(ONLY))' \
+		-storage $(strip $(STORAGE)) $(addprefix -compare=,$(COMPARE)) $(addprefix -lease=,$(LEASE)) $(addprefix -modules=,$(MODULES))
 
 packet-loss: build ../bin/play ## run real daemons at 20 % packet loss, with and without a witness: 20 minutes
 	@cd .. && bin/play -lab namespaces test/scenarios/long/packet-loss-*.txt
@@ -240,7 +247,15 @@ demo-confined: ../bin/confine ## run the demo as in a default Docker container, 
 	../bin/confine docker $(MAKE) -C .. demo
 	../bin/confine ubuntu $(MAKE) -C .. demo
 
+NUMBER = $(firstword $(subst -, ,$(VERSION)))
+CHECKSUMS = test/repository/pinned/released/$(NUMBER).sha256
+
 pin: ## rewrite this version's samples of the formats in testdata/vX.Y.Z, unless it is released (go doc ./test/repository/pinned)
-	@test -z "$$(git tag --list v$(VERSION))" || { echo "$(VERSION) is released: set the next version in internal/version/VERSION"; exit 1; }
+	@test ! -e ../$(CHECKSUMS) || { echo "$(NUMBER) is released: set the next version in internal/version/VERSION"; exit 1; }
 	cd .. && HAVEN_PIN=1 go test -count 1 -run '^TestPinned' \
 		$$(git grep --untracked -l '^func TestPinned' -- '*_test.go' | xargs dirname | sort -u | sed 's,^,./,')
+
+pin-release: pin build ## for a release, as root: pin, add the stores of real daemons, and write the checksums of all these samples
+	@test $(VERSION) = $(NUMBER) || { echo "$(VERSION) is not a release: write its number and date into internal/version/VERSION"; exit 1; }
+	cd .. && go run ./test/repository/stores/record test/repository/stores/testdata/v$(NUMBER)
+	cd .. && find * -type f -path '*/testdata/v$(NUMBER)/*' ! -path 'bin/*' ! -path 'dist/*' | LC_ALL=C sort | xargs sha256sum >$(CHECKSUMS)

@@ -31,7 +31,7 @@ jobs:
         uses: actions/checkout@v5
         with:
           persist-credentials: false
-          fetch-depth: 0 # the step "upgrade" builds the previous version
+          fetch-depth: 0 # the step "upgrade" builds the released versions from the history
       - &trust
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - &cache
@@ -40,7 +40,8 @@ jobs:
           path: |
             /go/pkg/mod
             ~/.cache/go-build
-          key: go-${{ github.job }}-${{ hashFiles('**/go.sum', '**/Makefile') }}
+            ~/.cache/haven/releases
+          key: go-${{ github.job }}-${{ hashFiles('**/go.sum', '**/Makefile', 'scripts/test-upgrade') }}
           restore-keys: go-
       - run: .ci/run
 

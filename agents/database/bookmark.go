@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"haven/cluster/replication"
-	"haven/internal/atomicfile"
 	"haven/internal/blocking"
 	"haven/internal/diag"
 	"haven/internal/fileproxy"
@@ -33,16 +32,19 @@ func (d *database) dropBookmark() error {
 }
 
 // renewBookmark moves the bookmark forward. It returns ErrRolledBack, and keeps the bookmark, if the server no longer
-// has the bookmarked history.
+// has the bookmarked history. With errNewerBookmark it keeps the bookmark too.
 func (d *database) renewBookmark(ctx context.Context) error {
 	server := d.server()
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	_, err := blocking.Call(ctx, func(ctx context.Context) (any, error) {
-		previous, _ := os.ReadFile(d.bookmarkFile()) // a missing file means no bookmark
-		next, err := server.Bookmark(ctx, string(previous))
-		if err == nil && next != string(previous) && ctx.Err() == nil {
-			_ = atomicfile.Write(d.bookmarkFile(), []byte(next), 0o600) // an older bookmark is still valid
+		previous, err := readBookmark(d.bookmarkFile())
+		if err != nil {
+			return nil, err
+		}
+		next, err := server.Bookmark(ctx, previous)
+		if err == nil && next != previous && ctx.Err() == nil {
+			_ = writeBookmark(d.bookmarkFile(), next) // an older bookmark is still valid
 		}
 		return nil, err
 	})
@@ -68,7 +70,11 @@ func (rc *reconciler) trackPrimaryHistory(ctx context.Context, newTask bool) {
 	if !newTask && time.Since(state.bookmarkedAt) < bookmarkInterval {
 		return
 	}
-	state.rolledBack = errors.Is(rc.renewBookmark(ctx), ErrRolledBack)
+	err := rc.renewBookmark(ctx)
+	if newTask && errors.Is(err, errNewerBookmark) {
+		rc.log.Warn("cannot check the primary's history", "error", err)
+	}
+	state.rolledBack = errors.Is(err, ErrRolledBack)
 	state.bookmarkedAt = time.Now() // after the call, so that a slow call does not delay every step
 	if !state.rolledBack || !rc.task.MayBeRestored {
 		return
@@ -82,9 +88,13 @@ func (rc *reconciler) trackPrimaryHistory(ctx context.Context, newTask bool) {
 }
 
 // trackReplicaHistory renews a replica's bookmark. It returns ErrRolledBack while the log counts on writes that the
-// replica has lost.
+// replica has lost, and errNewerBookmark if that is unknown.
 func (rc *reconciler) trackReplicaHistory(ctx context.Context) error {
-	if !errors.Is(rc.renewBookmark(ctx), ErrRolledBack) {
+	err := rc.renewBookmark(ctx)
+	if errors.Is(err, errNewerBookmark) {
+		return err
+	}
+	if !errors.Is(err, ErrRolledBack) {
 		return nil
 	}
 	if slices.Contains(rc.task.InSync, rc.Node) {
@@ -121,14 +131,15 @@ func (rc *reconciler) isOverwritten(ctx context.Context) bool {
 }
 
 // checkCandidateHistory returns ErrIncomplete if a detached server has lost writes that the log counts on. The server's
-// position would hide the loss from an election in which the other servers are missing, or have less.
+// position would hide the loss from an election in which the other servers are missing, or have less. A bookmark that
+// cannot be read counts as such a loss.
 func (rc *reconciler) checkCandidateHistory(ctx context.Context) error {
 	task := rc.task
 	counted := slices.Contains(task.InSync, rc.Node) || task.Primary.Is(rc.Node) && !task.MayBeRestored
 	if !counted || rc.identity != task.Identity {
 		return nil
 	}
-	if err := rc.renewBookmark(ctx); errors.Is(err, ErrRolledBack) {
+	if err := rc.renewBookmark(ctx); errors.Is(err, ErrRolledBack) || errors.Is(err, errNewerBookmark) {
 		return diag.Errorf("%w: %w", ErrIncomplete, err)
 	}
 	return nil

@@ -314,7 +314,10 @@ func (rc *reconciler) confirmFollowing(ctx context.Context, s observation) time.
 	if err := rc.disk.probe(limited, rc.server(), false); err != nil && limited.Err() == nil {
 		rc.setError("it cannot be promoted: %v", err)
 	}
-	if err := rc.trackReplicaHistory(ctx); err != nil {
+	switch err := rc.trackReplicaHistory(ctx); {
+	case errors.Is(err, errNewerBookmark):
+		rc.setError("it cannot be promoted: %v", err)
+	case err != nil:
 		rc.setError("it cannot be promoted until it has caught up: %v", err)
 	}
 	return stepInterval

@@ -261,7 +261,7 @@ func findAll(block []statement, word string) (found []statement) {
 // Fencing returns the policy of the resource: dont-care (the default), resource-only or resource-and-stonith. The
 // policy is in the section disk in DRBD 8, and in net in DRBD 9.
 func (r *ConfResource) Fencing() string {
-	return cmp.Or(r.option("net", "fencing"), r.option("disk", "fencing"), "dont-care")
+	return cmp.Or(r.option("net", "fencing"), r.option("disk", "fencing"), noFencing)
 }
 
 // fencePeerHandler returns the command of the fence-peer handler, or "".

@@ -28,6 +28,7 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 	all, err := k.Status(ctx, d.names...)
 	comingUp := wasComingUp || a.comingUp.Load() > 0
 	if err != nil {
+		a.keeper.samples.Delete(c.Resource.StorageName())
 		obstacle := a.watchObstacle(ctx, k, Resource(c.Resource))
 		// An unknown status does not make the node unfit. A start would report the same error.
 		return agents.CopyState{Rank: agents.RankUnknown, NeedsPeer: obstacle, Detail: err.Error()}
@@ -38,6 +39,7 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 	var out agents.CopyState
 	var unfit, sole, detail []string
 	out.PeerUpToDate = len(all) > 0
+	allStale, allReachPeer := true, true
 	for i := range all {
 		if comingUp && all[i].diskState() == Diskless && !all[i].Primary() {
 			all[i].Configured = false // drbdadm up attaches the disk only in a later step
@@ -55,13 +57,21 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 		name := all[i].Resource + ": "
 		if s.Unfit != "" {
 			unfit = append(unfit, name+s.Unfit)
+			allStale = allStale && s.Stale
+		}
+		allReachPeer = allReachPeer && (s.ThroughPeer || s.PeerUpToDate)
+		if reason := a.keeper.whyUnprotected(all[i].Resource); reason != "" {
+			out.Unprotected = name + reason
 		}
 		if s.Sole != "" {
 			sole = append(sole, name+s.Sole)
 		}
 		detail = append(detail, name+s.Detail+splitBrainSuffix(k, &all[i]))
 	}
+	a.keeper.samples.Store(c.Resource.StorageName(), all)
 	out.Unfit = strings.Join(unfit, "; ")
+	out.Stale = out.Unfit != "" && allStale
+	out.ThroughPeer = out.Unfit != "" && allReachPeer
 	out.Sole = strings.Join(sole, "; ")
 	out.Detail = strings.Join(detail, "; ")
 	return out
@@ -84,6 +94,7 @@ func (s *Status) CopyState(contacted bool) agents.CopyState {
 		switch {
 		case s.hasLostDisk():
 			out.Unfit = fmt.Sprintf("this node has lost its disk (%s)", s.diskState())
+			out.ThroughPeer = good
 		case s.diskState() != UpToDate: // the newest data is on the peer, even if the peer is gone
 		case s.Suspended != "" && !s.anyConnected():
 			// A frozen Primary acknowledges nothing, so a failover loses no more than a power cut at the moment of the
@@ -94,7 +105,9 @@ func (s *Status) CopyState(contacted bool) agents.CopyState {
 		return out
 	}
 
-	if p, found := s.promotionObstacle(); found {
+	if p, decision := s.promotionObstacle(); decision != PromoteNow {
+		out.Stale = decision == PromoteIfForced
+		out.ThroughPeer = decision == PromoteThroughPeer
 		if s.diskState() != Diskless {
 			// Only the first fix is harmless. The history keeps this text, and a healthy resync begins in the same states.
 			p.Fix, _, _ = strings.Cut(p.Fix, "\n")
@@ -108,11 +121,15 @@ func (s *Status) CopyState(contacted bool) agents.CopyState {
 	return out
 }
 
-// promotionObstacle returns why a start would fail to promote this Secondary after all its waits.
-func (s *Status) promotionObstacle() (p problem.Problem, found bool) {
+// promotionObstacle returns why an ordinary start would fail to promote this Secondary after all its waits. The decision is
+// PromoteNow if there is no such obstacle.
+func (s *Status) promotionObstacle() (problem.Problem, PromoteDecision) {
 	decision, p := s.DecidePromotion(settleTimeout, 0, true, 0)
 	p.Code = codeUnpromotable
-	return p, decision == PromoteNever
+	if decision == PromoteLater {
+		return p, PromoteNow
+	}
+	return p, decision
 }
 
 // noFailoverReason explains why no other node could take over; empty if one could.

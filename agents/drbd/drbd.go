@@ -2,7 +2,7 @@
 // the drbddisk script under Heartbeat. On the other nodes it keeps the resource up as Secondary.
 //
 // It runs drbdadm and reads /proc/drbd (8.4, drbd(8)) or drbdsetup status (9, drbdsetup(8)).
-// All state comes from the kernel, except for that in contacts.go and load.go. The package also serves
+// All state comes from the kernel, except for that in contacts.go, load.go, helper.go and stale.go. The package also serves
 // the command line: it formats the status, and provides DRBD's configuration.
 package drbd
 
@@ -31,12 +31,16 @@ type Agent struct {
 	Root string
 	// Programs runs drbdadm for a diagnosis whose call has no runner. If Programs is nil too, drbd.conf is not checked.
 	Programs process.Runner
+	// RunDir is the daemon's run directory; empty: /run/haven. Only the daemon with that directory may change the module's
+	// settings, of which a machine has one set. Any other is a witness or a test.
+	RunDir string
 	// RisksChanged, if not nil, is called when a survey would now have another result. It must not block.
 	RisksChanged func()
 
 	obstacles sync.Map // the headline of each resource's latest handlerObstacle
 	contacts  peerContacts
 	loads     diskLoads
+	keeper    keeper
 	comingUp  atomic.Int32 // the number of resources that Standby is bringing up
 
 	seenDevices sync.Map // []string by storage name; see Disks

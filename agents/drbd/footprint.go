@@ -38,7 +38,7 @@ func (a *Agent) Footprint(ctx context.Context, c *agents.Call) (agents.Footprint
 		if p, found := k.resourceObstacle(&file); found {
 			return footprint, diag.New(p.Headline)
 		}
-		if !asksHaven(&file) {
+		if !asksHaven(&file) && !k.suppliesHandler(r.Name) {
 			return footprint, diag.Errorf("the fence-peer handler of %s is not haven drbd fence-peer", diag.Own(r.Name))
 		}
 		_, minors := parseDevices(findAll(r.body, "device"))

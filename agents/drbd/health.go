@@ -51,6 +51,7 @@ func (s *Status) primaryProblems() (agents.Outcome, []problem.Problem) {
 			Code:     codeDisk,
 			Headline: fmt.Sprintf("this node's disk is %s and no peer with good data is connected", disk),
 			Impact:   "nothing can be read or written",
+			Fix:      s.reattachFix(),
 		}}
 	case s.hasLostDisk():
 		all = append(all, problem.Problem{
@@ -142,6 +143,30 @@ func (s *Status) resyncCommand(node string) string {
 	return fmt.Sprintf("haven drbd resync %s %s", s.Resource, cmp.Or(node, "NODE"))
 }
 
+// failedDiskFix is the fix for a Secondary without a disk. A resync needs a complete copy on the peer.
+func (s *Status) failedDiskFix() string {
+	_, hasSource := s.upToDatePeer()
+	if !s.Configured || hasSource || slices.ContainsFunc(s.Peers, mayReturnWithData) {
+		return s.replaceDiskFix()
+	}
+	if slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.diskState() == Outdated }) {
+		return s.reattachFix() + "\nif the disk is lost, replace it, and accept the peer's older data: " + s.resyncCommand(s.host)
+	}
+	return s.reattachFix()
+}
+
+// reattachFix brings back a failed disk that may have the only complete copy. Attaching a disk to a Primary has deadlocked
+// DRBD 9.
+func (s *Status) reattachFix() string {
+	switch {
+	case !s.hasLostDisk():
+		return ""
+	case s.Primary() && !strings.HasPrefix(s.Version, "8."):
+		return "when the disk works again, restart this node: systemctl reboot --force --force"
+	}
+	return "when the disk works again, run on this node: drbdadm attach " + s.Resource
+}
+
 // replaceDiskFix is the fix for a failed disk of this node.
 func (s *Status) replaceDiskFix() string {
 	return "read the kernel log: journalctl -k\nafter fixing or replacing the disk, run: " + s.resyncCommand(s.host)
@@ -220,7 +245,7 @@ func (k *Kernel) Problems(s *Status) (all []problem.Problem) {
 }
 
 func (s *Status) secondaryProblems() (all []problem.Problem) {
-	if p, found := s.promotionObstacle(); found {
+	if p, decision := s.promotionObstacle(); decision != PromoteNow {
 		return []problem.Problem{p}
 	}
 	for i := range s.Peers {

@@ -153,6 +153,14 @@ func (k *Kernel) Resources(ctx context.Context) ([]string, error) {
 // Status returns the status of the named resources, or of all in drbd.conf. A resource that
 // is down is not an error; its Configured field is false.
 func (k *Kernel) Status(ctx context.Context, names ...string) ([]Status, error) {
+	all, err := k.kernelStatus(ctx, names)
+	for i := range all {
+		all[i].DiskHasFailed = k.hasFailureMarker(all[i].Resource)
+	}
+	return all, err
+}
+
+func (k *Kernel) kernelStatus(ctx context.Context, names []string) ([]Status, error) {
 	version, devices, err := k.version()
 	if err != nil {
 		return nil, err
@@ -261,22 +269,22 @@ func (k *Kernel) Up(ctx context.Context, name string) error {
 	return nil
 }
 
-// setRole makes one attempt to become "primary" or "secondary". It uses drbdsetup, which is faster than drbdadm
+// changeState makes one attempt at "primary", "secondary" or "outdate". It uses drbdsetup, which is faster than drbdadm
 // and works despite an error in drbd.conf.
-func (k *Kernel) setRole(ctx context.Context, s *Status, role string) error {
+func (k *Kernel) changeState(ctx context.Context, s *Status, command string, flags ...string) error {
 	program := "drbdsetup"
 	if _, err := k.findProgram("drbdsetup-84"); err == nil && strings.HasPrefix(s.Version, "8.4.") {
 		program = "drbdsetup-84" // drbdsetup would only execute this program
 	}
 	objects := []string{s.Resource}
-	if strings.HasPrefix(s.Version, "8.") { // in DRBD 8 each device has its own role
+	if strings.HasPrefix(s.Version, "8.") || command == "outdate" { // only the role of DRBD 9 belongs to the whole resource
 		objects = nil
 		for _, d := range s.Volumes {
 			objects = append(objects, strconv.Itoa(d.Minor))
 		}
 	}
 	for _, object := range objects {
-		if _, err := k.run(ctx, false, program, role, object); err != nil {
+		if _, err := k.run(ctx, false, program, slices.Concat([]string{command, object}, flags)...); err != nil {
 			return err
 		}
 	}

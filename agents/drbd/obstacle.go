@@ -46,16 +46,14 @@ func refusalObstacle(err error) problem.Problem {
 
 // resourceObstacle is handlerObstacle for a resource that drbdadm accepts.
 func (k *Kernel) resourceObstacle(r *ConfResource) (p problem.Problem, found bool) {
-	if r.Fencing() == "dont-care" {
+	if r.Fencing() == noFencing || !r.hasOwnHandler() && k.suppliesHandler(r.Name) {
 		return problem.Problem{}, false
 	}
 	if r.ignored {
 		cause := fmt.Sprintf("drbdadm finds no section for the host %s in resource %s", k.hostname(), r.Name)
 		return newObstacle(r.Name+" host", cause, `make the name after "on" in `+r.File+" match uname -n"), true
 	}
-	parameter, err := os.ReadFile(k.path(helperParameter))
-	// sysfs adds one newline. A second newline, as echo writes, is part of the name.
-	helper := strings.TrimSuffix(string(parameter), "\n")
+	helper, err := k.finalHelper()
 	if err == nil && !k.isDrbdadm(helper) {
 		drbdadm, _ := k.findProgram("drbdadm")
 		cause := fmt.Sprintf("the module parameter usermode_helper is %q instead of drbdadm", helper)

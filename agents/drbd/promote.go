@@ -28,10 +28,23 @@ type PromoteDecision int
 
 // The results of DecidePromotion.
 const (
-	PromoteNow   PromoteDecision = iota // ask the kernel
-	PromoteLater                        // waiting may help
-	PromoteNever                        // only by hand
+	PromoteNow         PromoteDecision = iota // ask the kernel
+	PromoteLater                              // waiting may help
+	PromoteNever                              // only by hand
+	PromoteIfForced                           // the copy is intact, but may lack writes
+	PromoteThroughPeer                        // this node has no disk, but its peer has a complete copy
 )
+
+// Permit resolves a decision that depends on the cluster's permission to PromoteNow or PromoteNever.
+func (s *Status) Permit(d PromoteDecision, acceptsLoss, mayUsePeer bool) PromoteDecision {
+	switch {
+	case d == PromoteIfForced && acceptsLoss, d == PromoteThroughPeer && mayUsePeer && !s.hasPrimaryPeer():
+		return PromoteNow
+	case d == PromoteIfForced, d == PromoteThroughPeer:
+		return PromoteNever
+	}
+	return d
+}
 
 // DecidePromotion decides whether to promote now, given the elapsed and the remaining time. If the copy has not
 // contacted its peer since it came up, the peer may have newer data, so the promotion waits up to connectWait for a
@@ -87,16 +100,20 @@ func (s *Status) diskDecision(elapsed time.Duration) (PromoteDecision, problem.P
 			return PromoteLater, problem.Problem{Headline: "its disk is " + disk}
 		}
 		return PromoteNever, problem.Problem{Headline: "its disk is still " + disk, Fix: "read the kernel log: journalctl -k"}
+	case (disk == UpToDate || disk == Consistent) && s.DiskHasFailed && !s.IsCurrent():
+		return PromoteIfForced, problem.Problem{
+			Headline: "its disk has failed earlier, and has not been compared with " + s.peerNames() + " since",
+			Fix:      "bring that node back online\n" + forcedMoveFix,
+		}
 	case disk == UpToDate, disk == Consistent: // with DRBD 9, a Secondary that has lost its Primary is only Consistent
 		return PromoteNow, problem.Problem{}
 	case hasSource && (disk == Outdated || disk == Inconsistent):
 		return PromoteNever, problem.Problem{Headline: fmt.Sprintf("its data is %s, and awaits the resync from %s", disk, source.name())}
 	case disk == Outdated:
-		return PromoteNever, problem.Problem{
+		return PromoteIfForced, problem.Problem{
 			Headline: "its data is Outdated",
 			Cause:    "the newer data is on " + s.peerNames(),
-			Fix: "bring that node back online\n" +
-				"only if it and its newer data are permanently lost, run: drbdadm primary --force " + s.Resource,
+			Fix:      "bring that node back online\n" + forcedMoveFix,
 		}
 	case disk == Inconsistent && s.bothInconsistent():
 		return PromoteNever, problem.Problem{
@@ -114,7 +131,21 @@ func (s *Status) diskDecision(elapsed time.Duration) (PromoteDecision, problem.P
 				"after forcing it, check the file system",
 		}
 	}
-	return PromoteNever, problem.Problem{Headline: fmt.Sprintf("this node has no disk for the resource (%s)", disk), Fix: s.replaceDiskFix()}
+	noDisk := problem.Problem{Headline: fmt.Sprintf("this node has no disk for the resource (%s)", disk), Fix: s.failedDiskFix()}
+	if disk == Diskless && hasSource {
+		return PromoteThroughPeer, noDisk
+	}
+	return PromoteNever, noDisk
+}
+
+const forcedMoveFix = "only if it and its newer data are permanently lost, run: haven resource move GROUP NODE --force"
+
+// promotionFlags returns the flags of drbdsetup primary, once DecidePromotion and Permit have allowed the promotion.
+func (s *Status) promotionFlags() []string {
+	if s.diskState() == Outdated {
+		return []string{"--force"}
+	}
+	return nil
 }
 
 func (s *Status) bothInconsistent() bool {
@@ -142,6 +173,7 @@ func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWa
 		}
 		c.Log.Warn("cannot repair a DRBD resource before its promotion", "resource", s.Resource, "error", err)
 	}
+	a.protectBeforePromotion(ctx, c, s.Resource)
 
 	tries := 0
 	var lastReason diag.Message
@@ -158,14 +190,14 @@ func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWa
 
 		contacted := a.contacts.observe(&current[0])
 		decision, reason := current[0].DecidePromotion(time.Since(began), process.Remaining(ctx)-deadlineMargin, contacted, connectWait)
-		switch decision {
+		switch current[0].Permit(decision, c.AcceptsLoss, c.MayUsePeer) {
 		case PromoteNever:
 			return diag.Errorf("cannot promote %s to Primary: %s%s", s.Resource, diag.Own(agents.Describe(reason)), diag.Own(splitBrainSuffix(k, &current[0])))
 		case PromoteLater:
 			lastReason = diag.Message{Cause: agents.Describe(reason)}
 		case PromoteNow:
 			tries++
-			err := k.setRole(ctx, &current[0], "primary")
+			err := k.changeState(ctx, &current[0], "primary", current[0].promotionFlags()...)
 			switch {
 			case err == nil:
 				current, err = k.Status(ctx, s.Resource)
@@ -232,7 +264,7 @@ func demote(ctx context.Context, k *Kernel, s Status) error {
 	var lastReason diag.Message
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		tries++
-		err := k.setRole(ctx, &s, "secondary")
+		err := k.changeState(ctx, &s, "secondary")
 		if err != nil && (ctx.Err() == nil || lastReason == diag.Message{}) {
 			lastReason = diag.Of(err)
 		}

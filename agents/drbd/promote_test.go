@@ -149,3 +149,58 @@ func TestCanceledOperationIsNotRetried(t *testing.T) {
 		t.Error("the operation is retried")
 	}
 }
+
+func TestPermissionsToPromote(t *testing.T) {
+	for _, c := range []struct {
+		name                    string
+		decision                PromoteDecision
+		acceptsLoss, mayUsePeer bool
+		peerRole                string
+		want                    PromoteDecision
+	}{
+		{"old data is promoted by force", PromoteIfForced, true, false, "Secondary", PromoteNow},
+		{"old data is not promoted without force", PromoteIfForced, false, true, "Secondary", PromoteNever},
+		{"the peer's data is used with permission", PromoteThroughPeer, false, true, "Secondary", PromoteNow},
+		{"force is no permission to use the peer", PromoteThroughPeer, true, false, "Secondary", PromoteNever},
+		{"the data of a Primary is not used", PromoteThroughPeer, false, true, primary, PromoteNever},
+		{"no permission overrides a refusal", PromoteNever, true, true, "Secondary", PromoteNever},
+		{"no permission ends a wait", PromoteLater, true, true, "Secondary", PromoteLater},
+	} {
+		s := &Status{Peers: []Peer{{Role: c.peerRole}}}
+		if got := s.Permit(c.decision, c.acceptsLoss, c.mayUsePeer); got != c.want {
+			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestPromotionAfterDiskFailure(t *testing.T) {
+	for _, c := range []struct {
+		name, disk, connection, peer string
+		hasFailed                    bool
+		want                         PromoteDecision
+	}{
+		{"a disk that has never failed is trusted", UpToDate, StandAlone, "DUnknown", false, PromoteNow},
+		{"a failed disk may only seem up to date", UpToDate, StandAlone, "DUnknown", true, PromoteIfForced},
+		{"a failed disk that is consistent may lack writes", Consistent, StandAlone, "DUnknown", true, PromoteIfForced},
+		{"a comparison restores the trust", UpToDate, "Connected", UpToDate, true, PromoteNow},
+		{"inconsistent data cannot be forced", Inconsistent, StandAlone, "DUnknown", true, PromoteNever},
+		{"a complete peer stands in for a missing disk", Diskless, "Connected", UpToDate, true, PromoteThroughPeer},
+		{"an outdated peer does not", Diskless, "Connected", Outdated, true, PromoteNever},
+		{"the peer does not stand in before the disk is detached", "Failed", "Connected", UpToDate, true, PromoteNever},
+	} {
+		s := pairStatus(c.disk, c.connection, PeerVolume{Disk: c.peer})
+		s.DiskHasFailed = c.hasFailed
+		if got, _ := s.DecidePromotion(0, time.Minute, true, time.Second); got != c.want {
+			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyOutdatedDataIsForced(t *testing.T) {
+	for disk, want := range map[string]string{Outdated: "--force", UpToDate: "", Consistent: "", Diskless: ""} {
+		flags := pairStatus(disk, StandAlone, PeerVolume{}).promotionFlags()
+		if got := strings.Join(flags, " "); got != want {
+			t.Errorf("a disk that is %s: got %q, want %q", disk, got, want)
+		}
+	}
+}

@@ -18,6 +18,9 @@ type Status struct {
 	Volumes    []Disk `json:"volumes,omitempty"`   // this node's own
 	Peers      []Peer `json:"peers,omitempty"`
 
+	// DiskHasFailed means that this node has lost the disk, perhaps before a reboot, and has not caught up since.
+	DiskHasFailed bool `json:"-"`
+
 	host   string // this node's name in drbd.conf
 	minors []int  // with DRBD 8; also those of a resource that is down
 }
@@ -251,4 +254,8 @@ func (s *Status) peerNames() string {
 
 func (s *Status) anyConnected() bool {
 	return slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connected() })
+}
+
+func (s *Status) hasPrimaryPeer() bool {
+	return slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Role == primary })
 }

@@ -206,7 +206,7 @@ func TestResyncNeverAdvisesForce(t *testing.T) {
 		}
 		s.Peers[0].Connection = "Connected"
 		s.Peers[0].Volumes = []PeerVolume{{Replication: Established, Disk: UpToDate}}
-		if p, found := s.promotionObstacle(); !found || p.Fix != "" {
+		if p, decision := s.promotionObstacle(); decision != PromoteNever || p.Fix != "" {
 			t.Errorf("%s, before the resync: %v", disk, p)
 		}
 	}

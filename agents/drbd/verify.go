@@ -118,7 +118,11 @@ func (v *verifier) checkResources() {
 		}
 		v.volume = name
 		v.checkHosts(&r)
-		v.checkFencing(&r)
+		v.checkReplicas(&r)
+		if !v.isSupplied() {
+			v.checkFencing(&r)
+		}
+		v.checkHandlers(&r)
 		v.checkOptions(&r)
 		v.checkPeerTimeout(&r)
 		v.checkUnsupported(&r)
@@ -168,7 +172,7 @@ func (v *verifier) checkHosts(r *ConfResource) {
 		for _, n := range v.group.Nodes {
 			if !slices.Contains(named, n) {
 				v.warn("node "+n,
-					`%s: group %s may run on %s, but resource %s has no "on %s": limit the group with nodes = […], or add the node to drbd.conf`,
+					`%s: group %s may run on %s, but resource %s has no "on %s": limit the group with nodes = […]`,
 					r.position(), v.group.Name, n, r.Name, n)
 			}
 		}
@@ -264,7 +268,29 @@ func (v *verifier) checkNotBackingDisk(filesystem, device string) {
 	}
 }
 
-// checkFencing checks the fencing policy and its handlers.
+// isSupplied reports whether the group requires quorum or fencing, so that Haven supplies what the file lacks. The default of
+// requires is set only after a Review.
+func (v *verifier) isSupplied() bool {
+	if v.group.RequiresExplicit || v.group.Requires == config.RequiresQuorum || v.group.Requires == config.RequiresFencing {
+		return v.group.Requires != config.RequiresNothing
+	}
+	return len(v.cluster.Fencing) > 0 || len(v.cluster.Voters()) >= 3 && v.cluster.Watchdog.Mode == config.WatchdogRequired
+}
+
+// checkReplicas refuses a third replica. The cluster records only whether one copy alone is complete, so it could not keep an
+// outdated third copy from being promoted.
+func (v *verifier) checkReplicas(r *ConfResource) {
+	if r.replicas() <= 2 {
+		return
+	}
+	p := agents.Warningf(r.Name+" replicas", "drbddisk: %s: resource %s has %d replicas, but Haven supports only two, and could promote "+
+		"an outdated one: remove the other hosts from the resource", r.position(), r.Name, r.replicas())
+	p.Code = agents.Invalid
+	p.Level = problem.Crit
+	v.found = append(v.found, p)
+}
+
+// checkFencing checks the fencing policy and its handler, for a group that gets neither from Haven.
 func (v *verifier) checkFencing(r *ConfResource) {
 	policy := r.Fencing()
 	hasHandler := r.fencePeerHandler() != ""
@@ -288,22 +314,11 @@ func (v *verifier) checkFencing(r *ConfResource) {
 			`add handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`, r.position(), policy)
 	}
 
-	// If fencing or quorum lets the peer take over, an isolated owner must stop acknowledging
-	// writes until the outcome is known.
-	// The default of requires is set only after this check.
-	quorumByDefault := !v.group.RequiresExplicit && !v.group.SplitBrain && len(v.cluster.Voters()) >= 3
-	peerMayTakeOver := len(v.cluster.Fencing) > 0 || v.group.Requires == config.RequiresQuorum || quorumByDefault
-	switch {
-	case policy == "resource-and-stonith" && !peerMayTakeOver:
+	if policy == freezeWrites && len(v.cluster.Fencing) == 0 && (len(v.cluster.Voters()) < 3 || v.group.SplitBrain || v.group.RequiresExplicit) {
 		v.warn("policy", "%s: fencing resource-and-stonith, but the cluster has no [fencing]: when the peer fails, "+
 			"writes stay frozen until it is confirmed down; add a witness or fencing, or set resource-only",
 			r.position())
-	case policy == "resource-only" && peerMayTakeOver && !v.group.SplitBrain:
-		v.warn("policy", "%s: fencing resource-only: an isolated node keeps acknowledging writes until it stops, "+
-			"and the new owner does not have them; set resource-and-stonith", r.position())
 	}
-
-	v.checkHandlers(r)
 }
 
 // checkPeerTimeout warns if the wait for a peer whose disk hangs is unlimited or long. The defaults are those of
@@ -356,7 +371,7 @@ func (v *verifier) checkOptions(r *ConfResource) {
 		v.warn("on-io-error",
 			"%s: on-io-error pass_on: a disk error reaches the file system although the peer's data is good; set on-io-error detach", r.position())
 	}
-	if r.option("options", "on-no-data-accessible") != "suspend-io" {
+	if onNoData := r.option("options", "on-no-data-accessible"); onNoData == "io-error" || onNoData == "" && !v.isSupplied() {
 		v.warn("on-no-data-accessible", "%s: resource %s: if the Primary's disk has failed, an interruption of the replication "+
 			"gives clients I/O errors; set options { on-no-data-accessible suspend-io; } on both nodes, and run drbdadm adjust %[2]s",
 			r.position(), r.Name)
@@ -370,25 +385,16 @@ func (v *verifier) checkOptions(r *ConfResource) {
 
 // checkHandlers warns about handlers that are missing or belong to another cluster manager.
 func (v *verifier) checkHandlers(r *ConfResource) {
-	handler := r.fencePeerHandler()
-	foreignHandlers := []struct{ program, manager string }{
-		{"crm-fence-peer", "Pacemaker"},
-		{"drbd-peer-outdater", "Heartbeat's dopd"},
-		{"rhcs_fence", "the Red Hat cluster"},
-		{"obliterate-peer", "the Red Hat cluster"},
-		{"stonith_admin", "Pacemaker"},
-	}
-	for _, other := range foreignHandlers {
-		if strings.Contains(handler, other.program) {
-			v.fault("handler", `%s: fence-peer %q asks %s, which does not run here: write fence-peer "/usr/bin/haven drbd fence-peer"`,
-				r.position(), handler, other.manager)
-		}
+	if manager := r.foreignManager(); manager != "" && !v.isSupplied() {
+		v.fault("handler", `%s: fence-peer %q asks %s, which does not run here: write fence-peer "/usr/bin/haven drbd fence-peer"`,
+			r.position(), r.fencePeerHandler(), manager)
 	}
 	if after := r.option("handlers", "after-resync-target"); strings.Contains(after, "crm-unfence-peer") {
 		v.warn("unfence",
 			`%s: after-resync-target %q is Pacemaker's: write after-resync-target "/usr/bin/haven drbd unfence-peer"`, r.position(), after)
 	}
-	if p, found := v.kernel.resourceObstacle(r); found {
+	isReplaced := v.isSupplied() && !r.hasHavensFencing() && !r.hasOwnHandler()
+	if p, found := v.kernel.resourceObstacle(r); found && !isReplaced {
 		v.found = append(v.found, p)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"haven/agents"
 	"haven/agents/internal/agentstest"
 	"haven/config"
+	"haven/problem"
 )
 
 // verified returns the findings for drbddisk in a line on a cluster of these nodes.
@@ -21,7 +22,7 @@ func verified(t *testing.T, h *host, c *config.Cluster, line string) []string {
 
 func verifiedUnder(t *testing.T, requires config.Requires, h *host, c *config.Cluster, line string) []string {
 	t.Helper()
-	g := config.Group{Name: "g", Requires: requires}
+	g := config.Group{Name: "g", Requires: requires, RequiresExplicit: true}
 	for _, n := range c.Nodes {
 		if !n.Witness {
 			g.Nodes = append(g.Nodes, n.Name)
@@ -65,6 +66,7 @@ func TestVerify(t *testing.T) {
 		name, old, new string // what is changed in the good one
 		line           string
 		want           string // one sentence contains this; empty: nothing is reported
+		supplied       bool   // want is reported only for a group that requires nothing
 	}{
 		{name: "good", old: "#", new: "#"},
 		{name: "no such resource", line: "drbddisk::r1", want: "drbd.conf has no resource r1; defined resources: r0"},
@@ -90,25 +92,25 @@ func TestVerify(t *testing.T) {
 		{name: "by its resource", line: "drbddisk::r0 Filesystem::/dev/drbd/by-res/r0/0::/srv"},
 		{name: "mounted too early", line: "Filesystem::/dev/drbd0::/srv drbddisk::r0", want: "before drbddisk makes this node Primary"},
 		{name: "policy without a handler", old: `fence-peer "/usr/bin/haven drbd fence-peer";`,
-			want: "fencing resource-and-stonith without a fence-peer handler"},
+			want: "fencing resource-and-stonith without a fence-peer handler", supplied: true},
 		{name: "handler without a policy", old: "fencing resource-and-stonith;",
-			want: "has a fence-peer handler, but no fencing policy, so the handler is never called"},
-		{name: "writes that only one has", old: "resource-and-stonith", new: "resource-only",
-			want: "fencing resource-only: an isolated node keeps acknowledging writes"},
+			want: "has a fence-peer handler, but no fencing policy, so the handler is never called", supplied: true},
+		{name: "writes that only one has", old: "resource-and-stonith", new: "resource-only"},
 		{name: "policy of DRBD 9", old: "disk { fencing resource-and-stonith; on-io-error detach; }\n	net {", new: "net { fencing resource-and-stonith;"},
 		{name: "pacemaker's", old: "/usr/bin/haven drbd fence-peer",
-			new: "/usr/lib/drbd/crm-fence-peer.sh", want: "asks Pacemaker, which does not run here"},
+			new: "/usr/lib/drbd/crm-fence-peer.sh", want: "asks Pacemaker, which does not run here", supplied: true},
 		{name: "a handler that is not there", old: "/usr/bin/haven drbd fence-peer",
 			new: "/usr/local/bin/haven drbd fence-peer", want: "fence-peer: /usr/local/bin/haven was not found on this node"},
 		{name: "heartbeat's", old: `fence-peer "/usr/bin/haven drbd fence-peer"`,
-			new: `outdate-peer "/usr/lib/heartbeat/drbd-peer-outdater -t 5"`, want: "handler outdate-peer is called fence-peer since DRBD 8.3"},
+			new: `outdate-peer "/usr/lib/heartbeat/drbd-peer-outdater -t 5"`, want: "handler outdate-peer is called fence-peer since DRBD 8.3", supplied: true},
 		{name: "two primaries", old: "protocol C;", new: "protocol C; allow-two-primaries;", want: "allow-two-primaries: DRBD then lets both nodes write"},
 		{name: "no two primaries", old: "protocol C;", new: "protocol C; allow-two-primaries no;"},
 		{name: "protocol A", old: "protocol C;", new: "protocol A;", want: "is lost in a failover; set protocol C"},
 		{name: "data thrown away", old: "after-sb-0pri discard-zero-changes", new: "after-sb-1pri discard-secondary",
 			want: "after-sb-1pri discard-secondary discards one node's writes without confirmation"},
 		{name: "least changes", old: "discard-zero-changes", new: "discard-least-changes", want: "after-sb-0pri discard-least-changes discards"},
-		{name: "errors without a disk", old: "on-no-data-accessible suspend-io;", want: "set options { on-no-data-accessible suspend-io; }"},
+		{name: "errors without a disk", old: "on-no-data-accessible suspend-io;", want: "set options { on-no-data-accessible suspend-io; }", supplied: true},
+		{name: "errors on purpose", old: "suspend-io", new: "io-error", want: "gives clients I/O errors"},
 		{name: "quorum", old: "options {", new: "options { quorum majority;",
 			want: "quorum majority is not supported"},
 		{name: "at boot", old: "net {", new: "startup { become-primary-on both; } net {",
@@ -130,12 +132,32 @@ func TestVerify(t *testing.T) {
 		h.put("/etc/drbd.conf", "include \"drbd.d/global_common.conf\";\ninclude \"drbd.d/*.res\";\n", 0o644)
 		h.put("/etc/drbd.conf", strings.Replace(good, c.old, c.new, 1), 0o644)
 		got := verified(t, h, pairOf("n1", "n2"), c.line)
+		if c.supplied {
+			if len(got) > 0 {
+				t.Errorf("%s, which Haven supplies: %s", c.name, strings.Join(got, "\n"))
+			}
+			got = verifiedUnder(t, config.RequiresNothing, h, pairOf("n1", "n2"), c.line)
+		}
 		switch {
 		case c.want == "" && len(got) > 0:
 			t.Errorf("%s: %s", c.name, strings.Join(got, "\n"))
 		case c.want != "" && !slices.ContainsFunc(got, func(s string) bool { return strings.Contains(s, c.want) }):
 			t.Errorf("%s: want %q in\n%s", c.name, c.want, strings.Join(got, "\n"))
 		}
+	}
+}
+
+func TestAThirdReplicaIsRefused(t *testing.T) {
+	h := newHost(t, "")
+	h.put("/etc/drbd.conf", strings.Replace(good, "on n2 {", "on n3 { address 10.0.0.13:7788; } on n2 {", 1), 0o644)
+	call := h.call()
+	call.Cluster = pairOf("n1", "n2")
+	call.Definition = &config.Group{Name: "g", Nodes: []string{"n1", "n2"}}
+	isRefusal := func(p problem.Problem) bool {
+		return p.Level == problem.Crit && strings.Contains(p.Headline, "3 replicas")
+	}
+	if found := h.agent().Diagnose(t.Context(), call); !slices.ContainsFunc(found, isRefusal) {
+		t.Errorf("found %v", found)
 	}
 }
 
@@ -234,7 +256,7 @@ func TestVerifyNamesAProgramBuiltByHand(t *testing.T) {
 	if err := os.Remove(h.root + packagedPath); err != nil {
 		t.Fatal(err)
 	}
-	got := strings.Join(verified(t, h, pairOf("manager", "manager_bak"), "drbddisk::r0"), "\n")
+	got := strings.Join(verifiedUnder(t, config.RequiresNothing, h, pairOf("manager", "manager_bak"), "drbddisk::r0"), "\n")
 	if !strings.Contains(got, `fence-peer "/usr/local/bin/haven drbd fence-peer"`) || strings.Contains(got, packagedPath) {
 		t.Error(got)
 	}

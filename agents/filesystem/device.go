@@ -188,6 +188,10 @@ func (a *Agent) findByTag(ctx context.Context, c *agents.Call, tag, value string
 	if path := strings.TrimSpace(out.Stdout); out.Exit == 0 && filepath.IsAbs(path) {
 		return path, nil
 	}
+	const exitNotFound = 1 // see findfs(8)
+	if out.Exit != exitNotFound {
+		return "", diag.Errorf("find the device with %s %s: findfs has named none, with exit code %d: %s", tag, value, out.Exit, out.Tail())
+	}
 	return "", diag.Errorf("%s=%s: %w", tag, value, errNoDevice)
 }
 

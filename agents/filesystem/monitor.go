@@ -33,13 +33,14 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("monitor: %w", err)
 	}
 
+	seeksStray := c.Idle || c.Watch
 	mounts := here.mounts.at(d.directory)
 	if slices.ContainsFunc(mounts, func(m mount) bool { return x.matches(d, m) }) {
-		if c.Watch {
+		if seeksStray {
 			return agents.Report{Outcome: agents.Running}
 		}
 		r := a.checkMount(d, x, here.mounts)
-		if r.Outcome != agents.Running || c.Probe || c.Idle {
+		if r.Outcome != agents.Running || c.Probe {
 			return r
 		}
 		return a.checkHealth(ctx, c, d, x, mounts[len(mounts)-1])
@@ -54,7 +55,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		if err != nil {
 			return agents.Fail("monitor: %w", err)
 		}
-		if usage != "" && c.Watch {
+		if usage != "" && seeksStray {
 			return agents.Reportf(agents.Running, "%s", diag.Own(usage))
 		}
 		if usage != "" {

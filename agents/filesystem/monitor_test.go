@@ -68,7 +68,9 @@ func TestStandbyFindsAnyMount(t *testing.T) {
 	for _, point := range []string{v.point, place(t)} {
 		v.monitor(api.Stopped)
 		run(t, "mount", "-o", "ro", v.device, point)
-		v.monitor(api.Running)
+		for _, v.unable = range []bool{true, false} {
+			v.monitor(api.Running)
+		}
 		v.want(api.Stop, v.resource, api.Stopped)
 		if mountedOn(point) != 0 {
 			t.Errorf("still mounted on %s", point)

@@ -35,6 +35,8 @@ import (
 // fixture is a daemon's resource layer with this one agent.
 type fixture struct {
 	standby bool // monitors are those of a standby
+	// unable qualifies standby: an earlier monitor has found a prerequisite missing, so that monitors are no mere watch.
+	unable bool
 
 	t        testing.TB
 	dir      string // run directory
@@ -107,7 +109,7 @@ func (b *fixture) do(action api.Action, r config.Resource, timeout time.Duration
 	b.mu.Unlock()
 	watch := b.standby && action == api.Monitor
 	b.manager.Run(protocol.Operation{
-		ID: id, Action: action, Group: "web", Resource: r, Earlier: b.earlier, Timeout: timeout, Idle: watch, Watch: watch,
+		ID: id, Action: action, Group: "web", Resource: r, Earlier: b.earlier, Timeout: timeout, Idle: watch, Watch: watch && !b.unable,
 	})
 	select {
 	case x := <-c:

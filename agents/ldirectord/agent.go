@@ -158,11 +158,16 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	if !ok {
 		return ipvs.Monitor(ctx, a.Directors, c)
 	}
-	if a.Directors != nil {
-		running, warning, err := a.Directors.Monitor(ctx, c.ID(), c.Probe)
-		if err == nil && running {
-			return agents.Reportf(agents.Running, "%s", diag.Own(warning))
-		}
+	if a.Directors == nil {
+		return s.Monitor(ctx, c)
 	}
-	return s.Monitor(ctx, c)
+	native := ipvs.Monitor(ctx, a.Directors, c)
+	if native.Outcome == agents.Running {
+		return native
+	}
+	script := s.Monitor(ctx, c)
+	if native.Outcome == agents.Failed && script.Outcome == agents.Stopped {
+		return native // the script knows nothing of a director that was started while its file existed
+	}
+	return script
 }

@@ -45,6 +45,12 @@ func (k kernel) nfsdRuns() bool {
 	return threads != "" && threads != "0"
 }
 
+// nfsdMayRun is like nfsdRuns, but is also true if the number of threads cannot be read.
+func (k kernel) nfsdMayRun() bool {
+	threads, err := os.ReadFile(filepath.Join(k.root, threadsFile))
+	return !errors.Is(err, os.ErrNotExist) && strings.TrimSpace(string(threads)) != "0"
+}
+
 func (k kernel) servesVersion(version string) bool {
 	return slices.Contains(strings.Fields(k.read(versionsFile)), "+"+version)
 }

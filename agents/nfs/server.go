@@ -210,7 +210,7 @@ func (a *Agent) stopNFSD(ctx context.Context, s server) error {
 	go func() { stopped <- os.WriteFile(a.path(threadsFile), []byte("0\n"), 0) }()
 	select {
 	case err := <-stopped:
-		if err != nil && a.kernel().nfsdRuns() {
+		if err != nil && a.kernel().nfsdMayRun() {
 			return diag.Errorf("stop nfsd: %w", err)
 		}
 		return nil

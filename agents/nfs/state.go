@@ -24,8 +24,9 @@ type state struct {
 
 // The files of the state.
 const (
-	nameFile        = "name"  // the server's identity
-	leaseFile       = "lease" // see beginGrace
+	formatFile      = "format" // see stateFormat
+	nameFile        = "name"   // the server's identity
+	leaseFile       = "lease"  // see beginGrace
 	clientsFile     = "clients.json"
 	trackerDir      = "nfsdcld"
 	statdDir        = "statd"
@@ -47,6 +48,9 @@ type restartState struct {
 
 // beginRestart prepares the state for a new server, and initializes an empty one.
 func (s state) beginRestart(lease time.Duration) (restartState, error) {
+	if err := s.checkFormat(); err != nil {
+		return restartState{}, err
+	}
 	name, err := s.serverName()
 	if err != nil {
 		return restartState{}, err
@@ -64,7 +68,10 @@ func (s state) beginRestart(lease time.Duration) (restartState, error) {
 		return restartState{}, err
 	}
 	number := s.nextStateNumber()
-	return restartState{Name: name, StateNumber: number, Clients: known, Grace: grace}, s.resetStatd(number)
+	if err := s.resetStatd(number); err != nil {
+		return restartState{}, err
+	}
+	return restartState{Name: name, StateNumber: number, Clients: known, Grace: grace}, s.saveFormat()
 }
 
 // serverName returns the server's identity. The name is random, because a client takes two servers of one name for the

@@ -334,7 +334,9 @@ const reasonPrefix = "ocf-exit-reason:"
 
 // presets overrides parameters whose default would call Pacemaker.
 var presets = map[string]map[string]string{
-	"heartbeat:VirtualDomain": {"autoset_utilization_cpu": "false", "autoset_utilization_hv_memory": "false"},
+	"heartbeat:VirtualDomain": {
+		"autoset_utilization_cpu": "false", "autoset_utilization_host_memory": "false", "autoset_utilization_hv_memory": "false",
+	},
 }
 
 // command builds the command and environment for an action.

@@ -115,23 +115,35 @@ func (a *Agent) command(c *agents.Call, action string) process.Command {
 	return cmd
 }
 
+// statusOutput is what a status action has left.
+type statusOutput struct {
+	process.Output
+	// isCutShort means that the action has not run to its end, or that its output is incomplete. Neither its exit code nor
+	// its silence then says anything about the service.
+	isCutShort bool
+}
+
 // status runs the script's status action. The verdict of a resource.d script
 // is in its standard output alone, that of an LSB script in its exit code.
-func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, process.Output) {
+func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, statusOutput) {
 	if reason := a.unusableReason(); reason != "" {
 		if _, missing := a.missingPrerequisite(c); missing == "" {
 			// An earlier resource provides what is missing, so the service cannot be running now.
-			return agents.Reportf(agents.Stopped, "%s", diag.Own(reason)), process.Output{}
+			return agents.Reportf(agents.Stopped, "%s", diag.Own(reason)), statusOutput{}
 		}
-		return agents.Missing("%s", diag.Own(reason)), process.Output{}
+		return agents.Missing("%s", diag.Own(reason)), statusOutput{}
 	}
 	if ignoresAction(a.Path) {
-		return noStatus, process.Output{}
+		return noStatus, statusOutput{}
 	}
 
 	cmd := a.command(c, "status")
 	cmd.SeparateStdout = true
-	out, err := c.Runner.Run(ctx, cmd)
+	result, err := c.Runner.Run(ctx, cmd)
+	if err == nil && result.Pending && a.Kind == agents.Heartbeat {
+		err = diag.New("it has printed nothing yet, and a process that it has started still holds its output open")
+	}
+	out := statusOutput{Output: result, isCutShort: err != nil || result.Killed}
 	if err != nil {
 		return agents.Fail("%s status: %w", a.Path, err), out
 	}
@@ -139,7 +151,7 @@ func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, proc
 		return agents.Fail("%s status: exit code %d: %s", a.Path, out.Exit, out.Tail()), out
 	}
 	if a.Kind == agents.LSB {
-		return a.parseLSBStatus(out), out
+		return a.parseLSBStatus(result), out
 	}
 	if reportsRunning(out.Stdout) {
 		return agents.Report{Outcome: agents.Running}, out
@@ -178,6 +190,7 @@ func (a *Agent) parseLSBStatus(out process.Output) agents.Report {
 
 // LSB exit codes.
 const (
+	exitUnknown      = 4 // the status action cannot tell whether the program is running
 	exitNotInstalled = 5 // the program is not installed
 	exitNotRunning   = 7 // the program is not running; not used by the status action
 )
@@ -189,7 +202,7 @@ func describeStatus(code int) string {
 		return "dead, but pid file exists"
 	case 2:
 		return "dead, but lock file exists"
-	case 4:
+	case exitUnknown:
 		return "status unknown"
 	}
 	return "failed"
@@ -199,9 +212,12 @@ func describeStatus(code int) string {
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	r, out := a.status(ctx, c)
 	switch {
+	case out.isCutShort:
+		return r
 	case a.Kind == agents.LSB && r.Outcome == agents.Failed:
-		hasExited := ctx.Err() == nil && !out.Killed // the silence of a script that has timed out means nothing
-		if hasExited && isUsage(out) {
+		// These codes do not come from a script that has merely no status action.
+		isError := out.Exit == exitUnknown || out.Exit == 126 || out.Exit == 127
+		if out.printsUsage() || out.isSilent() && !isError {
 			return noStatus
 		}
 		// A stale pid or lock file indicates a crash. For a monitor that means stopped.
@@ -209,7 +225,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 			return agents.Reportf(agents.Stopped, "%s", diag.Own(describeStatus(out.Exit)))
 		}
 	case a.Kind == agents.Heartbeat && r.Outcome == agents.Stopped:
-		if r.Reason == "" && isUsage(out) {
+		if r.Reason == "" && out.lacksStatus() {
 			r.Inconclusive = true
 		}
 	}
@@ -222,12 +238,11 @@ const statusLag = time.Second
 // Start runs the start action unless the service is running. If the status is still "stopped" after a successful start,
 // Start returns Unmonitored.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
-	before, statusOutput := a.status(ctx, c)
+	before, said := a.status(ctx, c)
 	if before.Outcome == agents.Running || before.Outcome == agents.Unable {
 		return before
 	}
-	printedUsage := strings.TrimSpace(statusOutput.All) != "" && isUsage(statusOutput)
-	if c.Adopt && (before.Inconclusive || printedUsage) {
+	if c.Adopt && (before.Inconclusive || said.printsUsage()) {
 		// A second start may do harm. A silent script is started anyway, because silence may mean "stopped".
 		return agents.Reportf(agents.Unmonitored, "%s has no status action, and is assumed to be running with the rest of its group", a.Path)
 	}
@@ -252,7 +267,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		if ctx.Err() != nil {
 			return agents.Fail("%s start: its status action timed out: %w", a.Path, context.Cause(ctx))
 		}
-		if isUsage(out) || time.Now().Add(wait).After(deadline) {
+		if out.lacksStatus() || time.Now().Add(wait).After(deadline) {
 			break // there is nothing to wait for
 		}
 		_ = process.Pause(ctx, wait) // the loop checks the context
@@ -286,12 +301,15 @@ func (a *Agent) CheckConformance(ctx context.Context, c *agents.Call, running bo
 	return nil
 }
 
-// isUsage recognises a script without a status action: it prints its usage, or nothing.
-func isUsage(out process.Output) bool {
-	return strings.TrimSpace(out.All) == "" || strings.Contains(strings.ToLower(out.All), "usage")
-}
+// lacksStatus recognises a script without a status action: it prints its usage, or nothing.
+func (o statusOutput) lacksStatus() bool { return !o.isCutShort && (o.isSilent() || o.printsUsage()) }
 
-// Stop runs the stop action. It fails if the status is still "running", whatever the exit code.
+func (o statusOutput) isSilent() bool { return strings.TrimSpace(o.All) == "" }
+
+func (o statusOutput) printsUsage() bool { return strings.Contains(strings.ToLower(o.All), "usage") }
+
+// Stop runs the stop action. Whatever its exit code, the stop fails if the status is still "running", or is cut short.
+// If the status times out, the report is Inconclusive.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	if reason := a.unusableReason(); reason != "" {
 		return agents.Missing("%s", diag.Own(reason))
@@ -305,11 +323,17 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("%s stop: exit code %d: %s", a.Path, out.Exit, out.Tail())
 	}
 
-	r, _ := a.status(ctx, c)
-	switch r.Outcome {
-	case agents.Running:
+	r, said := a.status(ctx, c)
+	switch {
+	case said.isCutShort && ctx.Err() != nil:
+		unverified := agents.Reportf(agents.Stopped, "cannot verify the stop: %s", r.Message())
+		unverified.Inconclusive = true
+		return unverified
+	case said.isCutShort:
+		return agents.Fail("cannot verify the stop: %s", r.Message())
+	case r.Outcome == agents.Running:
 		return agents.Fail("%s stop: exit code %d, but its status action still reports running", a.Path, out.Exit)
-	case agents.Unable:
+	case r.Outcome == agents.Unable:
 		return r
 	}
 	return agents.Report{Outcome: agents.Stopped}

@@ -109,7 +109,7 @@ func NewSet(o Options) *Set {
 		addresses,
 		&answer.Agent{},
 		&delay.Agent{Dir: filepath.Join(o.Dir, "delay")},
-		&drbd.Agent{Programs: o.Programs, RisksChanged: s.signalRisks},
+		&drbd.Agent{Programs: o.Programs, RunDir: o.Dir, RisksChanged: s.signalRisks},
 		&delay.Dummy{Dir: filepath.Join(o.Dir, "delay")},
 		&exec.Agent{Dir: filepath.Join(o.Dir, "exec")},
 		mounts,

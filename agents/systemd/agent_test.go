@@ -42,7 +42,7 @@ func TestStartAndStop(t *testing.T) {
 			t.Errorf("calls: %s", got)
 		}
 		for path, want := range map[string]string{
-			"web.service.d/50-haven.conf": "[Unit]\nBefore=haven-units.target\n\n[Service]\nRestart=no\n",
+			"web.service.d/50-haven.conf": "[Unit]\nBefore=haven-units.target\nCollectMode=inactive\n\n[Service]\nRestart=no\n",
 			"haven-units.target":          "[Unit]\nDescription=Units that Haven has started\nBefore=havend.service\n",
 		} {
 			b, err := os.ReadFile(filepath.Join(w.root, "run/systemd/system", path))

@@ -86,6 +86,8 @@ type state struct {
 
 	Changed time.Duration // when Active or Sub last changed, on CLOCK_MONOTONIC
 	Started time.Duration // when the unit last became active, on CLOCK_MONOTONIC; a reload does not count
+	// StartBegan and StopBegan are when the unit last ceased to be inactive, and to be active, on CLOCK_MONOTONIC.
+	StartBegan, StopBegan time.Duration
 
 	// Query does not set the following fields.
 
@@ -101,8 +103,10 @@ type state struct {
 	Start           execStart // how a service is started
 	RuntimeFiles    []string  // the paths that systemd removes when the unit stops
 	Steps           []step    // the commands of a start that must succeed
+	StopSteps       []step    // the commands of a stop
 	HasOwnRoot      bool      // its programs may be at other paths than on the node
 
+	MainEnded                 time.Duration // when the main process ended, on CLOCK_MONOTONIC; 0: it has not
 	StartTimeout, StopTimeout time.Duration // the unit's own, or noTimeout
 }
 
@@ -110,7 +114,13 @@ type state struct {
 const noTimeout = time.Duration(math.MaxInt64)
 
 // isDown reports whether the unit is stopped and has no job.
-func (s state) isDown() bool { return s.Job == 0 && (s.Active == "inactive" || s.Active == "failed") }
+func (s state) isDown() bool { return s.Job == 0 && s.isIdle() }
+
+// isIdle reports whether the unit is inactive or has failed. A job for the unit may be waiting in the queue.
+func (s state) isIdle() bool { return s.Active == "inactive" || s.Active == "failed" }
+
+// isSettled reports whether the unit is neither starting nor stopping, nor waiting for a start or an automatic restart.
+func (s state) isSettled() bool { return s.isUp() || s.isDown() }
 
 func (s state) isUp() bool {
 	return s.Active == "active" || s.Active == "reloading" || s.Active == "refreshing"
@@ -335,14 +345,16 @@ func parseState(p map[string]any) state {
 		Start:           parseExecStart(p),
 		RuntimeFiles:    parseRuntimeFiles(p),
 		Steps:           parseSteps(p),
+		StopSteps:       parseCommands(p, "ExecStop", "ExecStopPost"),
 		HasOwnRoot:      text("RootDirectory") != "" || text("RootImage") != "",
 		StartTimeout:    timeout("TimeoutStartUSec", "TimeoutUSec"),
 		StopTimeout:     timeout("TimeoutStopUSec", "TimeoutUSec"),
 	}
-	changed, _ := p["StateChangeTimestampMonotonic"].(uint64)
-	s.Changed = time.Duration(changed) * time.Microsecond
-	started, _ := p["ActiveEnterTimestampMonotonic"].(uint64)
-	s.Started = time.Duration(started) * time.Microsecond
+	s.Changed = timestamp(p, "StateChange")
+	s.Started = timestamp(p, "ActiveEnter")
+	s.StartBegan = timestamp(p, "InactiveExit")
+	s.StopBegan = timestamp(p, "ActiveExit")
+	s.MainEnded = timestamp(p, "ExecMainExit")
 	s.DropIns, _ = p["DropInPaths"].([]string)
 	if job, ok := p["Job"].([]any); ok && len(job) > 0 {
 		s.Job, _ = job[0].(uint32)
@@ -352,7 +364,7 @@ func parseState(p map[string]any) state {
 	}
 	for _, step := range s.Steps {
 		if step.Status != 0 {
-			s.FailedCommand = step.Setting + "=" + step.Path + " " + describeExit(step.Code, step.Status)
+			s.FailedCommand = step.describe()
 		}
 	}
 	if at, _ := p["ConditionTimestampMonotonic"].(uint64); at > 0 {
@@ -360,6 +372,12 @@ func parseState(p map[string]any) state {
 		s.ConditionFailed = !flag("ConditionResult")
 	}
 	return s
+}
+
+// timestamp returns the time of an event on CLOCK_MONOTONIC, or 0.
+func timestamp(p map[string]any, event string) time.Duration {
+	us, _ := p[event+"TimestampMonotonic"].(uint64)
+	return time.Duration(us) * time.Microsecond
 }
 
 // unitNames joins properties that list units.
@@ -371,9 +389,12 @@ func unitNames(p map[string]any, properties ...string) (units []string) {
 	return units
 }
 
+// codeExited is CLD_EXITED of waitid(2).
+const codeExited = 1
+
 // describeExit describes how a process ended (CLD_EXITED and others of waitid(2)).
 func describeExit(code, status int) string {
-	if code == 1 {
+	if code == codeExited {
 		return "exit code " + strconv.Itoa(status)
 	}
 	return fmt.Sprintf("killed by signal %d (%v)", status, syscall.Signal(status))

@@ -38,7 +38,7 @@ const (
 func (m member) isMonitored() bool { return m.role <= roleOnDemand }
 
 // isUnsettled reports whether a monitored member is starting or stopping.
-func (m member) isUnsettled() bool { return m.isMonitored() && !m.isUp() && !m.isDown() }
+func (m member) isUnsettled() bool { return m.isMonitored() && !m.isSettled() }
 
 // maxMembers bounds the work for a socket with many connections.
 const maxMembers = 256
@@ -143,7 +143,7 @@ func (t *session) settle(ctx context.Context, members []member) error {
 		if !m.isUnsettled() {
 			continue
 		}
-		s, err := t.pollUntil(ctx, t.inspect, m.ID, func(s state) bool { return s.isUp() || s.isDown() })
+		s, err := t.pollUntil(ctx, t.inspect, m.ID, state.isSettled)
 		if err != nil {
 			return diag.Errorf("its member %s is %s: %w", m.ID, diag.Own(m.describe()), err)
 		}
@@ -206,7 +206,9 @@ func (a *Agent) awaitMembers(ctx context.Context, t *session, s state, c *agents
 // killed on its own, so that a hanging unit does not use up the time of the others.
 func (a *Agent) stopAll(ctx, graceful context.Context, c *agents.Call, s state, members []member) agents.Report {
 	all := slices.DeleteFunc(append([]member{{s, roleRequired}}, members...), func(m member) bool {
-		return m.role == rolePartOf && s.isDown() // systemd would not stop the member now either
+		// systemd would not stop such a member now either. But an earlier attempt may have left its stop incomplete.
+		isIncomplete := m.Active == "deactivating" || m.Active == "failed"
+		return m.role == rolePartOf && s.isDown() && !isIncomplete
 	})
 	reports := make([]agents.Report, len(all))
 	done := make([]chan struct{}, len(all))

@@ -12,47 +12,91 @@ import (
 )
 
 // Monitor reports the state of the unit and its members. It waits for a unit that is starting or stopping, except for
-// a slow restart by hand, which the status has to show.
+// a slow restart by hand, which the status has to show. If the resource is believed to be stopped, such a unit is
+// Running at once.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	t := a.units.session()
 	defer t.close()
 	began := time.Now()
 	s, err := t.pollUntil(ctx, t.query, a.unit, func(s state) bool {
-		return s.isUp() || s.isDown() || isRestartByHand(c, s) && time.Since(began) >= quickRestart
+		return s.isSettled() || c.Idle || isRestartByHand(c, s) && time.Since(began) >= quickRestart
 	})
 	switch {
-	case err == nil && !s.isUp() && !s.isDown():
+	case err == nil && !s.isSettled() && c.Idle:
+		return agents.Reportf(agents.Running, "%s is %s", a.unit, s.describe())
+	case err == nil && !s.isSettled():
 		return agents.Reportf(agents.Soft, "%s is %s", a.unit, s.describe())
 	case err != nil && s.Active != "":
 		return agents.Reportf(unsettledOutcome(c, s), "%s is %s: %w", a.unit, s.describe(), err)
 	case err != nil:
-		return agents.Missing("%w", err)
+		return unanswered(c, err)
 	}
 	members, err := t.members(ctx, s, c)
 	if err != nil {
-		return agents.Missing("%w", err)
+		return unanswered(c, err)
+	}
+	if i := slices.IndexFunc(members, member.isUnsettled); i >= 0 && c.Idle {
+		return agents.Reportf(agents.Running, "%s: its member %s is %s", a.unit, diag.Own(members[i].ID), members[i].describe())
 	}
 	if err := t.settle(ctx, members); err != nil {
 		unsettled := slices.IndexFunc(members, member.isUnsettled)
 		return agents.Reportf(unsettledOutcome(c, members[unsettled].state), "%s: %w", a.unit, err)
 	}
 
-	switch {
-	case s.isUp() || anyMemberActive(members):
+	if s.isUp() || anyMemberActive(members) {
 		return a.monitorRunning(ctx, t, c, s, members)
-	case s.Active == "failed":
-		if detailed, err := t.inspect(ctx, a.unit); err == nil {
-			s = detailed
+	}
+	return a.monitorDown(ctx, t, c, s, members)
+}
+
+// unanswered returns the report of a monitor to which systemd has not answered. That is no reason to stop a resource.
+// But a standby's check must not say Unable, which would mean that the resource cannot be running on this node.
+func unanswered(c *agents.Call, err error) agents.Report {
+	if c.Watch {
+		return agents.Fail("%w", err)
+	}
+	return agents.Missing("%w", err)
+}
+
+// monitorDown checks a resource none of whose units is active.
+func (a *Agent) monitorDown(ctx context.Context, t *session, c *agents.Call, s state, members []member) agents.Report {
+	if s.Active == "failed" {
+		var err error
+		s, err = t.inspect(ctx, a.unit)
+		if err != nil {
+			return unanswered(c, err)
 		}
-		if reason := a.abandonedReason(s); reason != "" {
-			return agents.Fail("%s", diag.Own(reason))
+	}
+	for _, m := range append([]member{{s, roleRequired}}, members...) {
+		if report, found := a.units.findRemains(ctx, t, c, m.state); found {
+			return report
 		}
+	}
+
+	if s.Active == "failed" {
 		return agents.Reportf(agents.Stopped, "%s", a.describeFailure(ctx, c.Runner, a.unit+" has failed", s, time.Time{})).Because(s.failure())
 	}
 	if reason := a.unusableReason(s); reason != "" {
 		return agents.Reportf(agents.Stopped, "%s", diag.Own(reason))
 	}
 	return agents.Report{Outcome: agents.Stopped}
+}
+
+// findRemains returns the report of a monitor if something of a failed unit may remain. After a cleanup, only the unit's
+// processes count. s must come from inspect.
+func (u *Units) findRemains(ctx context.Context, t *session, c *agents.Call, s state) (report agents.Report, found bool) {
+	if c.Cleaned && s.mayRemainOutside() && !u.hasAbandonedProcesses(s) {
+		t.resetFailed(ctx, s.ID) // after an error, the next monitor finds the failed stop again
+		return agents.Report{}, false
+	}
+	reason := u.whatRemains(s)
+	switch {
+	case reason == "":
+		return agents.Report{}, false
+	case c.Idle, c.Probe && s.mayRemainOutside():
+		return agents.Reportf(agents.Running, "%s", diag.Own(reason)), true
+	}
+	return agents.Fail("%s", diag.Own(reason)), true
 }
 
 // quickRestart is how long a monitor waits for the end of a restart by hand before it reports that restart.

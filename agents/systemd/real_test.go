@@ -213,6 +213,13 @@ func TestReal(t *testing.T) {
 		{"upheaval", realUpheaval},
 		{"given up", realGivenUp},
 		{"kept", realKept},
+		{"failed stop", realFailedStop},
+		{"failed stop of a member", realFailedStopOfMember},
+		{"kinds of stop", realKindsOfStop},
+		{"no stop has failed", realNoStopHasFailed},
+		{"slow stop command", realSlowStopCommand},
+		{"unsettled", realUnsettled},
+		{"shared scope", realSharedScope},
 	} {
 		t.Run(test.name, test.run)
 	}

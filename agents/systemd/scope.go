@@ -75,11 +75,15 @@ func ScopeName(group, resource string) string {
 
 // Scope creates and starts a scope. As in havend.service, there is no task limit, and an OOM
 // kill does not stop the other processes.
+//
+// systemd attaches further processes only to a unit with Delegate=yes. An empty list of controllers sets that, without
+// enabling the CPU controller for the whole slice, which would change how the node's services share the processors.
 func (c *connection) Scope(ctx context.Context, name, description string, pid int, done chan<- string) (uint32, error) {
 	properties := []sd.Property{
 		sd.PropDescription(description), sd.PropBefore(orderingTarget), sd.PropPids(uint32(pid)),
 		{Name: "TasksMax", Value: dbus.MakeVariant(uint64(math.MaxUint64))},
 		{Name: "CollectMode", Value: dbus.MakeVariant("inactive-or-failed")},
+		{Name: "DelegateControllers", Value: dbus.MakeVariant([]string{})},
 		{Name: "OOMPolicy", Value: dbus.MakeVariant("continue")},
 	}
 	id, err := c.StartTransientUnitContext(ctx, name, "fail", properties, done)

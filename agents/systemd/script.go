@@ -26,13 +26,17 @@ import (
 // service that is ordered after those units and before havend. Unlike a drop-in, a holder needs no daemon-reload, and
 // can be removed during the shutdown, when the script is due to stop.
 func (u *Units) Script(a agents.Agent, path string) agents.Agent {
-	return &script{Agent: a, units: u, unit: strings.TrimSuffix(filepath.Base(path), ".sh") + ".service"}
+	unit := strings.TrimSuffix(filepath.Base(path), ".sh") + ".service"
+	return &script{Agent: a, units: u, unit: unit, isInitScript: filepath.Base(filepath.Dir(path)) == "init.d"}
 }
 
 type script struct {
 	agents.Agent
 	units *Units
 	unit  string // the unit with the script's name
+	// isInitScript means that the script and that unit are the same service. The script then usually passes its actions
+	// on to systemctl, which says "stopped" for a unit that is starting, and succeeds although a stop command has failed.
+	isInitScript bool
 }
 
 // holderTimeout limits each systemd request around a script. If systemd does not answer, the script runs anyway.
@@ -63,13 +67,45 @@ func (s *script) Start(ctx context.Context, c *agents.Call) agents.Report {
 	return r
 }
 
-// Monitor starts a holder if a probe finds a service that was started outside Haven.
+// Monitor starts a holder if a probe finds a service that was started outside Haven. It does not take an init
+// script's word that the service is stopped if systemd knows better.
 func (s *script) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	r := s.Agent.Monitor(ctx, c)
 	if c.Probe && r.Outcome == agents.Running {
 		s.hold(ctx, c, nil)
 	}
+	if r.Outcome != agents.Stopped || !c.Probe && !c.Idle {
+		return r
+	}
+
+	t := s.units.session()
+	defer t.close()
+	u, known := s.inspectUnit(ctx, t)
+	if !known {
+		return r
+	}
+	if !u.isSettled() {
+		outcome := agents.Failed // as for a unit, a stop follows such a probe
+		if c.Idle {
+			outcome = agents.Running
+		}
+		return agents.Reportf(outcome, "its unit %s is %s", diag.Own(s.unit), diag.Own(u.describe()))
+	}
+	if report, found := s.units.findRemains(ctx, t, c, u); found {
+		return report
+	}
 	return r
+}
+
+// inspectUnit returns the state of an init script's unit. known is false for other scripts, and if systemd does not answer.
+func (s *script) inspectUnit(ctx context.Context, t *session) (u state, known bool) {
+	if !s.isInitScript {
+		return u, false
+	}
+	ctx, cancel := holderContext(ctx)
+	defer cancel()
+	u, err := t.inspect(ctx, s.unit)
+	return u, err == nil
 }
 
 // holderContext returns a context for requests around a script. It leaves the operation half of its remaining time.
@@ -162,10 +198,39 @@ func (s *script) release(ctx context.Context, t *session, c *agents.Call) {
 	_, _ = t.runJob(ctx, holderName(c), bus.StopNow)
 }
 
-// Stop runs the script's stop, removes the holder, and waits for units that are still stopping.
+// Stop runs the script's stop. For an init script, the stop of its unit must have succeeded too.
 func (s *script) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	t := s.units.session()
 	defer t.close()
+	r := s.stopAndRelease(ctx, t, c)
+	if r.Outcome != agents.Stopped {
+		return r
+	}
+	u, known := s.inspectUnit(ctx, t)
+	if !known {
+		return r
+	}
+	if !u.isSettled() {
+		last, err := t.pollUntil(ctx, t.peek, s.unit, state.isSettled)
+		if err != nil {
+			return stillBusy(s.unit, u)
+		}
+		u = last
+	}
+	unit := &Agent{units: s.units, unit: s.unit}
+	return unit.finishStop(ctx, t, c, u, r.Cause)
+}
+
+// stillBusy returns the report of a stop whose script has exited before a unit has stopped.
+func stillBusy(name string, u state) agents.Report {
+	return agents.Report{
+		Outcome: agents.Unfinished,
+		Reason:  fmt.Sprintf("stop: the script has exited, but its unit %s is still %s", name, u.describe()),
+	}
+}
+
+// stopAndRelease runs the script's stop, removes the holder, and waits for units that are still stopping.
+func (s *script) stopAndRelease(ctx context.Context, t *session, c *agents.Call) agents.Report {
 	limited, cancel := holderContext(ctx)
 	defer cancel()
 	holder, err := t.query(limited, holderName(c))
@@ -196,10 +261,7 @@ func (s *script) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		}
 		u, err := t.pollUntil(ctx, t.peek, name, func(u state) bool { return u.Active != "deactivating" })
 		if err != nil && u.Active != "" {
-			return agents.Report{
-				Outcome: agents.Unfinished,
-				Reason:  fmt.Sprintf("stop: the script has exited, but its unit %s is still %s", name, u.describe()),
-			}
+			return stillBusy(name, u)
 		}
 	}
 	return r

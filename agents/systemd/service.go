@@ -159,7 +159,7 @@ func (s *Service) Stop(ctx context.Context) error {
 }
 
 func (s *Service) isFullyStopped(now state) bool {
-	return now.isDown() && s.agent.units.anyProcess(now) == 0
+	return now.isDown() && !s.agent.units.mayHaveProcesses(now)
 }
 
 // Kill ends all processes with SIGKILL, whatever SendSIGKILL= says, and returns when none is left. If the context ends
@@ -201,7 +201,7 @@ func (s *Service) Kill(ctx context.Context) error {
 
 // Processes returns the current processes of the service. There are none if systemd is not running.
 func (s *Service) Processes(ctx context.Context) (p Processes, err error) {
-	if main := s.main.Load(); main != nil && !main.Exited() {
+	if main := s.main.Load(); main != nil && !main.IsExiting() {
 		return Processes{Main: main.PID, Any: main.PID}, nil
 	}
 	err = s.withSession(func(t *session) error {
@@ -209,9 +209,9 @@ func (s *Service) Processes(ctx context.Context) (p Processes, err error) {
 		if err == nil {
 			_, _ = s.storeCommand(current) // StartCommand reports the error
 		}
-		p.Starting = current.Active == "activating" || current.Active == "inactive" && current.Job != 0
+		p.Starting = current.Active == "activating" || current.isIdle() && current.Job != 0
 		main, readErr := process.Read(current.MainPID)
-		mayBeAlive := process.IsShortage(readErr) || readErr == nil && !main.Exited()
+		mayBeAlive := process.IsShortage(readErr) || readErr == nil && !main.IsExiting()
 		if current.MainPID == 0 || !mayBeAlive {
 			p.Any = s.agent.units.anyProcess(current)
 			return err

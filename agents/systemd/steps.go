@@ -7,21 +7,31 @@ import (
 	"haven/agents"
 )
 
-// step is a command of a service's start.
+// step is a command of a service's start or stop.
 type step struct {
 	Setting  string // such as ExecStartPre
 	Path     string
 	Optional bool // systemd ignores a failure of the command
-	Code     int  // whether the command has exited or was killed; see describeExit
+	Code     int  // whether the command has exited or was killed, or 0 if that is not known; see describeExit
 	Status   int  // its exit code or signal; 0 if it has succeeded, or has not ended
 }
 
 // isBeforeMain reports whether the command runs before the service has a main process.
 func (s step) isBeforeMain() bool { return s.Setting == "ExecCondition" || s.Setting == "ExecStartPre" }
 
+// describe says how the command has ended.
+func (s step) describe() string {
+	return s.Setting + "=" + s.Path + " " + describeExit(s.Code, s.Status)
+}
+
 // parseSteps returns the commands of a start in their order.
-func parseSteps(properties map[string]any) (steps []step) {
-	for _, name := range []string{"ExecCondition", "ExecStartPre", "ExecStart", "ExecStartPost"} {
+func parseSteps(properties map[string]any) []step {
+	return parseCommands(properties, "ExecCondition", "ExecStartPre", "ExecStart", "ExecStartPost")
+}
+
+// parseCommands returns the commands of the settings in their order.
+func parseCommands(properties map[string]any, settings ...string) (steps []step) {
+	for _, name := range settings {
 		commands, _ := properties[name].([][]any) // a(sasbttttuii)
 		for _, c := range commands {
 			if len(c) < 10 {

@@ -71,6 +71,10 @@ func (a *Agent) stopOrKill(ctx, graceful context.Context, t *session, unit strin
 		if settled(s) {
 			return true
 		}
+		if s.needsStopCommand() {
+			return false // the command may still succeed, and a later Stop then finds the unit stopped
+		}
+		killed = true
 		// Kill fails if the unit has just ended.
 		_ = t.retry(ctx, func(ctx context.Context, b bus) error { return b.Kill(ctx, unit) })
 		return false
@@ -78,12 +82,12 @@ func (a *Agent) stopOrKill(ctx, graceful context.Context, t *session, unit strin
 	if ctx.Err() != nil {
 		err = nil // the state shows the result
 	}
-	return s, result, true, err
+	return s, result, killed, err
 }
 
 // Stop stops the unit and its members, and waits until they have no job left. A
 // service that does not exit is killed shortly before the operation times out, unless its
-// unit says SendSIGKILL=no.
+// unit says SendSIGKILL=no. A unit whose stop command has failed is stopped only if nothing of it can remain; see whatRemains.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	t := a.units.session()
 	defer t.close()
@@ -119,7 +123,7 @@ func (a *Agent) stop(ctx, graceful context.Context, t *session, c *agents.Call) 
 	}
 	unit := s.ID
 	if s.isDown() {
-		return a.finishStop(ctx, t, s, "")
+		return a.finishStop(ctx, t, c, s, "")
 	}
 	began := time.Now()
 	s, result, killed, err := a.stopOrKill(ctx, graceful, t, unit)
@@ -129,9 +133,9 @@ func (a *Agent) stop(ctx, graceful context.Context, t *session, c *agents.Call) 
 	case s.isDown() && killed:
 		reason := fmt.Sprintf("%s did not stop in %s and was killed (its own TimeoutStopSec is %s)",
 			a.unit, formatDuration(time.Since(began)), formatDuration(s.StopTimeout))
-		return a.finishStop(ctx, t, s, reason)
+		return a.finishStop(ctx, t, c, s, reason)
 	case s.isDown():
-		return a.finishStop(ctx, t, s, "")
+		return a.finishStop(ctx, t, c, s, "")
 	case result != "":
 		return a.stopFailed(ctx, c, s, began, diag.Sprintf("stop %s: its job ended with %q, and it is %s", a.unit, diag.Own(result), diag.Own(s.describe())))
 	}
@@ -141,23 +145,18 @@ func (a *Agent) stop(ctx, graceful context.Context, t *session, c *agents.Call) 
 
 // finishStop completes the stop of a unit that is down. If systemd gave up on the unit, finishStop waits for the
 // remaining processes.
-func (a *Agent) finishStop(ctx context.Context, t *session, s state, reason string) agents.Report {
-	if s.Active == "failed" {
-		s, err := t.pollUntil(ctx, t.inspect, a.unit, func(s state) bool { return !a.units.hasAbandonedProcesses(s) })
-		if err != nil {
-			return agents.Reportf(agents.Unfinished, "%s", cmp.Or(diag.Message{Cause: a.abandonedReason(s)}, diag.Of(err)))
-		}
+func (a *Agent) finishStop(ctx context.Context, t *session, c *agents.Call, s state, reason string) agents.Report {
+	if s.Active != "failed" {
+		return agents.Reportf(agents.Stopped, "%s", diag.Own(reason))
+	}
+	s, err := t.pollUntil(ctx, t.inspect, a.unit, func(s state) bool { return s.mayRemainOutside() || !a.units.hasAbandonedProcesses(s) })
+	if err != nil {
+		return agents.Reportf(agents.Unfinished, "%s", cmp.Or(diag.Message{Cause: a.units.whatRemains(s)}, diag.Of(err)))
+	}
+	if s.mayRemainOutside() {
+		return agents.Fail("%s", diag.Message{Cause: a.units.whatRemains(s), Output: a.journalTail(ctx, c.Runner, time.Time{})})
 	}
 	return agents.Reportf(agents.Stopped, "%s", diag.Own(reason))
-}
-
-// abandonedReason describes a failed unit that still has processes. It returns "" for any other unit.
-func (a *Agent) abandonedReason(s state) string {
-	if !a.units.hasAbandonedProcesses(s) {
-		return ""
-	}
-	return fmt.Sprintf("systemd has given up on %s (%s) and must not kill its remaining processes (SendSIGKILL=no): systemctl status %[1]s",
-		a.unit, s.describe())
 }
 
 // stopFailed reports an unsuccessful stop: Unfinished if it may still complete, else Failed.

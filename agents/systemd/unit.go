@@ -128,6 +128,8 @@ const orderingTarget = "haven-units.target"
 //
 // Cluster units should be disabled. systemd then unloads them while they are stopped and
 // reads the drop-in at the next start. Only other units need a slow daemon-reload.
+//
+// CollectMode=inactive is systemd's default. With the other mode, systemd would forget a failed stop at once.
 const (
 	targetText = `# Written by havend. At shutdown units that Haven has started wait for this to stop,
 # and this waits for havend, which stops them in the order of their groups.
@@ -139,6 +141,7 @@ Before=havend.service
 # exits cleanly while the unit is stopped, and at the next boot.
 [Unit]
 Before=` + orderingTarget + `
+CollectMode=inactive
 `
 	keptText = `# Written by havend, which keeps this unit running. Removed at the next boot.
 [Unit]
@@ -255,20 +258,6 @@ func writeOrdering(path, text string) (written bool, err error) {
 		return false, diag.Errorf("order it before havend: %w", err)
 	}
 	return true, nil
-}
-
-// hasAbandonedProcesses reports whether a failed unit that must not be killed still has processes
-// (cgroups(7)). systemd gives up on such a unit and treats it as ended.
-func (u *Units) hasAbandonedProcesses(s state) bool {
-	if s.Active != "failed" || s.SendSIGKILL || s.ControlGroup == "" {
-		return false
-	}
-	for _, root := range []string{"sys/fs/cgroup", "sys/fs/cgroup/unified"} {
-		if b, err := os.ReadFile(u.path(root, s.ControlGroup, "cgroup.events")); err == nil {
-			return strings.Contains(string(b), "populated 1")
-		}
-	}
-	return false
 }
 
 // replaceFile writes a file atomically, and creates its directory.

@@ -64,6 +64,8 @@ type FailureReport struct {
 	Output   Output `json:"o,omitempty"`
 	// OnlyInDoubt means that the node has tried the stop only because a probe has failed, and has found nothing running.
 	OnlyInDoubt bool `json:"od,omitempty"`
+	// Stray means that the failed stop leaves storage or a primary active that was found on a node other than the owner.
+	Stray bool `json:"st,omitempty" since:"6"`
 	// OnlyCheck means that the outcome was Unhealthy.
 	OnlyCheck bool `json:"c,omitempty"`
 	// Warmup is the longest time that a resource of the group has needed from its start until its check passed, in
@@ -83,6 +85,8 @@ type BlockingFailure struct {
 	Boot     string `json:"boot,omitempty"`      // the boot in which the stop failed, which the log may not know yet
 	// OnlyInDoubt means that the node has tried the stop only because a probe has failed, and has found nothing running.
 	OnlyInDoubt bool `json:"only_in_doubt,omitempty"`
+	// Stray means that the failed stop leaves storage or a primary active that was found on a node other than the owner.
+	Stray bool `json:"stray,omitempty" since:"6"`
 	// Replaced means that no resource has failed: another machine has taken the node's name, and Boot may still be up.
 	Replaced bool `json:"replaced,omitempty"`
 }

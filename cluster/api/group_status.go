@@ -83,6 +83,11 @@ type GroupStatus struct {
 	//
 	// Nothing could prove that a lost owner has stopped the group.
 	ManualFailover bool `json:"manual_failover,omitempty"`
+	// ExposedStorage names a resource that the owner could still write after a pause of its virtual machine. A failover
+	// then waits for fencing or for an operator, and not for the owner's watchdog.
+	ExposedStorage string `json:"exposed_storage,omitempty"`
+	// ManualTakeover is the node that would take the group over after the confirmation, if ManualFailover is true.
+	ManualTakeover string `json:"manual_takeover,omitempty"`
 	// SelfFencing is true if the group's storage locks out the node that used it before, so that a failover would not
 	// wait for that node's watchdog.
 	SelfFencing bool `json:"self_fencing,omitempty"`
@@ -94,6 +99,9 @@ type GroupStatus struct {
 	// Newest names, for each resource with replicated storage, the only node that has the newest data. That node's machine
 	// may have been replaced since.
 	Newest map[string]string `json:"newest,omitempty"`
+	// Outdated lists the resources in Newest whose other replica is known to lack writes. For the rest, the cluster only
+	// assumes that, or both replicas have been written.
+	Outdated []string `json:"outdated,omitempty"`
 	// Diverged lists the copies of the group's data that were written during a partition, and have changes that the owner's
 	// copy lacks.
 	Diverged []DivergedCopy `json:"diverged,omitempty"`

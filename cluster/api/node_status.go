@@ -47,9 +47,15 @@ type NodeStatus struct {
 	// Fenced means that the node was fenced, or confirmed to be off, and has not come back since.
 	Fenced   bool           `json:"fenced,omitempty"`
 	Fencing  *FencingStatus `json:"fencing,omitempty"`     // set while the node is to be fenced
-	Watchdog int64          `json:"watchdog_ms,omitempty"` // the timeout of the node's armed watchdog, or 0
+	Watchdog int64          `json:"watchdog_ms,omitempty"` // the longest time from a feed of the node's armed watchdog to the reset, or 0
 	Softdog  bool           `json:"softdog,omitempty"`     // the node's watchdog is the kernel's softdog
 	NoPing   bool           `json:"no_ping,omitempty"`     // the node reaches none of the ping hosts
+	// EarliestReset is the timeout of a watchdog whose reset may take longer than that, in milliseconds. Otherwise it is 0.
+	EarliestReset int64 `json:"watchdog_earliest_ms,omitempty"`
+	// WatchdogTest is the newest test of the node's watchdog.
+	WatchdogTest *WatchdogTest `json:"watchdog_test,omitempty"`
+	// FailedWatchdogTest is the newest test with a late or missing reset, until a test is passed.
+	FailedWatchdogTest *WatchdogTest `json:"failed_watchdog_test,omitempty"`
 	// Unarmed means that the configuration requires a watchdog, and the node has joined without an armed one.
 	Unarmed bool `json:"unarmed,omitempty"`
 	// Leftovers lists the resources, as GROUP/RESOURCE, that the node could not stop and whose group is not in the log.

@@ -29,6 +29,8 @@ const (
 	RequestReboot       Verb = "reboot"        // NODE: give the node its turn to reboot, and run no groups on it until then
 	RequestCancelReboot Verb = "cancel-reboot" // NODE: undo reboot, but leave a standby in force
 
+	RequestTestWatchdog Verb = "test-watchdog" // NODE: let the watchdog reset the idle node, and time that
+
 	RequestStopAll  Verb = "stop-all"  // stop every group, until start-all or until all nodes have rebooted
 	RequestStartAll Verb = "start-all" // undo stop-all
 

@@ -13,6 +13,9 @@ type Status struct {
 	Cluster string `json:"cluster"`
 	// Node is the node that has answered.
 	Node string `json:"node"`
+	// ClusterVersion is the minor version whose commands and keys the cluster accepts, such as 6 for Haven 0.6. It rises
+	// when all members run a newer one, and is 0 until the cluster has formed.
+	ClusterVersion ClusterVersion `json:"cluster_version,omitempty"`
 	// Coordinator is the node that makes the cluster's decisions, or empty if none is known.
 	Coordinator string `json:"coordinator,omitempty"`
 	Term        uint64 `json:"term"`
@@ -128,6 +131,16 @@ func (s *Status) InMaintenance(g GroupStatus, node string) bool {
 	return s.Maintenance || g.Maintenance || n.Maintenance
 }
 
+// NewestCopy returns the node that is known to have the only complete copy of a resource's data. The result is empty if the
+// cluster only assumes that, or has no quorum.
+func (s *Status) NewestCopy(group, resource string) string {
+	g, _ := s.FindGroup(group)
+	if !s.Quorum || !slices.Contains(g.Outdated, resource) {
+		return ""
+	}
+	return g.Newest[resource]
+}
+
 // IsManaged reports whether Haven may start and stop the group on the node, which may be empty.
 func (s *Status) IsManaged(g GroupStatus, node string) bool {
 	return !g.Unmanaged && !s.InMaintenance(g, node)
@@ -184,8 +197,13 @@ type DeviceStatus struct {
 	Agent   string     `json:"agent"`
 	Targets []string   `json:"targets"`
 	State   CheckState `json:"state"`
-	Reason  string     `json:"reason,omitempty"`
-	Output  Output     `json:"output,omitempty"`
+	// FailedTargets lists the targets that this node cannot fence with the device.
+	FailedTargets []string `json:"failed_targets,omitempty"`
+	// Reason says what has failed. For a device that works, it names a setting that the agent would ignore or misread.
+	Reason string `json:"reason,omitempty"`
+	Output Output `json:"output,omitempty"`
+	// Fix says what to change in the device's settings, if that is known.
+	Fix string `json:"fix,omitempty"`
 }
 
 // OverrideOrigin says who requested an override, and when in Unix milliseconds.

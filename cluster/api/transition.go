@@ -28,6 +28,8 @@ type Transition struct {
 	// Deferred means that the change does not happen now, but waits for the end of a maintenance, for a dependent that
 	// cannot be stopped or, if After is set, for failback_delay.
 	Deferred bool `json:"deferred,omitempty"`
+	// KeptDown means that the group would stop for a move or a restart, and could not start again until an operator acts.
+	KeptDown bool `json:"kept_down,omitempty"`
 	// After is the wait between the loss of From and the start on To.
 	After *config.Wait `json:"after,omitempty"`
 	// Within is the longest time that the timeouts allow until the group runs again, in nanoseconds. It includes the
@@ -65,7 +67,7 @@ const (
 	TransitionJoin    TransitionKind = "join"
 	TransitionTiming  TransitionKind = "timing"
 	TransitionLeave   TransitionKind = "leave"
-	TransitionFence   TransitionKind = "fence" // the end of a maintenance exposes the silent node From to fencing
+	TransitionFence   TransitionKind = "fence" // a start, or the end of a maintenance, exposes the silent node From to fencing
 
 	// TransitionProtection is a change of a group's requires or, without a group, of the watchdog.
 	TransitionProtection TransitionKind = "protection"

@@ -8,6 +8,7 @@ import (
 // VerbRules defines one kind of request.
 type VerbRules struct {
 	Scope Scope
+	Since ClusterVersion // the version that has introduced the verb, or 0 if every version has it
 
 	Witness     bool // the request may name a witness
 	Retired     bool // the request may name a node that is no longer configured and has not left yet
@@ -51,6 +52,8 @@ var verbs = map[Verb]VerbRules{
 
 	RequestReboot:       {Scope: ScopeNode, ShowsOrigin: true, undo: command("node reboot --cancel {node}")},
 	RequestCancelReboot: {Scope: ScopeNode},
+
+	RequestTestWatchdog: {Scope: ScopeNode, Since: 6},
 
 	RequestMaintenance: {Scope: ScopeAny, Witness: true, Removed: true, ShowsOrigin: true, undo: undoMaintenance},
 	RequestReady:       {Scope: ScopeAny, Witness: true, Removed: true, Retired: true},

@@ -58,9 +58,12 @@ func (g *Group) followsWeights() bool { return g.AutoFailback || g.MoveByWeight 
 type Candidate struct {
 	Node string
 	// Excluded says why the node must not run the group, or is zero.
-	Excluded      Reason
-	Copy          CopyState // the state of the node's copy of the group's data
-	OldData       string    // why another node's copy may be newer, or empty
+	Excluded Reason
+	Copy     CopyState // the state of the node's copy of the group's data
+	OldData  string    // why another node's copy may be newer, or empty
+	// MayUsePeer means that the cluster allows a start on the data of another node; see CopyState.ThroughPeer.
+	MayUsePeer    bool
+	FailedStart   bool // the last start of the group on the node has failed
 	Checks        Fitness
 	Shortage      bool   // the node would have to start the group, and may lack the system resources to run agents
 	Disk          string // why the node cannot write the cluster's log, or empty
@@ -80,6 +83,12 @@ type CopyState struct {
 	// Unfit says why the resource must not be started on this node now, or is empty. An owner gives the group
 	// away if another node can take it.
 	Unfit string `json:"u,omitempty"`
+	// Stale qualifies Unfit: the copy is intact, but may lack writes. A forced move accepts that.
+	Stale bool `json:"o,omitempty"`
+	// ThroughPeer qualifies Unfit: this node has no disk, but could serve the data of its connected peer.
+	ThroughPeer bool `json:"t,omitempty"`
+	// Unprotected says why a failover from or to this node may lose acknowledged writes, or is empty.
+	Unprotected string `json:"e,omitempty"`
 	// Sole says why no other node could take over now, or is empty. While Sole is set, a request needs --force to move
 	// the group.
 	Sole string `json:"s,omitempty"`

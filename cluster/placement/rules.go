@@ -55,7 +55,27 @@ func (c *choice) reset(g *Group) *choice {
 			}
 		}
 	}
+	c.admitDisklessNode()
 	return c
+}
+
+// admitDisklessNode lets a node without a disk serve the data of its peer, if the peer has a usable copy but cannot start
+// the group. A peer that is absent or leaving would take the data away.
+func (c *choice) admitDisklessNode() {
+	onlyLendsDisk := func(o option) bool {
+		cannotStart := o.Excluded.Code == ReasonFailed || o.Excluded.Code == ReasonMissingDependency
+		return cannotStart && o.Copy.Unfit == "" && o.OldData == "" && o.Copy.Rank == 0
+	}
+	for i := range c.options {
+		o := &c.options[i]
+		if !o.MayUsePeer || o.reason.Code != ReasonUnfit || o.Checks.Strict.Code != "" {
+			continue
+		}
+		if !c.anyEligible(func(*option) bool { return true }) && slices.ContainsFunc(c.options, onlyLendsDisk) {
+			o.ruledOut = false
+			o.reason = Reason{Node: o.Node, Code: ReasonReady, Text: o.Node + " could run it with the disk of its peer"}
+		}
+	}
 }
 
 // whyForbidden returns why a node must not run the group, or a zero Reason. Neither the state of the data nor a pending
@@ -69,12 +89,12 @@ func (c *choice) whyForbidden(o *option) Reason {
 		return o.Checks.Strict
 	case o.Node == c.Owner:
 		return Reason{}
-	case o.Copy.Unfit != "":
+	case o.Copy.Unfit != "" && !o.Copy.Stale:
 		return ReasonOn(o.Node, ReasonUnfit, "its data", o.Copy.Unfit)
-	case o.OldData != "":
+	case o.OldData != "" || o.Copy.Stale:
 		const format = "its data on %s may be outdated: %s (`haven resource move %s %[1]s --force`, " +
 			"only if the newer data is permanently lost)"
-		return Reason{Node: o.Node, Code: ReasonOlder, Text: fmt.Sprintf(format, o.Node, o.OldData, c.Name)}
+		return Reason{Node: o.Node, Code: ReasonOlder, Text: fmt.Sprintf(format, o.Node, cmp.Or(o.OldData, o.Copy.Unfit), c.Name)}
 	case o.Checks.Strict.Code != "":
 		return o.Checks.Strict
 	}
@@ -123,15 +143,15 @@ func (c *choice) avoidLastResorts() {
 }
 
 // avoidUnfitOwner excludes an owner whose own copy of the data has become unusable, if another node can serve the clients.
-// Such an owner depends on the network for every request. It keeps the group otherwise, because the group could not
-// start there again.
+// Such an owner depends on the network for every request. It does not give the group again to a node on which the start
+// has failed, because each attempt interrupts the service.
 func (c *choice) avoidUnfitOwner() {
 	owner := c.find(c.Owner)
 	if !owner.eligible() || owner.Copy.Unfit == "" {
 		return
 	}
 	canServe := func(o *option) bool {
-		return o != owner && o.Copy.Rank == 0 && !o.LinkDown && !o.Shortage && o.Suspected == ""
+		return o != owner && o.Copy.Rank == 0 && !o.LinkDown && !o.Shortage && o.Suspected == "" && !o.FailedStart
 	}
 	if c.anyEligible(canServe) {
 		owner.exclude(ReasonOn(owner.Node, ReasonUnfit, "its data", owner.Copy.Unfit))

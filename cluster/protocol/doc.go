@@ -12,7 +12,7 @@
 //   - Messages may be lost, duplicated, delayed or reordered.
 //   - A clock.Instant in a message has a meaning only on the node that has read it from its clocks. The other node
 //     just sends it back, so leases do not depend on synchronized clocks.
-//   - Unknown JSON fields are ignored. A change that must not be ignored needs a new [MessageFormat].
+//   - Unknown JSON fields are ignored. A change that must not be ignored waits for the cluster version.
 //   - A witness is not trusted. Its packets are bounded ([DecodeWitnessPacket]), its answers are filtered
 //     ([Answer.SanitizeWitness]), and it gets the log only in sealed form ([Sealer]).
 package protocol

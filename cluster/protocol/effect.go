@@ -64,6 +64,14 @@ type (
 		Group   string // the group whose failure on Target is the reason, if any
 	}
 
+	// QueryPower asks whether a node is off, switches nothing, and is answered by FenceResult. The node is off if all
+	// devices of one level say so. The ID is from the same sequence as that of a Fence.
+	QueryPower struct {
+		ID      uint64
+		Target  string
+		Devices []config.FenceDevice
+	}
+
 	// Arm opens this node's watchdog and begins to feed it, and is answered by WatchdogArmed. The core may repeat Arm while
 	// the watchdog is already open.
 	Arm struct{ Watchdog config.Watchdog }
@@ -75,6 +83,10 @@ type (
 	// device's timeout to config.ShortWatchdogTimeout, if the deadline of the last Feed still allows that. No other node
 	// relies on the shorter timeout, so a device may refuse it.
 	Reset struct{}
+
+	// Starve begins a test of the watchdog. The driver feeds once more, and then leaves the device alone until the next
+	// Feed, as a daemon that hangs would.
+	Starve struct{}
 
 	// Disarm closes the watchdog cleanly, once no group depends on it.
 	Disarm struct{}
@@ -190,11 +202,15 @@ func (SetLifetime) effect() {}
 
 func (Fence) effect() {}
 
+func (QueryPower) effect() {}
+
 func (Arm) effect() {}
 
 func (Feed) effect() {}
 
 func (Reset) effect()  {}
+func (Starve) effect() {}
+
 func (Disarm) effect() {}
 
 func (Configured) effect() {}

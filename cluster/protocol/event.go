@@ -32,6 +32,12 @@ type (
 	// replay.
 	UnknownSender struct{ Node string }
 
+	// OutdatedSender reports a packet from a member whose messages have an older format (OlderFormatError).
+	OutdatedSender struct {
+		Node    string
+		Decides bool // see Message.SenderDecides
+	}
+
 	// Saved reports that everything in the Store with this Seq is on stable storage.
 	Saved struct{ Seq uint64 }
 
@@ -128,7 +134,7 @@ type (
 	Reload struct{ Request api.Request }
 
 	// FenceResult is the end of a Fence. Off means that the target has been seen powered off since the Fence began, or that
-	// the device guarantees as much. Off is false after a timeout.
+	// the device guarantees as much. Off is false after a timeout. A QueryPower ends in the same way.
 	FenceResult struct {
 		ID     uint64
 		Off    bool
@@ -136,21 +142,31 @@ type (
 		Output api.Output
 	}
 
-	// FenceHealth is the result of this node's newest check of a fence device.
+	// FenceHealth is the result of this node's newest check of a fence device, for one of its targets.
 	FenceHealth struct {
 		Device string
-		OK     bool
-		Reason string // what failed
-		Output api.Output
-		Took   time.Duration // the duration of the agent's call
+		Target string
+		OK     bool // the device can fence the target
+		// Refused means that this node will not call the device for the target, because it could reach the wrong machine.
+		Refused bool
+		Reason  string // what failed; with OK, a setting that the agent would ignore or misread
+		Fix     string // what to change in the device's settings, if that is known
+		Output  api.Output
+		Took    time.Duration // the duration of the agent's call
 	}
 
-	// WatchdogArmed answers Arm. Timeout is read back from the device. If it is zero there is
+	// WatchdogArmed answers Arm. Timeout is the longest time from a feed to the reset. If it is zero there is
 	// no watchdog, and Reason says why.
 	WatchdogArmed struct {
-		Timeout time.Duration
-		Softdog bool // the device is the kernel's software watchdog
-		Reason  string
+		Timeout  time.Duration
+		Earliest time.Duration // the shortest such time, if it is less than Timeout
+		Softdog  bool          // the device is the kernel's software watchdog
+		Pausable bool          // the device belongs to a virtual machine, and stands still while that is paused
+		Reason   string
+		// OnlyUnreliable means that there is no watchdog because the only available device may never reset the node.
+		// Version 0.5.0 has accepted such a device, so the node still runs the groups that require a watchdog. With a
+		// Timeout of zero, no failover relies on a reset.
+		OnlyUnreliable bool
 	}
 
 	// Identified reports what is known about the machine on which this node runs. The driver sends it once.
@@ -214,6 +230,7 @@ func (Tick) event()             {}
 func (Received) event()         {}
 func (FileRead) event()         {}
 func (UnknownSender) event()    {}
+func (OutdatedSender) event()   {}
 func (Saved) event()            {}
 func (DiskState) event()        {}
 func (ShortageChanged) event()  {}

@@ -67,11 +67,25 @@ type Condition struct {
 	DuplicateNodes []string      `json:"t2,omitempty"` // the node names that this node hears from two machines
 	Hardware       api.Hardware  `json:"hw,omitzero"`  // set until this node has joined
 
+	// EarliestReset and Pausable are WatchdogArmed.Earliest and WatchdogArmed.Pausable.
+	EarliestReset time.Duration `json:"we,omitempty"`
+	Pausable      bool          `json:"wp,omitempty"`
+	// OnlyUnreliable is WatchdogArmed.OnlyUnreliable.
+	OnlyUnreliable bool `json:"wo,omitempty"`
+	// WatchdogTest is the entry of the test for which this node does not feed its watchdog, or 0. Unfed is then the time
+	// since the last feed.
+	WatchdogTest uint64        `json:"wt,omitempty"`
+	Unfed        time.Duration `json:"wu,omitempty"`
+
 	// OldLease means that this node's lease differs from the lease that the newest echo gives under the present timing.
 	OldLease bool `json:"ol,omitempty"`
 
 	// FailedDevices names the fence devices whose newest check from this node has failed.
 	FailedDevices []string `json:"fd,omitempty"`
+	// StillFenceable lists the targets for which one of those devices works all the same.
+	StillFenceable []DeviceTarget `json:"sf,omitempty"`
+	// RefusesDeviceFor lists the targets for which this node refuses to call a fence device; see FenceHealth.Refused.
+	RefusesDeviceFor []string `json:"rd,omitempty"`
 
 	// Rejoining means that this node has abandoned a lineage, and waits for the decision about
 	// the groups it still runs.
@@ -96,8 +110,21 @@ func (c *Condition) Differs(d *Condition) bool {
 		return true
 	case c.Disk != d.Disk, c.Shortage != d.Shortage, c.Softdog != d.Softdog:
 		return true
+	case c.Pausable != d.Pausable, c.OnlyUnreliable != d.OnlyUnreliable, c.Unfed != d.Unfed:
+		return true
 	}
-	return !slices.Equal(c.FailedDevices, d.FailedDevices)
+	return !slices.Equal(c.FailedDevices, d.FailedDevices) || !slices.Equal(c.StillFenceable, d.StillFenceable)
+}
+
+// DeviceTarget names a fence device and one of its targets.
+type DeviceTarget struct {
+	Device string `json:"d"`
+	Target string `json:"t"`
+}
+
+// DeviceFails reports whether the node has found that a fence device cannot fence the target.
+func (c Condition) DeviceFails(device, target string) bool {
+	return slices.Contains(c.FailedDevices, device) && !slices.Contains(c.StillFenceable, DeviceTarget{Device: device, Target: target})
 }
 
 // Echo is the coordinator's reply to an Answer, and returns the time at which the node sent that Answer. The node's lease

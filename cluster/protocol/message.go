@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,26 +11,40 @@ import (
 	"haven/config"
 )
 
-// MessageFormat is the format of the messages that this program writes and reads.
-const MessageFormat = 3
+const (
+	// MessageFormat is the format of the messages that this program reads and writes. A new format would end the rolling
+	// upgrade, so new messages and fields wait for the cluster version instead.
+	MessageFormat = 3
+	// MessageFormat040 is the format of version 0.4.0. This program uses it only for a sign of life.
+	MessageFormat040 = 2
+)
 
 // ErrNewerFormat is returned by DecodeMessage for a message of a newer Haven.
 var ErrNewerFormat = errors.New("the message format is newer than this version supports")
 
-// ErrOlderFormat is returned by DecodeMessage for a message of an older Haven, whose fields may have another meaning.
-var ErrOlderFormat = errors.New("the message format is older than this version supports")
+// OlderFormatError is returned by DecodeMessage for a message of an older Haven, whose fields may have another meaning.
+type OlderFormatError struct {
+	Format  int
+	Decides bool // see Message.SenderDecides
+}
+
+func (e OlderFormatError) Error() string {
+	return fmt.Sprintf("the message format is older than this version supports (%d, required %d)", e.Format, MessageFormat)
+}
 
 // Message goes from one core to another. Exactly one of the pointers, or Raft or PublicState, is set.
 // From, Boot, RunID and Count identify the sender and the sequence, so late messages can be
 // dropped where order matters.
 type Message struct {
-	Format  int    `json:"f"`
+	Format  int    `json:"f"` // Encode replaces 0 by MessageFormat
 	From    string `json:"from"`
 	Boot    string `json:"boot"`  // the sender's boot id
 	RunID   string `json:"start"` // this run of the sender's daemon
 	Count   uint64 `json:"n"`     // rises with every message of this start
 	Lineage string `json:"l,omitempty"`
 	Parent  string `json:"p,omitempty"`
+	// Supports is the newest cluster version that the sender's daemon supports; 0 means api.OldestVersion.
+	Supports api.ClusterVersion `json:"cv,omitempty"`
 	// ID is the sender's raft id or, while the sender changes to another log, its previous id; see state.Predecessor.
 	ID uint64 `json:"id,omitempty"`
 	// ToBoot is the boot id in the messages that the sender gets from the receiver, or empty if it gets none. A mismatch
@@ -65,6 +80,12 @@ type Message struct {
 	Handover    *Handover `json:"handover,omitempty"`
 
 	Untrusted bool `json:"-"` // the message has come through DecodeWitnessPacket
+}
+
+// SenderDecides reports whether the message shows that its sender is a coordinator or a sole voter. The fields for that are
+// the same in MessageFormat040.
+func (m *Message) SenderDecides() bool {
+	return m.Heartbeat != nil && !m.Heartbeat.NoMajority || m.Hello != nil && m.Hello.Alone
 }
 
 // Replaces reports whether m makes it unnecessary to send old, an earlier message between
@@ -107,7 +128,7 @@ func (m *Message) Topic() string {
 
 // Encode returns the bytes that go over the wire.
 func (m *Message) Encode() ([]byte, error) {
-	m.Format = MessageFormat
+	m.Format = cmp.Or(m.Format, MessageFormat)
 	b, err := json.Marshal(m)
 	if err != nil {
 		return nil, fmt.Errorf("encode message: %w", err)
@@ -140,8 +161,7 @@ func DecodeMessage(b []byte) (Message, error) {
 		return Message{}, fmt.Errorf("decode message from %q: %w (%d, known %d)",
 			m.From, ErrNewerFormat, m.Format, MessageFormat)
 	case m.Format > 0 && m.Format < MessageFormat:
-		return Message{}, fmt.Errorf("decode message from %q: %w (%d, required %d): install the same version of Haven on all members",
-			m.From, ErrOlderFormat, m.Format, MessageFormat)
+		return Message{}, OlderFormatError{Format: m.Format, Decides: m.SenderDecides()}
 	case err != nil:
 		return Message{}, fmt.Errorf("decode message: %w", err)
 	case m.Format < 1 || m.From == "" || m.Boot == "" || m.RunID == "":

@@ -20,8 +20,8 @@ func TestMessageOfAnotherFormatIsRefused(t *testing.T) {
 		}
 	}
 	older := strings.Replace(string(b), `"f":3`, `"f":2`, 1)
-	if _, err := DecodeMessage([]byte(older)); !errors.Is(err, ErrOlderFormat) {
-		t.Errorf("%s: got %v, want ErrOlderFormat", older, err)
+	if _, err := DecodeMessage([]byte(older)); !errors.As(err, new(OlderFormatError)) {
+		t.Errorf("%s: got %v, want OlderFormatError", older, err)
 	}
 	if _, err := DecodeMessage(b); err != nil {
 		t.Errorf("the current format: %v", err)

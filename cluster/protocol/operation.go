@@ -33,6 +33,10 @@ type Operation struct {
 	// Origin, and continues the numbering of the entries.
 	Grant  uint64 `json:"grant,omitempty"`
 	Origin string `json:"origin,omitempty"`
+	// AcceptsLoss means that an operator has forced this Start, and has given up the writes that the node's copy lacks.
+	AcceptsLoss bool `json:"accepts_loss,omitempty"`
+	// MayUsePeer means that a Start without a disk may serve the data of the connected peer.
+	MayUsePeer bool `json:"may_use_peer,omitempty"`
 	// Restart means that an address is expected to start on this node again after this Stop, so it
 	// keeps its connections.
 	Restart bool `json:"restart,omitempty"`
@@ -44,8 +48,8 @@ type Operation struct {
 	Moves bool `json:"moves,omitempty"`
 	// Idle means that the resource is believed to be stopped. A Monitor then also checks whether the resource could run.
 	Idle bool `json:"idle,omitempty"`
-	// Watch qualifies Idle: the Monitor only asks whether something else has started the resource. Any outcome but
-	// Running or Soft is ignored.
+	// Watch qualifies Idle: the Monitor only asks whether something else has started the resource. A failure is
+	// not counted.
 	Watch bool `json:"watch,omitempty"`
 	// CheckSelfFencing is set for a Monitor while the whole group runs, and asks the driver to fill in Result.SelfFencing.
 	CheckSelfFencing bool `json:"check_self_fencing,omitempty"`

@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"haven/cluster/api"
 	"haven/config"
 	"haven/internal/clock"
 )
@@ -31,6 +32,9 @@ type Options struct {
 	// SnapshotEvery is the number of applied entries between two snapshots; 0 means 500. The
 	// log keeps half as many after a snapshot. Only simulations need another value.
 	SnapshotEvery uint64
+	// Supports is the newest cluster version that this daemon supports; 0 means api.NewestVersion. Only simulations need
+	// another value.
+	Supports api.ClusterVersion
 	// Random returns n random bytes, for the names of lineages.
 	Random func(n int) []byte
 	// Sealer seals what a witness keeps of the log. The witness itself needs no Sealer.

@@ -97,6 +97,8 @@ type GroupReport struct {
 type SelfFencing struct {
 	Holds  bool   `json:"h,omitempty"`
 	WhyNot string `json:"y,omitempty"`
+	// Unfenced names a resource that writes to a device which no resource of the group fences.
+	Unfenced string `json:"u,omitempty"`
 }
 
 // InspectionOK is the Inspection of a node that has everything that the group needs.
@@ -142,9 +144,13 @@ func (r *GroupReport) Unstoppable() bool {
 // MergeCopyState merges a resource's CopyState into the group's. The worst one counts.
 func (rep *GroupReport) MergeCopyState(name string, s CopyState) {
 	rep.CopyState.Rank = max(rep.CopyState.Rank, s.Rank)
-	if rep.CopyState.Unfit == "" && s.Unfit != "" {
+	switch {
+	case s.Unfit == "":
+	case rep.CopyState.Unfit == "", rep.CopyState.Stale && !s.Stale:
 		rep.CopyState.Unfit = name + ": " + s.Unfit
+		rep.CopyState.Stale = s.Stale
 	}
+	rep.CopyState.Unprotected = cmp.Or(rep.CopyState.Unprotected, s.Unprotected)
 	if s.Latency > rep.CopyState.Latency {
 		rep.CopyState.Latency = s.Latency
 		rep.CopyState.Disconnect = s.Disconnect

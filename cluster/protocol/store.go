@@ -2,7 +2,7 @@ package protocol
 
 // Identity says which lineage a node's store belongs to.
 type Identity struct {
-	Format  int    `json:"format"`  // of everything in the store
+	Format  int    `json:"format"`  // the StoreFormat of the daemon with which the node has joined the cluster
 	Node    string `json:"node"`    // the node to which the store belongs
 	Lineage string `json:"lineage"` // 128 random bits in hex; empty until the node belongs to a lineage
 	RaftID  uint64 `json:"raft_id"` // this node's voter or learner id in the lineage
@@ -16,9 +16,13 @@ type FenceIntent struct {
 	Boot       string `json:"boot,omitempty"`        // this node's boot id
 }
 
-// StoreFormat is the format of the stored data that this program writes, and the only one that it reads. Before version
-// 1.0, each minor version has its own.
-const StoreFormat = 4
+const (
+	// StoreFormat is the layout of the store and of the files in the run directory that this program writes. The
+	// snapshot and the entries have their own numbers, which follow the cluster version.
+	StoreFormat = 4
+	// StoreFormat040 is that of version 0.4.0, and the oldest one that this program reads.
+	StoreFormat040 = 3
+)
 
 // Entry is one stored log entry: a marshalled raftpb.Entry and its index.
 type Entry struct {

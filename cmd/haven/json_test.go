@@ -90,11 +90,12 @@ func TestListedCommandsPrintJSON(t *testing.T) {
 	dead := clitest.Office()
 	dead.Nodes[1].State = "offline"
 	dead.Nodes[1].Boot = "b"
+	dead.Nodes[1].Watchdog = 5000
 	dead.Acknowledgements = []api.Acknowledgement{{Key: problem.Key{Code: "node-offline", Subject: problem.Subject{Node: "w1"}}}}
 	lost := clitest.NewFixture(t, dead)
 	lost.Daemon.RequestFunc = x.Daemon.RequestFunc
 	text += lost.Show(t, "--json problem list", "--json problem ack node-offline n2 --reason known", "--json problem unack node-offline")
-	text += lost.Show(t, "--json node reboot --cancel n2")
+	text += lost.Show(t, "--json node reboot --cancel n2", "--json node test-watchdog n2 --yes")
 	text += lost.Show(t, "--json node confirm-fenced n2 --force", "--json node forget n2 --force")
 	x.Daemon.MetricsText = `# TYPE haven_cluster_quorum gauge
 haven_cluster_quorum 1

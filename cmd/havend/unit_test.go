@@ -20,3 +20,16 @@ func TestUnitHasNoSandbox(t *testing.T) {
 		t.Errorf("the unit restricts the agents: %q", found)
 	}
 }
+
+// An order through a disabled or missing unit does not hold, so the unit has to name each of these itself.
+func TestUnitStopsBeforeStorageIsTakenDown(t *testing.T) {
+	unit, err := os.ReadFile("../../etc/systemd/havend.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"drbd", "drbd-graceful-shutdown", "drbd-graceful-disconnect", "drbd-graceful-down", "blk-availability"} {
+		if !regexp.MustCompile(`(?m)^After=(.* )?` + name + `\.service\b`).Match(unit) {
+			t.Errorf("the unit is not ordered after %s.service", name)
+		}
+	}
+}

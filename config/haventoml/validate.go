@@ -326,7 +326,7 @@ func isHostAddress(a netip.Addr) bool {
 }
 
 // maxGroups is how many groups were measured to start and fail over without a false alarm on a busy
-// machine (docs/reference/performance.md, Many groups).
+// machine (test/bench/README.md, Many groups).
 const maxGroups = 4000
 
 func (v *validator) validateGroups() {

@@ -52,12 +52,19 @@ var plugins = map[string]plugin{
 		},
 	},
 	"external/drac5": {
-		params: []string{"hostname", "ipaddr", "userid", "passwd"},
+		params: []string{"hostname", "ipaddr", "userid", "[passwd]"},
 		device: func(p map[string]string) (config.FenceDevice, error) {
-			return config.FenceDevice{
+			// The plugin logs in with ssh, by default with root's key. The agent would use telnet.
+			d := config.FenceDevice{
 				Agent: "fence_drac5", Targets: []string{p["hostname"]},
-				Params: map[string]string{"ip": p["ipaddr"], "username": p["userid"], "password": p["passwd"]},
-			}, nil
+				Params: map[string]string{"ip": p["ipaddr"], "username": p["userid"], "ssh": "1"},
+			}
+			if p["passwd"] != "" {
+				d.Params["password"] = p["passwd"]
+			} else {
+				d.Params["identity_file"] = "/root/.ssh/id_rsa"
+			}
+			return d, nil
 		},
 	},
 	"meatware": {params: []string{"hostlist…"}, device: func(p map[string]string) (config.FenceDevice, error) {
@@ -72,7 +79,6 @@ var similarAgents = map[string]string{
 	"apcmastersnmp":    "fence_apc_snmp",
 	"external/rackpdu": "fence_apc_snmp",
 	"wti_nps":          "fence_wti",
-	"baytech":          "fence_baytech",
 	"external/riloe":   "fence_ilo",
 	"external/libvirt": "fence_virsh",
 	"external/sbd":     "watchdog",

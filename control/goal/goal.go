@@ -120,6 +120,8 @@ func (g *Goal) checkSubject(s api.Status) Progress {
 		return g.checkNode(s)
 	case api.RequestFence, api.RequestConfirm:
 		return g.checkFenced(s)
+	case api.RequestTestWatchdog:
+		return g.checkWatchdogTested(s)
 	case api.RequestStopAll:
 		return g.checkClusterStopped(s)
 	case api.RequestStartAll:
@@ -516,6 +518,24 @@ func (g *Goal) checkFenced(s api.Status) Progress {
 	default:
 		g.fencing = true
 		return pending("%s", health.FencingText(n))
+	}
+}
+
+// checkWatchdogTested is the goal of test-watchdog.
+func (g *Goal) checkWatchdogTested(s api.Status) Progress {
+	n, ok := s.FindNode(g.request.Node)
+	if !ok {
+		return failed(api.CodeNoSuch, "node %s no longer exists", g.request.Node)
+	}
+	switch test := n.WatchdogTest; {
+	case test == nil || test.Index < g.accepted.Index:
+		return pending("the test of %s has not begun yet", n.Name)
+	case test.Outcome.IsOpen():
+		return pending("%s", test.Describe(n.Name))
+	case test.Outcome == api.WatchdogPassed:
+		return done("%s", test.Describe(n.Name))
+	default:
+		return failed(api.CodeError, "%s", test.Describe(n.Name))
 	}
 }
 

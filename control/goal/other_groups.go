@@ -39,7 +39,7 @@ func pendingGroup(x api.GroupStatus) Progress {
 // movesGroups reports whether the request can start or stop a group.
 func (g *Goal) movesGroups() bool {
 	switch g.request.Verb {
-	case api.RequestMaintenance, api.RequestUnmanage, api.RequestDrain, api.RequestDisable, api.RequestEnable:
+	case api.RequestMaintenance, api.RequestUnmanage, api.RequestDrain, api.RequestDisable, api.RequestEnable, api.RequestTestWatchdog:
 		return false
 	case api.RequestConfirm: // a cluster that is being formed may still wait for further nodes
 		return g.accepted.Index > 0 || g.accepted.Alone || g.accepted.Recovered
@@ -133,6 +133,9 @@ func (g *Goal) busy(s api.Status) bool {
 	for _, n := range s.Nodes {
 		if n.Fencing != nil && n.Fencing.State == api.FencingRunning {
 			return true
+		}
+		if n.Name == g.request.Node && n.WatchdogTest != nil && n.WatchdogTest.Outcome.IsOpen() {
+			return true // a server may take minutes to boot
 		}
 	}
 	groups := g.affected(s)

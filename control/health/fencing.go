@@ -33,6 +33,11 @@ var (
 		Delay:             problem.CritDelay,
 		EndangersFailover: true,
 	})
+	deviceSetting = problem.Declare("fence-device-setting", problem.Kind{
+		Meaning: "A fence device works, but has a setting that its agent would ignore or misread. Haven refuses the next change of " +
+			"the configuration unless it corrects that setting.",
+		Advice: "Correct the setting with `haven configure edit`. See [refused settings](fencing.md#settings-that-haven-refuses).",
+	})
 )
 
 func (a *assessment) fencingOf(name string) *api.FencingStatus {
@@ -41,19 +46,32 @@ func (a *assessment) fencingOf(name string) *api.FencingStatus {
 }
 
 func (a *assessment) assessFenceDevice(d api.DeviceStatus) {
-	if d.State != api.CheckFailed {
+	p := problem.Problem{
+		Subject: problem.Subject{Node: a.status.Node, Part: d.Name},
+		Level:   problem.Warn,
+		Cause:   d.Reason,
+		Output:  d.Output,
+		Fix:     "check the device, the network path to it, and its parameters in [fencing." + d.Name + "]",
+	}
+	if d.Fix != "" {
+		p.Fix = "in [fencing." + d.Name + "], " + d.Fix
+	}
+	switch {
+	case d.State == api.CheckFailed:
+		targets := d.FailedTargets
+		if len(targets) == 0 { // an older daemon does not say
+			targets = d.Targets
+		}
+		p.Code = deviceFailing
+		p.Headline = headline("fence device %s (%s) is failing", d.Name, d.Agent)
+		p.Impact = fmt.Sprintf("%s cannot fence %s with this device", a.status.Node, abbreviate(targets))
+	case d.Fix != "":
+		p.Code = deviceSetting
+		p.Headline = headline("fence device %s (%s) has a wrong setting", d.Name, d.Agent)
+	default:
 		return
 	}
-	a.report(problem.Problem{
-		Code:     deviceFailing,
-		Subject:  problem.Subject{Node: a.status.Node, Part: d.Name},
-		Level:    problem.Warn,
-		Headline: headline("fence device %s (%s) is failing", d.Name, d.Agent),
-		Cause:    d.Reason,
-		Output:   d.Output,
-		Impact:   fmt.Sprintf("%s cannot fence %s with this device", a.status.Node, abbreviate(d.Targets)),
-		Fix:      "check the device, the network path to it, and its parameters in [fencing." + d.Name + "]",
-	})
+	a.report(p)
 }
 
 // assessFencing reports a node that has to be fenced.

@@ -507,8 +507,7 @@ func (a *assessment) assessFailover(g api.GroupStatus) {
 		p.Part = "manual"
 		p.Headline = headline("%s would not fail over automatically", g.Name)
 		p.Plural = "would not fail over automatically"
-		p.Cause = fmt.Sprintf("if %s fails, Haven has no way to confirm that its resources have stopped", g.Owner)
-		p.Fix = "add a [watchdog] or a [fencing] device to the configuration"
+		p.Cause, p.Fix = a.explainManualFailover(g)
 	case i < 0:
 		return
 	case g.Why[i].Code == placement.ReasonNoWatchdog:

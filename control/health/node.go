@@ -51,7 +51,7 @@ var (
 	})
 	nodeUnarmed = problem.Declare("node-unarmed", problem.Kind{
 		Meaning: "The configuration requires a watchdog, but a node has not armed one. Groups with storage cannot start on that " +
-			"node.",
+			"node, unless its only device is `iTCO_wdt` in a virtual machine.",
 		Advice: "Run `haven doctor` on the node to see why. See [the watchdog guide](../how-to/watchdog.md).",
 	})
 	noPing = problem.Declare("node-no-ping", problem.Kind{
@@ -226,11 +226,14 @@ func (a *assessment) assessNode(n api.NodeStatus) {
 		})
 	}
 	a.assessWatchdogTimeout(n)
+	a.assessWatchdogTest(n)
 	a.assessAutomaticStandby(n)
 	a.assessClock(n)
 	switch {
 	case n.Fencing != nil: // reported already
 	case a.rejectedNode(n):
+	case runs040(n) && a.status.Quorum: // otherwise the loss of quorum has that cause
+		a.reportOutdated(n)
 	case n.Forgotten && !n.IsPresent():
 		a.reportAbsent(n, problem.Problem{
 			Code:     nodeFenced,

@@ -37,6 +37,9 @@ func (h Verdict) Failover(g api.GroupStatus, now int64) (texts []string) {
 		}
 		texts = append(texts, text)
 	}
+	if g.ManualTakeover != "" && g.ExposedStorage != "" {
+		return append(texts, g.ManualTakeover+" can take over only after you have confirmed that "+g.Owner+" is off")
+	}
 	if g.Stranded != "" {
 		texts = append(texts, g.Stranded)
 	}

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -17,10 +18,63 @@ var watchdogTimeout = problem.Declare("watchdog-timeout", problem.Kind{
 		"watchdog guide](../how-to/watchdog.md#choose-the-timeouts).",
 })
 
+var watchdogFailed = problem.Declare("watchdog-failed", problem.Kind{
+	Meaning: "In `haven node test-watchdog`, the watchdog of a node has reset it too late, or not at all. After a late reset, a " +
+		"failover from that node waits longer. After a missing one, it waits for fencing or for `haven node confirm-fenced`.",
+	Advice: "Give the node a watchdog that works, and repeat the test. See [the watchdog guide](../how-to/watchdog.md#test-the-watchdog).",
+})
+
+// assessWatchdogTest reports a node whose watchdog has failed a test, and has passed none since.
+func (a *assessment) assessWatchdogTest(n api.NodeStatus) {
+	test := n.FailedWatchdogTest
+	if test == nil || n.Watchdog == 0 {
+		return
+	}
+	impact := "a failover that relies on this watchdog waits longer"
+	if test.Outcome == api.WatchdogMissing {
+		impact = "no failover relies on this watchdog, and a node that cannot stop its storage is not reset"
+	}
+	a.report(problem.Problem{
+		Code:     watchdogFailed,
+		Level:    problem.Warn,
+		Headline: headline("node %s has a watchdog that failed its test", n.Name),
+		Plural:   "have a watchdog that failed its test",
+		Cause:    test.Describe(n.Name),
+		Impact:   impact,
+		Fix: lines("correct the watchdog's action in the firmware or the hypervisor, or blacklist its driver and reboot",
+			"then: haven node test-watchdog "+n.Name),
+	})
+}
+
+// explainManualFailover returns why the failover of a group would wait for an operator, and how to get an automatic one.
+func (a *assessment) explainManualFailover(g api.GroupStatus) (cause, fix string) {
+	owner, _ := a.status.FindNode(g.Owner)
+	switch {
+	case g.ExposedStorage != "":
+		cause = fmt.Sprintf("%s is a virtual machine, whose watchdog stands still while it is paused, "+
+			"so it could write to %s again after a failover", g.Owner, g.ExposedStorage)
+		return cause, lines("put a SCSI reservation first in the group (reservation::DISK), or add a [fencing] device with a fence agent",
+			"see /usr/share/doc/haven/how-to/shared-disk.md")
+	case owner.Watchdog > 0 && owner.FailedWatchdogTest != nil:
+		return "the watchdog of " + g.Owner + " has failed its test", "repair that watchdog, or add a [fencing] device to the configuration"
+	}
+	cause = fmt.Sprintf("if %s fails, Haven has no way to confirm that its resources have stopped", g.Owner)
+	return cause, "add a [watchdog] or a [fencing] device to the configuration"
+}
+
+// watchdogTimeoutOf returns the timeout of a node's device in milliseconds, which is what watchdog.timeout sets.
+func watchdogTimeoutOf(n api.NodeStatus) int64 {
+	if n.Watchdog == 0 {
+		return 0
+	}
+	return cmp.Or(n.EarliestReset, n.Watchdog)
+}
+
 // assessWatchdogTimeout reports a node that would be reset by a stall which causes no failover.
 func (a *assessment) assessWatchdogTimeout(n api.NodeStatus) {
 	deadtime := time.Duration(a.status.Deadtime) * time.Millisecond
-	if n.Watchdog == 0 || !n.IsPresent() || n.Watchdog >= config.MinWatchdogTimeout(deadtime).Milliseconds() {
+	timeout := watchdogTimeoutOf(n)
+	if timeout == 0 || !n.IsPresent() || timeout >= config.MinWatchdogTimeout(deadtime).Milliseconds() {
 		return
 	}
 	a.report(problem.Problem{
@@ -28,7 +82,7 @@ func (a *assessment) assessWatchdogTimeout(n api.NodeStatus) {
 		Level:    problem.Warn,
 		Headline: headline("node %s has a watchdog timeout that is too short", n.Name),
 		Plural:   "have a watchdog timeout that is too short",
-		Cause:    fmt.Sprintf("%s is less than twice the deadtime of %s", milliseconds(n.Watchdog), milliseconds(a.status.Deadtime)),
+		Cause:    fmt.Sprintf("%s is less than twice the deadtime of %s", milliseconds(timeout), milliseconds(a.status.Deadtime)),
 		Impact:   "a stall that is shorter than deadtime can reset a healthy node",
 		Fix:      a.watchdogTimeoutFix(),
 	})
@@ -38,8 +92,8 @@ func (a *assessment) assessWatchdogTimeout(n api.NodeStatus) {
 // config.LongWatchdogTimeout is not reported: either Haven has offered it for such a group, or an operator has chosen it.
 func (a *assessment) assessWatchdogDelay(g api.GroupStatus) {
 	owner, _ := a.status.FindNode(g.Owner)
-	isLong := owner.Watchdog >= config.LongWatchdogTimeout.Milliseconds()
-	if !g.WaitsForWatchdog || !isLong || owner.Watchdog <= a.recommendedWatchdogTimeout().Milliseconds() {
+	isLong := watchdogTimeoutOf(owner) >= config.LongWatchdogTimeout.Milliseconds()
+	if !g.WaitsForWatchdog || !isLong || watchdogTimeoutOf(owner) <= a.recommendedWatchdogTimeout().Milliseconds() {
 		return
 	}
 	cause := "it has no storage that fences itself"

@@ -15,12 +15,7 @@ import (
 	"haven/internal/process"
 )
 
-// softdogIdentity is what the kernel's software watchdog calls itself.
-const softdogIdentity = "Software Watchdog"
-
-func namesSoftdog(identity string) bool { return strings.TrimSpace(identity) == softdogIdentity }
-
-// programTimeout bounds udevadm and modprobe. The node starts no storage meanwhile.
+// programTimeout bounds udevadm, modprobe and systemd-detect-virt. The node starts no storage meanwhile.
 const programTimeout = 10 * time.Second
 
 // A finder chooses among the watchdogs of a machine.
@@ -29,6 +24,15 @@ type finder struct {
 	programs process.Runner
 	log      *slog.Logger
 	open     func(device string) (*Watchdog, error)
+}
+
+// openOrReplace opens the given device, or the best other one if that device may never reset the node.
+func (f finder) openOrReplace(device string) (*Watchdog, error) {
+	w, err := f.open(device)
+	if errors.Is(err, errMayNeverReset) {
+		return f.openBest()
+	}
+	return w, err
 }
 
 // openBest opens a hardware watchdog if one is usable, and otherwise softdog, which fails if the kernel hangs.
@@ -82,15 +86,20 @@ func (f finder) devices() []string {
 	return slices.DeleteFunc(all, func(device string) bool { return device == first+"0" })
 }
 
-// isSoftdog reports whether a device is softdog. It asks sysfs, because opening the device would start the countdown.
-// The result is false if sysfs has no answer.
-func (f finder) isSoftdog(device string) bool {
+func (f finder) isSoftdog(device string) bool { return isSoftdog(identityOf(f.root, device)) }
+
+// isSoftdog reports whether a driver's identity is that of the kernel's software watchdog.
+func isSoftdog(identity string) bool { return identity == softdogIdentity }
+
+// identityOf returns what the driver of a device calls itself, or "" if sysfs has no answer. It asks sysfs, because
+// opening the device would start the countdown.
+func identityOf(root, device string) string {
 	name := filepath.Base(device)
 	if name == "watchdog" {
 		name = "watchdog0"
 	}
-	identity, err := os.ReadFile(filepath.Join(f.root, "sys/class/watchdog", name, "identity"))
-	return err == nil && namesSoftdog(string(identity))
+	identity, _ := os.ReadFile(filepath.Join(root, "sys/class/watchdog", name, "identity"))
+	return strings.TrimSpace(string(identity))
 }
 
 func (f finder) run(program string, args ...string) error {

@@ -88,3 +88,37 @@ func TestHardwareIsPreferredToSoftdog(t *testing.T) {
 		}
 	}
 }
+
+func TestNamedDeviceIsReplacedOnlyIfUnreliable(t *testing.T) {
+	softdog := map[string]string{"modprobe": softdogIdentity}
+	for _, c := range []struct {
+		name          string
+		others        []string
+		loads         map[string]string
+		refusal, want error
+		last          string // the last call
+	}{
+		{name: "other hardware", others: []string{i6300esbIdentity}, refusal: errMayNeverReset, last: "watchdog1"},
+		{name: "softdog", loads: softdog, refusal: errMayNeverReset, last: "watchdog1"},
+		{name: "the only device", refusal: errMayNeverReset, want: errMayNeverReset, last: "modprobe"},
+		{name: "a busy device", loads: softdog, refusal: unix.EBUSY, want: unix.EBUSY, last: "watchdog0"},
+	} {
+		m := &fakeMachine{t: t, root: t.TempDir(), loads: c.loads}
+		m.load(tcoIdentity)
+		for _, identity := range c.others {
+			m.load(identity)
+		}
+		open := func(device string) (*Watchdog, error) {
+			m.calls = append(m.calls, filepath.Base(device))
+			if identityOf(m.root, device) == tcoIdentity {
+				return nil, c.refusal
+			}
+			return new(Watchdog), nil
+		}
+		f := finder{root: m.root, programs: m, log: slog.New(slog.DiscardHandler), open: open}
+		_, err := f.openOrReplace(filepath.Join(m.root, "dev/watchdog0"))
+		if !errors.Is(err, c.want) || m.calls[len(m.calls)-1] != c.last {
+			t.Errorf("%s: calls %q and error %v, want %s last and error %v", c.name, m.calls, err, c.last, c.want)
+		}
+	}
+}

@@ -20,7 +20,7 @@ type GuardOptions struct {
 	Deliver  func(protocol.Event) // takes WatchdogArmed; it must not wait
 	Now      func() clock.Instant
 	Log      *slog.Logger
-	Programs process.Runner // runs udevadm and modprobe
+	Programs process.Runner // runs udevadm, modprobe and systemd-detect-virt
 	Enabled  func() bool    // whether the active configuration has a watchdog; a failed Arm is retried only then
 }
 
@@ -30,6 +30,7 @@ type GuardOptions struct {
 type Guard struct {
 	options   GuardOptions
 	inherited bool
+	isVirtual func() bool // runs a program at its first call
 
 	work  chan func() // a nil function ends the goroutine
 	ended chan struct{}
@@ -65,7 +66,11 @@ func newRetry(setting config.Watchdog, delay time.Duration) retry {
 // NewGuard makes a Guard. It touches no device before Start.
 func NewGuard(o GuardOptions) *Guard {
 	mark := readMark(o.Mark, o.Boot)
-	return &Guard{options: o, inherited: mark != nil, work: make(chan func(), 64), ended: make(chan struct{}), armed: mark}
+	return &Guard{
+		options: o, inherited: mark != nil, armed: mark,
+		isVirtual: sync.OnceValue(func() bool { return isVirtual("/", o.Programs) }),
+		work:      make(chan func(), 64), ended: make(chan struct{}),
+	}
 }
 
 // Inherited reports whether the previous daemon of this boot has left a
@@ -73,7 +78,8 @@ func NewGuard(o GuardOptions) *Guard {
 func (g *Guard) Inherited() bool { return g.inherited }
 
 // Start takes over a watchdog that the previous daemon left armed, then
-// processes Arm and Disarm. It does not block.
+// processes Arm and Disarm. It does not block. The death of that daemon has fed the device, so call Start before
+// anything that may hang.
 func (g *Guard) Start() {
 	go func() {
 		defer close(g.ended)
@@ -114,7 +120,7 @@ func (g *Guard) Arm(c config.Watchdog) {
 	g.work <- func() {
 		if err := g.arm(c); err != nil {
 			g.retry = newRetry(c, minRetryDelay)
-			g.options.Deliver(protocol.WatchdogArmed{Reason: err.Error()})
+			g.options.Deliver(protocol.WatchdogArmed{Reason: err.Error(), OnlyUnreliable: errors.Is(err, errMayNeverReset)})
 		}
 	}
 }
@@ -128,6 +134,7 @@ func (g *Guard) retryArm() {
 
 // arm delivers only a success, which also ends the retries.
 func (g *Guard) arm(c config.Watchdog) error {
+	g.releaseIfUnreliable()
 	w := g.current()
 	if w == nil {
 		var err error
@@ -137,8 +144,25 @@ func (g *Guard) arm(c config.Watchdog) error {
 		}
 	}
 	g.retry = retry{}
-	g.options.Deliver(protocol.WatchdogArmed{Timeout: w.Timeout(), Softdog: w.isSoftdog()})
+	h, inKernel := w.kernelDevice()
+	armed := protocol.WatchdogArmed{Timeout: w.ResetTime(), Softdog: isSoftdog(h.identity), Pausable: inKernel && g.isVirtual()}
+	if w.Timeout() != w.ResetTime() {
+		armed.Earliest = w.Timeout()
+	}
+	g.options.Deliver(armed)
 	return nil
+}
+
+// releaseIfUnreliable disarms an inherited watchdog that may never reset the node, so that another one is chosen. Version
+// 0.5.0 has armed such devices.
+func (g *Guard) releaseIfUnreliable() {
+	w := g.current()
+	if w == nil {
+		return
+	}
+	if h, inKernel := w.kernelDevice(); inKernel && !h.noWayOut && mayNeverReset(h.identity, g.isVirtual) {
+		g.disarm()
+	}
 }
 
 // takeOver opens the watchdog that the previous daemon left armed, and feeds
@@ -161,21 +185,28 @@ func (g *Guard) takeOver() {
 	}
 }
 
-// openConfigured opens the configured device. If a watchdog is required, the default device stands for the best one
-// that this machine has or can load. There is no choice if the previous daemon has left a watchdog counting.
+// openConfigured opens the configured device. If a watchdog is required, the default device stands for the best one that
+// this machine has or can load. There is no choice if the previous daemon has left a watchdog counting.
 func (g *Guard) openConfigured(c config.Watchdog) (*Watchdog, error) {
-	if g.armed != nil || c.Device != config.DefaultWatchdog || c.Mode != config.WatchdogRequired {
+	if g.armed != nil {
 		return g.openDevice(c)
 	}
 	open := func(device string) (*Watchdog, error) {
 		c.Device = device
 		return g.openDevice(c)
 	}
-	return finder{root: "/", programs: g.options.Programs, log: g.options.Log, open: open}.openBest()
+	f := finder{root: "/", programs: g.options.Programs, log: g.options.Log, open: open}
+	if c.Mode == config.WatchdogRequired && c.Device == config.DefaultWatchdog {
+		return f.openBest()
+	}
+	return f.openOrReplace(c.Device)
 }
 
 func (g *Guard) openDevice(c config.Watchdog) (*Watchdog, error) {
-	o := Options{Device: c.Device, Timeout: c.Timeout, Inherited: g.armed, Now: g.options.Now, Log: g.options.Log, Lost: g.deviceLost}
+	o := Options{
+		Device: c.Device, Timeout: c.Timeout, Inherited: g.armed, IsVirtual: g.isVirtual,
+		Now: g.options.Now, Log: g.options.Log, Lost: g.deviceLost,
+	}
 	m := g.armed
 	if m == nil {
 		if c.Device == "" {
@@ -191,9 +222,14 @@ func (g *Guard) openDevice(c config.Watchdog) (*Watchdog, error) {
 		if g.armed == nil {
 			err = errors.Join(err, removeMark(g.options.Mark))
 		}
+		if errors.Is(err, errExpiring) {
+			m.Expiring = true
+			g.recordDeadline(m.Until)
+		}
 		return nil, err
 	}
-	g.options.Log.Info("the watchdog is armed", "watchdog", w.String(), "timeout", w.Timeout(), "asked", c.Timeout, "inherited", g.armed != nil)
+	g.options.Log.Info("the watchdog is armed", "watchdog", w.String(), "timeout", w.Timeout(), "resets_within", w.ResetTime(),
+		"asked", c.Timeout, "inherited", g.armed != nil)
 	g.armed = m
 	m.Timeout = w.Timeout()
 	g.recordDeadline(m.Until)
@@ -264,6 +300,20 @@ func (g *Guard) Reset() {
 	g.Feed(g.options.Now())
 }
 
+// Starve ends the feeding until the next Feed, and leaves the device's timeout as it is.
+func (g *Guard) Starve() {
+	w := g.current()
+	if w == nil {
+		return
+	}
+	w.Starve()
+	now := g.options.Now()
+	g.mu.Lock()
+	g.recorded = now
+	g.mu.Unlock()
+	g.work <- func() { g.recordDeadline(now) }
+}
+
 // setDeadline does the work of Feed. For an earlier deadline it returns a channel that is closed after the write.
 func (g *Guard) setDeadline(until clock.Instant) <-chan struct{} {
 	g.mu.Lock()
@@ -293,21 +343,21 @@ func (g *Guard) setDeadline(until clock.Instant) <-chan struct{} {
 }
 
 // Disarm stops and closes the watchdog. If that fails, the watchdog keeps counting, and the next daemon takes it over.
-func (g *Guard) Disarm() {
-	g.work <- func() {
-		g.retry = retry{}
-		w := g.current()
-		if w == nil {
-			return
-		}
-		g.setCurrent(nil)
-		if err := w.Disarm(); err != nil {
-			g.options.Log.Error("the watchdog will reset this node unless havend is restarted in time", "timeout", w.Timeout(), "error", err)
-			return // still armed: keep the mark for the next daemon
-		}
-		g.clearMark()
-		g.options.Log.Info("the watchdog is disarmed", "watchdog", w.String())
+func (g *Guard) Disarm() { g.work <- g.disarm }
+
+func (g *Guard) disarm() {
+	g.retry = retry{}
+	w := g.current()
+	if w == nil {
+		return
 	}
+	g.setCurrent(nil)
+	if err := w.Disarm(); err != nil {
+		g.options.Log.Error("the watchdog will reset this node unless havend is restarted in time", "timeout", w.Timeout(), "error", err)
+		return // still armed: keep the mark for the next daemon
+	}
+	g.clearMark()
+	g.options.Log.Info("the watchdog is disarmed", "watchdog", w.String())
 }
 
 // isUnused reports whether no core of this boot has learned of an armed watchdog, so that no node relies on one.

@@ -37,6 +37,9 @@ type hardware struct {
 // openHardware opens the device, which starts its countdown. The kernel lets only one process at a time open a
 // watchdog.
 func openHardware(o *Options) (device, error) {
+	if o.Inherited == nil && mayNeverReset(identityOf("/", o.Device), o.IsVirtual) {
+		return nil, fmt.Errorf("%s cannot be used: %w", o.Device, errMayNeverReset) // with nowayout, opening could not be undone
+	}
 	fd, err := unix.Open(o.Device, unix.O_WRONLY|unix.O_CLOEXEC|unix.O_NOCTTY|unix.O_NONBLOCK, 0)
 	switch {
 	case errors.Is(err, unix.EBUSY):
@@ -52,8 +55,11 @@ func openHardware(o *Options) (device, error) {
 	}
 	identity := strings.TrimSpace(unix.ByteSliceToString(info.Identity[:]))
 	h := &hardware{fd: fd, path: o.Device, identity: identity, noWayOut: noWayOut(fd)}
-	if reason := unsupportedReason(info.Options, h.noWayOut); reason != "" {
-		return nil, errors.Join(fmt.Errorf("%s cannot be used: %s", h, reason), h.close(o.Inherited == nil))
+	if identity == ipmiIdentity {
+		h.noWayOut = ipmiParameter("/", "nowayout") == "Y"
+	}
+	if err := h.prepare(info.Options, o); err != nil {
+		return nil, errors.Join(fmt.Errorf("%s cannot be used: %w", h, err), h.close(o.Inherited == nil))
 	}
 	if o.Log != nil {
 		if h.noWayOut {
@@ -67,17 +73,28 @@ func openHardware(o *Options) (device, error) {
 	return h, nil
 }
 
-// unsupportedReason returns why a driver with these options cannot guard a node, or "".
-func unsupportedReason(options uint32, noWayOut bool) string {
-	switch {
-	case options&unix.WDIOF_ALARMONLY != 0:
-		return "its driver only raises an alarm and does not reset the node"
-	case options&unix.WDIOF_KEEPALIVEPING == 0:
-		return "its driver does not support keepalive pings"
-	case options&unix.WDIOF_MAGICCLOSE == 0 && !noWayOut:
-		return "its driver has no magic close: it would stop counting when Haven is killed (load the driver with nowayout=1)"
+// errMayNeverReset refuses a device for which mayNeverReset holds.
+var errMayNeverReset = errors.New("in a virtual machine, " + tcoIdentity + " may never reset the node " +
+	"(give the machine an i6300esb watchdog, or install the module softdog)")
+
+// prepare returns why the open device cannot guard a node, or nil.
+func (h *hardware) prepare(options uint32, o *Options) error {
+	reason := unsupportedReason(options, h.noWayOut)
+	if h.identity == ipmiIdentity {
+		reason = unsupportedIPMIReason(ipmiParameter("/", "action"))
 	}
-	return ""
+	if reason != "" {
+		return errors.New(reason)
+	}
+	if o.Inherited == nil && mayNeverReset(h.identity, o.IsVirtual) {
+		return errMayNeverReset
+	}
+	// A pretimeout ends the node early: hpwdt panics 9 s before the timeout. Most drivers have none, and refuse the call.
+	err := unix.IoctlSetPointerInt(h.fd, unix.WDIOC_SETPRETIMEOUT, 0)
+	if err != nil && options&unix.WDIOF_PRETIMEOUT != 0 && o.Log != nil {
+		o.Log.Warn("cannot turn off the watchdog's pretimeout: the node may panic before the timeout", "watchdog", h.String(), "error", err)
+	}
+	return nil
 }
 
 // noWayOut reports whether the kernel never stops this watchdog once it

@@ -18,6 +18,9 @@ type Mark struct {
 	Device  string        `json:"device"`
 	Timeout time.Duration `json:"timeout"` // as read back from the device; zero while the device is being opened
 	Until   clock.Instant `json:"until"`   // the deadline of the newest or a recent Feed; zero: none yet
+	// Expiring means that a daemon has set the shortest timeout for an overdue reset. No later daemon may open the
+	// device: a daemon that keeps crashing would otherwise postpone the reset for ever.
+	Expiring bool `json:"expiring,omitempty"`
 }
 
 // overdue returns how long ago the mark's deadline passed.

@@ -294,3 +294,21 @@ func TestGuardTakesOver(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// The lab's watchdog is fed by the end of a connection, as a device is by a close.
+func TestCloseFeeds(t *testing.T) {
+	n := node(t)
+	const timeout = 2 * time.Second
+	w, err := Open(Options{Device: n.Watchdog(), Timeout: timeout, Now: sysclock.Now})
+	if err != nil {
+		t.Fatal(err)
+	}
+	noReset(t, n, timeout/4)
+	closed := time.Now()
+	if err := w.Abandon(); err != nil {
+		t.Fatal(err)
+	}
+	if took := reset(t, n, 10*time.Second).Sub(closed); took < timeout {
+		t.Errorf("reset %s after the close, and the timeout is %s", took, timeout)
+	}
+}

@@ -73,6 +73,7 @@ func (f *fake) close(disarm bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.closed = map[bool]string{true: "disarmed", false: "left counting"}[disarm]
+	f.last = time.Now() // as the kernel does
 	return nil
 }
 
@@ -121,9 +122,8 @@ func TestFedUntilAndNoLonger(t *testing.T) {
 		// A new deadline resumes feeding, as after a clean stop.
 		w.Feed(now().Add(10 * time.Second))
 		synctest.Wait()
-		fed = f.times()
-		if at := fed[len(fed)-1]; at != time.Since(f.began) {
-			t.Errorf("not fed at once: last at %s", at)
+		if at := f.resetsAt(); at != time.Since(f.began)+8*time.Second { // restoring the timeout feeds too
+			t.Errorf("not fed at once with the whole timeout: would reset at %s", at)
 		}
 		// The core may revoke the deadline at any time.
 		w.Feed(now())
@@ -221,7 +221,7 @@ func TestInherited(t *testing.T) {
 			if f.resetsAt() != c.resetsAt {
 				t.Errorf("%s: would reset at %s, want %s", c.name, f.resetsAt(), c.resetsAt)
 			}
-			w.Feed(now().Add(time.Second)) // a new deadline restores the full timeout
+			w.Feed(now().Add(time.Minute)) // a new deadline restores the full timeout
 			time.Sleep(time.Second)
 			if has, _ := f.timeout(); has != w0 {
 				t.Errorf("%s: the timeout stays at %s", c.name, has)
@@ -229,11 +229,89 @@ func TestInherited(t *testing.T) {
 			_ = w.Abandon()
 		})
 	}
-	now := func() clock.Instant { return clock.Instant{Boot: time.Hour, Raw: time.Hour} }
-	m := Mark{Device: "/dev/null", Timeout: w0, Until: now().Add(-59500 * time.Millisecond)}
-	if _, err := Open(Options{Inherited: &m, Now: now}); err == nil || !strings.Contains(err.Error(), "about to reset this node") {
-		t.Errorf("opened half a second before the reset: %v", err)
+}
+
+// The death of the previous daemon has fed the device, so even in the last second the next one must set the timeout.
+func TestInheritedInTheLastSecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		now := fakeClock(f.began)
+		m := Mark{Device: "/dev/null", Timeout: time.Minute, Until: now().Add(-59500 * time.Millisecond)}
+		_, err := start(Options{Inherited: &m, Now: now}, f)
+		if !errors.Is(err, errExpiring) || f.resetsAt() != time.Second || f.closed != "left counting" {
+			t.Errorf("%v; the device is %s, and would reset at %s", err, f.closed, f.resetsAt())
+		}
+
+		// /dev/null would cause another error if it were opened.
+		m.Expiring = true
+		if _, err := Open(Options{Inherited: &m, Now: now}); !errors.Is(err, errAboutToReset) {
+			t.Errorf("a further daemon postpones the reset: %v", err)
+		}
+		m = Mark{Device: "/dev/null", Timeout: time.Minute, Until: now().Add(-30 * time.Minute)}
+		if _, err := Open(Options{Inherited: &m, Now: now}); !errors.Is(err, errAboutToReset) {
+			t.Errorf("a device that somebody has stopped long ago is started again: %v", err)
+		}
+	})
+}
+
+// The previous daemon has lowered the device's timeout. The next one must announce and restore the original.
+func TestInheritedDuringTheCountdown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		f.has = 7 * time.Second
+		now := fakeClock(f.began)
+		m := Mark{Device: "fake", Timeout: 10 * time.Second, Until: now().Add(-2500 * time.Millisecond)}
+		w, err := start(Options{Inherited: &m, Now: now}, f)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = w.Abandon() }()
+		w.Feed(now().Add(time.Minute))
+		synctest.Wait()
+		if has, _ := f.timeout(); has != m.Timeout || w.Timeout() != m.Timeout {
+			t.Errorf("the device has %s, and %s is announced", has, w.Timeout())
+		}
+	})
+}
+
+func TestDeathDoesNotPostponeTheReset(t *testing.T) {
+	const deadline, timeout = 300 * time.Millisecond, 5 * time.Second
+	for death := 50 * time.Millisecond; death < deadline+timeout-time.Second; death += 200 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFake()
+			now := fakeClock(f.began)
+			w, err := start(Options{Timeout: timeout, Now: now}, f)
+			if err != nil {
+				t.Fatal(err)
+			}
+			w.Feed(now().Add(deadline))
+			time.Sleep(death)
+			_ = w.Abandon()
+			if at := f.resetsAt(); at > deadline+timeout || at < deadline+timeout-time.Second {
+				t.Errorf("after a death at %s, the reset is at %s", death, at)
+			}
+		})
 	}
+}
+
+// A test must show what the device does when the daemon hangs, so nothing may lower the timeout.
+func TestStarve(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		now := fakeClock(f.began)
+		w, err := start(Options{Timeout: 8 * time.Second, Now: now}, f)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = w.Abandon() }()
+		w.Feed(now().Add(time.Hour))
+		time.Sleep(3 * time.Second)
+		w.Starve()
+		time.Sleep(time.Minute)
+		if has, _ := f.timeout(); has != 8*time.Second || f.resetsAt() != 11*time.Second {
+			t.Errorf("the device has %s, and would reset at %s", has, f.resetsAt())
+		}
+	})
 }
 
 // The process is paused between the deadline check and the feed. The late feed must not
@@ -251,8 +329,8 @@ func TestPausedBetweenCheckAndFeed(t *testing.T) {
 		f.mu.Unlock()
 		w.Feed(now().Add(2 * time.Second))
 		time.Sleep(15 * time.Second)
-		if at := f.resetsAt(); at != 22*time.Second {
-			t.Errorf("would reset at %s, want 2 s + 20 s", at)
+		if at := f.resetsAt(); at > 22*time.Second || at < 21*time.Second {
+			t.Errorf("would reset at %s, want the last second of 2 s + 20 s", at)
 		}
 		// A new deadline before the reset restores the full timeout.
 		f.mu.Lock()
@@ -416,8 +494,8 @@ func TestHasten(t *testing.T) {
 		timeout, hastenAt, resetsAt time.Duration
 	}{
 		"a long timeout is shortened":  {30 * time.Second, 2 * time.Second, 7 * time.Second},
-		"a short timeout stays":        {4 * time.Second, 500 * time.Millisecond, 4 * time.Second},
-		"the deadline has long passed": {30 * time.Second, 28 * time.Second, 30 * time.Second},
+		"a short timeout stays":        {4 * time.Second, 500 * time.Millisecond, 3500 * time.Millisecond},
+		"the deadline has long passed": {30 * time.Second, 28 * time.Second, 32 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFake()
@@ -430,7 +508,7 @@ func TestHasten(t *testing.T) {
 			w.Feed(now().Add(3 * time.Second))
 			time.Sleep(c.hastenAt)
 			w.Hasten(5 * time.Second)
-			time.Sleep(time.Minute)
+			time.Sleep(c.resetsAt - c.hastenAt)
 			if at := f.resetsAt(); at != c.resetsAt {
 				t.Errorf("%s: resets at %v, want %v", name, at, c.resetsAt)
 			}

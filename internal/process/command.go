@@ -42,6 +42,9 @@ type Output struct {
 	Exit   int    // exit code; 128 + n when signal n ended the program
 	Killed bool   // a signal has ended the program
 	Stdout string // set only with Command.SeparateStdout; never cut off
+	// Pending means that Stdout is empty, but that a child of the program still held it open a second after the program's
+	// end. The silence is then no answer.
+	Pending bool
 	// All has standard output and error in the order written, but only the first and the last 32 KiB. It is for messages,
 	// and must not be parsed as a whole.
 	All string

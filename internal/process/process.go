@@ -32,7 +32,8 @@ type ID struct {
 type Process struct {
 	ID
 	Parent, Group, Session int
-	State                  byte // R, S, D, Z, …
+	State                  byte // of its first thread: R, S, D, Z, …
+	Threads                int
 	Command                string
 }
 
@@ -41,8 +42,11 @@ func (p Process) String() string {
 	return fmt.Sprintf("%d (%s, state %c)", p.PID, p.Command, p.State)
 }
 
-// isDead reports whether the process has exited, although it is still in the table.
-func (p Process) isDead() bool { return p.State == 'Z' || p.State == 'X' }
+// isDead reports whether the process has exited, although it is still in the table. A process already looks like a
+// zombie when its first thread has ended, while the others may still run, or wait in the kernel for a write.
+func (p Process) isDead() bool { return p.hasLostFirstThread() && p.Threads <= 1 }
+
+func (p Process) hasLostFirstThread() bool { return p.State == 'Z' || p.State == 'X' }
 
 // Read reads a process from /proc/PID/stat.
 func Read(pid int) (Process, error) {
@@ -74,11 +78,12 @@ func parse(pid int, b []byte) (Process, error) {
 		return Process{}, diag.Errorf("read process %d: short stat line", pid)
 	}
 	p := Process{ID: ID{PID: pid}, State: f[0][0], Command: string(b[open+1 : end])}
-	var errs [4]error
+	var errs [5]error
 	p.Parent, errs[0] = strconv.Atoi(f[1])
 	p.Group, errs[1] = strconv.Atoi(f[2])
 	p.Session, errs[2] = strconv.Atoi(f[3])
-	p.Start, errs[3] = strconv.ParseUint(f[19], 10, 64)
+	p.Threads, errs[3] = strconv.Atoi(f[17])
+	p.Start, errs[4] = strconv.ParseUint(f[19], 10, 64)
 	return p, errors.Join(errs[:]...)
 }
 
@@ -121,12 +126,19 @@ func List() ([]Process, error) {
 
 // Exited reports whether the process has exited; a zombie has. If a shortage of resources prevents the check,
 // the process counts as running.
-func (id ID) Exited() bool {
+func (id ID) Exited() bool { return id.isGoneOr(Process.isDead) }
+
+// IsExiting is like Exited, but is already true when the first thread has ended, as for a killed server that has other
+// threads stuck in the kernel.
+func (id ID) IsExiting() bool { return id.isGoneOr(Process.hasLostFirstThread) }
+
+// isGoneOr reports whether the process has left the table, or meets the condition.
+func (id ID) isGoneOr(condition func(Process) bool) bool {
 	p, err := Read(id.PID)
 	if err != nil {
 		return !IsShortage(err)
 	}
-	return p.Start != id.Start || p.isDead()
+	return p.Start != id.Start || condition(p)
 }
 
 // gone reports whether pidfd_open(2) has failed because the process has exited. Older kernels, such as 6.1, say

@@ -14,7 +14,7 @@ import (
 
 func TestParse(t *testing.T) {
 	p, err := parse(7, []byte("7 (a b) (c)) S 1 5 6 0 -1 4194560 1 2 3 4 5 6 7 8 20 0 1 0 4711 8 9\n"))
-	want := Process{ID: ID{7, 4711}, Parent: 1, Group: 5, Session: 6, State: 'S', Command: "a b) (c)"}
+	want := Process{ID: ID{7, 4711}, Parent: 1, Group: 5, Session: 6, State: 'S', Threads: 1, Command: "a b) (c)"}
 	if err != nil || p != want {
 		t.Errorf("got %+v, %v, want %+v", p, err, want)
 	}

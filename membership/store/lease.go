@@ -95,9 +95,7 @@ func (l *LeaseFile) Close() error {
 
 // ReadLease returns the lease written during this boot. If the file is missing,
 // invalid or from another boot, it returns the zero Instant: no lease.
-//
-// A lease with another format is ignored too. It belongs to a cluster state that an upgrade has discarded, and its
-// expiry would stop the services that the new cluster is about to adopt.
+// The lease of a newer format is ignored too.
 func ReadLease(path, bootID string) clock.Instant {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -108,7 +106,7 @@ func ReadLease(path, bootID string) clock.Instant {
 		return clock.Instant{}
 	}
 	sameBoot := bootID != "" && stored.Boot == bootID
-	if !sameBoot || stored.Format != protocol.StoreFormat || stored.Until.Boot < 0 || stored.Until.Raw < 0 {
+	if !sameBoot || stored.Format > protocol.StoreFormat || stored.Until.Boot < 0 || stored.Until.Raw < 0 {
 		return clock.Instant{}
 	}
 	return stored.Until

@@ -18,7 +18,7 @@ import (
 
 // Open opens the store in a directory, or creates it, and reads all of it. The directory is made with mode 0700, the
 // file with 0600. The directory is locked until Close; a process that dies gives the lock up. Open succeeds on a
-// read-only file system; Flush then returns the error.
+// read-only file system; Flush then returns the error. An existing store is not changed before the first write.
 //
 // Errors: ErrInUse (naming the process if /proc/locks shows it),
 // ErrNewerFormat, ErrOlderFormat, ErrDamaged, and file system errors.
@@ -59,7 +59,7 @@ func Peek(dir, scratch string) (stored protocol.Stored, err error) {
 	}
 
 	if older, ok := errors.AsType[olderFormatError](err); ok {
-		older.path = filepath.Join(dir, FileName) // the operator has to move the store away, not its copy
+		older.path = filepath.Join(dir, FileName) // the operator knows the store, not its copy
 		return stored, older
 	}
 	return stored, fmt.Errorf("read a copy of the store in %s: %w", dir, err)
@@ -108,8 +108,8 @@ func (s *Store) open() (err error) {
 			return err
 		})
 	})
-	if err == nil && s.db.IsReadOnly() {
-		_ = s.closeFiles()
+	if err == nil && (s.db.IsReadOnly() || s.needsBackup) {
+		_ = s.closeFiles() // the next write replaces the file
 	}
 	return err
 }

@@ -121,7 +121,7 @@ func TestOlderStoreIsRefusedAndKept(t *testing.T) {
 	path := unpack(t, "testdata/format2.db.gz")
 	before := pinned.Read(t, path)
 	_, _, err := Open(filepath.Dir(path))
-	if !errors.Is(err, ErrOlderFormat) || !strings.Contains(err.Error(), "haven node maintenance --all") {
+	if !errors.Is(err, ErrOlderFormat) || !strings.Contains(err.Error(), "upgrade to Haven 0.4.0 first") {
 		t.Errorf("got %v, want ErrOlderFormat with the steps to take", err)
 	}
 	_, err = Peek(filepath.Dir(path), t.TempDir())

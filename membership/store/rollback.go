@@ -65,7 +65,7 @@ func FromCopy(dir, path, boot string) *Store {
 	if s.state.Identity.Lineage == "" {
 		return nil
 	}
-	if s.state.Identity.Format != protocol.StoreFormat {
+	if format := s.state.Identity.Format; format < protocol.StoreFormat040 || format > protocol.StoreFormat {
 		return nil // under this version's file header, neither version could read the content
 	}
 	return s

@@ -172,7 +172,7 @@ func TestDamagedFileIsRewrittenFromTheCopy(t *testing.T) {
 func TestCopyOfAnotherFormatIsNotTaken(t *testing.T) {
 	dir, copied := t.TempDir(), filepath.Join(t.TempDir(), "store")
 	s, _, _ := recovered(t, dir, copied, "b1")
-	older := &protocol.Identity{Format: protocol.StoreFormat - 1, Node: "n1", Lineage: "l1"}
+	older := &protocol.Identity{Format: protocol.StoreFormat040 - 1, Node: "n1", Lineage: "l1"}
 	if err := s.Save(protocol.Store{Identity: older}); err != nil {
 		t.Fatal(err)
 	}

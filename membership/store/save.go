@@ -84,6 +84,9 @@ func (s *Store) rewrite() (err error) {
 	if err := s.writeArchives(); err != nil {
 		return err
 	}
+	if err := s.backUp(); err != nil {
+		return err
+	}
 	if err := create(s.path, s.state, s.count); err != nil {
 		return err
 	}

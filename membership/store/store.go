@@ -28,7 +28,7 @@ var (
 	ErrInUse = errors.New("state directory is in use by another daemon")
 	// ErrNewerFormat is returned by Open for a store of a newer Haven.
 	ErrNewerFormat = errors.New("store was written by a newer Haven")
-	// ErrOlderFormat is returned by Open for a store in a format that this version no longer reads.
+	// ErrOlderFormat is returned by Open for a store of version 0.3.0 or earlier.
 	ErrOlderFormat = errors.New("store was written by an older Haven")
 	// ErrDamaged is returned for a corrupt file.
 	ErrDamaged = errors.New("store is damaged")
@@ -69,10 +69,11 @@ type Store struct {
 	lock *os.File
 	db   *bbolt.DB // nil: the file is behind state
 
-	state      protocol.Stored   // everything passed to Save, written or not
-	unarchived []protocol.Stored // old stores not yet written to their own files
-	count      uint64            // of transactions
-	copy       bootCopy
+	state       protocol.Stored   // everything passed to Save, written or not
+	unarchived  []protocol.Stored // old stores not yet written to their own files
+	count       uint64            // of transactions
+	copy        bootCopy
+	needsBackup bool // the file is still that of version 0.4.0; see migration.go
 }
 
 // read validates all records and returns copies of them.
@@ -126,9 +127,10 @@ func (s *Store) checkLayout(tx *bbolt.Tx) error {
 		if err != nil {
 			return s.damagedError("file header", err)
 		}
-		if decoded.Format < protocol.StoreFormat {
+		if decoded.Format < protocol.StoreFormat040 {
 			return olderFormatError{path: s.path, format: decoded.Format}
 		}
+		s.needsBackup = decoded.Format == protocol.StoreFormat040
 	}
 	for _, name := range [][]byte{bucketMeta, bucketState, bucketLog, bucketScratch} {
 		if tx.Bucket(name) == nil {
@@ -138,32 +140,8 @@ func (s *Store) checkLayout(tx *bbolt.Tx) error {
 	return nil
 }
 
-// olderFormatError is ErrOlderFormat with the steps to take.
-type olderFormatError struct {
-	path   string
-	format int
-}
-
-func (olderFormatError) Unwrap() error { return ErrOlderFormat }
-
-// Error has the steps of docs/how-to/upgrade.md. They put the data first, because only the store knows which replica is
-// the newest.
-func (e olderFormatError) Error() string {
-	return fmt.Sprintf("%s: %v: its format is %d, but this version reads only %d, and will not start or stop any resource\n"+
-		"Read the changelog and the manual's page on upgrades first, because some setups need extra steps. In short:\n"+
-		"  1. When the previous version's haven status is OK and lists no overrides, run: haven node maintenance --all\n"+
-		"  2. On all nodes and witnesses, run: systemctl disable --now havend\n"+
-		"  3. If you use DRBD, check that drbdadm status shows both disks as UpToDate.\n"+
-		"  4. On all nodes and witnesses, install this version, and run: mv %[1]s %[1]s.old\n"+
-		"  5. On all nodes and witnesses at the same time, run: systemctl enable --now havend\n"+
-		"If you have only missed step 4 on this member, do it now and restart havend. If you cannot do step 1 or 3, "+
-		"install the previous version again: only this file records which replica has the newest data.",
-		e.path, ErrOlderFormat, e.format, protocol.StoreFormat)
-}
-
 func (s *Store) newerFormatError(format int) error {
-	return fmt.Errorf("%s: %w: its format is %d, but this version supports up to %d; run the Haven version that wrote it (or a newer one), "+
-		"or move the directory aside to rejoin as a new node",
+	return fmt.Errorf("%s: %w: its format is %d, but this version supports up to %d; install the version that wrote it",
 		s.path, ErrNewerFormat, format, protocol.StoreFormat)
 }
 
@@ -190,15 +168,17 @@ func (s *Store) readLog(tx *bbolt.Tx) (entries []protocol.Entry, err error) {
 }
 
 func (s *Store) damagedError(what string, err error) error {
-	return fmt.Errorf("%s: %w: %s: %w; move the directory aside to rejoin as a new node, or restore it from a copy taken while the daemon was stopped",
-		s.path, ErrDamaged, what, err)
+	return fmt.Errorf("%s: %w: %s: %w", s.path, ErrDamaged, what, err)
 }
 
 // MeasureCommit does n tiny commits and returns the 99th percentile
 // of their duration.
 func (s *Store) MeasureCommit(n int) (p99 time.Duration, err error) {
-	if n < 1 || s.db == nil {
-		return 0, fmt.Errorf("measure store %s: %d commits, writable: %t", s.path, n, s.db != nil)
+	if n < 1 {
+		return 0, fmt.Errorf("measure store %s: %d commits", s.path, n)
+	}
+	if err := s.Flush(); err != nil {
+		return 0, err
 	}
 	times := make([]time.Duration, n)
 	for i := range times {

@@ -402,7 +402,7 @@ func TestRefusals(t *testing.T) {
 		}
 		s.Close()
 		_, _, err := Open(dir)
-		if !errors.Is(err, ErrNewerFormat) || !strings.Contains(err.Error(), "run the Haven version that wrote it") {
+		if !errors.Is(err, ErrNewerFormat) || !strings.Contains(err.Error(), "install the version that wrote it") {
 			t.Fatal(err)
 		}
 	})
@@ -535,8 +535,8 @@ func TestLeaseFile(t *testing.T) {
 		t.Errorf("without a boot id: %+v", got)
 	}
 	negative := fmt.Sprintf(`{"format":%d,"boot_id":"b1","until":{"boot":-1,"raw":5}}`, protocol.StoreFormat)
-	const ofPreviousVersion = `{"boot_id":"b1","until":{"boot":5,"raw":5}}`
-	for _, garbage := range []string{"", "{", "null", negative, ofPreviousVersion, `{"boot_id":1}`, strings.Repeat("x", 1<<20)} {
+	ofNewerVersion := fmt.Sprintf(`{"format":%d,"boot_id":"b1","until":{"boot":5,"raw":5}}`, protocol.StoreFormat+1)
+	for _, garbage := range []string{"", "{", "null", negative, ofNewerVersion, `{"boot_id":1}`, strings.Repeat("x", 1<<20)} {
 		if err := os.WriteFile(path, []byte(garbage), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,6 @@
 // Command bench measures real daemons in network namespaces on this machine: failovers, as seen by a
 // client that probes every millisecond, and the cost of many addresses. Where keepalived is installed
-// it is measured in the same way in the same run. docs/reference/performance.md explains the rows.
+// it is measured in the same way in the same run. test/bench/README.md explains the rows.
 //
 //	bench [-runs 20] [-only REGEXP] [-groups 1,30,250,1000] [-keepalived FILE] [-ratios FILE] [-earlier DIR]
 //	bench -busy 10m [-starts 20] [-loops 20] [-groups 1000]

@@ -58,7 +58,8 @@ type cluster struct {
 // These are the parts of a step that have a random source of their own. A part that draws more or fewer numbers,
 // because the timing differs, then does not affect the others.
 const (
-	partCluster = iota + 1
+	partVersions = iota
+	partCluster
 	partStep
 	partInterruption
 	partBoot
@@ -111,7 +112,7 @@ func openCluster(ctx context.Context, t *campaign.Trial, mixes []mix, o campaign
 
 // openSite builds the machines, and begins to observe them.
 func (c *cluster) openSite(bin string) (err error) {
-	spec := site.Spec{Machines: c.shape.machines(), Links: c.links(), Bin: bin, Scripts: map[string]string{}}
+	spec := site.Spec{Machines: c.shape.machines(), Links: c.links(), Bin: bin, Released: c.mix.released, Scripts: map[string]string{}}
 	if c.shape.watchdog {
 		spec.Watchdog = draft.WatchdogTimeout
 	}
@@ -161,6 +162,9 @@ func (c *cluster) Start(ctx context.Context) error {
 
 func (c *cluster) startMembers() error {
 	c.members = c.site.Machines
+	if c.mix.released != "" {
+		c.mixVersions()
+	}
 	const key = site.SharedDir + "/key"
 	if err := c.members[0].Exec(c.ctx, "haven key generate "+key); err != nil {
 		return err

@@ -11,6 +11,8 @@
 // (shapes.go). A seed determines a cluster and its steps. A step (step.go) is one or more actions at once, after which
 // the cluster has to converge.
 //
+// With -mixed, the clusters of faults and hands are in the middle of a rolling upgrade (versions.go).
+//
 // There is one audit. Each of its checks applies to every mix in which its precondition holds. Those that judge one of
 // the five promises name it (campaign.Promise). No machine of this lab has data that could be lost, so the promise on
 // acknowledged writes is left to the programs for databases and for NFS.
@@ -64,6 +66,7 @@ func run(ctx context.Context) error {
 	mixNames := flag.String("mix", faultsMix.name, "what happens to the clusters: faults, hands, life or soak; faults,hands plays both in turn")
 	shapeName := flag.String("shape", "", "only the shapes of clusters whose name contains this")
 	interval := flag.Duration("interval", soakMix.interval, "between the beginnings of two steps of the soak; 0: as fast as possible")
+	released := flag.String("mixed", "", "mix the versions in each cluster: the directory with a release's havend and haven, such as bin/v0.5.0")
 	mutated := flag.String("mutants", "", "take out the fixes of mutants.go that match this, and expect a complaint for each")
 	o, err := campaign.ParseFlags(campaign.Options{Length: 30 * time.Minute, Verbose: true})
 	if err != nil {
@@ -81,6 +84,12 @@ func run(ctx context.Context) error {
 		m, err := findMix(name, *shapeName)
 		if err != nil {
 			return err
+		}
+		if *released != "" {
+			m, err = m.withMixedVersions(*released)
+			if err != nil {
+				return err
+			}
 		}
 		if m.isSoak() {
 			m.interval = *interval

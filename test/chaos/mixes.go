@@ -18,6 +18,7 @@ type mix struct {
 	shapes          []shape                             // consecutive seeds take them in turn
 	configure       func(*rand.Rand, shape) *draft.File // draws the rest of a cluster
 	stepsPerCluster int                                 // 0: the run has only one cluster, and is a soak
+	released        string                              // the directory with the programs that some members run; empty: none does
 
 	actions    weights
 	companions []int         // one of these is the number of further actions in a step

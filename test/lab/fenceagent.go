@@ -16,8 +16,9 @@ import (
 // FenceAgent is the program in every node's PATH that cuts and restores the
 // power of the lab's nodes. It takes name=value lines on its standard input as
 // the fence-agents programs do (FenceAgentAPI.md of ClusterLabs/fence-agents):
-// action (off, on, reboot, status, monitor, list, metadata), port or nodename,
-// and device, which names the [Faults] to use.
+// action (off, on, reboot, status, monitor, list, metadata), plug or its older name
+// port, and device, which names the [Faults] to use. Like those programs, it ignores
+// nodename, and its action monitor tests no plug.
 const FenceAgent = "fence_lab"
 
 // fenceTimeout is the agent's timeout. It is longer than that of any caller.
@@ -57,7 +58,7 @@ func readFenceRequest(input io.Reader) fenceRequest {
 		Device: params["device"],
 		From:   host,
 		Action: params["action"],
-		Target: cmp.Or(params["port"], params["plug"], params["nodename"]),
+		Target: cmp.Or(params["plug"], params["port"]),
 	}
 }
 
@@ -122,7 +123,8 @@ const fenceMetadata = `<?xml version="1.0" ?>
 <longdesc>Cuts and restores the power of the nodes of a lab made of network namespaces.</longdesc>
 <parameters>
 	<parameter name="action" unique="0" required="1"><content type="string" default="reboot"/><shortdesc lang="en">Fencing action</shortdesc></parameter>
-	<parameter name="port" unique="0" required="1"><content type="string"/><shortdesc lang="en">Name of the node</shortdesc></parameter>
+	<parameter name="plug" unique="0" required="1" obsoletes="port"><content type="string"/><shortdesc lang="en">Name of the node</shortdesc></parameter>
+	<parameter name="port" unique="0" required="1" deprecated="1"><content type="string"/><shortdesc lang="en">Name of the node</shortdesc></parameter>
 	<parameter name="device" unique="0" required="0">
 		<content type="string" default="lab"/><shortdesc lang="en">Name of the device's behaviour</shortdesc>
 	</parameter>

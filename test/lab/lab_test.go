@@ -335,7 +335,7 @@ func TestFenceAgent(t *testing.T) {
 	if n2.PID() != 0 {
 		t.Fatal("the node is on")
 	}
-	expect(2, `action=status\nnodename=n2\n`)
+	expect(2, `action=status\nplug=n2\n`)
 	expect(0, `action=off\nport=n2\n`)
 	expect(0, `action=on\nport=n2\n`)
 	expect(0, `action=status\nport=n2\n`)

@@ -93,6 +93,9 @@ func newPower(l *Lab) (*Power, error) {
 // Power returns the lab's fence device.
 func (l *Lab) Power() *Power { return l.power }
 
+// AgentPath returns the path of [FenceAgent], for scripts, whose PATH is [HostPath].
+func (p *Power) AgentPath() string { return filepath.Join(p.lab.dir, "bin", FenceAgent) }
+
 // SetFaults sets how the named device behaves from now on; the agent's parameter
 // device names it, and is "lab" where it is left out.
 func (p *Power) SetFaults(device string, faults Faults) {

@@ -17,7 +17,7 @@ import (
 // fakeWatchdog replaces a node's hardware watchdog. It listens on a unix socket
 // outside the node and cuts the node's power when it is not fed. Package
 // fencing/watchdog describes the protocol: "timeout" arms and feeds it, "feed"
-// feeds it, and "disarm" or a power cut stops it.
+// feeds it, and "disarm" or a power cut stops it. The end of a connection feeds it too, as closing a device does.
 type fakeWatchdog struct {
 	node           *Node
 	listener       net.Listener
@@ -131,8 +131,11 @@ func (w *fakeWatchdog) listen(c net.Conn) {
 	}
 	c.Close()
 	w.mu.Lock()
+	defer w.mu.Unlock()
 	w.client = nil
-	w.mu.Unlock()
+	if w.timer != nil {
+		w.feed()
+	}
 }
 
 func (w *fakeWatchdog) handle(request string) (answer string) {

@@ -89,6 +89,8 @@ func (m *Member) entryApplied(entry state.Entry) {
 		case *state.RequestRecord:
 			m.storeCommitFor(&record.Request)
 			m.observer.RequestApplied(&record.Request)
+		case *state.UpgradeRecord:
+			m.storeCommitAndConfirm() // an older daemon must refuse this store before it replaces the running one
 		case *state.JoinRecord:
 			if record.Node == m.Self && record.RunID == m.Options.RunID {
 				m.healer.finishRejoin()

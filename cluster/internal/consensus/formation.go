@@ -72,6 +72,7 @@ func (fm *formation) founders() []string {
 func (fm *formation) firstState() *state.State {
 	m := fm.member
 	s := state.New(*m.Config(), m.foundingDigest(), hex.EncodeToString(m.Options.Random(16)))
+	s.ClusterVersion = m.supportedBy(m.Self)
 	s.Source = m.fileSource
 	s.Versions = []api.ConfigVersion{{Number: 1, Digest: s.Digest, Timestamp: m.Now.Wall, Node: m.Self}}
 	if m.former != nil {
@@ -102,6 +103,7 @@ func (fm *formation) create(delay int64) {
 			s.FormWithout(n.Name, true)
 		}
 	}
+	s.ClusterVersion = m.CommonVersion(fm.founders())
 	s.StoreDelay = time.Duration(delay)
 	began := m.Now
 	m.beginLineage(s, func() {

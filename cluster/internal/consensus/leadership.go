@@ -95,7 +95,7 @@ func (m *Member) SendLeave() {
 // Propose offers records to the log as one entry, and reports whether raft took it. The proposal may still be
 // lost, so the caller must retry until the records are applied.
 func (m *Member) Propose(records ...state.Record) bool {
-	entry := state.Entry{Timestamp: m.Now.Wall, Records: records}
+	entry := m.Log.State.NewEntry(m.Now.Wall, records)
 	return m.Log.propose(entry.Marshal())
 }
 

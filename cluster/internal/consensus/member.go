@@ -41,6 +41,11 @@ type Member struct {
 	formerMessage  map[string]messageSeq    // the same for the boot of each node that was heard before the current one
 	resumedAt      clock.Instant            // the end of the last pause that exceeded deadtime, or zero
 
+	supports          map[string]api.ClusterVersion // from each node's newest message
+	outdated          map[string]bool               // the nodes whose newest message is of version 0.4.0
+	outdatedDecidedAt clock.Instant                 // when one of them has last shown that it decides
+	heldBackAt        clock.Instant                 // see holdBack040
+
 	waitReason waitReason
 	announced  announcements
 
@@ -83,10 +88,11 @@ func New(s *step.Context, obs Observer) (*Member, error) {
 		heardInLineage: map[string]clock.Instant{},
 		lastMessage:    map[string]messageSeq{},
 		formerMessage:  map[string]messageSeq{},
+		supports:       map[string]api.ClusterVersion{},
+		outdated:       map[string]bool{},
 		waitReason:     waitReason{logged: map[string]bool{}},
 	}
-	m.identity.Format = protocol.StoreFormat
-	m.identity.Node = s.Self
+	m.setIdentity(m.identity.Lineage, m.identity.RaftID)
 	m.roster = roster{member: m}
 	m.healer = healer{member: m}
 	m.removal = removal{member: m, heard: map[string]*series{}}
@@ -105,6 +111,9 @@ func New(s *step.Context, obs Observer) (*Member, error) {
 		var err error
 		m.Log, err = openRaftLog(&s.Options.Stored)
 		if err != nil {
+			return nil, err
+		}
+		if err := m.checkInheritedLog(); err != nil {
 			return nil, err
 		}
 	}

@@ -91,6 +91,8 @@ func (m *Member) admit(msg *protocol.Message) (ok, late bool) {
 	}
 
 	m.heard[msg.From] = m.Now
+	m.supports[msg.From] = msg.Supports
+	delete(m.outdated, msg.From)
 	if last := m.lastMessage[msg.From]; last.boot != msg.Boot {
 		m.formerMessage[msg.From] = last
 	}
@@ -155,6 +157,7 @@ func (m *Member) Send(to string, msg protocol.Message) {
 	msg.Boot = m.Options.Boot
 	msg.RunID = m.Options.RunID
 	msg.Count = m.sentCount
+	msg.Supports = m.supportedBy(m.Self)
 	msg.Lineage = m.identity.Lineage
 	msg.ID = m.ownID()
 	msg.ToBoot = cmp.Or(msg.ToBoot, m.duplicates.currentBoot(to))

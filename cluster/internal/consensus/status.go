@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,7 +13,7 @@ import (
 // ObstacleToQuorum explains to an operator why there is no coordinator. It also returns the silent voters,
 // if they are the reason.
 func (m *Member) ObstacleToQuorum() (reason string, unheard []string) {
-	if reason := m.localObstacle(); reason != "" {
+	if reason := cmp.Or(m.localObstacle(), m.obstacleOf040()); reason != "" {
 		return reason, nil
 	}
 	for _, voter := range m.Config().Voters() {

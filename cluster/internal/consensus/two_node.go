@@ -43,6 +43,10 @@ func (m *Member) continueWithoutPeer() {
 	if m.Log != nil && !m.Log.State.OnlyVoters(m.Self, peer) {
 		return // a third voter may still connect the two
 	}
+	if m.peerMayRun040(peer) {
+		m.setWaitReasonFor040(peer)
+		return
+	}
 
 	switch cfg.TwoNode {
 	case config.Takeover:

@@ -53,14 +53,15 @@ func (m *Member) filterWitnessMessage(msg *protocol.Message) *protocol.Message {
 
 	// The Timing is left out: it would let a witness lengthen a node's lease.
 	out := &protocol.Message{
-		From:    msg.From,
-		Boot:    msg.Boot,
-		RunID:   msg.RunID,
-		Count:   msg.Count,
-		Lineage: msg.Lineage,
-		Parent:  msg.Parent,
-		Applied: msg.Applied,
-		ID:      msg.ID,
+		From:     msg.From,
+		Boot:     msg.Boot,
+		RunID:    msg.RunID,
+		Count:    msg.Count,
+		Supports: msg.Supports,
+		Lineage:  msg.Lineage,
+		Parent:   msg.Parent,
+		Applied:  msg.Applied,
+		ID:       msg.ID,
 	}
 	switch {
 	case msg.Raft != nil && m.isResponse(msg.Raft):

@@ -52,6 +52,7 @@ func (ad *admission) decideNode(n config.Node) {
 	if ad.mustJoinAfterSoleVoter(n.Name, p) {
 		return
 	}
+	c.decidePausable(n.Name, p)
 	ad.decideMembership(n.Name, &ns, p)
 
 	spec, _ := c.consensus.Config().Node(n.Name)

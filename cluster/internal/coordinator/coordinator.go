@@ -54,6 +54,7 @@ type Coordinator struct {
 
 	stopping step.Memo[bool]        // by group; see aboutToStop
 	hangs    map[string]pendingHang // by group; see decideHungStorage
+	power    map[string]*powerQuery // by node; see watchPower
 
 	// Each of these parts keeps its own state.
 	lease     leaderLease
@@ -68,7 +69,7 @@ func New(member *consensus.Member, local LocalNode, views ViewSource, predictor 
 	c := &Coordinator{
 		Context: member.Context, lead: member.Lead, consensus: member, log: member.Log, local: local, views: views,
 		predictor: predictor, since: member.Now, previousLeader: member.PreviousLeader(), peers: peerSet{},
-		seen: map[string]standing{}, hangs: map[string]pendingHang{},
+		seen: map[string]standing{}, hangs: map[string]pendingHang{}, power: map[string]*powerQuery{},
 	}
 	c.lease = leaderLease{coordinator: c, next: member.Now, announce: map[string]int{}}
 	c.timing = newHeartbeatTiming(c)

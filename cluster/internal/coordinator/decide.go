@@ -21,6 +21,11 @@ func (c *Coordinator) Decide() {
 		return
 	}
 
+	if c.consensus.InheritsFrom040() {
+		c.upgradeFrom040()
+		return
+	}
+
 	c.fencer.unmark()
 	c.placer.updateBadPaths() // a new coordinator has not seen the gossip change
 	for _, n := range c.consensus.Nodes() {
@@ -29,6 +34,7 @@ func (c *Coordinator) Decide() {
 	}
 	for _, n := range c.consensus.OtherNodes() {
 		c.admission.assignRaftID(n)
+		c.watchPower(n)
 	}
 	c.batchProposals(c.decideGroups)
 	c.placer.ageNewGroups()
@@ -38,6 +44,10 @@ func (c *Coordinator) Decide() {
 	}
 	c.admission.decideConfiguration()
 	c.admission.decideOutage()
+	c.decideClusterVersion()
+	for _, n := range c.consensus.NodeNames() {
+		c.fencer.decideWatchdogTest(n) // last, because the coordinator may resign
+	}
 }
 
 // runGroupRules runs all rules for one group.
@@ -50,6 +60,7 @@ func (c *Coordinator) runGroupRules(g *state.Group) {
 	c.decideNewestCopy(name, g)
 	c.decideHungStorage(name, g)
 	selfFencing{c, g}.decideSelfFencing()
+	c.decideUnfencedStorage(g)
 	selfFencing{c, g}.decideVacated()
 	selfFencing{c, g}.decideDisplacedStop()
 	c.decideDatabase(name, g)

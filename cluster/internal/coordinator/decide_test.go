@@ -6,6 +6,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
+	"haven/cluster/protocol"
 	"haven/cluster/replication"
 	"haven/config"
 )
@@ -69,5 +70,16 @@ func TestRelease(t *testing.T) {
 			"a change of the resource list is completed first", false,
 			given(withDatabase, otherPrimary, func(f *fixture) { f.web.Line = state.LineOutdated }),
 		},
+	})
+}
+
+func TestInheritedLogIsUpgradedFirst(t *testing.T) {
+	inherited := func(f *fixture) {
+		f.storeFormat = protocol.StoreFormat040
+		f.start(defaultConfig())
+		f.state.ClusterVersion = api.OldestVersion
+	}
+	verify(t, given(inherited), proposalsOf(func(f *fixture) { f.Decide() }), []example[string]{
+		{"nothing else is decided before the upgrade", "Upgrade", given(released)},
 	})
 }

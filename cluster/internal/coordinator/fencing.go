@@ -21,6 +21,8 @@ type fencer struct {
 	hung        map[string]fenceCause // nodes that answer, but whose disk hangs; see decideHungStorage
 	failed      step.Laps             // by node: since the latest attempt failed
 	fenced      step.Stopwatches      // by group: since the end of the failure for which a node was fenced
+
+	tested map[string]lastSignOfLife // by node; see decideWatchdogTest
 }
 
 // fenceCause names the group and the reason for which a responding node is fenced.
@@ -284,10 +286,12 @@ func (f *fencer) fenceReason(node string) (reason string, evenIfOnline bool) {
 
 // FencingTargets returns the nodes that, if silent, would have to be fenced before the group could start.
 func (c *Coordinator) FencingTargets(g *state.Group) []string {
-	if c.requiredProof(g) != config.RequiresFencing {
-		return nil
-	}
-	return c.possibleHosts(g.Spec.Name, g)
+	return slices.DeleteFunc(c.possibleHosts(g.Spec.Name, g), func(node string) bool { return !c.mustBeOff(g, node) })
+}
+
+// mustBeOff reports whether a group takes no silence of a node for a stop, however long.
+func (c *Coordinator) mustBeOff(g *state.Group, node string) bool {
+	return c.requiredProof(g) == config.RequiresFencing || c.exposedStorage(g, node) != ""
 }
 
 // KeepsQuorumWithout reports whether the cluster keeps quorum without a node. Either node of a pair
@@ -329,7 +333,7 @@ func (f *fencer) stillNeeded(node string, job *state.FenceJob) bool {
 		if c.log.State.Frozen(g) || !g.Wanted() {
 			continue
 		}
-		if c.requiredProof(g) == config.RequiresFencing && slices.Contains(c.possibleHosts(name, g), node) {
+		if c.mustBeOff(g, node) && slices.Contains(c.possibleHosts(name, g), node) {
 			return true
 		}
 	}
@@ -352,6 +356,7 @@ func (f *fencer) chooseExecutor(target string, tries int) string {
 	if len(eligible) == 0 {
 		return ""
 	}
+	eligible = f.bestInformed(eligible, target)
 	return eligible[tries%len(eligible)]
 }
 
@@ -372,7 +377,8 @@ func (f *fencer) confirmFencing(target string) (uint64, bool) {
 }
 
 // resetByWatchdog reports whether a silent node's watchdog must have reset it (surelyReset). The node must have no
-// group that is in maintenance or unmanaged, because a node with such a group keeps feeding the watchdog.
+// group that is in maintenance or unmanaged, because a node with such a group keeps feeding the watchdog. Nor
+// may a pause of the node endanger any storage, because all its groups would count as stopped.
 func (f *fencer) resetByWatchdog(node string, ns *state.Node) bool {
 	c := f.coordinator
 	if node == c.Self || ns.Watchdog == 0 {
@@ -388,43 +394,48 @@ func (f *fencer) resetByWatchdog(node string, ns *state.Node) bool {
 	if reason, _ := f.fenceReason(node); reason == "" && ns.Fencing == nil {
 		return false
 	}
-	return c.surelyReset(node)
+	return !c.exposesAnyStorage(node) && c.surelyReset(node)
 }
 
 // surelyReset reports whether a node must by now have either stopped the groups that the watchdog guards, or been
 // reset. One of the two is certain once grace, stop_time and the watchdog timeout have passed since lastRenewal. The
 // node's side of this rule is feedUntil in package local.
 func (c *Coordinator) surelyReset(node string) bool {
-	ns := c.log.State.Nodes[node]
-	if ns == nil || ns.Watchdog == 0 {
+	resetTime, ok := c.log.State.Node(node).ResetTime()
+	if !ok {
 		return false
 	}
 	stopTime := c.log.State.Config.Watchdog.EffectiveStopTime()
-	return c.SurelyElapsed(c.lastRenewal(node), c.consensus.LongestGrace()+stopTime+ns.Watchdog)
+	return c.SurelyElapsed(c.lastRenewal(node), c.consensus.LongestGrace()+stopTime+resetTime)
 }
 
 // resetsForStop reports whether a failed stop makes a node reset itself instead of blocking the group. The node must
 // have an armed watchdog, and the group must have storage and no longer belong to the node. If the group has failed
 // over, the other nodes have already relied on the reset. After a mere release no data is at risk yet, so the limits on
 // fencing apply: the group must be wanted, the node must not be in maintenance, quorum must remain, and only one node is
-// reset for one cause.
+// reset for one cause. The same limits apply to stray storage.
 func (c *Coordinator) resetsForStop(g *state.Group, node string, p *peer, f *api.FailureReport) bool {
 	s := c.log.State
-	failedStop := f.Block && !f.NeverRan
+	failedStop := f.Block && (!f.NeverRan || f.Stray)
 	if !failedStop || p.Watchdog == 0 || g.Owner == node {
 		return false
 	}
 	if s.Frozen(g) || !state.HasStorage(g.WithOldResources()) {
 		return false
 	}
-	if s.Node(node).FencedBoot == p.boot || g.Owner != "" && g.MayRunOn(node) {
+	hasFailedOver := s.Node(node).FencedBoot == p.boot || g.Owner != "" && g.MayRunOn(node)
+	if hasFailedOver && !f.NeverRan {
 		return true
 	}
 	shouldRun := g.Wanted() && g.Halted == ""
 	if !shouldRun || s.Node(node).Maintenance || c.requiredProof(g) == config.RequiresFencing {
 		return false
 	}
-	return s.WhyNotFenced(g, node) == "" && c.KeepsQuorumWithout(node) && !c.resetIsFutile(g, node)
+	obstacle := s.WhyNotFenced(g, node)
+	if f.Stray {
+		obstacle = s.WhyStrayNotFenced(g, node) // the log has no block yet that says so
+	}
+	return obstacle == "" && c.KeepsQuorumWithout(node) && !c.resetIsFutile(g, node)
 }
 
 // resetIsFutile reports whether no node could run a group after the reset of the given node: no other node can take the

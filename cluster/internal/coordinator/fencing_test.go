@@ -271,3 +271,17 @@ func TestResetsForStop(t *testing.T) {
 		{"a node that never had the group is not reset", false, given(ownedBy("n1"), func(f *fixture) { f.web.MayRunOnNodes = []string{"n1"} })},
 	})
 }
+
+func TestResetsForStrayStorage(t *testing.T) {
+	neverOwned := func(f *fixture) {
+		f.web.MayRunOnNodes = nil
+		f.peers["n2"].Watchdog = time.Minute
+	}
+	failure := api.FailureReport{Block: true, NeverRan: true, Stray: true}
+	rule := func(f *fixture) bool { return f.resetsForStop(f.web, "n2", f.peers["n2"], &failure) }
+	verify(t, given(addStorage("disk"), released, neverOwned), rule, []example[bool]{
+		{"a node that cannot stop stray storage is reset without ever having had the group", true, nil},
+		{"the limits apply although the node is recorded as fenced", false, given(unwanted, fenced("n2"))},
+		{"only one node is reset for one cause", false, given(func(f *fixture) { f.web.FencedNode = "n3" })},
+	})
+}

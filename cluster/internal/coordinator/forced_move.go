@@ -23,7 +23,11 @@ func (c *Coordinator) dataLossOfMove(g *state.Group, node string) string {
 	if loss := c.databases().DataLossOfMove(g, node); loss != "" {
 		return loss
 	}
-	if reason := c.log.State.WhyOutdated(g, node); reason != "" {
+	reason := c.log.State.WhyOutdated(g, node)
+	if copyState := c.peers.report(node, g.Spec.Name).CopyState; copyState.Stale {
+		reason = cmp.Or(reason, copyState.Unfit)
+	}
+	if reason != "" {
 		return fmt.Sprintf("the writes that %s has not received: %s", node, reason)
 	}
 	return ""
@@ -99,12 +103,13 @@ func (c *Coordinator) mayStillWrite(g *state.Group, node string) bool {
 func (c *Coordinator) howToProveStop(g *state.Group, node string) string {
 	confirm := fmt.Sprintf("power it off and run `haven node confirm-fenced %s`", node)
 	requires := c.requiredProof(g)
+	_, resets := c.log.State.Node(node).ResetTime()
 	switch {
 	case len(c.log.State.DevicesOf(node)) > 0:
 		return fmt.Sprintf("run `haven node fence %s`, or %s; then run this command again", node, confirm)
 	case requires == config.RequiresNothing:
 		return "run this command again when its lease has expired, in a few seconds"
-	case requires == config.RequiresQuorum && c.log.State.Node(node).Watchdog > 0:
+	case requires == config.RequiresQuorum && resets && c.exposedStorage(g, node) == "":
 		return fmt.Sprintf("wait until its watchdog has reset it, or %s; then run this command again", confirm)
 	}
 	return confirm + "; then run this command again"
@@ -165,6 +170,9 @@ func (c *Coordinator) decideForcedMove(g *state.Group) {
 			c.proposeOnce(record)
 		}
 		return
+	}
+	if report := c.peers.report(g.Owner, g.Spec.Name); g.IsGrantedByForce() && report.CopyState.Stale {
+		return // the start needs the operator's consent
 	}
 	ignored := g.ForcedMove.IgnoredChecks
 	notPassing := c.checksNotPassing(g, g.Moved)

@@ -8,6 +8,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -118,5 +119,48 @@ func TestEndOfForcedMove(t *testing.T) {
 		{"a silent target cancels the move", "ForcedMove", given(silent("n3"))},
 		{"a target that has yet to answer a new coordinator is awaited", "", given(unheard("n3"))},
 		{"the placement of a conflicting group is awaited", "", given(withRival, forced, released, unheard("n2"))},
+	})
+}
+
+// unfitCopy lets n3 report a copy that cannot be promoted. A stale copy only lacks writes.
+func unfitCopy(stale bool) change {
+	return reporting("n3", func(r *protocol.GroupReport) {
+		r.CopyState.Unfit = "the copy is unfit"
+		r.CopyState.Stale = stale
+	})
+}
+
+func forcedToN3(f *fixture) {
+	f.web.Moved = "n3"
+	f.web.ForcedMove = &state.ForcedMove{Index: f.web.Index}
+}
+
+func grantedToN3(f *fixture) { f.web.Owner = "n3" }
+
+func TestStaleCopyLosesData(t *testing.T) {
+	verify(t, given(withStorage), func(f *fixture) bool { return f.dataLossOfMove(f.web, "n3") != "" }, []example[bool]{
+		{"a stale copy lacks writes, even if the log does not say so", true, given(unfitCopy(true))},
+		{"another fault of the copy is no loss to accept", false, given(unfitCopy(false))},
+	})
+}
+
+func TestStaleCopyNeedsForce(t *testing.T) {
+	rule := func(f *fixture) bool { return f.placer.rankedCopy(f.web, "n3").Unfit == "" }
+	verify(t, given(withStorage, unfitCopy(true)), rule, []example[bool]{
+		{"a stale copy is unfit", false, given(released)},
+		{"a forced move makes it fit", true, given(released, forcedToN3)},
+		{"it remains so after the grant", true, given(forcedToN3, grantedToN3)},
+		{"it is unfit while another node owns the group", false, given(forcedToN3)},
+		{"force overrides no other fault", false, given(released, forcedToN3, unfitCopy(false))},
+	})
+}
+
+func TestStaleCopyKeepsTheMoveForced(t *testing.T) {
+	grantedLater := func(f *fixture) { f.web.Index++ }
+	rule := proposalsOf(func(f *fixture) { f.decideForcedMove(f.web) })
+	verify(t, given(withStorage, forcedToN3, grantedToN3), rule, []example[string]{
+		{"the consent lasts while the copy is stale", "", given(unfitCopy(true))},
+		{"it ends when the copy is current", "ForcedMove", nil},
+		{"a later grant has no consent to keep", "ForcedMove", given(unfitCopy(true), grantedLater)},
 	})
 }

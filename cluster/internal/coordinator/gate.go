@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -60,7 +59,7 @@ func (c *Coordinator) recordPermit(group string) {
 
 // awaitedByStart returns the nodes for which the owner's start of a group has to wait.
 //
-// A node that reports a part of the group as active always holds up the start. Doubt does so only until the start has
+// A node that reports a part of the group as active holds up the start. Doubt does so only until the start has
 // been permitted, so that the loss of a standby does not hold up the rest of the start. And while the owner holds the
 // group's data, no other node can serve the group. The owner then restarts a failed service as a single server would,
 // once it has checked its data for this start.
@@ -76,9 +75,9 @@ func (c *Coordinator) awaitedByStart(g *state.Group) (nodes []string) {
 		case node == g.Owner, selfFencing{c, g}.isShutOut(node):
 			cleared = true
 		case c.isSilent(node) || c.isOut(node):
-			cleared = start.permitted || holdsData || c.stoppedWhileAbsent(g, node)
+			cleared = start.permitted || holdsData || c.stoppedWhileAbsent(g, node) || c.isFoundOffSince(node, start.since)
 		case c.reportsActive(g, node):
-			cleared = false
+			cleared = (holdsData || !g.HasData()) && c.isBeyondFencing(g, node)
 		default:
 			cleared = start.permitted || c.foundStopped(g, node, start.id) || holdsData && c.SurelyElapsed(start.since, restartPatience)
 		}
@@ -91,14 +90,19 @@ func (c *Coordinator) awaitedByStart(g *state.Group) (nodes []string) {
 
 // ownerReportsData reports whether a group has storage or a database, and the owner reports all of that as running.
 func (c *Coordinator) ownerReportsData(g *state.Group) bool {
-	reported := c.ownersReport(g).Resources
 	for _, r := range g.Spec.Resources {
-		runs := func(s api.ResourceStatus) bool { return s.Name == r.Name && s.State == api.ResourceRunning }
-		if r.HasData() && !slices.ContainsFunc(reported, runs) {
+		if r.HasData() && !c.ownerReportsRunning(g, r.Name) {
 			return false
 		}
 	}
 	return g.HasData()
+}
+
+// ownerReportsRunning reports whether a group's owner reports the resource with the given name as running.
+func (c *Coordinator) ownerReportsRunning(g *state.Group, resource string) bool {
+	return slices.ContainsFunc(c.ownersReport(g).Resources, func(r api.ResourceStatus) bool {
+		return r.Name == resource && r.State == api.ResourceRunning
+	})
 }
 
 // stoppedWhileAbsent reports whether a node that cannot be asked has given the proof that a grant requires.
@@ -113,6 +117,20 @@ func (c *Coordinator) reportsActive(g *state.Group, node string) bool {
 	report := c.peers.report(node, g.Spec.Name)
 	return !report.OnlyInDoubt && slices.ContainsFunc(report.Resources, func(r api.ResourceStatus) bool {
 		return r.State != api.ResourceStopped && r.State != api.ResourceUnknown
+	})
+}
+
+// isBeyondFencing reports whether a node still answers although it has been fenced because of the group, and has nothing
+// active but resources that it cannot stop, and that run on the owner too. Haven has no means left against that node, and
+// the owner's start adds no second instance of anything.
+func (c *Coordinator) isBeyondFencing(g *state.Group, node string) bool {
+	boot := c.log.State.Node(node).FencedBoot
+	if g.FencedNode != node || boot == "" || boot != c.peers[node].boot {
+		return false
+	}
+	return !slices.ContainsFunc(c.peers.report(node, g.Spec.Name).Resources, func(r api.ResourceStatus) bool {
+		isStuckDuplicate := r.State == api.ResourceStopFailed && c.ownerReportsRunning(g, r.Name)
+		return r.State != api.ResourceStopped && !isStuckDuplicate
 	})
 }
 
@@ -137,14 +155,16 @@ func (c *Coordinator) hasProbedForLeave(node string) bool {
 }
 
 // fenceForStart marks the silent nodes that hold up a start for fencing, if that is the proof which the group requires.
+// About a node that is absent in maintenance, it only asks the fence devices.
 func (c *Coordinator) fenceForStart(g *state.Group) {
 	if c.ownerReportsData(g) {
 		return // the start waits only until the owner has checked its data
 	}
 	for _, node := range c.awaitedByStart(g) {
-		if c.needsFencing(node, c.requiredProof(g)) {
+		if c.needsFencing(g, node, c.requiredProof(g)) {
 			c.fencer.markForFencing(node, g.Spec.Name)
 		}
+		c.refreshPower(node, c.ownersStart(g).since)
 	}
 }
 
@@ -192,6 +212,16 @@ func (c *Coordinator) requestProbes() {
 	}
 }
 
+// ownersAwaitingPermits returns the nodes that have a start which has yet to pass the gate.
+func (c *Coordinator) ownersAwaitingPermits() (owners []string) {
+	for _, g := range c.log.State.OrderedGroups() {
+		if c.awaitsPermit(g) && !slices.Contains(owners, g.Owner) {
+			owners = append(owners, g.Owner)
+		}
+	}
+	return owners
+}
+
 // promptOwners lets the given nodes ask for their permits again now, instead of with the next heartbeat.
 func (c *Coordinator) promptOwners(owners []string) {
 	if c.lead.Resigned {
@@ -206,23 +236,6 @@ func (c *Coordinator) promptOwners(owners []string) {
 	}
 }
 
-// whyKeptDown returns why a new start of a group on the target would wait until an operator acts, because of a maintenance
-// on another node, and what to do. Otherwise the result is "".
-func (c *Coordinator) whyKeptDown(g *state.Group, target string) string {
-	for _, node := range c.possibleHosts(g.Spec.Name, g) {
-		absent := c.isOut(node) || c.isSilent(node) && c.mayBeInMaintenance(g, node) && !c.fencer.fenceable(node)
-		switch {
-		case node == g.Owner, node == target:
-		case absent && !c.stoppedWhileAbsent(g, node):
-			return fmt.Sprintf("%s is not responding, and the group may have been started there by hand during a maintenance; "+
-				"first start havend on %[1]s, or power it off and run `haven node confirm-fenced %[1]s`", node)
-		case !absent && c.log.State.Node(node).Maintenance && c.reportsActive(g, node):
-			return fmt.Sprintf("the group is also active on %s, which is in maintenance; first run `haven node ready %[1]s`", node)
-		}
-	}
-	return ""
-}
-
 // explainGate says why the start of a group waits for a node.
 func (c *Coordinator) explainGate(g *state.Group, node string) string {
 	switch {
@@ -230,6 +243,10 @@ func (c *Coordinator) explainGate(g *state.Group, node string) string {
 		return c.whyStopIsUnknown(g, node)
 	case c.reportsActive(g, node):
 		return "the group is active on " + node + ", and has to stop there first"
+	case c.peers.report(node, g.Spec.Name).OnlyInDoubt:
+		return "the probe of the group has failed on " + node + ", so the group has to stop there first"
+	case c.peers.condition(node).Shortage:
+		return node + " is short of system resources, and cannot probe whether the group is running there"
 	}
 	return "waiting for " + node + " to probe whether the group is running there"
 }

@@ -1,9 +1,11 @@
 package coordinator
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
@@ -154,19 +156,44 @@ func TestWhatKeepsAGroupDown(t *testing.T) {
 		cfg.Fencing = []config.FenceDevice{{Name: "pdu", Agent: "fence_pdu", Targets: []string{"n3"}}}
 		cfg.Groups[0].Requires = config.RequiresFencing
 	})
-	isKeptDown := func(f *fixture) bool { return f.whyKeptDown(f.web, "n1") != "" }
-	verify(t, given(requires(config.RequiresFencing)), isKeptDown, []example[bool]{
-		{"a node that has left in maintenance keeps the group down", true, given(leftInMaintenance("n3"))},
-		{"a fenced node does not", false, given(fenced("n3"), markedOut("n3"))},
-		{"nor does a fenced node whose last report has the group", false, given(inMaintenance("n3"), runs, fenced("n3"), markedOut("n3"))},
-		{"a node that is silent in maintenance does", true, given(inMaintenance("n3"), silent("n3"))},
-		{"silence alone is no matter of maintenance", false, given(silent("n3"))},
-		{"nor is a silent node that will be fenced", false, given(fenceable, thawing("n3"), silent("n3"))},
-		{"a node in maintenance that runs the group does", true, given(inMaintenance("n3"), runs)},
-		{"one that does not run the group does not", false, given(inMaintenance("n3"))},
-		{"a node that is not in maintenance stops the group by itself", false, given(runs)},
-		{"the owner is not awaited", false, given(inMaintenance("n2"), reportsResource("n2", "ip", api.ResourceRunning))},
-		{"nor is the target", false, given(inMaintenance("n1"), reportsResource("n1", "ip", api.ResourceRunning))},
+	fencingFailed := func(f *fixture) { f.state.Nodes["n3"].Fencing = &state.FenceJob{Tries: 1} }
+	foundOff := func(f *fixture) { f.power["n3"] = &powerQuery{answer: protocol.FenceResult{Off: true}} }
+	blocked := func(f *fixture) { f.web.Blocks = []api.BlockingFailure{{Node: "n3", Resource: "ip", Boot: "b"}} }
+	lags := func(f *fixture) { f.peers["n3"].logLag.late = true }
+	const starts, fences, staysDown = "starts", "fences", "stays down"
+	outcome := func(f *fixture) string {
+		switch r := f.Rules().Without("").Restartability(f.web, "n1"); {
+		case r.Obstacle != "":
+			return staysDown
+		case len(r.Fences) > 0:
+			return fences
+		}
+		return starts
+	}
+	verify(t, given(requires(config.RequiresFencing)), outcome, []example[string]{
+		{"a node that has left in maintenance keeps the group down", staysDown, given(leftInMaintenance("n3"))},
+		{"but not if its fence device says that it is off", starts, given(leftInMaintenance("n3"), foundOff)},
+		{
+			"unless another member distrusts that device", staysDown,
+			given(leftInMaintenance("n3"), foundOff, func(f *fixture) { f.peers["n2"].RefusesDeviceFor = []string{"n3"} }),
+		},
+		{"a fenced node does not", starts, given(fenced("n3"), markedOut("n3"))},
+		{"nor does a fenced node whose last report has the group", starts, given(inMaintenance("n3"), runs, fenced("n3"), markedOut("n3"))},
+		{"a node that is silent in maintenance does", staysDown, given(fenceable, inMaintenance("n3"), silent("n3"))},
+		{"so does a silent node without a fence device", staysDown, given(silent("n3"))},
+		{"a silent node with one is fenced", fences, given(fenceable, silent("n3"))},
+		{"also just after a maintenance", fences, given(fenceable, thawing("n3"), silent("n3"))},
+		{"unless that has failed already", staysDown, given(fenceable, silent("n3"), fencingFailed)},
+		{"the lease of a silent node expires by itself", starts, given(requires(config.RequiresQuorum), silent("n3"))},
+		{"that does not end a mount without a watchdog", staysDown, given(requires(config.RequiresQuorum), addStorage("disk"), silent("n3"))},
+		{"a node in maintenance that runs the group keeps it down", staysDown, given(inMaintenance("n3"), runs)},
+		{"one that does not run the group does not", starts, given(inMaintenance("n3"))},
+		{"a node that is not in maintenance stops the group by itself", starts, given(runs)},
+		{"a node that does not receive the log cannot confirm the stop", staysDown, given(lags)},
+		{"a node with a shortage cannot probe", staysDown, given(func(f *fixture) { f.peers["n3"].Shortage = true })},
+		{"a blocked group does not start", staysDown, given(blocked)},
+		{"the owner is not awaited", starts, given(inMaintenance("n2"), reportsResource("n2", "ip", api.ResourceRunning))},
+		{"nor is the target", starts, given(inMaintenance("n1"), reportsResource("n1", "ip", api.ResourceRunning))},
 	})
 }
 
@@ -186,5 +213,77 @@ func TestPromptOwners(t *testing.T) {
 	verify(t, nil, sends, []example[bool]{
 		{"the owner gets a heartbeat", true, nil},
 		{"a coordinator that has resigned sends none, which would delay the election", false, given(func(f *fixture) { f.lead.Resigned = true })},
+	})
+}
+
+func TestGateAfterFutileFencing(t *testing.T) {
+	survivedFencing := func(f *fixture) {
+		f.web.FencedNode = "n3"
+		f.state.Nodes["n3"].FencedBoot = firstBoot
+	}
+	onOwner := func(s api.ResourceState) change { return reportsResource("n2", "ip", s) }
+	onFenced := func(s api.ResourceState) change { return reportsResource("n3", "ip", s) }
+	runs, stuck := onOwner(api.ResourceRunning), onFenced(api.ResourceStopFailed)
+	withoutBoots := func(f *fixture) { f.state.Nodes["n3"].FencedBoot, f.peers["n3"].boot = "", "" }
+	common := given(requires(config.RequiresFencing), starting("n2"), probedFor("n1", "present"), survivedFencing)
+	verify(t, common, func(f *fixture) bool { return f.passesGate(f.web, "present") }, []example[bool]{
+		{"a stuck duplicate of what the owner runs does not hold up the start", true, given(runs, stuck)},
+		{"nor do stopped resources beside it", true, given(runs, stuck, reportsResource("n3", "app", api.ResourceStopped))},
+		{"a resource that the node may yet stop does", false, given(runs, onFenced(api.ResourceRunning))},
+		{"so does one that the owner has stopped", false, given(onOwner(api.ResourceStopped), stuck)},
+		{"the owner has to run that very resource", false, given(reportsResource("n2", "app", api.ResourceRunning), stuck)},
+		{"an owner with the data goes on", true, given(holdingData, runs, stuck)},
+		{"an owner without the group's data waits", false, given(addStorage("disk"), runs, stuck)},
+		{"the fencing must have been for this group", false, given(runs, stuck, func(f *fixture) { f.web.FencedNode = "" })},
+		{"a node that has booted since can be fenced again", false, given(runs, stuck, rebooted("n3"))},
+		{"an answer without a boot id matches no fencing", false, given(runs, stuck, withoutBoots)},
+	})
+}
+
+// reportedOff lets the fence device of a node answer a query that begins now.
+func reportedOff(node string) change {
+	return func(f *fixture) { f.power[node] = &powerQuery{answer: protocol.FenceResult{Off: true}, asked: f.Now} }
+}
+
+func TestGateTrustsThePowerSwitch(t *testing.T) {
+	common := given(requires(config.RequiresFencing), probedFor("n1", "present"), leftInMaintenance("n3"))
+	verify(t, common, func(f *fixture) bool { return f.passesGate(f.web, "present") }, []example[bool]{
+		{"a node that is found off after the start has begun is cleared", true, given(starting("n2"), reportedOff("n3"))},
+		{"an earlier answer is not enough", false, given(reportedOff("n3"), after(time.Second), starting("n2"))},
+	})
+}
+
+func TestFenceForStart(t *testing.T) {
+	rule := marksForFencing(func(f *fixture) { f.fenceForStart(f.web) })
+	verify(t, given(requires(config.RequiresFencing), starting("n2")), rule, []example[bool]{
+		{"a node that has yet to probe is not fenced", false, nil},
+		{"a silent node is fenced", true, given(silent("n3"))},
+	})
+}
+
+func TestOwnersAwaitingPermits(t *testing.T) {
+	withOther := withConfig(func(cfg *config.Cluster) {
+		cfg.Groups = append(cfg.Groups, config.Group{Name: "other", Nodes: []string{"n2"}})
+	})
+	startsOther := func(f *fixture) {
+		f.state.Groups["other"].Owner = "n2"
+		f.trackStart(f.peers["n2"], &protocol.GroupReport{Group: "other", Start: "second"})
+	}
+	rule := func(f *fixture) string { return strings.Join(f.ownersAwaitingPermits(), " ") }
+	verify(t, nil, rule, []example[string]{
+		{"an owner with a start waits", "n2", given(starting("n2"))},
+		{"an owner with a permit does not", "", given(starting("n2"), permitted)},
+		{"an owner with two starts is named once", "n2", given(withOther, starting("n2"), startsOther)},
+	})
+}
+
+func TestWhyAProbeIsAwaited(t *testing.T) {
+	rule := func(f *fixture) string {
+		return regexp.MustCompile("waiting for|has failed|short of").FindString(f.explainGate(f.web, "n3"))
+	}
+	verify(t, nil, rule, []example[string]{
+		{"a probe takes time", "waiting for", nil},
+		{"a failed probe is named", "has failed", given(reporting("n3", func(r *protocol.GroupReport) { r.OnlyInDoubt = true }))},
+		{"a shortage is named", "short of", given(func(f *fixture) { f.peers["n3"].Shortage = true })},
 	})
 }

@@ -60,6 +60,7 @@ func (c *Coordinator) prepareGrant(name string, g *state.Group, p placement.Deci
 
 	return &state.GrantRecord{
 		Group: name, Node: p.Node, Prev: g.Index, Adopted: adopted,
+		ThroughPeer: !adopted && r.CopyState.ThroughPeer && c.placer.mayUsePeer(g, p.Node),
 		Uncontested: uncontested, HandedOver: uncontested && c.releasedRecently(name, g),
 		UnfencedOwner: selfFencing{c, g}.unfencedOwner(), Reason: c.grantReason(g, p, adopted),
 	}
@@ -87,11 +88,11 @@ func (c *Coordinator) ensureStoppedOnOthers(name string, g *state.Group, target 
 			continue
 		}
 		ok, confirmed := c.knownStopped(name, g, node, requires)
-		ok = ok || selfFencing{c, g}.mayDisplace(node)
+		ok = ok || selfFencing{c, g}.mayDisplace(node) || c.isFoundOff(node)
 		if !ok && !confirmed {
 			c.keepOnAgenda()
 		}
-		if !ok && c.needsFencing(node, requires) {
+		if !ok && c.needsFencing(g, node, requires) {
 			c.fencer.markForFencing(node, name)
 		}
 		safe = safe && ok
@@ -101,8 +102,8 @@ func (c *Coordinator) ensureStoppedOnOthers(name string, g *state.Group, target 
 }
 
 // needsFencing reports whether a node must be fenced before a group with the given requirement can start elsewhere.
-func (c *Coordinator) needsFencing(node string, requires config.Requires) bool {
-	mustBeOff := requires == config.RequiresFencing || c.log.State.Node(node).ThawIndex > 0
+func (c *Coordinator) needsFencing(g *state.Group, node string, requires config.Requires) bool {
+	mustBeOff := requires == config.RequiresFencing || c.log.State.Node(node).ThawIndex > 0 || c.exposedStorage(g, node) != ""
 	return mustBeOff && c.isSilent(node)
 }
 
@@ -192,6 +193,9 @@ func (c *Coordinator) knownStopped(name string, g *state.Group, node string, req
 	}
 	switch requires {
 	case config.RequiresNothing:
+		if c.consensus.Hears040(node) && g.MayRunOn(node) {
+			return false, false // the node is up and may keep the group, but can never learn of a new owner
+		}
 		return c.noRecentExtension(node), false
 	case config.RequiresQuorum:
 		return c.surelyExpired(node, g), false
@@ -232,7 +236,7 @@ func (c *Coordinator) surelyExpired(node string, g *state.Group) bool {
 	if all := g.WithOldResources(); all.AddressesOnly() {
 		return c.addressesExpired(node)
 	}
-	return c.surelyReset(node)
+	return c.exposedStorage(g, node) == "" && c.surelyReset(node)
 }
 
 // addressesExpired reports whether the kernel of a silent node has removed the addresses that depend on its lease.

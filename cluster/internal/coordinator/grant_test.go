@@ -135,3 +135,37 @@ func TestLaggingStandbyCountsAsStopped(t *testing.T) {
 		{"a node in maintenance is awaited", false, given(func(f *fixture) { f.state.Nodes["n3"].Maintenance = true })},
 	})
 }
+
+func TestGrantTrustsThePowerSwitch(t *testing.T) {
+	common := given(requires(config.RequiresFencing), released, leftInMaintenance("n2"))
+	verify(t, common, func(f *fixture) bool { return f.grantTo("n3") != nil }, []example[bool]{
+		{"a node that has left in maintenance holds up the grant", false, nil},
+		{"it does not once it is found off", true, given(reportedOff("n2"))},
+	})
+}
+
+func TestGrantThroughPeer(t *testing.T) {
+	diskless := reporting("n3", func(r *protocol.GroupReport) { r.CopyState.ThroughPeer = true })
+	version := func(v api.ClusterVersion) change { return func(f *fixture) { f.state.ClusterVersion = v } }
+	common := given(withStorage, released, version(api.NewestVersion))
+	examples := []example[bool]{
+		{"a node without a disk serves the data of its peer", true, given(diskless)},
+		{"a node with a disk does not", false, nil},
+		{"the peer must have the newest data", false, given(diskless, newestOn("n3"))},
+		{"all members must understand such a grant", false, given(diskless, version(api.OldestVersion))},
+	}
+	verify(t, common, func(f *fixture) bool { return f.placer.mayUsePeer(f.web, "n3") }, examples)
+	adoption := example[bool]{"an adoption promotes nothing", false, given(diskless, foundOn("n3"))}
+	verify(t, common, func(f *fixture) bool { return f.grantTo("n3").ThroughPeer }, append(examples, adoption))
+}
+
+func TestSilenceOfOutdatedMember(t *testing.T) {
+	outdated := func(f *fixture) { f.consensus.NoteOutdatedSender(protocol.OutdatedSender{Node: "n2"}) }
+	standby := func(f *fixture) { f.web.MayRunOnNodes = nil }
+	rule := func(f *fixture) bool { return f.stoppedWhileAbsent(f.web, "n2") }
+	verify(t, given(released, silent("n2")), rule, []example[bool]{
+		{"a silent former owner counts as stopped", true, nil},
+		{"one that is up with version 0.4.0 does not", false, given(outdated)},
+		{"a standby with that version does", true, given(outdated, standby)},
+	})
+}

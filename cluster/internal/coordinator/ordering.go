@@ -171,7 +171,7 @@ func (c *Coordinator) stopDependentsFirst(g *state.Group, p placement.Decision) 
 	}
 	c.keepOnAgenda()
 	for _, stop := range stops {
-		if stop.silent && c.needsFencing(stop.node, c.requiredProof(stop.group)) && !stop.frozen {
+		if stop.silent && c.needsFencing(stop.group, stop.node, c.requiredProof(stop.group)) && !stop.frozen {
 			c.fencer.markForFencing(stop.node, stop.group.Spec.Name)
 		}
 	}

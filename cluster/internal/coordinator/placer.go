@@ -146,6 +146,9 @@ func (pl *placer) whyMayBeReset(node string) api.Reason {
 	if ns.Fencing != nil {
 		return api.Reason{Node: node, Code: placement.ReasonResetting, Text: node + " is about to be fenced"}
 	}
+	if c.isUnderTest(node) {
+		return whyUnderTest(node)
+	}
 	if ns.Watchdog == 0 {
 		return api.Reason{}
 	}
@@ -184,7 +187,7 @@ func (pl *placer) missingWatchdog(g *state.Group, node string) api.Reason {
 	}
 	cfg := c.consensus.Config()
 	required := cfg.Watchdog.Mode == config.WatchdogRequired && state.NeedsWatchdog(&g.Spec, node, cfg)
-	if required && c.peers[node].Watchdog == 0 {
+	if required && c.peers[node].Watchdog == 0 && !c.peers[node].OnlyUnreliable {
 		return api.Reason{
 			Node: node, Code: placement.ReasonNoWatchdog,
 			Text: node + " has no armed watchdog (see its journal)",
@@ -354,6 +357,7 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 		badPath := pl.hasBadPath(g, node)
 		out.Candidates = append(out.Candidates, placement.Candidate{
 			Node: node, Excluded: pl.whyExcluded(g, node), Copy: pl.rankedCopy(g, node), OldData: pl.coordinator.log.State.WhyOutdated(g, node),
+			MayUsePeer: pl.mayUsePeer(g, node), FailedStart: hasFailedStart(g, node),
 			Checks: pl.fitness(g, node), Shortage: pl.hasShortage(g, node), Disk: c.diskFault(node),
 			LinkDown: pl.hasSoftFailure(g, node) || badPath, BadPath: badPath, Suspected: c.Gossip.Suspicion(c.Self, node),
 		})

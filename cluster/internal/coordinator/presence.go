@@ -258,7 +258,7 @@ func (c *Coordinator) IsLeaving(node string) bool {
 // with the log, and not be about to be fenced or reset.
 func (c *Coordinator) isHealthyVoter(node string) bool {
 	healthy := c.presenceOf(node) == Present && c.diskFault(node) == "" && !c.isBehind(node)
-	return healthy && c.log.State.Node(node).Fencing == nil && !c.isResetting(node)
+	return healthy && c.log.State.Node(node).Fencing == nil && !c.isResetting(node) && !c.isUnderTest(node)
 }
 
 // duplicateNodes returns the node names that two machines use, as far as any node in contact knows.

@@ -23,6 +23,9 @@ func (c *Coordinator) isProposed(subject string) bool {
 // proposeOnce proposes a record, unless one about the same subject is pending. raft loses a
 // proposal only together with the leadership.
 func (c *Coordinator) proposeOnce(r state.Record) {
+	if _, tooNew := c.log.State.Lacks(r); tooNew {
+		return // the rule takes effect when the cluster version has risen
+	}
 	subject := subjectOf(r)
 	c.keepOnAgenda()
 	if c.isProposed(subject) || !c.admission.mayAppendEntries() || c.logUnwritable() != "" {
@@ -82,6 +85,12 @@ func subjectOf(record state.Record) string {
 		return aboutNode(r.Node)
 	case *state.WatchdogArmedRecord:
 		return aboutNode(r.Node)
+	case *state.PausableRecord:
+		return aboutNode(r.Node)
+	case *state.WatchdogTestRecord:
+		return "watchdog test " + r.Node
+	case *state.UnfencedStorageRecord:
+		return aboutGroup(r.Group)
 	case *state.ThawedRecord:
 		return aboutNode(r.Node)
 	case *state.RemoveNodeRecord:
@@ -117,6 +126,8 @@ func subjectOf(record state.Record) string {
 		return aboutStorage(r.Storage)
 	case *state.ActivateConfigRecord, *state.CancelConfigRecord:
 		return aboutConfig
+	case *state.UpgradeRecord:
+		return aboutClusterVersion
 	case *state.RequestRecord:
 		return aboutRequest(r.Request.ID)
 	}

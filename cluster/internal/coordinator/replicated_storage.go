@@ -41,6 +41,10 @@ func (pl *placer) rankedCopy(g *state.Group, node string) protocol.CopyState {
 	if !slices.ContainsFunc(g.Spec.Resources, state.ReportsCopies) {
 		return copyState
 	}
+	if copyState.Stale && g.IsForcedTo(node) && (g.Owner == "" || g.Owner == node) {
+		copyState.Unfit = ""
+		copyState.Stale = false
+	}
 	s, asked := pl.samplings[g.Spec.Name]
 	outstanding := asked && s.index == g.Index && !pl.hasSampled(g, node)
 	overdue := outstanding && c.SurelyElapsed(s.since, sampleTimeout)
@@ -51,6 +55,20 @@ func (pl *placer) rankedCopy(g *state.Group, node string) protocol.CopyState {
 		copyState.Rank = placement.RankUnknown
 	}
 	return copyState
+}
+
+// mayUsePeer reports whether a node without a disk could be granted the group, to serve the data of its peer.
+func (pl *placer) mayUsePeer(g *state.Group, node string) bool {
+	s := pl.coordinator.log.State
+	if !pl.coordinator.peers.report(node, g.Spec.Name).CopyState.ThroughPeer {
+		return false
+	}
+	_, tooNew := s.Lacks(&state.GrantRecord{ThroughPeer: true})
+	return !tooNew && s.PeerHasNewestData(g, node)
+}
+
+func hasFailedStart(g *state.Group, node string) bool {
+	return slices.ContainsFunc(g.FailedStarts, func(f api.Failure) bool { return f.Node == node })
 }
 
 // hasSampled reports whether a node has sampled its copies since the request for a group.

@@ -26,6 +26,7 @@ var requestChecks = map[api.Verb]func(*Coordinator, *api.Request) *api.RequestRe
 	api.RequestMove:    (*Coordinator).checkMove,
 	api.RequestBan:     (*Coordinator).checkBan,
 	api.RequestCleanup: (*Coordinator).checkCleanup,
+	api.RequestReady:   (*Coordinator).checkReady,
 	api.RequestNewest:  (*Coordinator).checkNewest,
 	api.RequestFence:   (*Coordinator).checkFence,
 	api.RequestConfirm: (*Coordinator).checkPoweredOff,
@@ -37,6 +38,8 @@ var requestChecks = map[api.Verb]func(*Coordinator, *api.Request) *api.RequestRe
 	api.RequestDrain:   (*Coordinator).checkServer,
 	api.RequestDisable: (*Coordinator).checkServer,
 	api.RequestEnable:  (*Coordinator).checkServer,
+
+	api.RequestTestWatchdog: (*Coordinator).checkWatchdogTest,
 }
 
 // Accept checks and proposes a request. A nil result means that the answer comes later.
@@ -209,14 +212,17 @@ func (c *Coordinator) checkConfig(req *api.Request) *api.RequestResult {
 	return c.checkGroupsKeepNodes(req)
 }
 
-// checkGroupsKeepNodes refuses a configuration that would leave a running group without a node, unless the operator has
-// confirmed a preview or used --force.
+// checkGroupsKeepNodes refuses a configuration that would leave a running group down, for good or until a node is fenced,
+// unless the operator has confirmed a preview or used --force.
 func (c *Coordinator) checkGroupsKeepNodes(req *api.Request) *api.RequestResult {
 	if req.Force {
 		return nil
 	}
 	var groups []string
 	for _, x := range c.predictor.Preview(c.Rules(), req) {
+		if x.What == api.TransitionFence {
+			return state.Refuse(api.CodeUnsafe, "%s. Nothing was changed; to apply it anyway: haven configure apply --force", x.Text)
+		}
 		sameName := func(g config.Group) bool { return g.Name == x.Group }
 		if x.What == api.TransitionStop && slices.ContainsFunc(req.Config.Groups, sameName) {
 			groups = append(groups, x.Group)

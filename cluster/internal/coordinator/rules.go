@@ -107,7 +107,8 @@ func (Rules) RetryBackoff(retries int) time.Duration { return retryBackoff(retri
 
 // WouldRelease reports whether the placement p takes a group from its owner.
 func (r Rules) WouldRelease(g *state.Group, p placement.Decision) bool {
-	return r.c.whyReleased(g.Spec.Name, g, p) != ""
+	shutsDown := g.Owner != "" && g.Owner == r.c.leaving // unlike a standby, that stops even a blocked group
+	return shutsDown && len(g.Blocks) > 0 || r.c.whyReleased(g.Spec.Name, g, p) != ""
 }
 
 // DescribeSwitchover returns a clause about what a database's primary would wait for before the placement p, or "".
@@ -139,11 +140,8 @@ func (r Rules) RequiredProof(g *state.Group) config.Requires { return r.c.requir
 // KnownStopped reports whether a group is known to be stopped on a node, with the proof that the group requires.
 func (r Rules) KnownStopped(g *state.Group, node string) bool {
 	stopped, _ := r.c.knownStopped(g.Spec.Name, g, node, r.c.requiredProof(g))
-	return stopped
+	return stopped || r.c.isFoundOff(node)
 }
-
-// WhyKeptDown returns why a new start of a group on the target would wait for an operator, and what to do; or "".
-func (r Rules) WhyKeptDown(g *state.Group, target string) string { return r.c.whyKeptDown(g, target) }
 
 // SkipsWatchdog reports whether the failover of a group from a silent node would not wait for that node's watchdog.
 func (r Rules) SkipsWatchdog(g *state.Group, node string) bool {
@@ -162,8 +160,11 @@ func (r Rules) SilenceEndsBlock(g *state.Group, b api.BlockingFailure) bool {
 
 // NeedsFencing reports whether a grant of the group would have a silent node fenced.
 func (r Rules) NeedsFencing(g *state.Group, node string) bool {
-	return r.c.needsFencing(node, r.c.requiredProof(g))
+	return r.c.needsFencing(g, node, r.c.requiredProof(g))
 }
+
+// ExposedStorage returns the resource of a group for which the watchdog of a virtual machine is no proof, or "".
+func (r Rules) ExposedStorage(g *state.Group, node string) string { return r.c.exposedStorage(g, node) }
 
 // IsFenceable reports whether a node has a fence device, and may be fenced.
 func (r Rules) IsFenceable(node string) bool { return r.c.fencer.fenceable(node) }

@@ -94,7 +94,7 @@ func (f selfFencing) decideVacated() {
 	}
 	if f.isVacated(g.UnfencedOwner) {
 		f.c.proposeOnce(&state.VacatedRecord{Group: g.Spec.Name, Prev: g.Index})
-	} else if f.c.needsFencing(g.UnfencedOwner, config.RequiresQuorum) {
+	} else if f.c.needsFencing(g, g.UnfencedOwner, config.RequiresQuorum) {
 		f.c.fencer.markForFencing(g.UnfencedOwner, g.Spec.Name)
 	}
 }
@@ -143,6 +143,9 @@ func (f selfFencing) waitsForWatchdog() bool {
 	if f.c.log.State.Node(g.Owner).Watchdog == 0 || f.c.requiredProof(g) != config.RequiresQuorum || g.Spec.AddressesOnly() {
 		return false
 	}
+	if f.c.exposedStorage(g, g.Owner) != "" {
+		return false
+	}
 	mayFenceItself := slices.ContainsFunc(g.Spec.Resources, func(r config.Resource) bool { return r.SelfFencing })
 	return !mayFenceItself || f.c.peers.report(g.Owner, g.Spec.Name).SelfFencing.WhyNot != ""
 }
@@ -152,6 +155,9 @@ func (f selfFencing) explain(out *api.GroupStatus) {
 	g := f.g
 	out.SelfFencing = f.skipsWatchdog(g.Owner)
 	out.WaitsForWatchdog = f.waitsForWatchdog()
+	if f.c.requiredProof(g) == config.RequiresQuorum || state.WatchdogFenced(f.c.consensus.Config(), g.Owner) {
+		out.ExposedStorage = f.c.exposedStorage(g, g.Owner)
+	}
 	out.WhyNotSelfFencing = f.c.peers.report(g.Owner, out.Name).SelfFencing.WhyNot
 	if g.Ownership == state.Displacing && len(g.Spec.Addresses()) > 0 {
 		text := g.UnfencedOwner + " may still have the virtual IPs"

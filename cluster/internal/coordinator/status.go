@@ -147,7 +147,7 @@ func (c *Coordinator) awaitedStops(g *state.Group, target string, requires confi
 		if n == target {
 			continue
 		}
-		if ok, _ := c.knownStopped(g.Spec.Name, g, n, requires); !ok {
+		if ok, _ := c.knownStopped(g.Spec.Name, g, n, requires); !ok && !c.isFoundOff(n) {
 			nodes = append(nodes, n)
 		}
 	}
@@ -157,9 +157,13 @@ func (c *Coordinator) awaitedStops(g *state.Group, target string, requires confi
 // whyStopIsUnknown says why knownStopped does not hold for a node.
 func (c *Coordinator) whyStopIsUnknown(g *state.Group, node string) string {
 	if c.isOut(node) {
-		return node + " has left the cluster during a maintenance, so Haven cannot tell whether the group was started there by hand"
+		return node + " has left the cluster during a maintenance, so Haven cannot tell whether the group was started there by hand" +
+			c.describePower(node)
 	}
-	return node + " has not confirmed that it stopped the group"
+	if resource := c.exposedStorage(g, node); resource != "" && c.isSilent(node) {
+		return node + " has not confirmed that it stopped the group: its virtual machine may only be paused, and then write to " + resource + " again"
+	}
+	return node + " has not confirmed that it stopped the group" + c.describePower(node)
 }
 
 // withLinkProblems returns a copy of placement's reasons in which no node with a linkProblem counts as ready.
@@ -235,6 +239,7 @@ func (c *Coordinator) DescribeNode(out *api.NodeStatus) Presence {
 	out.Late = p.lateCount
 	out.NoPing = p.NoPing
 	out.Softdog = p.Softdog
+	out.EarliestReset = p.EarliestReset.Milliseconds()
 	out.ClockAhead = p.clockAhead
 	out.Leftovers = p.leftovers(c.log.State)
 	if current == Present {

@@ -47,6 +47,19 @@ func (ln *Node) oldestSample(lg *localGroup) (number int64) {
 	return number
 }
 
+// servesThroughPeer returns CopyState.ThroughPeer for a group: some storage has no disk, and all storage reaches a complete
+// copy on the peer.
+func (ln *Node) servesThroughPeer(lg *localGroup) (needed bool) {
+	for _, lr := range lg.resources {
+		sample := ln.copyOf(lr)
+		if state.ReportsCopies(lr.def) && !sample.ThroughPeer && !sample.PeerUpToDate {
+			return false
+		}
+		needed = needed || sample.ThroughPeer
+	}
+	return needed
+}
+
 // handleCopyReport records the state of this node's copy, and tells each group that has the storage, including a group
 // that still runs the storage under an earlier configuration.
 func (ln *Node) handleCopyReport(ev protocol.CopyReported) {

@@ -112,3 +112,29 @@ func TestWhenAGroupServesItsStorage(t *testing.T) {
 		}
 	}
 }
+
+func TestWhenAGroupIsServedThroughThePeer(t *testing.T) {
+	second := config.Resource{Name: "r1", Agent: "drbddisk", Args: []string{"r1"}, Replicated: true}
+	var (
+		diskless = protocol.CopyState{ThroughPeer: true}
+		inSync   = protocol.CopyState{PeerUpToDate: true}
+		sole     = protocol.CopyState{Sole: "disconnected"}
+	)
+	for _, c := range []struct {
+		sentence      string
+		first, second protocol.CopyState
+		want          bool
+	}{
+		{"no volume has a disk", diskless, diskless, true},
+		{"one volume has no disk, and the other is in sync", diskless, inSync, true},
+		{"the peer lacks the data of one volume", diskless, sole, false},
+		{"all volumes have their disks", inSync, inSync, false},
+	} {
+		f := newFixture(t, volume, second, webServer)
+		f.copies[volume.StorageName()] = copySample{CopyState: c.first}
+		f.copies[second.StorageName()] = copySample{CopyState: c.second}
+		if got := f.servesThroughPeer(f.group); got != c.want {
+			t.Errorf("%s: got %v, want %v", c.sentence, got, c.want)
+		}
+	}
+}

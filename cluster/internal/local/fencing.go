@@ -15,10 +15,10 @@ import (
 // fencer carries out the fencing that the log assigns to this node.
 type fencer struct {
 	local        *Node
-	attempts     map[string]*fenceAttempt // by target
-	permits      map[string]fencePermit   // by target
-	devices      map[string]api.DeviceStatus
-	warnedFenced bool // this daemon has logged that the node survived fencing
+	attempts     map[string]*fenceAttempt                       // by target
+	permits      map[string]fencePermit                         // by target
+	checks       map[protocol.DeviceTarget]protocol.FenceHealth // the newest results
+	warnedFenced bool                                           // this daemon has logged that the node survived fencing
 }
 
 // fenceAttempt is an attempt of this node to fence another node. The attempt waits for a permit, calls the devices, and
@@ -220,58 +220,6 @@ func (ln *Node) StopIfFenced() {
 			ln.Invalidate()
 		}
 	}
-}
-
-// handleHealth records the health of a fence device.
-func (x *fencer) handleHealth(ev protocol.FenceHealth) {
-	ln := x.local
-	old, known := x.devices[ev.Device]
-	d := api.DeviceStatus{Name: ev.Device, State: api.CheckOK}
-	if ev.OK {
-		ln.consensus.RecordFenceCheck(ev.Device, ev.Took)
-	} else {
-		d.State = api.CheckFailed
-		d.Reason = ev.Reason
-		d.Output = ev.Output
-	}
-	x.devices[ev.Device] = d
-	if known && old.State == d.State {
-		return
-	}
-
-	ln.Invalidate()
-	if !ev.OK {
-		ln.Publish(api.Notice{Level: api.LevelError, Kind: api.NoticeFencing, Output: ev.Output},
-			"fence device %s is not working from this node: %s", ev.Device, ev.Reason)
-	} else if known {
-		ln.Note(api.LevelInfo, api.NoticeFencing, "", "", "fence device %s is working again", ev.Device)
-	}
-}
-
-// DeviceStatus returns the health of each configured fence device, as seen from this node.
-func (ln *Node) DeviceStatus() []api.DeviceStatus {
-	var out []api.DeviceStatus
-	for _, d := range ln.consensus.Config().Fencing {
-		st := api.DeviceStatus{State: api.CheckUnknown}
-		if known, ok := ln.fencer.devices[d.Name]; ok {
-			st = known
-		}
-		st.Name = d.Name
-		st.Agent = d.Agent
-		st.Targets = d.Targets
-		out = append(out, st)
-	}
-	return out
-}
-
-// failedDevices returns Condition.FailedDevices.
-func (x *fencer) failedDevices() (names []string) {
-	for _, d := range x.local.consensus.Config().Fencing {
-		if x.devices[d.Name].State == api.CheckFailed {
-			names = append(names, d.Name)
-		}
-	}
-	return names
 }
 
 // FenceAttempt returns this node's attempt to fence the target, as assigned by the log, or nil.

@@ -12,8 +12,8 @@ import (
 )
 
 // This file has both sides of the gate that the start of a group passes; package coordinator has the rule. The owner
-// names its start, and the other nodes probe the group for that start. These probes are monitors of stopped resources,
-// so a probe that fails or hangs leaves the group stopped, and causes no stop, block or fencing.
+// names its start, and the other nodes probe the group for that start. These probes are monitors of stopped resources.
+// One that fails or hangs is no answer, and the node then finds out by other means; see resolveDoubt.
 
 // nameStart gives the start of a gated group an ID, unless the start has one. A start lasts from the request of its
 // first permit until the group runs, a resource is stopped, or the start is withdrawn.
@@ -103,20 +103,44 @@ func (lg *localGroup) isAskedToProbe() bool { return lg.probeRequest.start != ""
 
 // recordProbe records that a monitor in the batch b has answered the request that was in force when it began.
 //
-// A monitor that has failed or timed out counts too. This node knows the resource to be stopped, and its broken agent must
-// not keep the group down everywhere. Maintenance is the exception, because it invites an administrator to start resources.
-//
 // The owner's check of its data counts only if the data is found, even if on_failure ignores the resource's failures.
 func (ln *Node) recordProbe(b *batch, lr *localResource, ev protocol.Result) {
 	lg := b.group
-	ev.Action = api.Probe
-	inDoubt := ev.Outcome == api.Failed || ev.Outcome == api.Unfinished || ev.Outcome == api.NoResult
+	inDoubt := ln.leavesDoubt(lg, lr, ev)
 	isFound := ev.Outcome.CountsAsRunning()
-	if lg.inMaintenance && inDoubt && !ln.presumedStopped(lg, lr, ev) || lg.start != "" && !isFound {
+	switch {
+	case lg.start != "" && !isFound, inDoubt && lg.inMaintenance:
 		lr.probedFor = ""
-		return
+	case !inDoubt:
+		lr.probedFor = b.forStart
 	}
-	lr.probedFor = b.forStart
+}
+
+// leavesDoubt reports whether a monitor has failed to tell if a resource runs. A missing agent or program leaves no doubt.
+func (ln *Node) leavesDoubt(lg *localGroup, lr *localResource, ev protocol.Result) bool {
+	ev.Action = api.Probe
+	hasFailed := ev.Outcome == api.Failed || ev.Outcome == api.Unfinished || ev.Outcome == api.NoResult
+	return hasFailed && !ln.presumedStopped(lg, lr, ev)
+}
+
+// resolveDoubt has a stopped resource of a gated group probed if its monitor has left doubt on a standby, and reports whether
+// it does so. As after a restart of the daemon, the probe notices a missing program, and a stop follows if the probe fails
+// too. So a broken monitor only delays a start. If the stop fails as well, the group is blocked, but nobody is fenced.
+//
+// A resource that has answered for the present start is left alone, so that a block does not interrupt that start.
+func (ln *Node) resolveDoubt(lg *localGroup, lr *localResource, ev protocol.Result) bool {
+	g := ln.loggedGroup(lg)
+	if g == nil || g.Owner == ln.Self || !ln.consensus.Log.State.IsGated(g) || ln.isFrozen(lg) {
+		return false
+	}
+	hasAnswered := lg.isAskedToProbe() && lr.probedFor == lg.probeRequest.start
+	canRunAgents := ev.Outcome != api.NoResult
+	if lr.phase != resourceStopped || hasAnswered || !canRunAgents || !ln.leavesDoubt(lg, lr, ev) {
+		return false
+	}
+	lr.on(probeNeeded)
+	ln.InvalidateGroup(lg.name)
+	return true
 }
 
 // probedFor returns GroupReport.ProbedFor.

@@ -73,14 +73,22 @@ func (ln *Node) Condition() protocol.Condition {
 	if !ln.hasJoined() {
 		formerStorage = slices.Clone(ln.formerStorage)
 	}
+	failedDevices, stillFenceable := ln.fencer.failedDevices()
 	return protocol.Condition{
 		DuplicateNodes:   ln.consensus.DuplicateNodes(),
 		Hardware:         hardware,
 		Probed:           ln.readyToJoin(),
 		Fencings:         ln.fencer.fenceReports(),
-		FailedDevices:    ln.fencer.failedDevices(),
+		FailedDevices:    failedDevices,
+		RefusesDeviceFor: ln.fencer.refusedTargets(),
+		StillFenceable:   stillFenceable,
 		Watchdog:         ln.watchdog.timeout,
 		Softdog:          ln.watchdog.softdog,
+		EarliestReset:    ln.watchdog.earliest,
+		Pausable:         ln.watchdog.pausable,
+		OnlyUnreliable:   ln.watchdog.onlyUnreliable,
+		WatchdogTest:     ln.watchdog.test,
+		Unfed:            ln.watchdog.unfed(),
 		NoPing:           ln.noPing,
 		Disk:             ln.consensus.DiskState(),
 		Shortage:         ln.shortage,

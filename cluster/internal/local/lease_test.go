@@ -120,3 +120,37 @@ func TestWhichGroupsRestartWithoutALease(t *testing.T) {
 		{"a group that the log lacks is not restarted", (*fixture).deleteFromLog, false},
 	}, restarts)
 }
+
+func TestForfeitedLeaseEndsAtOnce(t *testing.T) {
+	f := newFixture(t, webServer)
+	f.ForfeitLease()
+	if !f.leaseExpired || f.nodeLease != f.Now {
+		t.Errorf("the lease ends at %v (expired: %v), want it to have expired at %v", f.nodeLease, f.leaseExpired, f.Now)
+	}
+}
+
+// inheritFrom040 makes the log one that version 0.4.0 has stored, and that no newer coordinator has taken over.
+func (f *fixture) inheritFrom040() {
+	member := openMemberWithFormat(f.t, f.Context, protocol.StoreFormat040, f.state)
+	member.Log = f.consensus.Log
+	f.consensus = member
+	f.state.ClusterVersion = api.OldestVersion
+}
+
+func TestWhichGroupsOutliveTheLeaseWhenOthersTakeOver(t *testing.T) {
+	fenceBetweenLogs := func(f *fixture) {
+		f.updateKeepPolicy(f.group)
+		f.beginRejoin()
+		f.state.Nodes["n1"].FencedBoot = "boot"
+	}
+	checkRules(t, webServer, []rule[bool]{
+		{"a group that requires fencing is kept otherwise", asIs, true},
+		{"a group yields to members with version 0.4.0", (*fixture).inheritFrom040, false},
+		{"a group in maintenance does not yield", both((*fixture).inheritFrom040, (*fixture).beginMaintenance), true},
+		{"the last known policy does not count on a fenced node", fenceBetweenLogs, false},
+	}, func(f *fixture, change func()) bool {
+		f.requireFencing()
+		change()
+		return f.survivesLeaseExpiry(f.group)
+	})
+}

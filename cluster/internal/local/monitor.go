@@ -214,8 +214,11 @@ func (ln *Node) monitorsEnded(b *batch) {
 			continue
 		}
 		ln.recordProbe(b, lr, ev)
+		if ln.resolveDoubt(lg, lr, ev) {
+			continue
+		}
 		if soughtStray && ev.Outcome != api.Running && ev.Outcome != api.Soft {
-			continue // the resource was known to be stopped, and doubt alone must not block the owner
+			continue // the resource remains stopped
 		}
 		if ln.ignoresMonitor(lg, lr, ev.Outcome) {
 			continue

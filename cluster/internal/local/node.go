@@ -86,7 +86,7 @@ func New(ctx *step.Context, member *consensus.Member) *Node {
 		local:    ln,
 		attempts: map[string]*fenceAttempt{},
 		permits:  map[string]fencePermit{},
-		devices:  map[string]api.DeviceStatus{},
+		checks:   map[protocol.DeviceTarget]protocol.FenceHealth{},
 	}
 	ln.watchdog = watchdog{local: ln}
 	ln.claims = claimWatch{local: ln}

@@ -493,6 +493,10 @@ func (ln *Node) prepareStart(lg *localGroup, lr *localResource, op *protocol.Ope
 	} else {
 		lr.on(startBegan)
 	}
+	if state.ReportsCopies(lr.def) {
+		op.AcceptsLoss = g.IsGrantedByForce()
+		op.MayUsePeer = ln.consensus.Log.State.PeerHasNewestData(g, ln.Self)
+	}
 	op.Grant = g.Index
 	op.Origin = ln.consensus.Log.State.Origin()
 	if lr.def.Replication != "" {

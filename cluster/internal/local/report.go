@@ -107,6 +107,7 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 	rep.Disk = lg.disk.DiskReport
 	rep.Database = ln.reportDatabase(lg)
 	rep.Sampled = ln.oldestSample(lg)
+	rep.CopyState.ThroughPeer = ln.servesThroughPeer(lg)
 	rep.Interference = ln.interferenceOf(lg)
 
 	rep.Resources = make([]api.ResourceStatus, 0, len(lg.resources))

@@ -8,6 +8,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
+	"haven/config"
 	"haven/internal/clock"
 )
 
@@ -255,11 +256,28 @@ func (ln *Node) queueFailure(lg *localGroup, lr *localResource, f api.FailureRep
 	f.Resource = lr.def.Name
 	f.NeverRan = lg.neverRan()
 	f.OnlyInDoubt = f.Block && ln.isOnlyInDoubt(lg)
+	f.Stray = f.Block && ln.hasStrayData(lg)
 	if f.Reason == "" {
 		f.Reason = "no reason given"
 	}
 	lg.failures = append(lg.failures, f)
 	ln.InvalidateGroup(lg.name)
+}
+
+// hasStrayData reports whether this node has seen storage, a mount or a primary active since its last stop, although
+// the cluster has not let this node run the group. A failed probe is not enough. Nor is a group that has never had an
+// owner, because its definition may be wrong, and name a file system that the machine needs.
+func (ln *Node) hasStrayData(lg *localGroup) bool {
+	g := ln.loggedGroup(lg)
+	if g == nil || g.Owner == ln.Self || g.MayRunOn(ln.Self) && !lg.neverRan() {
+		return false
+	}
+	hasHadOwner := g.Owner != "" || g.Last != ""
+	isActiveData := func(lr *localResource) bool {
+		isData := mustNeverRunTwice(lr.def) || lr.def.Provides == config.ProvidesMount
+		return lr.wasActive && isData
+	}
+	return hasHadOwner && slices.ContainsFunc(lg.resources, isActiveData)
 }
 
 // startRecorded reports whether a start of the resource on this node is on record: the resource was granted to this

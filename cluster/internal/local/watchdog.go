@@ -22,6 +22,13 @@ type watchdog struct {
 	reason         string        // why the watchdog is not armed
 	fedUntil       clock.Instant // the deadline in the last Feed effect
 	feedingStopped bool          // the Reset effect has been emitted
+
+	earliest       time.Duration // see protocol.WatchdogArmed
+	pausable       bool
+	onlyUnreliable bool
+
+	test      uint64        // the entry of the test for which the Starve effect has been emitted, or 0
+	starvedAt clock.Instant // when that was
 }
 
 // guarded reports whether other nodes may rely on an armed watchdog to end the group, even if the watchdog is no longer
@@ -72,6 +79,10 @@ func (ln *Node) UpdateWatchdog() {
 		return
 	}
 
+	if w.updateTest() {
+		return
+	}
+
 	until := w.limitForDisplaced(w.feedUntil())
 	// A small extension of the deadline can wait. An earlier deadline is sent at once, because the other nodes are
 	// about to rely on that deadline.
@@ -79,6 +90,37 @@ func (ln *Node) UpdateWatchdog() {
 		w.fedUntil = until
 		ln.Emit(protocol.Feed{Until: until})
 	}
+}
+
+// updateTest begins and ends a test of the watchdog, and reports whether one is under way. The test begins only when
+// another node is the coordinator, because that node times the reset.
+func (w *watchdog) updateTest() bool {
+	ln := w.local
+	var test state.WatchdogTest
+	if ln.consensus.Log != nil {
+		test = ln.consensus.Log.State.Node(ln.Self).WatchdogTest
+	}
+	wanted := test.Outcome.IsOpen() && test.Boot == ln.Options.Boot && test.RunID == ln.Options.RunID
+	if !wanted || test.Index != w.test {
+		w.test = 0
+	}
+	hasObserver := ln.consensus.Lead == nil && ln.consensus.InContact()
+	// After an earlier test, the deadline must be renewed first, or the driver would not feed once more.
+	if wanted && w.test == 0 && hasObserver && !ln.Now.Reached(w.fedUntil) {
+		w.test = test.Index
+		w.starvedAt = ln.Now
+		w.fedUntil = clock.Instant{}
+		ln.Emit(protocol.Starve{})
+	}
+	return w.test != 0
+}
+
+// unfed returns for how long a test has kept the watchdog from being fed, or 0.
+func (w *watchdog) unfed() time.Duration {
+	if w.test == 0 {
+		return 0
+	}
+	return w.local.Now.Shortest(w.starvedAt)
 }
 
 // configured reports whether this node should have a watchdog.
@@ -167,10 +209,13 @@ func (w *watchdog) disarm() {
 func (w *watchdog) handleArmed(ev protocol.WatchdogArmed) {
 	ln := w.local
 	w.timeout = ev.Timeout
+	w.earliest = ev.Earliest
 	w.softdog = ev.Softdog
+	w.pausable = ev.Pausable
+	w.onlyUnreliable = ev.OnlyUnreliable
 	w.reason = ev.Reason
 	if ev.Timeout == 0 {
-		if ln.consensus.Config().Watchdog.Mode == config.WatchdogRequired {
+		if w.isRequired() {
 			ln.Note(api.LevelError, api.NoticeWatchdog, "", "",
 				"failed to arm the watchdog: %s; groups with storage cannot start on this node", ev.Reason)
 		} else if ln.consensus.Config().Watchdog.Enabled() {
@@ -183,6 +228,11 @@ func (w *watchdog) handleArmed(ev protocol.WatchdogArmed) {
 	}
 	ln.consensus.ContactNow(true)
 	ln.Invalidate()
+}
+
+// isRequired reports whether groups that need a watchdog cannot start on this node without one.
+func (w *watchdog) isRequired() bool {
+	return w.local.consensus.Config().Watchdog.Mode == config.WatchdogRequired && !w.onlyUnreliable
 }
 
 // isArming reports whether a watchdog is configured, and the result of arming is not known yet.
@@ -202,5 +252,5 @@ func (w *watchdog) blocksStart(g *state.Group) bool {
 	if w.timeout > 0 {
 		return ns == nil || ns.Watchdog != w.timeout
 	}
-	return cfg.Watchdog.Mode == config.WatchdogRequired || w.armRequested && w.reason == ""
+	return w.isRequired() || w.armRequested && w.reason == ""
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"haven/cluster/api"
+	"haven/cluster/internal/consensus"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/config"
@@ -139,4 +141,72 @@ func TestWhenTheWatchdogBlocksAStart(t *testing.T) {
 		{"storage waits until the log has the node", both((*fixture).finishArming, func(f *fixture) { delete(f.state.Nodes, "n1") }), true},
 	}, blocks)
 	checkRules(t, virtualIP, []rule[bool]{{"an address waits for no watchdog", (*fixture).UpdateWatchdog, false}}, blocks)
+}
+
+func TestWhenAMissingWatchdogKeepsStorageOffTheNode(t *testing.T) {
+	type result struct {
+		blocked bool
+		level   api.NoticeLevel
+	}
+	fail := func(mode config.WatchdogMode, onlyUnreliable bool) func(*fixture) {
+		return func(f *fixture) {
+			f.state.Config.Watchdog.Mode = mode
+			f.watchdog.handleArmed(protocol.WatchdogArmed{Reason: "no usable device", OnlyUnreliable: onlyUnreliable})
+		}
+	}
+	checkRules(t, sharedDisk, []rule[result]{
+		{"a required watchdog blocks the start", fail(config.WatchdogRequired, false), result{true, api.LevelError}},
+		{"an optional watchdog does not", fail(config.WatchdogAutomatic, false), result{false, api.LevelWarn}},
+		{"a node with only an unreliable device keeps serving", fail(config.WatchdogRequired, true), result{false, api.LevelWarn}},
+	}, func(f *fixture, change func()) result {
+		change()
+		return result{f.watchdog.blocksStart(f.logged), takeOne[protocol.Note](f).Note.Level}
+	})
+}
+
+// requestWatchdogTest feeds an armed watchdog once, and then puts a request for a test into the log.
+func (f *fixture) requestWatchdogTest() {
+	f.finishArming()
+	f.UpdateWatchdog()
+	f.Effects = nil
+	*f.watchdogTest() = state.WatchdogTest{Index: fixtureIndex, Boot: "boot", RunID: "2", Outcome: api.WatchdogTesting}
+}
+
+func (f *fixture) watchdogTest() *state.WatchdogTest { return &f.state.Nodes["n1"].WatchdogTest }
+
+func TestWhenAWatchdogTestBegins(t *testing.T) {
+	checkRules(t, webServer, []rule[int]{
+		{"a requested test begins", asIs, 1},
+		{"a test that has ended does not", func(f *fixture) { f.watchdogTest().Outcome = api.WatchdogInterrupted }, 0},
+		{"a test of another boot does not", func(f *fixture) { f.watchdogTest().Boot = "earlier" }, 0},
+		{"a test of another daemon does not", func(f *fixture) { f.watchdogTest().RunID = "1" }, 0},
+		{"a coordinator cannot time its own reset", func(f *fixture) { f.consensus.Lead = new(consensus.Leadership) }, 0},
+		{"a node without a coordinator has no observer", func(f *fixture) { f.consensus.Follow.From = "" }, 0},
+		{"an expired deadline is renewed first", func(f *fixture) { f.watchdog.fedUntil = f.Now }, 0},
+	}, func(f *fixture, change func()) int {
+		f.requestWatchdogTest()
+		change()
+		f.UpdateWatchdog()
+		return len(take[protocol.Starve](f))
+	})
+}
+
+func TestWhenAWatchdogTestEnds(t *testing.T) {
+	type result struct {
+		feeds int
+		unfed bool
+	}
+	checkRules(t, webServer, []rule[result]{
+		{"an open test keeps the watchdog unfed", asIs, result{0, true}},
+		{"an outcome ends the test", func(f *fixture) { f.watchdogTest().Outcome = api.WatchdogMissing }, result{1, false}},
+		{"the watchdog is fed between two tests", func(f *fixture) { f.watchdogTest().Index++ }, result{1, false}},
+	}, func(f *fixture, change func()) result {
+		f.requestWatchdogTest()
+		f.UpdateWatchdog()
+		takeOne[protocol.Starve](f)
+		f.pass(time.Second)
+		change()
+		f.UpdateWatchdog()
+		return result{len(take[protocol.Feed](f)), f.watchdog.unfed() > 0}
+	})
 }

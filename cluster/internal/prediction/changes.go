@@ -18,21 +18,25 @@ import (
 func (Predictor) Preview(c coordinator.Rules, req *api.Request) []api.Transition {
 	next := req.Config
 	s := c.State.WithConfig(c.Member.Log.Applied+1, req)
-	after := prediction{c.WithState(s, req.MissingDependencies)}
+	after := prediction{c.WithState(s, req.MissingDependencies)}.newOutlook()
 	scope := c.State.ScopeOf(next)
 	groups := predictChanges(c, after, func(g *state.Group) bool { return scope.Regroups(g.Spec.Name) })
 	groups = withRegrouping(groups, scope, c.State, s)
-	return slices.Concat(previewTiming(c, next), previewProtection(c.State, next), groups, previewNodes(c, next))
+	for i, x := range groups {
+		if x.StopsAndStarts() && s.Groups[x.Group].Owner == "" { // the group stops before the activation
+			groups[i] = after.withRestartability(s.Groups[x.Group], x)
+		}
+	}
+	return slices.Concat(previewTiming(c, next), previewProtection(c.State, next), groups, after.fencingsFor(groups), previewNodes(c, next))
 }
 
 // predictChanges returns what the coordinator would do with the groups in the changed state of after. A change that is
 // about to happen anyway is left out, unless concerned returns true for its group.
-func predictChanges(c coordinator.Rules, after prediction, concerned func(*state.Group) bool) (changes []api.Transition) {
+func predictChanges(c coordinator.Rules, after outlook, concerned func(*state.Group) bool) (changes []api.Transition) {
 	s := after.State
 	planned := prediction{c.Without("")}.newOutlook()
-	changed := after.newOutlook()
 	for _, g := range s.OrderedGroups() {
-		ch := changed.predictInOrder(g)
+		ch := after.predictInOrder(g)
 		old := c.State.Groups[g.Spec.Name]
 		if old != nil && !concerned(g) {
 			was := planned.predictInOrder(old)

@@ -34,16 +34,11 @@ func (p Predictor) DryRun(c coordinator.Rules, requests []api.Request, missing [
 	concerned := func(g *state.Group) bool {
 		return slices.ContainsFunc(requests, func(req api.Request) bool { return concerns(&req, g) })
 	}
-	res := &api.RequestResult{Text: "dry run: nothing was changed", Changes: predictChanges(c, after, concerned)}
+	future := after.newOutlook()
+	res := &api.RequestResult{Text: "dry run: nothing was changed", Changes: predictChanges(c, future, concerned)}
+	res.Changes = append(res.Changes, future.fencingsFor(res.Changes)...)
 	for i, x := range res.Changes {
 		if x.To == "" {
-			continue
-		}
-		if cause := after.WhyKeptDown(s.Groups[x.Group], x.To); cause != "" && x.StopsAndStarts() && !x.Deferred {
-			res.Changes[i] = api.Transition{
-				Group: x.Group, What: api.TransitionStop, From: x.From, Stops: x.Stops,
-				Text: fmt.Sprintf("%s will stop on %s, and cannot start again: %s", x.Group, x.From, cause),
-			}
 			continue
 		}
 		if fails := after.Fitness(s.Groups[x.Group], x.To).Fails; fails.Code != "" {
@@ -61,7 +56,12 @@ func (p Predictor) DryRun(c coordinator.Rules, requests []api.Request, missing [
 		}
 	}
 	if slices.ContainsFunc(requests, func(req api.Request) bool { return req.Verb.EndsMaintenance() }) {
-		res.Changes = append(res.Changes, after.predictFencing(c)...)
+		for _, fencing := range after.predictFencing(c) {
+			isSame := func(x api.Transition) bool { return x.What == api.TransitionFence && x.From == fencing.From }
+			if !slices.ContainsFunc(res.Changes, isSame) {
+				res.Changes = append(res.Changes, fencing)
+			}
+		}
 	}
 	return res
 }

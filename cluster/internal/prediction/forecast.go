@@ -45,8 +45,11 @@ func (f Forecast) DescribeFailover(out *api.GroupStatus, g *state.Group) {
 		out.Evidence = f.rules.ReportOf(x.To, g).Evidence
 	}
 	needsOperator := x.What == api.TransitionWait && x.After != nil && x.After.Operator
-	hasManualFencing := len(f.rules.State.DevicesOf(g.Owner)) > 0
+	hasManualFencing := slices.ContainsFunc(f.rules.State.DevicesOf(g.Owner), state.HasFenceAgent)
 	out.ManualFailover = needsOperator && !hasManualFencing
+	if out.ManualFailover {
+		out.ManualTakeover = x.To
+	}
 }
 
 // decisiveNodes returns the nodes whose loss may affect a group. The list may contain duplicates, absent nodes and empty

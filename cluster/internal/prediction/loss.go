@@ -234,30 +234,41 @@ func (l *loss) predictOrphan(g *state.Group) api.Transition {
 	return l.afterApart(g, x)
 }
 
-// predictFailover predicts when a group would be granted to target.
-func (l *loss) predictFailover(g *state.Group, target string) api.Transition {
-	name := g.Spec.Name
-	stoppedOn := func(node string) (config.Wait, bool) {
-		d, ok := l.AdvanceUntil(func() bool { return l.KnownStopped(g, node) })
-		return l.timeFromLoss(d), ok
-	}
+// timeUntilStopped advances the sandbox until a group is known to be stopped on a node. ok is false if it never is.
+func (l *loss) timeUntilStopped(g *state.Group, node string) (w config.Wait, ok bool) {
+	d, ok := l.AdvanceUntil(func() bool { return l.KnownStopped(g, node) })
+	return l.timeFromLoss(d), ok
+}
 
-	others := l.resumes
+// timeUntilOthersStopped returns how long a failover to target waits for the nodes that are not lost. unconfirmed is a
+// node for which it would need an operator, or "".
+func (l *loss) timeUntilOthersStopped(g *state.Group, target string) (longest config.Wait, unconfirmed string) {
+	longest = l.resumes
 	for _, n := range l.PossibleHosts(g) {
 		if n == target || n == l.lost {
 			continue
 		}
-		w, ok := stoppedOn(n)
+		w, ok := l.timeUntilStopped(g, n)
 		if !ok && l.NeedsFencing(g, n) { // n is already silent, but no group has needed its fencing so far
-			w = l.timeToFence(n, name)
+			w = l.timeToFence(n, g.Spec.Name)
 			ok = !w.Operator
 		}
 		if !ok {
-			return transition(api.TransitionWait, target,
-				"would wait, and then start on %s: %s has not confirmed that it stopped the group", target, n)
+			return longest, n
 		}
-		others.Max = max(others.Max, w.Max)
-		others.Fencing = max(others.Fencing, w.Fencing)
+		longest.Max = max(longest.Max, w.Max)
+		longest.Fencing = max(longest.Fencing, w.Fencing)
+	}
+	return longest, ""
+}
+
+// predictFailover predicts when a group would be granted to target.
+func (l *loss) predictFailover(g *state.Group, target string) api.Transition {
+	name := g.Spec.Name
+	others, unconfirmed := l.timeUntilOthersStopped(g, target)
+	if unconfirmed != "" {
+		return transition(api.TransitionWait, target,
+			"would wait, and then start on %s: %s has not confirmed that it stopped the group", target, unconfirmed)
 	}
 
 	starts := func(w config.Wait, note string) api.Transition {
@@ -268,7 +279,7 @@ func (l *loss) predictFailover(g *state.Group, target string) api.Transition {
 	if w, ok := l.timeToDisplace(g); ok {
 		return starts(w, ", without waiting for the watchdog")
 	}
-	w, ok := stoppedOn(l.lost)
+	w, ok := l.timeUntilStopped(g, l.lost)
 	if ok && w == l.resumes {
 		return starts(w, "")
 	}
@@ -285,6 +296,8 @@ func (l *loss) predictFailover(g *state.Group, target string) api.Transition {
 		return starts(w, "")
 	case l.RequiredProof(g) == config.RequiresQuorum && l.State.Node(l.lost).Watchdog == 0:
 		return starts(config.Wait{Operator: true}, " (it has no armed watchdog)")
+	case l.ExposedStorage(g, l.lost) == "" && l.State.Node(l.lost).FailedWatchdogTest.Outcome == api.WatchdogMissing:
+		return starts(config.Wait{Operator: true}, " (its watchdog has failed a test)")
 	}
 	return starts(config.Wait{Operator: true}, "")
 }

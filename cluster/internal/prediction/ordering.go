@@ -65,11 +65,12 @@ func (l *loss) startsAfter(g *state.Group, x api.Transition, prerequisite *state
 // outlook predicts the transitions of all groups of one state, with their effects on each other.
 type outlook struct {
 	prediction
-	known map[*state.Group]api.Transition // the results so far
+	known  map[*state.Group]api.Transition // the results so far
+	fences map[string][]string             // by group: the nodes that its restart or move would have fenced
 }
 
 func (c prediction) newOutlook() outlook {
-	return outlook{prediction: c, known: map[*state.Group]api.Transition{}}
+	return outlook{prediction: c, known: map[*state.Group]api.Transition{}, fences: map[string][]string{}}
 }
 
 // predictInOrder extends predictGroup by the effects of the group's prerequisites.
@@ -89,6 +90,8 @@ func (o outlook) predictInOrder(g *state.Group) api.Transition {
 		x.Text += blocked
 		x.Deferred = blocked != "" || o.State.Frozen(g) && !o.IsOut(g.Owner)
 	}
+	x.From = g.Owner
+	x = o.withRestartability(g, x)
 	o.known[g] = x
 	return x
 }
@@ -120,8 +123,9 @@ func followPrerequisite(g *state.Group, x api.Transition, prerequisite *state.Gr
 		return transition(api.TransitionNowhere, "",
 			"%s cannot start: it depends on %s, which is not running", name, prerequisite.Spec.Name)
 	case down:
-		return transition(api.TransitionStop, "",
+		x = transition(api.TransitionStop, "",
 			"%s will stop on %s: it depends on %s, and %s", name, g.Owner, prerequisite.Spec.Name, prior.Text)
+		x.KeptDown = prior.KeptDown
 	case restarts && g.Owner != "" && !x.StopsAndStarts():
 		return transition(api.TransitionRestart, g.Owner,
 			"%s will stop on %s, and restart after %s", name, g.Owner, prerequisite.Spec.Name)

@@ -68,7 +68,7 @@ func stopsBeforehand(scope state.Scope, old *state.Group) []string {
 // describeRegrouped completes x, the prediction for the new group g. old is the previous group of the same name, or nil.
 func describeRegrouped(x api.Transition, scope state.Scope, old, g *state.Group) api.Transition {
 	name := g.Spec.Name
-	x = api.Transition{Group: name, What: x.What, From: g.Owner, To: x.To, Text: x.Text, Deferred: x.Deferred}
+	x = api.Transition{Group: name, What: x.What, From: g.Owner, To: x.To, Text: x.Text, Deferred: x.Deferred, KeptDown: x.KeptDown}
 	if g.Owner != "" && (x.What == "" || x.What == api.TransitionChange) {
 		x.What = api.TransitionChange
 		x.To = g.Owner

@@ -24,6 +24,12 @@ var (
 		Advice:            "On that node, look for a file system that does not respond, and for processes in state D.",
 		EndangersFailover: true,
 	})
+	writesUnprotected = problem.Declare("writes-unprotected", problem.Kind{
+		Meaning: "A node cannot ensure that its replicated storage stops acknowledging writes when it loses its peer, so a " +
+			"failover may lose such writes.",
+		Advice: "Correct the cause that `haven status` shows, on the node that it names. See [what Haven " +
+			"supplies](drbd.md#what-haven-supplies).",
+	})
 )
 
 // withRisks adds to a predicted move the reasons why the move may fail or be late.
@@ -32,7 +38,7 @@ func (l *loss) withRisks(g *state.Group, x api.Transition) api.Transition {
 		return x
 	}
 	x.Risks = slices.Concat(
-		failureRisks(g, x.To), l.checkRisks(g, x.To), l.standbyRisks(g, x.To),
+		failureRisks(g, x.To), l.checkRisks(g, x.To), l.standbyRisks(g, x.To), l.storageRisks(g, x.To),
 		l.diskRisks(x.To), l.fencingRisks(x.After), database.Risks(g, x.To, l.ReportOf),
 	)
 	conjunction := ", but "
@@ -114,6 +120,22 @@ func (l *loss) standbyRisks(g *state.Group, node string) (risks []problem.Proble
 	return risks
 }
 
+// storageRisks returns why the owner's writes may not all reach the target node, or the target's writes the owner.
+func (l *loss) storageRisks(g *state.Group, target string) (risks []problem.Problem) {
+	for _, node := range []string{g.Owner, target} {
+		if reason := l.ReportOf(node, g).CopyState.Unprotected; reason != "" {
+			risks = append(risks, problem.Problem{
+				Code:     writesUnprotected,
+				Subject:  problem.Subject{Group: g.Spec.Name, Node: node},
+				Headline: fmt.Sprintf("a failover may lose writes that %s has acknowledged on %s", g.Spec.Name, node),
+				Cause:    reason,
+				Fix:      "correct that on " + node + "; Haven notices the change by itself",
+			})
+		}
+	}
+	return risks
+}
+
 // isRisk reports whether a problem of a standby endangers a failover. A difference between files is no verdict: it does not
 // count if the group has started with the standby's present files, in a rehearsal or for real.
 func isRisk(p problem.Problem, evidence api.Evidence) bool {
@@ -185,6 +207,6 @@ func (l *loss) survivors() (nodes []string) {
 // mayWork reports whether a survivor could call a fence device, and has not found it failing.
 func (l *loss) mayWork(d config.FenceDevice) bool {
 	return slices.ContainsFunc(l.survivors(), func(node string) bool {
-		return !slices.Contains(l.ConditionOf(node).FailedDevices, d.Name)
+		return !l.ConditionOf(node).DeviceFails(d.Name, l.lost)
 	})
 }

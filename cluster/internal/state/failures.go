@@ -154,6 +154,7 @@ func (s *State) applyBlock(n api.Notice, g *Group, r *FailureRecord) api.Notice 
 		Boot:     r.Boot,
 
 		OnlyInDoubt: f.OnlyInDoubt,
+		Stray:       f.Stray,
 	})
 	n.Kind = api.NoticeBlocked
 	if fence && s.WhyNotFenced(g, r.Node) == "" {
@@ -221,6 +222,8 @@ type ExpireFailuresRecord struct {
 	Resource string     `json:"m,omitempty"`
 	Node     string     `json:"n,omitempty"`
 	Reason   string     `json:"y,omitempty"`
+	// FailedStart is how version 0.4.0 has written the kind ExpireFailedStart.
+	FailedStart bool `json:"s,omitempty"`
 }
 
 // ExpiryKind says what an ExpireFailuresRecord clears.
@@ -244,7 +247,11 @@ func (r *ExpireFailuresRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 		return api.Notice{}, false
 	}
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeExpire, Group: r.Group, Node: r.Node, Text: r.Reason}
-	switch r.Kind {
+	kind := r.Kind
+	if r.FailedStart {
+		kind = ExpireFailedStart
+	}
+	switch kind {
 	case ExpireFailCount:
 		cleared := g.ClearFailures(r.Resource, r.Node)
 		if r.Resource == "" && g.FencedNode == r.Node {

@@ -180,14 +180,32 @@ func (s *State) MustFence(node string) (group string, block *api.BlockingFailure
 }
 
 // WhyNotFenced returns why a node is not fenced for a group that the node cannot stop, or "". A group that never ran on
-// the node is no reason to fence, and a fault common to all nodes must not get one node after another fenced. Nothing
-// would restart an unmanaged group that went down with the node.
+// the node is no reason to fence, unless its storage was found there.
 func (s *State) WhyNotFenced(g *Group, node string) string {
+	if slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == node && b.Stray }) {
+		return s.WhyStrayNotFenced(g, node)
+	}
 	// A grant outlasts a reboot of the owner, so the log alone cannot tell whether the group has run in this boot.
 	neverRan := slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == node && b.NeverRan })
 	if !g.MayRunOn(node) || neverRan {
 		return fmt.Sprintf("%s was never started on %s, so no node is fenced because of it", g.Spec.Name, node)
 	}
+	return s.whySpared(node)
+}
+
+// WhyStrayNotFenced is WhyNotFenced for a node that cannot stop stray storage. Whatever has started the storage may do so
+// at each boot, so the node is fenced only once.
+func (s *State) WhyStrayNotFenced(g *Group, node string) string {
+	if g.FencedNode == node && g.FencedBefore(s.Node(node).Boot) > 0 {
+		return fmt.Sprintf("%s was already fenced because of %s, and the storage is active there again: "+
+			"it is not fenced again until `haven resource cleanup %[2]s`", node, g.Spec.Name)
+	}
+	return s.whySpared(node)
+}
+
+// whySpared returns why no failure gets a node fenced, or "". A fault common to all nodes must not get one node after
+// another fenced. Nothing would restart an unmanaged group that went down with the node.
+func (s *State) whySpared(node string) string {
 	if s.MayRunFrozen(node) {
 		return node + " may run a group that is unmanaged or in maintenance, so it is not fenced"
 	}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -176,5 +177,38 @@ func TestFirstNodeInFenceRace(t *testing.T) {
 	verify(t, steps(idle(2, serviceAddress), timed, grantedTo("n2")), delay, []rule[time.Duration]{
 		{"the node yields to a peer with more groups", asGiven, 2 * time.Second},
 		{"the node does not wait while the peer may have another timing", retiming, 0},
+	})
+}
+
+func TestFencingForFailedStop(t *testing.T) {
+	isFenced := func(node string) func(*fixture) bool {
+		return func(f *fixture) bool { return f.WhyNotFenced(f.web, node) == "" }
+	}
+	strayOn := func(node string) step { return blocked(api.BlockingFailure{Node: node, Stray: true}) }
+	neverRanOn := func(node string) step { return blocked(api.BlockingFailure{Node: node, NeverRan: true}) }
+	fenced := func(node string) step { return func(f *fixture) { f.recordFencedNode("web", node) } }
+
+	verify(t, running(3, volume("r0")), isFenced("n1"), []rule[bool]{
+		{"the owner is fenced", asGiven, true},
+		{"an owner that has not started the group is spared", neverRanOn("n1"), false},
+		{"it does not matter that another node has never started the group", neverRanOn("n2"), true},
+		{"a node that may run an unmanaged group is spared", func(f *fixture) { f.web.Unmanaged = true }, false},
+		{"no second node is fenced", fenced("n2"), false},
+		{"the same node is fenced again", fenced("n1"), true},
+	})
+
+	verify(t, running(3, volume("r0")), isFenced("n2"), []rule[bool]{
+		{"a node that never had the group is spared", blocked(api.BlockingFailure{Node: "n2"}), false},
+		{"a node with stray storage is fenced", strayOn("n2"), true},
+		{"stray storage on another node is no reason", strayOn("n3"), false},
+		{"a fencing for stray storage continues in the same boot", steps(strayOn("n2"), fenced("n2")), true},
+		{"stray storage gets a node fenced only once", steps(fenced("n2"), rebooted("n2"), strayOn("n2")), false},
+	})
+
+	namesFencedNode := func(f *fixture) bool {
+		return strings.HasPrefix(f.WhyStrayNotFenced(f.web, "n2"), "n3 was already fenced")
+	}
+	verify(t, running(3, volume("r0")), namesFencedNode, []rule[bool]{
+		{"the reason names the node that was fenced", steps(fenced("n3"), rebooted("n2")), true},
 	})
 }

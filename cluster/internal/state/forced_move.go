@@ -29,6 +29,12 @@ func (g *Group) IgnoresCheck(node, check string) bool {
 // HasArrived reports whether the target of the move has been granted the group.
 func (g *Group) HasArrived() bool { return g.Moved == cmp.Or(g.Owner, g.Last) }
 
+// IsGrantedByForce reports whether the owner has its grant from a forced move that gives up data. Only such a move is in
+// one entry with its grant.
+func (g *Group) IsGrantedByForce() bool {
+	return g.IsForcedTo(g.Owner) && g.ForcedMove.Index == g.Index
+}
+
 // ForcedMoveRecord reduces what the forced move of Group overrides, or cancels that move. Without IgnoredChecks and a
 // Cancellation, an ordinary move remains.
 type ForcedMoveRecord struct {

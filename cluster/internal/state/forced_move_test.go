@@ -31,3 +31,18 @@ func TestForcedMoveIgnoresChecks(t *testing.T) {
 		{"a check is ignored only on the target", forcedTo("n3", "ping"), false},
 	})
 }
+
+func TestIsGrantedByForce(t *testing.T) {
+	forcedWithGrant := func(f *fixture) {
+		move := &RequestRecord{Request: api.Request{ID: "move", Verb: api.RequestMove, Group: "web", Node: "n2", Force: true}}
+		grant := f.current(GrantRecord{Node: "n2", Forced: true})
+		f.last++
+		f.Apply(f.last, Entry{Records: []Record{move, grant}}, func(Record, bool) {})
+	}
+	verify(t, idle(2, volume("r0")), func(f *fixture) bool { return f.web.IsGrantedByForce() }, []rule[bool]{
+		{"a grant in the entry of the forced move gives up data", forcedWithGrant, true},
+		{"the consent ends with that grant", steps(forcedWithGrant, released), false},
+		{"a later grant gives up no data", steps(forcedTo("n2", "ping"), grantedTo("n2")), false},
+		{"an ordinary grant gives up no data", grantedTo("n2"), false},
+	})
+}

@@ -12,13 +12,14 @@ import (
 type GrantRecord struct {
 	Group         string     `json:"g,omitempty"`
 	Node          string     `json:"n,omitempty"`
-	Prev          uint64     `json:"p,omitempty"`  // the Index of the group
-	Uncontested   bool       `json:"u,omitempty"`  // all other nodes are known to have stopped the group
-	HandedOver    bool       `json:"h,omitempty"`  // see the phase HandedOver
-	UnfencedOwner string     `json:"d,omitempty"`  // see Group.UnfencedOwner
-	Adopted       bool       `json:"ad,omitempty"` // the group already runs on Node
-	Forced        bool       `json:"f,omitempty"`  // the request in the same entry gives up the writes that Node lacks
-	Promotion     *Promotion `json:"db,omitempty"` // nil unless the group has a database
+	Prev          uint64     `json:"p,omitempty"`           // the Index of the group
+	Uncontested   bool       `json:"u,omitempty"`           // all other nodes are known to have stopped the group
+	HandedOver    bool       `json:"h,omitempty"`           // see the phase HandedOver
+	UnfencedOwner string     `json:"d,omitempty"`           // see Group.UnfencedOwner
+	Adopted       bool       `json:"ad,omitempty"`          // the group already runs on Node
+	Forced        bool       `json:"f,omitempty"`           // the request in the same entry gives up the writes that Node lacks
+	ThroughPeer   bool       `json:"t,omitempty" since:"6"` // Node has no disk, and serves the data of its peer
+	Promotion     *Promotion `json:"db,omitempty"`          // nil unless the group has a database
 	Reason        string     `json:"y,omitempty"`
 }
 
@@ -30,7 +31,7 @@ func (r *GrantRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if len(g.Blocks) > 0 || s.ownsApart(r.Group, r.Node) || !s.mayPromote(g, r) {
 		return api.Notice{}, false
 	}
-	if !r.Adopted && r.Node != g.Owner && !r.Forced && s.NewerCopyThan(g, r.Node) != nil {
+	if r.lacksNewestData(s, g) {
 		return api.Notice{}, false // the newer copy was recorded after the grant had been proposed
 	}
 
@@ -56,6 +57,14 @@ func (r *GrantRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		n.Text += fmt.Sprintf("; the move to %s is cleared", moved)
 	}
 	return n, true
+}
+
+// lacksNewestData reports whether the new owner would serve outdated data, without an operator's consent.
+func (r *GrantRecord) lacksNewestData(s *State, g *Group) bool {
+	if r.ThroughPeer {
+		return !s.PeerHasNewestData(g, r.Node)
+	}
+	return !r.Adopted && r.Node != g.Owner && !r.Forced && s.NewerCopyThan(g, r.Node) != nil
 }
 
 // ReleaseRecord revokes the grant of Group. The previous owner then stops the group.

@@ -93,3 +93,15 @@ func TestStartHookAfterHeal(t *testing.T) {
 		{"a deleted group repeats no hook", steps(deleted, ranTwice), false},
 	})
 }
+
+func TestGrantThroughPeer(t *testing.T) {
+	given := steps(idle(2, volume("r0")), grantProposed(GrantRecord{Node: "n1", ThroughPeer: true}))
+	holderLost := func(f *fixture) { f.Storage[0].Newest.Holder.Lost = true }
+	verify(t, given, isApplied, []rule[bool]{
+		{"a peer that is in sync has all writes", asGiven, true},
+		{"a peer that has written alone has all writes", writtenAloneBy("n2"), true},
+		{"the peer lacks what the node has written alone", writtenAloneBy("n1"), false},
+		{"a disputed copy may lack writes", steps(writtenAloneBy("n1"), presumedOn("n2")), false},
+		{"a replaced peer lacks the writes of the old machine", steps(writtenAloneBy("n2"), holderLost), false},
+	})
+}

@@ -38,6 +38,8 @@ type Group struct {
 	Regained uint64 `json:"regained,omitempty"`
 	// SelfFencing is the Revision for which the owner has found that the group fences itself; see FencesItself.
 	SelfFencing Revision `json:"self_fencing,omitzero"`
+	// Unfenced is what an owner has found beside the storage that fences itself; see UnfencedStorage.
+	Unfenced UnfencedFinding `json:"unfenced_storage,omitzero"`
 	// UnfencedOwner is the node that the newest grant has displaced, without proof that the node has stopped the group.
 	// The field stays set after the phase Displacing, because the watchdog may still have to reset that node.
 	UnfencedOwner string `json:"unfenced_owner,omitempty"`

@@ -178,6 +178,18 @@ func (s *State) NewerCopyThan(g *Group, node string) *NewestCopy {
 	return nil
 }
 
+// PeerHasNewestData reports whether another node of the group has all writes, as far as the log knows. Only then may the given
+// node serve the group without a disk of its own.
+func (s *State) PeerHasNewestData(g *Group, node string) bool {
+	for _, n := range s.NewestCopies(g) {
+		isOnPeer := !n.Disputed && !n.Holder.Is(node) && slices.Contains(g.Spec.Nodes, n.Holder.Member())
+		if n.Exists() && !isOnPeer {
+			return false
+		}
+	}
+	return true
+}
+
 // ReportsCopies reports whether a resource is replicated storage that can tell which copy is newer.
 // A database cannot; see Database.
 func ReportsCopies(r config.Resource) bool { return r.Replicated && r.Replication == "" }

@@ -40,6 +40,11 @@ type Node struct {
 	ResetBoot  string        `json:"reset_boot,omitempty"`  // the boot that the watchdog resets for a failed stop or a hung disk
 	Fencing    *FenceJob     `json:"fencing,omitempty"`     // set while the node is to be fenced
 	Watchdog   time.Duration `json:"watchdog,omitempty"`    // the timeout of the watchdog that is armed in Boot, or 0
+	// Pausable means that the watchdog that the node has armed last stands still while its virtual machine is paused.
+	Pausable bool `json:"pausable,omitempty"`
+	// WatchdogTest is the newest test. FailedWatchdogTest is the newest with a late or missing reset, until one is passed.
+	WatchdogTest       WatchdogTest `json:"watchdog_test,omitzero"`
+	FailedWatchdogTest WatchdogTest `json:"failed_watchdog_test,omitzero"`
 	// Retired is the last definition of a node that is no longer configured. The node stays a member until it has
 	// stopped all groups, left or been fenced.
 	Retired *config.Node `json:"retired,omitempty"`

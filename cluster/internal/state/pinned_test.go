@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"haven/cluster/api"
 	"haven/test/repository/pinned"
 )
 
@@ -21,8 +22,12 @@ func TestPinnedFormats(t *testing.T) {
 		values["record-"+kind] = reflect.Zero(recordType).Interface()
 	}
 	pinned.JSON(t, values)
-	// Builds with different formats refuse each other, so a rolling upgrade cannot cross a change of format.
-	pinned.Lines(t, "formats.txt", []string{fmt.Sprintf("entry %d, snapshot %d", entryFormat, snapshotFormat)})
+
+	var formats []string
+	for v := api.OldestVersion; v <= api.NewestVersion; v++ {
+		formats = append(formats, fmt.Sprintf("entry %d, snapshot %d", entryFormat(v), v))
+	}
+	pinned.Lines(t, "formats.txt", formats)
 }
 
 // entrySample is a line of entries.jsonl: an entry of the log, and a state that it has been applied to.
@@ -44,13 +49,13 @@ func readEntrySamples(t *testing.T, path string) (samples []entrySample) {
 	return samples
 }
 
-// rewriteEntrySamples brings this version's samples into the current formats. It drops the fields, and the kinds of
+// rewriteEntrySamples encodes this version's samples again. It drops the fields, and the kinds of
 // records and requests, that no longer exist. A field with a new name or type must be edited by hand.
 func rewriteEntrySamples(t *testing.T, path string) {
 	var text []byte
 	for i, sample := range readEntrySamples(t, path) {
-		s, err := Unmarshal(withFormat(t, sample.State, "format", snapshotFormat))
-		entry, err2 := UnmarshalEntry(sample.Index, withFormat(t, sample.Entry, "v", entryFormat))
+		s, err := Unmarshal(sample.State)
+		entry, err2 := UnmarshalEntry(sample.Index, sample.Entry)
 		if err := cmp.Or(err, err2); err != nil {
 			t.Fatalf("%s:%d: %v; edit or delete that field in the sample", path, i+1, err)
 		}
@@ -64,17 +69,6 @@ func rewriteEntrySamples(t *testing.T, path string) {
 		}
 	}
 	pinned.Write(t, "entries.jsonl", text)
-}
-
-// withFormat returns a JSON object with another format number under the given key.
-func withFormat(t *testing.T, object []byte, key string, format int) []byte {
-	t.Helper()
-	var fields map[string]json.RawMessage
-	if err := json.Unmarshal(object, &fields); err != nil {
-		t.Fatal(err)
-	}
-	fields[key] = mustMarshal(format)
-	return mustMarshal(fields)
 }
 
 // All nodes must come to the same state, whatever their versions.

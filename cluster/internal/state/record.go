@@ -10,8 +10,9 @@ import (
 
 // Entry is the content of one entry of the raft log.
 type Entry struct {
-	Timestamp int64    // on the proposer's clock, in Unix milliseconds
-	Records   []Record // each record is applied or skipped independently; see Batchable
+	ClusterVersion api.ClusterVersion // that a daemon must support to apply the entry; 0 means api.OldestVersion
+	Timestamp      int64              // on the proposer's clock, in Unix milliseconds
+	Records        []Record           // each record is applied or skipped independently; see Batchable
 }
 
 // Record is one decision. Each kind is a type of its own, listed in recordTypes.
@@ -103,9 +104,13 @@ var recordTypes = map[string]reflect.Type{
 	"offline":       reflect.TypeFor[OfflineRecord](),
 	"outage":        reflect.TypeFor[OutageRecord](),
 	"armed":         reflect.TypeFor[WatchdogArmedRecord](),
+	"pausable":      reflect.TypeFor[PausableRecord](),
+	"watchdog-test": reflect.TypeFor[WatchdogTestRecord](),
+	"exposed":       reflect.TypeFor[UnfencedStorageRecord](),
 	"thawed":        reflect.TypeFor[ThawedRecord](),
 	"activate":      reflect.TypeFor[ActivateConfigRecord](),
 	"cancel-config": reflect.TypeFor[CancelConfigRecord](),
+	"upgrade":       reflect.TypeFor[UpgradeRecord](),
 	"order":         reflect.TypeFor[RequestRecord](),
 }
 
@@ -119,10 +124,6 @@ func kindOf(r Record) string {
 	}
 	panic(fmt.Sprintf("state: %T is missing from recordTypes", r))
 }
-
-// entryFormat is the format of the entries that this program writes. Unknown fields and
-// kinds are skipped, so only a change that must not be skipped needs a new format.
-const entryFormat = 4
 
 // encodedEntry is the JSON form of an Entry.
 type encodedEntry struct {
@@ -138,7 +139,7 @@ type encodedRecord struct {
 
 // Marshal returns the data of the raft entry.
 func (e Entry) Marshal() []byte {
-	encoded := encodedEntry{Format: entryFormat, Timestamp: e.Timestamp}
+	encoded := encodedEntry{Format: entryFormat(e.ClusterVersion), Timestamp: e.Timestamp}
 	for _, r := range e.Records {
 		encoded.Records = append(encoded.Records, encodedRecord{Kind: kindOf(r), Payload: mustMarshal(r)})
 	}
@@ -159,17 +160,16 @@ func UnmarshalEntry(index uint64, data []byte) (Entry, error) {
 	var encoded encodedEntry
 	err := json.Unmarshal(data, &encoded)
 	switch {
-	case encoded.Format > entryFormat: // before err: a newer format may change a field's type
-		return Entry{}, fmt.Errorf("entry %d of the cluster state was written by a newer version of Haven (format %d, "+
-			"supported: %d): install that version on this node", index, encoded.Format, entryFormat)
-	case err != nil:
+	case encoded.Format > entryFormat(api.NewestVersion): // before err: a newer format may change a field's type
+		err = newerVersionError(api.ClusterVersion(encoded.Format))
+	case err == nil && encoded.Format < oldestEntryFormat:
+		err = errWrittenBy030
+	}
+	if err != nil {
 		return Entry{}, fmt.Errorf("read entry %d of the cluster state: %w", index, err)
-	case encoded.Format < entryFormat:
-		return Entry{}, fmt.Errorf("entry %d of the cluster state was written by an older version of Haven (format %d, "+
-			"required: %d): install the same version on all nodes", index, encoded.Format, entryFormat)
 	}
 
-	entry := Entry{Timestamp: encoded.Timestamp}
+	entry := Entry{ClusterVersion: max(api.ClusterVersion(encoded.Format), api.OldestVersion), Timestamp: encoded.Timestamp}
 	for _, r := range encoded.Records {
 		recordType, known := recordTypes[r.Kind]
 		if !known {

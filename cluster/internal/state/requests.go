@@ -91,6 +91,7 @@ var requestAppliers = map[api.Verb]func(*State, *appliedRequest){
 
 	api.RequestReboot:        (*State).beginReboot,
 	api.RequestCancelReboot:  (*State).cancelReboot,
+	api.RequestTestWatchdog:  (*State).beginWatchdogTest,
 	api.RequestAcknowledge:   (*State).acknowledge,
 	api.RequestUnacknowledge: (*State).acknowledge,
 }

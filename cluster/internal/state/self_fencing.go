@@ -57,6 +57,43 @@ func (r *SelfFencingRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	return api.Notice{}, true
 }
 
+// UnfencedFinding names a resource that writes to a device which no resource of its group fences, and the entry of the
+// configuration in which an owner has found that. The zero value means that none was found.
+type UnfencedFinding struct {
+	Resource string `json:"r,omitempty"`
+	Config   uint64 `json:"c,omitempty"`
+}
+
+// UnfencedStorage returns the name of a resource on which two nodes could write at once, or "". The definition shows
+// that for storage that comes before any that fences itself. Later storage is normally built on the earlier one, and only
+// the owner can find that it is not.
+func (g *Group) UnfencedStorage() string {
+	resources := g.WithOldResources().Resources
+	first := slices.IndexFunc(resources, func(r config.Resource) bool { return r.Exclusive })
+	if first >= 0 && !resources[first].SelfFencing {
+		return resources[first].Name
+	}
+	if slices.ContainsFunc(resources, func(r config.Resource) bool { return r.Name == g.Unfenced.Resource }) {
+		return g.Unfenced.Resource
+	}
+	return ""
+}
+
+// UnfencedStorageRecord sets Unfenced of Group.
+type UnfencedStorageRecord struct {
+	Group string          `json:"g,omitempty" since:"6"`
+	Found UnfencedFinding `json:"f,omitzero"`
+}
+
+func (r *UnfencedStorageRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil {
+		return api.Notice{}, false
+	}
+	g.Unfenced = r.Found
+	return api.Notice{}, true
+}
+
 // VacatedRecord says that the UnfencedOwner of Group no longer has the group's virtual IPs.
 type VacatedRecord struct {
 	Group string `json:"g,omitempty"`

@@ -2,6 +2,8 @@ package state
 
 import (
 	"testing"
+
+	"haven/config"
 )
 
 func TestFencesItself(t *testing.T) {
@@ -44,5 +46,23 @@ func TestHolder(t *testing.T) {
 		{"the owner holds the group", asGiven, "n1"},
 		{"a previous owner holds the group while it stops", released, "n1"},
 		{"a displaced owner does not", steps(released, grantedAs(GrantRecord{Node: "n2", UnfencedOwner: "n1"})), "n2"},
+	})
+}
+
+func TestUnfencedStorage(t *testing.T) {
+	fencing := config.Resource{Name: "disk", Agent: "disk", Exclusive: true, SelfFencing: true}
+	files := config.Resource{Name: "files", Agent: "files", Exclusive: true}
+	finding := &UnfencedStorageRecord{Group: "web", Found: UnfencedFinding{Resource: "files"}}
+	verify(t, idle(2, fencing, files), func(f *fixture) string { return f.web.UnfencedStorage() }, []rule[string]{
+		{"later storage is built on the storage that fences itself", asGiven, ""},
+		{"earlier storage is unfenced", withResources(files, fencing), "files"},
+		{"a group without storage has none that is unfenced", idle(2, serviceAddress), ""},
+		{"the finding of an owner counts", committed(finding), "files"},
+		{"the finding covers a removed resource that may still run", steps(committed(finding), withResources(fencing)), "files"},
+		{"the finding ends with its resource", steps(committed(finding), withResources(fencing), grantedTo("n1")), ""},
+	})
+
+	verify(t, steps(idle(2, fencing, files), proposedAs(finding)), isApplied, []rule[bool]{
+		{"a finding about a deleted group is dropped", deleted, false},
 	})
 }

@@ -6,16 +6,14 @@ import (
 	"fmt"
 	"reflect"
 
+	"haven/cluster/api"
 	"haven/config"
 )
-
-// snapshotFormat is the format of the snapshots that this program writes.
-const snapshotFormat = 5
 
 // Marshal returns the state as the data of a snapshot. Equal states give equal bytes.
 func (s *State) Marshal() []byte {
 	stored := *s
-	stored.Format = snapshotFormat
+	stored.ClusterVersion = max(s.ClusterVersion, api.OldestVersion)
 	stored.Groups = make(map[string]*Group, len(s.Groups))
 	var def config.Group // declared outside the loop, because the variable escapes to the heap
 	for name, g := range s.Groups {
@@ -29,15 +27,11 @@ func (s *State) Marshal() []byte {
 func Unmarshal(b []byte) (*State, error) {
 	s := new(State)
 	err := json.Unmarshal(b, s)
-	if s.Format > snapshotFormat { // before err: a newer format may change a field's type
-		return nil, fmt.Errorf("read stored state: format %d is newer than this version supports (%d): "+
-			"reinstall the newer version", s.Format, snapshotFormat)
+	if s.ClusterVersion > api.NewestVersion { // before err: a newer format may change a field's type
+		return nil, fmt.Errorf("read stored state: %w", newerVersionError(s.ClusterVersion))
 	}
-	if s.Format > 0 && s.Format < snapshotFormat {
-		// The snapshot of the older coordinator is already on disk here, so upgrading that node is not enough.
-		return nil, fmt.Errorf("read stored state: format %d is older than this version supports (%d): "+
-			"an older Haven wrote it, on this node or on another; stop havend here, upgrade all members as the manual describes, "+
-			"and move haven.db aside on this node again", s.Format, snapshotFormat)
+	if s.ClusterVersion > 0 && s.ClusterVersion < api.OldestVersion {
+		return nil, fmt.Errorf("read stored state: %w", errWrittenBy030)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read stored state: %w", err)

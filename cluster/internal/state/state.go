@@ -10,7 +10,9 @@ import (
 // State is what the cluster has decided: the result of applying the log. Every node that has applied the same entries
 // has the same state, because no field is read from a clock or a socket.
 type State struct {
-	Format      int               `json:"format"`
+	// ClusterVersion is also the format of the snapshot, so that a daemon refuses a state that it does not understand.
+	ClusterVersion api.ClusterVersion `json:"format"`
+
 	Lineage     string            `json:"lineage"`
 	Parent      string            `json:"parent,omitempty"`
 	Superseded  []string          `json:"superseded,omitempty"` // lineages abandoned for this one, oldest first
@@ -81,11 +83,12 @@ const (
 // group has an owner.
 func New(c config.Cluster, digest, lineage string) *State {
 	s := &State{
-		Lineage: lineage,
-		Digest:  digest,
-		Nodes:   map[string]*Node{},
-		Groups:  map[string]*Group{},
-		NextID:  1,
+		ClusterVersion: api.NewestVersion,
+		Lineage:        lineage,
+		Digest:         digest,
+		Nodes:          map[string]*Node{},
+		Groups:         map[string]*Group{},
+		NextID:         1,
 	}
 	s.configureStorage(0, &c)
 	s.Config = c

@@ -26,6 +26,21 @@ func (r *WatchdogArmedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeArmed, Node: r.Node, Text: r.Reason}, true
 }
 
+// PausableRecord says whether the watchdog of Node stands still while the node's machine is paused.
+type PausableRecord struct {
+	Node     string `json:"n,omitempty" since:"6"`
+	Pausable bool   `json:"p,omitempty"`
+}
+
+func (r *PausableRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	ns := s.Nodes[r.Node]
+	if ns == nil {
+		return api.Notice{}, false
+	}
+	ns.Pausable = r.Pausable
+	return api.Notice{}, true
+}
+
 // WatchdogFenced reports whether a node is fenced by its own watchdog.
 func WatchdogFenced(cfg *config.Cluster, node string) bool {
 	return slices.ContainsFunc(cfg.Fencing, func(d config.FenceDevice) bool {
@@ -38,13 +53,17 @@ func WatchdogFenced(cfg *config.Cluster, node string) bool {
 // group already has a new owner, the gate makes that owner's starts wait for the same proof.
 func (s *State) applyReset(n api.Notice, g *Group, r *FailureRecord) api.Notice {
 	s.ensureNode(r.Node).ResetBoot = r.Boot
-	if g.Owner == "" {
+	if g.Owner == "" || r.Failure.Stray {
 		s.recordFencedNode(r.Group, r.Node)
 	}
 	n.Kind = api.NoticeFencing
 	n.Fence = api.FenceDecided
-	n.Text = fmt.Sprintf("%s/%s failed to stop on %s: %s; %s no longer owns the group, so its watchdog will reset it",
-		r.Group, r.Failure.Resource, r.Node, r.Failure.Reason, r.Node)
+	ownership := "no longer owns"
+	if r.Failure.Stray {
+		ownership = "does not own"
+	}
+	n.Text = fmt.Sprintf("%s/%s failed to stop on %s: %s; %s %s the group, so its watchdog will reset it",
+		r.Group, r.Failure.Resource, r.Node, r.Failure.Reason, r.Node, ownership)
 	return n
 }
 

@@ -51,6 +51,9 @@ func (rep *Reporter) groupStatus(g *state.Group, unknown []api.Reason) api.Group
 		if n.Exists() && !n.Disputed {
 			out.Newest[r.Name] = n.Holder.Node
 		}
+		if n.Exists() && !n.Presumed && n.Diverged == nil && n.Holder.Member() != "" {
+			out.Outdated = append(out.Outdated, r.Name)
+		}
 		if n.Diverged != nil {
 			out.Diverged = append(out.Diverged, *n.Diverged)
 		}

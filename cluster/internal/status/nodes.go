@@ -57,6 +57,8 @@ func (rep *Reporter) describeLoggedNode(out *api.NodeStatus, ns *state.Node) {
 	out.Maintenance = ns.Maintenance
 	out.Fenced = ns.FencedBoot != "" && !ns.Joined && !ns.Unconfirmed
 	out.Watchdog = ns.Watchdog.Milliseconds()
+	out.WatchdogTest = ns.WatchdogTest.Status()
+	out.FailedWatchdogTest = ns.FailedWatchdogTest.Status()
 	required := st.Config.Watchdog.Mode == config.WatchdogRequired && !out.Witness
 	out.Unarmed = required && ns.Joined && ns.Watchdog == 0
 	out.Fencing = rep.fencingStatus(out.Name, ns)

@@ -112,6 +112,7 @@ func (rep *Reporter) updateView(view, own *api.Status) *api.Status {
 	s := *view
 	s.Node = own.Node
 	s.Index = own.Index
+	s.ClusterVersion = own.ClusterVersion // an older coordinator does not send it
 	s.ViewLag = own.Index - min(own.Index, view.Index)
 	s.Devices = own.Devices
 	s.Absent = own.Absent
@@ -205,6 +206,7 @@ func (rep *Reporter) buildSummary() *api.Status {
 	}
 
 	st := rep.consensus.Log.State
+	s.ClusterVersion = st.ClusterVersion
 	s.Term = rep.consensus.Log.Term()
 	s.Index = rep.consensus.Log.Applied
 	s.Digest = st.Digest

@@ -131,6 +131,10 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 		// Continuing would outdate or fence a peer that has all writes.
 		return "", drbd.Answer{Code: drbd.PeerUnknown, Text: "DRBD has reconnected, and needs no answer"}, true
 	}
+	if f.Supplied && f.Kernel.HasWithdrawn(ctx, f.Resource) {
+		// After the removal of the package, no daemon will ever answer.
+		return "", drbd.Answer{Code: drbd.NotManaged, Text: "Haven has withdrawn its settings from the resource"}, true
+	}
 	report, err := f.Client.Status(ctx)
 	if err != nil {
 		return "this node's havend: " + err.Error(), a, false
@@ -141,10 +145,11 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 		return "this node's havend: " + err.Error(), a, false
 	}
 	f.Peer = f.conf.NodeOf(&configuration.Active, f.Peer)
-	d := Decide(report, &configuration.Active, f.Call, f.mayFence && f.conf.Fencing() == "resource-and-stonith")
+	freezesWrites := f.Supplied || f.conf.Fencing() == "resource-and-stonith"
+	d := Decide(report, &configuration.Active, f.Call, f.mayFence && freezesWrites)
 	switch d.Next {
 	case StepAnswer:
-		if d.Answer.Code == drbd.PeerUnknown {
+		if d.Answer.Code == drbd.PeerUnknown || d.Answer.Code == drbd.NotManaged {
 			return "", d.Answer, true
 		}
 		if d.OnlyIfPrimary && f.isSecondary(ctx) {
@@ -153,7 +158,7 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 		return f.recordNewest(ctx, report.Node, &configuration.Active, d.Answer)
 	case StepFence:
 		f.mayFence = false
-		f.Log(fmt.Sprintf("%s: %s is unresponsive and drbd.conf has resource-and-stonith: fencing it", f.Resource, f.Peer))
+		f.Log(fmt.Sprintf("%s: %s is unresponsive, and the policy is resource-and-stonith: fencing it", f.Resource, f.Peer))
 		result, err := f.Client.Request(ctx, api.Request{Verb: api.RequestFence, Node: f.Peer})
 		var e *control.Error
 		switch {
@@ -226,6 +231,9 @@ func Decide(r control.Report, in *config.Cluster, p Call, mayFence bool) Decisio
 	}
 
 	g, _, found := drbd.GroupOf(in, p.Resource)
+	if reason := whyWithdrawn(r, in, p); reason != "" {
+		return known(drbd.NotManaged, "%s", reason)
+	}
 	n, isNode := r.FindNode(p.Peer)
 	if !isNode {
 		return decideForNonMember(p.Peer, slices.Equal(g.Nodes, []string{r.Node}))
@@ -274,6 +282,41 @@ func Decide(r control.Report, in *config.Cluster, p Call, mayFence bool) Decisio
 			"After verifying that the node is powered off, run: haven node confirm-fenced %s", p.Peer, p.Peer)
 	}
 	return Decision{Next: StepFence, Text: fmt.Sprintf("%s is being fenced", p.Peer)}
+}
+
+// whyWithdrawn returns why the handler that Haven has supplied no longer applies to a resource, or "".
+func whyWithdrawn(r control.Report, in *config.Cluster, p Call) string {
+	if !p.Supplied {
+		return ""
+	}
+	g, resource, found := drbd.GroupOf(in, p.Resource)
+	needsProtection := found && drbd.NeedsProtection(&g, r.Node)
+	switch {
+	case len(in.Nodes) > 0 && !needsProtection:
+		return "no group that requires quorum or fencing can take the resource to another node"
+	case isLeftToOperator(r, g.Name, resource.Name):
+		return fmt.Sprintf("group %s is unmanaged or in maintenance, and is not owned by this node", g.Name)
+	}
+	return ""
+}
+
+// isLeftToOperator reports whether the operator decides if this node writes to a resource of a group. The owner stays
+// protected, or a failover after the group is managed again could lose what the owner has written alone.
+func isLeftToOperator(r control.Report, group, resource string) bool {
+	g, found := r.FindGroup(group)
+	switch {
+	case !found:
+		return false
+	case slices.Contains(g.Outdated, resource) && g.Newest[resource] != r.Node:
+		return false // this may be a former owner, whose frozen writes must never be acknowledged
+	case g.Owner == r.Node:
+		return false
+	case g.Unmanaged:
+		return true
+	case g.State == api.GroupStopping:
+		return false
+	}
+	return r.InMaintenance(g, r.Node) || r.InMaintenance(g, g.Owner)
 }
 
 // decideForNonMember decides about a peer that the cluster does not know, such as a node that has been removed. If the

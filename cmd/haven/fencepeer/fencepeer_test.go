@@ -114,7 +114,7 @@ func TestDecide(t *testing.T) {
 		if c.change != nil {
 			c.change(&s, &in)
 		}
-		d := Decide(control.Report{Status: s}, &in, Call{"r0", "n2"}, c.mayFence)
+		d := Decide(control.Report{Status: s}, &in, Call{Resource: "r0", Peer: "n2"}, c.mayFence)
 		if d.Next != c.next || d.Answer.Code != c.code {
 			t.Errorf("%s: %+v, want next %d, code %d", c.name, d, c.next, c.code)
 		}
@@ -318,7 +318,92 @@ func TestFencePeerEnds(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	h := Handler{Client: control.Dial(filepath.Join(t.TempDir(), "none")), Kernel: drbdtest.Kernel(t, "proc/frozen"), Log: func(string) {}}
-	if a := h.FencePeer(ctx, Call{"r0", "n2"}, time.Minute); a.Code != drbd.PeerUnknown {
+	if a := h.FencePeer(ctx, Call{Resource: "r0", Peer: "n2"}, time.Minute); a.Code != drbd.PeerUnknown {
 		t.Errorf("answered %+v", a)
+	}
+}
+
+// The agent cannot import these values.
+func TestTheHelperAgreesWithTheCommand(t *testing.T) {
+	if drbd.DaemonSocket != control.DefaultSocket || drbd.NotManaged != int(api.CodeUsage) {
+		t.Errorf("the helper expects %s and the exit code %d", drbd.DaemonSocket, drbd.NotManaged)
+	}
+}
+
+func TestASuppliedHandlerLetsAnUnmanagedResourceGo(t *testing.T) {
+	for _, c := range []struct {
+		resource string
+		requires config.Requires
+		want     bool
+	}{{"r0", config.RequiresQuorum, false}, {"r0", config.RequiresNothing, true}, {"r1", config.RequiresQuorum, true}} {
+		s, in := drbdCluster(c.requires)
+		in.Nodes = []config.Node{{Name: "n1"}, {Name: "n2"}}
+		in.Groups[0].Nodes = []string{"n1", "n2"}
+		d := Decide(control.Report{Status: s}, &in, Call{Resource: c.resource, Peer: "n2", Supplied: true}, true)
+		if (d.Answer.Code == drbd.NotManaged) != c.want {
+			t.Errorf("%+v: %+v", c, d)
+		}
+	}
+}
+
+func TestASuppliedHandlerYieldsToTheOperator(t *testing.T) {
+	newestOnPeer := api.GroupStatus{Owner: "n2", Outdated: []string{"drbddisk"}, Newest: map[string]string{"drbddisk": "n2"}}
+	for name, c := range map[string]struct {
+		group         api.GroupStatus
+		inMaintenance string // a node, or "cluster"
+		noQuorum      bool
+		want          bool
+	}{
+		"unmanaged, on the owner":           {group: api.GroupStatus{Owner: "n1", Unmanaged: true}},
+		"unmanaged, promoted by hand":       {group: api.GroupStatus{Owner: "n2", Unmanaged: true}, want: true},
+		"the group is in maintenance":       {group: api.GroupStatus{Owner: "n2", Maintenance: true}, want: true},
+		"the owner is in maintenance":       {group: api.GroupStatus{Owner: "n2"}, inMaintenance: "n2", want: true},
+		"the owner took the quorum with it": {group: api.GroupStatus{Owner: "n2"}, inMaintenance: "cluster", noQuorum: true, want: true},
+		"the group is stopped":              {inMaintenance: "n1", want: true},
+		"the group is still stopping":       {group: api.GroupStatus{State: api.GroupStopping}, inMaintenance: "n1"},
+		"the owner is renewed":              {group: api.GroupStatus{Owner: "n1"}, inMaintenance: "n1"},
+		"no maintenance":                    {group: api.GroupStatus{Owner: "n2"}},
+		"a former owner":                    {group: newestOnPeer, inMaintenance: "n2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, in := drbdCluster(config.RequiresQuorum)
+			c.group.Name = "nfs"
+			s.Groups[0] = c.group
+			s.Quorum = !c.noQuorum
+			s.Maintenance = c.inMaintenance == "cluster"
+			markOffline(&s)
+			for i := range s.Nodes {
+				s.Nodes[i].Maintenance = s.Nodes[i].Name == c.inMaintenance
+			}
+			for _, supplied := range []bool{true, false} {
+				d := Decide(control.Report{Status: s}, &in, Call{Resource: "r0", Peer: "n2", Supplied: supplied}, true)
+				if (d.Answer.Code == drbd.NotManaged) != (c.want && supplied) {
+					t.Errorf("supplied: %v: %+v", supplied, d)
+				}
+			}
+		})
+	}
+}
+
+func TestAWaitingHandlerEndsWhenHavenIsRemoved(t *testing.T) {
+	kernel := drbdtest.Kernel(t, "proc/frozen")
+	ledger := filepath.Join(kernel.Root, "run/haven-drbd.json")
+	if err := os.MkdirAll(filepath.Dir(ledger), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(ledger, []byte(`{"resources":[{"name":"r0","peer":"n2"}]}`), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	removed := false
+	h := Handler{Client: control.Dial(filepath.Join(t.TempDir(), "none")), Kernel: kernel, Log: func(line string) {
+		if strings.Contains(line, "writes stay frozen") {
+			removed = os.Remove(ledger) == nil
+		}
+	}}
+	defer h.Client.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	if a := h.FencePeer(ctx, Call{Resource: "r0", Peer: "n2", Supplied: true}, 100*time.Millisecond); a.Code != drbd.NotManaged || !removed {
+		t.Errorf("answered %+v; has waited for the removal: %v", a, removed)
 	}
 }

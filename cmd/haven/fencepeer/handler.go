@@ -25,6 +25,8 @@ type Handler struct {
 type Call struct {
 	Resource string // as in drbd.conf
 	Peer     string // the other node's name
+	// Supplied means that Haven has supplied this handler and the policy resource-and-stonith, which are not in drbd.conf.
+	Supplied bool
 }
 
 // CallFromEnvironment reads a handler's environment. DRBD 8.4 sets DRBD_PEER and DRBD_PEERS; DRBD 9 sets a node id, and

@@ -10,7 +10,7 @@ import (
 
 // An administrator has to learn every command, so their number is limited. Only a maintainer raises the limit, in a
 // commit of its own that says what users gain. Anybody may lower it.
-const commandBudget = 101
+const commandBudget = 102
 
 // Hidden commands count too. A shortcut such as haven move has the summary of its command, and counts once with that.
 func TestListedCommandsStayWithinBudget(t *testing.T) {

@@ -114,7 +114,7 @@ func TestCompletion(t *testing.T) {
 		{"agent info |", "IPaddr2 exec"},
 		{"agent test IPaddr2 |", "probe start stop monitor conformance"},
 		{"resource l|", "list locate"},
-		{"node |", "confirm-fenced fence forget list maintenance online ready reboot renew standby"},
+		{"node |", "confirm-fenced fence forget list maintenance online ready reboot renew standby test-watchdog"},
 		{"node fence |", "n1 n2 w1"},
 		{"node fence n1 |", ""},
 		{"node confirm-fenced n|", "n1 n2"},

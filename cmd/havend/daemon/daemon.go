@@ -160,6 +160,7 @@ func newDaemon(s *startup.Settings, log *slog.Logger) (d *daemon, err error) {
 			return c != nil && c.Watchdog.Enabled()
 		},
 	})
+	d.guard.Start() // before the store, which may hang
 	lease := store.ReadLease(d.leaseFile(), d.boot)
 	if err := s.Retry(d.log, func() error { return d.initCore(lease) }); err != nil {
 		return nil, err

@@ -2,10 +2,12 @@ package daemon
 
 import (
 	"context"
+	"path/filepath"
 	"time"
 
 	"haven/agents"
 	"haven/cluster/api"
+	"haven/cmd/havend/internal/peers"
 	"haven/config"
 	"haven/fencing"
 	"haven/internal/clock/sysclock"
@@ -20,6 +22,7 @@ func (d *daemon) startFencing(ctx context.Context) (func(), error) {
 		Node:    d.self.node,
 		Runner:  fencePrograms{resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "fencing"}, d.awaitOrphans},
 		Deliver: d.deliver, Now: sysclock.Now, Log: d.log,
+		IsOnline: d.isOnline, StateDir: filepath.Join(d.settings.StateDir, "distrusted-fence-devices"),
 		Notify: func(node, text string, output api.Output) {
 			d.reporter.note(api.Notice{
 				Timestamp: time.Now().UnixMilli(),
@@ -41,6 +44,22 @@ func (d *daemon) startFencing(ctx context.Context) (func(), error) {
 		}
 	}()
 	return d.fencer.Close, nil
+}
+
+// isOnline reports whether a node answers now, and is not being fenced. The status alone would still show a node that has
+// died a moment ago. Any method would do; every member answers this one, whatever its version.
+func (d *daemon) isOnline(ctx context.Context, node string) bool {
+	status := d.view.Status()
+	if status == nil {
+		return false
+	}
+	if n, ok := status.FindNode(node); !ok || !n.IsPresent() || n.Fencing != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
+	defer cancel()
+	_, err := d.peers.Call(ctx, node, peers.MethodKeyIDs, "")
+	return err == nil
 }
 
 // fencePrograms runs fence agents only after the previous daemon's fence agents have exited, because an old agent could

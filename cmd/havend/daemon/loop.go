@@ -232,6 +232,8 @@ func (l *eventLoop) step(ev protocol.Event) (o outcome) {
 			d.replicate(e)
 		case protocol.Fence:
 			d.fencer.Fence(e)
+		case protocol.QueryPower:
+			d.fencer.QueryPower(e)
 		case protocol.NodeLease:
 			d.setNodeLease(e.Until)
 		case protocol.SetLifetime:
@@ -242,6 +244,8 @@ func (l *eventLoop) step(ev protocol.Event) (o outcome) {
 			d.guard.Feed(e.Until)
 		case protocol.Reset:
 			d.guard.Reset()
+		case protocol.Starve:
+			d.guard.Starve()
 		case protocol.Disarm:
 			d.guard.Disarm()
 		case protocol.Members:

@@ -84,9 +84,8 @@ func (d *daemon) parts() []part {
 		{"alerts", d.reporter.startAlerts},
 		// This part stops after the watchdog, which must not wait for the agents.
 		{"agents' shutdown", func(context.Context) (func(), error) { return d.prepareShutdown, nil }},
-		// A watchdog that the previous daemon has armed must be fed soon, or the machine is reset. During shutdown the
-		// watchdog is fed for as long as the core allows.
-		{"watchdog", d.startWatchdog},
+		// newDaemon has started the watchdog's guard. During shutdown the watchdog is fed for as long as the core allows.
+		{"watchdog", d.keepWatchdog},
 		// The pings start before the control socket, whose first status configures the ping hosts.
 		{"pings", d.startPings},
 		// The control socket needs the membership to show links and to ask other nodes.
@@ -137,8 +136,7 @@ func (d *daemon) parts() []part {
 // guardCloseTimeout is how long shutdown waits for the watchdog to close.
 const guardCloseTimeout = 3 * time.Second
 
-func (d *daemon) startWatchdog(context.Context) (func(), error) {
-	d.guard.Start()
+func (d *daemon) keepWatchdog(context.Context) (func(), error) {
 	return func() {
 		ctx, cancel := context.WithTimeout(context.Background(), guardCloseTimeout)
 		defer cancel()

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"haven/cluster/protocol"
@@ -29,8 +28,6 @@ type receiver struct {
 	members        *membership.Membership // set when the membership starts
 	longPackets    chan *membership.Message
 	witnessGarbled atomic.Bool // a message from a witness could not be decoded
-
-	outdatedSenders sync.Map // the names of the members whose older format has been logged
 }
 
 // drain appends the queued messages to events.
@@ -80,7 +77,9 @@ func (r *receiver) decode(packet *membership.Message, events []protocol.Event) [
 		decode = protocol.DecodeWitnessPacket
 	}
 	messages, err := decode(packet.Payload)
-	if err != nil {
+	if older, ok := errors.AsType[protocol.OlderFormatError](err); ok {
+		events = append(events, protocol.OutdatedSender{Node: packet.From, Decides: older.Decides})
+	} else if err != nil {
 		r.logDecodeError(packet, err)
 	}
 	for _, m := range messages {
@@ -93,12 +92,6 @@ func (r *receiver) decode(packet *membership.Message, events []protocol.Event) [
 }
 
 func (r *receiver) logDecodeError(packet *membership.Message, err error) {
-	if errors.Is(err, protocol.ErrOlderFormat) {
-		if _, logged := r.outdatedSenders.LoadOrStore(packet.From, true); !logged {
-			r.log.Warn("a member runs an older version of Haven, and counts as offline until it is upgraded too", "member", packet.From)
-		}
-		return
-	}
 	if !packet.Trusted {
 		alreadyLogged := r.witnessGarbled.Swap(true)
 		if alreadyLogged { // a witness could flood the journal

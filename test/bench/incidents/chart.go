@@ -33,7 +33,7 @@ const (
 	footerHeight = 48
 )
 
-// chartHeader takes the chart's width and height. The chart is also shown in the README, so it must explain itself.
+// chartHeader takes the chart's width and height.
 const chartHeader = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %[1]d %[2]d" width="660" role="img">
 <title>Seconds without service</title>
 <style>

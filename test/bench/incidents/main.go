@@ -9,7 +9,7 @@
 //
 // The incidents of NFS need real kernels. bin/chaos-nfs plays them afterwards in the kernel lab, one site at a time.
 //
-// docs/internals/incidents.md lists the incidents, and docs/reference/performance.md explains the method.
+// docs/internals/incidents.md lists the incidents, and test/bench/README.md explains the method.
 package main
 
 import (
@@ -40,7 +40,7 @@ var (
 )
 
 const (
-	// publishedRuns is the number of runs that the performance page and the chart state.
+	// publishedRuns is the number of runs that the published tables and the chart state.
 	publishedRuns = 3
 	// settleTime lets the work of the set-up end, such as Haven's first rehearsal.
 	settleTime = 10 * time.Second

@@ -1,4 +1,4 @@
-// Package published keeps a benchmark's results in a JSON file, and its tables on the performance page. Paths are
+// Package published keeps a benchmark's results in a JSON file, and its tables on the benchmarks' page. Paths are
 // relative to the top of the repository. Only one program may update the page at a time.
 package published
 
@@ -11,7 +11,7 @@ import (
 )
 
 // Page is the file that shows the results.
-const Page = "docs/reference/performance.md"
+const Page = "test/bench/README.md"
 
 // NotMeasured is the text of a cell without a result.
 const NotMeasured = "not measured"

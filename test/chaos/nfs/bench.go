@@ -38,7 +38,7 @@ type results map[string][]measurement
 // bench measures the stalls and then the work, each manager in a new lab. A lab that fails does not stop the others.
 func bench(ctx context.Context, o options) error {
 	if o.write && (o.lease != defaultLease || o.modules != "") {
-		return errors.New("the performance page describes the default lease and the kernel's DRBD: use -write without -lease and -modules")
+		return errors.New("test/bench/README.md describes the default lease and the kernel's DRBD: use -write without -lease and -modules")
 	}
 	o.longRuns = cmp.Or(o.longRuns, o.runs)
 	r := newReport()

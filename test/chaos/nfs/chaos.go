@@ -30,7 +30,8 @@ type cluster struct {
 	deck       campaign.Deck[fault]
 	workload   *workload // nil before Start
 	handedOver bool      // the locks have changed hands since the last fault
-	misses     []error   // see failAtEnd
+	stalls     stalls
+	misses     []error // see failAtEnd
 
 	// Of the present fault:
 	faultName string
@@ -44,15 +45,15 @@ func newDeck(s storage, only *regexp.Regexp) (campaign.Deck[fault], error) {
 	return campaign.NewDeck(slices.Concat(commonFaults, s.faults), func(f fault) string { return f.name }, only)
 }
 
-// chaos injects the faults into one cluster, up to the first violation.
-func chaos(ctx context.Context, o options) error {
+// chaos injects the faults into one cluster, up to the first violation. It adds the clients' stalls to seen.
+func chaos(ctx context.Context, o options, seen stalls) error {
 	deck, err := newDeck(o.storage, o.Only)
 	if err != nil {
 		return err
 	}
 	open := func(ctx context.Context, t *campaign.Trial) (campaign.Cluster, error) {
 		s, err := openSite(ctx, o, chaosSetUp(o.storage, o.lease), t.Log, t.Abort)
-		return &cluster{site: s, trial: t, deck: deck}, err
+		return &cluster{site: s, trial: t, deck: deck, stalls: seen}, err
 	}
 	return campaign.Run(ctx, o.Options, campaign.Program{Name: "nfs", Open: open})
 }
@@ -180,6 +181,7 @@ func (r *faultRun) Audit(ctx context.Context) error {
 	for _, host := range writers {
 		stall, _ := c.workload.writes[host].stall(r.begin)
 		c.trial.Stats.Time(fmt.Sprintf("stall of %s: %s", host, r.name), stall)
+		c.stalls[r.name] = append(c.stalls[r.name], stall)
 		line += fmt.Sprintf(", %s stalled %4.1f s", host, stall.Seconds())
 	}
 	c.log.Announcef("%s", strings.Join(append([]string{line}, c.notes...), "; "))

@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -29,6 +31,7 @@ var drbdStorage = storage{
 		{"power-cut-sync-source", (*cluster).powerCutSyncSource, mayMove},
 		{"power-cut-sync-target", (*cluster).powerCutSyncTarget, mayMove},
 		{"cut-replication-link", (*cluster).cutReplicationLink, mustStay},
+		{"cut-link-then-power", (*cluster).cutReplicationThenPower, mayMove},
 		{"hang-owner", hungController.onOwner, mayMove},
 		{"hang-standby", hungController.onStandby, mustStay},
 		{"hang-both-owner", hungController.onBothOwnerLonger, mustStay},
@@ -53,6 +56,64 @@ func withReplicationLink(s storage) storage {
 	s.topology += "\nlinks 2"
 	s.create += " --link 10.77.2.0/24"
 	return s
+}
+
+// plainFile is a resource as the tutorials for Heartbeat write it: without a fencing policy or a handler, and with DRBD's
+// default timeouts.
+const plainFile = `file nodes /etc/drbd.d/global_common.conf
+	global { usage-count no; }
+
+file nodes /etc/drbd.d/r0.res
+	resource r0 {
+		protocol C;
+		disk { on-io-error detach; }
+		net { after-sb-0pri disconnect; rr-conflict disconnect; }
+		syncer { rate 300M; al-extents 257; }
+		on n1 { device /dev/drbd0; disk /dev/vg0/r0; address 10.77.2.11:7788; meta-disk internal; }
+		on n2 { device /dev/drbd0; disk /dev/vg0/r0; address 10.77.2.12:7788; meta-disk internal; }
+	}
+
+run nodes: modprobe drbd; mkdir -p /srv/nfs; drbdadm create-md --force r0; drbdadm up r0 || drbdadm adjust r0
+expect within 1m n1: drbdadm cstate r0 prints Connected
+run n1:
+	drbdadm new-current-uuid --clear-bitmap r0/0
+	drbdadm primary r0
+	mkfs.ext4 -q /dev/drbd0
+	udevadm settle
+	drbdadm secondary r0`
+
+// plainStorage returns drbdStorage with plainFile. It leaves out the faults in which a disk hangs, because their time limits
+// assume the ko-count of haven drbd create.
+func plainStorage() storage {
+	s := drbdStorage
+	s.topology += "\nlinks 2"
+	s.config = "\t[watchdog]\n\ttimeout = \"60s\"\n\tmode = \"required\""
+	s.prepare += "\n" + plainFile
+	s.create = ""
+	s.faults = slices.DeleteFunc(slices.Clone(s.faults), func(f fault) bool {
+		kind, _, _ := strings.Cut(f.name, "-")
+		return slices.Contains([]string{"hang", "suspend", "slow"}, kind)
+	})
+	return s
+}
+
+// cutReplicationThenPower lets the owner die just after DRBD has given up its peer. The group must fail over if the owner
+// has acknowledged no write since, and must wait for the owner otherwise.
+func (c *cluster) cutReplicationThenPower(ctx context.Context) error {
+	standby := c.hosts[c.standby]
+	if err := standby.Cut(storageLink); err != nil {
+		return err
+	}
+	if err := c.run(ctx, c.owner, "while "+hasState("replication:Established")+" >/dev/null; do sleep 0.1; done; sleep 0.5"); err != nil {
+		return err
+	}
+	if err := c.switchOff(c.owner); err != nil {
+		return err
+	}
+	if err := c.awaitScript(ctx, c.standby, hasAddress+" || haven status --why | grep -q 'may be outdated'"); err != nil {
+		return err
+	}
+	return standby.Join(storageLink)
 }
 
 // cutReplicationLink disconnects DRBD while the nodes still hear each other. The owner must go on alone.

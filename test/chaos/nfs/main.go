@@ -2,7 +2,7 @@
 // compares a client's stall with that under Pacemaker. With -incidents it plays the NFS rows of make -C test bench-incidents.
 // It uses the kernel lab, so it needs root.
 //
-// docs/internals/labs.md describes the audit, and docs/reference/performance.md the benchmark.
+// docs/internals/labs.md describes the audit, and test/bench/README.md the benchmark.
 package main
 
 import (
@@ -19,7 +19,7 @@ import (
 )
 
 // defaultFaults is enough to play each kind of fault once.
-const defaultFaults = 25
+const defaultFaults = 26
 
 type options struct {
 	campaign.Options
@@ -52,12 +52,13 @@ func run(ctx context.Context) (err error) {
 	var o options
 	flag.IntVar(&o.runs, "bench", 0, "measure each stall this often, under Haven and under Pacemaker; -only chooses managers or rows")
 	flag.IntVar(&o.longRuns, "long", 0, "measure this often under Pacemaker, and with an open file; 0: as -bench")
-	flag.BoolVar(&o.write, "write", false, "with -bench: put each result on the performance page")
+	flag.BoolVar(&o.write, "write", false, "with -bench: put each result into test/bench/README.md")
 	incidents := flag.String("incidents", "", "play the incidents, and append their results to this file; -only chooses cells")
 	flag.StringVar(&o.deadtime, "deadtime", "", "with -incidents: Haven's deadtime, if the emulator is too slow for the default")
 	flag.DurationVar(&waitTimeout, "limit", waitTimeout, "how long to wait for anything")
 	flag.DurationVar(&o.lease, "lease", defaultLease, "the NFS server's lease time")
 	flag.StringVar(&o.modules, "modules", "", "a directory of extra kernel modules, such as those of DRBD 9")
+	other := flag.String("compare", "", "afterwards play the same faults with the havend and haven in this directory, and compare the stalls")
 	storageName := flag.String("storage", "drbd", "what the faults' file system lies on")
 	o.Options, err = campaign.ParseFlags(campaign.Options{Steps: defaultFaults, Logs: "bin/nfs-logs", Keep: true})
 	if err != nil {
@@ -67,7 +68,7 @@ func run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	o.programs, err = scenario.ReadPrograms(filepath.Join(o.Bin, "havend"), filepath.Join(o.Bin, "haven"), "etc/systemd/havend.service")
+	o.programs, err = readPrograms(o.Bin)
 	if err != nil {
 		return err
 	}
@@ -78,5 +79,12 @@ func run(ctx context.Context) (err error) {
 		o.storage = drbdStorage
 		return bench(ctx, o)
 	}
-	return chaos(ctx, o)
+	if *other != "" {
+		return compare(ctx, o, *other)
+	}
+	return chaos(ctx, o, stalls{})
+}
+
+func readPrograms(dir string) (scenario.Programs, error) {
+	return scenario.ReadPrograms(filepath.Join(dir, "havend"), filepath.Join(dir, "haven"), "etc/systemd/havend.service")
 }

@@ -11,7 +11,7 @@ import (
 	"haven/test/bench/sample"
 )
 
-// resultsFile has the published report, from which the tables of the performance page are made.
+// resultsFile has the published report, from which the tables of the benchmarks' page are made.
 const resultsFile = "test/chaos/nfs/results.json"
 
 // report has the figures that are published. In JSON its times are nanoseconds.

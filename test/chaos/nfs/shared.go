@@ -49,6 +49,12 @@ run n1:
 	}
 }
 
+// posingAsPhysical lets the nodes deny that they are virtual, so that a disk without a reservation fails over.
+func posingAsPhysical(s storage) storage {
+	s.prepare += "\nfile nodes /usr/bin/systemd-detect-virt\n\t#!/bin/sh\n\techo none\n\texit 1"
+	return s
+}
+
 // pauseOwnerUnplugged lets the owner resume with its disk, but keeps the clients from it while it has the virtual IP.
 // The disk fails its writes, and no program on it can act before nfsd passes that on: see
 // docs/promises.md#a-paused-virtual-machine-resumes.

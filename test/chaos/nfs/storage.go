@@ -27,8 +27,9 @@ type storage struct {
 // storages are the values of -storage.
 var storages = map[string]storage{
 	"drbd":       withReplicationLink(drbdStorage),
+	"plain":      plainStorage(),
 	"shared":     sharedStorage(reserveDisk + " " + mountVolume),
-	"unreserved": sharedStorage(mountVolume), // a pause must show a second writer, or the audit is blind
+	"unreserved": posingAsPhysical(sharedStorage(mountVolume)), // a pause must show a second writer, or the audit is blind
 }
 
 func findStorage(name string) (storage, error) {

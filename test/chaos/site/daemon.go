@@ -18,6 +18,7 @@ import (
 
 const (
 	havend        = "/usr/local/sbin/havend"
+	haven         = "/usr/local/bin/haven"
 	daemonPIDFile = "/run/havend.pid"
 	// DaemonPID is a word for a script on the machine, which expands to the PID of the daemon.
 	DaemonPID = "$(cat " + daemonPIDFile + ")"
@@ -70,6 +71,9 @@ func (m *Machine) startDaemon() error {
 	boot := m.PID()
 	if boot == 0 || m.daemon.isRunning() {
 		return nil
+	}
+	if err := m.installChosenVersion(); err != nil {
+		return err
 	}
 	script := "echo $$ >" + daemonPIDFile + "; exec " + havend + " >>" + LogPipe + " 2>&1"
 	p, err := m.Start(lab.Command{Name: "havend", Path: "/bin/sh", Args: []string{"-c", script}})

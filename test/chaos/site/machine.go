@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -59,6 +58,10 @@ type Machine struct {
 	paused   int     // the number of faults that pause the daemon
 	absences span.History
 
+	// These are guarded by mu too.
+	chooseVersion func() Version // nil: the programs never change
+	version       Version        // the one that was chosen last
+
 	damageMu sync.Mutex
 	damage   map[string]Damage // by name
 }
@@ -71,11 +74,8 @@ func (m *Machine) String() string { return m.Name() }
 
 // install puts the programs on the machine, as a package does.
 func (m *Machine) install(ctx context.Context, spec Spec) error {
-	programs := map[string]string{Program: "/proc/self/exe"}
-	if spec.Bin != "" {
-		programs[havend] = filepath.Join(spec.Bin, "havend")
-		programs["/usr/local/bin/haven"] = filepath.Join(spec.Bin, "haven")
-	}
+	programs := spec.programs()
+	programs[Program] = "/proc/self/exe"
 	files := map[string]string{
 		"/usr/local/bin/systemctl": systemctlScript,
 		"/etc/hostname":            m.Name() + "\n",

@@ -41,6 +41,7 @@ type Spec struct {
 	Links    int
 	Watchdog time.Duration     // the timeout of each machine's watchdog; 0: there is none
 	Bin      string            // the directory with havend and haven; empty: they are not installed
+	Released string            // the directory with those of a released version, for [Machine.ChooseVersions]; may be empty
 	Scripts  map[string]string // further programs for every machine, by path
 }
 

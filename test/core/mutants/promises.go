@@ -28,9 +28,12 @@ var sabotages = []sabotage{
 	}},
 	{promise: 2, family: "machines", mutant: mutant{
 		rule: "an outdated DRBD replica counts as up to date", seed: 1, file: "internal/state/newest_copy.go",
-		old:  "return n.Exists() && (!n.Holder.Is(node) || n.Disputed)",
-		new:  "return false",
-		also: []edit{{"internal/state/newest_copy.go", "st.Newest.Exists() && !st.Newest.Holder.Is(req.Node)", "false"}},
+		old: "return n.Exists() && (!n.Holder.Is(node) || n.Disputed)",
+		new: "return false",
+		also: []edit{
+			{"internal/state/newest_copy.go", "st.Newest.Exists() && !st.Newest.Holder.Is(req.Node)", "false"},
+			{"../agents/drbd/stale.go", "return s.Configured && !s.Primary() && isSettled &&", "return false && isSettled &&"}, // DRBD's own mark
+		},
 	}},
 	{promise: 3, family: "standby", mutant: mutant{
 		rule: "the owner of a pair stops its groups when it loses its standby", seed: 15, file: "internal/local/lease.go",
@@ -38,7 +41,7 @@ var sabotages = []sabotage{
 		new: "if false {\n\t\t\tlg.dropPermit()",
 	}},
 	{promise: 4, family: "hand", mutant: mutant{
-		rule: "the status does not say how to confirm that a node is off", seed: 130, file: "../control/health/fencing.go",
+		rule: "the status does not say how to confirm that a node is off", seed: 165, file: "../control/health/fencing.go",
 		old: "powered off: haven node confirm-fenced %[1]s",
 		new: "powered off, continue without %[1]s",
 	}},

@@ -13,6 +13,12 @@ var mutants = []mutant{
 		new: "return true, false\n}",
 	},
 	{
+		rule:   "fencing: a node that knows of a wrong device does it",
+		script: "attack-uninformed-fencer", file: "internal/coordinator/fence_executor.go",
+		old: "if len(informed) == 0 {",
+		new: "if true {",
+	},
+	{
 		rule:   "extension: a silent node gets a deadtime after one",
 		script: "attack-extension-and-silence", file: "internal/coordinator/grant.go",
 		old:    "return c.noRecentExtension(node), false",
@@ -90,6 +96,12 @@ var mutants = []mutant{
 		also: []edit{{"internal/coordinator/forced_move.go", "if !c.mayStillWrite(g, node) {", "if true {"}},
 	},
 	{
+		rule:   "the watchdog of a virtual machine is no proof for a shared disk",
+		script: "attack-paused-owner-of-a-shared-disk", breaks: "I1", file: "internal/coordinator/grant.go",
+		old: `return c.exposedStorage(g, node) == "" && c.surelyReset(node)`,
+		new: "return c.surelyReset(node)",
+	},
+	{
 		rule:   "self-fencing: the silence of a displaced node proves nothing after a maintenance",
 		script: "attack-self-fencing-vacated-after-maintenance", breaks: "I1", file: "internal/coordinator/self_fencing.go",
 		old: "return f.silenceCounts(node) && c.addressesExpired(node)",
@@ -126,8 +138,50 @@ var mutants = []mutant{
 	{
 		rule:   "gate: a probe that fails in maintenance is no answer",
 		script: "story-gate-standby-in-maintenance", file: "internal/local/gate.go",
-		old: "if lg.inMaintenance && inDoubt &&",
-		new: "if false && inDoubt &&",
+		old: "\tinDoubt := ln.leavesDoubt(lg, lr, ev)\n",
+		new: "\tinDoubt := ln.leavesDoubt(lg, lr, ev) && !lg.inMaintenance\n",
+	},
+	{
+		rule:   "gate: nor is one that fails outside maintenance",
+		script: "story-gate-probe-fails-on-a-running-service", file: "internal/local/gate.go",
+		old: "\tinDoubt := ln.leavesDoubt(lg, lr, ev)\n",
+		new: "\tinDoubt := ln.leavesDoubt(lg, lr, ev) && lg.inMaintenance\n",
+	},
+	{
+		rule:   "gate: a standby stops what its monitor leaves in doubt",
+		script: "story-gate-probe-fails-on-a-running-service", file: "internal/local/monitor.go",
+		old: "if ln.resolveDoubt(lg, lr, ev) {",
+		new: "if false {",
+	},
+	{
+		rule:   "gate: only a fence device's \"off\" is a proof",
+		script: "story-gate-standby-in-repair", file: "internal/coordinator/power.go",
+		old: "q != nil && q.answer.Off && ",
+		new: "q != nil && ",
+	},
+	{
+		rule:   "gate: the fence device is asked for this start",
+		script: "story-gate-standby-in-repair", file: "internal/coordinator/power.go",
+		old: " && c.power[node].asked.Boot >= since.Boot",
+		new: "",
+	},
+	{
+		rule:   "gate: a failed probe is not stray storage",
+		script: "story-gate-standby-cannot-probe-or-stop", file: "internal/local/results.go",
+		old: "return lr.wasActive && isData",
+		new: "return isData",
+	},
+	{
+		rule:   "gate: nothing starts twice beside a node that has survived its fencing",
+		script: "story-gate-stray-storage-survives-fencing", file: "internal/coordinator/gate.go",
+		old: "(holdsData || !g.HasData()) && c.isBeyondFencing(g, node)",
+		new: "c.log.State.Node(node).FencedBoot != \"\"",
+	},
+	{
+		rule:   "gate: a node is fenced only once for stray storage",
+		script: "story-gate-stray-storage-cannot-stop", file: "internal/state/fencing.go",
+		old: "if g.FencedNode == node && g.FencedBefore(s.Node(node).Boot) > 0 {",
+		new: "if false {",
 	},
 	{
 		rule:   "gate: a shutdown in maintenance is no proof",
@@ -332,7 +386,7 @@ var mutants = []mutant{
 	{
 		rule:   "the next daemon knows that a group has never run on its node",
 		breaks: "I12",
-		script: "story-not-fenced-after-a-restart", file: "internal/local/holdings.go",
+		script: "story-not-fenced-for-a-leftover", file: "internal/local/holdings.go",
 		old: "if held[name].NeverRan {",
 		new: "if false {",
 	},
@@ -430,6 +484,68 @@ var mutants = []mutant{
 		old:  "case !report.Disk.Phase.Works():",
 		new:  "case false:",
 		also: []edit{{"internal/coordinator/hung_storage.go", "if !disk.Phase.IsStuck() {", "if true {"}},
+	},
+
+	// The cluster version rises only with all members, and no group runs twice beside version 0.4.0.
+	{
+		rule:   "cluster version: an offline member may be going back",
+		script: "story-upgrade-waits-for-an-offline-member", file: "internal/coordinator/cluster_version.go",
+		old: "if !slices.ContainsFunc(members, isMissing) {",
+		new: "if true || isMissing(\"\") {",
+	},
+	{
+		rule:   "cluster version: that of the oldest founder",
+		script: "story-formation-with-an-older-member", file: "internal/consensus/formation.go",
+		old: "m.CommonVersion(fm.founders())",
+		new: "m.CommonVersion(nil)",
+	},
+	{
+		rule:   "0.4.0: the maintenance lasts until the last node is upgraded",
+		script: "story-upgrade-from-040", file: "internal/coordinator/cluster_version.go",
+		old: "if len(nodes) == 0 ||",
+		new: "if true ||",
+	},
+	{
+		rule:   "0.4.0: the inherited lease ends at once",
+		script: "attack-040-owner-crashes", file: "core.go",
+		old: "if c.consensus.YieldsTo040() {",
+		new: "if false {",
+	},
+	{
+		rule:   "0.4.0: no group outlives the lease",
+		script: "attack-040-owner-with-an-absent-voter", file: "internal/local/lease.go",
+		old: " || ln.consensus.YieldsTo040()",
+		new: "",
+	},
+	{
+		rule:   "0.4.0: the silence of the old version proves nothing",
+		script: "attack-040-majority-reboots", file: "internal/coordinator/grant.go",
+		old: "if c.consensus.Hears040(node) && g.MayRunOn(node) {",
+		new: "if false {",
+	},
+	{
+		rule:   "0.4.0: the peer is held back until the groups have stopped",
+		script: "attack-040-pair-stops-slowly", file: "internal/consensus/version_040.go",
+		old: "slices.ContainsFunc(m.Config().Groups, mayRun)",
+		new: "slices.ContainsFunc(m.Config().Groups[:0], mayRun)",
+	},
+	{
+		rule:   "0.4.0: a sole voter holds its peer back",
+		script: "attack-040-peer-returns", file: "internal/consensus/version_040.go",
+		old: "	m.holdBack040(node)\n",
+		new: "",
+	},
+	{
+		rule:   "0.4.0: no takeover before the peer is upgraded",
+		script: "attack-040-pair-boots-alone", file: "internal/consensus/two_node.go",
+		old: "if m.peerMayRun040(peer) {",
+		new: "if false {",
+	},
+	{
+		rule:   "0.4.0: a sole voter that boots waits for its peer",
+		script: "attack-040-sole-voter-boots", file: "internal/consensus/elections.go",
+		old: "if m.bootedBeside040() {",
+		new: "if false {",
 	},
 
 	// Doubt, such as a pause of the observer, never causes an action against a healthy node.

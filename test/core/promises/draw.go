@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// The assumptions of the promises limit what is drawn. No seed suspends a machine, lets a fence device lie, destroys or
-// restores a disk, clones a node, or uses --force. hand.go has the assumptions about work by hand.
+// The assumptions of the promises limit what is drawn. No seed lets a fence device lie, destroys or restores a disk,
+// clones a node, or uses --force. Only draw_pauses.go suspends machines. hand.go has the assumptions about work by hand.
 
 // family is a kind of seeds.
 type family struct {
@@ -26,6 +26,8 @@ var families = []family{
 	{"fencing-pair", []setup{fencingPair}, (*generator).machineFaults},
 	{"plain-pair", []setup{plainPair}, (*generator).machineFaults},
 	{"hand", []setup{witness, witness, witnessAndFencing, trio, trioAndFencing, fencingPair}, (*generator).workByHand},
+	{"repairs", []setup{witness, witnessAndFencing, witnessAndFencing, trioAndFencing, fencingPair}, (*generator).lastingStandbyFault},
+	{"virtual", []setup{witness, witness, witnessAndFencing, trio}, (*generator).pausedOwners},
 }
 
 // script returns the script of a seed.
@@ -47,6 +49,7 @@ type generator struct {
 	named  int // how many names and addresses have been given out
 
 	sparesOwner bool // all faults are those of a standby or the witness
+	virtual     bool // the nodes are virtual machines, and each group has a shared disk
 
 	now     time.Duration // since the last flush
 	planned []step

@@ -73,6 +73,9 @@ func (d *generator) drawCluster(options string) {
 		line += " watchdog=required,5s"
 	}
 	d.then("%s", line)
+	if d.virtual {
+		d.then("%s", d.virtualMachines())
+	}
 	if d.requires == "fencing" {
 		d.then("fence pdu targets=%s latency=%s monitor=10s", strings.Join(d.workers, ","), pick(d, "300ms", "1s", "3s"))
 	}
@@ -93,6 +96,9 @@ func (d *generator) drawCluster(options string) {
 }
 
 func (d *generator) drawGroup() group {
+	if d.virtual {
+		return d.sharedDiskGroup()
+	}
 	g := d.plainGroup()
 	number := d.named
 	kinds := []string{"service", "shared", "shared", "drbd", "drbd"}
@@ -103,11 +109,11 @@ func (d *generator) drawGroup() group {
 	case "service":
 		g.resources = g.resources[d.random.IntN(2):]
 	case "shared":
-		g.resources = slices.Insert(g.resources, 0, fmt.Sprintf("Filesystem::/dev/sdb%d::/srv/%[1]d", number))
+		g.resources = slices.Insert(g.resources, 0, sharedDisk(number))
 	case "drbd":
 		g.volume = fmt.Sprintf("r%d", number)
 		g.options += " nodes=n1,n2"
-		handlers := " handlers"
+		handlers := pick(d, " handlers", "") // Haven supplies what the file lacks
 		if d.requires == "nothing" {
 			handlers = "" // haven doctor reports them in a plain pair, where nothing could end a freeze of the writes
 		}

@@ -60,6 +60,14 @@ func (p *player) startByHand(g config.Group, node string, count int) {
 	}
 }
 
+// forceByHand starts the first resource of a group on a machine, whether or not another machine has it.
+func (p *player) forceByHand(g config.Group, node string) {
+	p.byHand = true
+	defer func() { p.byHand = false }()
+	p.do(fmt.Sprintf("foreign %s %s %s again", node, g.Name, g.Resources[0].Name))
+	p.startsByHand++
+}
+
 // moveByHand stops a group wherever it runs, and starts its first count resources on the next node.
 func (p *player) moveByHand(g config.Group, count int) {
 	for i, from := range g.Nodes {

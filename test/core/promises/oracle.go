@@ -125,17 +125,21 @@ func (o *oracle) spareAllBut(victim string) {
 
 // crashService ends a service of a spared group. The owner must keep the group's data, and restart the rest.
 func (o *oracle) crashService(g config.Group, service string) {
-	owner := o.ownerOf(g)
-	spared := o.spared[owner]
-	if len(spared) == 0 {
+	machines := o.world.Machines()
+	i := slices.IndexFunc(machines, func(m simulation.Machine) bool {
+		return len(o.spared[m.Name]) > 0 && runsAll(g, instancesOf(g, m)) // the victim may have a stray instance
+	})
+	if i < 0 {
 		return
 	}
+	owner := machines[i].Name
+	spared := o.spared[owner]
 	o.spared[owner] = slices.DeleteFunc(slices.Clone(spared), func(r config.Resource) bool {
 		return !r.HasData() && slices.ContainsFunc(g.Resources, simulation.Instance{Resource: r}.Is)
 	})
 	_ = o.world.Do(fmt.Sprintf("die %s %s/%s", owner, g.Name, service))
 	restarted := o.await(patience, func() bool { return o.ownerOf(g) == owner })
-	o.judge(standbyIsNoRisk, restarted, "%s holds the data of %s, and does not restart %s", owner, g.Name, service)
+	o.judge(standbyIsNoRisk, restarted, "%s does not restart %s/%s", owner, g.Name, service)
 	o.spared[owner] = spared
 }
 
@@ -205,6 +209,11 @@ func instancesOf(g config.Group, m simulation.Machine) []simulation.Instance {
 
 func isBusy(i simulation.Instance) bool { return i.Busy }
 
+// runsAll reports whether the instances of a group on one machine are complete, and none is starting or stopping.
+func runsAll(g config.Group, instances []simulation.Instance) bool {
+	return len(instances) == len(g.Resources) && !slices.ContainsFunc(instances, isBusy)
+}
+
 // ownerOf returns the machine that runs all of a group, provided that no other machine has any of it.
 func (o *oracle) ownerOf(g config.Group) (owner string) {
 	for _, m := range o.world.Machines() {
@@ -212,7 +221,7 @@ func (o *oracle) ownerOf(g config.Group) (owner string) {
 		if len(instances) == 0 {
 			continue
 		}
-		if owner != "" || len(instances) != len(g.Resources) || slices.ContainsFunc(instances, isBusy) {
+		if owner != "" || !runsAll(g, instances) {
 			return ""
 		}
 		owner = m.Name

@@ -20,6 +20,7 @@ import (
 //	hand start GROUP NODE N   the administrator starts the group's first N resources
 //	hand stop GROUP NODE N    stops the last N of those that run
 //	hand move GROUP N         stops all of them, and starts the first N on the next node
+//	hand force GROUP NODE     starts the first resource there, although the group runs elsewhere
 //	edit                      empties the file of groups, so that the following commands can define them again
 //	victim NODE               from now on only this machine has faults: promise 3 protects the groups on the others
 //	crashservice GROUP NAME   a service of such a group crashes, and its owner must restart it
@@ -130,6 +131,8 @@ func (p *player) workByHand(verb string, g config.Group, args []string) {
 		p.startByHand(g, args[0], number(args[1]))
 	case "stop":
 		p.stopByHand(g, args[0], number(args[1]))
+	case "force":
+		p.forceByHand(g, args[0])
 	case "move":
 		p.moveByHand(g, number(args[0]))
 	}

@@ -28,8 +28,9 @@ import (
 //	        [hooks[=D that each takes; beyond 30s they fail]]
 //	        with a resource primary::UNIT: [replication=synchronous|strict|asynchronous] [volatile: a replica that restarts
 //	        loses what it has not applied] [separate: each server begins with its own database, not with a copy]
-//	        the resource reservation is a shared disk that fences itself
+//	        the resource reservation is a shared disk that fences itself; nothing fences Filesystem::/dev/unfenced
 //	volume NAME NODE NODE [handlers] [dedicated: partitions spare its link] [timeout=D] [resync=D]
+//	        [unsupplied: Haven cannot supply the handler that the file lacks]
 //	                                        DRBD with data and clients, for a later group with drbddisk::NAME
 //	director NAME "VIRTUAL SERVER…"         ADDRESS:PORT each, servers also without the port; no servers: it is removed
 //	check NAME [nodes=… interval=D timeout=D replica=GROUP]   of a service that runs on all nodes, see needs
@@ -42,8 +43,9 @@ import (
 //	operator poweron                        switches on nodes that are off but have power
 //	operator repair                         replaces the failed disks of volumes, and resolves their split brains
 //	operator confirm NODE [AT]              confirms that a node is off, if it actually is
-//	device DEVICE ok|fails|times-out|late=D|dead|lies|unkillable [NODE…]   towards these nodes only
-//	watchdog NODE ok|none|round=D|pauses    the machine's; one that pauses stands still with it
+//	device DEVICE ok|fails|times-out|late=D|dead|lies|refused|unkillable [NODE…]   towards these nodes only
+//	watchdog NODE ok|none|round=D|pauses    the machine's; one that pauses is virtual, and stands still with it
+//	watchdog NODE slow|broken               it takes twice its timeout, or never resets
 //	ping NODE… up|down                      whether it reaches the ping hosts
 //	falsegossip NODE… on|off                the others' memberlist declares it failed, although it runs
 //	badpaths NODE… on|off                   the gossip reports packet loss on all its paths, although packets arrive
@@ -89,7 +91,8 @@ import (
 //	                         slow-start=D|slow-stop=D|restarting
 //	fail NODE GROUP/RESOURCE check|hung|warmup=D   it runs, but its check fails: until repaired, until stopped, or after each start
 //	drbd NODE VOLUME cut|heal|slow-status=D   the replication link alone; the age of the agent's reports
-//	drbd NODE VOLUME no-handlers            an operator takes the fencing policy from the running resource
+//	drbd NODE VOLUME no-handlers            an operator takes the fencing policy away, and Haven cannot supply it
+//	drbd NODE VOLUME adjust                 drbdadm adjust removes the policy that Haven has supplied
 //	drbd NODE VOLUME disk-error|new-disk|resync   detached until a reboot; blank; `haven drbd resync`
 //	copystate NODE GROUP/RESOURCE [rank=N] [unfit] [sole] [needs-peer] [peer-uptodate]   of storage that is no volume;
 //	        [unreported: until the node is asked] [mute: even then]
@@ -101,6 +104,7 @@ import (
 //	foreign NODE GROUP [RESOURCE… [again]]  another manager starts these, or all; again: although the group has had an owner
 //	handback                                systemd takes over the resources that the configuration has released, on each
 //	                                        node where they have stopped: Haven must not touch them again
+//	install 0.4|0.5|current NODE…           the release of their next daemons
 //	renew NODE   reboot NODE                restarts the daemon as an upgrade does; reboots a standby cleanly
 //	stray                                   on a cluster at rest: a resource is started on a standby, and must be stopped
 //	repair NODE [GROUP/RESOURCE]
@@ -244,6 +248,7 @@ func init() {
 		"repair":       (*command).repair,
 		"die":          (*command).die,
 		"handback":     (*command).handBack,
+		"install":      (*command).install,
 		"renew":        (*command).renew,
 		"reboot":       (*command).reboot,
 		"isolateowner": (*command).isolateOwner,
@@ -457,7 +462,8 @@ func (c *command) request() error {
 	case api.RequestNewest: // as the storage does, of its own node
 		req.Storage = c.w.storageName(c.next())
 		req.Node = n.name
-	case api.RequestStandby, api.RequestOnline, api.RequestFence, api.RequestConfirm, api.RequestForget, api.RequestReplace, api.RequestWhatIf,
+	case api.RequestTestWatchdog,
+		api.RequestStandby, api.RequestOnline, api.RequestFence, api.RequestConfirm, api.RequestForget, api.RequestReplace, api.RequestWhatIf,
 		api.RequestReboot, api.RequestCancelReboot:
 		req.Node = c.next()
 	case api.RequestStopAll, api.RequestStartAll:

@@ -7,7 +7,7 @@ func (d *generator) volumeResources(i int) []string {
 	name := fmt.Sprintf("data%d", i+1)
 	d.volumes = append(d.volumes, name)
 	d.setUp("volume %s n1 n2 timeout=%s resync=%s%s%s", name, pick(d, "500ms", "2s", "6s"), pick(d, "300ms", "3s", "20s"),
-		pick(d, " handlers", " handlers", " handlers", ""), pick(d, "", "", " dedicated"))
+		pick(d, " handlers", " handlers", "", ""), pick(d, "", "", " dedicated"))
 	members := []string{"drbddisk::" + name, fmt.Sprintf("Filesystem::/dev/drbd%d::/%s", i+1, name), fmt.Sprintf("10.0.4.%d", i+1)}
 	return members[:pick(d, 2, 3, 3, 3)]
 }

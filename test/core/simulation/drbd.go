@@ -52,6 +52,7 @@ type volume struct {
 	copies [2]*volumeCopy
 
 	handlers   bool          // drbd.conf has fencing resource-and-stonith, and Haven's fence-peer handler
+	unsupplied bool          // Haven cannot supply them either
 	dedicated  bool          // it has a link of its own, which partitions of the cluster do not cut
 	timeout    time.Duration // until a node gives up a silent peer
 	resyncTime time.Duration
@@ -78,8 +79,11 @@ type volumeCopy struct {
 	peerDisk string // the peer's, as last known
 	blank    bool   // it has no metadata, and cannot be attached
 
+	diskHasFailed bool // the agent's marker, which is on the node's own disk
+
 	// In the kernel.
 	detached    bool
+	supplied    bool // Haven has set the fencing policy and its handler
 	primary     bool
 	connected   bool // by this node's view: each side notices a loss at its own time
 	silentSince time.Duration
@@ -126,8 +130,11 @@ func (c *volumeCopy) diskState() string {
 
 func (c *volumeCopy) upToDate() bool { return c.diskState() == diskUpToDate }
 
+// hasHandler reports whether the kernel has the policy resource-and-stonith, and calls Haven's handler.
+func (c *volumeCopy) hasHandler() bool { return c.v.handlers || c.supplied }
+
 // needsHandler reports whether the node may not write before the fence-peer handler has answered.
-func (c *volumeCopy) needsHandler() bool { return c.v.handlers && c.peerDisk == diskUnknown }
+func (c *volumeCopy) needsHandler() bool { return c.hasHandler() && c.peerDisk == diskUnknown }
 
 func (c *volumeCopy) frozen() bool { return c.primary && c.needsHandler() && c.upToDate() }
 
@@ -298,18 +305,19 @@ func (c *volumeCopy) isAbandoned() bool {
 	return len(fileSystems) > 0 && !slices.ContainsFunc(fileSystems, (*resource).present)
 }
 
-// requestPrimary is drbdadm primary. It reports whether the kernel agrees now.
+// requestPrimary is drbdadm primary, with --force for an Outdated disk. It reports whether the kernel agrees now.
 func (c *volumeCopy) requestPrimary() bool {
 	switch {
 	case c.connected && !c.v.replicating():
 		c.disconnect() // it pings the peer first
 		return false
 	case c.connected:
-		return c.upToDate() && !c.peer.primary
+		hasData := c.upToDate() || c.detached && c.peer.upToDate()
+		return hasData && !c.peer.primary
 	case c.needsHandler():
 		c.callHandler()
 		return false
-	case c.disk == diskConsistent:
+	case c.disk == diskConsistent, c.disk == diskOutdated:
 		c.disk = diskUpToDate
 	}
 	return c.upToDate()
@@ -318,6 +326,7 @@ func (c *volumeCopy) requestPrimary() bool {
 // powerOff leaves the copy as the next boot finds it. A disk that was detached for an error works again then.
 func (c *volumeCopy) powerOff() {
 	c.primary = false
+	c.supplied = false
 	c.handler = nil
 	c.disconnect()
 	c.attach()
@@ -370,6 +379,8 @@ func (c *command) volume() error {
 		switch key {
 		case "handlers":
 			v.handlers = true
+		case "unsupplied":
+			v.unsupplied = true
 		case "dedicated":
 			v.dedicated = true
 		case "timeout":
@@ -404,8 +415,11 @@ func (c *command) drbd() error {
 		own.erase()
 	case "resync":
 		err = own.overwrite()
+	case "adjust":
+		own.supplied = false
 	case "no-handlers":
 		own.v.handlers = false
+		own.v.unsupplied = true
 	case "slow-status":
 		own.agent.latency, err = time.ParseDuration(value)
 	default:

@@ -53,6 +53,8 @@ func (c *volumeCopy) status() *drbd.Status {
 		Role:       c.role(),
 		Volumes:    []drbd.Disk{{Role: c.role(), State: c.diskState()}},
 		Peers:      []drbd.Peer{peer},
+
+		DiskHasFailed: c.diskHasFailed,
 	}
 	if c.frozen() {
 		s.Suspended = "fencing"
@@ -88,6 +90,7 @@ func (c *volumeCopy) report() {
 		}
 		c.audit.reportedSole = report.CopyState.Sole != ""
 		c.n.deliver(*report)
+		c.keep()
 		return
 	}
 	a.sampled = a.sample
@@ -96,6 +99,44 @@ func (c *volumeCopy) report() {
 		a.pending = &protocol.CopyReported{Storage: r.StorageName(), CopyState: state, Sample: a.sample}
 		a.dueAt = now + a.latency
 	}
+}
+
+// keep is the agent's KeepCopies.
+func (c *volumeCopy) keep() {
+	if !c.n.responsive() {
+		return
+	}
+	def, r, found := drbd.GroupOf(c.n.activeConfig(), c.v.name)
+	if !found {
+		c.supplied = false
+		return
+	}
+	cluster := c.n.daemon.publishedStatus()
+	g, _ := cluster.FindGroup(def.Name)
+	newest := cluster.NewestCopy(def.Name, r.Name)
+	isManaged := cluster.IsManaged(g, c.n.name)
+	if isManaged || !drbd.NeedsProtection(&def, c.n.name) {
+		c.supply()
+	}
+
+	switch s := c.status(); {
+	case s.IsCurrent():
+		c.diskHasFailed = false
+	case s.MissesWrites(!c.blank, newest == c.n.name):
+		c.diskHasFailed = true
+	case isManaged && newest == c.peer.n.name && s.MayBeOutdated() && !c.diskHangs():
+		c.disk = diskOutdated
+	}
+}
+
+// supply sets or withdraws the policy and the handler, as the configuration demands.
+func (c *volumeCopy) supply() {
+	def, _, found := drbd.GroupOf(c.n.activeConfig(), c.v.name)
+	isWanted := found && !c.v.unsupplied && drbd.NeedsProtection(&def, c.n.name)
+	if isWanted && c.primary && !c.hasHandler() && c.peerDisk == diskUnknown {
+		c.peerDisk = diskOutdated // DRBD freezes the writes only at the moment when it loses the peer
+	}
+	c.supplied = isWanted
 }
 
 // monitor is the monitor of a Primary.
@@ -126,8 +167,12 @@ func (o *operation) waitsForVolume() bool {
 	case o.op.Action == api.Stop && o.outcome == api.Stopped && c.blocked():
 		obstacle = "its writes are frozen"
 	case o.op.Action == api.Start && o.outcome == api.Running && !c.primary:
+		if o.n.responsive() {
+			c.supply()
+		}
 		wait := min(connectWait, o.op.Timeout/2)
 		decision, _ := c.status().DecidePromotion(elapsed, remaining, c.observeContact(), wait)
+		decision = c.status().Permit(decision, o.op.AcceptsLoss, o.op.MayUsePeer)
 		if decision == drbd.PromoteNow && c.requestPrimary() {
 			return false
 		}

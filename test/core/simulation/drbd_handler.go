@@ -55,9 +55,14 @@ func (f *fencePeerCall) then(next func()) {
 func (f *fencePeerCall) poll() {
 	c := f.c
 	report := control.Report{Status: *c.n.daemon.status()}
-	call := fencepeer.Call{Resource: c.v.name, Peer: c.peer.n.name}
+	call := fencepeer.Call{Resource: c.v.name, Peer: c.peer.n.name, Supplied: !c.v.handlers}
 	switch d := fencepeer.Decide(report, c.n.activeConfig(), call, !f.hasFenced && !f.overdue()); d.Next {
 	case fencepeer.StepAnswer:
+		if d.Answer.Code == drbd.NotManaged {
+			c.supplied = false
+			f.then(f.allowWrites)
+			return
+		}
 		applies := c.primary || !d.OnlyIfPrimary
 		if applies && d.Answer.Code != drbd.PeerUnknown {
 			f.then(f.recordNewest)

@@ -20,7 +20,7 @@ type fenceDevice struct {
 
 // deviceMode is how a device responds to a calling node.
 type deviceMode struct {
-	kind string // ok, fails, times-out, late, dead, lies or unkillable
+	kind string // ok, fails, times-out, late, dead, lies, refused or unkillable
 	late time.Duration
 }
 
@@ -140,7 +140,7 @@ func (f *fenceOp) call() {
 	switch m.kind {
 	case "dead":
 		f.later(def.Timeout, func() { f.onFailure(def.Name + " does not answer") })
-	case "fails":
+	case "fails", "refused":
 		f.later(took, func() { f.onFailure(def.Name + " refuses") })
 	case "times-out":
 		if w.opts.Noise && w.random.IntN(2) == 0 {
@@ -322,12 +322,17 @@ func (n *node) checkDevices() {
 			m := d.mode(n)
 			took := n.w.between(d.latency/2, d.latency)
 			h := protocol.FenceHealth{Device: def.Name, OK: true, Took: took}
-			if d.unpowered(n.w) || m.kind == "dead" || m.kind == "fails" || m.kind == "times-out" {
+			if d.unpowered(n.w) || m.kind == "dead" || m.kind == "fails" || m.kind == "times-out" || m.kind == "refused" {
 				h.OK = false
+				h.Refused = m.kind == "refused"
 				h.Reason = "it does not answer"
 				h.Output = canary
 			}
-			n.deliver(h)
+			for _, h.Target = range def.Targets {
+				if h.Target != n.name {
+					n.deliver(h)
+				}
+			}
 			again(def.MonitorInterval + took)
 		}
 		again(n.w.between(500*time.Millisecond, 5*time.Second))
@@ -429,8 +434,8 @@ func (c *command) device() error {
 		}
 		m = deviceMode{"late", d}
 	}
-	if !slices.Contains([]string{"ok", "fails", "times-out", "late", "dead", "lies", "unkillable"}, m.kind) {
-		return fmt.Errorf("a device is ok, fails, times-out, late=D, dead, lies or unkillable; not %q", m.kind)
+	if !slices.Contains([]string{"ok", "fails", "times-out", "late", "dead", "lies", "refused", "unkillable"}, m.kind) {
+		return fmt.Errorf("a device is ok, fails, times-out, late=D, dead, lies, refused or unkillable; not %q", m.kind)
 	}
 	if len(c.words) == 0 {
 		clear(w.fences.devices[i].modes)

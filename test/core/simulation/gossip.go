@@ -36,6 +36,7 @@ type gossiper struct {
 // memberState is what the gossip says of one member.
 type memberState struct {
 	met, alive bool
+	release    release
 	paths      uint64 // a bit for each node.id
 	loss       int    // on each of them, in percent of the probes
 	lossy      uint64 // the paths that have badPathLoss instead
@@ -77,7 +78,7 @@ func (n *node) probeMembers() {
 	}
 
 	arrives := 1 - w.net.loss
-	g.own = memberState{met: true, alive: true, loss: int(math.Round(100 * (1 - arrives*arrives)))}
+	g.own = memberState{met: true, alive: true, release: n.running, loss: int(math.Round(100 * (1 - arrives*arrives)))}
 	for id, member := range w.nodes {
 		other := member.receiver()
 		if id != n.id && n.talksTo(other) && w.net.directBothWays(n, other) {
@@ -133,7 +134,7 @@ func (w *World) gossipEvent(states []memberState) (ev protocol.Gossip) {
 		if !state.met {
 			continue
 		}
-		m := protocol.Member{Name: w.nodes[id].name, Witness: w.nodes[id].witness, Alive: state.alive}
+		m := protocol.Member{Name: w.nodes[id].name, Witness: w.nodes[id].witness, Alive: state.alive, Version: state.release.number()}
 		for _, peer := range w.nodes {
 			path := api.Path{Peer: peer.name, Loss: state.loss, RTT: 1}
 			if state.lossy&(1<<peer.id) != 0 {

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"encoding/json"
 	"time"
 
@@ -117,6 +118,7 @@ func (w *World) send(from *node, to string, m *protocol.Message) {
 		}
 		return
 	}
+	from.stampFormat(m)
 	arrives := false
 	defer func() { w.recordPacket(from, dest, m, arrives) }()
 	hops := w.hops(from, dest)
@@ -180,9 +182,10 @@ func (w *World) transit(from, to *node, hops int) time.Duration {
 // copy; the codec is used often enough to find what it would lose.
 func (w *World) copyMessage(m *protocol.Message) *protocol.Message {
 	w.messageCount++
-	if w.opts.Codec > 1 && w.messageCount%uint64(w.opts.Codec) != 0 {
+	isQuick := w.opts.Codec > 1 && w.messageCount%uint64(w.opts.Codec) != 0
+	if isQuick || m.Format == protocol.MessageFormat040 { // the codec refuses that format
 		c := *m
-		c.Format = protocol.MessageFormat
+		c.Format = cmp.Or(c.Format, protocol.MessageFormat)
 		deepCopy(&c)
 		return &c
 	}

@@ -43,6 +43,9 @@ type node struct {
 	suspended bool
 	deferred  []event
 
+	installed release // of the next daemon
+	running   release // of the newest daemon
+
 	daemon   *daemon // nil: not running
 	file     config.Cluster
 	fileBase string   // the digest of the configuration that file is an edit of
@@ -220,6 +223,7 @@ func (n *node) powerOff() error {
 	}
 	n.powerGeneration++
 	n.watchdog.open = false
+	n.watchdog.unfedAt = 0
 	n.watchdog.generation++
 	n.endDaemon()
 	n.endServers()
@@ -266,6 +270,7 @@ func (n *node) startDaemon() error {
 		return fmt.Errorf("the daemon of %s cannot be started: it is no node", n.name)
 	}
 
+	n.inheritWatchdog()
 	n.endOrphanedOperations()
 	n.setMembers(n.file.Nodes)
 	n.starts++
@@ -294,6 +299,7 @@ func (n *node) startDaemon() error {
 		},
 	}
 	n.setCredentials(&opts)
+	n.applyRelease(&opts)
 	core, err := w.opts.New(opts, n.clocks())
 	if err != nil {
 		w.violate("start", "the daemon of %s does not start: %v", n.name, err)
@@ -352,6 +358,7 @@ func (n *node) endDaemon() {
 	}
 	n.interruptWrites()
 	n.stopRearming()
+	n.closeWatchdog()
 	n.daemon = nil
 	n.endedAt = n.w.now
 	n.w.rules.onDaemonEnded(n)
@@ -474,7 +481,9 @@ func (n *node) receivePacket(e *event) {
 	if n.daemon.paused && len(n.daemon.queue) >= socketBuffer {
 		return
 	}
-	n.deliver(protocol.Received{Message: *e.msg})
+	if ev := n.eventFor(e.msg); ev != nil {
+		n.deliver(ev)
+	}
 }
 
 // deliver gives the daemon an event, or queues it.
@@ -618,10 +627,14 @@ func (n *node) execute(d *daemon, e protocol.Effect) {
 		n.setLifetime(e)
 	case protocol.Fence:
 		n.fence(e)
+	case protocol.QueryPower:
+		n.queryPower(e)
 	case protocol.Arm:
 		n.armWatchdog(e.Watchdog)
 	case protocol.Feed:
 		n.feedWatchdog(e.Until)
+	case protocol.Starve:
+		n.starveWatchdog()
 	case protocol.Reset:
 		n.hastenWatchdog()
 	case protocol.Disarm:

@@ -39,7 +39,7 @@ import (
 //
 // Others, which have no exemptions:
 //
-//	I14 no storage starts without the watchdog that is required
+//	I14 no storage starts without the watchdog that is required, unless the only device may never reset the node
 //	I19 a witness receives nothing that may hold a password or a command, and never coordinates
 //	I23 a node starts nothing of a group while it has anything of one that must be apart; at rest they
 //	    are on different nodes

@@ -43,11 +43,15 @@ func (r *rules) checkFence(op *fenceOp) {
 }
 
 // neverRan reports whether the reason for fencing is a failure on the target, in its present
-// boot, of a group that has not run there.
+// boot, of a group that has not run there. Storage whose status falsely says "running" cannot be told from a stray.
 func (r *rules) neverRan(op *fenceOp) bool {
 	name := op.effect.Group
 	g, n := r.groups[name], op.target
 	if g == nil || !g.failedStops[n] || g.ran[n] || n.hasPartOf(name) {
+		return false
+	}
+	seemsStray := func(p *resource) bool { return p.group == name && p.falselyRunning && p.def.HasData() }
+	if slices.ContainsFunc(n.resources, seemsStray) {
 		return false
 	}
 	return slices.ContainsFunc(op.by.daemon.status().Nodes, func(ns api.NodeStatus) bool {
@@ -93,6 +97,9 @@ func (r *rules) checkWatchdogArmed(o *operation) {
 	n := o.n
 	if !o.op.Resource.Exclusive || n.activeConfig().Watchdog.Mode != config.WatchdogRequired {
 		return
+	}
+	if n.watchdog.unreliable {
+		return // no failover may rely on this node's reset, which the rules against two owners check
 	}
 	r.w.countCheck("I14")
 	if !n.watchdog.open || !n.daemon.feedsWatchdog {

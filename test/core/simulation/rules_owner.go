@@ -16,7 +16,7 @@ func (g *groupState) countsAsRunningOn(n *node) bool {
 	strict := n.w.rules.forbidsOverlap(g)
 	if strict && n.suspended && !g.requiresFencing {
 		onlyAddressesCount := g.def.AddressesOnly() || g.isDisplaced(n) // see I42
-		if onlyAddressesCount || n.watchdog.pauses || !n.watchdog.open {
+		if onlyAddressesCount || n.watchdog.pauses && !n.hasSharedDiskOf(g) || !n.watchdog.open {
 			return false // a suspended machine serves no client; only fencing guarantees more
 		}
 	}

@@ -20,9 +20,9 @@ type displacement struct {
 }
 
 // isConfined reports whether a resource can do no harm once the group has started elsewhere, addresses aside.
-func (w *World) isConfined(r config.Resource) bool {
-	if v := w.volumeOf(r); v != nil {
-		return v.handlers
+func (n *node) isConfined(r config.Resource) bool {
+	if c := n.copyOf(r); c != nil {
+		return c.hasHandler()
 	}
 	return r.Address || r.WithAddress || slices.Contains([]string{"reservation", "Filesystem", "nfs"}, r.Agent)
 }
@@ -35,8 +35,12 @@ func (o *operation) selfFencing() protocol.SelfFencing {
 	if o.r.faults().soft {
 		return protocol.SelfFencing{} // as when DRBD's programs time out
 	}
-	for _, r := range slices.Concat(o.op.Earlier, []config.Resource{o.op.Resource}, o.op.Later) {
-		if !o.n.w.isConfined(r) {
+	line := slices.Concat(o.op.Earlier, []config.Resource{o.op.Resource}, o.op.Later)
+	if i := slices.IndexFunc(line, isOnUnfencedDevice); i >= 0 {
+		return protocol.SelfFencing{WhyNot: line[i].Name + ": no earlier resource fences its disk", Unfenced: line[i].Name}
+	}
+	for _, r := range line {
+		if !o.n.isConfined(r) {
 			return protocol.SelfFencing{WhyNot: r.Name + ": it does not fence itself"}
 		}
 	}
@@ -54,7 +58,7 @@ func (r *rules) checkDisplacement(coordinator *node, g *groupState, displaced st
 	g.displaced = displacement{node: n, boot: n.boots, at: w.now}
 	w.countCheck("I42")
 	for _, p := range n.resources {
-		if n.powered && p.group == g.name && p.present() && !w.isConfined(p.def) {
+		if n.powered && p.group == g.name && p.present() && !n.isConfined(p.def) {
 			w.violate("I42", "%s takes %s from %s, where %s runs and does not fence itself", coordinator.name, g.name, n.name, p.key)
 		}
 	}

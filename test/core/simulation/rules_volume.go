@@ -36,7 +36,7 @@ func (c *volumeCopy) recordAcknowledged(disk *volumeCopy) {
 
 // mayBeRefused reports whether a start may fail for the state of the copy.
 func (c *volumeCopy) mayBeRefused() bool {
-	return !c.upToDate() || c.needsHandler() || c.peer.primary
+	return !c.upToDate() || c.diskHasFailed || c.needsHandler() || c.peer.primary
 }
 
 func isOlderOn(gs *api.GroupStatus, n *node) bool {
@@ -54,7 +54,7 @@ func (n *node) waitsForPeerCopy(gs *api.GroupStatus, def *config.Group) bool {
 	// If the peer was lost between the end of a resync and its next report, nobody has evidence that this copy is current.
 	lacksEvidence := n.w.logMayBeLost() || c.peer.audit.reportedSole
 	presumedOld := lacksEvidence && isOlderOn(gs, n)
-	return c.behind() || !c.upToDate() || presumedOld
+	return c.behind() || !c.upToDate() || c.diskHasFailed || presumedOld
 }
 
 // checkVolume checks the volume of a group that runs at rest: it acknowledges writes, and can fail over.

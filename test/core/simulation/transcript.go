@@ -28,6 +28,8 @@ import (
 //	failures GROUP      counted failures
 //	history [WORD…]     what the log of the first running node tells, with these words in it
 //	data GROUP          what the servers of its database actually do and have
+//	version NODE        the cluster version there, and the next step of an upgrade
+//	watchdogs NODE      the newest tests of the watchdogs, as seen there
 //	outage GROUP        its downtime since the last such query
 //
 // Each event is printed in the block in which it happens, with the seconds
@@ -96,16 +98,18 @@ func (p *player) command(line string) {
 	w := p.w
 	words, _ := splitWords(line)
 	query := map[string]func([]string) error{
-		"status":   p.status,
-		"verdict":  p.verdict,
-		"advice":   p.advice,
-		"why":      p.why,
-		"owners":   p.owners,
-		"log":      p.log,
-		"history":  p.history,
-		"failures": p.failures,
-		"outage":   p.outage,
-		"data":     p.data,
+		"status":    p.status,
+		"verdict":   p.verdict,
+		"advice":    p.advice,
+		"why":       p.why,
+		"owners":    p.owners,
+		"log":       p.log,
+		"history":   p.history,
+		"failures":  p.failures,
+		"outage":    p.outage,
+		"data":      p.data,
+		"version":   p.version,
+		"watchdogs": p.watchdogs,
 	}[words[0]]
 	var err error
 	func() {

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,15 +14,20 @@ import (
 // watchdog resets its machine when it is not fed. It counts in hardware, at the
 // machine's own rate.
 type watchdog struct {
-	missing bool          // the machine has none
-	round   time.Duration // the driver rounds timeouts up to multiples of this
-	pauses  bool          // it pauses with the machine
+	missing    bool          // the machine has none
+	round      time.Duration // the driver rounds timeouts up to multiples of this
+	pauses     bool          // it pauses with the machine, which is virtual
+	unreliable bool          // a daemon that arms the device finds that it may never reset the node
+	slow       bool          // it takes twice the timeout that it reports
+	broken     bool          // it never resets the machine
 
 	open       bool
 	timeout    time.Duration
 	fedAt      time.Duration // true time
 	resumedAt  time.Duration // when it last continued after a pause
 	until      clock.Instant // the newest Feed of the daemon that feeds it
+	starved    bool          // it is being tested
+	unfedAt    time.Duration // what fedAt was before the death of a daemon postponed the reset, or 0
 	generation uint64        // incremented when it is opened or closed
 }
 
@@ -36,6 +42,11 @@ func (n *node) armWatchdog(c config.Watchdog) {
 		n.deliverSoon(protocol.WatchdogArmed{Reason: "there is no " + c.Device})
 		return
 	}
+	if g.unreliable {
+		n.disarmWatchdog() // it may be inherited
+		n.deliverSoon(protocol.WatchdogArmed{Reason: c.Device + " may never reset the node", OnlyUnreliable: true})
+		return
+	}
 	d.feedsWatchdog = true
 	timeout := c.Timeout
 	if timeout <= 0 {
@@ -47,16 +58,54 @@ func (n *node) armWatchdog(c config.Watchdog) {
 	} else {
 		n.w.tracef("%s arms its watchdog, %s", n.name, timeout)
 	}
-	// Reopening does not postpone the reset if feeding had already ended
-	// (watchdog.Options.Inherited).
+	// Reopening does not postpone the reset if feeding had already ended; see inheritWatchdog.
 	if !g.open || !n.clocks().Reached(g.until) {
 		g.fedAt = n.w.now
 	}
 	g.open = true
 	g.timeout = timeout
 	g.generation++
-	n.deliverSoon(protocol.WatchdogArmed{Timeout: timeout})
+	n.deliverSoon(protocol.WatchdogArmed{Timeout: timeout, Pausable: g.pauses})
 	n.scheduleWatchdogTick(min(timeout/4, max(g.fedAt+unscale(timeout, n.clock.rawRate)-n.w.now, 0)))
+}
+
+// closeWatchdog is the end of a daemon that has not disarmed the watchdog. The kernel feeds the device then. A daemon that
+// was running after its deadline has lowered the timeout to what remains, but one that hung has not.
+func (n *node) closeWatchdog() {
+	g := &n.watchdog
+	if !g.open || !n.daemon.feedsWatchdog || n.suspended {
+		return
+	}
+	if !n.clocks().Reached(g.until) {
+		g.fedAt = n.w.now
+	} else if n.daemon.paused || g.starved {
+		g.unfedAt = g.fedAt
+		g.fedAt = n.w.now
+	}
+}
+
+// inheritWatchdog is the first step of a new daemon. It restores the time of a reset that closeWatchdog has postponed,
+// but the shortest timeout is a second.
+func (n *node) inheritWatchdog() {
+	g := &n.watchdog
+	if !g.open || g.unfedAt == 0 {
+		return
+	}
+	inOneSecond := n.w.now + time.Second - unscale(g.timeout, n.clock.rawRate)
+	g.fedAt = min(g.fedAt, max(g.unfedAt, inOneSecond))
+	g.unfedAt = 0
+	g.generation++
+	n.scheduleWatchdogTick(0)
+}
+
+// starveWatchdog handles a Starve: the daemon feeds for the last time, and keeps the timeout.
+func (n *node) starveWatchdog() {
+	g := &n.watchdog
+	if !n.clocks().Reached(g.until) {
+		g.fedAt = n.w.now
+	}
+	g.until = n.clocks()
+	g.starved = true
 }
 
 // feedWatchdog handles a Feed: the daemon may feed from now until the deadline.
@@ -67,6 +116,7 @@ func (n *node) feedWatchdog(until clock.Instant) {
 		return
 	}
 	g.until = until
+	g.starved = false
 	if !n.clocks().Reached(until) {
 		g.fedAt = n.w.now
 	}
@@ -116,6 +166,12 @@ func (n *node) watchdogTick(e *event) {
 		g.fedAt = w.now
 	}
 	left := g.fedAt + unscale(g.timeout, n.clock.rawRate) - w.now
+	switch {
+	case g.broken:
+		left = g.timeout
+	case g.slow:
+		left += g.timeout
+	}
 	if left > 0 {
 		n.scheduleWatchdogTick(min(left, g.timeout/4))
 		return
@@ -130,6 +186,9 @@ func (n *node) watchdogTick(e *event) {
 func (n *node) resumeWatchdog(pause time.Duration) {
 	if n.watchdog.open && n.watchdog.pauses {
 		n.watchdog.fedAt += pause
+		if n.watchdog.unfedAt > 0 {
+			n.watchdog.unfedAt += pause
+		}
 		n.watchdog.resumedAt = n.w.now
 		n.scheduleWatchdogTick(0)
 	}
@@ -164,10 +223,51 @@ func (c *command) watchdog() error {
 			n.watchdog.missing = true
 		case word == "ok":
 			n.watchdog.missing = false
+			n.watchdog.slow = false
+			n.watchdog.broken = false
+			n.watchdog.unreliable = false
+		case word == "unreliable":
+			n.watchdog.unreliable = true
+		case word == "slow":
+			n.watchdog.slow = true
+		case word == "broken":
+			n.watchdog.broken = true
 		case word == "pauses":
 			n.watchdog.pauses = true
 		default:
-			return fmt.Errorf("a watchdog is none, ok, pauses or round=D; not %q", word)
+			return fmt.Errorf("a watchdog is none, ok, pauses, slow, broken, unreliable or round=D; not %q", word)
+		}
+	}
+	return nil
+}
+
+// unfencedDevice is a disk that nothing fences, even if it follows storage that fences itself.
+const unfencedDevice = "/dev/unfenced"
+
+func isOnUnfencedDevice(r config.Resource) bool { return slices.Contains(r.Args, unfencedDevice) }
+
+// hasSharedDiskOf reports whether the node has storage of the group that would take its writes after a pause, whatever
+// another node has done meanwhile.
+func (n *node) hasSharedDiskOf(g *groupState) bool {
+	fencesItself := slices.ContainsFunc(g.def.Resources, func(r config.Resource) bool { return r.SelfFencing })
+	return slices.ContainsFunc(n.resources, func(r *resource) bool {
+		unfenced := r.def.Exclusive && !r.def.SelfFencing && (!fencesItself || isOnUnfencedDevice(r.def))
+		return unfenced && r.present() && r.groupInForce() == g.name
+	})
+}
+
+// watchdogs is the query for the newest test of each watchdog.
+func (p *player) watchdogs(words []string) error {
+	s, err := p.state(words)
+	if err != nil {
+		return err
+	}
+	for _, n := range s.Nodes {
+		if n.WatchdogTest != nil {
+			p.printf("%s", n.WatchdogTest.Describe(n.Name))
+		}
+		if n.FailedWatchdogTest != nil {
+			p.printf("  the failure stands: %s", n.FailedWatchdogTest.Outcome)
 		}
 	}
 	return nil

@@ -59,11 +59,13 @@ func Open(ctx context.Context, t scenario.Topology) (*Lab, error) {
 	}
 
 	l := &Lab{Lab: built, hosts: map[string]*Host{}}
+	fenceAgent := "#!/bin/sh\nexec " + built.Power().AgentPath() + "\n"
 	for _, name := range t.Hosts() {
 		h := &Host{Node: built.Node(name), cut: make([]bool, t.Links)}
 		l.hosts[name] = h
 		err := errors.Join(
 			h.Put(context.Background(), "/etc/hosts", []byte(t.EtcHosts()), 0o644),
+			h.Put(context.Background(), "/usr/local/sbin/"+lab.FenceAgent, []byte(fenceAgent), 0o755),
 			h.Put(context.Background(), "/etc/hostname", []byte(name+"\n"), 0o644))
 		if err != nil {
 			return nil, errors.Join(err, l.Close())

@@ -39,6 +39,7 @@
 //	debian N [OLDER]    the hosts' release, 12 or 13. `debian 13 12` also has the packages of Debian 12,
 //	                    as after a dist-upgrade. Without this line it is 12, or what the player chooses:
 //	                    write the names of Debian 12, and [Translate] replaces them
+//	from VERSION        the members begin with the programs of that release of Haven, from bin/vVERSION
 //	packages NAME…      Debian packages on every host; for the same list the tree is made once
 //	mysql               MySQL 8.4 on every host, with the unit mysqld and the paths of Oracle's rpm.
 //	                    Only in the systemd lab, which needs micromamba to install it
@@ -52,6 +53,8 @@
 //	disk HOST SIZE      an extra empty disk: 64M, 2G
 //	san CLIENT SIZE     an empty disk that all nodes share, [SharedDiskPath]. The client exports it
 //	                    over iSCSI, on the last link; the nodes log in at each boot
+//	watchdog HOST KIND  an emulated watchdog with its driver: i6300esb, ib700, ipmi, itco or
+//	                    itco-no-reset. Only in the kernel lab, which then runs Debian's generic kernel
 //	include FILE        the topology and steps of a file, whose path is relative to this one.
 //	                    A file that has only steps can also be included between steps
 //
@@ -70,7 +73,8 @@
 //	start HOSTS               the daemon, through systemd where there is one
 //	stop HOSTS                the daemon, cleanly
 //	kill havend HOSTS         the daemon alone, SIGKILL; systemd starts it again
-//	upgrade HOSTS             other programs are put in place; nothing is restarted
+//	upgrade HOSTS             other programs are put in place, after `from` those under test; nothing is restarted
+//	downgrade HOSTS           the same with the programs of the line `from`
 //	run HOSTS: COMMAND        a shell command, or a BLOCK of them (sh -e), which has to
 //	                          succeed; `run n1 fails:` has to fail, `run n1 exits 5:` with 5;
 //	                          the default timeout is 2m: `run n1 within 5m:`

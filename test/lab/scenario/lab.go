@@ -87,7 +87,26 @@ type Topology struct {
 	// SELinux is the path of a policy module in CIL. If it is set, nodes and witnesses enforce Debian's policy with
 	// that module. Only the kernel lab can do that, and only with the kernel's own modules.
 	SELinux string
+	// Watchdogs are the emulated watchdog devices, by host. Only the kernel lab has them. Any host there can load softdog.
+	Watchdogs map[string]Watchdog
 }
+
+// Watchdog is a watchdog device that QEMU emulates. The host loads the kernel's driver for it at each boot.
+type Watchdog string
+
+// The watchdog devices.
+const (
+	WatchdogI6300ESB Watchdog = "i6300esb"
+	WatchdogIB700    Watchdog = "ib700"
+	WatchdogIPMI     Watchdog = "ipmi"
+	// WatchdogTCO is the timer of the q35 chipset.
+	WatchdogTCO Watchdog = "itco"
+	// WatchdogTCONoReset is that timer on a board that forbids the reset, as the machine types up to pc-q35-7.2 do.
+	WatchdogTCONoReset Watchdog = "itco-no-reset"
+)
+
+// Watchdogs lists the watchdog devices.
+var Watchdogs = []Watchdog{WatchdogI6300ESB, WatchdogIB700, WatchdogIPMI, WatchdogTCO, WatchdogTCONoReset}
 
 // SharedDisk is a disk that a client exports over iSCSI, on the last link. It does not come back if that client is
 // switched off.

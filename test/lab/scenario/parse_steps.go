@@ -17,6 +17,7 @@ var stepParsers = map[string]func(*reader) action{
 	"stop":       readDaemon("stop"),
 	"kill":       readKill,
 	"upgrade":    func(r *reader) action { return hostStep{verb: "upgrade", hosts: r.members(r.word("a host"))} },
+	"downgrade":  readDowngrade,
 	"run":        readRun,
 	"follow":     readFollow,
 	"order":      readOrder,

@@ -18,6 +18,7 @@ var topologyParsers = map[string]func(*reader){
 	"client":   readHosts(func(t *Topology) *[]string { return &t.Clients }),
 	"links":    readLinks,
 	"debian":   readDebian,
+	"from":     readFrom,
 	"packages": readPackages,
 	"mysql":    func(r *reader) { r.scenario.Topology.MySQL = true },
 	"selinux":  func(r *reader) { r.scenario.Topology.SELinux = r.word("a policy module") },
@@ -25,6 +26,7 @@ var topologyParsers = map[string]func(*reader){
 	"programs": readPrograms,
 	"disk":     readDisk,
 	"san":      readSAN,
+	"watchdog": readWatchdog,
 }
 
 func readHosts(list func(*Topology) *[]string) func(*reader) {
@@ -138,6 +140,24 @@ func readSAN(r *reader) {
 	}
 	t.SharedDisk = SharedDisk{Target: name, Size: size}
 	t.Packages = append(t.Packages, "open-iscsi")
+}
+
+func readWatchdog(r *reader) {
+	t := &r.scenario.Topology
+	name := r.word("a host")
+	device := Watchdog(r.word("a device"))
+	switch {
+	case !slices.Contains(t.Hosts(), name):
+		r.fail(name, name+" is not a host", "name one from an earlier line")
+	case !slices.Contains(Watchdogs, device):
+		r.fail(string(device), "the lab has no watchdog "+string(device), fmt.Sprint("one of ", Watchdogs))
+	case t.Watchdogs[name] != "":
+		r.fail(name, name+" has a watchdog already", "")
+	}
+	if t.Watchdogs == nil {
+		t.Watchdogs = map[string]Watchdog{}
+	}
+	t.Watchdogs[name] = device
 }
 
 func parseSize(word string) (int64, bool) {

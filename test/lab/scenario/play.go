@@ -26,26 +26,34 @@ type Programs struct {
 
 // ReadPrograms reads the programs and the unit from the given paths.
 func ReadPrograms(havend, haven, unit string) (p Programs, err error) {
-	for _, f := range []struct {
-		path string
-		to   *[]byte
-	}{{havend, &p.Havend}, {haven, &p.Haven}, {unit, &p.Unit}} {
-		*f.to, err = os.ReadFile(f.path)
-		if err != nil {
-			return p, fmt.Errorf("read the programs under test (make build): %w", err)
-		}
+	p.Unit, err = os.ReadFile(unit)
+	if err == nil {
+		err = p.read(havend, haven)
+	}
+	if err != nil {
+		return p, fmt.Errorf("read the programs under test (make build): %w", err)
 	}
 	return p, nil
+}
+
+// read reads the daemon and the command line from the given paths.
+func (p *Programs) read(havend, haven string) (err error) {
+	p.Havend, err = os.ReadFile(havend)
+	if err != nil {
+		return err
+	}
+	p.Haven, err = os.ReadFile(haven)
+	return err
 }
 
 // Player plays scenarios.
 type Player struct {
 	Programs Programs
-	// Next is installed by `upgrade`; nil reinstalls Programs.
+	// Next is installed by `upgrade`; nil installs Programs.
 	Next *Programs
 	// Out is where each step is printed, with its time.
 	Out io.Writer
-	// Repository is the directory in which `copy` finds its files; empty: the working directory.
+	// Repository is the directory in which `copy` and `from` find their files; empty: the working directory.
 	Repository string
 	// MaxFailures is the number of failed steps that ends a scenario; 0 means 1. With more, one run of a
 	// slow lab shows several faults.
@@ -127,6 +135,7 @@ type playback struct {
 	player       *Player
 	scenario     *Scenario
 	lab          Lab
+	first        Programs // with which the members have begun
 	began        time.Time
 	lastAction   time.Time       // start of the last step that was not an expectation
 	unreachable  map[string]bool // hosts that are off or paused: they are not asked
@@ -154,12 +163,16 @@ func (pb *playback) prepare(ctx context.Context) error {
 		return err
 	}
 
+	pb.first, err = pb.player.firstPrograms(pb.scenario)
+	if err != nil {
+		return err
+	}
 	keys := key.Keys{key.New()}
 	return pb.forEachHost(pb.scenario.Topology.Members(), func(h Host) error {
-		if err := installPrograms(ctx, h, pb.player.Programs); err != nil {
+		if err := installPrograms(ctx, h, pb.first); err != nil {
 			return err
 		}
-		if err := h.Put(ctx, unitFile, pb.player.Programs.Unit, 0o644); err != nil {
+		if err := h.Put(ctx, unitFile, pb.first.Unit, 0o644); err != nil {
 			return err
 		}
 		own := keys
@@ -370,6 +383,8 @@ func (pb *playback) applyToHost(ctx context.Context, s hostStep, h Host) error {
 			return installPrograms(ctx, h, *pb.player.Next)
 		}
 		return installPrograms(ctx, h, pb.player.Programs)
+	case "downgrade":
+		return installPrograms(ctx, h, pb.first)
 	case "cut":
 		return pb.forLinks(s.link, h.Cut)
 	case "join":

@@ -13,6 +13,7 @@ type Scenario struct {
 	File     string
 	Labs     []string          // that can play it
 	Requires []machine.Feature // what it needs of the machine beyond its lab
+	From     string            // the released version with which the members begin; empty: the one under test
 	Topology Topology
 	Programs []Program // built and put on every host
 	Steps    []Step
@@ -39,8 +40,8 @@ type (
 		verb  string
 		hosts []string
 	}
-	// hostStep is power-cut, power-on, pause, resume, upgrade; cut and join, where
-	// link 0 stands for all.
+	// hostStep is power-cut, power-on, pause, resume, upgrade, downgrade; cut and join,
+	// where link 0 stands for all.
 	hostStep struct {
 		verb  string
 		hosts []string

@@ -15,11 +15,18 @@ import (
 	"haven/test/lab/image"
 )
 
-// kernel is Debian's kernel for virtual machines, in the cache.
+// The flavors of Debian's kernel. The one for clouds boots faster, but lacks the drivers of most watchdogs.
+const (
+	cloudFlavor   = "cloud-amd64"
+	genericFlavor = "amd64"
+)
+
+// kernel is one of Debian's kernels, in the cache.
 type kernel struct {
 	image      string   // to boot
 	modules    string   // an ext4 image of /usr/lib/modules
 	moduleTree string   // the directory of the kernel's own modules
+	release    string   // the name of the kernel's directory in moduleTree
 	drivers    []string // files that a machine needs for its disks and links, in the order to load them
 }
 
@@ -29,7 +36,7 @@ var bootDrivers = []string{"virtio_pci", "virtio_blk", "virtio_net", "virtio_con
 
 // findKernel takes the kernel from the cache, or fetches the current one of a Debian release.
 // extraModules is a directory, or empty.
-func findKernel(ctx context.Context, debian int, extraModules string) (*kernel, error) {
+func findKernel(ctx context.Context, debian int, flavor, extraModules string) (*kernel, error) {
 	base, err := cacheDir("kernel")
 	if err != nil {
 		return nil, err
@@ -40,8 +47,11 @@ func findKernel(ctx context.Context, debian int, extraModules string) (*kernel, 
 	}
 	defer unlock()
 	dir := filepath.Join(base, fmt.Sprintf("debian-%d", debian))
+	if flavor != cloudFlavor {
+		dir += "-" + flavor
+	}
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
-		if err := fetchKernel(ctx, debian, base, dir); err != nil {
+		if err := fetchKernel(ctx, debian, flavor, base, dir); err != nil {
 			return nil, fmt.Errorf("get Debian's kernel: %w", err)
 		}
 	}
@@ -51,7 +61,7 @@ func findKernel(ctx context.Context, debian int, extraModules string) (*kernel, 
 		return nil, fmt.Errorf("the cache has no kernel in %s (remove that directory to have it fetched again)", dir)
 	}
 	release := strings.TrimPrefix(filepath.Base(images[0]), "vmlinuz-")
-	k := &kernel{image: images[0], modules: filepath.Join(dir, "modules.ext4"), moduleTree: filepath.Join(dir, "lib/modules")}
+	k := &kernel{image: images[0], modules: filepath.Join(dir, "modules.ext4"), moduleTree: filepath.Join(dir, "lib/modules"), release: release}
 	if extraModules != "" {
 		k.modules, err = imageWithModules(ctx, dir, release, extraModules)
 		if err != nil {
@@ -63,7 +73,7 @@ func findKernel(ctx context.Context, debian int, extraModules string) (*kernel, 
 }
 
 // fetchKernel downloads and unpacks the kernel. dir appears only when complete.
-func fetchKernel(ctx context.Context, debian int, base, dir string) error {
+func fetchKernel(ctx context.Context, debian int, flavor, base, dir string) error {
 	if err := image.Install(ctx, os.Stderr, image.Program{Name: "depmod", Package: "kmod"}); err != nil {
 		return err
 	}
@@ -77,9 +87,8 @@ func fetchKernel(ctx context.Context, debian int, base, dir string) error {
 	if err != nil {
 		return err
 	}
-	// linux-image-cloud-amd64 is a metapackage that depends on the current
-	// kernel.
-	out, err := runCommand(ctx, time.Minute, work, "apt-cache", apt, "depends", "--important", "linux-image-cloud-amd64")
+	metapackage := "linux-image-" + flavor // depends on the current kernel
+	out, err := runCommand(ctx, time.Minute, work, "apt-cache", apt, "depends", "--important", metapackage)
 	if err != nil {
 		return err
 	}
@@ -90,7 +99,7 @@ func fetchKernel(ctx context.Context, debian int, base, dir string) error {
 		}
 	}
 	if name == "" {
-		return fmt.Errorf("apt-cache knows no linux-image-cloud-amd64: %s", out)
+		return fmt.Errorf("apt-cache knows no %s: %s", metapackage, out)
 	}
 
 	if _, err := runCommand(ctx, 5*time.Minute, work, "apt-get", apt, "-q", "download", name); err != nil {

@@ -96,7 +96,7 @@ func Open(ctx context.Context, t scenario.Topology, o Options) (_ *Lab, err erro
 	if len(l.topology.Debian) > 0 {
 		debian = l.topology.Debian[0]
 	}
-	l.kernel, err = findKernel(ctx, debian, o.Modules)
+	l.kernel, err = findKernel(ctx, debian, kernelFlavor(t), o.Modules)
 	if err != nil {
 		return nil, err
 	}

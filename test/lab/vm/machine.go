@@ -1,6 +1,7 @@
 package vm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -198,7 +199,11 @@ func (m *Machine) start() (_ *qemuProcess, err error) {
 		args = append(args, "-netdev", fmt.Sprintf("tap,id=link%d,fd=%d", link, pass(tap)),
 			"-device", fmt.Sprintf("virtio-net-pci,netdev=link%d,mac=%s,romfile=", link, mac))
 	}
-	if err := writeInitramfs(filepath.Join(m.dir, "initramfs"), m.lab.program, m.lab.kernel, spec); err != nil {
+	k, err := m.kernel()
+	if err != nil {
+		return nil, err
+	}
+	if err := writeInitramfs(filepath.Join(m.dir, "initramfs"), m.lab.program, k, spec); err != nil {
 		return nil, err
 	}
 
@@ -244,7 +249,7 @@ func (m *Machine) qemuArgs(monitorFD, channelFD int) []string {
 		parameters += " audit=0"
 	}
 	args := []string{
-		"-name", m.name, "-M", "pc", "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
+		"-name", m.name, "-M", cmp.Or(m.watchdog().machineType, "pc"), "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
 		"-cpu", cpuModel, "-smp", "1", "-m", fmt.Sprint(m.lab.options.Memory),
 		"-kernel", m.lab.kernel.image, "-initrd", filepath.Join(m.dir, "initramfs"), "-append", parameters,
 		"-chardev", "file,id=console,append=on,path=" + m.consoleFile(), "-serial", "chardev:console",
@@ -257,6 +262,7 @@ func (m *Machine) qemuArgs(monitorFD, channelFD int) []string {
 		"-device", "virtio-rng-pci",
 	}
 	args = append(args, processor...)
+	args = append(args, m.watchdog().args...)
 
 	addDisk := func(serial, file, format, options string) {
 		args = append(args, "-drive", fmt.Sprintf("if=none,id=%s,file=%s,format=%s%s", serial, file, format, options),

@@ -9,7 +9,7 @@ import (
 
 // unpinnedReaders says why a folder that decodes JSON needs no samples of its own.
 var unpinnedReaders = map[string]string{
-	"agents/drbd":                   "it reads the output of other programs; cmd/havend/daemon pins its calls",
+	"agents/drbd/volume":            "cmd/havend/daemon pins its calls",
 	"agents/filesystem":             "the same executable has written it",
 	"cluster/protocol":              "cluster pins it",
 	"cmd/haven":                     "control pins it",

@@ -80,6 +80,9 @@ func TestPackages(t *testing.T) {
 				if n := len(pages.FindAllString(got, -1)); n < 30 {
 					t.Errorf("only %d pages and examples", n)
 				}
+				if strings.Contains(got, "/usr/share/doc/haven/internals/") {
+					t.Error("the pages for contributors are installed")
+				}
 				got = pages.ReplaceAllString(got, "")
 				if kind == "deb" {
 					got = debianOnly.ReplaceAllString(got, "")

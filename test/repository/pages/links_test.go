@@ -92,7 +92,7 @@ func TestMentionedPagesExist(t *testing.T) {
 	}
 }
 
-// The site takes its navigation from two indexes: one for users, and one for contributors.
+// The index for users is the site's navigation. The pages for contributors are reached only through their own index.
 func TestTheIndexesHaveEveryPage(t *testing.T) {
 	const users, contributors = "docs/contents.md", "docs/internals/README.md"
 	all := All(t, root)

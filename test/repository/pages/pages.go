@@ -37,14 +37,14 @@ type Block struct {
 	Text     string // without the fences, and without their indentation
 }
 
-// All returns the pages in root, the top of the repository, and those below its docs and etc/examples.
+// All returns the pages in root, the top of the repository, and those below its docs, etc/examples and test/bench.
 func All(t testing.TB, root string) []Page {
 	t.Helper()
 	paths, err := fs.Glob(os.DirFS(root), "*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, dir := range []string{"docs", "etc/examples"} {
+	for _, dir := range []string{"docs", "etc/examples", "test/bench"} {
 		err := fs.WalkDir(os.DirFS(root), dir, func(path string, _ fs.DirEntry, err error) error {
 			if filepath.Ext(path) == ".md" {
 				paths = append(paths, path)

@@ -53,7 +53,7 @@ func pinConstants(t *testing.T, named map[reflect.Type]bool) {
 	}
 	if len(current) == 0 {
 		if Writing() {
-			remove(t, "constants.txt")
+			Remove(t, "constants.txt")
 		}
 		return
 	}

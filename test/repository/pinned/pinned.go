@@ -4,8 +4,8 @@
 //
 // Additions pass, removals and changes fail. The version in internal/version/VERSION may still change its formats:
 // `make -C test pin` rewrites its samples, and git diff then shows what has changed. The samples of a released version
-// never change, so fix the code if one of those fails. A version that no longer reads the formats of an earlier one
-// deletes that version's folders, after moving the samples that were written by hand to its own.
+// never change, and no later version deletes them, so fix the code if one of those fails. `make -C test pin-release`
+// writes their checksums into the folder released of this package, and TestPinnedReleases compares them.
 package pinned
 
 import (
@@ -25,13 +25,32 @@ func Writing() bool { return os.Getenv("HAVEN_PIN") != "" }
 func isRelease() bool { return !strings.Contains(version.Number(), "-") }
 
 // Advice says what to do if the code no longer matches a sample.
-const Advice = "if the change is intended, run make -C test pin, which rewrites the samples of the unreleased version " +
+const Advice = "fix the code if the sample is of a released version; otherwise, if the change is intended, run make -C test pin " +
 	"(go doc ./test/repository/pinned)"
+
+// currentVersion returns this version's number without a suffix such as -dev.
+func currentVersion() string {
+	number, _, _ := strings.Cut(version.Number(), "-")
+	return number
+}
+
+// checksumFile returns the path of the list that a version has once it is released.
+func checksumFile(root, number string) string {
+	return filepath.Join(root, "test/repository/pinned/released", number+".sha256")
+}
+
+// writableFile is CurrentFile for a sample that is about to change. It ends the test if this version is released.
+func writableFile(t testing.TB, name string) string {
+	t.Helper()
+	if _, err := os.Stat(checksumFile(moduleRoot(t), currentVersion())); err == nil {
+		t.Fatalf("the samples of %s are released: set the next version in internal/version/VERSION", currentVersion())
+	}
+	return CurrentFile(name)
+}
 
 // CurrentFile returns the path of a sample of this version.
 func CurrentFile(name string) string {
-	number, _, _ := strings.Cut(version.Number(), "-")
-	return filepath.Join("testdata", "v"+number, name)
+	return filepath.Join("testdata", "v"+currentVersion(), name)
 }
 
 // Files returns the paths of the samples that match a pattern, of all versions. There must be one.
@@ -60,7 +79,7 @@ func Read(t testing.TB, path string) []byte {
 // Write replaces a sample of this version.
 func Write(t testing.TB, name string, content []byte) {
 	t.Helper()
-	path := CurrentFile(name)
+	path := writableFile(t, name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -69,10 +88,10 @@ func Write(t testing.TB, name string, content []byte) {
 	}
 }
 
-// remove deletes a sample of this version, if it exists.
-func remove(t testing.TB, name string) {
+// Remove deletes a sample of this version, if it exists.
+func Remove(t testing.TB, name string) {
 	t.Helper()
-	if err := os.RemoveAll(CurrentFile(name)); err != nil {
+	if err := os.RemoveAll(writableFile(t, name)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -88,7 +107,7 @@ func Samples(t testing.TB, name string, current []string) []string {
 		return lines
 	}
 	if Writing() {
-		remove(t, name)
+		Remove(t, name)
 		if added := missing(current, read()); len(added) > 0 {
 			Write(t, name, []byte(strings.Join(added, "\n")+"\n"))
 		}

@@ -92,18 +92,19 @@ func outageWarning(changes []api.Transition) string {
 }
 
 // EvacuationWarning returns what must be confirmed before a node gives up its groups, ending with a newline: that a group
-// would have no node, or that resources on other nodes would stop. It returns "" if the node's groups only move.
+// would stay down, that resources on other nodes would stop, or that a node would be fenced. It returns "" if the node's
+// groups only move.
 func EvacuationWarning(before api.Status, node string, changes []api.Transition) string {
 	stops := bystander.Find(before, changes, bystander.Named{Nodes: []string{node}})
 	if text := cmp.Or(outageWarning(changes), bystander.Warning(stops)); text != "" {
-		return text + "\n"
+		return FencingWarning(changes) + text + "\n"
 	}
-	return ""
+	return FencingWarning(changes)
 }
 
 // ConfirmEffects asks for confirmation if the requests would stop or move a running resource that the command does not
-// name, if a group would stay down after a ban, standby, move or restart, or if the end of a maintenance would get a node
-// fenced. It fails if the cluster would refuse one of the requests.
+// name, if a group that is meant to run would stop and stay down, or if a silent node would be fenced.
+// It fails if the cluster would refuse one of the requests.
 func (env *Env) ConfirmEffects(ctx context.Context, w *WaitFlags, f ForceFlags, before api.Status, named bystander.Named,
 	requests ...api.Request) error {
 	evicts := slices.ContainsFunc(requests, func(req api.Request) bool { return req.Verb == api.RequestBan || req.Verb == api.RequestStandby })
@@ -118,16 +119,18 @@ func (env *Env) ConfirmEffects(ctx context.Context, w *WaitFlags, f ForceFlags, 
 	text := bystander.Warning(bystander.Find(before, changes, named))
 	if evicts {
 		text = cmp.Or(outageWarning(changes), text)
+	} else {
+		text = keptDownWarning(changes, requests) + text
 	}
-	text = strings.TrimSpace(fencingWarning(changes) + keptDownWarning(changes, requests) + text)
+	text = strings.TrimSpace(FencingWarning(changes) + text)
 	if text == "" {
 		return nil
 	}
 	return env.Confirm(ctx, &ConfirmFlags{}, "yes", text)
 }
 
-// fencingWarning describes the nodes that would be fenced, in whole lines. It returns "" if there are none.
-func fencingWarning(changes []api.Transition) (text string) {
+// FencingWarning describes the nodes that would be fenced, in whole lines. It returns "" if there are none.
+func FencingWarning(changes []api.Transition) (text string) {
 	for _, x := range changes {
 		if x.What == api.TransitionFence {
 			text += x.Text + ".\nTo prevent that, start havend on " + x.From + " first, and wait until haven status shows that it responds.\n"
@@ -136,14 +139,14 @@ func fencingWarning(changes []api.Transition) (text string) {
 	return text
 }
 
-// keptDownWarning describes the groups that a move or restart would only stop, in whole lines. It returns "" if there are
-// none.
+// keptDownWarning describes the groups that would only stop instead of moving or restarting, in whole lines. It returns
+// "" if there are none.
 func keptDownWarning(changes []api.Transition, requests []api.Request) (text string) {
 	for _, x := range changes {
 		isToStartAgain := func(req api.Request) bool {
 			return req.Group == x.Group && (req.Verb == api.RequestMove || req.Verb == api.RequestRestart)
 		}
-		if x.What == api.TransitionStop && x.CausesOutage() && slices.ContainsFunc(requests, isToStartAgain) {
+		if x.What == api.TransitionStop && x.CausesOutage() && (x.KeptDown || slices.ContainsFunc(requests, isToStartAgain)) {
 			text += "This would leave " + x.Group + " DOWN:\n  " + x.Text + "\n"
 		}
 	}

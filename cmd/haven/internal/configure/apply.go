@@ -343,8 +343,8 @@ func (ap *applier) progress(format string, args ...any) {
 	ap.env.PrintText(format+"\n", args...)
 }
 
-// risks lists what clients would lose, and the running groups that would have no node, or could not run on the node that
-// checked the file.
+// risks lists what clients would lose, the nodes that would be fenced, and the running groups that would stay down, or
+// could not run on the node that checked the file.
 func risks(file string, a control.Applied) (texts []string) {
 	for _, what := range a.Withdrawn {
 		texts = append(texts, "This withdraws "+what+".")
@@ -365,6 +365,9 @@ func risks(file string, a control.Applied) (texts []string) {
 	}
 	if len(stranded) > 0 {
 		texts = append(texts, api.StrandedText(stranded))
+	}
+	if warning := cli.FencingWarning(a.Changes); warning != "" {
+		texts = append(texts, strings.TrimSpace(warning))
 	}
 	return texts
 }

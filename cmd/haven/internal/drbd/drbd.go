@@ -117,6 +117,7 @@ func printDRBD(env *cli.Env, s *drbd.Status, problems []problem.Problem) {
 
 func fencePeerCommand(env *cli.Env) *cobra.Command {
 	limit := fencepeer.DefaultTimeout
+	supplied := false
 	cmd := &cobra.Command{
 		Use:     "fence-peer",
 		Short:   "Run as DRBD's fence-peer handler",
@@ -127,12 +128,15 @@ func fencePeerCommand(env *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			call.Supplied = supplied
 			h := fencepeer.Handler{Client: env.Dial(), Kernel: kernel(env), Log: handlerLogger(env)}
 			return cli.ExitCode(h.FencePeer(cmd.Context(), call, limit).Code)
 		},
 	}
 	cmd.Flags().DurationVar(&limit, "timeout", fencepeer.DefaultTimeout,
 		"how long to wait for an answer; unlimited while a Primary's writes are frozen")
+	cmd.Flags().BoolVar(&supplied, "supplied", false, "the call comes from the helper that havend has installed")
+	_ = cmd.Flags().MarkHidden("supplied") // the flag exists
 	return cmd
 }
 

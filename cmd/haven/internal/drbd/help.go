@@ -87,8 +87,9 @@ again when that node is back.`
 const fencePeerHelp = `DRBD calls this handler when a Primary loses its peer, and before a node is
 promoted without its peer. The handler returns when the cluster has recorded
 that only this node has the newest data. If the group requires fencing, a peer
-that does not respond must be fenced first; the handler requests that if
-drbd.conf has "resource-and-stonith". See
+that does not respond must be fenced first; the handler requests that under the
+policy "resource-and-stonith". For a group that requires quorum or fencing,
+Haven supplies that policy and this handler, so drbd.conf needs neither. See
 /usr/share/doc/haven/reference/drbd.md.
 
 While the writes of a Primary are frozen and its peer is offline, the handler

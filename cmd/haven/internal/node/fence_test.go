@@ -16,7 +16,7 @@ import (
 // away returns the office cluster with n2 silent and the state of its group unknown.
 func away() api.Status {
 	s := clitest.Office()
-	s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000}
+	s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000, Watchdog: 5000}
 	clitest.SetGroupState(clitest.Group(&s, "web"), "unknown", "n2")
 	return s
 }
@@ -42,6 +42,10 @@ func TestConfirmation(t *testing.T) {
 		{"node forget n2", "n2\n", 0, 1},
 		{"node forget n2", "\n", 1, 0},
 		{"node forget n1 --force", "", 107, 0},
+		{"node test-watchdog n2", "", 107, 0},
+		{"node test-watchdog n2", "yes\n", 1, 0},
+		{"node test-watchdog n2", "n2\n", 0, 1},
+		{"node test-watchdog n1", "n1\n", 113, 0},
 		{"--json node fence n2", "", 107, 0},
 	} {
 		x := clitest.NewFixture(t, away())

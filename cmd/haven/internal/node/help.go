@@ -78,6 +78,16 @@ groups fail over. You must confirm the command by typing the name of the node.
 
 The command exits with 1 after two failed attempts, but Haven keeps trying.`
 
+const testWatchdogHelp = `Lets the watchdog of a node reset it, as after a power failure, and measures how
+long that takes. Run the command on another node. It is refused if the node runs
+a group, or if the cluster cannot do without it. You must confirm the command by
+typing the name of the node.
+
+The node stops feeding its watchdog, and the other members note its last
+heartbeat. The command then waits until the node has booted. If the reset comes
+late or not at all, the command exits with 1, and "haven status" shows a problem
+until the node has passed the test.`
+
 const forgetHelp = `Use this command if the disk or the hardware of a node is lost. The node then
 counts as powered off, loses its vote, and its copy of the cluster state is
 discarded. It stays in the configuration, and joins as a new node if it returns.

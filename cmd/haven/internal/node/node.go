@@ -27,6 +27,7 @@ func Command(env *cli.Env) *cobra.Command {
 		renewCommand(env),
 		fenceCommand(env),
 		confirmFencedCommand(env),
+		testWatchdogCommand(env),
 		forgetCommand(env),
 		nodeListCommand(env),
 	)
@@ -122,6 +123,8 @@ var requestHelp = map[api.Verb]string{
 	api.RequestReady:       readyHelp,
 	api.RequestFence:       fenceHelp,
 	api.RequestForget:      forgetHelp,
+
+	api.RequestTestWatchdog: testWatchdogHelp,
 }
 
 var nodeExamples = map[api.Verb]string{
@@ -133,4 +136,6 @@ var nodeExamples = map[api.Verb]string{
 	api.RequestFence:       "  haven node fence n2",
 	api.RequestConfirm:     "  haven node confirm-fenced n2\n  haven node confirm-fenced n1 w1",
 	api.RequestForget:      "  haven node forget n2",
+
+	api.RequestTestWatchdog: "  haven node test-watchdog n2",
 }

@@ -113,6 +113,10 @@ func (t *statusText) writeSummary(r control.Report) {
 		}
 		t.writeLine("  * Last change:  %s%s%s (version %d)", t.env.FormatTime(v.Timestamp), by, phrase.On(v.Node), v.Number)
 	}
+	if upgrade, ok := health.UpgradeOf(r.Status); ok {
+		t.writeLine("  * Versions: %s", upgrade.Versions)
+		t.writeLine("  * %s: %s", t.yellow("Next step of the upgrade"), upgrade.NextStep)
+	}
 	t.writeNodeCounts(r.Status)
 	t.writeGroupCounts(r)
 	if r.Pending != "" {

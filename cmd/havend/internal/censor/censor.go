@@ -101,6 +101,7 @@ func (c *Censor) CleanEvent(ev protocol.Event) protocol.Event {
 		e.Output = c.CleanOutput(e.Output)
 		return e
 	case protocol.FenceHealth:
+		e.Fix = c.Clean(e.Fix)
 		e.Reason = c.Clean(e.Reason)
 		e.Output = c.CleanOutput(e.Output)
 		return e

@@ -53,7 +53,7 @@ func (s *Settings) Resume(file *Files, o protocol.Options) (State, error) {
 			return s.verifyIdentity(State{Node: id.Node, Core: core, Keys: keys}, previous)
 		}
 		if !errors.Is(err, cluster.ErrNeedsFile) {
-			return State{}, err
+			return State{}, TemporaryError{What: "cannot use its state directory", Cause: err}
 		}
 	}
 
@@ -113,6 +113,14 @@ func (s *Settings) loadWithoutLog(node string) (*Files, error) {
 	return nil, err
 }
 
+// errUpgradeFrom040 has the steps of docs/how-to/upgrade.md.
+var errUpgradeFrom040 = errors.New("Haven 0.4.0 and this version cannot work together, so all members must be upgraded in " + //nolint:staticcheck // a name
+	"maintenance mode:\n" +
+	"  1. On a node, run: haven node maintenance --all\n" +
+	"  2. On each node and witness, install this version. Where it is installed already, run: haven node renew\n" +
+	"  3. When haven status shows all members online, run: haven node ready --all\n" +
+	"If step 1 fails because other members run the new version already, run this here instead: systemctl restart havend")
+
 // DryRun returns what would keep a daemon with these settings from taking over from the
 // running one. It changes nothing.
 func (s *Settings) DryRun() error {
@@ -127,6 +135,10 @@ func (s *Settings) DryRun() error {
 	state, err := s.Resume(nil, protocol.Options{Boot: boot, Stored: stored})
 	if err != nil {
 		return fmt.Errorf("a new daemon would not start: %w", err)
+	}
+
+	if state.Core.InheritsFrom040() && !state.Core.Status().Maintenance {
+		return errUpgradeFrom040
 	}
 
 	// After a clean shutdown the next daemon takes the key file, if the file is usable.

@@ -69,6 +69,11 @@ func (v *View) Frozen(group string) bool {
 	return FrozenGroups(v.Status(), v.node)(group)
 }
 
+// NewestCopy returns the node that is known to have the only complete copy of a resource's data, or "" (resources.View).
+func (v *View) NewestCopy(group, resource string) string {
+	return v.Status().NewestCopy(group, resource)
+}
+
 // InMaintenanceOrStandby reports whether an operator may be working on this node (needs.View).
 func (v *View) InMaintenanceOrStandby() bool {
 	s := v.Status()

@@ -45,6 +45,9 @@ func (s *search) tryRecorded(record list, orphans []string) error {
 // explore tries mutants against the tests in which their operands are decisive, until all these mutants are caught.
 func (s *search) explore(mutants []*mutant) error {
 	log.Printf("searching for tests that catch %d mutants", len(mutants))
+	for _, m := range mutants[:min(len(mutants), 20)] { // the search can take minutes
+		log.Printf("  %s", m.name())
+	}
 	return s.eachTest(func(t *test) error {
 		remaining := s.uncaught(mutants)
 		if len(remaining) == 0 {

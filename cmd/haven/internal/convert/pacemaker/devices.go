@@ -18,7 +18,7 @@ import (
 
 // nonPowerAgents lists the fence agents that do not power a node off, or cannot tell whether the node is off.
 var nonPowerAgents = strings.Fields(`fence_scsi fence_mpath fence_brocade fence_cisco_mds fence_sanbox2 fence_ifmib fence_kdump fence_heuristics_ping
-	fence_compute fence_evacuate fence_legacy`)
+	fence_compute fence_evacuate fence_aws_vpc_net fence_legacy`)
 
 var errNoPowerControl = errors.New("it does not control a node's power")
 
@@ -36,6 +36,18 @@ func (d *device) take(names ...string) (value string) {
 		delete(d.Params, name)
 	}
 	return value
+}
+
+// usesPortAsAddress reports whether the target's port replaces the parameter ip.
+func (d *device) usesPortAsAddress() bool {
+	return slices.Contains([]string{"1", "true", "yes", "on"}, strings.ToLower(d.Params["port_as_ip"]))
+}
+
+// ignoresPort reports whether the parameters alone select the machine. Pacemaker sends a port all the same, but Haven
+// refuses one. The two agents that are excepted also serve the blades of a chassis.
+func (d *device) ignoresPort() bool {
+	servesChassis := d.Agent == "fence_drac5" || d.Agent == "fence_ilo_moonshot"
+	return d.UsesBMC() && !servesChassis && !d.usesPortAsAddress() || d.Params["uuid"] != ""
 }
 
 // convertDevice converts a fence device. The error says why Haven cannot use the device.
@@ -175,7 +187,7 @@ func (c *converter) setTargets(d *device, listed []string) error {
 	}
 
 	hasTwin := slices.ContainsFunc(c.primitivesUsedAs(asFenceDevice), func(q *primitive) bool { return q != p && q.agent == p.agent })
-	fixedController := d.UsesBMC() && d.Params["port_as_ip"] == "" && d.argument == ""
+	fixedController := d.UsesBMC() && !d.usesPortAsAddress() && d.argument == ""
 	switch controlsOne := fixedPort != "" || fixedController || (len(listed) == 0 && hasTwin); {
 	case controlsOne && len(d.Targets) > 1:
 		node := c.inferTarget(d, mapped, fixedPort)

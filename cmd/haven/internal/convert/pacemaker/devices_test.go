@@ -47,7 +47,7 @@ func TestFenceTargets(t *testing.T) {
 		{name: "BMCs by address", devices: stonith("d", "fence_ipmilan", "port_as_ip=1", "pcmk_host_map=n1:10.0.9.1;n2:10.0.9.2"),
 			want: "n1 d 10.0.9.1; n2 d 10.0.9.2"},
 		{name: "another argument", devices: stonith("d", "fence_vmware_soap", "pcmk_host_argument=uuid", "pcmk_host_map=n1:u1;n2:u2"),
-			want: "n1 d-n1 u1 uuid=u1; n2 d-n2 u2 uuid=u2"},
+			want: "n1 d-n1 uuid=u1; n2 d-n2 uuid=u2"},
 		{name: "no argument", devices: stonith("d", "fence_own", "pcmk_host_argument=none", "pcmk_host_map=n1:1;n2:2"), want: "n1 d; n2 d"},
 		{name: "a ban of a shared device", devices: stonith("d", "fence_apc", "pcmk_host_map=n1:1;n2:2"), constraints: ban("d", "n1"),
 			want: "n1 d 1; n2 d 2", said: "does not use d from n1"},

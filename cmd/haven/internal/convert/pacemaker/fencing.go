@@ -171,7 +171,7 @@ func (c *converter) addDevice(d device, node string, level int) {
 		*all = append(*all, d.FenceDevice)
 	}
 	(*all)[i].Targets = append((*all)[i].Targets, node)
-	if port != "" {
+	if port != "" && !d.ignoresPort() {
 		(*all)[i].Ports[node] = port
 	}
 }

@@ -12,6 +12,10 @@ haven_addresses: []
 
 # A package on the control machine. Empty: the package haven of the host's repositories.
 haven_package_file: ""
+# With repositories: present keeps the installed version, and latest upgrades the cluster to the newest one.
+haven_package_state: present
+# How many seconds an upgrade waits for the cluster, before and after each member.
+haven_upgrade_timeout: 120
 # Apply a configuration even if it stops a running group, restarts a resource that it leaves unchanged,
 # or takes something from clients, such as a virtual IP.
 haven_force: false

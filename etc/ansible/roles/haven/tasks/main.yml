@@ -1,21 +1,40 @@
-# The role writes no file of Haven's and never restarts havend. The cluster keeps its own key and
+# The role writes no file of Haven's, and restarts havend only with haven node renew. The cluster keeps its own key and
 # haven.toml, so a run cannot undo a change of the key, or give two nodes different files.
 
-- name: Install
-  ansible.builtin.import_tasks: install.yml
+- name: Copy the package
+  ansible.builtin.copy:
+    src: "{{ haven_package_file }}"
+    dest: /var/cache/haven-package/
+    mode: "0644"
+  register: haven_package
+  when: haven_package_file | length > 0
+
+- name: Refresh the lists of the repositories
+  ansible.builtin.package:
+    update_cache: true
+  changed_when: false
+  when: not haven_package_file and haven_package_state == 'latest'
 
 - name: Look for the files of a node
   ansible.builtin.stat:
-    path: /etc/haven/{{ item }}
+    path: "{{ item }}"
     get_checksum: false
     get_mime: false
     get_attributes: false
-  loop: [key, unfinished] # an init or join that was interrupted leaves the second one
+  loop:
+    - /etc/haven/key
+    - /etc/haven/unfinished # an init or join that was interrupted leaves it
+    - /usr/sbin/havend
   register: haven_files
 
 - name: Note whether this machine is a node
   ansible.builtin.set_fact:
     haven_is_node: "{{ haven_files.results[0].stat.exists and not haven_files.results[1].stat.exists }}"
+    haven_has_package: "{{ haven_files.results[2].stat.exists }}"
+
+- name: Install
+  ansible.builtin.import_tasks: install.yml
+  when: not (haven_is_node and haven_has_package)
 
 - name: Ensure that havend is running
   ansible.builtin.systemd:
@@ -23,6 +42,12 @@
     enabled: true
     state: started
   when: haven_is_node
+
+# This comes before the configuration, which may use keys of the new version.
+- name: Upgrade
+  ansible.builtin.import_tasks: upgrade.yml
+  when: haven_is_node and haven_has_package
+  tags: haven_upgrade
 
 - name: Group the hosts by membership
   ansible.builtin.set_fact:

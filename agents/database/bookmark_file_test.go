@@ -1,0 +1,105 @@
+package database
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"haven/cluster/replication"
+)
+
+// These are bookmarks of the two kinds of servers, as versions 0.4.0 and 0.5.0 write them.
+const (
+	postgresqlBookmark = `50331976 "3f1c9a0b7d2e4c68"`
+	mysqlBookmark      = `"mariadb-bin.000002" 1342 "9be04d17a3c5f280" 47629`
+)
+
+func TestPinnedBookmarksAreRead(t *testing.T) {
+	for content, want := range map[string]string{
+		"":                                  "",
+		postgresqlBookmark:                  postgresqlBookmark,
+		mysqlBookmark:                       mysqlBookmark,
+		"\nformat 1\n":                      "",
+		postgresqlBookmark + "\nformat 1\n": postgresqlBookmark,
+		mysqlBookmark + "\nformat 1\n":      mysqlBookmark,
+	} {
+		file := filepath.Join(t.TempDir(), "bookmark")
+		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := readBookmark(file); got != want || err != nil {
+			t.Errorf("%q gives %q, %v, want %q", content, got, err, want)
+		}
+	}
+}
+
+// A node may go back to version 0.5.0, which scans the whole file with these formats.
+func TestPinnedBookmarksAreWritten(t *testing.T) {
+	written := func(bookmark string) string {
+		file := filepath.Join(t.TempDir(), "bookmark")
+		err := writeBookmark(file, bookmark)
+		content, readErr := os.ReadFile(file)
+		if err := errors.Join(err, readErr); err != nil || string(content) != bookmark+"\nformat 1\n" {
+			t.Fatalf("the file has %q: %v", content, err)
+		}
+		return string(content)
+	}
+	var position, redo uint64
+	var binlog, digest string
+	_, err := fmt.Sscanf(written(postgresqlBookmark), "%d %q", &position, &digest)
+	if err != nil || position != 50331976 || digest != "3f1c9a0b7d2e4c68" {
+		t.Errorf("PostgreSQL: got %d, %q, %v", position, digest, err)
+	}
+	_, err = fmt.Sscanf(written(mysqlBookmark), "%q %d %q %d", &binlog, &position, &digest, &redo)
+	if err != nil || binlog != "mariadb-bin.000002" || position != 1342 || digest != "9be04d17a3c5f280" || redo != 47629 {
+		t.Errorf("MySQL: got %q, %d, %q, %d, %v", binlog, position, digest, redo, err)
+	}
+}
+
+// withNewerBookmark runs a test with a bookmark of a later version, and checks that the file stays as it is.
+func withNewerBookmark(t *testing.T, role replication.Role, test func(f *fake)) {
+	const newer = "200\nformat 2\n"
+	play(t, role, func(f *fake) {
+		f.set(func() { f.position = 100 })
+		f.assign(replication.Task{Duty: replication.Follow, Primary: replication.On("n2")})
+		files, _ := filepath.Glob(filepath.Join(f.agent.Dir, "*.bookmark"))
+		if len(files) != 1 {
+			t.Fatalf("the bookmarks are %q", files)
+		}
+		if err := os.WriteFile(files[0], []byte(newer), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		test(f)
+		if content, err := os.ReadFile(files[0]); string(content) != newer {
+			t.Errorf("the bookmark has become %q, %v", content, err)
+		}
+	})
+}
+
+func TestAServerWithANewerBookmarkIsNotElected(t *testing.T) {
+	withNewerBookmark(t, replication.RoleDetached, func(f *fake) {
+		f.pass(5 * time.Second)
+		if r := f.report(); r.Role != replication.RoleReplica || !strings.Contains(r.Error, "a newer Haven has written") {
+			t.Errorf("the replica's report is %+v", r)
+		}
+		f.assign(replication.Task{Duty: replication.Detach, Primary: replication.On("n2"), Identity: "one", InSync: []string{"n1"}})
+		if r := f.report(); r.Index != f.index || r.Position.Known || !strings.Contains(r.Error, "a newer Haven has written") {
+			t.Errorf("the candidate's report is %+v", r)
+		}
+	})
+}
+
+func TestAPrimaryWithANewerBookmarkKeepsRunning(t *testing.T) {
+	withNewerBookmark(t, replication.RoleDetached, func(f *fake) {
+		f.set(func() { f.role = replication.RolePrimary })
+		f.assign(replication.Task{Duty: replication.Lead, Primary: replication.On("n1"), Identity: "one", MayBeRestored: true})
+		f.pass(5 * time.Second)
+		if r := f.report(); r.Role != replication.RolePrimary || r.RolledBack || r.Error != "" {
+			t.Errorf("the report is %+v", r)
+		}
+	})
+}

@@ -1,0 +1,133 @@
+package drbd
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"haven/agents"
+	"haven/internal/atomicfile"
+	"haven/internal/diag"
+)
+
+// The cluster's log says which copy is the newest, but only the node with that copy can cause the record, and the log can be
+// lost. So a node also records by itself that its copy is stale: in DRBD's metadata, or in a file if the disk has failed.
+
+// failureMarker is the file that exists from the loss of a disk until the copy is known to be current again.
+func (k *Kernel) failureMarker(resource string) string {
+	return k.path(filepath.Join(stateDir, resource+".failed"))
+}
+
+// hasFailureMarker also returns true if the node's own disk cannot tell.
+func (k *Kernel) hasFailureMarker(resource string) bool {
+	_, err := os.Stat(k.failureMarker(resource))
+	return err == nil || errors.Is(err, unix.EIO)
+}
+
+// precaution is the content of a failure marker that was created without seeing a complete copy on the peer. The cluster's
+// record overrules only such a marker, because the record may be older than a resync that this node has seen end.
+const precaution = "precaution\n"
+
+func isPrecaution(marker string) bool {
+	content, _ := os.ReadFile(marker) // an unreadable marker counts in full
+	return string(content) == precaution
+}
+
+// MissesWrites reports whether the peer may get writes that this node's detached disk does not get. hadError means that
+// the disk was detached for an I/O error, and isNewest that the cluster records this copy as the only complete one.
+func (s *Status) MissesWrites(hadError, isNewest bool) bool {
+	if !s.isDetached() {
+		return false
+	}
+	_, peerIsComplete := s.upToDatePeer()
+	return peerIsComplete || hadError && !isNewest && slices.ContainsFunc(s.Peers, mayReturnWithData)
+}
+
+// isDetached reports whether the resource is up, and a disk is neither attached nor being attached.
+func (s *Status) isDetached() bool {
+	return s.Configured && slices.Contains([]string{Diskless, "Failed", "Detaching"}, s.diskState())
+}
+
+// IsCurrent reports whether this copy is in use, or DRBD has compared it with the peer's and found nothing missing.
+func (s *Status) IsCurrent() bool {
+	hasCompared := func(p Peer) bool {
+		v, syncing := p.syncing()
+		isTarget := syncing && v.isSyncTarget()
+		return p.Connected() && !isTarget && (p.diskState() == UpToDate || syncing)
+	}
+	return s.diskState() == UpToDate && (s.Primary() || slices.ContainsFunc(s.Peers, hasCompared))
+}
+
+// trackFailedDisk creates or removes the failure marker. DRBD cannot write to a failed disk that it has failed, and the disk
+// may work again after a reboot.
+func (k *Kernel) trackFailedDisk(kept *agents.KeptCopy, s *Status) error {
+	marker := k.failureMarker(s.Resource)
+	exists := k.hasFailureMarker(s.Resource)
+	isNewest := kept.Newest == kept.Node
+	_, peerIsComplete := s.upToDatePeer()
+	var err error
+	switch {
+	case s.isDetached() && peerIsComplete:
+		if !exists || isPrecaution(marker) {
+			err = createMarker(marker, "")
+		}
+	case s.DiskHasFailed && s.IsCurrent(), isNewest && isPrecaution(marker):
+		if err = removeFile(marker); err == nil {
+			err = atomicfile.SyncDir(filepath.Dir(marker))
+		}
+	case !exists && s.isDetached() && s.MissesWrites(k.history(s).diskFailed, isNewest):
+		err = createMarker(marker, precaution)
+	}
+	if err != nil {
+		return diag.Errorf("record the state of the disk of %s: %w", diag.Own(s.Resource), err)
+	}
+	return nil
+}
+
+func createMarker(path, content string) error {
+	dir := filepath.Dir(path)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	if err := atomicfile.WriteSynced(path, []byte(content), 0o644, os.Geteuid(), os.Getegid()); err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(filepath.Dir(dir))
+}
+
+// MayBeOutdated reports whether this is a Secondary without a connection that DRBD would still promote.
+func (s *Status) MayBeOutdated() bool {
+	isSettled := !s.anyConnected() && !slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.inTransition() })
+	return s.Configured && !s.Primary() && isSettled && (s.diskState() == UpToDate || s.diskState() == Consistent)
+}
+
+// outdate marks this node's copy as Outdated in DRBD's metadata. After a split brain, the operator decides which copy is.
+func (k *Kernel) outdate(ctx context.Context, log *slog.Logger, resource string) error {
+	unlock, err := k.tryLock(resource)
+	if errors.Is(err, errLocked) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer unlock()
+
+	current, err := k.Status(ctx, resource)
+	if err != nil {
+		return err
+	}
+	s := &current[0]
+	if !s.MayBeOutdated() || k.history(s).cause == causeSplitBrain {
+		return nil
+	}
+	if err := k.changeState(ctx, s, "outdate"); err != nil {
+		return err
+	}
+	log.Info("marked this node's replica as Outdated, because only the peer has the newest data", "resource", resource)
+	return nil
+}
