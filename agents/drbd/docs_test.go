@@ -10,10 +10,10 @@ import (
 	"haven/config"
 )
 
-// TestDocsConfigurationsAreRight checks the reference against the agent: no problem is reported
+// TestDocsConfigurationsAreRight checks the manual against the agent: no problem is reported
 // for its drbd.conf, the old words are recognised, and the codes and times match.
 func TestDocsConfigurationsAreRight(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/drbd.md")
+	page, err := os.ReadFile("../../docs/how-to/drbd.md")
 	if err != nil {
 		t.Fatal(err)
 	}
