@@ -12,10 +12,10 @@ import (
 	"haven/config/haventoml"
 )
 
-// TestDocsExampleIsRight: the example of docs/how-to/ipvs-load-balancer.md can be used as it is, and
+// TestDocsExampleIsRight: the example of docs/how-to/ipvs.md can be used as it is, and
 // with lvs_support in its place, and no problem is reported.
 func TestDocsExampleIsRight(t *testing.T) {
-	b, err := os.ReadFile("../../docs/how-to/ipvs-load-balancer.md")
+	b, err := os.ReadFile("../../docs/how-to/ipvs.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,17 +10,17 @@ import (
 	"haven/config"
 )
 
-// TestDocsListEveryDirective: the table of directives in docs/reference/heartbeat.md matches Directives.
+// TestDocsListEveryDirective: the table of directives in docs/reference/compatibility.md matches Directives.
 func TestDocsListEveryDirective(t *testing.T) {
-	text, err := os.ReadFile("../../docs/reference/heartbeat.md")
+	text, err := os.ReadFile("../../docs/reference/compatibility.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, ok := bytes.Cut(text, []byte("\n## ha.cf\n"))
+	_, section, ok := bytes.Cut(text, []byte("\n### ha.cf\n"))
 	if !ok {
 		t.Fatal("the section about ha.cf is missing")
 	}
-	section, _, _ = bytes.Cut(section, []byte("\n## "))
+	section, _, _ = bytes.Cut(section, []byte("\n#"))
 	documented := map[string]config.Advice{}
 	for _, row := range regexp.MustCompile("(?m)^\\| (`.*`) \\| ([a-z ]+) \\|").FindAllSubmatch(section, -1) {
 		for _, name := range regexp.MustCompile("`(\\w+)`").FindAllSubmatch(row[1], -1) {

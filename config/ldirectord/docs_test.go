@@ -9,18 +9,18 @@ import (
 	"haven/config"
 )
 
-// TestDocsListEveryDirective: the table in docs/reference/ldirectord.md matches Directives, and the example on
+// TestDocsListEveryDirective: the table in docs/reference/compatibility.md matches Directives, and the example on
 // that page parses without warnings.
 func TestDocsListEveryDirective(t *testing.T) {
-	text, err := os.ReadFile("../../docs/reference/ldirectord.md")
+	text, err := os.ReadFile("../../docs/reference/compatibility.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, ok := bytes.Cut(text, []byte("\n## Every directive\n"))
+	_, section, ok := bytes.Cut(text, []byte("\n### Directives of ldirectord.cf\n"))
 	if !ok {
 		t.Fatal("the section of directives is missing")
 	}
-	section, _, _ = bytes.Cut(section, []byte("\n## "))
+	section, _, _ = bytes.Cut(section, []byte("\n#"))
 	documented := map[string]config.Advice{}
 	for _, row := range regexp.MustCompile("(?m)^\\| (`.*?`) \\| ([a-z ]+) \\|").FindAllSubmatch(section, -1) {
 		for _, name := range regexp.MustCompile("`(\\w+)`").FindAllSubmatch(row[1], -1) {

@@ -61,7 +61,7 @@ func TestUnitOfAFileThatHasGone(t *testing.T) {
 	}
 }
 
-// With the haven.toml from docs/reference/ldirectord.md and an ldirectord.cf, a single machine works
+// With the haven.toml from docs/how-to/ipvs.md and an ldirectord.cf, a single machine works
 // like a standalone ldirectord.
 func TestDocsOneMachineWithItsLdirectordFile(t *testing.T) {
 	server, err := net.Listen("tcp", "127.0.0.1:0")
@@ -69,11 +69,11 @@ func TestDocsOneMachineWithItsLdirectordFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer server.Close()
-	text, err := os.ReadFile("../../../docs/reference/ldirectord.md")
+	text, err := os.ReadFile("../../../docs/how-to/ipvs.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(text), "\n## One machine alone\n")
+	_, section, _ := strings.Cut(string(text), "\n### One machine alone\n")
 	_, toml, _ := strings.Cut(section, "```toml\n")
 	toml, _, _ = strings.Cut(toml, "```")
 	dir := t.TempDir()

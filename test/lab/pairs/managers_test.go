@@ -76,7 +76,7 @@ func converted(t *testing.T, l *lab.Lab, p *pair) haven {
 		t.Fatalf("haven convert: %v\n%s", err, out)
 	}
 	t.Logf("haven.toml:\n%s\n%v", made.Text, made.Warnings)
-	reference, err := os.ReadFile("../../../docs/reference/conversion.md")
+	reference, err := os.ReadFile("../../../docs/how-to/migrate.md")
 	if err != nil {
 		t.Fatal(err)
 	}
