@@ -1,6 +1,7 @@
 package alerts
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"regexp"
@@ -12,12 +13,13 @@ import (
 	"haven/problem"
 )
 
-// docs/reference/alerts.md must list the kinds, event names, variables and limits of the code.
+// docs/reference/alerts-and-metrics.md must list the kinds, event names, variables and limits of the code.
 func TestDocsMatchTheCode(t *testing.T) {
-	text, err := os.ReadFile("../../docs/reference/alerts.md")
+	text, err := os.ReadFile("../../docs/reference/alerts-and-metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
+	text, _, _ = bytes.Cut(text, []byte("\n## Metrics\n")) // the metrics use some of the same words
 	page := strings.Join(strings.Fields(string(text)), " ")
 	rows := map[string]string{}
 	for _, m := range regexp.MustCompile("(?m)^\\| `(\\w+)` \\| (.*) \\|$").FindAllStringSubmatch(string(text), -1) {

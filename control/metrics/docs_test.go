@@ -56,5 +56,5 @@ func TestDocsListEveryMetric(t *testing.T) {
 		}
 		tables[table] += golden.Row("`"+f.GetName()+"`", strings.Join(labels, ", "), meaning)
 	}
-	golden.Tables(t, "../../docs/reference/metrics.md", "./control/metrics", tables)
+	golden.Tables(t, "../../docs/reference/alerts-and-metrics.md", "./control/metrics", tables)
 }
