@@ -15,7 +15,7 @@ import (
 // Missing password files are ignored.
 func TestDocsConfigurationsAreRight(t *testing.T) {
 	var blocks [][]string
-	for _, page := range []string{"how-to/fencing.md", "how-to/clouds.md", "reference/configuration.md"} {
+	for _, page := range []string{"how-to/fencing.md", "how-to/networks.md", "reference/configuration.md"} {
 		text, err := os.ReadFile("../docs/" + page)
 		if err != nil {
 			t.Fatal(err)

@@ -35,7 +35,7 @@ const silenceTimeout = 4 * time.Second
 // rejoinInterval is the average pause between two attempts to join a member.
 const rejoinInterval = time.Second
 
-// gossip runs memberlist, and turns its callbacks into protocol.Gossip (docs/internals/membership.md).
+// gossip runs memberlist, and turns its callbacks into protocol.Gossip (docs/internals/log.md).
 //
 // The callbacks run with memberlist's node lock held: they must not call memberlist, wait, or keep memberlist's
 // pointers.

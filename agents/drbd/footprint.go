@@ -13,7 +13,7 @@ import (
 
 var _ agents.Confined = (*Agent)(nil)
 
-// Footprint lists the devices if no write of this Primary completes once its peer is Primary. docs/reference/drbd.md
+// Footprint lists the devices if no write of this Primary completes once its peer is Primary. docs/how-to/drbd.md
 // has the proof.
 func (a *Agent) Footprint(ctx context.Context, c *agents.Call) (agents.Footprint, error) {
 	var footprint agents.Footprint

@@ -12,11 +12,11 @@ var (
 	codeDisk = problem.Declare("drbd-disk", problem.Kind{
 		Meaning: "The Primary of a DRBD resource cannot use its own disk, or can use only a part of it.",
 		Advice: "Run `haven drbd status`, and read the kernel log with `journalctl -k`. If the disk has failed, see [repairing a " +
-			"DRBD volume](../how-to/drbd-maintenance.md).",
+			"DRBD volume](../how-to/drbd.md).",
 	})
 	codeFrozen = problem.Declare("drbd-frozen", problem.Kind{
 		Meaning: "DRBD has suspended all writes to a resource, for example because the peer is lost and is not known to be fenced.",
-		Advice:  "Run `haven drbd status`, which shows the cause and the fix. See [DRBD](drbd.md).",
+		Advice:  "Run `haven drbd status`, which shows the cause and the fix. See [DRBD](../how-to/drbd.md).",
 	})
 	codePeer = problem.Declare("drbd-peer", problem.Kind{
 		Meaning: "The peer of a DRBD resource is disconnected, is being resynchronized, or does not have the same data.",
@@ -33,7 +33,7 @@ var (
 		Meaning: "Two nodes have been Primary of the same DRBD resource at the same time, so each may have writes that the other " +
 			"lacks.",
 		Advice: "Decide which node's data to keep, and save what you need from the other node before you overwrite its copy. See " +
-			"[repairing a DRBD volume](../how-to/drbd-maintenance.md).",
+			"[repairing a DRBD volume](../how-to/drbd.md).",
 	})
 	codeUnpromotable = problem.Declare("drbd-unpromotable", problem.Kind{
 		Meaning: "A node's copy of a DRBD resource cannot become Primary, for example because its data is outdated or a resync has " +

@@ -19,5 +19,5 @@ func containerWarning(r config.Resource) string {
 		return ""
 	}
 	return "exec controls only the client " + client[1] + ": if that is killed, the container keeps running but " +
-		"is considered stopped; run it as a systemd unit: /usr/share/doc/haven/how-to/container-failover.md"
+		"is considered stopped; run it as a systemd unit: /usr/share/doc/haven/how-to/containers.md"
 }

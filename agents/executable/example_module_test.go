@@ -18,7 +18,7 @@ var linked = []string{
 	"haven/internal/process", "haven/internal/safefile",
 }
 
-// TestExampleBuildsOutside follows docs/how-to/write-an-agent.md. Go itself keeps the module from internal packages.
+// TestExampleBuildsOutside follows docs/reference/agents.md. Go itself keeps the module from internal packages.
 func TestExampleBuildsOutside(t *testing.T) {
 	dir := t.TempDir()
 	repository, err := filepath.Abs("../..")

@@ -17,7 +17,7 @@ const target = scheme + "heartbeat:iSCSITarget"
 var foreignTarget = problem.Declare("iscsi", problem.Kind{
 	Meaning: "tgt or LIO sets up a group's iSCSI target by itself, outside Haven's control. Initiators may then find the " +
 		"target on the wrong node, or without its disks.",
-	Advice:            "Remove the target from the file that the problem names. See [the iSCSI guide](../how-to/iscsi-drbd.md).",
+	Advice:            "Remove the target from the file that the problem names. See [the iSCSI guide](../how-to/shared-disk.md#serve-a-disk-over-iscsi).",
 	EndangersFailover: true,
 })
 

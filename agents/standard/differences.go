@@ -68,7 +68,7 @@ var differences = []difference{
 	{
 		applies: usesForeignNFSServer,
 		what:    "the NFS server is not managed by nfs::, so clients lose their locks in a failover unless you have configured lock recovery",
-		fix:     "after the migration, replace it by nfs::DIRECTORY::CLIENTS, which keeps them (/usr/share/doc/haven/reference/nfs.md)",
+		fix:     "after the migration, replace it by nfs::DIRECTORY::CLIENTS, which keeps them (/usr/share/doc/haven/how-to/nfs.md)",
 	},
 }
 

@@ -3,7 +3,7 @@ package protocol
 import "haven/cluster/api"
 
 // Gossip is all that memberlist knows on this node. The driver sends a complete Gossip after each change. The information
-// may be late or wrong, and so must neither make a node count as lost, nor prevent a failover (docs/internals/membership.md).
+// may be late or wrong, and so must neither make a node count as lost, nor prevent a failover (docs/internals/log.md).
 type Gossip struct {
 	// Members has this node and those that memberlist has met since the daemon started. The core keeps the slice.
 	Members []Member

@@ -207,7 +207,7 @@ func setEnv(cf *haCF, args []string, p problem.Place) error {
 var obsoleteDaemons = []string{"pingd", "mgmtd", "cibmon", "lrmd", "stonithd", "attrd", "ccm", "hbagent", "ha_logd"}
 
 // DRBDHandler names, for messages, the handler in drbd.conf that replaces Heartbeat's dopd.
-const DRBDHandler = `the handler "haven drbd fence-peer" (/usr/share/doc/haven/reference/drbd.md)`
+const DRBDHandler = `the handler "haven drbd fence-peer" (/usr/share/doc/haven/how-to/drbd.md)`
 
 // setRespawn handles Heartbeat's own programs. Other commands become systemd units in a conversion.
 // Otherwise they are refused, because nothing would start them.

@@ -285,7 +285,7 @@ func (v *value) parse(d directive) bool {
 
 // reportUnknown reports an unknown directive and suggests a similar one.
 func (r *reader) reportUnknown(l *line) {
-	fix := "see /usr/share/doc/haven/reference/ldirectord.md for the directives, or comment the line out with #"
+	fix := "see /usr/share/doc/haven/reference/compatibility.md for the directives, or comment the line out with #"
 	word, rest := l.key, ""
 	if i := strings.IndexAny(word, " \t"); i > 0 {
 		word, rest = word[:i], strings.TrimSpace(word[i:])

@@ -74,10 +74,10 @@ func checkNetworkManager(ctx context.Context, m *Machine) []problem.Problem {
 // clouds are the platforms that ignore ARP, each with its DMI signature and the resource that moves an address on that
 // platform.
 var clouds = []struct{ file, text, name, page, mover string }{
-	{"chassis_asset_tag", "7783-7084-3265-9085-8269-3286-77", "Azure", "/usr/share/doc/haven/how-to/clouds.md", "answer"},
-	{"product_name", "Google Compute Engine", "Google Cloud", "/usr/share/doc/haven/how-to/clouds.md", "answer"},
-	{"sys_vendor", "Amazon EC2", "AWS", "/usr/share/doc/haven/how-to/clouds.md", "ocf:heartbeat:aws-vpc-move-ip"},
-	{"sys_vendor", "Hetzner", "Hetzner", "/usr/share/doc/haven/how-to/clouds.md", "the script floating-ip"},
+	{"chassis_asset_tag", "7783-7084-3265-9085-8269-3286-77", "Azure", "/usr/share/doc/haven/how-to/networks.md", "answer"},
+	{"product_name", "Google Compute Engine", "Google Cloud", "/usr/share/doc/haven/how-to/networks.md", "answer"},
+	{"sys_vendor", "Amazon EC2", "AWS", "/usr/share/doc/haven/how-to/networks.md", "ocf:heartbeat:aws-vpc-move-ip"},
+	{"sys_vendor", "Hetzner", "Hetzner", "/usr/share/doc/haven/how-to/networks.md", "the script floating-ip"},
 }
 
 // checkCloud finds groups that do not move their address in the cloud's network.
@@ -87,7 +87,7 @@ func checkCloud(_ context.Context, m *Machine) []problem.Problem {
 		return []problem.Problem{{
 			Headline: "OpenStack may drop the traffic of virtual IPs",
 			Cause:    "OpenStack drops traffic for addresses that are not allowed on this node's port",
-			Fix:      "for each node, run openstack port set --allowed-address ip-address=ADDRESS PORT; see /usr/share/doc/haven/how-to/clouds.md",
+			Fix:      "for each node, run openstack port set --allowed-address ip-address=ADDRESS PORT; see /usr/share/doc/haven/how-to/networks.md",
 		}}
 	}
 	for _, c := range clouds {

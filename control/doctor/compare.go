@@ -68,7 +68,7 @@ var comparisons = []comparison{
 	},
 	{
 		kind: kindReboots, prefix: "automatic reboot", compare: mustDiffer,
-		fix: "use haven node reboot, so that the nodes take turns: see /usr/share/doc/haven/how-to/reboot.md",
+		fix: "use haven node reboot, so that the nodes take turns: see /usr/share/doc/haven/how-to/maintenance.md",
 	},
 }
 

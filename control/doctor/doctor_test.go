@@ -173,7 +173,7 @@ var fixtures = []fixture{
 		units: map[string]unit{"havend": service("failed", "enabled")}},
 
 	{name: "AppArmor", check: "confinement", cause: "AppArmor has blocked mariadb in the last day: access to /srv/mysql/ was denied",
-		fix:   "/usr/share/doc/haven/how-to/selinux-apparmor.md",
+		fix:   "/usr/share/doc/haven/reference/security.md",
 		units: mariadbRuns("/usr/sbin/mariadbd"), programs: map[string]string{
 			"journalctl --dmesg --since=-24h --output=cat --no-pager --grep=DENIED|denied": `audit: type=1400 audit(1.2:3): ` +
 				`apparmor="DENIED" operation="open" profile="/usr/sbin/cupsd" name="/x" pid=2 comm="cupsd"` + "\n" +
@@ -183,7 +183,7 @@ var fixtures = []fixture{
 		units: mariadbRuns("/usr/sbin/mariadbd"), programs: map[string]string{
 			"ausearch --input-logs --message AVC --start yesterday": `type=AVC msg=audit(1.2:3): ` +
 				`avc:  denied  { read } for  pid=1 comm="mariadbd" name="ibdata1" dev="drbd0" ino=3 scontext=x` + "\n"}},
-	{name: "SELinux without the module", check: "selinux", fix: "selinux-apparmor.md", files: map[string]string{"/sys/fs/selinux/enforce": "1"},
+	{name: "SELinux without the module", check: "selinux", fix: "security.md", files: map[string]string{"/sys/fs/selinux/enforce": "1"},
 		programs: map[string]string{"ps -o label= -C havend": "system_u:system_r:initrc_t:s0\n"}},
 	{name: "SELinux with the module", files: map[string]string{"/sys/fs/selinux/enforce": "1"},
 		programs: map[string]string{"ps -o label= -C havend": "system_u:system_r:haven_t:s0\n"}},

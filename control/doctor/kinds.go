@@ -90,7 +90,7 @@ var (
 			Meaning: "The node runs in a cloud, where a virtual IP moves only if the cloud's network is told about the move. Clients " +
 				"may not reach the virtual IP after a failover.",
 			Advice: "Add a resource that moves the address in the cloud, or allow the address on each node's port. See [virtual IPs " +
-				"in a cloud](../how-to/clouds.md).",
+				"in a cloud](../how-to/networks.md#clouds).",
 			EndangersFailover: true,
 		}),
 		level:  problem.Warn,
@@ -112,7 +112,7 @@ var (
 			Meaning: "SELinux or AppArmor has denied access to a service, or to Haven itself, in the last day. The service may fail to " +
 				"start on this node.",
 			Advice: "Allow the access, and do not turn SELinux or AppArmor off. See [SELinux and " +
-				"AppArmor](../how-to/selinux-apparmor.md).",
+				"AppArmor](security.md#selinux-and-apparmor).",
 		}),
 		level:  problem.Warn,
 		impact: "a service may fail to start on this node although it starts on others",
@@ -121,7 +121,7 @@ var (
 		code: declare("selinux", problem.Kind{
 			Meaning: "SELinux is enforcing, but havend runs without Haven's policy module. SELinux may then block a resource during a " +
 				"failover.",
-			Advice: "Install the policy module. See [SELinux and AppArmor](../how-to/selinux-apparmor.md).",
+			Advice: "Install the policy module. See [SELinux and AppArmor](security.md#selinux-and-apparmor).",
 		}),
 		level:  problem.Warn,
 		impact: "SELinux may block DRBD, the NFS server or a monitoring agent, so that a failover can fail",
@@ -176,7 +176,7 @@ var (
 		code: declare("masquerade", problem.Kind{
 			Meaning: "A firewall that synchronizes its connections with conntrackd uses masquerading, which may pick the node's own " +
 				"address. That address does not fail over, so the connections break in a failover.",
-			Advice:            "Use SNAT to the virtual IP instead of masquerading. See [firewall failover](../how-to/firewall.md).",
+			Advice:            "Use SNAT to the virtual IP instead of masquerading. See [firewall failover](../how-to/dns-and-firewall.md#a-firewall-or-router).",
 			EndangersFailover: true,
 		}),
 		level:  problem.Warn,
@@ -187,7 +187,7 @@ var (
 			Meaning: "A container of a group has a restart policy, so the container engine starts it without Haven. After a reboot, " +
 				"the container may run on both nodes.",
 			Advice: "Remove `--restart` from the container's command, or `restart:` from its Compose file, and recreate the " +
-				"container. See [container failover](../how-to/container-failover.md).",
+				"container. See [container failover](../how-to/containers.md).",
 			EndangersFailover: true,
 		}),
 		level:  problem.Crit,
@@ -198,7 +198,7 @@ var (
 			Meaning: "When the machine shuts down, a group's container is stopped before Haven has stopped the group, so clients get " +
 				"errors.",
 			Advice: "Change the container's systemd unit as `haven doctor` describes. See [container " +
-				"failover](../how-to/container-failover.md).",
+				"failover](../how-to/containers.md).",
 		}),
 		level:  problem.Warn,
 		impact: "the container exits before its group is stopped, and clients get errors",
@@ -216,7 +216,7 @@ var (
 			Meaning: "In the last day, havend was stalled for at least half of `deadtime`, for example by a snapshot of the virtual " +
 				"machine. Late heartbeats can cause a needless failover.",
 			Advice: "Look for snapshots, live migrations, CPU steal time and swapping. If you cannot avoid the pauses, [raise " +
-				"`deadtime`](../how-to/failover-timing.md).",
+				"`deadtime`](../how-to/change-configuration.md#tune-the-failover-time).",
 		}),
 		level:  problem.Warn,
 		impact: "late heartbeats can get a healthy node declared dead, causing a needless failover",
@@ -254,7 +254,7 @@ var (
 		code: declare("silence", problem.Kind{
 			Meaning: "Neither alerts nor metrics are configured, so a failure can go unnoticed until a second failure takes the " +
 				"service down.",
-			Advice: "Set up [alerts](../how-to/alerts.md) or [monitoring](../how-to/monitoring.md).",
+			Advice: "Set up [alerts](../how-to/monitoring.md#send-alerts) or [monitoring](../how-to/monitoring.md).",
 		}),
 		level:  problem.Warn,
 		impact: "a failure goes unnoticed until a second failure takes the service down",
@@ -321,7 +321,7 @@ var (
 		code: declare("reboots", problem.Kind{
 			Meaning: "unattended-upgrades is set to reboot several nodes at the same time.",
 			Advice: "Let `haven node reboot` do the reboots, so that the nodes take turns. See [rebooting without an " +
-				"outage](../how-to/reboot.md).",
+				"outage](../how-to/maintenance.md#reboot-a-node-for-patching).",
 		}),
 		level:  problem.Warn,
 		impact: "all nodes reboot at the same time",

@@ -86,7 +86,7 @@ func checkMasquerade(ctx context.Context, m *Machine) (found []problem.Problem) 
 			found = append(found, problem.Problem{
 				Subject:  problem.Subject{Part: i.Name},
 				Headline: "masquerade on " + i.Name + " uses this node's own address, which does not fail over",
-				Fix:      "use snat to the virtual IP instead; see /usr/share/doc/haven/how-to/firewall.md",
+				Fix:      "use snat to the virtual IP instead; see /usr/share/doc/haven/how-to/dns-and-firewall.md",
 			})
 		}
 	}

@@ -224,7 +224,7 @@ func checkSELinuxDomain(ctx context.Context, m *Machine) []problem.Problem {
 	if !running || strings.Contains(label, ":haven_t:") {
 		return nil
 	}
-	return oneFinding("install the module as described in /usr/share/doc/haven/how-to/selinux-apparmor.md",
+	return oneFinding("install the module as described in /usr/share/doc/haven/reference/security.md",
 		"SELinux is enforcing, but havend runs without its policy module")
 }
 
@@ -256,7 +256,7 @@ func checkConfinement(ctx context.Context, m *Machine) (found []problem.Problem)
 				Subject:  problem.Subject{Part: name},
 				Headline: fmt.Sprintf("%s has blocked %s in the last day", who, name),
 				Cause:    "access to " + what + " was denied",
-				Fix:      "allow the access as described in /usr/share/doc/haven/how-to/selinux-apparmor.md; do not turn " + who + " off",
+				Fix:      "allow the access as described in /usr/share/doc/haven/reference/security.md; do not turn " + who + " off",
 			})
 		}
 	}

@@ -22,7 +22,7 @@ var (
 		Meaning: "A virtual service of a director (a load balancer) has no real server available, or the total weight of the " +
 			"available servers is below the configured `quorum`.",
 		Advice: "Run `haven ipvs status` to see why the real servers are down. If all of them fail in the same way, suspect the " +
-			"network or the health check. See [directors](director.md).",
+			"network or the health check. See [directors](../how-to/ipvs.md).",
 		Delay: problem.AtOnce,
 		Hold:  shortHold,
 	})

@@ -23,20 +23,20 @@ var (
 		Meaning: "Haven has tried to fence a node, and has failed. Groups that require fencing cannot fail over until that node is " +
 			"known to be powered off.",
 		Advice: "Repair the fence device; Haven keeps retrying. Only if you have verified that the node is powered off, run " +
-			"`haven node confirm-fenced NODE`. See [failed fencing](../how-to/fencing-failure.md).",
+			"`haven node confirm-fenced NODE`. See [failed fencing](../how-to/fencing.md#when-fencing-fails).",
 		Hold: shortHold,
 	})
 	deviceFailing = problem.Declare(api.ProblemDeviceFailing, problem.Kind{
 		Meaning: "A fence device fails its periodic check on a node, so that node cannot use the device to fence another node.",
 		Advice: "Check the device, the network path to it, and its parameters in `[fencing.NAME]`. See [failed " +
-			"fencing](../how-to/fencing-failure.md).",
+			"fencing](../how-to/fencing.md#when-fencing-fails).",
 		Delay:             problem.CritDelay,
 		EndangersFailover: true,
 	})
 	deviceSetting = problem.Declare("fence-device-setting", problem.Kind{
 		Meaning: "A fence device works, but has a setting that its agent would ignore or misread. Haven refuses the next change of " +
 			"the configuration unless it corrects that setting.",
-		Advice: "Correct the setting with `haven configure edit`. See [refused settings](fencing.md#settings-that-haven-refuses).",
+		Advice: "Correct the setting with `haven configure edit`. See [refused settings](../how-to/fencing.md#settings-that-haven-refuses).",
 	})
 )
 

@@ -17,7 +17,8 @@ import (
 var (
 	groupDown = problem.Declare("group-down", problem.Kind{
 		Meaning: "A group should be running, but it is down, or Haven does not know whether it is running.",
-		Advice:  "Read the cause in `haven status`. `haven status --why` lists for each node why the group is not running there.",
+		Advice:  "Read the cause in `haven status`. `haven status --why` lists for each node why the group is not running there. " +
+			"If the group is partly down, Haven retries the failing resource, and from time to time tries another node.",
 		Hold:    5 * time.Second,
 	})
 	groupBlocked = problem.Declare("group-blocked", problem.Kind{
@@ -74,7 +75,7 @@ var (
 		Meaning: "During a split brain, two nodes wrote to their copies of a group's data. Haven has kept one copy, and the other " +
 			"node has writes that this copy lacks.",
 		Advice: "Save the data that you need from the node that the problem names, and only then discard its copy. For DRBD, see " +
-			"[repairing a DRBD volume](../how-to/drbd-maintenance.md).",
+			"[repairing a DRBD volume](../how-to/drbd.md).",
 	})
 	changePending = problem.Declare("group-change-pending", problem.Kind{
 		Meaning: "The resource list of a group has changed, but the group is still running with the previous list, because Haven " +

@@ -11,7 +11,7 @@ import (
 var hookFailed = problem.Declare("hook-failed", problem.Kind{
 	Meaning: "The last run of one of a group's hooks has failed.",
 	Advice: "Repair the hook, and do by hand what it should have done. Then run `haven resource cleanup GROUP`. See " +
-		"[hooks](../how-to/hooks.md).",
+		"[hooks](../how-to/services.md#run-a-script-on-failover).",
 	Delay: 3 * time.Second,
 	Hold:  shortHold,
 })

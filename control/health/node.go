@@ -46,7 +46,7 @@ var (
 	nodeRejected = problem.Declare("node-rejected", problem.Kind{
 		Meaning: "A node is up, but cannot rejoin, because the other nodes reject its packets. It may have missed a change of the " +
 			"cluster key, or have another cluster name or an incompatible version.",
-		Advice: "Follow the fix that `haven status` shows. For a different key, see [key rotation](../how-to/key-rotation.md).",
+		Advice: "Follow the fix that `haven status` shows. For a different key, see [key rotation](security.md#rotate-the-cluster-key).",
 		Hold:   shortHold,
 	})
 	nodeUnarmed = problem.Declare("node-unarmed", problem.Kind{

@@ -17,7 +17,7 @@ var (
 		Meaning: "A node has no quorum, usually because it cannot reach a majority of the voting nodes. It cannot start groups, " +
 			"and its view of the other nodes may be out of date.",
 		Advice: "Bring the missing nodes back online, or repair the network. If they are permanently lost, see [recovering from " +
-			"quorum loss](../how-to/quorum-loss.md).",
+			"quorum loss](../how-to/nodes.md#recover-from-quorum-loss).",
 		Hold: shortHold,
 	})
 	notFormed = problem.Declare("cluster-not-formed", problem.Kind{

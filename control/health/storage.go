@@ -12,14 +12,14 @@ import (
 var storageHung = problem.Declare("storage-hung", problem.Kind{
 	Meaning: "A disk that holds a group's data is not responding: requests are waiting, and none of them completes.",
 	Advice: "Check the disk, its controller and its cables, and read the kernel log with `dmesg`. Do not run `reboot` on that " +
-		"node, because a clean shutdown would hang. See [disks that hang](hung-storage.md).",
+		"node, because a clean shutdown would hang. See [disks that hang](../how-to/drbd.md#a-disk-that-hangs).",
 })
 
 var replicaSlow = problem.Declare("replica-slow", problem.Kind{
 	Meaning: "For 30 s, the disk of one replica has been much slower than that of the other, and has kept the group's writes " +
 		"waiting. Disks often behave like this before they fail.",
 	Advice: "Check the disk, and read the kernel log with `dmesg`. Haven takes no action by itself. See [a slow " +
-		"disk](drbd.md#a-slow-disk).",
+		"disk](../how-to/drbd.md#a-slow-disk).",
 })
 
 // assessSlowReplica reports a replica that slows down all writes of a running group.

@@ -2,7 +2,7 @@
 // with those of another node. No decision to start or stop a group reads any of this.
 //
 // A group's files are the files that the group lists, and those that its services use. [Set.Select] finds the latter;
-// docs/internals/service-files.md has the rules.
+// docs/internals/rehearsal.md has the rules.
 package servicefiles
 
 import (

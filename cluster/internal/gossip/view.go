@@ -1,6 +1,6 @@
 // Package gossip draws conclusions from what memberlist reports: who is alive, who reaches whom, and who is suspected.
 // The conclusions serve the status, predictions and the choice among nodes that answer. They never make a node count as
-// lost (docs/internals/membership.md). Nothing in this package is safe for concurrent use.
+// lost (docs/internals/log.md). Nothing in this package is safe for concurrent use.
 package gossip
 
 import (

@@ -28,7 +28,7 @@ var (
 		Meaning: "A node cannot ensure that its replicated storage stops acknowledging writes when it loses its peer, so a " +
 			"failover may lose such writes.",
 		Advice: "Correct the cause that `haven status` shows, on the node that it names. See [what Haven " +
-			"supplies](drbd.md#what-haven-supplies).",
+			"supplies](../how-to/drbd.md#what-haven-supplies).",
 	})
 )
 

@@ -12,7 +12,7 @@ import (
 // that was checked in reaching the conclusion (Context.NextDeadline). So the code that takes in a new fact invalidates
 // the groups that the fact concerns, and the code that reads facts never deals with the Cache.
 //
-// docs/internals/evaluation.md has the measurements that justify the Cache.
+// docs/internals/daemon.md has the measurements that justify the Cache.
 type Cache struct {
 	related  func(group string) []string
 	disabled bool

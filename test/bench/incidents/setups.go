@@ -153,7 +153,7 @@ var (
 const fetchGroup = "until sleep 2; " + hasAddress + "; do haven resource move web n1 || true; haven resource clear web; done"
 
 // newHaven returns the configuration of docs/start/first-cluster.md, with or without its last step. The check of the
-// router is that of docs/how-to/failover-timing.md.
+// router is that of docs/how-to/change-configuration.md.
 func newHaven(name string, everywhere bool) setup {
 	start := func(links int) string {
 		return fmt.Sprintf(`config

@@ -1,4 +1,4 @@
-// The gate for starts, with maintenance and starts by hand, without time. docs/internals/model.md says how to read this.
+// The gate for starts, with maintenance and starts by hand, without time. docs/internals/simulator.md says how to read this.
 //
 // The owner keeps its grant throughout. An administrator stops the group there, and starts it on the standby. The lease
 // is that of lease.pml. Here a silent standby only comes to count as stopped at some point.

@@ -1,4 +1,4 @@
-// Promise, echo, lease, extension and watchdog, in discrete time. docs/internals/model.md says how to read this.
+// Promise, echo, lease, extension and watchdog, in discrete time. docs/internals/simulator.md says how to read this.
 //
 // There are three voters, and one group that requires quorum. The model follows its owner through one failover.
 // Any message may be lost, any daemon may restart, and the owner may be unable to stop the group.

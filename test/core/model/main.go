@@ -1,4 +1,4 @@
-// Command model checks the Promela models in this directory with spin; see docs/internals/model.md.
+// Command model checks the Promela models in this directory with spin; see docs/internals/simulator.md.
 //
 // Run it at the root of the module. It searches each model completely, and then once without each of its rules. It
 // fails if a property is violated, a search is incomplete, a step is never taken, or a rule can be removed without

@@ -1,4 +1,4 @@
-// Fork, heal, confirmation and reboot, without time. docs/internals/model.md says how to read this.
+// Fork, heal, confirmation and reboot, without time. docs/internals/simulator.md says how to read this.
 //
 // There are two or three members, and one group. Members lose power, shut down and boot, and the network splits in any
 // way. What lease.pml shows is taken as given: an owner without quorum has stopped before the wait for it ends.

@@ -1,4 +1,4 @@
-// A failover of storage that fences itself, without time. docs/internals/model.md says how to read this.
+// A failover of storage that fences itself, without time. docs/internals/simulator.md says how to read this.
 //
 // The old owner falls silent, and may run on for any time: its watchdog may be paused with it. The lease is that of
 // lease.pml. Here it only ends at some point, and the old owner's address expires after that.

@@ -1,4 +1,4 @@
-// The commits between a fault and the grant, in discrete time. docs/internals/model.md says how to read this.
+// The commits between a fault and the grant, in discrete time. docs/internals/simulator.md says how to read this.
 //
 // The coordinator owns one group that requires nothing. It dies, or is paused for less than deadtime. The model follows
 // its successor, which is the other node of a pair or has a witness. No message is lost. That an election is safe as

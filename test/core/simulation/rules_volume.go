@@ -97,7 +97,7 @@ func (w *World) repairVolumes() {
 }
 
 // removeObsoleteHandlers takes the fencing policy from a volume whose other node has been removed and switched off, as
-// docs/reference/drbd.md requires. The operator does so only where the handler prevents a promotion, because a Primary
+// docs/how-to/drbd.md requires. The operator does so only where the handler prevents a promotion, because a Primary
 // must continue without help.
 func (v *volume) removeObsoleteHandlers() {
 	for _, c := range v.copies {

@@ -14,7 +14,7 @@
 //
 // A row has a fault, and the nodes that have each address, each route and the service afterwards. An address
 // behind a pulled cable does not count. A row "with Haven" states a difference from the row above, and quotes
-// the warning that announces it. A difference that does not affect the service may quote docs/reference/conversion.md.
+// the warning that announces it. A difference that does not affect the service may quote docs/how-to/migrate.md.
 // The service, webd, starts at boot unless a file of the pair has the comment "webd does not start at boot".
 //
 // vrrp_track_process is not played: the kernel tells only the first network namespace of its processes.

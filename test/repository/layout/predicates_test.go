@@ -39,7 +39,7 @@ var permittedWrites = map[string]string{
 }
 
 // A predicate only answers. Otherwise the order of the operands in a condition matters, and building the status can
-// change a decision. See docs/internals/evaluation.md.
+// change a decision. See docs/internals/daemon.md.
 func TestPredicatesChangeNothing(t *testing.T) {
 	functions := loadCoreFunctions(t)
 	predicates := 0

@@ -50,10 +50,11 @@ func whole(part string) string {
 // A page that tells a user what to type names the tests that type it.
 func TestATestRunsEachCommand(t *testing.T) {
 	for _, page := range All(t, root) {
-		if !strings.HasPrefix(page.Path, "docs/start/") && !strings.HasPrefix(page.Path, "docs/how-to/") {
+		tests := page.tests(t)
+		isGuide := strings.HasPrefix(page.Path, "docs/start/") || strings.HasPrefix(page.Path, "docs/how-to/")
+		if !isGuide && tests == "" {
 			continue
 		}
-		tests := page.tests(t)
 		admitted := slices.ContainsFunc(page.Prose, func(l Line) bool { return strings.Contains(l.Text, "Not tested") })
 		for _, block := range page.Blocks {
 			commands, err := block.Commands()

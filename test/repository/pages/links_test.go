@@ -67,12 +67,15 @@ func TestLinksLeadSomewhere(t *testing.T) {
 func TestMentionedPagesExist(t *testing.T) {
 	exists := existing(t)
 	mention := regexp.MustCompile(`(?:\bdocs|/usr/share/doc/haven)/([a-z0-9/-]+\.md(?:#[a-z0-9-]+)?)`)
+	pinnedSamples := regexp.MustCompile(`/testdata/v[0-9.]+$`)
 	err := fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
 		case name == ".git" && entry.IsDir() || name == "bin" || name == "dist":
 			return fs.SkipDir
+		case entry.IsDir() && pinnedSamples.MatchString(name):
+			return fs.SkipDir // they never change, and name the pages of their own version
 		case !entry.Type().IsRegular():
 			return nil
 		}

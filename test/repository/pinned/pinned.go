@@ -1,5 +1,5 @@
 // Package pinned compares the current code with samples of its formats, so that no format changes by accident, and
-// docs/reference/releases.md stays true. A package keeps its samples in testdata/vX.Y.Z, a folder for each
+// docs/how-to/upgrade.md stays true. A package keeps its samples in testdata/vX.Y.Z, a folder for each
 // version, and reads them in tests whose names begin with TestPinned.
 //
 // Additions pass, removals and changes fail. The version in internal/version/VERSION may still change its formats:

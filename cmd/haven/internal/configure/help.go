@@ -166,7 +166,7 @@ agents and programs of the file on this machine. For a valid file, it also
 prints in which situations a group could run on two nodes at once.
 
 With --heartbeat it checks Heartbeat's files instead. See
-/usr/share/doc/haven/reference/heartbeat.md.
+/usr/share/doc/haven/reference/compatibility.md.
 
 Exit codes: 0 the file is valid (possibly with warnings), 66 it was not found,
 78 it has errors.`

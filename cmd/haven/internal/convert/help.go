@@ -4,8 +4,7 @@ package convert
 
 const convertHelp = `These commands read the configuration of another cluster manager, and print it
 as a haven.toml. They need no daemon. See /usr/share/doc/haven/how-to/migrate.md
-for the steps of a migration, and /usr/share/doc/haven/reference/conversion.md
-for what is converted.`
+for the steps of a migration, and for what is converted.`
 
 const heartbeatHelp = `Prints Heartbeat's ha.cf and haresources as a haven.toml. By default it reads
 them from /etc/ha.d. Run it on one of the nodes if possible. If the files of the

@@ -30,7 +30,7 @@ func DefineCommand(env *cli.Env) *cobra.Command {
 		Short:  "Change the configuration with a command of crmsh or pcs",
 		Hidden: true,
 		Long: `The commands of crmsh and pcs that define resources and constraints change haven.toml as
-"haven configure set" does, and print the changed lines. Type them as usual: /usr/share/doc/haven/reference/pcs-crmsh.md lists them.`,
+"haven configure set" does, and print the changed lines. Type them as usual: /usr/share/doc/haven/reference/compatibility.md lists them.`,
 		Example: `  haven resource create vip IPaddr2 ip=10.0.0.100 cidr_netmask=24 --group web
   haven configure location prefer-n1 web 50: n1`,
 		Args: cli.MinArgs(1, "which verb?"),

@@ -5,8 +5,7 @@ package drbd
 const drbdHelp = `You run "create", "resync", "grow" and "delete" on one node, and they act on
 both nodes of the volume through their daemons. After an interruption, run the
 same command again. A step that has begun, or a resync, continues meanwhile. See
-/usr/share/doc/haven/how-to/drbd.md and
-/usr/share/doc/haven/how-to/drbd-maintenance.md.
+/usr/share/doc/haven/how-to/drbd.md.
 
 Before "create" or "resync" overwrites a disk, you must confirm that by typing
 NODE:DEVICE, or by giving "--overwrite NODE:DEVICE" for each disk. Otherwise the
@@ -90,7 +89,7 @@ that only this node has the newest data. If the group requires fencing, a peer
 that does not respond must be fenced first; the handler requests that under the
 policy "resource-and-stonith". For a group that requires quorum or fencing,
 Haven supplies that policy and this handler, so drbd.conf needs neither. See
-/usr/share/doc/haven/reference/drbd.md.
+/usr/share/doc/haven/how-to/drbd.md.
 
 While the writes of a Primary are frozen and its peer is offline, the handler
 waits without a timeout. The writes resume after

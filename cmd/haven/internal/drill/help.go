@@ -3,7 +3,7 @@ package drill
 // The help texts. docs/reference/commands.md is generated from them; cmd/haven/manual_test.go describes their markup.
 
 const drillHelp = `Causes a failover of a group, and probes the service every 100 ms to measure the
-downtime. See /usr/share/doc/haven/how-to/test-a-failover.md. There are two
+downtime. See /usr/share/doc/haven/how-to/maintenance.md. There are two
 kinds of drill:
 
 * "--how move" stops the group cleanly, and starts it on another node. This is

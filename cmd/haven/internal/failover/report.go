@@ -87,7 +87,7 @@ func partitionRisks(c *config.Cluster) (risks []string) {
 }
 
 // twoOwnerRisks returns the known limits that apply to a configuration and end with two owners, beyond
-// those of a cut network. docs/known-limits.md#where-a-group-can-run-twice lists them.
+// those of a cut network. docs/promises.md#where-a-group-can-run-twice lists them.
 func twoOwnerRisks(c *config.Cluster) (risks []string) {
 	some := func(holds func(*config.Group) bool) bool {
 		return slices.ContainsFunc(c.Groups, func(g config.Group) bool { return len(g.Nodes) > 1 && holds(&g) })

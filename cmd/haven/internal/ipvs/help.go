@@ -3,7 +3,7 @@ package ipvs
 // The help texts. docs/reference/commands.md is generated from them; cmd/haven/manual_test.go describes their markup.
 
 const ipvsHelp = `These commands act on Haven's IPVS load balancers, which are called directors.
-See /usr/share/doc/haven/reference/director.md.
+See /usr/share/doc/haven/how-to/ipvs.md.
 
 SERVER is the ADDRESS:PORT of a real server, or only its ADDRESS for all its
 ports. A drain or disable applies to every director that has the server, unless

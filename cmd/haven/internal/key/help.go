@@ -20,7 +20,7 @@ the key goes to standard output.`
 const rotateHelp = `Generates a new key, and replaces the old key on all nodes in three steps. No
 daemon restarts, and no group moves. A witness receives only the witness key. An
 interruption locks no node out: run the command again. See
-/usr/share/doc/haven/how-to/key-rotation.md.
+/usr/share/doc/haven/reference/security.md.
 
 The command is refused while a node is offline, because that node would be
 locked out. If a node was stolen, remove it from the configuration first. With

@@ -5,14 +5,14 @@ package monitoring
 const alertsTestHelp = `Sends the event "test" from this node to the programs, mail addresses and
 webhooks of one alert or of all alerts, and prints each result. The filters of
 an alert are ignored. Nothing is retried, so a temporary rejection counts as an
-error. See /usr/share/doc/haven/reference/alerts.md.
+error. See /usr/share/doc/haven/reference/alerts-and-metrics.md.
 
 Exit codes: 0 all were sent, 1 at least one could not be sent, 105 there is no
 such alert.`
 
 const metricsHelp = `Prints this node's metrics in the text format of Prometheus, or with --json as a
 list of samples. If the key "metrics" is set in the configuration, every node
-also serves them over HTTP. See /usr/share/doc/haven/reference/metrics.md.`
+also serves them over HTTP. See /usr/share/doc/haven/reference/alerts-and-metrics.md.`
 
 const problemHelp = `Every problem that "haven status" reports has a code. You can acknowledge a
 known problem by its code, so that it no longer causes warnings and alerts. The

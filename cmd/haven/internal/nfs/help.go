@@ -5,7 +5,7 @@ package nfs
 const exportHelp = `Adds an NFS export to the line of the group that mounts the directory's file
 system, and applies the change as "haven configure group" does. CLIENTS and
 OPTIONS are comma-separated lists, with the values of exports(5). See
-/usr/share/doc/haven/reference/nfs.md.
+/usr/share/doc/haven/how-to/nfs.md.
 
 If the directory is already exported, it keeps its "fsid", and its other clients
 keep their options. The command asks for confirmation if a client would lose

@@ -56,7 +56,7 @@ const rebootHelp = `Waits until no other node is rebooting, the cluster keeps it
 this node, and other nodes are ready to run this node's groups. Then the command
 moves the groups away, and reboots the machine. After the boot the node is
 online again, or in standby if it was in standby before. See
-/usr/share/doc/haven/how-to/reboot.md.
+/usr/share/doc/haven/how-to/maintenance.md.
 
 Unlike other commands, this one is canceled by a failure, by the timeout or by
 Ctrl-C.
@@ -110,4 +110,4 @@ and two nodes that write to the same storage destroy the data.
 To recover from a loss of quorum, name every voting node that is powered off or
 has returned with an empty disk. "haven status" lists them. This forces quorum,
 and recent changes to the cluster may be lost. See
-/usr/share/doc/haven/how-to/quorum-loss.md.`
+/usr/share/doc/haven/how-to/nodes.md.`

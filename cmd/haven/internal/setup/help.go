@@ -26,7 +26,7 @@ changes, and the token stays valid.
 A machine that has the name of a dead node replaces that node, even at a
 different address. The old machine is then no longer part of the cluster. This
 is refused while the old node is reachable, or may still be running a group. See
-/usr/share/doc/haven/how-to/nodes.md and /usr/share/doc/haven/how-to/witness.md.
+/usr/share/doc/haven/how-to/nodes.md.
 
 You can safely run the command again, also after an interruption: if this node
 has already joined as requested, the command succeeds without changing anything,

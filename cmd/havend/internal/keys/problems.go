@@ -13,13 +13,13 @@ import (
 var (
 	rotationUnfinished = problem.Declare("key-rotation-unfinished", problem.Kind{
 		Meaning: "A node still accepts the old cluster key, because `haven key rotate` has not finished.",
-		Advice:  "Run `haven key rotate` again. See [key rotation](../how-to/key-rotation.md).",
+		Advice:  "Run `haven key rotate` again. See [key rotation](security.md#rotate-the-cluster-key).",
 	})
 	keyFileDiffers = problem.Declare("key-file-differs", problem.Kind{
 		Meaning: "The key file on a node is unusable, or does not contain the keys that havend is using. The node may be unable to " +
 			"join the cluster after a restart.",
 		Advice: "Follow the fix that `haven status` shows. Usually you restore the previous file, or copy the file from another " +
-			"node. See [key rotation](../how-to/key-rotation.md).",
+			"node. See [key rotation](security.md#rotate-the-cluster-key).",
 	})
 )
 

@@ -117,7 +117,7 @@ restore_replica() {
 	restore --type=standby
 }
 
-# As in docs/how-to/postgresql-backup.md. A clean shutdown archives the last WAL segment.
+# As in docs/how-to/postgresql.md. A clean shutdown archives the last WAL segment.
 restore_primary() {
 	stop_unit
 	restore

@@ -33,10 +33,10 @@ func (c *converter) classifyClone(p *primitive) {
 
 // databaseHowTos names the page that sets up a database, by the type of its promotable agent.
 var databaseHowTos = map[string]string{
-	"pgsql":   "postgresql-takeover.md",
-	"pgsqlms": "postgresql-takeover.md",
-	"mysql":   "mariadb-pair.md",
-	"mariadb": "mariadb-pair.md",
+	"pgsql":   "postgresql.md",
+	"pgsqlms": "postgresql.md",
+	"mysql":   "mariadb.md",
+	"mariadb": "mariadb.md",
 	"redis":   "redis.md",
 	"valkey":  "redis.md",
 }

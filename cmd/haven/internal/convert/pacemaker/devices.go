@@ -78,7 +78,7 @@ func (c *converter) convertDevice(d *device) error {
 	}
 	if delay := d.take("pcmk_delay_base", "delay"); strings.Trim(delay, "0s") != "" {
 		c.warn(c.cib.first("resources"), "fence delays are not converted: if two nodes try to fence each other, the one that runs more groups survives",
-			"see fence_delay in /usr/share/doc/haven/reference/fencing.md")
+			"see fence_delay in /usr/share/doc/haven/how-to/fencing.md")
 	}
 	d.take("pcmk_delay_max", "pcmk_host_check", "pcmk_action_limit", "pcmk_monitor_timeout", "pcmk_monitor_retries", "pcmk_status_timeout",
 		"pcmk_list_timeout", "priority")

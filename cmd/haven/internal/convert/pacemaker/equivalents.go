@@ -158,7 +158,7 @@ var ignoredSettings = strings.Fields(`
 
 // advice says what to do about the elements and settings that Haven has no counterpart for.
 var advice = map[string]string{
-	"alert":                    "write an [alerts.NAME]; its script receives different variables (/usr/share/doc/haven/reference/alerts.md)",
+	"alert":                    "write an [alerts.NAME]; its script receives different variables (/usr/share/doc/haven/reference/alerts-and-metrics.md)",
 	"acls":                     "see /usr/share/doc/haven/reference/security.md for access control: Haven has no roles",
 	"utilization":              "give each group a preferred node, and use apart: Haven does not place groups by utilization",
 	"placement-strategy":       "give each group a preferred node, and use apart: Haven does not place groups by utilization",

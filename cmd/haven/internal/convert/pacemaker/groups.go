@@ -46,7 +46,7 @@ func (c *converter) convertGroups() {
 		c.Cluster.Groups = append(c.Cluster.Groups, l.Group)
 		c.warn(c.cib.first("resources"), "unlike Pacemaker, Haven monitors every resource. A group starts in order, moves as a whole, "+
 			"and is retried after it has failed on all nodes. Without a migration-threshold, three failures in 10 minutes move the group",
-			`see "Recovery differs" in /usr/share/doc/haven/reference/conversion.md`)
+			`see "Recovery differs" in /usr/share/doc/haven/how-to/migrate.md`)
 	}
 }
 

@@ -157,7 +157,7 @@ func (c *converter) convertQuorumDevice() {
 	}
 	c.Cluster.Nodes = append(c.Cluster.Nodes, n)
 	c.warn(host, fmt.Sprintf("the quorum device becomes the witness %q, with one vote", n.Name),
-		"install Haven on that machine, and write its uname -n into [nodes] (/usr/share/doc/haven/how-to/witness.md)")
+		"install Haven on that machine, and write its uname -n into [nodes] (/usr/share/doc/haven/how-to/nodes.md)")
 }
 
 // setDeadtime sets the deadtime to Corosync's token timeout.
@@ -199,7 +199,7 @@ func (c *converter) convertQuorum() {
 
 	if parseBool(votes.get("last_man_standing"), false) {
 		c.warn(pair, "last_man_standing: in Haven the votes are fixed, so a majority of all voters must stay online",
-			"after the loss of the majority, see /usr/share/doc/haven/how-to/quorum-loss.md")
+			"after the loss of the majority, see /usr/share/doc/haven/how-to/nodes.md")
 	}
 	// A group that requires fencing is as safe without quorum as it was under stop, and keeps running as under freeze.
 	isEquivalent := policy == "stop" || policy == "freeze" && len(k.Fencing) > 0 && !c.sbd
@@ -230,7 +230,7 @@ func (c *converter) convertTwoNode(votes settings, policy string) {
 // must not get one: in Haven a node continues only once its peer is known to be off.
 func (c *converter) convertPairWithoutFailover() {
 	const finding = "without two_node: 1, a node that loses its peer has no quorum; in Haven it keeps its groups, and "
-	const witness = "add a witness to [nodes] (/usr/share/doc/haven/how-to/witness.md)"
+	const witness = "add a witness to [nodes] (/usr/share/doc/haven/how-to/nodes.md)"
 	k := &c.Cluster
 	if len(k.Fencing) > 0 {
 		c.warn(nil, finding+"takes over after it has fenced the peer", "if only a majority should take over, "+witness)
