@@ -24,7 +24,8 @@ type CopyKeeper interface {
 	// undoes its work for any other copy, including the work of a previous daemon.
 	KeepCopies(ctx context.Context, runner process.Runner, copies []*KeptCopy) error
 	// ReleaseCopies is called when the daemon exits. Resources may still be running, for the next daemon to adopt.
-	ReleaseCopies(ctx context.Context, runner process.Runner) error
+	// unmanaged lists those that an operator has taken out of Haven's care, so that no daemon need follow.
+	ReleaseCopies(ctx context.Context, runner process.Runner, unmanaged []config.Resource) error
 }
 
 // KeptCopy is what the cluster knows about this node's copy of a resource's data. It must not be modified.

@@ -16,6 +16,8 @@ type View interface {
 	// Frozen reports whether the group must not be touched on this node, because it is unmanaged
 	// or in maintenance.
 	Frozen(group string) bool
+	// Unmanaged reports whether the group is unmanaged.
+	Unmanaged(group string) bool
 	// InMaintenance reports whether the group must not be monitored either.
 	InMaintenance(group string) bool
 	// NewestCopy returns the node that is known to have the only complete copy of a resource's data, or "".

@@ -26,6 +26,8 @@ func (v *fakeView) Config() (*config.Cluster, string) {
 }
 func (v *fakeView) InMaintenance(group string) bool { return v.Frozen(group) }
 
+func (v *fakeView) Unmanaged(group string) bool { return v.Frozen(group) }
+
 func (v *fakeView) NewestCopy(_, _ string) string { return "" }
 
 func (v *fakeView) Frozen(group string) bool {

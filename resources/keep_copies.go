@@ -46,10 +46,24 @@ func (m *Manager) keepCopies(ctx context.Context, v View, sampled <-chan struct{
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), keepTimeout)
 	defer cancel()
 	for name, keeper := range keepers {
-		if err := keeper.ReleaseCopies(limited, runner); err != nil {
+		if err := keeper.ReleaseCopies(limited, runner, m.unmanagedCopies(v)); err != nil {
 			m.options.Log.Warn("cannot undo the settings for replicated data", "agent", name, "error", err)
 		}
 	}
+}
+
+// unmanagedCopies returns this node's replicated resources that belong to unmanaged groups.
+func (m *Manager) unmanagedCopies(v View) (all []config.Resource) {
+	c, _ := v.Config()
+	if c == nil {
+		return nil
+	}
+	for _, g := range m.replicatedGroups(c) {
+		if v.Unmanaged(g.Name) {
+			all = append(all, g.Resources...)
+		}
+	}
+	return all
 }
 
 // copyKeepers returns the agents that keep copies, by name. An agent that no group uses may still have something to undo.

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"haven/agents"
+	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/process"
 )
@@ -49,15 +50,15 @@ func (a *Agent) KeepCopies(ctx context.Context, runner process.Runner, copies []
 	return errors.Join(errs...)
 }
 
-// ReleaseCopies withdraws Haven's settings from each resource that is not Primary. A Primary keeps them for the next daemon.
-func (a *Agent) ReleaseCopies(ctx context.Context, runner process.Runner) error {
+// ReleaseCopies withdraws Haven's settings, except from a Primary that needs them until the next daemon runs.
+func (a *Agent) ReleaseCopies(ctx context.Context, runner process.Runner, unmanaged []config.Resource) error {
 	k := &Kernel{Runner: runner, Root: a.Root}
 	return a.withSupplier(k, func(s *supplier) error {
 		var errs []error
 		for _, entry := range slices.Clone(s.ledger.Resources) {
 			current, err := k.Status(ctx, entry.Name)
 			switch {
-			case err != nil || current[0].Primary():
+			case err != nil || current[0].staysProtected(unmanaged):
 			case current[0].hasPrimaryPeer():
 				// With DRBD 9, a Secondary without the policy cannot disconnect from a Primary that has it.
 				s.ledger.find(entry.Name).Released = true
@@ -69,6 +70,14 @@ func (a *Agent) ReleaseCopies(ctx context.Context, runner process.Runner) error 
 		}
 		return errors.Join(errs...)
 	})
+}
+
+// staysProtected reports whether a resource keeps Haven's settings without a daemon. A Primary does, because its group may
+// fail over. That cannot happen to an unmanaged group, whose writes must not wait for a daemon that may never return. But
+// writes that are frozen already may be those of a former owner, and must never be acknowledged.
+func (s *Status) staysProtected(unmanaged []config.Resource) bool {
+	isUnmanaged := slices.ContainsFunc(unmanaged, func(r config.Resource) bool { return covers(r, s.Resource) })
+	return s.Primary() && (!isUnmanaged || s.Suspended != "")
 }
 
 func (p *keeper) sample(kept *agents.KeptCopy) []Status {

@@ -93,7 +93,7 @@ func TestSettingsAreSuppliedAndWithdrawn(t *testing.T) {
 		t.Errorf("the policy was not set after drbdadm adjust")
 	}
 
-	if err := h.daemon.ReleaseCopies(t.Context(), h.host); err != nil || h.ran(resetPolicy) {
+	if err := h.daemon.ReleaseCopies(t.Context(), h.host, nil); err != nil || h.ran(resetPolicy) {
 		t.Errorf("a Primary has lost its policy with its daemon: %v", err)
 	}
 	witness := &Agent{Root: h.root, RunDir: "/run/haven@other"}
@@ -105,6 +105,31 @@ func TestSettingsAreSuppliedAndWithdrawn(t *testing.T) {
 	}
 	if h.helper() != "/usr/sbin/drbdadm" || h.kernel().isExecutable(helperProgram) {
 		t.Errorf("the helper has stayed: %s", h.helper())
+	}
+}
+
+func TestAnUnmanagedPrimaryIsReleased(t *testing.T) {
+	const frozenPrimary = "cs:WFConnection ro:Primary/Unknown ds:UpToDate/DUnknown C s-----"
+	for name, c := range map[string]struct {
+		state, unmanaged string
+		released         bool
+	}{
+		"it is unmanaged":               {connectedPrimary, "r0", true},
+		"another resource is unmanaged": {connectedPrimary, "r1", false},
+		"it may be a former owner":      {frozenPrimary, "r0", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newKeptHost(t, "")
+			h.keep()
+			h.state(c.state)
+			unmanaged := []config.Resource{{Agent: "drbddisk", Args: []string{c.unmanaged}}}
+			if err := h.daemon.ReleaseCopies(t.Context(), h.host, unmanaged); err != nil {
+				t.Fatal(err)
+			}
+			if h.ran(resetPolicy) != c.released || h.kernel().suppliesHandler("r0") == c.released {
+				t.Errorf("ran %q, and the helper is %s", h.asks, h.helper())
+			}
+		})
 	}
 }
 
@@ -304,7 +329,7 @@ func TestTheNextDaemonProtectsDespiteARefusedFile(t *testing.T) {
 	h := newKeptHost(t, "")
 	h.state(connectedSecondary)
 	h.keep()
-	if err := h.daemon.ReleaseCopies(t.Context(), h.host); err != nil || h.kernel().suppliesHandler("r0") {
+	if err := h.daemon.ReleaseCopies(t.Context(), h.host, nil); err != nil || h.kernel().suppliesHandler("r0") {
 		t.Fatalf("the resource was not released: %v", err)
 	}
 	h.unreadable = true

@@ -69,6 +69,12 @@ func (v *View) Frozen(group string) bool {
 	return FrozenGroups(v.Status(), v.node)(group)
 }
 
+// Unmanaged reports whether a group is unmanaged (resources.View).
+func (v *View) Unmanaged(group string) bool {
+	g, _ := v.Status().FindGroup(group)
+	return g.Unmanaged
+}
+
 // NewestCopy returns the node that is known to have the only complete copy of a resource's data, or "" (resources.View).
 func (v *View) NewestCopy(group, resource string) string {
 	return v.Status().NewestCopy(group, resource)
