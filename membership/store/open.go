@@ -1,6 +1,7 @@
 package store
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -173,17 +174,12 @@ func openFile(path string, readOnly bool) (db *bbolt.DB, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// Detect a truncated file before reading past its end.
 	err = catchPanics(path, func() error {
 		return db.View(func(tx *bbolt.Tx) error {
-			info, err := os.Stat(path)
-			if err != nil {
+			if err := checkSize(file, tx); err != nil {
 				return err
 			}
-			if info.Size() < tx.Size() {
-				return fmt.Errorf("%s: %w: it has %d bytes and should have at least %d", path, ErrDamaged, info.Size(), tx.Size())
-			}
-			return nil
+			return checkMetaPages(file, tx)
 		})
 	})
 	if err != nil {
@@ -191,6 +187,37 @@ func openFile(path string, readOnly bool) (db *bbolt.DB, err error) {
 		return nil, err
 	}
 	return db, nil
+}
+
+// checkSize detects a truncated file, before anything reads past its end.
+func checkSize(file *os.File, tx *bbolt.Tx) error {
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	if info.Size() < tx.Size() {
+		return fmt.Errorf("%s: %w: it has %d bytes and should have at least %d", file.Name(), ErrDamaged, info.Size(), tx.Size())
+	}
+	return nil
+}
+
+// transactionIDOffset is where a meta page has the number of its transaction (Meta in bbolt's internal/common).
+const transactionIDOffset = 64
+
+// checkMetaPages detects that the newest transaction is lost. bbolt writes its two meta pages in turn, and silently
+// uses the older one if the newer one is damaged. The node would then forget a vote or an entry that it has acknowledged.
+// A power cut does not cause this, because a meta page's content lies within one sector.
+func checkMetaPages(file *os.File, tx *bbolt.Tx) error {
+	previous := uint64(tx.ID()) - 1
+	offset := int64(previous%2)*int64(tx.DB().Info().PageSize) + transactionIDOffset
+	var other [8]byte
+	if _, err := file.ReadAt(other[:], offset); err != nil {
+		return err
+	}
+	if binary.NativeEndian.Uint64(other[:]) != previous {
+		return fmt.Errorf("%s: %w: a meta page is invalid, so the newest change may be missing", file.Name(), ErrDamaged)
+	}
+	return nil
 }
 
 // closeDB closes a file that may be damaged.

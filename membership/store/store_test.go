@@ -189,7 +189,7 @@ func TestManySavesWithoutReopening(t *testing.T) {
 // TestPowerCut applies only some of a transaction's writes. bbolt writes the changed
 // pages, syncs, writes one of the two meta pages and syncs again (Commit in bbolt's
 // tx.go). So before the first sync any part of the pages may be on the disk, and after it
-// any part of the meta page.
+// the meta page may be, whose content lies within one sector.
 func TestPowerCut(t *testing.T) {
 	const sector = 512
 	page := os.Getpagesize()
@@ -229,12 +229,9 @@ func TestPowerCut(t *testing.T) {
 			keep := rapid.SliceOfN(rapid.Bool(), 64, 64).Draw(t, "sectors written")
 			for at := 0; at < len(image); at += sector {
 				isMeta := at < 2*page
-				switch {
-				case metas && !isMeta,
-					!metas && !isMeta && keep[at/sector%len(keep)]:
+				isWritten := keep[at/sector%len(keep)]
+				if metas && !isMeta || isWritten && metas == isMeta {
 					copy(image[at:at+sector], full[at:])
-				case metas && isMeta:
-					copy(image[at:at+rapid.IntRange(0, sector).Draw(t, "bytes of the meta page")], full[at:])
 				}
 			}
 			cut := filepath.Join(dir, "after the cut")
@@ -340,9 +337,8 @@ func TestDamagedBytes(t *testing.T) {
 		s, stored, err := Open(dir)
 		if err == nil {
 			s.Close()
-			// The damage hit unused bytes or a meta page. The content must be unchanged,
-			// except that losing the newest meta page rolls back one transaction.
-			if d := diff(content, stored); d != "" && at >= 2*os.Getpagesize() {
+			// The damage hit unused bytes or the older meta page.
+			if d := diff(content, stored); d != "" {
 				t.Errorf("damaged at %d, opened with other content:\n%s", at, d)
 			}
 			continue
@@ -354,6 +350,33 @@ func TestDamagedBytes(t *testing.T) {
 	}
 	if found == 0 {
 		t.Error("no damage was found")
+	}
+}
+
+// Damage to a meta page never undoes the newest transaction unnoticed.
+func TestDamagedMetaPage(t *testing.T) {
+	dir, content := sample(t)
+	path := filepath.Join(dir, FileName)
+	whole, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const metaEnd = 80
+	for page := range 2 {
+		for at := range metaEnd {
+			damaged := slices.Clone(whole)
+			damaged[page*os.Getpagesize()+at] ^= 1
+			if err := os.WriteFile(path, damaged, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			s, stored, err := Open(dir)
+			if err == nil {
+				s.Close()
+			}
+			if !errors.Is(err, ErrDamaged) && diff(content, stored) != "" {
+				t.Errorf("byte %d of page %d: opened with other content: %v", at, page, err)
+			}
+		}
 	}
 }
 
