@@ -45,6 +45,7 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 			all[i].Configured = false // drbdadm up attaches the disk only in a later step
 		}
 		out.NeedsPeer = cmp.Or(out.NeedsPeer, a.watchObstacle(ctx, k, all[i].Resource))
+		all[i].Uncompared = a.keeper.comparisons.isOverdue(k, all[i].Resource)
 		contacted := a.contacts.observe(&all[i])
 		s := all[i].CopyState(contacted)
 		out.Rank = max(out.Rank, s.Rank)

@@ -2,8 +2,8 @@
 // the drbddisk script under Heartbeat. On the other nodes it keeps the resource up as Secondary.
 //
 // It runs drbdadm and reads /proc/drbd (8.4, drbd(8)) or drbdsetup status (9, drbdsetup(8)).
-// All state comes from the kernel, except for that in contacts.go, load.go, helper.go and stale.go. The package also serves
-// the command line: it formats the status, and provides DRBD's configuration.
+// All state comes from the kernel, except for that in contacts.go, comparison.go, load.go, helper.go and stale.go. The
+// package also serves the command line: it formats the status, and provides DRBD's configuration.
 package drbd
 
 import (

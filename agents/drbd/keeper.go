@@ -20,6 +20,7 @@ type keeper struct {
 	samples     sync.Map // []Status by storage name: what the newest CopyState has seen
 	copies      sync.Map // *agents.KeptCopy by storage name
 	unprotected sync.Map // string by DRBD resource: why its writes are not protected
+	comparisons comparisons
 
 	mu       sync.Mutex // guards the fields below, the ledger and the settings in the kernel
 	handler  handlerProgram
@@ -34,9 +35,11 @@ func (a *Agent) KeepCopies(ctx context.Context, runner process.Runner, copies []
 	for _, kept := range copies {
 		a.keeper.copies.Store(kept.Resource.StorageName(), kept)
 		for _, s := range a.keeper.sample(kept) {
-			errs = append(errs, k.trackFailedDisk(kept, &s))
+			errs = append(errs, k.trackFailedDisk(kept, &s), a.keeper.comparisons.observe(k, kept, &s))
 		}
 	}
+	a.keeper.forgetOtherSamples(copies)
+	errs = append(errs, a.keeper.comparisons.forgetOthers(k, copies))
 	errs = append(errs, a.withSupplier(k, func(s *supplier) error { return a.keeper.reconcile(ctx, s, copies) }))
 
 	// This comes last, because it waits for a disk that may hang.
@@ -84,6 +87,15 @@ func (p *keeper) sample(kept *agents.KeptCopy) []Status {
 	stored, _ := p.samples.Load(kept.Resource.StorageName())
 	all, _ := stored.([]Status)
 	return all
+}
+
+// forgetOtherSamples drops the samples of storage that is not among the copies, which would be outdated at its return.
+func (p *keeper) forgetOtherSamples(copies []*agents.KeptCopy) {
+	for name := range p.samples.Range {
+		if !slices.ContainsFunc(copies, func(kept *agents.KeptCopy) bool { return kept.Resource.StorageName() == name }) {
+			p.samples.Delete(name)
+		}
+	}
 }
 
 // whyUnprotected returns why a failover may lose acknowledged writes to a DRBD resource, or "".

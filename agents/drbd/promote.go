@@ -79,7 +79,27 @@ func (s *Status) DecidePromotion(elapsed, remaining time.Duration, contacted boo
 	if mayBeStale && mayConnect && elapsed < connectWait {
 		return PromoteLater, problem.Problem{Headline: fmt.Sprintf("no connection to %s yet, whose data may be newer", s.peerNames())}
 	}
+	if s.awaitsComparison() {
+		return s.comparisonDecision(elapsed, remaining)
+	}
 	return s.diskDecision(elapsed)
+}
+
+// awaitsComparison reports whether DRBD would promote this copy, although nobody knows whether the peer's is newer.
+func (s *Status) awaitsComparison() bool {
+	looksComplete := s.diskState() == UpToDate || s.diskState() == Consistent
+	return s.Uncompared && looksComplete && !s.IsCurrent()
+}
+
+func (s *Status) comparisonDecision(elapsed, remaining time.Duration) (PromoteDecision, problem.Problem) {
+	p := problem.Problem{
+		Headline: "it has not been compared with " + s.peerNames() + " since it was added to the group, so that node may have newer data",
+		Fix:      "bring that node online, and let DRBD connect\n" + forcedMoveFix,
+	}
+	if elapsed < firstConnectWait && remaining > 0 {
+		return PromoteLater, p
+	}
+	return PromoteIfForced, p
 }
 
 // syncEndsWithin reports whether the volume's resync is expected to finish in less than d.
@@ -188,6 +208,7 @@ func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWa
 			return diag.Errorf("%s is down: see haven drbd status", s.Resource)
 		}
 
+		current[0].Uncompared = a.needsComparison(c, s.Resource)
 		contacted := a.contacts.observe(&current[0])
 		decision, reason := current[0].DecidePromotion(time.Since(began), process.Remaining(ctx)-deadlineMargin, contacted, connectWait)
 		switch current[0].Permit(decision, c.AcceptsLoss, c.MayUsePeer) {
@@ -222,6 +243,12 @@ func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWa
 				s.Resource, time.Since(began).Round(time.Second/10), diag.Own(phrase.Count(tries, "try")), lastReason)
 		}
 	}
+}
+
+// needsComparison returns Status.Uncompared for a start. A start outside a cluster has no group that could be new, and a
+// forced move need not wait for a peer that the operator has given up.
+func (a *Agent) needsComparison(c *agents.Call, resource string) bool {
+	return c.Grant != 0 && !c.AcceptsLoss && a.keeper.comparisons.isMissing(a.kernel(c), resource)
 }
 
 // promoteHint explains a refusal by the kernel. The numbers are drbd_state_rv in linux/drbd.h.

@@ -20,6 +20,8 @@ type Status struct {
 
 	// DiskHasFailed means that this node has lost the disk, perhaps before a reboot, and has not caught up since.
 	DiskHasFailed bool `json:"-"`
+	// Uncompared means that DRBD has not compared this copy with the peer's since the resource was added to its group.
+	Uncompared bool `json:"-"`
 
 	host   string // this node's name in drbd.conf
 	minors []int  // with DRBD 8; also those of a resource that is down
