@@ -261,6 +261,7 @@ func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem 
 	}
 	if c.Depth == agents.Survey || c.Depth == agents.Review {
 		found = append(found, foreignTargets("/", &c.Resource)...)
+		found = append(found, a.cachedDisk(ctx, c)...)
 	}
 	if c.Depth != agents.Review {
 		return found
@@ -390,6 +391,9 @@ func (a *Agent) command(ctx context.Context, c *agents.Call, action string) (pro
 		if _, ok := given[k]; !ok {
 			given[k] = v
 		}
+	}
+	if action == "start" && lacksTgtFlags(&c.Resource) {
+		given[tgtFlags] = uncachedTgtFlags(ctx, given["path"])
 	}
 	for _, k := range slices.Sorted(maps.Keys(given)) {
 		env = append(env, "OCF_RESKEY_"+k+"="+given[k])

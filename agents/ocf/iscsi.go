@@ -12,7 +12,7 @@ import (
 // logicalUnit is the agent that exports one disk over iSCSI.
 const logicalUnit = scheme + "heartbeat:iSCSILogicalUnit"
 
-// iscsiWarnings warns about settings of a resource that can make initiators lose the disk or writes.
+// iscsiWarnings warns about settings of a resource that can make initiators lose the disk.
 func iscsiWarnings(c *agents.Call) (warnings []problem.Problem) {
 	r := &c.Definition.Resources[len(c.Earlier)]
 	if r.Agent != logicalUnit {
@@ -31,24 +31,12 @@ func iscsiWarnings(c *agents.Call) (warnings []problem.Problem) {
 		warnings = append(warnings, agents.Warningf("address", "a virtual IP starts before this disk and stops after it: "+
 			"initiators that find the target without the disk get I/O errors; put the virtual IP last in the line"))
 	}
-	if usesTgt(r) && tgtCachesWrites(r) {
-		warnings = append(warnings, agents.Warningf("cache",
-			`tgt acknowledges writes that are only in memory, and a failover silently loses them: set tgt_bsoflags = "direct"`))
-	}
 	return warnings
 }
 
 func paramValue(r *config.Resource, key string) string {
 	v, _ := r.Param(key)
 	return v
-}
-
-// tgtCachesWrites reports whether the disk has tgt's default backing store, which writes to the page cache.
-func tgtCachesWrites(r *config.Resource) bool {
-	if store := paramValue(r, "tgt_bstype"); store != "" && store != "rdwr" {
-		return false
-	}
-	return paramValue(r, "tgt_bsoflags") == "" && paramValue(r, "additional_parameters") == ""
 }
 
 // usesTgt reports whether tgt serves the disk. By default the agent prefers tgt to LIO.

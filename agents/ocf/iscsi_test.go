@@ -12,7 +12,7 @@ import (
 func TestISCSIWarnings(t *testing.T) {
 	const (
 		disk    = " " + logicalUnit + "::implementation="
-		good    = disk + "tgt::path=/dev/a::scsi_id=a::scsi_sn=1::tgt_bsoflags=direct"
+		good    = disk + "tgt::path=/dev/a::scsi_id=a::scsi_sn=1"
 		address = " 10.0.0.100/24"
 		block   = " ocf:heartbeat:portblock::action=block"
 	)
@@ -27,7 +27,6 @@ func TestISCSIWarnings(t *testing.T) {
 		{"two paths to one disk", good + good + "::lun=2", ""},
 		{"the address first", address + good, "put the virtual IP last"},
 		{"the address behind a blocked port", block + address + good, ""},
-		{"writes in memory", disk + "tgt::scsi_id=a::scsi_sn=1", `tgt_bsoflags = "direct"`},
 	} {
 		loaded, err := haventoml.Parse("haven.toml", []byte("cluster = 'c'\n[nodes]\nn1 = ['10.0.0.11']\n[groups]\nsan = 'n1"+c.line+"'\n"))
 		if err != nil {

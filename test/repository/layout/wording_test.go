@@ -22,6 +22,7 @@ var readsWords = map[string]string{
 	"agents/drbd/kernel.go":               "drbdadm",
 	"agents/drbd/status_v9.go":            "drbdsetup",
 	"agents/filesystem/start.go":          "mount",
+	"agents/ocf/iscsi_cache.go":           "tgtadm",
 	"agents/script/script.go":             "a script's status",
 	"cmd/haven/internal/history/since.go": "what an operator types",
 	"config/ldirectord/pattern.go":        "package regexp",
