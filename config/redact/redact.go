@@ -2,7 +2,7 @@
 //
 // [HidePasswords] and the stricter [Text] recognise secrets by their context. [Censor] and the stricter [Redactor]
 // also remove the values that a configuration holds, wherever they occur. [MaskLine] is for excerpts of a file.
-// All of them use the words in words.go, and are safe for concurrent use.
+// These use the words in words.go. [Arguments] removes what the user's programs are given. All are safe for concurrent use.
 package redact
 
 import (
@@ -62,14 +62,23 @@ func Censor(c *config.Cluster) func(string) string {
 	return func(text string) string { return HidePasswords(known.Replace(text)) }
 }
 
-// newReplacer replaces the secrets of c, both as they are and as escaped in TOML.
+// newReplacer replaces the secrets of c, which may be nil.
 func newReplacer(c *config.Cluster, allFenceParams bool) *strings.Replacer {
+	if c == nil {
+		return replacerOf(nil)
+	}
+	return replacerOf(collectSecrets(c, allFenceParams))
+}
+
+// replacerOf replaces the secrets, both as they are and as escaped in TOML, and the longest first. It leaves those that
+// are shorter than minSecretLength.
+func replacerOf(secrets []string) *strings.Replacer {
+	secrets = slices.DeleteFunc(secrets, func(s string) bool { return len(s) < minSecretLength })
+	slices.SortFunc(secrets, func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) })
 	var words []string
-	if c != nil {
-		for _, s := range collectSecrets(c, allFenceParams) {
-			quoted := tomltext.Quote(s)
-			words = append(words, quoted[1:len(quoted)-1], removed, s, removed)
-		}
+	for _, s := range slices.Compact(secrets) {
+		quoted := tomltext.Quote(s)
+		words = append(words, quoted[1:len(quoted)-1], removed, s, removed)
 	}
 	return strings.NewReplacer(words...)
 }
@@ -99,18 +108,10 @@ func Text(text string) string {
 	})
 }
 
-// collectSecrets returns the values that must not leave the cluster, longest first: passwords, also those in
-// commands, and the contents of the password files on this machine. allFenceParams adds the fence agent parameters
-// not known to be harmless. It omits values shorter than four bytes, which also occur in ordinary words.
+// collectSecrets returns the values that must not leave the cluster: passwords, also those in commands, and the contents
+// of the password files on this machine. allFenceParams adds the fence agent parameters not known to be harmless.
 func collectSecrets(c *config.Cluster, allFenceParams bool) []string {
-	b, err := json.Marshal(c)
-	if err != nil {
-		panic("config: a Cluster is always marshallable: " + err.Error())
-	}
-	var all any
-	_ = json.Unmarshal(b, &all) // the JSON has just been written
-	found := secretsInJSON("", all)
-
+	found := secretsInJSON("", decodedJSON(c))
 	for _, d := range c.Fencing {
 		for k, v := range d.Params {
 			if allFenceParams && !publicParams.MatchString(k) && !isPathKey(k) {
@@ -118,9 +119,17 @@ func collectSecrets(c *config.Cluster, allFenceParams bool) []string {
 			}
 		}
 	}
-	found = slices.DeleteFunc(found, func(s string) bool { return len(s) < minSecretLength })
-	slices.SortFunc(found, func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) })
-	return slices.Compact(found)
+	return found
+}
+
+// decodedJSON returns a configuration as maps, lists and strings, so that a search also finds keys that are added later.
+func decodedJSON(c *config.Cluster) (decoded any) {
+	b, err := json.Marshal(c)
+	if err != nil {
+		panic("config: a Cluster is always marshallable: " + err.Error())
+	}
+	_ = json.Unmarshal(b, &decoded) // the JSON has just been written
+	return decoded
 }
 
 // secretsInJSON returns the secrets anywhere in the decoded JSON value of a key.

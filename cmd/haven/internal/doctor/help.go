@@ -54,8 +54,9 @@ summary.txt first.
 
 Key files are not read. Passwords, the arguments of fence agents, health checks
 and programs, and anything else that looks like a secret are replaced by
-REMOVED. Host names and addresses are kept, and a secret that one of your
-programs has printed may remain too. Read the report before you share it.`
+REMOVED, also where a program has printed them. Names, addresses and paths are
+kept. A secret that is not in the current configuration may remain too, so read
+the report before you share it.`
 
 const profileHelp = `Writes a Go profile of this node's daemon to FILE, or to havend.KIND in the
 current directory. KIND is one of these:

@@ -18,6 +18,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"haven/agents/standard"
 	"haven/cluster/api"
 	"haven/cmd/haven/internal/cli"
 	"haven/cmd/haven/internal/configure"
@@ -153,23 +154,41 @@ func capture(env *cli.Env, do func(*cli.Env)) string {
 	return b.String()
 }
 
-// redactor returns a function that removes the secrets of the daemon's configuration and of the local file.
+// redactor returns a function that removes the secrets of the known configurations, and the arguments of their programs.
 func redactor(ctx context.Context, env *cli.Env) func(string) string {
-	client := env.Dial()
-	var known []*config.Cluster
-	if got, err := client.Configuration(ctx); err == nil {
-		known = append(known, &got.Active, got.File)
-	} else if r, _ := (&configure.Source{File: env.Instance.Config()}).Read(); r != nil {
-		known = append(known, &r.Loaded.Cluster)
+	builtIn := standard.New(standard.Options{})
+	isScript := func(r config.Resource) bool {
+		return builtIn.Native(r.Agent) == nil && !strings.HasPrefix(r.Agent, "ocf:") // an OCF agent names its secrets
 	}
-	redactText := redact.Redactor(nil)
-	for _, k := range known {
-		if k != nil {
-			others, own := redactText, redact.Redactor(k)
-			redactText = func(text string) string { return others(own(text)) }
+	var passwords, arguments []func(string) string
+	for _, c := range knownConfigurations(ctx, env) {
+		passwords = append(passwords, redact.Redactor(c))
+		arguments = append(arguments, redact.Arguments(c, isScript))
+	}
+	// The arguments come last, because one of them may be the word by which a password is recognized.
+	steps := append(append(passwords, redact.Text), arguments...)
+	return func(text string) string {
+		for _, step := range steps {
+			text = step(text)
 		}
+		return text
 	}
-	return redactText
+}
+
+// knownConfigurations returns the daemon's configuration and that of the local file, as far as they can be read.
+func knownConfigurations(ctx context.Context, env *cli.Env) (known []*config.Cluster) {
+	got, err := env.Dial().Configuration(ctx)
+	if err != nil {
+		if r, _ := (&configure.Source{File: env.Instance.Config()}).Read(); r != nil {
+			known = append(known, &r.Loaded.Cluster)
+		}
+		return known
+	}
+	known = append(known, &got.Active)
+	if got.File != nil {
+		known = append(known, got.File)
+	}
+	return known
 }
 
 // writeArchive writes the parts below dir into a tar.gz file. It never overwrites a file, and removes
