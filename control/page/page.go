@@ -1,5 +1,5 @@
 // Package page is the read-only status page for the browser: the problems, the groups by nodes, and recent events. It
-// works without JavaScript; page.js only keeps details open across a refresh. The daemon serves the page on its socket
+// works without JavaScript; page.js only keeps details open across a refresh. The daemon serves the page on its sockets
 // and, if configured, on a TCP port.
 package page
 
@@ -46,7 +46,7 @@ type Source struct {
 	Now       func() time.Time // the result's time zone is used for all times on the page
 }
 
-// New returns the handler of the whole page, for the control socket. See also Public.
+// New returns the handler of the whole page, for the control socket. See also Redacted and Public.
 func New(s Source) http.Handler { return &handler{Source: s, cache: map[options]rendered{}} }
 
 type handler struct {

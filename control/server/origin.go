@@ -12,7 +12,7 @@ import (
 	"haven/cluster/api"
 )
 
-// sameOrigin rejects requests from foreign web pages. `ssh -L 8080:/run/haven/haven.sock n1` exposes the API on a
+// sameOrigin rejects requests from foreign web pages. `ssh -L 8080:/run/haven/haven-read.sock n1` exposes the API on a
 // laptop's port, where any open page could call the API. Such a request is recognised by its Origin, by a form's
 // Content-Type or, after DNS rebinding, by its Host.
 func sameOrigin(h http.Handler) http.Handler {

@@ -35,7 +35,7 @@ func (s *Server) PublicAPI() http.Handler {
 	return mux
 }
 
-// readerAPI is PublicAPI with the streams and what-if. A route that is not added here is refused.
+// readerAPI is PublicAPI with the streams, what-if and the page. A route that is not added here is refused.
 func (s *Server) readerAPI() http.Handler {
 	mux := http.NewServeMux()
 	encode := publicEncoder()
@@ -54,6 +54,9 @@ func (s *Server) readerAPI() http.Handler {
 		}
 		s.respondEncoded(w, b, err)
 	}))
+	if s.readerPage != nil {
+		mux.Handle(pageRoute, s.readerPage)
+	}
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		writeError(w, http.StatusForbidden, api.CodeNoPermission,
 			fmt.Sprintf("permission denied: group %s has read-only access (such as haven status, history and check); %s",

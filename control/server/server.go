@@ -22,6 +22,9 @@ import (
 // shutdownTimeout is how long running requests may take to finish at shutdown.
 const shutdownTimeout = time.Second
 
+// pageRoute is the pattern of the page for the browser.
+const pageRoute = "GET /{$}"
+
 // Options configures a Server. Daemon and Journal are required.
 type Options struct {
 	Daemon  Daemon
@@ -45,6 +48,8 @@ type Server struct {
 
 	alertTest func(ctx context.Context, name, by string) ([]control.AlertTested, error)
 	metrics   http.Handler
+
+	readerPage http.Handler // nil: there is no page
 
 	closing chan struct{} // closed when streams are to end
 }
@@ -103,8 +108,12 @@ func New(o Options) *Server {
 	return s
 }
 
-// HandlePage serves the page for the browser at "/". Call it at most once.
-func (s *Server) HandlePage(page http.Handler) { s.mux.Handle("GET /{$}", page) }
+// HandlePage serves the page for the browser at "/": whole on the control socket, and redacted on the readers' socket,
+// which is the one to forward to a browser. Call it at most once, before Serve.
+func (s *Server) HandlePage(whole, redacted http.Handler) {
+	s.mux.Handle(pageRoute, whole)
+	s.readerPage = redacted
+}
 
 // Serve answers on l until ctx ends; then streams end at once and other
 // requests get a second to finish. It closes l. If l is from Listen, it also answers the readers.

@@ -208,7 +208,7 @@ func (d *daemon) startControl(ctx context.Context) (func(), error) {
 		Directors: d.Directors,
 		Now:       time.Now,
 	}
-	apiServer.HandlePage(page.New(facts))
+	apiServer.HandlePage(page.New(facts), page.Redacted(facts))
 	d.pagePort = server.NewPort("the status page", "GET /", page.Public(facts, apiServer.PublicAPI(), d.view.PageNames), d.log)
 	d.report = apiServer.Report
 
