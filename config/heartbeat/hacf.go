@@ -30,6 +30,7 @@ type haCF struct {
 	links             []*link
 	pings             []pingNode
 	plugins           []pluginFile
+	pluginPaths       []string // the files from which the plugins' parameters were read
 	fencing           []config.FenceDevice
 	unsupportedDevice problem.Place // of a device without an equivalent
 	watchdog          string

@@ -159,7 +159,7 @@ func validate(c config.Cluster, cf *haCF, rs *haresources, node string, others .
 	}
 	return &haventoml.Loaded{
 		Cluster: c, Warnings: warnings.Classify(config.Doubtful, problem.Warn), Digest: c.Digest(),
-		Source: haventoml.Source{Files: paths}, At: at, Node: node,
+		Source: haventoml.Source{Files: slices.Concat(paths, cf.pluginPaths)}, At: at, Node: node,
 	}, nil
 }
 

@@ -203,9 +203,11 @@ func addPluginFile(cf *haCF, args []string, p problem.Place) error {
 // path may hold the file of another node.
 func (cf *haCF) readPlugins() {
 	for _, f := range cf.plugins {
-		text, err := config.ReadLimited(f.path)
-		beside, besideErr := config.ReadLimited(filepath.Join(filepath.Dir(cf.file), filepath.Base(f.path)))
+		path, besidePath := f.path, filepath.Join(filepath.Dir(cf.file), filepath.Base(f.path))
+		text, err := config.ReadLimited(path)
+		beside, besideErr := config.ReadLimited(besidePath)
 		if besideErr == nil && (cf.partial || errors.Is(err, fs.ErrNotExist)) {
+			path = besidePath
 			text = beside
 			err = nil
 		}
@@ -215,6 +217,7 @@ func (cf *haCF) readPlugins() {
 			cf.unsupportedDevice = f.place
 			continue
 		}
+		cf.pluginPaths = append(cf.pluginPaths, path)
 		args := []string{"*", f.plugin}
 		for line := range strings.SplitSeq(string(text), "\n") {
 			if words := strings.Fields(line); len(words) > 0 && line[0] != '#' {

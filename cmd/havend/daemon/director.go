@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"log/slog"
 	"path/filepath"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"haven/agents/ipvs/director/ipvs"
 	"haven/agents/ipvs/director/status"
 	"haven/checks"
+	"haven/cmd/havend/internal/configfile"
 	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/config/ldirectord"
@@ -23,6 +25,7 @@ import (
 type directorSet struct {
 	*director.Directors
 	engine      *checks.Engine
+	log         *slog.Logger
 	self        *identity
 	view        *view.View
 	reporter    *reporter
@@ -36,6 +39,7 @@ type directorSet struct {
 // are configured.
 func (d *daemon) newDirectorSet() (*directorSet, error) {
 	x := &directorSet{
+		log:         d.log,
 		self:        d.self,
 		view:        d.view,
 		reporter:    d.reporter,
@@ -117,6 +121,7 @@ func (x *directorSet) openLdirectord(path string) (director.File, error) {
 	if err != nil {
 		return director.File{}, err
 	}
+	configfile.ProtectPasswords(x.log, &config.Cluster{Directors: f.Directors}, path)
 	x.reporter.alerts.SetFileAlerts(path, f.Alerts(director.FileName(path, "")))
 	return director.File{
 		Directors: f.Directors, Autoreload: f.Autoreload, Callback: f.Callback, MaintenanceDir: f.MaintenanceDir,

@@ -317,6 +317,9 @@ func (f *File) read() error {
 		if unchanged && f.digest != "" {
 			return nil
 		}
+		if !unchanged {
+			makePrivate(f.log, s.Path) // whatever it contains: see writePrivate
+		}
 	}
 
 	var text []byte
@@ -349,10 +352,14 @@ func (f *File) read() error {
 	} else {
 		l, err = heartbeat.Load(s.HeartbeatDir, heartbeat.Options{Node: f.node, SplitBrainAccepted: s.SplitBrainAccepted})
 	}
-	if err == nil {
-		f.digest = DigestFor(l, f.node)
+	if err != nil {
+		return err
 	}
-	return err
+	f.digest = DigestFor(l, f.node)
+	if s.HeartbeatDir != "" {
+		ProtectPasswords(f.log, &l.Cluster, l.Source.Files...)
+	}
+	return nil
 }
 
 // DigestFor returns the digest of the part of a file that applies to a node. On a witness that is the public part.
