@@ -170,28 +170,8 @@ func (c *Conversion) adaptToExisting() {
 	}
 }
 
-// AcceptSplitBrain lets groups with storage run without fencing, as they did under the old program.
-// verified is the output with the traits that the agents add. It reports whether there was such a group.
-func (c *Conversion) AcceptSplitBrain(verified *config.Cluster) (changed bool) {
-	for i := range c.Cluster.Groups {
-		g, _ := verified.Group(c.Cluster.Groups[i].Name)
-		selfFences := g.Requires == config.RequiresQuorum && verified.Watchdog.Mode == config.WatchdogRequired
-		guarded := g.Requires == config.RequiresFencing || selfFences
-		if guarded || g.SplitBrain || !slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive }) {
-			continue
-		}
-		c.Cluster.Groups[i].SplitBrain = true
-		changed = true
-		c.Warn(problem.Place{}, fmt.Sprintf(`group %s has storage and no fencing, so it gets split_brain = "accepted": `+
-			"as before, two nodes may write at once in a network partition", g.Name),
-			"add a [fencing.NAME] for each node, or a witness and [watchdog]; then remove split_brain")
-	}
-	return changed
-}
-
-// RedactPasswords removes passwords from the messages, which tend to be shared, and warns if the
-// output contains any. Call it last.
-func (c *Conversion) RedactPasswords(output string) {
+// RedactPasswords removes passwords from the messages, which tend to be shared. Call it last.
+func (c *Conversion) RedactPasswords() {
 	censor := redact.Censor(&c.Cluster)
 	for _, list := range []problem.List{c.Errors, c.Warnings} {
 		for i, p := range list {
@@ -201,9 +181,5 @@ func (c *Conversion) RedactPasswords(output string) {
 	}
 	for i := range c.Unsupported {
 		c.Unsupported[i] = censor(c.Unsupported[i])
-	}
-	if censor(output) != output {
-		c.Warn(problem.Place{}, "the output contains the old files' passwords in clear text",
-			"run chmod 600 on every copy; fence devices and checks can use password_file or secret_file instead")
 	}
 }

@@ -131,9 +131,9 @@ func TestPasswords(t *testing.T) {
 		c.Cluster.Groups[0].Hooks.Start = []string{"/bin/sh", "-c", command}
 		c.Warnings, c.Unsupported = problem.List{{Headline: command, Place: problem.Place{Excerpt: command}}}, []string{command}
 		c.Complete(t.Context(), Site{})
-		c.RedactPasswords(c.Text())
+		c.RedactPasswords()
 		said := c.Warnings.Error() + c.Unsupported[0]
-		if strings.Contains(said, "Hunter22") || strings.Contains(said, "clear text") != strings.Contains(c.Text(), "Hunter22") {
+		if strings.Contains(said, "Hunter22") || !strings.Contains(said, "mysqladmin") {
 			t.Errorf("%s:\n%s", command, said)
 		}
 	}

@@ -40,15 +40,10 @@ func (s *Source) checkFenceDevices(c *config.Cluster, at config.Locate) (mistake
 func (s *Source) addFlags(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVar(&s.Heartbeat, "heartbeat", "",
 		"read ha.cf, haresources and authkeys from this `directory` instead of a haven.toml")
-	s.AddHeartbeatFlags(cmd)
-	return cmd
-}
-
-// AddHeartbeatFlags adds the flags for settings that Heartbeat's files cannot express.
-func (s *Source) AddHeartbeatFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&s.Node, "node", "", "read the configuration as the node with this `name` would (default: the host name)")
 	cmd.Flags().StringVar(&s.SplitBrain, "split-brain", "",
 		"with the `value` accepted, let Heartbeat's groups use storage without fencing")
+	return cmd
 }
 
 // SelectFile validates the flags, and takes the file from the arguments. Without an argument it uses defaultFile.

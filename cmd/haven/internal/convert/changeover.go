@@ -18,6 +18,7 @@ import (
 	"haven/cmd/haven/internal/configure"
 	"haven/config"
 	"haven/config/haventoml"
+	"haven/config/redact"
 	"haven/internal/network"
 	"haven/problem"
 )
@@ -33,6 +34,10 @@ func addSiteFlags(cmd *cobra.Command) *cobra.Command {
 
 // finishConversion completes, verifies and prints a converter's result. err is the converter's error.
 func finishConversion(env *cli.Env, cmd *cobra.Command, files string, converted *changeover.Conversion, err error) error {
+	splitBrainAccepted, usageErr := acceptsSplitBrain(cmd)
+	if usageErr != nil {
+		return usageErr
+	}
 	if err != nil {
 		return showInputError(env, files, err)
 	}
@@ -50,6 +55,7 @@ func finishConversion(env *cli.Env, cmd *cobra.Command, files string, converted 
 		return err
 	}
 	converted.Complete(cmd.Context(), site)
+	protectStorage(converted, before, splitBrainAccepted)
 	verifyConversion(converted, before, site.Node != "")
 	return showResult(env, converted, Conversion{File: files, Text: converted.Text(), Plan: converted.Plan})
 }
@@ -68,11 +74,58 @@ func showResult(env *cli.Env, converted *changeover.Conversion, v Conversion) er
 	if len(converted.Errors) > 0 {
 		v = Conversion{File: v.File}
 	}
-	converted.RedactPasswords(v.Text)
+	protectPasswords(env, converted, v.Text)
+	converted.RedactPasswords()
 	v.Errors = converted.Errors
 	v.Warnings = converted.Warnings
 	v.Unsupported = converted.Unsupported
 	return showConversion(env, v)
+}
+
+// protectPasswords makes the file to which standard output is redirected private, if the text has passwords. Only where
+// that is impossible, as for a pipe, is it left to the user.
+func protectPasswords(env *cli.Env, converted *changeover.Conversion, text string) {
+	if redact.Censor(&converted.Cluster)(text) == text {
+		return
+	}
+	if out, ok := env.Out.(*os.File); ok {
+		if info, err := out.Stat(); err == nil && info.Mode().IsRegular() && out.Chmod(0o600) == nil {
+			return
+		}
+	}
+	converted.Warn(problem.Place{}, "the output contains the old files' passwords in clear text",
+		"run chmod 600 on every copy; fence devices and checks can use password_file or secret_file instead")
+}
+
+// protectStorage lets this machine's agents tell which resources of the output are storage, and protects those. before is
+// the text to which the output is appended.
+func protectStorage(converted *changeover.Conversion, before string, splitBrainAccepted bool) {
+	if len(converted.Errors) > 0 {
+		return
+	}
+	s := configure.Source{File: "haven.toml", Text: before + converted.Text()}
+	if r, _ := s.Read(); r != nil { // verifyConversion reports the errors that remain
+		converted.ProtectStorage(&r.Loaded.Cluster, splitBrainAccepted)
+	}
+}
+
+// splitBrainFlag belongs to the converters whose groups can have storage.
+const splitBrainFlag = "split-brain"
+
+// addSplitBrainFlag adds --split-brain to a converter's command, and returns the command.
+func addSplitBrainFlag(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().String(splitBrainFlag, "",
+		"with the `value` accepted, let storage fail over without fencing, so that two nodes may write to it at once")
+	return cmd
+}
+
+// acceptsSplitBrain reads --split-brain.
+func acceptsSplitBrain(cmd *cobra.Command) (bool, error) {
+	value, _ := cmd.Flags().GetString(splitBrainFlag) // empty for a converter without the flag
+	if value != "" && value != "accepted" {
+		return false, cli.Usagef("--split-brain %q: the only valid value is accepted", value)
+	}
+	return value != "", nil
 }
 
 // verifyConversion adds an error if the output runs nothing, or if haven configure verify would refuse the output after
@@ -92,11 +145,7 @@ func verifyConversion(converted *changeover.Conversion, before string, onNode bo
 	}
 
 	s := configure.Source{File: "haven.toml", Text: before + converted.Text(), CheckAgents: onNode}
-	r, err := s.Read()
-	if r != nil && converted.AcceptSplitBrain(&r.Loaded.Cluster) {
-		s.Text = before + converted.Text()
-		_, err = s.Read()
-	}
+	_, err := s.Read()
 	errs, _ := errors.AsType[problem.List](err) // a text cannot be unreadable
 	for _, p := range errs {
 		p.Headline = "the output would be invalid: " + p.Headline

@@ -31,7 +31,6 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/changeover"
 	"haven/cmd/haven/internal/cli"
-	"haven/cmd/haven/internal/configure"
 	"haven/cmd/haven/internal/convert/heartbeat"
 	"haven/cmd/haven/internal/convert/keepalived"
 	"haven/cmd/haven/internal/convert/ldirectord"
@@ -53,9 +52,9 @@ func Command(env *cli.Env) *cobra.Command {
 		Short: "Migrate from keepalived, Heartbeat, ldirectord or Pacemaker",
 		Long:  convertHelp,
 	},
-		addSiteFlags(convertHeartbeatCommand(env)),
+		addSplitBrainFlag(addSiteFlags(convertHeartbeatCommand(env))),
 		addSiteFlags(convertKeepalivedCommand(env)),
-		addSiteFlags(convertPacemakerCommand(env)),
+		addSplitBrainFlag(addSiteFlags(convertPacemakerCommand(env))),
 		convertLdirectordCommand(env),
 		cli.Unlisted(doctor.PreflightCommand(env)),
 		cli.Unlisted(doctor.CompareCommand(env)))
@@ -73,7 +72,7 @@ type Conversion struct {
 }
 
 func convertHeartbeatCommand(env *cli.Env) *cobra.Command {
-	var s configure.Source
+	var options heartbeatconfig.Options
 	cmd := &cobra.Command{
 		Use:     "heartbeat [NODE=DIR...]",
 		Short:   "Convert ha.cf and haresources (" + cli.HeartbeatDirectory + ") to a haven.toml",
@@ -84,17 +83,11 @@ func convertHeartbeatCommand(env *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			s.Heartbeat = sources[0].Dir
-			if err := s.SelectFile(nil, env.Instance.Config()); err != nil {
-				return err
-			}
-
-			made, err := heartbeat.Convert(sources,
-				heartbeatconfig.Options{Node: s.Node, SplitBrainAccepted: s.SplitBrain != ""})
-			return finishConversion(env, cmd, cmp.Or(strings.Join(args, ", "), s.Heartbeat), made, err)
+			made, err := heartbeat.Convert(sources, options)
+			return finishConversion(env, cmd, cmp.Or(strings.Join(args, ", "), sources[0].Dir), made, err)
 		},
 	}
-	s.AddHeartbeatFlags(cmd)
+	cmd.Flags().StringVar(&options.Node, "node", "", "read the configuration as the node with this `name` would (default: the host name)")
 	return cmd
 }
 

@@ -118,7 +118,7 @@ func TestConvertHeartbeat(t *testing.T) {
 		t.Errorf("%v\n%s", err, out.String())
 	}
 	for _, want := range []string{
-		`split_brain = "accepted"`, "addresses of n1 and n2",
+		"haven node confirm-fenced", "addresses of n1 and n2",
 	} {
 		if !strings.Contains(err.String(), want) {
 			t.Errorf("%s is missing in:\n%s", want, err.String())

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"haven/cmd/haven/changeover"
 	"haven/config"
 	"haven/internal/phrase"
 )
@@ -60,7 +61,7 @@ func (c *converter) convertFencing() {
 }
 
 // fallbackDevice is the name of the manual fence device for the nodes that have no other.
-const fallbackDevice = "operator"
+const fallbackDevice = changeover.ManualDevice
 
 const fixDevice = "write a [fencing.NAME] with its agent and targets (/usr/share/doc/haven/how-to/fencing.md)"
 

@@ -237,12 +237,7 @@ func (c *converter) convertPairWithoutFailover() {
 		return
 	}
 
-	manual := defaultDevice(fallbackDevice, config.FenceManual)
-	manual.Targets = k.Voters()
-	manual.Level = config.MaxFenceLevel
-	k.Fencing = append(k.Fencing, manual)
-	k.TwoNode = config.TwoNodeFence
-	k.FenceDelay = config.DefaultFenceDelay(k)
+	changeover.AddManualFencing(k, k.Voters())
 	for i := range k.Groups {
 		k.Groups[i].Requires = config.RequiresFencing
 	}

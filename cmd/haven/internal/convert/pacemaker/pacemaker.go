@@ -71,7 +71,6 @@ func Convert(cib File, corosync *File, registry *agents.Registry) (*changeover.C
 	c.refuseLosses()
 	c.convertFencing()
 	c.convertQuorum()
-	c.AcceptSplitBrain(&c.Cluster)
 	c.finishReport()
 	c.Plan = c.buildPlan()
 

@@ -43,6 +43,7 @@ func convert(t *testing.T, cib, corosync File, registry *agents.Registry) *chang
 	if err != nil {
 		t.Fatal(err)
 	}
+	made.ProtectStorage(&made.Cluster, false)
 	text := haventoml.Format(&made.Cluster)
 	if _, err := (standard.Source{File: "haven.toml", Text: text}).Read(); err != nil {
 		t.Fatalf("%v\n%s", err, text)
@@ -149,7 +150,7 @@ func rule(attrs, expression string) string {
 
 var examples = []example{
 	{name: "an OCF agent keeps its instance name", resources: resource("lun1", "ocf:heartbeat:iSCSILogicalUnit", params("lun=1")),
-		has: []string{`OCF_RESOURCE_INSTANCE = "lun1"`, `split_brain = "accepted"`}, warned: []string{"two nodes may write at once"}},
+		has: []string{`OCF_RESOURCE_INSTANCE = "lun1"`, `agent = "manual"`}, warned: []string{"NO AUTOMATIC FAILOVER"}},
 	{name: "a parameter that the native agent lacks",
 		resources: resource("vip", "ocf:heartbeat:IPaddr2", params("ip=10.0.0.100", "network_namespace=a")), has: []string{`"ocf:heartbeat:IPaddr2"`}},
 	{name: "a parameter that the native agent does not need", resources: resource("vip", "ocf:heartbeat:IPaddr2", params("ip=10.0.0.100", "arp_count=9")),
