@@ -105,6 +105,8 @@ type GroupStatus struct {
 	// Diverged lists the copies of the group's data that were written during a partition, and have changes that the owner's
 	// copy lacks.
 	Diverged []DivergedCopy `json:"diverged,omitempty"`
+	// DoubleMounts lists each "resource" that was found active on a "node" while the "owner" had it too, until a cleanup.
+	DoubleMounts []StrayStorage `json:"double_mounts,omitempty"`
 	// StuckDisks lists the group's disks that complete no I/O, at most one for each node. The list is empty without contact
 	// with a coordinator.
 	StuckDisks []StuckDisk `json:"stuck_disks,omitempty"`
@@ -295,6 +297,17 @@ type Interference struct {
 	Resource string `json:"resource"`
 	Removes  bool   `json:"removes,omitempty"`
 }
+
+// StrayStorage is a mount or shared storage that was found active on a node which did not own its group.
+type StrayStorage struct {
+	Resource  string `json:"resource"`
+	Node      string `json:"node"`
+	Owner     string `json:"owner,omitempty"` // the owner, if it had the storage at the same time
+	Timestamp int64  `json:"timestamp"`       // of the find, in Unix milliseconds on the clock of Node
+}
+
+// IsDoubleMount reports whether two nodes had the storage at once.
+func (x StrayStorage) IsDoubleMount() bool { return x.Owner != "" }
 
 // Reason explains why a group runs, or does not run, on a node.
 type Reason = placement.Reason

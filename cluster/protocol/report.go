@@ -90,6 +90,14 @@ type GroupReport struct {
 	// AwaitHooks means that the node has yet to finish the start hook, or the stop hook after a planned stop.
 	AwaitHooks   bool              `json:"h,omitempty"`
 	HookFailures []api.HookFailure `json:"hf,omitempty"`
+	// StrayStorage lists the finds that are not in the log yet.
+	StrayStorage []StrayStorage `json:"ss,omitempty"`
+}
+
+// StrayStorage says that a node has found storage active while it did not own the group. The storage may have stopped since.
+type StrayStorage struct {
+	Resource string `json:"r"`
+	Found    int64  `json:"w"` // in Unix milliseconds
 }
 
 // SelfFencing says whether a running group's storage shuts this node out once another node has started that storage, so
@@ -123,7 +131,7 @@ func SameReport(x, y *GroupReport) bool {
 		return false
 	case x.OnlyInDoubt != y.OnlyInDoubt, x.AwaitHooks != y.AwaitHooks, !slices.Equal(x.HookFailures, y.HookFailures):
 		return false
-	case !slices.Equal(x.Resources, y.Resources), !slices.Equal(x.Failures, y.Failures):
+	case !slices.Equal(x.Resources, y.Resources), !slices.Equal(x.Failures, y.Failures), !slices.Equal(x.StrayStorage, y.StrayStorage):
 		return false
 	case x.InspectionOverdue != y.InspectionOverdue, x.Evidence != y.Evidence, x.Start != y.Start, x.ProbedFor != y.ProbedFor:
 		return false

@@ -57,6 +57,7 @@ func (c *Coordinator) runGroupRules(g *state.Group) {
 	c.decideFailures(name, g)
 	c.decideHealthyPath(g)
 	c.decideBlocks(name, g)
+	c.decideStrayStorage(g)
 	c.decideNewestCopy(name, g)
 	c.decideHungStorage(name, g)
 	selfFencing{c, g}.decideSelfFencing()

@@ -114,6 +114,8 @@ func subjectOf(record state.Record) string {
 		return "expire " + r.Group + " " + r.Resource + " " + r.Node
 	case *state.UnblockRecord:
 		return "unblock " + r.Group + " " + r.Resource + " " + r.Node
+	case *state.StrayStorageRecord:
+		return "stray " + r.Group + " " + r.Resource + " " + r.Node
 	case *state.SynchronousRecord:
 		return aboutStorage(r.Storage)
 	case *state.ManualPromotionRecord:

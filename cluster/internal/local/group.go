@@ -109,6 +109,7 @@ type localResource struct {
 	probedFor    string        // the start for which the last monitor was made; see recordProbe
 	check        checkHistory
 	interference interference // how often another manager has undone a start or stop
+	stray        strayStorage
 
 	// These conditions last through several phases, and are independent of each other.
 	trimmed     bool // the resource is in state.Group.Trimmed

@@ -129,6 +129,7 @@ func (ln *Node) advance(lg *localGroup) {
 	ln.updateDisk(lg)
 	ln.updateSelfFencing(lg)
 	ln.updateDisplacement(lg)
+	ln.updateStrayStorage(lg)
 	ln.updatePredecessor(lg)
 	ln.updateProbeRequest(lg)
 	ln.cancelStrayMonitors(lg)

@@ -109,6 +109,7 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 	rep.Sampled = ln.oldestSample(lg)
 	rep.CopyState.ThroughPeer = ln.servesThroughPeer(lg)
 	rep.Interference = ln.interferenceOf(lg)
+	rep.StrayStorage = lg.strayStorage()
 
 	rep.Resources = make([]api.ResourceStatus, 0, len(lg.resources))
 	for _, lr := range lg.resources {

@@ -79,6 +79,8 @@ type Group struct {
 	// FailedStarts lists the starts that have failed on a node, and have not succeeded on that node since. Unlike
 	// Failures, the entries do not expire, and affect no decision.
 	FailedStarts []api.Failure `json:"failed_starts,omitempty"`
+	// StrayStorage has the newest finds of storage on another node than the owner, until a cleanup. They affect no decision.
+	StrayStorage []api.StrayStorage `json:"stray_storage,omitempty"`
 	// FencedNode is the node that was last fenced or reset because of this group. No other node is fenced for a failure
 	// until the field is cleared; see MustFence.
 	FencedNode string `json:"fenced_node,omitempty"`

@@ -95,6 +95,7 @@ var recordTypes = map[string]reflect.Type{
 	"reset-node":    reflect.TypeFor[ResetNodeRecord](),
 	"expire":        reflect.TypeFor[ExpireFailuresRecord](),
 	"unblock":       reflect.TypeFor[UnblockRecord](),
+	"stray-storage": reflect.TypeFor[StrayStorageRecord](),
 	"fence":         reflect.TypeFor[FenceRecord](),
 	"fenced":        reflect.TypeFor[FenceResultRecord](),
 	"cancel-fence":  reflect.TypeFor[CancelFenceRecord](),

@@ -316,6 +316,7 @@ func (s *State) buildRegrouped(index uint64, scope Scope, def config.Group) *Gro
 		g.Unmanaged = g.Unmanaged || origin.Unmanaged
 		g.LeftInMaintenance = append(g.LeftInMaintenance, origin.LeftInMaintenance...)
 		g.inheritBans(origin, plan.Node)
+		g.inheritDoubleMounts(origin)
 		running := s.keptResources(scope, origin, def)
 		for _, name := range running {
 			kept[name] = true

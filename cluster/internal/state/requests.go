@@ -160,6 +160,7 @@ func (s *State) cleanUpGroup(req *appliedRequest) {
 	g := req.group
 	g.ClearFailures(req.Resource, req.Node)
 	g.forgetFailedStarts(req.Resource, req.Node)
+	g.forgetStrayStorage(req.Resource, req.Node)
 	g.Halted = ""
 	g.LeftBadPath = ""
 	if g.Owner == "" {
