@@ -210,7 +210,7 @@ func expectReadiness(t *testing.T, w *simulation.World, story, want string) {
 	verdict := health.Assess(*s, nil)
 	for _, r := range web(w).Risks {
 		others := slices.DeleteFunc(slices.Clone(verdict.Problems), func(p problem.Problem) bool { return p.Key() == r.Key() })
-		if len(others) != len(verdict.Problems)-1 || verdict.Ready(web(w)) || verdict.About(*s, []string{web(w).Name}).Ready(web(w)) {
+		if len(others) != len(verdict.Problems)-1 || health.Ready(web(w)) || verdict.About(*s, []string{web(w).Name}).Level == problem.OK {
 			t.Errorf("after %s: the risk %v, and the verdict %+v", story, r.Key(), verdict)
 		}
 	}

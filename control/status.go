@@ -17,9 +17,9 @@ type Report struct {
 
 // About restricts the report to some groups; see health.Verdict.About.
 func (r Report) About(groups []string) Report {
+	r.Health = r.Health.About(r.Status, groups)
 	r.Groups = slices.DeleteFunc(slices.Clone(r.Groups), func(g api.GroupStatus) bool {
 		return !slices.Contains(groups, g.Name)
 	})
-	r.Health = r.Health.About(r.Status, groups)
 	return r
 }

@@ -24,8 +24,8 @@ type Kind struct {
 	// Hold is how long a problem must be gone before it counts as resolved, so that flapping is one incident. Zero
 	// means DefaultHold.
 	Hold time.Duration
-	// EndangersFailover means that a group may not work on the problem's node. Until the problem is resolved or
-	// acknowledged, a failover to that node does not count as ready.
+	// EndangersFailover means that a group may not work on the problem's node. Until the problem is resolved, a
+	// failover to that node does not count as ready.
 	EndangersFailover bool
 }
 

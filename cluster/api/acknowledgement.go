@@ -10,7 +10,7 @@ import (
 const MaxAcknowledgements = 1000
 
 // Acknowledgement is an operator's statement that a problem is known. The problem stays visible, but does not affect the
-// health, the readiness or the alerts. No decision of the cluster depends on an acknowledgement.
+// health or the alerts. Neither a group's readiness nor any decision of the cluster depends on an acknowledgement.
 type Acknowledgement struct {
 	problem.Key
 	// Level and Since are those of the problem when it was acknowledged.

@@ -9,7 +9,7 @@ var clusterStopped = problem.Declare("cluster-stopped", problem.Kind{
 	Meaning: "An operator has stopped the whole cluster. No group runs until the cluster is started again, or until all nodes " +
 		"have rebooted.",
 	Advice: "Run `haven cluster start --all` when the groups should run again.",
-	Delay:  forgottenAfter,
+	Delay:  plannedWorkDelay,
 	Hold:   shortHold,
 })
 

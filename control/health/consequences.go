@@ -40,7 +40,7 @@ func mayCause(cause, effect problem.Code) bool {
 		return is(lessRedundancy...) || is(groupChanging, groupHeldUp, resourceFailed, api.ProblemStartFailed, cannotRun)
 	case resourceFailed:
 		return is(noFailover, api.ProblemStartFailed)
-	case checkFailing, noPing, nodeUnarmed, cannotRun:
+	case checkFailing, noPing, nodeUnarmed, cannotRun, nodeLagging, pathDown, pathUnknown, noReplica, commitsWaiting, serverUnhealthy:
 		return is(noFailover)
 	case storageHung:
 		return is(lessRedundancy...) || is(absence...) || is(storageHung, groupDown, resourceFailed)
@@ -62,7 +62,7 @@ func affectedGroups(s *api.Status, p problem.Problem) (names []string) {
 		return []string{p.Group}
 	}
 	concernsNode := slices.Contains(absence, p.Code) || p.Code.Kind().EndangersFailover ||
-		slices.Contains([]problem.Code{noPing, nodeUnarmed, diskFault, api.ProblemShortage, standbyForgotten, standbyByScript}, p.Code)
+		slices.Contains([]problem.Code{noPing, nodeUnarmed, diskFault, api.ProblemShortage, standbyByScript}, p.Code)
 	for _, g := range s.Groups {
 		usesNode := g.Owner == p.Node || slices.ContainsFunc(g.Why, func(w api.Reason) bool { return w.Node == p.Node })
 		needsCheck := g.NeedsCheck(p.Part)
@@ -91,11 +91,12 @@ func isConcealed(s *api.Status, k problem.Key) bool {
 	case isAbsent(k.Node), isAbsent(k.Peer):
 		return true
 	}
+	isDown := func(g api.GroupStatus) bool { return g.ShouldRun() && g.State != api.GroupRunning }
 	if k.Group == "" {
-		return false
+		return k.Code == failoverSuspended && slices.ContainsFunc(s.Groups, isDown)
 	}
 	g, _ := s.FindGroup(k.Group)
-	return g.ShouldRun() && g.State != api.GroupRunning
+	return isDown(g)
 }
 
 // crashLoopHold is how long a group with failures must run before its outage is over. That outlasts the usual monitor

@@ -18,7 +18,7 @@ func TestFailoverNamesItsEvidence(t *testing.T) {
 		"rehearsed 3h ago, started in 400ms":   {Kind: api.EvidenceRehearsed, Timestamp: now - 3*hour, Took: 400},
 		"a rehearsal failed 30m ago":           {Kind: api.EvidenceFailed, Timestamp: now - hour/2},
 	} {
-		got := health.Verdict{}.Failover(api.GroupStatus{Takeover: "n2", Evidence: evidence}, now)
+		got := health.Failover(api.GroupStatus{Takeover: "n2", Evidence: evidence}, now)
 		if len(got) != 1 || got[0] != "n2 can take over ("+want+")" {
 			t.Errorf("got %q, want %q", got, want)
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"haven/cluster/api"
@@ -17,9 +16,9 @@ import (
 var (
 	groupDown = problem.Declare("group-down", problem.Kind{
 		Meaning: "A group should be running, but it is down, or Haven does not know whether it is running.",
-		Advice:  "Read the cause in `haven status`. `haven status --why` lists for each node why the group is not running there. " +
+		Advice: "Read the cause in `haven status`. `haven status --why` lists for each node why the group is not running there. " +
 			"If the group is partly down, Haven retries the failing resource, and from time to time tries another node.",
-		Hold:    5 * time.Second,
+		Hold: 5 * time.Second,
 	})
 	groupBlocked = problem.Declare("group-blocked", problem.Kind{
 		Meaning: "A resource has failed and may still be active, usually because it could not be stopped. To keep it from running " +
@@ -92,16 +91,11 @@ var (
 		Advice:            "Check the cable and the switch port of that node. `ip link` shows the state of the interface.",
 		EndangersFailover: true,
 	})
-	noFailover = problem.Declare("group-no-failover", problem.Kind{
-		Meaning: "A group is running, but it would not fail over if its node failed, or would fail over only with the help of an " +
-			"operator.",
-		Advice:            "Run `haven what-if NODE down` to see why, and follow the fix that `haven status` shows.",
-		EndangersFailover: true,
-	})
 )
 
 func (a *assessment) assessGroup(g api.GroupStatus) {
 	a.assessDiverged(g)
+	a.assessDoubleMounts(g)
 	a.assessInterference(g)
 	a.assessUnconfirmedHosts(g)
 	if waits := a.assessStuckDisks(g); waits {
@@ -129,7 +123,6 @@ func (a *assessment) assessGroup(g api.GroupStatus) {
 	case !g.ShouldRun():
 	case g.State == api.GroupRunning:
 		a.assessMissingRequirements(g)
-		a.assessFailover(g)
 		a.assessDegraded(g)
 		a.assessSlowReplica(g)
 		a.assessWatchdogDelay(g)
@@ -485,59 +478,6 @@ func missingPart(g api.GroupStatus, node string) string {
 }
 
 const detectedAutomatically = "correct the cause; Haven detects the repair automatically"
-
-// assessFailover reports a running group that would not fail over because of a fault that is not reported elsewhere, or
-// only with an operator's help. If a request or the choice of nodes leaves the group no standby, only the summary
-// mentions that.
-func (a *assessment) assessFailover(g api.GroupStatus) {
-	if g.Stranded == "" {
-		return
-	}
-	i := slices.IndexFunc(g.Why, func(w api.Reason) bool {
-		return w.Code == placement.ReasonNoWatchdog || isDataReason(w)
-	})
-	p := problem.Problem{
-		Code:     noFailover,
-		Level:    problem.Warn,
-		Headline: headline("%s cannot fail over", g.Name),
-		Plural:   "cannot fail over",
-		Cause:    g.Stranded,
-	}
-	switch {
-	case i < 0 && g.ManualFailover:
-		p.Part = "manual"
-		p.Headline = headline("%s would not fail over automatically", g.Name)
-		p.Plural = "would not fail over automatically"
-		p.Cause, p.Fix = a.explainManualFailover(g)
-	case i < 0:
-		return
-	case g.Why[i].Code == placement.ReasonNoWatchdog:
-		p.Part = "watchdog"
-		p.Fix = runOn(g.Why[i].Node, "haven doctor")
-	case g.Database == nil:
-		p.Fix = runOn(g.Why[i].Node, detailsCommand(g))
-	default:
-		if level, _ := RateExposure(g); level != problem.OK || len(serverFaults(a.status, g)) > 0 {
-			return // reported already
-		}
-		p.Fix = "haven database " + g.Name
-	}
-	a.report(p)
-}
-
-// GroupsWithoutFailover names the running groups that would not survive the loss of some node, or returns "".
-func GroupsWithoutFailover(s api.Status) string {
-	var names []string
-	for _, g := range s.Groups {
-		if g.Stranded != "" {
-			names = append(names, g.Name)
-		}
-	}
-	if len(names) > maxListed {
-		return phrase.Count(len(names), "group")
-	}
-	return strings.Join(names, ", ")
-}
 
 // assessUnconfirmedHosts reports the former owners that do not respond, and may still run a group.
 func (a *assessment) assessUnconfirmedHosts(g api.GroupStatus) {

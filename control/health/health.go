@@ -49,7 +49,7 @@ type Verdict struct {
 
 // Assess rates a node's view of the cluster, of its links and of its directors.
 // Operators' overrides (a stopped group, a node in standby, a ban) are
-// not problems, unless they seem to be forgotten. The worst problems come first.
+// not problems, unless they keep a running group from failing over. The worst problems come first.
 func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a := &assessment{status: s, links: withMissingAddresses(s, links)}
 	a.assessDuplicateNodes()
@@ -99,8 +99,8 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a.assessRelay()
 	a.assessPending()
 	a.subject = problem.Subject{}
-	a.assessForgotten()
 	a.problems = append(a.problems, overdueReboots(s)...)
+	a.assessFailovers()
 	a.addRisks()
 	return Verdict{}.With(s, a.problems)
 }
@@ -128,10 +128,15 @@ func (h Verdict) With(s api.Status, more []problem.Problem) Verdict {
 }
 
 // About restricts the verdict on s to some groups. Of the other problems it keeps only critical ones
-// that belong to no group, and those that endanger a failover of these groups.
+// that belong to no group, and those that endanger or prevent a failover of these groups.
 func (h Verdict) About(s api.Status, groups []string) Verdict {
+	isChosen := func(name string) bool { return slices.Contains(groups, name) }
+	stranded := findStranded(s)
+	s.Groups = slices.DeleteFunc(slices.Clone(s.Groups), func(g api.GroupStatus) bool { return !isChosen(g.Name) })
 	return Verdict{}.With(s, slices.DeleteFunc(h.All(), func(p problem.Problem) bool {
-		return !slices.Contains(groups, p.Group) && (p.Group != "" || p.Level != problem.Crit) && !isRiskOf(s, groups, p)
+		concernsAll := p.Group == "" && p.Level == problem.Crit
+		concernsFailover := isRiskOf(s.Groups, p) || slices.ContainsFunc(stranded.causedBy(p), isChosen)
+		return !isChosen(p.Group) && !concernsAll && !concernsFailover
 	}))
 }
 

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cluster/placement"
-	"haven/problem"
 )
 
 // pair is a healthy cluster in which web runs on n1, after the changes.
@@ -99,19 +97,6 @@ func TestOutages(t *testing.T) {
 		})
 		if want := append([]string{"0 info up web"}, c.want...); !slices.Equal(got, want) {
 			t.Errorf("%s: %q, want %q", name, got, want)
-		}
-	}
-}
-
-// OK does not hide a group that would not fail over. A fault as the cause is a problem; a request is not.
-func TestStranded(t *testing.T) {
-	for code, want := range map[placement.ReasonCode]problem.Level{
-		placement.ReasonBanned: problem.OK, placement.ReasonNoWatchdog: problem.Warn, placement.ReasonOlder: problem.Warn,
-	} {
-		s := pair()
-		s.Groups[0].Stranded, s.Groups[0].Why = "without n1, web would run nowhere", []api.Reason{{Node: "n2", Code: code}}
-		if v := Assess(s, nil); v.Level != want || !strings.Contains(v.Summary, "web") {
-			t.Errorf("%s: %+v", code, v)
 		}
 	}
 }

@@ -1,21 +1,20 @@
 package health
 
 import (
-	"time"
-
 	"haven/cluster/api"
 	"haven/problem"
 )
 
 // ActiveOverride is an operator's request that is still in force.
 type ActiveOverride struct {
-	Verb    api.Verb        // empty for a ban or an override about a server
-	Subject problem.Subject // the group or node, if Verb is set
+	Verb    api.Verb        // empty for an override about a server
+	Subject problem.Subject // the group, the node or both, if Verb is set
 
 	Text      string // what was requested
 	Expiry    string // how the override expires, printed after By; often empty
 	By        string // empty: not known any more
 	Timestamp int64  // when, in Unix milliseconds
+	Automatic bool   // a script has made the request because of a failure
 	Undo      string // the command that undoes the override; empty: nothing does
 }
 
@@ -28,12 +27,15 @@ func wasPutInStandby(n api.NodeStatus) bool {
 func ActiveOverrides(s api.Status) []ActiveOverride {
 	var all []ActiveOverride
 	add := func(h api.OverrideOrigin, undo, text string) {
-		all = append(all, ActiveOverride{Text: text, By: h.By, Timestamp: h.Timestamp, Undo: undo})
+		all = append(all, ActiveOverride{Text: text, By: h.By, Timestamp: h.Timestamp, Automatic: h.Automatic, Undo: undo})
 	}
-	addRequest := func(v api.Verb, group, node, text string) {
-		add(s.Overrides[api.OverrideKey(v, group, node)], api.Request{Verb: v, Group: group, Node: node}.Undo(), text)
+	addFrom := func(h api.OverrideOrigin, v api.Verb, group, node, text string) {
+		add(h, api.Request{Verb: v, Group: group, Node: node}.Undo(), text)
 		all[len(all)-1].Verb = v
 		all[len(all)-1].Subject = problem.Subject{Group: group, Node: node}
+	}
+	addRequest := func(v api.Verb, group, node, text string) {
+		addFrom(s.Overrides[api.OverrideKey(v, group, node)], v, group, node, text)
 	}
 	for _, n := range s.Nodes {
 		if wasPutInStandby(n) {
@@ -69,9 +71,8 @@ func ActiveOverrides(s api.Status) []ActiveOverride {
 			all[len(all)-1].Expiry = returnsTo(g)
 		}
 		for _, b := range g.Bans {
-			add(api.OverrideOrigin{By: b.By, Timestamp: b.Timestamp},
-				api.Request{Verb: api.RequestBan, Group: g.Name,
-					Node: b.Node}.Undo(), "group "+g.Name+" was banned from "+b.Node)
+			origin := api.OverrideOrigin{By: b.By, Timestamp: b.Timestamp}
+			addFrom(origin, api.RequestBan, g.Name, b.Node, "group "+g.Name+" was banned from "+b.Node)
 		}
 	}
 	for _, o := range s.ServerOverrides {
@@ -111,48 +112,4 @@ func PastParticiple(v api.Verb) string {
 		return "disabled"
 	}
 	return string(v) + "d"
-}
-
-// forgottenAfter is how long an override that takes redundancy away may last before it is a warning.
-const forgottenAfter = 4 * time.Hour
-
-var (
-	standbyForgotten = problem.Declare("standby-forgotten", problem.Kind{
-		Meaning: "A node has been in standby for four hours or more. No group fails over to a node in standby.",
-		Advice:  "Run `haven node online NODE`. If the standby is meant to last, acknowledge the problem.",
-	})
-	maintenanceForgotten = problem.Declare("maintenance-forgotten", problem.Kind{
-		Meaning: "The cluster, a node or a group has been in maintenance for four hours or more, or a group has been unmanaged for " +
-			"that long. Haven does not recover the affected groups from failures.",
-		Advice: "End the maintenance with the command that the status shows. If it is meant to last, acknowledge the problem.",
-	})
-)
-
-// assessForgotten warns of a standby or maintenance that has outlasted any ordinary work.
-func (a *assessment) assessForgotten() {
-	for _, o := range ActiveOverrides(a.status) {
-		lasted := time.Duration(a.status.Timestamp-o.Timestamp) * time.Millisecond
-		if o.Timestamp == 0 || lasted < forgottenAfter {
-			continue
-		}
-		p := problem.Problem{
-			Subject:  o.Subject,
-			Level:    problem.Warn,
-			Headline: headline("%s %d hours ago", o.Text, int(lasted.Hours())),
-			Since:    o.Timestamp,
-		}
-		switch o.Verb {
-		case api.RequestStandby:
-			p.Code = standbyForgotten
-			p.Impact = "no group fails over to a node in standby"
-		case api.RequestMaintenance, api.RequestUnmanage:
-			p.Code = maintenanceForgotten
-			p.Part = string(o.Verb)
-			p.Impact = "Haven does not restart or move the affected groups if they fail"
-		default:
-			continue
-		}
-		p.Fix = lines(o.Undo, "or, if that is intended, acknowledge this problem; see haven problem ack --help")
-		a.report(p)
-	}
 }

@@ -10,22 +10,23 @@ import (
 	"haven/problem"
 )
 
-// Ready reports whether a group runs, and would survive the loss of any one node without a risk that counts.
-func (h Verdict) Ready(g api.GroupStatus) bool {
-	return g.Takeover != "" && g.Stranded == "" && len(h.Risks(g)) == 0
+// Ready reports whether a group runs, and would survive the loss of any one node without a known risk. An acknowledgement
+// changes nothing about that, because it repairs nothing.
+func Ready(g api.GroupStatus) bool {
+	return g.Takeover != "" && g.Stranded == "" && len(g.Risks) == 0
 }
 
-// Risks returns those risks of a group's takeover that count. Assess makes each of them a problem with the same key, so
-// a risk stops counting together with that problem.
-func (h Verdict) Risks(g api.GroupStatus) []problem.Problem {
+// UnacknowledgedRisks returns those risks of a group's takeover that no operator has acknowledged. Assess makes each risk
+// a problem with the same key.
+func (h Verdict) UnacknowledgedRisks(g api.GroupStatus) []problem.Problem {
 	return slices.DeleteFunc(slices.Clone(g.Risks), func(r problem.Problem) bool { return !hasKey(h.Problems, r.Key()) })
 }
 
 // Failover says which node would take a running group over and at what risk, and which loss the group would not
 // survive. It returns nothing for a group that does not run, or without a coordinator. now is in Unix milliseconds.
-func (h Verdict) Failover(g api.GroupStatus, now int64) (texts []string) {
+func Failover(g api.GroupStatus, now int64) (texts []string) {
 	if g.Takeover != "" {
-		risks := h.Risks(g)
+		risks := slices.Clone(g.Risks)
 		text := g.Takeover + " can take over (" + describeEvidence(g.Evidence, now) + ")"
 		if len(risks) > 0 {
 			text = g.Takeover + " would take over"
@@ -63,7 +64,7 @@ func describeEvidence(e api.Evidence, now int64) string {
 		text = "rehearsed " + ago + ", started in " + phrase.Duration(time.Duration(e.Took)*time.Millisecond)
 	case api.EvidencePartial:
 		text = "partly rehearsed " + ago + ": " + inSandbox + e.Partial
-	case api.EvidenceFailed: // and somebody has acknowledged that
+	case api.EvidenceFailed:
 		text = "a rehearsal failed " + ago
 	}
 	if e.NotRehearsed != "" {
@@ -109,10 +110,8 @@ func (a *assessment) asWarningOfGroup(p problem.Problem) problem.Problem {
 }
 
 // isRiskOf reports whether a problem is a risk for the takeover of one of these groups.
-func isRiskOf(s api.Status, groups []string, p problem.Problem) bool {
-	return slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool {
-		return slices.Contains(groups, g.Name) && hasKey(g.Risks, p.Key())
-	})
+func isRiskOf(groups []api.GroupStatus, p problem.Problem) bool {
+	return slices.ContainsFunc(groups, func(g api.GroupStatus) bool { return hasKey(g.Risks, p.Key()) })
 }
 
 func hasKey(problems []problem.Problem, key problem.Key) bool {

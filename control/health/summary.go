@@ -23,7 +23,7 @@ func summary(s api.Status, problems []problem.Problem) string {
 		if more := len(problems) - 1; more > 0 {
 			text += fmt.Sprintf(" (and %s)", phrase.Count(more, "more problem"))
 		}
-		namesMaintenance := []problem.Code{notRecovering, rolesChanged, activeElsewhere, maintenanceForgotten}
+		namesMaintenance := []problem.Code{notRecovering, rolesChanged, activeElsewhere, failoverSuspended}
 		if s.Maintenance && !slices.Contains(namesMaintenance, problems[0].Code) {
 			text += maintenanceSummary(s)
 		}

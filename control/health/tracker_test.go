@@ -235,39 +235,3 @@ func TestExactlyOnce(t *testing.T) {
 		}
 	}
 }
-
-func TestForgottenOverrides(t *testing.T) {
-	for name, request := range map[string]func(*api.Status) string{
-		"standby-forgotten n2": func(s *api.Status) string {
-			s.Nodes[1].Standby = true
-			return api.OverrideKey(api.RequestStandby, "", "n2")
-		},
-		"maintenance-forgotten maintenance": func(s *api.Status) string {
-			s.Maintenance = true
-			return api.OverrideKey(api.RequestMaintenance, "", "")
-		},
-		"maintenance-forgotten web unmanage": func(s *api.Status) string {
-			s.Groups[0].Unmanaged = true
-			return api.OverrideKey(api.RequestUnmanage, "web", "")
-		},
-	} {
-		s := pair()
-		s.Overrides = map[string]api.OverrideOrigin{request(&s): {Timestamp: dawn.UnixMilli()}}
-		s.Timestamp = dawn.Add(forgottenAfter - time.Minute).UnixMilli()
-		if v := Assess(s, nil); v.Level != problem.OK {
-			t.Errorf("%s, too early: %+v", name, v)
-		}
-		s.Timestamp = dawn.Add(forgottenAfter).UnixMilli()
-		v := Assess(s, nil)
-		if v.Level != problem.Warn || v.Problems[0].Key().String() != name {
-			t.Fatalf("%s: %+v", name, v)
-		}
-
-		p := v.Problems[0]
-		s.Acknowledgements = []api.Acknowledgement{{Key: p.Key(), Level: p.Level, Since: p.Since}}
-		s.Timestamp = dawn.Add(1000 * time.Hour).UnixMilli()
-		if v := Assess(s, nil); v.Level != problem.OK || len(v.Acknowledged) != 1 || !strings.Contains(v.Summary, "acknowledged") {
-			t.Errorf("%s, acknowledged: %+v", name, v)
-		}
-	}
-}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/placement"
 )
 
 func TestWatchdogTimeout(t *testing.T) {
@@ -67,6 +68,7 @@ func TestExposedStorageNamesTheRemedies(t *testing.T) {
 	g.Stranded = "without n1, it would wait"
 	g.ManualFailover = true
 	g.ManualTakeover = "n2"
+	g.Why = []api.Reason{{Node: "n2", Code: placement.ReasonReady}}
 	g.ExposedStorage = "Filesystem"
 	verdict := Assess(s, nil)
 	if len(verdict.Problems) != 1 {
@@ -76,7 +78,7 @@ func TestExposedStorageNamesTheRemedies(t *testing.T) {
 	if !strings.Contains(p.Cause, "virtual machine") || !strings.Contains(p.Fix, "reservation::") || !strings.Contains(p.Fix, "[fencing]") {
 		t.Errorf("%+v", p)
 	}
-	if texts := verdict.Failover(*g, 0); len(texts) != 1 || !strings.Contains(texts[0], "only after you have confirmed that n1 is off") {
+	if texts := Failover(*g, 0); len(texts) != 1 || !strings.Contains(texts[0], "only after you have confirmed that n1 is off") {
 		t.Errorf("%q", texts)
 	}
 }

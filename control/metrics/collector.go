@@ -226,8 +226,7 @@ type emitter func(f *family, value float64, labels ...string)
 func (c *collector) collectCluster(put emitter, links []health.Link, directors []status.Director) {
 	s := c.source.Status()
 	put(buildInfo, 1, c.source.Version, s.Cluster, s.Node)
-	assessed := health.Assess(s, links, directors...)
-	collectVerdict(put, assessed)
+	collectVerdict(put, health.Assess(s, links, directors...))
 	put(quorum, boolValue(s.Quorum))
 	put(alone, boolValue(s.Alone))
 	if s.Coordinator != "" {
@@ -262,7 +261,7 @@ func (c *collector) collectCluster(put emitter, links []health.Link, directors [
 		}
 	}
 
-	c.collectGroups(put, s, assessed)
+	c.collectGroups(put, s)
 }
 
 func collectVerdict(put emitter, v health.Verdict) {
@@ -282,7 +281,7 @@ func collectVerdict(put emitter, v health.Verdict) {
 	}
 }
 
-func (c *collector) collectGroups(put emitter, s api.Status, assessed health.Verdict) {
+func (c *collector) collectGroups(put emitter, s api.Status) {
 	for _, g := range s.Groups {
 		// Export 0 too: Prometheus sees no increase in a counter that starts at
 		// 1.
@@ -298,7 +297,7 @@ func (c *collector) collectGroups(put emitter, s api.Status, assessed health.Ver
 			put(groupEvidence, float64(e.Timestamp)/1000, g.Name, g.Takeover, string(e.Kind))
 		}
 		if g.State == api.GroupRunning {
-			put(groupReady, boolValue(assessed.Ready(g)), g.Name)
+			put(groupReady, boolValue(health.Ready(g)), g.Name)
 		}
 		put(groupHere, boolValue(g.Owner == s.Node), g.Name)
 		put(groupWanted, boolValue(g.ShouldRun()), g.Name)

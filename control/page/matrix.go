@@ -155,7 +155,7 @@ func (v *view) cell(r *row, n column, db health.Database, items []item) cell {
 		items = slices.Insert(items, 0, serverItem(db.Servers[i]))
 		c.Notes = serverNotes(db, db.Servers[i])
 	} else if len(items) == 0 {
-		c.Notes = []string{eligibility(v.Health, r.GroupStatus, n.Name)}
+		c.Notes = []string{eligibility(r.GroupStatus, n.Name)}
 	}
 	if c.Owner && r.Stranded != "" {
 		c.Notes = append(c.Notes, r.Stranded)
@@ -262,8 +262,8 @@ var obstacles = map[placement.ReasonCode]string{
 }
 
 // eligibility says whether a node that runs nothing of a group could run the group.
-func eligibility(h health.Verdict, g *api.GroupStatus, node string) string {
-	if node == g.Takeover && len(h.Risks(*g)) == 0 {
+func eligibility(g *api.GroupStatus, node string) string {
+	if node == g.Takeover && len(g.Risks) == 0 {
 		return "failover target"
 	}
 	for _, w := range g.Why {

@@ -5,7 +5,6 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
-	"haven/control/health"
 	"haven/problem"
 )
 
@@ -17,7 +16,7 @@ func TestReadyMeansThatItWouldTakeOver(t *testing.T) {
 		"ready":                    {Takeover: "n3"},
 	} {
 		g.Why = []api.Reason{{Node: "n2", Code: placement.ReasonReady}}
-		if got := eligibility(health.Verdict{Problems: g.Risks}, &g, "n2"); got != want {
+		if got := eligibility(&g, "n2"); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

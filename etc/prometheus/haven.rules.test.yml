@@ -73,6 +73,8 @@ tests:
       - {series: 'haven_group_wanted{cluster="office",instance="n1",group="web"}', values: 1x300}
       - {series: 'haven_group_state{cluster="office",instance="n1",group="web",state="failed"}', values: 1x300}
       - {series: 'haven_group_maintenance{cluster="office",instance="n1",group="web"}', values: 1x300}
+      - {series: 'haven_health{cluster="office",instance="n1"}', values: 1x300}
+      - {series: 'haven_problem{cluster="office",instance="n1",code="failover-suspended",group="web",resource="",node="",peer="",part="maintenance"}', values: 1x300}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 3h, exp_samples: []}
       - expr: sum by (alertname, group) (ALERTS{alertstate="firing"})
@@ -208,7 +210,7 @@ tests:
       - {series: 'haven_loop_lateness_seconds_bucket{cluster="office",instance="n1",le="+Inf"}', values: 0+100x80}
       - {series: 'haven_alerts_failed_total{cluster="office",instance="n1",alert="ops",via="mail"}', values: 0x10 1x70}
       - {series: 'haven_cluster_quorum{cluster="office",instance="n1"}', values: 1x80}
-      - {series: 'haven_health{cluster="office",instance="n1"}', values: 1x80}
+      - {series: 'haven_problem{cluster="office",instance="n1",code="node-clock",group="",resource="",node="n2",peer="",part=""}', values: 1x80}
     promql_expr_test:
       - expr: sum by (alertname, cluster) (ALERTS{alertstate="firing"})
         eval_time: 18m

@@ -201,21 +201,16 @@ groups:
           fix: "Run haven alerts test on {{ $labels.instance }}."
 
       - alert: HavenMaintenanceForgotten
-        expr: |
-          (
-            max by (cluster) (haven_cluster_maintenance) == 1
-            or max by (cluster, group) (haven_group_maintenance) == 1
-            or max by (cluster, node) (haven_node_state{state="maintenance"}) == 1
-          ) unless on (cluster, group, node) haven_problem_acknowledged{code="maintenance-forgotten"}
+        expr: max by (cluster, group, node) (haven_problem{code="failover-suspended"})
         for: 4h
         labels: {severity: warning}
         annotations:
-          summary: "Maintenance mode in cluster {{ $labels.cluster }} has been on for four hours. Groups in maintenance do not fail over."
-          fix: "Run haven status to see what is in maintenance and how to end it."
+          summary: "A maintenance, a standby or a ban in cluster {{ $labels.cluster }} has kept a group from failing over for four hours."
+          fix: "Run haven status to see which one, and how to end it."
 
       # Any other problem: a full disk, a file that differs, a clock that is wrong.
       - alert: HavenClusterDegraded
-        expr: max by (cluster) (haven_health and on (cluster, instance) haven_cluster_quorum == 1) > 0
+        expr: max by (cluster) (haven_problem{code!="failover-suspended"} and on (cluster, instance) haven_cluster_quorum == 1) > 0
         for: 15m
         labels: {severity: warning}
         annotations:

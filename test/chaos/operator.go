@@ -109,7 +109,7 @@ func (c *cluster) runFix(fix remedy.Command) {
 }
 
 // undoCommands returns the commands that cancel the orders which no action has meant to last. The status is OK with
-// such orders, although they prevent some failovers.
+// such an order if all groups can still fail over.
 func (c *cluster) undoCommands(s *api.Status) (commands []string) {
 	if s.Maintenance {
 		commands = append(commands, "haven node ready --all --yes --no-wait")

@@ -160,6 +160,13 @@ func AdoptionSteps(c *config.Cluster) []Step {
 	}}
 }
 
+// AllowStandby lets the last of the AdoptionSteps pass although a standby leaves groups without a failover.
+func AllowStandby(steps []Step) {
+	wait := &steps[len(steps)-1]
+	wait.Description = "Wait until the status has no other problem than the standby. If this fails, haven status shows the cause and the fix."
+	wait.Commands[0] = WaitCommand(`! haven problem list | grep -v failover-suspended | grep -E "^(WARN|CRIT)" >/dev/null`)
+}
+
 // GroupNames lists the groups that satisfy test, as in "a, b and c". It returns "" if none does.
 func GroupNames(c *config.Cluster, test func(*config.Group) bool) string {
 	var names []string

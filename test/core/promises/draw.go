@@ -215,10 +215,16 @@ func (d *generator) finish() {
 	d.flush()
 	d.then("repair-all")
 	delay := ""
-	if d.oneIn(3) {
+	hasFault := d.oneIn(3)
+	if hasFault {
 		d.lastingFault()
 		delay = "25s" // the status cannot know of a fault at once
 	}
-	d.then("powercut %s %d %s", pick(d, d.workers...), d.random.IntN(3), delay)
+	console, group := pick(d, d.workers...), d.random.IntN(3)
+	if hasFault && d.oneIn(2) {
+		d.then("run %s; order %s ack", delay, console)
+		delay = "1s"
+	}
+	d.then("powercut %s %d %s", console, group, delay)
 	d.flush()
 }

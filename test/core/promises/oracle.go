@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control/health"
 	"haven/problem"
@@ -155,14 +156,16 @@ func (o *oracle) cutPowerIfOK(node string, g config.Group) {
 	o.judge(okMeansProtected, survived, "the status of %s was OK, but after the power cut %s", node, o.describeGroups())
 }
 
-// saysOK reports whether the first line of `haven status` on a node says OK, and names no group that is without
-// failover. That line does so if the administrator has left a group no standby.
+// saysOK reports whether `haven status` on a node says OK. An acknowledgement silences the level, so after one the line
+// "failover:" of each group must also say that a node can take over.
 func (o *oracle) saysOK(node string) bool {
 	if !o.machine(node).Answers {
 		return false
 	}
 	s := o.world.Status(node)
-	return health.Assess(*s, nil).Level == problem.OK && health.GroupsWithoutFailover(*s) == ""
+	verdict := health.Assess(*s, nil)
+	allReady := !slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool { return !health.Ready(g) })
+	return verdict.Level == problem.OK && (len(verdict.Acknowledged) == 0 || allReady)
 }
 
 // await lets time pass until a condition holds, and reports whether that happened within the limit.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/control/health"
 )
 
 // Do executes one command of a script. It returns an error if the command is
@@ -85,7 +86,7 @@ import (
 //	apply NODE [dry|stopped|BASE-VERSION]   offers the newest file to the whole cluster, which writes it everywhere
 //	change NODE                             on a cluster at rest: a dry run, apply, and a wait for the change
 //	order NODE [dry-run] VERB [ARGUMENT…]   start, stop, move, ban, maintenance, fence, … as on the command line;
-//	                                        drain, disable, enable SERVER [DIRECTOR]
+//	                                        drain, disable, enable SERVER [DIRECTOR]; ack: all problems that NODE shows
 //	fail NODE GROUP/RESOURCE start|stop|monitor|hang-start|hang-stop|hang-monitor|hang-all|unkillable|
 //	                         no-status|soft|unable|short|late|always-running|address-taken|needs-earlier|dies=D|
 //	                         slow-start=D|slow-stop=D|restarting
@@ -467,6 +468,10 @@ func (c *command) request() error {
 		api.RequestReboot, api.RequestCancelReboot:
 		req.Node = c.next()
 	case api.RequestStopAll, api.RequestStartAll:
+	case api.RequestAcknowledge:
+		for _, p := range health.Assess(*c.w.Status(n.name), nil).Problems {
+			req.Acknowledgements = append(req.Acknowledgements, api.Acknowledgement{Key: p.Key(), Level: p.Level, Since: p.Since, GivenOn: n.name})
+		}
 	case api.RequestManage, api.RequestUnmanage:
 		req.Group = c.next()
 	case api.RequestDrain, api.RequestDisable, api.RequestEnable:

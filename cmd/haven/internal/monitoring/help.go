@@ -21,8 +21,8 @@ codes are listed in /usr/share/doc/haven/reference/problems.md.`
 const ackHelp = `Acknowledges the current problems that have this code and concern all the given
 names, for the whole cluster. "haven problem list" shows the codes and the
 names. An acknowledged problem stays visible, but no longer counts for the
-overall health, for failover readiness or for alerts. It does not change where
-groups run.
+overall health or for alerts. It changes neither where groups run, nor what the
+status says about their failover.
 
 The acknowledgement ends when the problem clears or occurs again. With --for, it
 lasts for that time instead. It never covers a problem that has become more

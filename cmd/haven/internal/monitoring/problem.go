@@ -71,7 +71,7 @@ func ackCommand(env *cli.Env) *cobra.Command {
 		Aliases: []string{"acknowledge"},
 		Short:   "Acknowledge a known problem, so that it no longer causes warnings",
 		Example: `  haven problem ack node-offline n2 --for 48h --reason "waiting for a new mainboard"
-  haven problem ack standby-forgotten --reason "n3 is a cold spare"`,
+  haven problem ack failover-suspended n2 --reason "n2 is a cold spare"`,
 		Long:              ackHelp,
 		Args:              cli.MinArgs(1, "which problem? haven problem list shows the codes"),
 		ValidArgsFunction: completeProblem(env, presentKeys),

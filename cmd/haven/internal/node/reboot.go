@@ -205,7 +205,7 @@ func clusterObstacle(report control.Report) string {
 // a failover, but a reboot can wait, and an operator can acknowledge the warning.
 func takeoverRisk(report control.Report) string {
 	for _, g := range report.Groups {
-		if risks := report.Health.Risks(g); g.Owner == report.Node && len(risks) > 0 {
+		if risks := report.Health.UnacknowledgedRisks(g); g.Owner == report.Node && len(risks) > 0 {
 			return fmt.Sprintf("%s would move to %s, but %s (correct that, or acknowledge it: haven problem ack %s --reason TEXT)",
 				g.Name, g.Takeover, risks[0].Headline, risks[0].Key())
 		}

@@ -50,6 +50,13 @@ func TestReboot(t *testing.T) {
 		},
 		{name: "a warning", args: "--timeout 4s", before: atRisk, code: api.CodeTimeout, says: "haven problem ack start-failed db n2 --reason"},
 		{
+			name: "an acknowledged warning", done: "reboot systemctl",
+			before: func(s *api.Status) {
+				atRisk(s)
+				s.Acknowledgements = []api.Acknowledgement{{Key: risk.Key(), Level: risk.Level}}
+			},
+		},
+		{
 			name: "the quorum is at stake after the moves", args: "--timeout 5s",
 			after: func(s *api.Status) { s.Nodes[0].Needed = "would lose quorum" },
 			done:  "reboot cancel-reboot", code: api.CodeTimeout, says: "the reboot of n1 is canceled",

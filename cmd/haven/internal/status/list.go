@@ -36,7 +36,7 @@ func ListCommand(env *cli.Env) *cobra.Command {
 			rows := [][]string{{"GROUP", "STATE", "NODE", "FAILOVER", "STARTED", "FAILURES", "RESOURCES"}}
 			for _, g := range report.Groups {
 				g.Maintenance = g.Maintenance || report.Maintenance
-				rows = append(rows, groupRow(env, g, report.Health))
+				rows = append(rows, groupRow(env, g))
 			}
 			for _, c := range cli.Clones(report.Status) {
 				if len(words) == 0 {
@@ -52,7 +52,7 @@ func ListCommand(env *cli.Env) *cobra.Command {
 	}
 }
 
-func groupRow(env *cli.Env, g api.GroupStatus, verdict health.Verdict) []string {
+func groupRow(env *cli.Env, g api.GroupStatus) []string {
 	var names []string
 	for _, r := range g.Resources {
 		names = append(names, r.Name)
@@ -62,7 +62,7 @@ func groupRow(env *cli.Env, g api.GroupStatus, verdict health.Verdict) []string 
 		failures += f.Count
 	}
 	failover := cmp.Or(g.Takeover, "-")
-	if g.Takeover != "" && !verdict.Ready(g) {
+	if g.Takeover != "" && !health.Ready(g) {
 		failover += ",at-risk"
 	}
 	isStarted := func(r api.ResourceStatus) bool { return r.State == api.ResourceRunning && !r.FoundStopped }

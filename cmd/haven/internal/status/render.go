@@ -83,14 +83,14 @@ func (t *statusText) render(r control.Report) string {
 		t.writeLine("This is a witness. Run commands that change the cluster on a node.")
 	}
 	if t.groupsOnly {
-		t.writeGroups(r.Status, r.Health)
+		t.writeGroups(r.Status)
 		t.writeFailures(r.Status)
 		return t.b.String()
 	}
 	t.writeSummary(r)
 	t.writeNodes(r.Status)
 	t.writeDevices(r.Status)
-	t.writeGroups(r.Status, r.Health)
+	t.writeGroups(r.Status)
 	t.writeFailures(r.Status)
 	t.writeActiveOverrides(r.Status)
 	t.writeLinks(r)
@@ -264,7 +264,7 @@ func witnessSuffix(n api.NodeStatus) string {
 	return ""
 }
 
-func (t *statusText) writeGroups(s api.Status, verdict health.Verdict) {
+func (t *statusText) writeGroups(s api.Status) {
 	t.writeLine("")
 	if !t.groupsOnly {
 		t.writeLine("Full List of Groups:")
@@ -303,7 +303,7 @@ func (t *statusText) writeGroups(s api.Status, verdict health.Verdict) {
 		for _, r := range g.Elsewhere {
 			t.writeLine("    * %s:  %s %s", resourceTitle(g, r), t.resourceState(g, r, s.Timestamp), t.red("(extra instance)"))
 		}
-		for _, line := range verdict.Failover(g, s.Timestamp) {
+		for _, line := range health.Failover(g, s.Timestamp) {
 			t.writeLine("    failover: %s", line)
 		}
 		if t.why {

@@ -47,6 +47,8 @@ var situations = []struct {
 			{Code: api.ProblemDiskSlow, Subject: problem.Subject{Node: "w1"}, Level: problem.Warn, Headline: "the disk of w1 is too slow for that"},
 		}
 		clitest.Group(s, "db").Stranded = "without n1, db would be DOWN: banned from n2 by an operator"
+		clitest.Group(s, "db").Bans = []api.Ban{{Node: "n2"}}
+		clitest.Group(s, "db").Why = []api.Reason{{Node: "n2", Code: "banned"}}
 	}, nil, 1},
 	{"ready", func(s *api.Status) {
 		clitest.Group(s, "web").Takeover = "n1"
@@ -320,11 +322,17 @@ var situations = []struct {
 		clitest.Group(s, "db").State = "stopped"
 		clitest.Group(s, "db").Resources[2].State = "stopped"
 	}, nil, 1},
-	{"maintenance-quiet", func(s *api.Status) { s.Maintenance = true }, nil, 0},
+	{"maintenance-quiet", func(s *api.Status) {
+		s.Maintenance = true
+		clitest.Group(s, "web").Stranded = "without n2, web would be DOWN until n2 is back: the whole cluster is in maintenance"
+		clitest.Group(s, "db").Stranded = "without n1, db would be DOWN until n1 is back: the whole cluster is in maintenance"
+	}, nil, 1},
 	{"maintenance-node", func(s *api.Status) {
 		s.Nodes[0].Maintenance, s.Nodes[0].State = true, "maintenance"
 		clitest.Group(s, "web").Unmanaged = true
-	}, nil, 0},
+		clitest.Group(s, "web").Stranded = "without n2, web would be DOWN until n2 is back: it is unmanaged"
+		clitest.Group(s, "db").Stranded = "without n1, db would be DOWN until n1 is back: n1 is in maintenance"
+	}, nil, 1},
 	{"maintenance-group", func(s *api.Status) {
 		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000}
 		clitest.Group(s, "web").Maintenance, clitest.Group(s, "web").Permanent = true, true

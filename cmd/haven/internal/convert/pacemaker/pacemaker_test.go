@@ -59,6 +59,18 @@ func TestWholeClusters(t *testing.T) {
 	}
 }
 
+// A node in standby makes the status a warning, so the plan must not wait for OK.
+func TestPlanDoesNotWaitForTheEndOfAStandby(t *testing.T) {
+	for state, want := range map[string]bool{"on": true, "off": false} {
+		cib := read(t, "web.xml")
+		cib.Text = []byte(strings.Replace(string(cib.Text), `uname="n2"/>`, `uname="n2">`+params("standby="+state)+"</node>", 1))
+		steps := fmt.Sprint(convert(t, cib, read(t, "two.conf"), registry).Plan.Steps)
+		if strings.Contains(steps, "failover-suspended") != want || strings.Contains(steps, "haven status -s") == want {
+			t.Errorf("standby=%s: %s", state, steps)
+		}
+	}
+}
+
 // set returns a set of pairs, given as name=value.
 func set(kind string, pairs ...string) string {
 	text := "<" + kind + ">"

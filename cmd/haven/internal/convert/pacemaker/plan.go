@@ -111,6 +111,9 @@ func (c *converter) adoptionSteps() []changeover.Step {
 	}
 
 	adoption := changeover.AdoptionSteps(&c.Cluster)
+	if len(early.Commands) > 0 {
+		changeover.AllowStandby(adoption)
+	}
 	return append(slices.Insert(adoption, 1, early), late) // the first starts Haven
 }
 
