@@ -152,3 +152,23 @@ func TestFailedStartStopsTheOtherDaemon(t *testing.T) {
 		}
 	}
 }
+
+// With manual fencing the status never becomes OK by itself, so the plan must not wait for that.
+func TestPlanEndsWithManualFencing(t *testing.T) {
+	c := pair(nil, nil)
+	AddManualFencing(&c.Cluster, []string{"n1", "n2"})
+	c.ExpectNoFailover()
+	wait := c.Plan.Steps[len(c.Plan.Steps)-1].Commands[0]
+	const manual = "echo WARN group-no-failover web"
+	for haven, ends := range map[string]bool{
+		manual:                                 true,
+		manual + "; echo CRIT group-down mail": false,
+		"return 69":                            false, // havend does not answer yet
+	} {
+		// The stand-in for timeout runs the loop in this shell, and the one for sleep ends it after a round.
+		fakes := `timeout() { eval "$4"; }; sleep() { exit 1; }; haven() { ` + haven + `; }; `
+		if err := exec.CommandContext(t.Context(), "sh", "-c", fakes+wait).Run(); (err == nil) != ends {
+			t.Errorf("with haven() { %s; }, the wait ends with %v", haven, err)
+		}
+	}
+}

@@ -160,11 +160,17 @@ func AdoptionSteps(c *config.Cluster) []Step {
 	}}
 }
 
-// AllowStandby lets the last of the AdoptionSteps pass although a standby leaves groups without a failover.
-func AllowStandby(steps []Step) {
-	wait := &steps[len(steps)-1]
-	wait.Description = "Wait until the status has no other problem than the standby. If this fails, haven status shows the cause and the fix."
-	wait.Commands[0] = WaitCommand(`! haven problem list | grep -v failover-suspended | grep -E "^(WARN|CRIT)" >/dev/null`)
+// AllowNoFailover lets the wait of the AdoptionSteps among steps end although groups cannot fail over. That is intended
+// for a standby, manual fencing or anti-affinity, but the status is not OK then.
+func AllowNoFailover(steps []Step) {
+	i := slices.IndexFunc(steps, func(s Step) bool { return s.awaitsAdoption })
+	if i < 0 {
+		return
+	}
+	steps[i].Description = "Wait until the only problem is that groups cannot fail over automatically. " +
+		"If this fails, haven status shows the cause and the fix."
+	steps[i].Commands[0] = WaitCommand(`problems=$(haven problem list) && ` +
+		`! echo "$problems" | grep -Ev "failover-suspended|group-no-failover" | grep -Eq "^(WARN|CRIT)"`)
 }
 
 // GroupNames lists the groups that satisfy test, as in "a, b and c". It returns "" if none does.

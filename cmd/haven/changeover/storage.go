@@ -63,6 +63,16 @@ func (c *Conversion) ProtectStorage(verified *config.Cluster, splitBrainAccepted
 	c.Warnings = slices.Insert(c.Warnings, 0, manualFailoverWarning(names, len(verified.Voters()) == 2))
 }
 
+// ExpectNoFailover adapts the plan if the configuration itself may leave a group without an automatic failover. Call it
+// after ProtectStorage.
+func (c *Conversion) ExpectNoFailover() {
+	isManual := slices.ContainsFunc(c.Cluster.Fencing, func(d config.FenceDevice) bool { return d.Agent == config.FenceManual })
+	keepsApart := slices.ContainsFunc(c.Cluster.Groups, func(g config.Group) bool { return len(g.Apart) > 0 })
+	if isManual || keepsApart {
+		AllowNoFailover(c.Plan.Steps)
+	}
+}
+
 // hasExposedStorage reports whether a group has storage, and neither fencing nor a watchdog stops an isolated owner.
 func hasExposedStorage(c *config.Cluster, group string) bool {
 	g, _ := c.Group(group)

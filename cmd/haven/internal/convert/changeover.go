@@ -106,6 +106,7 @@ func protectStorage(converted *changeover.Conversion, before string, splitBrainA
 	s := configure.Source{File: "haven.toml", Text: before + converted.Text()}
 	if r, _ := s.Read(); r != nil { // verifyConversion reports the errors that remain
 		converted.ProtectStorage(&r.Loaded.Cluster, splitBrainAccepted)
+		converted.ExpectNoFailover()
 	}
 }
 

@@ -112,7 +112,7 @@ func (c *converter) adoptionSteps() []changeover.Step {
 
 	adoption := changeover.AdoptionSteps(&c.Cluster)
 	if len(early.Commands) > 0 {
-		changeover.AllowStandby(adoption)
+		changeover.AllowNoFailover(adoption)
 	}
 	return append(slices.Insert(adoption, 1, early), late) // the first starts Haven
 }
