@@ -145,16 +145,6 @@ func (rc *reconciler) checkCandidateHistory(ctx context.Context) error {
 	return nil
 }
 
-// handleDivergence handles a server that has writes which its primary has not.
-func (rc *reconciler) handleDivergence(ctx context.Context, primary Peer, s observation, reason error) {
-	if rc.task.KeepData {
-		rc.reportCannotFollow(diag.Errorf("%w; it is not rewound, because it may have acknowledged writes "+
-			"from before a restore or a forced move, or from before Haven managed it", reason))
-		return
-	}
-	rc.rewind(ctx, primary, s.Port, reason)
-}
-
 // refuseForeign stops the replication of a server that has another database than the primary. Otherwise the server
 // could acknowledge commits.
 func (rc *reconciler) refuseForeign(ctx context.Context, s observation) error {

@@ -43,6 +43,8 @@ type fake struct {
 	copySize uint64       // of each directory
 	fill     func() error // is the work of Copy and Rewind
 
+	committedAlone bool
+
 	lingersUntil time.Time // until then, a process of the unit outlives the stopped server
 
 	disk        fakeDisk
@@ -192,8 +194,17 @@ var errSQL = errors.New("permission denied")
 
 func (f *fake) IsLastingError(err error) bool { return errors.Is(err, errSQL) }
 
-func (f *fake) Boot(ctx context.Context, superseded bool) error {
-	return f.call(ctx, "Boot", fmt.Sprint("boot ", superseded), replication.RoleDetached)
+func (f *fake) Boot(ctx context.Context, options BootOptions) error {
+	call := fmt.Sprint("boot ", options.Superseded)
+	if options.KeepData {
+		call += " with all data"
+	}
+	return f.call(ctx, "Boot", call, replication.RoleDetached)
+}
+
+func (f *fake) MayHaveCommittedAlone(context.Context) (alone bool, err error) {
+	f.set(func() { alone, err = f.committedAlone, f.errs["MayHaveCommittedAlone"] })
+	return alone, err
 }
 
 func (f *fake) Detach(ctx context.Context, _ bool) (replication.Position, error) {

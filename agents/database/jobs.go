@@ -249,7 +249,7 @@ func (rc *reconciler) rewind(ctx context.Context, primary Peer, port uint16, rea
 	case tried && time.Since(rc.asReplica.rewoundAt) < rewindRetryInterval:
 		rc.setError("the rewind failed and will be retried: %s", diag.Output(o.Error))
 	default:
-		rc.log.Warn("rewinding the database server; its diverged writes are moved aside", "reason", reason)
+		rc.log.Warn("rewinding the database server; the log of its unacknowledged writes is saved", "reason", reason)
 		if err := rc.launchJob(ctx, replication.RoleRewind, primary, port); err != nil {
 			rc.setError("cannot start the rewind: %v", err)
 			return

@@ -130,7 +130,7 @@ func (rc *reconciler) endRecovery(responds bool) {
 
 // bootWhileProgressing boots the server, and waits for as long as its recovery makes progress. It leaves a stalled
 // server running, and returns ErrStarting.
-func (rc *reconciler) bootWhileProgressing(ctx context.Context, superseded bool) error {
+func (rc *reconciler) bootWhileProgressing(ctx context.Context, options BootOptions) error {
 	rc.endRecovery(false)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -141,7 +141,7 @@ func (rc *reconciler) bootWhileProgressing(ctx context.Context, superseded bool)
 		}
 	})
 	defer stop()
-	err := rc.server().Boot(ctx, superseded)
+	err := rc.server().Boot(ctx, options)
 	if err != nil && ctx.Err() != nil {
 		return ErrStarting
 	}

@@ -81,7 +81,7 @@ func TestVolatileTablesAreOneFindingOfThePrimary(t *testing.T) {
 		first := finding()
 		f.set(func() { f.volatile.Emptied = []string{"a", "b", "c", "d", "e", "f", "g"} })
 		second := finding()
-		if first.Output != "a" || second.Output != "a, b, c, d, e and 2 more" || first.Cause != second.Cause {
+		if first.Output != "a" || second.Output != "a, b, c, d, e and 2 more" || first.Cause != second.Cause || first.Part == second.Part {
 			f.t.Errorf("got %+v, and then %+v", first, second)
 		}
 

@@ -93,10 +93,9 @@ type Server interface {
 	// IsLastingError reports whether an error of Observe is the server's answer, and is not caused by load or a shutdown.
 	// Such a server does not hang, and would give the same answer again.
 	IsLastingError(err error) bool
-	// Boot starts a stopped server read-only, replicating from nobody. superseded means that another
-	// node is known to have become a writable primary, so that writes which still wait for their acknowledgement may
-	// be dropped. It returns ErrNoData if the data directory is empty.
-	Boot(ctx context.Context, superseded bool) error
+	// Boot starts a stopped server read-only, replicating from nobody. It returns ErrNoData if the data directory is
+	// empty.
+	Boot(ctx context.Context, options BootOptions) error
 	// Detach ends the replication permanently, also across a restart, and returns the final position. It returns
 	// ErrStarting while the position is still growing, and ErrIncomplete if the server may have lost what it had
 	// acknowledged. wasPrimary means that this node had the primary last, or that no node has had the primary yet.

@@ -76,6 +76,7 @@ func (rc *reconciler) reportPosition(ctx context.Context, wasPrimary bool) time.
 
 	rc.report.Index = rc.task.Index
 	rc.report.Role = replication.RoleDetached
+	rc.report.RolledBack = errors.Is(err, ErrRolledBack)
 	if err == nil {
 		err = rc.disk.probe(limited, rc.server(), false)
 	}
@@ -228,7 +229,7 @@ func (rc *reconciler) boot(ctx context.Context) (started bool) {
 	rc.recordStop(stopUnknown)
 
 	superseded := !rc.task.Primary.IsZero() && !rc.task.Primary.Is(rc.Node) && !rc.task.Provisional
-	err := rc.bootWhileProgressing(ctx, superseded)
+	err := rc.bootWhileProgressing(ctx, BootOptions{Superseded: superseded, KeepData: rc.task.KeepData})
 	rc.bootBackoff = min(max(2*rc.bootBackoff, time.Second), maxBootBackoff)
 	rc.nextBoot = time.Now().Add(rc.bootBackoff)
 	rc.bootErr = nil

@@ -37,23 +37,23 @@ func NameTables(tables []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(tables[:maxTableNames], ", "), len(tables)-maxTableNames)
 }
 
-// findings returns one finding for each kind of table. The key of VolatileTables has no names, so that an acknowledgement
-// lasts while such tables come and go.
+// findings returns one finding for each kind of table. Its key depends on the tables' names, so that an acknowledgement
+// does not cover a table that is created later.
 func (v Volatile) findings() (found []problem.Problem) {
-	add := func(tables []string, part, headline, cause string) {
+	add := func(tables []string, kind, headline, cause string) {
 		if len(tables) == 0 {
 			return
 		}
 		found = append(found, problem.Problem{
 			Code:     replication.VolatileTables,
-			Subject:  problem.Subject{Part: part},
+			Subject:  problem.Subject{Part: kind + "/" + problem.PartOf(tables...)},
 			Headline: headline,
 			Cause:    cause,
 			Output:   diag.Output(NameTables(tables)),
 			Fix:      v.Fix,
 		})
 	}
-	add(v.Emptied, "emptied", "a failover can empty some tables",
+	add(v.Emptied, replication.EmptiedPart, "a failover can empty some tables",
 		"these tables can lose all their rows at a failover, a move or a restart")
 	add(v.NonTransactional, "non-transactional", "a crash can damage some tables",
 		"these tables have no transactions, so after a crash their rows can differ between the servers")
@@ -98,22 +98,43 @@ func (w *volatileWatch) findings(ctx context.Context, server Server) []problem.P
 	return w.found.findings()
 }
 
-// EmptiedByRestart returns the tables that lose their rows if Haven restarts this node's server of a resource. serves
-// reports whether that server accepts writes and has an application's data. It changes nothing, and needs no daemon.
-func (a *Agent) EmptiedByRestart(ctx context.Context, r config.Resource) (tables []string, serves bool) {
+// searchVolatile asks this node's server of a resource for its state and its volatile tables. It changes nothing, and
+// needs no daemon. The state may be valid despite an error.
+func (a *Agent) searchVolatile(ctx context.Context, r config.Resource) (State, Volatile, error) {
 	def, err := a.parseDefinition(r)
 	if err != nil {
-		return nil, false
+		return State{}, Volatile{}, err
 	}
 	d := a.newDatabase(def, r)
 	defer d.dropServer()
-	if s := d.probe(ctx); s.Role != replication.RolePrimary || s.Empty {
-		return nil, false
+	s := d.probe(ctx)
+	if s.err != nil || s.stopped() {
+		return s.State, Volatile{}, s.err
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	found, _ := blocking.Call(ctx, d.server().Volatile) // the restart is announced anyway
+	found, err := blocking.Call(ctx, d.server().Volatile)
+	return s.State, found, err
+}
+
+// EmptiedByRestart returns the tables that lose their rows if Haven restarts this node's server of a resource. serves
+// reports whether that server accepts writes and has an application's data. It changes nothing, and needs no daemon.
+func (a *Agent) EmptiedByRestart(ctx context.Context, r config.Resource) (tables []string, serves bool) {
+	s, found, _ := a.searchVolatile(ctx, r) // the restart is announced anyway
+	if s.Role != replication.RolePrimary || s.Empty {
+		return nil, false
+	}
 	return append(found.Emptied, found.Memory...), true
+}
+
+// VolatileFindings returns the findings about the volatile tables on this node's server of a resource, as in a Report.
+// Unlike a report, the result includes a table that was created a moment ago.
+func (a *Agent) VolatileFindings(ctx context.Context, r config.Resource) ([]problem.Problem, error) {
+	s, found, err := a.searchVolatile(ctx, r)
+	if s.Role != replication.RolePrimary {
+		found = Volatile{Memory: found.Memory, Fix: found.Fix} // a replica has no rows in the emptied tables
+	}
+	return found.findings(), err
 }
 
 // diagnoseServing returns the problem agents.Serving if the server is in use before Haven manages it.

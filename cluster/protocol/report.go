@@ -194,6 +194,8 @@ type DatabaseReport struct {
 	PrimaryEnded bool `json:"x,omitempty"`
 	// EndedInMaintenance means that the probe at the end of a maintenance has found that the primary has ended.
 	EndedInMaintenance bool `json:"xm,omitempty"`
+	// StoppedOnRequest means that the server is the last primary, and has not run as such since the group was stopped.
+	StoppedOnRequest bool `json:"xs,omitempty"`
 }
 
 // NeedsElection reports whether the database needs a new election before it can start again. r may be nil.

@@ -55,7 +55,8 @@ type Task struct {
 	// MayBeRestored means that the log no longer counts on the replicas, because an operator may have restored a backup
 	// on Primary. So the primary may have less data than before.
 	MayBeRestored bool
-	// KeepData forbids a rewind, because this server may have acknowledged writes that the primary lacks.
+	// KeepData forbids a rewind, and any other loss of writes, because this server may have acknowledged writes that the
+	// primary lacks.
 	KeepData bool
 	// Provisional means that Primary is not known to have become writable since the promotion. The promotion may still
 	// be withdrawn, so no other server may discard data yet.
@@ -102,8 +103,8 @@ type Report struct {
 	Unpromoted bool `json:"up,omitempty"`
 	// Empty means that the server has no data of any application, as after its installation, or no database at all.
 	Empty bool `json:"em,omitempty"`
-	// RolledBack means that the primary has lost data, although Task.MayBeRestored is not set. RolledBack is set only
-	// under Lead.
+	// RolledBack means that the primary has lost data, although Task.MayBeRestored is not set. RolledBack is set under
+	// Lead, and under Detach by a server that has no Position for that reason.
 	RolledBack bool `json:"rb,omitempty"`
 	// Position is set only under Detach, and only if the server could be promoted.
 	Position Position `json:"p,omitzero"`

@@ -19,15 +19,16 @@ import (
 //
 // After a crash MariaDB 10.6 and later can truncate the uncommitted transactions from its binary log, which are those
 // that waited for a replica. The server then follows without a new copy. The last primary must never do that: its
-// replicas may have those transactions (MDEV-33465).
-func (s *server) Boot(ctx context.Context, superseded bool) error {
+// replicas may have those transactions (MDEV-33465). Neither may a server that has committed without a replica: after
+// a power failure, its last acknowledged transactions look uncommitted too.
+func (s *server) Boot(ctx context.Context, boot database.BootOptions) error {
 	o, err := s.readOptions()
 	if err != nil {
 		return err
 	}
 	// The unit may create a new database, which suits only the first start of a primary.
 	errEmpty := diag.Errorf("%w in %s", database.ErrNoData, o.dataDir())
-	if superseded && !exists(o.inDataDir("mysql")) {
+	if boot.Superseded && !exists(o.inDataDir("mysql")) {
 		return errEmpty
 	}
 	var flags []string
@@ -35,7 +36,7 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 		flags = []string{"--read-only", "--skip-slave-start"}
 	}
 
-	if logs := o.crashedLogs(); superseded && o.maria && len(logs) > 0 {
+	if logs := o.crashedLogs(); boot.Superseded && !boot.KeepData && o.maria && len(logs) > 0 {
 		if err := s.startTruncating(ctx, o, logs, flags); err != nil {
 			s.Log.Warn("the server failed to discard unacknowledged commits; it may need a new copy of the data", "why", err)
 		}

@@ -21,7 +21,7 @@ import (
 var errNoHotStandby = diag.New("PostgreSQL has recovered, but is not accepting connections as a standby")
 
 // Boot implements database.Server. It drops no writes: only a rewind does.
-func (s *server) Boot(ctx context.Context, superseded bool) error {
+func (s *server) Boot(ctx context.Context, options database.BootOptions) error {
 	l, err := s.locate()
 	if err != nil {
 		return err
@@ -33,7 +33,7 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 	if err != nil {
 		return err
 	}
-	if !superseded && l.restorePending(before) {
+	if !options.Superseded && l.restorePending(before) {
 		s.Log.Warn("starting PostgreSQL with its recovery settings unchanged, because recovery.signal asks for a restore")
 		return s.start(ctx, l, false)
 	}
@@ -55,7 +55,7 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 	if err := s.stop(ctx, l, shutdown{}); err != nil {
 		return err
 	}
-	lastPrimary := before.State == stateShutDown && !superseded
+	lastPrimary := before.State == stateShutDown && !options.Superseded
 	if errors.Is(err, errNoHotStandby) || lastPrimary && s.limitOverrides(ctx, l) != "" {
 		if err := s.recoverSingleUser(ctx, l); err != nil {
 			return err

@@ -23,6 +23,25 @@ const (
 	rewindAppName = "haven rewind"
 )
 
+// committedAloneSetting is a custom setting that keeps the result of mayHaveCommittedAlone while the server is detached.
+const committedAloneSetting = "haven.committed_alone"
+
+// mayHaveCommittedAlone reports whether the server's files let it acknowledge commits without a replica, or did so before
+// Haven detached it. An administrator who promotes a server by hand has to make that change.
+func (l *layout) mayHaveCommittedAlone() bool {
+	waitsForNobody := l.settings["synchronous_standby_names"].Value == ""
+	return waitsForNobody || weakCommits(l.settings) || l.settings.On(committedAloneSetting)
+}
+
+// MayHaveCommittedAlone implements database.CommitAuditor.
+func (s *server) MayHaveCommittedAlone(context.Context) (bool, error) {
+	l, err := s.locate()
+	if err != nil {
+		return false, err
+	}
+	return l.mayHaveCommittedAlone(), nil
+}
+
 // Rewind implements database.Server.
 func (s *server) Rewind(ctx context.Context, primary database.Peer, aside string, progress database.Progress) error {
 	progress("waiting for a checkpoint on "+primary.Node, 0, 0)
@@ -147,8 +166,8 @@ func (s *server) forkTimeline(ctx context.Context, l *layout, avoid uint32) (h h
 }
 
 const readme = `The server on %[1]s wrote this WAL before another node became primary. The new primary has none of it from %[2]s on.
-Haven has rewound the server. With synchronous replication no client was told that these transactions had succeeded,
-unless a promotion was forced. To list the records (look for COMMIT), run this here:
+Haven has rewound the server. These transactions were still waiting for a replica when the failover happened.
+To list the records (look for COMMIT), run this here:
 
 %[3]s
 A record names its table as TABLESPACE/DATABASE/FILE: "select pg_filenode_relation(0, FILE)" gives the name.

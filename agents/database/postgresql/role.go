@@ -131,6 +131,9 @@ func (s *server) writeRoleFiles(l *layout, r role) error {
 	if isDetached && l.isStandalone() {
 		own[standaloneSetting] = "on"
 	}
+	if isDetached && l.mayHaveCommittedAlone() {
+		own[committedAloneSetting] = "on"
+	}
 	err := errors.Join(l.writeStandbySignal(), l.owner.Remove(l.dataPath("recovery.signal")))
 	if err != nil {
 		return err

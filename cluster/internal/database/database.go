@@ -8,6 +8,7 @@
 //   - A promotion is withdrawn only if its server is known never to have become writable ([Rules.Withdrawal]).
 //   - A replica counts as in sync only after it has compared its history with the primary's (isVerified).
 //   - No replica takes over from a primary that an operator may have restored (suspectRestore, trustsReplicas).
+//   - Only the former primary of an unforced synchronous failover may be rewound (electionKeepsAllWrites).
 package database
 
 import (

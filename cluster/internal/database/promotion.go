@@ -134,8 +134,7 @@ func (db Rules) AwaitedAnswer(g *state.Group) string {
 	d := db.State.DatabaseOf(g)
 	answered := func(n string) bool {
 		r := db.Nodes.Report(g, n)
-		neededPrimaryStarts := d.Primary.Is(n) && db.State.NeedsPrimary(g) && r.Role == replication.RoleStarting
-		return r.Index == d.Index && !neededPrimaryStarts
+		return r.Index == d.Index && !(d.Primary.Is(n) && db.awaitsPositionOfPrimary(g))
 	}
 	for _, n := range g.Spec.Nodes {
 		switch {
@@ -148,6 +147,12 @@ func (db Rules) AwaitedAnswer(g *state.Group) string {
 		}
 	}
 	return ""
+}
+
+// awaitsPositionOfPrimary reports whether the election needs the last primary's position, which is still to come.
+func (db Rules) awaitsPositionOfPrimary(g *state.Group) bool {
+	r := db.Nodes.Report(g, db.State.DatabaseOf(g).Primary.Member())
+	return db.State.NeedsPrimary(g) && r.Role == replication.RoleStarting || db.doubtsStoppedPrimary(g) && !r.RolledBack
 }
 
 // replicasSuffice reports whether the replicas can decide an election among themselves. A failed primary may
@@ -169,7 +174,7 @@ func (db Rules) whyIneligible(g *state.Group, b *ballot, node string) string {
 	case len(d.MayHaveDiverged) > 0:
 		return d.DescribeDivergence()
 	case reason == replication.NotInSync:
-		return whyNotInSync(g, d, other)
+		return db.whyNotInSync(g, other)
 	case db.lagsBehindOwner(g, node):
 		return "the primary does not confirm that it is in sync"
 	case reason == replication.OtherDatabase && b.Answers[node].Empty:
@@ -189,7 +194,8 @@ func (db Rules) whyIneligible(g *state.Group, b *ballot, node string) string {
 }
 
 // whyNotInSync explains why a server does not count as in sync with the server on the node primary.
-func whyNotInSync(g *state.Group, d *state.Database, primary string) string {
+func (db Rules) whyNotInSync(g *state.Group, primary string) string {
+	d := db.State.DatabaseOf(g)
 	switch {
 	case d.Primary.IsZero() && primary != g.Spec.Nodes[0]:
 		return fmt.Sprintf("the initial primary is on %s, from which %s has replicated", primary, g.Spec.Nodes[0])
@@ -197,8 +203,10 @@ func whyNotInSync(g *state.Group, d *state.Database, primary string) string {
 		return fmt.Sprintf("the initial primary is on %s, the group's first node", primary)
 	case d.Alone():
 		return d.WhyAlone()
-	case d.MayBeRestored:
+	case db.mayBeRestored(g):
 		return primary + " may have been restored during maintenance, and a failover would undo that"
+	case db.doubtsStoppedPrimary(g):
+		return primary + " may have been restored while the group was stopped, and a failover would undo that"
 	}
 	return "it is not in sync"
 }
@@ -286,6 +294,7 @@ func (db Rules) CompleteGrant(g *state.Group, p placement.Decision, r *state.Gra
 		}
 		reason, _ := b.WhyIneligible(r.Node)
 		r.Promotion.Forced = reason != replication.Eligible
+		r.Promotion.HasAllWrites = !r.Forced && db.electionKeepsAllWrites(g)
 		if !d.Primary.IsZero() && len(d.MayHaveDiverged) == 0 {
 			r.Promotion.Set = b.After(r.Node)
 		}
@@ -301,6 +310,15 @@ func (db Rules) CompleteGrant(g *state.Group, p placement.Decision, r *state.Gra
 		r.Promotion.WaitFor = g.OtherNodes(r.Node)
 	}
 	return true
+}
+
+// electionKeepsAllWrites reports whether the log may record that an eligible server has every acknowledged write, which
+// permits the rewind of the former primary. An asynchronous primary acknowledges writes by itself, and a restored one has
+// data that no replica has ever had.
+func (db Rules) electionKeepsAllWrites(g *state.Group) bool {
+	res, _ := g.Spec.Database()
+	_, tooNew := db.State.Lacks(&state.GrantRecord{Promotion: &state.Promotion{HasAllWrites: true}})
+	return !tooNew && res.Replication != config.Asynchronous && !db.State.DatabaseOf(g).MayBeRestored
 }
 
 // describePromotion returns the clause about the promotion that is appended to the reason of a grant.
@@ -369,8 +387,8 @@ func (db Rules) describeLoss(g *state.Group, node string) string {
 		return fmt.Sprintf("whatever was not carried over from the previous database to the new one on %s", node)
 	case r.HasOtherDatabase(b.Identity):
 		return fmt.Sprintf("all data of %s, because %s has a different database", b.Primary, node)
-	case d.MayBeRestored && !d.Primary.Is(node):
-		return fmt.Sprintf("whatever has been restored or written on %s since its server was stopped in maintenance", b.Primary)
+	case !db.trustsReplicas(g) && !d.Primary.Is(node):
+		return fmt.Sprintf("whatever has been restored or written on %s since its server was stopped", b.Primary)
 	case own.Known && old.Offset > own.Offset:
 		return fmt.Sprintf("the last %s written by %s", state.FormatDistance(own, old), b.Primary)
 	case b.complete && !own.Known && r.Error != "":

@@ -155,6 +155,27 @@ func TestCompleteForcedGrant(t *testing.T) {
 	}, electing)
 }
 
+func TestWhichPromotionPermitsARewind(t *testing.T) {
+	upgraded := func(f *fixture) { f.State.ClusterVersion = api.NewestVersion }
+	notUpgraded := func(f *fixture) { f.State.ClusterVersion = api.OldestVersion }
+	permits := func(r state.GrantRecord) func(*fixture) bool {
+		return func(f *fixture) bool {
+			if !f.CompleteGrant(f.group, placement.Decision{Node: r.Node}, &r) {
+				t.Error("there is no grant")
+			}
+			return r.Promotion.HasAllWrites
+		}
+	}
+	examples[bool]{
+		{"synchronous replication", nil, true},
+		{"strict replication", given{strict}, true},
+		{"asynchronous replication", given{asynchronous}, false},
+		{"an older member could not apply the grant", given{notUpgraded}, false},
+	}.check(t, permits(state.GrantRecord{Node: "b"}), electing, upgraded)
+	examples[bool]{{"a forced move", nil, false}}.check(t, permits(state.GrantRecord{Node: "b", Forced: true}), electing, upgraded)
+	examples[bool]{{"a restore", given{mayBeRestored}, false}}.check(t, permits(state.GrantRecord{Node: "a"}), electing, upgraded)
+}
+
 func TestGrantSaysWhyTheLastOwnerHasLost(t *testing.T) {
 	const want = "starting db on b: the primary has failed on a; promoting at position 100"
 	for _, code := range []placement.ReasonCode{placement.ReasonOlder, placement.ReasonPromotionRank} {

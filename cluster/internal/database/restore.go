@@ -31,6 +31,8 @@ func (db Rules) suspectRestore(g *state.Group, id state.StorageID) *state.Synchr
 	switch {
 	case stopped && inMaintenance, r.EndedInMaintenance:
 		cause = "has stopped during maintenance, and may have been restored"
+	case db.missedMaintenance(g):
+		cause = "was out of contact during maintenance, and may have been restored"
 	case primary.RolledBack && primary.Index == d.Index:
 		cause = "has gone back to an earlier state, for example after a restore"
 	default:
@@ -42,6 +44,43 @@ func (db Rules) suspectRestore(g *state.Group, id state.StorageID) *state.Synchr
 		Reason: fmt.Sprintf("the server of %s on %s %s; replicas count as in sync only after they have been compared with it",
 			g.Spec.Name, node, cause),
 	}
+}
+
+// missedMaintenance reports whether the primary may have been restored in a maintenance, although its node could not
+// report that. A daemon that is merely stopped in maintenance does not count before the maintenance ends: its server may
+// well be serving, and the commits would hang if the replicas were held back.
+func (db Rules) missedMaintenance(g *state.Group) bool {
+	d := db.State.DatabaseOf(g)
+	node := d.Primary.Member()
+	if node == "" || d.Electing || db.Nodes.MayAnswer(node) {
+		return false
+	}
+	isReplicating := func(replica string) bool { return db.Nodes.Report(g, replica).Role == replication.RoleReplica }
+	if slices.ContainsFunc(d.InSync, isReplicating) {
+		return false // the primary still has the replica's history
+	}
+	ns := db.State.Node(node)
+	if !db.State.IsManagedOn(g, node) {
+		return ns.FencedBoot != "" // the log forgets how a node has left once it is known to be off
+	}
+	return slices.Contains(g.LeftInMaintenance, node) || ns.ThawIndex > 0
+}
+
+// mayBeRestored reports whether the log suspects a restore of the primary, or is about to.
+func (db Rules) mayBeRestored(g *state.Group) bool {
+	return db.State.DatabaseOf(g).MayBeRestored || db.missedMaintenance(g)
+}
+
+// doubtsStoppedPrimary reports whether an operator may have restored the primary while the group was stopped. The server
+// ends the doubt by reporting its position, or a fault other than a rollback. After a rollback no server is eligible,
+// because only the operator knows whether it was intended.
+func (db Rules) doubtsStoppedPrimary(g *state.Group) bool {
+	d := db.State.DatabaseOf(g)
+	r := db.Nodes.Report(g, d.Primary.Member())
+	if !d.Electing || !r.StoppedOnRequest || r.Position.Known {
+		return false
+	}
+	return r.RolledBack || r.Error == ""
 }
 
 // ManualPromotion returns the record of a switchover that an operator has made by hand in maintenance, or nil. Its signs
@@ -74,17 +113,14 @@ func (db Rules) mayStillWrite(g *state.Group, node string) bool {
 }
 
 // trustsReplicas reports whether the replicas in sync take part in an election. After a possible restore, the replicas
-// take part only if the primary's data has been wiped, or if the operator has kept the primary's node out of the
-// election.
+// take part only if the primary's data has been wiped.
 func (db Rules) trustsReplicas(g *state.Group) bool {
-	d := db.State.DatabaseOf(g)
-	if !d.MayBeRestored {
+	if !db.mayBeRestored(g) && !db.doubtsStoppedPrimary(g) {
 		return true
 	}
-	node := d.Primary.Member()
-	r := db.Nodes.Report(g, node)
-	wiped := r.Empty && (r.Identity == "" || r.Identity != d.Identity)
-	return wiped || g.Owner == "" && db.State.Node(node).Maintenance
+	d := db.State.DatabaseOf(g)
+	r := db.Nodes.Report(g, d.Primary.Member())
+	return r.Empty && (r.Identity == "" || r.Identity != d.Identity)
 }
 
 // isVerified reports whether a node has found, under the current record, that its server has the primary's history.
@@ -118,6 +154,8 @@ func (db Rules) forceHint(g *state.Group, node string) string {
 		return " (" + command + " accepts the new database)"
 	case r.HasOtherDatabase(d.Identity):
 		return ""
+	case r.RolledBack && d.Primary.Is(node):
+		return " (" + command + " accepts the restored data)"
 	}
 	if distance := db.describeDistance(g, node); distance != "" {
 		return " (" + distance + ")"

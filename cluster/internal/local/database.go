@@ -23,6 +23,7 @@ type localDatabase struct {
 	// maintenanceEnded is set when maintenance ends. The field is cleared once the primary is found running, the server
 	// no longer has the duty to lead, or the log records that the data may have been restored.
 	maintenanceEnded bool
+	stoppedOnRequest bool // see protocol.DatabaseReport.StoppedOnRequest
 }
 
 // updateDatabase gives the server a new task if the log or the group's state requires a change.
@@ -64,6 +65,12 @@ func (ln *Node) assignTask(lg *localGroup, g *state.Group, res config.Resource) 
 	hasOtherDuty := ln.hasJoined() && task.Duty != replication.Lead
 	if hasOtherDuty || task.MayBeRestored || primaryRuns {
 		db.maintenanceEnded = false
+	}
+	switch {
+	case !task.Primary.Is(ln.Self), primaryRuns:
+		db.stoppedOnRequest = false
+	case !g.Wanted():
+		db.stoppedOnRequest = true
 	}
 	task.Index = db.task.Index // the comparison below must ignore Index
 	if entry == db.entry && reflect.DeepEqual(task, db.task) && reflect.DeepEqual(res, db.resource) {
@@ -115,10 +122,7 @@ func (ln *Node) taskOf(lg *localGroup, g *state.Group, res config.Resource) (t r
 	t.PromotedAt = d.Position
 	t.Provisional = d.Provisional
 	t.Forced = d.Forced
-	// A replica may notice that the primary was restored from a backup before the log records the restore. The replica
-	// must keep its data if no failover explains the divergence, that is, while the replica is in sync or the group
-	// should have no primary.
-	t.KeepData = slices.Contains(d.Unverified, ln.Self) || slices.Contains(d.InSync, ln.Self) || !g.Wanted()
+	t.KeepData = !ln.mayRewind(g, d)
 	_, inMaintenance := ln.freezeState(lg)
 	// Once the other cluster manager has stopped all resources of a foreign group, the election needs this server's
 	// position.
@@ -139,6 +143,15 @@ func (ln *Node) taskOf(lg *localGroup, g *state.Group, res config.Resource) (t r
 		t.Duty = replication.Follow
 	}
 	return t, d.Index
+}
+
+// mayRewind reports whether this node's server may discard the writes that the primary lacks. Only the failover away
+// from this node may explain such writes.
+func (ln *Node) mayRewind(g *state.Group, d *state.Database) bool {
+	// A server may notice that the primary was restored from a backup before the log records the restore in Unverified.
+	// The divergence then shows while the server is in sync, or while the group should have no primary.
+	mayFollowRestore := slices.Contains(d.Unverified, ln.Self) || slices.Contains(d.InSync, ln.Self) || !g.Wanted()
+	return slices.Contains(d.Rewindable, ln.Self) && !mayFollowRestore
 }
 
 // databaseResource returns the primary role of the group's database, or nil.
@@ -174,6 +187,7 @@ func (ln *Node) reportDatabase(lg *localGroup) *protocol.DatabaseReport {
 	}
 	r := &protocol.DatabaseReport{Report: db.report, PrimaryEnded: db.task.Duty == replication.Lead && lg.needsElection()}
 	r.EndedInMaintenance = r.PrimaryEnded && db.maintenanceEnded
+	r.StoppedOnRequest = db.stoppedOnRequest
 	r.Unpromoted = r.Unpromoted || db.elected && r.Role != replication.RolePrimary // no start has begun
 	r.Index = db.entry
 	// A server that is only watched has not been compared with the primary, even if the server is replicating.

@@ -127,11 +127,14 @@ func TestDutyOfAStandbyServer(t *testing.T) {
 
 func TestWhenADivergedReplicaKeepsItsData(t *testing.T) {
 	checkRules(t, postgres, []rule[bool]{
-		{"a replica that is out of sync may be rewound", asIs, false},
+		{"the former primary of a failover may be rewound", asIs, false},
+		{"any other server keeps its data", func(f *fixture) { f.record().Rewindable = nil }, true},
+		{"a server keeps its data after a restore", func(f *fixture) { f.record().Unverified = []string{"n1"} }, true},
 		{"a replica that is in sync keeps its data", func(f *fixture) { f.record().InSync = []string{"n1"} }, true},
 		{"the replica of a stopped group keeps its data", func(f *fixture) { f.logged.Target = state.TargetStopped }, true},
 	}, func(f *fixture, change func()) bool {
 		f.becomeReplica()
+		f.record().Rewindable = []string{"n1"}
 		change()
 		return f.nextTask().KeepData
 	})

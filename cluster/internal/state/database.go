@@ -48,6 +48,10 @@ type Database struct {
 	// node is not rewound, because the node may have acknowledged writes that the restore or the move has undone, or
 	// writes from before Haven took charge.
 	Unverified []string `json:"unverified,omitempty"`
+	// Rewindable lists the former primaries that have not been in sync since they were replaced, if no promotion since
+	// then can have lost an acknowledged write. No client was told that their surplus writes had succeeded. Haven rewinds
+	// no other server.
+	Rewindable []string `json:"rewindable,omitempty" since:"6"`
 	// MayHaveDiverged lists the nodes that may have written in another lineage, unknown to this log.
 	MayHaveDiverged []replication.Machine `json:"doubted,omitempty"`
 }
@@ -142,6 +146,7 @@ func (r *SynchronousRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	d.Identity = r.Identity
 	d.MayBeRestored = r.MayBeRestored
 	d.Unverified = r.Unverified
+	d.forbidRewind(r.Set.InSync...)
 	if r.Writable {
 		d.Provisional = false
 		d.Forced = false
@@ -205,6 +210,17 @@ func (d *Database) markUnverified(index uint64, node string) {
 	}
 }
 
+// forbidRewind removes nodes from Rewindable.
+func (d *Database) forbidRewind(nodes ...string) {
+	var remaining []string
+	for _, node := range d.Rewindable {
+		if !slices.Contains(nodes, node) {
+			remaining = append(remaining, node)
+		}
+	}
+	d.Rewindable = remaining
+}
+
 // markLost records that a node's copy is gone. Another machine may get the node's name.
 func (d *Database) markLost(index uint64, node string) {
 	if slices.Contains(d.InSync, node) {
@@ -214,6 +230,7 @@ func (d *Database) markLost(index uint64, node string) {
 	if d.Primary.Is(node) {
 		d.Primary.Lost = true
 	}
+	d.forbidRewind(node)
 	d.MayHaveDiverged = slices.Clone(d.MayHaveDiverged)
 	for i, machine := range d.MayHaveDiverged {
 		if machine.Is(node) {
@@ -259,6 +276,9 @@ func mergeDatabase(d *Database, index uint64, node string, former *Database, rep
 		return
 	}
 
+	if former.Alone() || former.Version.Epoch > d.Version.Epoch {
+		d.forbidRewind(node) // the other lineage may have acknowledged writes that only this node has
+	}
 	switch {
 	case replace:
 		version := d.Version

@@ -82,6 +82,8 @@ type Promotion struct {
 	Identity string               `json:"identity,omitempty"`
 	Position replication.Position `json:"position,omitzero"` // of the new primary
 	Forced   bool                 `json:"forced,omitempty"`  // the new primary may be missing acknowledged writes
+	// HasAllWrites means that the new primary is known to have every write that its predecessor has acknowledged.
+	HasAllWrites bool `json:"has_all_writes,omitempty" since:"6"`
 	replication.Set
 }
 
@@ -118,6 +120,7 @@ func (s *State) promote(at entryInfo, g *Group, r *GrantRecord) {
 		Position:   r.Promotion.Position,
 		AloneSince: at.timestamp,
 		Unverified: old.unverifiedAfter(g, r.Node, r.Forced),
+		Rewindable: old.rewindableAfter(r),
 
 		Provisional: !r.Adopted,
 		Forced:      r.Promotion.Forced,
@@ -135,14 +138,28 @@ func (s *State) promote(at entryInfo, g *Group, r *GrantRecord) {
 	}
 }
 
+// rewindableAfter returns Database.Rewindable for a promotion. If the promotion may lose writes, even an earlier primary
+// can have the only copy of some.
+func (d *Database) rewindableAfter(r *GrantRecord) (rewindable []string) {
+	if !r.Promotion.HasAllWrites {
+		return nil
+	}
+	for _, node := range slices.Concat(d.Rewindable, []string{d.Primary.Member()}) {
+		if node != "" && node != r.Node {
+			rewindable = append(rewindable, node)
+		}
+	}
+	return rewindable
+}
+
 // unverifiedAfter returns Database.Unverified for the promotion of a node.
 func (d *Database) unverifiedAfter(g *Group, node string, forced bool) (unverified []string) {
 	if d.Primary.IsZero() {
 		return g.OtherNodes(node) // a cloned machine has the same identity, but may have other writes
 	}
 	for _, other := range g.OtherNodes(node) {
-		// A forced move gives up the writes of former primaries. But a replica that is ahead of the chosen server may
-		// have the only surviving copy of acknowledged writes.
+		// After a forced move, a replica that is ahead of the chosen server may have the only surviving copy of
+		// acknowledged writes. A former primary is protected too, because it is not Rewindable.
 		mayHaveBeenPrimary := d.Primary.Is(other) || slices.Contains(d.MayHaveDiverged, replication.On(other))
 		if slices.Contains(d.Unverified, other) || forced && !mayHaveBeenPrimary {
 			unverified = append(unverified, other)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/replication"
 	"haven/config"
 )
 
@@ -69,7 +70,7 @@ func TestWithdrawal(t *testing.T) {
 func TestUnverifiedAfterPromotion(t *testing.T) {
 	restored := primaryReports(func(r *SynchronousRecord) { r.Unverified = []string{"n2", "n3"} })
 	verify(t, replicating(3), func(f *fixture) string { return strings.Join(f.database().Unverified, " ") }, []rule[string]{
-		{"all nodes may be rewound after an ordinary promotion", promoted("n2"), ""},
+		{"no node is listed after an ordinary promotion", promoted("n2"), ""},
 		{"the same holds if the last primary is elected again", promoted("n1"), ""},
 		{"force protects a replica that may be ahead", promotedByForce("n3"), "n2"},
 		{"force on the last primary protects all replicas", promotedByForce("n1"), "n2 n3"},
@@ -83,6 +84,35 @@ func TestUnverifiedAfterPromotion(t *testing.T) {
 		{"an added node is protected", steps(withNodes("n1", "n2"), withNodes("n1", "n2", "n3")), "n3"},
 		{"an added node is listed once", steps(restored, withNodes("n1", "n2"), withNodes("n1", "n2", "n3")), "n2 n3"},
 		{"the last primary needs no protection when it is added again", steps(withNodes("n2", "n3"), withNodes("n1", "n2", "n3")), ""},
+	})
+}
+
+// promotedWithAllWrites is an unforced promotion with synchronous replication.
+func promotedWithAllWrites(node string) step {
+	return steps(detached, func(f *fixture) {
+		grant := f.current(GrantRecord{Node: node, Uncontested: true})
+		grant.Promotion.HasAllWrites = true
+		f.commit(grant)
+	})
+}
+
+func TestWhoMayBeRewound(t *testing.T) {
+	returns := func(former Database) step {
+		return func(f *fixture) { rejoined("n1", Storage{StorageID: f.Storage[0].StorageID, Database: former})(f) }
+	}
+	n1 := replication.On("n1")
+	failedOver := steps(replicating(3), promotedWithAllWrites("n2"))
+	verify(t, failedOver, func(f *fixture) string { return strings.Join(f.database().Rewindable, " ") }, []rule[string]{
+		{"only the former primary", asGiven, "n1"},
+		{"also after a restart of the new primary", promotedWithAllWrites("n2"), "n1"},
+		{"also after a second failover", steps(withReplicas("n3"), promotedWithAllWrites("n3")), "n1 n2"},
+		{"not after it has been in sync again", withReplicas("n1"), ""},
+		{"not after a later promotion that may lose writes", promotedByForce("n3"), ""},
+		{"not a new machine with its name", copyLost("n1"), ""},
+		{"not a former primary that was lost", steps(withReplicas("n3"), copyLost("n2"), promotedWithAllWrites("n3")), "n1"},
+		{"also if it comes from another lineage", returns(Database{Primary: n1, Set: inSync("n2")}), "n1"},
+		{"not if it has continued alone there", returns(Database{Primary: n1}), ""},
+		{"not if it was promoted by force there", returns(Database{Primary: n1, Set: inSync("n3"), Version: Version{Epoch: 1}}), ""},
 	})
 }
 

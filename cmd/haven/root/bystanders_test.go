@@ -30,12 +30,18 @@ agent = "systemd:two"
 func harmingWeb(t *testing.T) (*clitest.Fixture, *bool) {
 	s := clitest.Office()
 	clitest.Group(&s, "db").Moved = "n1"
-	x := clitest.NewFixture(t, s)
-	changed := new(bool)
-	prediction := api.RequestResult{Changes: []api.Transition{{
+	return predicting(t, s, api.Transition{
 		Group: "web", What: api.TransitionRestart, From: "n2", To: "n2", Text: "web will restart on n2",
 		Stops: []string{"nginx", "10.0.0.100"}, Starts: []string{"10.0.0.100", "nginx"},
-	}}}
+	})
+}
+
+// predicting returns a cluster that predicts the same change for every command, and a flag that is set when a command
+// changes something.
+func predicting(t *testing.T, s api.Status, change api.Transition) (*clitest.Fixture, *bool) {
+	x := clitest.NewFixture(t, s)
+	changed := new(bool)
+	prediction := api.RequestResult{Changes: []api.Transition{change}}
 	x.Daemon.DryRunFunc = func([]api.Command) api.RequestResult { return prediction }
 	x.Daemon.RequestFunc = func(context.Context, api.Request) (api.RequestResult, error) {
 		*changed = true

@@ -203,6 +203,7 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, req 
 			return out, nil
 		}
 		bystanders := bystander.Find(*cf.view.Status(), preview.Changes, bystander.Named{Resources: out.Redefined})
+		bystanders = append(bystanders, bystander.FindEmptied(*cf.view.Status(), preview.Changes)...)
 		out.Objections = vet.Unconfirmed(out.Withdrawn, bystanders)
 	}
 	if len(out.Objections) > 0 {

@@ -44,10 +44,9 @@ type server struct {
 	unpromoted bool    // a start has begun, and has not made it writable
 	// standalone means that it has taken writes before Haven, and has not replicated or been promoted since.
 	standalone bool
-	keptAside  int // how often it has set data aside
-	// mustKeep holds writes that no rewind may take from this server: its own from before Haven, or acknowledged ones
-	// that the forced promotion of another replica has given up.
-	mustKeep history
+	// committedAlone means that its files show that it has not waited for a replica when it was last a primary.
+	committedAlone bool
+	keptAside      int // how often it has set data aside
 
 	running bool
 	readyAt time.Duration // until then it is starting
@@ -278,7 +277,8 @@ func (s *server) waitsFor(st *stream) bool {
 // acknowledge completes the commits that have been replicated far enough.
 func (s *server) acknowledge() {
 	upto := s.history.position()
-	if s.mode != config.Asynchronous && len(s.waitFor) > 0 {
+	s.committedAlone = s.mode == config.Asynchronous || len(s.waitFor) == 0
+	if !s.committedAlone {
 		upto = 0
 		for _, st := range s.streams {
 			if s.waitsFor(st) {
@@ -288,6 +288,7 @@ func (s *server) acknowledge() {
 	}
 	if upto > s.confirmed {
 		s.confirmed = upto
+		s.db.writes.recordConfirmed(s.promotion, upto)
 		s.observeWrites()
 		s.db.recordAcknowledged(s)
 	}
@@ -466,7 +467,7 @@ func (s *server) writeAsClone(writes string) error {
 		s.history.write(-1 - s.n.id)
 	}
 	s.standalone = true
-	s.mustKeep = slices.Clone(s.history)
+	s.db.writes.recordConfirmed(-1-s.n.id, s.history.position())
 	return err
 }
 

@@ -25,8 +25,7 @@ type databaseAgent struct {
 	reportDue bool // send a report even if nothing has changed
 	reported  replication.Report
 
-	start       promotionOrder      // the newest
-	lastPrimary replication.Machine // according to the newest election
+	start promotionOrder // the newest
 }
 
 // promotionOrder is what a start knew when it began. It may end much later, if its machine is suspended.
@@ -57,9 +56,6 @@ func (n *node) replicate(e protocol.Replicate) {
 	a.group = e.Group
 	if n.w.opts.Notes != nil {
 		n.w.opts.Notes(fmt.Sprintf("%8.3f   %s has the task %+v for %s", n.w.now.Seconds(), n.name, e.Task, e.Group))
-	}
-	if e.Task.Duty == replication.Detach {
-		a.lastPrimary = e.Task.Primary
 	}
 	a.task = e.Task
 	a.mode = e.Resource.Replication
@@ -194,7 +190,8 @@ func (s *server) follow(n *node, keepData bool) {
 	}
 	s.source = primary
 	available := primary.isActivePrimary() && s.reaches(primary)
-	if s.identity != primary.identity || !available || s.canFollow(primary) || keepData {
+	s.committedAlone = s.committedAlone && !(available && s.canFollow(primary))
+	if s.identity != primary.identity || !available || s.canFollow(primary) || keepData || s.committedAlone {
 		return
 	}
 	s.db.checkRewound(s, primary)
@@ -282,7 +279,7 @@ func (s *server) report() replication.Report {
 		r.Source = s.formerSource
 	}
 	lostData := s.rolledBack && (!a.done.MayBeRestored || !a.done.Primary.Is(s.n.name))
-	r.RolledBack = lostData && a.done.Duty == replication.Lead && s.isActivePrimary()
+	r.RolledBack = lostData && (a.done.Duty == replication.Lead && s.isActivePrimary() || a.done.Duty == replication.Detach)
 	if s.keptAside > 0 {
 		r.DivergedBackups = []string{"/var/lib/aside"}
 	}
@@ -318,8 +315,8 @@ func (s *server) trouble(lostData bool) (trouble, remedy string) {
 		return "the server needs a new copy of the data", newCopy
 	case hasSource && s.source.identity != s.identity:
 		return "the server has another database than the primary", newCopy
-	case hasSource && s.agent.done.KeepData && !s.canFollow(s.source):
-		return "the server has writes that the restored primary has not", newCopy
+	case hasSource && (s.agent.done.KeepData || s.committedAlone) && !s.canFollow(s.source):
+		return "the server has writes that the primary has not", newCopy
 	case lostData && s.agent.done.Duty == replication.Detach:
 		return "the server's data is older than it was", ""
 	case s.incomplete:

@@ -19,6 +19,8 @@ type writeRules struct {
 	ackedAt      time.Duration // when that last grew
 	lost         uint64        // how many acknowledged writes promotions have cost
 
+	confirmed map[int]uint64 // by promotion: the position up to which that primary has acknowledged its writes
+
 	promotions     int
 	primary        *server        // the one that was promoted last
 	request        promotionOrder // of its promotion
@@ -44,33 +46,25 @@ func (r *writeRules) hasUndoneWrites(s *server) bool {
 	return s.history.commonPrefix(r.undone) > r.undoneFrom
 }
 
-// checkRewound checks that a rewind does not destroy the last copy of acknowledged writes.
-func (db *database) checkRewound(s, primary *server) {
-	db.w.countCheck("I26")
-	kept := s.history.commonPrefix(s.mustKeep)
-	remaining := s.history.commonPrefix(primary.history)
-	switch {
-	case db.writes.hasUndoneWrites(s):
-		db.w.violate("I26", "%s rewinds its server of %s, which has acknowledged writes that a restore has undone", s.n.name, db.group)
-	case kept > remaining:
-		db.w.violate("I26", "%s rewinds its server of %s, which has %d acknowledged writes from before a forced move or from before Haven",
-			s.n.name, db.group, kept-remaining)
+// recordConfirmed notes that clients were told that a primary's writes up to a position have succeeded.
+func (r *writeRules) recordConfirmed(promotion int, position uint64) {
+	if r.confirmed == nil {
+		r.confirmed = map[int]uint64{}
 	}
+	r.confirmed[promotion] = position
 }
 
-// recordWritesToKeep notes which servers must keep the acknowledged writes that a forced promotion gives up. A former
-// primary may be rewound. So may a node of another lineage, because the log must assume that it has had a primary.
-func (db *database) recordWritesToKeep(promoted *server) {
-	acknowledged := db.writes.acknowledged
-	for _, s := range db.servers {
-		wasPrimary := s == db.writes.primary || promoted.agent.lastPrimary.Is(s.n.name)
-		hasMore := s.history.commonPrefix(acknowledged) > promoted.history.commonPrefix(acknowledged)
-		switch {
-		case wasPrimary:
-			s.mustKeep = nil
-		case promoted.agent.task.Forced && hasMore && s.n.lineage() == promoted.n.lineage():
-			s.mustKeep = slices.Clone(acknowledged)
+// checkRewound checks that a rewind undoes no write that any primary has acknowledged, whoever has promoted it.
+func (db *database) checkRewound(s, primary *server) {
+	db.w.countCheck("I26")
+	undoneFrom := s.history.commonPrefix(primary.history)
+	for _, t := range s.history {
+		if acknowledged := min(t.end, db.writes.confirmed[t.promotion]); acknowledged > undoneFrom {
+			db.w.violate("I26", "%s rewinds its server of %s, which has %d acknowledged writes that the primary lacks",
+				s.n.name, db.group, acknowledged-undoneFrom)
+			return
 		}
+		undoneFrom = max(undoneFrom, t.end)
 	}
 }
 
@@ -102,7 +96,6 @@ func (db *database) recordPromotion(s *server, foreign bool) {
 	case missing > 0:
 		w.tracef("%s loses %d acknowledged writes", db.group, missing)
 	}
-	db.recordWritesToKeep(s)
 	r.acknowledged.setPrefix(r.acknowledged, has)
 	r.lost += missing
 	r.promised = min(r.promised, has)

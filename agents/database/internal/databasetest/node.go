@@ -225,7 +225,7 @@ func (n *Node) Until(what string, try func(context.Context) error) {
 func (n *Node) EnsureRunning(superseded bool) (s database.State) {
 	n.t.Helper()
 	if n.Service.running() == nil {
-		n.Do("Boot", func(ctx context.Context) error { return n.Boot(ctx, superseded) })
+		n.Do("Boot", func(ctx context.Context) error { return n.Boot(ctx, database.BootOptions{Superseded: superseded}) })
 	}
 	n.Until("Observe", func(ctx context.Context) (err error) {
 		s, err = n.Observe(ctx)

@@ -36,8 +36,20 @@ func (env *Env) printDryRun(ctx context.Context, client *control.Client, before 
 	for _, x := range changes {
 		env.warnOfRisks(before, x.Group, x.To)
 	}
+	env.WarnOfEmptiedTables(before, changes)
 	env.PrintPrediction(changes)
 	return nil
+}
+
+// WarnOfEmptiedTables shows in a dry run which tables the predicted changes can empty.
+func (env *Env) WarnOfEmptiedTables(before api.Status, changes []api.Transition) {
+	if text := emptiedWarning(before, changes); text != "" {
+		env.PrintStep(strings.TrimSpace(text))
+	}
+}
+
+func emptiedWarning(before api.Status, changes []api.Transition) string {
+	return bystander.EmptiedWarning(bystander.FindEmptied(before, changes))
 }
 
 // warnOfRisks shows what a node has found that may keep a group from working there, such as a failed rehearsal.
@@ -92,19 +104,20 @@ func outageWarning(changes []api.Transition) string {
 }
 
 // EvacuationWarning returns what must be confirmed before a node gives up its groups, ending with a newline: that a group
-// would stay down, that resources on other nodes would stop, or that a node would be fenced. It returns "" if the node's
-// groups only move.
+// would stay down, that resources on other nodes would stop, that tables would be emptied, or that a node would be fenced.
+// It returns "" if the node's groups only move.
 func EvacuationWarning(before api.Status, node string, changes []api.Transition) string {
 	stops := bystander.Find(before, changes, bystander.Named{Nodes: []string{node}})
+	warning := FencingWarning(changes) + emptiedWarning(before, changes)
 	if text := cmp.Or(outageWarning(changes), bystander.Warning(stops)); text != "" {
-		return FencingWarning(changes) + text + "\n"
+		warning += text + "\n"
 	}
-	return FencingWarning(changes)
+	return warning
 }
 
 // ConfirmEffects asks for confirmation if the requests would stop or move a running resource that the command does not
-// name, if a group that is meant to run would stop and stay down, or if a silent node would be fenced.
-// It fails if the cluster would refuse one of the requests.
+// name, if a group that is meant to run would stop and stay down, if tables would be emptied, or if a silent node would be
+// fenced. It fails if the cluster would refuse one of the requests.
 func (env *Env) ConfirmEffects(ctx context.Context, w *WaitFlags, f ForceFlags, before api.Status, named bystander.Named,
 	requests ...api.Request) error {
 	evicts := slices.ContainsFunc(requests, func(req api.Request) bool { return req.Verb == api.RequestBan || req.Verb == api.RequestStandby })
@@ -122,11 +135,28 @@ func (env *Env) ConfirmEffects(ctx context.Context, w *WaitFlags, f ForceFlags, 
 	} else {
 		text = keptDownWarning(changes, requests) + text
 	}
-	text = strings.TrimSpace(FencingWarning(changes) + text)
+	text = strings.TrimSpace(FencingWarning(changes) + emptiedWarning(before, changes) + text)
 	if text == "" {
 		return nil
 	}
 	return env.Confirm(ctx, &ConfirmFlags{}, "yes", text)
+}
+
+// ConfirmEmptiedTables asks for confirmation if a request would empty tables. It is for a command that names everything
+// that it stops.
+func (env *Env) ConfirmEmptiedTables(ctx context.Context, f *ConfirmFlags, before api.Status, req api.Request) error {
+	hasDatabase := func(g api.GroupStatus) bool { return g.Database != nil }
+	if f.Confirmed() || !slices.ContainsFunc(before.Groups, hasDatabase) {
+		return nil
+	}
+	changes, err := Predict(ctx, env.Dial(), req)
+	if err != nil {
+		return err
+	}
+	if text := emptiedWarning(before, changes); text != "" {
+		return env.Confirm(ctx, f, "yes", strings.TrimSpace(text))
+	}
+	return nil
 }
 
 // FencingWarning describes the nodes that would be fenced, in whole lines. It returns "" if there are none.

@@ -161,8 +161,14 @@ func (in *invocation) send(ctx context.Context, w *cli.WaitFlags, verb api.Verb)
 	if err != nil {
 		return err
 	}
+	req := api.Request{Verb: verb}
+	if verb == api.RequestStopAll && !w.DryRun {
+		if err := in.env.ConfirmEmptiedTables(ctx, &in.confirm, report.Status, req); err != nil {
+			return err
+		}
+	}
 	in.sent = true
-	return in.env.SendRequests(ctx, in.client, w, report.Status, api.Request{Verb: verb})
+	return in.env.SendRequests(ctx, in.client, w, report.Status, req)
 }
 
 // warnOfOfflineNodes names the daemons that crmsh would have started over ssh.

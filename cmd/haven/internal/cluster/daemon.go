@@ -72,6 +72,7 @@ func (in *invocation) printDryRun(ctx context.Context, s api.Status) error {
 	for _, warning := range warnings {
 		fmt.Fprintln(in.env.Err, warning)
 	}
+	in.env.WarnOfEmptiedTables(s, changes)
 	in.env.PrintPrediction(changes)
 	return nil
 }

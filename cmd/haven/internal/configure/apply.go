@@ -284,6 +284,12 @@ func (ap *applier) questions(ctx context.Context, file string, preview control.A
 	if stops := bystander.Find(report.Status, preview.Changes, named); len(stops) > 0 {
 		texts = append(texts, bystander.Warning(stops))
 	}
+	if ap.dryRun {
+		ap.env.WarnOfEmptiedTables(report.Status, preview.Changes)
+	}
+	if stops := bystander.FindEmptied(report.Status, preview.Changes); len(stops) > 0 {
+		texts = append(texts, strings.TrimSpace(bystander.EmptiedWarning(stops)))
+	}
 	if ap.review != nil && !preview.Unchanged {
 		texts = append(texts, ap.review(preview)...)
 	}

@@ -42,7 +42,7 @@ On a replica, the command waits until the server replicates again. The database
 cannot fail over to this node meanwhile. On the primary, the command restarts
 the whole group, which is down until the server is back. To shorten that
 downtime, move the group to another node first. The command asks for
-confirmation if other groups would stop too.
+confirmation if the restart would empty tables, or stop other groups.
 
 Exit codes: 0 the server is running again, 1 it is not, or the restart was
 refused.`

@@ -3,6 +3,7 @@ package database
 import (
 	"cmp"
 	"context"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -33,6 +34,9 @@ func databaseRestartCommand(env *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := confirmEmptiedTables(cmd.Context(), env, &confirm, db); err != nil {
+				return err
+			}
 			if err := confirmRestart(cmd.Context(), env, &confirm, db); err != nil {
 				return err
 			}
@@ -41,8 +45,34 @@ func databaseRestartCommand(env *cli.Env) *cobra.Command {
 	})
 }
 
+// confirmEmptiedTables asks if the restart of this node's server would empty tables, unless their problem is
+// acknowledged. That also happens in maintenance, because the server restarts as a standby.
+func confirmEmptiedTables(ctx context.Context, env *cli.Env, confirm *cli.ConfirmFlags, db localServer) error {
+	if confirm.Confirmed() || !db.isActive {
+		return nil
+	}
+	report, err := env.Dial().Status(ctx)
+	if err != nil {
+		return err
+	}
+	g, server := findServer(report.Status, db.group.Name, report.Node)
+	if g.Database == nil {
+		return nil
+	}
+	findings := server.Findings // the last known ones, in case the server does not respond
+	resource, _ := db.group.Database()
+	if current, err := db.agent.VolatileFindings(ctx, resource); err == nil {
+		reportOf := func(string) replication.Report { return replication.Report{Findings: current} }
+		findings = replication.Findings(g.Name, []string{report.Node}, report.Node, reportOf)[report.Node]
+	}
+	if text := bystander.EmptiedWarning(bystander.Emptied(report.Status, g, findings)); text != "" {
+		return env.Confirm(ctx, confirm, "yes", strings.TrimSpace(text))
+	}
+	return nil
+}
+
 // confirmRestart asks if the restart of this node's server would stop other groups, which only the restart of a primary
-// can.
+// can. It does not ask about tables, for which the caller has queried the server itself.
 func confirmRestart(ctx context.Context, env *cli.Env, confirm *cli.ConfirmFlags, db localServer) error {
 	if confirm.Confirmed() || !db.isActive {
 		return nil
@@ -54,6 +84,11 @@ func confirmRestart(ctx context.Context, env *cli.Env, confirm *cli.ConfirmFlags
 	g, _ := report.FindGroup(db.group.Name)
 	if g.Owner != report.Node || g.State != api.GroupRunning || !report.IsManaged(g, g.Owner) {
 		return nil
+	}
+	for i := range report.Groups {
+		if report.Groups[i].Name == g.Name {
+			report.Groups[i].Database = nil
+		}
 	}
 	named := bystander.Named{Groups: []string{g.Name}}
 	return env.ConfirmEffects(ctx, &cli.WaitFlags{}, cli.ForceFlags{}, report.Status, named, api.Request{Verb: api.RequestRestart, Group: g.Name})
