@@ -65,11 +65,7 @@ func Complete(c *config.Cluster, reg *Registry) problem.List {
 	for gi := range c.Groups {
 		g := &c.Groups[gi]
 		for ri := range g.Resources {
-			found := reg.checkResource(NewReview(c, g, ri))
-			if !reg.options.Witness {
-				found = append(found, localDataWarning(g, ri)...)
-			}
-			for _, p := range found {
+			for _, p := range reg.checkResource(NewReview(c, g, ri)) {
 				problems = append(problems, groupResource{group: g, resource: &g.Resources[ri]}.locate(p))
 			}
 		}

@@ -2,54 +2,75 @@ package agents
 
 import (
 	"fmt"
-	"path"
-	"slices"
 	"strings"
 
 	"haven/config"
 	"haven/problem"
 )
 
-// knownDatabase describes a well-known database server.
-type knownDatabase struct {
-	pattern     string // matches the name of its unit, init script or OCF agent
-	replacement string // the resource that replicates it, if there is one; %s stands for the matched name
-}
-
-var knownDatabases = []knownDatabase{
-	{"postgresql@*", "primary::%s"},
-	{"postgresql-[0-9]*", "primary::%s"},
-	{"postgresql", "primary::postgresql@VERSION-main"},
-	{"pgsql", "primary::postgresql@VERSION-main"},
-	{"mariadb", "primary::%s"},
-	{"mysql", "primary::%s"},
-	{"mysqld", "primary::%s"},
-	{"redis", ""},
-	{"redis-server*", ""},
-	{"valkey", ""},
-	{"valkey-server*", ""},
-	{"mongod", ""},
-	{"mongodb", ""},
-}
-
-// localDataWarning returns a warning if the i-th resource is a database server that would fail
-// over without its data.
-func localDataWarning(g *config.Group, i int) []problem.Problem {
-	name := strings.TrimSuffix(baseName(g.Resources[i].Agent), ".service")
-	known := slices.IndexFunc(knownDatabases, func(d knownDatabase) bool {
-		matched, _ := path.Match(d.pattern, name)
-		return matched
-	})
-	isStorage := func(r config.Resource) bool { return r.Exclusive || r.Provides == config.ProvidesMount }
-	if known < 0 || len(g.Nodes) < 2 || slices.ContainsFunc(g.Resources[:i], isStorage) {
+// CheckLocalDatabases refuses the groups of c whose database would fail over without its data. Call it after Complete.
+//
+// A group that the active configuration already has in that form only gets a warning, because it must keep running, and
+// must not block other changes. The cluster keeps such a group on its node. active may be nil.
+func (reg *Registry) CheckLocalDatabases(c, active *config.Cluster) (problems problem.List) {
+	if reg.options.Witness {
 		return nil
 	}
-
-	fix := "put the storage that holds its data before it in the group's line"
-	if replacement := knownDatabases[known].replacement; replacement != "" {
-		fix = fmt.Sprintf("use %s instead, which replicates it (/usr/share/doc/haven/reference/databases.md), or %s",
-			strings.Replace(replacement, "%s", name, 1), fix)
+	for i := range c.Groups {
+		g := &c.Groups[i]
+		r := g.LocalDatabase()
+		if r == nil {
+			continue
+		}
+		p := problem.Problem{
+			Code:     Invalid,
+			Subject:  problem.Subject{Part: "data"},
+			Level:    reg.refusalLevel(),
+			Headline: "this database has neither storage nor replication, so after a failover it would serve whatever data the other node has",
+			Fix:      localDatabaseFix(g, r),
+		}
+		if hasLocalDatabase(active, g.Name, r.Agent) {
+			p.Level = problem.Warn
+		}
+		problems = append(problems, groupResource{group: g, resource: r}.locate(p))
 	}
-	return []problem.Problem{Warningf("data", "this is a database, but no resource before it in the line provides its data, "+
-		"so after a failover it serves whatever data the other node has; %s", fix)}
+	return problems
+}
+
+// hasLocalDatabase reports whether a group of c has a local database with this agent. c may be nil.
+func hasLocalDatabase(c *config.Cluster, group, agent string) bool {
+	if c == nil {
+		return false
+	}
+	g, _ := c.Group(group)
+	r := g.LocalDatabase()
+	return r != nil && r.Agent == agent
+}
+
+func localDatabaseFix(g *config.Group, r *config.Resource) string {
+	fixes := []string{
+		"put the storage that holds its data before it in the group's line",
+		fmt.Sprintf("if the nodes share the data in another way, such as the server's own replication, set shared_data = true in group %q "+
+			"(with Heartbeat's files: add the line shared_data on to ha.cf; in Pacemaker's terms: give it the meta attribute shared_data=true)", g.Name),
+	}
+	if unit := replicableUnit(r); unit != "" {
+		replicate := fmt.Sprintf("use primary::%s instead, which replicates it (/usr/share/doc/haven/reference/databases.md)", unit)
+		fixes = append([]string{replicate}, fixes...)
+	}
+	return strings.Join(fixes, "\n   or: ")
+}
+
+// replicableUnit returns the unit with which the agent primary would replicate a database server, or "" if it cannot.
+func replicableUnit(r *config.Resource) string {
+	name := strings.TrimSuffix(baseName(r.Agent), ".service")
+	switch r.DatabaseServer() {
+	case "mariadb", "mysql", "mysqld":
+		return name
+	case "postgresql", "postgres", "pgsql":
+		if name == r.DatabaseServer() { // this unit only starts the units of the servers
+			return "postgresql@VERSION-main"
+		}
+		return name
+	}
+	return ""
 }

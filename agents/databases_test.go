@@ -8,29 +8,71 @@ import (
 	"haven/problem"
 )
 
-func TestStrandedData(t *testing.T) {
+// clusterWithLine returns a cluster whose only group has these resources, and two nodes.
+func clusterWithLine(line string) *config.Cluster {
+	g := config.Group{Name: "db", Nodes: []string{"n1", "n2"}}
+	for word := range strings.FieldsSeq(line) {
+		r, _ := config.ParseWord(word)
+		r.Exclusive = IsStorage(r.Agent)
+		g.Resources = append(g.Resources, r)
+	}
+	return &config.Cluster{Groups: []config.Group{g}}
+}
+
+func TestLocalDatabasesAreRefused(t *testing.T) {
+	const needsStorage = "put the storage"
+	reg := NewRegistry(Options{})
 	for line, want := range map[string]string{
 		"10.0.0.100 mariadb":                         "use primary::mariadb instead",
+		"mariadb@shop":                               "use primary::mariadb@shop instead",
 		"systemd:postgresql@15-main.service":         "use primary::postgresql@15-main instead",
+		"postgresql-16":                              "use primary::postgresql-16 instead",
 		"ocf:heartbeat:pgsql":                        "use primary::postgresql@VERSION-main instead",
-		"lsb:redis-server":                           "has; put the storage",
-		"mongod":                                     "has; put the storage",
+		"mysql Filesystem::/dev/sdb1":                "use primary::mysql instead",
+		"lsb:redis-server":                           needsStorage,
+		"redis_6379":                                 needsStorage,
+		"firebird3.0":                                needsStorage,
+		"ocf:heartbeat:db2":                          needsStorage,
+		"mongod":                                     needsStorage,
 		"drbddisk::r0 Filesystem::/dev/drbd0 mysql":  "",
 		"srv-db.mount mysql":                         "",
 		"primary::mariadb":                           "",
 		"primary::postgresql@15-main redis-sentinel": "",
+		"mysql-proxy":                                "",
 	} {
-		g := config.Group{Nodes: []string{"n1", "n2"}}
-		for word := range strings.FieldsSeq(line) {
-			r, _ := config.ParseWord(word)
-			r.Exclusive = IsStorage(r.Agent)
-			g.Resources = append(g.Resources, r)
+		got := reg.CheckLocalDatabases(clusterWithLine(line), nil)
+		isRefused := len(got) == 1 && got[0].Level == problem.Crit && strings.HasPrefix(got[0].Fix, want)
+		if want == "" && len(got) > 0 || want != "" && !isRefused {
+			t.Errorf("%s: got %v, want %q", line, got, want)
 		}
-		if got := problem.List(localDataWarning(&g, len(g.Resources)-1)).Error(); !strings.Contains(got, want) || want == "" && got != "" {
-			t.Errorf("%s: got %q, want %q", line, got, want)
+	}
+}
+
+func TestLocalDatabasesThatAreNotRefused(t *testing.T) {
+	shared, single := clusterWithLine("mariadb"), clusterWithLine("mariadb")
+	shared.Groups[0].SharedData = true
+	single.Groups[0].Nodes = []string{"n1"}
+	local := clusterWithLine("10.0.0.100 mariadb")
+	for name, c := range map[string]struct {
+		options      Options
+		file, active *config.Cluster
+		want         problem.Level
+	}{
+		"shared data":               {file: shared, want: problem.OK},
+		"a group that never moves":  {file: single, want: problem.OK},
+		"a witness":                 {options: Options{Witness: true}, file: local, want: problem.OK},
+		"the start of a daemon":     {options: Options{Lenient: true}, file: local, want: problem.Warn},
+		"an existing group":         {file: local, active: clusterWithLine("mariadb"), want: problem.Warn},
+		"another database":          {file: local, active: clusterWithLine("redis"), want: problem.Crit},
+		"the removal of the key":    {file: local, active: shared, want: problem.Crit},
+		"the removal of the volume": {file: local, active: clusterWithLine("srv-db.mount mariadb"), want: problem.Crit},
+	} {
+		got := problem.OK
+		for _, p := range NewRegistry(c.options).CheckLocalDatabases(c.file, c.active) {
+			got = max(got, p.Level)
 		}
-		if g.Nodes = g.Nodes[:1]; localDataWarning(&g, len(g.Resources)-1) != nil {
-			t.Errorf("%s: a warning for a group that never moves", line)
+		if got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
 }

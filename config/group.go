@@ -44,6 +44,10 @@ type Group struct {
 	// Each word is the name of a ServiceCheck instead, which is in Needs.
 	Everywhere []string `json:"everywhere,omitempty"`
 
+	// SharedData is the operator's word that every node may serve the group's database, although the line has neither
+	// storage nor replication for it; see LocalDatabase.
+	SharedData bool `json:"shared_data,omitempty" since:"6"`
+
 	// MoveByWeight moves the running group to a node whose failing checks weigh less, also without AutoFailback.
 	MoveByWeight bool `json:"move_by_weight,omitempty"`
 	// Preference is the penalty for each position that a node is behind the first one in the line. Failing

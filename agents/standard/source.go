@@ -68,7 +68,11 @@ func (s Source) Read() (*Reading, error) {
 
 	var errs problem.List
 	r.Warnings = r.Loaded.Warnings
-	for _, p := range agents.Complete(&r.Loaded.Cluster, r.Registry) {
+	found := agents.Complete(&r.Loaded.Cluster, r.Registry)
+	if s.Active != nil {
+		agents.KeepTraits(&r.Loaded.Cluster, s.Active)
+	}
+	for _, p := range append(found, r.Registry.CheckLocalDatabases(&r.Loaded.Cluster, s.Active)...) {
 		if p.Code == agents.MissingPrerequisite && r.Node != "" {
 			if g, _ := r.Loaded.Cluster.Group(p.Group); !slices.Contains(g.Nodes, r.Node) {
 				continue // the group never runs on this node
@@ -85,9 +89,6 @@ func (s Source) Read() (*Reading, error) {
 		}
 	}
 
-	if s.Active != nil {
-		agents.KeepTraits(&r.Loaded.Cluster, s.Active)
-	}
 	r.Warnings = slices.Concat(r.Warnings, hookWarnings(r.Loaded, r.Node), checkWarnings(r.Loaded, r.Node))
 	moreErrs, moreWarnings := consistency.DefaultRequires(&r.Loaded.Cluster, r.Loaded.At)
 	errs = append(errs, moreErrs...)

@@ -88,6 +88,7 @@ var groupKeys = section[config.Group]{
 	// table.reads turns this shorthand into the keys above.
 	custom[config.Group]{name: "reads", format: func(*config.Group) string { return "" }},
 	valueKey("split_brain", func(g *config.Group) *bool { return &g.SplitBrain }, table.accepted, formatAccepted),
+	boolKey("shared_data", func(g *config.Group) *bool { return &g.SharedData }),
 	valueKey("hooks", func(g *config.Group) *config.GroupHooks { return &g.Hooks }, table.groupHooks, formatGroupHooks).
 		comparedBy(diffGroupHooks),
 }

@@ -46,7 +46,7 @@ var withPacemaker = directive{
 	fix:        "run cibadmin --query >cib.xml, then haven convert pacemaker cib.xml",
 }
 
-// directives lists every ha.cf directive of Heartbeat 3.0.6.
+// directives lists every ha.cf directive of Heartbeat 3.0.6, and shared_data, which only Haven knows.
 var directives = map[string]directive{
 	"node": {advice: config.Supported, perNode: true, fix: "use node n1 n2, the names as in uname -n", set: addNode},
 	"keepalive": {advice: config.Supported, fix: "use keepalive 2, or keepalive 500ms",
@@ -140,6 +140,8 @@ var directives = map[string]directive{
 	"use_apphbd":              ignored("the systemd watchdog supervises the daemon"),
 	"normalpoll":              ignored("the daemon is event-driven"),
 
+	"shared_data": {advice: config.Supported, fix: "use shared_data on or off", set: setSharedData},
+
 	"crm":                   withPacemaker,
 	"pacemaker":             withPacemaker,
 	"crm_daemon_dir":        ignored(notePacemakerOnly),
@@ -190,6 +192,11 @@ func setPort(cf *haCF, args []string, _ problem.Place) error {
 
 func setRealtime(cf *haCF, args []string, _ problem.Place) (err error) {
 	cf.realtime, err = parseBool(args[0])
+	return err
+}
+
+func setSharedData(cf *haCF, args []string, _ problem.Place) (err error) {
+	cf.sharedData, err = parseBool(args[0])
 	return err
 }
 

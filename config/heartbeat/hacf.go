@@ -26,6 +26,7 @@ type haCF struct {
 	port              int
 	realtime          bool
 	failback          bool
+	sharedData        bool
 	nodes             []string
 	links             []*link
 	pings             []pingNode

@@ -59,6 +59,7 @@ func TestLackOfFailoverIsOneProblem(t *testing.T) {
 		{"apart", pair(strandedBy(placement.ReasonApart)), "group-no-failover web placement"},
 		{"no watchdog", pair(strandedBy(placement.ReasonNoWatchdog)), "group-no-failover web watchdog"},
 		{"old data", pair(strandedBy(placement.ReasonOlder)), "group-no-failover web"},
+		{"a local database", pair(strandedBy(placement.ReasonLocalData)), "database-on-local-disk web"},
 		{"an absent node", pair(strandedBy(placement.ReasonNotIn), nodeIs(1, api.NodeLeft)), "node-shut-down n2"},
 		{"a lost vote", pair(strandedBy(placement.ReasonReady), lostWitness, fragile), "node-shut-down w1"},
 		{"a spare vote is no cause", pair(strandedBy(placement.ReasonApart), lostWitness), "node-shut-down w1, group-no-failover web placement"},

@@ -23,7 +23,7 @@ func (c *Coordinator) dataLossOfMove(g *state.Group, node string) string {
 	if loss := c.databases().DataLossOfMove(g, node); loss != "" {
 		return loss
 	}
-	reason := c.log.State.WhyOutdated(g, node)
+	reason := cmp.Or(c.log.State.WhyOutdated(g, node), c.log.State.WhyDataIsElsewhere(g, node))
 	if copyState := c.peers.report(node, g.Spec.Name).CopyState; copyState.Stale {
 		reason = cmp.Or(reason, copyState.Unfit)
 	}

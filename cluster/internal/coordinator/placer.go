@@ -402,6 +402,14 @@ func (pl *placer) moveIsHeldUp(g *state.Group) bool {
 
 // whyExcluded returns why a node must not run a group, or a zero Reason.
 func (pl *placer) whyExcluded(g *state.Group, node string) api.Reason {
+	if cause := pl.coordinator.log.State.WhyDataIsElsewhere(g, node); cause != "" && !g.IsForcedTo(node) {
+		return placement.ReasonOn(node, placement.ReasonLocalData, "it cannot run", cause)
+	}
+	return pl.whyUnavailable(g, node)
+}
+
+// whyUnavailable returns why a node could not run a group even if it had the group's data, or a zero Reason.
+func (pl *placer) whyUnavailable(g *state.Group, node string) api.Reason {
 	no := func(code placement.ReasonCode, format string, a ...any) api.Reason {
 		return api.Reason{Node: node, Code: code, Text: fmt.Sprintf(format, a...)}
 	}

@@ -163,7 +163,7 @@ func (s *State) cleanUpGroup(req *appliedRequest) {
 	g.forgetStrayStorage(req.Resource, req.Node)
 	g.Halted = ""
 	g.LeftBadPath = ""
-	if g.Owner == "" {
+	if g.Owner == "" && s.localDatabase(g) == nil {
 		g.Last = "" // placement must not prefer the node on which the group failed last
 		g.Destination = ""
 	}

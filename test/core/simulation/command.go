@@ -24,6 +24,7 @@ import (
 //	        [monitor=D] [check=TYPE] [latency=D of a call] [power=NODE whose supply it shares]
 //	group NAME "PREFERRED RESOURCE…" [requires=nothing|quorum|fencing] [auto_failback] [move_by_weight] [nodes=…] [limit=N]
 //	        [on_failure=…] [failure_timeout=D] [start=D stop=D monitor=D] [copies: drbddisk is replicated, see copystate]
+//	        [local_data: a database such as mysqld does not get shared_data]
 //	        [units: their own timeouts apply, so a slow-start or slow-stop may exceed start and stop]
 //	        [preference=WEIGHT] [needs=CHECK[:WEIGHT|:strict],…] [apart=GROUP[:WEIGHT],…] [after=GROUP,…]
 //	        [hooks[=D that each takes; beyond 30s they fail]]

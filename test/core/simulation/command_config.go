@@ -140,7 +140,7 @@ func (c *command) group() error {
 		MonitorTimeout: 5 * time.Second,
 		OnFailure:      config.FailRestart, FailureLimit: 3, FailureTimeout: 10 * time.Minute,
 	}
-	only, copies := false, false
+	only, copies, localData := false, false, false
 	var db database
 	sample.Replication = config.Synchronous
 	err := c.options(func(key, value string) (err error) {
@@ -159,6 +159,8 @@ func (c *command) group() error {
 			g.Hooks, err = allHooks(value)
 		case "copies":
 			copies = true
+		case "local_data":
+			localData = true
 		case "volatile":
 			db.volatile = true
 		case "separate":
@@ -192,6 +194,7 @@ func (c *command) group() error {
 		}
 	}
 	w.addResources(&g, line[1:], sample, copies)
+	g.SharedData = g.LocalDatabase() != nil && !localData // otherwise a name such as mysqld would keep a group from moving
 	if primary, ok := g.Database(); ok {
 		w.configureDatabase(name, primary, db)
 	}

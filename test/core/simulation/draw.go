@@ -426,7 +426,7 @@ func (d *generator) resources(i int) (members []string, storage bool) {
 	case 2:
 		members = []string{address, "apache"}
 	case 3:
-		members = []string{"mysqld", address, "proftpd"}
+		members = []string{"squid", address, "proftpd"}
 	case 4:
 		members = []string{"exim", "spamd"}
 	case 5:

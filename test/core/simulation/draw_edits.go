@@ -75,7 +75,7 @@ func (d *generator) editCluster(seed uint64) *layout {
 	}
 
 	l.options = " start=30s stop=10s replication=" + pick(d, "synchronous", "synchronous", "strict", "asynchronous")
-	lines := [][]string{{"10.0.9.1", "10.0.9.2", "apache"}, {"exim", "spamd"}, {"10.0.9.3"}, {"redis", "10.0.9.4", "haproxy"}}
+	lines := [][]string{{"10.0.9.1", "10.0.9.2", "apache"}, {"exim", "spamd"}, {"10.0.9.3"}, {"memcached", "10.0.9.4", "haproxy"}}
 	d.random.Shuffle(len(lines), func(i, j int) { lines[i], lines[j] = lines[j], lines[i] })
 	lines = lines[:1+d.random.IntN(3)]
 	lines = slices.Insert(lines, 0, d.linesWithData()...)

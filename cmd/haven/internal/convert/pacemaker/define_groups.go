@@ -166,6 +166,9 @@ func (d *draft) move(m *member, to *line) error {
 	if d.holdsData(m) { // no storage accepts split brain just because other storage does
 		to.SplitBrain = from.SplitBrain && (to.SplitBrain || !slices.ContainsFunc(to.members, d.holdsData))
 	}
+	if m.DatabaseServer() != "" && from.SharedData {
+		to.SharedData = true
+	}
 	d.Regrouped = appendNew(d.Regrouped, from.Name)
 	d.Heirs = appendNew(d.Heirs, to.Name)
 	from.members = without(from.members, m)

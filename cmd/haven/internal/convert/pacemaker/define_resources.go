@@ -278,6 +278,8 @@ func applyGroupSetting(d *draft, m *member, name, value string) error {
 		return err
 	case name == "split_brain" && value == "accepted":
 		m.line.SplitBrain = true
+	case name == sharedDataAttribute:
+		m.line.SharedData = parseBool(value, false)
 	case name == "requires" && value == "fencing":
 		m.line.Requires = config.RequiresFencing
 		m.line.RequiresExplicit = true

@@ -40,6 +40,7 @@ func (c *converter) convertGroups() {
 	c.sortGroups()
 	c.placeGroups()
 	c.convertRelations()
+	c.convertSharedData()
 	c.finishSensors()
 
 	for _, l := range c.groups {

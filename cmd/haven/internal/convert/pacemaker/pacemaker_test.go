@@ -179,7 +179,7 @@ var examples = []example{
 		lacks: []string{"[resources", "g_web"}, warned: []string{"instead of the 100s that pcs and crmsh set"}},
 	{name: "what a word cannot say gets a table",
 		resources: resource("fs", "ocf:heartbeat:Filesystem", params("device=s:/a", "directory=/my files")) +
-			resource("db", "systemd:mariadb", ops("5min", "10s")) + resource("www", "ocf:heartbeat:nginx", ops("20s", "5s")),
+			resource("db", "systemd:mariadb", meta("shared_data=true"), ops("5min", "10s")) + resource("www", "ocf:heartbeat:nginx", ops("20s", "5s")),
 		has:   []string{`directory = "/my files"`, "[resources.mariadb]\nstart = ", `monitor = { interval = "5s" }`},
 		lacks: []string{"OCF_RESOURCE_INSTANCE", "10s", "20s"}},
 	{name: "an interface without a mask", resources: resource("vip", "ocf:heartbeat:IPaddr2", params("ip=10.0.0.100", "nic=eth0:1")),

@@ -23,6 +23,9 @@
           </operations>
         </primitive>
         <primitive id="test-db" class="systemd" type="postgresql@15-test">
+          <meta_attributes id="test-db-meta">
+            <nvpair id="test-db-shared_data" name="shared_data" value="true"/>
+          </meta_attributes>
           <operations>
             <op id="test-db-monitor-10s" name="monitor" interval="10s" timeout="20s"/>
           </operations>
@@ -39,6 +42,9 @@
           </operations>
         </primitive>
         <primitive id="live-db" class="systemd" type="postgresql@15-main">
+          <meta_attributes id="live-db-meta">
+            <nvpair id="live-db-shared_data" name="shared_data" value="true"/>
+          </meta_attributes>
           <operations>
             <op id="live-db-monitor-10s" name="monitor" interval="10s" timeout="20s"/>
           </operations>

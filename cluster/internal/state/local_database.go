@@ -1,0 +1,41 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// A new configuration may not have a database without storage or replication, but an older one can. On another node such
+// a database would serve unrelated data, so its group stays where it has run last.
+
+// localDatabase returns the resource that ties a group to its node, or nil. Until the cluster can store the key
+// shared_data, an operator has no way to say that the data is shared after all, and the group moves as it always has.
+func (s *State) localDatabase(g *Group) *config.Resource {
+	r := g.Spec.LocalDatabase()
+	if r == nil || api.FindNovelty(config.Group{SharedData: true}).Since > s.ClusterVersion {
+		return nil
+	}
+	return r
+}
+
+// WhyDataIsElsewhere returns why a node lacks the data of the group's local database, or "".
+func (s *State) WhyDataIsElsewhere(g *Group, node string) string {
+	r := s.localDatabase(g)
+	if r == nil {
+		return ""
+	}
+	home := cmp.Or(g.Owner, g.Last)
+	if len(g.Granted) == 0 {
+		home = cmp.Or(home, g.Spec.Nodes[0]) // the group has never run
+	}
+	switch home {
+	case node:
+		return ""
+	case "":
+		return r.Name + " has neither storage nor replication, and the node that has its data is unknown or was replaced"
+	}
+	return fmt.Sprintf("%s has neither storage nor replication, so its data is only on %s", r.Name, home)
+}

@@ -1,0 +1,34 @@
+package state
+
+import (
+	"strings"
+	"testing"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+func TestWhereALocalDatabaseHasItsData(t *testing.T) {
+	mariadb := []config.Resource{{Name: "mariadb", Agent: "mariadb"}}
+	for name, c := range map[string]struct {
+		group Group
+		want  string // the nodes that have the data
+	}{
+		"a group that has never run starts on its first node": {Group{}, "n1"},
+		"the owner has the data":                              {Group{Owner: "n2", Last: "n1", Granted: mariadb}, "n2"},
+		"the previous owner keeps the data":                   {Group{Last: "n2", Granted: mariadb}, "n2"},
+		"the machine with the data was replaced":              {Group{Granted: mariadb}, ""},
+	} {
+		s := State{ClusterVersion: api.NewestVersion}
+		c.group.Spec = config.Group{Nodes: []string{"n1", "n2"}, Resources: mariadb}
+		var got []string
+		for _, node := range c.group.Spec.Nodes {
+			if s.WhyDataIsElsewhere(&c.group, node) == "" {
+				got = append(got, node)
+			}
+		}
+		if strings.Join(got, " ") != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
