@@ -27,6 +27,9 @@ const (
 
 // Waiter follows the effect of requests. It is not safe for concurrent use.
 type Waiter struct {
+	// Excused names groups that the requests are not meant to bring up, so that they may stay down. Set it before Wait.
+	Excused []string
+
 	updates <-chan update
 	stop    context.CancelFunc
 	before  Report // the status from before the requests
@@ -83,7 +86,7 @@ func (w *Waiter) Close() { w.stop() }
 // has news, and before a node is reset. Call Wait once.
 func (w *Waiter) Wait(ctx context.Context, requests []api.Request, accepted []api.RequestResult,
 	show func(string)) ([]api.RequestResult, error) {
-	run := newWaitRun(requests, accepted, show)
+	run := newWaitRun(requests, accepted, w.Excused, show)
 	defer run.stopTimers()
 	limit := time.NewTicker(MaxWait)
 	defer limit.Stop()
@@ -160,7 +163,7 @@ type waitRun struct {
 	settle, quiet, idle *time.Timer
 }
 
-func newWaitRun(requests []api.Request, accepted []api.RequestResult, show func(string)) *waitRun {
+func newWaitRun(requests []api.Request, accepted []api.RequestResult, excused []string, show func(string)) *waitRun {
 	run := &waitRun{
 		show: show, idleTimeout: IdleTimeout,
 		settle: time.NewTimer(settleTime), quiet: time.NewTimer(quietTime), idle: time.NewTimer(IdleTimeout),
@@ -170,6 +173,7 @@ func newWaitRun(requests []api.Request, accepted []api.RequestResult, show func(
 		a := &awaited{request: req, accepted: accepted[i]}
 		if a.accepted.Code == api.CodeOK && (!a.accepted.Unchanged || req.Verb == api.RequestConfig) {
 			a.goal = goal.New(req, a.accepted)
+			a.goal.Excuse(excused)
 		}
 		run.requests = append(run.requests, a)
 	}

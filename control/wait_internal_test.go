@@ -8,7 +8,7 @@ import (
 
 func TestReachedGoalIsEvaluatedAgain(t *testing.T) {
 	requests := []api.Request{{Verb: api.RequestConfig, Group: "web"}, {Verb: api.RequestConfig, Group: "mail"}}
-	run := newWaitRun(requests, make([]api.RequestResult, len(requests)), func(string) {})
+	run := newWaitRun(requests, make([]api.RequestResult, len(requests)), nil, func(string) {})
 	defer run.stopTimers()
 	for _, web := range []api.GroupState{api.GroupRunning, api.GroupStopping} {
 		run.observe(Report{Status: api.Status{Quorum: true, Groups: []api.GroupStatus{

@@ -11,6 +11,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/control/health"
+	"haven/internal/diag"
 	"haven/internal/phrase"
 )
 
@@ -121,7 +122,7 @@ func (a *Activity) Outcomes() (outcomes []api.GroupOutcome) {
 			continue
 		}
 		outcome := api.GroupOutcome{Group: g.Name, Text: describeGroup(g) + a.Remarks(g.Name)}
-		if g.State == api.GroupRunning {
+		if StateOf(g) == api.GroupRunning {
 			outcome.Node = g.Owner
 			outcome.Downtime = x.downtime.Milliseconds()
 		}
@@ -134,7 +135,7 @@ func (a *Activity) Outcomes() (outcomes []api.GroupOutcome) {
 // group needs and that fail on its node. Each clause begins with a semicolon.
 func (a *Activity) Remarks(group string) string {
 	x := a.groups[group]
-	if x == nil || !x.changed || x.last.State != api.GroupRunning {
+	if x == nil || !x.changed || StateOf(x.last) != api.GroupRunning {
 		return ""
 	}
 	text := cmp.Or(recoveryRemark(x.last), serviceRemark(a.latest, x.last))
@@ -205,6 +206,9 @@ func unhealthyRemark(x api.GroupStatus) (text string) {
 func describeGroup(x api.GroupStatus) string {
 	if names, node := operationsOf(x); len(names) > 0 {
 		return fmt.Sprintf("%s is %s%s (%s)%s", x.Name, x.State, phrase.On(node), strings.Join(names, ", "), progressRemark(x))
+	}
+	if r, found := deadResource(x); found {
+		return fmt.Sprintf("%s is DOWN%s: %s: %s", x.Name, phrase.On(x.Owner), r.Name, diag.Join(r.Reason, r.Output))
 	}
 	switch {
 	case staysRunning(x):

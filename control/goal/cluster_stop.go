@@ -67,7 +67,7 @@ func (g *Goal) checkClusterStarted(s api.Status) Progress {
 			return progress
 		case progress.Code != api.CodeOK:
 			failures = append(failures, progress)
-		default:
+		case StateOf(x) == api.GroupRunning:
 			running++
 			fresh = fresh || progress.Fresh
 		}

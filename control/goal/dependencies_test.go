@@ -48,8 +48,8 @@ func TestGoalIncludesDependents(t *testing.T) {
 	}
 	s := chain(running, waiting, waiting)
 	s.Groups[1].Why = []api.Reason{{Node: "n1", Code: placement.ReasonBanned}}
-	if p := goal.Evaluate(s); !p.Final || p.Code != api.CodeOK {
-		t.Errorf("it waits for groups that cannot start: %+v", p)
+	if p := goal.Evaluate(s); !p.Final || p.Code != api.CodeUnsatisfied {
+		t.Errorf("the restart has left groups that cannot start: %+v", p)
 	}
 	s = chain(running, running, running)
 	s.Groups[0].Grant, s.Groups[0].Why = 12, []api.Reason{{Code: placement.ReasonHeldUp}}

@@ -23,6 +23,7 @@ type Goal struct {
 	moved    bool // a move has been seen in force
 	fencing  bool // fencing has been seen in progress
 	boot     string
+	excused  []string // see Excuse
 }
 
 // New returns the goal of a request that the cluster has accepted with that result.
@@ -38,6 +39,8 @@ type Progress struct {
 	Code  api.Code // if Final: api.CodeOK, or why the goal cannot be reached
 	Text  string   // the new state, the failure, or what is pending
 }
+
+func (p Progress) isReached() bool { return p.Final && p.Code == api.CodeOK }
 
 func done(format string, a ...any) Progress {
 	return Progress{Final: true, Code: api.CodeOK, Text: fmt.Sprintf(format, a...)}
@@ -86,7 +89,7 @@ func (g *Goal) failedFrozen(x api.GroupStatus) Progress {
 		cancel = "\nto cancel the command: " + undo
 	}
 	return failed(api.CodeUnsatisfied, "%s is still %s%s; the command takes effect when Haven manages it again\ncause: %s%s",
-		x.Name, x.State, phrase.On(x.Owner), cause, cancel)
+		x.Name, StateOf(x), phrase.On(x.Owner), cause, cancel)
 }
 
 // Evaluate compares a status with the goal. It must be given the statuses in their order.
@@ -106,8 +109,11 @@ func (g *Goal) Evaluate(s api.Status) Progress {
 		return pending("the coordinator has not reported the new configuration yet")
 	}
 	progress := g.checkSubject(s)
-	if progress.Final && progress.Code == api.CodeOK && g.movesGroups() {
+	if progress.isReached() && g.movesGroups() {
 		progress = g.awaitOthers(s, progress)
+	}
+	if progress.isReached() && g.movesGroups() {
+		progress = g.requireRunning(s, progress)
 	}
 	progress.Busy = !progress.Final && g.busy(s)
 	return progress
@@ -175,7 +181,7 @@ func (g *Goal) checkObstacles(s api.Status, x api.GroupStatus, waiting Progress)
 	if x.HasReason(placement.ReasonFrozen) {
 		bannedElsewhere := g.request.Verb == api.RequestBan && x.Owner != g.node()
 		if bannedElsewhere || g.request.Verb == api.RequestClear || g.request.Verb == api.RequestCleanup {
-			return done("%s is %s%s, and is not managed", x.Name, x.State, phrase.On(x.Owner))
+			return done("%s is %s%s, and is not managed", x.Name, StateOf(x), phrase.On(x.Owner))
 		}
 		return g.failedFrozen(x)
 	}
@@ -211,8 +217,7 @@ func (g *Goal) node() string { return cmp.Or(g.accepted.Node, g.request.Node) }
 
 // checkPromotion returns v, unless the group has a new primary that is not ready yet.
 func (g *Goal) checkPromotion(s api.Status, x api.GroupStatus, v Progress) Progress {
-	reached := v.Final && v.Code == api.CodeOK
-	if reached && x.State == api.GroupRunning && x.Grant > g.accepted.Index {
+	if v.isReached() && x.State == api.GroupRunning && x.Grant > g.accepted.Index {
 		return afterPromotion(s, x, v)
 	}
 	return v
@@ -331,9 +336,10 @@ func (g *Goal) checkMoved(x api.GroupStatus) Progress {
 func afterFailedMove(x api.GroupStatus) string {
 	switch {
 	case x.Moved == "":
-		return fmt.Sprintf("%s is %s%s, and the move was cleared", x.Name, x.State, phrase.On(x.Owner))
+		return fmt.Sprintf("%s is %s%s, and the move was cleared", x.Name, StateOf(x), phrase.On(x.Owner))
 	case staysRunning(x):
-		return fmt.Sprintf("%s is still running on %s, and the move remains in effect; undo: haven resource clear %[1]s", x.Name, x.Owner)
+		return fmt.Sprintf("%s is still %s on %s, and the move remains in effect; undo: haven resource clear %[1]s",
+			x.Name, StateOf(x), x.Owner)
 	case x.IsExcludedEverywhere():
 		return x.Name + " is DOWN: no other node can run it"
 	}
@@ -477,13 +483,6 @@ func (g *Goal) checkEvacuated(s api.Status, n api.NodeStatus) Progress {
 	undo := Undo(g.request, g.accepted)
 	if len(stranded) == 0 {
 		return done("node %s is in standby; undo: %s", n.Name, undo)
-	}
-	for _, x := range s.Groups {
-		isNew := func(f api.Failure) bool { return f.Index > g.accepted.Index }
-		if slices.Contains(stranded, x.Name) && slices.ContainsFunc(x.Failures, isNew) {
-			return failed(api.CodeUnsatisfied, "node %s is in standby, but %s failed to start elsewhere; undo: %s",
-				n.Name, x.Name, undo)
-		}
 	}
 	return done("node %s is in standby; no other node can run %s; undo: %s", n.Name, strings.Join(stranded, ", "), undo)
 }
@@ -630,10 +629,10 @@ func (g *Goal) checkManaged(s api.Status, x api.GroupStatus) Progress {
 		return pending("probing %s", x.Name)
 	}
 	where := ""
-	if x.State == api.GroupRunning {
+	if StateOf(x) == api.GroupRunning {
 		where = phrase.On(x.Owner)
 	}
-	return done("%s is no longer %s; it is %s%s", x.Name, word, x.State, where)
+	return done("%s is no longer %s; it is %s%s", x.Name, word, StateOf(x), where)
 }
 
 // Undo returns the command that takes back a request with that result, or "" if there is none.

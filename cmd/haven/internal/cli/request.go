@@ -26,6 +26,8 @@ type WaitFlags struct {
 	// Preparatory means that the requests only prepare a larger change, whose command prints its own result. Their results
 	// are then printed only if they fail.
 	Preparatory bool
+	// Excused names groups that the command is not meant to bring up, so that they may stay down.
+	Excused []string
 }
 
 // AddTo adds --no-wait, --timeout and --dry-run to cmd, and returns cmd.
@@ -131,6 +133,7 @@ func (env *Env) SendRequests(ctx context.Context, client *control.Client, w *Wai
 			return err
 		}
 		defer waiter.Close()
+		waiter.Excused = w.Excused
 	}
 	ctx, cancel, err := w.Limit(ctx)
 	if err != nil {

@@ -233,8 +233,9 @@ func (ap *applier) awaitGroups(ctx context.Context, a control.Applied, groups []
 	return ap.waiter.Wait(ctx, requests, slices.Repeat([]api.RequestResult{a.RequestResult}, len(requests)), func(step string) { ap.progress("%s", step) })
 }
 
-// affectedGroups returns the groups that a configuration is predicted to start, change or stop. If the configuration
-// stops a group, the groups that cannot start count too: they may replace the stopped group.
+// affectedGroups returns the groups that a configuration is predicted to start, change or stop. The groups that
+// cannot start count too, except for one whose missing prerequisites the operator has accepted, unless that group may
+// replace a stopped one.
 func affectedGroups(a control.Applied) (names []string) {
 	stopsGroup := slices.ContainsFunc(a.Changes, func(x api.Transition) bool { return x.What == api.TransitionStop })
 	for _, x := range a.Changes {
@@ -245,8 +246,9 @@ func affectedGroups(a control.Applied) (names []string) {
 			if !hasSuccessor(a, x) { // otherwise the successor's outcome counts
 				names = append(names, x.Group)
 			}
-		case api.TransitionNowhere:
-			if stopsGroup {
+		case api.TransitionNowhere, api.TransitionWait:
+			isAccepted := slices.ContainsFunc(a.MissingDependencies, func(p problem.Problem) bool { return p.Group == x.Group })
+			if x.From == "" && (stopsGroup || !isAccepted) {
 				names = append(names, x.Group)
 			}
 		}

@@ -20,14 +20,16 @@ or Heartbeat. It puts this node in standby until it reboots, without waiting or
 asking. If no daemon is running, it runs COMMAND instead.`
 
 const onlineHelp = `Ends the standby of a node, so that it can run groups again. It also ends an
-unfinished "haven node reboot". Without a name, the command acts on this node.`
+unfinished "haven node reboot". Without a name, the command acts on this node.
+It exits with 113 if a group that may run on the node stays down.`
 
 const maintenanceHelp = `Puts a node in maintenance, or with --all the whole cluster. Without a name, the
 command acts on this node. To end the maintenance, run "haven node ready".`
 
 const readyHelp = `Ends the maintenance of a node. Without a name, the command acts on this node. A
 maintenance that began with --all must end with --all. Haven probes the
-resources before it starts or stops anything.
+resources before it starts or stops anything. The command exits with 113 if a
+group that may run on the node is down afterwards.
 
 The command asks for confirmation if a node that does not respond would then be
 fenced. To prevent the fencing, start havend on that node first.`

@@ -8,6 +8,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/haven/internal/cli"
+	"haven/control/goal"
 )
 
 func renewCommand(env *cli.Env) *cobra.Command {
@@ -44,6 +45,7 @@ func renew(ctx context.Context, env *cli.Env, w *cli.WaitFlags) error {
 				"havend was not restarted, because %s is %s; when it is online, run: haven node renew", n.Name, n.State)
 		}
 	}
+	w.Excused = groupsNotRunning(report.Status)
 	if !skipMaintenance {
 		if err := env.SendRequests(ctx, client, w, report.Status, api.Request{Verb: api.RequestMaintenance, Node: report.Node}); err != nil {
 			return err
@@ -60,4 +62,14 @@ func renew(ctx context.Context, env *cli.Env, w *cli.WaitFlags) error {
 		return nil
 	}
 	return env.SendRequests(ctx, client, w, report.Status, api.Request{Verb: api.RequestReady, Node: report.Node})
+}
+
+// groupsNotRunning returns the groups that are down already, which is no failure of the renewal.
+func groupsNotRunning(s api.Status) (names []string) {
+	for _, g := range s.Groups {
+		if goal.StateOf(g) != api.GroupRunning {
+			names = append(names, g.Name)
+		}
+	}
+	return names
 }

@@ -9,6 +9,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/internal/cli"
 	"haven/control"
+	"haven/control/goal"
 )
 
 // Location is one line of locate.
@@ -68,19 +69,16 @@ func explainUnknownState(s api.Status) string {
 }
 
 func locate(g api.GroupStatus, resource string) Location {
-	l := Location{Group: g.Name, Resource: resource, State: string(g.State)}
+	l := Location{Group: g.Name, Resource: resource, State: string(goal.StateOf(g))}
 	if resource == "" {
-		if g.State == api.GroupRunning {
+		if goal.StateOf(g) == api.GroupRunning {
 			l.Node = g.Owner
 		}
 		return l
 	}
 	for _, r := range g.Resources {
 		if r.Name == resource && g.State != api.GroupUnknown { // otherwise the resource may run on another node
-			state := r.State
-			if r.FoundStopped {
-				state = api.ResourceStopped
-			}
+			state := goal.StateOfResource(r)
 			l.State = string(state)
 			if state == api.ResourceRunning {
 				l.Node = r.Node

@@ -25,5 +25,6 @@ func TestLocateResourceThatWasFoundStopped(t *testing.T) {
 	web := clitest.Group(&s, "web")
 	web.Unmanaged = true
 	web.Resources[len(web.Resources)-1].FoundStopped = true
-	clitest.Golden(t, "locate-found-stopped", clitest.NewFixture(t, s).Show(t, "resource locate web/nginx"))
+	clitest.Golden(t, "locate-found-stopped", clitest.NewFixture(t, s).Show(t, "resource locate web/nginx",
+		"resource locate web", "--json resource locate web"))
 }
