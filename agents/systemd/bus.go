@@ -19,7 +19,7 @@ import (
 
 // bus is a connection to systemd (org.freedesktop.systemd1(5)).
 type bus interface {
-	// Peek reads only ID, Load, Active, Sub and Job. It is much faster than Query, for which
+	// Peek reads only ID, Load, Active, Sub, Job and JobType. It is much faster than Query, for which
 	// systemd searches its directories.
 	Peek(ctx context.Context, unit string) (state, error)
 	// PeekMain also reads a service's Type and MainPID.
@@ -40,6 +40,8 @@ type bus interface {
 	// running scope.
 	Scope(ctx context.Context, unit, description string, pid int, done chan<- string) (job uint32, err error)
 	Attach(ctx context.Context, unit string, pid int) error
+	// Companion creates a scope for this process that stops with the service and before it, and queues its start.
+	Companion(ctx context.Context, unit, description string, service state, done chan<- string) (job uint32, err error)
 	// Hold queues the start of an idle transient service that is ordered after the units and before the target.
 	Hold(ctx context.Context, unit, description string, after []string) error
 	// Launch queues the start of a transient service that runs a command.
@@ -69,6 +71,7 @@ type state struct {
 	Active           string // active, reloading, inactive, failed, activating, deactivating
 	Sub              string // finer, and different for each type
 	Job              uint32 // the queued or running job; 0: none
+	JobType          string // start, stop, restart, …; only Peek sets it
 	DropIns          []string
 	TriggeredBy      []string // units whose events start this unit
 	NeedDaemonReload bool     // its files have changed since systemd has read them
@@ -215,7 +218,7 @@ func (c *connection) Peek(ctx context.Context, unit string) (state, error) {
 		return c.Query(ctx, unit)
 	}
 	u := list[0]
-	return state{ID: u.Name, Load: u.LoadState, Active: u.ActiveState, Sub: u.SubState, Job: u.JobId}, nil
+	return state{ID: u.Name, Load: u.LoadState, Active: u.ActiveState, Sub: u.SubState, Job: u.JobId, JobType: u.JobType}, nil
 }
 
 func (c *connection) PeekMain(ctx context.Context, unit string) (state, error) {

@@ -284,6 +284,10 @@ func (c *fakeBus) Attach(_ context.Context, name string, pid int) error {
 	return err
 }
 
+func (c *fakeBus) Companion(context.Context, string, string, state, chan<- string) (uint32, error) {
+	return 0, errors.ErrUnsupported // the scenario systemd-restart-fails tests it with the real systemd
+}
+
 func (c *fakeBus) Hold(_ context.Context, name, _ string, after []string) error {
 	c.w.put(&unit{state: state{ID: name, Active: "active", After: after}})
 	c.w.set(nil, func(*unit) { c.w.calls = append(c.w.calls, "hold "+strings.Join(after, " ")) })

@@ -35,7 +35,8 @@ func parse(args []string) (*startup.Settings, int) {
 	f.Usage = func() {
 		fmt.Fprintf(f.Output(), "havend is Haven's high availability daemon. It runs in the foreground.\n\nusage: havend [flags]\n\n")
 		f.PrintDefaults()
-		fmt.Fprintf(f.Output(), "\nSIGTERM migrates this node's groups to other nodes and exits; SIGHUP reloads the configuration.\n")
+		fmt.Fprintf(f.Output(), "\nSIGTERM migrates this node's groups to other nodes and exits, unless systemd is restarting havend;\n"+
+			"SIGHUP reloads the configuration.\n")
 	}
 
 	if err := f.Parse(args); err != nil {

@@ -17,6 +17,7 @@ import (
 	"haven/cmd/havend/internal/child"
 	"haven/cmd/havend/internal/logging"
 	"haven/cmd/havend/internal/realtime"
+	"haven/cmd/havend/internal/renewal"
 	"haven/cmd/havend/internal/startup"
 	"haven/problem"
 	"haven/resources"
@@ -44,6 +45,9 @@ func run(args []string) int {
 	}
 	if len(args) == 2 && args[0] == child.Command {
 		return child.Main(args[1], daemon.ChildTasks()...)
+	}
+	if len(args) > 0 && args[0] == renewal.Command {
+		return runRenewal(args[1:])
 	}
 	s, code := parse(args)
 	if s == nil {
@@ -81,6 +85,21 @@ func reportFatal(stderr io.Writer, err error) int {
 		return exitConfig
 	}
 	return exitError
+}
+
+// runRenewal runs the helper of a restart for the daemon with these flags, and returns the exit code.
+func runRenewal(flags []string) int {
+	s, code := parse(flags)
+	if s == nil {
+		return code
+	}
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // as in the daemon
+	log := slog.New(logging.NewHandler(os.Stderr, s.Verbose))
+	if err := daemon.RunRenewal(s, flags, log); err != nil {
+		log.Error("the helper for the restart of havend has failed", "error", err)
+		return exitError
+	}
+	return exitOK
 }
 
 // runDatabaseJob returns the exit code. SIGTERM ends the job as a power cut would.

@@ -118,5 +118,5 @@ func (a *assessment) recommendedWatchdogTimeout() time.Duration {
 // watchdogTimeoutFix includes a restart, because other nodes rely on the timeout of a watchdog for as long as it is armed.
 func (a *assessment) watchdogTimeoutFix() string {
 	return lines("haven configure set watchdog.timeout="+config.FormatDuration(a.recommendedWatchdogTimeout()),
-		"then, on one node after the other, which moves its groups: systemctl restart havend")
+		"then, on one node after the other: systemctl restart havend")
 }

@@ -15,10 +15,9 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
-
-	sd "github.com/coreos/go-systemd/v22/daemon"
 
 	"haven/agents"
 	"haven/agents/standard"
@@ -34,7 +33,6 @@ import (
 	"haven/cmd/havend/internal/keys"
 	"haven/cmd/havend/internal/peers"
 	"haven/cmd/havend/internal/realtime"
-	"haven/cmd/havend/internal/sdnotify"
 	"haven/cmd/havend/internal/startup"
 	"haven/cmd/havend/internal/tickle"
 	"haven/cmd/havend/internal/vet"
@@ -79,6 +77,7 @@ type daemon struct {
 	hooks     *queue[protocol.Effect]
 	leases    chan clock.Instant
 	failed    chan error // fatal errors of the parts
+	ending    sync.Once  // the first signal decides how the daemon ends
 
 	// These parts execute the core's effects, or report their observations to the core.
 	members      *membership.Membership
@@ -186,7 +185,7 @@ func newDaemon(s *startup.Settings, log *slog.Logger) (d *daemon, err error) {
 		Grace:          d.core.Timing().Grace,
 		BeforeAddress:  d.directors.Preinstall,
 	}
-	if systemd.Supervised("havend.service") {
+	if systemd.Supervised(ownService) {
 		units := new(systemd.Units)
 		options.Detach = units.Scope
 		options.Script = units.Script
@@ -228,7 +227,7 @@ func (d *daemon) run(ctx context.Context, signals <-chan os.Signal) error {
 	go d.logKeyProblems()
 	d.log.Info("havend is up",
 		"version", version.Number(), "node", d.self.node, "cluster", d.startConfig.Name, "boot", d.boot)
-	sdnotify.Send(sd.SdNotifyReady + "\nSTATUS=")
+	go d.notifyReady(ctx)
 	err = d.eventLoop.run(ctx, signals)
 	if errors.As(err, new(startup.PermanentError)) {
 		d.keys.SaveForRestart(nil) // this node was removed from the cluster

@@ -13,7 +13,6 @@ import (
 
 	"haven/agents"
 	"haven/agents/systemd"
-	"haven/cluster/protocol"
 	"haven/cmd/havend/internal/inhibitor"
 	"haven/cmd/havend/internal/sdnotify"
 	"haven/cmd/havend/internal/startup"
@@ -59,7 +58,7 @@ func (d *daemon) handleSignal(sig os.Signal) {
 		return
 	}
 	d.log.Info("shutdown requested", "signal", sig.String())
-	d.inbox.put(protocol.Leave{})
+	d.ending.Do(func() { go d.stopOrRestart(sig) })
 }
 
 // shutDownRemoved stops the daemon of a removed node permanently. A restarted daemon might reach no other node,
@@ -80,7 +79,7 @@ const shutdownPreparationTimeout = 10 * time.Second
 // prepareShutdown calls each agents.ShutdownPreparer if the machine is shutting down, and not only the daemon.
 func (d *daemon) prepareShutdown() {
 	cfg, _ := d.view.Config()
-	if cfg == nil || !systemd.Supervised("havend.service") {
+	if cfg == nil || !systemd.Supervised(ownService) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownPreparationTimeout)
@@ -103,7 +102,7 @@ func (d *daemon) prepareShutdown() {
 // inhibitShutdown has logind refuse a shutdown that would cause an outage. Only the machine's own daemon may do that.
 // Another daemon, such as one in a demo, must not affect the machine.
 func inhibitShutdown(ctx context.Context, d *daemon) {
-	if os.Geteuid() == 0 && systemd.Supervised("havend.service") {
+	if os.Geteuid() == 0 && systemd.Supervised(ownService) {
 		inhibitor.Run(ctx, d.view, inhibitor.Logind, d.log)
 	}
 }

@@ -46,7 +46,7 @@ type Host struct {
 	// Syslog logs a line for the DRBD handlers. It may be nil.
 	Syslog func(text string)
 	// ControlDaemon does to this node's daemon what systemctl does for an action: start, stop, restart, enable or
-	// disable. It returns when a started daemon is ready, or a stopped one has exited.
+	// disable. It returns when a started daemon is ready, or a stopped one has exited. The action may also be HandOver.
 	ControlDaemon func(ctx context.Context, action string) error
 	// CheckDaemonStart returns an error if the daemon would not come up after a restart.
 	CheckDaemonStart func(context.Context) error
@@ -60,6 +60,9 @@ type Host struct {
 	// PollInterval is how often haven ipvs drain and haven node reboot poll. Zero means once a second.
 	PollInterval time.Duration
 }
+
+// HandOver is the action of Host.ControlDaemon that restarts the daemon, and moves the node's groups as a stop does.
+const HandOver = "hand-over"
 
 // Dial returns the client for the selected daemon. The whole invocation shares one client, which Close closes.
 func (env *Env) Dial() *control.Client {

@@ -100,7 +100,7 @@ func (x *Fixture) Run(t *testing.T, out, err *bytes.Buffer, args ...string) int 
 
 func (x *Fixture) controlDaemon(ctx context.Context, action string) error {
 	x.Actions = append(x.Actions, action)
-	if action == "restart" && x.Restart != nil {
+	if (action == "restart" || action == cli.HandOver) && x.Restart != nil {
 		return x.Restart(ctx)
 	}
 	return nil

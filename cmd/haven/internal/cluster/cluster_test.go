@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/placement"
 	"haven/cmd/haven/internal/cli"
 	"haven/cmd/haven/internal/clitest"
 	"haven/cmd/haven/root"
@@ -62,7 +63,7 @@ func TestShutdownAsksBeforeAnOutage(t *testing.T) {
 		expect(t, x, "cluster stop --yes", api.CodeOK)
 		x.Typed = "yes\n"
 		expect(t, x, "cluster restart", api.CodeOK, warning)
-		if got := strings.Join(x.Actions, " "); got != "stop restart" {
+		if got := strings.Join(x.Actions, " "); got != "stop hand-over" {
 			t.Errorf("%s: actions %q", warning, got)
 		}
 	}
@@ -85,6 +86,20 @@ func TestShutdownShowsStepsAndDowntime(t *testing.T) {
 		return nil
 	}
 	expect(t, x, "cluster restart", api.CodeOK, "stopping db on n1", "starting db on n2", "db is running on n2; downtime")
+}
+
+func TestRestartFailsIfAGroupStaysDown(t *testing.T) {
+	x := clitest.NewFixture(t, clitest.Office())
+	x.Restart = func(context.Context) error {
+		s := clitest.Office()
+		db := clitest.Group(&s, "db")
+		clitest.SetGroupState(db, "failed", "")
+		db.Why = []api.Reason{{Node: "n1", Code: placement.ReasonFailed, Text: "mysql has failed"}}
+		x.Daemon.Set(s)
+		return nil
+	}
+	expect(t, x, "cluster restart", api.CodeUnsatisfied, "was restarted", "no node can run db")
+	expect(t, x, "cluster restart --json", api.CodeOK, `"code":0`) // db was down before
 }
 
 func TestWaitFlagsOfShutdown(t *testing.T) {

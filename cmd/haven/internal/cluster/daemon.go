@@ -33,17 +33,24 @@ func (in *invocation) endDaemon(ctx context.Context, action, text string) error 
 
 	finish := in.follow(ctx, report)
 	err = in.controlDaemon(ctx, action)
-	outcomes := finish()
+	result := api.RequestResult{Text: text}
+	if err == nil && action == "restart" {
+		result, err = in.awaitGroups(ctx, report.Status, result)
+	}
+	result.Groups = finish()
 	if err != nil {
 		return err
 	}
-	for _, g := range outcomes {
+	for _, g := range result.Groups {
 		if g.Node == "" {
 			g.Text = "last seen: " + g.Text + "; check haven status on another node"
 		}
 		in.env.PrintText("%s\n", g.Text)
 	}
-	in.env.PrintRequestResult(api.Request{}, api.RequestResult{Text: text, Groups: outcomes})
+	in.env.PrintRequestResult(api.Request{}, result)
+	if result.Code != api.CodeOK {
+		return cli.ExitCode(result.Code)
+	}
 	return nil
 }
 
@@ -204,7 +211,11 @@ func (in *invocation) controlDaemon(ctx context.Context, action string) error {
 		return err
 	}
 	defer cancel()
-	err = in.env.Host.ControlDaemon(ctx, action)
+	hostAction := action
+	if action == "restart" {
+		hostAction = cli.HandOver
+	}
+	err = in.env.Host.ControlDaemon(ctx, hostAction)
 	switch {
 	case err == nil:
 		return nil

@@ -4,7 +4,7 @@ package cluster
 
 const clusterHelp = `With --all, these commands stop and start all groups of the cluster, for example
 before a planned power outage. Without --all, they stop and start the daemon on
-this node, like systemctl.`
+this node.`
 
 const stopHelp = `With --all, stops every group in the order of their dependencies, without any
 failover. The daemons keep running, and you can then power off the nodes in any
@@ -22,8 +22,9 @@ const startHelp = `Starts this node's daemon if it is not running. With --all, a
 and nodes in standby stay in standby.`
 
 const restartHelp = `With --all, stops all groups and starts them again. Without --all, restarts this
-node's daemon, which moves the node's groups to other nodes. To restart the
-daemon while its services keep running, use "haven node renew".`
+node's daemon, moves the node's groups to other nodes, and waits until they run.
+To restart the daemon while its services keep running, use "haven node renew" or
+"systemctl restart havend".`
 
 const quorumHelp = `Shows whether the cluster has quorum, and which nodes have a vote. It is the
 equivalent of corosync-quorumtool. "haven status" shows the quorum too.

@@ -157,7 +157,7 @@ var crmsh = []example{
 	{"cluster restart --all --dry-run", "> "},
 	{"cluster stop --yes", "> stop havend"},
 	{"cluster stop --dry-run", "> "},
-	{"cluster restart --yes", "> restart havend"},
+	{"cluster restart --yes", "> hand-over havend"},
 	{"cluster enable", "> enable havend"},
 	{"cluster disable --all", "? on each node: haven cluster disable"},
 	{"cluster stop n2", "? on n2: haven cluster stop"},

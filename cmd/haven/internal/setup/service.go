@@ -10,7 +10,13 @@ import (
 
 // ControlDaemon implements cli.Host.ControlDaemon, through systemd or else through haven run.
 func ControlDaemon(ctx context.Context, env *cli.Env, action string) error {
-	if unit := env.Instance.Unit(); unit != "" {
+	unit := env.Instance.Unit()
+	if unit != "" && action == cli.HandOver {
+		// A stop followed by a start would leave the daemon stopped if this command is interrupted.
+		_ = systemctl(ctx, "kill", "--kill-who=main", "--signal=SIGINT", unit) // fails if the daemon is not running
+		return systemctl(ctx, "restart", unit)
+	}
+	if unit != "" {
 		return systemctl(ctx, action, unit)
 	}
 	switch action {
@@ -19,7 +25,7 @@ func ControlDaemon(ctx context.Context, env *cli.Env, action string) error {
 		return err
 	case "stop":
 		return supervisor.Stop(ctx, env.Instance)
-	case "restart":
+	case "restart", cli.HandOver:
 		return supervisor.Restart(ctx, env.Instance, env.Socket)
 	}
 	return errors.New("this daemon is not managed by systemd")
