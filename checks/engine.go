@@ -278,7 +278,12 @@ func (e *Engine) probe(t *target) (changed bool) {
 
 	ctx, cancel := context.WithTimeout(t.ctx, t.timeout())
 	defer cancel()
-	return e.record(t, e.runProbe(ctx, t, d), d, began)
+	watch := watchForPause(t.timeout())
+	result := e.runProbe(ctx, t, d)
+	if paused := watch.end(); paused && !result.OK {
+		return false // the failure may be this node's own; the target is still due, so it is probed again at once
+	}
+	return e.record(t, result, d, began)
 }
 
 // record applies the result of a probe, and sets when the next is due. It reports whether the health has changed.
@@ -297,12 +302,6 @@ func (e *Engine) record(t *target, result Result, d depth, began time.Time) bool
 	undecided := e.options.Eager && !t.state.health.Known
 	if undecided {
 		check.Rise = 1
-	}
-	// A daemon is busiest while it starts, and may have been too slow itself. A server that the previous daemon has left
-	// in service must not lose its connections for that.
-	timedOut := now.Sub(began) >= t.timeout()
-	if timedOut && !t.state.health.Known && !e.options.Eager {
-		check.Fall = max(check.Fall, 2)
 	}
 	changed, retry := t.state.record(result, d, check, now, now.Sub(began))
 

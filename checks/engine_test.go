@@ -612,40 +612,6 @@ func TestEager(t *testing.T) {
 	})
 }
 
-// One timeout does not decide about a server whose state is not known yet. Later it does.
-func TestFirstTimeoutIsConfirmed(t *testing.T) {
-	for name, c := range map[string]struct {
-		timeouts []int // the probes that time out
-		want     []string
-	}{
-		"only the first probe": {[]int{0}, []string{"up"}},
-		"the first two":        {[]int{0, 1}, []string{"down", "up"}},
-		"a later one":          {[]int{1}, []string{"up", "down", "up"}},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			s := newFixture(func(ctx context.Context, _ netip.AddrPort, n int) Result {
-				if slices.Contains(c.timeouts, n) {
-					<-ctx.Done()
-					return failed("timed out")
-				}
-				return Result{OK: true, Weight: NoWeight}
-			})
-			e := s.engine(Options{})
-			defer e.Close()
-			e.Set([]Target{aTarget(1, aCheck(func(c *config.HealthCheck) { c.Fall = 1 }))})
-			pass(time.Minute)
-
-			var got []string
-			for _, change := range s.changes {
-				got = append(got, strings.Fields(change)[1])
-			}
-			if !slices.Equal(got, c.want) {
-				t.Errorf("%s: changes %q, want %q", name, s.changes, c.want)
-			}
-		})
-	}
-}
-
 func TestProbePanics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFixture(func(context.Context, netip.AddrPort, int) Result { panic("index out of range") })
