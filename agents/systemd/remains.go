@@ -18,6 +18,9 @@ import (
 // whatRemains explains why a unit that is down does not count as stopped. It returns "" if the unit does.
 func (u *Units) whatRemains(s state) string {
 	switch {
+	case s.mayHaveLeftContainer():
+		return fmt.Sprintf("the main process of %s was killed, and no stop command has succeeded, so its container may still be running: "+
+			"stop the container by hand on this node, and then run systemctl reset-failed %[1]s", s.ID)
 	case s.mayRemainOutside():
 		return fmt.Sprintf("the stop of %s has failed (%s), so what the unit has started may still be active: "+
 			"stop that by hand on this node, and then run systemctl reset-failed %[1]s", s.ID, s.stopFailure())
@@ -38,11 +41,14 @@ func (s state) worksOutside() bool {
 }
 
 // mayRemainOutside reports whether the stop of a service that works outside its control group has failed.
-func (s state) mayRemainOutside() bool { return s.worksOutside() && s.stopFailure() != "" }
+func (s state) mayRemainOutside() bool {
+	return s.worksOutside() && s.stopFailure() != "" || s.mayHaveLeftContainer()
+}
 
 // needsStopCommand reports whether a service is running a stop command that no kill could replace.
 func (s state) needsStopCommand() bool {
-	return s.worksOutside() && s.wasActive() && (s.Sub == "stop" || s.Sub == "stop-post")
+	isOutOfReach := s.worksOutside() || s.runsContainerOutside()
+	return isOutOfReach && s.wasActive() && (s.Sub == "stop" || s.Sub == "stop-post")
 }
 
 // wasActive reports whether the last start of the unit has succeeded. Otherwise systemd does not run ExecStop=.

@@ -156,6 +156,9 @@ func (a *Agent) finishStop(ctx context.Context, t *session, c *agents.Call, s st
 	if s.mayRemainOutside() {
 		return agents.Fail("%s", diag.Message{Cause: a.units.whatRemains(s), Output: a.journalTail(ctx, c.Runner, time.Time{})})
 	}
+	if s.hasKilledClient() {
+		t.resetFailed(ctx, s.ID) // a daemon-reload would discard the result of the command that has ended the container
+	}
 	return agents.Reportf(agents.Stopped, "%s", diag.Own(reason))
 }
 
