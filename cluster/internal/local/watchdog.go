@@ -14,18 +14,13 @@ import (
 type watchdog struct {
 	local *Node
 
-	requested config.Watchdog // the settings in the last Arm effect
+	requested config.Watchdog        // the settings in the last Arm effect
+	answer    protocol.WatchdogArmed // the driver's newest
 
 	armRequested   bool          // the Arm effect has been emitted
 	timeout        time.Duration // 0 if not armed
-	softdog        bool          // the device is a software watchdog, which matters only for the status
-	reason         string        // why the watchdog is not armed
 	fedUntil       clock.Instant // the deadline in the last Feed effect
 	feedingStopped bool          // the Reset effect has been emitted
-
-	earliest       time.Duration // see protocol.WatchdogArmed
-	pausable       bool
-	onlyUnreliable bool
 
 	test      uint64        // the entry of the test for which the Starve effect has been emitted, or 0
 	starvedAt clock.Instant // when that was
@@ -61,7 +56,7 @@ func (ln *Node) UpdateWatchdog() {
 	if w.timeout == 0 {
 		// A watchdog that the previous daemon armed is still running, and must be taken over at once.
 		wanted := ln.Options.WatchdogOpen || w.configured(cfg) && ln.consensus.Log.HasState()
-		corrected := w.reason != "" && w.configured(cfg) && cfg.Watchdog != w.requested
+		corrected := w.answer.Reason != "" && w.configured(cfg) && cfg.Watchdog != w.requested
 		if wanted && !w.armRequested || corrected {
 			w.armRequested = true
 			w.requested = cfg.Watchdog
@@ -209,11 +204,7 @@ func (w *watchdog) disarm() {
 func (w *watchdog) handleArmed(ev protocol.WatchdogArmed) {
 	ln := w.local
 	w.timeout = ev.Timeout
-	w.earliest = ev.Earliest
-	w.softdog = ev.Softdog
-	w.pausable = ev.Pausable
-	w.onlyUnreliable = ev.OnlyUnreliable
-	w.reason = ev.Reason
+	w.answer = ev
 	if ev.Timeout == 0 {
 		if w.isRequired() {
 			ln.Note(api.LevelError, api.NoticeWatchdog, "", "",
@@ -232,12 +223,12 @@ func (w *watchdog) handleArmed(ev protocol.WatchdogArmed) {
 
 // isRequired reports whether groups that need a watchdog cannot start on this node without one.
 func (w *watchdog) isRequired() bool {
-	return w.local.consensus.Config().Watchdog.Mode == config.WatchdogRequired && !w.onlyUnreliable
+	return w.local.consensus.Config().Watchdog.Mode == config.WatchdogRequired && !w.answer.OnlyUnreliable
 }
 
 // isArming reports whether a watchdog is configured, and the result of arming is not known yet.
 func (w *watchdog) isArming() bool {
-	return w.configured(w.local.consensus.Config()) && w.timeout == 0 && w.reason == ""
+	return w.configured(w.local.consensus.Config()) && w.timeout == 0 && w.answer.Reason == ""
 }
 
 // blocksStart reports whether a group must not start on this node for lack of a watchdog. Other nodes rely on the
@@ -252,5 +243,5 @@ func (w *watchdog) blocksStart(g *state.Group) bool {
 	if w.timeout > 0 {
 		return ns == nil || ns.Watchdog != w.timeout
 	}
-	return w.isRequired() || w.armRequested && w.reason == ""
+	return w.isRequired() || w.armRequested && w.answer.Reason == ""
 }
