@@ -200,6 +200,7 @@ type Report struct {
 	// Inconclusive qualifies Stopped: the agent cannot detect an instance that another manager has started.
 	// Such a report does not prevent the group from being adopted; see Call.Adopt. After a script's Stop, it means that
 	// the result could not be verified. That stop has failed if the resource has been active on this node.
+	// Inconclusive also qualifies the Unable of a Monitor: the agent got no answer, so the resource may be running.
 	Inconclusive bool
 	// Shortage is the underlying error if the node ran out of system resources (process.IsShortage). The operation is
 	// then retried. Fail and Missing set Shortage from an error that is formatted with %w.

@@ -267,6 +267,9 @@ func (m *Manager) execute(
 	if outcome == api.Stopped && op.Foreign && report.Inconclusive {
 		return api.Undetectable, reason
 	}
+	if outcome == api.Unable && op.Idle && report.Inconclusive {
+		return api.Unanswered, reason
+	}
 	if outcome == api.Failed && call.Lifetime != nil {
 		if _, err := call.Lifetime(); err != nil {
 			outcome = api.Late // the lease ended before the address could be armed

@@ -29,11 +29,11 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	case err != nil && s.Active != "":
 		return agents.Reportf(unsettledOutcome(c, s), "%s is %s: %w", a.unit, s.describe(), err)
 	case err != nil:
-		return unanswered(c, err)
+		return unanswered(err)
 	}
 	members, err := t.members(ctx, s, c)
 	if err != nil {
-		return unanswered(c, err)
+		return unanswered(err)
 	}
 	if i := slices.IndexFunc(members, member.isUnsettled); i >= 0 && c.Idle {
 		return agents.Reportf(agents.Running, "%s: its member %s is %s", a.unit, diag.Own(members[i].ID), members[i].describe())
@@ -49,13 +49,12 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	return a.monitorDown(ctx, t, c, s, members)
 }
 
-// unanswered returns the report of a monitor to which systemd has not answered. That is no reason to stop a resource.
-// But a standby's check must not say Unable, which would mean that the resource cannot be running on this node.
-func unanswered(c *agents.Call, err error) agents.Report {
-	if c.Watch {
-		return agents.Fail("%w", err)
-	}
-	return agents.Missing("%w", err)
+// unanswered returns the report of a monitor to which systemd has not answered. That is neither a reason to stop a
+// resource, nor a proof that the resource is stopped.
+func unanswered(err error) agents.Report {
+	report := agents.Missing("%w", err)
+	report.Inconclusive = true
+	return report
 }
 
 // monitorDown checks a resource none of whose units is active.
@@ -64,7 +63,7 @@ func (a *Agent) monitorDown(ctx context.Context, t *session, c *agents.Call, s s
 		var err error
 		s, err = t.inspect(ctx, a.unit)
 		if err != nil {
-			return unanswered(c, err)
+			return unanswered(err)
 		}
 	}
 	for _, m := range append([]member{{s, roleRequired}}, members...) {
@@ -134,7 +133,7 @@ func (a *Agent) monitorRunning(ctx context.Context, t *session, c *agents.Call, 
 	if !s.isUp() && !c.Idle {
 		detailed, err := t.inspect(ctx, a.unit)
 		if err != nil {
-			return agents.Missing("%w", err)
+			return unanswered(err)
 		}
 		if !detailed.oneshot() || detailed.Active == "failed" {
 			what := fmt.Sprintf("%s is %s, and some of its members are still running", a.unit, s.describe())

@@ -43,6 +43,35 @@ func TestFailedStopCommand(t *testing.T) {
 	})
 }
 
+func TestKilledContainerClient(t *testing.T) {
+	const codeKilled = 2
+	docker := []string{"/usr/bin/docker", "run", "app"}
+	for name, c := range map[string]struct {
+		args []string
+		code int
+		stop step
+		want agents.Outcome
+	}{
+		"the container has ended":      {docker, codeExited, step{Path: "/usr/bin/docker", Code: codeExited, Status: 1}, agents.Stopped},
+		"the stop command has worked":  {docker, codeKilled, step{Path: "/usr/bin/docker", Code: codeExited}, agents.Stopped},
+		"the stop command has failed":  {docker, codeKilled, step{Path: "/usr/bin/docker", Code: codeExited, Status: 1, Optional: true}, agents.Failed},
+		"its result is lost":           {docker, codeKilled, step{Path: "/usr/bin/docker"}, agents.Failed},
+		"only a file was removed":      {docker, codeKilled, step{Path: "/bin/rm", Code: codeExited}, agents.Failed},
+		"the container is in the unit": {[]string{"/usr/bin/podman", "run", "--cgroups=split"}, codeKilled, step{}, agents.Stopped},
+		"it is no container":           {[]string{"/usr/sbin/nginx"}, codeKilled, step{}, agents.Stopped},
+	} {
+		t.Run(name, func(t *testing.T) {
+			within(t, func(t *testing.T, w *fakeSystemd) {
+				w.put(&unit{state: state{
+					ID: "app.service", Active: "failed", Started: time.Second, SendSIGKILL: true,
+					Start: execStart{Args: c.args}, ExecMainCode: c.code, ExecMainStatus: 9, StopSteps: []step{c.stop},
+				}})
+				takes(t, w.agent(t, "app").Stop, c.want, 0)
+			})
+		})
+	}
+}
+
 func TestStandbyFindsUnsettledUnit(t *testing.T) {
 	for _, s := range []state{{Active: "activating"}, {Active: "deactivating"}, {Active: "inactive", Job: 7}, {Active: "failed", Job: 7}} {
 		within(t, func(t *testing.T, w *fakeSystemd) {
@@ -63,7 +92,9 @@ func TestStandbyFindsUnsettledUnit(t *testing.T) {
 func TestStandbyWithoutAnswerFromSystemd(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
 		w.away = true
-		takes(t, watching(w.agent(t, "db")), agents.Failed, 0)
+		if r := takes(t, watching(w.agent(t, "db")), agents.Unable, 0); !r.Inconclusive {
+			t.Errorf("the unit counts as stopped: %+v", r)
+		}
 	})
 }
 

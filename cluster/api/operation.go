@@ -50,6 +50,9 @@ const (
 	// Unable means that this node is missing a program, interface or device that the resource
 	// needs. Nothing was done. The check is repeated until it passes.
 	Unable Outcome = "unable"
+	// Unanswered takes the place of Unable when the monitor of a stopped resource gets no answer from the program that
+	// knows, such as systemd. The resource cannot be started on this node now, but it may be running.
+	Unanswered Outcome = "unanswered"
 	// Undetectable takes the place of Stopped when a probe for adoption is unable to see whether another manager has
 	// started the resource. Such a resource does not keep its group from being adopted.
 	Undetectable Outcome = "blind"

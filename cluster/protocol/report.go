@@ -43,6 +43,9 @@ type GroupReport struct {
 	// OnlyInDoubt means that the group counts as active only because probes have failed. Since the group was last
 	// known to be stopped there, the node has neither owned it, nor found any of it running.
 	OnlyInDoubt bool `json:"od,omitempty"`
+	// CannotProbe means that the newest monitor of a stopped resource has failed to tell whether the resource runs. It
+	// serves only predictions and explanations.
+	CannotProbe bool `json:"cp,omitempty"`
 	// Start identifies the start of a gated group that this node has in progress, or is empty. No two starts have the same ID.
 	Start string `json:"sa,omitempty"`
 	// ProbedFor is the Start of another node for which this node has probed all resources of the group, or is empty.
@@ -121,7 +124,7 @@ func SameReport(x, y *GroupReport) bool {
 	switch {
 	case x.Group != y.Group, x.State != y.State, x.Index != y.Index, x.Since != y.Since:
 		return false
-	case x.Served != y.Served, x.Unpinged != y.Unpinged, x.OwnedAlone != y.OwnedAlone:
+	case x.Served != y.Served, x.Unpinged != y.Unpinged, x.OwnedAlone != y.OwnedAlone, x.CannotProbe != y.CannotProbe:
 		return false
 	case x.Trimmed != y.Trimmed, x.Foreign != y.Foreign, x.Soft != y.Soft, x.NoLink != y.NoLink, x.Permanent != y.Permanent:
 		return false

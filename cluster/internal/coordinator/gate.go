@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -245,8 +246,17 @@ func (c *Coordinator) explainGate(g *state.Group, node string) string {
 		return "the group is active on " + node + ", and has to stop there first"
 	case c.peers.report(node, g.Spec.Name).OnlyInDoubt:
 		return "the probe of the group has failed on " + node + ", so the group has to stop there first"
+	}
+	return cmp.Or(c.whyCannotProbe(g, node), "waiting for "+node+" to probe whether the group is running there")
+}
+
+// whyCannotProbe returns why a node that answers is not expected to complete a probe of the group, or "".
+func (c *Coordinator) whyCannotProbe(g *state.Group, node string) string {
+	switch {
 	case c.peers.condition(node).Shortage:
 		return node + " is short of system resources, and cannot probe whether the group is running there"
+	case c.peers.report(node, g.Spec.Name).CannotProbe:
+		return node + " cannot probe whether the group is running there, because a monitor fails or gets no answer"
 	}
-	return "waiting for " + node + " to probe whether the group is running there"
+	return ""
 }

@@ -160,6 +160,7 @@ func TestWhatKeepsAGroupDown(t *testing.T) {
 	foundOff := func(f *fixture) { f.power["n3"] = &powerQuery{answer: protocol.FenceResult{Off: true}} }
 	blocked := func(f *fixture) { f.web.Blocks = []api.BlockingFailure{{Node: "n3", Resource: "ip", Boot: "b"}} }
 	lags := func(f *fixture) { f.peers["n3"].logLag.late = true }
+	cannotProbe := reporting("n3", func(r *protocol.GroupReport) { r.CannotProbe = true })
 	const starts, fences, staysDown = "starts", "fences", "stays down"
 	outcome := func(f *fixture) string {
 		switch r := f.Rules().Without("").Restartability(f.web, "n1"); {
@@ -191,6 +192,8 @@ func TestWhatKeepsAGroupDown(t *testing.T) {
 		{"a node that is not in maintenance stops the group by itself", starts, given(runs)},
 		{"a node that does not receive the log cannot confirm the stop", staysDown, given(lags)},
 		{"a node with a shortage cannot probe", staysDown, given(func(f *fixture) { f.peers["n3"].Shortage = true })},
+		{"nor can one whose monitor fails", staysDown, given(cannotProbe)},
+		{"a group that requires nothing needs no probe", starts, given(requires(config.RequiresNothing), cannotProbe)},
 		{"a blocked group does not start", staysDown, given(blocked)},
 		{"the owner is not awaited", starts, given(inMaintenance("n2"), reportsResource("n2", "ip", api.ResourceRunning))},
 		{"nor is the target", starts, given(inMaintenance("n1"), reportsResource("n1", "ip", api.ResourceRunning))},
@@ -279,11 +282,12 @@ func TestOwnersAwaitingPermits(t *testing.T) {
 
 func TestWhyAProbeIsAwaited(t *testing.T) {
 	rule := func(f *fixture) string {
-		return regexp.MustCompile("waiting for|has failed|short of").FindString(f.explainGate(f.web, "n3"))
+		return regexp.MustCompile("waiting for|has failed|short of|no answer").FindString(f.explainGate(f.web, "n3"))
 	}
 	verify(t, nil, rule, []example[string]{
 		{"a probe takes time", "waiting for", nil},
 		{"a failed probe is named", "has failed", given(reporting("n3", func(r *protocol.GroupReport) { r.OnlyInDoubt = true }))},
+		{"a failing monitor is named", "no answer", given(reporting("n3", func(r *protocol.GroupReport) { r.CannotProbe = true }))},
 		{"a shortage is named", "short of", given(func(f *fixture) { f.peers["n3"].Shortage = true })},
 	})
 }

@@ -49,8 +49,8 @@ func (c *Coordinator) whyCannotConfirm(g *state.Group, node string) string {
 		return fmt.Sprintf("the group is also active on %s, which is in maintenance; first run `haven node ready %[1]s`", node)
 	case c.fencer.lagsBehindLog(node) && c.requiredProof(g) != config.RequiresNothing:
 		return node + " receives no updates of the cluster state, so it cannot confirm the stop; first repair that node or its link"
-	case c.peers.condition(node).Shortage && c.log.State.IsGated(g):
-		return node + " is short of system resources, so it cannot probe the group; first correct that"
+	case c.whyCannotProbe(g, node) != "" && c.log.State.IsGated(g):
+		return c.whyCannotProbe(g, node) + "; first correct that"
 	}
 	return ""
 }

@@ -107,6 +107,7 @@ func (lg *localGroup) isAskedToProbe() bool { return lg.probeRequest.start != ""
 func (ln *Node) recordProbe(b *batch, lr *localResource, ev protocol.Result) {
 	lg := b.group
 	inDoubt := ln.leavesDoubt(lg, lr, ev)
+	lr.inDoubt = inDoubt && lr.phase == resourceStopped
 	isFound := ev.Outcome.CountsAsRunning()
 	switch {
 	case lg.start != "" && !isFound, inDoubt && lg.inMaintenance:
@@ -119,6 +120,9 @@ func (ln *Node) recordProbe(b *batch, lr *localResource, ev protocol.Result) {
 // leavesDoubt reports whether a monitor has failed to tell if a resource runs. A missing agent or program leaves no doubt.
 func (ln *Node) leavesDoubt(lg *localGroup, lr *localResource, ev protocol.Result) bool {
 	ev.Action = api.Probe
+	if ev.Outcome == api.Unanswered {
+		ev.Outcome = api.Failed
+	}
 	hasFailed := ev.Outcome == api.Failed || ev.Outcome == api.Unfinished || ev.Outcome == api.NoResult
 	return hasFailed && !ln.presumedStopped(lg, lr, ev)
 }
@@ -134,13 +138,18 @@ func (ln *Node) resolveDoubt(lg *localGroup, lr *localResource, ev protocol.Resu
 		return false
 	}
 	hasAnswered := lg.isAskedToProbe() && lr.probedFor == lg.probeRequest.start
-	canRunAgents := ev.Outcome != api.NoResult
-	if lr.phase != resourceStopped || hasAnswered || !canRunAgents || !ln.leavesDoubt(lg, lr, ev) {
+	isFutile := ev.Outcome == api.NoResult || ev.Outcome == api.Unanswered && lr.missing != ""
+	if lr.phase != resourceStopped || hasAnswered || isFutile || !ln.leavesDoubt(lg, lr, ev) {
 		return false
 	}
-	lr.on(probeNeeded)
+	lr.reprobe()
 	ln.InvalidateGroup(lg.name)
 	return true
+}
+
+// cannotProbe returns GroupReport.CannotProbe.
+func (lg *localGroup) cannotProbe() bool {
+	return slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.inDoubt })
 }
 
 // probedFor returns GroupReport.ProbedFor.

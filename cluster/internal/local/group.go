@@ -105,6 +105,7 @@ type localResource struct {
 	monitor      uint64        // ID of the running monitor, or 0
 	next         clock.Instant // when the next monitor or probe is due
 	suspect      bool          // something may have changed since the last monitor began, so the next monitor is due at once
+	inDoubt      bool          // a monitor has failed to tell whether the stopped resource runs, and no operation has told since
 	wasActive    bool          // this daemon has started the resource or found it running, and has not seen it stopped since
 	probedFor    string        // the start for which the last monitor was made; see recordProbe
 	check        checkHistory
@@ -117,11 +118,12 @@ type localResource struct {
 	lastAttempt bool // the resource is no longer configured and was cleaned up, and is given up after one more failed stop
 }
 
-// setDefinition gives the resource a new definition. If the check or the items have changed, an immediate monitor
-// applies the change.
+// setDefinition gives the resource a new definition. If the check, the items or the interval have changed, an immediate
+// monitor applies the change.
 func (lr *localResource) setDefinition(def config.Resource) {
 	lr.suspect = lr.suspect || !reflect.DeepEqual(lr.def.Check, def.Check)
 	lr.suspect = lr.suspect || !reflect.DeepEqual(lr.def.Items, def.Items)
+	lr.suspect = lr.suspect || lr.def.MonitorInterval != def.MonitorInterval
 	lr.def = def
 }
 

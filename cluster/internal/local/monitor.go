@@ -276,7 +276,7 @@ func (ln *Node) monitorEnded(b *batch, lr *localResource, ev protocol.Result) {
 func (ln *Node) stoppedMonitorEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
 	lr.output = ev.Output
 	missing := ""
-	if ev.Outcome == api.Unable {
+	if ev.Outcome == api.Unable || ev.Outcome == api.Unanswered {
 		missing = ev.Reason
 	}
 	ln.setMissing(lg, lr, missing)

@@ -79,6 +79,7 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 		Start:     lg.start,
 		ProbedFor: lg.probedFor(),
 
+		CannotProbe: lg.cannotProbe(),
 		OnlyInDoubt: ln.isOnlyInDoubt(lg),
 		Foreign:     lg.reportedAsForeign(),
 		Permanent:   lg.lifetime == protocol.LifetimeForever && lg.lifetimeSet && !ln.consensus.DiskBusy(),

@@ -110,6 +110,7 @@ func (lr *localResource) recordResult(ev protocol.Result) {
 	lr.reason = ev.Reason
 	lr.output = ev.Output
 	lr.recovering = ev.Recovering
+	lr.inDoubt = lr.inDoubt && ev.Outcome != api.Stopped && !ev.Outcome.CountsAsRunning()
 	lr.health.on(faultSuperseded)
 	lr.onMonitor(monitorOutdated)
 	lr.probe.on(agentAnswered)
@@ -163,6 +164,7 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 	default:
 		// The state of the resource is unknown, so a stop comes first.
 		lr.on(probeFailed)
+		lr.next = ln.Now.Add(lr.interval()) // a monitor right after that stop would lead to the next probe, without a pause
 		if len(lg.stoppedBefore(lr)) > 0 {
 			lr.probe.on(failedWithoutEarlier)
 		}

@@ -88,6 +88,7 @@ type resourceFaults struct {
 	alwaysRunning                    bool          // its status is always "running", even after a stop
 	late                             bool          // its starts miss their deadline
 	unable                           bool          // the node lacks a prerequisite: every operation returns Unable
+	unanswered                       bool          // like unable, but the agent merely gets no answer, as from a frozen systemd
 	shortage                         bool          // the node has a shortage: no operation of it has a result
 	needsEarlier                     bool          // its agent fails while the resource before it is not running
 	addressTaken                     bool          // a machine outside the cluster has the address
@@ -481,6 +482,9 @@ func (o *operation) finishCheck() {
 		r.falselyRunning = r.falselyRunning || t.alwaysRunning && o.outcome == api.Running
 	}
 	o.distrustProbe()
+	if o.op.Idle && o.outcome == api.Unable && t.unanswered {
+		o.outcome = api.Unanswered
+	}
 	if o.op.Foreign && o.outcome == api.Stopped && t.noStatus {
 		o.outcome = api.Undetectable
 	}

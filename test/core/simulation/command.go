@@ -89,7 +89,7 @@ import (
 //	order NODE [dry-run] VERB [ARGUMENT…]   start, stop, move, ban, maintenance, fence, … as on the command line;
 //	                                        drain, disable, enable SERVER [DIRECTOR]; ack: all problems that NODE shows
 //	fail NODE GROUP/RESOURCE start|stop|monitor|hang-start|hang-stop|hang-monitor|hang-all|unkillable|
-//	                         no-status|soft|unable|short|late|always-running|address-taken|needs-earlier|dies=D|
+//	                         no-status|soft|unable|unanswered|short|late|always-running|address-taken|needs-earlier|dies=D|
 //	                         slow-start=D|slow-stop=D|restarting
 //	fail NODE GROUP/RESOURCE check|hung|warmup=D   it runs, but its check fails: until repaired, until stopped, or after each start
 //	drbd NODE VOLUME cut|heal|slow-status=D   the replication link alone; the age of the agent's reports

@@ -266,6 +266,9 @@ func (c *command) fail() error {
 				r.die(false) // its interface is gone
 			}
 			defer n.reinspect()
+		case word == "unanswered":
+			t.unable = true
+			t.unanswered = true
 		case word == "soft":
 			t.soft = true
 		case word == "restarting":
