@@ -89,6 +89,9 @@ func (s Source) Read() (*Reading, error) {
 		}
 	}
 
+	if s.Heartbeat != "" {
+		r.Loaded.Cluster.BootAlone = consistency.InheritedBootAlone(&r.Loaded.Cluster)
+	}
 	r.Warnings = slices.Concat(r.Warnings, hookWarnings(r.Loaded, r.Node), checkWarnings(r.Loaded, r.Node))
 	moreErrs, moreWarnings := consistency.DefaultRequires(&r.Loaded.Cluster, r.Loaded.At)
 	errs = append(errs, moreErrs...)
