@@ -68,7 +68,6 @@ type Candidate struct {
 	Shortage      bool   // the node would have to start the group, and may lack the system resources to run agents
 	Disk          string // why the node cannot write the cluster's log, or empty
 	LinkDown      bool   // the node has a soft failure, such as no carrier
-	BadPath       bool   // the cause of LinkDown is that the node's network paths lose packets
 	Suspected     string // why gossip suspects the node, or empty; suspicion never excludes a node
 	PromotionRank PromotionRank
 	// FailbackReady means that the node's failback_delay is over. The field is read only for the nodes of

@@ -111,7 +111,7 @@ const (
 	ReasonOwner      ReasonCode = "owner"
 	ReasonMoved      ReasonCode = "moved"
 	ReasonPinned     ReasonCode = "pinned" // the node has the only complete copy of the data
-	ReasonLink       ReasonCode = "link"   // the node's interface is up, and the owner's is down or loses packets
+	ReasonLink       ReasonCode = "link"   // the node's interface is up, and the owner's is down
 	ReasonFailback   ReasonCode = "failback"
 	ReasonBest       ReasonCode = "best"        // the node has the best copy of the data
 	ReasonChecksPass ReasonCode = "checks-pass" // the checks pass on the node, and fail on the owner

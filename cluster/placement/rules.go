@@ -250,9 +250,6 @@ func (c *choice) decide() Decision {
 	}
 
 	if o := c.nodeWithLinkUp(holder); o != nil {
-		if holder.BadPath {
-			return c.choose(o, ReasonLink, holder.Node+" loses packets on its paths to all other members")
-		}
 		return c.choose(o, ReasonLink, "its interface is up here, and down on "+holder.Node)
 	}
 	if o, reason := c.failback(holder); o != nil {

@@ -34,6 +34,27 @@ const lossFix = "look for errors and drops on both nodes: ip -s link\ncheck the 
 
 func describeLoss(percent int) string { return fmt.Sprintf("about %d%% packet loss", percent) }
 
+// moveOffPath returns the commands that move groups away from the ends of a lossy path. Haven does not make such a move
+// by itself, because the clients may be on the owner's side of the fault.
+func (a *assessment) moveOffPath(ends ...string) string {
+	var advice []string
+	for _, node := range ends {
+		var movable []string
+		for _, g := range a.status.Groups {
+			if g.Owner == node && g.Takeover != "" {
+				movable = append(movable, g.Name)
+			}
+		}
+		switch {
+		case len(movable) == 1:
+			advice = append(advice, fmt.Sprintf("if the clients of %s are affected too: haven resource move %s", node, movable[0]))
+		case len(movable) > 1:
+			advice = append(advice, fmt.Sprintf("if the clients of %s are affected too: haven node standby %[1]s", node))
+		}
+	}
+	return lines(advice...)
+}
+
 // assessPacketLoss reports this node's lossy links.
 func (a *assessment) assessPacketLoss() {
 	for _, l := range a.links {
@@ -43,7 +64,7 @@ func (a *assessment) assessPacketLoss() {
 				Subject:  l.subject(a.status.Node),
 				Level:    problem.Warn,
 				Headline: headline("link %d to %s (%s - %s) has %s", l.Link, l.Peer, l.Local, l.Remote, describeLoss(l.Loss)),
-				Fix:      lossFix,
+				Fix:      lines(lossFix, a.moveOffPath(a.status.Node, l.Peer)),
 			})
 		}
 	}
@@ -114,7 +135,7 @@ func (a *assessment) assessPaths(n api.NodeStatus) {
 				Subject:  problem.Subject{Node: n.Name, Peer: p.Peer},
 				Level:    problem.Warn,
 				Headline: headline("the path between %s and %s has %s", n.Name, p.Peer, describeLoss(p.Loss)),
-				Fix:      lossFix,
+				Fix:      lines(lossFix, a.moveOffPath(n.Name, p.Peer)),
 			})
 		}
 	}

@@ -32,3 +32,18 @@ func TestEachPathIsReportedOnce(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+func TestLossyPathNamesTheMove(t *testing.T) {
+	web := api.GroupStatus{Name: "web", Owner: "n2", Takeover: "n1"}
+	mail := api.GroupStatus{Name: "mail", Owner: "n2", Takeover: "n1"}
+	for want, groups := range map[string][]api.GroupStatus{
+		"if the clients of n2 are affected too: haven resource move web": {web},
+		"if the clients of n2 are affected too: haven node standby n2":   {web, mail},
+		"": {{Name: "stranded", Owner: "n2"}, {Name: "elsewhere", Owner: "n3", Takeover: "n1"}},
+	} {
+		a := assessment{status: api.Status{Node: "n1", Groups: groups}}
+		if got := a.moveOffPath("n1", "n2"); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -228,7 +228,7 @@ func (a *assessment) assessMTU() {
 			Level:    problem.Warn,
 			Headline: headline("MTU mismatch on link %d (%s)", l.Link, l.Local),
 			Cause:    what,
-			Fix:      fix,
+			Fix:      lines(fix, a.moveOffPath(a.status.Node), a.moveOffPath(strings.Split(l.Peer, ", ")...)),
 		})
 	}
 }

@@ -27,7 +27,6 @@ func (c *Coordinator) Decide() {
 	}
 
 	c.fencer.unmark()
-	c.placer.updateBadPaths() // a new coordinator has not seen the gossip change
 	for _, n := range c.consensus.Nodes() {
 		c.admission.decideNode(n)
 		c.admission.decideOnline(n.Name)
@@ -55,7 +54,6 @@ func (c *Coordinator) runGroupRules(g *state.Group) {
 	name := g.Spec.Name
 	c.fencer.expireFencedNode(name, g)
 	c.decideFailures(name, g)
-	c.decideHealthyPath(g)
 	c.decideBlocks(name, g)
 	c.decideStrayStorage(g)
 	c.decideNewestCopy(name, g)
@@ -128,7 +126,6 @@ func (c *Coordinator) decideOwned(name string, g *state.Group, p placement.Decis
 			c.released.Set(name, c.Now)
 		}
 		release := &state.ReleaseRecord{Group: name, Prev: g.Index, Reason: reason}
-		release.BadPath = p.On(p.Node).Code == placement.ReasonLink && c.placer.hasBadPath(g, g.Owner)
 		if c.isResetting(g.Owner) {
 			release.Destination = p.Node // the owner may be back from its reset before the grant
 		}

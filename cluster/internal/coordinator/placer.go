@@ -29,18 +29,16 @@ type placer struct {
 	sample    int64               // the number of the newest sampling
 	sampledAt clock.Instant       // when the newest sampling began
 
-	ready        step.Stopwatches // by node: since the node became available, for failback_delay
-	suspected    step.Stopwatches // by node: a request has begun to wait for the end of a suspicion
-	noResult     step.Stopwatches // by node and check: since the wait for a first result began
-	recovered    step.Stopwatches // by node and check: since the check began to pass again
-	flipped      step.Stopwatches // by check: since the result on any node first arrived or changed
-	soft         step.Stopwatches // by group and node: since the node reported a soft failure
-	firstSeen    step.Stopwatches // by group: since a group that has never run was first seen; zero after inspectionTimeout
-	newGroups    []string         // the keys of firstSeen that ageNewGroups has yet to look at, oldest first
-	elections    step.Stopwatches // see database.Rules.Elections
-	badPaths     step.Stopwatches // by node: since its network paths became bad
-	healthyPaths step.Stopwatches // by group: since the paths of the owner of a group with LeftBadPath became healthy
-	redefined    step.Laps        // by group: since a new definition began to await inspection
+	ready     step.Stopwatches // by node: since the node became available, for failback_delay
+	suspected step.Stopwatches // by node: a request has begun to wait for the end of a suspicion
+	noResult  step.Stopwatches // by node and check: since the wait for a first result began
+	recovered step.Stopwatches // by node and check: since the check began to pass again
+	flipped   step.Stopwatches // by check: since the result on any node first arrived or changed
+	soft      step.Stopwatches // by group and node: since the node reported a soft failure
+	firstSeen step.Stopwatches // by group: since a group that has never run was first seen; zero after inspectionTimeout
+	newGroups []string         // the keys of firstSeen that ageNewGroups has yet to look at, oldest first
+	elections step.Stopwatches // see database.Rules.Elections
+	redefined step.Laps        // by group: since a new definition began to await inspection
 }
 
 // noteGrant records the time of a grant for failbackReady. Only as many grants are kept as can lengthen the delay.
@@ -55,7 +53,6 @@ func (pl *placer) forgetGroup(name string) {
 	delete(pl.samplings, name)
 	delete(pl.firstSeen, name)
 	delete(pl.elections, name)
-	delete(pl.healthyPaths, name)
 	delete(pl.redefined, name)
 }
 
@@ -354,12 +351,11 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 
 	out.HolderAwaited = pl.awaitsHolder(g, out.Holder())
 	for _, node := range g.Spec.Nodes {
-		badPath := pl.hasBadPath(g, node)
 		out.Candidates = append(out.Candidates, placement.Candidate{
 			Node: node, Excluded: pl.whyExcluded(g, node), Copy: pl.rankedCopy(g, node), OldData: pl.coordinator.log.State.WhyOutdated(g, node),
 			MayUsePeer: pl.mayUsePeer(g, node), FailedStart: hasFailedStart(g, node),
 			Checks: pl.fitness(g, node), Shortage: pl.hasShortage(g, node), Disk: c.diskFault(node),
-			LinkDown: pl.hasSoftFailure(g, node) || badPath, BadPath: badPath, Suspected: c.Gossip.Suspicion(c.Self, node),
+			LinkDown: pl.hasSoftFailure(g, node), Suspected: c.Gossip.Suspicion(c.Self, node),
 		})
 	}
 	if g.HasDatabase() {
@@ -367,7 +363,7 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 	}
 	for _, i := range pl.planner.FailbackTargets(out) {
 		target := &out.Candidates[i]
-		target.FailbackReady = pl.failbackReady(g, target.Node) && target.Suspected == "" && target.Node != g.LeftBadPath
+		target.FailbackReady = pl.failbackReady(g, target.Node) && target.Suspected == ""
 		failbackTargets = append(failbackTargets, target.Node)
 	}
 	return failbackTargets
@@ -380,14 +376,13 @@ func (pl *placer) awaitsHolder(g *state.Group, holder string) bool {
 	return holder != "" && c.presenceOf(holder) == Awaited && slices.Contains(c.possibleHosts(g.Spec.Name, g), holder)
 }
 
-// GossipChanged invalidates the predictions. A bad path also calls for a decision, and so does the end of a suspicion,
-// for which a planned move may have waited.
+// GossipChanged invalidates the predictions. The end of a suspicion also calls for a decision, because a planned move
+// may have waited for it.
 func (c *Coordinator) GossipChanged(old gossip.View) {
 	isCleared := func(node string) bool {
 		return old.Suspicion(c.Self, node) != "" && c.Gossip.Suspicion(c.Self, node) == "" && c.presenceOf(node) == Present
 	}
-	pathsChanged := c.placer.updateBadPaths()
-	if pathsChanged || slices.ContainsFunc(c.consensus.NodeNames(), isCleared) {
+	if slices.ContainsFunc(c.consensus.NodeNames(), isCleared) {
 		c.Invalidate()
 	} else {
 		c.InvalidateLazily()

@@ -153,26 +153,3 @@ func TestHistoryReportsWhatLasts(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
-
-func TestBadPaths(t *testing.T) {
-	lossy, dropsLarge, healthy := api.Path{Loss: 20}, api.Path{DropsLarge: true}, api.Path{Loss: 5}
-	for name, c := range map[string]struct {
-		toNode, toWitness api.Path
-		witnessIsDead     bool
-		want              bool
-	}{
-		"both paths lose packets":           {toNode: lossy, toWitness: lossy, want: true},
-		"both paths drop large packets":     {toNode: dropsLarge, toWitness: dropsLarge, want: true},
-		"only the witness loses packets":    {toNode: healthy, toWitness: lossy},
-		"the fault may be the other node's": {toNode: lossy, toWitness: healthy},
-		"one path proves nothing":           {toNode: lossy, toWitness: lossy, witnessIsDead: true},
-	} {
-		v := view("n1", "n2 n1 w1", "w1 n1 n2")
-		c.toNode.Peer, c.toWitness.Peer = "n2", "w1"
-		v.Members[0].Paths = []api.Path{c.toNode, c.toWitness}
-		v.Members[2].Alive = !c.witnessIsDead
-		if got := v.HasBadPaths("n1"); got != c.want {
-			t.Errorf("%s: got %v", name, got)
-		}
-	}
-}

@@ -125,27 +125,6 @@ func (v View) Suspicion(self, node string) string {
 	return reason
 }
 
-// badLoss is the packet loss, in percent of the round trips, from which TCP clients notice a path's fault.
-const badLoss = 10
-
-// HasBadPaths reports whether a node finds that its paths to all other live members lose many packets, or all large ones.
-// The fault is then most likely the node's own. It takes at least two paths to tell that, so a witness cannot bring it
-// about by dropping packets.
-func (v View) HasBadPaths(node string) bool {
-	self := v.member(node)
-	bad := 0
-	for _, other := range v.Members {
-		if other.Name == node || !other.Alive {
-			continue
-		}
-		if path, _ := reportedPath(self, other); path.Loss < badLoss && !path.DropsLarge {
-			return false
-		}
-		bad++
-	}
-	return self.Alive && bad >= 2
-}
-
 // unreached returns the live members to which a live member has no direct path.
 func (v View) unreached(m protocol.Member) (names []string) {
 	for _, other := range v.Members {

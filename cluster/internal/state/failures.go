@@ -237,7 +237,7 @@ const (
 	ExpireFailedStart ExpiryKind = "failed-start"
 	// ExpireFailedChecks records that the checks of all resources pass on the node; see Group.recordPassingChecks.
 	ExpireFailedChecks ExpiryKind = "failed-checks"
-	// ExpireBadPath clears Group.LeftBadPath.
+	// ExpireBadPath clears Group.LeftBadPath. Only version 0.5.0 writes this kind.
 	ExpireBadPath ExpiryKind = "bad-path"
 )
 

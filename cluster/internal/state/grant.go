@@ -74,7 +74,7 @@ type ReleaseRecord struct {
 	Reason string `json:"y,omitempty"`
 	// Destination replaces Group.Destination. An empty value changes nothing.
 	Destination string `json:"d,omitempty"`
-	BadPath     bool   `json:"b,omitempty"` // the cause is the owner's bad network paths
+	BadPath     bool   `json:"b,omitempty"` // sets Group.LeftBadPath; only version 0.5.0 writes this field
 }
 
 func (r *ReleaseRecord) apply(s *State, at entryInfo) (api.Notice, bool) {

@@ -30,7 +30,8 @@ type Group struct {
 	// An administrator may have started the group on such a node, so its absence is no proof of a stop. A node leaves
 	// the list when it joins again, or is known to be off.
 	LeftInMaintenance []string `json:"left_in_maintenance,omitempty"`
-	// LeftBadPath is the node that the group has recently left because of that node's bad network paths.
+	// LeftBadPath is part of the format of version 0.5.0, whose coordinator moves a group off a node that loses packets.
+	// No rule reads the field.
 	LeftBadPath string `json:"left_bad_path,omitempty"`
 	// RanTwice means that a heal has found the group on two nodes, and the owner has yet to run its start hook
 	// again. Regained is the entry of the newest RegainedRecord, which tells the owner to do so.

@@ -470,12 +470,6 @@ var mutants = []mutant{
 		old: "case len(failingNodes) > 1 &&",
 		new: "case false &&",
 	},
-	{
-		rule:   "a bad path causes only one move",
-		script: "story-bad-path", file: "internal/coordinator/bad_path.go",
-		old: "return !hasMovedOnce &&",
-		new: "return (hasMovedOnce || true) &&",
-	},
 
 	// A hung disk takes a group from its owner only while a standby's disk answers.
 	{
