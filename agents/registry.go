@@ -11,6 +11,7 @@ import (
 
 	"haven/config"
 	"haven/internal/diag"
+	"haven/internal/phrase"
 )
 
 // ErrNotFound means that this node has no agent of that name.
@@ -221,7 +222,7 @@ func (r *Registry) findScript(name string, dirs []string) (Found, error) {
 			unusable = append(unusable, path+" is not a regular file")
 			continue
 		case info.Mode().Perm()&0o111 == 0:
-			unusable = append(unusable, path+" is not executable: chmod +x "+path)
+			unusable = append(unusable, path+" is not executable: chmod +x "+phrase.Shell(path))
 			continue
 		}
 		kind := Heartbeat

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"haven/internal/phrase"
 	"haven/internal/safefile"
 )
 
@@ -59,7 +60,7 @@ func ReadSecret(path string) (string, error) {
 		return "", fmt.Errorf("read %s: it is not a regular file", path)
 	}
 	if mode := info.Mode().Perm(); mode&0o027 != 0 {
-		return "", fmt.Errorf("read %s: mode %04o lets others read or change it; run: chmod 600 %s", path, mode, path)
+		return "", fmt.Errorf("read %s: mode %04o lets others read or change it; run: chmod 600 %s", path, mode, phrase.Shell(path))
 	}
 	b, err := io.ReadAll(io.LimitReader(f, maxSecret+1))
 	if err != nil {

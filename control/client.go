@@ -22,6 +22,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/control/internal/wire"
+	"haven/internal/phrase"
 )
 
 // LogCommand shows the end of the log of havend.service. The errors of a Client recommend this command.
@@ -209,7 +210,7 @@ func (c *Client) connectionError(ctx context.Context, err error) *Error {
 		return &Error{
 			Code: api.CodeNoPermission,
 			Text: fmt.Sprintf("permission denied for havend at %s: for read-only access, join group %s (usermod -aG %[2]s USER, "+
-				"then log in again); to make changes, %s", c.socket, wire.ReaderGroup, wire.RootAdvice),
+				"then log in again); to make changes, %s", c.socket, phrase.Shell(wire.ReaderGroup), wire.RootAdvice),
 		}
 	case connected && c.listening(), errors.Is(err, syscall.EAGAIN): // EAGAIN: the listen backlog is full
 		return &Error{

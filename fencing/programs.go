@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"haven/internal/diag"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -63,7 +64,7 @@ func (p *Programs) find(name string) (string, error) {
 			continue
 		}
 		if info.Mode().Perm()&0o111 == 0 {
-			return "", diag.Errorf("fence agent %s: %s is not executable: chmod +x %s", name, path, path)
+			return "", diag.Errorf("fence agent %s: %s is not executable: chmod +x %s", name, path, phrase.Shell(path))
 		}
 		if err := (process.Command{Path: path}).CheckSafe(); err != nil {
 			return "", diag.Errorf("fence agent %s: %w", name, err)

@@ -77,10 +77,11 @@ type Key struct {
 	Subject
 }
 
-// String returns the code and the subject's names with spaces between them, as haven problem ack takes them.
-func (k Key) String() string {
-	return strings.Join(append([]string{string(k.Code)}, k.Names()...), " ")
-}
+// Words returns the code and the subject's names, as haven problem ack takes them.
+func (k Key) Words() []string { return append([]string{string(k.Code)}, k.Names()...) }
+
+// String returns the Words with spaces between them.
+func (k Key) String() string { return strings.Join(k.Words(), " ") }
 
 // MaxHeadline is the longest headline in the status, in characters. With its level the headline fits a line of 100
 // characters.
@@ -109,7 +110,7 @@ type Problem struct {
 	Impact string `json:"impact,omitempty"`
 	// Fix says what to do, with one line for each step or alternative.
 	//
-	// A command ends its line, so that it can be pasted.
+	// A command ends its line, and its words are quoted for a shell, so that it can be pasted.
 	Fix string `json:"fix,omitempty"`
 	// Plural is what a headline says of several groups or nodes that have this problem, such as "are DOWN". If Plural
 	// is empty, the problem is not merged with others for display.

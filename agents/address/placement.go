@@ -13,6 +13,7 @@ import (
 	"haven/agents/route"
 	"haven/config"
 	"haven/internal/network"
+	"haven/internal/phrase"
 )
 
 // placement is where an address belongs.
@@ -285,7 +286,7 @@ func (k kernel) isNodeOf(c *config.Cluster, g *config.Group) bool {
 
 func checkUp(l *network.Interface) error {
 	if !l.Up() {
-		return interfaceError(fmt.Sprintf("interface %s is down: ip link set %s up", l.Name, l.Name))
+		return interfaceError(fmt.Sprintf("interface %s is down: ip link set %s up", l.Name, phrase.Shell(l.Name)))
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 	"haven/config"
 	"haven/internal/blocking"
 	"haven/internal/diag"
+	"haven/internal/phrase"
 	"haven/internal/process"
 	"haven/internal/safefile"
 	"haven/problem"
@@ -66,7 +67,7 @@ func (a *Agent) review(ctx context.Context, c *agents.Call) (warnings []problem.
 	}
 	if len(todo) > 0 {
 		warnings = append(warnings, agents.Warningf("prepare", "run haven database prepare %s, which makes these changes: %s",
-			c.Group, strings.Join(todo, "; ")))
+			phrase.Shell(c.Group), strings.Join(todo, "; ")))
 	}
 	return warnings
 }

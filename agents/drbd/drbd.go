@@ -22,6 +22,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/diag"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -188,7 +189,7 @@ func (a *Agent) missingPrerequisite(ctx context.Context, c *agents.Call) (part, 
 	}
 	fault := strings.TrimSpace("drbd.conf has no resource " + name)
 	fix := fmt.Sprintf("if it exists on the peer, run haven drbd resync %s %s; if it is new, run haven drbd create %[1]s DEVICE",
-		cmp.Or(name, "RESOURCE"), k.hostname())
+		phrase.Shell(cmp.Or(name, "RESOURCE")), phrase.Shell(k.hostname()))
 	return "resource", fmt.Sprintf("drbddisk: %s; defined resources: %s; %s", fault, strings.Join(known, ", "), fix)
 }
 

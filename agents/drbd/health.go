@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"haven/agents"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -103,7 +104,7 @@ func (s *Status) peerProblem(p *Peer) problem.Problem {
 		return problem.Problem{
 			Headline: p.notConnected(),
 			Fix: "after verifying that the peer is powered off, run: haven node confirm-fenced " + p.name() + "\n" +
-				"if writes stay frozen, run: drbdadm resume-io " + s.Resource,
+				"if writes stay frozen, run: drbdadm resume-io " + phrase.Shell(s.Resource),
 		}
 	case !p.Connected():
 		return problem.Problem{Headline: p.notConnected(), Impact: "new data is on this node only"}
@@ -140,7 +141,7 @@ func (p *Peer) notConnected() string {
 
 // resyncCommand returns the command that overwrites a node's copy. If node is empty, the operator must choose one.
 func (s *Status) resyncCommand(node string) string {
-	return fmt.Sprintf("haven drbd resync %s %s", s.Resource, cmp.Or(node, "NODE"))
+	return fmt.Sprintf("haven drbd resync %s %s", phrase.Shell(s.Resource), phrase.Shell(cmp.Or(node, "NODE")))
 }
 
 // failedDiskFix is the fix for a Secondary without a disk. A resync needs a complete copy on the peer.
@@ -164,7 +165,7 @@ func (s *Status) reattachFix() string {
 	case s.Primary() && !strings.HasPrefix(s.Version, "8."):
 		return "when the disk works again, restart this node: systemctl reboot --force --force"
 	}
-	return "when the disk works again, run on this node: drbdadm attach " + s.Resource
+	return "when the disk works again, run on this node: drbdadm attach " + phrase.Shell(s.Resource)
 }
 
 // replaceDiskFix is the fix for a failed disk of this node.

@@ -17,6 +17,7 @@ import (
 
 	"haven/internal/atomicfile"
 	"haven/internal/diag"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -173,9 +174,7 @@ func (k *Kernel) commit(l *ledger) error {
 //go:embed helper.tmpl
 var helperText string
 
-var helperTemplate = template.Must(template.New("helper").Funcs(template.FuncMap{"quote": quoteForShell}).Parse(helperText))
-
-func quoteForShell(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
+var helperTemplate = template.Must(template.New("helper").Funcs(template.FuncMap{"quote": phrase.Shell}).Parse(helperText))
 
 // writeHelper generates the program for usermode_helper.
 func (k *Kernel) writeHelper(l *ledger) error {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"haven/internal/disk"
+	"haven/internal/phrase"
 )
 
 // diskLoads measures the disks below the resources. The zero value is ready, and is safe for concurrent use.
@@ -58,5 +59,5 @@ func disconnectCommand(s *Status, load disk.Load) string {
 	if !load.HoldsUpWrites {
 		return ""
 	}
-	return "drbdadm disconnect " + s.Resource
+	return "drbdadm disconnect " + phrase.Shell(s.Resource)
 }

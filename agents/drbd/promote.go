@@ -139,15 +139,15 @@ func (s *Status) diskDecision(elapsed time.Duration) (PromoteDecision, problem.P
 		return PromoteNever, problem.Problem{
 			Headline: "neither node is known to have good data",
 			Cause:    "both are Inconsistent",
-			Fix: "if the volume is new, finish it with haven drbd create " + s.Resource + " DEVICE\n" +
-				"if its metadata was lost, run once on the node whose data you want to keep: drbdadm primary --force " + s.Resource,
+			Fix: "if the volume is new, finish it with haven drbd create " + phrase.Shell(s.Resource) + " DEVICE\n" +
+				"if its metadata was lost, run once on the node whose data you want to keep: drbdadm primary --force " + phrase.Shell(s.Resource),
 		}
 	case disk == Inconsistent:
 		return PromoteNever, problem.Problem{
 			Headline: "its data is Inconsistent (partly old, partly new)",
 			Cause:    "a resync was interrupted",
 			Fix: "bring " + s.peerNames() + " back online and let the resync finish\n" +
-				"only if that node is permanently lost, run: drbdadm primary --force " + s.Resource + "\n" +
+				"only if that node is permanently lost, run: drbdadm primary --force " + phrase.Shell(s.Resource) + "\n" +
 				"after forcing it, check the file system",
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"haven/agents"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -37,7 +38,7 @@ func (k *Kernel) splitBrainProblem(s *Status) (problem.Problem, bool) {
 			return problem.Problem{
 				Code:     codeStandAlone,
 				Headline: "DRBD is not trying to reconnect to " + p.name(),
-				Fix: "after a drbdadm disconnect, run: drbdadm connect " + s.Resource + "\n" +
+				Fix: "after a drbdadm disconnect, run: drbdadm connect " + phrase.Shell(s.Resource) + "\n" +
 					"if the connection drops again, it is a split brain; " + s.splitBrainRecovery(p),
 			}, true
 		}

@@ -11,6 +11,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -374,7 +375,7 @@ func (v *verifier) checkOptions(r *ConfResource) {
 	if onNoData := r.option("options", "on-no-data-accessible"); onNoData == "io-error" || onNoData == "" && !v.isSupplied() {
 		v.warn("on-no-data-accessible", "%s: resource %s: if the Primary's disk has failed, an interruption of the replication "+
 			"gives clients I/O errors; set options { on-no-data-accessible suspend-io; } on both nodes, and run drbdadm adjust %[2]s",
-			r.position(), r.Name)
+			r.position(), phrase.Shell(r.Name))
 	}
 	if strings.HasPrefix(v.version, "9") && r.option("options", "auto-promote") != "no" {
 		v.warn("auto-promote",

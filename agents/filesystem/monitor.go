@@ -13,6 +13,7 @@ import (
 	"haven/agents"
 	"haven/internal/diag"
 	"haven/internal/mountinfo"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -124,7 +125,7 @@ func (a *Agent) checkHealth(ctx context.Context, c *agents.Call, d definition, x
 	case d.wantsFsck():
 		return warning("the file system on %s has errors (see dmesg): run haven resource restart %s to check it with e2fsck; "+
 			"the group is down during the check, which can take hours on a large volume",
-			d.directory, c.Group)
+			d.directory, phrase.Shell(c.Group))
 	}
 	return warning("the file system on %s has errors (see dmesg): run e2fsck while %s is unmounted",
 		d.directory, check.Device)

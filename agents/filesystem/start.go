@@ -13,6 +13,7 @@ import (
 
 	"haven/agents"
 	"haven/internal/diag"
+	"haven/internal/phrase"
 	"haven/internal/process"
 	"haven/internal/safefile"
 )
@@ -320,7 +321,7 @@ func (a *Agent) e2fsck(ctx context.Context, c *agents.Call, d *definition, x dev
 		return diag.Errorf("check %s with e2fsck -p (see journalctl -k for faults of the disk): %w", x.path, err)
 	case out.Exit&^3 != 0: // 1: errors fixed; 2: reboot advised, which only matters for a mounted root
 		return diag.Errorf("check %s: e2fsck -p could not fix it (exit code %d): run e2fsck -f %s manually, then haven resource cleanup: %s",
-			x.path, out.Exit, x.path, out.Tail())
+			x.path, out.Exit, phrase.Shell(x.path), out.Tail())
 	case out.Exit != 0:
 		c.Log.Warn("file system had errors, which e2fsck has fixed",
 			"group", c.Group, "resource", c.Resource.Name, "device", x.path, "output", out.Tail())

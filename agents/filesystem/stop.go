@@ -14,6 +14,7 @@ import (
 
 	"haven/agents"
 	"haven/internal/diag"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -192,10 +193,10 @@ func (s *stopper) unmountOne(ctx context.Context, j unmountJob) error {
 	}
 	out, err := s.call.Runner.Run(ctx, process.Command{Path: umount, Args: append(args, j.Point)})
 	if err != nil {
-		return diag.Errorf("umount %s: %w", j.Point, err)
+		return diag.Errorf("umount %s: %w", phrase.Shell(j.Point), err)
 	}
 	if out.Exit != 0 {
-		return diag.Errorf("umount %s: exit code %d: %s", j.Point, out.Exit, out.Tail())
+		return diag.Errorf("umount %s: exit code %d: %s", phrase.Shell(j.Point), out.Exit, out.Tail())
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -57,7 +58,7 @@ func (m *missingFiles) addProgram(code problem.Code, argv []string, what string)
 	}
 	m.addFile(code, argv[0], what)
 	if info, err := os.Stat(argv[0]); err == nil && (info.IsDir() || info.Mode()&0o111 == 0) {
-		m.add(code, argv[0], what+" "+argv[0]+" is not executable", "chmod 755 "+argv[0])
+		m.add(code, argv[0], what+" "+argv[0]+" is not executable", "chmod 755 "+phrase.Shell(argv[0]))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"haven/agents"
 	"haven/internal/diag"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -49,7 +50,7 @@ func (a *Agent) startDaemons(ctx context.Context, c *agents.Call, s server) (map
 	// daemon that has failed.
 	var script []string
 	for _, command := range commands {
-		script = append(script, process.Quote(command...)+" &")
+		script = append(script, phrase.Shell(command...)+" &")
 	}
 	script = append(script, "wait")
 	scope := a.daemonScope(s)
@@ -87,7 +88,7 @@ func awaitTracker(ctx context.Context, id process.ID) error {
 		return slices.ContainsFunc(descriptors, isInotify), err
 	})
 	if err == nil && !ready {
-		return diag.Errorf("%s did not become ready; see journalctl -t %[1]s", clientTracker)
+		return diag.Errorf("%s did not become ready; see journalctl -t %[1]s", phrase.Shell(clientTracker))
 	}
 	return err
 }
@@ -100,7 +101,7 @@ func isInotify(descriptor string) bool {
 // exitedAtStart returns the error for a daemon that has exited after it detached.
 func exitedAtStart(name string) error {
 	return diag.Errorf("%s exited immediately; see journalctl -t %[1]s. If its files are damaged, "+
-		"mount the volume and delete %s; clients then lose their locks", name, imageName)
+		"mount the volume and delete %s; clients then lose their locks", phrase.Shell(name), imageName)
 }
 
 // killTrackerAfterPipe kills nfsdcld as soon as a stopping nfsd has removed its pipe. Until then the kernel would wait

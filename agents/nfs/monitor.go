@@ -12,6 +12,7 @@ import (
 
 	"haven/agents"
 	"haven/internal/diag"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -54,7 +55,7 @@ func (a *Agent) checkServer(ctx context.Context, s server) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Daemons)) {
 		if s.Daemons[name].Exited() {
-			return diag.Errorf("%s %w; see journalctl -t %[1]s", name, errDown)
+			return diag.Errorf("%s %w; see journalctl -t %[1]s", phrase.Shell(name), errDown)
 		}
 	}
 
@@ -109,7 +110,7 @@ func (a *Agent) checkState(ctx context.Context, group string, s server) error {
 			return nil
 		}
 		return diag.Errorf("the recovery state %s %s, so clients may lose their locks in a failover; "+
-			"when they hold none, run haven resource restart %s", s.Image, diag.Own(problem), group)
+			"when they hold none, run haven resource restart %s", s.Image, diag.Own(problem), phrase.Shell(group))
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/blocking"
+	"haven/internal/phrase"
 	"haven/internal/process"
 	"haven/problem"
 )
@@ -74,7 +75,7 @@ func (a *Agent) cachedDisk(ctx context.Context, c *agents.Call) []problem.Proble
 		Subject:  problem.Subject{Part: "cache"},
 		Headline: "tgt was started with its write cache",
 		Impact:   "tgt acknowledges writes that are only in memory, and a failover loses them",
-		Fix:      process.Quote("haven", "resource", "restart", c.Group),
+		Fix:      phrase.Shell("haven", "resource", "restart", c.Group),
 	}}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -58,7 +59,7 @@ func foreignTargets(root string, r *config.Resource) (found []problem.Problem) {
 		enabledBy, _ := filepath.Glob(filepath.Join(root, "/etc/systemd/system/*.wants", saved.unit+".service"))
 		if strings.Contains(string(text), `"`+iqn+`"`) && len(enabledBy) > 0 {
 			add(saved.file, fmt.Sprintf("%s restores %s at boot", saved.unit, iqn),
-				"remove that target from the file, or run: systemctl disable "+saved.unit)
+				"remove that target from the file, or run: systemctl disable "+phrase.Shell(saved.unit))
 		}
 	}
 	return found

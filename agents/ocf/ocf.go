@@ -18,6 +18,7 @@ import (
 
 	"haven/agents"
 	"haven/internal/diag"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -89,7 +90,7 @@ func (t *Tree) Find(name string) (agents.Agent, string, error) {
 	case !info.Mode().IsRegular():
 		return nil, "", diag.Errorf("agent %q: %w: %s is not a regular file", name, agents.ErrNotFound, path)
 	case info.Mode().Perm()&0o111 == 0:
-		return nil, "", diag.Errorf("agent %q: %w: %s is not executable: chmod +x %s", name, agents.ErrNotFound, path, path)
+		return nil, "", diag.Errorf("agent %q: %w: %s is not executable: chmod +x %s", name, agents.ErrNotFound, path, phrase.Shell(path))
 	}
 	return &Agent{Provider: provider, Type: kind, tree: t}, path, nil
 }

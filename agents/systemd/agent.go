@@ -20,6 +20,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/diag"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -89,7 +90,7 @@ func (a *Agent) review(ctx context.Context, t *session, r config.Resource) (warn
 
 	if s.enabled() {
 		warnings = append(warnings, agents.Warningf("enabled",
-			"systemd unit %s is enabled: it is started at boot, even if this node is not the owner; run systemctl disable %[1]s", a.unit))
+			"systemd unit %s is enabled: it is started at boot, even if this node is not the owner; run systemctl disable %[1]s", phrase.Shell(a.unit)))
 	}
 	if s.installedQuadlet() {
 		warnings = append(warnings, agents.Warningf("quadlet", "systemd unit %s is started at boot, even if this node is not the owner; "+
@@ -99,7 +100,7 @@ func (a *Agent) review(ctx context.Context, t *session, r config.Resource) (warn
 		if other, err := t.query(ctx, trigger); err == nil && other.enabled() {
 			warnings = append(warnings, agents.Warningf(trigger,
 				"systemd unit %s is also started by %s, which is enabled; run systemctl disable --now %[2]s, or use that unit as the resource",
-				a.unit, trigger))
+				a.unit, phrase.Shell(trigger)))
 		}
 	}
 
@@ -125,7 +126,7 @@ func (a *Agent) unusableReason(s state) string {
 	case "not-found":
 		return fmt.Sprintf("systemd unit %s was not found on this node: install it, and run systemctl daemon-reload", a.unit)
 	case "masked":
-		return fmt.Sprintf("systemd unit %s is masked and cannot be started: systemctl unmask %[1]s", a.unit)
+		return fmt.Sprintf("systemd unit %s is masked and cannot be started: systemctl unmask %[1]s", phrase.Shell(a.unit))
 	}
 	return fmt.Sprintf("systemd unit %s cannot be used (%s): %s", a.unit, s.Load, s.LoadError)
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"haven/internal/phrase"
 )
 
 // systemd ends a stop job with "done" even if the stop has failed, and leaves the unit in the state "failed". This file
@@ -20,18 +22,18 @@ func (u *Units) whatRemains(s state) string {
 	switch {
 	case s.mayHaveLeftContainer():
 		return fmt.Sprintf("the main process of %s was killed, and no stop command has succeeded, so its container may still be running: "+
-			"stop the container by hand on this node, and then run systemctl reset-failed %[1]s", s.ID)
+			"stop the container by hand on this node, and then run systemctl reset-failed %[1]s", phrase.Shell(s.ID))
 	case s.mayRemainOutside():
 		return fmt.Sprintf("the stop of %s has failed (%s), so what the unit has started may still be active: "+
-			"stop that by hand on this node, and then run systemctl reset-failed %[1]s", s.ID, s.stopFailure())
+			"stop that by hand on this node, and then run systemctl reset-failed %[1]s", phrase.Shell(s.ID), s.stopFailure())
 	case !u.hasAbandonedProcesses(s):
 		return ""
 	case !s.SendSIGKILL:
 		return fmt.Sprintf("systemd has given up on %s (%s) and must not kill its remaining processes (SendSIGKILL=no): systemctl status %[1]s",
-			s.ID, s.describe())
+			phrase.Shell(s.ID), s.describe())
 	}
 	return fmt.Sprintf("the stop of %s has failed (%s), and some of its processes are still running: systemctl status %[1]s",
-		s.ID, s.stopFailure())
+		phrase.Shell(s.ID), s.stopFailure())
 }
 
 // worksOutside reports whether a service was active without a main process. Such a service stands for something that no

@@ -15,6 +15,7 @@ import (
 
 	"haven/agents"
 	"haven/internal/diag"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -110,7 +111,7 @@ func (s *Service) Start(ctx context.Context, env ...string) error {
 		}
 		if !current.isUp() {
 			return diag.Errorf("start %s: %s; see journalctl -u %[1]s",
-				a.unit, a.describeFailure(ctx, nil, a.notRunningReason(current, result), current, time.Time{}))
+				phrase.Shell(a.unit), a.describeFailure(ctx, nil, a.notRunningReason(current, result), current, time.Time{}))
 		}
 		return nil
 	})

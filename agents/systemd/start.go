@@ -9,6 +9,7 @@ import (
 
 	"haven/agents"
 	"haven/internal/diag"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -120,7 +121,7 @@ func (a *Agent) launch(ctx context.Context, t *session, unit string) (s state, r
 func (a *Agent) notRunningReason(s state, result string) string {
 	switch {
 	case s.isDown() && s.ConditionFailed:
-		return "a condition of the unit is not met, so systemd did not start it: see systemctl status " + a.unit
+		return "a condition of the unit is not met, so systemd did not start it: see systemctl status " + phrase.Shell(a.unit)
 	case result == "":
 		return "its job has disappeared"
 	case result == "done":
@@ -129,7 +130,7 @@ func (a *Agent) notRunningReason(s state, result string) string {
 	text := fmt.Sprintf("its job ended with %q", result)
 	switch result {
 	case "dependency":
-		text += ": a dependency could not be started (systemctl list-dependencies " + a.unit + ")"
+		text += ": a dependency could not be started (systemctl list-dependencies " + phrase.Shell(a.unit) + ")"
 	case "canceled":
 		text += ": another job has replaced it"
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+
+	"haven/internal/phrase"
 )
 
 // ServerOverride is an operator's request about real servers, which stays in force until another request replaces it.
@@ -105,7 +107,7 @@ func (o ServerOverride) Matches(server string) bool {
 // UndoServer returns the command line that undoes a RequestDrain or RequestDisable.
 func UndoServer(req *Request) string {
 	if req.Director != "" {
-		return fmt.Sprintf("haven ipvs enable %s --director %s", req.Server, req.Director)
+		return fmt.Sprintf("haven ipvs enable %s --director %s", phrase.Shell(req.Server), phrase.Shell(req.Director))
 	}
-	return "haven ipvs enable " + req.Server
+	return "haven ipvs enable " + phrase.Shell(req.Server)
 }

@@ -3,6 +3,8 @@ package api
 import (
 	"cmp"
 	"strings"
+
+	"haven/internal/phrase"
 )
 
 // VerbRules defines one kind of request.
@@ -100,7 +102,7 @@ func (req Request) Undo() string {
 // command returns a function that fills a request's group and node into a command line.
 func command(pattern string) func(*Request) string {
 	return func(req *Request) string {
-		return "haven " + strings.NewReplacer("{group}", req.Group, "{node}", req.Node).Replace(pattern)
+		return strings.NewReplacer("{group}", phrase.Shell(req.Group), "{node}", req.Node).Replace("haven " + pattern)
 	}
 }
 
@@ -111,7 +113,7 @@ func (v VerbRules) NeedsGroup(req *Request) bool {
 
 func undoMaintenance(req *Request) string {
 	if req.Group != "" {
-		return "haven resource maintenance " + req.Group + " off"
+		return "haven resource maintenance " + phrase.Shell(req.Group) + " off"
 	}
 	return "haven node ready " + cmp.Or(req.Node, "--all")
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"haven/internal/phrase"
 )
 
 // choice is the working state of the decision about one group. reset and avoidLastResorts exclude nodes, and decide
@@ -92,9 +94,9 @@ func (c *choice) whyForbidden(o *option) Reason {
 	case o.Copy.Unfit != "" && !o.Copy.Stale:
 		return ReasonOn(o.Node, ReasonUnfit, "its data", o.Copy.Unfit)
 	case o.OldData != "" || o.Copy.Stale:
-		const format = "its data on %s may be outdated: %s (`haven resource move %s %[1]s --force`, " +
-			"only if the newer data is permanently lost)"
-		return Reason{Node: o.Node, Code: ReasonOlder, Text: fmt.Sprintf(format, o.Node, cmp.Or(o.OldData, o.Copy.Unfit), c.Name)}
+		text := fmt.Sprintf("its data on %s may be outdated: %s (`haven resource move %s --force`, only if the newer data is permanently lost)",
+			o.Node, cmp.Or(o.OldData, o.Copy.Unfit), phrase.Shell(c.Name, o.Node))
+		return Reason{Node: o.Node, Code: ReasonOlder, Text: text}
 	case o.Checks.Strict.Code != "":
 		return o.Checks.Strict
 	}
@@ -239,7 +241,7 @@ func (c *choice) decide() Decision {
 	case c.wait != "":
 		return c.waitFor(c.wait)
 	case moved.eligible():
-		text := fmt.Sprintf("moved to %s manually (`haven resource clear %s`)", c.Moved, c.Name)
+		text := fmt.Sprintf("moved to %s manually (`haven resource clear %s`)", c.Moved, phrase.Shell(c.Name))
 		return c.choose(moved, ReasonMoved, text)
 	case c.HolderAwaited:
 		return c.waitFor(c.Holder())

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -96,7 +97,7 @@ func completeFinding(f problem.Problem, group, node string) problem.Problem {
 
 // CopyCommand returns the Report.Fix for a server that needs a new copy of the data. The command also does the work of
 // PrepareCommand.
-func CopyCommand(group string) string { return "haven database copy " + group }
+func CopyCommand(group string) string { return "haven database copy " + phrase.Shell(group) }
 
 // PrepareCommand returns the Fix for the settings that Haven can write itself.
-func PrepareCommand(group string) string { return "haven database prepare " + group }
+func PrepareCommand(group string) string { return "haven database prepare " + phrase.Shell(group) }

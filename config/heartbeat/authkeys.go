@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -161,6 +162,6 @@ func (ak *authkeys) checkMode(path string) {
 	}
 	if mode := info.Mode().Perm(); mode&0o066 != 0 {
 		ak.fail(problem.Place{File: path},
-			fmt.Sprintf("insecure permissions %04o on the key file: others could read or change it", mode), "run chmod 600 "+path)
+			fmt.Sprintf("insecure permissions %04o on the key file: others could read or change it", mode), "run chmod 600 "+phrase.Shell(path))
 	}
 }

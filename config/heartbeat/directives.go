@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -238,7 +239,7 @@ func setRespawn(cf *haCF, args []string, p problem.Place) error {
 		cf.respawns = append(cf.respawns, r)
 	default:
 		cf.fail(p, fmt.Sprintf("respawn: this version of Haven does not supervise commands for Heartbeat: %s would not be started", args[1]),
-			fmt.Sprintf("on every node, create /etc/systemd/system/%s.service and run systemctl enable --now %[1]s:\n%s", name,
+			fmt.Sprintf("on every node, create /etc/systemd/system/%s.service and run systemctl enable --now %[1]s:\n%s", phrase.Shell(name),
 				strings.Join(r.Unit(), "\n")))
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"haven/internal/atomicfile"
+	"haven/internal/phrase"
 	"haven/internal/safefile"
 )
 
@@ -28,7 +29,7 @@ func Read(path string) (Keys, error) {
 	f, err := safefile.Open(path, os.O_RDONLY, 0)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil,
-			fmt.Errorf("read key file: %w; create one with haven key generate %s, and copy it to every node", err, path)
+			fmt.Errorf("read key file: %w; create one with haven key generate %s, and copy it to every node", err, phrase.Shell(path))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read key file: %w", err)
@@ -44,10 +45,10 @@ func Read(path string) (Keys, error) {
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
 		return nil,
 			fmt.Errorf("read key file: %s has mode %04o: others could read or change the key; run: chmod 600 %s", path,
-				mode, path)
+				mode, phrase.Shell(path))
 	}
 	if st, ok := info.Sys().(*syscall.Stat_t); ok && st.Uid != 0 && int(st.Uid) != os.Geteuid() {
-		return nil, fmt.Errorf("read key file: %s belongs to user %d, not to root; run: chown root %s", path, st.Uid, path)
+		return nil, fmt.Errorf("read key file: %s belongs to user %d, not to root; run: chown root %s", path, st.Uid, phrase.Shell(path))
 	}
 	text, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
 	if err != nil {

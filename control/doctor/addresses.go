@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -39,7 +40,8 @@ func checkNetworkd(ctx context.Context, m *Machine) (found []problem.Problem) {
 			continue
 		}
 		dir := "/etc/systemd/network/" + path.Base(file) + ".d"
-		fix := fmt.Sprintf(`mkdir -p %s; printf '[Network]\nKeepConfiguration=yes\n' > %[1]s/haven.conf; then, %s: networkctl reload`, dir, whileIdle)
+		fix := fmt.Sprintf(`mkdir -p %s; printf '[Network]\nKeepConfiguration=yes\n' > %[1]s/haven.conf; then, %s: networkctl reload`,
+			phrase.Shell(dir), whileIdle)
 		section := netplanSections[m.setting("DEVTYPE", "/sys/class/net/"+i.Name+"/uevent")]
 		if id, ok := strings.CutPrefix(strings.TrimSuffix(path.Base(file), ".network"), "10-netplan-"); ok && section != "" {
 			// Use a separate file, because cloud-init overwrites its own file.

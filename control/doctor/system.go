@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -38,10 +39,10 @@ func checkOtherManagers(ctx context.Context, m *Machine) (found []problem.Proble
 			how = "is enabled at boot"
 		}
 		f := problem.Problem{Subject: problem.Subject{Part: name},
-			Headline: name + " " + how, Fix: "systemctl disable --now " + name + ", once Haven has adopted its groups"}
+			Headline: name + " " + how, Fix: "systemctl disable --now " + phrase.Shell(name) + ", once Haven has adopted its groups"}
 		if m.Daemon == nil { // there is no conflict yet, and stopping the other manager would stop its services
 			f.Level = problem.Warn
-			f.Fix = "to take over its services, follow the plan that haven convert prints; otherwise run systemctl disable --now " + name
+			f.Fix = "to take over its services, follow the plan that haven convert prints; otherwise run systemctl disable --now " + phrase.Shell(name)
 		}
 		found = append(found, f)
 	}
@@ -67,14 +68,14 @@ func (m *Machine) managesUnit(unit string) bool {
 func checkDaemon(ctx context.Context, m *Machine) []problem.Problem {
 	unit := m.unit()
 	u := m.units(ctx, unit)[unit]
-	log := "see journalctl -u " + unit + " -n 20"
+	log := "see journalctl -u " + phrase.Shell(unit) + " -n 20"
 	switch {
 	case u.activeState == "failed":
-		return oneFinding(log+", then run systemctl restart "+unit, "havend has exited with an error and was not restarted")
+		return oneFinding(log+", then run systemctl restart "+phrase.Shell(unit), "havend has exited with an error and was not restarted")
 	case u.activeState == "activating" && u.restarts > 0: // with Restart=always the unit is never "failed"
 		return oneFinding(log, "havend is not running, and has been restarted %d times", u.restarts)
 	case u.active() && u.fileState == "disabled":
-		return oneFinding("systemctl enable "+unit, "havend is not enabled at boot")
+		return oneFinding("systemctl enable "+phrase.Shell(unit), "havend is not enabled at boot")
 	}
 	return nil
 }
@@ -203,7 +204,7 @@ func checkClock(ctx context.Context, m *Machine) []problem.Problem {
 	fix := "install chrony"
 	for _, s := range timeServices {
 		if units[s].isLoaded {
-			fix = "systemctl enable --now " + s
+			fix = "systemctl enable --now " + phrase.Shell(s)
 		}
 	}
 	return oneFinding(fix, "no time synchronization service is running; failover does not depend on it")

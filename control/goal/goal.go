@@ -73,7 +73,7 @@ func (g *Goal) changed(x api.GroupStatus) bool {
 // failedBlocked returns the failure of a goal whose group cannot be stopped on a node.
 func failedBlocked(x api.GroupStatus, node string) Progress {
 	return failed(api.CodeError, "%s is blocked%s%s\nfix: resolve the cause, then run: haven resource cleanup %[1]s",
-		x.Name, phrase.On(node), health.ReasonSuffix(x))
+		phrase.Shell(x.Name), phrase.On(node), health.ReasonSuffix(x))
 }
 
 // failedFrozen returns the failure of a goal whose group is in maintenance or unmanaged.
@@ -339,7 +339,7 @@ func afterFailedMove(x api.GroupStatus) string {
 		return fmt.Sprintf("%s is %s%s, and the move was cleared", x.Name, StateOf(x), phrase.On(x.Owner))
 	case staysRunning(x):
 		return fmt.Sprintf("%s is still %s on %s, and the move remains in effect; undo: haven resource clear %[1]s",
-			x.Name, StateOf(x), x.Owner)
+			phrase.Shell(x.Name), StateOf(x), x.Owner)
 	case x.IsExcludedEverywhere():
 		return x.Name + " is DOWN: no other node can run it"
 	}

@@ -8,6 +8,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -90,9 +91,9 @@ func (a *assessment) reportCheck(f checkFailure, nodes []string) {
 		Impact:   f.impact,
 		Since:    f.Since,
 	}
-	p.Fix = lines("correct the cause; Haven then recovers automatically", "to see the result on each node: haven check "+name)
+	p.Fix = lines("correct the cause; Haven then recovers automatically", "to see the result on each node: haven check "+phrase.Shell(name))
 	if f.Everywhere != "" {
-		p.Fix = lines(p.Fix, fmt.Sprintf("if the service hangs, on %s: systemctl restart %s", f.Node, f.Everywhere))
+		p.Fix = lines(p.Fix, fmt.Sprintf("if the service hangs, on %s: systemctl restart %s", f.Node, phrase.Shell(f.Everywhere)))
 	} else if g := a.passesOnlyWith(name); g != "" {
 		p.Fix = lines(p.Fix, fmt.Sprintf("the check passes only where %s is running; if it tests a service of that group, "+
 			"remove it from needs, and make it the check of that service in [resources.NAME]", g))
@@ -112,7 +113,7 @@ func (a *assessment) reportUnhealthy(g api.GroupStatus, r api.ResourceStatus) {
 		Cause:    r.Reason,
 		Output:   r.Output,
 		Impact:   r.Name + " keeps running, but its clients may be affected",
-		Fix:      lines("correct the cause; Haven detects the repair automatically", "to see the result: haven check "+g.Name+"/"+r.Name),
+		Fix:      lines("correct the cause; Haven detects the repair automatically", "to see the result: haven check "+phrase.Shell(g.Name+"/"+r.Name)),
 	}
 	var tried []string
 	for _, f := range g.Failures {
@@ -122,7 +123,7 @@ func (a *assessment) reportUnhealthy(g api.GroupStatus, r api.ResourceStatus) {
 	}
 	if len(tried) > 0 {
 		p.Impact = r.Name + " keeps running, because starting it again on " + abbreviate(tried) + " has not helped"
-		p.Fix = lines(p.Fix, "to try a restart and the other nodes again: haven resource cleanup "+g.Name+"/"+r.Name)
+		p.Fix = lines(p.Fix, "to try a restart and the other nodes again: haven resource cleanup "+phrase.Shell(g.Name)+"/"+phrase.Shell(r.Name))
 	}
 	a.report(p)
 }

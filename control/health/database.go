@@ -70,7 +70,7 @@ func (a *assessment) assessDatabase(g api.GroupStatus) {
 	}
 	faults := serverFaults(a.status, g)
 	if level, text := RateExposure(g); level != problem.OK {
-		first := serverFault{fix: "haven database " + g.Name}
+		first := serverFault{fix: "haven database " + phrase.Shell(g.Name)}
 		if len(faults) > 0 {
 			first, faults = faults[0], faults[1:]
 		}
@@ -356,7 +356,7 @@ func replacedPrimaryFix(s api.Status, g api.GroupStatus) string {
 		return ""
 	}
 	fix := fmt.Sprintf("if the new database on %[2]s is the right one, as after an upgrade: haven resource move %[1]s %[2]s --force",
-		g.Name, primary.Node)
+		phrase.Shell(g.Name), phrase.Shell(primary.Node))
 	return lines(fix, forceBestReplica(s, g, "or, to return to the previous database"))
 }
 

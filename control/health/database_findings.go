@@ -6,6 +6,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/replication"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -31,7 +32,8 @@ func findingProblems(g api.GroupStatus, x api.DatabaseServer) (problems []proble
 			f.Fix = runOn(x.Node, f.Fix)
 		}
 		if f.Code == replication.VolatileTables {
-			f.Fix = lines(f.Fix, fmt.Sprintf(`or, if you can afford to lose their rows: haven problem ack %s %s --reason "expendable rows"`, f.Code, g.Name))
+			f.Fix = lines(f.Fix, fmt.Sprintf(`or, if you can afford to lose their rows: haven problem ack %s --reason "expendable rows"`,
+				phrase.Shell(string(f.Code), g.Name)))
 		}
 		problems = append(problems, f.Fit())
 	}

@@ -15,7 +15,7 @@ import (
 const lastResortCondition = "last resort, only if you accept losing the newest writes"
 
 func forceCommand(g api.GroupStatus, node string) string {
-	return fmt.Sprintf("haven resource move %s %s --force", g.Name, node)
+	return fmt.Sprintf("haven resource move %s %s --force", phrase.Shell(g.Name), phrase.Shell(node))
 }
 
 // lastResort returns the advice to promote the replica that loses least, or "" if no replica can be reached.

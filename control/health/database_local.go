@@ -5,7 +5,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
-	"haven/internal/process"
+	"haven/internal/phrase"
 	"haven/internal/tomltext"
 	"haven/problem"
 )
@@ -26,7 +26,7 @@ func (a *assessment) assessLocalDatabase(g api.GroupStatus) {
 	fix := lines(
 		"replicate the database with primary::UNIT, or put the storage that holds its data before it in the line",
 		"or, if the nodes share the data in another way, such as the server's own replication: "+
-			"haven configure set "+process.Quote("groups."+tomltext.QuoteKey(g.Name)+".shared_data=true"),
+			"haven configure set "+phrase.Shell("groups."+tomltext.QuoteKey(g.Name)+".shared_data=true"),
 		"(with Heartbeat's files, add the line shared_data on to ha.cf instead)",
 	)
 	if g.State != api.GroupRunning {

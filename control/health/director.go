@@ -7,6 +7,7 @@ import (
 	"haven/agents/ipvs/director/status"
 	"haven/cluster/api"
 	"haven/internal/diag"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -55,7 +56,7 @@ func (a *assessment) assessDirector(d status.Director) {
 		p.Resource = d.Name
 		p.Part = part
 		p.Level = max(p.Level, problem.Warn)
-		p.Fix = "haven ipvs status " + d.Name
+		p.Fix = "haven ipvs status " + phrase.Shell(d.Name)
 		a.report(p)
 	}
 	self := a.status.Node

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"haven/cluster/api"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -28,7 +29,7 @@ func (a *assessment) assessDoubleMounts(g api.GroupStatus) {
 			Impact:   "on a shared disk, the file system may be damaged",
 			Fix: lines("remove what has mounted it on "+x.Node+", such as a line in /etc/fstab",
 				"stop the group, and check the file system",
-				fmt.Sprintf("then: haven resource cleanup %s/%s", g.Name, x.Resource)),
+				fmt.Sprintf("then: haven resource cleanup %s/%s", phrase.Shell(g.Name), phrase.Shell(x.Resource))),
 			Since: x.Timestamp,
 		})
 	}

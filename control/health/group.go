@@ -160,7 +160,7 @@ func (a *assessment) assessBlocked(g api.GroupStatus) {
 		Output:   outputOf(g),
 		Impact:   "a resource may still be active, so no other node may start the group",
 		Fix: lines("correct the cause; Haven retries a failed stop automatically",
-			"or verify that all its resources have stopped, then: haven resource cleanup "+g.Name),
+			"or verify that all its resources have stopped, then: haven resource cleanup "+phrase.Shell(g.Name)),
 	})
 }
 
@@ -170,9 +170,9 @@ func (a *assessment) assessFailed(g api.GroupStatus) {
 		a.assessNotRunning(g)
 		return
 	}
-	fix := "correct the cause, then: haven resource cleanup " + g.Name
+	fix := "correct the cause, then: haven resource cleanup " + phrase.Shell(g.Name)
 	if g.NextRetry > 0 {
-		fix = lines(retriesAutomatically, "to retry now: haven resource cleanup "+g.Name)
+		fix = lines(retriesAutomatically, "to retry now: haven resource cleanup "+phrase.Shell(g.Name))
 	}
 	p := problem.Problem{
 		Code:     groupDown,
@@ -188,7 +188,7 @@ func (a *assessment) assessFailed(g api.GroupStatus) {
 		p.Headline = headline("%s has FAILED%s and is partly DOWN", g.Name, phrase.On(g.Owner))
 		p.Plural = "have FAILED and are partly DOWN"
 		p.Impact = "still running: " + abbreviate(running)
-		p.Fix = lines(retriesAutomatically, "to try the other nodes now, which interrupts the running resources: haven resource cleanup "+g.Name)
+		p.Fix = lines(retriesAutomatically, "to try the other nodes now, which interrupts the running resources: haven resource cleanup "+phrase.Shell(g.Name))
 	}
 	a.report(p)
 }
@@ -285,7 +285,7 @@ func (a *assessment) progressOf(g api.GroupStatus) (progress, advice string) {
 		}
 		advice = "wait: " + r.Name + " is still within its timeout"
 		if r.State == api.ResourceStarting && g.Movable() && g.Database == nil {
-			advice = lines(advice, "if it hangs, start it on another node: haven resource move "+g.Name)
+			advice = lines(advice, "if it hangs, start it on another node: haven resource move "+phrase.Shell(g.Name))
 		}
 		return progress, advice
 	}
@@ -353,7 +353,7 @@ func (a *assessment) reportRestart(g api.GroupStatus, r api.ResourceStatus) {
 		Headline: headline("%s/%s is DOWN while it restarts%s", g.Name, r.Name, phrase.On(r.Node)),
 		Plural:   "are DOWN while they restart" + phrase.On(r.Node),
 		Cause:    r.Reason,
-		Fix:      lines("wait: Haven interrupts the restart only when it has timed out", "if it hangs: haven resource move "+g.Name),
+		Fix:      lines("wait: Haven interrupts the restart only when it has timed out", "if it hangs: haven resource move "+phrase.Shell(g.Name)),
 	})
 }
 
@@ -368,7 +368,7 @@ func (a *assessment) degradedFix(g api.GroupStatus, r api.ResourceStatus) string
 	if r.FaultsFollow || r.Unchecked || n.HasProblem(api.ProblemShortage) {
 		return fix
 	}
-	return lines(fix, "or move the group: haven resource move "+g.Name)
+	return lines(fix, "or move the group: haven resource move "+phrase.Shell(g.Name))
 }
 
 // assessNotRunning reports a wanted group that waits for a node.
@@ -432,7 +432,7 @@ func detailsCommand(g api.GroupStatus) string {
 			return r.DetailsCommand
 		}
 	}
-	return "haven resource why " + g.Name
+	return "haven resource why " + phrase.Shell(g.Name)
 }
 
 // assessMissingRequirements reports nodes that lack something that a running group needs.
@@ -545,9 +545,9 @@ func (a *assessment) unmanagedReason(g api.GroupStatus) (reason, undo string) {
 	case a.status.Maintenance:
 		return "the cluster is in maintenance", "haven node ready --all"
 	case g.Maintenance:
-		return "the group is in maintenance", "haven resource maintenance " + g.Name + " off"
+		return "the group is in maintenance", "haven resource maintenance " + phrase.Shell(g.Name) + " off"
 	case g.Unmanaged:
-		return "the group is unmanaged", "haven resource manage " + g.Name
+		return "the group is unmanaged", "haven resource manage " + phrase.Shell(g.Name)
 	case owner.Maintenance:
 		return "node " + owner.Name + " is in maintenance", "haven node ready " + owner.Name
 	}
@@ -628,7 +628,7 @@ func (a *assessment) assessFailures(g api.GroupStatus) {
 			Cause:    f.Reason,
 			Output:   f.Output,
 			Since:    f.Timestamp,
-			Fix:      fmt.Sprintf("correct the cause, then: haven resource cleanup %s/%s", g.Name, f.Resource),
+			Fix:      fmt.Sprintf("correct the cause, then: haven resource cleanup %s/%s", phrase.Shell(g.Name), phrase.Shell(f.Resource)),
 		})
 	}
 }

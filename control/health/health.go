@@ -175,7 +175,7 @@ func (a *assessment) assessRemoval() {
 				Level:    problem.Crit,
 				Headline: headline("%s has been removed from the cluster", name),
 				Impact:   lines("havend exits when all resources have stopped", a.runsHere()),
-				Fix:      "if this persists, stop those resources manually, then: systemctl restart " + a.unit(),
+				Fix:      "if this persists, stop those resources manually, then: systemctl restart " + phrase.Shell(a.unit()),
 			})
 			continue
 		}
@@ -216,7 +216,7 @@ func (a *assessment) assessStuck() {
 		Level:    problem.Crit,
 		Headline: headline("havend on %s has been stuck for %s", s.Node, milliseconds(s.Stuck)),
 		Impact:   "havend sends no heartbeats, and the rest of this status is out of date",
-		Fix:      runOn(s.Node, "systemctl kill --kill-who=main --signal=ABRT "+a.unit()),
+		Fix:      runOn(s.Node, "systemctl kill --kill-who=main --signal=ABRT "+phrase.Shell(a.unit())),
 	})
 }
 

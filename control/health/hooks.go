@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -28,7 +29,7 @@ func (a *assessment) assessHooks(g api.GroupStatus) {
 			Cause:    f.Reason,
 			Output:   f.Output,
 			Since:    f.Timestamp,
-			Fix:      lines("repair the hook on "+f.Node+", and do by hand what it should have done", "then: haven resource cleanup "+g.Name),
+			Fix:      lines("repair the hook on "+f.Node+", and do by hand what it should have done", "then: haven resource cleanup "+phrase.Shell(g.Name)),
 		})
 	}
 }

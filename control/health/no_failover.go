@@ -104,14 +104,14 @@ func (a *assessment) lackOfFailover(g api.GroupStatus) problem.Problem {
 		p.Cause, p.Fix = a.explainManualFailover(g)
 	case i < 0:
 		p.Part = "placement"
-		p.Fix = lines("correct the cause; for details: haven status --why "+g.Name, acknowledgeIfIntended)
+		p.Fix = lines("correct the cause; for details: haven status --why "+phrase.Shell(g.Name), acknowledgeIfIntended)
 	case g.Why[i].Code == placement.ReasonNoWatchdog:
 		p.Part = "watchdog"
 		p.Fix = runOn(g.Why[i].Node, "haven doctor")
 	case g.Database == nil:
 		p.Fix = runOn(g.Why[i].Node, detailsCommand(g))
 	default:
-		p.Fix = "haven database " + g.Name
+		p.Fix = "haven database " + phrase.Shell(g.Name)
 	}
 	return p
 }

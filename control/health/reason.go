@@ -139,13 +139,13 @@ func exclusionFix(g api.GroupStatus, reasons []api.Reason) string {
 		option := ""
 		switch w.Code {
 		case placement.ReasonBanned:
-			option = fmt.Sprintf("haven resource clear %s %s", g.Name, w.Node)
+			option = fmt.Sprintf("haven resource clear %s %s", phrase.Shell(g.Name), phrase.Shell(w.Node))
 		case placement.ReasonStandby:
 			option = fmt.Sprintf("haven node online %s", w.Node)
 		case placement.ReasonMaintenance:
 			option = fmt.Sprintf("haven node ready %s", w.Node)
 		case placement.ReasonFailed:
-			option = fmt.Sprintf("haven resource cleanup %s", g.Name)
+			option = fmt.Sprintf("haven resource cleanup %s", phrase.Shell(g.Name))
 		case placement.ReasonApart:
 			option = "add a node to the group, or stop the group that it must not share a node with"
 		case placement.ReasonNeeds, placement.ReasonStrict, placement.ReasonCheckPending:

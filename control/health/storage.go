@@ -6,6 +6,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -31,7 +32,7 @@ func (a *assessment) assessSlowReplica(g api.GroupStatus) {
 	fix := fmt.Sprintf("check the disk; see the kernel log of %s (dmesg)", s.Node)
 	disconnect := "to continue without this replica, and so without a failover, " + runOn(s.Node, s.Disconnect)
 	if s.Node == g.Owner {
-		disconnect = lines(fmt.Sprintf("to continue without this replica, first: haven resource move %s %s", g.Name, s.Peer),
+		disconnect = lines(fmt.Sprintf("to continue without this replica, first: haven resource move %s %s", phrase.Shell(g.Name), phrase.Shell(s.Peer)),
 			"then, "+runOn(s.Node, s.Disconnect))
 	}
 	a.report(problem.Problem{

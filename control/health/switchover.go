@@ -88,7 +88,7 @@ func cancelSwitchover(g api.GroupStatus) string {
 		}
 	}
 	if g.Moved != "" {
-		return "haven resource clear " + g.Name
+		return "haven resource clear " + phrase.Shell(g.Name)
 	}
 	return ""
 }

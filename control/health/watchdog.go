@@ -8,6 +8,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -117,6 +118,6 @@ func (a *assessment) recommendedWatchdogTimeout() time.Duration {
 
 // watchdogTimeoutFix includes a restart, because other nodes rely on the timeout of a watchdog for as long as it is armed.
 func (a *assessment) watchdogTimeoutFix() string {
-	return lines("haven configure set watchdog.timeout="+config.FormatDuration(a.recommendedWatchdogTimeout()),
+	return lines("haven configure set watchdog.timeout="+phrase.Shell(config.FormatDuration(a.recommendedWatchdogTimeout())),
 		"then, on one node after the other: systemctl restart havend")
 }

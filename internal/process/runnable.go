@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"haven/internal/phrase"
 	"haven/internal/safefile"
 )
 
@@ -58,7 +59,7 @@ func WhyNotRunnableAs(path, user string) (where, reason string) {
 	case !info.Mode().IsRegular():
 		return path, path + " is not a regular file"
 	case info.Mode().Perm()&0o111 == 0:
-		return path, fmt.Sprintf("%s is not executable: chmod +x %[1]s", path)
+		return path, fmt.Sprintf("%s is not executable: chmod +x %[1]s", phrase.Shell(path))
 	case onNoexecMount(path):
 		return path, path + " cannot be executed: its file system is mounted with noexec"
 	}
@@ -91,7 +92,7 @@ func checkInterpreter(path, line, user string) (where, reason string) {
 	}
 	// Perl and others tolerate a carriage return after an argument; shells do not.
 	if strings.HasSuffix(line, "\r") && (len(words) == 1 || strings.HasSuffix(words[0], "sh")) {
-		return path, fmt.Sprintf("%s has DOS line endings, so its interpreter is not found; run sed -i 's/\\r$//' %[1]s", path)
+		return path, fmt.Sprintf("%s has DOS line endings, so its interpreter is not found; run sed -i 's/\\r$//' %[1]s", phrase.Shell(path))
 	}
 	if !isExecutable(filepath.Join("/", words[0])) {
 		return words[0], fmt.Sprintf("%s: the interpreter in its #! line is missing: %s", path, words[0])

@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/internal/diag"
+	"haven/internal/phrase"
 )
 
 // ErrUnsafe is wrapped by the errors for a path that breaks a rule.
@@ -58,11 +59,11 @@ func exposureOf(path string, st *unix.Stat_t) exposure {
 	_, groups := trustedIDs()
 	switch {
 	case !ownedByRoot(st):
-		return exposure{fmt.Sprintf("%s is owned by user %d", path, st.Uid), "chown root " + path}
+		return exposure{fmt.Sprintf("%s is owned by user %d", path, st.Uid), "chown root " + phrase.Shell(path)}
 	case st.Mode&0o002 != 0:
-		return exposure{path + " is world-writable", "chmod o-w " + path}
+		return exposure{path + " is world-writable", "chmod o-w " + phrase.Shell(path)}
 	case st.Mode&0o020 != 0 && (!slices.Contains(groups, st.Gid) || hasACL(path)):
-		return exposure{path + " is group-writable", "chmod g-w " + path}
+		return exposure{path + " is group-writable", "chmod g-w " + phrase.Shell(path)}
 	}
 	return exposure{}
 }

@@ -136,7 +136,7 @@ func (d Difference) Step(thisNode, otherNode string) string {
 		return d.There.Record.step(thisNode, otherNode)
 	case d.isClosed():
 		return fmt.Sprintf("only root may enter the directory on %[1]s; run on that node: chown %[2]s:%[3]s %[4]s && chmod %[5]o %[4]s",
-			thisNode, d.There.User, d.There.Group, process.Quote(d.Path), d.There.Mode.Perm())
+			thisNode, phrase.Shell(d.There.User), phrase.Shell(d.There.Group), phrase.Shell(d.Path), d.There.Mode.Perm())
 	case d.There.Rule == MustBeCurrent:
 		return rebuildStep(d.Path, thisNode)
 	case d.There.Neutral == nodeCredential:

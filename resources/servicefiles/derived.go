@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"haven/internal/process"
+	"haven/internal/phrase"
 )
 
 // derivedSuffixes end the names of lookup tables that are built from a text file, as by postmap(1). Their bytes differ
@@ -40,11 +40,11 @@ func rebuildStep(name, node string) string {
 	case source == "/etc/aliases":
 		return step + "; run on that node: newaliases"
 	case strings.HasPrefix(source, "/etc/postfix") && path.Base(source) == "aliases":
-		return step + "; run on that node: postalias " + process.Quote(source)
+		return step + "; run on that node: postalias " + phrase.Shell(source)
 	case strings.HasPrefix(source, "/etc/postfix") && path.Ext(name) == ".db":
-		return step + "; run on that node: postmap " + process.Quote(source)
+		return step + "; run on that node: postmap " + phrase.Shell(source)
 	case strings.HasPrefix(source, "/etc/postfix"):
-		return step + "; run on that node: postmap " + process.Quote(path.Ext(name)[1:]+":"+source)
+		return step + "; run on that node: postmap " + phrase.Shell(path.Ext(name)[1:]+":"+source)
 	}
 	return step + " from " + source
 }

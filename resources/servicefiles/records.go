@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"haven/internal/phrase"
 )
 
 // The machine's own tables differ between healthy nodes, so they are not compared as files. But a service depends on a
@@ -51,7 +53,7 @@ func (r Record) step(thisNode, otherNode string) string {
 		return fmt.Sprintf("the group's storage knows users by their IDs, so give %s the ID %s on %s with usermod -u, and chown the user's files there",
 			r.Name, r.Value, thisNode)
 	case groupFile:
-		return fmt.Sprintf("on %s, run: usermod -aG %s %s", thisNode, r.Value, r.Name)
+		return fmt.Sprintf("on %s, run: usermod -aG %s %s", thisNode, phrase.Shell(r.Value), phrase.Shell(r.Name))
 	}
 	return fmt.Sprintf("copy the line for %s in %s from %s to %s", r.Name, r.Table, otherNode, thisNode)
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"haven/internal/phrase"
 	"haven/test/lab"
 	"haven/test/lab/testcluster"
 )
@@ -20,7 +21,7 @@ const webService = "web"
 // path self, as the web services of both groups.
 func webResources(self string, services map[string]string) string {
 	const section = "\n[resources.%s]\nagent = \"exec\"\nparams = { command = %q }\n"
-	command := "exec '" + strings.ReplaceAll(self, "'", `'\''`) + "' " + webService + " "
+	command := phrase.Shell("exec", self, webService) + " "
 	return fmt.Sprintf(section, "www1", command+services["web1"]) +
 		fmt.Sprintf(section, "www2", command+services["web2"])
 }

@@ -18,6 +18,7 @@ import (
 	"haven/internal/backupstream"
 	"haven/internal/diag"
 	"haven/internal/fileproxy"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -154,7 +155,8 @@ func (o *options) planDirectories(total uint64, external map[string]uint64) (pla
 	for _, path := range needed {
 		dir := filepath.Dir(path)
 		if filepath.Ext(path) != ".ibd" && !datadir.IsInside(data, datadir.RealPath(dir)) && !exists(dir) {
-			return plan, diag.Errorf("the copy needs the directory %s; mount its disk if it has one, and run install -d -o %s %s", dir, o.owner(), dir)
+			return plan, diag.Errorf("the copy needs the directory %s; mount its disk if it has one, and run install -d -o %s %s",
+				dir, phrase.Shell(o.owner()), phrase.Shell(dir))
 		}
 	}
 	plan.Keep, err = plan.ReadKept(o.dataDir(), append(keep, o.keyFiles()...))

@@ -16,6 +16,7 @@ import (
 	"haven/agents/database/internal/datadir"
 	"haven/internal/diag"
 	"haven/internal/fileproxy"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -68,7 +69,7 @@ func (s *server) askBuiltIn(program string) (builtIn, error) {
 	defer cancel()
 	// The whole text is more than a Runner keeps.
 	const filter = `grep -E -A1 ' Ver |^(Default options|The following groups|datadir |socket )'`
-	script := fmt.Sprintf("%s --no-defaults --help --verbose 2>/dev/null | %s", process.Quote(program), filter)
+	script := fmt.Sprintf("%s --no-defaults --help --verbose 2>/dev/null | %s", phrase.Shell(program), filter)
 	command := process.Command{Path: "/bin/sh", Args: []string{"-c", script}, SeparateStdout: true}
 	if os.Geteuid() == 0 {
 		command.User = "nobody" // some versions open files in the default data directory

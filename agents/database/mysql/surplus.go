@@ -6,7 +6,7 @@ import (
 
 	"haven/agents/database"
 	"haven/internal/diag"
-	"haven/internal/process"
+	"haven/internal/phrase"
 )
 
 // explainSurplus returns the error for a server that has transactions which the primary lacks. The error says where those
@@ -45,7 +45,7 @@ func (h gtidSet) beyond(other gtidSet) (rest gtidSet) {
 // displayStep says how to print transactions from the binary logs, whose names begin with base. MariaDB's program can
 // only select all transactions of their origin.
 func (c *session) displayStep(self string, set gtidSet, base string) string {
-	logs := process.Quote(base) + ".[0-9]*"
+	logs := phrase.Shell(base) + ".[0-9]*"
 	if !c.maria {
 		return fmt.Sprintf("to see these transactions, run on %s: mysqlbinlog --verbose --include-gtids=%s %s", self, set, logs)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"haven/cluster/replication"
 	"haven/internal/diag"
-	"haven/internal/process"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -59,6 +59,6 @@ func (s *server) inspectArchiveGap(context.Context, *session) ([]problem.Problem
 		Headline: "the WAL archive may have a gap",
 		Cause:    "the WAL archive may have a gap since this server's promotion, so older backups may not roll forward to the present",
 		Output:   diag.Output(reason),
-		Fix:      "take a new base backup, then run: " + process.Quote("rm", s.gapFile()),
+		Fix:      "take a new base backup, then run: " + phrase.Shell("rm", s.gapFile()),
 	}}, nil
 }

@@ -13,6 +13,7 @@ import (
 	"haven/agents/database"
 	"haven/agents/database/postgresql/internal/pgconf"
 	"haven/internal/diag"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -104,7 +105,7 @@ func (s *server) start(ctx context.Context, l *layout, crashedPrimary bool) erro
 		if pid, err := s.Service.PID(ctx); pid != 0 && startErr == nil {
 			return false, err
 		}
-		return false, cmp.Or(startErr, diag.Errorf("it exited at once; see its log, and journalctl -u %s", s.Unit))
+		return false, cmp.Or(startErr, diag.Errorf("it exited at once; see its log, and journalctl -u %s", phrase.Shell(s.Unit)))
 	})
 	if err != nil && ctx.Err() != nil {
 		return diag.Errorf("%w: %w", database.ErrStarting, err)

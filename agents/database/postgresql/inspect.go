@@ -8,6 +8,7 @@ import (
 
 	"haven/agents/database"
 	"haven/cluster/replication"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -60,7 +61,7 @@ func inspectReplay(ctx context.Context, c *session) ([]problem.Problem, error) {
 		Subject:  problem.Subject{Part: "replay"},
 		Headline: "WAL replay is paused",
 		Cause:    "WAL replay is paused, so the replica falls behind, a move waits for it, and a failover takes longer",
-		Fix:      fmt.Sprintf(`runuser -u %s -- psql -p %s -c "select pg_wal_replay_resume()"`, c.owner.Name, port[0]),
+		Fix:      fmt.Sprintf(`runuser -u %s -- psql -p %s -c "select pg_wal_replay_resume()"`, phrase.Shell(c.owner.Name), phrase.Shell(port[0])),
 	}}, nil
 }
 

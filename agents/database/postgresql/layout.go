@@ -22,6 +22,7 @@ import (
 	"haven/agents/systemd"
 	"haven/internal/diag"
 	"haven/internal/fileproxy"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -188,7 +189,8 @@ func (s *server) CheckManageable() error {
 		}
 		err := l.owner.RunAs(func() error { return unix.Faccessat(unix.AT_FDCWD, dir, unix.W_OK, unix.AT_EACCESS) })
 		if errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS) {
-			return diag.Errorf("Haven cannot manage the server, because its user cannot write to %s; run chown %s %s", dir, l.owner.Name, dir)
+			return diag.Errorf("Haven cannot manage the server, because its user cannot write to %s; run chown %s %s",
+				dir, phrase.Shell(l.owner.Name), phrase.Shell(dir))
 		}
 	}
 	return nil

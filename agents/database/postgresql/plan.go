@@ -13,6 +13,7 @@ import (
 	"haven/agents/database/postgresql/internal/pguser"
 	"haven/internal/diag"
 	"haven/internal/fileproxy"
+	"haven/internal/phrase"
 )
 
 // source is what a copy needs to know of the primary.
@@ -201,7 +202,7 @@ func prepareTarget(owner pguser.User, dir datadir.Directory, all []datadir.Direc
 	})
 	if err != nil {
 		return diag.Errorf("the server needs the directory %s; mount its disk if it has one, and run install -d -m 700 -o %s %s: %w",
-			dir.Path, owner.Name, dir.Path, err)
+			dir.Path, phrase.Shell(owner.Name), phrase.Shell(dir.Path), err)
 	}
 
 	entries, err := fileproxy.ReadDir(dir.Path)

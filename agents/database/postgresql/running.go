@@ -12,6 +12,7 @@ import (
 	"haven/agents/database/postgresql/internal/pgconf"
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -81,7 +82,7 @@ func (s *server) staleSettings(running runningSettings, unfit []database.Setting
 		if !rule.broken || inFiles || running[rule.name].onCommandLine {
 			continue
 		}
-		fix := "systemctl reload " + s.Unit
+		fix := "systemctl reload " + phrase.Shell(s.Unit)
 		if rule.restart {
 			fix = "haven database restart"
 		}

@@ -2,12 +2,12 @@ package postgresql
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
 	"haven/cluster/replication"
 	"haven/internal/fileproxy"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -112,7 +112,7 @@ func (s *server) inspectSlots(ctx context.Context, c *session) ([]problem.Proble
 			continue
 		}
 		// Slot names have only lowercase letters, digits and underscores.
-		fix := fmt.Sprintf(`runuser -u %s -- psql -p %s -c "select pg_drop_replication_slot('%s')"`, c.owner.Name, rows[i][5], one.name)
+		fix := phrase.Shell("runuser", "-u", c.owner.Name, "--", "psql", "-p", rows[i][5], "-c", "select pg_drop_replication_slot('"+one.name+"')")
 		if !one.standby || one.active {
 			fix = "get its consumer to catch up, or, if none needs the slot, run " + fix
 		}

@@ -7,6 +7,7 @@ import (
 
 	"haven/agents/drbd"
 	"haven/config"
+	"haven/internal/phrase"
 )
 
 // NoFilesystem is the file system type of a raw volume.
@@ -34,7 +35,7 @@ func (g Create) decide(s *situation) (decision, error) {
 	for _, c := range s.copies {
 		if c.isDefined() && !c.ownsDisk() {
 			return decision{}, fmt.Errorf("%s already exists on %s with another disk (%s): choose another name; "+
-				"or, if that disk was a mistake, first run haven drbd delete %[1]s, which keeps the data", s.resource, c.Node, c.File.Path)
+				"or, if that disk was a mistake, first run haven drbd delete %[1]s, which keeps the data", phrase.Shell(s.resource), c.Node, c.File.Path)
 		}
 		if address := addressOf(c.File.Text, c.Host.Name).Addr(); address.IsValid() && g.Link != nil && !g.isOnLink(address) {
 			return decision{}, fmt.Errorf("%s already exists, and replicates over %s on %s: to change that, edit %s on both nodes",

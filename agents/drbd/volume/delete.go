@@ -8,6 +8,7 @@ import (
 
 	"haven/agents/drbd"
 	"haven/config"
+	"haven/internal/phrase"
 )
 
 // deletedSuffix is appended to the name of a deleted resource's file, so that drbd.conf no longer includes it.
@@ -20,7 +21,7 @@ type Delete struct{ Cluster *config.Cluster }
 func (g Delete) decide(s *situation) (decision, error) {
 	if group, _, ok := drbd.GroupOf(g.Cluster, s.resource); ok {
 		return decision{}, fmt.Errorf("group %s uses %s: first remove it from the group's line, or run: haven configure delete %[1]s",
-			group.Name, s.resource)
+			phrase.Shell(group.Name), s.resource)
 	}
 	var questions []Overwrite
 	for _, c := range s.copies {
@@ -54,13 +55,13 @@ func (g Delete) decide(s *situation) (decision, error) {
 func checkDeletable(resource string, c *Copy) error {
 	if c.Device.Primary {
 		return fmt.Errorf("%s is Primary on %s, and may be in use: unmount %s, and run on that node: drbdadm secondary %[1]s",
-			resource, c.Node, c.DevicePath())
+			phrase.Shell(resource), c.Node, c.DevicePath())
 	}
 	_, isAlone := drbd.ParseResource(c.File.Text)
 	isIncludedByPattern, _ := filepath.Match(filePath("*"), c.File.Path) // the pattern is valid
 	if !isAlone || !isIncludedByPattern {
 		return fmt.Errorf("%s has no file of its own in /etc/drbd.d on %s: on both nodes, run drbdadm down %[1]s, and remove it from %[3]s",
-			resource, c.Node, c.File.Path)
+			phrase.Shell(resource), c.Node, c.File.Path)
 	}
 	return nil
 }
@@ -75,7 +76,7 @@ func describeDeletion(c *Copy) string {
 		c.Node, c.DevicePath(), c.File.Path, deletedSuffix, cmp.Or(c.File.Disk, "its disks"), state)
 	for _, signature := range c.Disk.Signatures {
 		if _, isFilesystem := mkfs[signature]; isFilesystem {
-			text += fmt.Sprintf("\n  to read it afterwards, run on that node: mount -o ro -t %s %s /mnt", signature, c.Disk.Path)
+			text += fmt.Sprintf("\n  to read it afterwards, run on that node: mount -o ro -t %s %s /mnt", phrase.Shell(signature), phrase.Shell(c.Disk.Path))
 		}
 	}
 	return text

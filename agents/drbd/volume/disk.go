@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"haven/internal/phrase"
 )
 
 const (
@@ -38,7 +40,7 @@ func openDisk(path string, flag int) (*os.File, error) {
 	}
 	f, err := os.OpenFile(path, flag, 0)
 	if errors.Is(err, unix.EBUSY) {
-		return nil, fmt.Errorf("it is in use: see lsblk %s", path)
+		return nil, fmt.Errorf("it is in use: see lsblk %s", phrase.Shell(path))
 	}
 	return f, err
 }

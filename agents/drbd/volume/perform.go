@@ -12,6 +12,7 @@ import (
 
 	"haven/agents/drbd"
 	"haven/internal/atomicfile"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -231,10 +232,10 @@ func (m *system) output(ctx context.Context, name string, args ...string) (proce
 	}
 	out, err := m.kernel.Runner.Run(ctx, process.Command{Path: path, Args: args, SeparateStdout: true})
 	if err != nil {
-		return out, fmt.Errorf("%s %s: %w", name, process.Quote(args...), err)
+		return out, fmt.Errorf("%s %s: %w", name, phrase.Shell(args...), err)
 	}
 	if out.Exit != 0 {
-		return out, fmt.Errorf("%s %s: exit code %d: %s", name, process.Quote(args...), out.Exit, out.Tail())
+		return out, fmt.Errorf("%s %s: exit code %d: %s", name, phrase.Shell(args...), out.Exit, out.Tail())
 	}
 	return out, nil
 }

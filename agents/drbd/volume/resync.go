@@ -6,6 +6,7 @@ import (
 
 	"haven/agents/drbd"
 	"haven/config"
+	"haven/internal/phrase"
 )
 
 // Resync is the goal that one node has a copy of its peer's data.
@@ -39,7 +40,7 @@ func (g Resync) decide(s *situation) (decision, error) {
 		return g.attach(s, source, target)
 	case !target.ownsDisk():
 		return decision{}, fmt.Errorf("%s still uses %s for %s. To replace it while %s is UpToDate, "+
-			"first run on %[1]s: drbdadm detach %[3]s", target.Node, target.File.Disk, s.resource, source.Node)
+			"first run on %[1]s: drbdadm detach %[3]s", target.Node, target.File.Disk, phrase.Shell(s.resource), source.Node)
 	case needsOverwrite(s, source, target):
 		return g.overwrite(s, source, target)
 	}
@@ -96,7 +97,7 @@ func (g Resync) overwrite(s *situation, source, target *Copy) (decision, error) 
 	if target.Device.Primary {
 		return decision{}, fmt.Errorf("%s is Primary for %s, so its data is in use and will not be overwritten. "+
 			"To keep its data, run: haven drbd resync %[2]s %[3]s. To discard it, first stop its group",
-			target.Node, s.resource, source.Node)
+			target.Node, phrase.Shell(s.resource), phrase.Shell(source.Node))
 	}
 	reason := fmt.Sprintf("holds a replica of %s: any data that differs from %s would be lost", s.resource, source.Node)
 	if question := s.unconfirmed(target, cmp.Or(g.staleSource(source), reason)); question != nil {

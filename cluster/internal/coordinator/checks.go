@@ -13,6 +13,7 @@ import (
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/internal/clock"
+	"haven/internal/phrase"
 )
 
 // firstResultTimeout is the time within which a check that does not hang delivers a first result.
@@ -69,7 +70,7 @@ func addResourceChecks(f *placement.Fitness, g *state.Group, node string) {
 		return
 	}
 	reason := placement.ReasonOn(node, placement.ReasonFailed, "the check of "+failure.Resource+" has failed", failure.Reason).
-		Quoting(failure.Output).Until("haven resource cleanup %s", g.Spec.Name)
+		Quoting(failure.Output).Until("haven resource cleanup %s", phrase.Shell(g.Spec.Name))
 	failingNodes := g.PersistentlyFailingNodes()
 	switch {
 	case len(failingNodes) > 1 && node == cmp.Or(g.Owner, g.Last):

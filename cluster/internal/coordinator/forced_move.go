@@ -9,6 +9,7 @@ import (
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
 	"haven/config"
+	"haven/internal/phrase"
 )
 
 // A forced move may start a group on a copy that lacks writes. The operator has accepted the loss of the writes that
@@ -77,7 +78,7 @@ func (c *Coordinator) refuseWhileWritten(g *state.Group, req *api.Request) *api.
 		}
 		if c.presenceOf(node) == Present {
 			return state.Refuse(api.CodeUnsafe, "%s is still active on %s, and the move would also lose the data that is written until it has stopped: "+
-				"run `haven resource stop %[1]s`, then this command again. The move will lose %[3]s", req.Group, node, req.Loses)
+				"run `haven resource stop %[1]s`, then this command again. The move will lose %[3]s", phrase.Shell(req.Group), node, req.Loses)
 		}
 		return state.Refuse(api.CodeUnsafe, "%s does not respond and may still accept writes for %s, which the move would lose too: %s",
 			node, req.Group, c.howToProveStop(g, node))

@@ -12,6 +12,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
+	"haven/internal/phrase"
 )
 
 // One rule covers DRBD, shared disks and databases: a group fails over if its disk has completed no I/O on the owner for
@@ -182,7 +183,7 @@ func (c *Coordinator) planForHang(g *state.Group, node string) hangPlan {
 		return hangPlan{node: node, obstacle: s.WhyNotFenced(g, node)}
 	case g.FencedBefore(s.Node(node).Boot) >= maxConsecutiveResets:
 		obstacle := fmt.Sprintf("its disk has hung again after each failover: no further node is reset or fenced "+
-			"until `haven resource cleanup %s`", g.Spec.Name)
+			"until `haven resource cleanup %s`", phrase.Shell(g.Spec.Name))
 		return hangPlan{node: node, obstacle: obstacle}
 	case s.Node(node).Watchdog > 0 && c.requiredProof(g) != config.RequiresFencing:
 		plan.remedy = remedyReset

@@ -5,6 +5,7 @@ import (
 
 	"haven/cluster/internal/state"
 	"haven/config"
+	"haven/internal/phrase"
 )
 
 // Restartability says what a group would wait for between its stop and its next start. The zero value means that the
@@ -20,7 +21,7 @@ type Restartability struct {
 func (s Sandbox) Restartability(g *state.Group, target string) (r Restartability) {
 	c := s.c
 	if len(g.Blocks) > 0 {
-		r.Obstacle = fmt.Sprintf("%s; first check that node, and run `haven resource cleanup %s`", g.DescribeBlock(g.Blocks[0]), g.Spec.Name)
+		r.Obstacle = fmt.Sprintf("%s; first check that node, and run `haven resource cleanup %s`", g.DescribeBlock(g.Blocks[0]), phrase.Shell(g.Spec.Name))
 		return r
 	}
 	for _, node := range c.possibleHosts(g.Spec.Name, g) {

@@ -10,6 +10,7 @@ import (
 	"haven/cluster/placement"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/phrase"
 )
 
 // downWithPrerequisite returns why a group needs no node because a prerequisite stays down, or a zero Reason. Such a
@@ -28,7 +29,7 @@ func (pl *placer) downWithPrerequisite(g *state.Group) api.Reason {
 			Code: placement.ReasonAfterStopped,
 			Text: "it depends on " + prerequisite + ", which was stopped by an operator",
 		}
-		return reason.Until("haven resource start %s", prerequisite)
+		return reason.Until("haven resource start %s", phrase.Shell(prerequisite))
 	}
 	for _, prerequisite := range config.Reachable(c.log.State.Prerequisites, g) {
 		usable := func(node string) bool {

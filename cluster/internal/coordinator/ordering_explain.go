@@ -6,6 +6,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
+	"haven/internal/phrase"
 )
 
 // explainOrdering returns the reasons for which a group waits for a prerequisite or for dependents. p is the group's
@@ -62,7 +63,7 @@ func (c *Coordinator) explainPendingStop(stop pendingStop) api.Reason {
 	case len(blocks) > 0 && !blocks[0].Fence:
 		r.Code = placement.ReasonHeldUp
 		r.Text = r.Text + ", but " + stop.group.DescribeBlock(blocks[0])
-		return r.Until("haven resource cleanup %s", name)
+		return r.Until("haven resource cleanup %s", phrase.Shell(name))
 	case len(blocks) > 0:
 		r.Text += ", but " + stop.group.DescribeBlock(blocks[0])
 	case stop.silent:

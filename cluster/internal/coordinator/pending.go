@@ -68,7 +68,7 @@ func (c *Coordinator) obstacleInGroup(scope state.Scope, g *state.Group) string 
 	switch {
 	case len(g.Blocks) > 0:
 		return fmt.Sprintf("%s is blocked: %s; check that node, run `haven resource cleanup %[1]s`, and make the change again",
-			name, g.DescribeBlock(g.Blocks[0]))
+			phrase.Shell(name), g.DescribeBlock(g.Blocks[0]))
 	case len(g.Adoption.Found) > 0:
 		return fmt.Sprintf("%s was found running and is not adopted yet: see `haven status`, and make the change again afterwards", name)
 	case s.Frozen(g) && len(stops) > 0:

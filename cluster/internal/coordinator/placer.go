@@ -14,6 +14,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
+	"haven/internal/phrase"
 )
 
 // placer collects the inputs of placement that are not in the log, and times its delays.
@@ -428,16 +429,16 @@ func (pl *placer) whyUnavailable(g *state.Group, node string) api.Reason {
 		return no(placement.ReasonStandby, "%s is about to reboot", node)
 	case g.Banned(node):
 		return no(placement.ReasonBanned,
-			"banned from %s by an operator", node).Until("haven resource clear %s %s", g.Spec.Name, node)
+			"banned from %s by an operator", node).Until("haven resource clear %s %s", phrase.Shell(g.Spec.Name), phrase.Shell(node))
 	case f != nil && f.Fatal:
 		what := fmt.Sprintf("%s of %s failed", f.Action, f.Resource)
 		return placement.ReasonOn(node, placement.ReasonFailed, what, f.Reason).
-			Quoting(f.Output).Until("haven resource cleanup %s", g.Spec.Name)
+			Quoting(f.Output).Until("haven resource cleanup %s", phrase.Shell(g.Spec.Name))
 	case f != nil:
 		reason := no(placement.ReasonFailed,
 			"%s failed %d times on %s (limit %d): %s", f.Resource, f.Count, node, f.Limit, f.Reason)
 		reason.Cause = f.Reason
-		return reason.Quoting(f.Output).Until("haven resource cleanup %s", g.Spec.Name)
+		return reason.Quoting(f.Output).Until("haven resource cleanup %s", phrase.Shell(g.Spec.Name))
 	}
 	return pl.whyUnfit(g, node)
 }

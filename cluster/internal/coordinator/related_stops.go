@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"slices"
-	"strings"
 
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
@@ -62,9 +61,9 @@ func describeStopAndStart(groups []string, scope state.Scope, next *config.Clust
 	}
 	slices.Sort(start)
 
-	text := "run `haven resource stop " + strings.Join(stop, " ") + "`, and make the change again"
+	text := "run `haven resource stop " + phrase.Shell(stop...) + "`, and make the change again"
 	if len(start) > 0 {
-		text += "; then run `haven resource start " + strings.Join(slices.Compact(start), " ") + "`"
+		text += "; then run `haven resource start " + phrase.Shell(slices.Compact(start)...) + "`"
 	}
 	return text
 }

@@ -13,6 +13,7 @@ import (
 	"haven/cluster/placement"
 	"haven/config"
 	"haven/internal/clock"
+	"haven/internal/phrase"
 )
 
 // retryLater is the result of a check that cannot decide yet. The sender repeats the request.
@@ -238,14 +239,14 @@ func (c *Coordinator) checkGroupsKeepNodes(req *api.Request) *api.RequestResult 
 func (c *Coordinator) checkUnblocked(req *api.Request) *api.RequestResult {
 	if g := c.log.State.Groups[req.Group]; len(g.Blocks) > 0 {
 		return state.Refuse(api.CodeUnsatisfied, "%s is blocked: %s; check that node, then run `haven resource cleanup %s`",
-			req.Group, g.DescribeBlock(g.Blocks[0]), req.Group)
+			req.Group, g.DescribeBlock(g.Blocks[0]), phrase.Shell(req.Group))
 	}
 	return nil
 }
 
 func (c *Coordinator) checkRestart(req *api.Request) *api.RequestResult {
 	if !c.log.State.Groups[req.Group].Wanted() {
-		return state.Refuse(api.CodeUnsatisfied, "%s was stopped by an operator: run `haven resource start %s`", req.Group, req.Group)
+		return state.Refuse(api.CodeUnsatisfied, "%s was stopped by an operator: run `haven resource start %s`", req.Group, phrase.Shell(req.Group))
 	}
 	return c.checkUnblocked(req)
 }
@@ -323,7 +324,7 @@ func (c *Coordinator) checkMove(req *api.Request) *api.RequestResult {
 	discardsWrites := req.Force && c.dataLossOfMove(g, req.Node) != ""
 	if !g.Wanted() && !discardsWrites {
 		return state.Refuse(api.CodeUnsatisfied,
-			"%s was stopped by an operator: run `haven resource start %s` first", req.Group, req.Group)
+			"%s was stopped by an operator: run `haven resource start %s` first", req.Group, phrase.Shell(req.Group))
 	}
 	if reason := c.placer.downWithPrerequisite(g); reason.Code != "" {
 		return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: %s", req.Group, reason.Text)

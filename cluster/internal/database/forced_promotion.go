@@ -50,7 +50,7 @@ func (db Rules) CheckChosenReplica(g *state.Group, req *api.Request, node string
 	}
 	return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved to the most advanced replica, because the position of %s is unknown: "+
 		"try again when the server there is running, or name the node: `haven resource move %[1]s %[3]s --force`",
-		g.Spec.Name, phrase.And(awaited), node)
+		phrase.Shell(g.Spec.Name), phrase.And(awaited), phrase.Shell(node))
 }
 
 // MostAdvancedFirst returns the group's nodes, beginning with the node whose server has received the most. Without a

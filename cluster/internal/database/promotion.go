@@ -11,6 +11,7 @@ import (
 	"haven/cluster/placement"
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/internal/phrase"
 )
 
 // Each promotion follows an election. When a group with a database could be granted, the log gets a detach
@@ -424,7 +425,7 @@ func (db Rules) CheckForcedPromotion(g *state.Group, node string) *api.RequestRe
 	if rebuilding || runs && !isReplica {
 		return state.Refuse(api.CodeUnsatisfied,
 			"%s cannot be moved: the server on %s cannot be promoted now, because it is %s (`haven database status %[1]s`)",
-			g.Spec.Name, node, cmp.Or(string(role), "not responding"))
+			phrase.Shell(g.Spec.Name), node, cmp.Or(string(role), "not responding"))
 	}
 	return nil
 }

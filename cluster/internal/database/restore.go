@@ -6,6 +6,7 @@ import (
 
 	"haven/cluster/internal/state"
 	"haven/cluster/replication"
+	"haven/internal/phrase"
 )
 
 // The log's record of a database is valid only while nobody but Haven changes a server's data. In maintenance an
@@ -146,7 +147,7 @@ func (db Rules) stillUnverified(g *state.Group) []string {
 func (db Rules) forceHint(g *state.Group, node string) string {
 	d := db.State.DatabaseOf(g)
 	r := db.Nodes.Report(g, node)
-	command := fmt.Sprintf("`haven resource move %s %s --force`", g.Spec.Name, node)
+	command := fmt.Sprintf("`haven resource move %s %s --force`", phrase.Shell(g.Spec.Name), phrase.Shell(node))
 	switch {
 	case r.Empty:
 		return ""

@@ -11,6 +11,7 @@ import (
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
 	"haven/config"
+	"haven/internal/phrase"
 )
 
 // Preview returns what a configuration would do to groups and nodes, if it were active now. It
@@ -126,7 +127,7 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 			"%s will fail over from %s to %s as soon as that is safe", name, from, to)
 	case g.Redefined() && len(g.Blocks) > 0:
 		return transition(api.TransitionWait, from,
-			"%s will get its new resource list after `haven resource cleanup %[1]s`: %s", name, g.DescribeBlock(g.Blocks[0]))
+			"%s will get its new resource list after `haven resource cleanup %[1]s`: %s", phrase.Shell(name), g.DescribeBlock(g.Blocks[0]))
 	case g.Redefined():
 		return transition(api.TransitionChange, from, "%s will get its new resource list on %s", name, from)
 	case to == "" && c.IsOut(from):
@@ -143,7 +144,7 @@ func (c prediction) predictStart(g *state.Group, p placement.Decision) api.Trans
 	switch name := g.Spec.Name; {
 	case g.Removed() && len(g.Blocks) > 0:
 		return transition(api.TransitionStop, "", "%s may still be active, and will be removed after `haven resource cleanup %[1]s`: %s",
-			name, g.DescribeBlock(g.Blocks[0]))
+			phrase.Shell(name), g.DescribeBlock(g.Blocks[0]))
 	case g.Removed() && slices.ContainsFunc(g.MayRunOnNodes, func(node string) bool { return !c.IsOut(node) }):
 		return transition(api.TransitionStop, "", "%s will be removed when its stop is confirmed on %s", name, strings.Join(g.MayRunOnNodes, " and "))
 	case g.Removed():
@@ -160,7 +161,7 @@ func (c prediction) predictStart(g *state.Group, p placement.Decision) api.Trans
 			"%s will wait for %s before starting: %s", name, p.Wait, placement.Summary(p.Reasons))
 	case g.NextRetry(p, c.Retries(g)) != "":
 		return transition(api.TransitionNowhere, "",
-			"%s has failed, and will start at its next retry, or immediately after `haven resource cleanup %[1]s`", name)
+			"%s has failed, and will start at its next retry, or immediately after `haven resource cleanup %[1]s`", phrase.Shell(name))
 	default:
 		return transition(api.TransitionNowhere, "", "%s cannot start: %s", name, placement.Summary(p.Reasons))
 	}

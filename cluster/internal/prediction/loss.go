@@ -213,7 +213,7 @@ func (l *loss) predictOrphan(g *state.Group) api.Transition {
 	case blocked:
 		return transition(api.TransitionStop, "",
 			"would be DOWN: %s (check that node, then run `haven resource cleanup %s`)", g.DescribeBlock(g.Blocks[0]),
-			g.Spec.Name)
+			phrase.Shell(g.Spec.Name))
 	case p.Node == "" && p.Wait == "" && len(p.Reasons) == 0:
 		return transition(api.TransitionStop, "", "would be DOWN: it has no other node")
 	case p.Node == "" && p.Wait == "":

@@ -10,6 +10,7 @@ import (
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -74,7 +75,7 @@ func failureRisks(g *state.Group, node string) (risks []problem.Problem) {
 			Cause:    f.Reason,
 			Output:   f.Output,
 			Since:    f.Timestamp,
-			Fix:      fmt.Sprintf("correct the cause, then: haven resource cleanup %s/%s", name, f.Resource),
+			Fix:      fmt.Sprintf("correct the cause, then: haven resource cleanup %s/%s", phrase.Shell(name), phrase.Shell(f.Resource)),
 		})
 	}
 	return risks

@@ -10,6 +10,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
+	"haven/internal/phrase"
 )
 
 // FailureRecord counts a reported failure once, and applies the resource's on_failure. A failed stop
@@ -127,10 +128,10 @@ func (g *Group) applyOnFailure(r *FailureRecord, res config.Resource) string {
 	switch res.OnFailure {
 	case config.FailStop:
 		g.Halted = fmt.Sprintf("%s failed on %s (%s) and on_failure is \"stop\"", f.Resource, r.Node, f.Reason)
-		return fmt.Sprintf("; on_failure = \"stop\": it stays stopped until `haven resource start %s`", r.Group)
+		return fmt.Sprintf("; on_failure = \"stop\": it stays stopped until `haven resource start %s`", phrase.Shell(r.Group))
 	case config.FailBlock:
 		g.Blocks = append(g.Blocks, block)
-		return fmt.Sprintf("; on_failure = \"block\": the group is blocked until `haven resource cleanup %s`", r.Group)
+		return fmt.Sprintf("; on_failure = \"block\": the group is blocked until `haven resource cleanup %s`", phrase.Shell(r.Group))
 	case config.FailFence:
 		block.Fence = true
 		g.Blocks = append(g.Blocks, block)

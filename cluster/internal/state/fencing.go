@@ -8,6 +8,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/internal/phrase"
 )
 
 // FenceJob is the log's record of a node that must be fenced. Each attempt is a separate log entry. The executor asks
@@ -198,7 +199,7 @@ func (s *State) WhyNotFenced(g *Group, node string) string {
 func (s *State) WhyStrayNotFenced(g *Group, node string) string {
 	if g.FencedNode == node && g.FencedBefore(s.Node(node).Boot) > 0 {
 		return fmt.Sprintf("%s was already fenced because of %s, and the storage is active there again: "+
-			"it is not fenced again until `haven resource cleanup %[2]s`", node, g.Spec.Name)
+			"it is not fenced again until `haven resource cleanup %[2]s`", node, phrase.Shell(g.Spec.Name))
 	}
 	return s.whySpared(node)
 }
@@ -213,7 +214,7 @@ func (s *State) whySpared(node string) string {
 		if other.FencedNode != "" && other.FencedNode != node {
 			return fmt.Sprintf("%s was already fenced because of %s, and the cause may be the same: "+
 				"no other node is fenced until `haven resource cleanup %s`",
-				other.FencedNode, other.Spec.Name, other.Spec.Name)
+				other.FencedNode, other.Spec.Name, phrase.Shell(other.Spec.Name))
 		}
 	}
 	return ""

@@ -8,6 +8,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
+	"haven/internal/phrase"
 )
 
 // Group is the replicated state of one group.
@@ -322,9 +323,9 @@ func (g *Group) DownReason() api.Reason {
 		return api.Reason{Code: placement.ReasonStopped, Text: clusterStopped}.Until("haven cluster start --all")
 	case g.Target == TargetStopped:
 		reason := api.Reason{Code: placement.ReasonStopped, Text: "it was stopped by an operator"}
-		return reason.Until("haven resource start %s", g.Spec.Name)
+		return reason.Until("haven resource start %s", phrase.Shell(g.Spec.Name))
 	case g.Halted != "":
-		return api.Reason{Code: placement.ReasonHalted, Text: g.Halted}.Until("haven resource start %s", g.Spec.Name)
+		return api.Reason{Code: placement.ReasonHalted, Text: g.Halted}.Until("haven resource start %s", phrase.Shell(g.Spec.Name))
 	}
 	return api.Reason{}
 }

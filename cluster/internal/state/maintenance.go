@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"haven/cluster/api"
+	"haven/internal/phrase"
 )
 
 // ThawedRecord says that Node has applied the log up to Prev, and so knows that its maintenance has ended.
@@ -106,9 +107,9 @@ func (s *State) FrozenBy(g *Group) string {
 	case s.Maintenance:
 		return "the whole cluster is in maintenance (`haven node ready --all`)"
 	case g.Maintenance:
-		return fmt.Sprintf("it is in maintenance (`haven resource maintenance %s off`)", g.Spec.Name)
+		return fmt.Sprintf("it is in maintenance (`haven resource maintenance %s off`)", phrase.Shell(g.Spec.Name))
 	case g.Unmanaged:
-		return fmt.Sprintf("it is unmanaged (`haven resource manage %s`)", g.Spec.Name)
+		return fmt.Sprintf("it is unmanaged (`haven resource manage %s`)", phrase.Shell(g.Spec.Name))
 	}
 	return fmt.Sprintf("%s is in maintenance (`haven node ready %s`)", g.Owner, g.Owner)
 }

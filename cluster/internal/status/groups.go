@@ -9,6 +9,7 @@ import (
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
 	"haven/cluster/protocol"
+	"haven/internal/phrase"
 )
 
 // unknownGroups returns what this node knows of the groups without a view. reason says why the view is missing.
@@ -133,7 +134,7 @@ func (rep *Reporter) explainBlocks(out *api.GroupStatus, g *state.Group) {
 			continue
 		}
 		out.Why = append(out.Why,
-			g.BlockReason(b, placement.ReasonBlocked, " (check that node, then run `haven resource cleanup "+name+"`)"))
+			g.BlockReason(b, placement.ReasonBlocked, " (check that node, then run `haven resource cleanup "+phrase.Shell(name)+"`)"))
 		if b.Fence {
 			out.Why = append(out.Why, api.Reason{Node: b.Node, Code: placement.ReasonNotFenced, Text: obstacle})
 		}

@@ -11,7 +11,6 @@ import (
 
 	"haven/config"
 	"haven/internal/phrase"
-	"haven/internal/process"
 	"haven/problem"
 )
 
@@ -64,7 +63,7 @@ func (c *Conversion) findAddresses(ctx context.Context, site Site) {
 		}
 		unknown = append(unknown, n.Name)
 		for link, a := range n.Addresses {
-			hints = append(hints, process.Quote("--address", n.Name+"="+cmp.Or(a, "ADDRESS")))
+			hints = append(hints, phrase.Shell("--address", n.Name+"="+cmp.Or(a, "ADDRESS")))
 			if a == "" {
 				nodes[i].Addresses[link] = c.allocateExample(link)
 			}
@@ -153,7 +152,7 @@ func (c *Conversion) replaceExamplesStep(file string, site Site) Step {
 			if iface == "" || !slices.Contains(c.examples, example) {
 				continue
 			}
-			show := "ip -4 -o address show dev " + process.Quote(iface)
+			show := "ip -4 -o address show dev " + phrase.Shell(iface)
 			if link < len(local.Addresses) && !slices.Contains(c.examples, local.Addresses[link]) {
 				show += " to " + site.networkOf(netip.MustParseAddr(local.Addresses[link])).String()
 			}

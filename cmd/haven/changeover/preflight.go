@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"haven/config"
-	"haven/internal/process"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -46,7 +46,7 @@ func (c *Conversion) preflightSteps(cluster *config.Cluster, first string) []Ste
 	steps := []Step{{
 		Description: "Run the preflight. It runs each health check once, and fails if it finds anything that would take a service down.",
 		Nodes:       NodeNames(cluster),
-		Commands: []string{process.Quote(slices.Concat([]string{"haven", "convert", "preflight", c.Old.Name},
+		Commands: []string{phrase.Shell(slices.Concat([]string{"haven", "convert", "preflight", c.Old.Name},
 			c.Old.fileArguments(&c.Cluster), c.Old.Scripts)...)},
 	}}
 	if len(cluster.Nodes) == 1 {

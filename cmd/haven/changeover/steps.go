@@ -11,7 +11,6 @@ import (
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/internal/phrase"
-	"haven/internal/process"
 )
 
 // The files of a node.
@@ -32,7 +31,7 @@ func (c *Conversion) preparationSteps(site Site) []Step {
 	if site.Node != "" {
 		here = []string{site.Node}
 	}
-	file := process.Quote(cmp.Or(site.File, "haven.toml"))
+	file := phrase.Shell(cmp.Or(site.File, "haven.toml"))
 	saved := ""
 	if site.File == "" {
 		saved = "Save the output as haven.toml. "
@@ -81,7 +80,7 @@ func distributionStep(c *config.Cluster, from string) Step {
 				fmt.Sprintf("haven key witness /run/witness.key && scp -p /run/witness.key %s:%s && rm /run/witness.key",
 					sshTarget(n.Name), keyFile),
 				fmt.Sprintf("ssh %s %s", sshTarget(n.Name),
-					process.Quote("printf %b "+process.Quote(strings.ReplaceAll(haventoml.Format(c.Public()), "\n", `\n`))+" >"+ConfigFile)))
+					phrase.Shell("printf %b "+phrase.Shell(strings.ReplaceAll(haventoml.Format(c.Public()), "\n", `\n`))+" >"+ConfigFile)))
 		case n.Name != from:
 			s.Commands = append(s.Commands,
 				fmt.Sprintf("scp -p %s %s %s:/etc/haven/", keyFile, ConfigFile, sshTarget(n.Name)))
@@ -90,7 +89,7 @@ func distributionStep(c *config.Cluster, from string) Step {
 	return s
 }
 
-func sshTarget(node string) string { return process.Quote("root@" + node) }
+func sshTarget(node string) string { return phrase.Shell("root@" + node) }
 
 // OnAllNodes returns a step that runs a command on all nodes without a pause between them. Only the first
 // login may ask for a password, so the others are tried beforehand.
@@ -99,7 +98,7 @@ func OnAllNodes(c *config.Cluster, description, command string) Step {
 	remote := command
 	var parts []string
 	if strings.ContainsAny(command, `'"$;&|<>`) { // the command needs quoting, and is too long to repeat
-		parts = []string{"c=" + process.Quote(command)}
+		parts = []string{"c=" + phrase.Shell(command)}
 		remote = `"$c"`
 		command = `sh -c "$c"`
 	}
@@ -115,11 +114,11 @@ func OnAllNodes(c *config.Cluster, description, command string) Step {
 
 // Script returns a command that runs shell code with lists, loops or pipelines, and fails at its first error.
 // The code must not use &&, after whose left side the shell ignores a failure.
-func Script(code string) string { return "bash -eo pipefail -c " + process.Quote(code) }
+func Script(code string) string { return "bash -eo pipefail -c " + phrase.Shell(code) }
 
 // WaitCommand returns a command that waits until a condition holds, and fails if that takes two minutes.
 func WaitCommand(condition string) string {
-	return "timeout 120 sh -c " + process.Quote("until "+condition+"; do sleep 0.5; done")
+	return "timeout 120 sh -c " + phrase.Shell("until "+condition+"; do sleep 0.5; done")
 }
 
 const startHaven = "systemctl enable --now havend"

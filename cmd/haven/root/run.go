@@ -16,6 +16,7 @@ import (
 	"haven/cmd/haven/internal/status"
 	"haven/control"
 	"haven/internal/instance"
+	"haven/internal/phrase"
 )
 
 // Run executes a command line, without the program's name, and returns the exit code.
@@ -140,7 +141,7 @@ func explainNoDaemon(env *cli.Env) string {
 		return ""
 	case env.Instance.Name != "":
 		return fmt.Sprintf("havend does not answer at %s: systemctl status havend@%s; %s",
-			env.Socket, env.Instance.Name, env.LogCommand())
+			env.Socket, phrase.Shell(env.Instance.Name), env.LogCommand())
 	}
 	return fmt.Sprintf("havend does not answer at %s: %s starts it; %s",
 		env.Socket, env.CommandLine("run"), env.LogCommand())

@@ -14,6 +14,7 @@ import (
 	"haven/config"
 	"haven/control"
 	"haven/control/doctor"
+	"haven/internal/phrase"
 	"haven/internal/safefile"
 	"haven/internal/version"
 	"haven/problem"
@@ -150,7 +151,7 @@ func (n nodeDescription) checkPermissions() (found problem.List) {
 	if hasWebhook && worldReadable {
 		found = append(found, problem.Problem{
 			Headline: "all users can read a webhook URL in " + file,
-			Fix:      "chmod 600 " + file + "*",
+			Fix:      "chmod 600 " + phrase.Shell(file) + "*",
 		})
 	}
 	return found

@@ -16,6 +16,7 @@ import (
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/control"
+	"haven/internal/phrase"
 	"haven/internal/version"
 	"haven/membership/invitation"
 	"haven/membership/rpc"
@@ -181,7 +182,7 @@ func refuseSecondWitness(c *config.Cluster, guest config.Node) error {
 	for _, n := range c.Nodes {
 		if n.Witness && guest.Witness {
 			return fmt.Errorf("%s is already the witness, and a cluster can have only one: "+
-				"to replace it, give this host the name %[1]s and join again, or first run haven configure unset nodes.%[1]s on a node", n.Name)
+				"to replace it, give this host the name %[1]s and join again, or first run haven configure unset nodes.%[1]s on a node", phrase.Shell(n.Name))
 		}
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 	"haven/cmd/havend/internal/sdnotify"
 	"haven/cmd/havend/internal/startup"
 	"haven/internal/atomicfile"
+	"haven/internal/phrase"
 	"haven/resources"
 )
 
@@ -66,7 +67,7 @@ func (d *daemon) handleSignal(sig os.Signal) {
 func (d *daemon) shutDownRemoved(reason string) error {
 	text := reason + ". To join a cluster again: haven leave, then haven join; or empty " + d.settings.StateDir
 	if err := atomicfile.WriteSynced(d.settings.RemovedFile(), []byte(text+"\n"), 0o600, os.Geteuid(), os.Getegid()); err != nil {
-		d.log.Error("cannot record that this node was removed: run systemctl disable "+cmp.Or(d.unit, "havend"), "error", err)
+		d.log.Error("cannot record that this node was removed: run systemctl disable "+phrase.Shell(cmp.Or(d.unit, "havend")), "error", err)
 	}
 	d.admission.wakeLeave()
 	_ = d.shutDown(reason)

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"time"
 
-	"haven/internal/process"
+	"haven/internal/phrase"
 )
 
 // Options are the flags that all programs have.
@@ -90,5 +90,5 @@ func (o Options) replayCommand(seed uint64, steps int, extra []string) string {
 	if o.Skip > 0 {
 		words = append(words, "-skip", strconv.Itoa(o.Skip))
 	}
-	return process.Quote(words...)
+	return phrase.Shell(words...)
 }

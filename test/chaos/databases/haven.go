@@ -11,7 +11,7 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
-	"haven/internal/process"
+	"haven/internal/phrase"
 	"haven/problem"
 	"haven/test/chaos/campaign"
 	"haven/test/chaos/remedy"
@@ -181,7 +181,7 @@ func (h *haven) removeOldData(ctx context.Context) error {
 		if len(server.DivergedBackups) == 0 {
 			continue
 		}
-		if err := h.run(ctx, server.Node, "rm -rf "+process.Quote(server.DivergedBackups...)); err != nil {
+		if err := h.run(ctx, server.Node, "rm -rf "+phrase.Shell(server.DivergedBackups...)); err != nil {
 			return err
 		}
 	}

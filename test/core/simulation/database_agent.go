@@ -308,7 +308,7 @@ func (s *server) received() replication.Position {
 
 // trouble returns Report.Error and Report.Fix.
 func (s *server) trouble(lostData bool) (trouble, remedy string) {
-	newCopy := "haven database copy " + s.agent.group
+	newCopy := replication.CopyCommand(s.agent.group)
 	hasSource := s.source != nil && s.source.isActivePrimary()
 	switch {
 	case s.damaged && s.job == nil:

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -55,11 +56,11 @@ func modprobe(ctx context.Context, module string) error {
 	case errors.Is(err, exec.ErrNotFound):
 		return errors.New("modprobe is not installed (Debian package kmod)")
 	case ctx.Err() != nil:
-		return fmt.Errorf("modprobe %s timed out: %w", module, ctx.Err())
+		return fmt.Errorf("modprobe %s timed out: %w", phrase.Shell(module), ctx.Err())
 	case err != nil && text != "":
 		return errors.New(text)
 	case err != nil:
-		return fmt.Errorf("modprobe %s: %w", module, err)
+		return fmt.Errorf("modprobe %s: %w", phrase.Shell(module), err)
 	}
 	return nil
 }

@@ -17,7 +17,6 @@ import (
 	"haven/config/haventoml"
 	"haven/control"
 	"haven/internal/phrase"
-	"haven/internal/process"
 )
 
 // Command returns the command "haven agent".
@@ -280,7 +279,7 @@ func printStopCommand(env *cli.Env, args []string, run control.AgentRun) {
 	}
 	words := slices.Clone(args)
 	words[1] = string(api.Stop)
-	env.Printf("to stop it: haven agent test %s\n", process.Quote(words...))
+	env.Printf("to stop it: haven agent test %s\n", phrase.Shell(words...))
 }
 
 // outcomeCode maps the outcome of an action to the exit code of haven agent test.

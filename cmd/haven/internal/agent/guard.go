@@ -7,6 +7,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/internal/cli"
 	"haven/control"
+	"haven/internal/phrase"
 )
 
 // checkHarmless refuses a manual start or stop that would interfere with a group. name is the NAME of haven agent test.
@@ -38,10 +39,10 @@ func checkGroup(s api.Status, g api.GroupStatus, action api.Action) error {
 	switch {
 	case isActive && g.Owner != s.Node && action == api.Start:
 		return cli.Errorf(api.CodeUnsafe, "%s is %s on %s; this would start a second copy\n"+
-			"    fix: stop the group first: haven resource stop %[1]s; or use --force", g.Name, g.State, g.Owner)
+			"    fix: stop the group first: haven resource stop %[1]s; or use --force", phrase.Shell(g.Name), g.State, g.Owner)
 	case isUp && g.Owner == s.Node && s.IsManaged(g, g.Owner):
 		return cli.Errorf(api.CodeUnsafe, "%s is %s on this node; this would %s a live service outside the cluster's control\n"+
-			"    fix: put the group in maintenance first: haven resource maintenance %[1]s; or use --force", g.Name, g.State, action)
+			"    fix: put the group in maintenance first: haven resource maintenance %[1]s; or use --force", phrase.Shell(g.Name), g.State, action)
 	}
 	return nil
 }

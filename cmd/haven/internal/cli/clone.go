@@ -86,5 +86,5 @@ func (c Clone) String() string { return "clone " + c.Name + " is " + c.Summary()
 func (c Clone) notAGroup() error {
 	return Errorf(api.CodeUsage, "%s, and this command applies only to groups: Haven keeps the unit %s running on every node\n"+
 		"    fix: to restart the unit, run this on one node after the other: systemctl restart %[2]s; "+
-		"to make Haven stop managing the unit: haven resource delete %s", c, c.Unit, c.Name)
+		"to make Haven stop managing the unit: haven resource delete %s", c, phrase.Shell(c.Unit), phrase.Shell(c.Name))
 }

@@ -8,6 +8,7 @@ import (
 
 	"haven/control"
 	"haven/internal/instance"
+	"haven/internal/phrase"
 )
 
 // RemovalMessage returns the message that this machine's daemon has left if its node has been removed, or "".
@@ -39,7 +40,7 @@ func (env *Env) CommandLine(words string) string {
 // LogCommand returns the shell command that shows the end of the daemon's log, for use in messages.
 func (env *Env) LogCommand() string {
 	if unit := env.Instance.Unit(); unit != "" {
-		return "journalctl -u " + strings.TrimSuffix(unit, ".service") + " -n 20"
+		return "journalctl -u " + phrase.Shell(strings.TrimSuffix(unit, ".service")) + " -n 20"
 	}
 	return "tail " + env.Instance.Log()
 }

@@ -18,7 +18,6 @@ import (
 	"haven/control"
 	"haven/control/bystander"
 	"haven/internal/phrase"
-	"haven/internal/process"
 	"haven/problem"
 )
 
@@ -339,7 +338,7 @@ func (ap *applier) finish(result control.Applied) error {
 func (ap *applier) commandLine(options ...string) string {
 	words := append([]string{"haven", ap.verb}, options...)
 	for _, arg := range ap.args {
-		words = append(words, process.Quote(arg))
+		words = append(words, phrase.Shell(arg))
 	}
 	return strings.Join(words, " ")
 }

@@ -21,7 +21,7 @@ import (
 	"haven/config"
 	"haven/control"
 	"haven/internal/instance"
-	"haven/internal/process"
+	"haven/internal/phrase"
 )
 
 func editCommand(env *cli.Env) *cobra.Command {
@@ -90,7 +90,7 @@ func (ap *applier) openDraft(path string, current *control.Configuration) (draft
 	}
 	name := draftName.FindStringSubmatch(filepath.Base(path))
 	if name == nil { // a draft is deleted once it is applied
-		return draft{}, cli.Usagef("%s was not saved by haven configure edit; to apply it: haven configure apply %[1]s", path)
+		return draft{}, cli.Usagef("%s was not saved by haven configure edit; to apply it: haven configure apply %[1]s", phrase.Shell(path))
 	}
 	return draft{path: path, base: name[1]}, nil
 }
@@ -102,7 +102,7 @@ func (ap *applier) mentionDrafts(dir string) {
 		path := filepath.Join(dir, e.Name())
 		var st syscall.Stat_t
 		if draftName.MatchString(e.Name()) && syscall.Lstat(path, &st) == nil && int(st.Uid) == os.Geteuid() {
-			fmt.Fprintf(ap.env.Err, "note: there is an unfinished edit; delete it, or continue with: haven configure edit --resume %s\n", process.Quote(path))
+			fmt.Fprintf(ap.env.Err, "note: there is an unfinished edit; delete it, or continue with: haven configure edit --resume %s\n", phrase.Shell(path))
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"haven/cmd/haven/internal/cli"
 	"haven/cmd/haven/internal/editor"
 	"haven/config"
+	"haven/internal/phrase"
 )
 
 func groupCommand(env *cli.Env) *cobra.Command {
@@ -38,7 +39,7 @@ func groupCommand(env *cli.Env) *cobra.Command {
 // groupArgs requires a name and a line. More words are most likely a line without quotes.
 func groupArgs(cmd *cobra.Command, args []string) error {
 	if len(args) > 2 {
-		return cli.Usagef(`%s: quote the line, with the preferred node first: haven %[1]s %s "NODE RESOURCE…"`, cli.Name(cmd), args[0])
+		return cli.Usagef(`%s: quote the line, with the preferred node first: haven %[1]s %s "NODE RESOURCE…"`, cli.Name(cmd), phrase.Shell(args[0]))
 	}
 	return cli.MinArgs(2, "which group, and which line?")(cmd, args)
 }
@@ -102,7 +103,7 @@ func checkDeletable(c *config.Cluster, name string) error {
 	for _, g := range c.Groups {
 		if slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Name == name }) {
 			return cli.Errorf(api.CodeNoSuch, "%s is a resource in group %s, not a group\n"+
-				"    fix: haven configure remove %[2]s %[1]s", name, g.Name)
+				"    fix: haven configure remove %[2]s %[1]s", phrase.Shell(name), phrase.Shell(g.Name))
 		}
 	}
 	return cli.Errorf(api.CodeNoSuch, "there is no group %s: the configuration has %s",

@@ -17,7 +17,7 @@ import (
 	"haven/config/consistency"
 	"haven/config/haventoml"
 	"haven/control"
-	"haven/internal/process"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -110,7 +110,7 @@ func (c *editedCluster) show(t *testing.T, commands ...string) string {
 			args[i] = strings.ReplaceAll(args[i], "+", " ")
 		}
 		text, code := c.Haven(t, args...)
-		fmt.Fprintf(&b, "$ haven %s\n%s[exit code %d]\n", process.Quote(args...), text, code)
+		fmt.Fprintf(&b, "$ haven %s\n%s[exit code %d]\n", phrase.Shell(args...), text, code)
 	}
 	return b.String()
 }

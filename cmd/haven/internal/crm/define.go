@@ -19,6 +19,7 @@ import (
 	"haven/control"
 	"haven/control/bystander"
 	"haven/internal/atomicfile"
+	"haven/internal/phrase"
 	"haven/resources"
 )
 
@@ -86,7 +87,7 @@ func checkAnchor(before api.Status, predicted []api.Transition, made pacemaker.D
 			if g.Name == made.Anchor && !slices.ContainsFunc(predicted, restartsInPlace) {
 				return cli.Errorf(api.CodeUnsafe, "a colocation should move only the dependent resource, but this one would take %s off %s: "+
 					"nothing was changed\n    cause: %s\n    fix: see why the groups run where they do: haven status --why %s %s; then move one of them first",
-					resource, g.Owner, x.Text, made.Anchor, made.Follower)
+					resource, g.Owner, x.Text, phrase.Shell(made.Anchor), phrase.Shell(made.Follower))
 			}
 		}
 	}
@@ -120,7 +121,7 @@ func staysStopped(s *api.Status, made pacemaker.Definition) (bool, error) {
 	}
 	if isWanted(made.Disabled) {
 		return false, cli.Usagef("group %s starts and stops only as a whole: nothing was changed\n"+
-			"    fix: stop it first: haven resource stop %[1]s", made.Disabled)
+			"    fix: stop it first: haven resource stop %[1]s", phrase.Shell(made.Disabled))
 	}
 	concerned := slices.Concat(made.Regrouped, made.Heirs)
 	isConcerned := func(g api.GroupStatus) bool { return slices.Contains(concerned, g.Name) }
@@ -149,13 +150,13 @@ func checkOverrides(s *api.Status, regrouped []string, stopped bool) error {
 		undo := ""
 		switch g, exists := s.FindGroup(name); {
 		case exists && isStopped(g) && !stopped:
-			undo = "start " + name
+			undo = phrase.Shell("start", name)
 		case g.Unmanaged:
-			undo = "manage " + name
+			undo = phrase.Shell("manage", name)
 		case g.Maintenance && !s.Maintenance:
-			undo = "maintenance " + name + " off"
+			undo = phrase.Shell("maintenance", name, "off")
 		case len(g.Bans) > 0:
-			undo = "clear " + name
+			undo = phrase.Shell("clear", name)
 		default:
 			continue
 		}
@@ -188,7 +189,7 @@ func editFile(cmd *cobra.Command, env *cli.Env, file string, args []string) erro
 
 	old, err := config.ReadLimited(file)
 	if err != nil {
-		return cli.FileError(fmt.Errorf("%w\n    fix: create it with haven cluster cib %s", err, file))
+		return cli.FileError(fmt.Errorf("%w\n    fix: create it with haven cluster cib %s", err, phrase.Shell(file)))
 	}
 	if args[0] == "show" {
 		env.Printf("%s", old)
@@ -203,7 +204,7 @@ func editFile(cmd *cobra.Command, env *cli.Env, file string, args []string) erro
 	}
 	if made.Disabled != "" {
 		return cli.Usagef("a configuration file cannot mark %s as stopped\n"+
-			"    fix: leave that option out; nothing starts until you run haven cluster cib-push %s", made.Disabled, file)
+			"    fix: leave that option out; nothing starts until you run haven cluster cib-push %s", made.Disabled, phrase.Shell(file))
 	}
 	loaded, err := haventoml.Parse(file, []byte(made.Text))
 	if err != nil {

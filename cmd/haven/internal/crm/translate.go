@@ -16,6 +16,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/haven/internal/cli"
+	"haven/internal/phrase"
 )
 
 // Translate returns the arguments that make root do what args asks for. Haven's own commands pass unchanged. For a
@@ -92,7 +93,7 @@ func onFile(words []string, file string) ([]string, error) {
 		words = []string{"define", "show"}
 	default:
 		return nil, cli.Usagef("only commands that define something can change the file %s\n"+
-			"    fix: haven cluster cib-push %[1]s; then run this command without -f", file)
+			"    fix: haven cluster cib-push %[1]s; then run this command without -f", phrase.Shell(file))
 	}
 	return slices.Insert(words, 1, "--file="+file), nil
 }

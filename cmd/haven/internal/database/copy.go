@@ -14,6 +14,7 @@ import (
 	"haven/control"
 	"haven/control/health"
 	"haven/internal/diag"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -83,7 +84,7 @@ func beginCopy(ctx context.Context, env *cli.Env, client *control.Client, db loc
 		}
 		if process.Pause(waiting, copyPollInterval) != nil {
 			return cli.Errorf(api.CodeUnsafe, "group %s has no running primary to copy from; see haven status %[1]s",
-				db.group.Name)
+				phrase.Shell(db.group.Name))
 		}
 	}
 	if _, err := prepareServer(ctx, env, db); err != nil {
@@ -159,14 +160,14 @@ func followCopy(ctx context.Context, env *cli.Env, client *control.Client, group
 			lastActive = time.Now()
 		case s.Fix != "" || time.Since(lastActive) > primaryTimeout:
 			return cli.Errorf(api.CodeError, "the data was copied, but the server is not a replica yet: %s",
-				cmp.Or(diag.Join(s.Error, s.Output), "see haven status "+group))
+				cmp.Or(diag.Join(s.Error, s.Output), "see haven status "+phrase.Shell(group)))
 		}
 		if s.Progress != "" && s.Progress != shown {
 			shown = s.Progress
 			env.Printf("%s\n", shown)
 		}
 	}
-	return cli.Errorf(api.CodeError, "interrupted: the copy continues in the background; run haven database copy %s to see its progress", group)
+	return cli.Errorf(api.CodeError, "interrupted: the copy continues in the background; run haven database copy %s to see its progress", phrase.Shell(group))
 }
 
 // catchUpTimeout is how long a new replica may fail to reduce its lag. One large transaction can take minutes.
@@ -201,10 +202,11 @@ func awaitInSync(ctx context.Context, env *cli.Env, client *control.Client, grou
 		}
 		lag = s.Lag
 		if time.Now().After(deadline) {
-			return cli.Errorf(api.CodeError, "the data was copied, but the replica does not catch up; see haven status %s", group)
+			return cli.Errorf(api.CodeError, "the data was copied, but the replica does not catch up; see haven status %s", phrase.Shell(group))
 		}
 		if process.Pause(ctx, copyPollInterval) != nil {
-			return cli.Errorf(api.CodeError, "interrupted: the data was copied, and the replica continues to catch up; see haven status %s", group)
+			return cli.Errorf(api.CodeError, "interrupted: the data was copied, and the replica continues to catch up; see haven status %s",
+				phrase.Shell(group))
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"haven/control"
 	"haven/control/bystander"
 	"haven/internal/diag"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -111,7 +112,7 @@ func restartAndWait(ctx context.Context, env *cli.Env, client *control.Client, d
 		return cli.Errorf(api.CodeError, "%v", err)
 	}
 	if old.Main == 0 {
-		return cli.Errorf(api.CodeError, "%s is stopped or still starting on %s; see haven database %s", name, db.agent.Node, db.group.Name)
+		return cli.Errorf(api.CodeError, "%s is stopped or still starting on %s; see haven database %s", name, db.agent.Node, phrase.Shell(db.group.Name))
 	}
 
 	inBackground, err := restartServer(ctx, env, client, db, name)
@@ -165,13 +166,13 @@ func awaitRestart(ctx context.Context, env *cli.Env, client *control.Client, gro
 		if s.Role != replication.RoleReplica {
 			return errNotBack(group, s)
 		}
-		env.Printf("the replica on %s is running again, but is not in sync yet; see haven database %s\n", s.Node, group)
+		env.Printf("the replica on %s is running again, but is not in sync yet; see haven database %s\n", s.Node, phrase.Shell(group))
 		return nil
 	}
-	return cli.Errorf(api.CodeError, "the server is still restarting; see haven database %s", group)
+	return cli.Errorf(api.CodeError, "the server is still restarting; see haven database %s", phrase.Shell(group))
 }
 
 func errNotBack(group string, s api.DatabaseServer) error {
 	return cli.Errorf(api.CodeError, "the server on %s is not a replica after its restart: %s",
-		s.Node, cmp.Or(diag.Join(s.Error, s.Output), "see haven database "+group))
+		s.Node, cmp.Or(diag.Join(s.Error, s.Output), "see haven database "+phrase.Shell(group)))
 }

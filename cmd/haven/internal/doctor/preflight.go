@@ -23,7 +23,6 @@ import (
 	"haven/control/doctor"
 	"haven/internal/network"
 	"haven/internal/phrase"
-	"haven/internal/process"
 	"haven/internal/version"
 	"haven/problem"
 )
@@ -129,7 +128,7 @@ func CompareCommand(env *cli.Env) *cobra.Command {
 			if links.Echo() {
 				remote = append(remote, "--probe", m.Node)
 			}
-			all, err := compareNodes(cmd.Context(), env, m, own, process.Quote(remote...))
+			all, err := compareNodes(cmd.Context(), env, m, own, phrase.Shell(remote...))
 			if err != nil {
 				return err
 			}

@@ -12,6 +12,7 @@ import (
 	"haven/cmd/haven/internal/cli"
 	"haven/control"
 	"haven/control/bystander"
+	"haven/internal/phrase"
 )
 
 type drillFlags struct {
@@ -60,7 +61,7 @@ func runDrill(ctx context.Context, env *cli.Env, client *control.Client, f *dril
 		return err
 	}
 	if resource != "" {
-		return cli.Usagef("a drill applies to a whole group: haven drill %s", g.Name)
+		return cli.Usagef("a drill applies to a whole group: haven drill %s", phrase.Shell(g.Name))
 	}
 
 	d, err := prepare(ctx, client, report, g, f.options)

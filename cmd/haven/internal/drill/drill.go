@@ -17,6 +17,7 @@ import (
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -175,7 +176,7 @@ func (d *drill) refusals(ctx context.Context) (reasons []string, err error) {
 	case len(g.Diverged) > 0:
 		add("its replicas have diverged")
 	case !g.Movable():
-		add("no other node can run it (see haven status --why %s)", g.Name)
+		add("no other node can run it (see haven status --why %s)", phrase.Shell(g.Name))
 	}
 
 	if d.opts.How == byPower {

@@ -191,7 +191,7 @@ func describeFailures(g api.GroupStatus, home string) string {
 			all = append(all, fmt.Sprintf("%s of %s failed on %s: %s", f.Action, f.Resource, f.Node, diag.Join(f.Reason, f.Output)))
 		}
 	}
-	return cmp.Or(strings.Join(all, "; "), "haven history "+g.Name)
+	return cmp.Or(strings.Join(all, "; "), "haven history "+phrase.Shell(g.Name))
 }
 
 // watch sends the status after each change. The channel is closed when the stream ends.

@@ -11,6 +11,7 @@ import (
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/config/redact"
+	"haven/internal/phrase"
 	"haven/internal/tomltext"
 )
 
@@ -210,7 +211,7 @@ type Value struct {
 func (k Key) Values() ([]Value, error) {
 	for at := &k; at.parent != nil; at = at.parent {
 		if len(at.Keys) > 0 && !slices.Contains(at.parent.names(), at.Name) {
-			return nil, fmt.Errorf("there is no %s; see haven configure get %s", at, at.parent)
+			return nil, fmt.Errorf("there is no %s; see haven configure get %s", at, phrase.Shell(at.parent.String()))
 		}
 	}
 	return k.values(), nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/internal/phrase"
 	"haven/internal/tomltext"
 )
 
@@ -51,7 +52,7 @@ func AddResource(text, group, word string, at Position) (string, error) {
 	switch {
 	case neighbor == "":
 	case len(found) == 0:
-		return "", fmt.Errorf("group %s has no other resource %s; see haven configure get groups.%[1]s.line", group, neighbor)
+		return "", fmt.Errorf("group %s has no other resource %s; see haven configure get groups.%[1]s.line", phrase.Shell(group), neighbor)
 	case at.Before != "":
 		index = min(index, found[0])
 	default:
@@ -73,7 +74,7 @@ func RemoveResource(text, group, name string) (string, error) {
 		return text, nil
 	}
 	if len(found) > 1 {
-		return "", fmt.Errorf("group %s has %s more than once: write it in full, as shown by haven configure get groups.%[1]s.line", group, name)
+		return "", fmt.Errorf("group %s has %s more than once: write it in full, as shown by haven configure get groups.%[1]s.line", phrase.Shell(group), name)
 	}
 	table := tableNames(words[0], words[found[0]])[0]
 	text, err = SetGroup(text, group, strings.Join(slices.Delete(words, found[0], found[0]+1), " "))
@@ -111,7 +112,7 @@ func removeUnused(text string, words ...string) (edited string, removed []string
 func wordsOf(text, group string) ([]string, error) {
 	k, err := keyAt(text, []string{"groups", group})
 	if err == nil && len(k.words()) == 0 {
-		err = fmt.Errorf(`there is no group %s; to add it: haven configure group %[1]s "NODE RESOURCE…"`, group)
+		err = fmt.Errorf(`there is no group %s; to add it: haven configure group %[1]s "NODE RESOURCE…"`, phrase.Shell(group))
 	}
 	return k.words(), err
 }

@@ -105,7 +105,7 @@ func (c *copier) apply(ctx context.Context, request control.FilesRequest, owner 
 			continue
 		}
 		c.env.PrintText("copied to %s; to get the previous files back, run there: tar xpf %s -C /\n", done.Node, done.Backup)
-		next := "to test the new files: haven rehearse " + request.Group
+		next := "to test the new files: haven rehearse " + phrase.Shell(request.Group)
 		if done.Node == owner {
 			next = request.Group + " is running on that node, so reload its services"
 		}

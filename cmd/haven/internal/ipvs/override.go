@@ -218,7 +218,7 @@ func waitForServer(ctx context.Context, env *cli.Env, client *control.Client, w 
 func timedOut(w *cli.WaitFlags, req api.Request, accepted api.RequestResult, pending string) api.RequestResult {
 	text := w.TimeoutText(cmp.Or(pending, "no status received yet"))
 	if req.Verb == api.RequestDrain {
-		text += "; to drop the remaining connections, run: haven ipvs disable " + req.Server
+		text += "; to drop the remaining connections, run: haven ipvs disable " + phrase.Shell(req.Server)
 	}
 	return accepted.WithOutcome(api.CodeTimeout, text)
 }

@@ -125,7 +125,7 @@ func databaseWarnings(s api.Status, names []string) (text string) {
 		case !slices.Contains(names, d.Primary):
 		case !slices.ContainsFunc(d.Servers, survives):
 			text += fmt.Sprintf("Database %s will stay down: "+
-				"no other node is known to have its newest writes (haven database %[1]s).\n", d.Group)
+				"no other node is known to have its newest writes (haven database %[1]s).\n", phrase.Shell(d.Group))
 		case d.Replication == config.Asynchronous:
 			text += fmt.Sprintf("Database %s will lose the writes that its replica has not received.\n", d.Group)
 		}

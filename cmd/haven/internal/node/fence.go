@@ -67,7 +67,7 @@ func fenceCommand(env *cli.Env) *cobra.Command {
 			}
 			text := fmt.Sprintf("node %s is %s%s.\n", n.Name, n.State, localNodeSuffix(r, n)) + describeGroupsOn(r, n)
 			if n.Voter && n.IsPresent() && r.FailureTolerance == 0 {
-				text += "Without this node the cluster loses quorum: haven what-if " + n.Name + " down shows which groups stop.\n"
+				text += "Without this node the cluster loses quorum: haven what-if " + phrase.Shell(n.Name) + " down shows which groups stop.\n"
 			}
 			return text + fmt.Sprintf("Fencing powers it off at once and without warning, "+
 				"%s.\nIts groups fail over to other nodes that can run them.",

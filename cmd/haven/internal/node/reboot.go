@@ -207,7 +207,7 @@ func takeoverRisk(report control.Report) string {
 	for _, g := range report.Groups {
 		if risks := report.Health.UnacknowledgedRisks(g); g.Owner == report.Node && len(risks) > 0 {
 			return fmt.Sprintf("%s would move to %s, but %s (correct that, or acknowledge it: haven problem ack %s --reason TEXT)",
-				g.Name, g.Takeover, risks[0].Headline, risks[0].Key())
+				g.Name, g.Takeover, risks[0].Headline, phrase.Shell(risks[0].Key().Words()...))
 		}
 	}
 	return ""

@@ -48,7 +48,7 @@ func plan(ctx context.Context, env *cli.Env, s api.Status, words []string) ([]co
 			return nil, err
 		}
 		if resource != "" {
-			return nil, cli.Usagef("a rehearsal applies to a whole group: haven rehearse %s", g.Name)
+			return nil, cli.Usagef("a rehearsal applies to a whole group: haven rehearse %s", phrase.Shell(g.Name))
 		}
 		groups = append(groups, g)
 	}

@@ -143,7 +143,7 @@ func checkEarlierMembers(s api.Status, verb api.Verb, words []string) error {
 		if len(earlier) > 0 {
 			return cli.Usagef("cannot %[1]s %[2]s alone: group %[3]s starts and stops as a whole, "+
 				"so this would also stop %[4]s; nothing was changed\n    fix: to %[1]s the whole group: haven resource %[1]s %[3]s",
-				verb, resource, g.Name, phrase.And(earlier))
+				phrase.Shell(string(verb)), resource, phrase.Shell(g.Name), phrase.And(earlier))
 		}
 	}
 	return nil
@@ -211,7 +211,7 @@ func parsePlacement(s api.Status, req *api.Request, words []string) (err error) 
 		case word == "force":
 		case lifetimeStart.MatchString(word) && req.Verb == api.RequestBan:
 			return cli.Usagef("only a move can have a lifetime; a ban lasts until it is cleared\n"+
-				"    fix: omit %s; or name the node that should run the group: haven resource move %s NODE %[1]s", word, req.Group)
+				"    fix: omit %s; or name the node that should run the group: haven resource move %s NODE %[1]s", phrase.Shell(word), phrase.Shell(req.Group))
 		case lifetimeStart.MatchString(word) && req.Verb == api.RequestMove:
 			req.For, err = parseLifetime(word)
 			if err != nil {

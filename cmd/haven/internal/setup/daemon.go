@@ -13,12 +13,13 @@ import (
 	"haven/cmd/haven/internal/cli"
 	"haven/cmd/haven/internal/supervisor"
 	"haven/control"
+	"haven/internal/phrase"
 )
 
 // startCommand returns the shell command that starts the daemon, for use in messages.
 func startCommand(env *cli.Env) string {
 	if unit := env.Instance.Unit(); unit != "" {
-		return "systemctl start " + strings.TrimSuffix(unit, ".service")
+		return "systemctl start " + phrase.Shell(strings.TrimSuffix(unit, ".service"))
 	}
 	return env.CommandLine("run")
 }
@@ -79,7 +80,7 @@ func checkCommandLine(ctx context.Context, env *cli.Env) ([]string, error) {
 
 	argv := nextCommand(string(shown), running)
 	if len(argv) == 0 {
-		return nil, fmt.Errorf("systemctl show %s reports no executable", env.Instance.Unit())
+		return nil, fmt.Errorf("systemctl show %s reports no executable", phrase.Shell(env.Instance.Unit()))
 	}
 	if name := env.Instance.Name; name != "" { // root does not trust the files of a witness: the check runs as its user
 		argv = append([]string{
@@ -151,7 +152,7 @@ func runningCommand(socket string) []string {
 
 func systemctl(ctx context.Context, args ...string) error {
 	if err := runProgram(exec.CommandContext(ctx, "systemctl", args...)); err != nil {
-		return fmt.Errorf("systemctl %s: %w", strings.Join(args, " "), err)
+		return fmt.Errorf("systemctl %s: %w", phrase.Shell(args...), err)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"haven/cmd/haven/internal/cli"
 	"haven/control"
+	"haven/internal/phrase"
 )
 
 // InviteCommand returns the command "haven invite".
@@ -45,9 +46,9 @@ func invite(ctx context.Context, env *cli.Env, initResult *JoinResult, witness b
 		}{initResult, i})
 		return nil
 	}
-	args, limits := i.Address, ""
+	args, limits := phrase.Shell(i.Address), ""
 	if witness {
-		args = "--witness " + args
+		args = phrase.Shell("--witness", i.Address)
 		limits = witnessLimits
 	}
 	env.Printf("on the next machine, before %s: haven join %s\ntoken: %s\n%s",

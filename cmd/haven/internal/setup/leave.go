@@ -17,6 +17,7 @@ import (
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/control"
+	"haven/internal/phrase"
 )
 
 // LeaveCommand returns the command "haven leave".
@@ -139,7 +140,7 @@ func leaveAsWitness(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, s *a
 	if s.Quorum {
 		return cli.Errorf(api.CodeNoPermission,
 			"a witness cannot change the configuration: on a node, run haven configure unset nodes.%s; "+
-				"then run haven leave here to clean up", s.Node)
+				"then run haven leave here to clean up", phrase.Shell(s.Node))
 	}
 	text := fmt.Sprintf("%s cannot reach the cluster %s to notify it. This deletes the witness's key and cluster state.\n"+
 		"A surviving node may need this witness for quorum: check haven status there first.", s.Node, s.Cluster)

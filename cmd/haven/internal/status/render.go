@@ -462,7 +462,7 @@ func (t *statusText) writeFailures(s api.Status) {
 			}
 			t.writeLine("  * %s/%s on %s: %s", g.Name, f.Resource, f.Node, verdict)
 			t.writeLine("    %s at %s: %s", f.Action, t.env.FormatTime(f.Timestamp), t.once(f.Reason, f.Output))
-			t.writeLine("    to clear: haven resource cleanup %s/%s", g.Name, f.Resource)
+			t.writeLine("    to clear: haven resource cleanup %s/%s", phrase.Shell(g.Name), phrase.Shell(f.Resource))
 		}
 	}
 }

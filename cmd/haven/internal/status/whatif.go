@@ -7,6 +7,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/haven/internal/cli"
+	"haven/internal/phrase"
 )
 
 // WhatIfCommand returns the command "haven what-if".
@@ -20,7 +21,7 @@ func WhatIfCommand(env *cli.Env) *cobra.Command {
 		ValidArgsFunction: env.CompleteNode,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if words[1] != "down" {
-				return cli.Usagef("unknown event %q; the only supported one is: haven what-if %s down", words[1], words[0])
+				return cli.Usagef("unknown event %q; the only supported one is: haven what-if %s down", words[1], phrase.Shell(words[0]))
 			}
 			r, err := env.Dial().WhatIf(cmd.Context(), words[0])
 			switch {

@@ -190,13 +190,13 @@ func problemOf(t trial, differsFrom string) problem.Problem {
 		Headline: r.Failure.Resource + " failed in a rehearsal on " + r.Node,
 		Cause:    r.Failure.Cause,
 		Output:   r.Failure.Output,
-		Fix:      "correct the cause on " + r.Node + ", then: haven rehearse " + r.Group,
+		Fix:      "correct the cause on " + r.Node + ", then: haven rehearse " + phrase.Shell(r.Group),
 	}
 	if r.Reason != "" {
 		p.Cause += "\n" + r.Reason
 	}
 	if differsFrom != "" {
-		p.Fix = "its files differ from those on " + differsFrom + ": haven files copy " + r.Group + " --from " + differsFrom + " --dry-run\n" +
+		p.Fix = "its files differ from those on " + differsFrom + ": haven files copy " + phrase.Shell(r.Group, "--from", differsFrom) + " --dry-run\n" +
 			"otherwise " + p.Fix
 	}
 	return p

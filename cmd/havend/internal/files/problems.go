@@ -8,6 +8,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/internal/phrase"
 	"haven/internal/process"
 	"haven/problem"
 	"haven/resources/servicefiles"
@@ -115,15 +116,17 @@ func (r reporter) fix(differences []servicefiles.Difference) string {
 		steps = append(steps, "run haven status as root on a node, and follow the instruction at the end of this warning's output")
 	}
 	// Either side may be the right one. The command shows the diff and asks.
-	const copyFrom = "if the files on %[2]s are correct: haven files copy %[1]s --from %[2]s"
+	copyFrom := func(node string) string {
+		return "if the files on " + node + " are correct: " + phrase.Shell("haven", "files", "copy", r.group, "--from", node)
+	}
 	copied := slices.DeleteFunc(slices.Clone(differences), isByHand)
 	if len(copied) > 0 {
-		steps = append(steps, fmt.Sprintf(copyFrom, r.group, r.reference))
+		steps = append(steps, copyFrom(r.reference))
 	}
 	if slices.ContainsFunc(copied, func(d servicefiles.Difference) bool { return d.Here.Kind != servicefiles.Missing }) {
-		steps = append(steps, fmt.Sprintf(copyFrom, r.group, r.node))
+		steps = append(steps, copyFrom(r.node))
 	}
-	setting := process.Quote("groups." + r.group + ".files+=!PATH")
+	setting := phrase.Shell("groups." + r.group + ".files+=!PATH")
 	return strings.Join(append(steps, "if a file should differ, put its name in place of PATH: haven configure set "+setting), "\n")
 }
 

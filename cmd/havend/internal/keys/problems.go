@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"haven/config/key"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -68,7 +69,7 @@ func (k *Manager) keyFileProblem(file, inUse key.Keys, err error) problem.Proble
 		p.Plural = "have an unusable key file"
 		p.Cause = strings.Join(strings.Fields(err.Error()), " ")
 		if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o077 != 0 {
-			p.Fix = "on " + node + ": chmod 600 " + path
+			p.Fix = "on " + node + ": chmod 600 " + phrase.Shell(path)
 		}
 	case key.Compatible(file.IDs(), inUse.IDs()), k.isLockedOut():
 		// On a locked-out node, the file is probably a copy of the cluster's key.

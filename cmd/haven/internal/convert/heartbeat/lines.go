@@ -12,7 +12,6 @@ import (
 	"haven/config"
 	"haven/config/heartbeat"
 	"haven/internal/phrase"
-	"haven/internal/process"
 	"haven/problem"
 )
 
@@ -149,8 +148,8 @@ func (c *converter) restrictToNodes(word string, listedBy []string, files []hear
 			continue
 		}
 
-		script := process.Quote("/etc/ha.d/resource.d/" + r.Agent)
-		comment := process.Quote("# Does nothing on " + f.Node + ".")
+		script := phrase.Shell("/etc/ha.d/resource.d/" + r.Agent)
+		comment := phrase.Shell("# Does nothing on " + f.Node + ".")
 		c.Warn(file, fmt.Sprintf("%s: the plan gives %s a script of that name that does nothing", what, f.Node), "")
 		c.Preparations = append(c.Preparations, changeover.Step{
 			Description: fmt.Sprintf("Install a script %s that does nothing, because Heartbeat does not run that resource on this node. "+

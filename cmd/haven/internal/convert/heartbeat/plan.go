@@ -9,7 +9,7 @@ import (
 	"haven/cmd/haven/changeover"
 	"haven/config"
 	"haven/config/heartbeat"
-	"haven/internal/process"
+	"haven/internal/phrase"
 )
 
 // Heartbeat rereads haresources for each start and stop. With an empty file Heartbeat therefore shuts down cleanly and
@@ -80,7 +80,7 @@ func adoptionSteps(c *config.Cluster) []changeover.Step {
 		for _, node := range g.Nodes[1:] {
 			enableFailback.Commands = append(enableFailback.Commands,
 				fmt.Sprintf(`at=$(haven resource locate %s) && if [ "${at##* }" = %s ]; then haven resource move %[1]s %[2]s; fi`,
-					process.Quote(g.Name), process.Quote(node)))
+					phrase.Shell(g.Name), phrase.Shell(node)))
 		}
 	}
 	enableFailback.Commands = append(enableFailback.Commands, "haven configure apply --force "+backup)
@@ -112,14 +112,14 @@ func rollbackSteps(c *config.Cluster, endUnits []changeover.Step) []changeover.S
 	for _, g := range c.Groups {
 		aliases = aliases || slices.ContainsFunc(strings.Fields(g.Text)[1:], isIPaddr)
 		failback.Commands = append(failback.Commands,
-			fmt.Sprintf("haven resource move %s %s", process.Quote(g.Name), process.Quote(g.Nodes[0])))
+			fmt.Sprintf("haven resource move %s %s", phrase.Shell(g.Name), phrase.Shell(g.Nodes[0])))
 		for _, r := range g.Resources {
 			if r.Agent == "ldirectord" {
 				directors = append(directors,
 					changeover.Step{
 						Description: "Start ldirectord yourself, because Heartbeat starts nothing in a group that is already running.",
 						Nodes:       g.Nodes[:1],
-						Commands: []string{process.Quote(slices.Concat([]string{"/etc/ha.d/resource.d/ldirectord"},
+						Commands: []string{phrase.Shell(slices.Concat([]string{"/etc/ha.d/resource.d/ldirectord"},
 							r.Args, []string{"start"})...)},
 					})
 			}
@@ -162,12 +162,12 @@ func respawnSteps(files []heartbeat.NodeFiles, all []string) (start, end []chang
 		start = append(start, changeover.Step{
 			Description: "Let systemd keep " + r.Command[0] + " running, as Heartbeat did.",
 			Nodes:       nodes,
-			Commands: []string{`printf '%s\n' ` + process.Quote(r.Unit()...) + " >/etc/systemd/system/" + name,
-				"systemctl enable --now " + name},
+			Commands: []string{`printf '%s\n' ` + phrase.Shell(r.Unit()...) + " >/etc/systemd/system/" + phrase.Shell(name),
+				"systemctl enable --now " + phrase.Shell(name)},
 			Impact: "The program has stopped together with Heartbeat, and this step starts it again.",
 		})
 		end = append(end, changeover.Step{Description: "Hand " + r.Command[0] + " back to Heartbeat.", Nodes: nodes,
-			Commands: []string{"systemctl disable --now " + name}})
+			Commands: []string{"systemctl disable --now " + phrase.Shell(name)}})
 	}
 	return start, end
 }

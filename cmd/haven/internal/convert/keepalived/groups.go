@@ -9,6 +9,7 @@ import (
 
 	"haven/agents/delay"
 	"haven/config"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -159,7 +160,7 @@ func (r *reader) mergeAddresses(all router) []address {
 			} else if b := &addresses[at]; a.nic != b.nic && config.IsIPv6LinkLocal(a.ip) {
 				r.warn(a.place, fmt.Sprintf("%s is on %s here, but on %s on another node: a link-local address needs an explicit interface, so %s is used",
 					a.ip, a.nic, b.nic, b.nic), fmt.Sprintf("give the interface that name on this node too: "+
-					"ip link property add dev %s altname %s", a.nic, b.nic))
+					"ip link property add dev %s altname %s", phrase.Shell(a.nic), phrase.Shell(b.nic)))
 			} else if a.nic != b.nic && b.nic != "" {
 				r.warn(a.place,
 					fmt.Sprintf("%s is on %s here, but on %s on another node: the interface is omitted, and Haven finds it from the route to the address",

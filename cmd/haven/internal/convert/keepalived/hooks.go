@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/internal/process"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -52,7 +52,7 @@ func (r *reader) readNotifiers(s *statement, priority int) (all []notifier) {
 		p := *general
 		args := []string{kind, s.word(1), string(to), strconv.Itoa(priority)}
 		if p.shell {
-			p.argv = []string{p.argv[0], "-c", p.argv[2] + " " + process.Quote(args...)}
+			p.argv = []string{p.argv[0], "-c", p.argv[2] + " " + phrase.Shell(args...)}
 		} else {
 			p.argv = slices.Concat(p.argv, args)
 		}
@@ -140,7 +140,7 @@ func (r *reader) buildHook(g *group, nodes []candidate, user string, to state) [
 		}
 		lines = append(lines, joinCommands(own))
 		if len(own) > 0 {
-			cases = append(cases, fmt.Sprintf("%s) %s;;", process.Quote(c.node), joinCommands(own)))
+			cases = append(cases, fmt.Sprintf("%s) %s;;", phrase.Shell(c.node), joinCommands(own)))
 		}
 	}
 	switch {
@@ -185,7 +185,7 @@ func joinCommands(commands [][]string) string {
 		if argv[0] == "/usr/bin/env" {
 			argv = argv[1:]
 		}
-		lines = append(lines, process.Quote(argv...))
+		lines = append(lines, phrase.Shell(argv...))
 	}
 	return strings.Join(lines, "; ")
 }

@@ -11,7 +11,7 @@ import (
 	"haven/cmd/haven/changeover"
 	"haven/config"
 	"haven/internal/network"
-	"haven/internal/process"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -176,7 +176,7 @@ func (r *reader) routeSteps(s changeover.Step, protocols []int, afterwards func(
 			// Only the node that has had the group has the route, so the error "No such …" is expected on the other
 			// nodes.
 			line := fmt.Sprintf(`if err=$(%s 2>&1); then %s; else echo "$err" | grep 'No such'; fi`,
-				process.Quote(x.command("del", protocol)...), afterwards(x))
+				phrase.Shell(x.command("del", protocol)...), afterwards(x))
 			if !slices.Contains(s.Commands, line) && !x.hasProtocol() {
 				s.Commands = append(s.Commands, line)
 			}
@@ -193,7 +193,7 @@ func (r *reader) adoptRoutes(nodes []string) []changeover.Step {
 		Nodes:       nodes,
 		Impact:      "Each route and rule is missing for a few milliseconds.",
 	}
-	return r.routeSteps(s, keepalivedProtocols, func(x route) string { return process.Quote(x.command(x.addVerb(), network.Protocol)...) })
+	return r.routeSteps(s, keepalivedProtocols, func(x route) string { return phrase.Shell(x.command(x.addVerb(), network.Protocol)...) })
 }
 
 // removeRoutes returns the step of the rollback that removes the routes and rules that hooks add.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"haven/config"
-	"haven/internal/process"
+	"haven/internal/phrase"
 )
 
 // serverHook is a program that runs when a real server or the quorum goes up or down.
@@ -48,9 +48,9 @@ func (d *director) convertHooks() config.DirectorHooks {
 			if !h.server.IsValid() {
 				return append(inShell(line), "sh")
 			}
-			pattern := process.Quote(h.server.String())
+			pattern := phrase.Shell(h.server.String())
 			if h.server.Port() == 0 || !slices.ContainsFunc(d.Servers, func(s config.RealServer) bool { return s.Address == h.server }) {
-				pattern = process.Quote(strings.TrimRight(h.server.String(), "0123456789")) + "*" // the port is that of the service
+				pattern = phrase.Shell(strings.TrimRight(h.server.String(), "0123456789")) + "*" // the port is that of the service
 			}
 			cases = append(cases, fmt.Sprintf("%s) %s;;", pattern, line))
 		}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/internal/process"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -117,7 +117,7 @@ func (r *reader) readTrackProcess(s *statement, t *tracker) bool {
 
 	minCount := r.readInt(s.last("quorum"), 1, 0, 65535)
 	maxCount := r.readInt(s.last("quorum_max"), math.MaxInt32, 0, 65535)
-	test := fmt.Sprintf("n=$(pidof %s | wc -w); [ $n -ge %d ]", process.Quote(words[0]), min(minCount, maxCount))
+	test := fmt.Sprintf("n=$(pidof %s | wc -w); [ $n -ge %d ]", phrase.Shell(words[0]), min(minCount, maxCount))
 	if maxCount != math.MaxInt32 {
 		test += fmt.Sprintf(" && [ $n -le %d ]", maxCount)
 	} else if minCount == 1 {
@@ -150,7 +150,7 @@ func (r *reader) readTrackFile(s *statement, t *tracker) bool {
 func (r *reader) setFileTest(t *track, weight int, reverse bool) {
 	path := t.Subject
 	test := func(pattern string, mustMatch bool) []string {
-		command := process.Quote("grep", "-qs", pattern, path)
+		command := phrase.Shell("grep", "-qs", pattern, path)
 		if !mustMatch {
 			command = "! " + command
 		}

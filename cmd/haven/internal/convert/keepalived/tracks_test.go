@@ -12,7 +12,7 @@ import (
 	"haven/cmd/haven/changeover"
 	"haven/config"
 	"haven/config/haventoml"
-	"haven/internal/process"
+	"haven/internal/phrase"
 )
 
 // watched returns a vrrp_instance with priority 100 and the given track block.
@@ -82,7 +82,7 @@ func TestScripts(t *testing.T) {
 			got += fmt.Sprint(":", c.Port)
 		}
 		if c.Type == config.CheckExec && c.User == "root" {
-			got = process.Quote(c.Command...)
+			got = phrase.Shell(c.Command...)
 		}
 		timing := fmt.Sprint(c.Interval, c.Fall, c.Rise)
 		keepsTimeout := c.Timeout == 4*time.Second || c.Subject != ""

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"haven/cmd/haven/changeover"
-	"haven/internal/process"
+	"haven/internal/phrase"
 )
 
 // defaultUser runs the scripts for which the file names no user. Where that user does not exist, keepalived runs them
@@ -38,7 +38,7 @@ func (r *reader) chooseUser(s *statement, words []string) string {
 	}
 	if len(words) > 1 && words[1] != name {
 		r.warn(s.place, fmt.Sprintf("scripts of the user %s run with that user's own groups, not with %s", name, words[1]),
-			"if they need that group, run "+process.Quote("usermod", "-aG", words[1], name))
+			"if they need that group, run "+phrase.Shell("usermod", "-aG", words[1], name))
 	}
 	return name
 }
@@ -52,7 +52,7 @@ func userExists(name string) bool {
 func (r *reader) userSteps(nodes []string) []changeover.Step {
 	s := changeover.Step{Description: "Check which users the scripts run as.", Nodes: nodes}
 	for _, name := range slices.Sorted(maps.Keys(r.users)) {
-		s.Commands = append(s.Commands, process.Quote("id", name))
+		s.Commands = append(s.Commands, phrase.Shell("id", name))
 	}
 	if len(s.Commands) > 0 {
 		s.Description += " If a user is missing, keepalived has been skipping that user's scripts. " +

@@ -14,6 +14,7 @@ import (
 	"haven/cmd/haven/internal/editor"
 	"haven/config"
 	"haven/config/haventoml"
+	"haven/internal/phrase"
 )
 
 // ErrNoResource means that a command names something that the configuration does not have.
@@ -228,7 +229,7 @@ func setProperty(d *draft, name, value string) error {
 	case "migration-threshold", "failure-timeout":
 		return setDefault(d, value, name)
 	case "maintenance-mode":
-		return refusal(name+" is not part of the configuration", "set it alone: haven property set %s=%s", name, value)
+		return refusal(name+" is not part of the configuration", "set it alone: haven property set %s=%s", phrase.Shell(name), phrase.Shell(value))
 	}
 	return d.skip(name, value)
 }

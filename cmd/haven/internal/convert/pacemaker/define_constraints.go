@@ -10,6 +10,7 @@ import (
 
 	"haven/config"
 	"haven/config/haventoml"
+	"haven/internal/phrase"
 )
 
 // The locations that Haven has an equivalent for, after the resource and without a role.
@@ -61,7 +62,7 @@ func addLocation(d *draft, operands []string) error {
 		return nil
 	}
 	return refusal(fmt.Sprintf("the location %q has no equivalent in Haven", text),
-		"haven constraint location %s prefers NODE; or to follow a check: haven configure set groups.%s.needs+=CHECK", name, l.Name)
+		"haven constraint location %s prefers NODE; or to follow a check: haven configure set groups.%s.needs+=CHECK", phrase.Shell(name), phrase.Shell(l.Name))
 }
 
 // isSensorOf reports whether a rule reads the attribute that the check's sensor sets by default.
@@ -107,7 +108,7 @@ func scoreNode(d *draft, l *line, node, text string) error {
 		l.AutoFailback = score == infinity || !isSticky
 		if !l.AutoFailback {
 			d.note("because resource-stickiness is set, only a location with the score INFINITY moves a running group; "+
-				"to move it now: haven resource move %s %s", l.Name, node)
+				"to move it now: haven resource move %s %s", phrase.Shell(l.Name), phrase.Shell(node))
 		}
 	default:
 		preferred = appendNew(preferred, node)
@@ -255,7 +256,7 @@ func colocate(d *draft, base, dependent *member, score int) error {
 		return d.merge(base.line, dependent.line)
 	case base.line == dependent.line:
 		return refusal(fmt.Sprintf("%s and %s are both in group %s", base.Name, dependent.Name, base.line.Name),
-			"haven resource group remove %s %s", base.line.Name, dependent.Name)
+			"haven resource group remove %s %s", phrase.Shell(base.line.Name), phrase.Shell(dependent.Name))
 	}
 	apart := config.Apart{Group: base.line.Name}
 	if score > -infinity {
@@ -299,7 +300,7 @@ func addOrder(d *draft, operands []string) error {
 	case c.stops > 0:
 		return refusal("Haven cannot order the start of one resource relative to the stop of another",
 			"to keep them apart: haven constraint colocation add %s with %s -INFINITY",
-			c.names[0], c.names[1])
+			phrase.Shell(c.names[0]), phrase.Shell(c.names[1]))
 	}
 	join := func(first, then []*member) error {
 		d.addSubjects(then...)

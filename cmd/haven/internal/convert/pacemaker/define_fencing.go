@@ -156,7 +156,7 @@ func checkFencingEnabled(d *draft, value string) error {
 	case len(devices) == 0:
 		d.note("fencing is off until there is a fence device: haven stonith create NAME AGENT")
 	case !parseBool(value, true):
-		return refusal("fencing is on as long as there is a fence device", "haven stonith delete %s", strings.Join(without(devices, fallbackDevice), " "))
+		return refusal("fencing is on as long as there is a fence device", "haven stonith delete %s", phrase.Shell(without(devices, fallbackDevice)...))
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/internal/phrase"
 )
 
 // line is a group of a draft. A resource that Pacemaker would leave ungrouped has a group of its own name.
@@ -78,7 +79,7 @@ func (l *line) failsBack(stickiness int) bool {
 func (l *line) exclude(nodes ...string) error {
 	allowed := without(l.Nodes, nodes...)
 	if len(allowed) == 0 {
-		return refusal("no node would be left for group "+l.Name, "allow all nodes first: haven configure unset groups.%s.nodes", l.Name)
+		return refusal("no node would be left for group "+l.Name, "allow all nodes first: haven configure unset groups.%s.nodes", phrase.Shell(l.Name))
 	}
 	if allowed[0] != l.Nodes[0] {
 		l.Preference = 0
@@ -127,9 +128,9 @@ func (d *draft) find(name string) ([]*member, error) {
 		}
 	}
 	if check := d.check(name); check != nil && check.Everywhere != "" {
-		return nil, refusal(name+" is a clone, which has no such settings in Haven", "haven configure get resources.%s", check.Name)
+		return nil, refusal(name+" is a clone, which has no such settings in Haven", "haven configure get resources.%s", phrase.Shell(check.Name))
 	} else if check != nil {
-		return nil, refusal(name+" is a check in Haven", "haven configure get checks.%s; haven configure set checks.%[1]s.KEY=VALUE", check.Name)
+		return nil, refusal(name+" is a check in Haven", "haven configure get checks.%s; haven configure set checks.%[1]s.KEY=VALUE", phrase.Shell(check.Name))
 	}
 	return nil, fmt.Errorf("there is no group %s, and %w\n    fix: see haven resource constraints", name, ErrNoResource)
 }
@@ -196,7 +197,7 @@ func (l *line) inherit(from *line) error {
 	isApart := func(a, b *line) bool { return slices.Contains(a.Apart, config.Apart{Group: b.Name}) }
 	if len(l.members) > 0 && (isApart(l, from) || isApart(from, l)) {
 		return refusal(fmt.Sprintf("groups %s and %s must run apart", l.Name, from.Name),
-			"haven constraint colocation remove %s %s", l.members[0].Name, from.members[0].Name)
+			"haven constraint colocation remove %s %s", phrase.Shell(l.members[0].Name), phrase.Shell(from.members[0].Name))
 	}
 	excluded := slices.Concat(without(l.Nodes, from.Nodes...), without(from.Nodes, l.Nodes...))
 	if len(l.members) == 0 || from.Preference > l.Preference {
@@ -383,7 +384,7 @@ func addToGroup(d *draft, operands []string) error {
 		found, err := d.find(name)
 		if err != nil {
 			return refusal("there is no single resource "+name,
-				`define it first; or quote the line, with the preferred node first: haven configure group %s "NODE RESOURCE…"`, operands[0])
+				`define it first; or quote the line, with the preferred node first: haven configure group %s "NODE RESOURCE…"`, phrase.Shell(operands[0]))
 		}
 		members = appendNew(members, found...)
 	}
@@ -401,7 +402,7 @@ func addToGroup(d *draft, operands []string) error {
 func extendGroup(d *draft, operands []string) error {
 	if d.line(operands[0]) == nil {
 		return fmt.Errorf("%w: there is no group %s to add to\n    fix: create it first: haven configure group %[2]s RESOURCE…",
-			ErrNoResource, operands[0])
+			ErrNoResource, phrase.Shell(operands[0]))
 	}
 	return addToGroup(d, operands)
 }

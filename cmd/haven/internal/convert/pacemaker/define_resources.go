@@ -10,6 +10,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/phrase"
 )
 
 // options are the words that follow the name of a resource or group.
@@ -174,7 +175,8 @@ func addResource(d *draft, p *primitive, group string) (*member, error) {
 			continue
 		}
 		if m.Agent != r.Agent || !slices.Equal(m.Args, r.Args) || !maps.Equal(m.Params, r.Params) {
-			return nil, refusal(r.Name+" exists, with another agent or other parameters", "haven resource update %s KEY=VALUE; or delete it first", r.Name)
+			return nil, refusal(r.Name+" exists, with another agent or other parameters",
+				"haven resource update %s KEY=VALUE; or delete it first", phrase.Shell(r.Name))
 		}
 		return m, nil
 	}
@@ -286,7 +288,7 @@ func applyGroupSetting(d *draft, m *member, name, value string) error {
 	case name == "target-role" && strings.EqualFold(value, "Stopped"):
 		d.Disabled = m.line.Name
 	case name == "is-managed" && !parseBool(value, true):
-		return refusal("this setting is not part of the configuration", "omit it, then run haven resource unmanage %s", m.Name)
+		return refusal("this setting is not part of the configuration", "omit it, then run haven resource unmanage %s", phrase.Shell(m.Name))
 	case name == "target-role", slices.Contains(cloneSettings, name):
 	case advice[name] != "" && !isIgnored(name, value):
 		d.note("%s=%s has no effect; %s", name, value, advice[name])
@@ -314,10 +316,10 @@ func (d *draft) putCheck(s config.ServiceCheck) {
 	}
 	d.cluster.Checks = append(d.cluster.Checks, s)
 	if s.Everywhere != "" {
-		d.note("%s runs on all nodes; to run a group only where it works: haven constraint colocation add GROUP with %[1]s", s.Name)
+		d.note("%s runs on all nodes; to run a group only where it works: haven constraint colocation add GROUP with %[1]s", phrase.Shell(s.Name))
 		return
 	}
-	d.note("%s becomes a check; to run a group only where it passes: haven constraint colocation add GROUP with %[1]s", s.Name)
+	d.note("%s becomes a check; to run a group only where it passes: haven constraint colocation add GROUP with %[1]s", phrase.Shell(s.Name))
 }
 
 func defineSensor(d *draft, p *primitive) error {
@@ -347,7 +349,7 @@ func cloneResource(d *draft, operands []string) error {
 		}
 	}
 	if len(members) > 1 {
-		return refusal(resource+" is a group", "clone each of its resources, as in haven resource clone %s", members[0].Name)
+		return refusal(resource+" is a group", "clone each of its resources, as in haven resource clone %s", phrase.Shell(members[0].Name))
 	}
 	return cloneMember(d, members[0], clone, meta)
 }
@@ -384,7 +386,8 @@ func cloneMember(d *draft, m *member, name string, meta map[string]string) error
 	case config.IsAddressAgent(kind) || d.holdsData(m):
 		return refusal(m.Name+" can run on only one node at a time", "use %s without a clone", m.Name)
 	case unit == "":
-		return refusal("only a systemd unit can run on every node", "define it as one instead: haven resource create %s systemd:%s clone", m.Name, kind)
+		return refusal("only a systemd unit can run on every node",
+			"define it as one instead: haven resource create %s systemd:%s clone", phrase.Shell(m.Name), phrase.Shell(kind))
 	case d.Disabled != "" || strings.EqualFold(meta["target-role"], "Stopped"):
 		return refusal("a clone cannot be stopped", "clone %s when it should run", m.Name)
 	case strings.HasPrefix(m.Agent, "ocf:"):
@@ -469,7 +472,7 @@ func deleteMember(d *draft, m *member) error {
 	for _, later := range m.line.members[m.position()+1:] {
 		if d.holdsData(m) && !config.IsAddressAgent(later.Agent) {
 			return refusal(fmt.Sprintf("%s would run without the storage %s", later.Name, m.Name),
-				"delete %s first; or if that is intended: haven configure remove %s %s", later.Name, m.line.Name, m.Name)
+				"delete %s first; or if that is intended: haven configure remove %s %s", later.Name, phrase.Shell(m.line.Name), phrase.Shell(m.Name))
 		}
 	}
 	return d.remove(m)

@@ -9,7 +9,7 @@ import (
 	"haven/agents"
 	"haven/cmd/haven/changeover"
 	"haven/config"
-	"haven/internal/process"
+	"haven/internal/phrase"
 )
 
 // havenGroup is a Haven group under construction: primitives that Pacemaker keeps on one node.
@@ -177,7 +177,7 @@ func (c *converter) inheritMeta(l *havenGroup, p *primitive) {
 	inMaintenance := parseBool(p.meta.get("maintenance"), false)
 	if !managed || inMaintenance {
 		c.addFollowUp(p.element, fmt.Sprintf("%s of group %s is not managed", p.id, l.Name),
-			followUp{"haven resource unmanage " + process.Quote(l.Name), true})
+			followUp{"haven resource unmanage " + phrase.Shell(l.Name), true})
 	}
 }
 

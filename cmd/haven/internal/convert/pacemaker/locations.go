@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"haven/internal/phrase"
-	"haven/internal/process"
 )
 
 // readLocations adds up the scores of each group and primitive for each node.
@@ -31,7 +30,7 @@ func (c *converter) readLocations() {
 		scores := c.locationScores(e, subjects)
 		if len(scores) > 0 && strings.HasPrefix(id, "cli-") {
 			c.warn(e, fmt.Sprintf("%s is left over from a manual move or ban; it is converted like any other constraint", e),
-				"if it was temporary, run crm_resource --clear --resource "+process.Quote(e.get("rsc"))+", and convert again")
+				"if it was temporary, run crm_resource --clear --resource "+phrase.Shell(e.get("rsc"))+", and convert again")
 		}
 		for _, s := range subjects {
 			for node, points := range scores {

@@ -11,7 +11,7 @@ import (
 
 	"haven/cmd/haven/changeover"
 	"haven/config"
-	"haven/internal/process"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -117,7 +117,7 @@ func (c *converter) convertNodeState(node string) {
 	for _, state := range []string{"standby", "maintenance"} {
 		if pair := c.attributes[node].find(state); parseBool(pair.get("value"), false) {
 			c.addFollowUp(pair, fmt.Sprintf("node %s is in %s", node, state),
-				followUp{process.Quote("haven", "node", state, node), state == "maintenance"})
+				followUp{phrase.Shell("haven", "node", state, node), state == "maintenance"})
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package process
+package phrase
 
 import (
 	"regexp"
@@ -7,9 +7,9 @@ import (
 
 var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
-// Quote returns a line that sh splits into exactly these words. It quotes only where it must, because people read
+// Shell returns a line that sh splits into exactly these words. It quotes only where it must, because people read
 // the line.
-func Quote(words ...string) string {
+func Shell(words ...string) string {
 	quoted := make([]string, len(words))
 	for i, w := range words {
 		switch {
