@@ -20,6 +20,9 @@ func MaskURLs(line string) string {
 // MaskLine hides secrets and keeps the line's length. Paths of password files and scripts stay
 // visible.
 func MaskLine(line string) string {
+	if !containsAny(strings.ToLower(line), allWords) {
+		return line
+	}
 	b := []byte(line)
 	for _, m := range secretAssignment.FindAllStringSubmatchIndex(line, -1) {
 		if key := strings.ToLower(line[m[2]:m[3]]); isPathKey(key) {

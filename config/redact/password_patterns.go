@@ -2,8 +2,8 @@ package redact
 
 import (
 	"regexp"
+	"slices"
 	"strings"
-	"unicode/utf8"
 )
 
 // The parts of passwordPatterns. They fit a shell's command, a group's line, and a list or string in TOML or JSON.
@@ -15,63 +15,60 @@ const (
 	quotedValue = `"[^\s",\]}](?:[^"\\]|\\.)*"|'[^']*'|\\"[^"]*\\"`
 )
 
-// passwordAfter matches the context that precedes a password, as group 1, and the password, as group 2.
-func passwordAfter(before, value string) *regexp.Regexp {
-	return regexp.MustCompile(`(` + before + `)(` + quotedValue + `|` + value + `)`)
+// passwordPattern matches the context that precedes a password, as group 1, and the password, as group 2.
+type passwordPattern struct {
+	*regexp.Regexp
+	needs []string // every match contains one of these words, in any case
 }
 
-// passwordOption matches an option that takes a password only in some programs.
-func passwordOption(programs, option string) *regexp.Regexp {
-	return passwordAfter(`\b(?:`+programs+`)\b[^|;&\n]*?`+optionStart+option+separator+`?`, bareValue)
+// passwordAfter returns the pattern for a value, quoted or not, that follows the context before.
+func passwordAfter(needs []string, before, value string) passwordPattern {
+	return passwordPattern{regexp.MustCompile(`(` + before + `)(` + quotedValue + `|` + value + `)`), needs}
 }
+
+// passwordOption matches an option that takes a password only in some programs. The name of a program may end in a
+// pattern.
+func passwordOption(option string, programs ...string) passwordPattern {
+	var needs []string
+	for _, program := range programs {
+		prefix, _ := regexp.MustCompile(program).LiteralPrefix()
+		needs = append(needs, prefix)
+	}
+	return passwordAfter(needs, `\b(?:`+strings.Join(programs, "|")+`)\b[^|;&\n]*?`+optionStart+option+separator+`?`, bareValue)
+}
+
+var allWordsAndAuth = slices.Concat(allWords, []string{"auth"})
 
 // passwordPatterns match the usual ways to write a password into a command, a header or a message.
-// A new pattern may need a case in patternsFor.
-var passwordPatterns = []*regexp.Regexp{
-	passwordAfter(`(?i:(?:authorization|cookie|x-[\w-]*(?:key|auth))"?:\s*"?(?:(?:basic|bearer|digest|token)\s+)?|\bbearer\s+)`,
-		bareValue),
+var passwordPatterns = []passwordPattern{
+	passwordAfter([]string{"auth", "cookie", "key:", `key":`, "bearer"},
+		`(?i:(?:authorization|cookie|x-[\w-]*(?:key|auth))"?:\s*"?(?:(?:basic|bearer|digest|token)\s+)?|\bbearer\s+)`, bareValue),
 	// PGPASSWORD=x, --password=x, MYSQL_PWD=x; but not password_file=x
-	passwordAfter(`(?i:(?:`+secretWords+`|`+abbreviations+`|[_-]auth)(?:[_-]?(?:key|id|\d+))?\s*=\s*)`, bareValue),
+	passwordAfter(allWordsAndAuth, `(?i:(?:`+secretWords+`|`+abbreviations+`|[_-]auth)(?:[_-]?(?:key|id|\d+))?\s*=\s*)`, bareValue),
 	// password: x, "token":"x"; but not /etc/secret: x
-	passwordAfter(`(?i:(?:^|[^\w/.-])[\w-]*(?:`+passwordWords+`)["']?:\s*)`, bareValue),
-	passwordAfter(optionStart+`(?i:--?[\w-]*(?:`+secretWords+`|`+abbreviations+`|auth))`+separator, bareValue),
-	passwordAfter(optionStart+`-p`, `[^\s"'\\;,):](?:`+bareValue+`)?`),
-	passwordAfter(optionStart+`(?:-[uU]`+separator+`?|--user(?:=|`+separator+`))["']?[\w.@\\-]+[:%]`, bareValue),
-	passwordOption(`sshpass|mongo\w*|fence_\w+`, `-p`),
-	passwordOption(`redis-cli|valkey-cli`, `-a`),
-	passwordOption(`ipmitool|sqlcmd|mosquitto_\w+`, `-P`),
-	passwordOption(`ldap[a-z]+`, `-w`),
-	passwordOption(`snmp[a-z]+`, `-[cAX]`),
-	passwordAfter(`(?i:\bidentified\s+by\s+)`, bareValue),
-	regexp.MustCompile(`(://[^/\s:@"]*:)([^/\s"]+)@`),
+	passwordAfter(passwordList, `(?i:(?:^|[^\w/.-])[\w-]*(?:`+passwordWords+`)["']?:\s*)`, bareValue),
+	passwordAfter(allWordsAndAuth, optionStart+`(?i:--?[\w-]*(?:`+secretWords+`|`+abbreviations+`|auth))`+separator, bareValue),
+	passwordAfter([]string{"-p"}, optionStart+`-p`, `[^\s"'\\;,):](?:`+bareValue+`)?`),
+	passwordAfter([]string{"-u"}, optionStart+`(?:-[uU]`+separator+`?|--user(?:=|`+separator+`))["']?[\w.@\\-]+[:%]`, bareValue),
+	passwordOption(`-p`, `sshpass`, `mongo\w*`, `fence_\w+`),
+	passwordOption(`-a`, `redis-cli`, `valkey-cli`),
+	passwordOption(`-P`, `ipmitool`, `sqlcmd`, `mosquitto_\w+`),
+	passwordOption(`-w`, `ldap[a-z]+`),
+	passwordOption(`-[cAX]`, `snmp[a-z]+`),
+	passwordAfter([]string{"identified"}, `(?i:\bidentified\s+by\s+)`, bareValue),
+	{regexp.MustCompile(`(://[^/\s:@"]*:)([^/\s"]+)@`), []string{"://"}},
 }
 
-// patternsFor returns passwordPatterns, or nil if a quick scan shows that none can match. That is true of
-// most texts, and matters because the regular expressions are slow with thousands of groups.
-func patternsFor(text string) []*regexp.Regexp {
+// patternsFor returns those of passwordPatterns that may match a text.
+func patternsFor(text string) (patterns []passwordPattern) {
 	lower := strings.ToLower(text)
-	for i := range len(lower) {
-		c := lower[i]
-		if c >= utf8.RuneSelf || c == '=' {
-			return passwordPatterns
-		}
-		// A dash inside a word starts no option. x is not listed because of headers such as X-Auth.
-		if c == '-' && (i == 0 || strings.IndexByte("abcdefghijklmnopqrstuvwyz0123456789", lower[i-1]) < 0) {
-			return passwordPatterns
+	for _, p := range passwordPatterns {
+		if containsAny(lower, p.needs) {
+			patterns = append(patterns, p)
 		}
 	}
-	for _, word := range []string{"://", "authorization", "cookie", "bearer", "identified"} {
-		if strings.Contains(lower, word) {
-			return passwordPatterns
-		}
-	}
-	if strings.Contains(lower, ":") && passwordWord.MatchString(lower) {
-		return passwordPatterns
-	}
-	return nil
+	return patterns
 }
-
-var passwordWord = regexp.MustCompile(passwordWords)
 
 // HidePasswords replaces each password that can be recognised by its context, as in --password=x,
 // by REMOVED. If in doubt it removes too much. See also Censor.

@@ -26,22 +26,25 @@ const minSecretLength = 4
 // quotedString matches a quoted string in TOML or JSON.
 const quotedString = `"(?:[^"\\]|\\.)*"`
 
+var secretsAndLogins = slices.Concat(secretList, []string{"login", "username"})
+
 // namedSecret matches password = "x", passwd=x, "token":"x", and login names.
-var namedSecret = regexp.MustCompile(`(?i)([\w-]*(?:` + secretWords +
-	`|login|username)[\w-]*)(["']?\s*[=:]\s*)(?:` + quotedString + `|'[^']*'|[^\s"',;}\]]+)`)
+var namedSecret = regexp.MustCompile(`(?i)([\w-]*(?:` + strings.Join(secretsAndLogins, "|") +
+	`)[\w-]*)(["']?\s*[=:]\s*)(?:` + quotedString + `|'[^']*'|[^\s"',;}\]]+)`)
 
 // contextPatterns find other secrets by their context, and give the replacement.
 var contextPatterns = []struct {
-	find *regexp.Regexp
-	put  string
+	find  *regexp.Regexp
+	put   string
+	needs []string // every match contains one of these words
 }{
 	// Requests and expected replies of checks, and the mail login.
-	{regexp.MustCompile(`(\b(?:send|expect|match|user)\s*=\s*)` + quotedString), `${1}"REMOVED"`},
+	{regexp.MustCompile(`(\b(?:send|expect|match|user)\s*=\s*)` + quotedString), `${1}"REMOVED"`, []string{"send", "expect", "match", "user"}},
 	// Program arguments: command = ["/bin/x", "…"], command = "/bin/x …", exec::/bin/x::…
 	{regexp.MustCompile(`(\b(?:command|exec|server_up|server_down|quorum_up|quorum_down|fallback|start|stop|standby|failed|shutdown)\s*=\s*\[` +
-		quotedString + `,\s*)` + quotedString + `(?:,\s*` + quotedString + `)*`), `${1}"REMOVED"`},
-	{regexp.MustCompile(`(\bcommand\s*=\s*"[^\s"]+\s)(?:[^"\\]|\\.)+`), `${1}REMOVED`},
-	{regexp.MustCompile(`(\bexec::[^\s":]+::)[^\s"]+`), `${1}REMOVED`},
+		quotedString + `,\s*)` + quotedString + `(?:,\s*` + quotedString + `)*`), `${1}"REMOVED"`, []string{`["`}},
+	{regexp.MustCompile(`(\bcommand\s*=\s*"[^\s"]+\s)(?:[^"\\]|\\.)+`), `${1}REMOVED`, []string{"command"}},
+	{regexp.MustCompile(`(\bexec::[^\s":]+::)[^\s"]+`), `${1}REMOVED`, []string{"exec::"}},
 }
 
 const removed = "REMOVED"
@@ -94,9 +97,15 @@ func Value(key, value string) string {
 // Text removes anything that looks like a secret from a text.
 func Text(text string) string {
 	for _, p := range contextPatterns {
-		text = p.find.ReplaceAllString(text, p.put)
+		if containsAny(text, p.needs) {
+			text = p.find.ReplaceAllString(text, p.put)
+		}
 	}
-	return namedSecret.ReplaceAllStringFunc(HidePasswords(text), func(found string) string {
+	text = HidePasswords(text)
+	if !containsAny(strings.ToLower(text), secretsAndLogins) {
+		return text
+	}
+	return namedSecret.ReplaceAllStringFunc(text, func(found string) string {
 		m := namedSecret.FindStringSubmatch(found)
 		if isPathKey(m[1]) {
 			return found
