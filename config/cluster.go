@@ -79,13 +79,14 @@ func (c *Cluster) Node(name string) (Node, bool) {
 	return c.Nodes[i], true
 }
 
-// Group returns the named group.
+// Group returns the named group. For many lookups, use Indexed.
 func (c *Cluster) Group(name string) (Group, bool) {
-	i := slices.IndexFunc(c.Groups, func(g Group) bool { return g.Name == name })
-	if i < 0 {
-		return Group{}, false
+	for i := range c.Groups {
+		if c.Groups[i].Name == name {
+			return c.Groups[i], true
+		}
 	}
-	return c.Groups[i], true
+	return Group{}, false
 }
 
 // GroupOf returns the group that has the resource with the given identity.

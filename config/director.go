@@ -3,7 +3,6 @@ package config
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 	"time"
 )
 
@@ -147,11 +146,12 @@ func (d *Director) CheckOf(s RealServer) HealthCheck {
 
 // Director returns the director of that name.
 func (c *Cluster) Director(name string) (Director, bool) {
-	i := slices.IndexFunc(c.Directors, func(d Director) bool { return d.Name == name })
-	if i < 0 {
-		return Director{}, false
+	for i := range c.Directors {
+		if c.Directors[i].Name == name {
+			return c.Directors[i], true
+		}
 	}
-	return c.Directors[i], true
+	return Director{}, false
 }
 
 // Schedulers are the kernel's IPVS schedulers.

@@ -2,6 +2,7 @@ package config
 
 import (
 	"crypto/sha256"
+	"net/netip"
 	"slices"
 )
 
@@ -32,11 +33,11 @@ func (c *Cluster) DirectorGroup(name string) (group, resource string, ok bool) {
 	return "", "", false
 }
 
-// directsOnlyAddressesOf reports whether r is a director that does nothing on a node that has lost
-// the group's addresses. A packet goes through the kernel's IPVS only where its
+// directsOnlyAddresses reports whether r is a director that does nothing on a node that has lost
+// the addresses of its group. A packet goes through the kernel's IPVS only where its
 // destination is an address of that machine; a firewall mark can be given to
 // any packet.
-func (c *Cluster) directsOnlyAddressesOf(g *Group, r *Resource) bool {
+func (c Indexed) directsOnlyAddresses(addresses map[netip.Addr]bool, r *Resource) bool {
 	name, ok := r.DirectorName()
 	if !ok {
 		return false
@@ -45,9 +46,7 @@ func (c *Cluster) directsOnlyAddressesOf(g *Group, r *Resource) bool {
 	if !ok || len(d.Virtual) == 0 {
 		return false
 	}
-	addresses := g.Addresses()
-	return !slices.ContainsFunc(d.Virtual,
-		func(v Virtual) bool { return v.Mark != 0 || !slices.Contains(addresses, v.Address.Addr()) })
+	return !slices.ContainsFunc(d.Virtual, func(v Virtual) bool { return v.Mark != 0 || !addresses[v.Address.Addr()] })
 }
 
 // DefaultSyncID returns the default id for connection synchronisation, 1 to 255. It is derived from the

@@ -174,14 +174,16 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 	}
 
 	// Number the remaining resources whose names collide.
+	last := map[string]int{} // for each name, the highest number that has been tried
 	for i := range g.Resources {
 		if named[i] {
 			continue
 		}
 		r := &g.Resources[i]
 		base := r.Name
-		for n := 2; used[r.Name]; n++ {
-			r.Name = base + "-" + strconv.Itoa(n)
+		for used[r.Name] {
+			last[base] = max(last[base], 1) + 1
+			r.Name = base + "-" + strconv.Itoa(last[base])
 		}
 		used[r.Name] = true
 	}

@@ -91,32 +91,42 @@ func (g *Group) BaseWeight(node string) int {
 
 // ServiceCheck returns the check of that name.
 func (c *Cluster) ServiceCheck(name string) (ServiceCheck, bool) {
-	i := slices.IndexFunc(c.Checks, func(s ServiceCheck) bool { return s.Name == name })
-	if i < 0 {
-		return ServiceCheck{}, false
+	for i := range c.Checks {
+		if c.Checks[i].Name == name {
+			return c.Checks[i], true
+		}
 	}
-	return c.Checks[i], true
+	return ServiceCheck{}, false
 }
 
 // ChecksOn returns the checks that run on a node.
 func (c *Cluster) ChecksOn(node string) []ServiceCheck {
-	return slices.DeleteFunc(slices.Clone(c.Checks), func(s ServiceCheck) bool { return !c.RunsCheck(node, s.Name) })
+	runs := c.CheckFilter(node)
+	return slices.DeleteFunc(slices.Clone(c.Checks), func(s ServiceCheck) bool { return !runs(&s) })
 }
 
-// RunsCheck reports whether the named check is one of ChecksOn(node).
+// RunsCheck reports whether the named check is one of ChecksOn(node). It reads all groups.
 func (c *Cluster) RunsCheck(node, check string) bool {
 	s, _ := c.ServiceCheck(check)
-	if !s.AppliesTo(node) {
-		return false
+	return c.CheckFilter(node)(&s)
+}
+
+// CheckFilter returns a test for whether a check runs on a node. That is so if one of the node's groups needs the check.
+// A service for all nodes that no group needs runs on every node but a witness.
+func (c *Cluster) CheckFilter(node string) func(*ServiceCheck) bool {
+	neededHere := map[string]bool{} // has a key for each check that any group needs
+	for i := range c.Groups {
+		g := &c.Groups[i]
+		for _, need := range g.Needs {
+			neededHere[need.Check] = neededHere[need.Check] || slices.Contains(g.Nodes, node)
+		}
 	}
-	needsCheck := func(g Group) bool {
-		return slices.ContainsFunc(g.Needs, func(n Need) bool { return n.Check == check })
+	n, isMember := c.Node(node)
+	return func(s *ServiceCheck) bool {
+		here, isNeeded := neededHere[s.Name]
+		isForAllNodes := s.Everywhere != "" && !isNeeded && isMember && !n.Witness
+		return s.AppliesTo(node) && (here || isForAllNodes)
 	}
-	if s.Everywhere != "" && !slices.ContainsFunc(c.Groups, needsCheck) {
-		n, isMember := c.Node(node)
-		return isMember && !n.Witness
-	}
-	return slices.ContainsFunc(c.Groups, func(g Group) bool { return slices.Contains(g.Nodes, node) && needsCheck(g) })
 }
 
 // MaxNeedWeight is the largest weight of a need or of apart, and the largest preference.

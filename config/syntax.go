@@ -157,11 +157,16 @@ func (r *Resource) Describe() Description {
 
 // Relate sets WithAddress and Implied of all resources. Their Address trait must already be set. It is idempotent.
 func (c *Cluster) Relate() {
+	indexed := c.Indexed()
 	for i := range c.Groups {
 		g := &c.Groups[i]
+		addresses := map[netip.Addr]bool{}
+		for _, a := range g.Addresses() {
+			addresses[a] = true
+		}
 		for j := range g.Resources {
 			r := &g.Resources[j]
-			relation := Relation{WithAddress: c.directsOnlyAddressesOf(g, r)}
+			relation := Relation{WithAddress: indexed.directsOnlyAddresses(addresses, r)}
 			if relate := syntaxes[r.Agent].Relate; relate != nil {
 				relation = relate(g, j)
 			}

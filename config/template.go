@@ -13,6 +13,9 @@ var placeholder = regexp.MustCompile(
 // Placeholder returns the first word of a line that looks like a placeholder of an Ansible, Go,
 // shell or hand-written template, such as {{ x }} or <NIC>, or "".
 func Placeholder(line string) string {
+	if !strings.ContainsAny(line, "{<%@") && !strings.Contains(line, "__") {
+		return "" // every placeholder has one of these, and the pattern is slow
+	}
 	return strings.Trim(placeholder.FindString(line), " \t/\"'=:")
 }
 

@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 )
 
@@ -10,14 +9,14 @@ import (
 // What only moves to another group is not lost. Virtual IPs and directors count for the groups that serve. What an agent
 // reports counts for all groups: its clients may be waiting for a stopped one, with state that the change would invalidate.
 func Withdrawals(old, next *Cluster, serves func(group string) bool) (lost []string) {
-	addresses := map[netip.Addr]bool{}
-	var directors []Director
+	before, after := old.Indexed(), next.Indexed()
+	pools := map[Virtual][]RealServer{}
 	for _, g := range next.Groups {
 		for _, r := range g.Resources {
-			if address, ok := r.ServiceAddress(); ok {
-				addresses[address] = true
+			d := directorOf(after, &r)
+			for _, v := range d.Virtual {
+				pools[v] = d.Servers
 			}
-			directors = append(directors, directorOf(next, &r)...)
 		}
 	}
 
@@ -29,36 +28,35 @@ func Withdrawals(old, next *Cluster, serves func(group string) bool) (lost []str
 			if !serves(g.Name) {
 				continue
 			}
-			if address, ok := r.ServiceAddress(); ok && !addresses[address] {
-				lost = append(lost, "the virtual IP "+address.String())
+			if address, ok := r.ServiceAddress(); ok {
+				if _, remains := after.GroupWithAddress(address); !remains {
+					lost = append(lost, "the virtual IP "+address.String())
+				}
 			}
-			for _, d := range directorOf(old, &r) {
-				lost = append(lost, withdrawnServices(&d, directors)...)
-			}
+			lost = append(lost, withdrawnServices(directorOf(before, &r), pools)...)
 		}
 	}
 	return lost
 }
 
-// directorOf returns the director that a resource runs, or nothing.
-func directorOf(c *Cluster, r *Resource) []Director {
+// directorOf returns the director that a resource runs, or a zero Director.
+func directorOf(c Indexed, r *Resource) Director {
 	name, _ := r.DirectorName()
-	if d, ok := c.Director(name); ok {
-		return []Director{d}
-	}
-	return nil
+	d, _ := c.Director(name)
+	return d
 }
 
-// withdrawnServices returns the virtual services and real servers of d that none of the next directors has.
-func withdrawnServices(d *Director, next []Director) (lost []string) {
+// withdrawnServices returns the virtual services and real servers of d that the next configuration lacks. pools has the
+// real servers of each of its virtual services.
+func withdrawnServices(d Director, pools map[Virtual][]RealServer) (lost []string) {
 	for _, v := range d.Virtual {
-		i := slices.IndexFunc(next, func(n Director) bool { return slices.Contains(n.Virtual, v) })
-		if i < 0 {
+		pool, remains := pools[v]
+		if !remains {
 			lost = append(lost, fmt.Sprintf("the virtual service %s", v))
 			continue
 		}
 		for _, server := range d.Servers {
-			if !slices.ContainsFunc(next[i].Servers, func(n RealServer) bool { return n.Address == server.Address }) {
+			if !slices.ContainsFunc(pool, func(n RealServer) bool { return n.Address == server.Address }) {
 				lost = append(lost, fmt.Sprintf("the real server %s of %s", server, v))
 			}
 		}

@@ -15,14 +15,14 @@ import (
 // group's line can restore.
 type difference struct {
 	from      string // the only program to which the difference applies; empty: all
-	applies   func(*config.Group, *config.Resource) bool
+	applies   func(*config.Group) bool
 	what, fix string
 }
 
 var differences = []difference{
 	{
 		from:    "heartbeat",
-		applies: func(g *config.Group, _ *config.Resource) bool { return g.HasService() },
+		applies: (*config.Group).HasService,
 		what: "unlike Heartbeat, Haven monitors resources: it restarts a failed one, whatever its unit's Restart= says, " +
 			"and moves its group after the third failure. A start or stop times out after 60s, except that a systemd unit has its own timeouts",
 		fix: "for a slower resource, set start and stop in [resources.NAME] of a haven.toml",
@@ -35,33 +35,31 @@ var differences = []difference{
 	},
 	{
 		from:    "heartbeat",
-		applies: func(_ *config.Group, r *config.Resource) bool { return r.Agent == "Delay" && len(r.Args) < 2 },
+		applies: anyResource(func(r config.Resource) bool { return r.Agent == "Delay" && len(r.Args) < 2 }),
 		what:    "Delay waits 10s by default, and as long at a stop as at a start; Heartbeat's waited 20s and 30s",
 		fix:     "write Delay::START::STOP",
 	},
 	{
-		applies: isGlobalIPv6,
+		applies: anyResource(isGlobalIPv6),
 		what:    "an IPv6 virtual IP is never the source of the node's own connections, as it may have been so far: Haven marks it deprecated",
 		fix:     "if an access list expects it, add IPsrcaddr::ADDRESS after it",
 	},
 	{
-		applies: outranksIPv6Routes,
+		applies: anyResource(outranksIPv6Routes),
 		what:    "an IPv6 route gets metric 1 instead of 1024, so it overrides the node's own route to the same network",
 		fix:     "if it should not, append ::metric=NUMBER",
 	},
 	{
-		applies: checksFilesystem,
+		applies: anyResource(checksFilesystem),
 		what:    "Haven runs e2fsck -p before it mounts an ext3 or ext4 that is not clean or is due for a check; the old agent did not",
 		fix:     `to skip that, set params = { fsck = "no" } in the file system's [resources.NAME] of a haven.toml`,
 	},
 	{
-		applies: func(_ *config.Group, r *config.Resource) bool { return r.Agent == "drbddisk" },
+		applies: anyResource(func(r config.Resource) bool { return r.Agent == "drbddisk" }),
 		what:    "a node that boots alone does not promote a DRBD replica that may be outdated; haven status then shows how to force it",
 	},
 	{
-		applies: func(_ *config.Group, r *config.Resource) bool {
-			return r.Agent == config.DirectorAgent || r.Agent == "ldirectord"
-		},
+		applies: anyResource(func(r config.Resource) bool { return r.Agent == config.DirectorAgent || r.Agent == "ldirectord" }),
 		what: "a real server gets no connections before its first check has passed. Those of a failed server end at once, and its " +
 			"persistent clients get another: Haven sets the sysctls expire_nodest_conn and expire_quiescent_template",
 	},
@@ -76,9 +74,7 @@ var differences = []difference{
 // configuration they were read from: "heartbeat", "keepalived", "pacemaker" or "ldirectord".
 func Differences(groups []config.Group, from string) (warnings problem.List) {
 	for _, d := range differences {
-		affected := func(g config.Group) bool {
-			return slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return d.applies(&g, &r) })
-		}
+		affected := func(g config.Group) bool { return d.applies(&g) }
 		if (d.from == "" || d.from == from) && slices.ContainsFunc(groups, affected) {
 			warnings = append(warnings, problem.Problem{Headline: d.what, Fix: d.fix})
 		}
@@ -86,44 +82,57 @@ func Differences(groups []config.Group, from string) (warnings problem.List) {
 	return warnings.Classify(config.Doubtful, problem.Warn)
 }
 
+// anyResource returns a test for whether a group has a resource that passes a test.
+func anyResource(test func(config.Resource) bool) func(*config.Group) bool {
+	return func(g *config.Group) bool { return slices.ContainsFunc(g.Resources, test) }
+}
+
 // nativeAddress returns the definition of a virtual IP that Haven adds itself.
-func nativeAddress(r *config.Resource) (address.Spec, bool) {
-	spec, err := address.FromResource(*r)
+func nativeAddress(r config.Resource) (address.Spec, bool) {
+	spec, err := address.FromResource(r)
 	return spec, err == nil && config.IsAddressAgent(r.Agent)
 }
 
 // hadAlias reports whether Heartbeat gave an address to the script IPaddr, as Heartbeat does with a bare address, and
 // IPaddr chose the address's label. Only a service's scripts can depend on that label.
-func hadAlias(g *config.Group, r *config.Resource) bool {
-	spec, ok := nativeAddress(r)
-	namesIPaddr2 := slices.Contains(strings.Fields(g.Text), "IPaddr2::"+strings.Join(r.Args, "::"))
-	byIPaddr := ok && spec.Addr.Is4() && !namesIPaddr2
-	return byIPaddr && spec.Label == "" && g.HasService()
+func hadAlias(g *config.Group) bool {
+	words := map[string]bool{}
+	for word := range strings.FieldsSeq(g.Text) {
+		words[word] = true
+	}
+	return g.HasService() && slices.ContainsFunc(g.Resources, func(r config.Resource) bool {
+		spec, ok := nativeAddress(r)
+		byIPaddr := ok && spec.Addr.Is4() && !words["IPaddr2::"+strings.Join(r.Args, "::")]
+		return byIPaddr && spec.Label == ""
+	})
 }
 
 // isGlobalIPv6 reports whether a resource is an address that the kernel could choose as a source, unless the address is
 // deprecated.
-func isGlobalIPv6(_ *config.Group, r *config.Resource) bool {
+func isGlobalIPv6(r config.Resource) bool {
 	spec, ok := nativeAddress(r)
 	return ok && spec.Addr.Is6() && spec.Addr.IsGlobalUnicast()
 }
 
-func outranksIPv6Routes(_ *config.Group, r *config.Resource) bool {
-	x, err := route.Parse(*r, nil)
+func outranksIPv6Routes(r config.Resource) bool {
+	x, err := route.Parse(r, nil)
 	return err == nil && r.Agent == route.Name && x.To.Addr().Is6() && x.Metric == 0
 }
 
-func checksFilesystem(_ *config.Group, r *config.Resource) bool {
+func checksFilesystem(r config.Resource) bool {
 	isJournalledExt := func(fstype string) bool { return fstype == "ext3" || fstype == "ext4" }
 	isExt := isJournalledExt(r.Params["fstype"]) || slices.ContainsFunc(r.Args, isJournalledExt)
 	return r.Agent == "Filesystem" && isExt && r.Params["run_fsck"] == ""
 }
 
-func usesForeignNFSServer(g *config.Group, r *config.Resource) bool {
+func usesForeignNFSServer(g *config.Group) bool {
 	isNative := func(r config.Resource) bool { return r.Agent == "nfs" && len(r.Args) > 0 }
-	// Many guides for Heartbeat restart the server from a script such as killnfsd, and leave its unit out of the line.
-	if strings.Contains(strings.ToLower(r.Agent), "nfsd") && !slices.ContainsFunc(g.Resources, isNative) {
-		return true
-	}
-	return !isNative(*r) && agents.IsNFSServer(r.Agent) || r.Agent == "ocf:heartbeat:exportfs"
+	hasNative := slices.ContainsFunc(g.Resources, isNative)
+	return slices.ContainsFunc(g.Resources, func(r config.Resource) bool {
+		// Many guides for Heartbeat restart the server from a script such as killnfsd, and leave its unit out of the line.
+		if strings.Contains(strings.ToLower(r.Agent), "nfsd") && !hasNative {
+			return true
+		}
+		return !isNative(r) && agents.IsNFSServer(r.Agent) || r.Agent == "ocf:heartbeat:exportfs"
+	})
 }

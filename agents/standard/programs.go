@@ -48,11 +48,12 @@ func hookWarnings(l *haventoml.Loaded, node string) problem.List {
 // checkWarnings returns a warning for each check whose program a node could not run. An empty node stands for any.
 func checkWarnings(l *haventoml.Loaded, node string) problem.List {
 	var warnings problem.List
+	runsHere := l.Cluster.CheckFilter(node)
 	for _, s := range l.Cluster.Checks {
 		if s.Type != config.CheckExec || len(s.Command) == 0 {
 			continue
 		}
-		if node != "" && !l.Cluster.RunsCheck(node, s.Name) {
+		if node != "" && !runsHere(&s) {
 			continue
 		}
 		key := "command"

@@ -72,14 +72,16 @@ func (s Source) Read() (*Reading, error) {
 	if s.Active != nil {
 		agents.KeepTraits(&r.Loaded.Cluster, s.Active)
 	}
+	cluster := r.Loaded.Cluster.Indexed()
+	places := consistency.NewPlaces(cluster, r.Loaded.At)
 	for _, p := range append(found, r.Registry.CheckLocalDatabases(&r.Loaded.Cluster, s.Active)...) {
 		if p.Code == agents.MissingPrerequisite && r.Node != "" {
-			if g, _ := r.Loaded.Cluster.Group(p.Group); !slices.Contains(g.Nodes, r.Node) {
+			if g, _ := cluster.Group(p.Group); !slices.Contains(g.Nodes, r.Node) {
 				continue // the group never runs on this node
 			}
 			r.MissingPrerequisites = append(r.MissingPrerequisites, agents.Lack(p.Group, r.Node, p.Resource+": "+agents.Describe(p)))
 		}
-		p.Place = consistency.ResourcePlace(&r.Loaded.Cluster, r.Loaded.At, p.Group, p.Resource)
+		p.Place = places.Resource(p.Group, p.Resource)
 		// An agent begins its messages with its own name, which is often the resource's too.
 		p.Headline = p.Group + "/" + p.Resource + ": " + strings.TrimPrefix(p.Headline, p.Resource+": ")
 		if p.Level == problem.Crit {

@@ -54,19 +54,3 @@ func (v *validator) validateEverywhere() {
 		}
 	}
 }
-
-// ResourcePlace returns the place of a group's resource: its [resources.NAME], or its word in the group's
-// line.
-func ResourcePlace(c *config.Cluster, at config.Locate, group, resource string) problem.Place {
-	g, _ := c.Group(group)
-	line := at("groups", group, "line")
-	for i := range g.Resources {
-		if r := &g.Resources[i]; r.Name == resource {
-			if p := at("resources", resource); p.Line > 0 && p.Line == r.Line {
-				return p
-			}
-			return line.On(g.WordOf(r))
-		}
-	}
-	return line
-}

@@ -85,8 +85,8 @@ func (v *validator) validateDatabaseUnit(g *config.Group, r *config.Resource, wh
 		}
 	}
 	for _, s := range v.cluster.Checks {
-		sharesNode := slices.ContainsFunc(g.Nodes, func(node string) bool { return v.cluster.RunsCheck(node, s.Name) })
-		if s.Everywhere != "" && services.UnitWithSuffix(s.Everywhere) == unit && sharesNode {
+		runsCheck := func(node string) bool { return v.cluster.RunsCheck(node, s.Name) }
+		if s.Everywhere != "" && services.UnitWithSuffix(s.Everywhere) == unit && slices.ContainsFunc(g.Nodes, runsCheck) {
 			v.fail(v.at("resources", s.Name, "everywhere"),
 				fmt.Sprintf("resource %q keeps %s running, which is the database of group %q: it would start a server that is being demoted or copied",
 					s.Name, s.Everywhere, g.Name),

@@ -12,7 +12,8 @@ import (
 
 // validateDirectorGroups checks the directors against the groups that run them.
 func (v *validator) validateDirectorGroups() {
-	c := v.cluster
+	c := v.cluster.Indexed()
+	places := NewPlaces(c, v.at)
 	var names []string
 	for _, d := range c.Directors {
 		names = append(names, d.Name)
@@ -20,12 +21,13 @@ func (v *validator) validateDirectorGroups() {
 	groupOf := map[string]string{} // director: its group
 	for i := range c.Groups {
 		g := &c.Groups[i]
+		hasSyncResource := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Describe().SyncsConnections })
 		for j := range g.Resources {
 			r := &g.Resources[j]
 			if r.Agent != config.DirectorAgent {
 				continue
 			}
-			where := ResourcePlace(c, v.at, g.Name, r.Name)
+			where := places.Resource(g.Name, r.Name)
 			name, ok := r.DirectorName()
 			if !ok {
 				v.fail(where, fmt.Sprintf("%s in group %q names %d directors", config.DirectorAgent, g.Name, len(r.Args)),
@@ -53,8 +55,11 @@ func (v *validator) validateDirectorGroups() {
 				continue
 			}
 			groupOf[name] = g.Name
-			v.validateVirtualAddresses(g, &d)
+			v.validateVirtualAddresses(c, g, &d)
 			v.validateServerNodes(g, &d)
+			if !hasSyncResource {
+				v.validateFailback(g, &d)
+			}
 		}
 	}
 	for i := range c.Directors {
@@ -67,7 +72,7 @@ func (v *validator) validateDirectorGroups() {
 }
 
 // validateVirtualAddresses checks that the virtual addresses move with the group.
-func (v *validator) validateVirtualAddresses(g *config.Group, d *config.Director) {
+func (v *validator) validateVirtualAddresses(c config.Indexed, g *config.Group, d *config.Director) {
 	seen := map[netip.Addr]bool{}
 	for _, service := range d.Virtual {
 		a := service.Address.Addr()
@@ -75,23 +80,15 @@ func (v *validator) validateVirtualAddresses(g *config.Group, d *config.Director
 			continue
 		}
 		seen[a] = true
-		has := func(r config.Resource) bool {
-			address, ok := r.ServiceAddress()
-			return ok && address == a
-		}
-		if slices.ContainsFunc(g.Resources, has) {
-			continue // either order in the line works
-		}
+		holder, isHeld := c.GroupWithAddress(a)
 		where := v.at("ipvs", d.Name, "virtual", service.Text())
-		other := slices.IndexFunc(v.cluster.Groups,
-			func(o config.Group) bool { return slices.ContainsFunc(o.Resources, has) })
 		switch {
-		case other >= 0 && d.Everywhere:
-		case other >= 0:
-			o := v.cluster.Groups[other].Name
+		case isHeld && holder.Name == g.Name: // either order in the line works
+		case isHeld && d.Everywhere:
+		case isHeld:
 			v.warn(where, fmt.Sprintf(
 				"virtual IP %s of director %q is in group %q, but ipvs::%s is in group %q: if they run on different nodes, the address is not served",
-				a, d.Name, o, d.Name, g.Name),
+				a, d.Name, holder.Name, d.Name, g.Name),
 				fmt.Sprintf("put both in one group, or set everywhere = true in [ipvs.%s]", tomltext.QuoteKey(d.Name)))
 		case v.isNodeAddress(a):
 			v.warn(where,
@@ -110,7 +107,7 @@ func (v *validator) isNodeAddress(a netip.Addr) bool {
 	return slices.ContainsFunc(v.cluster.Nodes, func(n config.Node) bool { return slices.Contains(n.Addresses, a.String()) })
 }
 
-// validateServerNodes warns about servers that are directors too, and about moves that break connections.
+// validateServerNodes warns about servers that are directors too, and about failovers that lose the persistence.
 func (v *validator) validateServerNodes(g *config.Group, d *config.Director) {
 	everywhereIsSafe := true // everywhere = true would be safe
 	check := func(s config.RealServer, what string, at problem.Place) {
@@ -141,8 +138,12 @@ func (v *validator) validateServerNodes(g *config.Group, d *config.Director) {
 				"a standby without the IPVS table does not keep each client's server, so new connections may go to a different one", d.Name),
 			"set everywhere = true, which is safe because no node of the group is a real server")
 	}
-	hasSyncResource := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Describe().SyncsConnections })
-	if g.AutoFailback && d.Sync == nil && !hasSyncResource {
+}
+
+// validateFailback warns about failbacks that break the connections of a director, in a group without a resource that
+// synchronizes them.
+func (v *validator) validateFailback(g *config.Group, d *config.Director) {
+	if g.AutoFailback && d.Sync == nil {
 		v.warn(v.at("ipvs", d.Name), fmt.Sprintf(
 			"group %q fails back automatically (auto_failback), but director %q has no connection sync: every failback breaks its connections",
 			g.Name, d.Name), "use sync = true, or auto_failback = false")

@@ -298,7 +298,10 @@ func diffArgs(a, b []string) []string {
 
 // diffRedacted is like changed, for values that may contain secrets.
 func diffRedacted(label, a, b string) []string {
-	if a != b && redact.Text(a) == redact.Text(b) {
+	if a == b {
+		return nil
+	}
+	if redact.Text(a) == redact.Text(b) {
 		return []string{label + " changed"}
 	}
 	return diffValue(label, redact.Text(a), redact.Text(b))

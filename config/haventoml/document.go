@@ -18,6 +18,7 @@ type document struct {
 	starts  []int    // offset of each line
 	entries []tomltext.Entry
 	index   map[string]int // joined path → first entry
+	order   map[string]int // joined path → first entry at or below it
 }
 
 const pathSeparator = "\x00"
@@ -27,7 +28,7 @@ func joinPath(path []string) string { return strings.Join(path, pathSeparator) }
 // newDocument walks a TOML text. At invalid TOML it stops and keeps what it has found so far: the decoder
 // reports the syntax error.
 func newDocument(file, text string) *document {
-	d := &document{file: file, text: text, lines: strings.Split(text, "\n"), index: map[string]int{}}
+	d := &document{file: file, text: text, lines: strings.Split(text, "\n"), index: map[string]int{}, order: map[string]int{}}
 	offset := 0
 	inAlerts := false
 	for i, line := range d.lines {
@@ -43,9 +44,14 @@ func newDocument(file, text string) *document {
 	}
 
 	d.entries = tomltext.Scan(text)
-	for i, e := range d.entries {
-		if _, ok := d.index[joinPath(e.Path)]; !ok {
-			d.index[joinPath(e.Path)] = i
+	for i, e := range slices.Backward(d.entries) {
+		path := joinPath(e.Path)
+		d.index[path] = i
+		d.order[path] = i
+		for end := range len(path) {
+			if path[end:end+1] == pathSeparator {
+				d.order[path[:end]] = i
+			}
 		}
 	}
 	return d

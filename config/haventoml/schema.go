@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"haven/config"
@@ -226,10 +227,20 @@ func resourcesByWord(c *config.Cluster) (all []config.Resource) {
 	return all
 }
 
+// resourceCheckSchema describes the check of a resource.
+func resourceCheckSchema(check config.ServiceCheck) Schema {
+	return serviceCheckSchema(check).shortFor("type")
+}
+
+// absentCheckSchema is shared by all resources without a check. It is the largest part of their schema.
+var absentCheckSchema = sync.OnceValue(func() Schema {
+	return resourceCheckSchema(config.ServiceCheck{Name: "check"}).enabling(false)
+})
+
 func resourceSchema(r config.Resource) Schema {
-	check := config.ServiceCheck{Name: "check"}
+	check := absentCheckSchema()
 	if r.Check != nil {
-		check = *asServiceCheck(r.Check, "check")
+		check = resourceCheckSchema(*asServiceCheck(r.Check, "check")).enabling(true)
 	}
 	if r.Agent != r.Name { // agent and args are in the file, or the name is an address
 		r.Agent = ""
@@ -242,7 +253,7 @@ func resourceSchema(r config.Resource) Schema {
 			durationSchema("interval", r.MonitorInterval),
 			durationSchema("timeout", r.MonitorTimeout),
 		).shortFor("timeout"),
-		serviceCheckSchema(check).shortFor("type").enabling(r.Check != nil),
+		check,
 	)
 }
 

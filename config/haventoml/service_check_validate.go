@@ -216,10 +216,10 @@ func (v *validator) validateNeedTarget(where problem.Place, g *config.Group, s *
 	for i := range g.Resources {
 		r := &g.Resources[i]
 		what := services.ProvidedTarget(g, r, s)
-		word := g.WordOf(r)
 		if what == "" {
 			continue
 		}
+		word := g.WordOf(r)
 		if s.Everywhere != "" {
 			v.fail(v.at("resources", s.Name, "check"),
 				fmt.Sprintf("the check of resource %q monitors %s, which is only on the owner of group %q", s.Name, what, g.Name),

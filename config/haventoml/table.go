@@ -57,18 +57,16 @@ func (t table) keys() []string {
 	order := make(map[string]int, len(t.values))
 	keys := make([]string, 0, len(t.values))
 	for k := range t.values {
-		if t.skip[joinPath(slices.Concat(t.path, []string{k}))] {
+		path := joinPath(slices.Concat(t.path, []string{k}))
+		if t.skip[path] {
 			continue
 		}
 		keys = append(keys, k)
-		order[k] = math.MaxInt
-	}
-	for i, e := range t.doc.entries {
-		if n := len(t.path); len(e.Path) > n && slices.Equal(e.Path[:n], t.path) {
-			if k := e.Path[n]; order[k] == math.MaxInt {
-				order[k] = i
-			}
+		position, isKnown := t.doc.order[path]
+		if !isKnown {
+			position = math.MaxInt
 		}
+		order[k] = position
 	}
 	slices.SortFunc(keys, func(a, b string) int {
 		if order[a] != order[b] {

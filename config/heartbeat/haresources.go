@@ -24,6 +24,10 @@ type logicalLine struct {
 	text   string
 	words  []string // the node and its resources
 	places []problem.Place
+
+	// Only in the merged lines of a node, which can have thousands of words:
+	placeOfWord map[string]problem.Place
+	addresses   map[string]bool // the virtual IPs among the words
 }
 
 // parseHaresources reads the text of haresources. It never panics, whatever the text.
@@ -99,7 +103,7 @@ func (rs *haresources) mergeByNode(merged []*logicalLine, l *logicalLine) []*log
 	i := slices.IndexFunc(merged, func(g *logicalLine) bool { return g.words[0] == node })
 	if i < 0 {
 		i = len(merged)
-		merged = append(merged, &logicalLine{words: []string{node}})
+		merged = append(merged, &logicalLine{words: []string{node}, placeOfWord: map[string]problem.Place{}, addresses: map[string]bool{}})
 	}
 	g := merged[i]
 	if len(g.words) > 1 {
@@ -109,16 +113,27 @@ func (rs *haresources) mergeByNode(merged []*logicalLine, l *logicalLine) []*log
 	}
 	g.places = append(g.places, l.places...)
 	for _, word := range words {
+		earlier, isRepeated := g.placeOfWord[word]
 		switch p := l.placeOf(word); {
-		case slices.Contains(g.words[1:], word):
-			rs.note(p, fmt.Sprintf("%s is already in line %d: it is started only once", word, g.placeOf(word).Line), "")
-		case isRedundantSendArp(word, g.words[1:]):
+		case isRepeated:
+			rs.note(p, fmt.Sprintf("%s is already in line %d: it is started only once", word, earlier.Line), "")
+		case isRedundantSendArp(word, g.addresses):
 			rs.note(p, word+" is not needed: an address is announced when it is added, again after 0.1, 1, 3 and 8 s, then every minute", "")
 		default:
-			g.words = append(g.words, word)
+			g.addWord(word, p)
 		}
 	}
 	return merged
+}
+
+// addWord appends a resource to the merged lines of a node.
+func (l *logicalLine) addWord(word string, p problem.Place) {
+	l.words = append(l.words, word)
+	l.placeOfWord[word] = p
+	r, _ := config.ParseWord(word)
+	if a, ok := r.ServiceAddress(); ok {
+		l.addresses[a.String()] = true
+	}
 }
 
 // normalizeAddress rewrites what only Heartbeat's scripts accept in an address: a dotted mask, an interface
@@ -143,15 +158,11 @@ func normalizeAddress(word string) string {
 	return strings.Join(fields, "/")
 }
 
-// isRedundantSendArp reports whether a word is SendArp for the address of an earlier one.
-func isRedundantSendArp(word string, earlier []string) bool {
+// isRedundantSendArp reports whether a word is SendArp for one of the earlier addresses.
+func isRedundantSendArp(word string, earlier map[string]bool) bool {
 	argument, ok := strings.CutPrefix(word, "SendArp::")
 	ip, _, _ := strings.Cut(strings.ReplaceAll(argument, "::", "/"), "/")
-	return ok && slices.ContainsFunc(earlier, func(w string) bool {
-		r, _ := config.ParseWord(w)
-		a, ok := r.ServiceAddress()
-		return ok && a.String() == ip
-	})
+	return ok && earlier[ip]
 }
 
 // addGroup adds the group for the merged lines of one node.
@@ -183,6 +194,9 @@ func (rs *haresources) addGroup(l *logicalLine, nodes []config.Node) {
 
 // placeOf returns the physical line that holds the word.
 func (l *logicalLine) placeOf(word string) problem.Place {
+	if p, isKnown := l.placeOfWord[word]; isKnown {
+		return p
+	}
 	for _, p := range l.places {
 		if q := p.On(word); word != "" && q != p {
 			return q

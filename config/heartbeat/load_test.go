@@ -29,7 +29,7 @@ func TestLinesOfANode(t *testing.T) {
 	for _, g := range l.Cluster.Groups {
 		for _, r := range g.Resources {
 			got = append(got, fmt.Sprintf("%s: %s of line %d", g.Name, r.Name, r.Line))
-			if p := consistency.ResourcePlace(&l.Cluster, l.At, g.Name, r.Name); r.Name != "httpd" && (p.Line != r.Line || p.Length >= len(p.Excerpt)) {
+			if p := consistency.NewPlaces(l.Cluster.Indexed(), l.At).Resource(g.Name, r.Name); r.Name != "httpd" && (p.Line != r.Line || p.Length >= len(p.Excerpt)) {
 				t.Errorf("%s has the wrong position %+v", r.Name, p)
 			}
 		}

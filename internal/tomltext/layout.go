@@ -24,11 +24,11 @@ func Header(path ...string) string {
 // Table returns a table with the given "key = value" lines. In a line that does not fit, a list gets a line
 // for each member, and an inline table becomes a table of its own below this one.
 func Table(lines []string, path ...string) string {
-	text := Header(path...) + "\n"
-	var below string
+	var text, below strings.Builder
+	text.WriteString(Header(path...) + "\n")
 	for _, line := range lines {
 		if Fits(line) || strings.Contains(line, "\n") {
-			text += line + "\n"
+			text.WriteString(line + "\n")
 			continue
 		}
 		entry, members := split(line)
@@ -37,14 +37,14 @@ func Table(lines []string, path ...string) string {
 			for i, member := range members {
 				members[i] = breakCommands(breakList(member))
 			}
-			text += line[:entry.Value.Begin] + "[\n  " + strings.Join(members, ",\n  ") + ",\n]\n"
+			text.WriteString(line[:entry.Value.Begin] + "[\n  " + strings.Join(members, ",\n  ") + ",\n]\n")
 		case '{':
-			below += "\n" + Header(append(path[:len(path):len(path)], entry.Path[0])...) + "\n" + strings.Join(members, "\n") + "\n"
+			below.WriteString("\n" + Header(append(path[:len(path):len(path)], entry.Path[0])...) + "\n" + strings.Join(members, "\n") + "\n")
 		default:
-			text += line + "\n"
+			text.WriteString(line + "\n")
 		}
 	}
-	return text + below
+	return text.String() + below.String()
 }
 
 // breakList gives the first list in an inline table that does not fit a line of its own. TOML allows no other break in
