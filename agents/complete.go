@@ -53,6 +53,7 @@ func baseName(agent string) string {
 // node's copy of the agent, and a node without a copy warns. All nodes then use the values stored when the
 // configuration takes effect.
 func Complete(c *config.Cluster, reg *Registry) problem.List {
+	reg = reg.Snapshot()
 	defaults := map[*config.Resource]Timing{}
 	var problems problem.List
 	for gi := range c.Groups {

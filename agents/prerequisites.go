@@ -87,7 +87,12 @@ func (c *Call) MayProvide(path string) bool {
 	if path != "" {
 		path = ResolveLinks(path)
 	}
-	return slices.ContainsFunc(c.Earlier, func(r config.Resource) bool { return mayProvide(r, path) })
+	for i := range c.Earlier {
+		if mayProvide(&c.Earlier[i], path) {
+			return true
+		}
+	}
+	return false
 }
 
 // InterfaceCreators returns the earlier resources of the group that may create a network interface.
@@ -104,7 +109,10 @@ func (c *Call) InterfaceCreators() (creators []config.Resource) {
 // systemDirs lists the directories of locally installed software.
 var systemDirs = []string{"/bin", "/etc", "/lib", "/lib64", "/sbin", "/usr"}
 
-func mayProvide(r config.Resource, path string) bool {
+func mayProvide(r *config.Resource, path string) bool {
+	if r.Address {
+		return false
+	}
 	below := func(dir string) bool { return dir != "/" && strings.HasPrefix(path, dir+"/") }
 	words := slices.Clone(r.Args)
 	for _, v := range r.Params {
@@ -122,7 +130,7 @@ func mayProvide(r config.Resource, path string) bool {
 	switch {
 	case r.Provides == config.ProvidesMount: // its directory and nothing else
 		return path == ""
-	case r.Provides != config.ProvidesAnything, r.Address:
+	case r.Provides != config.ProvidesAnything:
 		return false
 	}
 	return !slices.ContainsFunc(systemDirs, below) // a script, unit or OCF agent may mount anything

@@ -72,9 +72,28 @@ type OCFFinder interface {
 	Names() []string
 }
 
-// Registry finds agents by name. It caches nothing and is safe for concurrent use.
+// Registry finds agents by name. It caches nothing and is safe for concurrent use, unless it is a Snapshot.
 type Registry struct {
 	options Options
+	memory  *memory // nil, except in a snapshot
+}
+
+// memory is what a snapshot has read from the agents' directories.
+type memory struct {
+	lookups map[string]lookup
+	names   []string // nil until they are needed
+}
+
+// lookup is the result of Find.
+type lookup struct {
+	found Found
+	err   error
+}
+
+// Snapshot returns a registry for one pass over a configuration, which may name the same agents thousands of times. It
+// looks for each agent once, and lists the installed agents once. It is not safe for concurrent use.
+func (r *Registry) Snapshot() *Registry {
+	return &Registry{options: r.options, memory: &memory{lookups: map[string]lookup{}}}
 }
 
 // NewRegistry returns a registry, with defaults for empty options.
@@ -99,6 +118,18 @@ type Found struct {
 // order. The prefixes "systemd:", "lsb:" and "ocf:" select one kind. The error wraps
 // ErrNotFound if the only problem is that the agent is not installed.
 func (r *Registry) Find(name string) (Found, error) {
+	if r.memory == nil {
+		return r.find(name)
+	}
+	known, isKnown := r.memory.lookups[name]
+	if !isKnown {
+		known.found, known.err = r.find(name)
+		r.memory.lookups[name] = known
+	}
+	return known.found, known.err
+}
+
+func (r *Registry) find(name string) (Found, error) {
 	if IsAddress(name) {
 		name = "IPaddr2"
 	}
@@ -108,7 +139,8 @@ func (r *Registry) Find(name string) (Found, error) {
 	scheme, rest, qualified := strings.Cut(name, ":")
 	switch {
 	case qualified && scheme == "lsb":
-		return r.findScript(rest, []string{r.options.InitDir})
+		f, err := r.findScript(rest, []string{r.options.InitDir})
+		return f, r.addSuggestions(rest, err)
 	case qualified && scheme == "systemd" && r.options.Unit != nil:
 		// Accept a unit without a file: the agent reports the unit as missing, and can still stop it.
 		a, path, err := r.options.Unit(rest)
@@ -181,7 +213,8 @@ func (r *Registry) findWrappedOCF(name string, err error) (Found, error) {
 func (r *Registry) findScriptOrUnit(name string) (Found, error) {
 	all := r.scriptDirs()
 	if r.options.Unit == nil {
-		return r.findScript(name, all)
+		f, err := r.findScript(name, all)
+		return f, r.addSuggestions(name, err)
 	}
 	f, err := r.findScript(name, r.options.ResourceDirs)
 	if err == nil || !errors.Is(err, ErrNotFound) {
@@ -192,6 +225,7 @@ func (r *Registry) findScriptOrUnit(name string) (Found, error) {
 		return Found{Agent: a, Kind: Systemd, Path: path}, nil
 	}
 	f, err = r.findScript(name, all)
+	err = r.addSuggestions(name, err)
 	if unitErr == nil && errors.Is(err, ErrNotFound) {
 		err = diag.Errorf("%w; there is no systemd unit file of that name either", err)
 	}
@@ -235,12 +269,16 @@ func (r *Registry) findScript(name string, dirs []string) (Found, error) {
 	if len(unusable) > 0 {
 		text += " (" + strings.Join(unusable, "; ") + ")"
 	}
-	return Found{}, r.addSuggestions(name, diag.Errorf("agent %q: %w: %s", name, ErrNotFound, text))
+	return Found{}, diag.Errorf("agent %q: %w: %s", name, ErrNotFound, text)
 }
 
-// addSuggestions adds similar names to a not-found error.
+// addSuggestions adds similar names to a not-found error, and returns any other error or nil as it is. It lists all
+// agents, so it is only for a lookup that has failed everywhere.
 func (r *Registry) addSuggestions(name string, err error) error {
-	if near := SimilarNames(name, r.Names()); errors.Is(err, ErrNotFound) && len(near) > 0 {
+	if !errors.Is(err, ErrNotFound) {
+		return err
+	}
+	if near := SimilarNames(name, r.Names()); len(near) > 0 {
 		return diag.Errorf("%w; did you mean %s?", err, strings.Join(near, " or "))
 	}
 	return err
@@ -249,6 +287,16 @@ func (r *Registry) addSuggestions(name string, err error) error {
 // Names returns the sorted names of this node's agents: native agents and their aliases,
 // scripts, and OCF agents by their full names.
 func (r *Registry) Names() []string {
+	if r.memory == nil {
+		return r.listNames()
+	}
+	if r.memory.names == nil {
+		r.memory.names = r.listNames()
+	}
+	return r.memory.names
+}
+
+func (r *Registry) listNames() []string {
 	seen := map[string]bool{}
 	for _, a := range r.options.Natives {
 		m := a.Metadata(config.Resource{})
@@ -287,7 +335,8 @@ func SimilarNames(name string, names []string) []string {
 	limit := min(2, len(name)/2)
 	var near []string
 	for _, s := range names {
-		if config.EditDistance(strings.ToLower(s), strings.ToLower(name)) <= limit {
+		hasSimilarLength := max(len(s)-len(name), len(name)-len(s)) <= limit
+		if hasSimilarLength && config.EditDistance(strings.ToLower(s), strings.ToLower(name)) <= limit {
 			near = append(near, s)
 		}
 	}

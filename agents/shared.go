@@ -33,6 +33,44 @@ var shared = problem.Declare("resource-shared", problem.Kind{
 		"`everywhere = true` in its `[resources.NAME]`.",
 })
 
+// keys returns texts of which two resources have at least one in common if they conflict.
+func (a groupResource) keys() []string {
+	keys := append(slices.Clone(a.resource.Claims), a.resource.ServiceKey())
+	if a.file != "" {
+		byFile := config.Resource{Agent: a.file, Args: a.resource.Args, Params: a.resource.Params}
+		keys = append(keys, byFile.ServiceKey())
+	}
+	return keys
+}
+
+// resourceSet finds conflicts without comparing all pairs of resources.
+type resourceSet struct {
+	all   []groupResource
+	byKey map[string][]int // positions in all
+}
+
+func (s *resourceSet) add(a groupResource) {
+	for _, key := range a.keys() {
+		s.byKey[key] = append(s.byKey[key], len(s.all))
+	}
+	s.all = append(s.all, a)
+}
+
+// firstConflict returns the first resource of the set that conflicts with a.
+func (s *resourceSet) firstConflict(a groupResource) (groupResource, bool) {
+	var conflicts []int
+	for _, key := range a.keys() {
+		candidates := s.byKey[key]
+		if i := slices.IndexFunc(candidates, func(position int) bool { return a.conflictsWith(s.all[position]) }); i >= 0 {
+			conflicts = append(conflicts, candidates[i])
+		}
+	}
+	if len(conflicts) == 0 {
+		return groupResource{}, false
+	}
+	return s.all[slices.Min(conflicts)], true
+}
+
 // conflictsWith reports whether a and b control the same thing from two groups that may share a node.
 func (a groupResource) conflictsWith(b groupResource) bool {
 	if a.group == b.group || !intersects(a.group.Nodes, b.group.Nodes) {
@@ -52,24 +90,19 @@ func intersects(a, b []string) bool {
 // sharedResources finds resources that appear in two groups. If both groups are on one node, stopping
 // one also stops the other's resource.
 func (reg *Registry) sharedResources(c *config.Cluster) (problems []problem.Problem) {
-	var seen []groupResource
+	seen := resourceSet{byKey: map[string][]int{}}
 	for gi := range c.Groups {
 		g := &c.Groups[gi]
 		for ri := range g.Resources {
 			r := &g.Resources[ri]
 			current := groupResource{group: g, resource: r, file: reg.agentIdentity(r.Agent)}
-			earlier := seen
-			seen = append(seen, current)
+			other, conflicts := seen.firstConflict(current)
+			seen.add(current)
 			independent := current.file == "" && !r.Exclusive
-			if independent || reg.singleton(*r) != "" { // see sharedSingletons
-				continue
-			}
-			i := slices.IndexFunc(earlier, current.conflictsWith)
-			if i < 0 {
+			if !conflicts || independent || reg.singleton(*r) != "" { // see sharedSingletons
 				continue
 			}
 
-			other := earlier[i]
 			p := problem.Problem{Code: shared, Level: problem.Warn}
 			p.Headline = fmt.Sprintf("it is also in group %s: if both groups are on one node, "+
 				"stopping one group also stops the resource for the other group; let it run on all nodes instead "+
@@ -92,6 +125,7 @@ func IsShared(reg *Registry, c *config.Cluster, group string, r config.Resource)
 	if !ok {
 		return false
 	}
+	reg = reg.Snapshot()
 	current := groupResource{group: &own, resource: &r, file: reg.agentIdentity(r.Agent)}
 	for gi := range c.Groups {
 		g := &c.Groups[gi]

@@ -22,6 +22,9 @@ func ScriptWarnings(c *agents.Call) (warnings []problem.Problem) {
 		return nil
 	}
 	for _, r := range c.Later {
+		if r.Agent == c.Resource.Agent {
+			break // the next director warns of the rest
+		}
 		for _, dir := range ipvsadmScriptDirs {
 			path := filepath.Join(dir, filepath.Base(r.Agent))
 			info, err := os.Stat(path)

@@ -117,12 +117,22 @@ func validPart(s string) bool {
 	return s != "" && s[0] != '.' && isAlphanumericOr(s, "_.+-")
 }
 
+// isUsable reports whether an agent is installed and supported.
+func (t *Tree) isUsable(provider, kind string) bool {
+	if !validPart(provider) || !validPart(kind) || unsupportedReason(provider, kind) != "" {
+		return false
+	}
+	info, err := os.Stat(filepath.Join(t.root(), "resource.d", provider, kind))
+	return err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o111 != 0
+}
+
 // providers lists the installed providers of an agent type, heartbeat first.
 func (t *Tree) providers(kind string) []string {
 	var list []string
-	for _, n := range t.Names() {
-		provider, k, ok := strings.Cut(strings.TrimPrefix(n, scheme), ":")
-		if !ok || k != kind {
+	dirs, _ := os.ReadDir(filepath.Join(t.root(), "resource.d")) // an unreadable directory has no agents
+	for _, dir := range dirs {
+		provider := dir.Name()
+		if !t.isUsable(provider, kind) {
 			continue
 		}
 		if provider == heartbeatProvider {
@@ -141,11 +151,7 @@ func (t *Tree) Names() []string {
 	for _, dir := range dirs {
 		files, _ := os.ReadDir(filepath.Join(t.root(), "resource.d", dir.Name()))
 		for _, f := range files {
-			if !validPart(dir.Name()) || !validPart(f.Name()) || unsupportedReason(dir.Name(), f.Name()) != "" {
-				continue
-			}
-			info, err := os.Stat(filepath.Join(t.root(), "resource.d", dir.Name(), f.Name()))
-			if err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o111 != 0 {
+			if t.isUsable(dir.Name(), f.Name()) {
 				names = append(names, scheme+dir.Name()+":"+f.Name())
 			}
 		}
