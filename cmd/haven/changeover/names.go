@@ -22,13 +22,10 @@ var helpers = []string{
 
 // GroupName returns a short name, of letters, digits, dots, dashes and underscores, for a group that has none. The name
 // is "nfs" for an NFS server; otherwise that of the first service, such as "nginx"; otherwise that of a mount point;
-// otherwise "vip-100" for the virtual IP 10.0.0.100. A name that one of the other groups has gets a number.
-func GroupName(resources []config.Resource, others []config.Group) string {
+// otherwise "vip-100" for the virtual IP 10.0.0.100.
+func GroupName(resources []config.Resource) string {
 	name := config.SanitizeName(subject(resources))
-	name = strings.TrimRight(name[:min(len(name), maxGroupName)], "-._")
-	return config.UniqueName(name, func(candidate string) bool {
-		return slices.ContainsFunc(others, func(g config.Group) bool { return strings.EqualFold(g.Name, candidate) })
-	})
+	return strings.TrimRight(name[:min(len(name), maxGroupName)], "-._")
 }
 
 // subject returns the word that best tells what a group is for.

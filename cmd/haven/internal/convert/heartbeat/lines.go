@@ -41,14 +41,16 @@ func (c *converter) combineGroups(files []heartbeat.NodeFiles) []config.Group {
 	}
 
 	var groups []config.Group
+	var names config.Names
+	registry := standard.New(standard.Options{}).Snapshot()
 	for _, l := range lines {
 		for _, word := range l.words {
-			c.restrictToNodes(word, l.listedBy[word], files)
+			c.restrictToNodes(registry, word, l.listedBy[word], files)
 		}
 		g := l.group
 		g.Text = strings.Fields(g.Text)[0] + " " + strings.Join(l.words, " ")
 		parsed, _ := config.NewGroup(g.Name, g.Text, 0, c.Cluster.Nodes, nil) // each word has been validated
-		g.Name = changeover.GroupName(g.Resources, groups)                    // not after a script that only a later file has
+		g.Name = names.Take(changeover.GroupName(g.Resources))                // not after a script that only a later file has
 		g.Resources = parsed.Resources
 		groups = append(groups, g)
 	}
@@ -60,16 +62,20 @@ func closestLine(lines []*line, g config.Group, node string) *line {
 	var closest *line
 	most := 0
 	for _, l := range lines {
+		if slices.Contains(l.nodes, node) {
+			continue
+		}
 		common := 0
 		if l.group.Nodes[0] == g.Nodes[0] {
 			common++
 		}
+		known := wordsByResource(l.words)
 		for _, word := range strings.Fields(g.Text)[1:] {
-			if slices.ContainsFunc(l.words, func(known string) bool { return isSameResource(known, word) }) {
+			if known[resourceOf(word)] != "" {
 				common++
 			}
 		}
-		if common > most && !slices.Contains(l.nodes, node) {
+		if common > most {
 			closest = l
 			most = common
 		}
@@ -77,11 +83,39 @@ func closestLine(lines []*line, g config.Group, node string) *line {
 	return closest
 }
 
-// isSameResource reports whether two words are the same virtual IP, or have the same other agent.
-func isSameResource(a, b string) bool {
-	x, _ := config.ParseWord(a)
-	y, _ := config.ParseWord(b)
-	return x.Name == y.Name
+// resourceOf returns what two words share if they stand for the same resource: the virtual IP, or else the agent.
+func resourceOf(word string) string {
+	r, _ := config.ParseWord(word)
+	return r.Name
+}
+
+// wordsByResource returns the first word for each result of resourceOf.
+func wordsByResource(words []string) map[string]string {
+	first := map[string]string{}
+	for _, word := range slices.Backward(words) {
+		first[resourceOf(word)] = word
+	}
+	return first
+}
+
+// without returns those of words that are not among others.
+func without(words, others []string) []string {
+	isOther := map[string]bool{}
+	for _, word := range others {
+		isOther[word] = true
+	}
+	return slices.DeleteFunc(slices.Clone(words), func(word string) bool { return isOther[word] })
+}
+
+// position returns the position of a word in the line, or -1. If the files agree, the word is at the expected one.
+func (l *line) position(word string, expected int) int {
+	switch {
+	case l.listedBy[word] == nil:
+		return -1
+	case expected < len(l.words) && l.words[expected] == word:
+		return expected
+	}
+	return slices.Index(l.words, word)
 }
 
 // addToLine adds the resources of a node's group to the line, each after its predecessor in that node's file.
@@ -93,11 +127,12 @@ func (c *converter) addToLine(l *line, g config.Group, f heartbeat.NodeFiles) {
 	}
 
 	words := strings.Fields(g.Text)[1:]
+	unmatched := wordsByResource(without(l.words, words))
 	next := 0
 	for _, word := range words {
-		i := slices.Index(l.words, word)
+		i := l.position(word, next)
 		if i < 0 {
-			i = slices.IndexFunc(l.words, func(known string) bool { return isSameResource(known, word) && !slices.Contains(words, known) })
+			i = l.position(unmatched[resourceOf(word)], next)
 		}
 		if i < 0 {
 			i = next
@@ -133,15 +168,15 @@ func (c *converter) reconcile(l *line, i int, word string, file problem.Place) {
 
 // restrictToNodes keeps a resource from running on the nodes whose files do not list it. A script can be replaced on
 // those nodes by one that does nothing, because resource.d is searched first.
-func (c *converter) restrictToNodes(word string, listedBy []string, files []heartbeat.NodeFiles) {
+func (c *converter) restrictToNodes(registry *agents.Registry, word string, listedBy []string, files []heartbeat.NodeFiles) {
 	r, _ := config.ParseWord(word)
-	found, _ := standard.New(standard.Options{}).Find(r.Agent) // a script need not be on this machine
 	for _, f := range files {
 		if slices.Contains(listedBy, f.Node) {
 			continue
 		}
 		file := problem.Place{File: filepath.Join(f.Dir, "haresources")}
 		what := fmt.Sprintf("%s is only in the haresources of %s", word, phrase.And(listedBy))
+		found, _ := registry.Find(r.Agent) // a script need not be on this machine
 		if found.Kind == agents.Native || changeover.UsesAgent(&config.Cluster{Groups: f.Groups}, r.Agent) {
 			c.Omit(file, fmt.Sprintf("%s, but Haven starts it on %s too", what, f.Node),
 				"remove it from the line, or move it to a group of its own with nodes = […]")

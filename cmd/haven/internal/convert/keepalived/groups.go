@@ -32,9 +32,9 @@ func (g *group) instancesOn(node string) []*instance {
 func (r *reader) buildGroups(nodes []*node) []*group {
 	var routers []router
 	for _, n := range nodes {
-		fresh := len(routers) // this file's new routers start at this index
+		earlier := indexRouters(routers)
 		for _, i := range n.instances {
-			if at := r.findRouter(routers[:fresh], i); at >= 0 {
+			if at := r.findRouter(routers, earlier, i); at >= 0 {
 				routers[at] = append(routers[at], i)
 			} else {
 				routers = append(routers, router{i})
@@ -43,39 +43,62 @@ func (r *reader) buildGroups(nodes []*node) []*group {
 	}
 
 	var groups []*group
+	var names config.Names
+	bySyncGroup := map[string]*group{}
 	for _, each := range routers {
 		r.compareInstances(each, len(nodes))
 		first := each[0]
-		if first.sync != "" {
-			if at := slices.IndexFunc(groups, func(g *group) bool { return g.routers[0][0].sync == first.sync }); at >= 0 {
-				groups[at].routers = append(groups[at].routers, each)
-				continue
-			}
+		if g := bySyncGroup[first.sync]; g != nil {
+			g.routers = append(g.routers, each)
+			continue
 		}
-		g := &group{name: cmp.Or(first.sync, first.name), routers: []router{each}}
-		g.name = config.UniqueName(g.name, func(name string) bool {
-			return slices.ContainsFunc(groups, func(other *group) bool { return other.name == name })
-		})
+		g := &group{name: names.Take(cmp.Or(first.sync, first.name)), routers: []router{each}}
 		groups = append(groups, g)
+		if first.sync != "" {
+			bySyncGroup[first.sync] = g
+		}
 	}
 	return groups
 }
 
-// findRouter returns the index of the router that an instance belongs to, or -1. It matches by
-// virtual_router_id, then by name.
-func (r *reader) findRouter(routers []router, i *instance) int {
+// routerIndex has the positions of routers, in order.
+type routerIndex struct {
+	byName map[string][]int
+	byID   map[int][]int
+}
+
+func indexRouters(routers []router) routerIndex {
+	index := routerIndex{byName: map[string][]int{}, byID: map[int][]int{}}
+	for at, each := range routers {
+		index.byName[each[0].name] = append(index.byName[each[0].name], at)
+		index.byID[each[0].routerID] = append(index.byID[each[0].routerID], at)
+	}
+	return index
+}
+
+// findRouter returns the position of the router that an instance belongs to, or -1. It matches by virtual_router_id,
+// then by name. earlier has the routers of the previous files.
+func (r *reader) findRouter(routers []router, earlier routerIndex, i *instance) int {
 	free := func(each router) bool { return each[len(each)-1].node != i.node }
 	same := func(each router) bool {
 		sameID := i.routerID != 0 && each[0].routerID == i.routerID
 		return free(each) && sameID && each[0].is6() == i.is6()
 	}
-	if at := slices.IndexFunc(routers, func(each router) bool { return same(each) && each[0].name == i.name }); at >= 0 {
+	first := func(candidates []int, matches func(router) bool) int {
+		for _, at := range candidates {
+			if matches(routers[at]) {
+				return at
+			}
+		}
+		return -1
+	}
+	if at := first(earlier.byName[i.name], same); at >= 0 {
 		return at
 	}
-	if at := slices.IndexFunc(routers, same); at >= 0 {
+	if at := first(earlier.byID[i.routerID], same); at >= 0 {
 		return at
 	}
-	at := slices.IndexFunc(routers, func(each router) bool { return free(each) && each[0].name == i.name })
+	at := first(earlier.byName[i.name], free)
 	if at >= 0 {
 		r.warn(i.place, fmt.Sprintf("vrrp_instance %s has a different virtual_router_id on %s than on %s, "+
 			"so with keepalived both nodes held the virtual IPs at once",

@@ -162,6 +162,8 @@ type reader struct {
 	addressGroups     map[netip.Addr]string    // the group of each virtual IP
 	hookRoutes        []route                  // routes and rules that hooks add
 	checks            []config.ServiceCheck
+	checkNames        config.Names
+	checkByDefinition map[string]string // the name of each check, by its JSON without the name
 	failbackInstances []*instance       // the preferred instance of each group that fails back
 	files             []changeover.File // all that were read
 	dirs              []string          // of the nodes' files; they may hold copies of scripts
@@ -177,10 +179,11 @@ type reader struct {
 
 func newReader() *reader {
 	return &reader{
-		unsupported:   map[string]bool{},
-		ids:           map[string]problem.Place{},
-		addressGroups: map[netip.Addr]string{},
-		users:         map[string]bool{},
+		unsupported:       map[string]bool{},
+		ids:               map[string]problem.Place{},
+		addressGroups:     map[netip.Addr]string{},
+		checkByDefinition: map[string]string{},
+		users:             map[string]bool{},
 	}
 }
 

@@ -2,6 +2,7 @@ package keepalived
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -11,24 +12,26 @@ import (
 // convertLocalServices finds each virtual_server that only monitors a local service, as in a database pair:
 // every node has a single, different real server. It becomes a check that moves the address.
 func (r *reader) convertLocalServices(nodes []*node) {
+	indexes := make([]nodeIndex, len(nodes))
+	for i, n := range nodes {
+		indexes[i] = newNodeIndex(n)
+	}
 	for _, d := range slices.Clone(nodes[0].directors) {
 		var all []director
 		var owners []*instance
-		for _, n := range nodes {
-			at := slices.IndexFunc(n.directors, func(other director) bool { return slices.Equal(other.Virtual, d.Virtual) })
-			owner := slices.IndexFunc(n.instances, func(i *instance) bool {
-				return slices.ContainsFunc(i.addresses, func(a address) bool { return a.ip == d.Virtual[0].Address.Addr() })
-			})
-			if at < 0 || owner < 0 || len(n.directors[at].Servers) != 1 {
+		for _, index := range indexes {
+			own := index.directors[d.Virtual[0]]
+			owner := index.instances[d.Virtual[0].Address.Addr()]
+			if !slices.Equal(own.Virtual, d.Virtual) || owner == nil || len(own.Servers) != 1 {
 				break
 			}
-			server := n.directors[at].Servers[0].Address
+			server := own.Servers[0].Address
 			shared := slices.ContainsFunc(all, func(other director) bool { return other.Servers[0].Address == server })
 			if shared || server.Port() != d.Virtual[0].Address.Port() {
 				break
 			}
-			all = append(all, n.directors[at])
-			owners = append(owners, n.instances[owner])
+			all = append(all, own)
+			owners = append(owners, owner)
 		}
 		if len(all) < max(len(nodes), 2) {
 			continue
@@ -73,4 +76,23 @@ func (d *director) localCheck() config.ServiceCheck {
 	}
 	c.Name = fmt.Sprintf("%s-%d", c.Type, port)
 	return c
+}
+
+// nodeIndex finds the parts of a node's file.
+type nodeIndex struct {
+	directors map[config.Virtual]director // by their first virtual service
+	instances map[netip.Addr]*instance    // the first one that has each address
+}
+
+func newNodeIndex(n *node) nodeIndex {
+	index := nodeIndex{directors: map[config.Virtual]director{}, instances: map[netip.Addr]*instance{}}
+	for _, d := range n.directors {
+		index.directors[d.Virtual[0]] = d
+	}
+	for _, i := range slices.Backward(n.instances) {
+		for _, a := range i.addresses {
+			index.instances[a.ip] = i
+		}
+	}
+	return index
 }

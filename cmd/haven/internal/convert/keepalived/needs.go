@@ -1,6 +1,7 @@
 package keepalived
 
 import (
+	"encoding/json"
 	"reflect"
 	"slices"
 	"strings"
@@ -80,18 +81,15 @@ func (r *reader) convertTracks(nodes []candidate, plain bool) []config.Need {
 
 // addCheck adds a check to the cluster, unless an equal check exists, and returns its name.
 func (r *reader) addCheck(s config.ServiceCheck) string {
-	for _, other := range r.checks {
-		if sameCheck(other, s) {
-			return other.Name
-		}
+	base := strings.Join(append([]string{s.Name}, s.Nodes...), "-")
+	s.Name = ""
+	definition, _ := json.Marshal(s) // a configuration is plain data
+	if name, exists := r.checkByDefinition[string(definition)]; exists {
+		return name
 	}
 
-	base := strings.Join(append([]string{s.Name}, s.Nodes...), "-")
-	s.Name = config.UniqueName(config.SanitizeName(base), func(name string) bool {
-		return slices.ContainsFunc(r.checks, func(other config.ServiceCheck) bool {
-			return strings.EqualFold(other.Name, name)
-		})
-	})
+	s.Name = r.checkNames.Take(config.SanitizeName(base))
+	r.checkByDefinition[string(definition)] = s.Name
 	r.checks = append(r.checks, s)
 	return s.Name
 }

@@ -365,6 +365,8 @@ func splitWords(text string) []string {
 // linePlace returns the place of a line. It hides passwords and truncates a long line.
 func linePlace(file string, number int, line string) problem.Place {
 	const maxLength = 200
-	line = password.ReplaceAllString(line, "$1…")
+	if lower := strings.ToLower(line); strings.Contains(lower, "pass") || strings.Contains(lower, "key") { // the pattern is slow
+		line = password.ReplaceAllString(line, "$1…")
+	}
 	return problem.Line(file, number, phrase.Truncate(line, maxLength))
 }

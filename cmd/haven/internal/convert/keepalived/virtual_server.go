@@ -23,9 +23,38 @@ type director struct {
 	hooks []serverHook
 }
 
-// overlaps reports whether two directors have a virtual service in common.
-func (d *director) overlaps(other director) bool {
-	return slices.ContainsFunc(d.Virtual, func(v config.Virtual) bool { return slices.Contains(other.Virtual, v) })
+// directorSet is a list of directors that have different names and no virtual service in common.
+type directorSet struct {
+	all       []director
+	names     config.Names
+	positions map[config.Virtual]int
+}
+
+// find returns the position of the first director that has a virtual service in common with d, or -1.
+func (s *directorSet) find(d director) int {
+	var overlapping []int
+	for _, v := range d.Virtual {
+		if at, isKnown := s.positions[v]; isKnown {
+			overlapping = append(overlapping, at)
+		}
+	}
+	if len(overlapping) == 0 {
+		return -1
+	}
+	return slices.Min(overlapping)
+}
+
+// add appends a director that overlaps no other, and returns the name that it gets.
+func (s *directorSet) add(d director) string {
+	if s.positions == nil {
+		s.positions = map[config.Virtual]int{}
+	}
+	for _, v := range d.Virtual {
+		s.positions[v] = len(s.all)
+	}
+	d.Name = s.names.Take(d.Name)
+	s.all = append(s.all, d)
+	return d.Name
 }
 
 // flags pairs keepalived's scheduler flags with Haven's names for them.
@@ -42,23 +71,20 @@ func (r *reader) readDirectors(top *statement) []director {
 			line.used = true // a group that no virtual_server names has no effect
 		}
 	}
-	var all []director
+	var found directorSet
 	for _, s := range top.all("virtual_server") {
 		d, ok := r.readDirector(s, named)
 		if !ok {
 			s.discard()
 			continue
 		}
-		if slices.ContainsFunc(all, d.overlaps) {
+		if found.find(d) >= 0 {
 			r.warn(s.place, fmt.Sprintf("there are two virtual_server blocks for %s: the first is used", d.Virtual[0]), "merge them into one block")
 			continue
 		}
-		d.Name = config.UniqueName(d.Name, func(name string) bool {
-			return slices.ContainsFunc(all, func(other director) bool { return other.Name == name })
-		})
-		all = append(all, d)
+		found.add(d)
 	}
-	return all
+	return found.all
 }
 
 func (r *reader) readDirector(s *statement, named map[string][]*statement) (director, bool) {
@@ -339,36 +365,38 @@ func hoistPoolCheck(d *config.Director) {
 // mergeDirectors merges the nodes' virtual servers, and adds each to the group that has its
 // address.
 func (r *reader) mergeDirectors(nodes []*node, groups []*group) []config.Director {
-	var all []director
+	var merged directorSet
 	on := map[string][]string{} // the nodes that have each director
 	for _, n := range nodes {
 		for _, d := range n.directors {
-			if at := slices.IndexFunc(all, d.overlaps); at >= 0 {
-				name := all[at].Name
-				r.compareDirectors(&all[at], &d, on[name][0], n.name)
+			if at := merged.find(d); at >= 0 {
+				name := merged.all[at].Name
+				r.compareDirectors(&merged.all[at], &d, on[name][0], n.name)
 				on[name] = append(on[name], n.name)
 				continue
 			}
-			d.Name = config.UniqueName(d.Name, func(name string) bool { return on[name] != nil })
-			on[d.Name] = []string{n.name}
-			all = append(all, d)
+			on[merged.add(d)] = []string{n.name}
 		}
 	}
 
 	var directors []config.Director
-	for _, d := range all {
+	groupsWith := groupsByAddress(groups)
+	for _, d := range merged.all {
 		if len(on[d.Name]) < len(nodes) {
 			r.warn(d.place, fmt.Sprintf("virtual_server %s is not in the file of every node: in Haven it runs wherever its group runs", d.Virtual[0]), "")
 		}
-		at := slices.IndexFunc(groups, func(g *group) bool { return g.owns(d.Virtual) })
-		if at < 0 && len(groups) == 1 && d.Virtual[0].Mark != 0 {
-			at = 0
+		var owners []int
+		for _, v := range d.Virtual {
+			owners = append(owners, groupsWith[v.Address.Addr()]...)
 		}
-		// Like keepalived, Haven then keeps the table on all nodes, whoever brings the address.
-		d.Everywhere = at < 0
-		if !d.Everywhere {
-			groups[at].directors = append(groups[at].directors, "ipvs::"+d.Name)
-			d.Everywhere = slices.ContainsFunc(groups[at+1:], func(g *group) bool { return g.owns(d.Virtual) })
+		if len(groups) == 1 && d.Virtual[0].Mark != 0 {
+			owners = []int{0}
+		}
+		// Without a single owner, Haven keeps the table on all nodes like keepalived, whoever brings the address.
+		d.Everywhere = len(owners) == 0 || slices.Min(owners) != slices.Max(owners)
+		if len(owners) > 0 {
+			first := groups[slices.Min(owners)]
+			first.directors = append(first.directors, "ipvs::"+d.Name)
 		}
 		directors = append(directors, d.Director)
 	}
@@ -419,17 +447,17 @@ func (r *reader) readConnectionSync(s *statement) *config.ConnectionSync {
 	return sync
 }
 
-func (g *group) owns(services []config.Virtual) bool {
-	for _, each := range g.routers {
-		for _, i := range each {
+// groupsByAddress returns the positions of the groups that have each address.
+func groupsByAddress(groups []*group) map[netip.Addr][]int {
+	positions := map[netip.Addr][]int{}
+	for at, g := range groups {
+		for _, i := range slices.Concat(g.routers...) {
 			for _, a := range i.addresses {
-				if slices.ContainsFunc(services, func(v config.Virtual) bool { return v.Address.Addr() == a.ip }) {
-					return true
-				}
+				positions[a.ip] = append(positions[a.ip], at)
 			}
 		}
 	}
-	return false
+	return positions
 }
 
 // compareDirectors warns if two nodes define a virtual_server differently.

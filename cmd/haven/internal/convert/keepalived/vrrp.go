@@ -97,21 +97,24 @@ func (r *reader) readInstances(node string, top *statement, known map[string][]*
 	}
 
 	var all []*instance
+	seenInstances, seenGroups := map[string]bool{}, map[string]bool{}
 	for _, s := range top.all("vrrp_instance") {
-		if s.word(1) == "" || slices.ContainsFunc(all, func(other *instance) bool { return other.name == s.word(1) }) {
+		if s.word(1) == "" || seenInstances[s.word(1)] {
 			r.skip(s.place, fmt.Sprintf("vrrp_instance %q has no name, or the same name as another instance", s.word(1)), "give each one a unique name")
 			s.discard()
 			continue
 		}
+		seenInstances[s.word(1)] = true
 		i := r.readInstance(s)
 		i.node = node
 		g := sync[i.name]
 		i.tracks = r.readTracks(s, known, i, i.unweightedReason(g))
 		r.trackOwnInterface(s, i)
 		if g != nil {
-			if !slices.ContainsFunc(all, func(other *instance) bool { return other.sync == g.word(1) }) {
+			if !seenGroups[g.word(1)] {
 				i.notifiers = append(i.notifiers, r.readNotifiers(g, 0)...)
 			}
+			seenGroups[g.word(1)] = true
 			i.sync = g.word(1)
 			i.tracks = append(i.tracks, r.readTracks(g, known, i, i.unweightedReason(nil))...)
 		}

@@ -4,6 +4,7 @@ package ldirectord
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -23,15 +24,15 @@ func Convert(f *ldirectord.File) *changeover.Conversion {
 	c.Cluster.Nodes[0].Addresses = []string{"100::1"} // a discard address (RFC 6666), which no service has
 	words := []string{"n1"}
 	c.Warnings = slices.DeleteFunc(slices.Clone(f.Warnings), func(p problem.Problem) bool { return p.Code == config.Consequence })
-	used := map[string]bool{}
-	isUsed := func(name string) bool { return used[name] }
+	var names config.Names
+	listed := map[netip.Addr]bool{}
 	for _, d := range f.Directors {
 		v := d.Virtual[0]
-		d.Name = config.UniqueName(directorName(v), isUsed)
-		used[d.Name] = true
+		d.Name = names.Take(directorName(v))
 		c.Cluster.Directors = append(c.Cluster.Directors, d)
-		if a := v.Address.Addr().String(); v.Mark == 0 && !slices.Contains(words, a) {
-			words = append(words, a)
+		if a := v.Address.Addr(); v.Mark == 0 && !listed[a] {
+			listed[a] = true
+			words = append(words, a.String())
 		}
 	}
 	for _, d := range c.Cluster.Directors {
@@ -61,8 +62,7 @@ func Convert(f *ldirectord.File) *changeover.Conversion {
 		if slices.ContainsFunc(c.Cluster.Alerts, same) {
 			continue
 		}
-		a.Name = config.UniqueName("ldirectord", isUsed)
-		used[a.Name] = true
+		a.Name = names.Take("ldirectord")
 		c.Cluster.Alerts = append(c.Cluster.Alerts, a)
 	}
 

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"haven/config"
 )
 
 // relation is a colocation or an order between two primitives.
@@ -148,10 +150,14 @@ func (c *converter) addRelations(t relation, bases, dependents side) {
 // the dependency graphs contradict each other, the earlier graph wins.
 func topologicalSort[T comparable](items []T, graphs ...map[T][]T) (result []T) {
 	pending := slices.Clone(items)
+	isPending := map[T]bool{}
+	for _, item := range items {
+		isPending[item] = true
+	}
 	isReady := func(item T, graphs []map[T][]T) bool {
 		for _, graph := range graphs {
 			for _, dependency := range graph[item] {
-				if dependency != item && slices.Contains(pending, dependency) {
+				if dependency != item && isPending[dependency] {
 					return false
 				}
 			}
@@ -166,6 +172,7 @@ func topologicalSort[T comparable](items []T, graphs ...map[T][]T) (result []T) 
 			next = slices.IndexFunc(pending, func(item T) bool { return isReady(item, graphs[:n]) })
 		}
 		result = append(result, pending[next])
+		delete(isPending, pending[next])
 		pending = slices.Delete(pending, next, next+1)
 	}
 	return result
@@ -173,14 +180,10 @@ func topologicalSort[T comparable](items []T, graphs ...map[T][]T) (result []T) 
 
 // reaches reports whether a chain of edges leads from one item to another.
 func reaches[T comparable](edges map[T][]T, from, to T) bool {
-	seen := map[T]bool{from: true}
-	for todo := []T{from}; len(todo) > 0; todo = todo[1:] {
-		for _, next := range edges[todo[0]] {
-			if !seen[next] {
-				seen[next] = true
-				todo = append(todo, next)
-			}
-		}
-	}
-	return seen[to]
+	return from == to || slices.Contains(reachable(edges, from), to)
+}
+
+// reachable returns the other items to which chains of edges lead from an item.
+func reachable[T comparable](edges map[T][]T, from T) []T {
+	return config.Reachable(func(item T) []T { return edges[item] }, from)
 }

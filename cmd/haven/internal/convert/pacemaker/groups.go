@@ -29,8 +29,9 @@ func (c *converter) convertGroups() {
 		c.convertResource(p)
 	}
 	c.groupColocated()
+	after, placed := c.memberOrders()
 	for _, l := range c.groups {
-		c.orderMembers(l)
+		c.orderMembers(l, after, placed)
 		for _, p := range l.members {
 			c.inheritMeta(l, p)
 		}
@@ -53,15 +54,15 @@ func (c *converter) convertGroups() {
 
 // omitDependents leaves out what cannot run because it depends on a disabled resource.
 func (c *converter) omitDependents() {
-	bases := map[*primitive][]*primitive{}
+	dependents := map[*primitive][]*primitive{}
 	for _, t := range c.relations {
 		if t.score == infinity {
-			bases[t.dependent] = append(bases[t.dependent], t.base)
+			dependents[t.base] = append(dependents[t.base], t.dependent)
 		}
 	}
 	for _, off := range slices.DeleteFunc(c.primitivesUsedAs(omitted), func(p *primitive) bool { return !p.isDisabled() }) {
-		for _, p := range c.primitives {
-			if p.use != omitted && reaches(bases, p, off) {
+		for _, p := range reachable(dependents, off) {
+			if p.use != omitted {
 				c.omit(p, "it cannot run without "+off.id+", which is disabled", "convert it together with "+off.id)
 			}
 		}
@@ -91,22 +92,22 @@ func (c *converter) groupColocated() {
 	}
 
 	for _, p := range c.primitivesUsedAs(asGroupMember) {
-		i := slices.IndexFunc(c.groups, func(l *havenGroup) bool { return reaches(colocated, l.members[0], p) })
-		if i < 0 {
-			i = len(c.groups)
-			c.groups = append(c.groups, &havenGroup{scores: map[string]int{}})
+		if p.havenGroup == nil {
+			p.havenGroup = &havenGroup{scores: map[string]int{}}
+			c.groups = append(c.groups, p.havenGroup)
+			for _, other := range reachable(colocated, p) {
+				other.havenGroup = p.havenGroup
+			}
 		}
-		p.havenGroup = c.groups[i]
 		p.havenGroup.members = append(p.havenGroup.members, p)
 	}
 }
 
-// orderMembers puts a group's members into start order, and names the group. Unless an order says
-// otherwise, storage starts before services, and then what is placed first starts first. A colocation is no order,
-// and many are written backwards, so none may put a mount after the service that uses it.
-func (c *converter) orderMembers(l *havenGroup) {
-	after := map[*primitive][]*primitive{}
-	placed := map[*primitive][]*primitive{}
+// memberOrders returns, for each primitive, those that it starts after, and those that it is placed after. A colocation
+// is no order, and many are written backwards, so none may put a mount after the service that uses it.
+func (c *converter) memberOrders() (after, placed map[*primitive][]*primitive) {
+	after = map[*primitive][]*primitive{}
+	placed = map[*primitive][]*primitive{}
 	for _, t := range c.relations {
 		if t.isOrder {
 			after[t.dependent] = append(after[t.dependent], t.base)
@@ -114,6 +115,12 @@ func (c *converter) orderMembers(l *havenGroup) {
 			placed[t.dependent] = append(placed[t.dependent], t.base)
 		}
 	}
+	return after, placed
+}
+
+// orderMembers puts a group's members into start order, and names the group. Unless an order says otherwise, storage
+// starts before services, and then what is placed first starts first. after and placed come from memberOrders.
+func (c *converter) orderMembers(l *havenGroup, after, placed map[*primitive][]*primitive) {
 	slices.SortStableFunc(l.members, func(a, b *primitive) int { return a.layer() - b.layer() })
 	l.members = topologicalSort(l.members, after, placed)
 
@@ -132,8 +139,8 @@ var kindPrefix = regexp.MustCompile(`^(?i:p|pri|prim|prm|res|rsc|fs|g|gr|grp|rg|
 
 // groupName returns the id that operators know the group by: that of its only Pacemaker group, or else of its main service.
 func (c *converter) groupName(l *havenGroup) string {
-	service := changeover.GroupName(l.Resources, nil)
-	main := slices.IndexFunc(l.Resources, func(r config.Resource) bool { return changeover.GroupName([]config.Resource{r}, nil) == service })
+	service := changeover.GroupName(l.Resources)
+	main := slices.IndexFunc(l.Resources, func(r config.Resource) bool { return changeover.GroupName([]config.Resource{r}) == service })
 	id := l.members[max(main, 0)].id
 	grouped := slices.DeleteFunc(slices.Clone(l.members), func(p *primitive) bool { return p.group == nil })
 	if len(grouped) > 0 && !slices.ContainsFunc(grouped, func(p *primitive) bool { return p.group != grouped[0].group }) {

@@ -48,7 +48,7 @@ type converter struct {
 // Convert converts a CIB. corosync may be nil. The registry tells which agents and parameters Haven accepts; no
 // resource is touched. An error is of type problem.List.
 func Convert(cib File, corosync *File, registry *agents.Registry) (*changeover.Conversion, error) {
-	c := &converter{agents: registry, attributes: map[string]settings{}, byID: map[string][]*primitive{}, groupNames: map[string]bool{}}
+	c := &converter{agents: registry.Snapshot(), attributes: map[string]settings{}, byID: map[string][]*primitive{}, groupNames: map[string]bool{}}
 	var err error
 	c.cib, err = readCIB(cib)
 	if err != nil {
