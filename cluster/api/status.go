@@ -110,13 +110,14 @@ func (s *Status) FindNode(name string) (NodeStatus, bool) {
 	return s.Nodes[i], true
 }
 
-// FindGroup returns the group with that name, or a zero GroupStatus and false.
+// FindGroup returns the group with that name, or a zero GroupStatus and false. For many lookups, use Indexed.
 func (s *Status) FindGroup(name string) (GroupStatus, bool) {
-	i := slices.IndexFunc(s.Groups, func(g GroupStatus) bool { return g.Name == name })
-	if i < 0 {
-		return GroupStatus{}, false
+	for i := range s.Groups {
+		if s.Groups[i].Name == name {
+			return s.Groups[i], true
+		}
 	}
-	return s.Groups[i], true
+	return GroupStatus{}, false
 }
 
 // IsPresent reports whether the node exists and is in contact.

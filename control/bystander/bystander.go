@@ -4,8 +4,8 @@
 package bystander
 
 import (
-	"maps"
 	"slices"
+	"strings"
 
 	"haven/cluster/api"
 	"haven/config"
@@ -34,25 +34,44 @@ func NodesOf(requests []api.Request) (named Named) {
 // or other parameters. These resources count as named, because the author of the configuration knows that they will
 // stop.
 func Redefined(old, next *config.Cluster) (ids []string) {
+	before, after := definitionsOf(old), definitionsOf(next)
+	// A resource of the same definition that another group had already is a different one.
+	gained := map[definition]bool{}
+	for x := range after {
+		if !before[x] {
+			gained[x.definition] = true
+		}
+	}
 	for _, g := range old.Groups {
-		for _, r := range g.Resources {
-			if !slices.ContainsFunc(next.Groups, func(heir config.Group) bool { return takesOver(heir, g, old, r) }) {
-				ids = append(ids, ID(g.Name, r.Name))
+		for i := range g.Resources {
+			x := membership{g.Name, definitionOf(&g.Resources[i])}
+			if !after[x] && !gained[x.definition] {
+				ids = append(ids, ID(g.Name, x.name))
 			}
 		}
 	}
 	return ids
 }
 
-// takesOver reports whether heir has the resource r of the group from, unchanged. A resource of the same definition that
-// another group had already is a different one.
-func takesOver(heir, from config.Group, old *config.Cluster, r config.Resource) bool {
-	isSame := func(x config.Resource) bool {
-		return x.Agent == r.Agent && slices.Equal(x.Args, r.Args) && maps.Equal(x.Params, r.Params) && x.Name == r.Name
+// definition is what a resource must keep in order to count as unchanged.
+type definition struct{ name, service string }
+
+func definitionOf(r *config.Resource) definition { return definition{r.Name, r.ServiceKey()} }
+
+// membership is a definition in a group.
+type membership struct {
+	group string
+	definition
+}
+
+func definitionsOf(c *config.Cluster) map[membership]bool {
+	all := map[membership]bool{}
+	for _, g := range c.Groups {
+		for i := range g.Resources {
+			all[membership{g.Name, definitionOf(&g.Resources[i])}] = true
+		}
 	}
-	was, _ := old.Group(heir.Name)
-	hadItsOwn := heir.Name != from.Name && slices.ContainsFunc(was.Resources, isSame)
-	return slices.ContainsFunc(heir.Resources, isSame) && !hadItsOwn
+	return all
 }
 
 // Stop is a predicted stop of running resources that a command does not name.
@@ -67,11 +86,15 @@ func (s Stop) String() string { return phrase.And(s.Resources) + " (" + s.Cause 
 // Find returns the stops among the predicted changes that need confirmation. before is the status without the command.
 // A stop that is deferred counts too, because nobody can be asked when it happens.
 func Find(before api.Status, changes []api.Transition, named Named) (stops []Stop) {
+	holders := NewHolders(&before)
+	groups, resources := setOf(named.Groups), setOf(named.Resources)
 	for _, x := range changes {
 		stop := Stop{Cause: x.Text}
 		for _, resource := range x.Stops {
-			g := Holder(before, x, resource)
-			if mayBeServing(before, g, resource) && !named.covers(g, resource, x.To) {
+			g := holders.Of(x, resource)
+			isNamed := groups[g.Name] || resources[ID(g.Name, resource)] ||
+				slices.Contains(named.Nodes, g.Owner) || slices.Contains(named.Nodes, x.To)
+			if !isNamed && mayBeServing(before, g, resource) {
 				stop.Resources = append(stop.Resources, resource)
 			}
 		}
@@ -82,17 +105,39 @@ func Find(before api.Status, changes []api.Transition, named Named) (stops []Sto
 	return stops
 }
 
-// covers reports whether the command names a resource of a group that would go to the node to, which may be empty.
-func (n Named) covers(g api.GroupStatus, resource, to string) bool {
-	return slices.Contains(n.Groups, g.Name) || slices.Contains(n.Resources, ID(g.Name, resource)) ||
-		slices.Contains(n.Nodes, g.Owner) || slices.Contains(n.Nodes, to)
+func setOf(names []string) map[string]bool {
+	set := map[string]bool{}
+	for _, name := range names {
+		set[name] = true
+	}
+	return set
 }
 
-// Holder returns the group that has a resource before the transition x, which stops the resource. The result differs
-// from the group of x if the resource changes groups.
-func Holder(before api.Status, x api.Transition, resource string) api.GroupStatus {
-	own, _ := before.FindGroup(x.Group)
-	for _, g := range slices.Concat([]api.GroupStatus{own}, before.Groups) {
+// Holders knows which group has each resource before a command.
+type Holders struct {
+	status api.IndexedStatus
+	first  map[string]string // for the name of a resource, the first group that has such a resource and an owner
+}
+
+// NewHolders returns the holders in the status before a command.
+func NewHolders(before *api.Status) Holders {
+	h := Holders{status: before.Indexed(), first: map[string]string{}}
+	for _, g := range slices.Backward(before.Groups) {
+		if g.Owner == "" {
+			continue
+		}
+		for _, r := range g.Resources {
+			h.first[r.Name] = g.Name
+		}
+	}
+	return h
+}
+
+// Of returns the group that has a resource before the transition x, which stops the resource. The result differs from
+// the group of x if the resource changes groups.
+func (h Holders) Of(x api.Transition, resource string) api.GroupStatus {
+	for _, name := range []string{x.Group, h.first[resource]} {
+		g, _ := h.status.FindGroup(name)
 		if _, has := findResource(g, resource); has && g.Owner != "" {
 			return g
 		}
@@ -127,9 +172,9 @@ func Warning(stops []Stop) string {
 	if len(stops) == 0 {
 		return ""
 	}
-	text := "This would stop running resources that the command does not name:"
+	lines := []string{"This would stop running resources that the command does not name:"}
 	for _, stop := range stops {
-		text += "\n  " + stop.String()
+		lines = append(lines, stop.String())
 	}
-	return text
+	return strings.Join(lines, "\n  ")
 }

@@ -12,9 +12,10 @@ import (
 // FindEmptied returns the predicted stops of primaries that can empty tables. Tables whose problem is acknowledged do not
 // count. before is the status without the command.
 func FindEmptied(before api.Status, changes []api.Transition) (stops []Stop) {
+	holders := NewHolders(&before)
 	for _, x := range changes {
 		for _, resource := range x.Stops {
-			g := Holder(before, x, resource)
+			g := holders.Of(x, resource)
 			if g.Database == nil || g.Database.Resource != resource || !mayBeServing(before, g, resource) {
 				continue
 			}

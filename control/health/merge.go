@@ -13,45 +13,60 @@ import (
 // that 200 consequences do not hide their cause. A Verdict lists the problems one by one, for programs. The order is
 // preserved.
 func Merge(problems []problem.Problem) []problem.Problem {
-	var sets [][]problem.Problem
+	var sets []*problemSet
+	byKind := map[kindOfSet][]*problemSet{}
 	for _, p := range joinParts(problems) {
-		if i := findSet(sets, p); i >= 0 {
-			sets[i] = append(sets[i], p)
-		} else {
-			sets = append(sets, []problem.Problem{p})
+		kind := kindOfSet{plural: p.Plural, level: p.Level, ofGroups: p.Group != ""}
+		set := findSet(byKind[kind], p)
+		if set == nil {
+			set = &problemSet{names: map[string]bool{}}
+			sets = append(sets, set)
+			byKind[kind] = append(byKind[kind], set)
 		}
+		set.problems = append(set.problems, p)
+		set.names[nameOf(p)] = true
 	}
 	merged := make([]problem.Problem, len(sets))
 	for i, set := range sets {
-		merged[i] = combine(set)
+		merged[i] = combine(set.problems)
 	}
 	return merged
 }
 
-// findSet returns the index of the set that p joins, or -1. Groups with different causes need different fixes, so
-// they stay apart until there are too many.
-func findSet(sets [][]problem.Problem, p problem.Problem) int {
+// problemSet has the problems that are listed as one.
+type problemSet struct {
+	problems []problem.Problem
+	names    map[string]bool // of their groups or nodes
+}
+
+// kindOfSet is what the problems of a set have in common.
+type kindOfSet struct {
+	plural   string
+	level    problem.Level
+	ofGroups bool
+}
+
+// findSet returns the one of the sets of its kind that p joins, or nil. Groups with different causes need different
+// fixes, so they stay apart until there are too many.
+func findSet(sets []*problemSet, p problem.Problem) *problemSet {
 	if p.Plural == "" {
-		return -1
+		return nil
 	}
-	hasSameName := func(other problem.Problem) bool { return nameOf(other) == nameOf(p) }
-	var similar []int
-	for i, set := range sets {
-		last := set[len(set)-1]
-		sameKind := last.Plural == p.Plural && last.Level == p.Level && (last.Group == "") == (p.Group == "")
-		if !sameKind || slices.ContainsFunc(set, hasSameName) {
+	var similar []*problemSet
+	for _, set := range sets {
+		if set.names[nameOf(p)] {
 			continue
 		}
-		sameCause := set[0].Cause == p.Cause && set[0].Output == p.Output
+		sameCause := set.problems[0].Cause == p.Cause && set.problems[0].Output == p.Output
 		if sameCause || p.Group == "" {
-			return i
+			return set
 		}
-		similar = append(similar, i)
+		similar = append(similar, set)
 	}
 	if len(similar) > maxListed {
 		return similar[maxListed]
 	}
-	return -1
+	return nil
 }
 
 // joinParts combines the problems that share a headline: a check that fails on several nodes, or the servers of a

@@ -48,8 +48,10 @@ func truncate(all []string) []string {
 // lines joins texts with newlines. It omits empty and repeated lines.
 func lines(texts ...string) string {
 	var all []string
+	seen := map[string]bool{}
 	for line := range strings.SplitSeq(strings.Join(texts, "\n"), "\n") {
-		if line != "" && !slices.Contains(all, line) {
+		if line != "" && !seen[line] {
+			seen[line] = true
 			all = append(all, line)
 		}
 	}

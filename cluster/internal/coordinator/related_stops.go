@@ -12,7 +12,7 @@ import (
 // checkRelatedStops refuses a configuration that would stop resources of a running group, if apart or after connects that
 // group to another in the active or in the new configuration. The order of such stops and the nodes of the following starts
 // would depend on both configurations at once. An operator's stop and start each follow only one of them.
-func (c *Coordinator) checkRelatedStops(req *api.Request) *api.RequestResult {
+func (c *Coordinator) checkRelatedStops(req *api.Request, preview func() []api.Transition) *api.RequestResult {
 	s := c.log.State
 	relatedNow, relatedNext := s.Config.RelatedGroups(), req.Config.RelatedGroups()
 	if len(relatedNow)+len(relatedNext) == 0 {
@@ -20,17 +20,18 @@ func (c *Coordinator) checkRelatedStops(req *api.Request) *api.RequestResult {
 	}
 	scope := s.ScopeOf(req.Config)
 	interrupted := map[string]bool{} // by the names in the new configuration, and those of removed groups
-	for _, x := range c.predictor.Preview(c.Rules(), req) {
+	for _, x := range preview() {
 		interrupted[x.Group] = interrupted[x.Group] || len(x.Stops) > 0
 	}
 
+	heirsOf := scope.Heirs(req.Config)
 	var refused []string
 	for _, g := range s.OrderedGroups() {
 		name := g.Spec.Name
 		if g.Owner == "" || g.Removed() || c.isOut(g.Owner) {
 			continue
 		}
-		heirs := scope.Heirs(name, req.Config)
+		heirs := heirsOf[name]
 		stops := interrupted[name] || slices.ContainsFunc(heirs, func(heir string) bool { return interrupted[heir] })
 		related := relatedNow[name] || slices.ContainsFunc(heirs, func(heir string) bool { return relatedNext[heir] })
 		if stops && related {
@@ -42,14 +43,14 @@ func (c *Coordinator) checkRelatedStops(req *api.Request) *api.RequestResult {
 	}
 	return state.Refuse(api.CodeUnsatisfied, "nothing was changed, because the change would stop resources of %s, "+
 		`and a group that "apart" or "after" connects to another must be stopped for such a change: %s`,
-		phrase.And(refused), describeStopAndStart(refused, scope, req.Config))
+		phrase.And(refused), describeStopAndStart(refused, scope, heirsOf))
 }
 
 // describeStopAndStart returns the commands that make a change while the given groups are stopped. A group that is merged
 // with one of them has to stop too, because the merged group is either stopped or started as a whole.
-func describeStopAndStart(groups []string, scope state.Scope, next *config.Cluster) string {
+func describeStopAndStart(groups []string, scope state.Scope, heirsOf map[string][]string) string {
 	mergedWith := func(name string) (others []string) {
-		for _, heir := range scope.Heirs(name, next) {
+		for _, heir := range heirsOf[name] {
 			others = append(others, scope.Groups[heir].Origins...)
 		}
 		return others
@@ -57,7 +58,7 @@ func describeStopAndStart(groups []string, scope state.Scope, next *config.Clust
 	stop := slices.Concat(groups, config.Reachable(mergedWith, groups...))
 	var start []string
 	for _, name := range stop {
-		start = append(start, scope.Heirs(name, next)...)
+		start = append(start, heirsOf[name]...)
 	}
 	slices.Sort(start)
 

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"haven/cluster/api"
@@ -203,12 +204,13 @@ func (c *Coordinator) checkConfig(req *api.Request) *api.RequestResult {
 	if res := c.checkScope(req); res != nil {
 		return res
 	}
-	if res := c.checkRelatedStops(req); res != nil {
+	preview := sync.OnceValue(func() []api.Transition { return c.predictor.Preview(c.Rules(), req) }) // it copies the whole state
+	if res := c.checkRelatedStops(req, preview); res != nil {
 		return res
 	}
 
 	if req.DryRun {
-		return &api.RequestResult{Text: "this is what would change", Changes: c.predictor.Preview(c.Rules(), req)}
+		return &api.RequestResult{Text: "this is what would change", Changes: preview()}
 	}
 	return c.checkGroupsKeepNodes(req)
 }

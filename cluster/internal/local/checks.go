@@ -61,10 +61,11 @@ func (ln *Node) runsCheck(name string) bool {
 // configuredChecks returns the results of the checks that are still configured.
 func (ln *Node) configuredChecks() []protocol.CheckReport {
 	cfg := ln.consensus.Config()
-	return slices.DeleteFunc(slices.Clone(ln.checks), func(r protocol.CheckReport) bool {
-		_, configured := cfg.ServiceCheck(r.Check)
-		return !configured
-	})
+	configured := make(map[string]bool, len(cfg.Checks))
+	for i := range cfg.Checks {
+		configured[cfg.Checks[i].Name] = true
+	}
+	return slices.DeleteFunc(slices.Clone(ln.checks), func(r protocol.CheckReport) bool { return !configured[r.Check] })
 }
 
 // strictCheckUnmet reports whether a strict check of the group has not passed on this node. The node keeps its

@@ -33,14 +33,17 @@ func (sc Scope) Regroups(name string) bool {
 	return ok
 }
 
-// Heirs returns the groups of the next configuration that have the name or resources of an old group.
-func (sc Scope) Heirs(old string, next *config.Cluster) (names []string) {
+// Heirs returns, for each old group, the groups of the next configuration that have its name or its resources.
+func (sc Scope) Heirs(next *config.Cluster) map[string][]string {
+	heirs := map[string][]string{}
 	for _, def := range next.Groups {
-		if def.Name == old || slices.Contains(sc.Groups[def.Name].Origins, old) {
-			names = append(names, def.Name)
+		origins := append([]string{def.Name}, sc.Groups[def.Name].Origins...)
+		slices.Sort(origins)
+		for _, old := range slices.Compact(origins) {
+			heirs[old] = append(heirs[old], def.Name)
 		}
 	}
-	return names
+	return heirs
 }
 
 // Stops returns the resources that the owner of a group must stop before the activation, in start order. The result all

@@ -6,6 +6,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/coordinator"
 	"haven/cluster/internal/state"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -68,37 +69,55 @@ func (rep *Reporter) describeLoggedNode(out *api.NodeStatus, ns *state.Node) {
 // checkStatuses returns the check results of all nodes on the coordinator, and only the local
 // ones elsewhere.
 func (rep *Reporter) checkStatuses(cfg *config.Cluster) []api.CheckStatus {
+	if len(cfg.Checks) == 0 {
+		return nil
+	}
+	runs := make([]func(*config.ServiceCheck) bool, len(cfg.Nodes))
+	results := make([]map[string]protocol.CheckReport, len(cfg.Nodes))
+	for i, n := range cfg.Nodes {
+		runs[i] = cfg.CheckFilter(n.Name)
+		results[i] = rep.checkResults(n.Name)
+	}
+
 	var all []api.CheckStatus
-	for _, check := range cfg.Checks {
-		for _, n := range cfg.Nodes {
-			if !cfg.RunsCheck(n.Name, check.Name) {
+	for j := range cfg.Checks {
+		check := &cfg.Checks[j]
+		for i, n := range cfg.Nodes {
+			if !runs[i](check) {
 				continue
 			}
 			st := api.CheckStatus{Name: check.Name, Node: n.Name, State: api.CheckUnknown, Everywhere: check.Everywhere}
 			if check.Type == config.CheckReplica {
 				st.Group = check.Subject
 			}
-			reports := rep.local.CheckReports()
-			if rep.consensus.Active() {
-				reports = rep.coordinator.CheckReports(n.Name)
-			} else if n.Name != rep.step.Self {
-				reports = nil
-			}
-			for _, r := range reports {
-				if r.Check == check.Name {
-					st.State = api.CheckFailed
-					st.Reason = r.Reason
-					st.Output = r.Output
-					st.Since = r.Since
-					if r.OK {
-						st.State = api.CheckOK
-					}
+			if r, isReported := results[i][check.Name]; isReported {
+				st.State = api.CheckFailed
+				st.Reason = r.Reason
+				st.Output = r.Output
+				st.Since = r.Since
+				if r.OK {
+					st.State = api.CheckOK
 				}
 			}
 			all = append(all, st)
 		}
 	}
 	return all
+}
+
+// checkResults returns what this node knows of a node's checks, by their names.
+func (rep *Reporter) checkResults(node string) map[string]protocol.CheckReport {
+	reports := rep.local.CheckReports()
+	if rep.consensus.Active() {
+		reports = rep.coordinator.CheckReports(node)
+	} else if node != rep.step.Self {
+		reports = nil
+	}
+	results := make(map[string]protocol.CheckReport, len(reports))
+	for _, r := range reports {
+		results[r.Check] = r
+	}
+	return results
 }
 
 // fencingStatus returns the unfinished fencing of a node, or nil.

@@ -72,11 +72,12 @@ func (r groupRecords) expire(c *config.Cluster) (expired []string) {
 	if c == nil {
 		return nil
 	}
+	positions := c.GroupIndexes()
 	for group, record := range r {
 		if record.held {
 			continue
 		}
-		_, configured := c.Group(group)
+		_, configured := positions[group]
 		r[group] = groupRecord{deleted: !configured}
 		if record.deleted && !configured {
 			expired = append(expired, group)

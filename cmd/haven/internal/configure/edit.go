@@ -144,8 +144,9 @@ func redefinedGroups(c *config.Cluster, text string) (names []string) {
 	if err != nil {
 		return nil // the daemon reports the error
 	}
+	active := c.Indexed()
 	for _, g := range next.Cluster.Groups {
-		if old, ok := c.Group(g.Name); ok && old.Text != g.Text {
+		if old, ok := active.Group(g.Name); ok && old.Text != g.Text {
 			names = append(names, g.Name)
 		}
 	}

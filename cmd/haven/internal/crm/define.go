@@ -80,9 +80,10 @@ func defineInCluster(env *cli.Env, s *api.Status, text string, args []string) (c
 // The converter avoids that where a file can, but a ban, a move or a failing check may leave the cluster no other
 // choice.
 func checkAnchor(before api.Status, predicted []api.Transition, made pacemaker.Definition) error {
+	holders := bystander.NewHolders(&before)
 	for _, x := range predicted {
 		for _, resource := range x.Stops {
-			g := bystander.Holder(before, x, resource)
+			g := holders.Of(x, resource)
 			restartsInPlace := func(y api.Transition) bool { return y.To == g.Owner && slices.Contains(y.Starts, resource) }
 			if g.Name == made.Anchor && !slices.ContainsFunc(predicted, restartsInPlace) {
 				return cli.Errorf(api.CodeUnsafe, "a colocation should move only the dependent resource, but this one would take %s off %s: "+

@@ -95,11 +95,15 @@ func (found *inspected) add(node string, request Inspection, f Findings) {
 			Fix:      "correct [nodes], or give the node its new address first",
 		})
 	}
+	byGroup := map[string]problem.List{}
+	for _, p := range f.Problems {
+		byGroup[p.Group] = append(byGroup[p.Group], p)
+	}
 	for _, g := range request.Groups {
 		if !slices.Contains(g.Nodes, node) {
 			continue
 		}
-		own := slices.DeleteFunc(slices.Clone(f.Problems), func(p problem.Problem) bool { return p.Group != g.Name })
+		own := byGroup[g.Name]
 		missing, _ := agents.First(own, agents.MissingPrerequisite)
 		unstartable, _ := agents.First(own, agents.Unstartable)
 		found.missing[g.Name][node] = missing.Headline
@@ -129,9 +133,13 @@ func inspections(old, next *config.Cluster, diff []config.Change) (all []Inspect
 		}
 	}
 
+	changed := map[string]bool{}
+	for _, c := range diff {
+		changed[c.Group] = true
+	}
 	size := 0
 	for _, g := range next.Groups {
-		if !slices.ContainsFunc(diff, func(c config.Change) bool { return c.Group == g.Name }) {
+		if !changed[g.Name] {
 			continue
 		}
 		if size >= inspectLimit {
@@ -175,6 +183,8 @@ func (v *Vetter) HandleInspect(ctx context.Context, r rpc.Request) rpc.Reply {
 	if !v.Listen.Address.IsValid() { // with --listen, the address in [nodes] need not be on this machine
 		f.NoAddress = startup.MissingAddresses(request.Addresses[node])
 	}
+	active := indexConfig(&v.View.Active().Config)
+	status := cmp.Or(v.View.Status(), new(api.Status)).Indexed()
 	for _, g := range request.Groups {
 		if !slices.Contains(g.Nodes, node) {
 			continue
@@ -182,19 +192,17 @@ func (v *Vetter) HandleInspect(ctx context.Context, r rpc.Request) rpc.Reply {
 		if text := v.Manager.MissingPrerequisite(ctx, g); text != "" {
 			f.Problems = append(f.Problems, agents.Lack(g.Name, node, text))
 		}
-		f.Problems = append(f.Problems, v.predictStart(ctx, g)...)
+		f.Problems = append(f.Problems, v.predictStart(ctx, active, status, g)...)
 	}
 	return rpc.Reply{Text: peers.JSON(f)}
 }
 
 // predictStart returns why the resources of g that are new to this node would not start on this node, or must not be
 // added.
-func (v *Vetter) predictStart(ctx context.Context, g config.Group) (found problem.List) {
-	active := &v.View.Active().Config
-	status := v.View.Status()
+func (v *Vetter) predictStart(ctx context.Context, active indexedConfig, status api.IndexedStatus, g config.Group) (found problem.List) {
 	var pending []config.Resource
 	for _, r := range g.Resources {
-		was, _, isOld := origin(active, g.Name, r)
+		was, _, isOld := active.origin(g.Name, r)
 		isKnown := isOld && slices.Contains(was.Nodes, v.Node)
 		if !isKnown {
 			for _, p := range v.Manager.PredictStart(ctx, g.Name, r, pending) {
@@ -208,7 +216,7 @@ func (v *Vetter) predictStart(ctx context.Context, g config.Group) (found proble
 		}
 		// A running resource is not pending, because the owner already has whatever the resource provides. If that is
 		// not enough for a start on the owner, it is not enough on a standby either.
-		isRunning := status != nil && slices.Contains(g.Nodes, activeOwner(status, was.Name))
+		isRunning := slices.Contains(g.Nodes, activeOwner(status, was.Name))
 		if !isKnown || !isRunning {
 			pending = append(pending, r)
 		}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"haven/cluster/api"
 	"haven/config"
 	"haven/problem"
 )
@@ -29,7 +30,7 @@ func TestARestartIsAnnouncedUnlessTheResourceIsAdopted(t *testing.T) {
 		"in an existing group":   {group(nil, address), group(nil, server, address), "n1", restart, 0},
 	} {
 		var v Verdict
-		v.addRestart(c.old, c.next, problem.Problem{
+		v.addRestart(newChange(new(api.Status), c.old, c.next), problem.Problem{
 			Subject: problem.Subject{Group: "db", Resource: "server", Node: c.node}, Headline: "the server", Impact: "empties carts",
 		}, name == "in standby")
 		if strings.Join(v.Withdrawn, "") != c.withdrawn || len(v.Warnings) != c.warnings {

@@ -34,12 +34,12 @@ type trialCheck struct {
 	Earlier  []config.Resource `json:"earlier,omitempty"` // the running resources before Resource
 }
 
-// add adds what has to be tried before g, of the configuration next, is applied.
-func (t *trial) add(s *api.Status, p protection, old, next *config.Cluster, g config.Group) {
+// add adds what has to be tried before g, a group of the new configuration, is applied.
+func (t *trial) add(c change, p protection, g config.Group) {
 	owner, was := p.tester, p.was
 	added := config.Group{Name: g.Name, Nodes: []string{owner}}
 	for _, r := range g.Resources {
-		if a, ok := r.ServiceAddress(); ok && !slices.Contains(was.Addresses(), a) && !hasAddress(old, a) {
+		if a, ok := r.ServiceAddress(); ok && !hasAddress(c.old.Indexed, a) {
 			added.Resources = append(added.Resources, r)
 		}
 	}
@@ -55,38 +55,34 @@ func (t *trial) add(s *api.Status, p protection, old, next *config.Cluster, g co
 		if r.Check == nil || !canProbe(r.Check.Address) {
 			continue
 		}
-		if check, isChanged := changedCheck(old, next, g, r); isChanged && activeOwner(s, check.Group) == owner {
+		if check, isChanged := changedCheck(c, g, r); isChanged && activeOwner(c.status, check.Group) == owner {
 			t.Checks = append(t.Checks, check)
 		}
 	}
 	for _, need := range g.Needs {
-		if check := neededProbe(owner, old, next, was, need); check != nil && canProbe(check.Address) {
+		if check := neededProbe(owner, c.old.Cluster, c.next.Cluster, was, need); check != nil && canProbe(check.Address) {
 			t.Checks = append(t.Checks, trialCheck{Name: "check " + need.Check, Group: was.Name, Resource: config.Resource{Check: check}})
 		}
 	}
 }
 
 // hasAddress reports whether a group of c has the virtual IP.
-func hasAddress(c *config.Cluster, a netip.Addr) bool {
-	for i := range c.Groups {
-		if slices.Contains(c.Groups[i].Addresses(), a) {
-			return true
-		}
-	}
-	return false
+func hasAddress(c config.Indexed, a netip.Addr) bool {
+	_, found := c.GroupWithAddress(a)
+	return found
 }
 
 // changedCheck returns the trial for the check of r, a resource of g, if r exists already and its check is new or
 // has changed. A check without an address of its own also changes when the virtual IP that it probes ends up in
 // another group than r.
-func changedCheck(old, next *config.Cluster, g config.Group, r config.Resource) (check trialCheck, isChanged bool) {
-	was, i, ok := origin(old, g.Name, r)
+func changedCheck(c change, g config.Group, r config.Resource) (check trialCheck, isChanged bool) {
+	was, i, ok := c.old.origin(g.Name, r)
 	if !ok {
 		return trialCheck{}, false
 	}
 	isSplitOff := func(earlier config.Resource) bool {
 		a, isAddress := earlier.ServiceAddress()
-		return isAddress && hasAddress(next, a) && !slices.Contains(g.Addresses(), a)
+		return isAddress && hasAddress(c.next, a) && !slices.Contains(g.Addresses(), a)
 	}
 	earlier := slices.DeleteFunc(slices.Clone(was.Resources[:i]), isSplitOff)
 	check = trialCheck{Name: "the check of " + r.Name, Group: was.Name, Resource: r, Earlier: earlier}

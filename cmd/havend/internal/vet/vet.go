@@ -91,10 +91,11 @@ type Verdict struct {
 // and must not stop a service with a typo.
 func (v *Vetter) Vet(ctx context.Context, old, next *config.Cluster, diff []config.Change, force bool) Verdict {
 	found := v.inspect(ctx, old, next, diff)
-	verdict := Verdict{Objections: v.object(ctx, old, next, found, force), Missing: found.missingDependencies()}
+	c := newChange(v.View.Status(), old, next)
+	verdict := Verdict{Objections: v.object(ctx, c, found, force), Missing: found.missingDependencies()}
 	for _, p := range found.serving {
-		node, _ := v.View.Status().FindNode(p.Node)
-		verdict.addRestart(old, next, p, node.Standby)
+		node, _ := c.status.FindNode(p.Node)
+		verdict.addRestart(c, p, node.Standby)
 	}
 	return verdict
 }
@@ -102,9 +103,9 @@ func (v *Vetter) Vet(ctx context.Context, old, next *config.Cluster, diff []conf
 // addRestart announces the restart of a resource that is in use, unless the resource will be adopted. An adoption
 // requires that the group is new, and that nothing has to start before the resource. On a node other than the first, an
 // adoption depends on the other nodes.
-func (v *Verdict) addRestart(old, next *config.Cluster, p problem.Problem, inStandby bool) {
-	g, _ := next.Group(p.Group)
-	_, existed := old.Group(p.Group)
+func (v *Verdict) addRestart(c change, p problem.Problem, inStandby bool) {
+	g, _ := c.next.Group(p.Group)
+	_, existed := c.old.Group(p.Group)
 	effect := ""
 	if p.Impact != "" {
 		effect = ", which " + p.Impact
@@ -125,7 +126,7 @@ func (v *Verdict) addRestart(old, next *config.Cluster, p problem.Problem, inSta
 
 // Withdrawals returns what clients would lose by the change from old to next.
 func (v *Vetter) Withdrawals(old, next *config.Cluster) []string {
-	status := v.View.Status()
+	status := v.View.Status().Indexed()
 	if v.Witness || status.Index == 0 { // a witness changes nothing, and a cluster that has not formed has no clients
 		return nil
 	}
@@ -157,40 +158,39 @@ func Unconfirmed(withdrawn []string, stops []bystander.Stop) problem.List {
 }
 
 // object returns the objections that follow from the inspection, or else from the owners' trials.
-func (v *Vetter) object(ctx context.Context, old, next *config.Cluster, found inspected, force bool) problem.List {
+func (v *Vetter) object(ctx context.Context, c change, found inspected, force bool) problem.List {
 	if len(found.objections) > 0 {
 		return found.objections
 	}
 
-	status := v.View.Status()
 	var objections problem.List
 	trials := map[string]*trial{} // by owner
-	protected := protectedGroups(status, old, next)
-	for _, g := range next.Groups {
+	protected := c.protectedGroups()
+	for _, g := range c.next.Groups {
 		obstacles, asked := found.obstacles[g.Name]
 		p, isProtected := protected[g.Name]
 		if !isProtected {
-			was, _ := old.Group(g.Name)
+			was, _ := c.old.Group(g.Name)
 			if len(g.After) > 0 {
 				// The groups in g.After may provide what a start needs, such as a subnet.
 				obstacles = found.missing[g.Name]
 			}
-			if asked && !force && mayBecomeUnrunnable(next, was, g, "") {
-				objections = append(objections, whyUnrunnable(status, g, obstacles, nil)...)
+			if asked && !force && mayBecomeUnrunnable(c.next.Cluster, was, g, "") {
+				objections = append(objections, whyUnrunnable(c.status, g, obstacles, nil)...)
 			}
 			continue
 		}
 
-		if asked && mayBecomeUnrunnable(next, p.was, g, p.owner) {
-			objections = append(objections, whyUnrunnable(status, g, obstacles, &p)...)
+		if asked && mayBecomeUnrunnable(c.next.Cluster, p.was, g, p.owner) {
+			objections = append(objections, whyUnrunnable(c.status, g, obstacles, &p)...)
 		}
-		objections = append(objections, whyTimeoutsTooShort(old, p.was, g)...)
-		objections = append(objections, whyLeftWaiting(status, p, g, found)...)
+		objections = append(objections, whyTimeoutsTooShort(c.old, p.was, g)...)
+		objections = append(objections, whyLeftWaiting(c.status, p, g, found)...)
 		if p.tester != "" {
 			if trials[p.tester] == nil {
 				trials[p.tester] = new(trial)
 			}
-			trials[p.tester].add(status, p, old, next, g)
+			trials[p.tester].add(c, p, g)
 		}
 	}
 	if len(objections) > 0 {
@@ -209,12 +209,13 @@ type protection struct {
 // protectedGroups returns the groups of next that a service depends on: those that are running or only suspended by a
 // stop of the cluster, new groups that take over resources from such groups, and every group that a protected group
 // runs after.
-func protectedGroups(s *api.Status, old, next *config.Cluster) map[string]protection {
+func (c change) protectedGroups() map[string]protection {
 	protected := map[string]protection{}
 	var queue []config.Group
-	for _, g := range next.Groups {
-		if was, ok := predecessor(s, old, next, g); ok {
-			owner := activeOwner(s, was.Name)
+	released := c.releasedServices()
+	for _, g := range c.next.Groups {
+		if was, ok := c.predecessor(g, released); ok {
+			owner := activeOwner(c.status, was.Name)
 			protected[g.Name] = protection{was: was, owner: owner, tester: owner}
 			queue = append(queue, g)
 		}
@@ -222,13 +223,13 @@ func protectedGroups(s *api.Status, old, next *config.Cluster) map[string]protec
 	for i := 0; i < len(queue); i++ {
 		dependent := queue[i]
 		for _, name := range dependent.After {
-			was, _ := old.Group(name)
-			first, _ := s.FindGroup(name)
+			was, _ := c.old.Group(name)
+			first, _ := c.status.FindGroup(name)
 			_, isProtected := protected[name]
-			if isProtected || !s.IsManaged(first, "") {
+			if isProtected || !c.status.IsManaged(first, "") {
 				continue
 			}
-			g, _ := next.Group(name)
+			g, _ := c.next.Group(name)
 			protected[name] = protection{was: was, tester: protected[dependent.Name].tester}
 			queue = append(queue, g)
 		}
@@ -236,35 +237,47 @@ func protectedGroups(s *api.Status, old, next *config.Cluster) map[string]protec
 	return protected
 }
 
-// predecessor returns the group in service that g replaces, if any. That is the group of the same name, or else
-// one that g takes a resource from.
-func predecessor(s *api.Status, old, next *config.Cluster, g config.Group) (config.Group, bool) {
-	if was, exists := old.Group(g.Name); exists && isInService(s, g.Name) {
+// releasedServices returns the services that groups in service give up, by their ServiceKey. The value is the position
+// of the first such group in the old configuration.
+func (c change) releasedServices() map[string]int {
+	released := map[string]int{}
+	for i, was := range slices.Backward(c.old.Groups) {
+		remains, _ := c.next.Group(was.Name)
+		for _, r := range was.Resources {
+			if !hasService(remains, r) && isInService(c.status, was.Name) {
+				released[r.ServiceKey()] = i
+			}
+		}
+	}
+	return released
+}
+
+// predecessor returns the group in service that g replaces, if any. That is the group of the same name, or else the
+// first one that g takes a resource from. released is the result of releasedServices.
+func (c change) predecessor(g config.Group, released map[string]int) (config.Group, bool) {
+	if was, exists := c.old.Group(g.Name); exists && isInService(c.status, g.Name) {
 		return was, true
 	}
-	for _, was := range old.Groups {
-		isTaken := func(r config.Resource) bool {
-			if !hasService(g, r) {
-				return false
-			}
-			remains, _ := next.Group(was.Name)
-			return !hasService(remains, r)
-		}
-		if slices.ContainsFunc(was.Resources, isTaken) && isInService(s, was.Name) {
-			return was, true
+	var donors []int
+	for _, r := range g.Resources {
+		if i, isTaken := released[r.ServiceKey()]; isTaken {
+			donors = append(donors, i)
 		}
 	}
-	return config.Group{}, false
+	if len(donors) == 0 {
+		return config.Group{}, false
+	}
+	return c.old.Groups[slices.Min(donors)], true
 }
 
 // isInService reports whether a group is running, or will be expected to when the cluster is started again.
-func isInService(s *api.Status, group string) bool {
+func isInService(s api.IndexedStatus, group string) bool {
 	g, _ := s.FindGroup(group)
 	return activeOwner(s, group) != "" || g.Suspended && s.IsManaged(g, "")
 }
 
 // whyLeftWaiting objects if a running group is to run after one that is down, and that the change does not bring up.
-func whyLeftWaiting(s *api.Status, p protection, g config.Group, found inspected) (objections problem.List) {
+func whyLeftWaiting(s api.IndexedStatus, p protection, g config.Group, found inspected) (objections problem.List) {
 	if p.owner == "" {
 		return nil
 	}
@@ -290,10 +303,10 @@ func whyLeftWaiting(s *api.Status, p protection, g config.Group, found inspected
 const minTimeout = 500 * time.Millisecond
 
 // whyTimeoutsTooShort objects to new timeouts by which a healthy resource would fail, as after "20ms" for "20s".
-func whyTimeoutsTooShort(old *config.Cluster, was, g config.Group) (objections problem.List) {
+func whyTimeoutsTooShort(old indexedConfig, was, g config.Group) (objections problem.List) {
 	for _, r := range g.Resources {
 		var before config.Resource
-		if from, i, ok := origin(old, g.Name, r); ok {
+		if from, i, ok := old.origin(g.Name, r); ok {
 			before = from.Resources[i]
 		} else if i := slices.IndexFunc(was.Resources, func(x config.Resource) bool { return x.Name == r.Name }); i >= 0 {
 			before = was.Resources[i]
@@ -334,7 +347,7 @@ func mayBecomeUnrunnable(next *config.Cluster, was, g config.Group, owner string
 
 // activeOwner returns the node on which a change of the group would disturb a running service, or "". In maintenance a
 // change disturbs nothing, which lets an operator apply a change first and prepare the nodes afterwards.
-func activeOwner(s *api.Status, group string) string {
+func activeOwner(s api.IndexedStatus, group string) string {
 	g, _ := s.FindGroup(group)
 	if !g.Wanted || !s.IsManaged(g, "") {
 		return ""
@@ -342,24 +355,7 @@ func activeOwner(s *api.Status, group string) string {
 	return g.Owner
 }
 
-// origin returns the group of old that has r, a resource of the named group in a new configuration, and the position of r
-// in it. ok is false if the resource is new.
-func origin(old *config.Cluster, group string, r config.Resource) (from config.Group, position int, ok bool) {
-	same, _ := old.Group(group)
-	isSame := func(x config.Resource) bool { return isSameService(x, r) }
-	if i := slices.IndexFunc(same.Resources, isSame); i >= 0 {
-		return same, i, true
-	}
-	for _, g := range old.Groups {
-		if i := slices.IndexFunc(g.Resources, isSame); i >= 0 {
-			return g, i, true
-		}
-	}
-	return config.Group{}, 0, false
-}
-
-// isSameService reports whether a and b define the same service, which then keeps running when one definition replaces
-// the other. The names do not count, because they depend on the rest of the line.
+// isSameService reports whether a and b have the same ServiceKey, without building the keys.
 func isSameService(a, b config.Resource) bool {
 	return a.Agent == b.Agent && slices.Equal(a.Args, b.Args) && maps.Equal(a.Params, b.Params)
 }
@@ -387,7 +383,7 @@ func isSameProbe(a, b *config.ResourceCheck) bool {
 
 // whyUnrunnable objects to a group that no node can run. missing has the answers of the nodes. For a stopped group, a
 // silent node is assumed to be able to run it. A running group, for which p is not nil, needs an answer.
-func whyUnrunnable(s *api.Status, g config.Group, missing map[string]string, p *protection) problem.List {
+func whyUnrunnable(s api.IndexedStatus, g config.Group, missing map[string]string, p *protection) problem.List {
 	var causes []string
 	for _, node := range g.Nodes {
 		text, answered := missing[node]
@@ -426,7 +422,7 @@ func whyUnrunnable(s *api.Status, g config.Group, missing map[string]string, p *
 }
 
 // whyExcluded returns why a node cannot take over a group, whatever the group's definition, or "".
-func whyExcluded(s *api.Status, group, node string) string {
+func whyExcluded(s api.IndexedStatus, group, node string) string {
 	switch n, _ := s.FindNode(node); {
 	case n.Standby:
 		return node + " is in standby"
@@ -450,7 +446,7 @@ var lastingReasons = []placement.ReasonCode{
 
 // WarnOfUsedAddresses warns of the virtual IPs of groups that are not running, if another host has them.
 func (v *Vetter) WarnOfUsedAddresses(ctx context.Context, old, next *config.Cluster) (warnings problem.List) {
-	status := v.View.Status()
+	status := v.View.Status().Indexed()
 	isRunning := func(g config.Group) bool { return activeOwner(status, g.Name) != "" }
 	stopped := &config.Cluster{Groups: slices.DeleteFunc(slices.Clone(next.Groups), isRunning)}
 	for _, p := range v.Manager.Duplicates(ctx, old, stopped) {

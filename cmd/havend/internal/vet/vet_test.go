@@ -47,7 +47,7 @@ func TestVetProtectsARunningGroup(t *testing.T) {
 		nodes := []config.Node{{Name: "n1"}, {Name: "n2"}}
 		old := &config.Cluster{Nodes: nodes, Groups: []config.Group{was}}
 		next := &config.Cluster{Nodes: nodes, Groups: []config.Group{c.next}}
-		objections := v.object(t.Context(), old, next, inspected{obstacles: map[string]map[string]string{"web": c.missing}}, true)
+		objections := v.object(t.Context(), newChange(v.View.Status(), old, next), inspected{obstacles: map[string]map[string]string{"web": c.missing}}, true)
 		if (len(objections) > 0) != c.refused {
 			t.Errorf("%s: %v", c.name, objections)
 		}
@@ -87,7 +87,8 @@ func TestVetProtectsWhatAServiceDependsOn(t *testing.T) {
 		v.View.SetStatus(&api.Status{Groups: []api.GroupStatus{c.web, {Name: "idle"}}})
 		answers := map[string]map[string]string{c.broken: {"n1": "phpp is missing"}}
 		old := &config.Cluster{Groups: []config.Group{web, idle}}
-		got := Describe(v.object(t.Context(), old, &config.Cluster{Groups: c.next}, inspected{missing: answers, obstacles: answers}, true))
+		next := &config.Cluster{Groups: c.next}
+		got := Describe(v.object(t.Context(), newChange(v.View.Status(), old, next), inspected{missing: answers, obstacles: answers}, true))
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
@@ -116,7 +117,8 @@ func TestVetRefusesANewGroupThatCannotStart(t *testing.T) {
 			missing:   map[string]map[string]string{"new": {"n1": "", "n2": ""}},
 			obstacles: map[string]map[string]string{"new": c.obstacles},
 		}
-		objections := v.object(t.Context(), &config.Cluster{}, &config.Cluster{Groups: []config.Group{g}}, found, c.force)
+		next := &config.Cluster{Groups: []config.Group{g}}
+		objections := v.object(t.Context(), newChange(v.View.Status(), &config.Cluster{}, next), found, c.force)
 		if (len(objections) > 0) != c.refused {
 			t.Errorf("%s: %v", c.name, objections)
 		}
@@ -127,7 +129,7 @@ func TestNodesThatLackTheSameThingShareOneCause(t *testing.T) {
 	g := config.Group{Name: "web", Nodes: []string{"n1", "n2", "n3"}}
 	missing := map[string]string{"n1": "ngnix is missing", "n2": "eth1 is missing", "n3": "ngnix is missing"}
 	const want = "on n1 and n3: ngnix is missing\non n2: eth1 is missing"
-	if got := whyUnrunnable(&api.Status{}, g, missing, nil); len(got) != 1 || got[0].Cause != want {
+	if got := whyUnrunnable(new(api.Status).Indexed(), g, missing, nil); len(got) != 1 || got[0].Cause != want {
 		t.Errorf("got %+v, want the cause %q", got, want)
 	}
 }
@@ -157,9 +159,9 @@ func TestTrialOfRegroupedResources(t *testing.T) {
 		{"split from its virtual IP", "n1", []config.Group{group("web", nginx), group("ip", vip)}, []string{"the check of nginx"}},
 	} {
 		status := &api.Status{Groups: []api.GroupStatus{{Name: "web", Owner: "n1", Wanted: true}, {Name: "app", Owner: c.appOwner, Wanted: true}}}
-		next := &config.Cluster{Groups: c.next}
+		change := newChange(status, old, &config.Cluster{Groups: c.next})
 		var got trial
-		got.add(status, protectedGroups(status, old, next)[c.next[0].Name], old, next, c.next[0])
+		got.add(change, change.protectedGroups()[c.next[0].Name], c.next[0])
 		var checks []string
 		for _, check := range got.Checks {
 			checks = append(checks, check.Name)
