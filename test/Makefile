@@ -35,7 +35,7 @@ LEASE ?=            # the NFS lease time in bench-nfs and chaos-nfs, instead of 
 # For the benchmarks
 RUNS ?= 20          # of each measurement; the slower benchmarks have smaller defaults
 SIZES ?= 1,30,250,1000 # numbers of groups; bench-busy takes the largest
-EARLIER ?=          # directories with another version's programs: bench measures their idle cost too
+EARLIER ?=          # directories with another version's programs, which bench (only when idle) and bench-commands measure too
 STARTS ?= 20        # how often bench-busy starts a cluster,
 BUSY ?= 10m         # and how long it watches the last one
 LATE ?= 20s         # how long bench-late measures each time,
@@ -209,6 +209,9 @@ bench-busy: build ../bin/bench ## look for false alarms and expired addresses wi
 
 bench-late: build ../bin/bench ## measure how late heartbeats are (LATE, MANY; with taskset -c 0 on one processor)
 	@cd .. && bin/bench -havend bin/havend -haven bin/haven -late $(strip $(LATE)) -groups $(strip $(MANY))
+
+bench-commands: build ../bin/bench-commands ## time the commands, the page and the metrics with 3 to 3,000 groups (EARLIER=old/bin)
+	@cd .. && bin/bench-commands -programs bin -earlier '$(strip $(EARLIER))'
 
 bench-checks: ../bin/bench-checks ## measure the cost of checking 10,000 servers, beside keepalived and ldirectord if the kernel has IPVS
 	@cd .. && bin/bench-checks -runs $(call default,RUNS,3)
