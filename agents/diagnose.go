@@ -39,7 +39,8 @@ const (
 	// counts. Default timeouts may not be filled in yet.
 	Review
 	// Trial precedes a change that adds the resource. Call.Earlier has only the resources that are yet to start. A
-	// Trial also looks for Unstartable and Serving and, unless Call.Uncontested, probes the network for a Duplicate.
+	// Trial also looks for Unstartable, Serving and NodesOwn and, unless Call.Uncontested, probes the network for a
+	// Duplicate.
 	Trial
 )
 
@@ -84,6 +85,14 @@ var (
 			"it is, Haven restarts it.",
 		Advice: "Read what the restart affects before you confirm the change. If a database server has the data that you want to " +
 			"keep, name its node first in the group's line.",
+	})
+	// NodesOwn has what the node would lose as its Headline, such as "the address 10.0.0.12/24 on eth1 and its routes".
+	// It has a Fix only if the definition does not show that its author knows of this.
+	NodesOwn = problem.Declare("resource-belongs-to-node", problem.Kind{
+		Meaning: "A virtual IP that you are adding is a node's only address in a network. Haven would adopt the address, and " +
+			"remove it with its routes when the group moves or stops.",
+		Advice: "Check the address for a typo. If it is a virtual IP that another program has added, confirm the change. " +
+			"In the file with which a node first starts, confirm it by naming the address's interface.",
 	})
 	Duplicate = problem.Declare("resource-duplicate", problem.Kind{
 		Meaning: "A resource that you are adding is already in use on another machine, such as a virtual IP that another host " +

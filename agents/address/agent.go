@@ -84,6 +84,7 @@ func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem 
 	}
 	if c.Depth == agents.Trial {
 		found = append(found, agents.Finding(agents.Unstartable, a.predictStart(c))...)
+		found = append(found, a.findNodeAddress(c)...)
 	}
 	if c.Depth == agents.Trial && !c.Uncontested {
 		found = append(found, agents.Finding(agents.Duplicate, a.findDuplicate(ctx, c.Resource))...)

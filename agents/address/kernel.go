@@ -37,8 +37,8 @@ func (k kernel) find(x *address) (ours, others []network.Address) {
 		switch {
 		case x.isForeignCopy(l):
 			ours = append(ours, found)
-		case l.Loopback() && !named:
-		// A real server has its director's address on lo.
+		case !named && k.isHiddenCopy(x, found, l):
+		// The copy is another program's.
 		case wrongInterface && config.IsIPv6LinkLocal(x.Addr):
 		// The same link-local address on another link is unrelated.
 		case wrongInterface || wrongMask:

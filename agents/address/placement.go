@@ -102,7 +102,7 @@ func (k kernel) choosePlacement(s Spec, previous placement) (placement, error) {
 		return placement{}, missing
 	case down != nil:
 		return placement{}, checkUp(down)
-	case gateway != nil && !gateway.Loopback() && s.Bits >= 0:
+	case gateway != nil && !gateway.Loopback() && !k.hasSubnetOfCopy(s, gateway) && s.Bits >= 0:
 		return placement{link: gateway}, nil
 	}
 	return placement{}, noSubnetError(s)
@@ -163,7 +163,7 @@ func (k kernel) bestSubnet(s Spec, route network.Route, current *network.Interfa
 		if l == nil {
 			return
 		}
-		selectable := s.Interface == "" && !l.Loopback() && !hasVirtualMAC(l)
+		selectable := s.Interface == "" && !l.Loopback() && !hasVirtualMAC(l) && !k.hasSubnetOfCopy(s, l)
 		if !isCurrent && !selectable {
 			return
 		}

@@ -82,8 +82,11 @@ func (s *Settings) Resume(file *Files, o protocol.Options) (State, error) {
 // the file, and haven init and haven join start the daemon themselves.
 func (s *Settings) LoadFirst() (*Files, error) {
 	file, err := s.Load()
-	if s.HeartbeatDir != "" || err == nil {
-		return file, err
+	if s.HeartbeatDir != "" {
+		return file, err // Heartbeat has run from these files, so they have no typo
+	}
+	if err == nil {
+		return file, file.checkOwnAddresses()
 	}
 	if _, statErr := os.Stat(s.ConfigFile); errors.Is(statErr, fs.ErrNotExist) {
 		return nil, PermanentError{Err: fmt.Errorf("%w; create a cluster with haven init, or join one with haven join", err)}

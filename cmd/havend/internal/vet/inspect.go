@@ -44,6 +44,7 @@ type inspected struct {
 	// obstacles is like missing, but also has the starts that would fail.
 	obstacles map[string]map[string]string
 	serving   problem.List // the new resources that are in use already
+	nodesOwn  problem.List // the new virtual IPs that are a node's own address
 }
 
 func (found inspected) missingDependencies() (all problem.List) {
@@ -112,6 +113,9 @@ func (found *inspected) add(node string, request Inspection, f Findings) {
 			p.Node = node
 			if p.Code == agents.Serving {
 				found.serving = append(found.serving, p)
+			}
+			if p.Code == agents.NodesOwn {
+				found.nodesOwn = append(found.nodesOwn, p)
 			}
 			if p.Level == problem.Crit {
 				p.Cause = fmt.Sprintf("group %s on %s: %s", g.Name, node, cmp.Or(p.Cause, p.Resource))
@@ -198,7 +202,7 @@ func (v *Vetter) HandleInspect(ctx context.Context, r rpc.Request) rpc.Reply {
 }
 
 // predictStart returns why the resources of g that are new to this node would not start on this node, or must not be
-// added.
+// added without a confirmation, or at all.
 func (v *Vetter) predictStart(ctx context.Context, active indexedConfig, status api.IndexedStatus, g config.Group) (found problem.List) {
 	var pending []config.Resource
 	for _, r := range g.Resources {
@@ -209,7 +213,8 @@ func (v *Vetter) predictStart(ctx context.Context, active indexedConfig, status 
 				if p.Code == agents.Unstartable {
 					p.Headline = r.Name + ": " + p.Headline
 				}
-				if p.Code == agents.Unstartable || p.Code == agents.Serving || p.Level == problem.Crit {
+				isNodesOwn := p.Code == agents.NodesOwn && !isVirtualIPOf(v.Node, active.Indexed, r)
+				if p.Code == agents.Unstartable || p.Code == agents.Serving || isNodesOwn || p.Level == problem.Crit {
 					found = append(found, p)
 				}
 			}
@@ -222,4 +227,11 @@ func (v *Vetter) predictStart(ctx context.Context, active indexedConfig, status 
 		}
 	}
 	return found
+}
+
+// isVirtualIPOf reports whether Haven manages the address of r on a node already, perhaps by another definition.
+func isVirtualIPOf(node string, active config.Indexed, r config.Resource) bool {
+	a, _ := r.ServiceAddress()
+	g, _ := active.GroupWithAddress(a)
+	return slices.Contains(g.Nodes, node)
 }

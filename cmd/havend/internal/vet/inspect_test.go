@@ -53,3 +53,18 @@ func TestAnswerOfNode(t *testing.T) {
 		t.Errorf("objections: %v", got)
 	}
 }
+
+// A new definition of a virtual IP needs no confirmation where Haven manages the address already, but does on a node
+// that joins the group.
+func TestVirtualIPOfANode(t *testing.T) {
+	was, _ := config.ParseWord("192.0.2.10/32/dummy0")
+	redefined, _ := config.ParseWord("192.0.2.10/32/dummy0:web")
+	other, _ := config.ParseWord("192.0.2.11/32/dummy0")
+	active := (&config.Cluster{Groups: []config.Group{{Name: "web", Nodes: []string{"n1"}, Resources: []config.Resource{was}}}}).Indexed()
+	if !isVirtualIPOf("n1", active, redefined) {
+		t.Error("the redefined address is unknown on n1")
+	}
+	if isVirtualIPOf("n2", active, redefined) || isVirtualIPOf("n1", active, other) {
+		t.Error("an address that Haven does not manage on the node counts as a virtual IP")
+	}
+}

@@ -97,6 +97,10 @@ func (v *Vetter) Vet(ctx context.Context, old, next *config.Cluster, diff []conf
 		node, _ := c.status.FindNode(p.Node)
 		verdict.addRestart(c, p, node.Standby)
 	}
+	for _, p := range found.nodesOwn {
+		verdict.Withdrawn = append(verdict.Withdrawn, fmt.Sprintf("%s from %s whenever group %s does not run there, "+
+			"although that node has no other address of its own in that network", p.Headline, p.Node, p.Group))
+	}
 	return verdict
 }
 
