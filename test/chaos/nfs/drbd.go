@@ -66,9 +66,8 @@ const plainFile = `file nodes /etc/drbd.d/global_common.conf
 file nodes /etc/drbd.d/r0.res
 	resource r0 {
 		protocol C;
-		disk { on-io-error detach; }
+		disk { on-io-error detach; resync-rate 300M; al-extents 257; }
 		net { after-sb-0pri disconnect; rr-conflict disconnect; }
-		syncer { rate 300M; al-extents 257; }
 		on n1 { device /dev/drbd0; disk /dev/vg0/r0; address 10.77.2.11:7788; meta-disk internal; }
 		on n2 { device /dev/drbd0; disk /dev/vg0/r0; address 10.77.2.12:7788; meta-disk internal; }
 	}
