@@ -47,7 +47,8 @@ func (a *assessment) moveOffPath(ends ...string) string {
 		}
 		switch {
 		case len(movable) == 1:
-			advice = append(advice, fmt.Sprintf("if the clients of %s are affected too: haven resource move %s", node, movable[0]))
+			advice = append(advice, fmt.Sprintf("if the clients of %s are affected too: haven resource move %s",
+				node, phrase.Shell(movable[0])))
 		case len(movable) > 1:
 			advice = append(advice, fmt.Sprintf("if the clients of %s are affected too: haven node standby %[1]s", node))
 		}
