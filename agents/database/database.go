@@ -37,6 +37,7 @@ type database struct {
 	log     *slog.Logger
 
 	unpromotedFile unpromotedFile
+	trust          *introducer
 
 	// changeLock is a semaphore held by whoever changes the server: the reconciler or an operation.
 	changeLock chan struct{}
@@ -105,6 +106,7 @@ func (a *Agent) newDatabase(def definition, r config.Resource) *database {
 		wake:       make(chan struct{}, 1),
 		assigned:   assignment{resource: r},
 	}
+	d.trust = &introducer{database: d}
 	d.disk.writer = cmp.Or[testWriter](a.writer, &disk.Writer{})
 	d.unpromotedFile = unpromotedFile(filepath.Join(a.host.StateDir, def.unit+".unpromoted"))
 	// parseDefinition has validated the name.
@@ -149,7 +151,7 @@ func (d *database) server() serverHandle {
 	}
 	if old.Server == nil || !maps.Equal(old.params, def.params) || !reflect.DeepEqual(old.peers, current.peers) {
 		go closeServer(old.Server)
-		current.Server = d.open(def, current.peers, d.unit, d.password)
+		current.Server = d.open(def, current.peers, d.unit, d.password, d.trust)
 	}
 	d.handle = current
 	return current
@@ -170,7 +172,7 @@ func closeServer(s Server) {
 	}
 }
 
-func (a *Agent) open(def definition, peers []Peer, unit Unit, password func() string) Server {
+func (a *Agent) open(def definition, peers []Peer, unit Unit, password func() string, trust Trust) Server {
 	return def.dialect.Open(Instance{
 		Unit:        def.unit,
 		Params:      def.params,
@@ -178,6 +180,7 @@ func (a *Agent) open(def definition, peers []Peer, unit Unit, password func() st
 		Node:        a.Node,
 		Peers:       peers,
 		Password:    password,
+		Trust:       trust,
 		Root:        a.Root,
 		Dir:         filepath.Join(a.Dir, def.unit),
 		StateDir:    a.host.StateDir,

@@ -6,5 +6,6 @@
 //
 // For each database a reconciler works step by step towards its task (reconciler.go, primary.go, standby.go). Start and
 // Stop interrupt the reconciler (operations.go); Monitor runs concurrently with the reconciler (health.go). A copy or a
-// rewind runs in a process of its own (jobs.go, worker.go).
+// rewind runs in a process of its own (jobs.go, worker.go). The servers learn each other's certificates through their
+// daemons (trust.go).
 package database

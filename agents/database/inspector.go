@@ -120,6 +120,7 @@ func (in *inspector) inspect(ctx context.Context) (result inspected, changed boo
 	found, err := blocking.Call(limited, server.Inspect)
 	err = cmp.Or(err, commitsErr)
 	in.validate(ctx, found.Validation)
+	in.trust.inspect(&found)
 	task := in.assignment()
 	result.received = in.watchReceived(found.Received, task)
 	if task.Primary.IsZero() { // another manager may still run the server
@@ -265,6 +266,9 @@ func unfitFindings(group string, settings []Setting) (findings []problem.Problem
 			f.Cause += " (" + s.describeFix() + ")"
 			f.Fix = replication.PrepareCommand(group)
 			f.Headline = "the server is not prepared for failover"
+			if s.addsCertificate() {
+				f.Headline = noCertificateHeadline
+			}
 			fixable = append(fixable, f)
 			lines = append(lines, s.Line)
 		}

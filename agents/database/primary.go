@@ -2,6 +2,8 @@ package database
 
 import (
 	"context"
+	"net/netip"
+	"reflect"
 	"slices"
 	"time"
 
@@ -24,7 +26,7 @@ const (
 type primaryState struct {
 	serial        uint64 // of the assignment that was last applied
 	index         uint64 // of that assignment's task
-	password      string
+	access        access
 	enforcedAt    time.Time
 	probedAt      time.Time
 	bookmarkedAt  time.Time
@@ -33,6 +35,17 @@ type primaryState struct {
 	replicas      replicaTracker
 	last          replication.Report
 	writeTest     *writeTest // nil unless the loss of a replica is being withheld
+}
+
+// access is what the accounts of a server depend on.
+type access struct {
+	password  string
+	unsecured bool
+	addresses []netip.Addr
+}
+
+func (d *database) currentAccess(server serverHandle) access {
+	return access{d.password(), d.trust.Known(d.Node).Unsecured, admittedAddresses(d.trust, server.peers)}
 }
 
 // lead applies the task's WaitFor and polls the replicas. It returns the time until the next step.
@@ -49,8 +62,8 @@ func (rc *reconciler) lead(ctx context.Context) time.Duration {
 	}
 	rc.report = state.last // while a primary is too busy to answer, nothing is known to have changed
 
-	password := rc.password()
-	changed := state.serial != rc.task.serial || state.password != password
+	access := rc.currentAccess(server)
+	changed := state.serial != rc.task.serial || !reflect.DeepEqual(state.access, access)
 	if changed || time.Since(state.enforcedAt) > enforceInterval {
 		restore := rc.disableInterrupts()
 		err := server.WaitFor(limited, rc.task.WaitFor)
@@ -63,7 +76,7 @@ func (rc *reconciler) lead(ctx context.Context) time.Duration {
 		state.targetPending = state.targetPending || state.index != rc.task.Index
 		state.serial = rc.task.serial
 		state.index = rc.task.Index
-		state.password = password
+		state.access = access
 		state.enforcedAt = time.Now()
 	}
 

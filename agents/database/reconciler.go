@@ -165,6 +165,7 @@ func (d *database) reportOnTimeout(task assignment) {
 }
 
 func (rc *reconciler) run(ctx context.Context) {
+	rc.trust.loaded.Do(rc.trust.load) // before this daemon writes the files that tell an older version's server
 	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	err := errors.Join(rc.makeDir(), rc.unit.Prepare(limited))
 	if err != nil && ctx.Err() == nil {
@@ -174,6 +175,7 @@ func (rc *reconciler) run(ctx context.Context) {
 
 	var inspecting sync.WaitGroup
 	inspecting.Go(func() { (&inspector{database: rc.database}).run(ctx) })
+	inspecting.Go(func() { rc.trust.run(ctx) })
 	for ctx.Err() == nil {
 		delay := rc.runStep(ctx)
 		select {

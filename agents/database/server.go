@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"haven/agents"
+	"haven/agents/database/internal/certificate"
 	"haven/agents/database/internal/datadir"
 	"haven/agents/systemd"
 	"haven/cluster/replication"
@@ -42,6 +43,7 @@ type Instance struct {
 	// backupstream derives its key. The password is the same on all nodes, has only letters and digits, and changes
 	// with the cluster's key.
 	Password func() string
+	Trust    Trust  // nil where no server logs in to another, as in haven database prepare
 	Root     string // is prepended to the distribution's paths; empty: "/"
 	Dir      string // existing runtime directory for the dialect's files; root only, cleared by a reboot
 	StateDir string // existing directory for files that survive a reboot; empty outside the daemon and its jobs
@@ -107,7 +109,8 @@ type Server interface {
 	// server counts as progress.
 	Applier(ctx context.Context) (Applier, error)
 	// WaitFor makes a primary's commits wait for any one of these nodes, or for none, and returns when that is in
-	// effect. It also keeps the replication account usable. Only this method may ever let a waiting commit succeed.
+	// effect. It also keeps the replication account usable, from Instance.AdmittedAddresses. Only this method may ever
+	// let a waiting commit succeed.
 	WaitFor(ctx context.Context, nodes []string) error
 	// Replicas returns a primary's position, and then its connected replicas.
 	Replicas(ctx context.Context) (position uint64, replicas []Replica, err error)
@@ -149,6 +152,9 @@ type Server interface {
 	// Inspect asks a running server, primary or not, what endangers a failover or the data. It is called every few
 	// seconds, so it must be cheap, and it changes nothing. With an error it returns what it has found nevertheless.
 	Inspect(ctx context.Context) (Inspection, error)
+	// Certificates asks a running server for the chain by which the other nodes are to verify it. A server that proves
+	// itself by the password needs none. It returns ErrNoProof if the server offers no TLS, or cannot be verified.
+	Certificates(ctx context.Context) (certificate.Chain, error)
 	// Volatile asks a running server for the tables that a failover does not protect. It may be expensive.
 	Volatile(ctx context.Context) (Volatile, error)
 	// Directories returns where the server writes, the data directory first. It needs no running server.
@@ -239,7 +245,11 @@ type Setting struct {
 	Preamble bool
 	Fix      string       // what the operator has to do, if Line is empty
 	Code     problem.Code // empty: replication.Degrades; Prepare ignores an Advisory setting without Line
+	// CreateCertificate creates the certificate that Line names. It is nil for other settings.
+	CreateCertificate func() error
 }
+
+func (s Setting) addsCertificate() bool { return s.CreateCertificate != nil }
 
 // Progress receives the progress of a copy or a rewind. totalBytes is 0 if it is unknown.
 type Progress func(step string, doneBytes, totalBytes uint64)

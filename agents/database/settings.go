@@ -34,7 +34,7 @@ func (a *Agent) openLocal(c *config.Cluster, group string, r config.Resource) (d
 		return def, nil, nil, err
 	}
 	unit, _ := a.Unit(def.unit) // parseDefinition has validated the name
-	return def, unit, a.open(def, peers(c, group), unit, func() string { return "" }), nil
+	return def, unit, a.open(def, peers(c, group), unit, func() string { return "" }, nil), nil
 }
 
 // review warns of each unsuitable setting of this node's server, with the line that fixes the setting. Everything that
@@ -214,6 +214,11 @@ func (p *PrepareResult) fixSettings(ctx context.Context, server Server, dryRun b
 
 // write writes the line and syncs the file. The server must be able to read a new file, whatever the umask.
 func (s Setting) write() error {
+	if s.addsCertificate() {
+		if err := s.CreateCertificate(); err != nil {
+			return diag.Errorf("cannot create a TLS certificate for the server: %w", err)
+		}
+	}
 	path := s.File
 	line := s.Line
 	// The server's user may own a link to its data directory. That must not lead root to one of root's directories.

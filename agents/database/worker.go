@@ -55,7 +55,7 @@ func (a *Agent) RunJob(ctx context.Context, file string, log *slog.Logger) error
 		job:      j,
 		status:   jobStatus{Role: j.Role, Primary: j.Primary.Node},
 	}
-	w.server = a.open(def, j.Peers, w.unit, func() string { return j.Password })
+	w.server = a.open(def, j.Peers, w.unit, func() string { return j.Password }, jobTrust{w.database})
 	defer closeServer(w.server)
 	err = w.run(ctx)
 

@@ -290,7 +290,7 @@ func TestHostNamesOfPostfixStay(t *testing.T) {
 
 func TestHavensOwnAccessRulesAreNoDifference(t *testing.T) {
 	p := newPair(t)
-	const rule = "hostssl replication,postgres haven 10.0.0.13/32 scram-sha-256\n"
+	const rule = "hostssl replication,postgres haven 10.0.0.13/32 scram-sha-256\nhost replication,all haven all reject # why\n"
 	p.create("etc/pg_hba.conf=local all all peer\n" + rule)
 	p.handOver()
 	p.create("etc/pg_hba.conf=local all all peer\n")

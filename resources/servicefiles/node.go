@@ -26,8 +26,8 @@ var generated = strings.Fields(`
 var localLines = map[string]*regexp.Regexp{
 	// Postfix's installer writes the name of its host.
 	"main.cf": regexp.MustCompile(`(?m)^(myhostname|mydestination)[ \t]*=.*\n([ \t].*\n)*`),
-	// Each node appends and checks the lines for Haven's replicas by itself. An old node has lines for former members.
-	"pg_hba.conf": regexp.MustCompile(`(?m)^host(ssl)? replication,postgres haven\S* \S+ scram-sha-256\n`),
+	// Each node maintains the lines for Haven's account by itself.
+	"pg_hba.conf": regexp.MustCompile(`(?m)^host(ssl)? replication,(postgres haven\S* \S+ scram-sha-256|all haven all reject.*)\n`),
 }
 
 // digest hashes a file without its localLines.

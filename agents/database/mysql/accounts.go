@@ -2,7 +2,11 @@ package mysql
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
+	"net"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -31,95 +35,205 @@ func isHavenAccount(user string) bool {
 // the password validation plugins.
 func (s *server) password() string { return fmt.Sprintf("Hv1-%.28s", s.Password()) }
 
-// ensureAccounts makes the shared account usable, and ensures that exactly these peers have per-node accounts.
-func (s *server) ensureAccounts(ctx context.Context, c *session, peers []database.Peer) error {
-	usable, err := s.accountWorks(ctx)
-	if err != nil {
-		return err
-	}
-	have, err := c.nodeAccounts(ctx)
-	if err != nil {
-		return err
-	}
-	var want []string
-	for _, p := range peers {
-		want = append(want, nodeAccount(p))
-	}
+// probeAccount has the password of the others, and no privileges. A login through the socket shows whether the accounts
+// still have the current password, whatever the server listens on.
+const probeAccount = sharedAccount + "_probe"
 
-	for _, user := range have {
-		if !slices.Contains(want, user) {
-			if err := c.withoutSuperReadOnly(ctx, func() error { return c.exec(ctx, "drop user ?@'%'", user) }); err != nil {
+// anyHost is the host of the accounts on an unsecured server. Haven 0.5 looks for these accounts.
+const anyHost = "%"
+
+// accounts has the hosts of each user. The servers have one account for each pair.
+type accounts map[string][]string
+
+// wantedAccounts returns the shared account of all nodes, and the per-node accounts of these peers.
+func (s *server) wantedAccounts(peers []database.Peer) accounts {
+	secured := s.IsSecured()
+	hostsOf := func(peers ...database.Peer) (hosts []string) {
+		if !secured {
+			return []string{anyHost}
+		}
+		for _, a := range s.AdmittedAddresses(peers...) {
+			hosts = append(hosts, a.String())
+		}
+		return hosts
+	}
+	want := accounts{sharedAccount: hostsOf(s.Peers...)}
+	for _, p := range peers {
+		want[nodeAccount(p)] = hostsOf(p)
+	}
+	return want
+}
+
+// ensureAccounts makes the shared account usable from the current nodes, and ensures that exactly these peers have
+// per-node accounts.
+func (s *server) ensureAccounts(ctx context.Context, c *session, peers []database.Peer) error {
+	if len(s.Peers) == 0 { // the group is being removed
+		return nil
+	}
+	usable, err := s.passwordWorks(ctx)
+	if err != nil {
+		return err
+	}
+	have, err := c.accounts(ctx)
+	if err != nil {
+		return err
+	}
+	want := s.wantedAccounts(peers)
+	for user, hosts := range have { // first, because commits may be waiting for another replica
+		if want[user] == nil {
+			if err := c.dropAccounts(ctx, user, hosts); err != nil {
 				return err
 			}
 		}
 	}
 
-	// The shared account comes last, because only its password is tested.
-	for _, user := range append(want, sharedAccount) {
-		if usable && (user == sharedAccount || slices.Contains(have, user)) {
-			continue
+	hasLostHost := false
+	for user, hosts := range want {
+		missing := hosts
+		if usable {
+			missing = except(hosts, have[user])
 		}
-		if err := c.withoutSuperReadOnly(ctx, func() error { return c.createAccount(ctx, user, s.password()) }); err != nil {
+		if err := c.createAccounts(ctx, user, missing, s.password()); err != nil {
+			return err
+		}
+		former := except(have[user], hosts)
+		if err := c.dropAccounts(ctx, user, former); err != nil {
+			return err
+		}
+		hasLostHost = hasLostHost || len(former) > 0
+	}
+	if !usable { // last, because only this account's password is tested
+		if err := c.createAccounts(ctx, probeAccount, []string{"localhost"}, s.password()); err != nil {
 			return err
 		}
 	}
 
 	// A connection outlives its account.
-	return c.killSessions(ctx, func(user, _ string) bool {
-		return nodeAccountPattern().MatchString(user) && !slices.Contains(want, user)
+	return c.killSessions(ctx, func(other client) bool {
+		return isHavenAccount(other.user) && (want[other.user] == nil || hasLostHost && !other.isFrom(ctx, want[other.user]))
 	})
 }
 
-// nodeAccounts returns the accounts of the replicas that may acknowledge.
-func (c *session) nodeAccounts(ctx context.Context) ([]string, error) {
-	return c.column(ctx, "select user from mysql.user where host = '%' and user regexp ?", nodeAccountPattern().String())
+// except returns the elements of all that are not in others.
+func except(all, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(all), func(host string) bool { return slices.Contains(others, host) })
 }
 
-func (s *server) accountWorks(ctx context.Context) (bool, error) {
+// accounts returns the shared and the per-node accounts. An account for a name or a pattern is an administrator's.
+func (c *session) accounts(ctx context.Context) (accounts, error) {
+	rows, err := c.rows(ctx, "select user, host from mysql.user where user like ?", sharedAccount+"%")
+	found := accounts{}
+	for _, row := range rows {
+		address, _ := netip.ParseAddr(row["host"])
+		if isHavenAccount(row["user"]) && (row["host"] == anyHost || address.IsValid()) {
+			found[row["user"]] = append(found[row["user"]], row["host"])
+		}
+	}
+	return found, err
+}
+
+// nodeAccounts returns the users of the replicas that may acknowledge.
+func (c *session) nodeAccounts(ctx context.Context) ([]string, error) {
+	all, err := c.accounts(ctx)
+	delete(all, sharedAccount)
+	return slices.Collect(maps.Keys(all)), err
+}
+
+func (s *server) passwordWorks(ctx context.Context) (bool, error) {
 	o, err := s.readOptions()
 	if err != nil {
 		return false, err
 	}
-	c, err := open(ctx, "unix", o.socket(), sharedAccount, s.password())
+	c, err := login{user: probeAccount, password: s.password()}.open(ctx, "unix", o.socket())
 	if err != nil {
-		return false, ctx.Err() // also if the server is busy: recreating an account does no harm
+		return errors.Is(err, database.ErrBusy), ctx.Err() // a full server is asked again later
 	}
 	c.close()
 	return true, nil
 }
 
-// createAccount creates the account under a temporary name first, so that the account never exists without its
-// privileges.
-func (c *session) createAccount(ctx context.Context, user, password string) error {
-	const draft = sharedAccount + "_new@'%'"
-	privileges := "replication slave"
-	if user == sharedAccount {
-		privileges += ", replication client, select, event, process"
-		if c.maria {
-			privileges += ", slave monitor, reload, lock tables"
-		} else {
-			privileges += ", backup_admin"
-		}
+// accountList returns a user's accounts for a statement. Neither the user nor a host can contain a quote.
+func accountList(user string, hosts []string, suffix string) string {
+	var list []string
+	for _, host := range hosts {
+		list = append(list, user+"@'"+host+"'"+suffix)
+	}
+	return strings.Join(list, ", ")
+}
+
+func (c *session) dropAccounts(ctx context.Context, user string, hosts []string) error {
+	if len(hosts) == 0 {
+		return nil
+	}
+	return c.withoutSuperReadOnly(ctx, func() error { return c.run(ctx, "drop user if exists "+accountList(user, hosts, "")) })
+}
+
+// privilegesOf returns the global privileges of one of Haven's users.
+func (c *session) privilegesOf(user string) string {
+	const shared = "replication slave, replication client, select, event, process"
+	switch {
+	case user == probeAccount:
+		return "usage"
+	case user != sharedAccount:
+		return "replication slave"
+	case c.maria:
+		return shared + ", slave monitor, reload, lock tables"
+	}
+	return shared + ", backup_admin"
+}
+
+// createAccounts creates or replaces a user's accounts for these hosts. It creates them under a temporary name first,
+// so that they never exist without their privileges.
+func (c *session) createAccounts(ctx context.Context, user string, hosts []string, password string) error {
+	if len(hosts) == 0 {
+		return nil
+	}
+	const draft = sharedAccount + "_new"
+	drafts := accountList(draft, hosts, "")
+	create := "create user " + accountList(draft, hosts, " identified by ?")
+	if user != probeAccount && hosts[0] != anyHost {
+		create += " require ssl"
+	}
+	var renames []string
+	for _, host := range hosts {
+		renames = append(renames, fmt.Sprintf("%s@'%s' to %s@'%[2]s'", draft, host, user))
 	}
 
-	if err := c.run(ctx, "drop user if exists "+draft); err != nil {
-		return err
-	}
-	if err := c.exec(ctx, "create user "+draft+" identified by ? password expire never", password); err != nil {
-		return err
-	}
-	// The statement is not translated, because MySQL has kept the privilege's name.
-	if _, err := c.conn.ExecContext(ctx, "grant "+privileges+" on *.* to "+draft); err != nil {
-		return diag.Errorf("cannot grant the account %s its privileges: %w", user, err)
-	}
-	return c.run(ctx, "drop user if exists "+user+"@'%'", "rename user "+draft+" to "+user+"@'%'")
+	return c.withoutSuperReadOnly(ctx, func() error {
+		if err := c.run(ctx, "drop user if exists "+drafts); err != nil {
+			return err
+		}
+		if err := c.exec(ctx, create+" password expire never", slices.Repeat([]any{password}, len(hosts))...); err != nil {
+			return err
+		}
+		// The statement is not translated, because MySQL has kept the privilege's name.
+		if _, err := c.conn.ExecContext(ctx, "grant "+c.privilegesOf(user)+" on *.* to "+drafts); err != nil {
+			return diag.Errorf("cannot grant the account %s its privileges: %w", user, err)
+		}
+		return c.run(ctx, "drop user if exists "+accountList(user, hosts, ""), "rename user "+strings.Join(renames, ", "))
+	})
+}
+
+// client is another session of a server.
+type client struct {
+	user, command string
+	host          string // a name or an address, with the port
+}
+
+// isFrom reports whether the client is connected from one of the hosts of an account.
+func (other client) isFrom(ctx context.Context, hosts []string) bool {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	name := other.host[:max(strings.LastIndex(other.host, ":"), 0)]
+	addresses, _ := net.DefaultResolver.LookupHost(ctx, name) // a node that is disconnected by mistake logs in again
+	return slices.ContainsFunc(hosts, func(host string) bool { return host == anyHost || slices.Contains(addresses, host) })
 }
 
 // killSessions ends the other sessions that match.
-func (c *session) killSessions(ctx context.Context, match func(user, command string) bool) error {
-	sessions, err := c.rows(ctx, "select id, user, command from information_schema.processlist where id <> connection_id()")
+func (c *session) killSessions(ctx context.Context, match func(client) bool) error {
+	sessions, err := c.rows(ctx, "select id, user, host, command from information_schema.processlist where id <> connection_id()")
 	for _, other := range sessions {
-		if !match(other["user"], other["command"]) {
+		if !match(client{user: other["user"], command: other["command"], host: other["host"]}) {
 			continue
 		}
 		if err := c.exec(ctx, "kill connection "+other["id"]); err != nil && !hasErrorNumber(err, errNoThread) {
@@ -130,7 +244,7 @@ func (c *session) killSessions(ctx context.Context, match func(user, command str
 }
 
 // checkAnonymous reports anonymous accounts for remote hosts, such as the one that mariadb-install-db creates for the
-// node's name. The server prefers a specific host to Haven's %. checkAnonymous returns nil if the server does not
+// node's name. The server may prefer such an account to Haven's. checkAnonymous returns nil if the server does not
 // respond.
 func checkAnonymous(ctx context.Context, o *options) []database.Setting {
 	accounts := o.peek(ctx, "select concat(quote(''), '@', quote(host)) from mysql.user where user = '' and host not in ('localhost', '%')")

@@ -59,6 +59,9 @@ func (s *server) Boot(ctx context.Context, boot database.BootOptions) error {
 
 // start starts the server and waits until it responds.
 func (s *server) start(ctx context.Context, o *options, as login, flags ...string) error {
+	if err := s.ensureCertificate(o); err != nil {
+		s.Log.Warn("the database server may be unable to start or to replicate", "why", err)
+	}
 	var env []string
 	if len(flags) > 0 {
 		env = []string{"MYSQLD_OPTS=" + strings.TrimSpace(o.env["MYSQLD_OPTS"]+" "+strings.Join(flags, " "))}

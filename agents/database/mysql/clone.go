@@ -70,10 +70,13 @@ func (c *copier) clone(ctx context.Context) error {
 		return err
 	}
 
+	statement := "clone instance from ?@?:? identified by ?"
+	if c.from.chain != nil {
+		statement += " require ssl"
+	}
 	var lost error // the server ends a clone by shutting down, so a lost connection need not be a failure
 	err = c.watch(ctx, func(ctx context.Context) error {
-		err := recipient.exec(ctx, "clone instance from ?@?:? identified by ?",
-			sharedAccount, c.from.donorHost(), int(c.from.address.Port()), c.password())
+		err := recipient.exec(ctx, statement, sharedAccount, c.from.donorHost(), int(c.from.address.Port()), c.password())
 		_, answered := errors.AsType[*driver.MySQLError](err)
 		if ctx.Err() != nil || answered && !hasErrorNumber(err, errNoSupervisor, errShutdown) {
 			return err
@@ -115,7 +118,12 @@ func (c *copier) prepareRecipient(ctx context.Context, recipient *session) error
 	if err := recipient.exec(ctx, "alter user user() identified by ?", c.password()); err != nil {
 		return err
 	}
-	return recipient.exec(ctx, "set global clone_valid_donor_list = ?", fmt.Sprint(c.from.donorHost(), ":", c.from.address.Port()))
+	trusted, err := c.saveTrusted(c.from)
+	if err != nil {
+		return err
+	}
+	return recipient.exec(ctx, "set global clone_valid_donor_list = ?, global clone_ssl_ca = ?",
+		fmt.Sprint(c.from.donorHost(), ":", c.from.address.Port()), trusted)
 }
 
 // confirmClone restarts the server, which puts the cloned files in place only if all have arrived. Only then does the

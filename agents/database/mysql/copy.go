@@ -130,7 +130,7 @@ type blockageDetector struct {
 func (c *copier) checkPrimary(ctx context.Context, d *blockageDetector) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	remote, err := c.connectRemote(ctx, c.from.address)
+	remote, err := c.connectRemote(ctx, c.from.Node, c.from.address)
 	if err != nil {
 		return nil
 	}

@@ -129,8 +129,8 @@ func (c *session) disconnectClients(ctx context.Context) error {
 	if !idle {
 		return errCommitsWait
 	}
-	return c.killSessions(ctx, func(user, command string) bool {
-		internal := user == "system user" || command == "Daemon" || strings.HasPrefix(command, "Binlog")
-		return !isHavenAccount(user) && !internal
+	return c.killSessions(ctx, func(other client) bool {
+		internal := other.user == "system user" || other.command == "Daemon" || strings.HasPrefix(other.command, "Binlog")
+		return !isHavenAccount(other.user) && !internal
 	})
 }

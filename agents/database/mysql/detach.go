@@ -24,7 +24,7 @@ type lastConnect struct {
 	Server          process.ID `json:"server"` // the record is valid only while this process runs
 	MaxAcknowledged uint64     `json:"needs"`  // the replica has acknowledged nothing beyond this position
 	OwnTransactions uint64     `json:"own"`    // gtidSet.countFrom for the replica's own origin; more are errant transactions
-	LoginDigest     string     `json:"login"`  // a digest of the password
+	LoginDigest     string     `json:"login"`  // see loginDigest
 }
 
 func (s *server) lastConnectFile() string { return filepath.Join(s.Dir, "last-connect.json") }

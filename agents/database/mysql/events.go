@@ -84,7 +84,7 @@ func (s *server) mirrorEvents(ctx context.Context, primary database.Peer) {
 		if err != nil || len(own) == 0 || !st.isQuiesced() {
 			return err
 		}
-		wanted, err := s.remoteEvents(ctx, endpoint(primary, 0, st.port()))
+		wanted, err := s.remoteEvents(ctx, primary.Node, endpoint(primary, 0, st.port()))
 		if err != nil {
 			return err
 		}
@@ -95,10 +95,10 @@ func (s *server) mirrorEvents(ctx context.Context, primary database.Peer) {
 	}
 }
 
-func (s *server) remoteEvents(ctx context.Context, at netip.AddrPort) ([]event, error) {
+func (s *server) remoteEvents(ctx context.Context, node string, at netip.AddrPort) ([]event, error) {
 	ctx, cancel := context.WithTimeout(ctx, remoteEventsTimeout)
 	defer cancel()
-	c, err := s.connectRemote(ctx, at)
+	c, err := s.connectRemote(ctx, node, at)
 	if err != nil {
 		return nil, err
 	}

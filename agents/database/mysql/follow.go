@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"haven/agents/database"
+	"haven/agents/database/internal/certificate"
 	"haven/agents/database/internal/datadir"
 	"haven/internal/diag"
 	"haven/internal/process"
@@ -27,6 +28,7 @@ type source struct {
 	transactions transactions
 	account      string // the account that this replica is to use
 	tls          bool
+	chain        certificate.Chain // verifies the primary; nil only if the primary is unsecured
 }
 
 // Follow implements database.Server. No server can be rewound, so Follow returns ErrNeedsCopy for a server that has
@@ -87,7 +89,7 @@ func (s *server) isFollowing(st status, h transactions, primary database.Peer) b
 		return false
 	}
 	hasErrantTransactions := h.executed.countFrom(h.self) > m.OwnTransactions
-	return !st.on("rpl_semi_sync_master_enabled") && !hasErrantTransactions && m.LoginDigest == s.loginDigest()
+	return !st.on("rpl_semi_sync_master_enabled") && !hasErrantTransactions && m.LoginDigest == s.loginDigest(s.trustedChain(primary.Node))
 }
 
 // holdsBack reports whether somebody has told the replica to apply transactions late, or not at all.
@@ -124,8 +126,9 @@ func (s *server) dropNamedConnections(ctx context.Context, c *session) error {
 	return err
 }
 
-func (s *server) loginDigest() string {
-	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(s.password())))
+// loginDigest identifies what a replica needs in order to log in again: the password, and the primary's certificates.
+func (s *server) loginDigest(trusted certificate.Chain) string {
+	return fmt.Sprintf("%.8x", sha256.Sum256(append([]byte(s.password()), trusted.PEM()...)))
 }
 
 func (st status) pointsAt(p database.Peer) bool { return st.pointsAtAny(p, st.slave["master_host"]) }
@@ -144,7 +147,7 @@ func (st status) pointsAtAny(p database.Peer, hosts ...string) bool {
 // applying transactions, so its state cannot be compared.
 func (s *server) queryPrimary(ctx context.Context, primary database.Peer, port uint16) (from source, err error) {
 	from = source{Peer: primary, address: endpoint(primary, 0, port), account: sharedAccount}
-	c, err := s.connectRemote(ctx, from.address)
+	c, err := s.connectRemote(ctx, primary.Node, from.address)
 	if err != nil {
 		return from, diag.Errorf("cannot query the primary on %s: %w", primary.Node, err)
 	}
@@ -154,6 +157,7 @@ func (s *server) queryPrimary(ctx context.Context, primary database.Peer, port u
 	if err != nil {
 		return from, err
 	}
+	from.chain = c.trusted
 	from.transactions = h
 	from.version = c.version
 	from.serverID = st.vars["server_id"]
@@ -171,12 +175,12 @@ func (s *server) queryPrimary(ctx context.Context, primary database.Peer, port u
 		return from, diag.Errorf("on %s: %w", primary.Node, err)
 	}
 
-	own, err := c.column(ctx, "select user from mysql.user where host = '%' and user = ?", nodeAccount(s.self()))
+	mayAcknowledge, err := c.nodeAccounts(ctx)
 	if err != nil {
 		return from, err
 	}
-	if len(own) > 0 {
-		from.account = own[0]
+	if own := nodeAccount(s.self()); slices.Contains(mayAcknowledge, own) {
+		from.account = own
 	}
 	cipher, err := c.variables(ctx, "show session status like 'ssl_cipher'")
 	from.tls = cipher["ssl_cipher"] != ""
@@ -196,6 +200,10 @@ func (s *server) attach(ctx context.Context, c *session, from source) error {
 		return err
 	}
 	acknowledged := s.maxAcknowledged(st, h, from)
+	trusted, err := s.saveTrusted(from)
+	if err != nil {
+		return err
+	}
 
 	if err := c.stopReceiving(ctx); err != nil {
 		return err
@@ -223,12 +231,12 @@ func (s *server) attach(ctx context.Context, c *session, from source) error {
 		return err
 	}
 	own := max(h.executed.countFrom(h.self), from.transactions.executed.countFrom(h.self))
-	record := lastConnect{MaxAcknowledged: max(h.received(), acknowledged), OwnTransactions: own, LoginDigest: s.loginDigest()}
+	record := lastConnect{MaxAcknowledged: max(h.received(), acknowledged), OwnTransactions: own, LoginDigest: s.loginDigest(from.chain)}
 	if err := s.saveLastConnect(ctx, record); err != nil {
 		return err
 	}
 
-	if err := s.withDiskFullGuard(ctx, c, func() error { return c.changeMaster(ctx, from, s.password()) }); err != nil {
+	if err := s.withDiskFullGuard(ctx, c, func() error { return c.changeMaster(ctx, from, s.password(), trusted) }); err != nil {
 		return err
 	}
 	return c.awaitStream(ctx, h.applied(), from)
@@ -356,8 +364,9 @@ func (c *session) adjustServerID(ctx context.Context, h transactions, from sourc
 	return diag.Errorf("%w: no unused server_id is available for fetching its own transactions", database.ErrNeedsCopy)
 }
 
-// changeMaster makes the server replicate from the primary, from what it has applied.
-func (c *session) changeMaster(ctx context.Context, from source, password string) error {
+// changeMaster makes the server replicate from the primary, from what it has applied. trusted is the result of
+// saveTrusted.
+func (c *session) changeMaster(ctx context.Context, from source, password, trusted string) error {
 	if err := c.run(ctx, "stop slave"); err != nil {
 		return err
 	}
@@ -385,10 +394,11 @@ func (c *session) changeMaster(ctx context.Context, from source, password string
 	}
 
 	const changeMaster = "change master to master_host = ?, master_port = ?, master_user = ?, master_password = ?, " +
-		"master_ssl = ?, master_ssl_verify_server_cert = 0, master_connect_retry = 1, master_heartbeat_period = 1, " +
-		"master_delay = 0, ignore_server_ids = (), "
+		"master_ssl = ?, master_ssl_ca = ?, master_ssl_verify_server_cert = ?, " +
+		"master_connect_retry = 1, master_heartbeat_period = 1, master_delay = 0, ignore_server_ids = (), "
+	verifiesAddress := from.chain.Names(from.address.Addr()) // the chain is verified in any case
 	err = c.exec(ctx, changeMaster+position,
-		from.address.Addr().String(), int(from.address.Port()), from.account, password, from.tls)
+		from.address.Addr().String(), int(from.address.Port()), from.account, password, from.tls, trusted, verifiesAddress)
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func (s *server) Inspect(ctx context.Context) (result database.Inspection, err e
 	if err != nil {
 		return result, err
 	}
-	result.Unfit = s.unfitOptions(o)
+	result.Unfit = append(s.unfitOptions(o), s.checkCertificateNames(o, s.Trust.Known(s.Node).Certificates)...)
 	err = s.withSession(ctx, func(c *session, st status) error {
 		// A blocked statement outlives its client, and may occupy the only connection that is left for administrators.
 		if err := c.run(ctx, "set lock_wait_timeout = 1"); err != nil {

@@ -68,7 +68,8 @@ func (s *server) AnswerBackup(ctx context.Context, request backupstream.Request,
 		return err
 	}
 
-	// mariadb-backup logs in as a replica does: at the socket, an anonymous account would take precedence.
+	// mariadb-backup logs in as a replica does: at the socket, an anonymous account would take precedence. The
+	// connection does not leave this node, so the server needs no verification.
 	command := o.backupCommand("", "--backup", "--stream=mbstream", "--databases-exclude=lost+found",
 		"--user="+sharedAccount, "--protocol=tcp", "--host="+self.address.Addr().String(), fmt.Sprint("--port=", self.address.Port()),
 		fmt.Sprint("--ssl=", self.tls), "--skip-ssl-verify-server-cert")
@@ -184,7 +185,7 @@ func (c *copier) backupPosition(ctx context.Context, dir string) (gtidSet, error
 		return nil, diag.New("the backup has no position in the binary log")
 	}
 
-	remote, err := c.connectRemote(ctx, c.from.address)
+	remote, err := c.connectRemote(ctx, c.from.Node, c.from.address)
 	if err != nil {
 		return nil, err
 	}

@@ -20,8 +20,6 @@ import (
 // loginFile may have the administrator's password, as for the server's own client.
 const loginFile = "/root/.my.cnf"
 
-type login struct{ user, password string }
-
 // options are the server's option files. See "Configuring MariaDB with Option Files".
 type options struct {
 	invocation
@@ -59,7 +57,7 @@ func (s *server) readOptions() (*options, error) {
 	if err != nil && !errors.Is(err, fs.ErrPermission) {
 		return nil, err
 	}
-	o.login = login{cmp.Or(client.get("user"), "root"), client.get("password")}
+	o.login = login{user: cmp.Or(client.get("user"), "root"), password: client.get("password")}
 	return o, nil
 }
 

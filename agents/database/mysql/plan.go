@@ -101,7 +101,7 @@ func (s *server) PlanCopy(ctx context.Context, primary database.Peer) (plan data
 	if err != nil {
 		return plan, err
 	}
-	remote, err := s.connectRemote(ctx, from.address)
+	remote, err := s.connectRemote(ctx, from.Node, from.address)
 	if err != nil {
 		return plan, err
 	}

@@ -241,7 +241,7 @@ func (s *server) queryReplicas(ctx context.Context, primary status, written tran
 		var first sync.Once
 		for link := range p.Addresses {
 			queries.Go(func() {
-				r, ok := s.queryReplica(ctx, endpoint(p, link, primary.port()), primary, written)
+				r, ok := s.queryReplica(ctx, p.Node, endpoint(p, link, primary.port()), primary, written)
 				if !ok {
 					return
 				}
@@ -264,8 +264,10 @@ func (s *server) queryReplicas(ctx context.Context, primary status, written tran
 }
 
 // queryReplica returns false unless the server answers, and is a working replica of this primary.
-func (s *server) queryReplica(ctx context.Context, at netip.AddrPort, primary status, written transactions) (r replica, ok bool) {
-	c, err := s.connectRemote(ctx, at)
+func (s *server) queryReplica(
+	ctx context.Context, node string, at netip.AddrPort, primary status, written transactions,
+) (r replica, ok bool) {
+	c, err := s.connectRemote(ctx, node, at)
 	if err != nil {
 		return r, false
 	}

@@ -80,6 +80,9 @@ func prepare(t testing.TB, s *server) {
 	unfit, err := s.Settings(t.Context())
 	check(t, err)
 	for _, setting := range unfit {
+		if setting.CreateCertificate != nil {
+			check(t, setting.CreateCertificate())
+		}
 		if setting.Line != "" {
 			text, _ := os.ReadFile(setting.File)
 			check(t, os.WriteFile(setting.File, append(text, setting.Line+"\n"...), 0o644))
@@ -94,9 +97,11 @@ func admin(ctx context.Context, n *node, statements ...string) error {
 	})
 }
 
+var app = login{user: "app", password: "app"}
+
 // application logs in without privileges. On a primary it first makes its account and its table if there are none.
 func application(ctx context.Context, n *node) (*session, error) {
-	c, err := open(ctx, "tcp", n.Address.String(), "app", "app")
+	c, err := app.open(ctx, "tcp", n.Address.String())
 	if !isAccessDenied(err) {
 		return c, err
 	}
@@ -110,7 +115,7 @@ func application(ctx context.Context, n *node) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	return open(ctx, "tcp", n.Address.String(), "app", "app")
+	return app.open(ctx, "tcp", n.Address.String())
 }
 
 func write(ctx context.Context, n *node, row int) error {

@@ -14,6 +14,7 @@ import (
 	driver "github.com/go-sql-driver/mysql"
 
 	"haven/agents/database"
+	"haven/agents/database/internal/certificate"
 	"haven/internal/diag"
 	"haven/internal/process"
 )
@@ -60,6 +61,7 @@ type session struct {
 	socket  net.Conn // underlies conn
 	version string
 	maria   bool
+	trusted certificate.Chain // by which a remote server has proved itself
 }
 
 var (
@@ -67,17 +69,30 @@ var (
 	fromMySQL = strings.NewReplacer("source", "master", "replica_", "slave_")
 )
 
-func open(ctx context.Context, network, address, user, password string) (*session, error) {
+// login says how to log in to a server.
+type login struct {
+	user, password string
+	// inspect gets the server's certificates before the login, and may refuse them. Over TCP it makes TLS mandatory. If
+	// it is nil, any server is accepted.
+	inspect func(certificate.Chain) error
+}
+
+func (as login) open(ctx context.Context, network, address string) (*session, error) {
 	conf := driver.NewConfig()
 	conf.Net = network
 	conf.Addr = address
-	conf.User = user
-	conf.Passwd = password
+	conf.User = as.user
+	conf.Passwd = as.password
 	conf.InterpolateParams = true // CHANGE MASTER and CREATE USER take no placeholders
 	conf.Logger = &driver.NopLogger{}
 	if network == "tcp" {
-		conf.TLSConfig = "preferred"
 		conf.Timeout = 2 * time.Second
+	}
+	if as.inspect != nil {
+		conf.TLS = tlsConfig(as.inspect)
+		conf.AllowFallbackToPlaintext = network != "tcp"
+	} else if network == "tcp" {
+		conf.TLSConfig = "preferred"
 	}
 
 	c := new(session)
@@ -100,7 +115,7 @@ func open(ctx context.Context, network, address, user, password string) (*sessio
 		if hasErrorNumber(err, errTooManyConnections) {
 			err = database.ErrBusy
 		}
-		return nil, diag.Errorf("cannot log in at %s as %s: %w", address, user, err)
+		return nil, diag.Errorf("cannot log in at %s as %s: %w", address, as.user, err)
 	}
 	c.maria = strings.Contains(c.version, "MariaDB")
 	return c, nil
@@ -123,12 +138,12 @@ func (s *server) connect(ctx context.Context) (*session, error) {
 }
 
 func (s *server) connectAs(ctx context.Context, o *options, as login) (*session, error) {
-	c, err := open(ctx, "unix", o.socket(), as.user, as.password)
+	c, err := as.open(ctx, "unix", o.socket())
 	if _, closed := errors.AsType[*net.OpError](err); closed && ctx.Err() == nil {
 		pid, _ := s.Service.PID(ctx)
 		socket := listeningSocket(pid) // the options may have changed since the server started
 		if socket != "" {
-			c, err = open(ctx, "unix", socket, as.user, as.password)
+			c, err = as.open(ctx, "unix", socket)
 		} else if pid != 0 { // the server creates its socket only after crash recovery
 			return nil, diag.Errorf("%w: %w", database.ErrStarting, err)
 		}
@@ -165,11 +180,6 @@ func (s *server) withSession(ctx context.Context, do func(*session, status) erro
 		return err
 	}
 	return do(c, st)
-}
-
-// connectRemote logs in to another node's server.
-func (s *server) connectRemote(ctx context.Context, at netip.AddrPort) (*session, error) {
-	return open(ctx, "tcp", at.String(), sharedAccount, s.password())
 }
 
 // endpoint returns where a peer's server listens. port is the local server's port.
@@ -294,7 +304,7 @@ func (c *session) withoutSuperReadOnly(ctx context.Context, do func() error) err
 func (o *options) peek(ctx context.Context, query string) []string {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	c, err := open(ctx, "unix", o.socket(), o.login.user, o.login.password)
+	c, err := o.login.open(ctx, "unix", o.socket())
 	if err != nil {
 		return nil
 	}

@@ -20,6 +20,8 @@ type rule struct {
 	atBoot       bool         // the rule matters only when the server starts
 	dynamic      bool         // SET GLOBAL can satisfy the rule
 	code         problem.Code // see database.Setting
+
+	createCertificate func() error // see database.Setting
 }
 
 // Settings implements database.Server.
@@ -38,7 +40,7 @@ func (s *server) Settings(ctx context.Context) ([]database.Setting, error) {
 		reason := strings.Join(users, ", ") + " can write to a replica from remote hosts, after which the replica needs a new copy of the data"
 		problems = append(problems, database.Setting{Name: "privileges", Reason: reason, Fix: "revoke READ_ONLY ADMIN"})
 	}
-	return append(problems, checkAnonymous(ctx, o)...), nil
+	return slices.Concat(problems, checkAnonymous(ctx, o), s.checkCertificateNames(o, o.configuredChain())), nil
 }
 
 func (s *server) unfitOptions(o *options) (problems []database.Setting) {
@@ -49,11 +51,11 @@ func (s *server) unfitOptions(o *options) (problems []database.Setting) {
 		rules = append(rules, o.mySQLRules()...)
 	}
 
-	for _, r := range rules {
+	for _, r := range append(rules, s.certificateRule(o)) {
 		if r.satisfied {
 			continue
 		}
-		if !o.maria {
+		if !o.maria && r.createCertificate == nil { // a path is not translated
 			r.line = toMySQL.Replace(r.line)
 		}
 		if name, _, _ := strings.Cut(r.line, " "); o.isOnCommandLine(name) {
@@ -61,7 +63,9 @@ func (s *server) unfitOptions(o *options) (problems []database.Setting) {
 			problems = append(problems, database.Setting{Name: name, Reason: reason, Fix: "remove that option", Code: r.code})
 			continue
 		}
-		problems = append(problems, database.Setting{Reason: r.reason, File: o.lastFile, Line: r.line, Restart: !r.atBoot, Code: r.code})
+		problems = append(problems, database.Setting{
+			Reason: r.reason, File: o.lastFile, Line: r.line, Restart: !r.atBoot, Code: r.code, CreateCertificate: r.createCertificate,
+		})
 	}
 	if len(problems) > 0 && !o.inSection[o.lastFile] {
 		section := database.Setting{Reason: "the settings need a section header", File: o.lastFile, Line: "[" + o.section + "]", Preamble: true}

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"net/netip"
 	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -16,9 +18,11 @@ import (
 func TestSettings(t *testing.T) {
 	root := t.TempDir()
 	dir := filepath.Join(root, "etc/mysql/conf.d")
+	me, err := user.Current()
+	check(t, err)
 	check(t, os.MkdirAll(dir, 0o755))
 	check(t, os.WriteFile(filepath.Join(dir, "../my.cnf"), []byte("[client-server]\nsocket = '/s' # here\n!includedir "+dir+"/\n"), 0o644))
-	check(t, os.WriteFile(filepath.Join(dir, "50-server.cnf"), []byte("[mysqld]\nbind-address = 127.0.0.1\nloose-sync-binlog=1 # safe\n"+
+	check(t, os.WriteFile(filepath.Join(dir, "50-server.cnf"), []byte("[mysqld]\nuser = "+me.Username+"\nbind-address = 127.0.0.1\nloose-sync-binlog=1 # safe\n"+
 		"[mariadb-10.11]\nlog-bin=/var/log/mysql/bin.log\nevent_scheduler\nbinlog-ignore-db = mysql\n[client]\nread_only\n"), 0o644))
 	s := &server{Instance: database.Instance{Unit: "mariadb", Root: root, Service: unit(t), Runner: databasetest.Runner{}, Node: "n2",
 		Peers: []database.Peer{{Node: "n1", Number: 1}, {Node: "n2", Number: 2, Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.2")}}}}}
@@ -32,8 +36,9 @@ func TestSettings(t *testing.T) {
 		}
 		return lines
 	}
-	const want = "[mysqld]|server_id = 2|bind_address = *|log_slave_updates = ON|binlog_format = ROW|read_only = ON|skip_slave_start = ON|" +
-		"event_scheduler = OFF|gtid_strict_mode = ON|"
+	pem := strconv.Quote(filepath.Join(dir, "haven-mariadb.pem"))
+	want := "[mysqld]|server_id = 2|bind_address = *|log_slave_updates = ON|binlog_format = ROW|read_only = ON|skip_slave_start = ON|" +
+		"event_scheduler = OFF|gtid_strict_mode = ON|ssl_cert = " + pem + "\nssl_key = " + pem + "|"
 	if got := strings.Join(lines(), "|"); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

@@ -58,7 +58,7 @@ func (c *copier) openTables(ctx context.Context) error {
 // failsOnPrimary reports whether a table is damaged or gone on the primary too. Such a table must not leave the whole
 // database without a replica.
 func (c *copier) failsOnPrimary(ctx context.Context, schema, table string) bool {
-	remote, err := c.connectRemote(ctx, c.from.address)
+	remote, err := c.connectRemote(ctx, c.from.Node, c.from.address)
 	if err != nil {
 		return false
 	}

@@ -49,17 +49,17 @@ func (s *server) hasFollowed(ctx context.Context, st status, h transactions, fro
 	}
 	// The primary may have an address that is unknown to the cluster, such as the virtual IP.
 	return slices.ContainsFunc(hosts, func(host string) bool {
-		return s.identityAt(ctx, host, st.slave["master_port"]) == from.identity
+		return s.identityAt(ctx, from.Node, host, st.slave["master_port"]) == from.identity
 	})
 }
 
-// identityAt returns the identity of the server at an address, or "" if that cannot be read.
-func (s *server) identityAt(ctx context.Context, host, port string) string {
+// identityAt returns the identity of a node's server, or "" if that server does not answer at this address.
+func (s *server) identityAt(ctx context.Context, node, host, port string) string {
 	at, err := netip.ParseAddrPort(net.JoinHostPort(host, port))
 	if err != nil {
 		return ""
 	}
-	c, err := s.connectRemote(ctx, at)
+	c, err := s.connectRemote(ctx, node, at)
 	if err != nil {
 		return ""
 	}

@@ -23,15 +23,18 @@ func FuzzSetting(f *testing.F) {
 	})
 }
 
+// Haven's lines are written once, and leave the administrator's lines as they are.
 func FuzzHBA(f *testing.F) {
-	f.Add("local all postgres peer\nhost all,replication all 10.0.0.0 255.255.255.0 md5\nhostssl \"all\" haven fd00::/64 reject\nhost all all all\n")
+	f.Add("local all postgres peer\nhost replication,postgres haven 10.0.0.9/32 scram-sha-256\n# a comment\nlocal all all md5")
 	f.Fuzz(func(t *testing.T, text string) {
-		rules := parseHBA(text)
-		for _, from := range []netip.Addr{{}, netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("fd00::1")} {
-			r, ok := firstRule(rules, "replication", account, from)
-			if ok && ((r.kind == "local") == from.IsValid() || !slices.Contains(r.databases, "replication")) {
-				t.Errorf("%+v decides about %s", r, from)
-			}
+		localMethod(text, "postgres")
+		lines := append(admissionLines([]netip.Addr{netip.MustParseAddr("10.0.0.1")}, true), rejectLine)
+		once := withFirstLines(text, lines, true)
+		if twice := withFirstLines(once, lines, true); twice != once {
+			t.Errorf("%q becomes %q", once, twice)
+		}
+		if others := withFirstLines(once, nil, true); others != withFirstLines(text, nil, true) {
+			t.Errorf("the other lines of %q are now %q", text, others)
 		}
 	})
 }

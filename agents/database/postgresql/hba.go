@@ -1,159 +1,147 @@
 package postgresql
 
 import (
+	"context"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"haven/agents/database"
 	"haven/agents/database/internal/datadir"
+	"haven/cluster/replication"
 	"haven/internal/diag"
 	"haven/problem"
 )
 
-// hbaRule is a line of pg_hba.conf (PostgreSQL, "The pg_hba.conf File").
-type hbaRule struct {
-	line             int
-	kind             string // local, host, hostssl and so on
-	databases, users []string
-	from             []netip.Prefix // empty if only the server can resolve the address, as with a host name
-	method           string
-	clientCert       bool // the client must also present a certificate
+// The first line of pg_hba.conf that matches a login decides (PostgreSQL, "The pg_hba.conf File"). So Haven keeps the
+// lines for its account before all other lines for the network, and ends them with one that refuses the account. A line
+// such as "host all all" would otherwise admit the account from anywhere.
+
+const rejectLine = "host replication,all " + account + " all reject # Haven maintains this line and those above it\n"
+
+// ownLine matches the lines that this or an earlier version of Haven has written.
+var ownLine = database.LazyRegexp(`^host(ssl)? replication,(postgres haven(_\S+)? \S+ scram-sha-256\n|all haven all reject)`)
+
+// admissionLines returns the lines that admit Haven's account from these addresses.
+func admissionLines(addresses []netip.Addr, requireTLS bool) (lines []string) {
+	kind := "host"
+	if requireTLS {
+		kind = "hostssl"
+	}
+	for _, a := range addresses {
+		lines = append(lines, fmt.Sprintf("%s replication,postgres %s %s scram-sha-256\n", kind, account, netip.PrefixFrom(a, a.BitLen())))
+	}
+	return lines
 }
 
-func parseHBA(text string) (rules []hbaRule) {
+// withFirstLines returns the text of pg_hba.conf with lines before its other lines for the network. If exclusive is set,
+// Haven's other lines are removed.
+func withFirstLines(text string, lines []string, exclusive bool) string {
+	var local, rest []string
+	for line := range strings.Lines(text) {
+		isLocalRule := strings.HasPrefix(line, "local") && strings.HasSuffix(line, "\n") && !strings.Contains(line, `\`)
+		switch {
+		case slices.Contains(lines, line), exclusive && ownLine().MatchString(line):
+		case isLocalRule && len(rest) == 0:
+			local = append(local, line)
+		default:
+			rest = append(rest, line)
+		}
+	}
+	return strings.Join(slices.Concat(local, lines, rest), "")
+}
+
+// admitPeers lets Haven's account log in from the current nodes. On a secured server it ends all other access.
+func (s *server) admitPeers(ctx context.Context, c *session) error {
+	addresses := s.AdmittedAddresses(s.Peers...)
+	if len(addresses) == 0 { // the group is being removed
+		return nil
+	}
+	secured := s.IsSecured()
+	lines := admissionLines(addresses, secured || c.settings.On("ssl"))
+	if secured {
+		lines = append(lines, rejectLine)
+	}
+	err := s.editHBA(ctx, c.layout, func(text string) string { return withFirstLines(text, lines, secured) })
+	s.hbaFailure.Store(&err)
+	if err != nil || !secured {
+		return err
+	}
+
+	var admitted []string
+	for _, a := range addresses {
+		admitted = append(admitted, a.String())
+	}
+	_, err = c.rows(ctx, `select pg_terminate_backend(pid) from pg_stat_activity
+		where usename = '`+account+`' and client_addr <> all(`+quoteArray(admitted)+`::inet[])`) // a session outlives its line
+	return err
+}
+
+// editHBA rewrites pg_hba.conf, and has the server load it if it has changed.
+func (s *server) editHBA(ctx context.Context, l *layout, edit func(string) string) error {
+	file := datadir.RealPath(l.hbaFile()) // a link stays a link
+	old, err := l.owner.Read(file)
+	if err != nil {
+		return err
+	}
+	text := edit(string(old))
+	if text == string(old) {
+		return nil
+	}
+	if err := l.owner.Write(file, text); err != nil {
+		return err
+	}
+	return s.Reload(ctx)
+}
+
+// inspectAdmission reports that admitPeers could not update pg_hba.conf.
+func (s *server) inspectAdmission(_ context.Context, c *session) ([]problem.Problem, error) {
+	failure := s.hbaFailure.Load()
+	if failure == nil || *failure == nil || !exists(c.hbaFile()) { // inspectAuthentication reports a missing file
+		return nil, nil
+	}
+	return []problem.Problem{{
+		Code:    replication.Degrades,
+		Subject: problem.Subject{Part: "hba/update"},
+		Cause:   "Haven cannot update its lines in " + c.hbaFile() + ", so its account does not follow the addresses of the nodes",
+		Output:  diag.Output((*failure).Error()),
+		Fix:     "make that file and its directory writable for " + c.owner.Name,
+	}}, nil
+}
+
+// localMethod returns the number and the method of the line that decides on a user's login to the database postgres
+// through the Unix socket, or 0 and "" if there is no such line.
+func localMethod(text, user string) (number int, method string) {
+	matches := func(list, name string) bool {
+		names := strings.Split(list, ",")
+		return slices.Contains(names, name) || slices.Contains(names, "all")
+	}
 	for i, line := range strings.Split(text, "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		f := strings.Fields(strings.NewReplacer(`"`, "", ", ", ",").Replace(line))
-		if len(f) < 4 {
-			continue
-		}
-		r := hbaRule{
-			line:       i + 1,
-			kind:       f[0],
-			databases:  strings.Split(f[1], ","),
-			users:      strings.Split(f[2], ","),
-			method:     f[3],
-			clientCert: slices.Contains(f, "clientcert=verify-ca") || slices.Contains(f, "clientcert=verify-full"),
-		}
-		if r.kind != "local" {
-			r.from, r.method = parseSource(f[3:])
-		}
-		rules = append(rules, r)
-	}
-	return rules
-}
-
-// parseSource reads the fields from the address on.
-func parseSource(f []string) (from []netip.Prefix, method string) {
-	f = append(f, "", "")
-	if f[0] == "all" {
-		return []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}, f[1]
-	}
-	if p, err := netip.ParsePrefix(f[0]); err == nil {
-		return []netip.Prefix{p}, f[1]
-	}
-	a, err := netip.ParseAddr(f[0])
-	mask, maskErr := netip.ParseAddr(f[1])
-	if err == nil && maskErr == nil {
-		bits, _ := net.IPMask(mask.AsSlice()).Size()
-		return []netip.Prefix{netip.PrefixFrom(a, bits)}, f[2]
-	}
-	return nil, f[1]
-}
-
-func (r hbaRule) acceptsPassword() bool {
-	return !r.clientCert && slices.Contains([]string{"scram-sha-256", "md5", "password", "trust"}, r.method)
-}
-
-// firstRule returns the first rule that matches a login. The zero address is the local socket.
-func firstRule(rules []hbaRule, db, user string, from netip.Addr) (hbaRule, bool) {
-	for _, r := range rules {
-		matchesDatabase := slices.Contains(r.databases, db) || db != "replication" && slices.Contains(r.databases, "all")
-		matchesUser := slices.Contains(r.users, user) || slices.Contains(r.users, "all")
-		if matchesDatabase && matchesUser && r.matchesSource(from) {
-			return r, true
+		if len(f) >= 4 && f[0] == "local" && matches(f[1], "postgres") && matches(f[2], user) {
+			return i + 1, f[3]
 		}
 	}
-	return hbaRule{}, false
+	return 0, ""
 }
 
-func (r hbaRule) matchesSource(from netip.Addr) bool {
-	if r.kind == "local" && !from.IsValid() {
-		return true
-	}
-	return slices.ContainsFunc(r.from, func(p netip.Prefix) bool { return p.Contains(from) })
-}
-
-// networkRules returns the rules that apply to a TCP connection with or without TLS.
-func networkRules(rules []hbaRule, tls bool) []hbaRule {
-	kinds := []string{"host", "hostnogssenc", "hostnossl"}
-	if tls {
-		kinds = []string{"host", "hostnogssenc", "hostssl"}
-	}
-	return slices.DeleteFunc(slices.Clone(rules), func(r hbaRule) bool { return !slices.Contains(kinds, r.kind) })
-}
-
-// admitsReplica reports whether a replica can stream and rewind from an address. If not, refusal is the first line that
-// refuses the replica, or 0 if a line is only missing. tls tells whether the server offers TLS: a replica prefers TLS,
-// and retries without TLS.
-func admitsReplica(rules []hbaRule, from netip.Addr, tls bool) (ok bool, refusal int) {
-	ok = true
-	for _, db := range []string{"replication", "postgres"} {
-		preferred, found := firstRule(networkRules(rules, tls), db, account, from)
-		fallback, _ := firstRule(networkRules(rules, false), db, account, from)
-		if preferred.acceptsPassword() || fallback.acceptsPassword() {
-			continue
-		}
-		ok = false
-		if found && (refusal == 0 || preferred.line < refusal) {
-			refusal = preferred.line
-		}
-	}
-	return ok, refusal
-}
-
-// checkHBA checks that Haven can log in, and that the replicas can log in over each link. The check includes this node,
-// so that the file suits all nodes.
-func (s *server) checkHBA(l *layout) (problems []database.Setting, err error) {
+// checkLocalLogin checks that Haven can log in to the local server.
+func (l *layout) checkLocalLogin() ([]database.Setting, error) {
 	file := l.hbaFile()
 	text, err := datadir.ReadFile(file)
 	if err != nil {
 		return nil, diag.Errorf("cannot read the settings of PostgreSQL: %w", err)
 	}
-	rules := parseHBA(string(text))
-	add := func(who, line string, refusal int) {
-		if refusal == 0 {
-			reason := "pg_hba.conf does not let " + who + " log in"
-			problems = append(problems, database.Setting{Reason: reason, File: file, Line: line})
-		} else {
-			reason := fmt.Sprintf("line %d of pg_hba.conf does not let %s log in; insert this line before it: %s",
-				refusal, who, line)
-			problems = append(problems, database.Setting{Name: "hba/" + problem.PartOf(line), Reason: reason, File: file})
-		}
+	line := "local postgres " + l.owner.Name + " peer"
+	switch number, method := localMethod(string(text), l.owner.Name); method {
+	case "peer", "ident", "trust":
+		return nil, nil
+	case "":
+		return []database.Setting{{Reason: "pg_hba.conf does not let Haven log in", File: file, Line: line}}, nil
+	default:
+		reason := fmt.Sprintf("line %d of pg_hba.conf does not let Haven log in; insert this line before it: %s", number, line)
+		return []database.Setting{{Name: "hba/" + problem.PartOf(line), Reason: reason, File: file}}, nil
 	}
-
-	r, _ := firstRule(rules, "postgres", l.owner.Name, netip.Addr{})
-	if !slices.Contains([]string{"peer", "ident", "trust"}, r.method) {
-		add("Haven", "local postgres "+l.owner.Name+" peer", r.line)
-	}
-
-	// A host line would open a server that accepts only TLS to unencrypted connections.
-	tls := l.settings.On("ssl")
-	kind := "host"
-	if tls {
-		kind = "hostssl"
-	}
-	for _, p := range s.Peers {
-		for _, a := range p.Addresses {
-			a = a.WithZone("")
-			if ok, refusal := admitsReplica(rules, a, tls); !ok {
-				line := fmt.Sprintf("%s replication,postgres %s %s scram-sha-256", kind, account, netip.PrefixFrom(a, a.BitLen()))
-				add(fmt.Sprintf("the replica on %s (%s)", p.Node, a), line, refusal)
-			}
-		}
-	}
-	return problems, nil
 }

@@ -2,6 +2,7 @@ package postgresql
 
 import (
 	"context"
+	"errors"
 
 	"haven/agents/database"
 )
@@ -15,10 +16,11 @@ func (s *server) Housekeep(ctx context.Context, primary database.Peer) error {
 		return err
 	}
 	defer c.close()
+	err = s.admitPeers(ctx, c)
 	if primary.Node == s.Node {
-		return c.tendPrimarySlots(ctx)
+		return errors.Join(err, c.tendPrimarySlots(ctx))
 	}
-	return s.tendReplicaSlots(ctx, c, primary)
+	return errors.Join(err, s.tendReplicaSlots(ctx, c, primary))
 }
 
 // TrackArchive implements database.Housekeeper. A late call is harmless: what it records as archived stays archived.

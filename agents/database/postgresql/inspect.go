@@ -32,7 +32,7 @@ func (s *server) Inspect(ctx context.Context) (result database.Inspection, err e
 	}
 	checks := []check{
 		s.inspectCommitOverrides, s.inspectStandbyNames, inspectLibraries, s.extensions.inspect, inspectTLSFiles,
-		inspectArchiver, s.inspectArchiveGap, s.inspectSlots, s.inspectFailoverSlots, inspectReplay,
+		inspectArchiver, s.inspectArchiveGap, s.inspectSlots, s.inspectFailoverSlots, inspectReplay, s.inspectAdmission,
 	}
 	for _, inspect := range checks {
 		findings, checkErr := inspect(ctx, c)

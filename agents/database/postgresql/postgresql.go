@@ -34,6 +34,7 @@ type server struct {
 	verifiedReceiver atomic.Int64
 	// hungArchiver is the PID of the archiver that has last exceeded archiverTimeout.
 	hungArchiver atomic.Int64
+	hbaFailure   atomic.Pointer[error] // the result of the last attempt to update pg_hba.conf
 
 	mu     sync.Mutex
 	cached *session // for Replicas, which is called too often to make the server fork each time

@@ -14,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"haven/agents/database/internal/certificate"
 	"haven/agents/database/internal/databasetest"
 	"haven/internal/fileproxy"
 	"haven/internal/process"
@@ -96,6 +97,11 @@ func install(t testing.TB, n *databasetest.Node, debian, withData bool) {
 	}
 	conf := "listen_addresses = '*'\nshared_buffers = 4MB\nwal_log_hints = on\nwal_keep_size = 32MB\n"
 	conf += "dynamic_shared_memory_type = mmap\n" // a server that is killed would leave its segments in /dev/shm
+	pem, err := certificate.New(n.Peer.Node, nil)
+	must(t, err)
+	n.WriteFile("tls/server.pem", string(pem))
+	must(t, os.Chmod(n.MakeOwnedDir("tls")+"/server.pem", 0o600))
+	conf += fmt.Sprintf("ssl = on\nssl_cert_file = '%s'\nssl_key_file = '%[1]s'\n", n.Path("tls/server.pem"))
 	if debian {
 		conf += fmt.Sprintf("data_directory = '%s'\ninclude_dir = 'conf.d'\n", n.Path(data))
 		n.WriteFile(etc+"/start.conf", "# a comment\nmanual\n")
@@ -103,7 +109,7 @@ func install(t testing.TB, n *databasetest.Node, debian, withData bool) {
 	}
 	n.WriteFile(etc+"/postgresql.conf", conf)
 	n.WriteFile(etc+"/pg_ident.conf", "")
-	n.WriteFile(etc+"/pg_hba.conf", "local all all peer\nhost replication,postgres haven 127.0.0.0/8 scram-sha-256\nhost all all 127.0.0.0/8 trust\n")
+	n.WriteFile(etc+"/pg_hba.conf", "local all all peer\nhost all all 127.0.0.0/8 trust\n")
 	n.Instance.Unit, n.Service.StopSignal = unit, syscall.SIGINT
 	n.Service.Command = []string{postgres, "-D", n.MakeOwnedDir(etc), "-p", strconv.Itoa(int(n.Address.Port())),
 		"-k", n.MakeOwnedDir("run"), "-h", n.Address.Addr().String()}

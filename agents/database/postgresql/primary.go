@@ -129,7 +129,11 @@ func (s *server) WaitFor(ctx context.Context, waitFor []string) error {
 	if standby {
 		return diag.New("PostgreSQL is not a primary")
 	}
-	return s.applyPrimaryRole(ctx, c, waitFor)
+	if err := s.applyPrimaryRole(ctx, c, waitFor); err != nil {
+		return err
+	}
+	_ = s.admitPeers(ctx, c) // Housekeep tries again, and Inspect reports the error
+	return nil
 }
 
 // applyPrimaryRole does the work of WaitFor, in a session on a primary.

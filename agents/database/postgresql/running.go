@@ -78,7 +78,8 @@ func (s *server) staleSettings(running runningSettings, unfit []database.Setting
 		}
 	}
 	for _, rule := range s.rules(set, set.On("data_checksums")) {
-		inFiles := slices.ContainsFunc(unfit, func(u database.Setting) bool { return u.Line == pgconf.FormatLine(rule.name, rule.value) })
+		line := pgconf.FormatLine(rule.name, rule.value)
+		inFiles := slices.ContainsFunc(unfit, func(u database.Setting) bool { return strings.HasSuffix(u.Line, line) })
 		if !rule.broken || inFiles || running[rule.name].onCommandLine {
 			continue
 		}

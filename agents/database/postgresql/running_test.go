@@ -55,7 +55,7 @@ func TestInspectSettings(t *testing.T) {
 		{debianConf, "shared_preload_libraries = 'plpgsql, pg_stat_statments'", `"pg_stat_statments" in shared_preload_libraries is not installed`},
 		{debianConf, `shared_preload_libraries = '"plpgsql,pgoutput"'`, `"plpgsql,pgoutput" in shared_preload_libraries`},
 		{debianConf, "session_preload_libraries = missing", "clients cannot log in"},
-		{debianConf, "ssl = on\nssl_key_file = 'PG_VERSION'", "main/server.crt is missing"},
+		{debianConf, "ssl_cert_file = 'server.crt'", "main/server.crt is missing"},
 		{debianConf, "ssl = on\nssl_cert_file = 'PG_VERSION'\nssl_key_file = '/etc/shadow/key'", "ssl_key_file /etc/shadow/key is missing"},
 		{debianConf, "synchronous_commit = local", "loses-writes: synchronous_commit is 'local'"},
 		{"etc/postgresql/15/main/pg_hba.conf", "host all all 10.0.0.0/8 nonsense", "pg_hba.conf has an error"},
@@ -67,7 +67,6 @@ func TestInspectSettings(t *testing.T) {
 	}
 
 	restore := n.AppendToFile(debianConf, `shared_preload_libraries = 'plpgsql , "$libdir/pgoutput",plpgsql.so'
-		ssl_cert_file = 'unused without ssl'
 		default_transaction_read_only = yes
 `)
 	if found := n.ExpectFindings(); !slices.Contains(found.Settings, replication.Setting{Name: "default_transaction_read_only", Value: "on"}) {
@@ -124,7 +123,7 @@ func TestInspectSettings(t *testing.T) {
 
 	n.Do("connect with a node's name", func(ctx context.Context) error {
 		s := n.Server.(*server)
-		conf, err := clientConfig(s.conninfo(n.Peer) + " sslmode=prefer")
+		conf, err := clientConfig(s.endpoint(n.Peer) + " sslmode=prefer")
 		must(t, err)
 		conf.Password = s.Password()
 		conf.RuntimeParams = map[string]string{"replication": "true", "application_name": "N2"}

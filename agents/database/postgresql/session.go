@@ -154,8 +154,13 @@ func clientConfig(conninfo string) (*pgconn.Config, error) {
 	return c, nil
 }
 
-// conninfo returns the connection string for a peer, without the password.
+// conninfo returns the connection string for a peer, without the password, for the server and its programs.
 func (s *server) conninfo(p database.Peer) string {
+	return s.endpoint(p) + s.proofOptions(p, "/nonexistent")
+}
+
+// endpoint returns the part of a connection string that says where to log in.
+func (s *server) endpoint(p database.Peer) string {
 	port := cmp.Or(uint32(p.Port), s.port.Load(), defaultPort)
 	return fmt.Sprintf("host=%s port=%d user=%s connect_timeout=3", p.Addresses[0], port, account)
 }
@@ -163,7 +168,7 @@ func (s *server) conninfo(p database.Peer) string {
 // connectTo logs in to a peer with the replication account. A replication connection accepts no SQL, but does not
 // count against max_connections.
 func (s *server) connectTo(ctx context.Context, p database.Peer, replication bool) (*session, error) {
-	c, err := clientConfig(s.conninfo(p) + " sslmode=prefer")
+	c, err := clientConfig(s.endpoint(p) + cmp.Or(s.proofOptions(p, "''"), " sslmode=prefer"))
 	if err != nil {
 		return nil, err
 	}

@@ -45,16 +45,20 @@ func (s *server) Settings(ctx context.Context) ([]database.Setting, error) {
 			problems = append(problems, database.Setting{Name: rule.name, Reason: reason, Fix: "remove that option", Code: rule.code})
 			continue
 		}
-		problems = append(problems, database.Setting{
+		setting := database.Setting{
 			Reason:  fmt.Sprintf("%s is %s, so %s", rule.name, current, rule.reason),
 			File:    file,
 			Line:    pgconf.FormatLine(rule.name, rule.value),
 			Restart: rule.restart,
 			Code:    rule.code,
-		})
+		}
+		if rule.name == "ssl" {
+			setting = s.withCertificate(l, setting)
+		}
+		problems = append(problems, setting)
 	}
 
-	access, err := s.checkHBA(l)
+	access, err := l.checkLocalLogin()
 	return slices.Concat(problems, access, l.checkStartConf()), err
 }
 
@@ -76,6 +80,11 @@ func (s *server) rules(set pgconf.Settings, checksums bool) []settingRule {
 			name:   "listen_addresses", value: "*", restart: true,
 			reason: "the other nodes cannot connect",
 			code:   replication.BreaksFailover,
+		},
+		{
+			broken: !set.On("ssl"),
+			name:   "ssl", value: "on",
+			reason: "the replication cannot be encrypted",
 		},
 		{
 			broken: set.IsOneOf("wal_level", "minimal"),

@@ -29,7 +29,8 @@ func TestSettings(t *testing.T) {
 		etc  = "etc/postgresql/15/main/"
 		auto = "var/lib/postgresql/15/main/postgresql.auto.conf"
 		fit  = "listen_addresses = '*'\nssl = on\nwal_log_hints on\nWAL_KEEP_SIZE=2GB # enough\n"
-		hba  = "local all postgres peer\nhost all,replication all 10.0.0.0 255.255.255.0 md5\nhostssl all,replication all fd00::/64 scram-sha-256\n"
+		hba  = "local all postgres peer\n"
+		tls  = "ssl_cert_file = '/" + etc + "haven.pem'\nssl_key_file = '/" + etc + "haven.pem'\nssl = 'on'"
 	)
 	for name, c := range map[string]struct {
 		files map[string]string
@@ -40,10 +41,8 @@ func TestSettings(t *testing.T) {
 			map[string]string{etc + "postgresql.conf": "#listen_addresses = 'localhost'\n", etc + "start.conf": "# manual\nauto\n",
 				etc + "pg_hba.conf": "local all postgres peer\nhost all all 0.0.0.0/0 md5\n"},
 			[]string{
-				"postgresql.conf: listen_addresses = '*'", "postgresql.conf: wal_log_hints = 'on'", "postgresql.conf: wal_keep_size = '1GB'",
-				"pg_hba.conf: host replication,postgres haven 10.0.0.1/32 scram-sha-256",
-				"pg_hba.conf: host replication,postgres haven 10.0.0.2/32 scram-sha-256",
-				"pg_hba.conf: host replication,postgres haven fd00::2/128 scram-sha-256", "start.conf: manual",
+				"postgresql.conf: listen_addresses = '*'", "postgresql.conf: " + tls, "postgresql.conf: wal_log_hints = 'on'",
+				"postgresql.conf: wal_keep_size = '1GB'", "start.conf: manual",
 			},
 		},
 		"included, and altered": {
@@ -51,24 +50,12 @@ func TestSettings(t *testing.T) {
 				etc + "conf.d/b.conf.old": "wal_level = minimal\n", auto: "synchronous_commit = 'local'\n"},
 			[]string{"postgresql.conf: fsync = 'on'", "postgresql.auto.conf: synchronous_commit = 'on'"},
 		},
-		"TLS only": {
-			map[string]string{etc + "pg_hba.conf": "local all postgres peer\nhostssl app app all scram-sha-256\nhostnossl all all all reject\n"},
-			[]string{
-				"pg_hba.conf: hostssl replication,postgres haven 10.0.0.1/32 scram-sha-256",
-				"pg_hba.conf: hostssl replication,postgres haven 10.0.0.2/32 scram-sha-256",
-				"pg_hba.conf: hostssl replication,postgres haven fd00::2/128 scram-sha-256",
-			},
+		"an unused certificate": {
+			map[string]string{etc + "postgresql.conf": fit + "ssl = off\n", auto: "ssl_cert_file = 'gone.crt'\n"},
+			[]string{"postgresql.auto.conf: " + tls},
 		},
-		"hostssl without TLS": {
-			map[string]string{etc + "postgresql.conf": fit + "ssl = off\n"},
-			[]string{"pg_hba.conf: host replication,postgres haven fd00::2/128 scram-sha-256"},
-		},
-		"certificates only": {
-			map[string]string{etc + "pg_hba.conf": "hostssl all all 10.0.0.2/32 md5 clientcert=verify-full\nhostnossl all all all reject\n" + hba},
-			[]string{"pg_hba.conf: "},
-		},
-		"an earlier line refuses": {map[string]string{etc + "pg_hba.conf": "host all all 10.0.0.2/32 reject\n" + hba}, []string{"pg_hba.conf: "}},
-		"no local login":          {map[string]string{etc + "pg_hba.conf": "local all all md5\n" + hba}, []string{"pg_hba.conf: "}},
+		"no local line":  {map[string]string{etc + "pg_hba.conf": "local app app md5\n"}, []string{"pg_hba.conf: local postgres postgres peer"}},
+		"no local login": {map[string]string{etc + "pg_hba.conf": "local all all md5\n" + hba}, []string{"pg_hba.conf: "}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			root := t.TempDir()
@@ -93,7 +80,7 @@ func TestSettings(t *testing.T) {
 			must(t, err)
 			var got []string
 			for _, s := range unfit {
-				got = append(got, filepath.Base(s.File)+": "+s.Line)
+				got = append(got, filepath.Base(s.File)+": "+strings.NewReplacer(root, "", o.Name+" peer", "postgres peer").Replace(s.Line))
 			}
 			if diff := cmp.Diff(c.want, got); diff != "" {
 				t.Error(diff)

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"os"
 	"slices"
 
@@ -9,10 +10,12 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/cluster/replication"
+	"haven/cmd/havend/internal/peers"
 	"haven/config"
 	"haven/control"
 	"haven/internal/fileproxy"
 	"haven/membership"
+	"haven/membership/rpc"
 	"haven/resources"
 )
 
@@ -33,10 +36,40 @@ func (d *daemon) attachDatabases() {
 				return l.Up && l.Remote == address
 			})
 		},
+		Introduce:   d.introduce,
+		IsUpgrading: d.predatesSecuredDatabases,
 		Report: func(group string, r replication.Report) {
 			d.deliver(protocol.DatabaseReported{Group: group, Report: r})
 		},
 	})
+}
+
+// introduce implements database.Host.Introduce.
+func (d *daemon) introduce(ctx context.Context, node, arg string) (string, error) {
+	reply, err := d.peers.Call(ctx, node, peers.MethodIntroduce, arg)
+	if err == nil && reply.Code != int(api.CodeOK) {
+		err = errors.New(reply.Text)
+	}
+	return reply.Text, err
+}
+
+func (d *daemon) handleIntroduce(ctx context.Context, r rpc.Request) rpc.Reply {
+	text, err := d.agents.Databases.HandleIntroduction(ctx, r.From, r.Arg)
+	if err != nil {
+		return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
+	}
+	return rpc.Reply{Text: text}
+}
+
+// securedDatabasesSince is the first version whose members all introduce their database servers to each other.
+const securedDatabasesSince api.ClusterVersion = 6
+
+// predatesSecuredDatabases implements database.Host.IsUpgrading. A daemon's first task may precede its first status.
+func (d *daemon) predatesSecuredDatabases() bool {
+	ctx, cancel := context.WithTimeout(context.Background(), peers.Timeout)
+	defer cancel()
+	err := d.view.AwaitStatus(ctx, func(s *api.Status) bool { return s != nil && s.ClusterVersion != 0 })
+	return err != nil || d.view.Status().ClusterVersion < securedDatabasesSince
 }
 
 // withoutHandovers removes the dismissal of each database server that gets a new task in the same step, as happens when

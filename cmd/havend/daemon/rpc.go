@@ -29,6 +29,7 @@ func (d *daemon) newEndpoint(node string) *rpc.Endpoint {
 			peers.MethodKeyIDs:      d.keys.HandleKeyIDs,
 			peers.MethodIncidents:   d.incidents.HandleExchange,
 			peers.MethodConnections: d.connections.HandleUpdate,
+			peers.MethodIntroduce:   d.handleIntroduce,
 			peers.MethodEnded:       d.exits.handleEnded,
 		},
 	}

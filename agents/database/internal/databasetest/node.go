@@ -49,6 +49,7 @@ type Node struct {
 	Address netip.AddrPort
 	Peer    database.Peer
 	Service *Service
+	Trust   *Trust
 
 	t testing.TB
 	f Fixture
@@ -72,7 +73,9 @@ func (f Fixture) Nodes(t testing.TB, count int) []*Node {
 		peers = append(peers, n.Peer)
 	}
 
+	trust := newTrust(nodes)
 	for _, n := range nodes {
+		n.Trust = trust
 		root, err := os.MkdirTemp("", "db") // short enough for sockets, and open to the server's user
 		n.must(err)
 		n.Service = &Service{Log: filepath.Join(root, "output")}
@@ -83,6 +86,7 @@ func (f Fixture) Nodes(t testing.TB, count int) []*Node {
 			Node:        n.Peer.Node,
 			Peers:       peers,
 			Password:    func() string { return "Replication0Password" },
+			Trust:       trust,
 			Root:        root,
 			Dir:         filepath.Join(root, "haven"),
 			StateDir:    filepath.Join(root, "haven"),

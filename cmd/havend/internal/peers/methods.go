@@ -35,6 +35,8 @@ const (
 	// MethodConnections reports a change of the TCP connections to the caller's virtual IPs: see package tickle. The
 	// argument has the addresses of clients, so the method is never called on a witness.
 	MethodConnections = "connections"
+	// MethodIntroduce exchanges the certificates of two database servers: see database.Agent.HandleIntroduction.
+	MethodIntroduce = "introduce"
 	// MethodEnded reports the caller's fatal error, which is the argument. Unlike after a goodbye, the caller's
 	// resources keep running.
 	MethodEnded = "ended"

@@ -6,7 +6,7 @@ directories="$data /srv/log/binary /srv/space/data"
 
 configure() {
 	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=$(hostname)" \
-		-keyout /etc/mysql/server.key -out /etc/mysql/server.crt
+		-addext "subjectAltName = IP:$(hostname -I | cut -d ' ' -f 1)" -keyout /etc/mysql/server.key -out /etc/mysql/server.crt
 	chown mysql: /etc/mysql/server.key
 	cat >/etc/mysql/mariadb.conf.d/60-production.cnf <<-EOF
 		[mysqld]

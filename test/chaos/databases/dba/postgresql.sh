@@ -82,7 +82,8 @@ populate() {
 size() { sql -c "select pg_database_size('app')"; }
 
 check_access() {
-	! sql -c "select * from pg_hba_file_rules where type <> 'local' and (type, auth_method) <> ('hostssl', 'scram-sha-256')" | grep .
+	! sql -c "select * from pg_hba_file_rules where type <> 'local' and auth_method <> 'reject'
+		and (type, auth_method) <> ('hostssl', 'scram-sha-256')" | grep .
 }
 
 back_up() { as_owner pgbackrest --stanza=main --type=full backup; }
