@@ -1,12 +1,17 @@
 package checks
 
 import (
+	"slices"
+
 	"haven/config"
 	"haven/internal/diag"
 )
 
 // password returns the check's password. The password is read for each probe, so a change needs no reload.
 func password(c config.HealthCheck) (string, error) {
+	if c.Verify && !slices.Contains(config.TLSCheckTypes, c.Type) {
+		return "", diag.New("password not sent: this type of check cannot verify the server; set verify = false to accept the risk")
+	}
 	return secretOf(c.Password, c.PasswordFile)
 }
 

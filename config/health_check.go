@@ -40,6 +40,8 @@ type HealthCheck struct {
 	Verify     bool     `json:"verify,omitempty"`      // the TLS certificate must be valid
 	ServerName string   `json:"server_name,omitempty"` // for TLS; empty: Host
 	CA         string   `json:"ca,omitempty"`          // file of CA certificates; empty: the system's
+	// Unverified means that the file has verify = false where the default is true: see CheckUse.IsRemoteLogin.
+	Unverified bool `json:"unverified,omitempty" since:"6"`
 	// Also are further pages of the same server. A probe asks for the pages in turn, and all must pass.
 	Also []Page `json:"also,omitempty"`
 

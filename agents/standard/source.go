@@ -98,6 +98,9 @@ func (s Source) Read() (*Reading, error) {
 	moreErrs, moreWarnings := consistency.DefaultRequires(&r.Loaded.Cluster, r.Loaded.At)
 	errs = append(errs, moreErrs...)
 	r.Warnings = append(r.Warnings, moreWarnings...)
+	moreErrs, moreWarnings = s.protectCheckLogins(r.Loaded)
+	errs = append(errs, moreErrs...)
+	r.Warnings = append(r.Warnings, moreWarnings...)
 	if s.Check != nil {
 		moreErrs, moreWarnings = s.Check(&r.Loaded.Cluster, r.Loaded.At)
 		errs = append(errs, moreErrs...)

@@ -350,7 +350,7 @@ func TestListedCheckKeysMatchTheFields(t *testing.T) {
 		keys = append(keys, m[1])
 	}
 	slices.Sort(keys)
-	known := checkKeys.names()
+	known := append(checkKeys.names(), "unverified") // the key verify has two fields
 	slices.Sort(known)
 	if d := cmp.Diff(keys, known); d != "" {
 		t.Errorf("the fields of HealthCheck differ from the TOML keys: %s", d)

@@ -344,7 +344,7 @@ var checkKeys = section[config.HealthCheck]{
 		config.CheckHTTPS),
 	onlyFor(valueKey("also", func(c *config.HealthCheck) *[]config.Page { return &c.Also }, table.pages, formatPages),
 		config.CheckHTTP, config.CheckHTTPS),
-	onlyFor(boolKey("verify", func(c *config.HealthCheck) *bool { return &c.Verify }), tlsTypes...),
+	onlyFor(newVerifyKey(), tlsTypes...),
 	onlyFor(listKey("command", func(c *config.HealthCheck) *[]string { return &c.Command }, table.command).asCommand(), config.CheckExec),
 	onlyFor(boolKey("daemonizes", func(c *config.HealthCheck) *bool { return &c.Daemonizes }), config.CheckExec),
 }

@@ -95,6 +95,7 @@ func Parse(name string, text []byte) (*Loaded, error) {
 	top := table{reader: r, values: values}
 	f := fileReader{table: top, intended: intended}
 	c := f.readCluster()
+	settleVerify(&c)
 	errs, warnings := Validate(&c, f.locate)
 	errs = slices.DeleteFunc(errs, func(p problem.Problem) bool { return f.suppressed[p.Headline] })
 	r.errs = append(r.errs, errs...)

@@ -39,9 +39,7 @@ func onlyFor(r row[config.HealthCheck], types ...config.CheckType) typedKey {
 
 // Sets of check types that share keys.
 var (
-	tlsTypes = []config.CheckType{
-		config.CheckHTTPS, config.CheckIMAPS, config.CheckPOPS, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL,
-	}
+	tlsTypes = config.TLSCheckTypes
 	// queryTypes need send for expect to work
 	queryTypes = []config.CheckType{
 		config.CheckFTP, config.CheckLDAP, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL, config.CheckRedis,
@@ -102,8 +100,10 @@ func (v *probeValidator) validateCheck(c *config.HealthCheck, types []config.Che
 		v.fail(v.place("type"), fmt.Sprintf("%q is not a valid check type", c.Type), "use a type such as tcp or http")
 		return
 	}
+	typed := *c
+	typed.Unverified = false // a type without TLS takes verify = false too
 	for _, r := range checkKeys {
-		if r, ok := r.(typedKey); ok && r.write(c) != "" && !slices.Contains(r.types, c.Type) {
+		if r, ok := r.(typedKey); ok && r.write(&typed) != "" && !slices.Contains(r.types, c.Type) {
 			v.fail(v.place(r.key()), fmt.Sprintf("%s is not valid for %s", r.key(), v.description),
 				wrongTypeFix(r.key(), r.types, c.Type))
 		}

@@ -66,6 +66,7 @@ func Convert(f *ldirectord.File) *changeover.Conversion {
 		c.Cluster.Alerts = append(c.Cluster.Alerts, a)
 	}
 
+	c.protectLogins()
 	if f.Callback != nil {
 		c.Omit(problem.Place{}, "callback = "+strings.Join(f.Callback, " "),
 			`to run a script after each configuration change, add [alerts.NAME] with exec and events = ["configuration"]`)
