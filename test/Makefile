@@ -27,6 +27,7 @@ SOAK ?= 1h          # how long soak runs
 DATABASE ?= postgresql # of chaos-databases: postgresql, mariadb or mysql; several run side by side
 FAULTS ?= 50        # for each database
 NODES ?= 2          # and a witness, or 3; "2 3": half of the faults for each
+RELEASE ?=          # a released version, such as 0.5.0: chaos-databases upgrades from it, bench-databases compares with it
 DATA ?= 500         # MB in the database
 STORAGE ?= drbd     # of chaos-nfs: drbd, plain or shared
 COMPARE ?=          # a directory with another havend and haven, whose stalls chaos-nfs measures too
@@ -185,9 +186,10 @@ chaos-life: build ../bin/chaos ## init, join, apply, reboot and break machines f
 chaos-life-mutants: ../bin/chaos ## take fixes out of the daemon one at a time: the mix life or hands has to complain about each
 	@cd .. && bin/chaos -mutants .
 
-chaos-databases: build ../bin/chaos-databases ## apply FAULTS faults to a real DATABASE while a client writes, as root (ONLY=kind, DEBIAN=13)
+chaos-databases: build ../bin/chaos-databases $(if $(strip $(RELEASE)),releases) ## apply FAULTS faults to a real DATABASE while a client writes, as root (ONLY=kind, DEBIAN=13)
 	@cd .. && printf '%s\n' $(DATABASE) | xargs -P 0 -n 1 bin/chaos-databases -steps $(strip $(FAULTS)) -seed $(strip $(SEED)) \
-		-only '$(strip $(ONLY))' -nodes '$(strip $(NODES))' -size $(strip $(DATA)) $(addprefix -debian=,$(DEBIAN)) -database
+		-only '$(strip $(ONLY))' -nodes '$(strip $(NODES))' -size $(strip $(DATA)) $(addprefix -debian=,$(DEBIAN)) \
+		$(addprefix -from=,$(RELEASE)) -database
 
 chaos-nfs: build ../bin/chaos-nfs ## apply FAULTS=26 faults to NFS in the kernel lab, as root (ONLY=kind, STORAGE=shared, MODULES=dir)
 	@cd .. && bin/chaos-nfs -steps $(call default,FAULTS,26) -seed $(strip $(SEED)) -only '$(strip $(ONLY))' \
@@ -216,9 +218,9 @@ bench-commands: build ../bin/bench-commands ## time the commands, the page and t
 bench-checks: ../bin/bench-checks ## measure the cost of checking 10,000 servers, beside keepalived and ldirectord if the kernel has IPVS
 	@cd .. && bin/bench-checks -runs $(call default,RUNS,3)
 
-bench-databases: build ../bin/chaos-databases ## measure the write outage of databases beside Patroni, as root (DATABASE=name, LOAD=idle)
+bench-databases: build ../bin/chaos-databases $(if $(strip $(RELEASE)),releases) ## measure the write outage of databases beside Patroni, as root (DATABASE=name, LOAD=idle)
 	@cd .. && bin/chaos-databases -bench $(call default,RUNS,3) -only '$(strip $(ONLY))' -size $(strip $(DATA)) \
-		-load '$(strip $(LOAD))' -database '$(call default,DATABASE,postgresql mariadb)'
+		-load '$(strip $(LOAD))' $(addprefix -from=,$(RELEASE)) -database '$(call default,DATABASE,postgresql mariadb)'
 
 bench-pacemaker: build ../bin/bench-pacemaker ## measure failovers and memory beside Pacemaker, each with its defaults, as root
 	@cd .. && bin/bench-pacemaker -runs $(call default,RUNS,5)

@@ -85,11 +85,7 @@ func bench(ctx context.Context, o options) error {
 			notes.WriteString(theirs.describe("Patroni"))
 		}
 
-		h, err := openHaven(ctx, o, campaign.NewLog(e.name, o.Verbose), e, 2)
-		if err != nil {
-			return err
-		}
-		ours, err := measure(ctx, o, e.name, h.site)
+		ours, err := measureHaven(ctx, o, e.name, e)
 		if err != nil {
 			return err
 		}

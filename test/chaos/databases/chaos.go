@@ -53,6 +53,11 @@ func (c *cluster) Start(ctx context.Context) error {
 	if err := c.start(ctx, 50*time.Millisecond); err != nil {
 		return err
 	}
+	if c.options.from != "" {
+		if err := c.upgrade(ctx); err != nil {
+			return err
+		}
+	}
 	size, err := c.measureSize(ctx)
 	if err != nil {
 		return err

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/config"
 	"haven/control"
 	"haven/internal/phrase"
 	"haven/problem"
@@ -49,7 +48,7 @@ run %[5]s within %[6]v: haven database copy
 func openHaven(ctx context.Context, o options, log *campaign.Log, e *engine, nodes int) (*haven, error) {
 	t := topology(nodes, e.packages...)
 	t.MySQL = e == &mySQL
-	play, err := scenario.Parse("the set-up", scenario.Translate(setUpText(t, e, o.replication), o.debian))
+	play, err := scenario.Parse("the set-up", scenario.Translate(setUpText(t, e, o), o.debian))
 	if err != nil {
 		return nil, err
 	}
@@ -68,10 +67,13 @@ func openHaven(ctx context.Context, o options, log *campaign.Log, e *engine, nod
 	return h, nil
 }
 
-func setUpText(t scenario.Topology, e *engine, replication config.Replication) string {
+func setUpText(t scenario.Topology, e *engine, o options) string {
 	hosts := "nodes " + strings.Join(t.Nodes, " ")
 	if len(t.Witnesses) > 0 {
 		hosts += "\nwitness " + t.Witnesses[0]
+	}
+	if o.from != "" {
+		hosts += "\nfrom " + o.from
 	}
 	var members []string
 	for _, name := range t.Members() {
@@ -80,8 +82,8 @@ func setUpText(t scenario.Topology, e *engine, replication config.Replication) s
 			name, address, slices.Contains(t.Witnesses, name)))
 	}
 	params := ""
-	if replication != "" {
-		params = fmt.Sprintf(", replication = %q", replication)
+	if o.replication != "" {
+		params = fmt.Sprintf(", replication = %q", o.replication)
 	}
 	return fmt.Sprintf(setUp, hosts, strings.Join(members, "\n"), e.unit, params, strings.Join(t.Nodes[1:], ","), waitTimeout)
 }

@@ -27,6 +27,7 @@ type options struct {
 	campaign.Options
 	debian      int // the release
 	programs    scenario.Programs
+	from        string // the released version that sets the sites up; empty: the programs under test
 	engines     []*engine
 	replication config.Replication
 	nodes       []int // of each site
@@ -48,6 +49,7 @@ func run(ctx context.Context) (err error) {
 	flag.IntVar(&o.size, "size", 500, "of the data, in MB")
 	flag.IntVar(&o.debian, "debian", image.DefaultRelease, "the hosts' release; 13 has PostgreSQL 17 and MariaDB 11.8")
 	flag.IntVar(&o.runs, "bench", 0, "measure each outage this often, and compare PostgreSQL's with Patroni's")
+	flag.StringVar(&o.from, "from", "", "a released version, such as 0.5.0: upgrade from it before the first fault; with -bench, compare with it")
 	flag.IntVar(&o.rate, "rate", 300, "pgbench's transactions per second")
 	limit := flag.Duration("limit", 0, "how long to wait for anything; 0: two minutes, and as much again for 500 MB")
 	flag.DurationVar(&o.slow, "slow", time.Hour, "also print the logs of a fault whose outage is longer")
@@ -75,6 +77,9 @@ func run(ctx context.Context) (err error) {
 	o.programs, err = scenario.ReadPrograms(filepath.Join(o.Bin, "havend"), filepath.Join(o.Bin, "haven"), "etc/systemd/havend.service")
 	if err != nil {
 		return err
+	}
+	if o.runs > 0 && o.from != "" {
+		return compareVersions(ctx, o)
 	}
 	if o.runs > 0 {
 		return bench(ctx, o)
