@@ -202,7 +202,7 @@ func (db Rules) whyNotInSync(g *state.Group, primary string) string {
 		return fmt.Sprintf("the initial primary is on %s, from which %s has replicated", primary, g.Spec.Nodes[0])
 	case d.Primary.IsZero():
 		return fmt.Sprintf("the initial primary is on %s, the group's first node", primary)
-	case d.Alone():
+	case d.Alone() && !db.isRestoredWhileStopped(g):
 		return d.WhyAlone()
 	case db.mayBeRestored(g):
 		return primary + " may have been restored during maintenance, and a failover would undo that"

@@ -84,6 +84,28 @@ func (db Rules) doubtsStoppedPrimary(g *state.Group) bool {
 	return r.RolledBack || r.Error == ""
 }
 
+// isRestoredWhileStopped reports whether the primary says that it has been restored while the group was stopped.
+func (db Rules) isRestoredWhileStopped(g *state.Group) bool {
+	primary := db.State.DatabaseOf(g).Primary.Member()
+	return db.Nodes.Report(g, primary).RolledBack && db.doubtsStoppedPrimary(g) && !db.trustsReplicas(g)
+}
+
+// recordRollback returns the record that takes the replicas out of sync with a primary for which isRestoredWhileStopped
+// holds, or nil. Otherwise the cluster would forget the restore as soon as the primary's node is rebooted or lost.
+func (db Rules) recordRollback(g *state.Group, id state.StorageID) *state.SynchronousRecord {
+	d := db.State.DatabaseOf(g)
+	if d.Alone() || !db.isRestoredWhileStopped(g) {
+		return nil
+	}
+	node := d.Primary.Member()
+	return &state.SynchronousRecord{
+		Storage: id, Node: node, Prev: d.Index, Identity: d.Identity, Set: replication.Set{WaitFor: d.WaitFor},
+		RolledBack: true, MayBeRestored: d.MayBeRestored, Unverified: g.OtherNodes(node),
+		Reason: fmt.Sprintf("the server of %s on %s has gone back to an earlier state while the group was stopped; "+
+			"no replica is in sync with it any more", g.Spec.Name, node),
+	}
+}
+
 // ManualPromotion returns the record of a switchover that an operator has made by hand in maintenance, or nil. Its signs
 // are that a replica which was in sync accepts writes, and that the primary does not. The old primary lacks the writes
 // that follow, and must not be started again. Outside maintenance, a replica that accepts writes is demoted at once.

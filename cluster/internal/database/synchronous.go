@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -38,7 +39,7 @@ func (db Rules) NextSynchronous(g *state.Group) (_ *state.SynchronousRecord, los
 		return nil, false
 	}
 	id := state.StorageOf(&g.Spec, res)
-	if record := db.suspectRestore(g, id); record != nil {
+	if record := cmp.Or(db.suspectRestore(g, id), db.recordRollback(g, id)); record != nil {
 		return record, false
 	}
 	r := db.primaryReport(g)

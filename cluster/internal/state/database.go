@@ -110,7 +110,7 @@ func (s *State) GroupWithDatabase(id StorageID) *Group {
 }
 
 // SynchronousRecord changes the synchronous replicas of the primary on Node. The record is a no-op if the database has
-// changed since the report, or if the primary was released and MayBeRestored is not set.
+// changed since the report, or if the primary was released and the record is not about a restore.
 type SynchronousRecord struct {
 	Storage  StorageID       `json:"s"`
 	Node     string          `json:"n,omitempty"`
@@ -122,6 +122,8 @@ type SynchronousRecord struct {
 	MayBeRestored bool     `json:"rs,omitempty"`
 	Unverified    []string `json:"uv,omitempty"`
 	Reason        string   `json:"y,omitempty"`
+	// RolledBack means that the primary was restored while its group was stopped.
+	RolledBack bool `json:"rb,omitempty" since:"6"`
 }
 
 func (r *SynchronousRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
@@ -130,7 +132,7 @@ func (r *SynchronousRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		return api.Notice{}, false
 	}
 	d := s.DatabaseOf(g)
-	released := g.Owner != r.Node && !r.MayBeRestored
+	released := g.Owner != r.Node && !r.MayBeRestored && !r.RolledBack
 	if released || !d.Primary.Is(r.Node) || d.Index != r.Prev {
 		return api.Notice{}, false
 	}
