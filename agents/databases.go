@@ -10,8 +10,8 @@ import (
 
 // CheckLocalDatabases refuses the groups of c whose database would fail over without its data. Call it after Complete.
 //
-// A group that the active configuration already has in that form only gets a warning, because it must keep running, and
-// must not block other changes. The cluster keeps such a group on its node. active may be nil.
+// A group that has that database in the active configuration only gets a warning, because it must keep running, and must
+// not block other changes, such as the join of a second node. The cluster keeps such a group on its node. active may be nil.
 func (reg *Registry) CheckLocalDatabases(c, active *config.Cluster) (problems problem.List) {
 	if reg.options.Witness {
 		return nil
@@ -19,7 +19,7 @@ func (reg *Registry) CheckLocalDatabases(c, active *config.Cluster) (problems pr
 	for i := range c.Groups {
 		g := &c.Groups[i]
 		r := g.LocalDatabase()
-		if r == nil {
+		if r == nil || len(g.Nodes) < 2 {
 			continue
 		}
 		p := problem.Problem{

@@ -63,6 +63,7 @@ func TestLocalDatabasesThatAreNotRefused(t *testing.T) {
 		"a witness":                 {options: Options{Witness: true}, file: local, want: problem.OK},
 		"the start of a daemon":     {options: Options{Lenient: true}, file: local, want: problem.Warn},
 		"an existing group":         {file: local, active: clusterWithLine("mariadb"), want: problem.Warn},
+		"the join of a second node": {file: local, active: single, want: problem.Warn},
 		"another database":          {file: local, active: clusterWithLine("redis"), want: problem.Crit},
 		"the removal of the key":    {file: local, active: shared, want: problem.Crit},
 		"the removal of the volume": {file: local, active: clusterWithLine("srv-db.mount mariadb"), want: problem.Crit},

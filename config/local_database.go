@@ -30,7 +30,7 @@ func (r *Resource) DatabaseServer() string {
 // LocalDatabase returns a database server of the group that would find unrelated data on another node, or nil. Such a
 // server follows no storage in the line. Call LocalDatabase after agents.Complete, which identifies the storage.
 func (g *Group) LocalDatabase() *Resource {
-	if g.SharedData || len(g.Nodes) < 2 {
+	if g.SharedData {
 		return nil
 	}
 	for i := range g.Resources {

@@ -9,7 +9,8 @@ import (
 )
 
 // A new configuration may not have a database without storage or replication, but an older one can. On another node such
-// a database would serve unrelated data, so its group stays where it has run last.
+// a database would serve unrelated data, so its group stays where it has run last. That also holds if the group has only one
+// node left, because the node with the data was removed.
 
 // localDatabase returns the resource that ties a group to its node, or nil. Until the cluster can store the key
 // shared_data, an operator has no way to say that the data is shared after all, and the group moves as it always has.
@@ -28,8 +29,8 @@ func (s *State) WhyDataIsElsewhere(g *Group, node string) string {
 		return ""
 	}
 	home := cmp.Or(g.Owner, g.Last)
-	if len(g.Granted) == 0 {
-		home = cmp.Or(home, g.Spec.Nodes[0]) // the group has never run
+	if neverRan := len(g.Granted) == 0; neverRan || len(g.Spec.Nodes) == 1 {
+		home = cmp.Or(home, g.Spec.Nodes[0])
 	}
 	switch home {
 	case node:
@@ -38,4 +39,11 @@ func (s *State) WhyDataIsElsewhere(g *Group, node string) string {
 		return r.Name + " has neither storage nor replication, and the node that has its data is unknown or was replaced"
 	}
 	return fmt.Sprintf("%s has neither storage nor replication, so its data is only on %s", r.Name, home)
+}
+
+// leavesDataBehind reports whether a merge that places a group on a node would take the group's local database away
+// from its data. def is the group's new definition.
+func (s *State) leavesDataBehind(def *config.Group, node string) bool {
+	g := s.Groups[def.Name]
+	return g != nil && def.LocalDatabase() != nil && s.WhyDataIsElsewhere(g, node) != ""
 }

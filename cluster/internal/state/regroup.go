@@ -206,7 +206,7 @@ func (p *planner) place(name string, others []string) {
 		}
 		plan.Origins = append(plan.Origins, origin)
 		owner := p.state.Groups[origin].Owner
-		if len(p.running[origin]) > 0 && slices.Contains(p.next[name].Nodes, owner) {
+		if len(p.running[origin]) > 0 && slices.Contains(p.next[name].Nodes, owner) && !p.state.leavesDataBehind(p.next[name], owner) {
 			plan.Node = cmp.Or(plan.Node, owner)
 		}
 	}

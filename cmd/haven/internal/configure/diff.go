@@ -42,6 +42,7 @@ func diffCommand(env *cli.Env) *cobra.Command {
 				if err := s.SelectFile(args, env.Instance.Config()); err != nil {
 					return err
 				}
+				s.active = &configuration.Active
 				loaded, _, err := s.Load()
 				if mistakes, ok := errors.AsType[problem.List](err); ok {
 					return cli.Errorf(api.CodeBadConfig, "%s cannot be compared, it has errors:\n%v", s.path(), mistakes)

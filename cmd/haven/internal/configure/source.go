@@ -25,6 +25,8 @@ type Source struct {
 	Node        string // this node's name; empty: the host's
 	SplitBrain  string
 	CheckAgents bool // validate fence devices against the local agents
+
+	active *config.Cluster // the configuration that the source would replace, or nil
 }
 
 // checkFenceDevices validates the fence devices against this machine's fence agents.
@@ -102,6 +104,7 @@ func (s *Source) Read() (*standard.Reading, error) {
 		Node:       s.Node,
 		RunDir:     filepath.Dir(control.DefaultSocket),
 		Programs:   resources.Programs{Purpose: "meta-data"},
+		Active:     s.active,
 		Check:      s.checkFenceDevices,
 	}.Read()
 }
