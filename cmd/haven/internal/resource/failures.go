@@ -27,6 +27,11 @@ func (s selection) failures() []api.Failure {
 	})
 }
 
+// hasDoubleMountOn reports whether a node has found the group's storage active while the owner had it too.
+func hasDoubleMountOn(g api.GroupStatus, node string) bool {
+	return slices.ContainsFunc(g.DoubleMounts, func(x api.StrayStorage) bool { return x.Node == node })
+}
+
 // selectResources resolves the words [GROUP[/RESOURCE]…] [NODE]. Without a name it selects all groups; with only a
 // node, the groups that have failed on that node. pcs writes the node as node=NAME, and crmsh may append "force".
 func selectResources(s api.Status, words []string) ([]selection, error) {
@@ -50,7 +55,7 @@ func selectResources(s api.Status, words []string) ([]selection, error) {
 	}
 	if len(selected) == 0 {
 		for _, g := range s.Groups {
-			if node == "" || len(selection{group: g, node: node}.failures()) > 0 {
+			if node == "" || len(selection{group: g, node: node}.failures()) > 0 || hasDoubleMountOn(g, node) {
 				selected = append(selected, selection{group: g})
 			}
 		}
