@@ -11,6 +11,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/internal/cli"
 	"haven/control"
+	"haven/control/goal"
 	"haven/control/health"
 	"haven/internal/phrase"
 	"haven/problem"
@@ -88,7 +89,7 @@ func cloneRow(env *cli.Env, s api.Status, c cli.Clone) []string {
 
 // groupState returns the color and the state of a group. It is one word, for awk.
 func groupState(g api.GroupStatus) (problem.Level, string) {
-	state := string(g.State)
+	state := string(goal.StateOf(g))
 	switch {
 	case g.Maintenance:
 		return problem.Warn, state + ",maintenance"
@@ -98,7 +99,7 @@ func groupState(g api.GroupStatus) (problem.Level, string) {
 		return problem.Warn, state + ",deleted"
 	case !g.ShouldRun():
 		return problem.Warn, state + ",disabled"
-	case g.State == api.GroupRunning:
+	case goal.StateOf(g) == api.GroupRunning:
 		return problem.OK, state
 	}
 	return problem.Crit, state
