@@ -11,12 +11,13 @@ import (
 
 	"haven/internal/phrase"
 	"haven/internal/safefile"
+	"haven/internal/usertext"
 )
 
 // MaxFileSize is the maximum size of a configuration file, in bytes.
 const MaxFileSize = 1 << 20
 
-// ReadLimited reads a file of at most MaxFileSize bytes.
+// ReadLimited returns the text of a file of at most MaxFileSize bytes. See usertext.Decode for its encoding.
 func ReadLimited(path string) ([]byte, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a named pipe must not block the open
 	if err != nil {
@@ -32,7 +33,8 @@ func ReadLimited(path string) ([]byte, error) {
 	case info.Size() > MaxFileSize:
 		return nil, fmt.Errorf("%s is %d bytes long; the limit for a configuration file is %d", path, info.Size(), MaxFileSize)
 	}
-	return io.ReadAll(io.LimitReader(f, MaxFileSize))
+	content, err := io.ReadAll(io.LimitReader(f, MaxFileSize))
+	return usertext.Decode(content), err
 }
 
 // maxSecret is far longer than any password, in bytes.
@@ -66,13 +68,15 @@ func ReadSecret(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text := strings.TrimRight(string(b), "\r\n")
+	text := strings.TrimRight(string(usertext.Decode(b)), "\r\n")
 	switch {
 	case text == "":
 		err = errors.New("it is empty")
 	case len(b) > maxSecret:
 		err = fmt.Errorf("it is longer than %d bytes", maxSecret)
-	case strings.ContainsAny(text, "\n\r\x00"):
+	case strings.Contains(text, "\x00"):
+		err = errors.New("it has null bytes, as in UTF-16 without a byte order mark; save it as UTF-8")
+	case strings.ContainsAny(text, "\n\r"):
 		err = errors.New("it has more than one line")
 	}
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"haven/internal/diag"
+	"haven/internal/xmltext"
 )
 
 // agentMetadata describes a fence agent: the XML that its action metadata prints
@@ -72,7 +73,7 @@ func parseMetadata(text []byte) (*agentMetadata, error) {
 			Automatic string `xml:"automatic,attr"`
 		} `xml:"actions>action"`
 	}
-	if err := xml.Unmarshal(text, &doc); err != nil {
+	if err := xmltext.NewDecoder(text).Decode(&doc); err != nil {
 		return nil, diag.Errorf("read metadata: %w", err)
 	}
 	m := &agentMetadata{Name: doc.Name}

@@ -3,7 +3,6 @@ package ocf
 import (
 	"bytes"
 	"encoding/xml"
-	"io"
 	"math"
 	"strconv"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"haven/agents"
 	"haven/internal/diag"
+	"haven/internal/xmltext"
 )
 
 // Metadata is the parsed output of an agent's meta-data action (ra-api.rng of
@@ -84,9 +84,7 @@ func parseMetadata(text []byte) (*Metadata, error) {
 			Depth    string `xml:"depth,attr"`
 		} `xml:"actions>action"`
 	}
-	decoder := xml.NewDecoder(bytes.NewReader(text))
-	decoder.CharsetReader = decodeLatin1
-	if err := decoder.Decode(&doc); err != nil {
+	if err := xmltext.NewDecoder(text).Decode(&doc); err != nil {
 		return nil, diag.Errorf("read meta-data: %w", err)
 	}
 	if len(doc.Params) > maxParams || len(doc.Actions) > maxParams {
@@ -124,19 +122,6 @@ func parseMetadata(text []byte) (*Metadata, error) {
 		return nil, diag.New("read meta-data: no actions defined")
 	}
 	return m, nil
-}
-
-// decodeLatin1 decodes every encoding other than UTF-8 as ISO 8859-1, in which all bytes are valid.
-func decodeLatin1(_ string, in io.Reader) (io.Reader, error) {
-	b, err := io.ReadAll(io.LimitReader(in, maxMetadata))
-	if err != nil {
-		return nil, err
-	}
-	var text strings.Builder
-	for _, c := range b {
-		text.WriteRune(rune(c))
-	}
-	return strings.NewReader(text.String()), nil
 }
 
 // oneLine returns the first of a description's translations as one line.

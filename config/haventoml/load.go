@@ -15,6 +15,7 @@ import (
 
 	"haven/config"
 	"haven/internal/tomltext"
+	"haven/internal/usertext"
 	"haven/problem"
 )
 
@@ -79,7 +80,11 @@ func Load(path string) (*Loaded, error) {
 // Parse reads the text of a haven.toml; name is the file name for messages. It never panics. See
 // Load for the error.
 func Parse(name string, text []byte) (*Loaded, error) {
-	doc := newDocument(name, strings.TrimPrefix(string(text), "\ufeff"))
+	text = usertext.Decode(text)
+	if err := CheckEncoding(name, text); err != nil {
+		return nil, err
+	}
+	doc := newDocument(name, string(text))
 	r := &reader{doc: doc, skip: map[string]bool{}, suppressed: map[string]bool{}}
 	intended := r.validateRawKeys()
 
@@ -89,6 +94,7 @@ func Parse(name string, text []byte) (*Loaded, error) {
 		if p := doc.syntaxProblem(err); len(r.errs) == 0 || !strings.Contains(p.Headline, "already") {
 			r.errs = append(problem.List{p}, r.errs...)
 		}
+		doc.annotateSyntaxErrors(r.errs)
 		return nil, r.errs.Classify(config.Invalid, problem.Crit)
 	}
 
@@ -99,7 +105,9 @@ func Parse(name string, text []byte) (*Loaded, error) {
 	errs, warnings := Validate(&c, f.locate)
 	errs = slices.DeleteFunc(errs, func(p problem.Problem) bool { return f.suppressed[p.Headline] })
 	r.errs = append(r.errs, errs...)
-	r.warnings = append(r.warnings, warnings...)
+	odd := doc.oddLines()
+	odd.Annotate(r.errs)
+	r.warnings = slices.Concat(r.warnings, warnings, odd.Warnings())
 	r.errs.Sort()
 	r.warnings.Sort()
 	r.warnings = r.warnings.Classify(config.Doubtful, problem.Warn)

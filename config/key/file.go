@@ -13,6 +13,7 @@ import (
 	"haven/internal/atomicfile"
 	"haven/internal/phrase"
 	"haven/internal/safefile"
+	"haven/internal/usertext"
 )
 
 // maxKeys is far more than a key rotation needs.
@@ -70,7 +71,7 @@ func Read(path string) (Keys, error) {
 func Parse(text []byte) (Keys, error) {
 	var ks Keys
 	number := 0
-	for line := range bytes.Lines(text) {
+	for line := range bytes.Lines(usertext.Decode(text)) {
 		number++
 		line = bytes.TrimSpace(line)
 		if len(line) == 0 || line[0] == '#' {
@@ -78,6 +79,9 @@ func Parse(text []byte) (Keys, error) {
 		}
 		var k Key
 		if err := k.UnmarshalText(line); err != nil {
+			if odd := usertext.OddCharacters(string(line)); odd != "" { // no valid key has them
+				err = fmt.Errorf("%w; it has %s", err, odd)
+			}
 			return nil, fmt.Errorf("line %d %w", number, err)
 		}
 		if slices.Contains(ks, k) {

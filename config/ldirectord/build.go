@@ -185,8 +185,7 @@ func (r *reader) addServers(b *block, v config.Virtual, c *checkBuilder, d *conf
 			r.fail(s.line.place, fmt.Sprintf("the file has more than %d servers", maxTotal), "use several files")
 			return
 		}
-		addr := s.first
-		for range s.count {
+		for n, addr := 0, s.first; n < s.count; n, addr = n+1, addr.Next() {
 			x := config.RealServer{
 				Address: netip.AddrPortFrom(addr, port),
 				Forward: s.forward,
@@ -212,7 +211,6 @@ func (r *reader) addServers(b *block, v config.Virtual, c *checkBuilder, d *conf
 			}
 			x.Check = c.serverCheck(&s, x)
 			d.Servers = append(d.Servers, x)
-			addr = addr.Next()
 		}
 	}
 	hoistCommonCheck(d)

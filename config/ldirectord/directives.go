@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"haven/config"
 )
@@ -279,8 +280,20 @@ func (v *value) parse(d directive) bool {
 			return false
 		}
 		v.text = text
+		v.warnUnquoted()
 	}
 	return true
+}
+
+// warnUnquoted warns about a value without double quotes that is probably not read as it was meant.
+func (v *value) warnUnquoted() {
+	fix := fmt.Sprintf(`use %s = "…"`, v.key)
+	switch {
+	case isEnclosed(v.value, "'"):
+		v.warn(v.place, fmt.Sprintf("the single quotes are part of the value of %s", v.key), fix)
+	case v.hasCutWord && !isEnclosed(v.value, `"`) && slices.Contains([]string{"passwd", "secret", "request", "receive"}, v.key):
+		v.warn(v.place, fmt.Sprintf("the value of %s ends at the #, which begins a comment", v.key), fix)
+	}
 }
 
 // reportUnknown reports an unknown directive and suggests a similar one.
@@ -306,16 +319,21 @@ func (r *reader) reportUnknown(l *line) {
 	r.fail(l.place, what, fix)
 }
 
-// unquote strips the quotes. As in ldirectord there are no escapes: the value ends at the last
-// quote of the line.
+// unquote strips the quotes, also the typographic ones that a web page puts in their place. As in ldirectord there are
+// no escapes: the value ends at the last quote of the line.
 func unquote(s string) (string, bool) {
-	if !strings.HasPrefix(s, `"`) {
-		return s, !strings.Contains(s, `"`)
+	if isEnclosed(s, `"“”„″`) {
+		characters := []rune(s)
+		return string(characters[1 : len(characters)-1]), true
 	}
-	if len(s) < 2 || !strings.HasSuffix(s, `"`) {
-		return "", false
-	}
-	return s[1 : len(s)-1], true
+	return s, !strings.Contains(s, `"`)
+}
+
+// isEnclosed reports whether a text begins with one of these quotes, and ends with another.
+func isEnclosed(s, quotes string) bool {
+	first, size := utf8.DecodeRuneInString(s)
+	last, _ := utf8.DecodeLastRuneInString(s[size:])
+	return strings.ContainsRune(quotes, first) && strings.ContainsRune(quotes, last)
 }
 
 var leadingDigits = regexp.MustCompile(`[0-9]+`)

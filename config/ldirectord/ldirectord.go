@@ -33,7 +33,7 @@ const (
 	maxServers     = 1024  // of one virtual service, with ranges expanded
 	maxTotal       = 16384 // of all of the virtual services together
 	maxVirtuals    = 4096
-	maxProblems    = 200
+	maxProblems    = config.MaxProblems
 	maxLine        = 8192
 	maxExcerpt     = 200             // bytes of a line in a message
 	resolveTimeout = 5 * time.Second // for all names together

@@ -13,11 +13,12 @@ import (
 type line struct {
 	number        int
 	place         problem.Place
-	indent        int // spaces and tabs
+	indent        int // bytes of white space
 	key           string
 	value         string // as written, quotes included, the comment cut off
 	hasEquals     bool   // there is an equals sign
 	hasQuotedHash bool   // there is a # between quotes
+	hasCutWord    bool   // the comment begins within a word
 }
 
 // opensBlock reports whether the line begins a virtual service.
@@ -33,7 +34,7 @@ type block struct {
 
 // read applies each line to the whole file or to its virtual service.
 func (r *reader) read(text string) {
-	lines := r.splitLines(strings.TrimPrefix(text, "\ufeff"))
+	lines := r.splitLines(text)
 	var current *block
 	var ended *line // the line that ended the block before an indented line
 	for i := range lines {
@@ -104,11 +105,15 @@ func (r *reader) splitLines(text string) []line {
 			r.fail(l.place, fmt.Sprintf("the line is longer than %d bytes", maxLine), "")
 			continue
 		}
-		rest := strings.TrimLeft(raw, " \t")
+		rest := strings.TrimLeftFunc(raw, unicode.IsSpace)
 		l.indent = len(raw) - len(rest)
-		l.parseContent(strings.TrimRight(rest, " \t"))
-		if what := unprintable(rest[:len(l.key)] + l.value); what != "" {
-			r.fail(l.place, "the line contains "+what, "use UTF-8 text on a single line")
+		l.parseContent(rest)
+		mayBeAnyText := l.key == "receive" && isEnclosed(l.value, `"`) && isPrintable(l.value)
+		if !mayBeAnyText {
+			r.odd.Check(l.place, l.key+l.value)
+		}
+		if !isPrintable(l.key + l.value) {
+			r.fail(l.place, "the line is not printable text", "use UTF-8 text on a single line")
 		} else if l.key != "" || l.hasEquals {
 			lines = append(lines, l)
 		}
@@ -131,25 +136,15 @@ func (l *line) parseContent(rest string) {
 			l.hasQuotedHash = true
 			continue
 		}
-		rest = strings.TrimRight(rest[:i], " \t")
+		rest = rest[:i]
+		l.hasCutWord = strings.TrimRightFunc(rest, unicode.IsSpace) == rest
 		break
 	}
 	l.key, l.value, l.hasEquals = strings.Cut(rest, "=")
 	l.key, l.value = strings.TrimSpace(l.key), strings.TrimSpace(l.value)
 }
 
-// unprintable describes the invalid bytes in s, or returns "".
-func unprintable(s string) string {
-	if !utf8.ValidString(s) {
-		return "bytes that are not UTF-8"
-	}
-	i := strings.IndexFunc(s, func(c rune) bool { return c != '\t' && unicode.IsControl(c) })
-	if i < 0 {
-		return ""
-	}
-	c, _ := utf8.DecodeRuneInString(s[i:])
-	return fmt.Sprintf("the control character %U", c)
-}
+func isPrintable(s string) bool { return utf8.ValidString(s) && printable(s) == s }
 
 // printable keeps a file's control characters off the terminal.
 func printable(s string) string {

@@ -19,6 +19,7 @@ type reader struct {
 	file             string
 	errors, warnings problem.List
 	repeatedWarnings map[string]*repeatedWarning
+	odd              config.OddLines
 
 	ctx      context.Context
 	resolver Resolver
@@ -50,9 +51,7 @@ func (r *reader) fail(p problem.Place, what, fix string) {
 }
 
 func (r *reader) warn(p problem.Place, what, fix string) {
-	if len(r.warnings) < maxProblems {
-		r.warnings = append(r.warnings, problem.Problem{Place: p, Headline: truncate(what), Fix: truncate(fix)})
-	}
+	r.warnings = config.LimitProblems(append(r.warnings, problem.Problem{Place: p, Headline: truncate(what), Fix: truncate(fix)}))
 }
 
 // truncate truncates a long message and replaces control characters.
@@ -65,6 +64,7 @@ func truncate(s string) string {
 func (r *reader) warnOnce(p problem.Place, what, fix string) {
 	n := r.repeatedWarnings[what]
 	if n == nil && len(r.repeatedWarnings) >= maxProblems {
+		r.warn(p, what, fix)
 		return
 	}
 	if n == nil {
@@ -97,6 +97,8 @@ func (r *reader) finish() {
 		}
 		r.warnings = append(r.warnings, n.Problem)
 	}
+	r.warnings = append(r.warnings, r.odd.Warnings()...)
+	r.odd.Annotate(r.errors)
 	byLine := func(a, b problem.Problem) int {
 		return cmp.Or(a.Line-b.Line, a.Column-b.Column, strings.Compare(a.Headline, b.Headline))
 	}

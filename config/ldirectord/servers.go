@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"haven/config"
 )
@@ -95,7 +96,8 @@ type word struct {
 // splitWords splits at spaces and commas that are not between quotes.
 func splitWords(s string) ([]word, bool) {
 	var all []word
-	for s = strings.TrimLeft(s, " \t,"); s != ""; s = strings.TrimLeft(s, " \t,") {
+	separates := func(c rune) bool { return c == ',' || unicode.IsSpace(c) }
+	for s = strings.TrimLeftFunc(s, separates); s != ""; s = strings.TrimLeftFunc(s, separates) {
 		if s[0] == '"' {
 			text, rest, ok := strings.Cut(s[1:], `"`)
 			if !ok {
@@ -105,7 +107,7 @@ func splitWords(s string) ([]word, bool) {
 			s = rest
 			continue
 		}
-		end := strings.IndexAny(s, " \t,\"")
+		end := strings.IndexFunc(s, func(c rune) bool { return c == '"' || separates(c) })
 		if end < 0 {
 			end = len(s)
 		}

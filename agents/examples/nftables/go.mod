@@ -4,6 +4,9 @@ go 1.26.0
 
 require haven v0.0.0
 
-require golang.org/x/sys v0.51.0 // indirect
+require (
+	golang.org/x/sys v0.51.0 // indirect
+	golang.org/x/text v0.45.0 // indirect
+)
 
 replace haven => ../../..

@@ -14,10 +14,12 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/internal/cli"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/config/redact"
 	"haven/control"
 	"haven/control/bystander"
 	"haven/internal/phrase"
+	"haven/internal/usertext"
 	"haven/problem"
 )
 
@@ -177,8 +179,12 @@ func readFile(env *cli.Env, name string) (file, text string, err error) {
 		if err == nil && len(b) > config.MaxFileSize {
 			err = fmt.Errorf("%s has more than %d bytes", name, config.MaxFileSize)
 		}
+		b = usertext.Decode(b)
 	} else {
 		b, err = config.ReadLimited(name)
+	}
+	if err == nil {
+		err = haventoml.CheckEncoding(name, b) // the request would replace other bytes silently
 	}
 	if err != nil {
 		return "", "", cli.FileError(fmt.Errorf("read the configuration: %w", err))
