@@ -66,7 +66,7 @@ func (s Source) Read() (*Reading, error) {
 	n, _ := r.Loaded.Cluster.Node(r.Node)
 	r.Set = s.Agents(r.Node, n.Witness)
 
-	var errs problem.List
+	errs := s.checkSecrets()
 	r.Warnings = r.Loaded.Warnings
 	found := agents.Complete(&r.Loaded.Cluster, r.Registry)
 	if s.Active != nil {
@@ -110,6 +110,15 @@ func (s Source) Read() (*Reading, error) {
 	return &r, errs.Classify(config.Invalid, problem.Crit).Err()
 }
 
+// checkSecrets refuses an authkeys whose secrets are only used in part, unless the files are read for a daemon. A
+// running cluster must keep its key, and reports the problem in its status. A new one is refused when its daemon starts.
+func (s Source) checkSecrets() problem.List {
+	if s.Heartbeat == "" || s.Active != nil || s.Lenient {
+		return nil
+	}
+	return heartbeat.CheckSecrets(s.Heartbeat)
+}
+
 // Agents returns this machine's agents. It reads no file.
 func (s Source) Agents(node string, witness bool) *Set {
 	o := Options{Dir: s.RunDir, Node: node, Programs: s.Programs, Lenient: s.Lenient, Witness: witness}
@@ -121,12 +130,14 @@ func (s Source) Agents(node string, witness bool) *Set {
 }
 
 // HostMatchesNode reports whether a host name stands for a node.
-func HostMatchesNode(host, node string) bool { return slices.Contains(candidateNodeNames(host), node) }
+func HostMatchesNode(host, node string) bool {
+	return slices.ContainsFunc(candidateNodeNames(host), func(name string) bool { return strings.EqualFold(name, node) })
+}
 
-// candidateNodeNames returns the node names that a host name may stand for, the best first.
+// candidateNodeNames returns the node names that a host name may stand for, the best first. Their case does not matter.
 func candidateNodeNames(host string) []string {
 	short, _, _ := strings.Cut(host, ".")
-	return []string{host, short, strings.ToLower(host)}
+	return []string{host, short}
 }
 
 // resolveNodeName determines this machine's node name.
@@ -142,9 +153,11 @@ func (s Source) resolveNodeName(r *Reading) {
 		r.hostOrigin = "uname -n"
 	}
 	for _, candidate := range candidateNodeNames(r.host) {
-		if _, ok := r.Loaded.Cluster.Node(candidate); ok {
-			r.Node = candidate
-			return
+		for _, n := range r.Loaded.Cluster.Nodes {
+			if strings.EqualFold(n.Name, candidate) {
+				r.Node = n.Name
+				return
+			}
 		}
 	}
 }

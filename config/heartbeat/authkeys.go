@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"haven/config"
 	"haven/internal/phrase"
 	"haven/problem"
 )
@@ -17,6 +18,8 @@ import (
 type authkeys struct {
 	reader
 	keys [][]byte // the sending key comes first; none if that is crc
+	// cutSecrets has an error for each key whose secret is followed by further words. See CheckSecrets.
+	cutSecrets problem.List
 }
 
 // Keys reads only authkeys in dir, and returns the cluster's keys, of 32 bytes each. The first is
@@ -26,7 +29,19 @@ func Keys(dir string) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return ak.keys, ak.errors.Err()
+	ak.odd.Annotate(ak.errors)
+	return ak.keys, config.LimitProblems(ak.errors).Err()
+}
+
+// CheckSecrets returns an error for each key of authkeys in dir whose secret is followed by further words. Only the first
+// word is used, as in Heartbeat, and that may be a label such as "MD5(stdin)=", which everybody knows. Keys and Load
+// accept such a file, because a cluster that runs with that key must keep it. They also report all other errors.
+func CheckSecrets(dir string) problem.List {
+	ak, err := readAuthkeys(dir)
+	if err != nil {
+		return nil
+	}
+	return ak.cutSecrets.Classify(config.Invalid, problem.Crit)
 }
 
 func readAuthkeys(dir string) (*authkeys, error) {
@@ -43,7 +58,14 @@ func readAuthkeys(dir string) (*authkeys, error) {
 type keyLine struct {
 	number         int
 	method, secret string
+	rest           []string // the words after the secret
 	line           int
+}
+
+// hasCutSecret reports whether the rest of the line may have been meant as a part of the secret. A comment was not,
+// and neither was the "-" that md5sum and sha1sum print after a digest.
+func (k keyLine) hasCutSecret() bool {
+	return len(k.rest) > 0 && k.rest[0] != "#" && !slices.Equal(k.rest, []string{"-"})
 }
 
 // parseAuthkeys parses authkeys. It never panics, and its messages never quote the text.
@@ -64,16 +86,11 @@ func parseAuthkeys(file, text string) *authkeys {
 		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
 			continue
 		}
+		ak.odd.Check(p, strings.Join(words[:min(len(words), 3)], " "))
 		if words[0][0] == 'a' {
-			n := -1
-			if len(words) > 1 {
-				n = keyNumber(words[1])
+			if n := ak.parseAuth(words[1:], p); n >= 0 {
+				wanted, wantedLine = n, line
 			}
-			if n < 0 {
-				ak.fail(p, "auth needs the number of a key from 0 to 15", "use auth 1")
-				continue
-			}
-			wanted, wantedLine = n, line
 			continue
 		}
 
@@ -85,6 +102,7 @@ func parseAuthkeys(file, text string) *authkeys {
 		s.method = words[1]
 		if len(words) > 2 {
 			s.secret = words[2]
+			s.rest = words[3:]
 		}
 		isSecret := (s.method == "md5" || s.method == "sha1") && s.secret != ""
 		if !isSecret && s.method != "crc" {
@@ -118,6 +136,18 @@ func parseAuthkeys(file, text string) *authkeys {
 	return ak
 }
 
+// parseAuth returns the number of the key that the arguments of an auth line select, or -1.
+func (ak *authkeys) parseAuth(args []string, p problem.Place) int {
+	if len(args) == 0 || keyNumber(args[0]) < 0 {
+		ak.fail(p, "auth needs the number of a key from 0 to 15", "use auth 1")
+		return -1
+	}
+	if len(args) > 1 && !strings.HasPrefix(args[1], "#") {
+		ak.warn(p, "auth selects one key: the words after its number have no effect", "remove them")
+	}
+	return keyNumber(args[0])
+}
+
 // keyNumber parses a key number from 0 to 15. It returns -1 for anything else.
 func keyNumber(s string) int {
 	n, err := strconv.Atoi(s)
@@ -141,6 +171,14 @@ func (ak *authkeys) derive(secrets []keyLine, chosen int) {
 		}
 		if s.method == "crc" {
 			continue
+		}
+		if s.hasCutSecret() {
+			ak.cutSecrets = append(ak.cutSecrets, problem.Problem{
+				Place:    p,
+				Headline: fmt.Sprintf("the secret of key %d is followed by further words: only its first word is used, which may be easy to guess", s.number),
+				Fix: "use one word as the secret on all nodes, such as the output of openssl rand -hex 32; " +
+					"if Haven is already running, follow the steps in haven status instead",
+			})
 		}
 		key, err := hkdf.Key(sha256.New, []byte(s.secret), []byte("haven heartbeat authkeys"), s.method, 32)
 		if err != nil {

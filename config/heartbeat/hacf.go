@@ -100,10 +100,15 @@ func parseHaCF(file, text string, partial bool) *haCF {
 		number++
 		line = strings.ReplaceAll(line, "\r", "")
 		p := cf.place(number, line)
-		line, _, _ = strings.Cut(line, "#")
-		fields := strings.FieldsFunc(line, isBlank)
+		line, _, hasComment := strings.Cut(line, "#")
+		fields := strings.Fields(line)
 		if len(fields) == 0 {
 			continue
+		}
+		cf.odd.Check(p, strings.Join(fields, " "))
+		if hasComment && fields[0] == "stonith_host" && strings.HasSuffix(line, fields[len(fields)-1]) {
+			cf.warn(problem.Place{File: file, Line: number}, "stonith_host: as in Heartbeat, a # begins a comment even within a word",
+				"if the # belongs to a password, put the parameters into a file, and use stonith PLUGIN FILE")
 		}
 		cf.applyDirective(fields[0], fields[1:], p)
 	}
@@ -111,7 +116,11 @@ func parseHaCF(file, text string, partial bool) *haCF {
 	return cf
 }
 
-func isBlank(r rune) bool { return r == ' ' || r == '\t' || r == '\f' || r == '\v' }
+// listDirectives use all values of a line. Of the values of other directives, only the last counts.
+var listDirectives = []string{"node", "bcast", "udp", "ping", "ping6", "env"}
+
+// maxNames limits the nodes, the links and the ping nodes of a file. It is far above what a cluster can have.
+const maxNames = 1000
 
 // applyDirective applies one line of the file.
 func (cf *haCF) applyDirective(name string, args []string, p problem.Place) {
@@ -158,6 +167,9 @@ func (cf *haCF) applyDirective(name string, args []string, p problem.Place) {
 			cf.fail(p, fmt.Sprintf("%s: %v", name, err), d.fix)
 		}
 		return
+	}
+	if len(args) > 1 && !slices.Contains(listDirectives, name) {
+		cf.warn(p, fmt.Sprintf("%s takes one value, and spaces and commas separate values: only %q is used", name, args[len(args)-1]), d.fix)
 	}
 	for _, a := range args {
 		if err := d.set(cf, []string{a}, p.On(a)); err != nil {
@@ -265,6 +277,9 @@ func (cf *haCF) baseCluster() config.Cluster {
 // addNode is the setter of node.
 func addNode(cf *haCF, args []string, p problem.Place) error {
 	name := strings.ToLower(args[0])
+	if len(cf.nodes) == maxNames {
+		return fmt.Errorf("there are more than %d nodes", maxNames)
+	}
 	if slices.Contains(cf.nodes, name) {
 		return fmt.Errorf("%s is listed twice", name)
 	}
@@ -292,6 +307,9 @@ func addInterface(cf *haCF, args []string, p problem.Place) error {
 func (cf *haCF) addLink(l *link) error {
 	if !config.IsInterfaceName(l.iface) {
 		return fmt.Errorf("%q is not a valid interface name", l.iface)
+	}
+	if len(cf.links) == maxNames {
+		return fmt.Errorf("there are more than %d links", maxNames)
 	}
 	for _, other := range cf.links {
 		if other.iface != l.iface || other.ipv6 != l.ipv6 {

@@ -54,7 +54,10 @@ func parseHaresources(file, text string, nodes []config.Node, partial bool) *har
 func (rs *haresources) splitLines(text string) []logicalLine {
 	var lines []logicalLine
 	var l logicalLine
+	var joinedText strings.Builder
 	flush := func() {
+		l.text = joinedText.String()
+		joinedText.Reset()
 		if strings.TrimSpace(l.text) != "" {
 			lines = append(lines, l)
 		}
@@ -70,8 +73,9 @@ func (rs *haresources) splitLines(text string) []logicalLine {
 		if word := config.Placeholder(line); word != "" { // a placeholder would pass for the name of a script
 			rs.warn(p.On(word), "the line is used literally", "use the rendered file, as each node has it in /etc/ha.d")
 		}
+		rs.odd.Check(p, strings.Join(strings.Fields(line), " "))
 		line, joined := strings.CutSuffix(line, `\`)
-		l.text += line
+		joinedText.WriteString(line)
 		if !joined {
 			flush()
 		}

@@ -9,7 +9,9 @@ package heartbeat
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -63,7 +65,7 @@ func readNode(s Source, partial bool) (*haCF, *haresources, error) {
 	}
 	cf := parseHaCF(path, text, partial)
 	if cf.pacemaker { // such a cluster need not have the other files
-		return nil, nil, cf.errors
+		return nil, nil, config.LimitProblems(cf.errors)
 	}
 	cf.belongTo(s.Node)
 	cf.readPlugins()
@@ -133,10 +135,11 @@ func (cf *haCF) configureGroups(groups []config.Group, c *config.Cluster, o Opti
 func validate(c config.Cluster, cf *haCF, rs *haresources, node string, others ...*reader) (*haventoml.Loaded, error) {
 	var paths []string
 	var errs, warnings problem.List
-	for _, r := range append([]*reader{&cf.reader, &rs.reader}, others...) {
+	readers := append([]*reader{&cf.reader, &rs.reader}, others...)
+	for _, r := range readers {
 		paths = append(paths, r.file)
 		errs = append(errs, r.errors...)
-		warnings = append(warnings, r.warnings...)
+		warnings = slices.Concat(warnings, r.warnings, r.odd.Warnings())
 	}
 
 	checked := c
@@ -153,6 +156,11 @@ func validate(c config.Cluster, cf *haCF, rs *haresources, node string, others .
 
 	errs.Sort(paths...)
 	warnings.Sort(paths...)
+	errs = config.LimitProblems(errs)
+	warnings = config.LimitProblems(warnings)
+	for _, r := range readers {
+		r.odd.Annotate(errs)
+	}
 	config.AnnotateTemplates(errs)
 	config.AnnotateTemplates(warnings)
 	if len(errs) > 0 {
@@ -215,12 +223,13 @@ func LocalName(dir, given string) (string, error) {
 	if given != "" {
 		return strings.ToLower(given), nil
 	}
-	text, err := os.ReadFile(filepath.Join(dir, "nodeinfo"))
-	if err == nil {
-		first, _, _ := strings.Cut(string(text), "\n")
-		if name := strings.TrimSpace(first); name != "" {
-			return strings.ToLower(name), nil
-		}
+	_, text, err := readFile(dir, "nodeinfo")
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	first, _, _ := strings.Cut(text, "\n")
+	if name := strings.TrimSpace(first); name != "" {
+		return strings.ToLower(name), nil
 	}
 	name, err := os.Hostname()
 	if err != nil {
@@ -234,6 +243,7 @@ type reader struct {
 	file, text       string
 	partial          bool // the file is read for a conversion; see LoadPartial
 	errors, warnings problem.List
+	odd              config.OddLines
 }
 
 func (r *reader) fail(p problem.Place, what, fix string) {

@@ -108,11 +108,12 @@ func (cf *haCF) interfaces() map[string][]string {
 
 // merge adds the links and fence devices of another node's file, and reports how the rest differs.
 func (cf *haCF) merge(other *haCF, node string) {
+	other.odd.Annotate(other.errors)
 	cf.errors = append(cf.errors, other.errors...)
 	if !slices.Equal(slices.Sorted(slices.Values(cf.nodes)), slices.Sorted(slices.Values(other.nodes))) {
 		cf.fail(other.places["nodes"], "the nodes are not those of "+cf.file, "give the files of one cluster")
 	}
-	cf.warnings = appendNew(cf.warnings, other.warnings)
+	cf.warnings = appendNew(cf.warnings, config.LimitProblems(append(other.odd.Warnings(), other.warnings...)))
 	cf.omitted = appendNew(cf.omitted, other.omitted)
 	cf.unsupportedDevice = cmp.Or(cf.unsupportedDevice, other.unsupportedDevice)
 	cf.runsIpfail = cf.runsIpfail || other.runsIpfail
@@ -199,7 +200,7 @@ func (l *link) join(end *link, node string) {
 // records the feature, because the rest is still worth converting.
 func (cf *haCF) reportUnsupported(p problem.Place, what, fix string) {
 	if cf.partial {
-		cf.omitted = append(cf.omitted, problem.Problem{Place: p, Headline: what, Fix: fix})
+		cf.omitted = config.LimitProblems(append(cf.omitted, problem.Problem{Place: p, Headline: what, Fix: fix}))
 	} else {
 		cf.fail(p, what, fix)
 	}

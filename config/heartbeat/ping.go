@@ -24,9 +24,16 @@ type pingNode struct {
 // addPing returns the setter of ping and ping6.
 func addPing(ipv6 bool) setter {
 	return func(cf *haCF, args []string, p problem.Place) error {
-		cf.pings = append(cf.pings, pingNode{args[0], args, ipv6, p})
-		return nil
+		return cf.addPingNode(pingNode{args[0], args, ipv6, p})
 	}
+}
+
+func (cf *haCF) addPingNode(n pingNode) error {
+	if len(cf.pings) == maxNames || len(n.hosts) > maxNames {
+		return fmt.Errorf("there are more than %d ping nodes", maxNames)
+	}
+	cf.pings = append(cf.pings, n)
+	return nil
 }
 
 // addPingGroup is the setter of ping_group. One answer from the group is enough.
@@ -34,8 +41,7 @@ func addPingGroup(cf *haCF, args []string, p problem.Place) error {
 	if len(args) < 2 {
 		return fmt.Errorf("it needs a name and hosts")
 	}
-	cf.pings = append(cf.pings, pingNode{args[0], args[1:], false, p})
-	return nil
+	return cf.addPingNode(pingNode{args[0], args[1:], false, p})
 }
 
 // configurePingChecks adds a check for each ping node, so that the groups can run where the most

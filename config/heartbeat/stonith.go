@@ -198,9 +198,8 @@ func addPluginFile(cf *haCF, args []string, p problem.Place) error {
 	return nil
 }
 
-// readPlugins reads the parameters of each stonith line from its file: the first line that is neither empty nor a
-// comment. A copy next to ha.cf is used if the file is missing, and comes first in a conversion, where the configured
-// path may hold the file of another node.
+// readPlugins reads the parameters of each stonith line from its file. A copy next to ha.cf is used if the file is
+// missing, and comes first in a conversion, where the configured path may hold the file of another node.
 func (cf *haCF) readPlugins() {
 	for _, f := range cf.plugins {
 		path, besidePath := f.path, filepath.Join(filepath.Dir(cf.file), filepath.Base(f.path))
@@ -218,17 +217,29 @@ func (cf *haCF) readPlugins() {
 			continue
 		}
 		cf.pluginPaths = append(cf.pluginPaths, path)
-		args := []string{"*", f.plugin}
-		for line := range strings.SplitSeq(string(text), "\n") {
-			if words := strings.Fields(line); len(words) > 0 && line[0] != '#' {
-				args = append(args, words...)
-				break
-			}
-		}
+		args := append([]string{"*", f.plugin}, cf.pluginParameters(path, string(text))...)
 		if err := addStonith(cf, args, f.place); err != nil {
 			cf.fail(f.place, fmt.Sprintf("stonith: %s: %v", f.path, err), "put the parameters on one line")
 		}
 	}
+}
+
+// pluginParameters returns the words of the first line of a plugin's file that is neither empty nor a comment.
+func (cf *haCF) pluginParameters(path, text string) (parameters []string) {
+	for i, line := range strings.Split(text, "\n") {
+		words := strings.Fields(line)
+		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
+			continue
+		}
+		p := problem.Place{File: path, Line: i + 1}
+		if parameters != nil {
+			cf.warn(p, "only the first line with parameters is used, as in Heartbeat", "use one stonith_host line in ha.cf for each device")
+			break
+		}
+		cf.odd.Check(p, strings.Join(words, " "))
+		parameters = words
+	}
+	return parameters
 }
 
 // configureFencing configures fencing as in Heartbeat: no failover until fencing has succeeded.

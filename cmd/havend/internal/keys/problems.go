@@ -22,6 +22,12 @@ var (
 		Advice: "Follow the fix that `haven status` shows. Usually you restore the previous file, or copy the file from another " +
 			"node. See [key rotation](security.md#rotate-the-cluster-key).",
 	})
+	keyGuessable = problem.Declare("key-guessable", problem.Kind{
+		Meaning: "A secret in Heartbeat's `authkeys` is followed by further words. Only its first word is used, which may be a " +
+			"well-known label such as `MD5(stdin)=`.",
+		Advice: "Change the key in the three steps that `haven status` shows. Do not just edit the line: that would lock the " +
+			"node out. See [authkeys](compatibility.md#authkeys).",
+	})
 )
 
 // Inspect compares the key file with the keys in use, and reports and returns the problems. It may hang on the file.
@@ -43,9 +49,29 @@ func (k *Manager) Inspect() (found []problem.Problem) {
 				Fix:      k.onANode("haven key rotate"),
 			})
 		}
+		if errs := k.options.Settings.CheckSecrets(); len(errs) > 0 {
+			found = append(found, k.guessableKeyProblem(errs[0].Place))
+		}
 		k.options.Report(found...)
 	})
 	return found
+}
+
+// guessableKeyProblem describes a line of authkeys whose secret is only used in part.
+func (k *Manager) guessableKeyProblem(line problem.Place) problem.Problem {
+	return problem.Problem{
+		Code:     keyGuessable,
+		Level:    problem.Warn,
+		Headline: k.options.Node + " accepts a cluster key that may be easy to guess",
+		Plural:   "accept a cluster key that may be easy to guess",
+		Cause:    fmt.Sprintf("in line %d of %s, further words follow the secret, and only its first word is used", line.Line, line.File),
+		Impact:   "anyone who guesses the key and reaches Haven's port gains root on every node",
+		Fix: "make one new secret with openssl rand -hex 32; after each of these edits of authkeys on all nodes, " +
+			"run haven configure apply on each node:\n" +
+			"1. append the line N sha1 SECRET, with an unused number N\n" +
+			"2. change the auth line to auth N\n" +
+			"3. delete the old key's line",
+	}
 }
 
 // keyFileProblem describes a key file that cannot be used because of err, or has other keys than those in use.

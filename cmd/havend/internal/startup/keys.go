@@ -9,6 +9,7 @@ import (
 	"haven/config/heartbeat"
 	"haven/config/key"
 	"haven/internal/atomicfile"
+	"haven/problem"
 )
 
 // UsesAuthkeys reports whether the keys come from Heartbeat's authkeys. An authkeys file that selects crc has no
@@ -41,6 +42,14 @@ func (s *Settings) ReadKeys() (keys key.Keys, err error) {
 		}
 	}
 	return key.Read(s.Key)
+}
+
+// CheckSecrets returns the errors of heartbeat.CheckSecrets, if the daemon runs from Heartbeat's files.
+func (s *Settings) CheckSecrets() problem.List {
+	if s.HeartbeatDir == "" {
+		return nil
+	}
+	return heartbeat.CheckSecrets(s.HeartbeatDir)
 }
 
 // predecessor is what a daemon leaves in the run directory for the next one of this boot. So a

@@ -67,6 +67,10 @@ func (s *Settings) Resume(file *Files, o protocol.Options) (State, error) {
 	if id.Lineage != "" && id.Node != file.Node {
 		return State{}, PermanentError{Err: s.wrongNodeError(id.Node, "this node is "+file.Node)}
 	}
+	// A member keeps its key, however weak: without it, its services would run unmanaged.
+	if errs := s.CheckSecrets(); id.Lineage == "" && len(errs) > 0 {
+		return State{}, errs
+	}
 
 	o.Node = file.Node
 	o.Config = file.Loaded.Cluster
