@@ -77,7 +77,7 @@ func (r *reader) readNode(s Source, text string) *node {
 	r.warnUntracked(known)
 	n.directors = r.readDirectors(top)
 	r.readIPVSSettings(global, top, n)
-	r.reportUnused(top)
+	r.reportUnused(top, map[string]bool{})
 	return n
 }
 
@@ -113,6 +113,7 @@ func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
 	c.Alerts = r.mergeAlerts(nodes)
 	r.setDeadtime(&c, nodes)
 	if len(r.errors) > 0 {
+		r.odd.Annotate(r.errors)
 		return nil, r.errors
 	}
 
@@ -120,6 +121,7 @@ func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
 	handover := buildPlan(&c, nodes)
 	handover.Steps = slices.Concat(r.userSteps(names), handover.Steps, r.adoptRoutes(names))
 	handover.Rollback = append(handover.Rollback, r.removeRoutes(names)...)
+	r.warnings = append(r.warnings, r.odd.Warnings()...)
 	r.warnings.Sort()
 	return &changeover.Conversion{
 		Cluster:     c,
@@ -157,6 +159,7 @@ type reader struct {
 	errors            problem.List
 	losses            problem.List // see changeover.Conversion.Errors
 	warnings          problem.List
+	odd               config.OddLines
 	unsupported       map[string]bool          // statements without an equivalent, as written
 	ids               map[string]problem.Place // nodes named in @ conditions
 	addressGroups     map[netip.Addr]string    // the group of each virtual IP
@@ -187,13 +190,8 @@ func newReader() *reader {
 	}
 }
 
-// maxProblems limits the number of errors, and of warnings.
-const maxProblems = 200
-
 func (r *reader) fail(p problem.Place, what, fix string) {
-	if len(r.errors) < maxProblems {
-		r.errors = append(r.errors, problem.Problem{Place: p, Headline: what, Fix: fix})
-	}
+	r.errors = config.LimitProblems(append(r.errors, problem.Problem{Place: p, Headline: what, Fix: fix}))
 }
 
 // skip warns about a mistake that keepalived logs and ignores.
@@ -204,7 +202,7 @@ func (r *reader) skip(p problem.Place, what, fix string) {
 // warn adds a warning once, for the first line that it concerns: the nodes' files are nearly the same.
 func (r *reader) warn(p problem.Place, what, fix string) {
 	known := slices.ContainsFunc(r.warnings, func(w problem.Problem) bool { return w.Headline == what })
-	if !known && len(r.warnings) < maxProblems {
-		r.warnings = append(r.warnings, problem.Problem{Place: p, Headline: what, Fix: fix})
+	if !known {
+		r.warnings = config.LimitProblems(append(r.warnings, problem.Problem{Place: p, Headline: what, Fix: fix}))
 	}
 }

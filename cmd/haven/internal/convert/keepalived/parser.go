@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"haven/cmd/haven/changeover"
 	"haven/config"
@@ -20,6 +22,7 @@ import (
 const (
 	maxDepth    = 16      // of includes, of blocks, and of variables in variables
 	maxExpanded = 4 << 20 // bytes, with all includes and variables
+	maxIncludes = 10_000  // of include lines, and of included files
 )
 
 // configDir is where a node has keepalived.conf.
@@ -28,13 +31,15 @@ const configDir = "/etc/keepalived/"
 // parser turns lines into statements.
 type parser struct {
 	*reader
-	node         string
-	stack        []*statement // the blocks that are open; the first is the file
-	variables    map[string]string
-	expanded     int
-	previous     *statement // the last one that was read
-	includeDepth int        // how deep the current file is
-	template     bool       // the file is an unrendered template
+	node      string
+	stack     []*statement // the blocks that are open; the first is the file
+	variables map[string]string
+	expanded  int
+	previous  *statement // the last one that was read
+	reading   []string   // the real paths of the current file and of those that include it
+	includes  int        // the include lines so far
+	included  int        // the included files so far
+	abandoned bool       // an error has made it pointless to read on
 }
 
 var (
@@ -57,7 +62,7 @@ func parseSource(r *reader, s Source, text string) *statement {
 		variables: map[string]string{"_INSTANCE": s.Node, "_PWD": filepath.Clean(configDir)}}
 	p.files = append(p.files, changeover.File{Node: s.Node, Path: configDir + "keepalived.conf", Content: text})
 	p.parseFile(s.Path, text)
-	if p.template {
+	if p.abandoned {
 		return &statement{place: top.place}
 	}
 	if p.expanded > maxExpanded {
@@ -76,12 +81,15 @@ func (p *parser) closeAll(where string) {
 }
 
 func (p *parser) parseFile(name, text string) {
-	lines := strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n")
-	for i := 0; i < len(lines); i++ {
+	p.reading = append(p.reading, realPath(name))
+	defer func() { p.reading = p.reading[:len(p.reading)-1] }()
+
+	lines := strings.Split(text, "\n")
+	for i := 0; i < len(lines) && !p.abandoned; i++ {
 		place := linePlace(name, i+1, strings.TrimSuffix(lines[i], "\r"))
 		line := strings.TrimSpace(stripComment(lines[i]))
 		if p.detectTemplate(place, line) {
-			p.template = true
+			p.abandoned = true
 			return
 		}
 
@@ -96,14 +104,14 @@ func (p *parser) parseFile(name, text string) {
 		}
 		if m := assignment.FindStringSubmatch(line); m != nil {
 			value, more := strings.CutSuffix(m[2], `\`)
+			valueLines := []string{value}
 			for more && i+1 < len(lines) {
 				i++
-				var next string
-				next, more = strings.CutSuffix(strings.TrimSpace(stripComment(lines[i])), `\`)
-				value += "\n" + next
+				value, more = strings.CutSuffix(strings.TrimSpace(stripComment(lines[i])), `\`)
+				valueLines = append(valueLines, value)
 			}
 			if applies {
-				p.variables[m[1]] = strings.TrimPrefix(value, "\n")
+				p.variables[m[1]] = strings.TrimPrefix(strings.Join(valueLines, "\n"), "\n")
 			}
 			continue
 		}
@@ -111,6 +119,7 @@ func (p *parser) parseFile(name, text string) {
 			continue
 		}
 		if m := include.FindStringSubmatch(line); m != nil {
+			p.odd.Check(place, m[2])
 			p.include(place, strings.Trim(m[2], `"`), m[1] != "")
 			continue
 		}
@@ -194,6 +203,11 @@ func (p *parser) expand(place problem.Place, line string) string {
 }
 
 func (p *parser) include(place problem.Place, pattern string, required bool) {
+	p.includes++
+	if p.includes > maxIncludes {
+		p.abandon(place, fmt.Sprintf("there are more than %d include lines", maxIncludes), "join some of the files")
+		return
+	}
 	path := pattern
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(filepath.Dir(place.File), path)
@@ -216,24 +230,48 @@ func (p *parser) include(place problem.Place, pattern string, required bool) {
 	case len(files) == 0:
 		p.warn(place, fmt.Sprintf("there is no file %s: its settings are missing", path),
 			"copy the included files too")
-	case p.includeDepth == maxDepth:
-		p.fail(place, "the files include each other in a loop", "include each file once")
-		return
 	}
-	p.includeDepth++
 	for _, file := range files {
-		text, err := config.ReadLimited(file)
-		p.expanded += len(text)
-		if err != nil {
-			p.fail(place, err.Error(), "")
-		} else if p.expanded > maxExpanded {
-			break
-		} else {
-			p.files = append(p.files, changeover.File{Node: p.node, Path: pathOnNode(file, copyDir), Content: string(text)})
-			p.parseFile(file, string(text))
+		if !p.abandoned && p.expanded <= maxExpanded {
+			p.includeFile(place, file)
 		}
 	}
-	p.includeDepth--
+}
+
+func (p *parser) includeFile(place problem.Place, file string) {
+	p.included++
+	switch {
+	case slices.Contains(p.reading, realPath(file)):
+		p.abandon(place, fmt.Sprintf("the files include each other in a loop: %s is already being read", file),
+			"use a pattern that does not match the including files")
+	case len(p.reading) > maxDepth:
+		p.abandon(place, fmt.Sprintf("the includes are nested more than %d deep", maxDepth), "include the files from keepalived.conf")
+	case p.included > maxIncludes:
+		p.abandon(place, fmt.Sprintf("more than %d files are included", maxIncludes), "join some of the files")
+	default:
+		text, err := config.ReadLimited(file)
+		if err != nil {
+			p.fail(place, err.Error(), "")
+			return
+		}
+		p.expanded += len(text)
+		copyDir := filepath.Dir(p.stack[0].place.File)
+		p.files = append(p.files, changeover.File{Node: p.node, Path: pathOnNode(file, copyDir), Content: string(text)})
+		p.parseFile(file, string(text))
+	}
+}
+
+// abandon reports an error, and ends the reading of a node's files.
+func (p *parser) abandon(place problem.Place, what, fix string) {
+	p.fail(place, what, fix)
+	p.abandoned = true
+}
+
+// realPath returns the absolute path of a file without links, as far as that can be determined.
+func realPath(file string) string {
+	absolute, _ := filepath.Abs(file)
+	resolved, _ := filepath.EvalSymlinks(absolute)
+	return cmp.Or(resolved, absolute, file)
 }
 
 // pathOnNode returns where a node has an included file. copyDir is the copy of its configDir.
@@ -272,6 +310,7 @@ func (p *parser) parseLine(place problem.Place, line string) {
 		}
 	}
 	if quoted {
+		p.odd.Check(place, line)
 		p.skip(place, "there is no closing quotation mark", `use "…" on one line`)
 		return
 	}
@@ -283,6 +322,7 @@ func (p *parser) addStatement(place problem.Place, text string) {
 	if len(words) == 0 {
 		return
 	}
+	p.odd.Check(place, strings.Join(words, " "))
 	if slices.Contains(topLevelBlocks, words[0]) {
 		p.closeAll(fmt.Sprintf("the next %s, whereas keepalived reads past that keyword and ignores it", words[0]))
 	} else if p.previous.lacksBrace() && p.previous.words[0] != words[0] {
@@ -336,25 +376,27 @@ func splitWords(text string) []string {
 	var words []string
 	var word strings.Builder
 	quoted, begun := false, false
-	for i := 0; i < len(text); i++ {
-		switch c := text[i]; {
-		case c == '\\' && i+1 < len(text) && strings.IndexByte(`"#!`, text[i+1]) >= 0:
-			i++
-			word.WriteByte(text[i])
+	for text != "" {
+		c, size := utf8.DecodeRuneInString(text)
+		switch {
+		case c == '\\' && len(text) > 1 && strings.IndexByte(`"#!`, text[1]) >= 0:
+			size++
+			word.WriteByte(text[1])
 			begun = true
 		case c == '"':
 			quoted = !quoted
 			begun = true
-		case !quoted && strings.IndexByte(" \t\r", c) >= 0:
+		case !quoted && unicode.IsSpace(c):
 			if begun {
 				words = append(words, word.String())
 			}
 			word.Reset()
 			begun = false
 		default:
-			word.WriteByte(c)
+			word.WriteString(text[:size])
 			begun = true
 		}
+		text = text[size:]
 	}
 	if begun {
 		words = append(words, word.String())

@@ -15,12 +15,13 @@ import (
 
 // statement is a keyword with its values and its block.
 type statement struct {
-	place  problem.Place
-	number int // counts the statements of a node's files, in the order in which keepalived reads them
-	words  []string
-	block  []*statement
-	opened bool // the statement has a block
-	used   bool // the conversion has used the statement
+	place   problem.Place
+	number  int // counts the statements of a node's files, in the order in which keepalived reads them
+	words   []string
+	block   []*statement
+	opened  bool // the statement has a block
+	used    bool // the conversion has used the statement
+	isEntry bool // the statement is a line of a list, so its first word is no keyword
 }
 
 // word returns the nth value, counting from 1, or "".
@@ -71,6 +72,7 @@ func (s *statement) values(keywords ...string) []*statement {
 	for _, each := range s.all(keywords...) {
 		for _, line := range each.block {
 			line.used = true
+			line.isEntry = true
 			lines = append(lines, line)
 		}
 	}
@@ -80,7 +82,7 @@ func (s *statement) values(keywords ...string) []*statement {
 // flag reads a keyword with an optional on or off.
 func (s *statement) flag(keywords ...string) bool {
 	f := s.last(keywords...)
-	return f != nil && !slices.Contains([]string{"off", "false", "no"}, f.word(1))
+	return f != nil && !slices.Contains(offWords, f.word(1))
 }
 
 // flagOr is like flag, but returns fallback if the block does not have the keyword.
@@ -130,7 +132,7 @@ func (r *reader) readDuration(s *statement, fallback time.Duration) time.Duratio
 		return fallback
 	}
 	n, err := strconv.ParseFloat(s.word(1), 64)
-	if err != nil || n <= 0 || n > math.MaxInt32 {
+	if err != nil || math.IsNaN(n) || n < 0.001 || n > math.MaxInt32 {
 		r.warn(s.place, fmt.Sprintf("%s %q is not a number of seconds: %s is used", s.words[0], s.word(1),
 			config.FormatDuration(fallback)), "")
 		return fallback

@@ -205,6 +205,9 @@ func (r *reader) readTracks(s *statement, known map[string][]*tracker, i *instan
 			if p == nil {
 				continue
 			}
+			if next := line.word(1); next != "" && next != "weight" {
+				r.warnIgnoredWords(line, line.words[1:])
+			}
 			weight, reverse := p.weight, p.reverse
 			if at := slices.Index(line.words, "weight"); at > 0 {
 				weight = r.readWeight(&statement{place: line.place, words: line.words[at:]}, p.weight)

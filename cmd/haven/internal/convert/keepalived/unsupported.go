@@ -77,13 +77,15 @@ func matchesAny(patterns, keyword string) bool {
 	})
 }
 
-// reportUnused reports each statement of a block that the conversion did not use.
-func (r *reader) reportUnused(s *statement) {
+// reportUnused reports each statement of a block that the conversion did not use. unknown collects the unknown
+// keywords, because the search for a similar one is slow.
+func (r *reader) reportUnused(s *statement, unknown map[string]bool) {
 	for _, each := range s.block {
 		keyword := each.words[0]
 		switch {
 		case each.used:
-			r.reportUnused(each)
+			r.reportUnused(each, unknown)
+		case unknown[keyword] || len(unknown) > config.MaxProblems:
 		case strings.HasSuffix(keyword, "garp_master_refresh") && !isShorterThanMinute(each.word(1)):
 		case adviceIndex(keyword) >= 0:
 			r.unsupported[each.text()] = true
@@ -91,20 +93,25 @@ func (r *reader) reportUnused(s *statement) {
 		case slices.Contains(supportedKeywords, keyword):
 			r.warn(each.place, fmt.Sprintf("%s has no effect in this place: it is omitted", keyword), "")
 		default:
+			unknown[keyword] = true
 			fix := ""
 			if near := config.Nearest(keyword, supportedKeywords); near != "" {
 				fix = fmt.Sprintf("did you mean %s?", near)
 			}
 			r.warn(each.place, fmt.Sprintf("%q is not a known keyword: it is omitted, including any block", keyword), fix)
 		}
-		for _, word := range each.words[1:] {
-			if strings.Contains(word, "_") && slices.Contains(supportedKeywords, word) {
-				r.warn(each.place.On(word), fmt.Sprintf("%s follows %s: keepalived reads one keyword per line", word,
-					keyword), "put each keyword on its own line")
-				break
-			}
+		if i := slices.IndexFunc(each.words[1:], isUnmistakableKeyword); i >= 0 {
+			word := each.words[1+i]
+			r.warn(each.place.On(word), fmt.Sprintf("%s follows %s: keepalived reads one keyword per line", word,
+				keyword), "put each keyword on its own line")
+		} else if each.used && !each.isEntry {
+			r.checkValues(each)
 		}
 	}
+}
+
+func isUnmistakableKeyword(word string) bool {
+	return strings.Contains(word, "_") && slices.Contains(supportedKeywords, word)
 }
 
 // isShorterThanMinute reports whether a number of seconds asks for more gratuitous ARP than Haven sends.

@@ -259,10 +259,12 @@ func (r *reader) readScheduling(s *statement, d *config.Director) {
 		d.Persistence = r.readDuration(p, 0)
 	}
 	if g := s.last("persistence_granularity"); g != nil && d.Persistence > 0 {
-		bits, err := strconv.Atoi(g.word(1))
+		bits, _ := strconv.Atoi(g.word(1)) // both forms give 0 for an invalid text
 		if mask := net.ParseIP(g.word(1)).To4(); mask != nil {
 			bits, _ = net.IPMask(mask).Size()
-		} else if err != nil {
+		}
+		if bits < 1 || bits > 128 {
+			bits = 0
 			r.warn(g.place, fmt.Sprintf("%q is not a netmask: it is omitted", g.word(1)), "use persistence_netmask = 24")
 		}
 		if bits < 32 || d.Virtual[0].Is6() && bits < 128 {

@@ -15,6 +15,7 @@ import (
 	"haven/agents/nfs"
 	"haven/agents/ocf"
 	"haven/config"
+	"haven/problem"
 )
 
 // anonymousAgents lists common OCF agents that find their running service without OCF_RESOURCE_INSTANCE.
@@ -208,7 +209,13 @@ func (c *converter) convertOCF(p *primitive, r *config.Resource) {
 		}
 	}
 
-	useNative(c.agents, r)
+	if err := useNative(c.agents, r); err != nil {
+		c.Errors = append(c.Errors, problem.Problem{
+			Place:    cmp.Or(p.params.find("ip", "ipv6addr"), p.element).Place,
+			Headline: fmt.Sprintf("resource %s: %v", p.id, err),
+			Fix:      "correct it in a copy of the CIB, and convert the copy",
+		})
+	}
 	if r.Agent == p.agent && p.usesInstanceName() {
 		r.Params[agents.InstanceParameter] = p.id
 	}
@@ -238,12 +245,12 @@ func (o operation) value(name string) string {
 func (c *converter) findOperation(p *primitive, name string) operation {
 	defaults := c.cib.first("op_defaults").settings("meta_attributes")
 	for _, e := range p.ops {
-		if e.get("name") != name || !parseBool(e.get("enabled"), true) {
+		if e.get("name") != name || !e.flag("enabled", true) {
 			continue
 		}
 		role := cmp.Or(e.get("role"), "Started")
 		interval := c.readDuration(e, "interval")
-		forActiveRole := isPromoted(role) == p.isPromotable() && role != "Stopped"
+		forActiveRole := isPromoted(role) == p.isPromotable() && !strings.EqualFold(role, "Stopped")
 		if name != "monitor" || (interval > 0 && forActiveRole) {
 			return operation{e, slices.Concat(e.settings("meta_attributes"), defaults)}
 		}
@@ -269,7 +276,7 @@ func (c *converter) convertOperations(p *primitive, r *config.Resource) {
 	c.convertTimeout(r, "monitor timeout", monitor)
 	c.convertSetting(r, "monitor interval", monitor.element, "interval")
 	level := cmp.Or(monitor.settings("instance_attributes").get("OCF_CHECK_LEVEL"), monitor.value("OCF_CHECK_LEVEL"))
-	if parseScore(level) > 0 {
+	if strings.Trim(level, "0") != "" {
 		r.Params["OCF_CHECK_LEVEL"] = level
 	}
 	r.OnFailure = c.onFailure(p, start, stop, monitor)
@@ -278,7 +285,7 @@ func (c *converter) convertOperations(p *primitive, r *config.Resource) {
 		isPlainMonitor := e.get("name") == "monitor" && !p.isPromotable()
 		switch {
 		case e == start.element || e == stop.element || e == monitor.element:
-		case isPlainMonitor && parseBool(e.get("enabled"), true) && c.readDuration(e, "interval") > 0:
+		case isPlainMonitor && e.flag("enabled", true) && c.readDuration(e, "interval") > 0:
 			c.dropElement(e, fmt.Sprintf("an additional monitor operation of %s", p.id),
 				"add a check for a deeper test: a resource has only one monitor")
 		default: // Haven never calls this operation
@@ -290,7 +297,7 @@ func (c *converter) convertOperations(p *primitive, r *config.Resource) {
 // onFailure returns the reaction to a failed monitor. The reactions to a failed start and stop are fixed in Haven.
 func (c *converter) onFailure(p *primitive, start, stop, monitor operation) config.OnFailure {
 	differs := func(o operation, usual, instead string) {
-		if reaction := o.value("on-fail"); reaction != "" && reaction != usual {
+		if reaction := o.value("on-fail"); reaction != "" && !strings.EqualFold(reaction, usual) {
 			c.warn(cmp.Or(o.element, p.element), fmt.Sprintf("on-fail=%s of %s: in Haven %s", reaction, p.id, instead), "")
 		}
 	}
@@ -300,7 +307,7 @@ func (c *converter) onFailure(p *primitive, start, stop, monitor operation) conf
 	} else {
 		differs(stop, "block", "a failed stop blocks the group")
 	}
-	reaction, same := onFailActions[monitor.value("on-fail")]
+	reaction, same := onFailActions[strings.ToLower(monitor.value("on-fail"))]
 	if !same || reaction == config.FailFence && !c.fencingEnabled() {
 		differs(monitor, "", "a failure moves the group")
 		return config.FailMove

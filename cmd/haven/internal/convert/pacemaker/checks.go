@@ -24,7 +24,7 @@ func sensorOf(p *primitive) sensorAttribute {
 	g := sensorAttribute{
 		attribute:  cmp.Or(p.params.get("name"), "pingd"),
 		subjects:   strings.Fields(p.params.get("host_list")),
-		multiplier: max(parseScore(p.params.get("multiplier")), 1),
+		multiplier: max(p.params.score(1, "multiplier"), 1),
 	}
 	if p.agentType() == "ethmonitor" {
 		g.subjects = []string{p.params.get("interface")}
@@ -131,8 +131,8 @@ func (c *converter) addSensorCheck(p *primitive, suffix string, subjects []strin
 	s.Interval = min(s.Interval, max(dampen, time.Second))
 	s.Fall = min(1+int(dampen/s.Interval), 100)
 	s.Rise = s.Fall
-	tries := cmp.Or(max(parseScore(p.params.get("attempts")), 0), 3)
-	wait := cmp.Or(max(parseScore(p.params.get("timeout")), 0), 2)
+	tries := cmp.Or(max(p.params.score(0, "attempts"), 0), 3)
+	wait := cmp.Or(int(c.readDuration(p.params.find("timeout"), "value").Seconds()), 2)
 	s.Type = config.CheckPing
 	s.Timeout = time.Duration(min(tries*wait, int(config.MaxCheckTimeout.Seconds()))) * time.Second
 	p.params.find("debug", "pidfile", "use_fping")

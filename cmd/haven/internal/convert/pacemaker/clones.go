@@ -1,7 +1,6 @@
 package pacemaker
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,7 +13,7 @@ const (
 
 // classifyClone classifies a primitive that Pacemaker runs on several nodes.
 func (c *converter) classifyClone(p *primitive) {
-	instances := parseScore(cmp.Or(p.meta.get("clone-max"), "INFINITY"))
+	instances := p.meta.score(infinity, "clone-max")
 	switch fstype := p.params.get("fstype"); {
 	case instances == 1 || c.isColocatedWithSingleton(p):
 		p.use = asGroupMember
@@ -58,20 +57,26 @@ func (c *converter) classifyPromotable(p *primitive) {
 }
 
 func (p *primitive) isPromotable() bool {
-	return p.clone != nil && (p.clone.kind != "clone" || parseBool(p.meta.get("promotable"), false))
+	return p.clone != nil && (p.clone.kind != "clone" || p.meta.flag(false, "promotable"))
 }
 
 func (p *primitive) promotedMax() int {
-	return parseScore(cmp.Or(p.meta.get("promoted-max", "master-max"), "1"))
+	return p.meta.score(1, "promoted-max", "master-max")
 }
 
-func isPromoted(role string) bool { return strings.EqualFold(role, "Master") || role == "Promoted" }
+func isPromoted(role string) bool {
+	return strings.EqualFold(role, "Master") || strings.EqualFold(role, "Promoted")
+}
+
+func isUnpromoted(role string) bool {
+	return strings.EqualFold(role, "Slave") || strings.EqualFold(role, "Unpromoted")
+}
 
 // isColocatedWithSingleton reports whether a clone must be colocated with something that runs on one node. Such a clone
 // has one instance.
 func (c *converter) isColocatedWithSingleton(p *primitive) bool {
 	for _, e := range c.cib.first("constraints").peek("rsc_colocation") {
-		if parseScore(e.attrs["score"]) != infinity || !slices.Contains(c.byID[e.attrs["rsc"]], p) {
+		if e.score("score", 0) != infinity || !slices.Contains(c.byID[e.attrs["rsc"]], p) {
 			continue
 		}
 		for _, with := range c.byID[e.attrs["with-rsc"]] {

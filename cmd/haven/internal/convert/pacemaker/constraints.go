@@ -26,6 +26,9 @@ type side struct {
 // readConstraints reads groups, colocations and orders as relations.
 func (c *converter) readConstraints() {
 	for i, p := range c.primitives {
+		if c.hasTooManyRelations() {
+			return
+		}
 		if i > 0 && p.group != nil && p.group == c.primitives[i-1].group {
 			// Relate the primitive to all earlier members, since some may be omitted.
 			first := slices.IndexFunc(c.primitives, func(q *primitive) bool { return q.group == p.group })
@@ -46,6 +49,8 @@ func (c *converter) readConstraints() {
 	}
 }
 
+func (c *converter) hasTooManyRelations() bool { return len(c.relations) > maxRelations }
+
 // lookupSide looks up an id in a constraint.
 func (c *converter) lookupSide(e *element, id, mode string) side {
 	if len(c.byID[id]) == 0 {
@@ -60,8 +65,11 @@ func (c *converter) walkSets(e *element, mode string, within, between func(earli
 	var previous []side
 	for _, set := range e.all("resource_set") {
 		var members []side
-		sequential := parseBool(set.get("sequential"), true)
+		sequential := set.flag("sequential", true)
 		for _, ref := range set.all("resource_ref") {
+			if c.hasTooManyRelations() {
+				return
+			}
 			member := c.lookupSide(e, ref.get("id"), set.get(mode))
 			for _, earlier := range previous {
 				between(earlier, member)
@@ -94,7 +102,7 @@ func (c *converter) readColocation(e *element) {
 					s.primitives[i].id), "")
 			}
 		}
-		c.addRelations(relation{element: e, score: parseScore(e.get("score"))}, base, dependent)
+		c.addRelations(relation{element: e, score: e.score("score", 0)}, base, dependent)
 	}
 	if len(e.peek("resource_set")) == 0 {
 		join(c.lookupSide(e, e.get("with-rsc"), e.get("with-rsc-role")), c.lookupSide(e, e.get("rsc"), e.get("rsc-role")))
@@ -106,15 +114,16 @@ func (c *converter) readColocation(e *element) {
 
 func (c *converter) readOrder(e *element) {
 	t := relation{element: e, isOrder: true}
-	kind := e.get("kind")
-	points := e.get("score")
-	mandatoryByScore := points == "" || parseScore(points) > 0
+	kind := e.choice("kind", "Mandatory", "Optional", "Serialize")
+	mandatoryByScore := e.score("score", infinity) > 0
 	if kind == "Mandatory" || (kind == "" && mandatoryByScore) {
 		t.score = infinity
 	}
-	symmetrical := parseBool(e.get("symmetrical"), true)
+	symmetrical := e.flag("symmetrical", true)
 	join := func(first, then side) {
-		down := func(action string) bool { return action == "stop" || action == "demote" }
+		down := func(action string) bool {
+			return strings.EqualFold(action, "stop") || strings.EqualFold(action, "demote")
+		}
 		switch {
 		case down(first.mode) != down(cmp.Or(then.mode, first.mode)):
 			c.dropElement(e, fmt.Sprintf("%s, which orders a start relative to a stop", e), "use apart, or a group's hooks")
@@ -136,6 +145,9 @@ func (c *converter) readOrder(e *element) {
 // addRelations adds a copy of t for each pair of primitives from the two sides.
 func (c *converter) addRelations(t relation, bases, dependents side) {
 	for _, base := range bases.primitives {
+		if c.hasTooManyRelations() {
+			return
+		}
 		for _, dependent := range dependents.primitives {
 			t.base = base
 			t.dependent = dependent

@@ -2,28 +2,41 @@ package pacemaker
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
+	"haven/config"
+	"haven/internal/usertext"
 	"haven/problem"
 )
 
-// readCorosync reads corosync.conf. A section becomes an element, and each "name: value" an nvpair in it.
-func readCorosync(file File) (*element, error) {
+// readCorosync reads corosync.conf. A section becomes an element, and each "name: value" an nvpair in it. odd gets
+// the lines that are no pairs.
+func readCorosync(file File, odd *config.OddLines) (*element, error) {
 	root := &element{Place: problem.Place{File: file.Name}, kind: "corosync.conf", consumed: true}
 	newError := func(at problem.Place, what string) error {
-		return problem.List{{Place: at, Headline: what, Fix: "pass a node's /etc/corosync/corosync.conf after the CIB"}}
+		errs := problem.List{{Place: at, Headline: what, Fix: "pass a node's /etc/corosync/corosync.conf after the CIB"}}
+		odd.Annotate(errs)
+		return errs
+	}
+
+	if len(file.Text) > config.MaxFileSize {
+		return nil, newError(root.Place, fmt.Sprintf("the file is larger than %d bytes", config.MaxFileSize))
 	}
 
 	at := root
 	depth := 0
-	for i, line := range strings.Split(string(file.Text), "\n") {
+	for i, line := range strings.Split(string(usertext.Decode(file.Text)), "\n") {
 		place := problem.Place{File: file.Name, Line: i + 1}
 		line = strings.TrimSpace(line)
 		section, opens := strings.CutSuffix(line, "{")
 		name, value, pair := strings.Cut(line, ":")
 		switch {
 		case line == "" || line[0] == '#':
-		case opens && depth < maxDepth:
+		case opens && depth == maxDepth:
+			return nil, newError(place, fmt.Sprintf("sections are nested more than %d deep", maxDepth))
+		case opens:
+			odd.Check(place, strings.TrimSpace(section))
 			at = at.add(strings.TrimSpace(section), place)
 			depth++
 		case line == "}" && depth > 0:
@@ -33,6 +46,7 @@ func readCorosync(file File) (*element, error) {
 			at.add("nvpair", place).attrs = map[string]string{"name": strings.TrimSpace(name),
 				"value": strings.TrimSpace(value)}
 		default:
+			odd.Check(place, line)
 			return nil, newError(place, `this line is neither "name: value" nor the beginning or end of a section`)
 		}
 	}
@@ -42,5 +56,9 @@ func readCorosync(file File) (*element, error) {
 	return root, nil
 }
 
-// pairs returns the settings in a section of corosync.conf.
-func (e *element) pairs() settings { return e.peek("nvpair") }
+// pairs returns the settings in a section of corosync.conf, the last first: in Corosync it overrides earlier ones.
+func (e *element) pairs() settings {
+	pairs := e.peek("nvpair")
+	slices.Reverse(pairs)
+	return pairs
+}

@@ -55,7 +55,7 @@ func addLocation(d *draft, operands []string) error {
 	switch found := nodeLocation.FindStringSubmatch(text); {
 	case found != nil && found[2] != "ne":
 		return scoreNode(d, l, found[3], found[1])
-	case found != nil && parseScore(found[1]) < 0:
+	case found != nil && isNegative(found[1]):
 		return l.exclude(without(l.Nodes, found[3])...)
 	case sensorRule.MatchString(text) && len(sensors) == 1:
 		l.need(sensors[0].Name, true)
@@ -157,10 +157,10 @@ func readChain(d *draft, operands []string) (chain, error) {
 	pairs, words := cutPairs(operands)
 	score, isScore := readScore(cmp.Or(pairs["score"], pairs["kind"], "INFINITY"))
 	c := chain{score: score}
-	if !isScore || pairs["node-attribute"] != "" || pairs["action"] == "stop" || !parseBool(pairs["require-all"], true) {
+	if !isScore || pairs["node-attribute"] != "" || pairs["action"] == "stop" || isOff(pairs["require-all"]) {
 		return c, errors.New("the score is invalid, or an option has no equivalent in Haven")
 	}
-	if !parseBool(pairs["symmetrical"], true) {
+	if isOff(pairs["symmetrical"]) {
 		d.note("Haven always stops in the reverse order of the start")
 	}
 	for word := range strings.FieldsSeq(brackets.Replace(strings.Join(words, " "))) {

@@ -132,7 +132,11 @@ func deleteDevice(d *draft, name string) {
 }
 
 func setFencingLevel(d *draft, operands []string) error {
-	level, node := parseScore(operands[0]), operands[1]
+	level, isNumber := readScore(operands[0])
+	if !isNumber {
+		return fmt.Errorf("the level %q is not a number", operands[0])
+	}
+	node := operands[1]
 	for name := range strings.SplitSeq(strings.Join(operands[2:], ","), ",") {
 		device := d.device(name)
 		if device == nil || !slices.Contains(device.Targets, node) {
@@ -148,6 +152,9 @@ func setFencingLevel(d *draft, operands []string) error {
 
 // checkFencingEnabled handles stonith-enabled. Haven has no such switch, so that fencing is never configured but off.
 func checkFencingEnabled(d *draft, value string) error {
+	if _, ok := readBool(value); !ok && value != "" {
+		return fmt.Errorf("%q is neither true nor false", value)
+	}
 	var devices []string
 	for _, device := range d.cluster.Fencing {
 		devices = append(devices, device.Name)
@@ -155,7 +162,7 @@ func checkFencingEnabled(d *draft, value string) error {
 	switch {
 	case len(devices) == 0:
 		d.note("fencing is off until there is a fence device: haven stonith create NAME AGENT")
-	case !parseBool(value, true):
+	case isOff(value):
 		return refusal("fencing is on as long as there is a fence device", "haven stonith delete %s", phrase.Shell(without(devices, fallbackDevice)...))
 	}
 	return nil

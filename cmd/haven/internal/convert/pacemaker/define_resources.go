@@ -169,7 +169,9 @@ func addResource(d *draft, p *primitive, group string) (*member, error) {
 	if p.isOCF() && p.agentType() == "drbd" {
 		useDRBD(&r)
 	}
-	useNative(d.agents, &r)
+	if err := useNative(d.agents, &r); err != nil {
+		return nil, err
+	}
 	for _, m := range d.members() {
 		if m.Name != r.Name {
 			continue
@@ -281,13 +283,17 @@ func applyGroupSetting(d *draft, m *member, name, value string) error {
 	case name == "split_brain" && value == "accepted":
 		m.line.SplitBrain = true
 	case name == sharedDataAttribute:
-		m.line.SharedData = parseBool(value, false)
+		shared, ok := readBool(cmp.Or(value, "false"))
+		if !ok {
+			return fmt.Errorf("%s=%s is neither true nor false", name, value)
+		}
+		m.line.SharedData = shared
 	case name == "requires" && value == "fencing":
 		m.line.Requires = config.RequiresFencing
 		m.line.RequiresExplicit = true
 	case name == "target-role" && strings.EqualFold(value, "Stopped"):
 		d.Disabled = m.line.Name
-	case name == "is-managed" && !parseBool(value, true):
+	case name == "is-managed" && isOff(value):
 		return refusal("this setting is not part of the configuration", "omit it, then run haven resource unmanage %s", phrase.Shell(m.Name))
 	case name == "target-role", slices.Contains(cloneSettings, name):
 	case advice[name] != "" && !isIgnored(name, value):
@@ -371,7 +377,12 @@ func unitOf(d *draft, r config.Resource) string {
 
 func cloneMember(d *draft, m *member, name string, meta map[string]string) error {
 	unit := unitOf(d, m.Resource)
-	isMultiPrimary := parseScore(cmp.Or(meta["promoted-max"], meta["master-max"])) > 1
+	primaries, isNumber := readScore(cmp.Or(meta["promoted-max"], meta["master-max"], "1"))
+	isPromotable, isBool := readBool(cmp.Or(meta["promotable"], "false"))
+	if !isNumber || !isBool {
+		return errors.New("promoted-max must be a number, and promotable must be true or false")
+	}
+	isMultiPrimary := primaries > 1
 	switch kind := m.Agent[strings.LastIndexByte(m.Agent, ':')+1:]; {
 	case isMultiPrimary && m.Agent == "drbddisk":
 		return refusal(m.Name+" cannot be promoted on several nodes: share its files over NFS instead", "%s", fixNFSHowTo)
@@ -380,7 +391,7 @@ func cloneMember(d *draft, m *member, name string, meta map[string]string) error
 	case m.Agent == "drbddisk":
 		d.note("DRBD needs no clone: %s is Primary where its group runs, and Secondary elsewhere", name)
 		return renameMember(d, m, name)
-	case parseBool(meta["promotable"], false):
+	case isPromotable:
 		return refusal(m.Name+" cannot be promotable: Haven supports that only for DRBD",
 			"for a database, see %s", howTo+cmp.Or(databaseHowTos[kind], "postgresql.md"))
 	case config.IsAddressAgent(kind) || d.holdsData(m):

@@ -69,12 +69,8 @@ func (c *converter) convertDevice(d *device) error {
 		return err
 	}
 
-	action := cmp.Or(d.take("pcmk_reboot_action", "action"), d.Action)
-	d.Action = cmp.Or(fenceActions[action], config.FenceReboot)
-	own, _ := parseDuration(d.take("pcmk_reboot_timeout", "pcmk_off_timeout"))
-	d.Timeout = min(max(cmp.Or(own, d.Timeout, config.DefaultFenceTimeout), time.Second), time.Hour)
-	if retries := d.take("pcmk_reboot_retries", "pcmk_off_retries"); retries != "" {
-		d.Retries = min(max(parseScore(retries), 0), 10)
+	if err := d.readActionAndLimits(); err != nil {
+		return err
 	}
 	if delay := d.take("pcmk_delay_base", "delay"); strings.Trim(delay, "0s") != "" {
 		c.warn(c.cib.first("resources"), "fence delays are not converted: if two nodes try to fence each other, the one that runs more groups survives",
@@ -88,6 +84,31 @@ func (c *converter) convertDevice(d *device) error {
 			c.dropElement(p.params.find(name), fmt.Sprintf("parameter %s of %s has no equivalent in Haven", name, p.id),
 				"see [fencing.NAME] in /usr/share/doc/haven/reference/configuration.md")
 		}
+	}
+	return nil
+}
+
+// readActionAndLimits sets the device's action, timeout and retries from its parameters.
+func (d *device) readActionAndLimits() error {
+	action := cmp.Or(d.take("pcmk_reboot_action", "action"), d.Action, "reboot")
+	d.Action = fenceActions[strings.ToLower(action)]
+	if d.Action == "" {
+		return fmt.Errorf("its action %q is neither reboot nor off", action)
+	}
+
+	text := d.take("pcmk_reboot_timeout", "pcmk_off_timeout")
+	timeout, ok := parseDuration(text)
+	if !ok {
+		return fmt.Errorf("its timeout %q is not a duration", text)
+	}
+	d.Timeout = min(max(cmp.Or(timeout, d.Timeout, config.DefaultFenceTimeout), time.Second), time.Hour)
+
+	if text := d.take("pcmk_reboot_retries", "pcmk_off_retries"); text != "" {
+		retries, ok := readScore(text)
+		if !ok {
+			return fmt.Errorf("its retries %q are not a number", text)
+		}
+		d.Retries = min(max(retries, 0), 10)
 	}
 	return nil
 }
@@ -175,6 +196,8 @@ func (c *converter) setTargets(d *device, listed []string) error {
 		return errors.New("none of its hosts is a node")
 	}
 
+	c.warnUnknownHosts(p, listed, mapped)
+
 	maps.DeleteFunc(d.Params, func(_, value string) bool { return value == "dynamic" }) // Pacemaker fills in the target
 	fixedPort := d.take("port", "plug")
 	switch argument := d.take("pcmk_host_argument"); {
@@ -208,6 +231,19 @@ func (c *converter) setTargets(d *device, listed []string) error {
 		d.Ports[node] = cmp.Or(fixedPort, mapped[strings.ToLower(node)])
 	}
 	return nil
+}
+
+// warnUnknownHosts warns about the hosts of a device that are neither nodes nor their ports. A misspelled node
+// would lose its device.
+func (c *converter) warnUnknownHosts(p *primitive, hosts []string, ports map[string]string) {
+	isPort := func(host string) bool {
+		return slices.ContainsFunc(slices.Collect(maps.Values(ports)), func(port string) bool { return strings.EqualFold(port, host) })
+	}
+	for _, host := range slices.Sorted(slices.Values(hosts)) {
+		if c.nodeNamed(host) == "" && !isPort(host) {
+			c.warn(p.element, fmt.Sprintf("%s names the host %s, which is not a node: it is omitted", p.id, host), "check the device's targets")
+		}
+	}
 }
 
 // inferTarget returns the target of a device that controls one machine, or "" unless all hints name the same node.

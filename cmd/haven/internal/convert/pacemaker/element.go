@@ -9,12 +9,11 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 	"unicode"
 
-	"haven/config"
+	"haven/internal/usertext"
+	"haven/internal/xmltext"
 	"haven/problem"
 )
 
@@ -29,11 +28,9 @@ type element struct {
 	target   *element // what id-ref refers to
 
 	consumed bool
-	read     map[string]bool // attributes
+	read     map[string]bool   // attributes
+	expected map[string]string // what each attribute should be that is invalid
 }
-
-// maxDepth limits nesting. A real CIB has about ten levels.
-const maxDepth = 40
 
 func (e *element) add(kind string, at problem.Place) *element {
 	child := &element{Place: at, kind: kind, parent: e, attrs: map[string]string{}, read: map[string]bool{"id": true}}
@@ -125,11 +122,14 @@ func readCIB(file File) (*element, error) {
 		return problem.List{{Place: problem.Place{File: file.Name, Line: line}, Headline: what,
 			Fix: "run cibadmin --query > cib.xml on a cluster node; if Pacemaker is stopped, use /var/lib/pacemaker/cib/cib.xml"}}
 	}
-	text := bytes.TrimPrefix(file.Text, []byte("\ufeff"))
-	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("<")) {
+	start := usertext.Decode(file.Text[:min(len(file.Text), 4096)])
+	if bytes.IndexByte(start, 0) >= 0 {
+		return nil, newError(0, "the file has "+usertext.OddCharacters("\x00"))
+	}
+	if !bytes.HasPrefix(bytes.TrimSpace(start), []byte("<")) {
 		return nil, newError(0, "this is not XML; the output of crm configure show and pcs config cannot be converted")
 	}
-	root, line, err := readXML(file.Name, text)
+	root, line, err := readXML(file.Name, file.Text)
 	if err != nil {
 		return nil, newError(line, err.Error())
 	}
@@ -197,14 +197,16 @@ func upgrade(e *element) {
 }
 
 func readXML(name string, text []byte) (root *element, line int, err error) {
-	d := xml.NewDecoder(bytes.NewReader(text))
-	d.CharsetReader = func(_ string, in io.Reader) (io.Reader, error) { return in, nil } // the decoder refuses what is not UTF-8
+	d := xmltext.NewDecoder(text[:min(len(text), maxConfiguration)])
 	root = &element{}
 	at := root
-	depth := 0
+	depth, elements := 0, 0
 	for {
 		line, _ = d.InputPos()
 		token, err := d.Token()
+		if err != nil && len(text) > maxConfiguration {
+			return nil, 0, fmt.Errorf("the first %d bytes do not contain a complete <configuration>: %w", maxConfiguration, err)
+		}
 		if errors.Is(err, io.EOF) {
 			return root, 0, nil
 		}
@@ -217,6 +219,10 @@ func readXML(name string, text []byte) (root *element, line int, err error) {
 			depth++
 			if depth > maxDepth {
 				return nil, line, fmt.Errorf("elements are nested more than %d deep", maxDepth)
+			}
+			elements++
+			if elements > maxElements {
+				return nil, line, fmt.Errorf("the configuration has more than %d elements", maxElements)
 			}
 			at = at.add(t.Name.Local, problem.Place{File: name, Line: line})
 			for _, a := range t.Attr {
@@ -233,13 +239,16 @@ func readXML(name string, text []byte) (root *element, line int, err error) {
 	}
 }
 
+// referable lists the kinds of elements that may have an id-ref. A group that referred to itself would have no end.
+var referable = strings.Fields(`nvpair instance_attributes meta_attributes cluster_property_set utilization operations rule resource_set`)
+
 // resolveReferences finds the target of each id-ref. A reference without one is reported as unread.
 func resolveReferences(root *element) {
 	byID := map[string]*element{}
 	var references []*element
 	var walk func(*element)
 	walk = func(e *element) {
-		if e.attrs["id-ref"] != "" {
+		if e.attrs["id-ref"] != "" && slices.Contains(referable, e.kind) {
 			references = append(references, e)
 		} else {
 			byID[e.String()] = e
@@ -265,7 +274,7 @@ type settings []*element
 func (e *element) settings(kind string) (s settings) {
 	sets := slices.DeleteFunc(e.peek(kind), (*element).hasRule)
 	slices.SortStableFunc(sets, func(a, b *element) int {
-		return parseScore(b.attrs["score"]) - parseScore(a.attrs["score"])
+		return b.score("score", 0) - a.score("score", 0)
 	})
 	for _, set := range sets {
 		set.consumed = true
@@ -306,64 +315,4 @@ func (s settings) toMap() map[string]string {
 	}
 	maps.DeleteFunc(values, func(_, value string) bool { return value == "" })
 	return values
-}
-
-// infinity is Pacemaker's INFINITY.
-const infinity = 1000000
-
-// parseScore reads a score. As in Pacemaker, anything else is zero.
-func parseScore(text string) int {
-	score, _ := readScore(text)
-	return score
-}
-
-// readScore reads a score, also as crmsh writes it, and reports whether the text is a score.
-func readScore(text string) (int, bool) {
-	switch strings.ToUpper(strings.TrimPrefix(text, "+")) {
-	case "INFINITY", "INF", "MANDATORY":
-		return infinity, true
-	case "-INFINITY", "-INF":
-		return -infinity, true
-	case "OPTIONAL", "ADVISORY", "SERIALIZE":
-		return 0, true
-	}
-	n, err := strconv.Atoi(text) // out of range: the nearest number
-	return max(-infinity, min(n, infinity)), !errors.Is(err, strconv.ErrSyntax)
-}
-
-// addScores adds scores. -INFINITY wins against everything, and INFINITY against all numbers.
-func addScores(a, b int) int {
-	if min(a, b) == -infinity {
-		return -infinity
-	}
-	if max(a, b) == infinity {
-		return infinity
-	}
-	return max(-infinity, min(a+b, infinity))
-}
-
-// parseBool reads a boolean.
-func parseBool(text string, fallback bool) bool {
-	switch strings.ToLower(text) {
-	case "true", "yes", "on", "y", "1":
-		return true
-	case "false", "no", "off", "n", "0":
-		return false
-	}
-	return fallback
-}
-
-// parseDuration reads 90, 90s, 500ms, 2min, 1h or PT1M30S.
-func parseDuration(text string) (time.Duration, bool) {
-	text = strings.ReplaceAll(cmp.Or(text, "0"), " ", "")
-	text = strings.TrimPrefix(strings.ToLower(text), "pt")
-	if strings.Trim(text, "0123456789") == "" {
-		text += "s"
-	}
-	d, err := time.ParseDuration(strings.NewReplacer("msec", "ms", "usec", "us", "sec", "s", "min", "m", "hr",
-		"h").Replace(text))
-	if err != nil || d < 0 || d > config.MaxDuration {
-		return 0, false
-	}
-	return d, true
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/agents/address"
 	"haven/config"
 )
 
@@ -39,15 +40,23 @@ func nativeParams(all map[string]string) map[string]string {
 	return params
 }
 
-// useNative replaces an OCF agent by Haven's own, if that understands all parameters.
-func useNative(registry *agents.Registry, r *config.Resource) {
+// useNative replaces an OCF agent by Haven's own, if that understands all parameters. It returns an error for an address
+// that neither agent could use.
+func useNative(registry *agents.Registry, r *config.Resource) error {
 	native := *r
 	native.Agent = nativeAgents[r.Agent]
 	native.Params = nativeParams(r.Params)
-	if native.Agent != "" && validateResource(registry, &native) == nil {
+	switch {
+	case native.Agent == "":
+	case validateResource(registry, &native) == nil:
 		r.Agent = native.Agent
 		r.Params = native.Params
+	case config.IsAddressAgent(native.Agent):
+		maps.DeleteFunc(native.Params, func(name, _ string) bool { return name != "ip" && name != "ipv6addr" && name != "cidr_netmask" })
+		_, err := address.FromResource(native)
+		return err
 	}
+	return nil
 }
 
 // useDRBD replaces DRBD's OCF agent by drbddisk, which runs where the resource is promoted.
@@ -109,7 +118,7 @@ var onFailActions = map[string]config.OnFailure{
 }
 
 func setOnFailure(r *config.Resource, value string) error {
-	action, ok := onFailActions[value]
+	action, ok := onFailActions[strings.ToLower(value)]
 	if !ok {
 		return fmt.Errorf("there is no reaction %q; migration-threshold=1 moves the group at the first failure", value)
 	}

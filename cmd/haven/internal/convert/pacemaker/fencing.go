@@ -17,7 +17,7 @@ import (
 )
 
 func (c *converter) fencingEnabled() bool {
-	return parseBool(c.options.get("stonith-enabled", "fencing-enabled"), true)
+	return c.options.flag(true, "stonith-enabled", "fencing-enabled")
 }
 
 // convertFencing converts the fence devices, and sets what each group requires.
@@ -25,7 +25,7 @@ func (c *converter) convertFencing() {
 	action := c.options.get("stonith-action", "fencing-action")
 	timeout := c.options.find("stonith-timeout", "fencing-timeout")
 	watchdog := c.options.find("stonith-watchdog-timeout", "fencing-watchdog-timeout")
-	c.sbd = parseBool(c.options.get("have-watchdog"), false) || strings.Trim(watchdog.get("value"), "0s") != ""
+	c.sbd = c.options.flag(false, "have-watchdog") || strings.Trim(watchdog.get("value"), "0s") != ""
 
 	var devices []device
 	for _, p := range c.primitivesUsedAs(asFenceDevice) {
@@ -98,7 +98,7 @@ func (c *converter) reportDeviceBans(d device) {
 func (c *converter) fencingLevels(node string) (levels [][]string) {
 	topology := c.cib.first("fencing-topology").peek("fencing-level")
 	slices.SortStableFunc(topology, func(a, b *element) int {
-		return parseScore(a.get("index")) - parseScore(b.get("index"))
+		return a.score("index", 0) - b.score("index", 0)
 	})
 	for _, e := range topology {
 		if c.levelAppliesTo(e, node) {
@@ -184,7 +184,11 @@ func (c *converter) addFallbackFencing(wait *element) {
 	d.Targets = c.resourceNodes()
 	d.Level = config.MaxFenceLevel
 	if c.sbd && len(k.Voters()) >= 3 {
-		half, _ := parseDuration(wait.get("value")) // Pacemaker waits twice as long as the watchdog takes
+		// Pacemaker waits twice as long as the watchdog takes. A negative time lets it ask sbd.
+		var half time.Duration
+		if !strings.HasPrefix(wait.get("value"), "-") {
+			half = c.readDuration(wait, "value")
+		}
 		k.Watchdog = config.Watchdog{Device: config.DefaultWatchdog, Mode: config.WatchdogRequired,
 			Timeout: min(max((half/2).Truncate(time.Second), config.RecommendedWatchdogTimeout(k.Deadtime, true)), time.Hour)}
 		k.Fencing = append(k.Fencing, d)
@@ -213,7 +217,7 @@ func (c *converter) addFallbackFencing(wait *element) {
 func (c *converter) setRequires(l *havenGroup, g *config.Group) {
 	g.Requires = config.RequiresNothing
 	for _, p := range l.members {
-		requires := p.meta.get("requires")
+		requires := p.meta.find("requires").choice("value", "nothing", "quorum", "fencing", "unfencing")
 		waivesFencing := requires == "nothing" || requires == "quorum"
 		if c.fencingEnabled() && (g.HoldsData() || !waivesFencing) {
 			g.Requires = config.RequiresFencing

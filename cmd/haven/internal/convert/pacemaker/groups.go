@@ -170,18 +170,12 @@ func (p *primitive) layer() int {
 
 // inheritMeta adds a member's meta attributes to its group.
 func (c *converter) inheritMeta(l *havenGroup, p *primitive) {
-	stickiness := p.meta.find("resource-stickiness")
-	fallback := c.options.find("default-resource-stickiness")
-	switch {
-	case stickiness != nil:
-		l.stickiness = addScores(l.stickiness, parseScore(stickiness.get("value")))
-	case fallback != nil:
-		l.stickiness = addScores(l.stickiness, parseScore(fallback.get("value")))
-	}
-	l.priority = max(l.priority, parseScore(p.meta.get("priority")))
+	stickiness := p.meta.score(c.options.score(0, "default-resource-stickiness"), "resource-stickiness")
+	l.stickiness = addScores(l.stickiness, stickiness)
+	l.priority = max(l.priority, p.meta.score(0, "priority"))
 
-	managed := parseBool(p.meta.get("is-managed"), true)
-	inMaintenance := parseBool(p.meta.get("maintenance"), false)
+	managed := p.meta.flag(true, "is-managed")
+	inMaintenance := p.meta.flag(false, "maintenance")
 	if !managed || inMaintenance {
 		c.addFollowUp(p.element, fmt.Sprintf("%s of group %s is not managed", p.id, l.Name),
 			followUp{"haven resource unmanage " + phrase.Shell(l.Name), true})

@@ -43,7 +43,7 @@ func (c *converter) readLocations() {
 			}
 		}
 	}
-	if !parseBool(c.options.get("symmetric-cluster"), true) {
+	if !c.options.flag(true, "symmetric-cluster") {
 		c.applyOptIn()
 	}
 }
@@ -100,6 +100,9 @@ func (c *converter) locationSubjects(e *element) (subjects []side) {
 				subjects = append(subjects, side{c.byID[id], role})
 			}
 		}
+		if len(subjects) == 0 {
+			c.dropElement(e, fmt.Sprintf("%s, because its pattern matches no resource", e), "")
+		}
 	}
 	return subjects
 }
@@ -110,7 +113,7 @@ func (c *converter) isPlaced(e *element, s side) bool {
 	for _, rule := range e.peek("rule") {
 		roles = append(roles, rule.get("role"))
 	}
-	if slices.Contains(roles, "Slave") || slices.Contains(roles, "Unpromoted") {
+	if slices.ContainsFunc(roles, isUnpromoted) {
 		c.dropElement(e, fmt.Sprintf("%s, which applies to the unpromoted role", e),
 			"name the nodes for the primary in the group's line: Haven only chooses where the primary runs")
 		return false
@@ -122,8 +125,11 @@ func (c *converter) isPlaced(e *element, s side) bool {
 // becomes a need; the scores are those of healthy nodes.
 func (c *converter) locationScores(e *element, subjects []side) map[string]int {
 	scores := map[string]int{}
-	if e.get("node") != "" {
-		scores[e.get("node")] = parseScore(e.get("score"))
+	if node := c.nodeNamed(e.get("node")); node != "" {
+		scores[node] = e.score("score", 0)
+	} else if e.get("node") != "" {
+		c.dropElement(e, fmt.Sprintf("%s, because it refers to %s, which is not a node", e, e.get("node")),
+			"if another node was meant, correct the name in a copy of the CIB, and convert the copy")
 	}
 	for _, rule := range e.all("rule") {
 		v := evaluation{converter: c}
@@ -167,14 +173,19 @@ type evaluation struct {
 // score returns the rule's score, and whether it applies.
 func (v *evaluation) score(rule *element) (points int, applies bool) {
 	v.steps = 0
-	text := rule.get("score")
-	if attr := rule.get("score-attribute"); attr != "" {
-		text, _ = v.attribute(attr)
+	points, isScore := rule.score("score", 0), true
+	attr := rule.get("score-attribute")
+	if attr != "" {
+		text, _ := v.attribute(attr)
+		points, isScore = readScore(text)
 	}
 	if !v.matches(rule) {
 		return 0, false
 	}
-	return parseScore(text), true
+	if !isScore { // the versions of Pacemaker disagree on what that means
+		v.unsupportedInput = cmp.Or(v.unsupportedInput, fmt.Sprintf("the node attribute %s, which is not a score on %s", attr, v.node))
+	}
+	return points, true
 }
 
 func (v *evaluation) matches(e *element) bool {
@@ -184,6 +195,7 @@ func (v *evaluation) matches(e *element) bool {
 		return false
 	}
 	if e.kind == "expression" {
+		v.checkNodeName(e)
 		return v.compare(e)
 	}
 	parts := e.peek("rule", "expression", "date_expression")
@@ -193,12 +205,21 @@ func (v *evaluation) matches(e *element) bool {
 			holding++
 		}
 	}
-	return holding == len(parts) || holding > 0 && e.get("boolean-op") == "or"
+	return holding == len(parts) || holding > 0 && e.choice("boolean-op", "and", "or") == "or"
+}
+
+// checkNodeName warns about an expression that tests for a node that does not exist.
+func (v *evaluation) checkNodeName(e *element) {
+	testsEquality := slices.Contains([]string{"eq", "ne"}, strings.ToLower(e.get("operation")))
+	if name := e.get("value"); e.get("attribute") == "#uname" && testsEquality && v.nodeNamed(name) == "" {
+		v.warn(e, fmt.Sprintf("%s compares with %s, which is not a node", e, name),
+			"if another node was meant, correct the name in a copy of the CIB, and convert the copy")
+	}
 }
 
 func (v *evaluation) compare(e *element) bool {
 	have, defined := v.attribute(e.get("attribute"))
-	operation := e.get("operation")
+	operation := e.choice("operation", "defined", "not_defined", "eq", "ne", "lt", "lte", "gt", "gte")
 	want := e.get("value")
 	if source := e.get("value-source"); source != "" && source != "literal" || e.get("type") == "version" {
 		v.unsupportedInput = "a version or a resource's parameter"

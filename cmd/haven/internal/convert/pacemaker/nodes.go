@@ -18,16 +18,20 @@ import (
 var hostName = regexp.MustCompile(`^\w[\w.-]*$`)
 
 // convertNodes initializes the cluster with its name, nodes and timeouts.
-func (c *converter) convertNodes() error {
+func (c *converter) convertNodes() problem.List {
 	totem := c.corosync.first("totem").pairs()
 	clusterName := cmp.Or(c.options.get("cluster-name"), totem.get("cluster_name"), "pacemaker")
 	c.Cluster = changeover.Defaults(config.SanitizeName(clusterName))
 	totem.find("cluster_name")
 
 	members := c.corosync.first("nodelist").peek("node")
-	for _, e := range c.cib.first("nodes").all("node") {
+	nodes := c.cib.first("nodes").all("node")
+	if max(len(nodes), len(members)) > maxNodes {
+		return problem.List{{Place: c.cib.Place, Headline: fmt.Sprintf("the cluster has more than %d nodes", maxNodes)}}
+	}
+	for _, e := range nodes {
 		name := cmp.Or(e.get("uname"), e.get("id"))
-		if _, duplicate := c.attributes[name]; duplicate || e.get("type") == "remote" {
+		if c.nodeNamed(name) != "" || e.get("type") == "remote" {
 			c.dropElement(e, fmt.Sprintf("node %s is a remote node, or listed twice", name),
 				"if it should run groups, install Haven there and add it to [nodes]")
 			continue
@@ -68,11 +72,21 @@ func (c *converter) convertNodes() error {
 		c.warn(nil, "only the first seven nodes vote", "to choose which nodes do not vote, set votes = 0 for them in [nodes]")
 	}
 	c.setDeadtime(totem)
-	if pair := c.options.find("maintenance-mode"); parseBool(pair.get("value"), false) {
+	if pair := c.options.find("maintenance-mode"); pair.flag("value", false) {
 		c.warn(pair, "Pacemaker is in maintenance mode; Haven will manage the groups",
 			"to prevent that, run haven node maintenance --all")
 	}
 	return nil
+}
+
+// nodeNamed returns the cluster's spelling of a node's name, or "". Pacemaker compares these names without case.
+func (c *converter) nodeNamed(name string) string {
+	for _, n := range c.Cluster.Nodes {
+		if strings.EqualFold(n.Name, name) {
+			return n.Name
+		}
+	}
+	return ""
 }
 
 // isMember reports whether a node of corosync.conf is this node of the CIB.
@@ -80,7 +94,7 @@ func isMember(member, node *element) bool {
 	return slices.ContainsFunc(member.pairs(), func(pair *element) bool {
 		switch pair.attrs["name"] {
 		case "name", "ring0_addr":
-			return pair.attrs["value"] == node.attrs["uname"]
+			return strings.EqualFold(pair.attrs["value"], node.attrs["uname"])
 		case "nodeid":
 			return pair.attrs["value"] == node.attrs["id"]
 		}
@@ -106,7 +120,7 @@ func (c *converter) address(pair *element, node string) string {
 	if a, err := netip.ParseAddr(host); err == nil {
 		return a.String()
 	}
-	if host != node {
+	if !strings.EqualFold(host, node) {
 		c.warn(pair, fmt.Sprintf("Haven needs the address of %s, not its name", host), "check that [nodes] has that address for "+node)
 	}
 	return ""
@@ -115,7 +129,7 @@ func (c *converter) address(pair *element, node string) string {
 // convertNodeState carries over a node's standby and maintenance modes.
 func (c *converter) convertNodeState(node string) {
 	for _, state := range []string{"standby", "maintenance"} {
-		if pair := c.attributes[node].find(state); parseBool(pair.get("value"), false) {
+		if pair := c.attributes[node].find(state); pair.flag("value", false) {
 			c.addFollowUp(pair, fmt.Sprintf("node %s is in %s", node, state),
 				followUp{phrase.Shell("haven", "node", state, node), state == "maintenance"})
 		}
@@ -173,11 +187,9 @@ func (c *converter) setDeadtime(totem settings) {
 	if c.corosync == nil {
 		return
 	}
-	milliseconds := func(name, otherwise string) time.Duration {
-		return time.Duration(max(parseScore(cmp.Or(totem.get(name), otherwise)), 0)) * time.Millisecond
-	}
+	token := cmp.Or(totem.milliseconds(0, "token"), 3*time.Second) // Corosync takes 0 for its default too
 	more := time.Duration(max(len(c.resourceNodes())-2, 0))
-	changeover.SetDeadtime(&c.Cluster, milliseconds("token", "3000")+more*milliseconds("token_coefficient", "650"))
+	changeover.SetDeadtime(&c.Cluster, token+more*totem.milliseconds(650*time.Millisecond, "token_coefficient"))
 }
 
 // convertQuorum sets what a node does without quorum. Fence devices and groups must be converted first.
@@ -185,7 +197,7 @@ func (c *converter) convertQuorum() {
 	k := &c.Cluster
 	votes := c.corosync.first("quorum").pairs()
 	pair := c.options.find("no-quorum-policy")
-	policy := cmp.Or(pair.get("value"), "stop")
+	policy := cmp.Or(pair.choice("value", "stop", "freeze", "ignore", "demote", "fence", "suicide"), "stop")
 	k.TwoNode = config.DefaultTwoNode(k)
 	k.FenceDelay = config.DefaultFenceDelay(k)
 
@@ -197,7 +209,7 @@ func (c *converter) convertQuorum() {
 		return
 	}
 
-	if parseBool(votes.get("last_man_standing"), false) {
+	if votes.flag(false, "last_man_standing") {
 		c.warn(pair, "last_man_standing: in Haven the votes are fixed, so a majority of all voters must stay online",
 			"after the loss of the majority, see /usr/share/doc/haven/how-to/nodes.md")
 	}
@@ -212,8 +224,8 @@ func (c *converter) convertQuorum() {
 // convertTwoNode sets whether one of two nodes continues without its peer at boot. At any other time a node continues
 // without its peer.
 func (c *converter) convertTwoNode(votes settings, policy string) {
-	twoNode := parseBool(votes.get("two_node"), c.corosync == nil)
-	waits := parseBool(votes.get("wait_for_all"), true)
+	twoNode := votes.flag(c.corosync == nil, "two_node")
+	waits := votes.flag(true, "wait_for_all")
 	if !twoNode && policy != "ignore" {
 		c.convertPairWithoutFailover()
 		return

@@ -15,6 +15,8 @@ import (
 
 	"haven/agents"
 	"haven/cmd/haven/changeover"
+	"haven/config"
+	"haven/internal/usertext"
 	"haven/problem"
 )
 
@@ -43,6 +45,7 @@ type converter struct {
 	sbd       bool       // the nodes run sbd, which holds their watchdog
 
 	unsupported problem.List
+	odd         config.OddLines
 }
 
 // Convert converts a CIB. corosync may be nil. The registry tells which agents and parameters Haven accepts; no
@@ -55,18 +58,29 @@ func Convert(cib File, corosync *File, registry *agents.Registry) (*changeover.C
 		return nil, err
 	}
 	if corosync != nil {
-		c.corosync, err = readCorosync(*corosync)
+		c.corosync, err = readCorosync(*corosync, &c.odd)
 		if err != nil {
 			return nil, err
 		}
 	}
 
+	c.cib.checkCharacters(&c.odd)
+	c.corosync.checkCharacters(&c.odd)
+
 	c.options = c.cib.first("crm_config").settings("cluster_property_set")
-	if err := c.convertNodes(); err != nil {
-		return nil, err
+	if errs := c.convertNodes(); errs != nil {
+		c.odd.Annotate(errs)
+		return nil, errs
 	}
 	c.readResources()
 	c.readConstraints()
+	if c.hasTooManyRelations() {
+		return nil, problem.List{{
+			Place:    c.cib.Place,
+			Headline: fmt.Sprintf("the groups and constraints relate more than %d pairs of resources", maxRelations),
+			Fix:      "split the largest groups and resource sets in a copy of the CIB, and convert the copy",
+		}}
+	}
 	c.convertGroups()
 	c.refuseLosses()
 	c.convertFencing()
@@ -78,7 +92,7 @@ func Convert(cib File, corosync *File, registry *agents.Registry) (*changeover.C
 	c.Old.Name = changeover.Pacemaker
 	if corosync != nil {
 		for _, node := range c.resourceNodes() {
-			c.Old.Files = append(c.Old.Files, changeover.File{Node: node, Path: "/etc/corosync/corosync.conf", Content: string(corosync.Text)})
+			c.Old.Files = append(c.Old.Files, changeover.File{Node: node, Path: "/etc/corosync/corosync.conf", Content: string(usertext.Decode(corosync.Text))})
 		}
 	}
 	return &c.Conversion, nil
@@ -87,6 +101,7 @@ func Convert(cib File, corosync *File, registry *agents.Registry) (*changeover.C
 // warn reports a difference in behaviour, once. A nil element stands for the whole CIB.
 func (c *converter) warn(e *element, what, fix string) {
 	c.Warn(cmp.Or(e, c.cib).Place, what, fix)
+	c.Warnings = config.LimitProblems(c.Warnings)
 }
 
 // dropElement reports that an element is left out, with all that is in it.
@@ -99,7 +114,7 @@ func (c *converter) dropElement(e *element, what, fix string) {
 func (c *converter) reportUnsupported(e *element, what, fix string) {
 	p := problem.Problem{Place: e.Place, Headline: what, Fix: fix}
 	if !slices.Contains(c.unsupported, p) {
-		c.unsupported = append(c.unsupported, p)
+		c.unsupported = config.LimitProblems(append(c.unsupported, p))
 	}
 }
 
@@ -113,13 +128,16 @@ func (c *converter) readDuration(e *element, attr string) time.Duration {
 	return d
 }
 
-// finishReport names all that has not been read, and puts the messages into the order of the files.
+// finishReport names all that is invalid or has not been read, and puts the messages into the order of the files.
 func (c *converter) finishReport() {
 	for _, root := range []*element{c.cib, c.corosync} {
 		if root != nil {
 			root.walkUnread(c.reportUnread)
 		}
 	}
+	c.Errors = config.LimitProblems(slices.Concat(c.cib.invalidValues(), c.corosync.invalidValues(), c.Errors))
+	c.odd.Annotate(c.Errors)
+	c.Warnings = append(c.Warnings, c.odd.Warnings()...)
 	c.Warnings.Sort(c.cib.File)
 	c.unsupported.Sort(c.cib.File)
 	c.Unsupported = c.unsupported.Strings()

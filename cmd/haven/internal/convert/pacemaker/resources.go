@@ -60,16 +60,11 @@ func (p *primitive) isBannedFrom(node string) bool { return p.scores[node] < 0 }
 
 // isDisabled reports whether an operator has stopped the primitive. A stopped group or clone stops all its members.
 func (p *primitive) isDisabled() bool {
-	stopped := func(role string) bool {
-		role = strings.ToLower(role)
-		if role == "stopped" {
-			return true
-		}
-		return p.isPromotable() && (role == "slave" || role == "unpromoted")
+	stopped := func(meta settings) bool {
+		role := meta.find("target-role").choice("value", "Started", "Stopped", "Promoted", "Unpromoted", "Master", "Slave", "default", "#default")
+		return role == "Stopped" || p.isPromotable() && isUnpromoted(role)
 	}
-	return stopped(p.meta.get("target-role")) ||
-		stopped(p.group.settings("meta_attributes").get("target-role")) ||
-		stopped(p.clone.settings("meta_attributes").get("target-role"))
+	return stopped(p.meta) || stopped(p.group.settings("meta_attributes")) || stopped(p.clone.settings("meta_attributes"))
 }
 
 // readResources reads all primitives, and decides what becomes of each.
@@ -88,7 +83,7 @@ func (c *converter) readResources() {
 	for _, tag := range c.cib.first("tags").all("tag") {
 		var tagged []*primitive
 		for _, ref := range tag.all("obj_ref") {
-			tagged = append(tagged, c.byID[ref.get("id")]...)
+			tagged = append(tagged, c.lookupSide(ref, ref.get("id"), "").primitives...)
 		}
 		c.byID[tag.get("id")] = slices.DeleteFunc(slices.Clone(c.primitives), func(p *primitive) bool {
 			return !slices.Contains(tagged, p)

@@ -8,7 +8,7 @@ const sharedDataAttribute = "shared_data"
 func (c *converter) convertSharedData() {
 	for _, l := range c.groups {
 		for _, p := range l.members {
-			if parseBool(p.meta.get(sharedDataAttribute), false) {
+			if p.meta.flag(false, sharedDataAttribute) {
 				l.SharedData = true
 			}
 		}
