@@ -1,6 +1,9 @@
 package mysql
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // GTIDs come from another node.
 func FuzzHistory(f *testing.F) {
@@ -28,10 +31,20 @@ func FuzzOption(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, line string) {
 		o := &options{values: map[string][]string{}}
-		if o.set(line); len(o.values) > 1 || o.dataDir() == "" || o.socket() == "" {
+		if o.set(parseOption(line)); len(o.values) > 1 || o.dataDir() == "" || o.socket() == "" {
 			t.Errorf("%+v", o.values)
 		}
 		o.port()
 		o.wantsEvents()
+	})
+}
+
+func FuzzOptionValue(f *testing.F) {
+	f.Add(` x\y"z # it's`)
+	quoter := strings.NewReplacer(`\`, `\\`, `"`, `\"`)
+	f.Fuzz(func(t *testing.T, value string) {
+		if _, got, _ := parseOption(`password = "` + quoter.Replace(value) + `" # a comment`); got != value {
+			t.Errorf("%q has become %q", value, got)
+		}
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -26,11 +25,16 @@ type options struct {
 	builtIn
 	root      string
 	values    map[string][]string // in the order read, by MariaDB's names; the last one counts
-	lastFile  string              // the file with the highest precedence
+	lastFile  string              // the file for Haven's lines
 	section   string              // the section for Haven's lines
 	inSection map[string]bool     // for each file with a section: whether appended lines would be in the right section
 	login     login
 	filesRead []string
+	includes  datadir.Includes
+
+	// overrides has the file of each option that is set after the end of lastFile, where Haven's line would have no effect.
+	overrides      map[string]string
+	isPastLastFile bool
 }
 
 // readOptions reads what the server reads at its start: the files that its unit or its executable names, and then the
@@ -52,12 +56,10 @@ func (s *server) readOptions() (*options, error) {
 		return nil, err
 	}
 
-	client := &options{values: map[string][]string{}, inSection: map[string]bool{}}
-	err = client.read(o.path(loginFile), []string{"client"}, 0)
+	o.login, err = readLogin(o.path(loginFile))
 	if err != nil && !errors.Is(err, fs.ErrPermission) {
 		return nil, err
 	}
-	o.login = login{user: cmp.Or(client.get("user"), "root"), password: client.get("password")}
 	return o, nil
 }
 
@@ -106,7 +108,7 @@ func (o *options) readServerOptions() error {
 		if next := i + 1; next < len(o.args) && !strings.HasPrefix(o.args[next], "-") {
 			option = strings.TrimSuffix(option, "=") + "=" + o.args[next]
 		}
-		o.set(option)
+		o.set(strings.Cut(option, "="))
 	}
 	return nil
 }
@@ -115,7 +117,7 @@ func (o *options) readServerOptions() error {
 func (o *options) isOnCommandLine(name string) bool {
 	given := &options{values: map[string][]string{}}
 	for _, arg := range o.args {
-		given.set(strings.TrimPrefix(arg, "--"))
+		given.set(strings.Cut(strings.TrimPrefix(arg, "--"), "="))
 	}
 	return given.values[fromMySQL.Replace(name)] != nil
 }
@@ -127,78 +129,35 @@ func (o *options) groupSuffix() string {
 
 func (o *options) path(name string) string { return filepath.Join("/", o.root, name) }
 
-func (o *options) read(file string, sections []string, depth int) error {
-	if datadir.RealPath(file) == os.DevNull { // that is how an administrator disables a file
-		return nil
-	}
-	text, err := datadir.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) || depth > 10 { // the server stops at that depth too
-		return nil
-	}
-	if err != nil {
-		return diag.Errorf("cannot read the server's settings: %w", err)
-	}
-	o.filesRead = append(o.filesRead, file)
-	if depth == 0 {
-		o.lastFile = file
-	}
-	reading := false
-	for line := range strings.Lines(string(text)) {
-		line = strings.TrimSpace(line)
-		switch {
-		case line == "" || line[0] == '#' || line[0] == ';':
-		case line[0] == '!':
-			if err := o.include(strings.Fields(line), sections, depth); err != nil {
-				return err
-			}
-		case line[0] == '[':
-			name, _, _ := strings.Cut(line[1:], "]")
-			name = strings.ToLower(strings.TrimSpace(name))
-			reading = slices.Contains(sections, name)
-			o.inSection[file] = reading && strings.HasSuffix(name, strings.ToLower(o.groupSuffix()))
-		case reading:
-			o.set(line)
-			if depth == 0 {
-				o.lastFile = file
-			}
-		}
-	}
-	return nil
+// switches are the options of interest that skip-, disable- or enable- may precede.
+var switches = []string{
+	"log_bin", "log_slave_updates", "read_only", "super_read_only", "gtid_strict_mode", "enforce_gtid_consistency",
+	"event_scheduler", "replicate_same_server_id", "rpl_semi_sync_slave_enabled", "skip_networking", "skip_slave_start",
 }
 
-func (o *options) include(words []string, sections []string, depth int) error {
-	files := words[1:]
-	if words[0] == "!includedir" && len(words) > 1 {
-		files, _ = fileproxy.Glob(filepath.Join(words[1], "*.cnf"))
-		if depth == 0 {
-			o.lastFile = filepath.Join(words[1], "zz-haven.cnf")
-		}
-	}
-	for _, file := range files {
-		if err := o.read(file, sections, depth+1); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-var optionLine = database.LazyRegexp(`^([\w-]+)\s*(=\s*(?:"([^"]*)"|'([^']*)'|([^#]*)))?`)
-
-func (o *options) set(line string) {
-	m := optionLine().FindStringSubmatch(line)
-	if m == nil {
-		return
-	}
-	name := strings.ReplaceAll(strings.ToLower(m[1]), "-", "_")
+// set records an option in any of its spellings, and returns its name in values.
+func (o *options) set(name, value string, hasValue bool) string {
+	name = strings.ReplaceAll(strings.ToLower(name), "-", "_")
 	name = fromMySQL.Replace(strings.TrimPrefix(name, "loose_"))
-	value := m[3] + m[4] + strings.TrimSpace(m[5])
-	if name == "skip_log_bin" || name == "disable_log_bin" {
-		name = "log_bin"
+	prefix, rest, _ := strings.Cut(name, "_")
+	switch {
+	case len(name) >= len("pas") && strings.HasPrefix("password", name):
+		name = "password" // MariaDB's client accepts an abbreviation; without a value, it asks for the password
+	case prefix == "enable" && slices.Contains(switches, rest):
+		name = rest
+		value = cmp.Or(value, valueOn)
+	case (prefix == "skip" || prefix == "disable") && slices.Contains(switches, rest):
+		name = rest
+		isNegatedTwice := value == "0"
 		value = valueOff
-	} else if m[2] == "" {
+		if isNegatedTwice {
+			value = valueOn
+		}
+	case !hasValue:
 		value = valueOn
 	}
 	o.values[name] = append(o.values[name], value)
+	return name
 }
 
 const (

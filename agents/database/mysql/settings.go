@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -58,9 +59,16 @@ func (s *server) unfitOptions(o *options) (problems []database.Setting) {
 		if !o.maria && r.createCertificate == nil { // a path is not translated
 			r.line = toMySQL.Replace(r.line)
 		}
-		if name, _, _ := strings.Cut(r.line, " "); o.isOnCommandLine(name) {
+		name, _, _ := strings.Cut(r.line, " ")
+		if o.isOnCommandLine(name) {
 			reason := fmt.Sprintf("the unit %s sets %s on the command line, and %s", s.Unit, name, r.reason)
 			problems = append(problems, database.Setting{Name: name, Reason: reason, Fix: "remove that option", Code: r.code})
+			continue
+		}
+		if file := o.overrides[fromMySQL.Replace(name)]; file != "" {
+			reason := fmt.Sprintf("%s sets %s after %s, and %s", file, name, filepath.Base(o.lastFile), r.reason)
+			fix := "remove that line, or move it to a file that is read earlier"
+			problems = append(problems, database.Setting{Name: name, Reason: reason, Fix: fix, Code: r.code})
 			continue
 		}
 		problems = append(problems, database.Setting{
