@@ -8,6 +8,7 @@ import (
 
 	"haven/internal/diag"
 	"haven/internal/safefile"
+	"haven/internal/usertext"
 )
 
 // tlsConfig returns a check's TLS settings. name is the server name, unless
@@ -31,7 +32,7 @@ func tlsConfig(t Target, name string) (*tls.Config, error) {
 			return nil, diag.Errorf("cannot read the CA certificates (ca): %w", err)
 		}
 		c.RootCAs = x509.NewCertPool()
-		if !c.RootCAs.AppendCertsFromPEM(pem) {
+		if !c.RootCAs.AppendCertsFromPEM(usertext.Decode(pem)) {
 			return nil, diag.Errorf("there is no certificate in %s (ca)", t.Check.CA)
 		}
 	}

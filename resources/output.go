@@ -183,6 +183,26 @@ func (c *collector) output(exit int) (process.Output, error) {
 	return out, nil
 }
 
+// awaitBounded waits for the end of a program that writes to log, and reports whether that has come before the end of
+// the context. Meanwhile it truncates the log above process.LogLimit. BoundLogs may look only after a second, in which a
+// script that prints without end fills the run directory, and so holds up the other groups.
+func awaitBounded(ctx context.Context, ended <-chan error, log *os.File) bool {
+	ticker := time.NewTicker(process.LogInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ended:
+			return true
+		case <-ctx.Done():
+			return false
+		case <-ticker.C:
+		}
+		if info, err := log.Stat(); err == nil && info.Size() > process.LogLimit {
+			_ = log.Truncate(0) // the next tick tries again
+		}
+	}
+}
+
 // BoundLogs limits the size of the files in the run directory to which services write, until the context ends. That
 // directory is a tmpfs, and a service writes for months after its start, whether it is monitored or not.
 func (m *Manager) BoundLogs(ctx context.Context) {

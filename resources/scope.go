@@ -338,10 +338,8 @@ func (s *scope) runDaemonizing(ctx context.Context, c process.Command) (process.
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
-	select {
-	case <-ended:
+	if awaitBounded(ctx, ended, f) {
 		return explainExecFailure(c, process.Output{Exit: exitCode(cmd), Killed: signaled(cmd), All: readHeadTail(f)}), nil
-	case <-ctx.Done():
 	}
 	err = s.overrunError(ctx, s.kill())
 	return process.Output{Exit: -1, All: readHeadTail(f)}, err

@@ -23,6 +23,7 @@ const (
 	refusalMaxAge = time.Minute
 	maxFiles      = 1000
 	maxFileSize   = 4 << 20
+	maxDumpSize   = 16 << 20
 )
 
 var errNoRunner = diag.New("drbdadm cannot be run here")
@@ -110,7 +111,7 @@ func (k *Kernel) dump(ctx context.Context) (*Conf, error) {
 	read := make(chan error, 1)
 	go func() {
 		var err error
-		text, err = io.ReadAll(reader)
+		text, err = readDump(reader)
 		read <- err
 	}()
 
@@ -128,6 +129,19 @@ func (k *Kernel) dump(ctx context.Context) (*Conf, error) {
 		return nil, &refusalError{output: out.Tail()}
 	}
 	return parseDump(string(text)), nil
+}
+
+// readDump reads to the end, so that drbdadm does not block, but keeps no more than maxDumpSize bytes.
+func readDump(r io.Reader) ([]byte, error) {
+	text, err := io.ReadAll(io.LimitReader(r, maxDumpSize))
+	if err != nil {
+		return nil, err
+	}
+	rest, err := io.Copy(io.Discard, r)
+	if rest > 0 {
+		return nil, diag.New("its output is longer than 16 MiB")
+	}
+	return text, err
 }
 
 // dumpHeading matches the two comments that drbdadm prints before each resource.

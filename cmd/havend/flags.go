@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"haven/cmd/havend/internal/startup"
+	"haven/config"
 	"haven/internal/instance"
 	"haven/internal/version"
 )
@@ -84,7 +85,7 @@ func applyInstanceDefaults(s *startup.Settings, f *flag.FlagSet, name, dir strin
 		"state-dir": s.Instance.StateDir(),
 		"run-dir":   s.Instance.RunDir(),
 	}
-	if text, err := os.ReadFile(s.Instance.Listen()); err == nil {
+	if text, err := config.ReadLimited(s.Instance.Listen()); err == nil {
 		defaults["listen"] = strings.TrimSpace(string(text))
 	}
 	f.Visit(func(given *flag.Flag) { delete(defaults, given.Name) })

@@ -17,11 +17,11 @@ func CheckEncoding(name string, text []byte) error {
 	for line := range bytes.Lines(text) {
 		number++
 		if !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 {
-			return problem.List{{
+			return invalidFile(problem.List{{
 				Place:    problem.Place{File: name, Line: number},
 				Headline: "the file is in another encoding than UTF-8",
 				Fix:      "save the file as UTF-8",
-			}}.Classify(config.Invalid, problem.Crit)
+			}})
 		}
 	}
 	return nil

@@ -67,8 +67,8 @@ var profiles = map[string]struct{ keepalive, deadtime time.Duration }{
 
 var profileNames = []string{"normal", "fast", "classic"}
 
-// Load reads a haven.toml. If the file is readable but invalid, the error is of type problem.List and lists every
-// error.
+// Load reads a haven.toml. If the file is readable but invalid, the error is of type problem.List and lists the
+// errors, up to config.MaxProblems.
 func Load(path string) (*Loaded, error) {
 	text, err := config.ReadLimited(path)
 	if err != nil {
@@ -84,6 +84,9 @@ func Parse(name string, text []byte) (*Loaded, error) {
 	if err := CheckEncoding(name, text); err != nil {
 		return nil, err
 	}
+	if err := checkLimits(name, string(text)); err != nil {
+		return nil, err
+	}
 	doc := newDocument(name, string(text))
 	r := &reader{doc: doc, skip: map[string]bool{}, suppressed: map[string]bool{}}
 	intended := r.validateRawKeys()
@@ -94,8 +97,12 @@ func Parse(name string, text []byte) (*Loaded, error) {
 		if p := doc.syntaxProblem(err); len(r.errs) == 0 || !strings.Contains(p.Headline, "already") {
 			r.errs = append(problem.List{p}, r.errs...)
 		}
+		r.errs = config.LimitProblems(r.errs)
 		doc.annotateSyntaxErrors(r.errs)
-		return nil, r.errs.Classify(config.Invalid, problem.Crit)
+		return nil, invalidFile(r.errs)
+	}
+	if errs := doc.checkCounts(values); errs != nil {
+		return nil, invalidFile(errs)
 	}
 
 	top := table{reader: r, values: values}
@@ -110,9 +117,9 @@ func Parse(name string, text []byte) (*Loaded, error) {
 	r.warnings = slices.Concat(r.warnings, warnings, odd.Warnings())
 	r.errs.Sort()
 	r.warnings.Sort()
-	r.warnings = r.warnings.Classify(config.Doubtful, problem.Warn)
+	r.warnings = config.LimitProblems(r.warnings).Classify(config.Doubtful, problem.Warn)
 	if len(r.errs) > 0 {
-		return nil, r.errs.Classify(config.Invalid, problem.Crit)
+		return nil, invalidFile(r.errs)
 	}
 	source := Source{Files: []string{name}, Text: string(text)}
 	return &Loaded{Cluster: c, Warnings: r.warnings, Digest: fileDigest(&c), Source: source, At: f.locate, AutoFailback: values["auto_failback"] == true}, nil

@@ -80,6 +80,9 @@ func (t table) keys() []string {
 // allowKeys reports every key that is not in known.
 func (t table) allowKeys(known ...string) {
 	for _, k := range t.keys() {
+		if len(t.errs) > config.MaxProblems { // no more would be shown, and suggestions are slow
+			return
+		}
 		if slices.Contains(known, k) {
 			continue
 		}

@@ -332,8 +332,7 @@ const maxGroups = 4000
 func (v *validator) validateGroups() {
 	c := v.cluster
 	if n := len(c.Groups); n > maxGroups {
-		v.fail(v.at("groups"), fmt.Sprintf("there are %d groups; only up to %d groups are known to start quickly enough", n, maxGroups),
-			"combine several resources in one group, or use a second cluster")
+		v.errs = append(v.errs, tooManyGroups(v.at("groups"), n))
 	}
 	if len(c.Groups) == 0 && !isPublicPart(c) {
 		v.warn(v.at("groups"), "no groups are defined, so nothing will run",

@@ -73,3 +73,24 @@ func TestLimitsOfMessages(t *testing.T) {
 		})
 	}
 }
+
+func TestLimitsOfServices(t *testing.T) {
+	services := func(count int, servers string) string {
+		var text strings.Builder
+		for i := range count {
+			fmt.Fprintf(&text, "virtual=10.0.0.100:%d\n  real=%s gate\n  checktype=on\n", 1+i, servers)
+		}
+		return text.String()
+	}
+	for want, text := range map[string]string{
+		"more than 4096 virtual services": services(15_000, "10.0.0.21"),
+		"more than 16384 servers":         services(4000, "10.1.0.1->10.1.3.255"),
+		"longer than 8192 bytes":          strings.Repeat("x", 1<<20),
+	} {
+		capped.Run(t, func() {
+			if _, err := Parse("ldirectord.cf", []byte(text), nil); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("got %.300v, want %q", err, want)
+			}
+		})
+	}
+}

@@ -22,25 +22,27 @@ type Entry struct {
 // Span is a piece of the text, by byte offsets.
 type Span struct{ Begin, End int }
 
-// Scan returns the keys and table headers of a TOML text, in order. It stops at the first syntax error.
+// Scan returns the keys and table headers of a TOML text, in order. It stops at the first syntax error, and where the
+// text exceeds a limit; see CheckLimits.
 func Scan(text string) []Entry {
 	var entries []Entry
 	s := scanner{text: text, found: func(e Entry) { entries = append(entries, e) }}
-	s.take("\ufeff") // a byte order mark
 	s.run()
 	return entries
 }
 
 // scanner finds keys and values. Every method either advances or fails.
 type scanner struct {
-	text  string
-	pos   int
-	table []string
-	depth int
-	found func(Entry)
+	text     string
+	pos      int
+	table    []string
+	found    func(Entry)
+	entries  int         // how many have been admitted
+	exceeded *LimitError // why the scan has stopped, if not for the syntax
 }
 
 func (s *scanner) run() {
+	s.take("\ufeff") // a byte order mark, which an edit keeps
 	for {
 		s.skip(true)
 		if s.pos >= len(s.text) {
@@ -98,7 +100,7 @@ func (s *scanner) header() bool {
 		return false
 	}
 	path, _, ok := s.key()
-	if !ok || !s.take(closing) {
+	if !ok || !s.admit(path) || !s.take(closing) {
 		return false
 	}
 	s.table = path
@@ -109,10 +111,10 @@ func (s *scanner) header() bool {
 // pair reads key = value.
 func (s *scanner) pair(table []string, found func(Entry)) bool {
 	parts, key, ok := s.key()
-	if !ok || !s.take("=") {
+	path := slices.Concat(table, parts)
+	if !ok || !s.admit(path) || !s.take("=") {
 		return false
 	}
-	path := slices.Concat(table, parts)
 	e := Entry{Path: path, Parts: len(parts), Key: key}
 	var inside []Entry
 	s.skip(false)
@@ -152,7 +154,7 @@ func (s *scanner) key() (parts []string, where Span, ok bool) {
 		parts = append(parts, part)
 		where.End = s.pos
 		s.skip(false)
-		if !s.take(".") {
+		if len(parts) > maxLevels || !s.take(".") { // admit refuses the former, whatever follows
 			return parts, where, true
 		}
 		s.skip(false)
@@ -232,16 +234,11 @@ func unescape(raw string) string {
 	return b.String()
 }
 
-// maxNesting is far beyond what a configuration needs.
-const maxNesting = 100
-
 // value reads one value and reports what is inside lists and inline tables.
 func (s *scanner) value(path []string, found func(Entry)) (Span, bool) {
-	if s.pos >= len(s.text) || s.depth > maxNesting {
+	if s.pos >= len(s.text) {
 		return Span{}, false
 	}
-	s.depth++
-	defer func() { s.depth-- }()
 	begin := s.pos
 	var ok bool
 	switch {
@@ -289,6 +286,9 @@ func (s *scanner) list(path []string, found func(Entry)) bool {
 			return true
 		}
 		member := Member(path, i)
+		if !s.admit(member) {
+			return false
+		}
 		var inside []Entry
 		where, ok := s.value(member, func(e Entry) { inside = append(inside, e) })
 		if !ok {

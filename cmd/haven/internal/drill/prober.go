@@ -66,12 +66,25 @@ func commandProber(text string) *prober {
 	return &prober{target: text, maxInFlight: 1, probe: func(ctx context.Context) error {
 		command := exec.CommandContext(ctx, "/bin/sh", "-c", text)
 		command.WaitDelay = probeTimeout
-		out, err := command.CombinedOutput()
-		if err != nil {
+		var out firstBytes
+		command.Stdout = &out
+		command.Stderr = &out
+		if err := command.Run(); err != nil {
 			return fmt.Errorf("%w: %s", err, strings.Join(strings.Fields(string(out)), " "))
 		}
 		return nil
 	}}
+}
+
+// maxProbeOutput is how many bytes of a command's output are kept for a message.
+const maxProbeOutput = 4096
+
+// firstBytes is a writer that drops all but the first maxProbeOutput bytes.
+type firstBytes []byte
+
+func (f *firstBytes) Write(b []byte) (int, error) {
+	*f = append(*f, b[:min(len(b), maxProbeOutput-len(*f))]...)
+	return len(b), nil
 }
 
 func (p *prober) probeOnce(ctx context.Context) error {

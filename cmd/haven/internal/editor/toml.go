@@ -14,8 +14,12 @@ import (
 
 // decode returns a TOML value, or nil if text is not one.
 func decode(text string) any {
+	text = "value = " + text
+	if tomltext.CheckLimits(text) != nil {
+		return nil
+	}
 	var values map[string]any
-	if _, err := toml.Decode("value = "+text, &values); err != nil {
+	if _, err := toml.Decode(text, &values); err != nil {
 		return nil
 	}
 	return values["value"]

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 	"haven/config/haventoml"
 	"haven/control"
 	"haven/internal/instance"
+	"haven/internal/usertext"
 	"haven/internal/version"
 	"haven/membership/invitation"
 )
@@ -134,7 +136,7 @@ func (inst *installer) join(ctx context.Context, g *invitation.Guest, address st
 		fmt.Fprint(inst.env.Err, "token: ")
 	}
 
-	token, err := bufio.NewReader(inst.env.In).ReadString('\n')
+	token, err := readToken(inst.env.In)
 	if strings.TrimSpace(token) == "" {
 		if err != nil && !errors.Is(err, io.EOF) {
 			return cli.Errorf(api.CodeError, "failed to read the token: %v", err)
@@ -249,4 +251,11 @@ func hasJoined(ctx context.Context, env *cli.Env, file string) bool {
 		return !self.AwaitsVote
 	})
 	return true
+}
+
+// readToken returns the first line of the input, which may be a file that has been saved on another machine.
+func readToken(in io.Reader) (string, error) {
+	const maxSize = 4096 // bytes; what is cut off there is refused like any other text that is no token
+	line, err := bufio.NewReader(io.LimitReader(in, maxSize)).ReadBytes('\n')
+	return string(usertext.Decode(bytes.TrimSuffix(line, []byte("\n")))), err
 }

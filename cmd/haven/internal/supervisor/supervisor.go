@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/cluster/api"
+	"haven/config"
 	"haven/internal/instance"
 )
 
@@ -100,7 +101,7 @@ func (s *supervisor) begin(join []string) error {
 func (s *supervisor) startJoin(args []string) error {
 	token := os.Getenv("HAVEN_TOKEN")
 	if file := os.Getenv("HAVEN_TOKEN_FILE"); file != "" {
-		text, err := os.ReadFile(file)
+		text, err := config.ReadLimited(file)
 		token = string(text)
 		if err != nil {
 			fmt.Fprintf(s.messages, "haven: read the token: %v\n", err) // a join that was cut off may need no token

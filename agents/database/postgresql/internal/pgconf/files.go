@@ -50,19 +50,28 @@ func FormatLine(name, value string) string { return name + " = '" + Escape(value
 // Read adds a file, and the files that the file includes. Read continues after an include that fails. It returns the
 // paths of all these files and directories, whether or not they exist.
 func (s Settings) Read(file string, depth int) (paths []string, err error) {
+	var includes datadir.Includes
+	paths, err = s.read(file, depth, &includes)
+	return paths, cmp.Or(includes.Err(), err)
+}
+
+func (s Settings) read(file string, depth int, includes *datadir.Includes) (paths []string, err error) {
 	paths = []string{file}
-	if depth > maxIncludeDepth {
-		return paths, diag.Errorf("%s includes itself", file)
-	}
-	text, err := datadir.ReadFile(file)
+	text, err := includes.ReadFile(file)
 	if err != nil {
 		return paths, err
 	}
+	if depth > maxIncludeDepth {
+		return paths, diag.Errorf("%s includes itself", file)
+	}
 	for line := range strings.Lines(string(text)) {
+		if includes.Err() != nil {
+			break
+		}
 		switch name, value := ParseLine(line); name {
 		case "":
 		case "include", "include_if_exists", "include_dir":
-			included, includeErr := s.include(name, datadir.AbsPath(filepath.Dir(file), value), depth+1)
+			included, includeErr := s.include(name, datadir.AbsPath(filepath.Dir(file), value), depth+1, includes)
 			paths = append(paths, included...)
 			err = cmp.Or(err, includeErr)
 		default:
@@ -72,15 +81,18 @@ func (s Settings) Read(file string, depth int) (paths []string, err error) {
 	return paths, err
 }
 
-func (s Settings) include(directive, path string, depth int) (paths []string, err error) {
+func (s Settings) include(directive, path string, depth int, includes *datadir.Includes) (paths []string, err error) {
 	if directive != "include_dir" {
-		paths, err = s.Read(path, depth)
+		paths, err = s.read(path, depth, includes)
 		if directive == "include_if_exists" && errors.Is(err, fs.ErrNotExist) {
 			return paths, nil
 		}
 		return paths, err
 	}
 	paths = []string{path}
+	if err := includes.Count(path); err != nil {
+		return paths, err
+	}
 	files, err := fileproxy.ReadDir(path)
 	if err != nil {
 		return paths, err
@@ -90,7 +102,7 @@ func (s Settings) include(directive, path string, depth int) (paths []string, er
 		if filepath.Ext(name) != ".conf" || name[0] == '.' || f.IsDir() {
 			continue
 		}
-		included, readErr := s.Read(filepath.Join(path, name), depth)
+		included, readErr := s.read(filepath.Join(path, name), depth, includes)
 		paths = append(paths, included...)
 		err = cmp.Or(err, readErr)
 	}
