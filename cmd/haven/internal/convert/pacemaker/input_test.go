@@ -73,7 +73,7 @@ func TestNothingIsMisreadInSilence(t *testing.T) {
 		{device("pcmk_host_list=n1 n22"), "names the host n22, which is not a node"},
 		{device("pcmk_reboot_timeout=long"), `its timeout "long" is not a duration`},
 		{device("pcmk_reboot_action=of"), `its action "of" is neither reboot nor off`},
-		{example{resources: resource("a", "systemd:a", ops("5minutes", "1 minute"))}, `start = "5m"`},
+		{example{resources: resource("a", "systemd:a", ops("5minutes", "1 minute"))}, `start = { timeout = "5m" }`},
 		{example{resources: resource("a", "systemd:a", meta("resource-stickiness=high"))}, `resource-stickiness: "high" is not a number`},
 		{example{resources: resource("a", "systemd:a", meta("target-role=Stoped"))}, `target-role: "Stoped" is not one of`},
 		{example{resources: vip, options: []string{"stonith-enabled=flase"}}, `stonith-enabled: "flase" is not true or false`},
