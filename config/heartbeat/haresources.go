@@ -84,6 +84,9 @@ func (rs *haresources) splitLines(text string) []logicalLine {
 	return lines
 }
 
+// maxLineResources limits a line, which is searched for the place of each of its words.
+const maxLineResources = 10_000
+
 // mergeByNode appends a line to the earlier lines of its node.
 func (rs *haresources) mergeByNode(merged []*logicalLine, l *logicalLine) []*logicalLine {
 	node := strings.ToLower(strings.Fields(l.text)[0])
@@ -91,6 +94,10 @@ func (rs *haresources) mergeByNode(merged []*logicalLine, l *logicalLine) []*log
 	if len(words) == 0 {
 		rs.note(l.places[0], fmt.Sprintf("node %q has no resources in this line, so the line has no effect", node),
 			"add resources after the node, or remove the line")
+		return merged
+	}
+	if len(words) > maxLineResources {
+		rs.fail(l.places[0], fmt.Sprintf("the line has more than %d resources", maxLineResources), "split it into several lines")
 		return merged
 	}
 	for i := range words {

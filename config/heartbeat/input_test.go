@@ -112,7 +112,7 @@ func TestLimits(t *testing.T) {
 		"nodes":    {numbered("node x%d\n"), "", "more than 1000 nodes"},
 		"links":    {numbered("bcast x%d\n"), "", "more than 1000 links"},
 		"lines":    {"", numbered("n1 a%d\n") + "n1 10.0.0.1000\n", "10.0.0.1000"},
-		"a line":   {"", "n1 " + numbered("a%d ") + "10.0.0.1000\n", "10.0.0.1000"},
+		"a line":   {"", "n1 " + numbered("a%d "), "more than 10000 resources"},
 		"pings":    {numbered("ping x%d\n"), "", "more than 1000 ping nodes"},
 	} {
 		t.Run(name, func(t *testing.T) {

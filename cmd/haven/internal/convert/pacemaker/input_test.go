@@ -88,6 +88,7 @@ func TestNothingIsMisreadInSilence(t *testing.T) {
 	cib, _ := example{resources: vip}.files(t)
 	for token, want := range map[string]string{
 		"token: 5000 # ms":         `error: corosync.conf:2: token: "5000 # ms" is not a number of milliseconds`,
+		"# a comment\rtoken: 5000": "corosync.conf:2: the lines end with a carriage return alone",
 		"token: 1000\ntoken: 5000": `deadtime = "5s"`,
 		"token：5000":               "line 2 has the full-width character",
 	} {
