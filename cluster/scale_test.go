@@ -51,6 +51,27 @@ func TestTakeoverIsOneEntry(t *testing.T) {
 	}
 }
 
+// The coordinator too has applied an entry before its view shows the effect. A command that took the old groups for
+// the new ones would report a group that it has just added as removed.
+func TestCoordinatorSaysWhenItsViewLags(t *testing.T) {
+	r := newRig(t, manyGroups)
+	r.pass(10 * time.Second)
+	before := r.cores["n1"].Status()
+	coordinator := r.cores[before.Coordinator]
+	r.give("n2", protocol.Requested{Request: api.Request{ID: "stop", Verb: api.RequestStop, Group: "g290"}})
+	for range 1000 {
+		r.pass(time.Millisecond)
+		s := coordinator.Status()
+		if g, _ := s.FindGroup("g290"); s.Index-s.ViewLag > before.Index && g.Wanted {
+			t.Fatalf("the view of entry %d does not show the stop", s.Index-s.ViewLag)
+		}
+	}
+	r.pass(10 * time.Second)
+	if s := coordinator.Status(); s.Index == before.Index || s.ViewLag != 0 {
+		t.Errorf("at rest, the entry is %d and the lag is %d", s.Index, s.ViewLag)
+	}
+}
+
 // Nothing about groups is sent at rest. After a request only its group is, also if views get lost.
 func TestOnlyChangesAreSent(t *testing.T) {
 	r := newRig(t, manyGroups)

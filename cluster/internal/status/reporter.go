@@ -76,6 +76,7 @@ func (rep *Reporter) clusterStatus() *api.Status {
 		}
 		if v := rep.view; v != nil && !rep.stale {
 			s.Version = v.Version
+			s.ViewLag = s.Index - min(s.Index, v.Index) // the view of many groups takes several Steps
 			s.Groups = rep.withOwnGrants(v.Groups)
 		} else {
 			s.Groups = rep.unknownGroups(api.Reason{
