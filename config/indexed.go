@@ -1,8 +1,10 @@
 package config
 
 import (
-	"fmt"
+	"maps"
 	"net/netip"
+	"slices"
+	"strconv"
 )
 
 // Indexed is a Cluster whose lookups take constant time. Use it in a loop over all groups, where the searches of
@@ -55,4 +57,25 @@ func lookUp[K comparable, V any](values []V, positions map[K]int, key K) (value 
 // ServiceKey is the same for two resources exactly if they have the same agent, arguments and parameters. Their service
 // then keeps running when one definition replaces the other. The name does not count, because it depends on the rest of
 // the line.
-func (r *Resource) ServiceKey() string { return fmt.Sprintf("%q %q %q", r.Agent, r.Args, r.Params) }
+func (r *Resource) ServiceKey() string {
+	// Each word follows its length, so that it may contain any character. Every change of the configuration needs the
+	// keys of all resources several times, for which fmt is too slow.
+	key := make([]byte, 0, 64)
+	add := func(word string) {
+		key = strconv.AppendInt(key, int64(len(word)), 10)
+		key = append(key, ':')
+		key = append(key, word...)
+	}
+	add(r.Agent)
+	for _, arg := range r.Args {
+		add(arg)
+	}
+	if len(r.Params) > 0 {
+		key = append(key, '=')
+		for _, name := range slices.Sorted(maps.Keys(r.Params)) {
+			add(name)
+			add(r.Params[name])
+		}
+	}
+	return string(key)
+}

@@ -49,16 +49,13 @@ func (s *State) compare(next *config.Cluster) *comparison {
 	// Several resources can call the same agent with the same arguments, so the closest matches are made first. The
 	// nodes count more than the names, because only a resource that stays on its node can keep running.
 	for _, needsCommonNode := range []bool{true, false} {
-		c.match(needsCommonNode, func(m *groupResource) string { return m.group + " " + m.Name + " " + agentCall(m.Resource) })
-		c.match(needsCommonNode, func(m *groupResource) string { return m.Name + " " + agentCall(m.Resource) })
-		c.match(needsCommonNode, func(m *groupResource) string { return m.group + " " + agentCall(m.Resource) })
-		c.match(needsCommonNode, func(m *groupResource) string { return agentCall(m.Resource) })
+		c.match(needsCommonNode, func(m *groupResource) string { return m.group + " " + m.Name + " " + m.ServiceKey() })
+		c.match(needsCommonNode, func(m *groupResource) string { return m.Name + " " + m.ServiceKey() })
+		c.match(needsCommonNode, func(m *groupResource) string { return m.group + " " + m.ServiceKey() })
+		c.match(needsCommonNode, func(m *groupResource) string { return m.ServiceKey() })
 	}
 	return c
 }
-
-// agentCall returns a text that is equal for two resources exactly if sameAgentCall is true.
-func agentCall(r *config.Resource) string { return fmt.Sprintf("%q %q %q", r.Agent, r.Args, r.Params) }
 
 // match pairs the resources that have the same key and no counterpart yet.
 func (c *comparison) match(needsCommonNode bool, key func(*groupResource) string) {

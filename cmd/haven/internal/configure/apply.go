@@ -65,6 +65,9 @@ type applier struct {
 	redefined []string
 	// change is what the command has made of the file. It is empty if the command applies a whole file.
 	change Change
+	// previewed is a dry run that has been made of the change already, or nil. A second one would cost as much as the
+	// change itself.
+	previewed *dryRun
 	// isRollback means that the operator has not written the file, and may not know which resources the file redefines.
 	isRollback bool
 	// asks is set once the preview has shown that the change needs confirmation.
@@ -195,13 +198,30 @@ func readFile(env *cli.Env, name string) (file, text string, err error) {
 // apply shows a dry run, then applies the file and waits until the configuration is active. A refusal by the cluster is
 // a result, which finish prints.
 func (ap *applier) apply(ctx context.Context, request control.ApplyRequest) (control.Applied, error) {
-	env, client := ap.env, ap.client
+	tried, err := ap.try(ctx, request)
+	if err != nil {
+		return tried.result, err
+	}
+	return ap.applyPreviewed(ctx, tried)
+}
+
+// dryRun is a request, and what the cluster expects of it.
+type dryRun struct {
+	request control.ApplyRequest
+	result  control.Applied
+}
+
+// try makes the dry run of a request.
+func (ap *applier) try(ctx context.Context, request control.ApplyRequest) (dryRun, error) {
 	request.Force = ap.confirm.Force
 	request.DryRun = true
-	preview, err := client.Apply(ctx, request)
-	if err != nil {
-		return preview, err
-	}
+	result, err := ap.client.Apply(ctx, request)
+	return dryRun{request: request, result: result}, err
+}
+
+// applyPreviewed is apply for a request whose dry run has been made.
+func (ap *applier) applyPreviewed(ctx context.Context, tried dryRun) (control.Applied, error) {
+	env, request, preview := ap.env, tried.request, tried.result
 	if preview.Code == api.CodeOK && ap.to != "" && preview.Digest != ap.to {
 		return preview, cli.Errorf(api.CodeAgain, "%s has changed since the dry run: its digest is now %s, not %s; review it again: %s",
 			request.File, preview.Digest, ap.to, ap.commandLine("--dry-run"))

@@ -161,13 +161,13 @@ const catchUpTimeout = 2 * time.Second
 func (ap *applier) edit(ctx context.Context, change editFunc) (control.Applied, error) {
 	deadline := time.Now().Add(ap.stepTimeout())
 	for {
-		request, err := ap.prepare(ctx, change)
+		preview, err := ap.preview(ctx, change)
 		if err != nil {
 			return control.Applied{}, err
 		}
-		result, err := ap.apply(ctx, request)
+		result, err := ap.applyPreviewed(ctx, preview)
 		mayRetry := err == nil && result.Code == api.CodeAgain && ap.from == "" && time.Now().Before(deadline)
-		if !mayRetry || !ap.isSuperseded(ctx, request) {
+		if !mayRetry || !ap.isSuperseded(ctx, preview.request) {
 			return result, err
 		}
 		ap.progress("another change was applied meanwhile; repeating this edit on the new configuration")
@@ -187,6 +187,19 @@ func (ap *applier) isSuperseded(ctx context.Context, request control.ApplyReques
 		}
 	}
 	return false
+}
+
+// preview returns the dry run of a change. It uses up applier.previewed, if that is set.
+func (ap *applier) preview(ctx context.Context, change editFunc) (dryRun, error) {
+	if made := ap.previewed; made != nil {
+		ap.previewed = nil
+		return *made, nil
+	}
+	request, err := ap.prepare(ctx, change)
+	if err != nil {
+		return dryRun{}, err
+	}
+	return ap.try(ctx, request)
 }
 
 // prepare returns the request that applies a change to the active configuration, and to no other.

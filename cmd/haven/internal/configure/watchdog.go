@@ -108,14 +108,16 @@ func offeredTimeout(text string, deadtime time.Duration) time.Duration {
 // protect enables the watchdog if the operator has accepted in advance, and offers the watchdog if a change is invalid
 // without one. It returns the change that is left to apply.
 func (ap *applier) protect(ctx context.Context, change editFunc, accepted bool) (editFunc, error) {
+	if !accepted {
+		first, err := ap.preview(ctx, change)
+		if err != nil || len(first.result.Errors) == 0 {
+			ap.previewed = &first
+			return change, err
+		}
+	}
 	current, err := ap.client.Configuration(ctx)
 	if err != nil || !lacksWatchdog(&current.Active) {
 		return change, err
-	}
-	if !accepted {
-		if preview, err := ap.preview(ctx, change); err != nil || len(preview.Errors) == 0 {
-			return change, err
-		}
 	}
 	both := func(text string, c *config.Cluster) (string, error) {
 		// The change runs twice: first to choose the timeout, and then on the text that has the watchdog.
@@ -126,7 +128,7 @@ func (ap *applier) protect(ctx context.Context, change editFunc, accepted bool) 
 		return change(text, c)
 	}
 	preview, err := ap.preview(ctx, both)
-	valid := len(preview.Errors) == 0
+	valid := len(preview.result.Errors) == 0
 	switch {
 	case err != nil:
 		return nil, err
@@ -148,22 +150,11 @@ func (ap *applier) protect(ctx context.Context, change editFunc, accepted bool) 
 	case ap.dryRun || ap.from != "" || ap.to != "":
 		return both, nil // the digests describe a single step
 	}
-	if questions, err := ap.questions(ctx, "", preview); err != nil || len(questions) > 0 {
+	if questions, err := ap.questions(ctx, "", preview.result); err != nil || len(questions) > 0 {
 		return both, err // nothing may change before the operator has answered the questions
 	}
 	// The watchdog comes first, or the group would start on whichever node has armed its watchdog first.
 	return change, ap.enableWatchdog(ctx, change)
-}
-
-// preview returns the dry run of a change.
-func (ap *applier) preview(ctx context.Context, change editFunc) (control.Applied, error) {
-	request, err := ap.prepare(ctx, change)
-	if err != nil {
-		return control.Applied{}, err
-	}
-	request.DryRun = true
-	request.Force = ap.confirm.Force
-	return ap.client.Apply(ctx, request)
 }
 
 // askForWatchdog makes the offer unless it is accepted already. Without a terminal the answer is no.
