@@ -3,6 +3,7 @@ package agents
 import (
 	"context"
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -87,8 +88,9 @@ func (c *Call) MayProvide(path string) bool {
 	if path != "" {
 		path = ResolveLinks(path)
 	}
+	isLocal := slices.ContainsFunc(systemDirs, func(dir string) bool { return isBelow(path, dir) })
 	for i := range c.Earlier {
-		if mayProvide(&c.Earlier[i], path) {
+		if mayProvide(&c.Earlier[i], path, isLocal) {
 			return true
 		}
 	}
@@ -109,31 +111,37 @@ func (c *Call) InterfaceCreators() (creators []config.Resource) {
 // systemDirs lists the directories of locally installed software.
 var systemDirs = []string{"/bin", "/etc", "/lib", "/lib64", "/sbin", "/usr"}
 
-func mayProvide(r *config.Resource, path string) bool {
-	if r.Address {
-		return false
-	}
-	below := func(dir string) bool { return dir != "/" && strings.HasPrefix(path, dir+"/") }
-	words := slices.Clone(r.Args)
-	for _, v := range r.Params {
-		words = append(words, v)
-	}
-	words = append(words, r.MountPoint())
-	for _, w := range words {
-		i := strings.IndexByte(w, '/')
-		isPath := i == 0 || i > 0 && w[i-1] == '=' // a directory, or parameter=directory
-		if isPath && below(ResolveLinks(filepath.Clean(w[i:]))) {
-			return true
-		}
-	}
+func isBelow(path, dir string) bool { return dir != "/" && strings.HasPrefix(path, dir+"/") }
 
+// mayProvide reports whether r may provide path. isLocal means that the path is in one of systemDirs.
+func mayProvide(r *config.Resource, path string, isLocal bool) bool {
 	switch {
+	case r.Address:
+		return false
+	case namesDirectoryOf(r, path):
+		return true
 	case r.Provides == config.ProvidesMount: // its directory and nothing else
 		return path == ""
-	case r.Provides != config.ProvidesAnything:
-		return false
 	}
-	return !slices.ContainsFunc(systemDirs, below) // a script, unit or OCF agent may mount anything
+	return r.Provides == config.ProvidesAnything && !isLocal // a script, unit or OCF agent may mount anything
+}
+
+// namesDirectoryOf reports whether the definition of r has a directory that contains path.
+func namesDirectoryOf(r *config.Resource, path string) bool {
+	contains := func(word string) bool {
+		i := strings.IndexByte(word, '/')
+		isPath := i == 0 || i > 0 && word[i-1] == '=' // a directory, or parameter=directory
+		return isPath && isBelow(path, ResolveLinks(filepath.Clean(word[i:])))
+	}
+	if slices.ContainsFunc(r.Args, contains) {
+		return true
+	}
+	if len(r.Params) > 0 && slices.ContainsFunc(slices.Collect(maps.Values(r.Params)), contains) {
+		return true
+	}
+	// The lines of a node in haresources form one group, so this may run for millions of pairs of resources.
+	mayMount := len(r.Args)+len(r.Params) > 0 || strings.HasSuffix(r.Agent, ".mount")
+	return mayMount && contains(r.MountPoint())
 }
 
 // maxSymlinks is the number of symbolic links that Linux follows in one path; see path_resolution(7).

@@ -55,8 +55,9 @@ func finishConversion(env *cli.Env, cmd *cobra.Command, files string, converted 
 		return err
 	}
 	converted.Complete(cmd.Context(), site)
-	protectStorage(converted, before, splitBrainAccepted)
-	verifyConversion(converted, before, site.Node != "")
+	output := &outputReader{before: before, onNode: site.Node != ""}
+	protectStorage(converted, output, splitBrainAccepted)
+	verifyConversion(converted, output)
 	return showResult(env, converted, Conversion{File: files, Text: converted.Text(), Plan: converted.Plan})
 }
 
@@ -97,14 +98,33 @@ func protectPasswords(env *cli.Env, converted *changeover.Conversion, text strin
 		"run chmod 600 on every copy; fence devices and checks can use password_file or secret_file instead")
 }
 
-// protectStorage lets this machine's agents tell which resources of the output are storage, and protects those. before is
-// the text to which the output is appended.
-func protectStorage(converted *changeover.Conversion, before string, splitBrainAccepted bool) {
+// outputReader reads a converter's output as haven configure verify would.
+type outputReader struct {
+	before string // the text to which the output is appended
+	onNode bool   // fence agents are required only if this machine is a node
+
+	// The last text and its result. Most outputs have no storage, and so do not change between two steps.
+	text    string
+	reading *standard.Reading
+	err     error
+}
+
+// read may return a partial result together with an error.
+func (o *outputReader) read(converted *changeover.Conversion) (*standard.Reading, error) {
+	if text := o.before + converted.Text(); text != o.text {
+		s := configure.Source{File: "haven.toml", Text: text, CheckAgents: o.onNode}
+		o.text = text
+		o.reading, o.err = s.Read()
+	}
+	return o.reading, o.err
+}
+
+// protectStorage lets this machine's agents tell which resources of the output are storage, and protects those.
+func protectStorage(converted *changeover.Conversion, output *outputReader, splitBrainAccepted bool) {
 	if len(converted.Errors) > 0 {
 		return
 	}
-	s := configure.Source{File: "haven.toml", Text: before + converted.Text()}
-	if r, _ := s.Read(); r != nil { // verifyConversion reports the errors that remain
+	if r, _ := output.read(converted); r != nil { // verifyConversion reports the errors that remain
 		converted.ProtectStorage(&r.Loaded.Cluster, splitBrainAccepted)
 		converted.ExpectNoFailover()
 	}
@@ -130,9 +150,8 @@ func acceptsSplitBrain(cmd *cobra.Command) (bool, error) {
 }
 
 // verifyConversion adds an error if the output runs nothing, or if haven configure verify would refuse the output after
-// the file's existing text. Warnings are left to a verify on the nodes, which have the agents and interfaces. Fence
-// agents are required only if this machine is a node.
-func verifyConversion(converted *changeover.Conversion, before string, onNode bool) {
+// the file's existing text. Warnings are left to a verify on the nodes, which have the agents and interfaces.
+func verifyConversion(converted *changeover.Conversion, output *outputReader) {
 	if len(converted.Errors) > 0 {
 		return
 	}
@@ -145,8 +164,7 @@ func verifyConversion(converted *changeover.Conversion, before string, onNode bo
 		return
 	}
 
-	s := configure.Source{File: "haven.toml", Text: before + converted.Text(), CheckAgents: onNode}
-	_, err := s.Read()
+	_, err := output.read(converted)
 	errs, _ := errors.AsType[problem.List](err) // a text cannot be unreadable
 	for _, p := range errs {
 		p.Headline = "the output would be invalid: " + p.Headline

@@ -200,7 +200,7 @@ func convertLdirectordCommand(env *cli.Env) *cobra.Command {
 			}
 			made := ldirectord.Convert(f)
 			made.Warnings = append(made.Warnings, standard.Differences(made.Cluster.Groups, "ldirectord")...)
-			verifyConversion(made, "", false)
+			verifyConversion(made, new(outputReader))
 
 			tables := config.Cluster{Directors: made.Cluster.Directors, Alerts: made.Cluster.Alerts}
 			v := Conversion{File: args[0], Text: haventoml.FormatFragment(&tables)}

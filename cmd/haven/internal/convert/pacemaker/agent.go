@@ -159,7 +159,8 @@ func (c *converter) setServiceWord(p *primitive) {
 	if _, isNode := c.Cluster.Node(bare); !isOtherAgent && !isNode && bare != nfs.Word {
 		word = bare
 	}
-	if !slices.ContainsFunc(c.primitives, func(q *primitive) bool { return q != p && (q.id == word || q.unit() == p.unit()) }) {
+	isOther := func(q *primitive) bool { return q != p }
+	if !slices.ContainsFunc(c.byWord[word], isOther) && !slices.ContainsFunc(c.byUnit[p.unit()], isOther) {
 		p.word = word
 		p.resource.Name = word
 		p.resource.Agent = word

@@ -37,6 +37,8 @@ type converter struct {
 	attributes map[string]settings     // by node
 	primitives []*primitive            // in the order of the CIB
 	byID       map[string][]*primitive // what an id in a constraint stands for
+	byWord     map[string][]*primitive // by their own id, which is their word in a line unless they get a better one
+	byUnit     map[string][]*primitive
 	relations  []relation
 	groups     []*havenGroup
 	groupNames map[string]bool // the names in use, in lower case
@@ -51,7 +53,10 @@ type converter struct {
 // Convert converts a CIB. corosync may be nil. The registry tells which agents and parameters Haven accepts; no
 // resource is touched. An error is of type problem.List.
 func Convert(cib File, corosync *File, registry *agents.Registry) (*changeover.Conversion, error) {
-	c := &converter{agents: registry.Snapshot(), attributes: map[string]settings{}, byID: map[string][]*primitive{}, groupNames: map[string]bool{}}
+	c := &converter{
+		agents: registry.Snapshot(), attributes: map[string]settings{}, groupNames: map[string]bool{},
+		byID: map[string][]*primitive{}, byWord: map[string][]*primitive{}, byUnit: map[string][]*primitive{},
+	}
 	var err error
 	c.cib, err = readCIB(cib)
 	if err != nil {

@@ -154,6 +154,8 @@ func (c *converter) readPrimitive(e *element, p *primitive) {
 		return meta
 	})
 	c.primitives = append(c.primitives, p)
+	c.byWord[p.id] = append(c.byWord[p.id], p)
+	c.byUnit[p.unit()] = append(c.byUnit[p.unit()], p)
 }
 
 // classify decides what a primitive becomes.
