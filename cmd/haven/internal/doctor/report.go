@@ -166,7 +166,10 @@ func redactor(ctx context.Context, env *cli.Env) func(string) string {
 		arguments = append(arguments, redact.Arguments(c, isScript))
 	}
 	// The arguments come last, because one of them may be the word by which a password is recognized.
-	steps := append(append(passwords, redact.Text), arguments...)
+	if len(passwords) == 0 {
+		passwords = append(passwords, redact.Text) // which is a part of each Redactor
+	}
+	steps := slices.Concat(passwords, arguments)
 	return func(text string) string {
 		for _, step := range steps {
 			text = step(text)
