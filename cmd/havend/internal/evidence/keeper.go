@@ -20,6 +20,7 @@ import (
 	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/control"
+	"haven/internal/packagelock"
 	"haven/internal/process"
 	"haven/membership/rpc"
 	"haven/problem"
@@ -135,7 +136,7 @@ type entry struct {
 func New(o Options) *Keeper {
 	k := &Keeper{
 		options: o, slots: make(chan struct{}, maxSandboxes), turns: make(chan struct{}, maxTurns), wake: make(chan struct{}, 1),
-		systemStamp: systemStamp, isInstalling: servicefiles.IsInstalling,
+		systemStamp: systemStamp, isInstalling: packagelock.IsInstalling,
 	}
 	k.ctx, k.stop = context.WithCancel(context.Background())
 	return k

@@ -21,6 +21,7 @@ import (
 	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/internal/mountinfo"
+	"haven/internal/packagelock"
 	"haven/internal/phrase"
 	"haven/membership/rpc"
 	"haven/problem"
@@ -56,7 +57,7 @@ func New(o Options) *Service {
 		opts:         o,
 		scanner:      scanner{run: ScanTask.Run, known: map[scanKey]knownScan{}},
 		copied:       make(chan struct{}, 1),
-		isInstalling: servicefiles.IsInstalling,
+		isInstalling: packagelock.IsInstalling,
 	}
 }
 

@@ -1,4 +1,5 @@
-package servicefiles
+// Package packagelock tells from the locks of dpkg and rpm whether packages are being installed.
+package packagelock
 
 import (
 	"os"

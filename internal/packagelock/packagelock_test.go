@@ -1,4 +1,4 @@
-package servicefiles
+package packagelock
 
 import (
 	"os"
