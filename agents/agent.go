@@ -112,6 +112,9 @@ type Call struct {
 	Restart bool
 	// Urgent is true for a Stop that recovery from a fault waits for. The resource may hang.
 	Urgent bool
+	// MayRestart is true if a Monitor may start the resource again after an end that is no failure, because this node
+	// runs and manages the group.
+	MayRestart bool
 	// Probe is true if a Monitor only asks whether the resource runs on this node. The node need not be able to run the
 	// resource.
 	Probe bool

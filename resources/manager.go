@@ -347,7 +347,7 @@ func (m *Manager) watch(key string, w agents.Waiter, c *agents.Call) {
 				"group", exited.Group, "resource", exited.Resource, "error", err)
 			return
 		}
-		m.options.Log.Warn("resource exited unexpectedly", "group", exited.Group, "resource", exited.Resource)
+		m.options.Log.Info("a resource has exited: monitoring it now", "group", exited.Group, "resource", exited.Resource)
 		m.options.Deliver(exited)
 	})
 }

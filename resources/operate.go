@@ -36,7 +36,8 @@ func (m *Manager) operate(
 	call := &agents.Call{
 		Group: op.Group, Resource: op.Resource, Earlier: op.Earlier, Later: op.Later,
 		Uncontested: op.Uncontested, Grant: op.Grant, Origin: op.Origin, Restart: op.Restart, Urgent: op.Urgent,
-		Probe: op.Action == api.Probe, Cleaned: op.Cleaned, Idle: op.Idle, Watch: op.Watch,
+		MayRestart: op.MayRestart,
+		Probe:      op.Action == api.Probe, Cleaned: op.Cleaned, Idle: op.Idle, Watch: op.Watch,
 		Foreign: op.Foreign, Adopt: op.Adopt, Log: m.options.Log,
 		AcceptsLoss: op.AcceptsLoss, MayUsePeer: op.MayUsePeer,
 		Progress: func(text string) { m.options.Deliver(protocol.Progressed{ID: op.ID, Text: text}) },

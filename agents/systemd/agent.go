@@ -3,7 +3,7 @@
 // and watches them.
 //
 // While havend runs, each unit of its groups has a drop-in below /run/systemd/system, and all share one target. These
-// keep systemd from restarting the units, and make systemd stop havend first at shutdown.
+// keep systemd from restarting the units after a failure, and make systemd stop havend first at shutdown.
 //
 // An operation is complete when systemd has no job left for the unit. If the operation's context has no deadline, the
 // unit's own timeouts apply; see jobWatch. After a timeout the unit is stopped and, if the unit allows that, killed. A
@@ -135,7 +135,7 @@ func (a *Agent) unusableReason(s state) string {
 func (a *Agent) installOrdering(ctx context.Context, t *session, units []state) error {
 	stale := false
 	for _, s := range units {
-		written, err := a.writeDropIn(s.ID)
+		written, err := a.writeDropIn(s)
 		if err != nil {
 			return err
 		}

@@ -67,6 +67,7 @@ type state struct {
 	Load             string // loaded, masked, not-found, bad-setting, error
 	LoadError        string
 	UnitFileState    string // enabled, disabled, static, …; empty: there is no file
+	File             string // the unit file
 	Source           string // the file from which a generator has made the unit
 	Active           string // active, reloading, inactive, failed, activating, deactivating
 	Sub              string // finer, and different for each type
@@ -111,6 +112,7 @@ type state struct {
 
 	MainEnded                 time.Duration // when the main process ended, on CLOCK_MONOTONIC; 0: it has not
 	StartTimeout, StopTimeout time.Duration // the unit's own, or noTimeout
+	RuntimeLimit              time.Duration // RuntimeMaxSec, or noTimeout
 }
 
 // noTimeout is systemd's "infinity".
@@ -322,6 +324,7 @@ func parseState(p map[string]any) state {
 		ID:               text("Id"),
 		Load:             text("LoadState"),
 		UnitFileState:    text("UnitFileState"),
+		File:             text("FragmentPath"),
 		Source:           text("SourcePath"),
 		Active:           text("ActiveState"),
 		Sub:              text("SubState"),
@@ -351,6 +354,7 @@ func parseState(p map[string]any) state {
 		StopSteps:       parseCommands(p, "ExecStop", "ExecStopPost"),
 		HasOwnRoot:      text("RootDirectory") != "" || text("RootImage") != "",
 		StartTimeout:    timeout("TimeoutStartUSec", "TimeoutUSec"),
+		RuntimeLimit:    timeout("RuntimeMaxUSec"),
 		StopTimeout:     timeout("TimeoutStopUSec", "TimeoutUSec"),
 	}
 	s.Changed = timestamp(p, "StateChange")

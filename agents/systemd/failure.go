@@ -38,7 +38,9 @@ func (a *Agent) describeFailure(ctx context.Context, runner process.Runner, what
 		}
 	case s.Result != "" && s.Result != "success":
 		fmt.Fprintf(&b, "; Result=%s", s.Result)
-		if s.Result == "timeout" && s.StartTimeout < noTimeout {
+		if s.hasOutlivedLimit() {
+			fmt.Fprintf(&b, " (its own RuntimeMaxSec is %s)", formatDuration(s.RuntimeLimit))
+		} else if s.Result == "timeout" && s.StartTimeout < noTimeout {
 			fmt.Fprintf(&b, " (its own TimeoutStartSec is %s)", formatDuration(s.StartTimeout))
 		}
 	}

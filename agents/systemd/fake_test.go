@@ -36,7 +36,10 @@ type fakeSystemd struct {
 	deaf  bool // jobs end without a signal
 	loud  bool // connections deliver the events of all units
 	dials int
-	slow  time.Duration // how long it takes to read all files
+
+	isInstalling bool // a package manager is at work
+
+	slow time.Duration // how long it takes to read all files
 }
 
 // unit is a state and what a job does to it; each ends with w.end.
@@ -140,9 +143,13 @@ func (w *fakeSystemd) dial(context.Context) (bus, error) {
 	return c, nil
 }
 
+func (w *fakeSystemd) newUnits() *Units {
+	return &Units{Root: w.root, dial: w.dial, isInstalling: func() bool { return w.isInstalling }}
+}
+
 func (w *fakeSystemd) agent(t *testing.T, name string) *Agent {
 	t.Helper()
-	a, _, err := (&Units{Root: w.root, dial: w.dial}).Unit(name)
+	a, _, err := w.newUnits().Unit(name)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,9 +18,14 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	t := a.units.session()
 	defer t.close()
 	began := time.Now()
-	s, err := t.pollUntil(ctx, t.query, a.unit, func(s state) bool {
-		return s.isSettled() || c.Idle || isRestartByHand(c, s) && time.Since(began) >= quickRestart
+	s, err := t.pollUntil(ctx, t.queryUnlessEnded, a.unit, func(s state) bool {
+		return s.isSettled() || c.Idle || s.hasEndedAsPlanned() || isRestartByHand(c, s) && time.Since(began) >= quickRestart
 	})
+	if err == nil && !c.Idle {
+		if report, isFinal := a.followPlan(ctx, t, c, &s); isFinal {
+			return report
+		}
+	}
 	switch {
 	case err == nil && !s.isSettled() && c.Idle:
 		return agents.Reportf(agents.Running, "%s is %s", a.unit, s.describe())
@@ -31,9 +36,19 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	case err != nil:
 		return unanswered(err)
 	}
+	return a.monitorWithMembers(ctx, t, c, s)
+}
+
+// monitorWithMembers completes the monitor of a unit that is up or down.
+func (a *Agent) monitorWithMembers(ctx context.Context, t *session, c *agents.Call, s state) agents.Report {
 	members, err := t.members(ctx, s, c)
 	if err != nil {
 		return unanswered(err)
+	}
+	if !c.Idle {
+		if report, isFinal := a.followPlanOfMembers(ctx, t, c, members); isFinal {
+			return report
+		}
 	}
 	if i := slices.IndexFunc(members, member.isUnsettled); i >= 0 && c.Idle {
 		return agents.Reportf(agents.Running, "%s: its member %s is %s", a.unit, diag.Own(members[i].ID), members[i].describe())
@@ -43,6 +58,9 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Reportf(unsettledOutcome(c, members[unsettled].state), "%s: %w", a.unit, err)
 	}
 
+	if report, isFinal := a.followUpgrade(ctx, t, c, s, members); isFinal {
+		return report
+	}
 	if s.isUp() || anyMemberActive(members) {
 		return a.monitorRunning(ctx, t, c, s, members)
 	}
@@ -102,15 +120,19 @@ func (u *Units) findRemains(ctx context.Context, t *session, c *agents.Call, s s
 const quickRestart = time.Second
 
 // isRestartByHand reports whether an administrator or an upgrade is restarting a unit that is neither up nor down. That is
-// not a failure within the start timeout, and a recovery would only interrupt the restart. If the unit's own timeouts
-// apply, it may have none, so stallTimeout is the limit.
+// not a failure within restartLimit, and a recovery would only interrupt the restart.
 func isRestartByHand(c *agents.Call, s state) bool {
-	limit := c.Resource.StartTimeout
-	if c.Resource.OwnStartTimeout {
-		limit = stallTimeout
-	}
 	expectedToRun := !c.Probe && !c.Idle
-	return expectedToRun && s.Job != 0 && s.changedWithin(limit)
+	return expectedToRun && s.Job != 0 && s.changedWithin(restartLimit(c))
+}
+
+// restartLimit returns how long a restart by hand may take: the start timeout. If the unit's own timeouts apply, it may
+// have none, so stallTimeout is the limit.
+func restartLimit(c *agents.Call) time.Duration {
+	if c.Resource.OwnStartTimeout {
+		return stallTimeout
+	}
+	return c.Resource.StartTimeout
 }
 
 // unsettledOutcome returns the outcome of a monitor that has timed out while a unit was starting or stopping.
@@ -163,7 +185,7 @@ func (a *Agent) Wait(ctx context.Context, _ *agents.Call) error {
 	defer cancel()
 	first := make(chan error, len(members)+1)
 	for _, m := range members {
-		if m.role == roleRequired && m.isUp() && m.MainPID != 0 {
+		if m.role == roleRequired && (m.isUp() && m.MainPID != 0 || m.isUnsettled()) {
 			go func() { first <- a.agentOf(m).wait(ctx) }()
 		}
 	}
@@ -182,7 +204,8 @@ func (a *Agent) Wait(ctx context.Context, _ *agents.Call) error {
 // without a main process it blocks until the context ends.
 func (a *Agent) wait(ctx context.Context) error {
 	for {
-		s, err := a.poll(ctx, func(state) bool { return true })
+		// A unit that is restarting, or waiting for a package manager, has no main process yet.
+		s, err := a.poll(ctx, func(s state) bool { return s.isUp() || s.isDown() && !a.units.history.isInUpgrade(a.unit) })
 		if err != nil || s.isDown() {
 			return err
 		}

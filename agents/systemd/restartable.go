@@ -20,8 +20,11 @@ func (a *Agent) ChangedWithin(ctx context.Context, d time.Duration) bool {
 	return err == nil && s.changedWithin(d)
 }
 
-// IsRestarting reports whether systemd is stopping or starting the unit.
+// IsRestarting reports whether systemd is stopping or starting the unit, or a package manager has stopped it.
 func (a *Agent) IsRestarting(ctx context.Context) bool {
+	if a.units.history.isInUpgrade(a.unit) {
+		return true
+	}
 	t := a.units.session()
 	defer t.close()
 	s, err := t.peek(ctx, a.unit)

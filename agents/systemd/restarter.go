@@ -51,8 +51,8 @@ const (
 )
 
 // KeepRunning keeps a unit running until the context ends, and never stops it. The first start is immediate; restarts
-// back off from minBackoff to maxBackoff. KeepRunning yields to systemd's own actions, such as Restart=, and to a
-// shutdown, at which the unit stops after havend.
+// back off from minBackoff to maxBackoff. KeepRunning yields to systemd's own actions, such as Restart=, to a package
+// manager that has stopped the unit, and to a shutdown, at which the unit stops after havend.
 //
 // runner runs journalctl to get the unit's last log lines.
 func (u *Units) KeepRunning(ctx context.Context, name string, runner process.Runner, log *slog.Logger) {
@@ -97,6 +97,7 @@ type restarter struct {
 	log    *slog.Logger
 
 	ordered    bool          // the shutdown ordering is installed
+	hasRun     bool          // the unit has been seen running since Haven has last started it
 	lastReason string        // the last logged reason why the unit cannot start
 	backoff    time.Duration // before the next start; 0: the unit has neither run nor been started yet
 	upSince    time.Time     // first seen running; zero: not running
@@ -126,7 +127,7 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 	}
 	if m, found := findDeadMember(members); found && s.isUp() {
 		// Treat the unit as stopped: starting it again also starts its members.
-		s.Active = "inactive"
+		s.Active = m.Active
 		s.Sub = m.ID + " is " + m.describe()
 	}
 	if !rs.ordered {
@@ -139,6 +140,8 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 	now := time.Now()
 	switch {
 	case s.isUp():
+		rs.hasRun = true
+		rs.units.history.endUpgrade(rs.unit)
 		if rs.upSince.IsZero() {
 			rs.upSince = now
 		}
@@ -163,11 +166,16 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 	if wait := rs.nextStart.Sub(now); wait > 0 {
 		return min(wait, stoppedPollInterval)
 	}
-	if t.isShuttingDown(ctx) {
+	if t.isShuttingDown(ctx) || rs.awaitsUpgrade(s) {
 		return stoppedPollInterval
 	}
 	rs.start(ctx, t, s)
 	return 0
+}
+
+// awaitsUpgrade reports whether a package manager has stopped the unit, and still has time to start it.
+func (rs *restarter) awaitsUpgrade(s state) bool {
+	return rs.hasRun && s.Active == "inactive" && rs.units.awaitsPackageManager(rs.unit, stallTimeout)
 }
 
 // start starts the stopped unit. Only the unit's own timeout applies.
@@ -176,6 +184,8 @@ func (rs *restarter) start(ctx context.Context, t *session, s state) {
 	rs.log.Info("a unit is not active: starting it", "was", was.String())
 	rs.backoff = min(max(2*rs.backoff, minBackoff), maxBackoff)
 	rs.nextStart = time.Time{}
+	rs.hasRun = false
+	rs.units.history.endUpgrade(rs.unit)
 	// The unit may have failed too often for systemd to start it.
 	t.resetFailed(ctx, s.ID)
 	began := time.Now()

@@ -22,7 +22,7 @@ func (w *fakeSystemd) keep(t *testing.T) (release func() string) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		(&Units{Root: w.root, dial: w.dial}).KeepRunning(ctx, "web", runner("why\nit says\n"), slog.New(slog.NewTextHandler(&logged, nil)))
+		w.newUnits().KeepRunning(ctx, "web", runner("why\nit says\n"), slog.New(slog.NewTextHandler(&logged, nil)))
 	}()
 	return func() string {
 		cancel()

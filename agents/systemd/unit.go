@@ -23,6 +23,9 @@ type Units struct {
 	dial func(context.Context) (bus, error) // nil: dial
 	idle idleConnection
 
+	isInstalling func() bool // nil: packagelock.IsInstalling
+	history      history
+
 	reloads      reloads
 	targetActive atomic.Bool // this daemon has activated the target
 }
@@ -222,8 +225,8 @@ func (u *Units) environmentFile(unit string) string {
 
 // writeDropIn writes the target and a unit's drop-in, and reports whether either changed. A unit of KeepRunning retains
 // its Restart= setting.
-func (a *Agent) writeDropIn(unit string) (written bool, err error) {
-	u := a.units
+func (a *Agent) writeDropIn(s state) (written bool, err error) {
+	u, unit := a.units, s.ID
 	text := unitText
 	switch {
 	case a.keptRunning:
@@ -231,7 +234,7 @@ func (a *Agent) writeDropIn(unit string) (written bool, err error) {
 	case a.hasEnvironmentFile:
 		text += serviceText + "EnvironmentFile=-" + strings.ReplaceAll(u.environmentFile(a.unit), "%", "%%") + "\n"
 	case strings.HasSuffix(unit, ".service"):
-		text += serviceText
+		text += serviceText + u.cleanExitText(s)
 	}
 	targetChanged, err := u.writeTarget()
 	if err != nil {

@@ -80,6 +80,9 @@ func (m *Member) entryApplied(entry state.Entry) {
 	if slices.ContainsFunc(entry.Records, isFailure) {
 		m.Log.recordFailureTime(m.Now)
 	}
+	if slices.ContainsFunc(entry.Records, changesFailCount) {
+		m.Log.updateFailureSeries(m.Now)
+	}
 	if slices.ContainsFunc(entry.Records, m.changesAdoptionHere) {
 		// A daemon that restarts without contact must know whether it still leaves a group unmanaged.
 		m.storeCommitAndConfirm()

@@ -88,8 +88,10 @@ func (m *Member) prepareLineage(s *state.State, id, index, term uint64) (*Log, p
 	m.setIdentity(s.Lineage, id)
 	m.endLead()
 	var failures map[uint64]clock.Instant
+	var series map[failureSeries][]clock.Instant
 	if m.Log != nil {
 		failures = m.Log.failureTimes
+		series = m.Log.failureSeries
 	}
 	m.Log = nil
 	m.Invalidate()
@@ -103,6 +105,7 @@ func (m *Member) prepareLineage(s *state.State, id, index, term uint64) (*Log, p
 		return nil, protocol.Store{}
 	}
 	maps.Copy(l.failureTimes, failures)
+	l.failureSeries = series
 	return l, protocol.Store{Reset: true, Identity: &first.Identity, Snapshot: first.Snapshot, HardState: first.HardState}
 }
 

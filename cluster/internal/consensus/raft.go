@@ -48,6 +48,8 @@ type Log struct {
 
 	// failureTimes has when each failure entry was applied here, so a new coordinator can expire it on time.
 	failureTimes map[uint64]clock.Instant
+	// failureSeries also has the times of the earlier failures in each fail count.
+	failureSeries map[failureSeries][]clock.Instant
 }
 
 // openRaftLog rebuilds the log from what is stored.

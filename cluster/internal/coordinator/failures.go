@@ -8,6 +8,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/config"
+	"haven/internal/clock"
 )
 
 // decideFailures puts reported failures into the log, and forgets old ones
@@ -80,9 +81,28 @@ func (c *Coordinator) decideExpiry(name string, g *state.Group, f api.Failure) {
 	case res.FailureTimeout > 0 && c.isFailureOlderThan(f, res.FailureTimeout):
 		r.Reason = fmt.Sprintf("%s/%s: fail count on %s reset after %v", name, f.Resource, f.Node, res.FailureTimeout)
 	default:
+		c.decideOldFailures(name, f, res.FailureTimeout)
 		return
 	}
 	c.proposeOnce(r)
+}
+
+// decideOldFailures takes the failures that are older than timeout out of a fail count. A count that has moved the group
+// expires as a whole. Otherwise the group could fail back right after the move, when the first failure expires.
+func (c *Coordinator) decideOldFailures(name string, f api.Failure, timeout time.Duration) {
+	if timeout == 0 || f.IsLastResort() {
+		return
+	}
+	times := c.log.FailureTimes(f)
+	expired := slices.IndexFunc(times, func(at clock.Instant) bool { return !c.SurelyElapsed(at, timeout) })
+	if expired <= 0 {
+		return
+	}
+	left := f.Count - expired
+	c.proposeOnce(&state.ExpireFailuresRecord{
+		Kind: state.ExpireOldFailures, Group: name, Node: f.Node, Resource: f.Resource, Count: left, Newest: f.Index,
+		Reason: fmt.Sprintf("%s/%s: fail count on %s lowered to %d after %v", name, f.Resource, f.Node, left, timeout),
+	})
 }
 
 // isFailureOlderThan reports whether the newest failure in a fail count is at least d old.

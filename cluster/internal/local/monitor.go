@@ -101,6 +101,7 @@ func (ln *Node) beginMonitors(lg *localGroup, members []int) uint64 {
 		} else {
 			lr.onMonitor(monitorBegan)
 		}
+		op.MayRestart = !op.Idle && !ln.isFrozen(lg) && !ln.ownedElsewhere(lg)
 		op.NoStatus = lr.probe.lacksStatus()
 		op.CheckFailing = lr.def.Check != nil && ln.failsPersistently(lg, lr)
 		if lr == lg.selfFencing.monitor {

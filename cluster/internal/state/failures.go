@@ -223,6 +223,10 @@ type ExpireFailuresRecord struct {
 	Resource string     `json:"m,omitempty"`
 	Node     string     `json:"n,omitempty"`
 	Reason   string     `json:"y,omitempty"`
+	// Count is the fail count that remains for ExpireOldFailures. The record applies only if Newest is still the entry of
+	// the newest failure.
+	Count  int    `json:"c,omitempty" since:"6"`
+	Newest uint64 `json:"i,omitempty" since:"6"`
 	// FailedStart is how version 0.4.0 has written the kind ExpireFailedStart.
 	FailedStart bool `json:"s,omitempty"`
 }
@@ -234,6 +238,8 @@ const (
 	// ExpireFailCount clears the resource's entry in Group.Failures. Without a resource, it clears the entries of all
 	// resources, and Group.FencedNode too.
 	ExpireFailCount ExpiryKind = ""
+	// ExpireOldFailures lowers the count of the resource's entry in Group.Failures.
+	ExpireOldFailures ExpiryKind = "old-failures"
 	// ExpireFailedStart clears the resource's entry in Group.FailedStarts.
 	ExpireFailedStart ExpiryKind = "failed-start"
 	// ExpireFailedChecks records that the checks of all resources pass on the node; see Group.recordPassingChecks.
@@ -260,6 +266,8 @@ func (r *ExpireFailuresRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 			return n, true
 		}
 		return n, cleared
+	case ExpireOldFailures:
+		return n, g.lowerFailCount(r)
 	case ExpireFailedStart:
 		g.forgetFailedStarts(r.Resource, r.Node)
 		return api.Notice{}, true
@@ -271,6 +279,17 @@ func (r *ExpireFailuresRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 		return n, true
 	}
 	return api.Notice{}, false
+}
+
+// lowerFailCount carries out ExpireOldFailures, and reports whether the record has applied.
+func (g *Group) lowerFailCount(r *ExpireFailuresRecord) bool {
+	i := slices.IndexFunc(g.Failures, func(f api.Failure) bool {
+		return f.Resource == r.Resource && f.Node == r.Node && f.Index == r.Newest && f.Count > r.Count
+	})
+	if i >= 0 {
+		g.Failures[i].Count = r.Count
+	}
+	return i >= 0
 }
 
 // recordPassingChecks ends an incident in which a resource's check has kept failing. If a check had failed on this node
