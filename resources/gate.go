@@ -93,15 +93,21 @@ func (g *gate) start() error {
 	return err
 }
 
-// pass resets scheduling and OOM score, then releases the program. The resets are best effort: a daemon that may not
-// reset these settings has not changed its own either.
+// pass releases the program. It first resets the daemon's privileges, but not the limits of a confined process.
 func (g *gate) pass() error {
-	pid := g.cmd.Process.Pid
+	if process.Confinement() == "" {
+		resetPriority(g.cmd.Process.Pid)
+	}
+	_, err := g.open.WriteString("go\n")
+	return errors.Join(err, g.open.Close())
+}
+
+// resetPriority resets scheduling and OOM score. That is best effort: a daemon that may not reset these settings has not
+// changed its own either.
+func resetPriority(pid int) {
 	_ = unix.SchedSetAttr(pid, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL}, 0)
 	_ = unix.Setpriority(unix.PRIO_PROCESS, pid, 0)
 	_ = os.WriteFile(filepath.Join("/proc", strconv.Itoa(pid), "oom_score_adj"), []byte("0"), 0)
-	_, err := g.open.WriteString("go\n")
-	return errors.Join(err, g.open.Close())
 }
 
 // close aborts a program that was not released.
@@ -116,6 +122,9 @@ func environment(token string, more []string) []string {
 		"PATH=" + process.Path,
 		"HOME=/root", "LANG=C", "LC_ALL=C", "TERM=dumb", "SHELL=/bin/sh",
 		operationVariable(token),
+	}
+	if mark := process.Confinement(); mark != "" {
+		env = append(env, mark)
 	}
 	return append(env, more...)
 }

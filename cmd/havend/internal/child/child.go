@@ -2,13 +2,14 @@
 //
 // The daemon has the highest priority and locked memory, and its leases keep the groups running. Code that reads whatever
 // a machine contains may spin, hang or exhaust the memory, so that code must not run in the daemon. A child has a low
-// priority, a deadline and a memory limit, and is the first victim of the OOM killer. It gets its order and returns its
-// result as JSON.
+// priority, a deadline and a memory limit, and is the first victim of the OOM killer. Its programs have the same limits,
+// and end with it. It gets its order and returns its result as JSON.
 package child
 
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -79,7 +80,8 @@ func run(ctx context.Context, name string, order, result any) error {
 	stdout, stderr := &limitedBuffer{limit: maxResult}, &limitedBuffer{limit: maxComplaint}
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", Command, name) // the same version, even after an upgrade
 	cmd.Args[0] = processName
-	cmd.Env = []string{"PATH=" + process.Path, "GOMAXPROCS=1"}
+	programs := process.Scope{Variable: process.ConfinedVariable + "=" + rand.Text(), Since: process.Ticks()}
+	cmd.Env = []string{"PATH=" + process.Path, "GOMAXPROCS=1", programs.Variable}
 	cmd.Dir = "/"
 	cmd.Stdin = bytes.NewReader(input)
 	cmd.Stdout = stdout
@@ -87,6 +89,9 @@ func run(ctx context.Context, name string, order, result any) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 
 	err = cmd.Run()
+	if err != nil {
+		killPrograms(ctx, programs)
+	}
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
@@ -102,6 +107,14 @@ func run(ctx context.Context, name string, order, result any) error {
 		return diag.New("the child process of havend has returned more than 8 MiB")
 	}
 	return json.Unmarshal(stdout.data, result)
+}
+
+// killPrograms ends the programs of a child that had no chance to do so. A program that waits for a hung disk exits when
+// the disk answers, so the result is of no use.
+func killPrograms(ctx context.Context, programs process.Scope) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), exitTime)
+	defer cancel()
+	_, _ = programs.Kill(ctx)
 }
 
 // errorOf is the inverse of diag.Of.

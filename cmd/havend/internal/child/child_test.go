@@ -12,12 +12,18 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/internal/diag"
+	"haven/internal/process"
+	"haven/resources"
 )
 
 var hoard [][]byte
 
 // misbehave does what its order says.
-func misbehave(_ context.Context, order string) (string, error) {
+func misbehave(ctx context.Context, order string) (string, error) {
+	if script, ok := strings.CutPrefix(order, "run "); ok {
+		out, err := resources.Programs{}.Run(ctx, process.Command{Path: "/bin/sh", Args: []string{"-c", script}})
+		return out.All, err
+	}
 	switch order {
 	case "fail":
 		return "", diag.Errorf("a program has failed: %s", "the secret")
@@ -68,5 +74,25 @@ func TestFailuresOfAChildAreErrors(t *testing.T) {
 		if got, err := task.Run(t.Context(), ""); got != "niceness 10, score 1000\n" || err != nil {
 			t.Errorf("after %s: %q, %v", order, got, err)
 		}
+	}
+}
+
+func TestProgramsKeepTheLimitsOfTheirChild(t *testing.T) {
+	task := &Task[string, string]{Name: "test", Timeout: time.Minute}
+	got, err := task.Run(t.Context(), "run echo $(nice) $(cat /proc/self/oom_score_adj)")
+	if strings.TrimSpace(got) != "10 1000" || err != nil {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+func TestProgramsEndWithTheirChild(t *testing.T) {
+	task := &Task[string, string]{Name: "test", Timeout: time.Minute}
+	variable := "LEFT_BY=" + t.TempDir()
+	script := fmt.Sprintf(`exec env %s sh -c "kill -KILL $PPID; sleep 100"`, variable)
+	if _, err := task.Run(t.Context(), "run "+script); err == nil {
+		t.Fatal("the child has survived")
+	}
+	if left, err := (process.Scope{Variable: variable}).Members(); len(left) > 0 || err != nil {
+		t.Errorf("still running: %v, %v", left, err)
 	}
 }
