@@ -537,7 +537,7 @@ func realKept(t *testing.T) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		m.units.KeepRunning(ctx, "test-kept", resources.Programs{}, slog.New(slog.NewTextHandler(t.Output(), nil)))
+		m.units.KeepRunning(ctx, "test-kept", resources.Programs{}, func(diag.Message) {}, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	}()
 	for _, how := range [][]string{nil, {"stop", unit}, {"kill", "--signal=TERM", unit}, {"kill", "--signal=KILL", unit}} {
 		before := m.show(unit, "MainPID")

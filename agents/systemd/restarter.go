@@ -54,15 +54,16 @@ const (
 // back off from minBackoff to maxBackoff. KeepRunning yields to systemd's own actions, such as Restart=, to a package
 // manager that has stopped the unit, and to a shutdown, at which the unit stops after havend.
 //
-// runner runs journalctl to get the unit's last log lines.
-func (u *Units) KeepRunning(ctx context.Context, name string, runner process.Runner, log *slog.Logger) {
+// runner runs journalctl to get the unit's last log lines. failed is called when the unit has ended without a plan, or has
+// failed to start.
+func (u *Units) KeepRunning(ctx context.Context, name string, runner process.Runner, failed func(diag.Message), log *slog.Logger) {
 	found, _, err := u.Unit(name)
 	if err != nil {
 		log.Error("cannot keep a unit running", "unit", name, "reason", err)
 		return
 	}
 	agent := found.(*Agent)
-	rs := restarter{Agent: agent, runner: runner, log: log.With("unit", agent.unit)}
+	rs := restarter{Agent: agent, runner: runner, failed: failed, log: log.With("unit", agent.unit)}
 	rs.keptRunning = true
 	for ctx.Err() == nil {
 		delay := rs.check(ctx)
@@ -94,10 +95,11 @@ func (u *Units) RestartUnlessNew(ctx context.Context, name string, d time.Durati
 type restarter struct {
 	*Agent
 	runner process.Runner
+	failed func(diag.Message)
 	log    *slog.Logger
 
 	ordered    bool          // the shutdown ordering is installed
-	hasRun     bool          // the unit has been seen running since Haven has last started it
+	hasRun     bool          // the unit has been seen running since its last failure, and since Haven has last started it
 	lastReason string        // the last logged reason why the unit cannot start
 	backoff    time.Duration // before the next start; 0: the unit has neither run nor been started yet
 	upSince    time.Time     // first seen running; zero: not running
@@ -137,6 +139,24 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 		}
 	}
 
+	rs.noteEnd(ctx, s)
+	return rs.act(ctx, t, s)
+}
+
+// noteEnd reports a crash at once, because the unit's own Restart= may soon cover it up.
+func (rs *restarter) noteEnd(ctx context.Context, s state) {
+	isBetweenRuns := s.Active == "failed" || s.awaitsAutoRestart() && s.Result != "success"
+	switch {
+	case rs.units.history.countShortRuns(s) >= maxShortRuns:
+		rs.failed(rs.describeFailure(ctx, rs.runner, rs.unit+" keeps exiting right after its start", s, time.Time{}))
+	case rs.hasRun && isBetweenRuns && !s.hasOutlivedLimit():
+		rs.hasRun = false
+		rs.failed(rs.describeFailure(ctx, rs.runner, rs.unit+" has failed", s, time.Time{}))
+	}
+}
+
+// act is the part of check that depends on whether the unit is up, down or in between.
+func (rs *restarter) act(ctx context.Context, t *session, s state) time.Duration {
 	now := time.Now()
 	switch {
 	case s.isUp():
@@ -182,6 +202,9 @@ func (rs *restarter) awaitsUpgrade(s state) bool {
 func (rs *restarter) start(ctx context.Context, t *session, s state) {
 	was := rs.describeFailure(ctx, rs.runner, s.describe(), s, time.Time{})
 	rs.log.Info("a unit is not active: starting it", "was", was.String())
+	if rs.hasRun && !s.hasOutlivedLimit() && !rs.units.history.isInUpgrade(rs.unit) {
+		rs.failed(diag.Message{Cause: rs.unit + " has stopped unexpectedly", Output: was.Output})
+	}
 	rs.backoff = min(max(2*rs.backoff, minBackoff), maxBackoff)
 	rs.nextStart = time.Time{}
 	rs.hasRun = false
@@ -194,10 +217,13 @@ func (rs *restarter) start(ctx context.Context, t *session, s state) {
 	case ctx.Err() != nil: // cancelled: nothing to log
 	case err != nil:
 		rs.log.Warn("a unit failed to start: retrying", "after", rs.backoff, "reason", err)
+		rs.failed(diag.Sprintf("start %s: %v", rs.unit, err))
 	case !s.isUp():
-		reason := rs.describeFailure(ctx, rs.runner, rs.notRunningReason(s, result), s, began).String()
-		rs.log.Warn("a unit failed to start: retrying", "after", rs.backoff, "reason", reason)
+		reason := rs.describeFailure(ctx, rs.runner, rs.notRunningReason(s, result), s, began)
+		rs.log.Warn("a unit failed to start: retrying", "after", rs.backoff, "reason", reason.String())
+		rs.failed(diag.Sprintf("start %s: %s", rs.unit, reason))
 	default:
+		rs.hasRun = true
 		rs.log.Info("a unit has become active")
 	}
 }

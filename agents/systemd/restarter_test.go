@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"haven/internal/diag"
 )
 
 // keep keeps the unit web running until release is called, which returns the log.
@@ -20,9 +22,11 @@ func (w *fakeSystemd) keep(t *testing.T) (release func() string) {
 	var logged bytes.Buffer
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
+	log := slog.New(slog.NewTextHandler(&logged, nil))
+	failed := func(m diag.Message) { log.Info("counted", "failure", m.Cause) }
 	go func() {
 		defer close(ended)
-		w.newUnits().KeepRunning(ctx, "web", runner("why\nit says\n"), slog.New(slog.NewTextHandler(&logged, nil)))
+		w.newUnits().KeepRunning(ctx, "web", runner("why\nit says\n"), failed, log)
 	}()
 	return func() string {
 		cancel()
@@ -181,4 +185,55 @@ func TestActive(t *testing.T) {
 		}
 		time.Sleep(2 * time.Hour)
 	})
+}
+
+func TestKeepCountsOnlyUnplannedEnds(t *testing.T) {
+	for name, c := range map[string]struct {
+		end          state
+		isInstalling bool
+		want         int
+	}{
+		"a crash":                  {end: state{Active: "failed", Result: "signal"}, want: 1},
+		"a crash with Restart=":    {end: state{Active: "activating", Sub: "auto-restart", Result: "signal"}, want: 1},
+		"a stop by hand":           {end: state{Active: "inactive"}, want: 1},
+		"a stop by its package":    {end: state{Active: "inactive"}, isInstalling: true},
+		"a restart by hand":        {end: state{Active: "deactivating", Job: 7}},
+		"a clean exit":             {end: state{Active: "activating", Sub: "auto-restart", Result: "success"}},
+		"the end of RuntimeMaxSec": {end: state{Active: "failed", Result: "timeout"}},
+	} {
+		within(t, func(t *testing.T, w *fakeSystemd) {
+			w.isInstalling = c.isInstalling
+			u := w.put(&unit{state: state{ID: web, Active: "active", RuntimeLimit: time.Minute, Started: 1, StopBegan: time.Hour}})
+			release := w.keep(t)
+			time.Sleep(time.Second)
+			w.set(u, func(u *unit) { u.Active, u.Sub, u.Result, u.Job = c.end.Active, c.end.Sub, c.end.Result, c.end.Job })
+			time.Sleep(2 * stallTimeout)
+			if logged := release(); strings.Count(logged, "counted") != c.want {
+				t.Errorf("%s:\n%s", name, logged)
+			}
+		})
+	}
+}
+
+func TestExamine(t *testing.T) {
+	const longAgo, future = -1000 * time.Hour, 1000000 * time.Hour // on CLOCK_MONOTONIC, which a test cannot set
+	for name, c := range map[string]struct {
+		s    state
+		want Finding
+	}{
+		"it hangs":        {state{Active: "active", Started: longAgo, Changed: longAgo}, FoundUnhealthy},
+		"it warms up":     {state{Active: "active", Started: future, Changed: future}, FoundRestarting},
+		"it is starting":  {state{Active: "activating", Job: 7, Changed: future}, FoundRestarting},
+		"its start hangs": {state{Active: "activating", Job: 7, Changed: longAgo}, FoundDown},
+		"it has crashed":  {state{Active: "failed", Result: "signal"}, FoundDown},
+		"it is masked":    {state{Load: "masked"}, FoundDown},
+	} {
+		within(t, func(t *testing.T, w *fakeSystemd) {
+			c.s.ID = web
+			w.put(&unit{state: c.s})
+			if got, cause := w.newUnits().Examine(t.Context(), "web", time.Minute); got != c.want {
+				t.Errorf("%s: %s (%s)", name, got, cause)
+			}
+		})
+	}
 }

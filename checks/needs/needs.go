@@ -28,8 +28,11 @@ type Options struct {
 	Programs process.Runner
 	// Active returns nil if a systemd unit is active, and otherwise its state as an error.
 	Active func(ctx context.Context, unit string) error
-	// KeepRunning keeps a systemd unit running until the context ends, and never stops the unit.
-	KeepRunning func(ctx context.Context, unit string)
+	// KeepRunning keeps a systemd unit running until the context ends, and never stops the unit. It calls failed for
+	// each end that is not planned, and for each start that fails.
+	KeepRunning func(ctx context.Context, unit string, failed func(diag.Message))
+	// Examine says why such a unit fails its check, which has last passed sincePassed ago. cause may be empty.
+	Examine func(ctx context.Context, unit string, sincePassed time.Duration) (state api.InstanceState, cause string)
 	// RestartUnlessNew restarts a unit that is active, unless it has been started within the last d.
 	RestartUnlessNew func(ctx context.Context, unit string, d time.Duration)
 	// Status returns the newest status, which is not changed afterwards.
@@ -61,6 +64,8 @@ const reasonReportInterval = 3 * time.Second
 func Run(ctx context.Context, o Options, v View) {
 	healthChanged := make(chan struct{}, 1)
 	s := &runner{o: o, running: map[string]context.CancelFunc{}, hung: map[string]hang{}}
+	s.instances = map[string]*instance{}
+	s.unitFailures = make(chan unitFailure)
 	types := NodeTypes(o.Active)
 	types[config.CheckReplica] = replicaType(o)
 	s.engine = checks.New(checks.Options{
@@ -83,7 +88,7 @@ func Run(ctx context.Context, o Options, v View) {
 			s.applyConfig(c)
 			s.syncTasks(ctx, v)
 		}
-		s.report(false)
+		s.report(ctx, false)
 		if reasons == nil && len(s.checks) > 0 {
 			reasons = time.After(process.UntilTick(reasonReportInterval))
 		}
@@ -92,9 +97,11 @@ func Run(ctx context.Context, o Options, v View) {
 			return
 		case <-changed:
 		case <-healthChanged:
+		case f := <-s.unitFailures:
+			s.unitFailed(f)
 		case <-reasons:
 			reasons = nil
-			s.report(true)
+			s.report(ctx, true)
 			s.restartHung(ctx, v)
 		}
 	}
@@ -111,6 +118,10 @@ type runner struct {
 	tasks   sync.WaitGroup
 	running map[string]context.CancelFunc // background tasks, by unit or target
 	hung    map[string]hang               // by check
+
+	instances    map[string]*instance // by check
+	unitFailures chan unitFailure
+	lastFailure  int64 // the number of the newest failure of an instance
 }
 
 type check struct {
@@ -152,8 +163,11 @@ func (r *runner) mayKeepRunning(c check, v View) bool {
 	if v.InMaintenanceOrStandby() || slices.ContainsFunc(r.groupsWith(c), v.Frozen) {
 		return false
 	}
-	return r.running["unit "+c.Everywhere] != nil || !v.IsStoppingResources()
+	return r.isKept(c) || !v.IsStoppingResources()
 }
+
+// isKept reports whether Haven keeps a check's unit running at present.
+func (r *runner) isKept(c check) bool { return r.running["unit "+c.Everywhere] != nil }
 
 // groupsWith returns the names of the groups whose lines have the unit of a check.
 func (r *runner) groupsWith(c check) (names []string) {
@@ -170,7 +184,7 @@ func (r *runner) syncTasks(ctx context.Context, v View) {
 	wanted := map[string]func(context.Context){}
 	for _, c := range r.checks {
 		if unit := c.Everywhere; unit != "" && r.mayKeepRunning(c, v) {
-			wanted["unit "+unit] = func(ctx context.Context) { r.o.KeepRunning(ctx, unit) }
+			wanted["unit "+unit] = func(ctx context.Context) { r.keepRunning(ctx, unit) }
 			wanted["first result "+c.target] = func(ctx context.Context) { r.probeDuringStart(ctx, c) }
 		}
 		if c.Type == config.CheckInterface {
@@ -216,7 +230,7 @@ func (r *runner) probeDuringStart(ctx context.Context, c check) {
 }
 
 // report delivers changed results. If reasons is set, it includes results where only the reason changed.
-func (r *runner) report(reasons bool) {
+func (r *runner) report(ctx context.Context, reasons bool) {
 	for _, c := range r.checks {
 		h, _ := r.engine.Health(c.target)
 		if !h.Known || c.mayBeStarting(h) {
@@ -230,6 +244,10 @@ func (r *runner) report(reasons bool) {
 		}
 		old, known := r.reported[c.Name]
 		sameVerdict := known && now.OK == old.OK
+		if c.Everywhere != "" {
+			r.describeInstance(ctx, c, h, !sameVerdict || reasons, &now)
+			sameVerdict = sameVerdict && now.Instance == old.Instance && now.Failure == old.Failure
+		}
 		if now == old || (sameVerdict && !reasons) {
 			continue
 		}

@@ -1,6 +1,7 @@
 package needs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"haven/cluster/placement"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/test/support/namespace"
 )
 
@@ -40,6 +42,12 @@ type fixture struct {
 	owner    string // of each group
 	frozen   bool
 	excluded bool // each group is down, because no node may run it
+
+	standby  placement.ReasonCode // what placement says of n2; empty: it is ready
+	peer     api.CheckStatus      // the check on n2
+	examined api.InstanceState    // what systemd shows of a unit whose check fails
+	failed   func(diag.Message)   // of the unit that is kept running
+	last     protocol.Checked
 }
 
 func play(t *testing.T, test func(s *fixture)) {
@@ -51,7 +59,7 @@ func play(t *testing.T, test func(s *fixture)) {
 			defer close(ended)
 			Run(ctx, Options{
 				Node: "n1", Deliver: s.deliver, Active: s.active, KeepRunning: s.keep, RestartUnlessNew: s.restart, Status: s.status,
-				Log: slog.New(slog.DiscardHandler),
+				Examine: s.examine, Log: slog.New(slog.DiscardHandler),
 			}, s)
 		}()
 		test(s)
@@ -84,9 +92,12 @@ func (s *fixture) restart(context.Context, string, time.Duration) {
 func (s *fixture) status() *api.Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	status := &api.Status{Quorum: true}
+	own := api.CheckStatus{Name: "web", Node: "n1", Since: time.Hour.Milliseconds()}
+	s.peer.Name, s.peer.Node = "web", "n2"
+	status := &api.Status{Quorum: true, Checks: []api.CheckStatus{own, s.peer}}
 	for _, g := range s.config.Groups {
 		group := api.GroupStatus{Name: g.Name, Owner: s.owner, State: api.GroupRunning, Wanted: true}
+		group.Why = []api.Reason{{Node: "n2", Code: cmp.Or(s.standby, placement.ReasonReady)}}
 		if s.excluded {
 			group.State, group.Why = api.GroupStopped, []api.Reason{{Node: "n1", Code: placement.ReasonStrict}}
 		}
@@ -115,6 +126,7 @@ func (s *fixture) deliver(ev protocol.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := ev.(protocol.Checked)
+	s.last = c
 	s.events = append(s.events, fmt.Sprintf("%s %s %v %s", time.Since(s.began), c.Check, c.OK, c.Output))
 }
 
@@ -128,8 +140,15 @@ func (s *fixture) active(_ context.Context, unit string) error {
 	return nil
 }
 
-func (s *fixture) keep(ctx context.Context, unit string) {
+func (s *fixture) examine(context.Context, string, time.Duration) (api.InstanceState, string) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.examined, ""
+}
+
+func (s *fixture) keep(ctx context.Context, unit string, failed func(diag.Message)) {
+	s.mu.Lock()
+	s.failed = failed
 	s.kept = append(s.kept, unit)
 	s.mu.Unlock()
 	<-ctx.Done()
@@ -318,5 +337,65 @@ func TestMaintenanceOfAGroupLeavesItsServiceAlone(t *testing.T) {
 				}
 			})
 		}
+	})
+}
+
+func TestHungOwnerIsRestartedIfNoOtherNodeCanTakeOver(t *testing.T) {
+	failing := func(state api.InstanceState, since time.Duration) api.CheckStatus {
+		return api.CheckStatus{State: api.CheckFailed, Instance: state, Since: since.Milliseconds()}
+	}
+	for name, c := range map[string]struct {
+		standby placement.ReasonCode
+		peer    api.CheckStatus
+		want    int
+	}{
+		"the standby is off":           {standby: placement.ReasonSilent, want: 1},
+		"its unit cannot start":        {placement.ReasonNeeds, failing(api.InstanceDown, time.Hour), 1},
+		"it has long been unhealthy":   {placement.ReasonNeeds, failing(api.InstanceUnhealthy, time.Minute), 1},
+		"it fails another check":       {placement.ReasonNeeds, api.CheckStatus{State: api.CheckOK}, 1},
+		"it has the same fault":        {placement.ReasonNeeds, failing(api.InstanceUnhealthy, time.Hour), 0},
+		"its unit is restarting":       {placement.ReasonNeeds, failing(api.InstanceRestarting, time.Minute), 0},
+		"the move waits for its check": {standby: placement.ReasonCheckPending},
+	} {
+		play(t, func(s *fixture) {
+			s.set(func() { s.config, s.owner, s.standby, s.peer = clusterWithService(), "n1", c.standby, c.peer })
+			s.set(func() { s.states["nginx"] = "hung" })
+			time.Sleep(time.Minute)
+			s.set(func() {
+				if s.restarts != c.want {
+					t.Errorf("%s: %d restarts, want %d", name, s.restarts, c.want)
+				}
+			})
+		})
+	}
+}
+
+func TestFailuresOfAnInstance(t *testing.T) {
+	play(t, func(s *fixture) {
+		after := func(what string, change func(), state api.InstanceState, failure int64) {
+			t.Helper()
+			s.set(change)
+			time.Sleep(10 * time.Second)
+			s.set(func() {
+				if s.last.Instance != state || s.last.Failure.Number != failure {
+					t.Errorf("%s: %+v, want the state %q and failure %d", what, s.last, state, failure)
+				}
+			})
+		}
+		fails := func(state api.InstanceState) func() { return func() { s.states["nginx"], s.examined = "fails", state } }
+		passes := func() { s.states["nginx"] = "" }
+		after("it runs", func() { s.config, s.owner = clusterWithService(), "n1" }, "", 0)
+		after("a restart by hand", fails(api.InstanceRestarting), api.InstanceRestarting, 0)
+		after("it is back", passes, "", 0)
+		after("it hangs", fails(api.InstanceUnhealthy), api.InstanceUnhealthy, 1)
+		after("a restart for that", fails(api.InstanceRestarting), api.InstanceUnhealthy, 1)
+		s.failed(diag.Message{Cause: "its start has failed"})
+		after("the restart fails", func() {}, api.InstanceDown, 1)
+		after("it is repaired", passes, "", 1)
+		s.failed(diag.Message{Cause: "it has crashed"})
+		after("a crash between two probes", func() {}, "", 2)
+		time.Sleep(failureReportTime)
+		after("the node is in maintenance", func() { s.attended = true }, "", 0)
+		after("it hangs there", fails(api.InstanceUnhealthy), api.InstanceUnhealthy, 0)
 	})
 }

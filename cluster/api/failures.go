@@ -23,6 +23,10 @@ type Failure struct {
 	FirstIndex uint64 `json:"first_index,omitempty"`
 	// Check is set if the resource kept running, and only its health check failed the last time.
 	Check CheckFailure `json:"check,omitempty"`
+	// Instance is true if the resource is a service that runs on all nodes.
+	Instance bool `json:"instance,omitempty" since:"6"`
+	// AsOwner is true if the last failure of such a service was that of its check, while the node owned the group.
+	AsOwner bool `json:"as_owner,omitempty" since:"6"`
 	// Warmup is that of the FailureReport.
 	Warmup int64 `json:"warmup_ms,omitempty"`
 	// Until is when the count expires (failure_timeout), in Unix milliseconds by the coordinator's clock, or 0 if only a
@@ -40,10 +44,12 @@ const (
 )
 
 // IsLastResort reports whether the failure makes its node the last resort: any other node that can run the group is
-// preferred until the failure expires or is cleaned up.
-func (f Failure) IsLastResort() bool {
-	return f.Fatal || f.Limit > 0 && f.Count >= f.Limit
-}
+// preferred until the failure expires or is cleaned up. That does not apply to an instance, whose check says at all
+// times whether it works.
+func (f Failure) IsLastResort() bool { return !f.Instance && (f.Fatal || f.HasReachedLimit()) }
+
+// HasReachedLimit reports whether the resource has failed failure_limit times.
+func (f Failure) HasReachedLimit() bool { return f.Limit > 0 && f.Count >= f.Limit }
 
 // Excludes reports whether the failure keeps the group off the node even if no other node is left. The group then waits
 // for a retry. A failing health check never excludes a node, because an unhealthy service is no worse than a stopped one.

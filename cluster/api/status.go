@@ -188,6 +188,8 @@ type CheckStatus struct {
 	Since int64 `json:"since,omitempty"`
 	// Everywhere is the systemd unit that Haven keeps running on every node for this check, if there is one.
 	Everywhere string `json:"everywhere,omitempty"`
+	// Instance says why such a unit fails its check: "restarting", "unhealthy" or "down". It is empty if that is not known.
+	Instance InstanceState `json:"instance,omitempty"`
 	// Group is set for a check of type replica, and names the group whose database is checked.
 	Group string `json:"group,omitempty"`
 }

@@ -144,6 +144,7 @@ type Fitness struct {
 	Fails        Reason // a failing check without a weight, or zero
 	Awaited      string // a check without a result yet
 	Soon         bool   // the result of Awaited is expected at any moment
+	Unconfirmed  string // a check that fails on the owner, and passes here, but perhaps only because this node reports later
 	Weight       int    // sum for the failing checks that only lower the node's rank
 	WeightReason string // describes one cause of Weight
 	Failing      bool   // a check with a weight fails; otherwise Weight comes from the group's preference

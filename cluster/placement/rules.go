@@ -181,8 +181,9 @@ func (c *choice) avoidLowerRanks() {
 // An address without its service is no worse than no address, and a broken check must not cause an
 // outage. A group without an owner waits for a first result.
 func (c *choice) avoidFailingChecks() {
+	ownerMayStay := c.find(c.Owner).eligible()
 	passes := func(o *option) bool {
-		pending := o.Checks.Awaited != "" && o.Node != c.Owner
+		pending := o.Checks.Awaited != "" && o.Node != c.Owner || o.Checks.Unconfirmed != "" && ownerMayStay
 		return o.Checks.Fails.Code == "" && !pending || c.ownsOnlyCopy(o)
 	}
 	anyPasses := c.anyEligible(passes)
@@ -193,7 +194,7 @@ func (c *choice) avoidFailingChecks() {
 		}
 		o.reason = o.Checks.Fails
 		if o.reason.Code == "" {
-			o.reason = ReasonPending(o.Node, o.Checks.Awaited)
+			o.reason = o.whyPending()
 			if !anyPasses && c.Owner == "" {
 				c.wait = o.Node
 				return
@@ -201,6 +202,15 @@ func (c *choice) avoidFailingChecks() {
 		}
 		o.ruledOut = anyPasses
 	}
+}
+
+// whyPending returns why a node on which no check fails does not count as passing them yet.
+func (o *option) whyPending() Reason {
+	if o.Checks.Awaited != "" {
+		return ReasonPending(o.Node, o.Checks.Awaited)
+	}
+	text := fmt.Sprintf("check %s passes on %s, but may be about to fail there too", o.Checks.Unconfirmed, o.Node)
+	return Reason{Node: o.Node, Code: ReasonCheckPending, Text: text}
 }
 
 // avoidShortages lets a node that may be unable to run its agents start the group only as a last resort.
@@ -346,6 +356,8 @@ func (c *choice) whyStays(holder *option) string {
 	switch {
 	case c.Owner == "":
 		return "it last ran here"
+	case holder.Checks.Fails.Code != "" && c.anyEligible(func(o *option) bool { return o.Checks.Unconfirmed != "" }):
+		return holder.Checks.Fails.Text + "; it moves in a few seconds, unless the fault is common to all nodes"
 	case holder.Checks.Fails.Code != "":
 		return holder.Checks.Fails.Text + "; checks are also failing on all other eligible nodes"
 	case holder.weight > holder.Checks.Weight && holder.weightReason != holder.Checks.WeightReason:

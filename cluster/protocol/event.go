@@ -94,12 +94,15 @@ type (
 	}
 
 	// Checked reports the result of a check on this node: the first one, and each change of
-	// OK or Reason.
+	// any field.
 	Checked struct {
 		Check  string
 		OK     bool
 		Reason string // what failed
 		Output api.Output
+		// Instance and Failure are as in CheckReport.
+		Instance api.InstanceState
+		Failure  api.FailureReport
 	}
 
 	// Inspected reports whether this node has the agents, scripts and programs that a group needs in the configuration

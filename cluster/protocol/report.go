@@ -214,6 +214,10 @@ type CheckReport struct {
 	Reason string     `json:"t,omitempty"`
 	Output api.Output `json:"u,omitempty"`
 	Since  int64      `json:"w"` // when OK last changed, in Unix milliseconds
+	// Instance is set for the failing check of a service that runs on all nodes.
+	Instance api.InstanceState `json:"i,omitempty"`
+	// Failure is the newest failure of such a service, for as long as a coordinator may need to record it.
+	Failure api.FailureReport `json:"f,omitzero"`
 }
 
 // FenceReport is an executor's report of the fencing attempt in entry Index. Off means

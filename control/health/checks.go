@@ -29,15 +29,20 @@ func (a *assessment) assessChecks() {
 	}
 	var failures []checkFailure
 	nodes := map[string][]string{} // by check
+	worst := map[string]problem.Level{}
 	for _, c := range a.status.Checks {
 		f := a.rateCheck(c)
 		if f.level == problem.OK || f.level == problem.Warn && a.faultyServer(c.Group, c.Node) {
 			continue
 		}
 		failures = append(failures, f)
+		worst[c.Name] = max(worst[c.Name], f.level)
 		nodes[c.Name] = append(nodes[c.Name], c.Node)
 	}
 	for _, f := range failures {
+		if f.Everywhere != "" {
+			f.level = worst[f.Name] // so that the instances of one service share one alert
+		}
 		a.reportCheck(f, nodes[f.Name])
 	}
 }
@@ -93,12 +98,40 @@ func (a *assessment) reportCheck(f checkFailure, nodes []string) {
 	}
 	p.Fix = lines("correct the cause; Haven then recovers automatically", "to see the result on each node: haven check "+phrase.Shell(name))
 	if f.Everywhere != "" {
-		p.Fix = lines(p.Fix, fmt.Sprintf("if the service hangs, on %s: systemctl restart %s", f.Node, phrase.Shell(f.Everywhere)))
+		p.Fix = instanceFix(f.CheckStatus, p.Fix)
 	} else if g := a.passesOnlyWith(name); g != "" {
 		p.Fix = lines(p.Fix, fmt.Sprintf("the check passes only where %s is running; if it tests a service of that group, "+
 			"remove it from needs, and make it the check of that service in [resources.NAME]", g))
 	}
 	a.report(p)
+}
+
+// instanceFix adds to the general fix for a failing check what applies to a service that runs on all nodes.
+func instanceFix(c api.CheckStatus, general string) string {
+	unit := phrase.Shell(c.Everywhere)
+	switch c.Instance {
+	case api.InstanceRestarting:
+		return lines("wait: the service is being started or restarted", "if that hangs, "+runOn(c.Node, "systemctl status "+unit))
+	case api.InstanceDown:
+		return lines(general, "for details, "+runOn(c.Node, "systemctl status "+unit))
+	}
+	return lines(general, "if the service hangs, "+runOn(c.Node, "systemctl restart "+unit))
+}
+
+// instanceDelay returns how long the failing check of a service that runs on all nodes waits for its alert, or 0 for any
+// other problem. A restart is planned work. A fault waits until all nodes that have it can share the alert.
+func instanceDelay(s *api.Status, p problem.Problem) time.Duration {
+	if p.Code != checkFailing {
+		return 0
+	}
+	i := slices.IndexFunc(s.Checks, func(c api.CheckStatus) bool { return c.Name == p.Part && c.Node == p.Node })
+	switch {
+	case i < 0 || s.Checks[i].Everywhere == "":
+		return 0
+	case s.Checks[i].Instance == api.InstanceRestarting:
+		return plannedDelay
+	}
+	return problem.CritDelay
 }
 
 // reportUnhealthy reports a resource that keeps running although its check fails. The problem belongs to no node, so

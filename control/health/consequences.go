@@ -40,7 +40,9 @@ func mayCause(cause, effect problem.Code) bool {
 		return is(lessRedundancy...) || is(groupChanging, groupHeldUp, resourceFailed, api.ProblemStartFailed, cannotRun)
 	case resourceFailed:
 		return is(noFailover, api.ProblemStartFailed)
-	case checkFailing, noPing, nodeUnarmed, cannotRun, nodeLagging, pathDown, pathUnknown, noReplica, commitsWaiting, serverUnhealthy,
+	case checkFailing:
+		return is(noFailover, checkFailing, resourceFailed)
+	case noPing, nodeUnarmed, cannotRun, nodeLagging, pathDown, pathUnknown, noReplica, commitsWaiting, serverUnhealthy,
 		localDatabase:
 		return is(noFailover)
 	case storageHung:

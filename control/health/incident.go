@@ -54,6 +54,8 @@ func (x *Incident) explains(p problem.Problem, began time.Time) bool {
 		return false
 	}
 	switch {
+	case x.Problem.Code == checkFailing && p.Code != noFailover: // the same check on another node, or its service's failure
+		return slices.ContainsFunc(x.Causes, func(k problem.Key) bool { return k.Part == p.Part || k.Part == p.Resource })
 	case p.Group != "":
 		return slices.Contains(x.Groups, p.Group)
 	case p.Code == x.Problem.Code && p.Part != x.Problem.Part:

@@ -218,7 +218,7 @@ func (t *Tracker) open(s *api.Status, waiting []problem.Problem, now time.Time) 
 // isDue reports whether a problem has waited long enough for this node to alert it.
 func (t *Tracker) isDue(s *api.Status, p problem.Problem, now time.Time) bool {
 	seen := t.seen[p.Key()]
-	due := seen.waitsFrom.Add(delayOf(p, seen) + turnOf(s))
+	due := seen.waitsFrom.Add(delayOf(s, p, seen) + turnOf(s))
 	if now.Before(due) {
 		t.wakeAt(due)
 	}
@@ -260,12 +260,12 @@ func isExpected(s *api.Status, p problem.Problem) bool {
 }
 
 // delayOf returns how long a problem must last. A problem that has outlived an incident gets the operator's usual time.
-func delayOf(p problem.Problem, seen *sighting) time.Duration {
+func delayOf(s *api.Status, p problem.Problem, seen *sighting) time.Duration {
 	usual := problem.WarnDelay
 	if p.Level == problem.Crit {
 		usual = problem.CritDelay
 	}
-	delay := cmp.Or(p.Code.Kind().Delay, usual)
+	delay := cmp.Or(instanceDelay(s, p), p.Code.Kind().Delay, usual)
 	if seen.covered {
 		return max(delay, usual)
 	}

@@ -40,12 +40,15 @@ func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
 
 		r, reported := c.peers.check(node, need.Check)
 		if reported || c.presenceOf(node) != Present { // the time for a first result begins when the node is back
+			if r.OK && pl.mayFailHereToo(g, need, node) {
+				f.Unconfirmed = need.Check
+			}
 			if r.OK || !reported {
 				continue
 			}
 		} else {
 			since := c.startOf(pl.noResult, node+" "+need.Check)
-			if !c.SurelyElapsed(since, check.Interval+check.Timeout+time.Second) {
+			if !c.SurelyElapsed(since, reportTime(check)) {
 				f.Awaited = need.Check
 				f.Soon = !c.SurelyElapsed(since, firstResultTimeout)
 				if need.Strict && f.Strict.Code == "" {
@@ -58,7 +61,34 @@ func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
 		reason := placement.ReasonOn(node, placement.ReasonNeeds, "check "+need.Check+" is failing", r.Reason)
 		addFailure(&f, need, reason.Quoting(r.Output))
 	}
+	pl.addInstanceFailures(&f, g, node)
 	return f
+}
+
+// reportTime returns the time within which all nodes report a change that affects their checks at the same moment.
+func reportTime(check config.ServiceCheck) time.Duration {
+	return check.Interval + check.Timeout + time.Second
+}
+
+// mayFailHereToo reports whether a check that fails on the owner, and passes on another node, may have the same result on
+// both. They notice the beginning and the end of a common fault one after the other. That is no reason to stop a service,
+// so such a move waits until both results have lasted. A move of addresses alone costs less than the wait.
+func (pl *placer) mayFailHereToo(g *state.Group, need config.Need, node string) bool {
+	c := pl.coordinator
+	owners, reported := c.peers.check(g.Owner, need.Check)
+	if !reported || owners.OK || need.Weight > 0 || c.movesWithoutStop(g) {
+		return false
+	}
+	check, _ := c.consensus.Config().ServiceCheck(need.Check)
+	hasLasted := func(node string) bool { return c.SurelyElapsed(pl.changed[node+" "+need.Check], reportTime(check)) }
+	return !hasLasted(g.Owner) || !hasLasted(node)
+}
+
+// movesWithoutStop reports whether a move of the group stops no service, neither directly, nor through a hook, a
+// dependent group, or a group that would have to make room.
+func (c *Coordinator) movesWithoutStop(g *state.Group) bool {
+	s := c.log.State
+	return g.Spec.AddressesOnly() && !g.Spec.Hooks.Any() && len(s.Dependents(g)) == 0 && len(s.ApartFrom(g.Spec.Name)) == 0
 }
 
 // addResourceChecks adds the failed checks of a group's resources to a node's fitness. While a check keeps failing, the
@@ -106,14 +136,15 @@ func (pl *placer) recoveredAt(g *state.Group, node string) (since clock.Instant)
 	return since
 }
 
-// weightsSteady reports whether the nodes can be compared for move_by_weight. When a router fails or returns, the nodes
-// notice the change one after the other. Until all have noticed, one node may only seem better than another.
+// weightsSteady reports whether the nodes can be compared by their weights. When a router fails or returns, the nodes
+// notice the change one after the other. Until all have noticed, one node may only seem better than another. A failback
+// of addresses alone does not wait for that.
 func (pl *placer) weightsSteady(g *state.Group) bool {
 	c := pl.coordinator
-	return !g.Spec.MoveByWeight || !slices.ContainsFunc(g.Spec.Needs, func(need config.Need) bool {
+	return !g.Spec.MoveByWeight && c.movesWithoutStop(g) || !slices.ContainsFunc(g.Spec.Needs, func(need config.Need) bool {
 		check, _ := c.consensus.Config().ServiceCheck(need.Check)
 		at, flipped := pl.flipped[need.Check]
-		return need.Weight > 0 && flipped && !c.SurelyElapsed(at, check.Interval+check.Timeout+time.Second)
+		return need.Weight > 0 && flipped && !c.SurelyElapsed(at, reportTime(check))
 	})
 }
 
@@ -146,6 +177,7 @@ func (pl *placer) updateChecks(node string, p *peer, reports []protocol.CheckRep
 		}
 		if !known || was.OK != r.OK {
 			pl.flipped.Set(r.Check, c.Now)
+			pl.changed.Set(node+" "+r.Check, c.Now)
 		}
 	}
 	if !maps.Equal(old, p.checks) {

@@ -17,6 +17,7 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 	for _, n := range c.consensus.Nodes() {
 		if p := c.peers[n.Name]; p != nil {
 			c.proposeFailures(g, n.Name, p)
+			c.proposeInstanceFailures(g, n.Name, p)
 		}
 	}
 
@@ -67,7 +68,8 @@ func (c *Coordinator) decideExpiry(name string, g *state.Group, f api.Failure) {
 		c.log.AssumeFailureTime(f.Index, c.Now)
 		c.InvalidateGroup(name)
 	}
-	res, configured := g.Resource(f.Resource)
+	res, _ := g.Resource(f.Resource)
+	timeout, configured := g.Configures(f)
 	r := &state.ExpireFailuresRecord{Group: name, Node: f.Node, Resource: f.Resource}
 	switch {
 	case !configured:
@@ -76,12 +78,12 @@ func (c *Coordinator) decideExpiry(name string, g *state.Group, f api.Failure) {
 		r.Reason = fmt.Sprintf("%s/%s: fail count on %s reset because the check was removed", name, f.Resource, f.Node)
 	case c.awaitsPassingCheck(g, f):
 		return
-	case f.Node != g.Owner && c.worksOnlyUpTo(g, f.Resource):
+	case f.Node != g.Owner && !f.Instance && c.worksOnlyUpTo(g, f.Resource):
 		return // another attempt on that node would stop the part that works
-	case res.FailureTimeout > 0 && c.isFailureOlderThan(f, res.FailureTimeout):
-		r.Reason = fmt.Sprintf("%s/%s: fail count on %s reset after %v", name, f.Resource, f.Node, res.FailureTimeout)
+	case timeout > 0 && c.isFailureOlderThan(f, timeout):
+		r.Reason = fmt.Sprintf("%s/%s: fail count on %s reset after %v", name, f.Resource, f.Node, timeout)
 	default:
-		c.decideOldFailures(name, f, res.FailureTimeout)
+		c.decideOldFailures(name, f, timeout)
 		return
 	}
 	c.proposeOnce(r)
@@ -200,9 +202,9 @@ func (c *Coordinator) silenceEndsBlock(g *state.Group, b api.BlockingFailure) bo
 // failureExpiry returns when a failure expires, in Unix milliseconds; 0 if never, or not
 // known yet.
 func (c *Coordinator) failureExpiry(g *state.Group, f api.Failure) int64 {
-	res, _ := g.Resource(f.Resource)
-	if since, known := c.log.FailureTime(f.Index); known && res.FailureTimeout > 0 && !c.awaitsPassingCheck(g, f) {
-		return since.Add(res.FailureTimeout).Wall
+	timeout, _ := g.Configures(f)
+	if since, known := c.log.FailureTime(f.Index); known && timeout > 0 && !c.awaitsPassingCheck(g, f) {
+		return since.Add(timeout).Wall
 	}
 	return 0
 }

@@ -35,6 +35,7 @@ type placer struct {
 	noResult  step.Stopwatches // by node and check: since the wait for a first result began
 	recovered step.Stopwatches // by node and check: since the check began to pass again
 	flipped   step.Stopwatches // by check: since the result on any node first arrived or changed
+	changed   step.Stopwatches // by node and check: since the result on that node first arrived or changed
 	soft      step.Stopwatches // by group and node: since the node reported a soft failure
 	firstSeen step.Stopwatches // by group: since a group that has never run was first seen; zero after inspectionTimeout
 	newGroups []string         // the keys of firstSeen that ageNewGroups has yet to look at, oldest first

@@ -263,7 +263,8 @@ func (c *Coordinator) checkBan(req *api.Request) *api.RequestResult {
 }
 
 func (c *Coordinator) checkCleanup(req *api.Request) *api.RequestResult {
-	if _, ok := c.log.State.Groups[req.Group].Resource(req.Resource); !ok && req.Resource != "" {
+	isInstance := slices.Contains(c.log.State.Groups[req.Group].Spec.Everywhere, req.Resource)
+	if _, ok := c.log.State.Groups[req.Group].Resource(req.Resource); !ok && req.Resource != "" && !isInstance {
 		return state.Refuse(api.CodeNoSuch, "%s has no resource %q", req.Group, req.Resource)
 	}
 	return nil

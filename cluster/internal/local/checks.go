@@ -10,25 +10,24 @@ import (
 
 // handleCheck records the result of a check.
 func (ln *Node) handleCheck(ev protocol.Checked) {
-	r := ln.checkResult(ev.Check)
-	switch {
+	next := protocol.CheckReport{
+		Check: ev.Check, OK: ev.OK, Reason: ev.Reason, Output: ev.Output, Since: ln.Now.Wall, Instance: ev.Instance, Failure: ev.Failure,
+	}
+	switch r := ln.checkResult(ev.Check); {
 	case r == nil:
-		first := protocol.CheckReport{Check: ev.Check, OK: ev.OK, Reason: ev.Reason, Output: ev.Output, Since: ln.Now.Wall}
-		ln.checks = append(ln.checks, first)
+		ln.checks = append(ln.checks, next)
 		if !ev.OK {
 			ln.logCheck(ev)
 		}
 	case r.OK != ev.OK:
-		r.OK = ev.OK
-		r.Reason = ev.Reason
-		r.Output = ev.Output
-		r.Since = ln.Now.Wall
+		*r = next
 		ln.logCheck(ev)
-	case r.Reason != ev.Reason || r.Output != ev.Output:
-		r.Reason = ev.Reason
-		r.Output = ev.Output
 	default:
-		return
+		next.Since = r.Since
+		if *r == next {
+			return
+		}
+		*r = next
 	}
 	ln.Invalidate()
 }
@@ -36,6 +35,8 @@ func (ln *Node) handleCheck(ev protocol.Checked) {
 func (ln *Node) logCheck(ev protocol.Checked) {
 	if ev.OK {
 		ln.Note(api.LevelInfo, api.NoticeCheck, "", "", "check %s is passing again", ev.Check)
+	} else if ev.Instance == api.InstanceRestarting {
+		ln.Note(api.LevelInfo, api.NoticeCheck, "", "", "check %s does not pass while its service starts", ev.Check)
 	} else {
 		n := api.Notice{Level: api.LevelWarn, Kind: api.NoticeCheck, Output: ev.Output}
 		ln.Publish(n, "check %s is failing: %s", ev.Check, ev.Reason)

@@ -63,6 +63,15 @@ func failureRisks(g *state.Group, node string) (risks []problem.Problem) {
 			Headline: counted.Resource + " has failed on that node",
 		})
 	}
+	for _, f := range g.Failures {
+		if f.Instance && f.Node == node && f.HasReachedLimit() {
+			risks = append(risks, problem.Problem{
+				Code:     api.ProblemResourceFailed,
+				Subject:  problem.Subject{Group: name, Resource: f.Resource, Node: node},
+				Headline: f.Resource + " keeps failing on that node",
+			})
+		}
+	}
 	for _, f := range g.FailedStarts {
 		isCounted := counted != nil && counted.Resource == f.Resource
 		if f.Node != node || isCounted {

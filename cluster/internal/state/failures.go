@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
@@ -22,21 +23,49 @@ type FailureRecord struct {
 	RunID   string            `json:"s,omitempty"`
 	Failure api.FailureReport `json:"f,omitzero"`
 	Reset   bool              `json:"r,omitempty"` // Node will be reset by its watchdog because of a failed stop
+	// Instance means that the resource is a service that runs on all nodes. Such a failure is only counted.
+	Instance bool `json:"i,omitempty" since:"6"`
+}
+
+// reporter names the source of a series of failure numbers. Each instance has a series of its own.
+func (r *FailureRecord) reporter() string {
+	if r.Instance {
+		return r.Node + "/" + r.Failure.Resource + " "
+	}
+	return r.Node + " "
+}
+
+// HasCounted reports whether the log has a failure already.
+func (g *Group) HasCounted(r *FailureRecord) bool {
+	return g.Reported[r.reporter()+r.RunID] >= r.Failure.Number
 }
 
 func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	g := s.Groups[r.Group]
-	key := r.Node + " " + r.RunID
-	if g == nil || g.Reported[key] >= r.Failure.Number {
+	if g == nil || g.HasCounted(r) {
 		return api.Notice{}, false
 	}
 	if g.Reported == nil {
 		g.Reported = map[string]int64{}
 	}
 	// Only the node's current daemon can still report.
-	maps.DeleteFunc(g.Reported, func(k string, _ int64) bool { return strings.HasPrefix(k, r.Node+" ") })
-	g.Reported[key] = r.Failure.Number
+	maps.DeleteFunc(g.Reported, func(k string, _ int64) bool { return strings.HasPrefix(k, r.reporter()) })
+	g.Reported[r.reporter()+r.RunID] = r.Failure.Number
+	if r.Instance {
+		return g.applyInstanceFailure(at, r), true
+	}
 	return s.applyFailure(at, g, r), true
+}
+
+// applyInstanceFailure counts a failure of a service that runs on all nodes. Its node restarts it, and its check moves the
+// group.
+func (g *Group) applyInstanceFailure(at entryInfo, r *FailureRecord) api.Notice {
+	f := r.Failure
+	count := g.countFailure(at, r, config.Resource{FailureLimit: config.DefaultFailureLimit})
+	return api.Notice{
+		Level: api.LevelError, Kind: api.NoticeFailure, Group: r.Group, Node: r.Node, Resource: f.Resource, Cause: f.Reason, Output: f.Output,
+		Text: fmt.Sprintf("%s/%s failed on %s (failure %d): %s", r.Group, f.Resource, r.Node, count, f.Reason),
+	}
 }
 
 // applyFailure carries out a failure that has not been counted yet.
@@ -90,7 +119,9 @@ func (g *Group) countFailure(at entryInfo, r *FailureRecord, res config.Resource
 		total.Limit = 1
 	}
 	total.Fatal = f.Fatal || total.Fatal && total.Check == ""
-	total.Check = checkFailureOf(f)
+	total.Check = checkFailureOf(r)
+	total.Instance = r.Instance
+	total.AsOwner = r.Instance && f.OnlyCheck && r.Node == g.Owner
 	total.Warmup = cmp.Or(f.Warmup, total.Warmup)
 	total.Action = f.Action
 	total.Reason = f.Reason
@@ -111,9 +142,9 @@ func (g *Group) countFailure(at entryInfo, r *FailureRecord, res config.Resource
 }
 
 // checkFailureOf returns Failure.Check after a failure.
-func checkFailureOf(f api.FailureReport) api.CheckFailure {
-	switch {
-	case !f.OnlyCheck:
+func checkFailureOf(r *FailureRecord) api.CheckFailure {
+	switch f := r.Failure; {
+	case !f.OnlyCheck, r.Instance:
 		return ""
 	case f.Fatal:
 		return api.CheckPersistent
@@ -364,6 +395,16 @@ func (g *Group) firstFailure(node string, meets func(api.Failure) bool) *api.Fai
 		}
 	}
 	return nil
+}
+
+// Configures reports whether the resource of a failure is still in the group's line, in the same role, and returns its
+// failure_timeout.
+func (g *Group) Configures(f api.Failure) (timeout time.Duration, ok bool) {
+	if f.Instance {
+		return config.DefaultFailureTimeout, slices.Contains(g.Spec.Everywhere, f.Resource)
+	}
+	res, ok := g.Resource(f.Resource)
+	return res.FailureTimeout, ok
 }
 
 // FailureOf returns the failures of a resource on a node, or the zero value.

@@ -95,6 +95,7 @@ func (rep *Reporter) checkStatuses(cfg *config.Cluster) []api.CheckStatus {
 				st.Reason = r.Reason
 				st.Output = r.Output
 				st.Since = r.Since
+				st.Instance = r.Instance
 				if r.OK {
 					st.State = api.CheckOK
 				}

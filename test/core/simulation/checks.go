@@ -34,6 +34,8 @@ func (c *command) check() error {
 	}
 	err := c.options(func(key, value string) (err error) {
 		switch key {
+		case "everywhere":
+			s.Everywhere = value
 		case "interval":
 			s.Interval, err = time.ParseDuration(value)
 		case "replica":
@@ -115,6 +117,12 @@ func (n *node) checkLater(check string, after time.Duration) {
 		}
 		if was, known := d.checkResults[check]; !known || was != ev.OK {
 			d.checkResults[check] = ev.OK
+			if def, _ := n.activeConfig().ServiceCheck(check); def.Everywhere != "" && !ev.OK {
+				ev.Instance = api.InstanceUnhealthy
+				ev.Failure = api.FailureReport{
+					Number: int64(n.w.now), Resource: check, Action: api.Monitor, OnlyCheck: true, Reason: ev.Reason, Output: ev.Output,
+				}
+			}
 			n.deliver(ev)
 		}
 	}})

@@ -27,6 +27,7 @@ import (
 //	        [local_data: a database such as mysqld does not get shared_data]
 //	        [units: their own timeouts apply, so a slow-start or slow-stop may exceed start and stop]
 //	        [preference=WEIGHT] [needs=CHECK[:WEIGHT|:strict],…] [apart=GROUP[:WEIGHT],…] [after=GROUP,…]
+//	        [everywhere=CHECK,… of needs]
 //	        [hooks[=D that each takes; beyond 30s they fail]]
 //	        with a resource primary::UNIT: [replication=synchronous|strict|asynchronous] [volatile: a replica that restarts
 //	        loses what it has not applied] [separate: each server begins with its own database, not with a copy]
@@ -35,7 +36,7 @@ import (
 //	        [unsupplied: Haven cannot supply the handler that the file lacks]
 //	                                        DRBD with data and clients, for a later group with drbddisk::NAME
 //	director NAME "VIRTUAL SERVER…"         ADDRESS:PORT each, servers also without the port; no servers: it is removed
-//	check NAME [nodes=… interval=D timeout=D replica=GROUP]   of a service that runs on all nodes, see needs
+//	check NAME [nodes=… interval=D timeout=D replica=GROUP everywhere=UNIT]   of a service on all nodes, see needs
 //	ungroup NAME   addnode NODE [witness|learner]   removenode NODE   unfence DEVICE
 //	alter [two_node=…] [boot_alone=…] [fence_delay=D] [watchdog=off|required|automatic[,TIMEOUT[,STOP_TIME]]]
 //	timing [profile=…] [keepalive=D deadtime=D warntime=D initdead=D]

@@ -171,6 +171,8 @@ func (c *command) group() error {
 			g.After = strings.Split(value, ",")
 		case "apart":
 			g.Apart, err = parseApart(value)
+		case "everywhere":
+			g.Everywhere = strings.Split(value, ",")
 		case "needs":
 			g.Needs, err = parseNeeds(value)
 		default:

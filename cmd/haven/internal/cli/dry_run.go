@@ -116,8 +116,8 @@ func EvacuationWarning(before api.Status, node string, changes []api.Transition)
 }
 
 // ConfirmEffects asks for confirmation if the requests would stop or move a running resource that the command does not
-// name, if a group that is meant to run would stop and stay down, if tables would be emptied, or if a silent node would be
-// fenced. It fails if the cluster would refuse one of the requests.
+// name, if a group that is meant to run would stop and stay down, if tables would be emptied, if a silent node would be
+// fenced, or if a standby would move a group to a node with a known risk. It fails if the cluster would refuse one of the requests.
 func (env *Env) ConfirmEffects(ctx context.Context, w *WaitFlags, f ForceFlags, before api.Status, named bystander.Named,
 	requests ...api.Request) error {
 	evicts := slices.ContainsFunc(requests, func(req api.Request) bool { return req.Verb == api.RequestBan || req.Verb == api.RequestStandby })
@@ -131,7 +131,7 @@ func (env *Env) ConfirmEffects(ctx context.Context, w *WaitFlags, f ForceFlags, 
 	}
 	text := bystander.Warning(bystander.Find(before, changes, named))
 	if evicts {
-		text = cmp.Or(outageWarning(changes), text)
+		text = standbyRisks(before, changes, requests) + cmp.Or(outageWarning(changes), text)
 	} else {
 		text = keptDownWarning(changes, requests) + text
 	}

@@ -11,9 +11,10 @@ const standbyHelp = `Moves all groups off a node, and keeps them off until you r
 rebooted. Without a name, the command acts on this node.
 
 If a group would be left without a node, the command lists all groups that would
-stop, and asks for confirmation. It refuses to move a group away from the only
-up-to-date replica of its data, unless you give --force. Starting from an
-outdated replica loses the newer writes.
+stop, and asks for confirmation. It also asks if the status warns of the node
+that would get a group. It refuses to move a group away from the only up-to-date
+replica of its data, unless you give --force. Starting from an outdated replica
+loses the newer writes.
 
 "haven node standby --or COMMAND" is for a script that used to stop keepalived
 or Heartbeat. It puts this node in standby until it reboots, without waiting or

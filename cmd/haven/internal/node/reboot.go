@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -201,13 +200,11 @@ func clusterObstacle(report control.Report) string {
 	return report.RebootObstacle()
 }
 
-// takeoverRisk returns a warning about the node that would get a group of this node, or "". The risk would not prevent
-// a failover, but a reboot can wait, and an operator can acknowledge the warning.
+// takeoverRisk returns the first cli.TakeoverRisk of this node's groups, or "".
 func takeoverRisk(report control.Report) string {
 	for _, g := range report.Groups {
-		if risks := report.Health.UnacknowledgedRisks(g); g.Owner == report.Node && len(risks) > 0 {
-			return fmt.Sprintf("%s would move to %s, but %s (correct that, or acknowledge it: haven problem ack %s --reason TEXT)",
-				g.Name, g.Takeover, risks[0].Headline, phrase.Shell(risks[0].Key().Words()...))
+		if risk := cli.TakeoverRisk(report.Health, g); risk != "" && g.Owner == report.Node {
+			return risk
 		}
 	}
 	return ""

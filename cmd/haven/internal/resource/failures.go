@@ -40,7 +40,9 @@ func selectResources(s api.Status, words []string) ([]selection, error) {
 	for _, word := range words {
 		g, resource, err := cli.FindGroup(s, word)
 		name, isNode := strings.CutPrefix(word, "node=")
-		switch {
+		switch instances := selectInstances(s, word); {
+		case err != nil && len(instances) > 0:
+			selected = append(selected, instances...)
 		case err == nil:
 			selected = append(selected, selection{group: g, resource: resource})
 		case word == "force":
@@ -64,6 +66,18 @@ func selectResources(s api.Status, words []string) ([]selection, error) {
 		selected[i].node = node
 	}
 	return selected, nil
+}
+
+// selectInstances selects a service that runs on all nodes: in one group for GROUP/RESOURCE, and otherwise in all of them.
+func selectInstances(s api.Status, word string) (selected []selection) {
+	for _, clone := range cli.Clones(s) {
+		for _, g := range s.Groups {
+			if clone.IsPartOf(g) && (word == clone.Name || word == g.Name+"/"+clone.Name) {
+				selected = append(selected, selection{group: g, resource: clone.Name})
+			}
+		}
+	}
+	return selected
 }
 
 func cleanupCommand(env *cli.Env) *cobra.Command {
