@@ -140,6 +140,9 @@ const (
 	// readOnlyCommand is recommended by the status, but changes nothing.
 	readOnlyCommand = "haven database db"
 
+	// displayStep precedes the advice for a server with surplus transactions, and only prints them.
+	displayStep = "to see these transactions"
+
 	volatileTables     = "database-volatile-tables"
 	acknowledgeCommand = "haven problem ack " + volatileTables + " db --reason samples"
 )
@@ -147,7 +150,10 @@ const (
 // firstFix returns the commands with which the operator responds to a problem in a node's status.
 func (h *haven) firstFix(node string, p problem.Problem) []remedy.Command {
 	if p.Code != volatileTables {
-		first, _, _ := strings.Cut(p.Fix, "\n")
+		first, rest, _ := strings.Cut(p.Fix, "\n")
+		if strings.Contains(first, displayStep) {
+			first, _, _ = strings.Cut(rest, "\n")
+		}
 		return remedy.Commands(node, p.OneLine(), first)
 	}
 	if h.acknowledged {
