@@ -25,6 +25,7 @@
 //	POST /v1/rehearsals       RehearsalRequest in, Rehearsal out
 //	POST /v1/database         DatabaseRequest in, DatabaseAnswer out: about this node's server
 //	POST /v1/files/copy       FilesRequest in, []FilesCopy out: one step of haven files copy
+//	POST /v1/instances        InstanceRequest in, InstanceResult out: one node's part of a rolling reload or restart
 //	POST /v1/drbd/volume      VolumeRequest in: one step of haven drbd create, resync or grow
 //
 // Unprivileged users have a second socket; see ReaderSocket. Like the port of the status page, it has

@@ -24,7 +24,9 @@ type FilesCopy struct {
 	Backup string `json:"backup,omitempty"` // after a copy: the tar archive on Node that has its previous files
 	// Steps are what the operator has to do on Node after the copy, such as rebuilding a derived file.
 	Steps []string `json:"steps,omitempty"`
-	Error string   `json:"error,omitempty"`
+	// Outdated names the services that run on all nodes, and that need a reload on Node after the copy.
+	Outdated []string `json:"outdated,omitempty"`
+	Error    string   `json:"error,omitempty"`
 }
 
 // CopyFiles returns the result for each node concerned.

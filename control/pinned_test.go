@@ -15,6 +15,6 @@ func TestPinned(t *testing.T) {
 		"alert-test": AlertTest{}, "alert-tested": AlertTested{},
 		"reloaded": Reloaded{}, "rotate-line": RotateEvent{}, "database-request": DatabaseRequest{}, "database-answer": DatabaseAnswer{},
 		"files-request": FilesRequest{}, "files-copy": FilesCopy{}, "rehearsal-request": RehearsalRequest{}, "rehearsal": Rehearsal{},
-		"volume-request": VolumeRequest{},
+		"volume-request": VolumeRequest{}, "instance-request": InstanceRequest{}, "instance-result": InstanceResult{},
 	})
 }

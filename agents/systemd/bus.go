@@ -36,6 +36,9 @@ type bus interface {
 	StopNow(ctx context.Context, unit string, done chan<- string) (job uint32, err error)
 	// Restart queues a restart of a unit that is running.
 	Restart(ctx context.Context, unit string) error
+	// QueueReload and QueueRestart queue a job as Start does. The restart also starts a unit that is not running.
+	QueueReload(ctx context.Context, unit string, done chan<- string) (job uint32, err error)
+	QueueRestart(ctx context.Context, unit string, done chan<- string) (job uint32, err error)
 	// Scope creates a scope for a process and queues its start. Attach adds a process to a
 	// running scope.
 	Scope(ctx context.Context, unit, description string, pid int, done chan<- string) (job uint32, err error)
@@ -77,6 +80,7 @@ type state struct {
 	TriggeredBy      []string // units whose events start this unit
 	NeedDaemonReload bool     // its files have changed since systemd has read them
 	ConditionFailed  bool     // a condition of the last start was not met, so the unit was not started
+	CanReload        bool     // the unit has a way to reload its configuration
 	StartAttempted   bool     // systemd has tried to start the unit since it was loaded
 
 	Dependencies     []string // units that start with this unit
@@ -109,6 +113,9 @@ type state struct {
 	Steps           []step    // the commands of a start that must succeed
 	StopSteps       []step    // the commands of a stop
 	HasOwnRoot      bool      // its programs may be at other paths than on the node
+
+	ReloadResult     string   // of a service's last reload, as Result
+	EnvironmentFiles []string // the files with a service's variables
 
 	MainEnded                 time.Duration // when the main process ended, on CLOCK_MONOTONIC; 0: it has not
 	StartTimeout, StopTimeout time.Duration // the unit's own, or noTimeout
@@ -362,6 +369,9 @@ func parseState(p map[string]any) state {
 	s.StartBegan = timestamp(p, "InactiveExit")
 	s.StopBegan = timestamp(p, "ActiveExit")
 	s.MainEnded = timestamp(p, "ExecMainExit")
+	s.CanReload = flag("CanReload")
+	s.ReloadResult = text("ReloadResult")
+	s.EnvironmentFiles = parseEnvironmentFiles(p)
 	s.DropIns, _ = p["DropInPaths"].([]string)
 	if job, ok := p["Job"].([]any); ok && len(job) > 0 {
 		s.Job, _ = job[0].(uint32)

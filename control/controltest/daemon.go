@@ -269,6 +269,11 @@ func (d *Daemon) CopyFiles(context.Context, control.FilesRequest) ([]control.Fil
 	return nil, missing("CopyFiles")
 }
 
+// ChangeInstances fails. A test that needs this method embeds the Daemon in a type that overrides the method.
+func (d *Daemon) ChangeInstances(context.Context, control.InstanceRequest) (control.InstanceResult, error) {
+	return control.InstanceResult{}, missing("ChangeInstances")
+}
+
 // RotateKey fails. A test that needs this method embeds the Daemon in a type that overrides the method.
 func (d *Daemon) RotateKey(context.Context, string, bool, func(string)) (control.Rotated, error) {
 	return control.Rotated{}, missing("RotateKey")

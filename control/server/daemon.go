@@ -61,6 +61,8 @@ type Daemon interface {
 	Volume(ctx context.Context, r control.VolumeRequest) (json.RawMessage, error)
 	// CopyFiles has the nodes show or carry out a copy of a group's files.
 	CopyFiles(ctx context.Context, r control.FilesRequest) ([]control.FilesCopy, error)
+	// ChangeInstances has a node reload or restart services that run on all nodes. If that takes long, the result is pending.
+	ChangeInstances(ctx context.Context, r control.InstanceRequest) (control.InstanceResult, error)
 	// RotateKey replaces the key on all machines; with force, on all that are online. It calls
 	// progress after each step, from its own goroutine.
 	RotateKey(ctx context.Context, by string, force bool, progress func(text string)) (control.Rotated, error)

@@ -85,6 +85,12 @@ func (s *Server) serveCopyFiles(w http.ResponseWriter, r *http.Request, request 
 	s.respond(w, result, err)
 }
 
+func (s *Server) serveInstances(w http.ResponseWriter, r *http.Request, request control.InstanceRequest) {
+	request.By = requester(r.Context())
+	result, err := s.daemon.ChangeInstances(r.Context(), request)
+	s.respond(w, result, err)
+}
+
 func (s *Server) serveRotateKey(w http.ResponseWriter, r *http.Request) {
 	// The rotation continues without the client: a lost ssh session should not leave two keys behind.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), wire.RotateTimeout)

@@ -95,6 +95,7 @@ func New(o Options) *Server {
 	s.mux.Handle("POST /v1/drbd/volume", withTimeout(wire.VolumeTimeout, withBody(wire.MaxBodySize, s.serveVolume)))
 	s.mux.Handle("POST /v1/rehearsals", withTimeout(wire.RehearsalTimeout, withBody(wire.MaxBodySize, s.serveRehearse)))
 	s.mux.Handle("POST /v1/files/copy", withTimeout(wire.RequestTimeout, withBody(wire.MaxBodySize, s.serveCopyFiles)))
+	s.mux.Handle("POST /v1/instances", withTimeout(wire.RequestTimeout, withBody(wire.MaxBodySize, s.serveInstances)))
 	s.mux.Handle("POST /v1/invitations", withTimeout(wire.QueryTimeout, s.serveInvite))
 	s.mux.Handle("POST /v1/leave", withTimeout(wire.RequestTimeout, s.serveLeave))
 	s.mux.HandleFunc("POST /v1/key/rotate", s.serveRotateKey)

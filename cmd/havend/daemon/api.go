@@ -7,6 +7,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/havend/internal/evidence"
 	"haven/cmd/havend/internal/files"
+	"haven/cmd/havend/internal/instances"
 	"haven/cmd/havend/internal/keys"
 	"haven/control/health"
 	"haven/internal/clock/sysclock"
@@ -21,6 +22,7 @@ type controlAPI struct {
 	*admission
 	*keys.Manager
 	*files.Service
+	*instances.Supervisor
 	*agentService
 	*evidence.Keeper
 
@@ -36,6 +38,7 @@ func (d *daemon) newControlAPI() controlAPI {
 		Manager:      d.keys,
 		Keeper:       d.evidence,
 		Service:      d.files,
+		Supervisor:   d.instances,
 		agentService: &agentService{self: d.self, view: d.view, manager: d.manager},
 		inspect:      onDemand(func() { inspectIdentity(d) }),
 	}

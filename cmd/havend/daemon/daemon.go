@@ -30,6 +30,7 @@ import (
 	"haven/cmd/havend/internal/evidence"
 	"haven/cmd/havend/internal/files"
 	"haven/cmd/havend/internal/incidents"
+	"haven/cmd/havend/internal/instances"
 	"haven/cmd/havend/internal/keys"
 	"haven/cmd/havend/internal/peers"
 	"haven/cmd/havend/internal/realtime"
@@ -106,6 +107,7 @@ type daemon struct {
 	evidence     *evidence.Keeper
 	gate         evidence.Gate
 	files        *files.Service
+	instances    *instances.Supervisor
 	problems     *problemCollector
 	report       func() control.Report // what `haven status` gets
 	metricsPort  *server.Port

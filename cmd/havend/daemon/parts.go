@@ -125,6 +125,7 @@ func (d *daemon) parts() []part {
 		{"survey", backgroundWithin(time.Second, func(ctx context.Context) { d.survey.run(ctx) })},
 		{"evidence", backgroundWithin(time.Second, d.evidence.Run)},
 		{"files", backgroundWithin(0, d.files.Watch)}, // reading a file may hang
+		{"instances", backgroundWithin(0, d.instances.Watch)},
 		{"machine", backgroundWithin(0, d.watchMachine)},
 		{"key file", poll(problemPollInterval, func() { inspectIdentity(d) })},
 		{"connections", backgroundWithin(0, d.connections.Run)},

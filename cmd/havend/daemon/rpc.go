@@ -21,6 +21,7 @@ func (d *daemon) newEndpoint(node string) *rpc.Endpoint {
 			peers.MethodFacts:       d.survey.handleFacts,
 			peers.MethodFiles:       d.files.HandleQuery,
 			peers.MethodCopyFiles:   d.files.HandleCopy,
+			peers.MethodInstances:   d.instances.HandleInstances,
 			peers.MethodInspect:     d.vetter.HandleInspect,
 			peers.MethodTry:         d.vetter.HandleTry,
 			peers.MethodRehearse:    d.evidence.HandleRehearse,

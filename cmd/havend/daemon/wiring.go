@@ -174,6 +174,7 @@ func (d *daemon) makeServices() {
 		Deliver:      d.inbox.put,
 		Report:       d.problems.setter("rehearsals"),
 	})
+	d.instances = d.newInstances()
 	d.files = files.New(files.Options{
 		Node:      d.self.node,
 		StateDir:  d.settings.StateDir,
@@ -183,6 +184,7 @@ func (d *daemon) makeServices() {
 		Report:    d.problems.setter("files"),
 		Record:    d.reporter.journal.Append,
 		Rehearsed: d.evidence.Usage,
+		Replaced:  d.instances.FilesReplaced,
 	})
 	d.vetter = &vet.Vetter{
 		Node:    d.self.node,

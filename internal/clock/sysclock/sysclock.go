@@ -24,6 +24,9 @@ func Now() clock.Instant {
 	}
 }
 
+// Monotonic reads CLOCK_MONOTONIC, on which systemd gives the times of its units.
+func Monotonic() time.Duration { return readClock(unix.CLOCK_MONOTONIC) }
+
 func readClock(id int32) time.Duration {
 	var ts unix.Timespec
 	// unix.ClockGettime tells the scheduler that the call may block, which wakes another thread.

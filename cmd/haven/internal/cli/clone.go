@@ -47,6 +47,16 @@ func (c Clone) IsPartOf(g api.GroupStatus) bool {
 	return g.NeedsCheck(c.Name)
 }
 
+// Groups returns the names of the groups whose lines name the clone.
+func (c Clone) Groups(s api.Status) (names []string) {
+	for _, g := range s.Groups {
+		if c.IsPartOf(g) {
+			names = append(names, g.Name)
+		}
+	}
+	return names
+}
+
 // Nodes returns the nodes on which the clone's check has that state.
 func (c Clone) Nodes(state api.CheckState) (nodes []string) {
 	for _, check := range c.Checks {
@@ -85,6 +95,6 @@ func (c Clone) String() string { return "clone " + c.Name + " is " + c.Summary()
 // notAGroup returns the error of a command for groups that was given a clone.
 func (c Clone) notAGroup() error {
 	return Errorf(api.CodeUsage, "%s, and this command applies only to groups: Haven keeps the unit %s running on every node\n"+
-		"    fix: to restart the unit, run this on one node after the other: systemctl restart %[2]s; "+
-		"to make Haven stop managing the unit: haven resource delete %s", c, phrase.Shell(c.Unit), phrase.Shell(c.Name))
+		"    fix: to restart the unit on one node after the other: haven resource restart %s; "+
+		"to make Haven stop managing the unit: haven resource delete %[3]s", c, c.Unit, phrase.Shell(c.Name))
 }

@@ -26,6 +26,9 @@ func (f *ConfirmFlags) AddTo(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
+// AsConfirmFlags returns the flags for a question that --yes answers.
+func (f ForceFlags) AsConfirmFlags() *ConfirmFlags { return &ConfirmFlags{Yes: f.yes} }
+
 // Confirm prints text and has the operator type word. Without a terminal it returns an error that
 // suggests --yes.
 func (env *Env) Confirm(ctx context.Context, f *ConfirmFlags, word, text string) error {

@@ -142,11 +142,15 @@ func CheckNode(s api.Status, name string) error {
 	return Errorf(api.CodeNoSuch, "there is no node %s: choose from %s", name, strings.Join(names, ", "))
 }
 
-// FilterGroups restricts the report to the named groups, if any.
+// FilterGroups restricts the report to the named groups, if any. A clone stands for the groups that have it.
 func FilterGroups(r control.Report, words []string) (control.Report, error) {
 	var groups []string
 	for _, word := range words {
 		g, _, err := FindGroup(r.Status, word)
+		if clone, isClone := FindClone(r.Status, word); isClone && err != nil {
+			groups = append(groups, clone.Groups(r.Status)...)
+			continue
+		}
 		if err != nil {
 			return r, err
 		}

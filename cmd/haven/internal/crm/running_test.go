@@ -95,5 +95,5 @@ func TestClonesAreShown(t *testing.T) {
 		{Name: "haproxy", Node: "n2", State: api.CheckOK, Everywhere: "haproxy"},
 		{Name: "gateway", Node: "n1", State: api.CheckOK},
 	}
-	clitest.Golden(t, "clones", clitest.NewFixture(t, s).Show(t, "status", "resource list", "resource restart haproxy-clone"))
+	clitest.Golden(t, "clones", clitest.NewFixture(t, s).Show(t, "status", "resource list", "resource stop haproxy-clone"))
 }

@@ -70,7 +70,7 @@ func (c *copier) run(ctx context.Context, status api.Status, word string) error 
 	if c.dryRun {
 		c.env.PrintText("%s\n", cli.DryRunText)
 	} else if len(request.Plans) > 0 {
-		if err := c.apply(ctx, request, g.Owner, copies); err != nil {
+		if err := c.apply(ctx, request, g, copies); err != nil {
 			return err
 		}
 	}
@@ -83,6 +83,9 @@ func (c *copier) run(ctx context.Context, status api.Status, word string) error 
 			failures = append(failures, "cannot copy to "+result.Node+": "+result.Error)
 		}
 	}
+	if err := c.offerReload(ctx, copies); err != nil {
+		failures = append(failures, err.Error())
+	}
 	if len(failures) > 0 {
 		return cli.Errorf(api.CodeError, "%s", strings.Join(failures, "\n"))
 	}
@@ -90,8 +93,8 @@ func (c *copier) run(ctx context.Context, status api.Status, word string) error 
 	return nil
 }
 
-// apply asks for confirmation, has the plans carried out, and updates copies with the results. owner runs the group.
-func (c *copier) apply(ctx context.Context, request control.FilesRequest, owner string, copies []control.FilesCopy) error {
+// apply asks for confirmation, has the plans carried out, and updates copies with the results.
+func (c *copier) apply(ctx context.Context, request control.FilesRequest, g api.GroupStatus, copies []control.FilesCopy) error {
 	nodes := phrase.And(slices.Sorted(maps.Keys(request.Plans)))
 	if err := c.env.Confirm(ctx, &c.confirm, "yes", "This makes these files on "+nodes+" the same as on "+c.from+"."); err != nil {
 		return err
@@ -100,13 +103,17 @@ func (c *copier) apply(ctx context.Context, request control.FilesRequest, owner 
 	for _, done := range results {
 		i := slices.IndexFunc(copies, func(planned control.FilesCopy) bool { return planned.Node == done.Node })
 		copies[i].Backup = done.Backup
+		copies[i].Outdated = done.Outdated
 		copies[i].Error = done.Error
 		if done.Error != "" {
 			continue
 		}
 		c.env.PrintText("copied to %s; to get the previous files back, run there: tar xpf %s -C /\n", done.Node, done.Backup)
+		if !g.HasServices {
+			continue
+		}
 		next := "to test the new files: haven rehearse " + phrase.Shell(request.Group)
-		if done.Node == owner {
+		if done.Node == g.Owner {
 			next = request.Group + " is running on that node, so reload its services"
 		}
 		c.env.PrintText("%s (if a unit has changed, first run systemctl daemon-reload on %s)\n", next, done.Node)

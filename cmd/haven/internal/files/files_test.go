@@ -28,7 +28,9 @@ func (differing) CopyFiles(_ context.Context, r control.FilesRequest) ([]control
 }
 
 func TestCopy(t *testing.T) {
-	x := clitest.NewFixture(t, clitest.Office())
+	s := clitest.Office()
+	clitest.Group(&s, "web").HasServices = true
+	x := clitest.NewFixture(t, s)
 	x.Socket = controltest.Serve(t, differing{x.Daemon}, x.Journal)
 	clitest.Golden(t, "files", x.Show(t, "files copy web", "files copy web --from n1 --dry-run", "files copy web --from n1",
 		"files copy web --from n1 --yes", "--json files copy web --from n1 --yes", "files copy web --from n3 --yes",

@@ -4,7 +4,13 @@ package files
 
 const copyHelp = `Shows how the files of a group differ between its nodes, asks for confirmation,
 and makes the files on the other nodes the same as on NODE. Files that NODE does
-not have are removed. No service is reloaded.
+not have are removed.
+
+If the group has services that run on all nodes, the command then offers to
+reload them, as "haven resource restart --reload" does. --yes accepts that too.
+A service that needs a restart gets one only on the nodes whose files have
+changed. Until the reload, the status does not call those nodes ready. No other
+service is reloaded.
 
 The files of a group are the configuration files, certificates and directories
 that its services use, and those that you list in haven.toml. An entry that

@@ -14,7 +14,19 @@ const stopHelp = `Stops a group, and waits until it has stopped. The group stays
 across reboots, until you run "haven resource start".`
 
 const restartHelp = `Stops a group, and starts it again on the same node. To restart a replicated
-database with new settings, use "haven database restart" instead.`
+database with new settings, use "haven database restart" instead.
+
+A service that runs on all nodes is restarted on one node at a time, and last on
+the node that has its clients. With --reload, a unit that can reload is reloaded
+instead, and the name of a group stands for all such services in its line.
+
+* The checks of these services in the group must then pass for three seconds.
+  The command waits a minute for that after a restart, 15 seconds after a reload,
+  or as long as --timeout says. It stops at the first node that fails.
+* For the time of a restart, a group that has only addresses moves to another
+  node. A group with other resources stays, and its clients may notice.
+* A node that is offline or in maintenance is left out, and the exit code is then
+  1. If no standby can go first, the command asks for confirmation.`
 
 const moveHelp = `Stops a group, and starts it on NODE, or on any other node if you name none. The
 group then prefers that node until you run "haven resource clear", or until it

@@ -36,6 +36,10 @@ func locateCommand(env *cli.Env) *cobra.Command {
 			code := api.CodeOK
 			for _, word := range words {
 				g, resource, err := cli.FindGroup(report.Status, word)
+				if clone, isClone := cli.FindClone(report.Status, word); isClone && err != nil {
+					code = cmp.Or(code, locateClone(env, report.Status, clone))
+					continue
+				}
 				if err != nil {
 					return err
 				}
@@ -58,6 +62,31 @@ func locateCommand(env *cli.Env) *cobra.Command {
 			return nil
 		}),
 	}
+}
+
+// locateClone prints a line for each node on which a clone works, and returns the exit code.
+func locateClone(env *cli.Env, s api.Status, c cli.Clone) api.Code {
+	l := Location{Resource: c.Name}
+	if groups := c.Groups(s); len(groups) > 0 {
+		l.Group = groups[0]
+	}
+	nodes := c.Nodes(api.CheckOK)
+	switch {
+	case !s.Quorum, len(nodes)+len(c.Nodes(api.CheckFailed)) == 0:
+		l.State = string(api.GroupUnknown)
+		env.PrintResult(l, "the state of %s is unknown on %s: %s\n", c.Name, s.Node, explainUnknownState(s))
+		return api.CodeNoQuorum
+	case len(nodes) == 0:
+		l.State = string(api.ResourceFailed)
+		env.PrintResult(l, "%s is not running (%s)\n", c.Name, l.State)
+		return api.CodeNotRunning
+	}
+	l.State = string(api.ResourceRunning)
+	for _, node := range nodes {
+		l.Node = node
+		env.PrintResult(l, "%s is running on: %s\n", c.Name, node)
+	}
+	return api.CodeOK
 }
 
 // explainUnknownState explains why this node does not know a group's state.

@@ -74,9 +74,10 @@ var requestHelp = map[api.Verb]string{
 }
 
 var examples = map[api.Verb]string{
-	api.RequestStart:   "  haven resource start web",
-	api.RequestStop:    "  haven resource stop web          # undo: haven resource start web",
-	api.RequestRestart: "  haven resource restart web",
+	api.RequestStart: "  haven resource start web",
+	api.RequestStop:  "  haven resource stop web          # undo: haven resource start web",
+	api.RequestRestart: "  haven resource restart web\n" +
+		"  haven resource restart --reload nginx    # a service that runs on all nodes",
 	api.RequestMove: "  haven resource move web n2       # undo: haven resource clear web\n" +
 		"  haven resource move web          # to the best other node\n" +
 		"  haven resource move web n2 10m   # and back after 10 minutes; also PT10M",
@@ -90,7 +91,8 @@ var examples = map[api.Verb]string{
 func groupRequestCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Command {
 	var w cli.WaitFlags
 	var force cli.ForceFlags
-	return force.AddTo(verb, w.AddTo(&cobra.Command{
+	rolling := rollingRestart{env: env, wait: &w, force: &force}
+	cmd := force.AddTo(verb, w.AddTo(&cobra.Command{
 		Use:               use,
 		Short:             short,
 		Long:              requestHelp[verb],
@@ -98,6 +100,9 @@ func groupRequestCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.
 		Args:              cli.MinArgs(1, "which group?"),
 		ValidArgsFunction: env.CompleteGroups(false),
 		RunE: env.WithStatus(func(cmd *cobra.Command, words []string, report control.Report) error {
+			if verb == api.RequestRestart && rolling.isMeant(report.Status, words) {
+				return rolling.run(cmd.Context(), report.Status, words)
+			}
 			if verb == api.RequestStop || verb == api.RequestRestart {
 				if err := checkEarlierMembers(report.Status, verb, words); err != nil {
 					return err
@@ -119,6 +124,10 @@ func groupRequestCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.
 			return env.SendRequests(cmd.Context(), env.Dial(), &w, report.Status, requests...)
 		}),
 	}))
+	if verb == api.RequestRestart {
+		rolling.addTo(cmd)
+	}
+	return cmd
 }
 
 // checkEarlierMembers refuses to stop or restart a resource unless the earlier members of its group are named too. In

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -40,7 +41,7 @@ func ListCommand(env *cli.Env) *cobra.Command {
 				rows = append(rows, groupRow(env, g))
 			}
 			for _, c := range cli.Clones(report.Status) {
-				if len(words) == 0 {
+				if len(words) == 0 || slices.Contains(words, c.Name) {
 					rows = append(rows, cloneRow(env, report.Status, c))
 				}
 			}

@@ -106,6 +106,11 @@ func (s *Service) copyHere(ctx context.Context, r control.FilesRequest) (control
 	if err := plan.Apply(); err != nil {
 		return result, err
 	}
+	var paths []string
+	for _, d := range plan.Differences {
+		paths = append(paths, d.Path)
+	}
+	result.Outdated = s.opts.Replaced(r.Group, paths)
 	s.opts.Log.Info("copied a group's files to this node", "group", r.Group, "from", r.From, "by", r.By,
 		"files", len(plan.Differences), "previous", result.Backup)
 	s.opts.Record(api.Notice{

@@ -39,6 +39,8 @@ type Options struct {
 	Record   func(api.Notice) // adds to this node's history
 	// Rehearsed returns what a group has used in its newest rehearsal on this node.
 	Rehearsed func(group string) servicefiles.Usage
+	// Replaced is told which files of a group a copy has changed, and returns the services that keep running with the old ones.
+	Replaced func(group string, paths []string) (services []string)
 }
 
 // Service is the part of a daemon that handles the groups' files. It is safe for concurrent use.

@@ -45,7 +45,8 @@ func newStandby(t *testing.T) *standby {
 	owner := New(Options{Node: "n1", View: v})
 	x.Service = New(Options{
 		Node: "n2", StateDir: t.TempDir(), Log: slog.New(slog.DiscardHandler), View: v, Record: func(api.Notice) {},
-		Report: func(found ...problem.Problem) { x.reported = found },
+		Replaced: func(string, []string) []string { return nil },
+		Report:   func(found ...problem.Problem) { x.reported = found },
 		Call: func(ctx context.Context, _, _, arg string) (rpc.Reply, error) {
 			reply := owner.HandleQuery(ctx, rpc.Request{From: "n2", Arg: arg})
 			x.replies = append(x.replies, reply.Text)

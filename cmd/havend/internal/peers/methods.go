@@ -18,6 +18,9 @@ const (
 	// MethodCopyFiles has the node fetch a group's files. The argument is a control.FilesRequest as JSON, and on success
 	// the reply's text a control.FilesCopy.
 	MethodCopyFiles = "copy-files"
+	// MethodInstances has the node reload or restart services that run on all nodes. The argument is a
+	// control.InstanceRequest as JSON, and on success the reply's text a control.InstanceResult.
+	MethodInstances = "instances"
 	// MethodInspect asks what the node is missing for a new configuration. The argument is a vet.Inspection as
 	// JSON, and the reply's text its vet.Findings.
 	MethodInspect = "inspect"
