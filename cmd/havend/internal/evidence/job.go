@@ -212,6 +212,7 @@ func (k *Keeper) try(ctx context.Context, was entry) (trial, rehearsal.Footprint
 		c.owner, err = k.askOwner(ctx, was.definition, owner)
 	}
 	t.Outcome = c.judge()
+	was.judgeRegression(&t, was.stamp(k.systemStamp, was.Footprint))
 	lacksControl := c.owner.Verdict == control.RehearsalUnproven && c.owner.Failure == nil
 	if lacksControl && was.Trial.Outcome.Verdict == control.RehearsalFailed && t.Outcome.Verdict != control.RehearsalFailed {
 		err = errors.New(t.Outcome.Reason) // a control without a result is no sign of a repair

@@ -290,16 +290,51 @@ func TestWhatFailsOnTheOwnerTooIsNoWarning(t *testing.T) {
 	})
 }
 
+func (p *pair) breakAllNodes() {
+	for _, n := range p.nodes() {
+		n.set(func(m *machine) { m.broken = true; m.files = "edited" })
+	}
+}
+
+func TestWhatUsedToPassAndFailsOnAllNodesIsAWarning(t *testing.T) {
+	withPair(t, nil, func(p *pair) {
+		p.after(time.Minute, api.EvidenceRehearsed, 1)
+		p.breakAllNodes()
+		if got := p.after(20*time.Second, api.EvidenceFailed, 2).problems[0]; !strings.Contains(got.Fix, "on all nodes") {
+			t.Errorf("the problem is %v", got)
+		}
+		p.restart(p.n2, "second boot")
+		p.after(time.Hour, api.EvidenceFailed, -1)
+		p.n2.set(func(m *machine) { m.broken = false; m.files = "repaired" })
+		p.after(20*time.Second, api.EvidenceRehearsed, -1)
+	})
+}
+
+// A real start shows that the service only needs something that the sandbox lacks.
 func TestServiceThatGainsADependency(t *testing.T) {
 	withPair(t, nil, func(p *pair) {
 		p.after(time.Minute, api.EvidenceRehearsed, 1)
-		for _, n := range p.nodes() {
-			n.set(func(m *machine) { m.broken = true; m.files = "edited" })
-		}
-		if e := p.after(20*time.Second, api.EvidencePartial, 2).evidence; e.Partial != "app exits, as on n1" {
+		p.breakAllNodes()
+		p.after(20*time.Second, api.EvidenceFailed, 2)
+		p.moveTo(p.n2)
+		p.moveTo(p.n1)
+		p.after(time.Minute, api.EvidenceRan, -1)
+		p.n2.set(func(m *machine) { m.files = "upgraded" })
+		if e := p.after(time.Minute, api.EvidencePartial, -1).evidence; e.Partial != "app exits, as on n1" {
 			t.Errorf("the evidence is %+v", e)
 		}
 	})
+}
+
+func TestRegressionInAPartialRehearsal(t *testing.T) {
+	worker := api.RehearsalFailure{Resource: "worker", Network: api.NetworkTried}
+	r := record{Trial: trial{Outcome: control.Rehearsal{Partial: true, Failures: []api.RehearsalFailure{worker}}}}
+	for network, counts := range map[api.NetworkUse]bool{api.NetworkUntried: true, api.NetworkTried: false} {
+		found := r.findRegression(control.Rehearsal{Failures: []api.RehearsalFailure{worker, {Resource: "nginx", Network: network}}})
+		if (found != nil) != counts || found != nil && found.Resource != "nginx" {
+			t.Errorf("with the network %q, the regression is %+v", network, found)
+		}
+	}
 }
 
 func TestNoVerdictWithoutTheOwner(t *testing.T) {

@@ -14,8 +14,9 @@ import (
 
 var rehearsalFailed = problem.Declare("rehearsal-failed", problem.Kind{
 	Meaning: "In a rehearsal, a group has failed to start, to pass its health checks or to stop. A rehearsal is a trial start " +
-		"in a sandbox on a standby, so a real failover to that node may fail too.",
-	Advice:            "Correct the cause on the standby. Then run `haven rehearse GROUP`.",
+		"in a sandbox on a standby, so a real failover to that node may fail too. A failure that the owner's sandbox shares " +
+		"counts only if the service has passed before.",
+	Advice:            "Correct the cause on the standby, or on all nodes if `haven status` says so. Then run `haven rehearse GROUP`.",
 	EndangersFailover: true,
 })
 
@@ -40,6 +41,8 @@ type record struct {
 	Ran       mark                `json:"ran"`       // Stamp is that of the last real start, At the end of that run
 	Trial     trial               `json:"trial"`     // the newest rehearsal
 	Footprint rehearsal.Footprint `json:"footprint"` // of the newest rehearsal that had a sandbox
+	// Sound is the newest rehearsal before Trial that has found no fault of this node; see regression.go.
+	Sound control.Rehearsal `json:"sound,omitzero"`
 }
 
 // mark is the time of a run or a rehearsal, and the stamp of the files with which that took place.
@@ -57,6 +60,8 @@ type trial struct {
 	Outcome control.Rehearsal `json:"outcome"`
 	Repeats int               `json:"repeats"`         // counts the preceding trials with the same verdict and stamp
 	Fault   string            `json:"fault,omitempty"` // identifies the fault of a failed rehearsal; see faultOf
+	// FailsOnOwner means that the rehearsal has failed only because it used to pass.
+	FailsOnOwner bool `json:"fails_on_owner,omitempty"`
 }
 
 // isUnjudged reports whether the group has failed on the owner, as a control. That says nothing about the node as a standby.
@@ -75,6 +80,7 @@ func (r *record) add(t trial) {
 	if t.Repeats > 0 && t.Stamp != "" && extentOf(t.Outcome) == extentOf(r.Trial.Outcome) {
 		t.Fault = r.Trial.Fault // no file has changed, so which ones were read is a matter of timing
 	}
+	r.Sound = r.lastSound()
 	r.Trial = t
 }
 
@@ -102,6 +108,7 @@ func (r *record) started(m mark) {
 	r.Ran = m
 	if r.Trial.Outcome.Verdict == control.RehearsalFailed {
 		r.Trial = trial{}
+		r.Sound = control.Rehearsal{}
 	}
 }
 
@@ -194,6 +201,11 @@ func problemOf(t trial, differsFrom string) problem.Problem {
 	}
 	if r.Reason != "" {
 		p.Cause += "\n" + r.Reason
+	}
+	if t.FailsOnOwner {
+		p.Fix = "correct the cause on all nodes, then: haven rehearse " + phrase.Shell(r.Group) + "\n" +
+			"if the service now needs what a sandbox lacks, such as another machine, let it really start: " +
+			"haven resource move " + phrase.Shell(r.Group, r.Node)
 	}
 	if differsFrom != "" {
 		p.Fix = "its files differ from those on " + differsFrom + ": haven files copy " + phrase.Shell(r.Group, "--from", differsFrom) + " --dry-run\n" +
