@@ -38,10 +38,12 @@ type Metrics struct {
 	checksLate prometheus.Histogram
 	operations *prometheus.HistogramVec
 	moves      *prometheus.CounterVec
+	failovers  *prometheus.CounterVec
 	repairs    *prometheus.CounterVec
 
 	mu      sync.Mutex
 	running map[uint64]runningOperation
+	owners  map[string]string // the newest owner of each group
 }
 
 type runningOperation struct {
@@ -58,6 +60,7 @@ func New(s Source) *Metrics {
 	m := &Metrics{
 		registry: prometheus.NewRegistry(),
 		running:  map[uint64]runningOperation{},
+		owners:   map[string]string{},
 		late: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "haven_loop_lateness_seconds",
 			Help:    "Scheduling latency of the daemon's event loop.",
@@ -77,6 +80,10 @@ func New(s Source) *Metrics {
 			Name: "haven_group_moves_total",
 			Help: "Switchovers and failovers of a group since this daemon started.",
 		}, []string{"group"}),
+		failovers: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "haven_group_failovers_total",
+			Help: "Moves of a group that a fault has caused, since this daemon started.",
+		}, []string{"group"}),
 		repairs: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "haven_director_repairs_total",
 			Help: "External changes to the IPVS table that were reverted since this daemon started.",
@@ -84,7 +91,7 @@ func New(s Source) *Metrics {
 	}
 	// The default figures of the heap include garbage, which hides a leak.
 	liveHeap := collectors.WithGoCollectorRuntimeMetrics(collectors.GoRuntimeMetricsRule{Matcher: regexp.MustCompile(`^/gc/heap/live:bytes$`)})
-	m.registry.MustRegister(m.late, m.checksLate, m.operations, m.moves, m.repairs, &collector{s, m.moves},
+	m.registry.MustRegister(m.late, m.checksLate, m.operations, m.moves, m.failovers, m.repairs, &collector{s, m.moves},
 		collectors.NewGoCollector(liveHeap), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
@@ -123,8 +130,12 @@ func (m *Metrics) ObserveNotice(n api.Notice) {
 	if n.Kind != api.NoticeForget {
 		return
 	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	for group := range n.Groups() {
 		m.moves.DeleteLabelValues(group)
+		m.failovers.DeleteLabelValues(group)
+		delete(m.owners, group)
 	}
 }
 

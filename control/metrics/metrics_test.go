@@ -88,6 +88,7 @@ func filled() *Metrics {
 	m.ObserveLateness(3 * time.Millisecond)
 	m.ProbeBegan(7 * time.Millisecond)
 	m.CountMove("web")
+	m.ObserveStatus(&api.Status{Groups: []api.GroupStatus{{Name: "web", Owner: "n1"}}})
 	m.CountRepair("www")
 	m.OperationStarted(protocol.Operation{ID: 1, Resource: config.Resource{Agent: "IPaddr2"}})
 	m.OperationFinished(protocol.Result{ID: 1, Action: api.Start, Outcome: api.Running})

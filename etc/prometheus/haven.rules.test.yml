@@ -156,12 +156,43 @@ tests:
           - {labels: '{alertname="HavenLinkLossy", link="0", peer="n2"}', value: 1}
           - {labels: '{alertname="HavenLinkDown", link="1", peer="n2"}', value: 1}
 
-  # Both nodes count each move. One move is reported; three in an hour are too many.
+  - name: a reboot of the peer is no packet loss
+    interval: 15s
+    input_series:
+      - {series: 'haven_link_up{cluster="office",instance="n1",link="0",peer="n2"}', values: 1x19 0x3 1x80}
+      - {series: 'haven_link_probes_total{cluster="office",instance="n1",link="0",peer="n2"}', values: 0+15x104}
+      - {series: 'haven_link_probes_lost_total{cluster="office",instance="n1",link="0",peer="n2"}', values: 0x19 15+15x3 60x80}
+    promql_expr_test:
+      - expr: max_over_time(ALERTS{alertstate="firing"}[25m])
+        eval_time: 25m
+        exp_samples: []
+
+  - name: a rolling reboot and one failover are no flapping
+    interval: 1m
+    input_series:
+      - {series: 'haven_group_moves_total{cluster="office",instance="n1",group="web"}', values: 0x9 1x9 2x9 3x60}
+      - {series: 'haven_group_failovers_total{cluster="office",instance="n1",group="web"}', values: 0x29 1x60}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 50m
+        exp_samples: []
+
+  # Both nodes count each move. One move is reported; three failovers in an hour are too many.
   - name: a flapping group
     interval: 1m
     input_series:
       - {series: 'haven_group_moves_total{cluster="office",instance="n1",group="web"}', values: 0x9 1x9 2x9 3x60}
       - {series: 'haven_group_moves_total{cluster="office",instance="n2",group="web"}', values: 0x9 1x9 2x9 3x60}
+      - {series: 'haven_group_failovers_total{cluster="office",instance="n1",group="web"}', values: 0x9 1x9 2x9 3x60}
+      - {series: 'haven_group_failovers_total{cluster="office",instance="n2",group="web"}', values: 0x9 1x9 2x9 3x60}
+    alert_rule_test:
+      - alertname: HavenGroupFlapping
+        eval_time: 50m
+        exp_alerts:
+          - exp_labels: {cluster: office, group: web, severity: warning}
+            exp_annotations:
+              summary: Group web of cluster office has failed over 3 times within an hour.
+              fix: Run haven history web to see why. To suspend failover meanwhile, run haven resource maintenance web
     promql_expr_test:
       - expr: sum by (alertname, group) (ALERTS{alertstate="firing"})
         eval_time: 15m

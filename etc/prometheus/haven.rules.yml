@@ -133,11 +133,12 @@ groups:
           summary: "Link {{ $labels.link }} from {{ $labels.instance }} to {{ $labels.peer }} is down. Heartbeats use the other links."
           fix: "Run haven link on {{ $labels.instance }}, then check the link's cable, switch and firewall."
 
+      # A reboot of the peer loses probes too, so the loss must last longer than the window.
       - alert: HavenLinkLossy
         expr: |
-          increase(haven_link_probes_lost_total[10m]) / increase(haven_link_probes_total[10m]) > 0.01
+          increase(haven_link_probes_lost_total[5m]) / increase(haven_link_probes_total[5m]) > 0.01
           and haven_link_up == 1
-        for: 5m
+        for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Link {{ $labels.link }} from {{ $labels.instance }} to {{ $labels.peer }} has {{ $value | humanizePercentage }} packet loss, which can cause false failovers."
@@ -151,10 +152,10 @@ groups:
           fix: "Run haven history {{ $labels.group }} to see why."
 
       - alert: HavenGroupFlapping
-        expr: max by (cluster, group) (increase(haven_group_moves_total[1h])) > 2.5
+        expr: round(max by (cluster, group) (increase(haven_group_failovers_total[1h]))) >= 3
         labels: {severity: warning}
         annotations:
-          summary: "Group {{ $labels.group }} of cluster {{ $labels.cluster }} has moved {{ $value | humanize }} times within an hour."
+          summary: "Group {{ $labels.group }} of cluster {{ $labels.cluster }} has failed over {{ $value }} times within an hour."
           fix: "Run haven history {{ $labels.group }} to see why. To suspend failover meanwhile, run haven resource maintenance {{ $labels.group }}"
 
       - alert: HavenFenceDeviceFails

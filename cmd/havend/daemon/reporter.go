@@ -53,8 +53,9 @@ func (rep *reporter) alertNotice(n api.Notice) {
 	}
 }
 
-// alertStatus sends the alerts for log entries, if this node is responsible for them.
+// alertStatus counts the failovers, and sends the alerts for log entries if this node is responsible for them.
 func (rep *reporter) alertStatus(s *api.Status) {
+	rep.metrics.ObserveStatus(s)
 	for _, e := range rep.notices.FromStatus(s) {
 		rep.alerts.Send(e)
 	}
