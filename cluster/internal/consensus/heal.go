@@ -160,8 +160,12 @@ func (hl *healer) raftIDRevoked(by string) {
 	if !hl.countRejoin(by) {
 		return
 	}
-	m.Note(api.LevelWarn, api.NoticeRejoin, "", "",
-		"this node's stored state no longer belongs to the cluster: moving it to a backup and rejoining")
+	if m.isRetired() {
+		m.Note(api.LevelInfo, api.NoticeRejoin, "", "", "this node has left the cluster: moving its stored state to a backup")
+	} else {
+		m.Note(api.LevelWarn, api.NoticeRejoin, "", "",
+			"this node's stored state no longer belongs to the cluster: moving it to a backup and rejoining")
+	}
 	m.restartEmpty(by)
 }
 

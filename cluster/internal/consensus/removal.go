@@ -25,6 +25,18 @@ type removal struct {
 // Removed reports whether this node has learned that it was removed from the cluster.
 func (m *Member) Removed() bool { return m.removal.reportedBy != "" }
 
+// isRetired reports whether this node's own log says that an operator has taken the node out of the configuration.
+func (m *Member) isRetired() bool {
+	s := m.KnownState()
+	if s == nil {
+		return false
+	}
+	// The node gets no further entries once it has lost its raft id, so it may know only of the pending configuration.
+	isLeaving := s.Pending != nil && containsNode(s.Config.Nodes, m.Self) && !containsNode(s.Pending.Config.Nodes, m.Self)
+	_, wasRemoved := s.LastRemoval(m.Self)
+	return isLeaving || s.Node(m.Self).Retired != nil || wasRemoved && !m.HasNode(m.Self)
+}
+
 // Replaced reports whether this node was Removed because another machine has its name now.
 func (m *Member) Replaced() bool { return m.removal.replaced }
 
