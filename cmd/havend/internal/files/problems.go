@@ -103,7 +103,7 @@ func (r reporter) difference(part string, differences []servicefiles.Difference)
 		Subject:  problem.Subject{Group: r.group, Node: r.node, Part: part},
 		Level:    problem.Warn,
 		Headline: fmt.Sprintf("the files of %s differ between %s and %s", r.group, r.reference, r.node),
-		Output:   problem.Output(strings.Join(lines, "\n")),
+		Output:   problem.Output(strings.Join(lines, "; ")), // an output is shown as one line
 		Fix:      r.fix(differences),
 	}
 }
