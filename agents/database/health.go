@@ -36,11 +36,11 @@ func (d *database) monitor(ctx context.Context, s observation) agents.Report {
 	case hung != nil:
 		return agents.Fail("%w", hung)
 	case s.stopped():
-		return agents.Reportf(agents.Stopped, "the server has exited")
+		return agents.Reportf(agents.Stopped, "%w", d.explain(ctx, s, errExited))
 	case s.mainExited():
-		return agents.Fail("%w", errMainExited)
+		return agents.Fail("%w", d.explain(ctx, s, errMainExited))
 	case s.readOnly():
-		return agents.Reportf(agents.Stopped, "the server is read-only: it has been restarted or demoted")
+		return agents.Reportf(agents.Stopped, "%w", d.explain(ctx, s, errReadOnly))
 	case errors.Is(s.err, ErrWiped) && !s.unidentified:
 		r := reportImpaired(d.assignment(), s.err)
 		d.hung.Store(r.Outcome == agents.Failed) // the server cannot shut down cleanly
@@ -49,7 +49,7 @@ func (d *database) monitor(ctx context.Context, s observation) agents.Report {
 		d.hung.Store(true)
 		return agents.Fail("%w", errRecoveryStalled)
 	case s.Role == replication.RoleStarting && ctx.Err() == nil:
-		return reportImpaired(d.assignment(), s.err)
+		return reportImpaired(d.assignment(), d.explain(ctx, s, s.err))
 	}
 
 	err := d.checkDisks(ctx)

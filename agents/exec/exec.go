@@ -432,6 +432,13 @@ func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 
 // tail returns the service's last log lines, for use in a reason, or "" if there are none.
 func (s service) tail(path string) diag.Output {
+	const maxTail = 2048
+	output := process.Output{All: readEnd(path, s.LogOffset, maxTail)}
+	return output.Tail()
+}
+
+// readEnd returns at most limit bytes from the end of a log, and nothing before the offset from.
+func readEnd(path string, from, limit int64) string {
 	f, err := safefile.Open(path, os.O_RDONLY, 0)
 	if err != nil {
 		return ""
@@ -441,12 +448,9 @@ func (s service) tail(path string) diag.Output {
 	if err != nil || !info.Mode().IsRegular() {
 		return ""
 	}
-	from := s.LogOffset
 	if info.Size() < from { // the log has been truncated since
 		from = 0
 	}
-	const maxTail = 2048
-	b, _ := io.ReadAll(io.NewSectionReader(f, max(from, info.Size()-maxTail), maxTail))
-	output := process.Output{All: string(b)}
-	return output.Tail()
+	b, _ := io.ReadAll(io.NewSectionReader(f, max(from, info.Size()-limit), limit))
+	return string(b)
 }

@@ -38,6 +38,8 @@ type Processes struct {
 	Main     int  // 0: there is none
 	Any      int  // Main, or else another one; 0: no process is left
 	Starting bool // systemd does not count the service as started yet
+	// Ended says how the main process has ended, once systemd knows that.
+	Ended string
 }
 
 // ErrLingers means that processes remain after SIGKILL. They are blocked in the kernel and will never run again.
@@ -215,6 +217,7 @@ func (s *Service) Processes(ctx context.Context) (p Processes, err error) {
 		mayBeAlive := process.IsShortage(readErr) || readErr == nil && !main.IsExiting()
 		if current.MainPID == 0 || !mayBeAlive {
 			p.Any = s.agent.units.anyProcess(current)
+			p.Ended = current.describeEnd()
 			return err
 		}
 		p.Main = current.MainPID

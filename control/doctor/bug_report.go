@@ -44,6 +44,7 @@ func collectFiles(ctx context.Context, m *Machine) map[string]string {
 	if text := routes(ctx, m); text != "" {
 		all["routes.txt"] = text
 	}
+	collectServiceLogs(ctx, m, all)
 	return all
 }
 

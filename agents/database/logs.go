@@ -1,0 +1,82 @@
+package database
+
+import (
+	"context"
+	"time"
+
+	"haven/agents"
+	"haven/internal/blocking"
+	"haven/internal/diag"
+	"haven/internal/process"
+)
+
+// LogReader is a Server with a log outside the journal. Its methods return nothing if they cannot read that log.
+type LogReader interface {
+	// ServerLog returns the end of the log, without the statements and the data of clients.
+	ServerLog(ctx context.Context) string
+	// Crash returns the log's report of a crash since the server last began to accept writes.
+	Crash(ctx context.Context) diag.Output
+}
+
+var _ agents.LogSource = (*Agent)(nil)
+
+// Logs implements agents.LogSource.
+func (a *Agent) Logs(ctx context.Context, c *agents.Call) agents.Logs {
+	def, err := a.parseDefinition(c.Resource)
+	if err != nil {
+		return agents.Logs{}
+	}
+	logs := agents.Logs{Units: []string{def.unit + ".service"}}
+	d := a.newDatabase(def, c.Resource)
+	defer d.dropServer()
+	if reader, ok := d.server().Server.(LogReader); ok {
+		logs.Text = readWithin(ctx, queryTimeout, reader.ServerLog)
+	}
+	return logs
+}
+
+// readWithin returns what read returns, or nothing if that takes too long, as on a disk that hangs.
+func readWithin[T any](ctx context.Context, limit time.Duration, read func(context.Context) T) T {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	result, _ := blocking.Call(ctx, func(ctx context.Context) (T, error) { return read(ctx), nil })
+	return result
+}
+
+// crashReportTimeout limits the search for the cause of a failure, because the failover waits for it.
+const crashReportTimeout = 300 * time.Millisecond
+
+var (
+	errExited   = diag.New("the server has exited")
+	errReadOnly = diag.New("the server is read-only: it has restarted, or somebody has demoted it")
+)
+
+// explain returns the cause of a symptom of the primary as far as systemd or the server's log knows it, and otherwise the
+// symptom. PostgreSQL restarts by itself after one of its processes has crashed, and is then a standby.
+func (d *database) explain(ctx context.Context, s observation, symptom error) error {
+	if reader, ok := d.server().Server.(LogReader); ok {
+		if crash := readWithin(ctx, crashReportTimeout, reader.Crash); crash != "" {
+			return diag.Errorf("the server has crashed: %s", crash)
+		}
+	}
+	if !s.stopped() && !s.mainExited() {
+		return symptom
+	}
+	if ended := d.awaitEnd(ctx); ended != "" {
+		return diag.Errorf("%w: %s", symptom, diag.Own(ended))
+	}
+	return symptom
+}
+
+// awaitEnd returns how the main process has ended, or "". The daemon often notices the end before systemd does.
+func (d *database) awaitEnd(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, crashReportTimeout)
+	defer cancel()
+	for {
+		p, err := d.unit.Processes(ctx)
+		// Without any process, systemd has said all that it knows.
+		if err != nil || p.Ended != "" || p.Any == 0 || process.Pause(ctx, fastPollInterval) != nil {
+			return p.Ended
+		}
+	}
+}
