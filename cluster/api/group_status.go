@@ -35,7 +35,8 @@ type GroupStatus struct {
 	Removed bool `json:"removed,omitempty"`
 	// After lists the groups that must run before this group, as configured.
 	After []string `json:"after,omitempty"`
-	// StoppedWith is a group that this group depends on, directly or indirectly, and that an operator has stopped.
+	// StoppedWith is a group that this group depends on, directly or indirectly, and that an operator has stopped,
+	// wholly or in part.
 	StoppedWith string `json:"stopped_with,omitempty"`
 	// HasServices means that the group has resources other than addresses, which may fail right
 	// after their start.
@@ -116,6 +117,9 @@ type GroupStatus struct {
 	// Permanent means that the group's addresses stay on the owner even if the owner's daemon stops.
 	Permanent bool  `json:"permanent,omitempty"`
 	Bans      []Ban `json:"bans,omitempty"`
+	// ResourceStops lists each "resource" that an operator has stopped, with "by" and "timestamp". The later resources are
+	// stopped too, and the group counts as running without them. If "restart" is true, they start again by themselves.
+	ResourceStops []ResourceStop `json:"resource_stops,omitempty"`
 
 	Resources []ResourceStatus `json:"resources"`
 	// Elsewhere lists the group's resources that are active on other nodes, as happens briefly after a partition, or while
@@ -262,8 +266,11 @@ type ResourceStatus struct {
 	// not help, and DetailsCommand is a command that shows more.
 	FaultsFollow   bool   `json:"faults_follow,omitempty"`
 	DetailsCommand string `json:"details_command,omitempty"`
-	// Changing marks an address that a new configuration adds or removes while the group keeps running.
+	// Changing marks an address that a new configuration adds or removes while the group keeps running, or a resource that
+	// an operator is starting again.
 	Changing bool `json:"changing,omitempty"`
+	// Disabled is true if the owner keeps the resource stopped, because an operator has stopped it or an earlier one.
+	Disabled bool `json:"disabled,omitempty"`
 }
 
 // IsUnhealthy reports whether the resource is running, and its check fails.

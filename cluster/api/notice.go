@@ -59,7 +59,7 @@ const (
 	NoticeFoundRunning NoticeKind = "found-running" // Node has found Group running, and leaves it unmanaged
 	NoticeUnadopted    NoticeKind = "unadopted"     // Group was found running, and is stopped on all nodes but Node
 	NoticeRegained     NoticeKind = "regained"      // Group has stopped on the other side of a healed partition
-	NoticeTrim         NoticeKind = "trim"          // Node stops a part of Group for its new resource list
+	NoticeTrim         NoticeKind = "trim"          // Node stops a part of Group, on request or for a new resource list
 	NoticeAmend        NoticeKind = "amend"         // Node has the new resource list of Group
 	NoticeIn           NoticeKind = "in"            // Node has joined
 	NoticeOut          NoticeKind = "out"           // Node has left

@@ -26,6 +26,10 @@ const (
 	RequestOnline  Verb = "online"  // NODE: undo standby
 	RequestConfig  Verb = "config"  // a new configuration
 
+	RequestStopResource    Verb = "stop-resource"    // GROUP RESOURCE: keep the resource and the later ones stopped
+	RequestStartResource   Verb = "start-resource"   // GROUP RESOURCE: undo stop-resource, and run the group
+	RequestRestartResource Verb = "restart-resource" // GROUP RESOURCE: stop the resource and the later ones, then start them
+
 	RequestReboot       Verb = "reboot"        // NODE: give the node its turn to reboot, and run no groups on it until then
 	RequestCancelReboot Verb = "cancel-reboot" // NODE: undo reboot, but leave a standby in force
 

@@ -25,7 +25,7 @@ const (
 	GroupStopped  GroupState = "stopped" // every resource is known to be stopped
 	GroupWaiting  GroupState = "waiting" // should run and has no owner; only in a Status
 	GroupStarting GroupState = "starting"
-	GroupRunning  GroupState = "running" // every resource runs
+	GroupRunning  GroupState = "running" // every resource runs, except those that an operator has stopped
 	GroupStopping GroupState = "stopping"
 	GroupFailed   GroupState = "failed"  // a resource failed and is not being restarted
 	GroupBlocked  GroupState = "blocked" // a resource cannot be stopped

@@ -44,6 +44,11 @@ var verbs = map[Verb]VerbRules{
 	RequestUnmanage: {Scope: ScopeGroup, ShowsOrigin: true, undo: command("resource manage {group}")},
 	RequestManage:   {Scope: ScopeGroup, Removed: true},
 
+	// These verbs are not the ones above with a Resource, because version 0.5.0 would apply those to the whole group.
+	RequestStopResource:    {Scope: ScopeGroup, Since: 6, undo: command("resource start {resource}")},
+	RequestStartResource:   {Scope: ScopeGroup, Since: 6},
+	RequestRestartResource: {Scope: ScopeGroup, Since: 6},
+
 	RequestStandby: {Scope: ScopeNode, ShowsOrigin: true, undo: command("node online {node}"), forceable: true},
 	RequestOnline:  {Scope: ScopeNode},
 	RequestFence:   {Scope: ScopeNode, Witness: true, Retired: true},
@@ -88,6 +93,11 @@ func (v Verb) Known() bool {
 // Forceable reports whether Request.Force has a meaning for the verb.
 func (v Verb) Forceable() bool { return verbs[v].forceable }
 
+// IsForOneResource reports whether the verb stops, starts or restarts one resource of a group.
+func (v Verb) IsForOneResource() bool {
+	return v == RequestStopResource || v == RequestStartResource || v == RequestRestartResource
+}
+
 // PowersOff reports whether the node of such a request counts as off afterwards.
 func (v Verb) PowersOff() bool { return v == RequestFence || v == RequestConfirm || v == RequestForget }
 
@@ -99,10 +109,11 @@ func (req Request) Undo() string {
 	return ""
 }
 
-// command returns a function that fills a request's group and node into a command line.
+// command returns a function that fills a request's group, resource and node into a command line.
 func command(pattern string) func(*Request) string {
 	return func(req *Request) string {
-		return strings.NewReplacer("{group}", phrase.Shell(req.Group), "{node}", req.Node).Replace("haven " + pattern)
+		resource := phrase.Shell(req.Group + "/" + req.Resource)
+		return strings.NewReplacer("{group}", phrase.Shell(req.Group), "{resource}", resource, "{node}", req.Node).Replace("haven " + pattern)
 	}
 }
 

@@ -40,6 +40,8 @@ type GroupReport struct {
 	OwnedAlone bool `json:"oa,omitempty"`
 	// Trimmed means that the owner has stopped the resources that the state.TrimRecord in entry Index has released.
 	Trimmed bool `json:"t,omitempty"`
+	// Withheld is state.Group.Withholding once the owner has stopped the withheld resources, and otherwise 0.
+	Withheld uint64 `json:"wh,omitempty"`
 	// OnlyInDoubt means that the group counts as active only because probes have failed. Since the group was last
 	// known to be stopped there, the node has neither owned it, nor found any of it running.
 	OnlyInDoubt bool `json:"od,omitempty"`
@@ -122,7 +124,7 @@ const CannotCheck = "its status cannot be checked: "
 // runs for every report.
 func SameReport(x, y *GroupReport) bool {
 	switch {
-	case x.Group != y.Group, x.State != y.State, x.Index != y.Index, x.Since != y.Since:
+	case x.Group != y.Group, x.State != y.State, x.Index != y.Index, x.Since != y.Since, x.Withheld != y.Withheld:
 		return false
 	case x.Served != y.Served, x.Unpinged != y.Unpinged, x.OwnedAlone != y.OwnedAlone, x.CannotProbe != y.CannotProbe:
 		return false

@@ -212,7 +212,7 @@ func describeGroup(x api.GroupStatus) string {
 	}
 	switch {
 	case staysRunning(x):
-		return x.Name + " is running" + phrase.On(x.Owner) + unhealthyRemark(x)
+		return x.Name + " is running" + phrase.On(x.Owner) + unhealthyRemark(x) + stoppedRemark(x)
 	case health.SwitchoverWait(x) != "":
 		return health.DescribeSwitchover(x)
 	case x.State == api.GroupRunning:

@@ -238,6 +238,8 @@ func (g *Goal) checkPlacement(s api.Status, group api.GroupStatus) Progress {
 		return g.checkCleanup(group)
 	case api.RequestConfig:
 		return g.checkConfigured(s, group)
+	case api.RequestStopResource, api.RequestStartResource, api.RequestRestartResource:
+		return g.checkResource(group)
 	}
 	return g.checkRunning(group)
 }

@@ -66,7 +66,8 @@ func (g *Goal) isMeantToRun(s api.Status, x api.GroupStatus) bool {
 	switch {
 	case !x.ShouldRun(), slices.Contains(g.excused, x.Name):
 		return false
-	case verb == api.RequestStart, verb == api.RequestRestart, verb == api.RequestMove:
+	case verb == api.RequestStart, verb == api.RequestRestart, verb == api.RequestMove,
+		verb == api.RequestStartResource, verb == api.RequestRestartResource:
 		return isNamed || g.changed(x) && len(x.After) > 0 || g.hasFailedSince(x)
 	case verb == api.RequestStartAll:
 		return x.State != api.GroupUnknown // nobody monitors a group in maintenance

@@ -191,12 +191,12 @@ func (x *availability) upNotice(group, where string, now int64, tolerated time.D
 	return n
 }
 
-// runsOn returns the node where all resources of a group run, or "". known is false while the
+// runsOn returns the node where all wanted resources of a group run, or "". known is false while the
 // status cannot tell, such as after a restart of the owner's daemon.
 func runsOn(g *api.GroupStatus) (node string, known bool) {
 	all := true
 	for _, r := range g.Resources {
-		if r.Changing {
+		if r.Changing || r.Disabled {
 			continue
 		}
 		if r.State == api.ResourceUnknown {

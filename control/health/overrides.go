@@ -8,7 +8,7 @@ import (
 // ActiveOverride is an operator's request that is still in force.
 type ActiveOverride struct {
 	Verb    api.Verb        // empty for an override about a server
-	Subject problem.Subject // the group, the node or both, if Verb is set
+	Subject problem.Subject // the group or its resource, the node, or both, if Verb is set
 
 	Text      string // what was requested
 	Expiry    string // how the override expires, printed after By; often empty
@@ -66,6 +66,7 @@ func ActiveOverrides(s api.Status) []ActiveOverride {
 		if !g.Wanted && !g.Suspended && !g.Removed {
 			addRequest(api.RequestStop, g.Name, "", "group "+g.Name+" was stopped")
 		}
+		all = append(all, resourceStopsOf(g)...)
 		if g.Moved != "" {
 			addRequest(api.RequestMove, g.Name, "", "group "+g.Name+" was moved to "+g.Moved)
 			all[len(all)-1].Expiry = returnsTo(g)
@@ -88,6 +89,22 @@ func ActiveOverrides(s api.Status) []ActiveOverride {
 			add(h, api.Request{Verb: o.Want, Server: o.Server, Director: o.Director}.Undo(),
 				what+" was "+PastParticiple(o.Want))
 		}
+	}
+	return all
+}
+
+// resourceStopsOf returns the stops of single resources of a group.
+func resourceStopsOf(g api.GroupStatus) (all []ActiveOverride) {
+	for _, stop := range g.ResourceStops {
+		if stop.Restart {
+			continue
+		}
+		req := api.Request{Verb: api.RequestStopResource, Group: g.Name, Resource: stop.Resource}
+		all = append(all, ActiveOverride{
+			Verb: req.Verb, Subject: problem.Subject{Group: g.Name, Resource: stop.Resource},
+			Text: "resource " + g.Name + "/" + stop.Resource + " was stopped",
+			By:   stop.By, Timestamp: stop.Timestamp, Undo: req.Undo(),
+		})
 	}
 	return all
 }

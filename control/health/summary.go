@@ -88,15 +88,21 @@ func isInDoubt(nodes []api.NodeStatus, n api.NodeStatus) bool {
 
 // countGroups says how many groups are known to run.
 func countGroups(groups []api.GroupStatus) string {
-	var running, stopped int
+	var running, partly, stopped int
 	for _, g := range groups {
 		if g.State == api.GroupRunning {
 			running++
+			if len(resourceStopsOf(g)) > 0 {
+				partly++
+			}
 		} else if !g.ShouldRun() && !g.Removed {
 			stopped++
 		}
 	}
 	text := phrase.Count(running, "group") + " running"
+	if partly > 0 {
+		text += fmt.Sprintf(" (%d partly stopped by an operator)", partly)
+	}
 	if stopped > 0 {
 		text += fmt.Sprintf(", %d stopped by an operator", stopped)
 	}

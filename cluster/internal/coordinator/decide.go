@@ -112,6 +112,7 @@ func (c *Coordinator) decideGroup(name string, g *state.Group) {
 		return
 	}
 	c.decideOwned(name, g, p)
+	c.decideResourceStops(g, p)
 }
 
 // decideOwned decides whether a group with an owner is released, fails over, or stays on the owner.

@@ -139,7 +139,7 @@ func (c *Coordinator) decidePassingChecks(g *state.Group) {
 	report := c.ownersReport(g)
 	isInDoubt := func(r api.ResourceStatus) bool {
 		def, _ := g.Resource(r.Name)
-		return r.Check != "" && r.Check != api.CheckOK && def.OnFailure != config.FailIgnore
+		return r.Check != "" && r.Check != api.CheckOK && def.OnFailure != config.FailIgnore && !r.Disabled
 	}
 	if report.State == api.GroupRunning && !slices.ContainsFunc(report.Resources, isInDoubt) {
 		c.proposeOnce(&state.ExpireFailuresRecord{

@@ -25,6 +25,9 @@ func (pl *placer) downWithPrerequisite(g *state.Group) api.Reason {
 		return api.Reason{}
 	}
 	if prerequisite := c.log.State.StoppedWith(g); prerequisite != "" {
+		if stopped := c.log.State.Groups[prerequisite].StoppedResources(); len(stopped) > 0 {
+			prerequisite += "/" + stopped[0]
+		}
 		reason := api.Reason{
 			Code: placement.ReasonAfterStopped,
 			Text: "it depends on " + prerequisite + ", which was stopped by an operator",
@@ -55,12 +58,12 @@ func (c *Coordinator) proposeInterrupt(g *state.Group, cause string) {
 	}
 }
 
-// decideDependents interrupts the dependents of a group that is down.
+// decideDependents interrupts the dependents of a group that is down, or of which an operator has stopped a part.
 func (c *Coordinator) decideDependents(g *state.Group) {
 	if len(c.log.State.Dependents(g)) == 0 {
 		return
 	}
-	if cause := c.whyDown(g); cause != "" {
+	if cause := cmp.Or(c.whyDown(g), whyWithheld(g)); cause != "" {
 		c.proposeInterrupt(g, cause)
 	}
 }
@@ -89,7 +92,7 @@ func (c *Coordinator) whyDown(g *state.Group) string {
 		return fmt.Sprintf("%s went down with %s", name, g.Owner)
 	}
 	for _, r := range c.ownersReport(g).Resources {
-		if r.State != api.ResourceRunning && r.State != api.ResourceUnknown && !r.Changing {
+		if r.State != api.ResourceRunning && r.State != api.ResourceUnknown && !r.Changing && !r.Disabled {
 			return fmt.Sprintf("%s/%s is not running on %s", name, r.Name, g.Owner)
 		}
 	}
@@ -106,7 +109,9 @@ func (c *Coordinator) mayBeAdopted(g *state.Group) bool {
 
 // reportedRunning reports whether the owner has reported the whole group as running, and no newer entry is pending.
 func (c *Coordinator) reportedRunning(g *state.Group) bool {
-	return c.ownersReport(g).State == api.GroupRunning && !c.isProposed(aboutGroup(g.Spec.Name))
+	report := c.ownersReport(g)
+	isPartlyStopped := len(g.Withheld) > 0 || slices.ContainsFunc(report.Resources, func(r api.ResourceStatus) bool { return r.Disabled })
+	return report.State == api.GroupRunning && !isPartlyStopped && !c.isProposed(aboutGroup(g.Spec.Name))
 }
 
 // prerequisitesRun reports whether all prerequisites of a group are running, so that the owner may start the group's
@@ -153,6 +158,9 @@ func (c *Coordinator) whyStopping(g *state.Group, p placement.Decision) string {
 	}
 	if reason := c.whyReleased(name, g, p); reason != "" {
 		return reason
+	}
+	if stops := g.DueStops(); len(stops) > 0 {
+		return name + "/" + stops[0] + " is about to stop, as requested"
 	}
 	if p.Node != g.Owner || len(g.Blocks) > 0 {
 		return ""

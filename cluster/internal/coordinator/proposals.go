@@ -101,6 +101,10 @@ func subjectOf(record state.Record) string {
 		return aboutGroup(r.Group) // no grant may rely on self-fencing while that property is being withdrawn
 	case *state.VacatedRecord:
 		return "vacated " + r.Group
+	case *state.WithholdRecord:
+		return aboutWithheld(r.Group)
+	case *state.WithheldRecord:
+		return aboutWithheld(r.Group)
 	case *state.InterruptRecord:
 		return aboutDependents(r.Group)
 	case *state.StoppedRecord:

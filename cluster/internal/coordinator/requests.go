@@ -41,6 +41,10 @@ var requestChecks = map[api.Verb]func(*Coordinator, *api.Request) *api.RequestRe
 	api.RequestDisable: (*Coordinator).checkServer,
 	api.RequestEnable:  (*Coordinator).checkServer,
 
+	api.RequestStopResource:    (*Coordinator).checkResourceStop,
+	api.RequestStartResource:   (*Coordinator).checkResourceStart,
+	api.RequestRestartResource: (*Coordinator).checkResourceRestart,
+
 	api.RequestTestWatchdog: (*Coordinator).checkWatchdogTest,
 }
 

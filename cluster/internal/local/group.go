@@ -85,6 +85,7 @@ type localResource struct {
 	monitoring monitorPhase
 	health     healthPhase
 	firstRun   firstRunPhase
+	target     targetPhase
 	retry      stopRetry
 
 	reason       string

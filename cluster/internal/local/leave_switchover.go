@@ -3,7 +3,6 @@ package local
 import (
 	"time"
 
-	"haven/cluster/api"
 	"haven/cluster/internal/state"
 )
 
@@ -18,7 +17,7 @@ func (ln *Node) keepsWhileLeaving(lg *localGroup) bool {
 		return false
 	}
 	g := ln.loggedGroup(lg)
-	if g == nil || g.Owner != ln.Self || !lg.allIn(api.ResourceRunning) {
+	if g == nil || g.Owner != ln.Self || !lg.runsAllWanted() {
 		return false
 	}
 	return ln.keepsForDependents(g) || ln.keepsForSwitchover(g)

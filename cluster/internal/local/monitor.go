@@ -71,11 +71,12 @@ func (ln *Node) wantsMonitor(lg *localGroup, lr *localResource) bool {
 
 // monitorsForStray reports whether a stopped resource is monitored for a stray instance, which a package script, a
 // socket unit or an administrator may start on this node. A stray instance gets stopped, so this node must be sure that
-// the cluster still manages the resource, and that this node is not the owner. A database needs no periodic
-// monitor, because the replication task watches the server. A start on another node has every resource monitored.
+// the cluster still manages the resource, and that the resource is withheld if this node is the owner. A database
+// needs no periodic monitor, because the replication task watches the server. A start on another node has every resource
+// monitored.
 func (ln *Node) monitorsForStray(lg *localGroup, lr *localResource) bool {
 	g := ln.loggedGroup(lg)
-	if g == nil || g.Owner == ln.Self {
+	if g == nil || g.Owner == ln.Self && lr.target != targetWithheld {
 		return false
 	}
 	if lg.isAskedToProbe() {

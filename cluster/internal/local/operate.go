@@ -287,16 +287,13 @@ func (ln *Node) stop(lg *localGroup, members []int) {
 	}
 }
 
-// advanceAsOwner advances a group that this node may keep: the trimmed resources stop, and the other resources start in
-// order.
+// advanceAsOwner advances a group that this node may keep: the trimmed and the withheld resources stop, and the other
+// resources start in order.
 func (ln *Node) advanceAsOwner(lg *localGroup) {
 	if ln.hasJoined() && !lg.hasOnlyLeftovers() {
 		lg.ownerHistory = thisDaemonRanAsOwner
 	}
-	trimmedStopped := ln.stopWhere(lg, 0, func(lr *localResource) bool {
-		return lr.trimmed && lr.phase != resourceStopped
-	})
-	if !trimmedStopped {
+	if stopped := ln.stopWhere(lg, 0, ln.mustStopOnOwner); !stopped {
 		lg.on(groupStartWithdrawn)
 		return
 	}
@@ -315,7 +312,9 @@ func (ln *Node) advanceAsOwner(lg *localGroup) {
 }
 
 // needsStart reports whether the resource should run on the owner, and does not.
-func (lr *localResource) needsStart() bool { return lr.phase != resourceRunning && !lr.trimmed }
+func (lr *localResource) needsStart() bool {
+	return lr.phase != resourceRunning && !lr.trimmed && !lr.isDisabled()
+}
 
 // startStage takes the next step towards running the stage that contains the i-th resource. A failed resource is
 // restarted together with the later stages, while the earlier stages keep running.
@@ -361,7 +360,7 @@ func (ln *Node) startStage(lg *localGroup, i int) {
 	}
 
 	stopped := lg.indexesWhere(from, to, func(lr *localResource) bool {
-		return lr.phase == resourceStopped && !lr.trimmed
+		return lr.phase == resourceStopped && lr.needsStart()
 	})
 	ln.start(lg, stopped)
 }
@@ -462,9 +461,10 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 			ln.prepareStart(lg, lr, op)
 		case api.Stop:
 			lr.on(stopBegan)
-			op.Restart = lr.def.Address && restarts[lr.def.Name]
+			staysStopped := ln.staysStopped(lg, lr)
+			op.Restart = lr.def.Address && restarts[lr.def.Name] && !staysStopped
 			op.Urgent = urgent
-			op.Moves = !restarts[lr.def.Name] && ln.shouldRunSomewhere(lg, lr)
+			op.Moves = !restarts[lr.def.Name] && !staysStopped && ln.shouldRunSomewhere(lg, lr)
 		}
 		if a != api.Stop {
 			// A stop keeps the soft failure, or the group would return to an interface that is still down.

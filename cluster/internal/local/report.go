@@ -87,6 +87,7 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 	if g := s.Groups[lg.name]; g != nil {
 		rep.Index = g.Index
 		rep.Trimmed = lg.trimDone(g, ln.Self)
+		rep.Withheld = lg.withheldEntry(g, ln.Self)
 	}
 	if ln.consensus.Rejoining() {
 		served := ln.consensus.ServedSinceSplit(ln.Self, ln.consensus.Follow.From, &lg.def, rep)
@@ -157,7 +158,8 @@ func (lr *localResource) status(node string, inMaintenance bool) api.ResourceSta
 		Unchecked:   lr.softFailure != "" && lr.lastOutcome == api.Unable,
 		Check:       lr.checkState(inMaintenance),
 		Unmonitored: running && lr.probe.lacksStatus() && lr.def.Check == nil,
-		Changing:    !running && addedOrRemoved,
+		Changing:    !running && (addedOrRemoved || lr.target == targetResuming),
+		Disabled:    lr.target == targetWithheld,
 
 		FoundStopped:   running && lr.isFailing() && lr.lastOutcome == api.Stopped,
 		FaultsFollow:   lr.def.FaultsFollow,
@@ -209,7 +211,7 @@ func (lg *localGroup) state(keeps bool) api.GroupState {
 		return api.GroupUnknown
 	case !lg.active() && !keeps:
 		return api.GroupStopped
-	case lg.allIn(api.ResourceRunning):
+	case lg.runsAllWanted():
 		if keeps {
 			return api.GroupRunning
 		}

@@ -112,6 +112,9 @@ func (lr *localResource) on(event resourceEvent) {
 	if lr.phase == resourceRunning {
 		lr.firstRun.on(seenRunning)
 	}
+	if lr.phase == resourceRunning || lr.phase == resourceFailed {
+		lr.target.on(resumeEnded)
+	}
 	switch lr.phase {
 	case resourceStarting, resourceStartingEarly, resourceRunning:
 		lr.wasActive = true

@@ -253,6 +253,9 @@ func (ln *Node) stopEnded(lg *localGroup, lr *localResource, ev protocol.Result)
 
 // queueFailure queues a failure for the next report.
 func (ln *Node) queueFailure(lg *localGroup, lr *localResource, f api.FailureReport) {
+	if !f.Block && lr.failureIsMoot() {
+		return
+	}
 	ln.failSeq++
 	f.Number = ln.failSeq
 	f.Resource = lr.def.Name
@@ -291,7 +294,7 @@ func (ln *Node) startRecorded(lg *localGroup, lr *localResource) bool {
 // startRecordedIn reports whether the state s records a start of the resource on this node, in its current boot.
 func (ln *Node) startRecordedIn(s *state.State, lg *localGroup, lr *localResource) bool {
 	g := s.Groups[lg.name]
-	if g == nil || !g.MayRunOn(ln.Self) {
+	if g == nil || !g.MayRunOn(ln.Self) || g.IsKnownWithheld(ln.Self, lr.def.Name) {
 		return false
 	}
 	if ns := s.Nodes[ln.Self]; ns != nil && ns.Boot != ln.Options.Boot {

@@ -35,7 +35,7 @@ func (ln *Node) startIsUnwanted(lg *localGroup, b *batch) bool {
 	if ln.isFrozen(lg) || lr.def.HasData() && !lr.def.OwnStartTimeout {
 		return false
 	}
-	return !ln.mayKeep(lg) || lr.trimmed
+	return !ln.mayKeep(lg) || ln.mustStopOnOwner(lr)
 }
 
 // stopIsUrgent reports whether the group stops because of a fault, rather than at an operator's request or for a

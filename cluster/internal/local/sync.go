@@ -95,6 +95,7 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 		ln.recordHolding(lg)
 	}
 	lg.markChanges(g, ln.Self)
+	lg.markTargets(g, ln.Self)
 	if ln.hasJoined() {
 		ln.forgetAbandonedCleanups(lg, g)
 	}

@@ -47,10 +47,14 @@ func predictChanges(c coordinator.Rules, after outlook, concerned func(*state.Gr
 			}
 		}
 		if ch.What == "" {
+			ch = after.predictResourceStarts(old, g)
+		}
+		if ch.What == "" {
 			continue
 		}
 		state.Itemize(&ch, old, g)
-		if ch.What == api.TransitionChange && len(ch.Stops) == 0 {
+		itemizeResourceStops(&ch, g, old)
+		if ch.What == api.TransitionChange && len(ch.Stops) == 0 && g.Redefined() {
 			ch.Text += ", and nothing is stopped"
 		}
 		ch.Group = g.Spec.Name
@@ -132,6 +136,8 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 		return transition(api.TransitionChange, from, "%s will get its new resource list on %s", name, from)
 	case to == "" && c.IsOut(from):
 		return transition(api.TransitionStop, "", "%s cannot fail over from %s: %s", name, from, placement.Summary(p.Reasons))
+	case len(g.DueStops()) > 0:
+		return predictResourceStops(g)
 	case check != "":
 		return transition(api.TransitionWait, from,
 			"%s stays on %s if check %s passes there; otherwise it may move", name, from, check)

@@ -92,6 +92,9 @@ func (o outlook) predictInOrder(g *state.Group) api.Transition {
 	}
 	x.From = g.Owner
 	x = o.withRestartability(g, x)
+	if x.What == api.TransitionChange {
+		x = o.withResourceRestartability(g, x)
+	}
 	o.known[g] = x
 	return x
 }
@@ -115,7 +118,8 @@ func predictDeparture(g *state.Group, p placement.Decision) api.Transition {
 func followPrerequisite(g *state.Group, x api.Transition, prerequisite *state.Group, prior api.Transition) api.Transition {
 	name := g.Spec.Name
 	down := prior.What == api.TransitionStop || prior.What == api.TransitionNowhere || prior.Deferred
-	disturbed := prior.What == api.TransitionChange && prerequisite.Change().Disturbs()
+	down = down || prior.KeptDown || prior.What != "" && len(prerequisite.StoppedResources()) > 0
+	disturbed := prior.What == api.TransitionChange && (prerequisite.Change().Disturbs() || len(prerequisite.DueStops()) > 0)
 	restarts := prerequisite.Owner == "" || prior.StopsAndStarts() || disturbed
 	switch {
 	case prior.Deferred && prerequisite.Owner != "": // the prerequisite keeps running for now

@@ -36,6 +36,17 @@ func withRegrouping(changes []api.Transition, scope state.Scope, before, after *
 			completed = append(completed, x)
 		}
 	}
+	for i := range completed {
+		x := &completed[i]
+		if !scope.Regroups(x.Group) {
+			continue
+		}
+		origins := []*state.Group{before.Groups[x.Group]}
+		for _, name := range scope.Groups[x.Group].Origins {
+			origins = append(origins, before.Groups[name])
+		}
+		itemizeResourceStops(x, after.Groups[x.Group], origins...)
+	}
 	return completed
 }
 

@@ -20,7 +20,7 @@ const clusterStopped = "the whole cluster is stopped"
 // RejectForClusterStop returns the refusal of a request that conflicts with a stop of the whole cluster, or nil.
 func (s *State) RejectForClusterStop(req *api.Request) *api.RequestResult {
 	switch req.Verb {
-	case api.RequestStart, api.RequestRestart, api.RequestMove:
+	case api.RequestStart, api.RequestRestart, api.RequestMove, api.RequestStartResource, api.RequestRestartResource:
 		if s.Stop != nil {
 			return Refuse(api.CodeUnsatisfied, "%s; start it first: haven cluster start --all", clusterStopped)
 		}

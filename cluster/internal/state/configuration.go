@@ -146,8 +146,10 @@ func (s *State) activate(index uint64) {
 		ns.Devices = nil
 	}
 	before := s.Config
+	resourceStops := s.followResourceStops(p)
 	s.regroup(index, p.Scope, &p.Config)
 	s.configure(index, &p.Config, p.Digest)
+	s.keepResourceStops(index, p.Scope, resourceStops)
 	if p.Stopped {
 		// The new groups are stopped in this entry, because a separate request would come after their start.
 		for name, g := range s.Groups {

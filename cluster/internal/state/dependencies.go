@@ -47,10 +47,10 @@ func (s *State) Prerequisites(g *Group) (all []*Group) {
 // Dependents returns the groups that name g in after. Callers must not modify the slice.
 func (s *State) Dependents(g *Group) []*Group { return s.index().dependents[g.Spec.Name] }
 
-// StoppedWith returns a direct or indirect prerequisite of g that an operator has stopped, or "".
+// StoppedWith returns a direct or indirect prerequisite of g that an operator has stopped, wholly or in part, or "".
 func (s *State) StoppedWith(g *Group) string {
 	for _, prerequisite := range config.Reachable(s.Prerequisites, g) {
-		if prerequisite.Target == TargetStopped {
+		if prerequisite.Target == TargetStopped || len(prerequisite.StoppedResources()) > 0 {
 			return prerequisite.Spec.Name
 		}
 	}

@@ -70,6 +70,13 @@ type Group struct {
 	// Added names the addresses that were granted to the owner while the group was running.
 	Added []string `json:"added,omitempty"`
 
+	// ResourceStops has the operators' stops and restarts of single resources, by their names in Spec.
+	ResourceStops []api.ResourceStop `json:"resource_stops,omitempty"`
+	// Withheld names the resources of Granted that the owner has to keep stopped for ResourceStops.
+	Withheld []string `json:"withheld,omitempty"`
+	// Withholding is the entry that has last added to Withheld, or 0 once the owner has confirmed those stops.
+	Withholding uint64 `json:"withholding,omitempty"`
+
 	Maintenance bool `json:"maintenance,omitempty"`
 	Unmanaged   bool `json:"unmanaged,omitempty"`
 
@@ -114,6 +121,7 @@ func (g *Group) grant(index uint64, r *GrantRecord) {
 	}
 	g.setOwner(r.Node, r.eventFor(g))
 	g.UnfencedOwner = r.UnfencedOwner
+	g.endRestarts()
 	g.grantLine(index, r.Uncontested)
 	g.Interrupted = ""
 	g.Destination = ""
@@ -145,6 +153,7 @@ func (g *Group) grantLine(index uint64, uncontested bool) {
 
 	g.Granted = g.Spec.Resources
 	g.advanceLine(lineGranted)
+	g.withholdUnwanted(index)
 	g.Added = nil
 	if uncontested {
 		g.MayRunOnNodes = nil
@@ -169,6 +178,7 @@ func (g *Group) keepOn(index uint64, node string) {
 	} else {
 		g.Granted = g.Spec.Resources
 	}
+	g.withholdUnwanted(index)
 }
 
 // Redefined reports whether the owner has a grant for another resource list than the one in force.

@@ -37,7 +37,8 @@ func Batchable(r Record) bool {
 	switch r.(type) {
 	case *GrantRecord, *ReleaseRecord, *TrimRecord, *AmendRecord, *InterruptRecord, *StoppedRecord, *DeleteGroupRecord,
 		*FailureRecord, *ExpireFailuresRecord, *FoundRunningRecord, *RefuseAdoptionRecord, *RegainedRecord,
-		*SynchronousRecord, *SwitchoverRecord, *DetachRecord, *UnblockRecord, *SelfFencingRecord, *VacatedRecord:
+		*SynchronousRecord, *SwitchoverRecord, *DetachRecord, *UnblockRecord, *SelfFencingRecord, *VacatedRecord,
+		*WithholdRecord, *WithheldRecord:
 		return true
 	}
 	return false
@@ -82,6 +83,8 @@ var recordTypes = map[string]reflect.Type{
 	"interrupt":     reflect.TypeFor[InterruptRecord](),
 	"trim":          reflect.TypeFor[TrimRecord](),
 	"amend":         reflect.TypeFor[AmendRecord](),
+	"withhold":      reflect.TypeFor[WithholdRecord](),
+	"withheld":      reflect.TypeFor[WithheldRecord](),
 	"found-running": reflect.TypeFor[FoundRunningRecord](),
 	"unadopted":     reflect.TypeFor[RefuseAdoptionRecord](),
 	"detach":        reflect.TypeFor[DetachRecord](),

@@ -37,10 +37,7 @@ func (r *RequestRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 
 	v := req.Verb.Rules()
 	if v.ShowsOrigin {
-		if s.Overrides == nil {
-			s.Overrides = map[string]api.OverrideOrigin{}
-		}
-		s.Overrides[api.OverrideKey(req.Verb, req.Group, req.Node)] = api.OverrideOrigin{By: req.By, Timestamp: at.timestamp, Automatic: req.Automatic}
+		s.setOrigin(api.OverrideKey(req.Verb, req.Group, req.Node), api.OverrideOrigin{By: req.By, Timestamp: at.timestamp, Automatic: req.Automatic})
 	}
 	apply := requestAppliers[req.Verb]
 	if apply == nil || v.NeedsGroup(req.Request) && req.group == nil {
@@ -51,6 +48,14 @@ func (r *RequestRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	}
 	apply(s, req)
 	return req.notice, !req.noOp
+}
+
+// setOrigin records who has given a request that stays in force. key comes from api.OverrideKey.
+func (s *State) setOrigin(key string, origin api.OverrideOrigin) {
+	if s.Overrides == nil {
+		s.Overrides = map[string]api.OverrideOrigin{}
+	}
+	s.Overrides[key] = origin
 }
 
 // appliedRequest is a request while it is applied.
@@ -88,6 +93,10 @@ var requestAppliers = map[api.Verb]func(*State, *appliedRequest){
 	api.RequestDrain:       (*State).requestServer,
 	api.RequestDisable:     (*State).requestServer,
 	api.RequestEnable:      (*State).requestServer,
+
+	api.RequestStopResource:    (*State).stopResource,
+	api.RequestStartResource:   (*State).startResource,
+	api.RequestRestartResource: (*State).stopResource,
 
 	api.RequestReboot:        (*State).beginReboot,
 	api.RequestCancelReboot:  (*State).cancelReboot,

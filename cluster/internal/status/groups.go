@@ -41,7 +41,7 @@ func (rep *Reporter) groupStatus(g *state.Group, unknown []api.Reason) api.Group
 		Unmanaged: g.Unmanaged, Needs: slices.Clone(g.Spec.Needs),
 		HasServices: !g.Spec.AddressesOnly(), Apart: st.ApartFrom(name), After: g.Spec.After,
 		StoppedWith: st.StoppedWith(g), Suspended: g.Target == state.TargetSuspended, Removed: g.Removed(),
-		DoubleMounts: g.DoubleMounts(),
+		DoubleMounts: g.DoubleMounts(), ResourceStops: slices.Clone(g.ResourceStops),
 	}
 	if g.TimedMove != nil {
 		out.Home = g.TimedMove.Home

@@ -111,17 +111,33 @@ func TestShutdownAsksAboutOtherNodes(t *testing.T) {
 }
 
 func TestOneMemberDoesNotStopEarlierOnes(t *testing.T) {
-	for command, fix := range map[string]string{
-		"resource disable nginx":                  "haven resource stop web",
-		"resource safe-disable nginx":             "haven resource stop web",
-		"resource stop web/nginx --yes":           "haven resource stop web",
-		"resource meta nginx target-role=Stopped": "haven resource stop web",
-		"resource restart nginx":                  "haven resource restart web",
-		"resource restart mysql 10.0.0.101":       "haven resource restart db",
+	s := clitest.Office()
+	web := clitest.Group(&s, "web")
+	web.Resources = append(web.Resources, api.ResourceStatus{Name: "worker"}, api.ResourceStatus{Name: "mailer"})
+	web.ResourceStops = []api.ResourceStop{{Resource: "worker"}}
+	for command, want := range map[string]string{
+		"resource disable nginx":                  "stop-resource web nginx",
+		"resource safe-disable nginx":             "stop-resource web nginx",
+		"resource stop web/nginx worker":          "stop-resource web nginx, stop-resource web worker",
+		"resource meta nginx target-role=Stopped": "stop-resource web nginx",
+		"resource restart worker nginx":           "restart-resource web nginx",
+		"resource enable worker":                  "start-resource web worker",
+		"resource start mailer":                   "start-resource web mailer",
+		"resource start nginx":                    "start web",
+		"resource stop 10.0.0.100":                "stop web",
+		"resource stop nginx 10.0.0.100":          "stop web",
+		"resource restart nginx web":              "restart web",
 	} {
-		x, changed := harmingWeb(t)
-		if text, code := x.Haven(t, strings.Fields(command)...); code != int(api.CodeUsage) || *changed || !strings.HasSuffix(text, fix+"\n") {
-			t.Errorf("%s: exit code %d, changed: %v\n%s", command, code, *changed, text)
+		x := clitest.NewFixture(t, s)
+		var requests []string
+		x.Daemon.DryRunFunc = func([]api.Command) api.RequestResult { return api.RequestResult{} }
+		x.Daemon.RequestFunc = func(_ context.Context, req api.Request) (api.RequestResult, error) {
+			requests = append(requests, strings.TrimSpace(string(req.Verb)+" "+req.Group+" "+req.Resource))
+			return api.RequestResult{Unchanged: true}, nil
+		}
+		text, code := x.Haven(t, strings.Fields(command+" --no-wait")...)
+		if got := strings.Join(requests, ", "); code != 0 || got != want {
+			t.Errorf("%s: exit code %d, requests %q, want %q\n%s", command, code, got, want, text)
 		}
 	}
 }

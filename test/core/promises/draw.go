@@ -28,6 +28,7 @@ var families = []family{
 	{"hand", []setup{witness, witness, witnessAndFencing, trio, trioAndFencing, fencingPair}, (*generator).workByHand},
 	{"repairs", []setup{witness, witnessAndFencing, witnessAndFencing, trioAndFencing, fencingPair}, (*generator).lastingStandbyFault},
 	{"virtual", []setup{witness, witness, witnessAndFencing, trio}, (*generator).pausedOwners},
+	{"resources", []setup{witness, witness, witnessAndFencing, trio, trioAndFencing, fencingPair, plainPair}, (*generator).singleResources},
 }
 
 // script returns the script of a seed.

@@ -48,6 +48,7 @@ type oracle struct {
 
 	byHand bool                         // the administrator is starting a resource
 	spared map[string][]config.Resource // by node: what must keep running there, for promise 3
+	kept   keptStops
 }
 
 // tally counts how often each promise has been put to the test.
@@ -71,6 +72,7 @@ func (o *oracle) Starts(node string, r config.Resource) {
 	if o.byHand {
 		return
 	}
+	o.judgeStartOfStopped(node, r)
 	for _, g := range o.world.Configuration(node).Groups {
 		if g.Requires == config.RequiresNothing || !slices.ContainsFunc(g.Resources, simulation.Instance{Resource: r}.Is) {
 			continue
@@ -217,14 +219,15 @@ func runsAll(g config.Group, instances []simulation.Instance) bool {
 	return len(instances) == len(g.Resources) && !slices.ContainsFunc(instances, isBusy)
 }
 
-// ownerOf returns the machine that runs all of a group, provided that no other machine has any of it.
+// ownerOf returns the machine that runs exactly the wanted part of a group, provided that no other machine has any of it.
 func (o *oracle) ownerOf(g config.Group) (owner string) {
+	wanted := o.wantedPart(g)
 	for _, m := range o.world.Machines() {
 		instances := instancesOf(g, m)
 		if len(instances) == 0 {
 			continue
 		}
-		if owner != "" || !runsAll(g, instances) {
+		if owner != "" || !runsAll(wanted, instances) || !runsAll(wanted, instancesOf(wanted, m)) {
 			return ""
 		}
 		owner = m.Name

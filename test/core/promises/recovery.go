@@ -103,6 +103,10 @@ func (p *player) overrides() (lines []string) {
 		undo(len(g.Bans) > 0, api.RequestBan, "clear "+g.Name)
 		undo(g.Moved != "", api.RequestMove, "clear "+g.Name)
 		undo(!g.Wanted, api.RequestStop, "start "+g.Name)
+		undo(!g.Wanted && !p.requested[api.RequestStop], api.RequestStopResource, "start "+g.Name) // an edit has made the resource the first
+	}
+	for _, request := range p.resourceOverrides(s) {
+		undo(true, api.RequestStopResource, request)
 	}
 	return lines
 }

@@ -22,6 +22,7 @@ import (
 //	hand move GROUP N         stops all of them, and starts the first N on the next node
 //	hand force GROUP NODE     starts the first resource there, although the group runs elsewhere
 //	edit                      empties the file of groups, so that the following commands can define them again
+//	keepstops                 the administrator does not undo the stops of single resources, which must then last
 //	victim NODE               from now on only this machine has faults: promise 3 protects the groups on the others
 //	crashservice GROUP NAME   a service of such a group crashes, and its owner must restart it
 //	recover [NODE]            all faults end, and promise 4 is judged; NODE is lost for good
@@ -65,6 +66,7 @@ func play(s script, trace io.Writer) *player {
 		for command := range strings.SplitSeq(line, "; ") {
 			if !p.hasFailed() {
 				p.perform(command)
+				p.noteStops()
 			}
 		}
 	}
@@ -90,6 +92,8 @@ func (p *player) perform(command string) {
 		for _, g := range p.world.File().Groups {
 			p.do("ungroup " + g.Name)
 		}
+	case "keepstops":
+		p.kept.inForce = true
 	case "victim":
 		p.chooseVictim(words[1])
 	case "crashservice":

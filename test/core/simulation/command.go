@@ -89,6 +89,7 @@ import (
 //	change NODE                             on a cluster at rest: a dry run, apply, and a wait for the change
 //	order NODE [dry-run] VERB [ARGUMENT…]   start, stop, move, ban, maintenance, fence, … as on the command line;
 //	                                        drain, disable, enable SERVER [DIRECTOR]; ack: all problems that NODE shows
+//	                                        stop-resource, start-resource, restart-resource GROUP RESOURCE
 //	fail NODE GROUP/RESOURCE start|stop|monitor|hang-start|hang-stop|hang-monitor|hang-all|unkillable|
 //	                         no-status|soft|unable|unanswered|short|late|always-running|address-taken|needs-earlier|dies=D|
 //	                         slow-start=D|slow-stop=D|restarting
@@ -459,7 +460,7 @@ func (c *command) request() error {
 				return err
 			}
 		}
-	case api.RequestCleanup:
+	case api.RequestCleanup, api.RequestStopResource, api.RequestStartResource, api.RequestRestartResource:
 		req.Group = c.next()
 		req.Resource = c.next()
 	case api.RequestNewest: // as the storage does, of its own node

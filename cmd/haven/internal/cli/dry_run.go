@@ -179,6 +179,9 @@ func keptDownWarning(changes []api.Transition, requests []api.Request) (text str
 		if x.What == api.TransitionStop && x.CausesOutage() && (x.KeptDown || slices.ContainsFunc(requests, isToStartAgain)) {
 			text += "This would leave " + x.Group + " DOWN:\n  " + x.Text + "\n"
 		}
+		if x.What == api.TransitionChange && x.KeptDown {
+			text += "This would leave " + x.Group + " partly DOWN:\n  " + x.Text + "\n"
+		}
 	}
 	return text
 }

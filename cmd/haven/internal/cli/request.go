@@ -282,6 +282,9 @@ func describeRequest(req api.Request, r api.RequestResult) string {
 	case api.RequestStartAll:
 		return "cluster start --all"
 	}
+	if req.Verb.IsForOneResource() {
+		return req.DescribeForResource()
+	}
 	what := req.Group + req.Server + " " + cmp.Or(req.Node, r.Node)
 	if what == " " {
 		what = "of the whole cluster"

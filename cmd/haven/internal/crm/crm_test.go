@@ -45,7 +45,7 @@ var fromMemory = []example{
 	{"configure verify", "= configure verify"},
 	{"standby", "> standby n1"},
 	{"config", "= configure show"},
-	{"resource restart nginx", "? haven resource restart web"},
+	{"resource restart nginx", "> restart-resource web nginx"},
 	{"resource cleanup", "> cleanup web, cleanup db"},
 	{"node unstandby n2", "> online n2"},
 	{"resource disable web", "> stop web"},

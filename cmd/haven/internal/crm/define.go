@@ -121,8 +121,8 @@ func staysStopped(s *api.Status, made pacemaker.Definition) (bool, error) {
 		return exists && !isStopped(g)
 	}
 	if isWanted(made.Disabled) {
-		return false, cli.Usagef("group %s starts and stops only as a whole: nothing was changed\n"+
-			"    fix: stop it first: haven resource stop %[1]s", phrase.Shell(made.Disabled))
+		return false, cli.Usagef("a disabled resource cannot be added to the running group %s: nothing was changed\n"+
+			"    fix: stop the group first: haven resource stop %[1]s", phrase.Shell(made.Disabled))
 	}
 	concerned := slices.Concat(made.Regrouped, made.Heirs)
 	isConcerned := func(g api.GroupStatus) bool { return slices.Contains(concerned, g.Name) }

@@ -2,19 +2,26 @@ package resource
 
 // The help texts. docs/reference/commands.md is generated from them; cmd/haven/manual_test.go describes their markup.
 
-const resourceHelp = `These commands act on whole groups. A group is a list of resources that run on
-the same node and start in order. The name of a resource stands for its group,
-but "stop" and "restart" refuse it if other resources come before it in the
-group.`
+const resourceHelp = `A group is a list of resources that run on the same node and start in order.
+"stop", "start" and "restart" also act on one resource and the resources after
+it. In the other commands, the name of a resource stands for its group.`
 
-const startHelp = `Starts a group that was stopped with "haven resource stop", and waits until it
-runs.`
+const startHelp = `Starts a group or resource that was stopped with "haven resource stop", and
+waits until it runs. A resource that was stopped by its own name stays stopped
+when you start its group. Starting a resource also starts its group.`
 
 const stopHelp = `Stops a group, and waits until it has stopped. The group stays stopped, also
-across reboots, until you run "haven resource start".`
+across reboots, until you run "haven resource start".
 
-const restartHelp = `Stops a group, and starts it again on the same node. To restart a replicated
-database with new settings, use "haven database restart" instead.
+If you name a resource, the resources after it stop too, and so do the groups
+that start after its group. The command lists them, and asks first. The earlier
+resources keep running, and move and fail over without the stopped ones. The
+first resource stands for its whole group. A replicated database or DRBD volume
+stops only with its whole group.`
+
+const restartHelp = `Stops a group, and starts it again on the same node. If you name a resource,
+only that resource and those after it restart. To restart a replicated database
+with new settings, use "haven database restart" instead.
 
 A service that runs on all nodes is restarted on one node at a time, and last on
 the node that has its clients. With --reload, a unit that can reload is reloaded

@@ -12,12 +12,11 @@ import (
 	"haven/cmd/haven/internal/cli"
 	"haven/cmd/haven/internal/status"
 	"haven/control"
-	"haven/control/bystander"
 	"haven/internal/phrase"
 )
 
-// findWholeGroup resolves a name to a group. crmsh users often name a resource, but only whole groups start, stop and
-// move, which findWholeGroup then points out.
+// findWholeGroup resolves a name to a group. crmsh users often name a resource, and findWholeGroup then points out
+// that the command applies to the whole group.
 func findWholeGroup(env *cli.Env, s api.Status, word string) (api.GroupStatus, error) {
 	g, resource, err := cli.FindGroup(s, word)
 	if resource != "" && len(g.Resources) > 1 && !env.JSON {
@@ -49,9 +48,9 @@ func Command(env *cli.Env) *cobra.Command {
 	}
 	env.ParentCommand(parent, crmQueries...)
 	return env.ParentCommand(parent,
-		groupRequestCommand(env, api.RequestStart, "start GROUP…", "Start a stopped group"),
-		groupRequestCommand(env, api.RequestStop, "stop GROUP…", "Stop a group, and keep it stopped across reboots"),
-		groupRequestCommand(env, api.RequestRestart, "restart GROUP…", "Restart a group on the same node"),
+		groupRequestCommand(env, api.RequestStart, "start GROUP[/RESOURCE]…", "Start a stopped group or resource"),
+		groupRequestCommand(env, api.RequestStop, "stop GROUP[/RESOURCE]…", "Stop a group or resource, and keep it stopped across reboots"),
+		groupRequestCommand(env, api.RequestRestart, "restart GROUP[/RESOURCE]…", "Restart a group or resource on the same node"),
 		placementCommand(env, api.RequestMove, "move GROUP [NODE] [LIFETIME]", "Move a group to another node", "migrate"),
 		placementCommand(env, api.RequestBan, "ban GROUP [NODE]", "Keep a group off a node (default: the node that runs it)"),
 		placementCommand(env, api.RequestClear, "clear GROUP [NODE]", "Undo the moves and bans of a group", "unmove",
@@ -75,8 +74,9 @@ var requestHelp = map[api.Verb]string{
 
 var examples = map[api.Verb]string{
 	api.RequestStart: "  haven resource start web",
-	api.RequestStop:  "  haven resource stop web          # undo: haven resource start web",
-	api.RequestRestart: "  haven resource restart web\n" +
+	api.RequestStop: "  haven resource stop web          # undo: haven resource start web\n" +
+		"  haven resource stop web/worker   # undo: haven resource start web/worker",
+	api.RequestRestart: "  haven resource restart web\n  haven resource restart web/worker\n" +
 		"  haven resource restart --reload nginx    # a service that runs on all nodes",
 	api.RequestMove: "  haven resource move web n2       # undo: haven resource clear web\n" +
 		"  haven resource move web          # to the best other node\n" +
@@ -87,7 +87,7 @@ var examples = map[api.Verb]string{
 	api.RequestManage:   "  haven resource manage web",
 }
 
-// groupRequestCommand returns the command for a request about whole groups.
+// groupRequestCommand returns the command for a request about groups or, if the verb allows that, their resources.
 func groupRequestCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Command {
 	var w cli.WaitFlags
 	var force cli.ForceFlags
@@ -98,25 +98,14 @@ func groupRequestCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.
 		Long:              requestHelp[verb],
 		Example:           examples[verb],
 		Args:              cli.MinArgs(1, "which group?"),
-		ValidArgsFunction: env.CompleteGroups(false),
+		ValidArgsFunction: env.CompleteGroups(resourceVerbs[verb] != ""),
 		RunE: env.WithStatus(func(cmd *cobra.Command, words []string, report control.Report) error {
 			if verb == api.RequestRestart && rolling.isMeant(report.Status, words) {
 				return rolling.run(cmd.Context(), report.Status, words)
 			}
-			if verb == api.RequestStop || verb == api.RequestRestart {
-				if err := checkEarlierMembers(report.Status, verb, words); err != nil {
-					return err
-				}
-			}
-			var requests []api.Request
-			for _, word := range words {
-				g, err := findWholeGroup(env, report.Status, word)
-				if err != nil {
-					return err
-				}
-				if !slices.ContainsFunc(requests, func(req api.Request) bool { return req.Group == g.Name }) {
-					requests = append(requests, api.Request{Verb: verb, Group: g.Name})
-				}
+			requests, err := requestsFor(env, report.Status, verb, words)
+			if err != nil {
+				return err
 			}
 			if err := env.ConfirmEffects(cmd.Context(), &w, force, report.Status, cli.NamedBy(report.Status, words...), requests...); err != nil {
 				return err
@@ -128,34 +117,6 @@ func groupRequestCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.
 		rolling.addTo(cmd)
 	}
 	return cmd
-}
-
-// checkEarlierMembers refuses to stop or restart a resource unless the earlier members of its group are named too. In
-// Pacemaker the earlier members keep running, so nobody who names one member expects their stop, but Haven stops only
-// whole groups.
-func checkEarlierMembers(s api.Status, verb api.Verb, words []string) error {
-	named := cli.NamedBy(s, words...)
-	for _, word := range words {
-		g, resource, _ := cli.FindGroup(s, word) // the caller reports an unknown name
-		if resource == "" || slices.Contains(named.Groups, g.Name) {
-			continue
-		}
-		var earlier []string
-		for _, r := range g.Resources {
-			if r.Name == resource {
-				break
-			}
-			if !slices.Contains(named.Resources, bystander.ID(g.Name, r.Name)) {
-				earlier = append(earlier, r.Name)
-			}
-		}
-		if len(earlier) > 0 {
-			return cli.Usagef("cannot %[1]s %[2]s alone: group %[3]s starts and stops as a whole, "+
-				"so this would also stop %[4]s; nothing was changed\n    fix: to %[1]s the whole group: haven resource %[1]s %[3]s",
-				phrase.Shell(string(verb)), resource, phrase.Shell(g.Name), phrase.And(earlier))
-		}
-	}
-	return nil
 }
 
 // placementCommand returns the command for a request about a group and an optional node.

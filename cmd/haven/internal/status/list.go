@@ -100,6 +100,8 @@ func groupState(g api.GroupStatus) (problem.Level, string) {
 		return problem.Warn, state + ",deleted"
 	case !g.ShouldRun():
 		return problem.Warn, state + ",disabled"
+	case goal.StateOf(g) == api.GroupRunning && slices.ContainsFunc(g.Resources, func(r api.ResourceStatus) bool { return r.Disabled }):
+		return problem.Warn, state + ",partly-disabled"
 	case goal.StateOf(g) == api.GroupRunning:
 		return problem.OK, state
 	}

@@ -377,7 +377,12 @@ func (t *statusText) resourceState(g api.GroupStatus, r api.ResourceStatus, now 
 		}
 	case api.ResourceStopped:
 		text = "Stopped"
-		if g.ShouldRun() {
+		switch first := g.StoppedBy(r.Name); {
+		case first == r.Name:
+			text += " " + t.yellow("(by an operator)")
+		case first != "":
+			text += " " + t.yellow("(because it comes after "+first+")")
+		case g.ShouldRun():
 			text = t.red(text)
 		}
 	case api.ResourceStarting:

@@ -303,7 +303,7 @@ func (k *Keeper) planOf(d *definition) rehearsal.Plan {
 	g, _ := o.View.Status().FindGroup(d.group.Name)
 	plan.Control = g.Owner == o.Node
 	for _, r := range g.Resources {
-		if g.State == api.GroupRunning && r.Check == "" && !r.Unmonitored { // with a check, Unmonitored is never set
+		if g.State == api.GroupRunning && !r.Disabled && r.Check == "" && !r.Unmonitored { // with a check, Unmonitored is never set
 			plan.Monitored = append(plan.Monitored, r.Name)
 		}
 	}

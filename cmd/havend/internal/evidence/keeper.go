@@ -237,7 +237,7 @@ func (k *Keeper) noteRuns() {
 	now := time.Now()
 	for _, g := range k.options.View.Status().Groups {
 		was, e := k.snapshot(g.Name)
-		runsHere := g.Owner == k.options.Node && g.State == api.GroupRunning
+		runsHere := g.Owner == k.options.Node && runsCompletely(g)
 		if e == nil || !runsHere && !was.runsHere {
 			continue
 		}
@@ -323,10 +323,17 @@ func (k *Keeper) findObstacles(s *api.Status, g api.GroupStatus, footprint rehea
 	return footprint.Obstacles(g.Name)
 }
 
+// runsCompletely reports whether a group runs, and an operator has stopped none of its resources. A start without them
+// proves nothing about them, and a rehearsal would start what the operator has stopped.
+func runsCompletely(g api.GroupStatus) bool {
+	isDisabled := func(r api.ResourceStatus) bool { return r.Disabled }
+	return g.State == api.GroupRunning && len(g.ResourceStops) == 0 && !slices.ContainsFunc(g.Resources, isDisabled)
+}
+
 // standsBy reports whether a group runs on another node alone, and no operator is working on it.
 func standsBy(s *api.Status, g api.GroupStatus, node string) bool {
 	isActiveHere := slices.ContainsFunc(g.Elsewhere, func(r api.ResourceStatus) bool { return r.Node == node })
-	return g.State == api.GroupRunning && isCandidate(g, node) && !isActiveHere && s.IsManaged(g, node)
+	return runsCompletely(g) && isCandidate(g, node) && !isActiveHere && s.IsManaged(g, node)
 }
 
 // isCandidate reports whether a node might have to take over a group. A node that lacks a prerequisite does not count,

@@ -171,8 +171,8 @@ func (v *Vetter) runTrial(ctx context.Context, t *trial) problem.List {
 
 // tryCheck objects to a check that fails. A check that is too slow for the trial is accepted.
 func (v *Vetter) tryCheck(ctx context.Context, c trialCheck) problem.List {
-	if g, _ := v.View.Status().FindGroup(c.Group); g.State != api.GroupRunning {
-		return nil // a correct check may fail while the group is not running
+	if g, _ := v.View.Status().FindGroup(c.Group); g.State != api.GroupRunning || g.StoppedBy(c.Resource.Name) != "" {
+		return nil // a correct check may fail while its resource is not running
 	}
 	var failure error
 	for range trialProbes {
