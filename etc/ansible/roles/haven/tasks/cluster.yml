@@ -31,6 +31,14 @@
 - name: Configure the cluster
   when: haven_is_node or not ansible_check_mode
   block:
+    - name: Ask for the active configuration
+      ansible.builtin.command: haven --json status
+      register: haven_before
+      changed_when: false
+      failed_when: false
+      check_mode: false
+      no_log: true # it is long
+
     - name: Apply the configuration
       ansible.builtin.command:
         argv: >-
@@ -48,8 +56,20 @@
         msg: "{{ haven_result.stdout_lines + haven_result.stderr_lines }}"
       when: haven_result.rc == 2 and haven_result.stdout | length > 0
 
+    # An apply also fails if a group does not start with the new configuration.
+    - name: Find out whether the configuration has changed all the same
+      ansible.builtin.command: haven --json status
+      register: haven_status_result
+      changed_when: haven_status.digest | default('') != ((haven_before.stdout or '{}') | from_json).digest | default('')
+      failed_when: false
+      no_log: true
+      when: haven_result.rc not in [0, 2]
+
     - name: Check that the configuration is applied
       ansible.builtin.fail:
         msg: "{{ haven_result.stdout_lines + haven_result.stderr_lines + [haven_result.msg] }}"
       # Ansible reports 2 as well if the program is missing.
       when: haven_result.rc not in [0, 2] or haven_result.stdout | length == 0
+
+    - name: Set up the replicated databases
+      ansible.builtin.import_tasks: databases.yml

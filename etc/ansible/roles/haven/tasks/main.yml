@@ -36,6 +36,11 @@
   ansible.builtin.import_tasks: install.yml
   when: not (haven_is_node and haven_has_package)
 
+- name: Install the packages of the services
+  ansible.builtin.package:
+    name: "{{ haven_packages }}"
+  when: haven_packages | length > 0 and not haven_witness | bool
+
 - name: Ensure that havend is running
   ansible.builtin.systemd:
     name: havend

@@ -37,3 +37,26 @@ haven_obstacle_lines: |
       the group {{ group }} is no longer running
     {% endfor %}
   {% endif %}
+
+# The servers in this play that are to be replicas of a running database. An empty one and one with other data need a copy.
+haven_servers: "{{ haven_server_lines | from_yaml or [] }}"
+haven_empty_servers: "{{ haven_servers | selectattr('state', 'eq', 'empty') | list }}"
+haven_server_lines: |
+  # a list
+  {% for group in haven_status.groups | default([]) if group.state == 'running' and group.database.primary is defined %}
+  {% for server in group.database.servers if server.node != group.database.primary and server.node in ansible_play_batch %}
+  - group: {{ group.name | to_json }}
+    node: {{ server.node | to_json }}
+    primary: {{ group.database.primary | to_json }}
+  {% if server.connected | default(false) or server.role | default('') in ['copying', 'rewinding'] %}
+    state: replica
+  {% elif server.foreign | default(false) or server.needs_copy | default(false) %}
+    state: {{ 'empty' if server.empty | default(false) else 'other-data' }}
+  {% elif server.role | default('') == 'detached' %}
+    # A machine from the same image as the primary's shows that it needs a copy only once the primary is prepared.
+    state: {{ 'empty' if server.empty | default(false) else 'detached' }}
+  {% else %}
+    state: unknown
+  {% endif %}
+  {% endfor %}
+  {% endfor %}
