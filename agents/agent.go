@@ -76,6 +76,12 @@ type ProcessOwner interface {
 	PIDs(ctx context.Context, c *Call) []int
 }
 
+// Killer is a built-in agent whose resource has processes that are not descendants of its start.
+type Killer interface {
+	// Kill kills the processes, and does not wait for their end. It may be called during any operation.
+	Kill(ctx context.Context) error
+}
+
 // Preparer is an agent that can do slow work ahead of a start. Both methods may be called
 // repeatedly, whether or not the resource runs, and concurrently with its operations.
 type Preparer interface {

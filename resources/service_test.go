@@ -8,6 +8,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
+	"haven/config"
 	"haven/internal/process"
 )
 
@@ -99,4 +100,17 @@ func TestStopSparesOtherServices(t *testing.T) {
 			t.Errorf("the stop of another resource has ended %s", p)
 		}
 	}
+}
+
+func TestKillEndsAllProcesses(t *testing.T) {
+	b := newFixture(t)
+	r := b.script("server", forgetsWorkers)
+	b.want(api.Running, api.Start, r)
+	processes := append(processesIn(b, "master"), processesIn(b, "workers")...)
+
+	b.Kill("web", []config.Resource{r})
+	for _, p := range processes {
+		until(t, 10*time.Second, p.String()+" exits", p.Exited)
+	}
+	b.want(api.Stopped, api.Stop, r)
 }

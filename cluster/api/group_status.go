@@ -30,6 +30,9 @@ type GroupStatus struct {
 	// Suspended means that only the stop of the whole cluster keeps the group from running.
 	Suspended bool   `json:"suspended,omitempty"`
 	Requires  string `json:"requires"`
+	// RunsOnce means that an isolated owner ends the group before another node starts it, although the group requires
+	// nothing.
+	RunsOnce bool `json:"runs_once,omitempty"`
 	// Removed is true if the group is no longer configured, and is listed only until every node has confirmed that it
 	// has stopped.
 	Removed bool `json:"removed,omitempty"`

@@ -42,6 +42,12 @@ type (
 	// Cancel kills everything that an operation or a Fence has started. The driver still sends the Result or FenceResult.
 	Cancel struct{ ID uint64 }
 
+	// Kill kills the processes of a group's resources, beside any operation. It is not answered.
+	Kill struct {
+		Group     string
+		Resources []config.Resource
+	}
+
 	// NodeLease sets the time until which this node may run its groups. The kernel lifetime of addresses follows the lease,
 	// and the driver saves the lease for a daemon that is restarted in the same boot.
 	NodeLease struct{ Until clock.Instant }
@@ -203,6 +209,8 @@ func (SetLifetime) effect() {}
 func (Fence) effect() {}
 
 func (QueryPower) effect() {}
+
+func (Kill) effect() {}
 
 func (Arm) effect() {}
 

@@ -91,7 +91,8 @@ func (a *assessment) runsHere() string {
 
 // whyKept explains why a node without quorum keeps the groups that require nothing, or returns "".
 func whyKept(s api.Status) string {
-	if len(s.Absent) == 0 {
+	mayBeKept := func(g api.GroupStatus) bool { return !g.RunsOnce }
+	if len(s.Absent) == 0 || len(s.Groups) > 0 && !slices.ContainsFunc(s.Groups, mayBeKept) {
 		return ""
 	}
 	return fmt.Sprintf(`groups with requires = "nothing" keep running, because quorum was lost with %s offline; `+

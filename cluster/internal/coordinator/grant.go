@@ -164,7 +164,8 @@ func (c *Coordinator) possibleHosts(name string, g *state.Group) []string {
 //	(b) the node is out, having been fenced in its last known boot, or having left
 //	    with everything stopped and outside a maintenance;
 //	(c) requires = "quorum": the node's lease has surely expired, and the resources must be gone;
-//	(d) requires = "nothing": the node has been silent for deadtime, or isLaggingStandby holds.
+//	(d) requires = "nothing": the node has been silent for deadtime, or isLaggingStandby holds. A group
+//	    that runs once also waits for mayStillBeEnding.
 func (c *Coordinator) knownStopped(name string, g *state.Group, node string, requires config.Requires) (ok, confirmed bool) {
 	if c.isOut(node) {
 		ok = !requires.NeedsProofOfStop() || !slices.Contains(g.LeftInMaintenance, node)
@@ -196,7 +197,7 @@ func (c *Coordinator) knownStopped(name string, g *state.Group, node string, req
 		if c.consensus.Hears040(node) && g.MayRunOn(node) {
 			return false, false // the node is up and may keep the group, but can never learn of a new owner
 		}
-		return c.noRecentExtension(node), false
+		return c.noRecentExtension(node) && !c.mayStillBeEnding(g, node), false
 	case config.RequiresQuorum:
 		return c.surelyExpired(node, g), false
 	}
@@ -226,6 +227,16 @@ func (c *Coordinator) mayBeInMaintenance(g *state.Group, node string) bool {
 func (c *Coordinator) noRecentExtension(node string) bool {
 	isLostLeader := node == c.previousLeader && !c.peers[node].hasAnswered()
 	return isLostLeader || node == c.lost || c.SurelyElapsed(c.lease.lastExtension(), c.consensus.LongestDeadtime())
+}
+
+// mayStillBeEnding reports whether a silent node may have a group that runs once, and has not had the time to kill it.
+// That time is no proof, because it takes a working daemon.
+func (c *Coordinator) mayStillBeEnding(g *state.Group, node string) bool {
+	def := g.Definition(node)
+	if !g.MayRunOn(node) || !c.consensus.Config().RunsOnce(&def) {
+		return false
+	}
+	return !c.SurelyElapsed(c.lastRenewal(node), c.consensus.LongestGrace()+config.RunsOnceWait)
 }
 
 // surelyExpired is rule (c) of knownStopped. Counting from lastRenewal, the lease has expired, and enough further time

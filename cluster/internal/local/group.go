@@ -36,6 +36,7 @@ type localGroup struct {
 	// leaseExpired means that the node lease has ended, and the group has not fully stopped since. The field is
 	// independent of the phase, because a lease can end before the probes have shown whether the node holds the group.
 	leaseExpired bool
+	forcedEnd    forcedEnd
 
 	// The start permit is the newest grant that a coordinator has confirmed, with the send time of the request.
 	// The permit counts only if the request was sent at or after requestedAt.

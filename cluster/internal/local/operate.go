@@ -124,6 +124,7 @@ func (ln *Node) advance(lg *localGroup) {
 	ln.updateAdoption(lg)
 	ln.expireInterference(lg)
 	ln.updateKeepPolicy(lg)
+	ln.killIfOverdue(lg)
 	ln.updateDatabase(lg)
 	ln.updateLink(lg)
 	ln.updateDisk(lg)

@@ -304,7 +304,7 @@ func (g *Group) SurvivesLeaseExpiry(s *State, node string) bool {
 		case requires == config.RequiresFencing, s.Config.UsesTwoNodeFencing():
 			return true // no other node can start the group before this one has been fenced
 		}
-		return len(s.AbsentVoters(node)) > 0 && !g.Spec.RisksTwoPrimaries()
+		return len(s.AbsentVoters(node)) > 0 && !g.Spec.RisksTwoPrimaries() && !s.Config.RunsOnce(&g.Spec)
 	}
 	// A pending configuration may become active without this node's knowledge.
 	return survives(g.Spec.Requires) && survives(s.NextRequires(g))

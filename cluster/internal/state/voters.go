@@ -129,7 +129,7 @@ func (s *State) MayKeepWithoutQuorum(g *Group, node string) bool {
 	ns := s.Node(node)
 	countsOneAbsent := ns.AbsenceEnded > 0 || !s.IsVoter(ns.RaftID) && len(s.AbsentVoters(node)) > 0
 	stopsAnyway := g.Spec.Requires != config.RequiresNothing || g.Spec.RisksTwoPrimaries() || WatchdogFenced(&s.Config, node)
-	return countsOneAbsent && !stopsAnyway
+	return countsOneAbsent && !stopsAnyway && !s.Config.RunsOnce(&g.Spec)
 }
 
 // AbsentVoters returns the voters other than owner that have shut down, were fenced, or have been offline for a while,

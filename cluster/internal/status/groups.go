@@ -42,6 +42,7 @@ func (rep *Reporter) groupStatus(g *state.Group, unknown []api.Reason) api.Group
 		HasServices: !g.Spec.AddressesOnly(), Apart: st.ApartFrom(name), After: g.Spec.After,
 		StoppedWith: st.StoppedWith(g), Suspended: g.Target == state.TargetSuspended, Removed: g.Removed(),
 		DoubleMounts: g.DoubleMounts(), ResourceStops: slices.Clone(g.ResourceStops),
+		RunsOnce: st.Config.RunsOnce(&g.Spec),
 	}
 	if g.TimedMove != nil {
 		out.Home = g.TimedMove.Home

@@ -226,6 +226,8 @@ func (l *eventLoop) step(ev protocol.Event) (o outcome) {
 		case protocol.Cancel:
 			d.manager.Cancel(e.ID)
 			d.fencer.Cancel(e.ID)
+		case protocol.Kill:
+			d.manager.Kill(e.Group, e.Resources)
 		case protocol.RunHook, protocol.KeepRole, protocol.KeepHolding:
 			d.hooks.put(e)
 		case protocol.Replicate:

@@ -249,6 +249,26 @@ var mutants = []mutant{
 		new: "\tif true {\n\t\tln.WakeIn(",
 	},
 
+	// With three votes, a group without a virtual IP or data is killed on an isolated owner before another node starts it.
+	{
+		rule:   "runs once: the other nodes wait for the kill",
+		script: "story-runs-once", file: "internal/coordinator/grant.go",
+		old: " && !c.mayStillBeEnding(g, node)",
+		new: "",
+	},
+	{
+		rule:   "runs once: an isolated owner kills what does not stop",
+		script: "story-runs-once", file: "internal/local/operate.go",
+		old: "\tln.killIfOverdue(lg)\n",
+		new: "",
+	},
+	{
+		rule:   "runs once: the group is not kept while a voter is absent",
+		script: "story-runs-once", file: "internal/state/group.go",
+		old: " && !s.Config.RunsOnce(&g.Spec)",
+		new: "",
+	},
+
 	// Without a lease, a group that requires nothing stays only while a voter is absent, or ARP shows no takeover.
 	{
 		rule:   "unclaimed: a group with storage stops all the same",

@@ -620,6 +620,8 @@ func (n *node) execute(d *daemon, e protocol.Effect) {
 	case protocol.Cancel:
 		n.cancel(e.ID)
 		n.cancelFence(e.ID)
+	case protocol.Kill:
+		n.killGroup(e)
 	case protocol.NodeLease:
 		d.lease.renewed = true
 		n.setNodeLease(e.Until)

@@ -54,7 +54,7 @@ func (c *command) isolateOwner() error {
 	w.Run(3 * owner.timing.Grace)
 	wronglyStopped := func(p *resource) bool {
 		def, _ := w.configInForce().Group(p.group)
-		mustKeep := def.Requires == config.RequiresNothing && !def.RisksTwoPrimaries()
+		mustKeep := def.Requires == config.RequiresNothing && !def.RisksTwoPrimaries() && !w.configInForce().RunsOnce(&def)
 		return mustKeep && w.now-p.changedAt < 6*owner.timing.Grace
 	}
 	if w.violation == nil && slices.ContainsFunc(owner.resources, wronglyStopped) {

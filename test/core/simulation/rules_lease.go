@@ -168,7 +168,8 @@ func (n *node) keepsForAbsentVoter(g *groupState) bool {
 	if gs == nil || gs.Owner != n.nodeName() || config.Requires(gs.Requires) != config.RequiresNothing {
 		return false
 	}
-	return len(n.daemon.status().Absent) > 0 && !def.RisksTwoPrimaries() && !isWatchdogFenced(c, n.nodeName())
+	stopsAnyway := def.RisksTwoPrimaries() || c.RunsOnce(&def) || isWatchdogFenced(c, n.nodeName())
+	return len(n.daemon.status().Absent) > 0 && !stopsAnyway
 }
 
 func isWatchdogFenced(c *config.Cluster, node string) bool {

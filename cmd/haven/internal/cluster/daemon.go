@@ -128,7 +128,7 @@ func quorumWarning(s api.Status) string {
 	text := "Without the vote of " + s.Node + " the cluster would lose quorum, and no group could fail over."
 	var atRisk []string
 	for _, g := range s.Groups {
-		mayStop := g.Requires != string(config.RequiresNothing) || g.Database != nil
+		mayStop := g.Requires != string(config.RequiresNothing) || g.Database != nil || g.RunsOnce
 		if g.State == api.GroupRunning && mayStop {
 			atRisk = append(atRisk, g.Name)
 		}

@@ -71,7 +71,7 @@ func partitionRisks(c *config.Cluster) (risks []string) {
 		case len(g.Nodes) < 2, g.Requires != config.RequiresNothing:
 		case isPair && c.TwoNode == config.Takeover:
 			endless = append(endless, g.Name)
-		case !hasSuccessor:
+		case !hasSuccessor, c.RunsOnce(&g):
 		case database.Replication.WaitsForReplica(): // its replicas have detached, so the old primary acknowledges nothing
 		default:
 			brief = append(brief, g.Name)
@@ -100,7 +100,9 @@ func twoOwnerRisks(c *config.Cluster) (risks []string) {
 		risks = append(risks,
 			`with requires = "quorum", if the active node is a virtual machine that resumes after a pause; only fencing prevents that`)
 	}
-	keptWithoutQuorum := func(g *config.Group) bool { return g.Requires == config.RequiresNothing && !g.RisksTwoPrimaries() }
+	keptWithoutQuorum := func(g *config.Group) bool {
+		return g.Requires == config.RequiresNothing && !g.RisksTwoPrimaries() && !c.RunsOnce(g)
+	}
 	if len(c.Voters()) > 2 && some(keptWithoutQuorum) {
 		risks = append(risks,
 			`with requires = "nothing", if the active node is isolated while another voting node is off, `+

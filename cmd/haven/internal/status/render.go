@@ -413,6 +413,9 @@ func (t *statusText) resourceState(g api.GroupStatus, r api.ResourceStatus, now 
 
 func (t *statusText) writeReasons(g api.GroupStatus) {
 	t.writeLine("    why: %s", explainRequires(g.Requires))
+	if g.RunsOnce {
+		t.writeLine("      but only when that node has had the time to end it, because it has no virtual IP")
+	}
 	if g.Database != nil {
 		t.writeLine("      but only to a replica that is in sync")
 	}
