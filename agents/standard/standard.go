@@ -75,6 +75,7 @@ type Set struct {
 	RisksChanged chan struct{}
 
 	natives    []agents.Agent
+	units      *systemd.Units
 	ipvs       ipvs.Agent
 	sync       ipvs.Sync
 	ldirectord ldirectord.Agent
@@ -103,6 +104,7 @@ func NewSet(o Options) *Set {
 	s := &Set{
 		RisksChanged: make(chan struct{}, 1),
 		Databases:    o.newDatabaseAgent(units),
+		units:        units,
 		ldirectord:   ldirectord.Agent{Dir: o.HeartbeatDir, Script: o.ldirectordScriptFinder(&scripts)},
 	}
 	s.natives = []agents.Agent{
@@ -143,6 +145,9 @@ func (s *Set) AttachDirectors(d ipvs.Directors) {
 	s.sync.Directors = d
 	s.ldirectord.Directors = d
 }
+
+// AttachJobs connects the jobs of systemd timers to the cluster. Call it before the first operation.
+func (s *Set) AttachJobs(jobs systemd.Jobs) { s.units.Jobs = jobs }
 
 // PeerHandlers returns the handlers of the calls that agents get from other nodes, by method.
 func PeerHandlers(h agents.Host) map[string]agents.PeerHandler { return volume.PeerHandlers(h) }

@@ -109,6 +109,7 @@ func (a *Agent) review(ctx context.Context, t *session, r config.Resource) (warn
 		warnings = append(warnings, agents.Warningf("members", "no other unit is stopped together with systemd unit %s, "+
 			"so Haven neither stops nor monitors the units that it starts; give those units PartOf=%[1]s", a.unit))
 	}
+	warnings = append(warnings, a.reviewTimers(members)...)
 	overridden := r.StopTimeout > 0 && !r.OwnStopTimeout
 	if overridden && strings.HasSuffix(a.unit, ".service") && !s.SendSIGKILL && s.StopTimeout > r.StopTimeout {
 		warnings = append(warnings, agents.Warningf("timeout", "systemd unit %s must not be killed (SendSIGKILL=no) and may take %s to "+

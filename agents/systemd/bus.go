@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"math"
@@ -96,6 +97,7 @@ type state struct {
 	Started time.Duration // when the unit last became active, on CLOCK_MONOTONIC; a reload does not count
 	// StartBegan and StopBegan are when the unit last ceased to be inactive, and to be active, on CLOCK_MONOTONIC.
 	StartBegan, StopBegan time.Duration
+	Ended                 time.Duration // when the unit last became inactive or failed, on CLOCK_MONOTONIC
 
 	// Query does not set the following fields.
 
@@ -112,6 +114,9 @@ type state struct {
 	RuntimeFiles    []string  // the paths that systemd removes when the unit stops
 	Steps           []step    // the commands of a start that must succeed
 	StopSteps       []step    // the commands of a stop
+	Schedule        schedule  // of a timer
+	Invocation      string    // the ID of the unit's last start
+	TruncatesOutput bool      // each command of the service empties a file, as with StandardOutput=truncate:
 	HasOwnRoot      bool      // its programs may be at other paths than on the node
 
 	ReloadResult     string   // of a service's last reload, as Result
@@ -368,6 +373,11 @@ func parseState(p map[string]any) state {
 	s.Started = timestamp(p, "ActiveEnter")
 	s.StartBegan = timestamp(p, "InactiveExit")
 	s.StopBegan = timestamp(p, "ActiveExit")
+	s.Ended = timestamp(p, "InactiveEnter")
+	s.Schedule = parseSchedule(p)
+	s.TruncatesOutput = text("StandardOutput") == "truncate" || text("StandardError") == "truncate"
+	invocation, _ := p["InvocationID"].([]byte)
+	s.Invocation = hex.EncodeToString(invocation)
 	s.MainEnded = timestamp(p, "ExecMainExit")
 	s.CanReload = flag("CanReload")
 	s.ReloadResult = text("ReloadResult")

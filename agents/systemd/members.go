@@ -126,7 +126,7 @@ func earlierUnits(c *agents.Call) (names []string) {
 func managedUnits(s state, members []member) []state {
 	all := []state{s}
 	for _, m := range members {
-		perConnection := m.role == roleTask && strings.Contains(m.ID, "@") // such a unit has a new name each time
+		perConnection := m.role == roleTask && strings.Contains(m.ID, "@") && !isTimer(s.ID) // such a unit has a new name each time
 		if m.role != rolePartOf && !perConnection {
 			all = append(all, m.state)
 		}

@@ -163,6 +163,8 @@ func (a *Agent) monitorRunning(ctx context.Context, t *session, c *agents.Call, 
 		}
 	}
 
+	a.completeJobLog(ctx, t, c)
+
 	// A unit that was started by hand or at boot has no drop-in yet.
 	units := managedUnits(s, members)
 	if slices.ContainsFunc(units, func(u state) bool { return !a.hasDropIn(u) }) {

@@ -45,6 +45,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if err := a.adopt(ctx, t, units, c.Log.With("unit", a.unit)); err != nil {
 		return agents.Fail("start %s: %w", a.unit, err)
 	}
+	a.restoreStamp(ctx, t, c)
 	return a.startAdopted(ctx, t, c, s, members)
 }
 

@@ -19,6 +19,8 @@ import (
 type Units struct {
 	// Root is prepended to systemd's directories; empty: "/".
 	Root string
+	// Jobs is set only in the daemon. Without it, timers are units like any other.
+	Jobs Jobs
 
 	dial func(context.Context) (bus, error) // nil: dial
 	idle idleConnection
@@ -234,7 +236,7 @@ func (a *Agent) writeDropIn(s state) (written bool, err error) {
 	case a.hasEnvironmentFile:
 		text += serviceText + "EnvironmentFile=-" + strings.ReplaceAll(u.environmentFile(a.unit), "%", "%%") + "\n"
 	case strings.HasSuffix(unit, ".service"):
-		text += serviceText + u.cleanExitText(s)
+		text += serviceText + u.cleanExitText(s) + a.jobText(s)
 	}
 	targetChanged, err := u.writeTarget()
 	if err != nil {

@@ -48,6 +48,9 @@ const (
 	RequestReplace     Verb = "replace"     // NODE, from haven join: a new machine takes the node's name
 	RequestNewest      Verb = "newest"      // STORAGE NODE, from DRBD's handler: only the node's copy is written now
 
+	RequestBeginJob Verb = "begin-job" // NODE, from systemd: the job of a timer is about to run; see Request.Job
+	RequestEndJob   Verb = "end-job"   // NODE, from systemd: that job has ended
+
 	RequestWhatIf Verb = "what-if" // NODE: predict what happens if the node loses power
 	RequestDryRun Verb = "dry-run" // predict the effect of Request.Commands
 
@@ -114,6 +117,8 @@ type Request struct {
 	MissingDependencies problem.List `json:"missing_dependencies,omitempty"`
 	// Acknowledgements are those that the request gives or ends. Their By and Timestamp come from the request.
 	Acknowledgements []Acknowledgement `json:"acknowledgements,omitempty"`
+	// Job is the run that a RequestBeginJob or RequestEndJob is about.
+	Job *JobRequest `json:"job,omitempty" since:"6"`
 	// Commands are what a RequestDryRun asks about, as if they were all given now.
 	Commands []Command `json:"commands,omitempty"`
 }

@@ -78,6 +78,8 @@ type Status struct {
 	Overrides map[string]OverrideOrigin `json:"overrides,omitempty"`
 	// ServerOverrides lists the requests in force about real servers.
 	ServerOverrides ServerOverrides `json:"server_overrides,omitempty"`
+	// Jobs lists the newest run of each systemd timer in a group.
+	Jobs []JobRun `json:"jobs,omitempty"`
 	// Acknowledgements lists the acknowledgements of problems, oldest first.
 	Acknowledgements []Acknowledgement `json:"acknowledgements,omitempty"`
 	// LastChange is the active version of the configuration, without its Changes and Text. It is zero on a witness.

@@ -70,6 +70,9 @@ var verbs = map[Verb]VerbRules{
 
 	RequestNewest: {Scope: ScopeNode, Retired: true},
 
+	RequestBeginJob: {Scope: ScopeNode, Since: 6},
+	RequestEndJob:   {Scope: ScopeNode, Since: 6, Retired: true},
+
 	RequestConfig: {},
 	RequestDryRun: {},
 

@@ -15,6 +15,7 @@ import (
 	"haven/agents/standard"
 	"haven/cmd/havend/daemon"
 	"haven/cmd/havend/internal/child"
+	"haven/cmd/havend/internal/jobs"
 	"haven/cmd/havend/internal/logging"
 	"haven/cmd/havend/internal/realtime"
 	"haven/cmd/havend/internal/renewal"
@@ -45,6 +46,9 @@ func run(args []string) int {
 	}
 	if len(args) == 2 && args[0] == child.Command {
 		return child.Main(args[1], daemon.ChildTasks()...)
+	}
+	if len(args) == 3 && (args[0] == jobs.BeginCommand || args[0] == jobs.EndCommand) {
+		return jobs.Main(args[0], args[1], args[2])
 	}
 	if len(args) > 0 && args[0] == renewal.Command {
 		return runRenewal(args[1:])

@@ -365,7 +365,7 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 	}
 	for _, i := range pl.planner.FailbackTargets(out) {
 		target := &out.Candidates[i]
-		target.FailbackReady = pl.failbackReady(g, target.Node) && target.Suspected == ""
+		target.FailbackReady = pl.failbackReady(g, target.Node) && target.Suspected == "" && !pl.coordinator.awaitsJob(g)
 		failbackTargets = append(failbackTargets, target.Node)
 	}
 	return failbackTargets

@@ -46,6 +46,7 @@ var requestChecks = map[api.Verb]func(*Coordinator, *api.Request) *api.RequestRe
 	api.RequestRestartResource: (*Coordinator).checkResourceRestart,
 
 	api.RequestTestWatchdog: (*Coordinator).checkWatchdogTest,
+	api.RequestBeginJob:     (*Coordinator).checkBeginJob,
 }
 
 // Accept checks and proposes a request. A nil result means that the answer comes later.
@@ -68,6 +69,9 @@ func (c *Coordinator) Accept(req api.Request) *api.RequestResult {
 	res := c.check(&req)
 	if req.Verb == api.RequestDryRun {
 		res = c.dryRun(&req)
+	}
+	if res == nil {
+		res = c.checkRunningJobs(&req) // a dry run says what happens once the job has ended
 	}
 	if res == retryLater {
 		c.placer.timeSuspicions()

@@ -39,7 +39,7 @@ func (c *Coordinator) decideTimedMove(name string, g *state.Group) {
 		back.Verb = api.RequestMove
 		back.Node = move.Home
 		back.For = move.For
-		if c.whyEvictionRefused(&back) == "" && c.checkMove(&back) == nil {
+		if c.whyEvictionRefused(&back) == "" && c.checkMove(&back) == nil && !c.awaitsJob(g) {
 			req = back
 		} else if !c.SurelyElapsed(since, move.For+returnTimeout) {
 			return

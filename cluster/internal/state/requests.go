@@ -101,6 +101,8 @@ var requestAppliers = map[api.Verb]func(*State, *appliedRequest){
 	api.RequestReboot:        (*State).beginReboot,
 	api.RequestCancelReboot:  (*State).cancelReboot,
 	api.RequestTestWatchdog:  (*State).beginWatchdogTest,
+	api.RequestBeginJob:      (*State).beginJob,
+	api.RequestEndJob:        (*State).endJob,
 	api.RequestAcknowledge:   (*State).acknowledge,
 	api.RequestUnacknowledge: (*State).acknowledge,
 }

@@ -61,6 +61,8 @@ type State struct {
 	// Storage has the records of all replicated storage and databases. The configured ones come first.
 	Storage []Storage `json:"storage,omitempty"`
 
+	Jobs []Job `json:"jobs,omitempty"` // the newest run of each timer
+
 	Witness *WitnessState `json:"witness,omitempty"` // set if this is only the Public part
 
 	// noOpRequestID is the id of the newest request that had nothing to change. It is not stored.

@@ -129,6 +129,7 @@ func (rep *Reporter) updateView(view, own *api.Status) *api.Status {
 	if own.Index >= view.Index && !rep.consensus.Log.OfWitness() {
 		s.ServerOverrides = own.ServerOverrides
 		s.Acknowledgements = own.Acknowledgements
+		s.Jobs = own.Jobs
 	}
 	return &s
 }
@@ -221,6 +222,7 @@ func (rep *Reporter) buildSummary() *api.Status {
 	s.Overrides = maps.Clone(st.Overrides)
 	s.ServerOverrides = slices.Clone(st.ServerOverrides)
 	s.Acknowledgements = st.Acknowledgements
+	s.Jobs = st.JobRuns()
 	if len(st.Versions) > 0 {
 		s.LastChange = st.ActiveVersion()
 		s.LastChange.Changes = nil // read-only users see the status, and the configuration may contain secrets

@@ -195,6 +195,7 @@ func newDaemon(s *startup.Settings, log *slog.Logger) (d *daemon, err error) {
 	options.CheckTypes = NodeChecks()
 	d.manager = resources.New(options)
 	d.attachDatabases()
+	d.attachJobs()
 	d.makeServices()
 
 	if !lease.IsZero() {

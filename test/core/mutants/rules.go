@@ -269,6 +269,20 @@ var mutants = []mutant{
 		new: "",
 	},
 
+	// The job of a timer begins only after a majority has stored the run, and only in a new period.
+	{
+		rule:   "jobs: a node must know the newest run",
+		script: "story-timer", file: "internal/state/jobs.go",
+		old: "newest != req.Job.After",
+		new: "newest != req.Job.After && false",
+	},
+	{
+		rule:   "jobs: only the owner begins a job",
+		script: "story-timer", file: "internal/state/jobs.go",
+		old: "g.Owner != req.Node && ",
+		new: "false && ",
+	},
+
 	// Without a lease, a group that requires nothing stays only while a voter is absent, or ARP shows no takeover.
 	{
 		rule:   "unclaimed: a group with storage stops all the same",

@@ -87,6 +87,7 @@ import (
 //	reload NODE [force]                     offers its own file
 //	apply NODE [dry|stopped|BASE-VERSION]   offers the newest file to the whole cluster, which writes it everywhere
 //	change NODE                             on a cluster at rest: a dry run, apply, and a wait for the change
+//	order NODE begin-job|end-job TIMER RUN  as the job of a timer does; the runs of a timer are numbered from 1
 //	order NODE [dry-run] VERB [ARGUMENT…]   start, stop, move, ban, maintenance, fence, … as on the command line;
 //	                                        drain, disable, enable SERVER [DIRECTOR]; ack: all problems that NODE shows
 //	                                        stop-resource, start-resource, restart-resource GROUP RESOURCE
@@ -470,6 +471,12 @@ func (c *command) request() error {
 		api.RequestStandby, api.RequestOnline, api.RequestFence, api.RequestConfirm, api.RequestForget, api.RequestReplace, api.RequestWhatIf,
 		api.RequestReboot, api.RequestCancelReboot:
 		req.Node = c.next()
+	case api.RequestBeginJob, api.RequestEndJob:
+		req.Node = n.name
+		req.Job, err = c.jobRequest()
+		if err != nil {
+			return err
+		}
 	case api.RequestStopAll, api.RequestStartAll:
 	case api.RequestAcknowledge:
 		for _, p := range health.Assess(*c.w.Status(n.name), nil).Problems {

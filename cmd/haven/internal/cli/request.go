@@ -103,7 +103,7 @@ type ForceFlags struct{ Force, yes bool }
 
 // AddTo adds the flags that apply to verb to cmd, and returns cmd.
 func (f *ForceFlags) AddTo(verb api.Verb, cmd *cobra.Command) *cobra.Command {
-	also := "proceed even if the node that runs the group has the only up-to-date replica of the data"
+	also := "proceed even if the node that runs the group has the only up-to-date replica of the data, or runs the job of a timer"
 	if verb == api.RequestMove {
 		also += ", if a check that the group needs fails on the target, or if the target's replica has not caught up"
 	} else if verb.Forceable() {

@@ -291,6 +291,7 @@ func (t *statusText) writeGroups(s api.Status) {
 			if r.Detail != "" {
 				t.writeLine("        %s", r.Detail)
 			}
+			t.writeLastRun(s, g.Name, r)
 			if g.Database != nil && g.Database.Resource == r.Name {
 				t.writeDatabase(health.DatabaseOf(s, g))
 			}

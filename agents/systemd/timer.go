@@ -1,0 +1,230 @@
+package systemd
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"haven/agents"
+	"haven/cluster/api"
+	"haven/problem"
+)
+
+// A job is the service that a timer starts. systemd remembers the last run only on its own node, in the time of a stamp
+// file, and only for Persistent=true (systemd.timer(5)). So the cluster keeps the last run, and uses it twice:
+//
+//   - The job's drop-in has a condition that asks the cluster before each run. That alone prevents a second run in a
+//     period.
+//   - A start of the timer first sets the stamp file to the last run, so that systemd makes up a period that was missed.
+
+// JobLog is the cluster's record of the runs of timers. Its methods must not block.
+type JobLog interface {
+	// LastRun returns the newest run of a group's timer that this node knows. ok is false if there is no record.
+	LastRun(group, timer string) (run api.JobRun, ok bool)
+	// Record submits an api.RequestBeginJob or api.RequestEndJob in the background, and may fail silently.
+	Record(verb api.Verb, run api.JobRun)
+}
+
+// Jobs connects the jobs of timers to the cluster.
+type Jobs struct {
+	Log JobLog
+	// Begin and End are the commands that run before and after a job, with the name of its unit as a further argument.
+	// Begin has the exit codes of an ExecCondition.
+	Begin, End []string
+}
+
+// schedule holds the properties of a timer. Only Inspect sets them.
+type schedule struct {
+	Calendars  []string        // OnCalendar=
+	Intervals  []time.Duration // OnUnitActiveSec= and OnUnitInactiveSec=
+	Persistent bool
+	// Triggered is when the timer last started its job, on CLOCK_MONOTONIC; 0: not since the timer has started.
+	Triggered time.Duration
+	// LastTrigger is the same by the wall clock, but may come from the stamp file. Activated is the timer's own start.
+	LastTrigger, Activated time.Time
+}
+
+// parseSchedule extracts a schedule from the properties of a timer.
+func parseSchedule(p map[string]any) (s schedule) {
+	wallTime := func(name string) time.Time {
+		if us, _ := p[name].(uint64); us > 0 {
+			return time.UnixMicro(int64(us))
+		}
+		return time.Time{}
+	}
+	s.Persistent, _ = p["Persistent"].(bool)
+	s.LastTrigger = wallTime("LastTriggerUSec")
+	s.Activated = wallTime("ActiveEnterTimestamp")
+	us, _ := p["LastTriggerUSecMonotonic"].(uint64)
+	s.Triggered = time.Duration(us) * time.Microsecond
+
+	// Each element has the name of a setting, its value, and when it elapses next.
+	calendars, _ := p["TimersCalendar"].([][]any)
+	monotonic, _ := p["TimersMonotonic"].([][]any)
+	for _, setting := range slices.Concat(calendars, monotonic) {
+		if len(setting) < 2 {
+			continue
+		}
+		switch value := setting[1].(type) {
+		case string:
+			s.Calendars = append(s.Calendars, value)
+		case uint64:
+			if setting[0] == "OnUnitActiveUSec" || setting[0] == "OnUnitInactiveUSec" {
+				s.Intervals = append(s.Intervals, time.Duration(value)*time.Microsecond)
+			}
+		}
+	}
+	return s
+}
+
+func isTimer(unit string) bool { return strings.HasSuffix(unit, ".timer") }
+
+// keepsJobLog reports whether the unit is a timer whose runs the cluster records.
+func (a *Agent) keepsJobLog() bool {
+	return isTimer(a.unit) && a.units.Jobs.Log != nil && !a.keptRunning
+}
+
+// canAskCluster reports whether a unit that a timer starts can run the commands of Jobs. s must come from inspect.
+func (s state) canAskCluster() bool { return strings.HasSuffix(s.ID, ".service") && !s.HasOwnRoot }
+
+// jobText returns the lines that the drop-in of a unit needs if the unit is the job of this timer.
+func (a *Agent) jobText(s state) string {
+	if !a.keepsJobLog() || !s.canAskCluster() {
+		return ""
+	}
+	// The prefix "+" frees a command from the job's user and sandbox. The command still gets the job's environment, which
+	// that user may control, so it must be a static program and no shell.
+	text := "ExecCondition=+" + jobCommand(a.units.Jobs.Begin) + "\n"
+	if s.TruncatesOutput {
+		return text // a further command would erase the job's output; completeJobLog records the end
+	}
+	return text + "ExecStopPost=-+" + jobCommand(a.units.Jobs.End) + "\n"
+}
+
+// jobCommand formats a command for a unit file (systemd.service(5)), and appends the name of the unit.
+func jobCommand(command []string) string {
+	var text strings.Builder
+	for _, word := range command {
+		if strings.ContainsAny(word, ` "'\`) {
+			word = strconv.Quote(word)
+		}
+		text.WriteString(strings.ReplaceAll(word, "%", "%%") + " ")
+	}
+	return text.String() + "%n"
+}
+
+// restoreStamp sets the stamp file of a stopped timer to the cluster's last run. systemd reads it when the timer starts.
+func (a *Agent) restoreStamp(ctx context.Context, t *session, c *agents.Call) {
+	if !a.keepsJobLog() {
+		return
+	}
+	last, known := a.units.Jobs.Log.LastRun(c.Group, a.unit)
+	if !known {
+		return
+	}
+	s, err := t.inspect(ctx, a.unit)
+	if err == nil && s.Schedule.Persistent && s.isDown() {
+		err = setStamp(a.units.path("var/lib/systemd/timers", "stamp-"+s.ID), time.UnixMilli(last.Began))
+	}
+	if err != nil {
+		c.Log.Warn("cannot tell systemd the last run of a timer; a missed run may not be made up", "unit", a.unit, "error", err)
+	}
+}
+
+func setStamp(path string, at time.Time) error {
+	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
+		if err := replaceFile(path, ""); err != nil {
+			return err
+		}
+	}
+	return os.Chtimes(path, at, at)
+}
+
+// completeJobLog records what the job of a running timer cannot: from when a timer without any run counts, and the end of
+// a run that could not report it. The next monitor repeats what fails.
+func (a *Agent) completeJobLog(ctx context.Context, t *session, c *agents.Call) {
+	if !a.keepsJobLog() || c.Idle {
+		return
+	}
+	log := a.units.Jobs.Log
+	last, known := log.LastRun(c.Group, a.unit)
+	if known && !last.Running {
+		return
+	}
+	timer, err := t.inspect(ctx, a.unit)
+	if err != nil || !timer.isUp() || len(timer.Activates) == 0 {
+		return
+	}
+	// The job is read last: a trigger whose job has yet to ask the cluster must not count as a past run.
+	job, err := t.inspect(ctx, timer.Activates[0])
+	if err != nil || !job.isDown() || !job.canAskCluster() {
+		return
+	}
+
+	if known {
+		last.Ended = time.Now().UnixMilli()
+		last.Result = api.JobResultUnknown
+		if job.Invocation == last.Invocation {
+			last.Result = job.Result
+		}
+		log.Record(api.RequestEndJob, last)
+		return
+	}
+	since := timer.Schedule.LastTrigger
+	if since.IsZero() {
+		since = timer.Schedule.Activated
+	}
+	log.Record(api.RequestBeginJob, api.JobRun{Timer: a.unit, Began: since.UnixMilli()})
+}
+
+// reviewTimers warns of the timers among a unit and its members whose runs the cluster cannot record.
+func (a *Agent) reviewTimers(members []member) (warnings []problem.Problem) {
+	const risk = "so a job can run twice in a period after a failover"
+	for _, m := range members {
+		switch {
+		case isTimer(m.ID):
+			warnings = append(warnings, agents.Warningf(m.ID, "the timer %s is only started by systemd unit %s, %s; "+
+				"put the timer itself into the group", m.ID, a.unit, risk))
+		case isTimer(a.unit) && slices.Contains(m.TriggeredBy, a.unit) && !m.canAskCluster():
+			warnings = append(warnings, agents.Warningf(m.ID, "the timer %s starts %s, which is not a service or has a root directory "+
+				"of its own, %s; let the timer start a plain service that starts this unit", a.unit, m.ID, risk))
+		}
+	}
+	return warnings
+}
+
+// Timer is a timer that has started a job.
+type Timer struct {
+	Name      string
+	Calendars []string        // the values of OnCalendar=
+	Intervals []time.Duration // the values of OnUnitActiveSec= and OnUnitInactiveSec=
+	Activated time.Time       // when the timer itself was started on this node
+}
+
+// Triggers returns the timers that have caused the present start of a job. There are none after a start by hand. A timer
+// that has been stopped since counts too, because systemd keeps it loaded while its job runs.
+func (u *Units) Triggers(ctx context.Context, job string) (timers []Timer, err error) {
+	t := u.session()
+	defer t.dropConnection()
+	s, err := t.query(ctx, job)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range s.TriggeredBy {
+		if !isTimer(name) {
+			continue
+		}
+		timer, err := t.inspect(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		if at := timer.Schedule; at.Triggered > s.Ended {
+			timers = append(timers, Timer{Name: name, Calendars: at.Calendars, Intervals: at.Intervals, Activated: at.Activated})
+		}
+	}
+	return timers, nil
+}

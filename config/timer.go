@@ -1,0 +1,24 @@
+package config
+
+import (
+	"slices"
+	"strings"
+)
+
+// Timer returns the name of the systemd timer that the resource is, or "".
+func (r *Resource) Timer() string {
+	if !strings.HasSuffix(r.Agent, ".timer") {
+		return ""
+	}
+	return strings.TrimPrefix(r.Agent, "systemd:")
+}
+
+// HasTimer reports whether the named systemd timer is a resource of the group.
+func (g *Group) HasTimer(timer string) bool {
+	return slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Timer() == timer })
+}
+
+// HasTimers reports whether any resource of the group is a systemd timer.
+func (g *Group) HasTimers() bool {
+	return slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Timer() != "" })
+}
