@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -22,6 +23,7 @@ func TestKill(t *testing.T) {
 				c.unit.ID, c.unit.Active = "app.service", "active"
 				service := w.put(&unit{state: c.unit})
 				err := w.agent(t, "app.timer").Kill(t.Context())
+				synctest.Wait()
 				if killed := service.Active == "failed"; killed != c.killed || (err != nil) != c.fails {
 					t.Errorf("killed: %v, error: %v", killed, err)
 				}

@@ -1,0 +1,92 @@
+package systemd
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"haven/agents"
+	"haven/cluster/api"
+)
+
+// fakeJobLog has at most one run, and stores each record at once.
+type fakeJobLog struct{ last *api.JobRun }
+
+func (l *fakeJobLog) LastRun(string, string) (api.JobRun, bool) {
+	if l.last == nil {
+		return api.JobRun{}, false
+	}
+	return *l.last, true
+}
+
+func (l *fakeJobLog) Record(_ api.Verb, run api.JobRun) { l.last = &run }
+
+// addTimer adds a persistent timer and its job.
+func addTimer(t *testing.T, w *fakeSystemd, log JobLog) (a *Agent, timer, job *unit) {
+	timer = w.put(&unit{state: state{ID: "mail.timer", Activates: []string{"mail.service"}, Schedule: schedule{Persistent: true}}})
+	job = w.put(&unit{state: state{ID: "mail.service", Type: "oneshot", TriggeredBy: []string{"mail.timer"}}})
+	a = w.agent(t, "mail.timer")
+	a.units.Jobs = Jobs{Log: log, Begin: []string{"/my havend", "begin"}, End: []string{"/havend", "100%"}}
+	return a, timer, job
+}
+
+func TestStartRestoresTheStamp(t *testing.T) {
+	within(t, func(t *testing.T, w *fakeSystemd) {
+		began := time.Now().Add(-time.Hour)
+		a, _, _ := addTimer(t, w, &fakeJobLog{last: &api.JobRun{Began: began.UnixMilli()}})
+		takes(t, a.Start, agents.Running, 0)
+		info, err := os.Stat(a.units.path("var/lib/systemd/timers/stamp-mail.timer"))
+		if err != nil || !info.ModTime().Equal(began) {
+			t.Errorf("stamp: %v, %v", info, err)
+		}
+	})
+}
+
+func TestDropInOfJob(t *testing.T) {
+	const condition, end = "ExecCondition=+\"/my havend\" begin %n\n", "ExecStopPost=-+/havend 100%% %n\n"
+	within(t, func(t *testing.T, w *fakeSystemd) {
+		a, _, job := addTimer(t, w, new(fakeJobLog))
+		if text := a.jobText(job.state); text != condition+end {
+			t.Errorf("plain job: %q", text)
+		}
+		job.TruncatesOutput = true
+		if text := a.jobText(job.state); text != condition {
+			t.Errorf("job that truncates its output: %q", text)
+		}
+		job.HasOwnRoot = true
+		if text := a.jobText(job.state); text != "" {
+			t.Errorf("job with a root directory: %q", text)
+		}
+		if warnings := verify(t, a); !strings.Contains(warnings, "can run twice in a period") {
+			t.Errorf("warnings: %q", warnings)
+		}
+	})
+}
+
+func TestMonitorCompletesTheJobLog(t *testing.T) {
+	within(t, func(t *testing.T, w *fakeSystemd) {
+		log := new(fakeJobLog)
+		a, timer, job := addTimer(t, w, log)
+		takes(t, a.Start, agents.Running, 0)
+
+		timer.Schedule.LastTrigger = time.Now()
+		job.Active = "activating"
+		takes(t, a.Monitor, agents.Running, 0)
+		if log.last != nil {
+			t.Fatalf("a job that has yet to ask the cluster counts as a past run: %+v", log.last)
+		}
+		job.Active = "inactive"
+		takes(t, a.Monitor, agents.Running, 0)
+		if log.last == nil || log.last.Began != timer.Schedule.LastTrigger.UnixMilli() {
+			t.Fatalf("the timer counts from %+v", log.last)
+		}
+
+		log.last = &api.JobRun{Invocation: "1f", Running: true}
+		job.Invocation, job.Result = "1f", "success"
+		takes(t, a.Monitor, agents.Running, 0)
+		if log.last.Result != api.JobSucceeded {
+			t.Errorf("the run has ended as %+v", log.last)
+		}
+	})
+}
