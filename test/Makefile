@@ -163,9 +163,6 @@ lab-systemd: lab-packages ## play scenarios on containers with a real systemd (D
 	@cd .. && bin/play -lab systemd -next bin/next $(addprefix -debian=,$(DEBIAN)) $(if $(KEEP),-keep) $(SCENARIO)
 	$(if $(strip $(SCENARIO)$(KEEP)$(DEBIAN)),,@$(MAKE) lab-agent)
 
-lab-timer: lab-packages ## run a job every ten seconds through 30 moves, reboots, power cuts and partitions: 10 minutes
-	@cd .. && bin/play -lab systemd test/scenarios/long/timer-through-30-faults.txt
-
 lab-agent: ## test the systemd agent in a container with a real systemd
 	@cd .. && HAVEN_TEST_SYSTEMD=lab $(GOTEST) -- -count 1 -timeout 20m -run '^TestReal$$' ./agents/systemd
 

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/cluster/api"
 	"haven/problem"
 )
 
@@ -24,9 +23,18 @@ import (
 // JobLog is the cluster's record of the runs of timers. Its methods must not block.
 type JobLog interface {
 	// LastRun returns the newest run of a group's timer that this node knows. ok is false if there is no record.
-	LastRun(group, timer string) (run api.JobRun, ok bool)
-	// Record submits an api.RequestBeginJob or api.RequestEndJob in the background, and may fail silently.
-	Record(verb api.Verb, run api.JobRun)
+	LastRun(group, timer string) (run Run, ok bool)
+	// RecordOrigin records from when a timer without a run counts. Like RecordEnd, it may fail silently.
+	RecordOrigin(timer string, origin time.Time)
+	// RecordEnd records that a run is over. result is the job's Result=, or empty if systemd has forgotten that.
+	RecordEnd(invocation, result string)
+}
+
+// Run is a run of a job, or the origin of a timer.
+type Run struct {
+	Invocation string // systemd's ID of the run
+	Began      time.Time
+	Running    bool
 }
 
 // Jobs connects the jobs of timers to the cluster.
@@ -128,7 +136,7 @@ func (a *Agent) restoreStamp(ctx context.Context, t *session, c *agents.Call) {
 	}
 	s, err := t.inspect(ctx, a.unit)
 	if err == nil && s.Schedule.Persistent && s.isDown() {
-		err = setStamp(a.units.path("var/lib/systemd/timers", "stamp-"+s.ID), time.UnixMilli(last.Began))
+		err = setStamp(a.units.path("var/lib/systemd/timers", "stamp-"+s.ID), last.Began)
 	}
 	if err != nil {
 		c.Log.Warn("cannot tell systemd the last run of a timer; a missed run may not be made up", "unit", a.unit, "error", err)
@@ -166,19 +174,18 @@ func (a *Agent) completeJobLog(ctx context.Context, t *session, c *agents.Call) 
 	}
 
 	if known {
-		last.Ended = time.Now().UnixMilli()
-		last.Result = api.JobResultUnknown
-		if job.Invocation == last.Invocation {
-			last.Result = job.Result
+		result := job.Result
+		if job.Invocation != last.Invocation {
+			result = ""
 		}
-		log.Record(api.RequestEndJob, last)
+		log.RecordEnd(last.Invocation, result)
 		return
 	}
 	since := timer.Schedule.LastTrigger
 	if since.IsZero() {
 		since = timer.Schedule.Activated
 	}
-	log.Record(api.RequestBeginJob, api.JobRun{Timer: a.unit, Began: since.UnixMilli()})
+	log.RecordOrigin(a.unit, since)
 }
 
 // reviewTimers warns of the timers among a unit and its members whose runs the cluster cannot record.

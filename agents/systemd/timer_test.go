@@ -7,20 +7,24 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/cluster/api"
 )
 
 // fakeJobLog has at most one run, and stores each record at once.
-type fakeJobLog struct{ last *api.JobRun }
+type fakeJobLog struct {
+	last   *Run
+	result string
+}
 
-func (l *fakeJobLog) LastRun(string, string) (api.JobRun, bool) {
+func (l *fakeJobLog) LastRun(string, string) (Run, bool) {
 	if l.last == nil {
-		return api.JobRun{}, false
+		return Run{}, false
 	}
 	return *l.last, true
 }
 
-func (l *fakeJobLog) Record(_ api.Verb, run api.JobRun) { l.last = &run }
+func (l *fakeJobLog) RecordOrigin(_ string, origin time.Time) { l.last = &Run{Began: origin} }
+
+func (l *fakeJobLog) RecordEnd(_, result string) { l.result = result }
 
 // addTimer adds a persistent timer and its job.
 func addTimer(t *testing.T, w *fakeSystemd, log JobLog) (a *Agent, timer, job *unit) {
@@ -34,7 +38,7 @@ func addTimer(t *testing.T, w *fakeSystemd, log JobLog) (a *Agent, timer, job *u
 func TestStartRestoresTheStamp(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
 		began := time.Now().Add(-time.Hour)
-		a, _, _ := addTimer(t, w, &fakeJobLog{last: &api.JobRun{Began: began.UnixMilli()}})
+		a, _, _ := addTimer(t, w, &fakeJobLog{last: &Run{Began: began}})
 		takes(t, a.Start, agents.Running, 0)
 		info, err := os.Stat(a.units.path("var/lib/systemd/timers/stamp-mail.timer"))
 		if err != nil || !info.ModTime().Equal(began) {
@@ -78,15 +82,15 @@ func TestMonitorCompletesTheJobLog(t *testing.T) {
 		}
 		job.Active = "inactive"
 		takes(t, a.Monitor, agents.Running, 0)
-		if log.last == nil || log.last.Began != timer.Schedule.LastTrigger.UnixMilli() {
+		if log.last == nil || !log.last.Began.Equal(timer.Schedule.LastTrigger) {
 			t.Fatalf("the timer counts from %+v", log.last)
 		}
 
-		log.last = &api.JobRun{Invocation: "1f", Running: true}
+		log.last = &Run{Invocation: "1f", Running: true}
 		job.Invocation, job.Result = "1f", "success"
 		takes(t, a.Monitor, agents.Running, 0)
-		if log.last.Result != api.JobSucceeded {
-			t.Errorf("the run has ended as %+v", log.last)
+		if log.result != "success" {
+			t.Errorf("the run has ended with %q", log.result)
 		}
 	})
 }

@@ -44,7 +44,10 @@ var agentExceptions = []agentException{
 		why:   "databases stay inside havend: the core assigns their tasks, and decides on their reports",
 	},
 	{
-		paths: []string{"cmd/havend/daemon", "cmd/havend/internal/instances", "control/doctor/trial.go", "resources/rehearsal/rehearsal.go"},
+		paths: []string{
+			"cmd/havend/daemon", "cmd/havend/internal/instances", "cmd/havend/internal/jobs", "control/doctor/trial.go",
+			"resources/rehearsal/rehearsal.go",
+		},
 		known: []string{"haven/agents/systemd"},
 		why:   "it is also the client of the init system, under which havend runs its programs, checks and rehearsals",
 	},

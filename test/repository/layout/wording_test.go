@@ -26,6 +26,7 @@ var readsWords = map[string]string{
 	"agents/ocf/iscsi_cache.go":               "tgtadm",
 	"agents/script/script.go":                 "a script's status",
 	"cmd/haven/internal/history/since.go":     "what an operator types",
+	"cmd/havend/internal/jobs/period.go":      "systemd-analyze",
 	"config/ldirectord/pattern.go":            "package regexp",
 	"config/haventoml/load.go":                "the TOML decoder",
 	"fencing/watchdog/discover.go":            "the kernel",
