@@ -21,8 +21,8 @@ var mutants = []mutant{
 	{
 		rule:   "extension: a silent node gets a deadtime after one",
 		script: "attack-extension-and-silence", file: "internal/coordinator/grant.go",
-		old:    "return c.noRecentExtension(node), false",
-		new:    "return true, false",
+		old:    "return c.noRecentExtension(node) && ",
+		new:    "return ",
 		breaks: "I32",
 		seed:   13,
 	},
