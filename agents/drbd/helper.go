@@ -4,20 +4,17 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	_ "embed"
 	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"text/template"
 
 	"golang.org/x/sys/unix"
 
 	"haven/internal/atomicfile"
 	"haven/internal/diag"
-	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -171,11 +168,6 @@ func (k *Kernel) commit(l *ledger) error {
 	return nil
 }
 
-//go:embed helper.tmpl
-var helperText string
-
-var helperTemplate = template.Must(template.New("helper").Funcs(template.FuncMap{"quote": phrase.Shell}).Parse(helperText))
-
 // writeHelper generates the program for usermode_helper.
 func (k *Kernel) writeHelper(l *ledger) error {
 	drbdadm, err := k.findProgram("drbdadm")
@@ -186,16 +178,8 @@ func (k *Kernel) writeHelper(l *ledger) error {
 	if err != nil {
 		return err
 	}
-	var script bytes.Buffer
-	err = helperTemplate.Execute(&script, map[string]any{
-		"Resources": l.Resources, "Path": helperProgram, "Parameter": k.path(helperParameter), "RunDir": k.path(filepath.Dir(DaemonSocket)),
-		"Previous": k.path(l.Previous), "Haven": k.path(l.Haven), "Drbdadm": k.path(drbdadm), "Drbdsetup": k.path(drbdsetup),
-		"Ledger": k.path(ledgerFile), "Outdated": PeerOutdated, "Down": PeerDown, "Fenced": PeerFenced, "NotManaged": NotManaged,
-	})
-	if err != nil {
-		return err
-	}
-	return updateFile(k.path(helperProgram), script.Bytes(), 0o755, func(path string) error { return copyLabel(path, k.path(drbdadm)) })
+	script := []byte(k.helperScript(l, drbdadm, drbdsetup))
+	return updateFile(k.path(helperProgram), script, 0o755, func(path string) error { return copyLabel(path, k.path(drbdadm)) })
 }
 
 // copyLabel gives a file the SELinux label of another, if that has one. The policy lets the kernel run drbdadm, but no file
