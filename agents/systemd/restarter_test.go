@@ -232,7 +232,7 @@ func TestExamine(t *testing.T) {
 			c.s.ID = web
 			w.put(&unit{state: c.s})
 			if got, cause := w.newUnits().Examine(t.Context(), "web", time.Minute); got != c.want {
-				t.Errorf("%s: %s (%s)", name, got, cause)
+				t.Errorf("%s: %v (%s)", name, got, cause)
 			}
 		})
 	}
