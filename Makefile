@@ -1,4 +1,4 @@
-# Haven needs Go 1.26 and make. Run `make` to list the targets.
+# Haven needs Go 1.27 and make. Run `make` to list the targets.
 TOP := .
 HELP_WIDTH := 10
 DIST ?= dist

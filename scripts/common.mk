@@ -2,7 +2,7 @@
 
 ifneq ($(shell uname -s),Linux)
 $(info To try Haven in a container, run:)
-$(info docker run --rm -it --init -v "$$PWD":/haven -w /haven golang:1.26 make demo)
+$(info docker run --rm -it --init -v "$$PWD":/haven -w /haven golang:1.27 make demo)
 $(error Haven builds and runs on Linux only)
 endif
 

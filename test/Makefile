@@ -120,7 +120,7 @@ fuzz-strangers: ## fuzz the parsers of unauthenticated network input, with 10 mi
 	@../scripts/fuzz 10000000x 'FuzzReceive|FuzzProof|FuzzReply|FuzzNeighbours' \
 		'^($(MODULE)/(membership|agents/address)|github.com/hashicorp/memberlist|golang.org/x/net/(icmp|ipv))'
 
-GOLANGCI = go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+GOLANGCI = go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
 
 lint:
 	cd .. && $(GOLANGCI) run

@@ -24,7 +24,7 @@ jobs:
     timeout-minutes: 75 # with cold caches
     # The tests need Debian 12 or 13, and root for namespaces, loop devices and containers.
     container: &debian
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --volume /dev:/dev --tmpfs /run --tmpfs /tmp:exec
     steps:
       - &checkout

@@ -22,7 +22,7 @@ var number string
 func Number() string { return cmp.Or(number, strings.Fields(versionFile)[0]) }
 
 // Full returns the version with the date of the release, if this build is a release, and the version of Go: "1.2.3
-// (2026-12-27, go1.26.8)".
+// (2026-12-27, go1.27.5)".
 func Full() string {
 	details := append(strings.Fields(versionFile)[1:], runtime.Version())
 	return Number() + " (" + strings.Join(details, ", ") + ")"

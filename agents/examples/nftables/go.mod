@@ -1,6 +1,6 @@
 module example.com/nftables
 
-go 1.26.0
+go 1.27.0
 
 require haven v0.0.0
 
