@@ -24,7 +24,7 @@ func (reg *Registry) CheckLocalDatabases(c, active *config.Cluster) (problems pr
 		}
 		p := problem.Problem{
 			Code:     Invalid,
-			Subject:  problem.Subject{Part: "data"},
+			Part:     "data",
 			Level:    reg.refusalLevel(),
 			Headline: "this database has neither storage nor replication, so after a failover it would serve whatever data the other node has",
 			Fix:      localDatabaseFix(g, r),

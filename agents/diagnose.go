@@ -139,7 +139,7 @@ func Finding(code problem.Code, headline string) []problem.Problem {
 func Warningf(part, format string, args ...any) problem.Problem {
 	return problem.Problem{
 		Code:     Doubtful,
-		Subject:  problem.Subject{Part: part},
+		Part:     part,
 		Level:    problem.Warn,
 		Headline: fmt.Sprintf(format, args...),
 	}

@@ -56,7 +56,7 @@ func Lacking(part, headline string) []problem.Problem {
 
 // Lack returns the MissingPrerequisite of a group on a node. text is "RESOURCE: what is missing".
 func Lack(group, node, text string) problem.Problem {
-	return problem.Problem{Code: MissingPrerequisite, Subject: problem.Subject{Group: group, Node: node}, Level: problem.Warn, Headline: text}
+	return problem.Problem{Code: MissingPrerequisite, Group: group, Node: node, Level: problem.Warn, Headline: text}
 }
 
 // scriptPaths returns the paths where a script of that name could be.

@@ -115,7 +115,7 @@ func TestUnreadableLastEntryPreventsRunningAlone(t *testing.T) {
 			Random: func(n int) []byte { return make([]byte, n) }, Stored: protocol.Stored{
 				Identity:  protocol.Identity{Format: protocol.StoreFormat, Node: "n1", Lineage: "old", RaftID: 1},
 				Snapshot:  consensus.MustMarshal(consensus.MakeSnapshot(1, 1, state.New(cfg, "digest", "old"))),
-				HardState: consensus.MustMarshal(&pb.HardState{Term: proto.Uint64(1), Commit: proto.Uint64(c.commit), Vote: proto.Uint64(0)}),
+				HardState: consensus.MustMarshal(&pb.HardState{Term: proto.Uint64(1), Commit: new(c.commit), Vote: proto.Uint64(0)}),
 				Entries:   []protocol.Entry{{Index: 2, Data: end}},
 			}}, clock.Instant{Boot: time.Minute, Raw: time.Minute})
 		if err != nil {

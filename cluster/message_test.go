@@ -74,10 +74,10 @@ func FuzzReceived(f *testing.F) {
 		add(protocol.Message{
 			Lineage: lineage,
 			Answer: &protocol.Answer{
-				Term: 1, Condition: protocol.Condition{Probed: true},
-				Ask: []protocol.Permission{{Start: "web"}, {}, {Fence: "n2"}},
-				Report: protocol.Report{Version: 1, Groups: []protocol.GroupReport{{Group: "web",
-					State: "running", Failures: []api.FailureReport{{Number: 1}}}}},
+				Term: 1, Probed: true,
+				Ask:     []protocol.Permission{{Start: "web"}, {}, {Fence: "n2"}},
+				Version: 1, Groups: []protocol.GroupReport{{Group: "web",
+					State: "running", Failures: []api.FailureReport{{Number: 1}}}},
 			},
 		})
 		add(protocol.Message{Lineage: lineage,
@@ -91,7 +91,7 @@ func FuzzReceived(f *testing.F) {
 		add(protocol.Message{Lineage: lineage, Forward: &api.Request{ID: "2", Verb: api.RequestConfig, Config: &config.Cluster{}}})
 		add(protocol.Message{Lineage: lineage, Refusal: &api.Refusal{ID: "1"}})
 		add(protocol.Message{Lineage: lineage, Leave: &protocol.LeaveMessage{Term: 1 << 60}})
-		add(protocol.Message{Lineage: lineage, View: &protocol.View{Status: api.Status{Version: 1 << 60}}})
+		add(protocol.Message{Lineage: lineage, View: &protocol.View{Version: 1 << 60}})
 		for _, typ := range []pb.MessageType{pb.MsgApp, pb.MsgVote, pb.MsgSnap, pb.MsgHeartbeat, pb.MsgAppResp, pb.MsgProp, pb.MsgHup, pb.MsgPreVoteResp} {
 			rm := &pb.Message{
 				Type: typ.Enum(), To: proto.Uint64(1), From: proto.Uint64(2), Term: proto.Uint64(3),

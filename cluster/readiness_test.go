@@ -253,7 +253,7 @@ var dangerous = problem.Declare("dangerous", problem.Kind{Meaning: "For tests.",
 func TestEvidenceOnlyWarns(t *testing.T) {
 	w := withService(t)
 	observed := func(node string, code problem.Code, group string) protocol.Event {
-		found := problem.Problem{Code: code, Subject: problem.Subject{Group: group}, Level: problem.Warn}
+		found := problem.Problem{Code: code, Group: group, Level: problem.Warn}
 		return protocol.Observed{Problems: protocol.LimitProblems(node, []problem.Problem{found})}
 	}
 	for _, c := range []struct {
@@ -279,7 +279,7 @@ func TestEvidenceOnlyWarns(t *testing.T) {
 
 func TestDifferentFilesAreNoRiskAfterAStart(t *testing.T) {
 	w := withService(t)
-	differ := problem.Problem{Code: api.ProblemFilesDiffer, Subject: problem.Subject{Group: "web"}, Level: problem.Warn}
+	differ := problem.Problem{Code: api.ProblemFilesDiffer, Group: "web", Level: problem.Warn}
 	w.Deliver("n1", protocol.Observed{Problems: protocol.LimitProblems("n1", []problem.Problem{differ})})
 	for kind, want := range map[api.EvidenceKind]string{
 		"": "n1 files-differ n1", api.EvidencePartial: "n1 files-differ n1", api.EvidenceRehearsed: "n1", api.EvidenceRan: "n1",

@@ -13,7 +13,7 @@ func TestWaitLastsWhileAStartShowsProgress(t *testing.T) {
 	starting := func(progress string) Report {
 		resource := api.ResourceStatus{Name: "data", Node: "n1", State: api.ResourceStarting, Since: 1, Progress: progress}
 		group := api.GroupStatus{Name: "nfs", Owner: "n1", Wanted: true, State: api.GroupStarting, Resources: []api.ResourceStatus{resource}}
-		return Report{Status: api.Status{Index: 1, Coordinator: "n1", Groups: []api.GroupStatus{group}}}
+		return Report{Index: 1, Coordinator: "n1", Groups: []api.GroupStatus{group}}
 	}
 	synctest.Test(t, func(t *testing.T) {
 		updates := make(chan update, 1)

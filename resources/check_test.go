@@ -88,7 +88,7 @@ func (s *service) set(t *testing.T, r checks.Result) {
 }
 
 func checkOf(kind config.CheckType) *config.ResourceCheck {
-	return &config.ResourceCheck{HealthCheck: config.HealthCheck{Type: kind, Interval: 20 * time.Millisecond, Timeout: 5 * time.Second, Fall: 1, Rise: 1}}
+	return &config.ResourceCheck{Type: kind, Interval: 20 * time.Millisecond, Timeout: 5 * time.Second, Fall: 1, Rise: 1}
 }
 
 func newService(t *testing.T, first checks.Result) (*fixture, *service, config.Resource) {

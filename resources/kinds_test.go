@@ -70,7 +70,7 @@ func TestLifetimeOfAFailedArming(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		events := make(chan protocol.Event, 8)
-		h := &failingExpiring{fakeExpiring: fakeExpiring{began: began}, until: began.Add(3 * time.Second)}
+		h := &failingExpiring{began: began, until: began.Add(3 * time.Second)}
 		k := newRenewer(Options{Now: func() clock.Instant { d := time.Hour + time.Since(began); return clock.Instant{Boot: d, Raw: d} },
 			Log: slog.New(slog.DiscardHandler), Deliver: func(e protocol.Event) { events <- e }})
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

@@ -65,7 +65,7 @@ func TestRepairIsSuspected(t *testing.T) {
 		t.Fatal(err)
 	}
 	own, _ := netlink.ParseAddr("10.9.0.1/24")
-	unplugged := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "w0"}, PeerName: "w1"}
+	unplugged := &netlink.Veth{Name: "w0", PeerName: "w1"}
 	if err := errors.Join(netlink.LinkAdd(unplugged), netlink.LinkSetUp(unplugged)); err != nil {
 		t.Fatal(err)
 	}

@@ -456,8 +456,7 @@ func outlivesStuckProgram(action api.Action, outcome api.Outcome, killErr error)
 
 // whyUnfinished describes a failure to end the processes of an operation.
 func whyUnfinished(err error) string {
-	var left *unkillableError
-	if errors.As(err, &left) {
+	if left, ok := errors.AsType[*unkillableError](err); ok {
 		return left.Error()
 	}
 	return "cannot check whether its processes have exited: " + err.Error()

@@ -227,10 +227,9 @@ func (w *waitingAgent) Wait(ctx context.Context, _ *agents.Call) error {
 func TestDoneAtOnce(t *testing.T) {
 	waited := make(chan bool, 1)
 	state := agents.Unmonitored
-	a := &waitingAgent{waited: waited, fakeAgent: fakeAgent{
+	a := &waitingAgent{waited: waited,
 		start:   func(context.Context, *agents.Call) agents.Report { return agents.Report{Outcome: state} },
-		monitor: func(context.Context, *agents.Call) agents.Report { return agents.Report{Outcome: agents.Stopped} },
-	}}
+		monitor: func(context.Context, *agents.Call) agents.Report { return agents.Report{Outcome: agents.Stopped} }}
 	with(t, a, func(m *Manager, results <-chan protocol.Result) {
 		for i, action := range []api.Action{api.Start, api.Probe} {
 			m.Run(op(uint64(i+1), action))

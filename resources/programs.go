@@ -43,8 +43,7 @@ func (p Programs) Run(ctx context.Context, c process.Command) (process.Output, e
 	if hasExited && !c.Daemonizes && s.mayHaveForked() {
 		err = cmp.Or(s.kill(), err)
 	}
-	var left *unkillableError
-	if !errors.As(err, &left) {
+	if _, ok := errors.AsType[*unkillableError](err); !ok {
 		s.close() // otherwise the record stays, and the next daemon retries
 	}
 	return out, err

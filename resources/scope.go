@@ -311,8 +311,7 @@ func (s *scope) Run(ctx context.Context, c process.Command) (process.Output, err
 
 // overrunError returns the error of an operation that had to be killed.
 func (s *scope) overrunError(ctx context.Context, killed error) error {
-	var left *unkillableError
-	if errors.As(killed, &left) {
+	if left, ok := errors.AsType[*unkillableError](killed); ok {
 		return diag.Errorf("%w; %w", context.Cause(ctx), left)
 	}
 	return context.Cause(ctx)

@@ -110,7 +110,7 @@ func (m *Manager) shortageProblem(err error) problem.Problem {
 	part, text, fix := m.describeShortage(err)
 	return problem.Problem{
 		Code:     api.ProblemShortage,
-		Subject:  problem.Subject{Part: part},
+		Part:     part,
 		Level:    problem.Warn,
 		Headline: "node " + m.options.Node + " " + text,
 		Impact:   "it may be unable to start, stop and monitor resources",

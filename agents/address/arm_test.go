@@ -130,7 +130,7 @@ func TestNetMoves(t *testing.T) {
 			start(t, a, family.ip)
 			before := addresses(t, "v0")
 			port, _ := netlink.LinkByName("v0")
-			bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "br0"}}
+			bridge := &netlink.Bridge{Name: "br0"}
 			if err := netlink.LinkAdd(bridge); err != nil {
 				machine.Skip(t, machine.Kernel, "no bridges here: ", err)
 			}

@@ -159,7 +159,7 @@ func (in *inspector) watchFailure(err error) []problem.Problem {
 	}
 	return []problem.Problem{{
 		Code:     replication.Degrades,
-		Subject:  problem.Subject{Part: "inspection"},
+		Part:     "inspection",
 		Headline: "Haven cannot inspect the server",
 		Cause:    "Haven cannot inspect the server, so it may miss settings that endanger a failover",
 		Output:   diag.Output(in.failure.Error()),
@@ -197,10 +197,10 @@ func (in *inspector) watchCommits(ctx context.Context, server serverHandle) ([]p
 		return nil, nil
 	}
 	return []problem.Problem{{
-		Code:    replication.LosesWrites,
-		Subject: problem.Subject{Part: "synchronous"},
-		Cause:   "synchronous replication has been switched off in the server, so commits do not wait for a replica",
-		Fix:     "find out what switches it off; Haven switches it on again within " + phrase.Duration(enforceInterval),
+		Code:  replication.LosesWrites,
+		Part:  "synchronous",
+		Cause: "synchronous replication has been switched off in the server, so commits do not wait for a replica",
+		Fix:   "find out what switches it off; Haven switches it on again within " + phrase.Duration(enforceInterval),
 	}}, nil
 }
 
@@ -254,7 +254,7 @@ func unfitFindings(group string, settings []Setting) (findings []problem.Problem
 	for _, s := range settings {
 		f := problem.Problem{
 			Code:     cmp.Or(s.Code, replication.Degrades),
-			Subject:  problem.Subject{Part: s.Name},
+			Part:     s.Name,
 			Headline: "a setting is unsafe for failover",
 			Cause:    s.Reason,
 		}

@@ -285,7 +285,7 @@ func (t *introducer) inspect(found *Inspection) {
 	} else if t.failure != nil {
 		found.Findings = append(slices.Clip(found.Findings), problem.Problem{
 			Code:     code,
-			Subject:  problem.Subject{Part: "certificate"},
+			Part:     "certificate",
 			Headline: noCertificateHeadline,
 			Cause:    diag.Of(t.failure).Cause,
 			Output:   diag.Of(t.failure).Output,

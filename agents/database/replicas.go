@@ -89,7 +89,7 @@ func (rs *replicaTracker) evaluate(
 	for _, node := range nodes {
 		r := rs.known[node]
 		if r == nil {
-			r = &trackedReplica{Replica: replication.Replica{Node: node}}
+			r = &trackedReplica{Node: node}
 			rs.known[node] = r
 		}
 		switch i := slices.IndexFunc(connected, func(c Replica) bool { return c.Node == node }); {

@@ -46,7 +46,7 @@ func (v Volatile) findings() (found []problem.Problem) {
 		}
 		found = append(found, problem.Problem{
 			Code:     replication.VolatileTables,
-			Subject:  problem.Subject{Part: kind + "/" + problem.PartOf(tables...)},
+			Part:     kind + "/" + problem.PartOf(tables...),
 			Headline: headline,
 			Cause:    cause,
 			Output:   diag.Output(NameTables(tables)),
@@ -60,7 +60,7 @@ func (v Volatile) findings() (found []problem.Problem) {
 	if len(v.Memory) > 0 {
 		found = append(found, problem.Problem{
 			Code:     replication.MemoryTables,
-			Subject:  problem.Subject{Part: problem.PartOf(v.Memory...)},
+			Part:     problem.PartOf(v.Memory...),
 			Headline: "MEMORY tables endanger the replication",
 			Cause:    "a restart empties these tables, and their next change then stops the replica; a copy is refused while they exist",
 			Output:   diag.Output(NameTables(v.Memory)),

@@ -71,7 +71,7 @@ func (k *Kernel) resourceObstacle(r *ConfResource) (p problem.Problem, found boo
 func newObstacle(part, cause, fix string) problem.Problem {
 	return problem.Problem{
 		Code:     agents.FailoverRisk,
-		Subject:  problem.Subject{Part: part},
+		Part:     part,
 		Level:    problem.Warn,
 		Headline: cause + ", so DRBD cannot call its handler",
 		Impact:   "without its peer, this node can neither become Primary nor continue to write",

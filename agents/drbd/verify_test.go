@@ -28,7 +28,7 @@ func verifiedUnder(t *testing.T, requires config.Requires, h *host, c *config.Cl
 			g.Nodes = append(g.Nodes, n.Name)
 		}
 	}
-	for _, word := range strings.Fields(line) {
+	for word := range strings.FieldsSeq(line) {
 		parts := strings.Split(word, "::")
 		g.Resources = append(g.Resources, config.Resource{Name: parts[0], Agent: parts[0], Args: parts[1:]})
 	}

@@ -40,7 +40,7 @@ func TestExampleBuildsOutside(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range strings.Fields(string(out)) {
+	for name := range strings.FieldsSeq(string(out)) {
 		if !slices.Contains(linked, name) {
 			t.Errorf("the example links %s", name)
 		}

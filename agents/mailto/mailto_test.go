@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/agents/delay"
 	"haven/config"
 	"haven/internal/process"
 )
@@ -41,7 +40,7 @@ func begin(t *testing.T, word string, program bool) (context.Context, *Agent, *a
 	t.Cleanup(cancel)
 	r, _ := config.ParseWord(word)
 	programs := &recorder{}
-	return ctx, &Agent{Dummy: delay.Dummy{Dir: dir}}, &agents.Call{Group: "web", Resource: r, Runner: programs, Log: slog.New(slog.DiscardHandler)}, programs
+	return ctx, &Agent{Dir: dir}, &agents.Call{Group: "web", Resource: r, Runner: programs, Log: slog.New(slog.DiscardHandler)}, programs
 }
 
 // TestMails: each change sends one mail, and a mail that is refused fails nothing.

@@ -63,7 +63,7 @@ func surveyNames(ctx context.Context, c *agents.Call, dir string) []problem.Prob
 	}
 	return []problem.Problem{{
 		Code:     agents.FailoverRisk,
-		Subject:  problem.Subject{Part: "clients"},
+		Part:     "clients",
 		Headline: "the names of NFS clients do not resolve: " + phrase.And(failed),
 		Fix:      "correct the names, or add them to the DNS or to /etc/hosts on each node; Haven retries automatically",
 	}}

@@ -209,7 +209,7 @@ func (a *Agent) validate(r config.Resource) (found []problem.Problem) {
 		}
 		found = append(found, problem.Problem{
 			Code:     agents.UnknownParameter,
-			Subject:  problem.Subject{Part: k},
+			Part:     k,
 			Level:    problem.Crit,
 			Headline: fmt.Sprintf("%s has no parameter %s%s", a.name(), k, hint),
 		})

@@ -76,7 +76,7 @@ func (a *Agent) diagnoseExtensions(ctx context.Context, c *agents.Call) []proble
 	if unknownStorage || unknownCopy {
 		return []problem.Problem{{
 			Code:     agents.MissingPrerequisite,
-			Subject:  problem.Subject{Part: "traits"},
+			Part:     "traits",
 			Headline: a.name() + " declares storage or a replica, but its version on the node that applied the configuration did not",
 			Fix:      "apply the configuration, with any change, on a node that has this version of the agent",
 		}}
@@ -87,7 +87,7 @@ func (a *Agent) diagnoseExtensions(ctx context.Context, c *agents.Call) []proble
 		if _, err := a.askCopyState(ctx, c); err != nil {
 			found = append(found, problem.Problem{
 				Code:     agents.FailoverRisk,
-				Subject:  problem.Subject{Part: agents.ExtensionCopyState},
+				Part:     agents.ExtensionCopyState,
 				Headline: a.name() + " gave no valid answer to the action copy-state, so its replica may be stale",
 				Output:   diag.Output(err.Error()),
 			})
@@ -166,7 +166,7 @@ func parseProblems(agent, text string) ([]problem.Problem, error) {
 
 		p := problem.Problem{
 			Code:     problemCodes[match[1]],
-			Subject:  problem.Subject{Part: match[2]},
+			Part:     match[2],
 			Level:    problem.Warn,
 			Headline: agent + " reports " + match[2],
 			Output:   diag.Output(fmt.Sprintf("%.500s", process.Printable(match[3]))),

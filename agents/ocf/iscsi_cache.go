@@ -72,7 +72,7 @@ func (a *Agent) cachedDisk(ctx context.Context, c *agents.Call) []problem.Proble
 	}
 	return []problem.Problem{{
 		Code:     agents.FailoverRisk,
-		Subject:  problem.Subject{Part: "cache"},
+		Part:     "cache",
 		Headline: "tgt was started with its write cache",
 		Impact:   "tgt acknowledges writes that are only in memory, and a failover loses them",
 		Fix:      phrase.Shell("haven", "resource", "restart", c.Group),

@@ -38,7 +38,7 @@ func foreignTargets(root string, r *config.Resource) (found []problem.Problem) {
 	add := func(file, headline, fix string) {
 		found = append(found, problem.Problem{
 			Code:     foreignTarget,
-			Subject:  problem.Subject{Part: file},
+			Part:     file,
 			Headline: headline,
 			Cause:    "the target is defined in " + file,
 			Impact:   "initiators find the target on the wrong node, or without its disks, and get I/O errors",

@@ -103,7 +103,7 @@ func (a *Agent) kernelName(path string) (string, error) {
 func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) (found []problem.Problem) {
 	report := func(code problem.Code, path string, err error) {
 		m := diag.Of(err)
-		found = append(found, problem.Problem{Code: code, Subject: problem.Subject{Part: path}, Headline: m.Cause, Output: m.Output})
+		found = append(found, problem.Problem{Code: code, Part: path, Headline: m.Cause, Output: m.Output})
 	}
 	if slices.ContainsFunc(c.Earlier, func(r config.Resource) bool { return r.Exclusive && !r.SelfFencing }) {
 		found = append(found, agents.Warningf("order", "storage that comes before the reservation in the line "+

@@ -117,7 +117,7 @@ func NewSet(o Options) *Set {
 		mounts,
 		&s.ipvs,
 		&s.sync,
-		&mailto.Agent{Dummy: delay.Dummy{Dir: filepath.Join(o.Dir, "mailto")}},
+		&mailto.Agent{Dir: filepath.Join(o.Dir, "mailto")},
 		&s.ldirectord,
 		nfs.New(filepath.Join(o.Dir, "nfs")),
 		&realserveragent.Agent{Host: loopback},

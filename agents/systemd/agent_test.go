@@ -34,7 +34,7 @@ func expect(t *testing.T, r agents.Report, state agents.Outcome, parts ...string
 
 func TestStartAndStop(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		u := w.put(&unit{state: state{ID: web, Type: "notify"}})
+		u := w.put(&unit{ID: web, Type: "notify"})
 		a := w.agent(t, "web")
 		r, _ := try(a.Start)
 		expect(t, r, agents.Running)
@@ -121,12 +121,12 @@ func TestStartAndStop(t *testing.T) {
 // TestReleaseAtShutdown: nothing is reloaded during a shutdown.
 func TestReleaseAtShutdown(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		w.put(&unit{state: state{ID: web, Type: "notify"}, pinned: true})
+		w.put(&unit{ID: web, Type: "notify", pinned: true})
 		a := w.agent(t, "web")
 		if err := a.Prepare(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		w.put(&unit{state: state{ID: "shutdown.target", Active: "inactive", Job: 7}})
+		w.put(&unit{ID: "shutdown.target", Active: "inactive", Job: 7})
 		w.called()
 		if released, err := a.Release(t.Context()); err != nil || !released {
 			t.Error(released, err)
@@ -140,7 +140,7 @@ func TestReleaseAtShutdown(t *testing.T) {
 // TestOtherName: systemd knows a unit under an alias; its own name counts.
 func TestOtherName(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		u := w.put(&unit{state: state{ID: "mariadb.service", Type: "notify"}})
+		u := w.put(&unit{ID: "mariadb.service", Type: "notify"})
 		w.units["mysql.service"] = u
 		r, _ := try(w.agent(t, "mysql").Start)
 		expect(t, r, agents.Running)
@@ -219,9 +219,9 @@ func TestVerify(t *testing.T) {
 				t.Errorf("the unit's own stop timeout applies, but verify says %q", got)
 			}
 		}
-		w.put(&unit{state: state{ID: web, UnitFileState: "static", SendSIGKILL: true, TriggeredBy: []string{"web.socket", "web.timer"}}})
-		w.put(&unit{state: state{ID: "web.socket", UnitFileState: "enabled"}})
-		w.put(&unit{state: state{ID: "web.timer", UnitFileState: "disabled"}})
+		w.put(&unit{ID: web, UnitFileState: "static", SendSIGKILL: true, TriggeredBy: []string{"web.socket", "web.timer"}})
+		w.put(&unit{ID: "web.socket", UnitFileState: "enabled"})
+		w.put(&unit{ID: "web.timer", UnitFileState: "disabled"})
 		if got := verify(t, w.agent(t, "web")); got != "systemd unit web.service is also started by web.socket, which is enabled; "+
 			"run systemctl disable --now web.socket, or use that unit as the resource" {
 			t.Errorf("says %q", got)
@@ -280,7 +280,7 @@ func TestResults(t *testing.T) {
 // reports its exit a moment later.
 func TestEndsAtOnce(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		w.put(&unit{state: state{ID: web, Type: "simple"}, start: func(w *fakeSystemd, u *unit, job uint32) {
+		w.put(&unit{ID: web, Type: "simple", start: func(w *fakeSystemd, u *unit, job uint32) {
 			w.set(u, func(u *unit) { u.MainPID = 1 << 30 }) // no process has that number
 			w.end(u, job, "done", "active")
 			time.Sleep(150 * time.Millisecond)
@@ -298,7 +298,7 @@ func never(*fakeSystemd, *unit, uint32) {}
 
 func TestStartBeyondItsDeadline(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		w.put(&unit{state: state{ID: web, Type: "notify", Sub: "start", StartTimeout: 90 * time.Second, SendSIGKILL: true}, start: never})
+		w.put(&unit{ID: web, Type: "notify", Sub: "start", StartTimeout: 90 * time.Second, SendSIGKILL: true, start: never})
 		r, took := try(w.agent(t, "web").Start)
 		expect(t, r, agents.Failed, "timed out after 10s; its state was activating (start), job 2, its own TimeoutStartSec is 1m30s: journal: it says | why")
 		if took > 10*time.Second+cleanupTimeout {
@@ -309,7 +309,7 @@ func TestStartBeyondItsDeadline(t *testing.T) {
 		}
 
 		// One that does not stop either is killed,
-		w.put(&unit{state: state{ID: web, Type: "notify", SendSIGKILL: true}, start: never, stop: never})
+		w.put(&unit{ID: web, Type: "notify", SendSIGKILL: true, start: never, stop: never})
 		r, took = try(w.agent(t, "web").Start)
 		expect(t, r, agents.Failed, "timed out after 10s")
 		if !strings.Contains(w.called(), "kill web.service") || took > 10*time.Second+cleanupTimeout {
@@ -317,7 +317,7 @@ func TestStartBeyondItsDeadline(t *testing.T) {
 		}
 
 		// unless that is forbidden: then the stop that follows waits for it.
-		w.put(&unit{state: state{ID: web, Type: "notify", SendSIGKILL: false}, start: never, stop: never})
+		w.put(&unit{ID: web, Type: "notify", SendSIGKILL: false, start: never, stop: never})
 		r, took = try(w.agent(t, "web").Start)
 		expect(t, r, agents.Failed, "timed out after 10s")
 		if strings.Contains(w.called(), "kill") || took > 10*time.Second+cleanupTimeout {
@@ -333,7 +333,7 @@ func TestStartBeyondItsDeadline(t *testing.T) {
 func TestLostConnection(t *testing.T) {
 	for _, active := range []string{"active", "failed"} {
 		within(t, func(t *testing.T, w *fakeSystemd) {
-			w.put(&unit{state: state{ID: web, Type: "notify"}, start: func(w *fakeSystemd, u *unit, job uint32) {
+			w.put(&unit{ID: web, Type: "notify", start: func(w *fakeSystemd, u *unit, job uint32) {
 				time.Sleep(time.Second)
 				go w.drop(2 * time.Second)
 				time.Sleep(time.Second)
@@ -359,7 +359,7 @@ func TestLostConnection(t *testing.T) {
 func TestLostSignal(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
 		w.deaf = true
-		w.put(&unit{state: state{ID: web, Type: "notify"}, start: func(w *fakeSystemd, u *unit, job uint32) {
+		w.put(&unit{ID: web, Type: "notify", start: func(w *fakeSystemd, u *unit, job uint32) {
 			time.Sleep(3 * time.Second)
 			w.end(u, job, "done", "active")
 		}})
@@ -374,7 +374,7 @@ func TestLostSignal(t *testing.T) {
 // TestAway: an operation waits for systemd as long as it may.
 func TestAway(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		w.put(&unit{state: state{ID: web, Type: "notify", Active: "active"}})
+		w.put(&unit{ID: web, Type: "notify", Active: "active"})
 		a := w.agent(t, "web")
 		go w.drop(5 * time.Second)
 		synctest.Wait()
@@ -398,13 +398,13 @@ func TestAway(t *testing.T) {
 
 func TestStopKills(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		w.put(&unit{state: state{ID: web, Active: "active", SendSIGKILL: true, StopTimeout: 90 * time.Second}, stop: never})
+		w.put(&unit{ID: web, Active: "active", SendSIGKILL: true, StopTimeout: 90 * time.Second, stop: never})
 		r, took := try(w.agent(t, "web").Stop)
 		expect(t, r, agents.Stopped, "did not stop in 7.5s and was killed (its own TimeoutStopSec is 1m30s)")
 		if took > 9*time.Second {
 			t.Errorf("it took %s", took)
 		}
-		w.put(&unit{state: state{ID: web, Active: "active", StopTimeout: 90 * time.Second}, stop: never})
+		w.put(&unit{ID: web, Active: "active", StopTimeout: 90 * time.Second, stop: never})
 		r, took = try(w.agent(t, "web").Stop)
 		expect(t, r, agents.Unfinished, "still deactivating", "its own TimeoutStopSec is 1m30s")
 		if took > 10*time.Second+cleanupTimeout {
@@ -416,7 +416,7 @@ func TestStopKills(t *testing.T) {
 // TestBusyMount: a mount that cannot be unmounted is active again.
 func TestBusyMount(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		w.put(&unit{state: state{ID: "export.mount", Active: "active", Sub: "mounted", SendSIGKILL: true}, stop: func(w *fakeSystemd, u *unit, job uint32) {
+		w.put(&unit{ID: "export.mount", Active: "active", Sub: "mounted", SendSIGKILL: true, stop: func(w *fakeSystemd, u *unit, job uint32) {
 			w.end(u, job, "failed", "active")
 		}})
 		r, _ := try(w.agent(t, "export.mount").Stop)
@@ -431,7 +431,7 @@ func TestBusyMount(t *testing.T) {
 // unit is ordered before havend.
 func TestShutdown(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		u := w.put(&unit{state: state{ID: web, Type: "notify"}})
+		u := w.put(&unit{ID: web, Type: "notify"})
 		a := w.agent(t, "web")
 		r, _ := try(a.Start)
 		expect(t, r, agents.Running)
@@ -483,7 +483,7 @@ func TestMonitor(t *testing.T) {
 			r, _ := try(w.agent(t, "web").Monitor)
 			expect(t, r, c.want, c.text)
 		}
-		u := w.put(&unit{state: state{ID: web, Active: "activating"}})
+		u := w.put(&unit{ID: web, Active: "activating"})
 		go func() { time.Sleep(4 * time.Second); w.set(u, func(u *unit) { u.Active = "active" }) }()
 		r, _ := try(w.agent(t, "web").Monitor)
 		expect(t, r, agents.Running)
@@ -500,7 +500,7 @@ func TestReloadsAreShared(t *testing.T) {
 		began := time.Now()
 		for i := range 7 {
 			name := fmt.Sprintf("web%d.service", i)
-			w.put(&unit{state: state{ID: name, Type: "notify"}, pinned: true})
+			w.put(&unit{ID: name, Type: "notify", pinned: true})
 			a, _, err := units.Unit(name)
 			if err != nil {
 				t.Fatal(err)
@@ -526,7 +526,7 @@ func TestReloadsAreShared(t *testing.T) {
 // probe touches nothing.
 func TestFoundRunning(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		w.put(&unit{state: state{ID: web, Active: "active"}})
+		w.put(&unit{ID: web, Active: "active"})
 		a := w.agent(t, "web")
 		r, _ := try(func(ctx context.Context, c *agents.Call) agents.Report { c.Probe = true; return a.Monitor(ctx, c) })
 		expect(t, r, agents.Running)
@@ -558,7 +558,7 @@ func TestWait(t *testing.T) {
 		defer c.Wait()
 		defer c.Process.Kill()
 	}
-	u := w.put(&unit{state: state{ID: web, Active: "active", MainPID: first.Process.Pid}})
+	u := w.put(&unit{ID: web, Active: "active", MainPID: first.Process.Pid})
 	ended := make(chan error, 1)
 	go func() { ended <- w.agent(t, "web").Wait(context.Background(), nil) }()
 	w.set(u, func(u *unit) { u.MainPID = second.Process.Pid })

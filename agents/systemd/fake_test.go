@@ -64,7 +64,7 @@ func newFakeSystemd(t *testing.T) *fakeSystemd {
 	if err := os.MkdirAll(filepath.Join(w.root, "run/systemd/system"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	w.put(&unit{state: state{ID: orderingTarget, Active: "inactive"}})
+	w.put(&unit{ID: orderingTarget, Active: "inactive"})
 	return w
 }
 
@@ -175,7 +175,7 @@ func (c *fakeBus) begin(name string, call ...string) (*unit, error) {
 	}
 	u := c.w.units[name]
 	if u == nil {
-		u = &unit{state: state{ID: name, Load: "not-found", Active: "inactive"}}
+		u = &unit{ID: name, Load: "not-found", Active: "inactive"}
 	}
 	return u, nil
 }
@@ -280,7 +280,7 @@ func (c *fakeBus) Scope(_ context.Context, name, _ string, pid int, done chan<- 
 		return 0, dbus.Error{Name: "org.freedesktop.systemd1.UnitExists"}
 	}
 	c.w.mu.Unlock()
-	c.w.put(&unit{state: state{ID: name}})
+	c.w.put(&unit{ID: name})
 	return c.queue(name, fmt.Sprintf("scope of %d", pid), done)
 }
 
@@ -296,7 +296,7 @@ func (c *fakeBus) Companion(context.Context, string, string, state, chan<- strin
 }
 
 func (c *fakeBus) Hold(_ context.Context, name, _ string, after []string) error {
-	c.w.put(&unit{state: state{ID: name, Active: "active", After: after}})
+	c.w.put(&unit{ID: name, Active: "active", After: after})
 	c.w.set(nil, func(*unit) { c.w.calls = append(c.w.calls, "hold "+strings.Join(after, " ")) })
 	return nil
 }

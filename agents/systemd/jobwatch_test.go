@@ -76,7 +76,7 @@ func TestOwnStartTimeout(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			within(t, func(t *testing.T, w *fakeSystemd) {
-				u := w.put(&unit{state: state{ID: web, Type: "notify", StartTimeout: c.timeout}, start: endsAfter(c.takes, "active")})
+				u := w.put(&unit{ID: web, Type: "notify", StartTimeout: c.timeout, start: endsAfter(c.takes, "active")})
 				if c.works {
 					keepWorking(t, w, u, c.takes)
 				}
@@ -92,9 +92,9 @@ func TestOwnStartTimeout(t *testing.T) {
 // TestStartWaitsInTheQueue: the timeout of the dependency applies, although the unit itself has none.
 func TestStartWaitsInTheQueue(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		w.put(&unit{state: state{ID: "db.service", Active: "activating", Job: 99, StartTimeout: time.Hour}})
+		w.put(&unit{ID: "db.service", Active: "activating", Job: 99, StartTimeout: time.Hour})
 		w.put(&unit{
-			state: state{ID: web, Type: "oneshot", RemainAfterExit: true, StartTimeout: noTimeout, After: []string{"db.service"}},
+			ID: web, Type: "oneshot", RemainAfterExit: true, StartTimeout: noTimeout, After: []string{"db.service"},
 			start: func(w *fakeSystemd, u *unit, job uint32) {
 				w.set(u, func(u *unit) { u.Active = "inactive" })
 				endsAfter(30*time.Minute, "active")(w, u, job)
@@ -107,14 +107,14 @@ func TestStartWaitsInTheQueue(t *testing.T) {
 
 func TestStartThatHangs(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		w.put(&unit{state: state{ID: web, Type: "oneshot", StartTimeout: noTimeout, SendSIGKILL: true}, start: never})
+		w.put(&unit{ID: web, Type: "oneshot", StartTimeout: noTimeout, SendSIGKILL: true, start: never})
 		r, took := tryOwn(t.Context(), w.agent(t, "web").Start, ownCall())
 		expect(t, r, agents.Failed, "it was not making progress")
 		expectTook(t, took, stallTimeout+time.Minute)
 
 		// systemd has given up after 90 s, and the unit ignores SIGTERM. Its stop timeout is not waited for as well.
 		w.put(&unit{
-			state: state{ID: web, Type: "notify", StartTimeout: 90 * time.Second, StopTimeout: time.Hour, SendSIGKILL: true},
+			ID: web, Type: "notify", StartTimeout: 90 * time.Second, StopTimeout: time.Hour, SendSIGKILL: true,
 			start: func(w *fakeSystemd, u *unit, _ uint32) {
 				time.Sleep(90 * time.Second)
 				w.set(u, func(u *unit) { u.Active = "deactivating" })
@@ -130,7 +130,7 @@ func TestStartThatHangs(t *testing.T) {
 // TestCancelledStart: the start ends at once and cannot complete later, but the unit is not killed.
 func TestCancelledStart(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		w.put(&unit{state: state{ID: web, Type: "notify", StartTimeout: time.Hour, SendSIGKILL: true}, start: never, stop: never})
+		w.put(&unit{ID: web, Type: "notify", StartTimeout: time.Hour, SendSIGKILL: true, start: never, stop: never})
 		ctx, cancel := context.WithCancelCause(t.Context())
 		time.AfterFunc(5*time.Minute, func() { cancel(agents.ErrCancelled) })
 		r, took := tryOwn(ctx, w.agent(t, "web").Start, ownCall())
@@ -179,7 +179,7 @@ func TestOwnStopTimeout(t *testing.T) {
 // TestSlowRestartByHand: a restart that outlasts a monitor is no failure.
 func TestSlowRestartByHand(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		u := w.put(&unit{state: state{ID: web, Active: "activating", Job: 7, Changed: noTimeout}})
+		u := w.put(&unit{ID: web, Active: "activating", Job: 7, Changed: noTimeout})
 		r, _ := tryOwn(t.Context(), w.agent(t, "web").Monitor, ownCall())
 		expect(t, r, agents.Soft, "activating")
 

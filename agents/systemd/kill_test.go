@@ -19,7 +19,7 @@ func TestKill(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			within(t, func(t *testing.T, w *fakeSystemd) {
 				// The service is a member, as the job of a timer is.
-				w.put(&unit{state: state{ID: "app.timer", Active: "active", Activates: []string{"app.service"}}})
+				w.put(&unit{ID: "app.timer", Active: "active", Activates: []string{"app.service"}})
 				c.unit.ID, c.unit.Active = "app.service", "active"
 				service := w.put(&unit{state: c.unit})
 				err := w.agent(t, "app.timer").Kill(t.Context())

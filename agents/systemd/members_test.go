@@ -13,13 +13,13 @@ import (
 // umbrella adds db.service. Its server is db@main.service; it also wants a unit of the machine, and
 // two members that do not apply here.
 func umbrella(w *fakeSystemd) (db, server, machine *unit) {
-	server = w.put(&unit{state: state{ID: "db@main.service", SendSIGKILL: true}})
-	machine = w.put(&unit{state: state{ID: "network.service", Active: "failed"}})
-	w.put(&unit{state: state{ID: "masked.service", Load: "masked"}})
-	w.put(&unit{state: state{ID: "kerberos.service", StartAttempted: true, ConditionFailed: true}})
+	server = w.put(&unit{ID: "db@main.service", SendSIGKILL: true})
+	machine = w.put(&unit{ID: "network.service", Active: "failed"})
+	w.put(&unit{ID: "masked.service", Load: "masked"})
+	w.put(&unit{ID: "kerberos.service", StartAttempted: true, ConditionFailed: true})
 	parts := []string{server.ID, "masked.service", "kerberos.service"}
 	db = w.put(&unit{
-		state: state{ID: "db.service", Dependencies: append([]string{machine.ID}, parts...), ConsistsOf: parts, After: []string{server.ID}},
+		ID: "db.service", Dependencies: append([]string{machine.ID}, parts...), ConsistsOf: parts, After: []string{server.ID},
 		start: func(w *fakeSystemd, u *unit, job uint32) {
 			w.set(server, func(s *unit) { s.Active, s.StartAttempted = "activating", true })
 			w.end(u, job, "done", "active")
@@ -99,8 +99,8 @@ func TestMemberDoesNotStart(t *testing.T) {
 // TestSocket: its service need not run, but stops after it, and is found without it.
 func TestSocket(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		service := w.put(&unit{state: state{ID: "a.service", TriggeredBy: []string{"a.socket"}, After: []string{"a.socket"}}})
-		w.put(&unit{state: state{ID: "a.socket", Activates: []string{service.ID}}})
+		service := w.put(&unit{ID: "a.service", TriggeredBy: []string{"a.socket"}, After: []string{"a.socket"}})
+		w.put(&unit{ID: "a.socket", Activates: []string{service.ID}})
 		a := w.agent(t, "a.socket")
 		takes(t, a.Start, agents.Running, 0)
 		takes(t, a.Monitor, agents.Running, 0)

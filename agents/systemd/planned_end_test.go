@@ -60,10 +60,9 @@ func TestPlannedEnds(t *testing.T) {
 		"the pause after clean exit": {"activating", "auto-restart", "success", 5 * time.Second, agents.Running, false},
 	} {
 		within(t, func(t *testing.T, w *fakeSystemd) {
-			w.put(&unit{state: state{
+			w.put(&unit{
 				ID: web, Active: c.active, Sub: c.sub, Result: c.result, SendSIGKILL: true,
-				RuntimeLimit: time.Minute, Started: time.Second, StopBegan: time.Second + c.run,
-			}})
+				RuntimeLimit: time.Minute, Started: time.Second, StopBegan: time.Second + c.run})
 			report := monitorOwned(w.agent(t, "web"))
 			if isStarted := strings.Contains(w.called(), "start "+web); report.Outcome != c.want || isStarted != c.isStarted {
 				t.Errorf("%s: %+v, started: %v", name, report, isStarted)
@@ -74,10 +73,9 @@ func TestPlannedEnds(t *testing.T) {
 
 func TestUnmanagedUnitIsNotStartedAfterItsLimit(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		w.put(&unit{state: state{
+		w.put(&unit{
 			ID: web, Active: "failed", Result: "timeout", SendSIGKILL: true, StartTimeout: time.Minute,
-			RuntimeLimit: time.Minute, Started: time.Second, StopBegan: time.Hour,
-		}})
+			RuntimeLimit: time.Minute, Started: time.Second, StopBegan: time.Hour})
 		report, _ := try(w.agent(t, "web").Monitor)
 		if report.Outcome != agents.Stopped || !strings.Contains(report.Reason, "its own RuntimeMaxSec is 1m") || w.called() != "" {
 			t.Errorf("%+v", report)
@@ -87,7 +85,7 @@ func TestUnmanagedUnitIsNotStartedAfterItsLimit(t *testing.T) {
 
 func TestUnitThatKeepsExitingHasFailed(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		u := w.put(&unit{state: state{ID: web, Active: "activating", Sub: "auto-restart", Result: "success"}})
+		u := w.put(&unit{ID: web, Active: "activating", Sub: "auto-restart", Result: "success"})
 		a := w.agent(t, "web")
 		exitAfter := func(run time.Duration, want agents.Outcome) {
 			t.Helper()
@@ -113,7 +111,7 @@ func TestUnitThatKeepsExitingHasFailed(t *testing.T) {
 func TestMonitorWaitsForAPackageManager(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
 		var installing atomic.Bool
-		u := w.put(&unit{state: state{ID: web, SendSIGKILL: true}})
+		u := w.put(&unit{ID: web, SendSIGKILL: true})
 		a := w.agent(t, "web")
 		a.units.isInstalling = installing.Load
 		expect := func(what, active string, want agents.Outcome, calls string) {
@@ -143,7 +141,7 @@ func TestMonitorWaitsForAPackageManager(t *testing.T) {
 func TestKeepWaitsForAPackageManager(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
 		w.isInstalling = true
-		u := w.put(&unit{state: state{ID: web, Type: "notify"}})
+		u := w.put(&unit{ID: web, Type: "notify"})
 		release := w.keep(t)
 		defer release()
 		expect := func(what string, after time.Duration, want bool) {

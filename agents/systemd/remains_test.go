@@ -22,7 +22,7 @@ func watching(a agents.Agent) func(context.Context, *agents.Call) agents.Report 
 // failsToStop adds an active service without a process, whose stop command exits with 32.
 func failsToStop(w *fakeSystemd) *unit {
 	return w.put(&unit{
-		state: state{ID: "lun.service", Active: "active", Type: "oneshot", RemainAfterExit: true, Started: time.Second},
+		ID: "lun.service", Active: "active", Type: "oneshot", RemainAfterExit: true, Started: time.Second,
 		stop: func(w *fakeSystemd, u *unit, job uint32) {
 			w.set(u, func(u *unit) { u.StopSteps = []step{{Setting: "ExecStop", Code: codeExited, Status: 32}} })
 			w.end(u, job, "done", "failed")
@@ -62,10 +62,9 @@ func TestKilledContainerClient(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			within(t, func(t *testing.T, w *fakeSystemd) {
-				w.put(&unit{state: state{
+				w.put(&unit{
 					ID: "app.service", Active: "failed", Started: time.Second, SendSIGKILL: true,
-					Start: execStart{Args: c.args}, ExecMainCode: c.code, ExecMainStatus: 9, StopSteps: []step{c.stop},
-				}})
+					Start: execStart{Args: c.args}, ExecMainCode: c.code, ExecMainStatus: 9, StopSteps: []step{c.stop}})
 				takes(t, w.agent(t, "app").Stop, c.want, 0)
 			})
 		})
@@ -100,7 +99,7 @@ func TestStandbyWithoutAnswerFromSystemd(t *testing.T) {
 
 func TestUnreadableControlGroupIsNotEmpty(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		w.put(&unit{state: state{ID: "db.service", Active: "failed", ControlGroup: "/db"}})
+		w.put(&unit{ID: "db.service", Active: "failed", ControlGroup: "/db"})
 		a := w.agent(t, "db")
 		takes(t, a.Stop, agents.Stopped, 0)
 		if err := os.MkdirAll(filepath.Join(w.root, "sys/fs/cgroup/db/cgroup.events"), 0o755); err != nil {

@@ -11,7 +11,7 @@ func TestIsRestartingOnlyWhileTheUnitChanges(t *testing.T) {
 		for active, want := range map[string]bool{
 			"activating": true, "deactivating": true, "active": false, "inactive": false, "failed": false,
 		} {
-			w.put(&unit{state: state{ID: web, Active: active}})
+			w.put(&unit{ID: web, Active: active})
 			if got := w.agent(t, "web").IsRestarting(t.Context()); got != want {
 				t.Errorf("IsRestarting of a unit that is %s = %t, want %t", active, got, want)
 			}

@@ -61,7 +61,7 @@ func (s *starts) take() string {
 func TestKeep(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
 		s := starts{began: time.Now()}
-		u := w.put(&unit{state: state{ID: web, Type: "notify", Result: "exit-code", ExecMainCode: 1, ExecMainStatus: 3},
+		u := w.put(&unit{ID: web, Type: "notify", Result: "exit-code", ExecMainCode: 1, ExecMainStatus: 3,
 			start: func(w *fakeSystemd, u *unit, job uint32) {
 				s.add()
 				w.end(u, job, "failed", "failed")
@@ -109,7 +109,7 @@ func TestKeep(t *testing.T) {
 func TestKeepNotices(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
 		s := starts{began: time.Now()}
-		w.put(&unit{state: state{ID: web, Type: "notify"}, start: func(w *fakeSystemd, u *unit, job uint32) {
+		w.put(&unit{ID: web, Type: "notify", start: func(w *fakeSystemd, u *unit, job uint32) {
 			s.add()
 			w.set(u, func(u *unit) { u.MainPID = 1 << 30 }) // no process has that number
 			w.end(u, job, "done", "active")
@@ -129,10 +129,10 @@ func TestKeepNotices(t *testing.T) {
 // A unit that cannot be started is reported once.
 func TestKeepLeavesToOthers(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		u := w.put(&unit{state: state{ID: web, Type: "notify", Active: "activating", Sub: "auto-restart"}})
+		u := w.put(&unit{ID: web, Type: "notify", Active: "activating", Sub: "auto-restart"})
 		release := w.keep(t)
 		time.Sleep(time.Minute + stoppedPollInterval/2) // never at the same time as a check
-		down := w.put(&unit{state: state{ID: "shutdown.target", Active: "inactive", Job: 7}})
+		down := w.put(&unit{ID: "shutdown.target", Active: "inactive", Job: 7})
 		w.set(u, func(u *unit) { u.Active, u.Sub = "inactive", "dead" })
 		time.Sleep(time.Minute)
 		w.set(u, func(u *unit) { u.Load = "masked" })
@@ -203,7 +203,7 @@ func TestKeepCountsOnlyUnplannedEnds(t *testing.T) {
 	} {
 		within(t, func(t *testing.T, w *fakeSystemd) {
 			w.isInstalling = c.isInstalling
-			u := w.put(&unit{state: state{ID: web, Active: "active", RuntimeLimit: time.Minute, Started: 1, StopBegan: time.Hour}})
+			u := w.put(&unit{ID: web, Active: "active", RuntimeLimit: time.Minute, Started: 1, StopBegan: time.Hour})
 			release := w.keep(t)
 			time.Sleep(time.Second)
 			w.set(u, func(u *unit) { u.Active, u.Sub, u.Result, u.Job = c.end.Active, c.end.Sub, c.end.Result, c.end.Job })

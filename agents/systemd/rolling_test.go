@@ -30,7 +30,7 @@ func TestOnlyASuccessfulReloadCounts(t *testing.T) {
 		"reload failed":   {"active", "exit-code", later, 0},
 	} {
 		within(t, func(t *testing.T, w *fakeSystemd) {
-			w.put(&unit{state: state{ID: web, Active: c.active, CanReload: true, ReloadResult: c.result, Started: started, Changed: c.changed}})
+			w.put(&unit{ID: web, Active: c.active, CanReload: true, ReloadResult: c.result, Started: started, Changed: c.changed})
 			i, err := (&Units{Root: w.root, dial: w.dial}).Instance(t.Context(), "web")
 			if err != nil || i.Reloaded != c.want {
 				t.Errorf("%s: reloaded at %v, want %v; error: %v", name, i.Reloaded, c.want, err)
@@ -58,7 +58,7 @@ func TestFailedJobOfAnInstanceIsAnError(t *testing.T) {
 	} {
 		within(t, func(t *testing.T, w *fakeSystemd) {
 			end := func(w *fakeSystemd, u *unit, job uint32) { w.end(u, job, c.result, c.active) }
-			w.put(&unit{state: state{ID: web, Active: "active"}, start: end})
+			w.put(&unit{ID: web, Active: "active", start: end})
 			err := (&Units{Root: w.root, dial: w.dial}).ReloadInstance(t.Context(), "web", nil)
 			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%+v: %v", c, err)

@@ -27,7 +27,7 @@ func TestRuntimeFilesSkipsAUnitThatCannotBeInspected(t *testing.T) {
 		return refusingBus{b}, err
 	}}
 	for _, name := range []string{"a.service", "b.service"} {
-		w.put(&unit{state: state{ID: name, Active: "active", RuntimeFiles: []string{"/run/" + name}}})
+		w.put(&unit{ID: name, Active: "active", RuntimeFiles: []string{"/run/" + name}})
 		if err := os.MkdirAll(filepath.Dir(units.dropIn(name)), 0o755); err != nil {
 			t.Fatal(err)
 		}

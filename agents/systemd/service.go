@@ -251,7 +251,7 @@ func (u *Units) anyProcess(s state) int {
 func (u *Units) processes(s state) (pids []int) {
 	for _, root := range []string{"sys/fs/cgroup", "sys/fs/cgroup/unified", "sys/fs/cgroup/systemd"} {
 		if b, err := os.ReadFile(u.path(root, s.ControlGroup, "cgroup.procs")); err == nil && s.ControlGroup != "" {
-			for _, field := range strings.Fields(string(b)) {
+			for field := range strings.FieldsSeq(string(b)) {
 				pid, _ := strconv.Atoi(field) // the kernel writes only numbers
 				pids = append(pids, pid)
 			}

@@ -7,7 +7,7 @@ import (
 
 func TestAServiceIsStoppedAfterItsStart(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		u := w.put(&unit{state: state{ID: "db.service", Active: "activating", Sub: "start"}})
+		u := w.put(&unit{ID: "db.service", Active: "activating", Sub: "start"})
 		time.AfterFunc(2*time.Second, func() { w.set(u, func(u *unit) { u.Active, u.Sub = "active", "running" }) })
 		began := time.Now()
 		s := &Service{agent: *w.agent(t, "db")}

@@ -28,8 +28,8 @@ func (l *fakeJobLog) RecordEnd(_, result string) { l.result = result }
 
 // addTimer adds a persistent timer and its job.
 func addTimer(t *testing.T, w *fakeSystemd, log JobLog) (a *Agent, timer, job *unit) {
-	timer = w.put(&unit{state: state{ID: "mail.timer", Activates: []string{"mail.service"}, Schedule: schedule{Persistent: true}}})
-	job = w.put(&unit{state: state{ID: "mail.service", Type: "oneshot", TriggeredBy: []string{"mail.timer"}}})
+	timer = w.put(&unit{ID: "mail.timer", Activates: []string{"mail.service"}, Schedule: schedule{Persistent: true}})
+	job = w.put(&unit{ID: "mail.service", Type: "oneshot", TriggeredBy: []string{"mail.timer"}})
 	a = w.agent(t, "mail.timer")
 	a.units.Jobs = Jobs{Log: log, Begin: []string{"/my havend", "begin"}, End: []string{"/havend", "100%"}}
 	return a, timer, job

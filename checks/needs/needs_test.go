@@ -183,7 +183,7 @@ func clusterOf(checks ...config.ServiceCheck) *config.Cluster {
 func unitCheck(name, unit string) config.ServiceCheck {
 	return config.ServiceCheck{
 		Name: name, Subject: unit,
-		HealthCheck: config.HealthCheck{Type: config.CheckUnit, Interval: time.Second, Timeout: time.Second, Fall: 2, Rise: 3},
+		Type: config.CheckUnit, Interval: time.Second, Timeout: time.Second, Fall: 2, Rise: 3,
 	}
 }
 

@@ -19,7 +19,7 @@ func parse(lines ...string) (groups []Group) {
 	for i, line := range lines {
 		words := strings.Fields(line)
 		g := Group{Name: string(rune('a' + i)), Preferred: 1, WithOthers: true}
-		for _, n := range strings.Split(words[0], ",") {
+		for n := range strings.SplitSeq(words[0], ",") {
 			g.Candidates = append(g.Candidates, Candidate{Node: n, FailbackReady: true})
 		}
 		for _, word := range words[1:] {

@@ -42,8 +42,8 @@ func LimitProblems(node string, found []problem.Problem) []problem.Problem {
 		isFull := i == maxProblems-1 && len(found) > maxProblems
 		if isFull || size > maxProblemBytes {
 			return append(kept, problem.Problem{
-				Code:     moreProblems,
-				Subject:  problem.Subject{Node: node, Part: identifyOmitted(found[i:])},
+				Code: moreProblems,
+				Node: node, Part: identifyOmitted(found[i:]),
 				Level:    p.Level,
 				Headline: fmt.Sprintf("node %s has more problems than the status can show", node),
 				Fix:      "to see all of them: haven doctor",

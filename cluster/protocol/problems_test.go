@@ -36,7 +36,7 @@ func TestFifteenBrokenGroupsKeepTheirCauses(t *testing.T) {
 	var found []problem.Problem
 	for _, group := range groups {
 		p := problem.Problem{
-			Code: api.ProblemDiskLow, Subject: problem.Subject{Group: group}, Level: problem.Warn,
+			Code: api.ProblemDiskLow, Group: group, Level: problem.Warn,
 			Headline: long[:60], Cause: long, Output: api.Output(long), Fix: long[:250],
 		}
 		found = append(found, p, p, p)
@@ -50,15 +50,15 @@ func TestFifteenBrokenGroupsKeepTheirCauses(t *testing.T) {
 }
 
 func TestWitnessReportsOnlyKnownProblemsOfItself(t *testing.T) {
-	hostile := &Answer{Report: Report{Version: 2, Problems: []problem.Problem{
+	hostile := &Answer{Version: 2, Problems: []problem.Problem{
 		{Code: "made-up", Level: problem.Warn, Headline: "unknown"},
 		{
-			Code: api.ProblemDiskLow, Subject: problem.Subject{Group: "web", Node: "n1", Peer: "n2"}, Level: 9,
+			Code: api.ProblemDiskLow, Group: "web", Node: "n1", Peer: "n2", Level: 9,
 			Headline: "it's \x1b[2Jlow", Fix: "df; $(reboot)\nls", Retry: 5,
 		},
-	}}}
+	}}
 	want := []problem.Problem{{
-		Code: api.ProblemDiskLow, Subject: problem.Subject{Node: "w1"}, Level: problem.Warn,
+		Code: api.ProblemDiskLow, Node: "w1", Level: problem.Warn,
 		Headline: "it's _[2Jlow", Fix: "df_ __reboot_\nls",
 	}}
 	if got := hostile.SanitizeWitness("w1").Problems; !slices.Equal(got, want) {

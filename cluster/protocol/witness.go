@@ -53,12 +53,10 @@ func (a *Answer) SanitizeWitness(witness string) *Answer {
 		Leaderless:      a.Leaderless,
 		Extensions:      a.Extensions,
 		WitnessProgress: progress,
-		Report:          Report{Version: a.Version, Base: a.Base, Problems: sanitizeProblems(witness, a.Problems)},
-		Condition: Condition{
-			Probed:  a.Probed,
-			Leaving: a.Leaving,
-			Disk:    DiskState{Fault: sanitize(a.Disk.Fault, ""), Latency: a.Disk.Latency},
-		},
+		Version:         a.Version, Base: a.Base, Problems: sanitizeProblems(witness, a.Problems),
+		Probed:  a.Probed,
+		Leaving: a.Leaving,
+		Disk:    DiskState{Fault: sanitize(a.Disk.Fault, ""), Latency: a.Disk.Latency},
 	}
 }
 
@@ -72,7 +70,7 @@ func sanitizeProblems(witness string, found []problem.Problem) []problem.Problem
 		}
 		known = append(known, problem.Problem{
 			Code:     p.Code,
-			Subject:  problem.Subject{Part: SanitizeWord(p.Part)},
+			Part:     SanitizeWord(p.Part),
 			Level:    min(max(p.Level, problem.OK), problem.Warn),
 			Headline: sanitize(p.Headline, prose),
 			Plural:   sanitize(p.Plural, prose),

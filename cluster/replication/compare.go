@@ -84,7 +84,7 @@ func compare(replica, primary nodeSetting) (node string, f problem.Problem, diff
 	case replica.Rule == AtLeast && isBeingLowered(replica, primary):
 		return primary.node, problem.Problem{
 			Code:     Degrades,
-			Subject:  problem.Subject{Part: "lowered/" + primary.Name},
+			Part:     "lowered/" + primary.Name,
 			Headline: "lowering " + primary.Name + " requires a restart",
 			Cause: fmt.Sprintf("%s is being lowered from %s to %s; restart the primary first, because a replica must not have a lower limit",
 				primary.Name, primary.Value, primary.Pending),
@@ -103,7 +103,7 @@ func compare(replica, primary nodeSetting) (node string, f problem.Problem, diff
 		}
 		return older.node, problem.Problem{
 			Code:     Degrades,
-			Subject:  problem.Subject{Part: "older/" + older.Name},
+			Part:     "older/" + older.Name,
 			Headline: older.Name + " is an older version",
 			Cause: fmt.Sprintf("%s is %s on %s, but %s on %s; the older version may be unable to use the data of the newer one",
 				older.Name, older.Value, older.node, newer.Value, newer.node),
@@ -112,7 +112,7 @@ func compare(replica, primary nodeSetting) (node string, f problem.Problem, diff
 	}
 	return replica.node, problem.Problem{
 		Code:     Degrades,
-		Subject:  problem.Subject{Part: "differs/" + replica.Name},
+		Part:     "differs/" + replica.Name,
 		Headline: replica.Name + " differs from the primary's",
 		Cause: fmt.Sprintf("%s is '%s' on %s, but '%s' on the primary %s, so it would change at a failover",
 			replica.Name, replica.Value, replica.node, primary.Value, primary.node),
@@ -141,7 +141,7 @@ func compareLimits(replica, primary nodeSetting) (problem.Problem, bool) {
 	}
 	return problem.Problem{
 		Code:     Degrades,
-		Subject:  problem.Subject{Part: "low/" + replica.Name},
+		Part:     "low/" + replica.Name,
 		Headline: replica.Name + " is too low",
 		Cause: fmt.Sprintf("%s is %s on %s, but %s on the primary %s; a replica with a lower limit may be unable to follow or to take the load",
 			replica.Name, replica.describe(), replica.node, primary.describe(), primary.node),

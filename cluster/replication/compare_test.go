@@ -74,8 +74,8 @@ func TestFindingsHaveAnIdentity(t *testing.T) {
 	of := func(findings ...problem.Problem) []problem.Problem {
 		return Findings("db", []string{"n1"}, "n1", func(string) Report { return Report{Findings: findings} })["n1"]
 	}
-	first := problem.Problem{Code: Degrades, Subject: problem.Subject{Part: "library"}, Cause: "a library is missing"}
-	second := problem.Problem{Code: Degrades, Subject: problem.Subject{Part: "certificate"}, Cause: "a certificate is missing"}
+	first := problem.Problem{Code: Degrades, Part: "library", Cause: "a library is missing"}
+	second := problem.Problem{Code: Degrades, Part: "certificate", Cause: "a certificate is missing"}
 	both := of(first, second)
 	if both[0].Key() == both[1].Key() || of(second)[0] != both[1] {
 		t.Errorf("%+v", both)

@@ -16,7 +16,6 @@ import (
 	"haven/cmd/haven/root"
 	"haven/control"
 	"haven/control/controltest"
-	"haven/problem"
 )
 
 // otherwise lists the commands that have no JSON form, with the reason. docs/reference/json.md names them.
@@ -57,7 +56,7 @@ func TestListedCommandsPrintJSON(t *testing.T) {
 		return api.RequestResult{Text: "the configuration file on n1 matches the active configuration"}, nil
 	}
 	x.Daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
-		return control.Reloaded{RequestResult: api.RequestResult{Text: "nothing has changed", Unchanged: true}}, nil
+		return control.Reloaded{Text: "nothing has changed", Unchanged: true}, nil
 	}
 	x.Daemon.TestAlertsFunc = func(context.Context, string, string) ([]control.AlertTested, error) {
 		return []control.AlertTested{{Alert: "ops", Via: "mail", To: "ops@example.org"}}, nil
@@ -91,7 +90,7 @@ func TestListedCommandsPrintJSON(t *testing.T) {
 	dead.Nodes[1].State = "offline"
 	dead.Nodes[1].Boot = "b"
 	dead.Nodes[1].Watchdog = 5000
-	dead.Acknowledgements = []api.Acknowledgement{{Key: problem.Key{Code: "node-offline", Subject: problem.Subject{Node: "w1"}}}}
+	dead.Acknowledgements = []api.Acknowledgement{{Code: "node-offline", Node: "w1"}}
 	lost := clitest.NewFixture(t, dead)
 	lost.Daemon.RequestFunc = x.Daemon.RequestFunc
 	text += lost.Show(t, "--json problem list", "--json problem ack node-offline n2 --reason known", "--json problem unack node-offline")

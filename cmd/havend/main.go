@@ -79,8 +79,7 @@ func run(args []string) int {
 
 // reportFatal prints a fatal error and returns its exit code.
 func reportFatal(stderr io.Writer, err error) int {
-	var problems problem.List
-	if errors.As(err, &problems) {
+	if problems, ok := errors.AsType[problem.List](err); ok {
 		fmt.Fprintf(stderr, "havend: invalid configuration:\n%v\n", problems)
 		return exitConfig
 	}

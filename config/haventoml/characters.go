@@ -18,7 +18,7 @@ func CheckEncoding(name string, text []byte) error {
 		number++
 		if !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 {
 			return invalidFile(problem.List{{
-				Place:    problem.Place{File: name, Line: number},
+				File: name, Line: number,
 				Headline: "the file is in another encoding than UTF-8",
 				Fix:      "save the file as UTF-8",
 			}})

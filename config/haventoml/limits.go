@@ -19,7 +19,7 @@ func checkLimits(name, text string) error {
 		return nil
 	}
 	return invalidFile(problem.List{{
-		Place:    problem.Place{File: name, Line: exceeded.Line},
+		File: name, Line: exceeded.Line,
 		Headline: exceeded.Reason,
 		Fix:      "check that this is the right file; if a program has written it, check that program",
 	}})

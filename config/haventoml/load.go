@@ -129,7 +129,7 @@ func Parse(name string, text []byte) (*Loaded, error) {
 func (d *document) syntaxProblem(err error) problem.Problem {
 	var pe toml.ParseError
 	if !errors.As(err, &pe) {
-		return problem.Problem{Place: problem.Place{File: d.file}, Headline: strings.TrimPrefix(err.Error(), "toml: ")}
+		return problem.Problem{File: d.file, Headline: strings.TrimPrefix(err.Error(), "toml: ")}
 	}
 	begin := max(0, min(pe.Position.Start, len(d.text)))
 	end := max(begin, min(begin+pe.Position.Len, len(d.text)))

@@ -53,8 +53,8 @@ needs = ["uplink"]
 	}
 	tcp := func(port int) config.HealthCheck { c := check("tcp"); c.Port = port; return c }
 	want := []config.ServiceCheck{
-		{Name: "haproxy", HealthCheck: config.HealthCheck{Type: "http", Interval: time.Second,
-			Timeout: time.Second, Fall: 2, Rise: 3, Port: 8080, Path: "/alive", Method: "GET"}},
+		{Name: "haproxy", Type: "http", Interval: time.Second,
+			Timeout: time.Second, Fall: 2, Rise: 3, Port: 8080, Path: "/alive", Method: "GET"},
 		{Name: "mysqld", HealthCheck: check("unit"), Subject: "mariadb"},
 		{Name: "nginx", HealthCheck: tcp(80)},
 		{Name: "worker", HealthCheck: check("process"), Subject: "/usr/bin/worker"},

@@ -74,7 +74,7 @@ func (k keyLine) hasCutSecret() bool {
 // its key wins. As in Heartbeat, any line that begins with "a" counts as auth. "N method secret"
 // is a key. All keys are accepted for receiving, except crc: anyone can forge it.
 func parseAuthkeys(file, text string) *authkeys {
-	ak := &authkeys{reader: reader{file: file}}
+	ak := &authkeys{file: file}
 	const form = "write auth 1 on one line and 1 sha1 SECRET on the next"
 	wanted, chosen := -1, -1
 	wantedLine, line := 0, 0

@@ -92,7 +92,7 @@ func (cf *haCF) belongTo(node string) {
 // Arguments are separated by spaces, for most directives by commas too; of several values for one
 // directive the last counts. Directive names are case-sensitive.
 func parseHaCF(file, text string, partial bool) *haCF {
-	cf := &haCF{reader: reader{file: file, text: text, partial: partial}, places: map[string]problem.Place{},
+	cf := &haCF{file: file, text: text, partial: partial, places: map[string]problem.Place{},
 		keepalive: time.Second, deadtime: 30 * time.Second,
 		name: "linux-ha", port: config.DefaultPort, realtime: true, failback: true, legacyFailback: true}
 	number := 0

@@ -39,7 +39,7 @@ type logicalLine struct {
 // The lines of a node are one group, named by its first resource: Heartbeat starts them one after
 // the other, and they always move together.
 func parseHaresources(file, text string, nodes []config.Node, partial bool) *haresources {
-	rs := &haresources{reader: reader{file: file, text: text, partial: partial}, places: map[string]problem.Place{}}
+	rs := &haresources{file: file, text: text, partial: partial, places: map[string]problem.Place{}}
 	var merged []*logicalLine
 	for _, l := range rs.splitLines(text) {
 		merged = rs.mergeByNode(merged, &l)

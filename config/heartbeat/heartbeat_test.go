@@ -556,8 +556,7 @@ func TestMissingFiles(t *testing.T) {
 func TestAllMistakesTogether(t *testing.T) {
 	dir := directory(t, "node n1 n2\nbcast eth0\nkeepalive 0.001\nhbaping x\ncluster our,office\ncluster a/b\n", "n3 10.0.0.100\nn2 10.0.0.100\n", "auth 1\n")
 	_, err := Load(dir, Options{Node: "n9", Network: pair})
-	var problems problem.List
-	if !errors.As(err, &problems) {
+	if _, ok := errors.AsType[problem.List](err); !ok {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"ha.cf:4: hbaping:", `"n9" is not in the configuration`,

@@ -66,11 +66,11 @@ func pings(c *config.Cluster) string {
 func TestIpfail(t *testing.T) {
 	const nodes = "ping 10.0.0.1\nping_group g 10.0.0.2 10.0.0.3\n"
 	for hacf, want := range map[string]string{
-		base + ipfail + nodes:                         "10.0.0.1 [10.0.0.2 10.0.0.3]",
-		base + nodes + ipfail + "auto_failback off\n": "10.0.0.1 [10.0.0.2 10.0.0.3]",
-		base + nodes:  "",
-		base + ipfail: "",
-		base + ipfail + nodes + "auto_failback legacy\n":                 "",
+		base + ipfail + nodes:                            "10.0.0.1 [10.0.0.2 10.0.0.3]",
+		base + nodes + ipfail + "auto_failback off\n":    "10.0.0.1 [10.0.0.2 10.0.0.3]",
+		base + nodes:                                     "",
+		base + ipfail:                                    "",
+		base + ipfail + nodes + "auto_failback legacy\n": "",
 		base + ipfail + "ping n2 10.0.0.100\nping_group g n1 10.0.0.2\n": "10.0.0.2",
 	} {
 		c := load(t, hacf, "n1 10.0.0.100\n").Cluster

@@ -32,7 +32,7 @@ type hosts map[string]string
 
 func (h hosts) Resolve(_ context.Context, name string) ([]netip.Addr, error) {
 	var addrs []netip.Addr
-	for _, a := range strings.Fields(h[name]) {
+	for a := range strings.FieldsSeq(h[name]) {
 		addrs = append(addrs, netip.MustParseAddr(a))
 	}
 	if addrs == nil {

@@ -44,7 +44,7 @@ func (r *reader) fail(p problem.Place, what, fix string) {
 		r.errors = append(r.errors, problem.Problem{Place: p, Headline: truncate(what), Fix: truncate(fix)})
 	case len(r.errors) == maxProblems:
 		r.errors = append(r.errors, problem.Problem{
-			Place:    problem.Place{File: r.file, Line: max(p.Line, r.errors[len(r.errors)-1].Line)},
+			File: r.file, Line: max(p.Line, r.errors[len(r.errors)-1].Line),
 			Headline: fmt.Sprintf("more than %d errors; the rest of the file is not checked", maxProblems),
 		})
 	}
@@ -69,8 +69,8 @@ func (r *reader) warnOnce(p problem.Place, what, fix string) {
 	}
 	if n == nil {
 		n = &repeatedWarning{
-			Problem: problem.Problem{Place: p, Headline: truncate(what), Fix: truncate(fix)},
-			lines:   map[int]bool{},
+			Place: p, Headline: truncate(what), Fix: truncate(fix),
+			lines: map[int]bool{},
 		}
 		r.repeatedWarnings[what] = n
 	}

@@ -86,9 +86,9 @@ command = ["/etc/alive", "CANARY-check-exec", "CANARY-two"]
 
 // TestEverySecretWordIsHiddenEverywhere: error excerpts, diffs, reports and messages hide the same keys.
 func TestEverySecretWordIsHiddenEverywhere(t *testing.T) {
-	keys := strings.Fields(`password passwd passphrase pass db_pass mysql_pwd secret token apikey api_key api-key
+	keys := strings.FieldsSeq(`password passwd passphrase pass db_pass mysql_pwd secret token apikey api_key api-key
 		access_key secret_key community credential webhook`)
-	for _, key := range keys {
+	for key := range keys {
 		file := func(params, value string) []byte {
 			return fmt.Appendf(nil, `cluster = "c"
 [nodes]

@@ -314,7 +314,7 @@ func TestIncidentsReachTheirRecipients(t *testing.T) {
 			config.Alert{Name: "fencing", Level: config.AlertWarn, Events: []config.AlertKind{config.AlertFencing}})
 		for _, p := range []problem.Problem{
 			{Code: "node-fencing", Level: problem.Warn, Headline: "fenced"},
-			{Code: "resource-failed", Subject: problem.Subject{Group: "web"}, Level: problem.Warn, Headline: "failed"},
+			{Code: "resource-failed", Group: "web", Level: problem.Warn, Headline: "failed"},
 		} {
 			incident := health.Incident{ID: "n1-1", Problem: p, Groups: []string{"web"}}
 			x.Send(FromIncident(incident))

@@ -95,7 +95,7 @@ func TestAlertsOfRealCores(t *testing.T) {
 		all     = " a,b,c,d,e,f"
 	)
 	var breakAll, repairAll string
-	for _, g := range strings.Split("abcdef", "") {
+	for g := range strings.SplitSeq("abcdef", "") {
 		breakAll += "fail n2 " + g + "/s" + g + " start\n"
 		repairAll += "repair n2 " + g + "/s" + g + "\n"
 	}

@@ -48,7 +48,7 @@ func checkNetworkd(ctx context.Context, m *Machine) (found []problem.Problem) {
 			fix = fmt.Sprintf(`(umask 077; echo 'network: {%s: {%s: {critical: true}}}' > /etc/netplan/zz-haven-%[2]s.yaml); then, %s: netplan apply`,
 				section, id, whileIdle)
 		}
-		found = append(found, problem.Problem{Subject: problem.Subject{Part: i.Name},
+		found = append(found, problem.Problem{Part: i.Name,
 			Headline: "systemd-networkd removes addresses from " + i.Name + " that it did not configure", Fix: fix})
 	}
 	return found
@@ -122,7 +122,7 @@ func checkCloud(_ context.Context, m *Machine) []problem.Problem {
 		}
 		if len(groups) > 0 {
 			return []problem.Problem{{
-				Subject:  problem.Subject{Part: strings.Join(groups, ",")},
+				Part:     strings.Join(groups, ","),
 				Headline: fmt.Sprintf("no resource moves the virtual IP of %s in the cloud", strings.Join(groups, ", ")),
 				Cause:    "this node runs in " + c.name,
 				Fix:      fix,
@@ -167,7 +167,7 @@ func checkRPFilter(_ context.Context, m *Machine) (found []problem.Problem) {
 			}
 			reported[name] = true
 			found = append(found, problem.Problem{
-				Subject:  problem.Subject{Part: name},
+				Part:     name,
 				Headline: fmt.Sprintf("%s drops packets from %s (%s)", name, peer.Name, address),
 				Cause:    "asymmetric route with rp_filter = 1",
 				Fix:      sysctlCommand("net.ipv4.conf." + name + ".rp_filter = 2"),

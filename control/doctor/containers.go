@@ -81,7 +81,7 @@ func checkShutdownOrder(ctx context.Context, m *Machine) (found []problem.Proble
 			found = append(found, oneFinding("add After=docker.service to its [Unit] section", "at shutdown, Docker does not wait for unit %s", u.name)...)
 		case u.engine == "podman" && u.subcommand() == "run" && !slices.Contains([]string{"split", "disabled"}, u.option("--cgroups")):
 			found = append(found, problem.Problem{
-				Subject:  problem.Subject{Part: u.name},
+				Part:     u.name,
 				Headline: fmt.Sprintf("the container of unit %s runs in its own scope", u.name),
 				Cause:    "systemd stops that scope early at shutdown, without waiting for havend",
 				Fix:      "use podman run --cgroups=split, and add Delegate=yes to its [Service] section",
@@ -109,7 +109,7 @@ func checkRestartPolicies(ctx context.Context, m *Machine) (found []problem.Prob
 			project := f[2]
 			if (policy == "always" || policy == "unless-stopped") && u.starts(name, project) {
 				found = append(found, problem.Problem{
-					Subject:  problem.Subject{Group: u.group, Part: name},
+					Group: u.group, Part: name,
 					Headline: fmt.Sprintf("container %s of unit %s has the restart policy %s", name, u.name, policy),
 					Fix:      "remove --restart from its command, or restart: from its Compose file, and recreate the container",
 				})

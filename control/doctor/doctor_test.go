@@ -122,13 +122,13 @@ var fixtures = []fixture{
 
 	{name: "a configuration warning", check: "configuration", cause: "unit nginx.service is enabled: see haven.toml:6", fix: "haven configure verify",
 		change: func(m *Machine) {
-			m.Problems = problem.List{{Place: problem.Place{File: "haven.toml", Line: 6}, Headline: "systemd unit nginx.service is enabled"}}
+			m.Problems = problem.List{{File: "haven.toml", Line: 6, Headline: "systemd unit nginx.service is enabled"}}
 		}},
 	{name: "a long error without a place", check: "configuration", cause: "a problem in the configuration: a: b; a: b", change: func(m *Machine) {
 		m.Problems = problem.List{{Headline: strings.Repeat("a: b; ", 50)}}
 	}},
 	{name: "an error with a cause", check: "configuration", cause: "it is wrong: too long\nsee haven.toml:6", change: func(m *Machine) {
-		m.Problems = problem.List{{Place: problem.Place{File: "haven.toml", Line: 6}, Headline: "it is wrong", Cause: "too long"}}
+		m.Problems = problem.List{{File: "haven.toml", Line: 6, Headline: "it is wrong", Cause: "too long"}}
 	}},
 	{name: "what the daemon has found", check: "disk-low", cause: "0 % is free", change: func(m *Machine) {
 		m.Observed = []problem.Problem{{Code: api.ProblemDiskLow, Level: problem.Warn, Headline: "it is low", Cause: "0 % is free"}}

@@ -12,7 +12,7 @@ import (
 )
 
 // agentRisks is only for a Surveyor: haven doctor has its findings with the configuration.
-var agentRisks = check{find: checkAgents, kind: kind{code: agents.FailoverRisk, level: problem.Warn}}
+var agentRisks = check{find: checkAgents, code: agents.FailoverRisk, level: problem.Warn}
 
 // affectedBy returns the machine with only those groups that the findings of a check would harm.
 func (m *Machine) affectedBy(c check) *Machine {

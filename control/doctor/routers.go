@@ -23,7 +23,7 @@ func checkSourceRoutes(_ context.Context, m *Machine) (found []problem.Problem) 
 		if r.Protocol != unix.RTPROT_KERNEL || servesOwnAddress(m, r, vips) {
 			source := r.Source.String()
 			found = append(found, problem.Problem{
-				Subject:  problem.Subject{Part: r.destination()},
+				Part:     r.destination(),
 				Headline: "a route is deleted when the virtual IP " + source + " moves",
 				Cause:    "the route has the virtual IP as its source address: " + r.describe(),
 				Fix:      "remove src from that route; add IPsrcaddr::" + source + " or route::TO::VIA to the group's line instead",
@@ -84,7 +84,7 @@ func checkMasquerade(ctx context.Context, m *Machine) (found []problem.Problem) 
 		})
 		if own && regexp.MustCompile(`oif(name)? "`+regexp.QuoteMeta(i.Name)+`".*(?i:masquerade)`).MatchString(rules) {
 			found = append(found, problem.Problem{
-				Subject:  problem.Subject{Part: i.Name},
+				Part:     i.Name,
 				Headline: "masquerade on " + i.Name + " uses this node's own address, which does not fail over",
 				Fix:      "use snat to the virtual IP instead; see /usr/share/doc/haven/how-to/dns-and-firewall.md",
 			})

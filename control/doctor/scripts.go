@@ -124,7 +124,7 @@ func (m *Machine) ownPart(word string) string {
 // unrunnableScripts checks what a command runs through a shell, an interpreter or env. verify checks only its first word.
 func (m *Machine) unrunnableScripts(c command) (found []problem.Problem) {
 	report := func(reason string) {
-		found = append(found, problem.Problem{Subject: problem.Subject{Part: c.owner},
+		found = append(found, problem.Problem{Part: c.owner,
 			Headline: c.owner + " cannot run", Cause: reason, Fix: "correct the cause on this node"})
 	}
 	if len(c.argv) < 2 {
@@ -244,7 +244,7 @@ func (m *Machine) oldManagerLines(c command) (found []problem.Problem) {
 		if standbyOr.MatchString(l.text) {
 			continue
 		}
-		found = append(found, problem.Problem{Subject: problem.Subject{Part: l.place},
+		found = append(found, problem.Problem{Part: l.place,
 			Headline: l.place + " stops or queries " + m.Replaces, Cause: l.text,
 			Impact: "under Haven this line causes no failover, and does not find " + m.Replaces + " running",
 			Fix:    m.standbyAdvice() + "\nif the line only queries the old manager, remove it; if the line is harmless, append the comment # " + ignoreMark})

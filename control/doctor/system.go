@@ -38,7 +38,7 @@ func checkOtherManagers(ctx context.Context, m *Machine) (found []problem.Proble
 		if !u.active() {
 			how = "is enabled at boot"
 		}
-		f := problem.Problem{Subject: problem.Subject{Part: name},
+		f := problem.Problem{Part: name,
 			Headline: name + " " + how, Fix: "systemctl disable --now " + phrase.Shell(name) + ", once Haven has adopted its groups"}
 		if m.Daemon == nil { // there is no conflict yet, and stopping the other manager would stop its services
 			f.Level = problem.Warn
@@ -150,7 +150,7 @@ func checkNameResolution(ctx context.Context, m *Machine) (found []problem.Probl
 		}
 		if _, ok := m.Run(ctx, "getent", "ahosts", n.name); !ok {
 			found = append(found, problem.Problem{
-				Subject:  problem.Subject{Part: n.name},
+				Part:     n.name,
 				Headline: fmt.Sprintf("%s of %s does not resolve on this node", n.name, n.what),
 				Fix:      "use its address instead of the name, or add it to /etc/hosts",
 			})
@@ -254,7 +254,7 @@ func checkConfinement(ctx context.Context, m *Machine) (found []problem.Problem)
 		if name := names[words["comm"]]; name != "" {
 			delete(names, words["comm"]) // once is enough
 			found = append(found, problem.Problem{
-				Subject:  problem.Subject{Part: name},
+				Part:     name,
 				Headline: fmt.Sprintf("%s has blocked %s in the last day", who, name),
 				Cause:    "access to " + what + " was denied",
 				Fix:      "allow the access as described in /usr/share/doc/haven/reference/security.md; do not turn " + who + " off",

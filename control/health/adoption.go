@@ -54,7 +54,7 @@ func (a *assessment) assessInterference(g api.GroupStatus) {
 	for _, x := range g.Interference {
 		p := problem.Problem{
 			Code:     resourceInterference,
-			Subject:  problem.Subject{Resource: x.Resource, Node: x.Node},
+			Resource: x.Resource, Node: x.Node,
 			Level:    problem.Crit,
 			Headline: headline("another program keeps starting %s/%s on %s", g.Name, x.Resource, x.Node),
 			Plural:   "keep being started by another program on " + x.Node,

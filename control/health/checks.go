@@ -87,8 +87,8 @@ func (a *assessment) rateCheck(c api.CheckStatus) checkFailure {
 func (a *assessment) reportCheck(f checkFailure, nodes []string) {
 	name := f.Name
 	p := problem.Problem{
-		Code:     checkFailing,
-		Subject:  problem.Subject{Node: f.Node, Part: name},
+		Code: checkFailing,
+		Node: f.Node, Part: name,
 		Level:    f.level,
 		Headline: headline("check %s is failing on %s", name, abbreviate(nodes)),
 		Cause:    f.Reason,
@@ -140,7 +140,7 @@ func instanceDelay(s *api.Status, p problem.Problem) time.Duration {
 func (a *assessment) reportUnhealthy(g api.GroupStatus, r api.ResourceStatus) {
 	p := problem.Problem{
 		Code:     resourceDegraded,
-		Subject:  problem.Subject{Resource: r.Name, Part: "check"},
+		Resource: r.Name, Part: "check",
 		Level:    problem.Crit,
 		Headline: headline("the check of %s/%s is failing on %s", g.Name, r.Name, r.Node),
 		Cause:    r.Reason,

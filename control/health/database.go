@@ -91,7 +91,7 @@ func (a *assessment) assessDatabase(g api.GroupStatus) {
 		if !f.offline {
 			a.report(problem.Problem{
 				Code:     serverUnhealthy,
-				Subject:  problem.Subject{Node: f.node},
+				Node:     f.node,
 				Level:    problem.Warn,
 				Headline: headline("%s: %s", g.Name, f.text),
 				Cause:    f.cause,
@@ -112,7 +112,7 @@ func (a *assessment) manualRoleChanges(g api.GroupStatus) (found bool) {
 		reason, undo := a.unmanagedReason(on)
 		p := problem.Problem{
 			Code:     rolesChanged,
-			Subject:  problem.Subject{Node: x.Node},
+			Node:     x.Node,
 			Level:    problem.Crit,
 			Headline: headline("%s: the primary on %s is not accepting writes", g.Name, x.Node),
 		}

@@ -27,9 +27,9 @@ func newTrio(changes ...func(*trio)) *trio {
 		Servers: []api.DatabaseServer{{Node: "n1", Role: replication.RolePrimary},
 			{Node: "n2", Role: replication.RoleReplica, InSync: true, Connected: true},
 			{Node: "n3", Role: replication.RoleReplica, InSync: true, Connected: true}}}
-	x := &trio{n1: &d.Servers[0], n2: &d.Servers[1], n3: &d.Servers[2], Status: api.Status{Node: "n1", Coordinator: "n1", Quorum: true, Index: 60,
+	x := &trio{n1: &d.Servers[0], n2: &d.Servers[1], n3: &d.Servers[2], Node: "n1", Coordinator: "n1", Quorum: true, Index: 60,
 		Nodes:  []api.NodeStatus{{Name: "n1", State: "online"}, {Name: "n2", State: "online"}, {Name: "n3", State: "online"}},
-		Groups: []api.GroupStatus{{Name: "db", State: api.GroupRunning, Owner: "n1", Moved: "n1", Grant: 55, Wanted: true, Database: d}}}}
+		Groups: []api.GroupStatus{{Name: "db", State: api.GroupRunning, Owner: "n1", Moved: "n1", Grant: 55, Wanted: true, Database: d}}}
 	x.g = &x.Groups[0]
 	for _, change := range changes {
 		change(x)

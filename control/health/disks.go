@@ -61,7 +61,7 @@ func (a *assessment) assessDisks() {
 func diskFaultOf(n api.NodeStatus) problem.Problem {
 	return problem.Problem{
 		Code:     diskFault,
-		Subject:  problem.Subject{Node: n.Name},
+		Node:     n.Name,
 		Level:    problem.Warn,
 		Headline: headline("node %s cannot write the cluster state", n.Name),
 		Plural:   "cannot write the cluster state",

@@ -21,7 +21,7 @@ func (a *assessment) assessDoubleMounts(g api.GroupStatus) {
 	for _, x := range g.DoubleMounts {
 		a.report(problem.Problem{
 			Code:     doubleMount,
-			Subject:  problem.Subject{Resource: x.Resource, Node: x.Node},
+			Resource: x.Resource, Node: x.Node,
 			Level:    problem.Warn,
 			Headline: headline("%s/%s was active on both %s and %s", g.Name, x.Resource, x.Owner, x.Node),
 			Plural:   "had their storage active on both " + x.Owner + " and " + x.Node,

@@ -47,11 +47,11 @@ func (a *assessment) fencingOf(name string) *api.FencingStatus {
 
 func (a *assessment) assessFenceDevice(d api.DeviceStatus) {
 	p := problem.Problem{
-		Subject: problem.Subject{Node: a.status.Node, Part: d.Name},
-		Level:   problem.Warn,
-		Cause:   d.Reason,
-		Output:  d.Output,
-		Fix:     "check the device, the network path to it, and its parameters in [fencing." + d.Name + "]",
+		Node: a.status.Node, Part: d.Name,
+		Level:  problem.Warn,
+		Cause:  d.Reason,
+		Output: d.Output,
+		Fix:    "check the device, the network path to it, and its parameters in [fencing." + d.Name + "]",
 	}
 	if d.Fix != "" {
 		p.Fix = "in [fencing." + d.Name + "], " + d.Fix

@@ -80,7 +80,7 @@ func (a *assessment) assessGossip() {
 		if n.Member.Suspected != "" && n.IsPresent() {
 			a.report(problem.Problem{
 				Code:     nodeSuspected,
-				Subject:  problem.Subject{Node: n.Name},
+				Node:     n.Name,
 				Level:    problem.Warn,
 				Headline: headline("node %s is not reliably reachable", n.Name),
 				Cause:    n.Member.Suspected,
@@ -106,8 +106,8 @@ func (a *assessment) assessRelay() {
 		return
 	}
 	a.report(problem.Problem{
-		Code:     pathUnknown,
-		Subject:  problem.Subject{Node: relay.Candidate, Peer: relay.Unreached[0]},
+		Code: pathUnknown,
+		Node: relay.Candidate, Peer: relay.Unreached[0],
 		Level:    problem.Warn,
 		Headline: headline("%s may be unable to reach %s without %s as a relay", relay.Candidate, phrase.And(relay.Unreached), relay.Node),
 		Impact:   "the cluster may lose quorum if " + relay.Node + " fails",
@@ -119,8 +119,8 @@ func (a *assessment) assessPaths(n api.NodeStatus) {
 	for _, peer := range n.Member.Unreached {
 		if a.reportsPath(n, peer) && !a.hasLinkDown(n.Name, peer) {
 			a.report(problem.Problem{
-				Code:     pathDown,
-				Subject:  problem.Subject{Node: n.Name, Peer: peer},
+				Code: pathDown,
+				Node: n.Name, Peer: peer,
 				Level:    problem.Warn,
 				Headline: headline("%s and %s cannot reach each other directly", n.Name, peer),
 				Impact:   "their heartbeats depend on a third node as a relay",
@@ -132,8 +132,8 @@ func (a *assessment) assessPaths(n api.NodeStatus) {
 		isOwn := n.Name == a.status.Node || p.Peer == a.status.Node // see assessPacketLoss
 		if p.Loss > 0 && a.reportsPath(n, p.Peer) && !isOwn {
 			a.report(problem.Problem{
-				Code:     packetLoss,
-				Subject:  problem.Subject{Node: n.Name, Peer: p.Peer},
+				Code: packetLoss,
+				Node: n.Name, Peer: p.Peer,
 				Level:    problem.Warn,
 				Headline: headline("the path between %s and %s has %s", n.Name, p.Peer, describeLoss(p.Loss)),
 				Fix:      lines(lossFix, a.moveOffPath(n.Name, p.Peer)),

@@ -303,7 +303,7 @@ func (a *assessment) assessDegraded(g api.GroupStatus) {
 	if r, ok := g.Recovery(); ok {
 		a.report(problem.Problem{
 			Code:     resourceRecovering,
-			Subject:  problem.Subject{Resource: r.Name},
+			Resource: r.Name,
 			Level:    problem.Warn,
 			Headline: headline("%s/%s is recovering%s", g.Name, r.Name, phrase.On(r.Node)),
 			Plural:   "are recovering" + phrase.On(r.Node),
@@ -348,7 +348,7 @@ func (a *assessment) assessDegraded(g api.GroupStatus) {
 func (a *assessment) reportRestart(g api.GroupStatus, r api.ResourceStatus) {
 	a.report(problem.Problem{
 		Code:     groupChanging,
-		Subject:  problem.Subject{Resource: r.Name},
+		Resource: r.Name,
 		Level:    problem.Crit,
 		Headline: headline("%s/%s is DOWN while it restarts%s", g.Name, r.Name, phrase.On(r.Node)),
 		Plural:   "are DOWN while they restart" + phrase.On(r.Node),
@@ -414,7 +414,7 @@ func (a *assessment) assessDiverged(g api.GroupStatus) {
 		}
 		a.report(problem.Problem{
 			Code:     dataDiverged,
-			Subject:  problem.Subject{Node: p.Node},
+			Node:     p.Node,
 			Level:    problem.Warn,
 			Headline: headline("the data of %s on %s has diverged after a split brain", g.Name, p.Node),
 			Plural:   "have diverged data on " + p.Node + " after a split brain",
@@ -484,7 +484,7 @@ func (a *assessment) assessUnconfirmedHosts(g api.GroupStatus) {
 	for _, node := range g.MayRunOn {
 		p := problem.Problem{
 			Code:     mayStillRun,
-			Subject:  problem.Subject{Node: node},
+			Node:     node,
 			Level:    problem.Warn,
 			Headline: headline("%s may still run on %s", g.Name, node),
 			Plural:   "may still run on " + node,
@@ -559,7 +559,7 @@ func (a *assessment) assessUnmanagedFailures(g api.GroupStatus, reason, undo str
 	if owner, ok := a.status.FindNode(g.Owner); ok && !owner.IsPresent() && a.status.Quorum {
 		a.report(problem.Problem{
 			Code:     notRecovering,
-			Subject:  problem.Subject{Part: "failover"},
+			Part:     "failover",
 			Level:    problem.Warn,
 			Headline: headline("%s is not failing over from %s, which is %s", g.Name, g.Owner, owner.State),
 			Plural:   fmt.Sprintf("are not failing over from %s, which is %s", g.Owner, owner.State),
@@ -570,12 +570,12 @@ func (a *assessment) assessUnmanagedFailures(g api.GroupStatus, reason, undo str
 	}
 	for _, r := range g.Resources {
 		p := problem.Problem{
-			Code:    notRecovering,
-			Subject: problem.Subject{Resource: r.Name},
-			Level:   problem.Warn,
-			Cause:   lines(r.Reason, reason),
-			Output:  r.Output,
-			Fix:     undo,
+			Code:     notRecovering,
+			Resource: r.Name,
+			Level:    problem.Warn,
+			Cause:    lines(r.Reason, reason),
+			Output:   r.Output,
+			Fix:      undo,
 		}
 		switch { // an unmanaged group is still monitored
 		case r.IsUnhealthy():
@@ -621,7 +621,7 @@ func (a *assessment) assessFailures(g api.GroupStatus) {
 		where := abbreviate(nodes[f.Resource])
 		a.report(problem.Problem{
 			Code:     resourceFailed,
-			Subject:  problem.Subject{Resource: f.Resource, Node: f.Node},
+			Resource: f.Resource, Node: f.Node,
 			Level:    problem.Warn,
 			Headline: headline("%s/%s failed %s on %s", g.Name, f.Resource, phrase.Times(counts[f.Resource]), where),
 			Plural:   "had failures on " + where,

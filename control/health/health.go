@@ -171,7 +171,7 @@ func (a *assessment) assessRemoval() {
 		if name == a.status.Node {
 			a.report(problem.Problem{
 				Code:     nodeRemoved,
-				Subject:  problem.Subject{Node: name},
+				Node:     name,
 				Level:    problem.Crit,
 				Headline: headline("%s has been removed from the cluster", name),
 				Impact:   lines("havend exits when all resources have stopped", a.runsHere()),
@@ -181,7 +181,7 @@ func (a *assessment) assessRemoval() {
 		}
 		a.report(problem.Problem{
 			Code:     nodeRemoved,
-			Subject:  problem.Subject{Node: name},
+			Node:     name,
 			Level:    problem.Warn,
 			Headline: headline("node %s has been removed from the cluster, but havend is still running there", name),
 			Impact:   "it may still be running groups",
@@ -196,7 +196,7 @@ func (a *assessment) assessDuplicateNodes() {
 	for _, name := range a.status.DuplicateNodes {
 		a.report(problem.Problem{
 			Code:     nodeDuplicate,
-			Subject:  problem.Subject{Node: name},
+			Node:     name,
 			Level:    problem.Crit,
 			Headline: headline("two machines are called %s", name),
 			Impact:   "the cluster ignores one of them",
@@ -212,7 +212,7 @@ func (a *assessment) assessStuck() {
 	}
 	a.report(problem.Problem{
 		Code:     daemonStuck,
-		Subject:  problem.Subject{Node: s.Node},
+		Node:     s.Node,
 		Level:    problem.Crit,
 		Headline: headline("havend on %s has been stuck for %s", s.Node, milliseconds(s.Stuck)),
 		Impact:   "havend sends no heartbeats, and the rest of this status is out of date",

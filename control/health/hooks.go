@@ -21,8 +21,8 @@ var hookFailed = problem.Declare("hook-failed", problem.Kind{
 func (a *assessment) assessHooks(g api.GroupStatus) {
 	for _, f := range g.HookFailures {
 		a.report(problem.Problem{
-			Code:     hookFailed,
-			Subject:  problem.Subject{Node: f.Node, Part: string(f.Hook)},
+			Code: hookFailed,
+			Node: f.Node, Part: string(f.Hook),
 			Level:    problem.Warn,
 			Headline: headline("hook %s of group %s has failed on %s", f.Hook, g.Name, f.Node),
 			Plural:   fmt.Sprintf("have a failed %s hook on %s", f.Hook, f.Node),

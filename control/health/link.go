@@ -223,8 +223,8 @@ func (a *assessment) assessMTU() {
 	for _, l := range reported {
 		what, fix := l.Explain()
 		a.report(problem.Problem{
-			Code:     mtuMismatch,
-			Subject:  problem.Subject{Node: a.status.Node, Part: fmt.Sprintf("link-%d/%d", l.Link, l.PathMTU)},
+			Code: mtuMismatch,
+			Node: a.status.Node, Part: fmt.Sprintf("link-%d/%d", l.Link, l.PathMTU),
 			Level:    problem.Warn,
 			Headline: headline("MTU mismatch on link %d (%s)", l.Link, l.Local),
 			Cause:    what,

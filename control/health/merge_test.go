@@ -65,7 +65,7 @@ func TestAGroupWithTwoProblemsIsNamedOnceInAHeadline(t *testing.T) {
 	add := func(code problem.Code, groups ...string) {
 		for _, group := range groups {
 			problems = append(problems, problem.Problem{
-				Code: code, Subject: problem.Subject{Group: group}, Headline: group + " is at risk", Plural: "are at risk", Cause: group + string(code),
+				Code: code, Group: group, Headline: group + " is at risk", Plural: "are at risk", Cause: group + string(code),
 			})
 		}
 	}

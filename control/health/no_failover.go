@@ -87,7 +87,7 @@ func (a *assessment) assessPlannedWork(o ActiveOverride, stranded strandedGroups
 func (a *assessment) lackOfFailover(g api.GroupStatus) problem.Problem {
 	p := problem.Problem{
 		Code:     noFailover,
-		Subject:  problem.Subject{Group: g.Name},
+		Group:    g.Name,
 		Level:    problem.Warn,
 		Headline: headline("%s cannot fail over", g.Name),
 		Plural:   "cannot fail over",

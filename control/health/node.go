@@ -189,7 +189,7 @@ func (a *assessment) assessOrphans(n api.NodeStatus) {
 	for _, name := range n.Leftovers {
 		a.report(problem.Problem{
 			Code:     orphansRunning,
-			Subject:  problem.Subject{Part: name},
+			Part:     name,
 			Level:    problem.Crit,
 			Headline: headline("failed to stop %s on %s", abbreviate(n.Leftovers), n.Name),
 			Impact:   "the active configuration has no such group, so Haven cannot keep it from running twice; do not start it elsewhere",

@@ -36,7 +36,7 @@ func TestLocalProblems(t *testing.T) {
 
 func TestRiskOnTheOwnerAnnouncesNoFailover(t *testing.T) {
 	risk := problem.Problem{
-		Code: agents.FailoverRisk, Subject: problem.Subject{Group: "web", Node: "n2"},
+		Code: agents.FailoverRisk, Group: "web", Node: "n2",
 		Level: problem.Warn, Headline: "the disk does not answer",
 	}
 	for owner, want := range map[string]string{

@@ -46,7 +46,7 @@ func (a *assessment) assessQuorum() {
 		causes, fix := a.explainSilence(s.Unreachable)
 		a.report(problem.Problem{
 			Code:     notFormed,
-			Subject:  problem.Subject{Node: s.Node},
+			Node:     s.Node,
 			Level:    problem.Crit,
 			Headline: "the cluster has not formed yet",
 			Cause:    lines(s.Waiting, causes),
@@ -55,7 +55,7 @@ func (a *assessment) assessQuorum() {
 	case !s.Quorum:
 		p := problem.Problem{
 			Code:     noQuorum,
-			Subject:  problem.Subject{Node: s.Node},
+			Node:     s.Node,
 			Level:    problem.Crit,
 			Headline: headline("%s is without quorum", s.Node),
 			Cause:    s.Waiting,

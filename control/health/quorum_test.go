@@ -27,13 +27,13 @@ force quorum (recent changes may be lost): haven node confirm-fenced n2`},
 		{"n1 n2 n3", "n2", "wait a moment"},
 	} {
 		a := &assessment{status: api.Status{Node: "n1"}}
-		for _, n := range strings.Fields(c.voters) {
+		for n := range strings.FieldsSeq(c.voters) {
 			a.status.Nodes = append(a.status.Nodes, api.NodeStatus{Name: n, Voter: true})
 		}
 		if list, ok := strings.CutPrefix(c.heard, "-"); ok {
 			a.status.Unreachable, c.heard = strings.Split(list, ", "), "n2 w1" // the links are still up
 		}
-		for _, n := range strings.Fields(c.heard) {
+		for n := range strings.FieldsSeq(c.heard) {
 			a.links = append(a.links, Link{Peer: n, Link: 0}, Link{Peer: n, Link: 1, Up: true})
 		}
 		if _, got := a.quorumAdvice(); !strings.HasPrefix(got, c.want) {
@@ -44,7 +44,7 @@ force quorum (recent changes may be lost): haven node confirm-fenced n2`},
 
 // A node that has lost its only address names that as the cause, and blames no other node.
 func TestQuorumLossForLackOfTheOwnAddress(t *testing.T) {
-	missing := problem.Problem{Code: api.ProblemAddressMissing, Level: problem.Warn, Subject: problem.Subject{Part: "10.0.0.11"}}
+	missing := problem.Problem{Code: api.ProblemAddressMissing, Level: problem.Warn, Part: "10.0.0.11"}
 	s := api.Status{Node: "n1", Index: 5, Unreachable: []string{"n2", "w1"}, Lost: []string{"n2", "w1"}, Nodes: []api.NodeStatus{
 		{Name: "n1", Voter: true, Problems: []problem.Problem{missing}}, {Name: "n2", Voter: true}, {Name: "w1", Voter: true},
 	}}

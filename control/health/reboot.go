@@ -31,7 +31,7 @@ func overdueReboots(s api.Status) (problems []problem.Problem) {
 		}
 		problems = append(problems, problem.Problem{
 			Code:     rebootOverdue,
-			Subject:  problem.Subject{Node: n.Name},
+			Node:     n.Name,
 			Level:    problem.Warn,
 			Headline: headline("node %s has not finished its reboot", n.Name),
 			Cause:    cause,

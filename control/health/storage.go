@@ -37,7 +37,7 @@ func (a *assessment) assessSlowReplica(g api.GroupStatus) {
 	}
 	a.report(problem.Problem{
 		Code:     replicaSlow,
-		Subject:  problem.Subject{Node: s.Node},
+		Node:     s.Node,
 		Level:    problem.Warn,
 		Headline: headline("%s is slowed down by its disk on %s", g.Name, s.Node),
 		Plural:   "are slowed down by their disks on " + s.Node,
@@ -53,8 +53,8 @@ func (a *assessment) assessSlowReplica(g api.GroupStatus) {
 func (a *assessment) assessStuckDisks(g api.GroupStatus) (waits bool) {
 	for _, d := range g.StuckDisks {
 		p := problem.Problem{
-			Code:     storageHung,
-			Subject:  problem.Subject{Node: d.Node, Part: d.Disk},
+			Code: storageHung,
+			Node: d.Node, Part: d.Disk,
 			Level:    problem.Warn,
 			Headline: headline("the disk %s on %s is not responding", d.Disk, d.Node),
 			Cause:    "requests are waiting, and none has completed for at least " + milliseconds(d.For),

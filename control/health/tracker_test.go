@@ -103,7 +103,7 @@ func (x *site) acknowledge(p problem.Problem, duration time.Duration) {
 }
 
 func warning(code problem.Code, group, node string) problem.Problem {
-	return problem.Problem{Code: code, Subject: problem.Subject{Group: group, Node: node}, Level: problem.Warn, Headline: string(code)}
+	return problem.Problem{Code: code, Group: group, Node: node, Level: problem.Warn, Headline: string(code)}
 }
 
 func critical(code problem.Code, group, node string) problem.Problem {

@@ -37,7 +37,7 @@ func full() Source {
 		Version: "1.2",
 		Status: func() api.Status {
 			return api.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 4, Index: 99, Quorum: true, Pending: "abc",
-				Acknowledgements: []api.Acknowledgement{{Key: problem.Key{Code: "config-pending"}, Level: problem.Warn}},
+				Acknowledgements: []api.Acknowledgement{{Code: "config-pending", Level: problem.Warn}},
 				Nodes: []api.NodeStatus{
 					{Name: "n1", State: "online", Voter: true, Boot: "b", Problems: []problem.Problem{{Code: api.ProblemFileDiffers}}},
 					{Name: "n2", State: "offline", Voter: true, Late: 3, Fencing: &api.FencingStatus{}},

@@ -26,10 +26,10 @@ type story struct {
 func ago(d time.Duration) int64 { return controltest.Now.Add(-d).UnixMilli() }
 
 func newStory() *story {
-	return &story{journal: server.NewJournal(5000), Status: api.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 4, Index: 190, Quorum: true,
+	return &story{journal: server.NewJournal(5000), Cluster: "office", Node: "n1", Coordinator: "n1", Term: 4, Index: 190, Quorum: true,
 		Overrides: map[string]api.OverrideOrigin{},
 		Nodes: []api.NodeStatus{{Name: "n1", State: "online", Voter: true}, {Name: "n2", State: "online", Voter: true},
-			{Name: "w1", State: "online", Voter: true, Witness: true}}}}
+			{Name: "w1", State: "online", Voter: true, Witness: true}}}
 }
 
 func (s *story) daemon() *controltest.Daemon {

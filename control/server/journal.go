@@ -118,10 +118,9 @@ func (s *Subscription) poll() (control.Record, bool, <-chan struct{}) {
 	if before := j.last - uint64(len(j.ring)); s.seen < before {
 		missed := before - s.seen
 		s.seen = before
-		return control.Record{Seq: before, Notice: api.Notice{
+		return control.Record{Seq: before,
 			Timestamp: j.ring[j.slot(before+1)].Timestamp, Level: api.LevelWarn, Kind: control.KindMissed,
-			Text: fmt.Sprintf("%d earlier events are no longer stored", missed),
-		}}, true, nil
+			Text: fmt.Sprintf("%d earlier events are no longer stored", missed)}, true, nil
 	}
 	s.seen++
 	return j.ring[j.slot(s.seen)], true, nil

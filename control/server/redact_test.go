@@ -34,9 +34,9 @@ func plant(v reflect.Value, canary api.Output) {
 		v.Set(reflect.New(v.Type().Elem()))
 		plant(v.Elem(), canary)
 	case reflect.Struct:
-		for i := range v.NumField() {
-			if v.Field(i).CanSet() {
-				plant(v.Field(i), canary)
+		for _, field := range v.Fields() {
+			if field.CanSet() {
+				plant(field, canary)
 			}
 		}
 	}

@@ -125,7 +125,7 @@ func TestApply(t *testing.T) {
 	var got control.ApplyRequest
 	d.ApplyFunc = func(_ context.Context, by string, a control.ApplyRequest) (control.Applied, error) {
 		got = a
-		return control.Applied{RequestResult: api.RequestResult{Text: "by " + by, Changes: []api.Transition{{Group: "web", What: "stop"}}}, Changed: true,
+		return control.Applied{Text: "by " + by, Changes: []api.Transition{{Group: "web", What: "stop"}}, Changed: true,
 			Diff: []config.Change{{What: "deadtime"}}, Errors: problem.List{{Headline: "none"}}}, nil
 	}
 	c := dial(t, controltest.Serve(t, d, server.NewJournal(10)))
@@ -151,7 +151,7 @@ func TestApply(t *testing.T) {
 func TestReload(t *testing.T) {
 	d := controltest.New(healthy())
 	d.ReloadFunc = func(_ context.Context, by string, _ bool) (control.Reloaded, error) {
-		return control.Reloaded{RequestResult: api.RequestResult{Text: "asked by " + by}}, nil
+		return control.Reloaded{Text: "asked by " + by}, nil
 	}
 	r, err := dial(t, controltest.Serve(t, d, server.NewJournal(10))).Reload(t.Context(), false)
 	if err != nil || !strings.HasPrefix(r.Text, "asked by ") || r.Text == "asked by unknown" {

@@ -17,6 +17,7 @@ import (
 	"os"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 )
@@ -118,8 +119,7 @@ func Cause(err error) string {
 	if cause := leadingCause(err); cause != "" {
 		return cause
 	}
-	var errno syscall.Errno
-	if errors.As(err, &errno) {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		return errno.Error()
 	}
 	return ""
@@ -146,10 +146,8 @@ func leadingCause(err error) string {
 	case interface{ Unwrap() []error }:
 		return joinedCause(err.Error(), e.Unwrap())
 	}
-	for _, known := range []error{context.Canceled, context.DeadlineExceeded, os.ErrDeadlineExceeded, io.EOF, io.ErrUnexpectedEOF} {
-		if err == known { //nolint:errorlint // as above
-			return err.Error()
-		}
+	if slices.Contains([]error{context.Canceled, context.DeadlineExceeded, os.ErrDeadlineExceeded, io.EOF, io.ErrUnexpectedEOF}, err) { //nolint:errorlint // as above
+		return err.Error()
 	}
 	return ""
 }

@@ -21,8 +21,8 @@ func hide(v reflect.Value) {
 	case reflect.String:
 		v.SetZero()
 	case reflect.Struct:
-		for i := range v.NumField() {
-			hide(v.Field(i))
+		for _, field := range v.Fields() {
+			hide(field)
 		}
 	case reflect.Slice, reflect.Array:
 		if v.Kind() == reflect.Slice && v.Len() > 0 {

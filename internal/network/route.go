@@ -49,10 +49,9 @@ type Flow struct {
 // netlink.RouteGetWithOptions, 1,000 addresses take nearly twice as long to start (BenchmarkManyAddresses in
 // agents/address).
 func (v *View) RouteTo(f Flow) (r Route, found bool, err error) {
-	header := &nl.RtMsg{RtMsg: unix.RtMsg{
+	header := &nl.RtMsg{
 		Family: family(f.To), Dst_len: uint8(f.To.BitLen()), Src_len: uint8(f.From.BitLen()),
-		Flags: unix.RTM_F_FIB_MATCH | unix.RTM_F_LOOKUP_TABLE,
-	}}
+		Flags: unix.RTM_F_FIB_MATCH | unix.RTM_F_LOOKUP_TABLE}
 	b := appendIP(nil, unix.RTA_DST, f.To)
 	b = appendIP(b, unix.RTA_SRC, f.From)
 	b = appendUint32(b, unix.RTA_OIF, uint32(f.Index))
@@ -108,7 +107,7 @@ func MainRoutesFrom(protocol uint8, sources []netip.Addr) (routes []Route, err e
 	socket.FilterDumps()
 
 	request := nl.NewNetlinkRequest(unix.RTM_GETROUTE, unix.NLM_F_DUMP)
-	request.AddData(&nl.RtMsg{RtMsg: unix.RtMsg{Family: unix.AF_INET, Table: unix.RT_TABLE_MAIN, Protocol: protocol}})
+	request.AddData(&nl.RtMsg{Family: unix.AF_INET, Table: unix.RT_TABLE_MAIN, Protocol: protocol})
 	err = socket.Execute(request, func(body []byte) bool {
 		r := parseRoute(body)
 		if r.Protocol == protocol && r.Table == unix.RT_TABLE_MAIN && slices.Contains(sources, r.Source) {

@@ -93,7 +93,7 @@ func TestInterfaces(t *testing.T) {
 		!i.Up() || i.MAC.String() != l.Attrs().HardwareAddr.String() {
 		t.Fatalf("by its alternative name: %+v", i)
 	}
-	if bridge := (&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "br0"}}); netlink.LinkAdd(bridge) == nil {
+	if bridge := (&netlink.Bridge{Name: "br0"}); netlink.LinkAdd(bridge) == nil {
 		must(t, netlink.LinkSetMaster(l, bridge), netlink.LinkSetNoMaster(l), v.Sync())
 		if v.InterfaceByName("uplink") == nil {
 			t.Error("it is gone since it has left a bridge")

@@ -77,7 +77,7 @@ func parse(pid int, b []byte) (Process, error) {
 	if len(f) < 20 {
 		return Process{}, diag.Errorf("read process %d: short stat line", pid)
 	}
-	p := Process{ID: ID{PID: pid}, State: f[0][0], Command: string(b[open+1 : end])}
+	p := Process{PID: pid, State: f[0][0], Command: string(b[open+1 : end])}
 	var errs [5]error
 	p.Parent, errs[0] = strconv.Atoi(f[1])
 	p.Group, errs[1] = strconv.Atoi(f[2])

@@ -50,7 +50,7 @@ func TestOpen(t *testing.T) {
 	if _, err := os.Stat(top + "/precious/new"); err == nil {
 		t.Error("a file was made through a link")
 	}
-	for _, name := range strings.Fields("open/file open/new open/sub/file via/file own/link own/dangling own/parent/file own/hard") {
+	for name := range strings.FieldsSeq("open/file open/new open/sub/file via/file own/link own/dangling own/parent/file own/hard") {
 		if err := try(name); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -125,7 +125,7 @@ func unwritable(group string, paths []string) (found []problem.Problem) {
 		if unix.Statfs(path, &fs) != nil || unix.Stat(path, &stat) != nil || reported[stat.Dev] {
 			continue
 		}
-		p := problem.Problem{Code: unwritableCode, Subject: problem.Subject{Group: group, Part: problem.PartOf(path)}, Level: problem.Warn}
+		p := problem.Problem{Code: unwritableCode, Group: group, Part: problem.PartOf(path), Level: problem.Warn}
 		switch {
 		case fs.Flags&unix.ST_RDONLY != 0:
 			p.Headline = "a file system that group " + group + " writes to is read-only"

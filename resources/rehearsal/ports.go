@@ -79,8 +79,8 @@ func takenPorts(group string, wanted []Port) (found []problem.Problem) {
 		}
 		port := open.Address.Port()
 		found = append(found, problem.Problem{
-			Code:     portTakenCode,
-			Subject:  problem.Subject{Group: group, Part: name},
+			Code:  portTakenCode,
+			Group: group, Part: name,
 			Level:    problem.Warn,
 			Headline: fmt.Sprintf("port %s of group %s is taken", name, group),
 			Cause:    fmt.Sprintf("%s listens on %s", cmp.Or(h.unit, h.program, "the kernel or a container"), open.Address),

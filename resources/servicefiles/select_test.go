@@ -77,7 +77,7 @@ func TestSelect(t *testing.T) {
 			"storage", []string{"etc/a=/srv/data/a /srv/link/a /srv/loop", "srv/data/a=", "srv/link->data", "srv/loop->loop"},
 			read("/etc/a /srv/data/a"), passed, "/etc/a",
 		},
-		{"a mount of one node", []string{"mnt/x/a="}, Usage{Read: []string{"/mnt/x/a"}, Machine: Machine{LocalMounts: []string{"/mnt/x"}}}, passed, ""},
+		{"a mount of one node", []string{"mnt/x/a="}, Usage{Read: []string{"/mnt/x/a"}, LocalMounts: []string{"/mnt/x"}}, passed, ""},
 		{
 			"what the service writes", []string{"etc/app/a=/srv/www /opt/state", "etc/app/leases=", "srv/www/up/old=", "opt/state=", "opt/app/logs/a="},
 			Usage{Read: []string{"/etc/app/a", "/opt/app/logs/a"}, Written: []string{"/srv/www/up/new", "/opt/state"}},

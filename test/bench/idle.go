@@ -85,7 +85,7 @@ func (c *idleCase) start(all *idleSites, p testcluster.Programs) error {
 		return err
 	}
 	c.earlier = map[string]*idleSite{}
-	for _, dir := range strings.Fields(*earlierVersions) {
+	for dir := range strings.FieldsSeq(*earlierVersions) {
 		programs, err := testcluster.Find(filepath.Join(dir, "havend"), filepath.Join(dir, "haven"))
 		if err != nil {
 			return err
@@ -105,7 +105,7 @@ func (c *idleCase) start(all *idleSites, p testcluster.Programs) error {
 func (c *idleCase) print(t *table) error {
 	t.print(c.name+", idle: processor", c.ours.cpu, c.theirs.cpu, "%.3f %%", "")
 	t.print("  resident memory", c.ours.memory, c.theirs.memory, "%.1f MiB", "")
-	for _, dir := range strings.Fields(*earlierVersions) {
+	for dir := range strings.FieldsSeq(*earlierVersions) {
 		earlier := c.earlier[dir]
 		t.print("the same with "+dir+": processor", earlier.cpu, nil, "%.3f %%", "")
 		t.print("  resident memory", earlier.memory, nil, "%.1f MiB", "")

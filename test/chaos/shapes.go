@@ -65,9 +65,8 @@ var growingShapes = []shape{
 
 // newFile returns a configuration without groups, whose members have that many links.
 func (s shape) newFile(links int) *draft.File {
-	f := &draft.File{Settings: draft.Settings{
-		TwoNode: s.twoNode, Fencing: s.fencing, Watchdog: s.watchdog, Options: map[draft.Group]draft.Options{},
-	}}
+	f := &draft.File{
+		TwoNode: s.twoNode, Fencing: s.fencing, Watchdog: s.watchdog, Options: map[draft.Group]draft.Options{}}
 	for i := range s.members() {
 		n := config.Node{Name: fmt.Sprint("n", i+1), Witness: i == s.nodes}
 		for link := range links {

@@ -75,7 +75,7 @@ func (n *Node) OverflowEvents() (lost bool, err error) {
 	if n.netlink == nil {
 		return false, nil
 	}
-	lo := &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: 1}}
+	lo := &netlink.Device{Index: 1}
 	before := n.droppedEvents()
 	for i := range maxFlood {
 		if err := n.netlink.LinkSetAlias(lo, strconv.Itoa(i)); err != nil {

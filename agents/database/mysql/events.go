@@ -145,7 +145,7 @@ func eventFindings(o *options, st status, events []event) (findings []problem.Pr
 	add := func(part, text, fix string) {
 		findings = append(findings, problem.Problem{
 			Code:     replication.Degrades,
-			Subject:  problem.Subject{Part: part},
+			Part:     part,
 			Headline: "scheduled events may not run",
 			Cause:    text,
 			Fix:      fix,

@@ -106,10 +106,10 @@ func activeFilters(files, running *options) (findings []problem.Problem) {
 	add := func(name, fix string) {
 		text := name + " in the running server" + filterReason
 		findings = append(findings, problem.Problem{
-			Code:    replication.LosesWrites,
-			Subject: problem.Subject{Part: "running/" + name},
-			Cause:   text,
-			Fix:     fix + recopy,
+			Code:  replication.LosesWrites,
+			Part:  "running/" + name,
+			Cause: text,
+			Fix:   fix + recopy,
 		})
 	}
 	for _, name := range filters {

@@ -106,7 +106,7 @@ func (c *session) runningOptions(ctx context.Context, st status) (*options, erro
 		return nil, err
 	}
 
-	running := &options{builtIn: builtIn{maria: c.maria}, values: map[string][]string{}}
+	running := &options{maria: c.maria, values: map[string][]string{}}
 	for _, source := range []map[string]string{vars, binlog, st.slave} {
 		for name, value := range source {
 			if value != "" {
@@ -154,10 +154,10 @@ func (s *server) inspectAcknowledgers(ctx context.Context, c *session, st status
 	}
 	slices.Sort(suspects)
 	return []problem.Problem{{
-		Code:    replication.LosesWrites,
-		Subject: problem.Subject{Part: "other-replica"},
-		Cause:   "a semi-synchronous replica outside the group acknowledges commits, so a failover can lose them",
-		Output:  diag.Output("other replicas: " + strings.Join(slices.Compact(suspects), ", ")),
+		Code:   replication.LosesWrites,
+		Part:   "other-replica",
+		Cause:  "a semi-synchronous replica outside the group acknowledges commits, so a failover can lose them",
+		Output: diag.Output("other replicas: " + strings.Join(slices.Compact(suspects), ", ")),
 		Fix: c.translate("on each replica outside the group, turn rpl_semi_sync_slave_enabled off, also in its option files, " +
 			"and run this SQL there: stop slave; start slave"),
 	}}, nil
@@ -177,7 +177,7 @@ func (s *server) changedAtRunTime(files, running *options) (findings []problem.P
 		}
 		findings = append(findings, problem.Problem{
 			Code:     cmp.Or(r.code, replication.Degrades),
-			Subject:  problem.Subject{Part: "running/" + name},
+			Part:     "running/" + name,
 			Headline: name + " has an unsafe value",
 			Cause:    fmt.Sprintf("%s is '%s' in the running server, so %s", name, running.get(name), r.reason),
 			Fix:      fix,
@@ -193,7 +193,7 @@ func (s *server) changedAtRunTime(files, running *options) (findings []problem.P
 		}
 		findings = append(findings, problem.Problem{
 			Code:     replication.Degrades,
-			Subject:  problem.Subject{Part: "running/" + waitPoint},
+			Part:     "running/" + waitPoint,
 			Headline: "the semi-synchronous wait point is unsafe",
 			Cause:    "the semi-synchronous wait point is not AFTER_SYNC, so clients can read writes that a failover loses",
 			Fix:      "run this SQL: " + statement,
@@ -290,7 +290,7 @@ func (s *server) validateOptions(ctx context.Context, o *options, plugins []stri
 	}
 	return []problem.Problem{{
 		Code:     replication.Degrades,
-		Subject:  problem.Subject{Part: "option-files"},
+		Part:     "option-files",
 		Headline: replication.ConfigurationError,
 		Cause:    "the option files have an error, so the server cannot start again",
 		Output:   diag.Output(strings.Join(said, " ")),

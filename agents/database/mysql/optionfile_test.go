@@ -107,7 +107,7 @@ func TestLaterFileIsNamed(t *testing.T) {
 		dir := t.TempDir()
 		file := writeOptions(t, filepath.Join(dir, c.file), off)
 		main := writeOptions(t, filepath.Join(dir, "my.cnf"), "!includedir "+dir+"/conf.d/\n"+strings.ReplaceAll(c.rest, "FILE", file))
-		s := &server{Instance: database.Instance{Service: unit(t, "--defaults-file="+main)}}
+		s := &server{Service: unit(t, "--defaults-file="+main)}
 		unfit, err := s.Settings(t.Context())
 		check(t, err)
 		isNamed := slices.ContainsFunc(unfit, func(s database.Setting) bool { return strings.HasPrefix(s.Reason, file+" sets read_only") })

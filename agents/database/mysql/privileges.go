@@ -51,11 +51,11 @@ func (c *session) inspectPrivileges(ctx context.Context) ([]problem.Problem, err
 	}
 	list := strings.Join(missing, ", ")
 	return []problem.Problem{{
-		Code:    replication.BreaksFailover,
-		Subject: problem.Subject{Part: "privileges"},
-		Cause:   "the account with which Haven logs in lacks privileges that a promotion needs: " + list,
-		Output:  diag.Output("the account is " + row["account"]),
-		Fix:     "as another administrator, run this SQL on the primary, with that account in place of ACCOUNT: GRANT " + list + " ON *.* TO ACCOUNT",
+		Code:   replication.BreaksFailover,
+		Part:   "privileges",
+		Cause:  "the account with which Haven logs in lacks privileges that a promotion needs: " + list,
+		Output: diag.Output("the account is " + row["account"]),
+		Fix:    "as another administrator, run this SQL on the primary, with that account in place of ACCOUNT: GRANT " + list + " ON *.* TO ACCOUNT",
 	}}, nil
 }
 

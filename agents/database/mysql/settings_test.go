@@ -24,8 +24,8 @@ func TestSettings(t *testing.T) {
 	check(t, os.WriteFile(filepath.Join(dir, "../my.cnf"), []byte("[client-server]\nsocket = '/s' # here\n!includedir "+dir+"/\n"), 0o644))
 	check(t, os.WriteFile(filepath.Join(dir, "50-server.cnf"), []byte("[mysqld]\nuser = "+me.Username+"\nbind-address = 127.0.0.1\nloose-sync-binlog=1 # safe\n"+
 		"[mariadb-10.11]\nlog-bin=/var/log/mysql/bin.log\nevent_scheduler\nbinlog-ignore-db = mysql\n[client]\nread_only\n"), 0o644))
-	s := &server{Instance: database.Instance{Unit: "mariadb", Root: root, Service: unit(t), Runner: databasetest.Runner{}, Node: "n2",
-		Peers: []database.Peer{{Node: "n1", Number: 1}, {Node: "n2", Number: 2, Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.2")}}}}}
+	s := &server{Unit: "mariadb", Root: root, Service: unit(t), Runner: databasetest.Runner{}, Node: "n2",
+		Peers: []database.Peer{{Node: "n1", Number: 1}, {Node: "n2", Number: 2, Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.2")}}}}
 	lines := func() (lines []string) {
 		unfit, err := s.Settings(t.Context())
 		check(t, err)
@@ -75,7 +75,7 @@ func unit(t *testing.T, args ...string) *databasetest.Service {
 func TestTheUnitLocatesTheServer(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "all.cnf")
 	check(t, os.WriteFile(file, []byte("[mysqld.b]\ndatadir = /b\nsocket = b.sock\n[mariadb-10.5]\ndatadir = /old\n[mysqld]\nport = 1\n"), 0o644))
-	s := &server{Instance: database.Instance{Service: unit(t, "--defaults-file="+file, "--defaults-group-suffix=.b", "-P", "2", "--sync-binlog=0")}}
+	s := &server{Service: unit(t, "--defaults-file="+file, "--defaults-group-suffix=.b", "-P", "2", "--sync-binlog=0")}
 	o, err := s.readOptions()
 	check(t, err)
 	if o.dataDir() != "/b" || o.socket() != "/b/b.sock" || o.port() != 2 {

@@ -60,7 +60,7 @@ func (w *tableWatch) inspect(ctx context.Context, s *server, c *session) []probl
 	names := slices.Sorted(maps.Keys(w.unreadable))
 	return []problem.Problem{{
 		Code:     replication.Degrades,
-		Subject:  problem.Subject{Part: "tables/" + problem.PartOf(names...)},
+		Part:     "tables/" + problem.PartOf(names...),
 		Headline: "some tables cannot be opened",
 		Cause:    "the server cannot open some tables, so queries that use them fail on this node",
 		Output:   diag.Output(database.NameTables(names) + ": " + w.unreadable[names[0]].Error()),

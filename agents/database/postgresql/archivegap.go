@@ -55,7 +55,7 @@ func (s *server) inspectArchiveGap(context.Context, *session) ([]problem.Problem
 	}
 	return []problem.Problem{{
 		Code:     replication.Advisory,
-		Subject:  problem.Subject{Part: "archive-gap"},
+		Part:     "archive-gap",
 		Headline: "the WAL archive may have a gap",
 		Cause:    "the WAL archive may have a gap since this server's promotion, so older backups may not roll forward to the present",
 		Output:   diag.Output(reason),

@@ -135,7 +135,7 @@ func inspectArchiver(ctx context.Context, c *session) ([]problem.Problem, error)
 	waited := time.Duration(r.number(0)) * time.Millisecond
 
 	const impact = "; backups cannot be rolled forward to the present, and unarchived WAL fills the disk"
-	finding := problem.Problem{Code: replication.Advisory, Subject: problem.Subject{Part: "archiver"}}
+	finding := problem.Problem{Code: replication.Advisory, Part: "archiver"}
 	switch {
 	case a.failedAt.After(a.archivedAt) && waited > failingArchiverGrace:
 		finding.Headline = "WAL archiving is failing"

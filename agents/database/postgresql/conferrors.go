@@ -84,7 +84,7 @@ func (entries fileEntries) findings(running runningSettings) (findings []problem
 	for _, e := range blockers {
 		findings = append(findings, problem.Problem{
 			Code:     replication.BreaksFailover,
-			Subject:  problem.Subject{Part: e.part()},
+			Part:     e.part(),
 			Headline: replication.ConfigurationError,
 			Cause:    e.place() + " has an error, so PostgreSQL cannot start, reload its settings or change its role",
 			Output:   e.message(),
@@ -99,7 +99,7 @@ func (entries fileEntries) findings(running runningSettings) (findings []problem
 		if invalidValue {
 			findings = append(findings, problem.Problem{
 				Code:     replication.Degrades,
-				Subject:  problem.Subject{Part: "invalid/" + e.name},
+				Part:     "invalid/" + e.name,
 				Headline: replication.ConfigurationError,
 				Cause:    fmt.Sprintf("%s has an invalid value for %s, so PostgreSQL cannot start", e.place(), e.name),
 				Fix:      e.fix(),
@@ -136,7 +136,7 @@ func (c *session) inspectAuthentication(ctx context.Context, running runningSett
 		case refused && (refusal.Code == undefinedFile || refusal.Code == insufficientPrivilege):
 			findings = append(findings, problem.Problem{
 				Code:     replication.Degrades,
-				Subject:  problem.Subject{Part: file.setting},
+				Part:     file.setting,
 				Headline: replication.ConfigurationError,
 				Cause:    fmt.Sprintf("%s cannot be read, so %s", path, file.consequence),
 				Output:   diag.Output(refusal.Message),
@@ -148,7 +148,7 @@ func (c *session) inspectAuthentication(ctx context.Context, running runningSett
 			e := fileEntry{file: cmp.Or(rows[0][0], path), line: int(rows[0].number(1)), err: rows[0][2]}
 			findings = append(findings, problem.Problem{
 				Code:     replication.Degrades,
-				Subject:  problem.Subject{Part: e.part()},
+				Part:     e.part(),
 				Headline: replication.ConfigurationError,
 				Cause:    fmt.Sprintf("%s has an error, so %s", e.place(), file.consequence),
 				Output:   e.message(),
@@ -182,9 +182,9 @@ func inspectTLSFiles(ctx context.Context, c *session) (findings []problem.Proble
 		if !found {
 			path = datadir.AbsPath(c.data, path)
 			findings = append(findings, problem.Problem{
-				Code:    replication.Degrades,
-				Subject: problem.Subject{Part: file.name},
-				Cause:   fmt.Sprintf("the %s %s is missing or unreadable, so PostgreSQL cannot start", file.name, path),
+				Code:  replication.Degrades,
+				Part:  file.name,
+				Cause: fmt.Sprintf("the %s %s is missing or unreadable, so PostgreSQL cannot start", file.name, path),
 				Fix: fmt.Sprintf("make %s readable for %s, or correct %s in %s",
 					path, c.owner.Name, file.name, cmp.Or(c.settings[file.name].File, c.config)),
 			})
@@ -209,10 +209,10 @@ func inspectLibraries(ctx context.Context, c *session) (findings []problem.Probl
 			}
 			if !found {
 				findings = append(findings, problem.Problem{
-					Code:    replication.Degrades,
-					Subject: problem.Subject{Part: list.name + "/" + library},
-					Cause:   fmt.Sprintf("the library %q in %s is not installed, so %s", library, list.name, list.consequence),
-					Fix:     fmt.Sprintf("install it, or correct %s in %s", list.name, c.settings[list.name].File),
+					Code:  replication.Degrades,
+					Part:  list.name + "/" + library,
+					Cause: fmt.Sprintf("the library %q in %s is not installed, so %s", library, list.name, list.consequence),
+					Fix:   fmt.Sprintf("install it, or correct %s in %s", list.name, c.settings[list.name].File),
 				})
 			}
 		}

@@ -47,7 +47,7 @@ func (w *extensionWatch) inspect(ctx context.Context, c *session) (findings []pr
 		if !found {
 			findings = append(findings, problem.Problem{
 				Code:     replication.Degrades,
-				Subject:  problem.Subject{Part: "extension/" + r[0]},
+				Part:     "extension/" + r[0],
 				Headline: "an extension is not installed",
 				Cause:    fmt.Sprintf("the library %q of the extension %s is not installed, so tables and queries that use it fail on this node", r[1], r[0]),
 				Fix:      fmt.Sprintf("install the extension %s in the primary's version, or drop it on the primary", r[0]),

@@ -270,7 +270,7 @@ func (s *server) inspectFailoverSlots(ctx context.Context, c *session) ([]proble
 		}
 		findings = append(findings, problem.Problem{
 			Code:     replication.Advisory,
-			Subject:  problem.Subject{Part: "failover-slot/" + name},
+			Part:     "failover-slot/" + name,
 			Headline: "a failover slot is not synchronized",
 			Cause:    "failover slot " + name + " is not synchronized to this replica yet, so a failover or move would lose it",
 			Fix:      fix,

@@ -102,11 +102,11 @@ func (s *server) inspectAdmission(_ context.Context, c *session) ([]problem.Prob
 		return nil, nil
 	}
 	return []problem.Problem{{
-		Code:    replication.Degrades,
-		Subject: problem.Subject{Part: "hba/update"},
-		Cause:   "Haven cannot update its lines in " + c.hbaFile() + ", so its account does not follow the addresses of the nodes",
-		Output:  diag.Output((*failure).Error()),
-		Fix:     "make that file and its directory writable for " + c.owner.Name,
+		Code:   replication.Degrades,
+		Part:   "hba/update",
+		Cause:  "Haven cannot update its lines in " + c.hbaFile() + ", so its account does not follow the addresses of the nodes",
+		Output: diag.Output((*failure).Error()),
+		Fix:    "make that file and its directory writable for " + c.owner.Name,
 	}}, nil
 }
 

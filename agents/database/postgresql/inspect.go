@@ -58,7 +58,7 @@ func inspectReplay(ctx context.Context, c *session) ([]problem.Problem, error) {
 	}
 	return []problem.Problem{{
 		Code:     replication.Advisory,
-		Subject:  problem.Subject{Part: "replay"},
+		Part:     "replay",
 		Headline: "WAL replay is paused",
 		Cause:    "WAL replay is paused, so the replica falls behind, a move waits for it, and a failover takes longer",
 		Fix:      fmt.Sprintf(`runuser -u %s -- psql -p %s -c "select pg_wal_replay_resume()"`, phrase.Shell(c.owner.Name), phrase.Shell(port[0])),
@@ -82,8 +82,8 @@ func (s *server) inspectStandbyNames(ctx context.Context, c *session) (findings 
 			continue
 		}
 		findings = append(findings, problem.Problem{
-			Code:    replication.LosesWrites,
-			Subject: problem.Subject{Part: r[1] + "@" + r[2]},
+			Code: replication.LosesWrites,
+			Part: r[1] + "@" + r[2],
 			Cause: fmt.Sprintf("the replication client %s@%s has the application_name %s, so its acknowledgements count as that node's",
 				r[1], r[2], r[0]),
 			Fix: "give that standby or subscription another application_name",

@@ -38,7 +38,7 @@ func TestTheUnitLocatesTheServer(t *testing.T) {
 		"/opt/pg/bin/postgres -c synchronous_standby_names=":                  refused,
 		"/bin/true": refused,
 	} {
-		s := &server{Instance: database.Instance{Unit: "postgresql@15-main", Root: root}}
+		s := &server{Unit: "postgresql@15-main", Root: root}
 		l, err := s.readLayout(systemd.Command{
 			Args: systemd.SplitWords(strings.ReplaceAll(command, "ROOT", root)),
 			Env:  map[string]string{"PGDATA": "/srv/env", "PGPORT": "9"},
@@ -107,7 +107,7 @@ func TestAReadOnlyConfigurationIsRefused(t *testing.T) {
 	config := filepath.Join(dir, "postgresql.conf")
 	must(t, errors.Join(os.Chmod(dir, 0o755), os.WriteFile(config, nil, 0o644)))
 	unit := &databasetest.Service{User: "nobody", Command: []string{"/opt/pg/bin/postgres", "-D", "/srv/d", "--config-file=" + config}}
-	s := &server{Instance: database.Instance{Service: unit}}
+	s := &server{Service: unit}
 	if err := s.CheckManageable(); err == nil || !strings.Contains(err.Error(), "chown nobody "+dir) {
 		t.Errorf("got %v", err)
 	}

@@ -89,7 +89,7 @@ func (s *server) staleSettings(running runningSettings, unfit []database.Setting
 		}
 		findings = append(findings, problem.Problem{
 			Code:     cmp.Or(rule.code, replication.Degrades),
-			Subject:  problem.Subject{Part: "running/" + rule.name},
+			Part:     "running/" + rule.name,
 			Headline: rule.name + " is not in effect yet",
 			Cause:    fmt.Sprintf("%s is still '%s' in the running server, so %s", rule.name, set[rule.name].Value, rule.reason),
 			Fix:      fix,
@@ -175,10 +175,10 @@ func (s *server) inspectCommitOverrides(ctx context.Context, c *session) (findin
 			scope = "all roles"
 		}
 		findings = append(findings, problem.Problem{
-			Code:    replication.LosesWrites,
-			Subject: problem.Subject{Part: "synchronous_commit/" + role + "@" + db},
-			Cause:   fmt.Sprintf("synchronous_commit is '%s' for %s, so those commits do not wait until a replica has flushed them to disk", value, scope),
-			Fix:     "run this SQL, then reconnect those clients: ALTER " + object + " RESET synchronous_commit",
+			Code:  replication.LosesWrites,
+			Part:  "synchronous_commit/" + role + "@" + db,
+			Cause: fmt.Sprintf("synchronous_commit is '%s' for %s, so those commits do not wait until a replica has flushed them to disk", value, scope),
+			Fix:   "run this SQL, then reconnect those clients: ALTER " + object + " RESET synchronous_commit",
 		})
 	}
 	return findings, err

@@ -118,7 +118,7 @@ func (s *server) inspectSlots(ctx context.Context, c *session) ([]problem.Proble
 		}
 		findings = append(findings, problem.Problem{
 			Code:     replication.Advisory,
-			Subject:  problem.Subject{Part: "slot/" + one.name},
+			Part:     "slot/" + one.name,
 			Headline: "a replication slot is retaining WAL",
 			Cause:    text,
 			Fix:      fix,

@@ -76,7 +76,7 @@ func (l *layout) startFinding(messages []string) problem.Problem {
 	}
 	return problem.Problem{
 		Code:     replication.Degrades,
-		Subject:  problem.Subject{Part: part},
+		Part:     part,
 		Headline: replication.ConfigurationError,
 		Cause:    place + " has an error",
 		Output:   diag.Output(messages[0]),

@@ -247,7 +247,7 @@ func (m *system) probe(ctx context.Context, c *Copy) error {
 	if err != nil {
 		return err
 	}
-	for _, signature := range strings.Fields(out.Stdout) {
+	for signature := range strings.FieldsSeq(out.Stdout) {
 		isKnown := signature == "drbd" && c.Disk.Metadata != noMetadata
 		if !isKnown && !slices.Contains(c.Disk.Signatures, signature) {
 			c.Disk.Signatures = append(c.Disk.Signatures, signature)

@@ -522,7 +522,7 @@ func TestOutsideChangesAreUndoneAndReported(t *testing.T) {
 		s.is(true, a, b)
 		s.start()
 		s.kinds()
-		foreign := ipvs.Service{Virtual: config.Virtual{Protocol: "udp", Address: netip.MustParseAddrPort("10.0.0.9:53")}, Scheduler: "rr"}
+		foreign := ipvs.Service{Protocol: "udp", Address: netip.MustParseAddrPort("10.0.0.9:53"), Scheduler: "rr"}
 		s.kernel.Set(foreign) // ipvsadm --clear, then a foreign service is added
 		time.Sleep(reconcileInterval + time.Second)
 		synctest.Wait()
@@ -538,7 +538,7 @@ func TestOutsideChangesAreUndoneAndReported(t *testing.T) {
 
 func TestForeignServicesAreLeftAlone(t *testing.T) {
 	play(t, func(t *testing.T, s *fixture) {
-		foreign := ipvs.Service{Virtual: config.Virtual{Protocol: "udp", Address: netip.MustParseAddrPort("10.0.0.9:53")}, Scheduler: "rr"}
+		foreign := ipvs.Service{Protocol: "udp", Address: netip.MustParseAddrPort("10.0.0.9:53"), Scheduler: "rr"}
 		s.kernel.Set(foreign)
 		s.Configure(web(pair("10.0.0.100:80", "10.0.0.21")))
 		s.is(true, a)

@@ -902,7 +902,7 @@ func (s *fixture) named(open func() error) (units []Unit) {
 	parse := s.Directors.options.Open
 	s.Directors.options.Open = func(path string) (File, error) {
 		if err := open(); err != nil {
-			return File{}, problem.List{{Place: problem.Place{File: path, Line: 2}, Headline: err.Error()}}
+			return File{}, problem.List{{File: path, Line: 2, Headline: err.Error()}}
 		}
 		return parse(path)
 	}

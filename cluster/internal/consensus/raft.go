@@ -82,7 +82,7 @@ func openRaftLog(st *protocol.Stored) (*Log, error) {
 		}
 		_ = l.mem.SetHardState(hs) // never fails
 		if hs.GetCommit() < l.Applied {
-			hs.Commit = proto.Uint64(l.Applied)
+			hs.Commit = new(l.Applied)
 		}
 		l.commit = hs.GetCommit()
 	}

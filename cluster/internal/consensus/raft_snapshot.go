@@ -38,7 +38,7 @@ func MakeSnapshot(index, term uint64, s *state.State) *pb.Snapshot {
 	return &pb.Snapshot{
 		Data: s.Marshal(),
 		Metadata: &pb.SnapshotMetadata{
-			Index: proto.Uint64(index), Term: proto.Uint64(term),
+			Index: new(index), Term: new(term),
 			ConfState: &pb.ConfState{Voters: slices.Clone(s.Voters), Learners: slices.Clone(s.Learners)},
 		},
 	}

@@ -299,7 +299,7 @@ func withStorage(f *fixture) {
 func withDatabase(f *fixture) {
 	withResource(config.Resource{Name: "db", Agent: "postgresql", Replicated: true, Replication: config.Synchronous})(f)
 	replicas := []string{"n3"}
-	*f.state.DatabaseOf(f.web) = state.Database{Index: 1, Primary: replication.On("n2"), Set: replication.Set{WaitFor: replicas, InSync: replicas}}
+	*f.state.DatabaseOf(f.web) = state.Database{Index: 1, Primary: replication.On("n2"), WaitFor: replicas, InSync: replicas}
 	reportsPrimary("n2")(f)
 }
 
@@ -490,6 +490,6 @@ func reportsResource(node, name string, s api.ResourceState) change {
 // reportsPrimary lets a node report a primary to which no replica is connected.
 func reportsPrimary(node string) change {
 	return reporting(node, func(r *protocol.GroupReport) {
-		r.Database = &protocol.DatabaseReport{Report: replication.Report{Index: 1, Role: replication.RolePrimary}}
+		r.Database = &protocol.DatabaseReport{Index: 1, Role: replication.RolePrimary}
 	})
 }

@@ -36,7 +36,7 @@ func newFixture() *fixture {
 	*f.record = state.Database{Index: 10, Primary: replication.On("a"), Identity: "x", Set: setOf("b", "c")}
 	for _, node := range g.Spec.Nodes {
 		s.Nodes[node] = new(state.Node)
-		f.reports[node] = &protocol.DatabaseReport{Report: replication.Report{Index: 10, Role: replication.RoleReplica, Identity: "x"}}
+		f.reports[node] = &protocol.DatabaseReport{Index: 10, Role: replication.RoleReplica, Identity: "x"}
 	}
 	f.reports["a"].Role = replication.RolePrimary
 	connected("b", "c")(f)

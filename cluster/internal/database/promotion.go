@@ -34,10 +34,8 @@ type ballot struct {
 func (db Rules) ballot(g *state.Group) *ballot {
 	d := db.State.DatabaseOf(g)
 	b := &ballot{
-		Election: replication.Election{
-			Primary: d.Primary, Identity: d.Identity, InSync: d.InSync,
-			Answers: map[string]replication.Report{},
-		},
+		Primary: d.Primary, Identity: d.Identity, InSync: d.InSync,
+		Answers: map[string]replication.Report{},
 	}
 	if !db.trustsReplicas(g) {
 		b.InSync = nil

@@ -58,16 +58,16 @@ func failureRisks(g *state.Group, node string) (risks []problem.Problem) {
 	counted := g.LastResortOn(node)
 	if counted != nil {
 		risks = append(risks, problem.Problem{
-			Code:     api.ProblemResourceFailed,
-			Subject:  problem.Subject{Group: name, Resource: counted.Resource, Node: node},
+			Code:  api.ProblemResourceFailed,
+			Group: name, Resource: counted.Resource, Node: node,
 			Headline: counted.Resource + " has failed on that node",
 		})
 	}
 	for _, f := range g.Failures {
 		if f.Instance && f.Node == node && f.HasReachedLimit() {
 			risks = append(risks, problem.Problem{
-				Code:     api.ProblemResourceFailed,
-				Subject:  problem.Subject{Group: name, Resource: f.Resource, Node: node},
+				Code:  api.ProblemResourceFailed,
+				Group: name, Resource: f.Resource, Node: node,
 				Headline: f.Resource + " keeps failing on that node",
 			})
 		}
@@ -78,8 +78,8 @@ func failureRisks(g *state.Group, node string) (risks []problem.Problem) {
 			continue
 		}
 		risks = append(risks, problem.Problem{
-			Code:     api.ProblemStartFailed,
-			Subject:  problem.Subject{Group: name, Resource: f.Resource, Node: node},
+			Code:  api.ProblemStartFailed,
+			Group: name, Resource: f.Resource, Node: node,
 			Headline: fmt.Sprintf("the last start of %s on %s failed", f.Resource, node),
 			Cause:    f.Reason,
 			Output:   f.Output,
@@ -96,8 +96,8 @@ func (l *loss) checkRisks(g *state.Group, node string) (risks []problem.Problem)
 		fails := func(r protocol.CheckReport) bool { return r.Check == need.Check && !r.OK }
 		if slices.ContainsFunc(l.CheckReports(node), fails) {
 			risks = append(risks, problem.Problem{
-				Code:     api.ProblemCheckFailing,
-				Subject:  problem.Subject{Node: node, Part: need.Check},
+				Code: api.ProblemCheckFailing,
+				Node: node, Part: need.Check,
 				Headline: fmt.Sprintf("check %s is failing on %s", need.Check, node),
 			})
 		}
@@ -135,8 +135,8 @@ func (l *loss) storageRisks(g *state.Group, target string) (risks []problem.Prob
 	for _, node := range []string{g.Owner, target} {
 		if reason := l.ReportOf(node, g).CopyState.Unprotected; reason != "" {
 			risks = append(risks, problem.Problem{
-				Code:     writesUnprotected,
-				Subject:  problem.Subject{Group: g.Spec.Name, Node: node},
+				Code:  writesUnprotected,
+				Group: g.Spec.Name, Node: node,
 				Headline: fmt.Sprintf("a failover may lose writes that %s has acknowledged on %s", g.Spec.Name, node),
 				Cause:    reason,
 				Fix:      "correct that on " + node + "; Haven notices the change by itself",
@@ -168,7 +168,7 @@ func (l *loss) diskRisks(target string) (risks []problem.Problem) {
 	for _, n := range slow {
 		risks = append(risks, problem.Problem{
 			Code:     api.ProblemDiskSlow,
-			Subject:  problem.Subject{Node: n},
+			Node:     n,
 			Headline: "the disk of " + n + " is too slow for a failover",
 		})
 	}
@@ -195,8 +195,8 @@ func (l *loss) fencingRisks(wait *config.Wait) []problem.Problem {
 	var risks []problem.Problem
 	for _, node := range l.survivors() {
 		risks = append(risks, problem.Problem{
-			Code:     api.ProblemDeviceFailing,
-			Subject:  problem.Subject{Node: node, Part: name},
+			Code: api.ProblemDeviceFailing,
+			Node: node, Part: name,
 			Headline: fmt.Sprintf("fence device %s for %s is failing on %s", name, l.lost, node),
 			Fix:      "to see why, on " + node + ": haven status",
 		})

@@ -42,7 +42,7 @@ func newFixture(t *testing.T, resource config.Resource) *fixture {
 		t.Fatal(err)
 	}
 	f := &fixture{
-		Join:   Join{Member: member, Node: "n2", Deciding: func(string) bool { return false }},
+		Member: member, Node: "n2", Deciding: func(string) bool { return false },
 		state:  member.Log.State,
 		group:  member.Log.State.Groups["web"],
 		owner:  protocol.GroupReport{State: api.GroupRunning, Since: 1000},

@@ -293,7 +293,7 @@ func mergeDatabase(d *Database, index uint64, node string, former *Database, rep
 			Version:         version,
 			Primary:         former.Primary,
 			Identity:        former.Identity,
-			Set:             replication.Set{WaitFor: former.WaitFor},
+			WaitFor:         former.WaitFor,
 			MayHaveDiverged: d.MayHaveDiverged,
 			Unverified:      former.Unverified,
 		}

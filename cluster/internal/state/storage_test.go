@@ -137,7 +137,7 @@ func TestDatabaseFollowsItsServers(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			s := New(*clusterOf(pairGroup("db", pg, serviceAddress)), "a", "lineage")
-			before := Database{Index: 2, Primary: replication.On("n2"), Set: replication.Set{WaitFor: []string{"n1"}, InSync: []string{"n1"}}}
+			before := Database{Index: 2, Primary: replication.On("n2"), WaitFor: []string{"n1"}, InSync: []string{"n1"}}
 			s.Storage[0].Database = before
 			for _, groups := range test.edits {
 				s = reconfigure(s, groups...)

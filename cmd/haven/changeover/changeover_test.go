@@ -129,7 +129,7 @@ func TestPasswords(t *testing.T) {
 	for _, command := range []string{"mysqladmin ping", "mysqladmin -pHunter22 ping"} {
 		c := pair([]string{"10.0.0.1"}, []string{"10.0.0.2"})
 		c.Cluster.Groups[0].Hooks.Start = []string{"/bin/sh", "-c", command}
-		c.Warnings, c.Unsupported = problem.List{{Headline: command, Place: problem.Place{Excerpt: command}}}, []string{command}
+		c.Warnings, c.Unsupported = problem.List{{Headline: command, Excerpt: command}}, []string{command}
 		c.Complete(t.Context(), Site{})
 		c.RedactPasswords()
 		said := c.Warnings.Error() + c.Unsupported[0]

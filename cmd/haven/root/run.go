@@ -76,8 +76,7 @@ func reportError(env *cli.Env, err error, asPlugin bool) int {
 	if err == nil {
 		return int(api.CodeOK)
 	}
-	var code cli.ExitCode
-	if errors.As(err, &code) {
+	if code, ok := errors.AsType[cli.ExitCode](err); ok {
 		return int(code)
 	}
 

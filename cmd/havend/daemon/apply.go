@@ -77,7 +77,7 @@ func (cf *configurator) Apply(ctx context.Context, by string, a control.ApplyReq
 }
 
 func refusal(code api.Code, format string, args ...any) control.Applied {
-	return control.Applied{RequestResult: api.RequestResult{Code: code, Text: fmt.Sprintf(format, args...)}}
+	return control.Applied{Code: code, Text: fmt.Sprintf(format, args...)}
 }
 
 // Reload offers this node's own file to the cluster. The base of the change is the configuration that the file

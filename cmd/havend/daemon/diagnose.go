@@ -123,8 +123,8 @@ func sanitizeDiagnosis(witness string, e control.Diagnosis) control.Diagnosis {
 	}
 	for _, f := range e.Findings {
 		out.Findings = append(out.Findings, problem.Problem{
-			Code:     problem.Code(plain(string(f.Code))),
-			Subject:  problem.Subject{Node: witness, Part: plain(f.Part)},
+			Code: problem.Code(plain(string(f.Code))),
+			Node: witness, Part: plain(f.Part),
 			Level:    f.Level,
 			Headline: plain(f.Headline),
 			Cause:    plain(f.Cause),

@@ -199,8 +199,7 @@ func (l *logWriter) report(err error) {
 
 // shortError shortens a write error.
 func shortError(dir string, err error) string {
-	var errno syscall.Errno
-	if errors.As(err, &errno) {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		return fmt.Sprintf("%s: %v", dir, errno)
 	}
 	return err.Error()

@@ -94,7 +94,7 @@ func missingAddresses(s *startup.Settings, c *config.Cluster, node string) []pro
 	}
 	return []problem.Problem{{
 		Code:     api.ProblemAddressMissing,
-		Subject:  problem.Subject{Part: missing},
+		Part:     missing,
 		Level:    problem.Warn,
 		Headline: fmt.Sprintf("node %s does not have its address %s", node, missing),
 		Impact:   "that link will be down after the next start of its daemon",
@@ -125,7 +125,7 @@ func closedPort(node, key string, port *server.Port) []problem.Problem {
 	}
 	return []problem.Problem{{
 		Code:     cannotListen,
-		Subject:  problem.Subject{Part: key},
+		Part:     key,
 		Level:    problem.Warn,
 		Headline: fmt.Sprintf("node %s cannot open its %s port", node, key),
 		Cause:    reason,

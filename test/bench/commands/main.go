@@ -50,7 +50,7 @@ func run() error {
 		return err
 	}
 	var versions []version
-	for _, dir := range strings.Fields(*earlier + " " + *current) {
+	for dir := range strings.FieldsSeq(*earlier + " " + *current) {
 		programs, err := testcluster.Find(filepath.Join(dir, "havend"), filepath.Join(dir, "haven"))
 		if err != nil {
 			return err

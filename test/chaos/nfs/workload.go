@@ -55,7 +55,7 @@ func startWorkload(ctx context.Context, s *site) (*workload, error) {
 		passes: map[string]*progress{},
 	}
 	for i, host := range writers {
-		w.held = append(w.held, &lock{name: fmt.Sprint("lock-", i+1), lockState: lockState{previous: host}})
+		w.held = append(w.held, &lock{name: fmt.Sprint("lock-", i+1), previous: host})
 		w.writes[host] = &progress{name: "writes under a lock on " + host}
 		w.passes[host] = &progress{name: "fio on " + host}
 	}

@@ -21,35 +21,30 @@ type sabotage struct {
 const sabotageSeeds = 1000
 
 var sabotages = []sabotage{
-	{promise: 1, family: "hand", mutant: mutant{
+	{promise: 1, family: "hand",
 		rule: "a start does not wait for the other nodes", seed: 3, file: "internal/coordinator/gate.go",
 		old: "len(c.awaitedByStart(g)) == 0",
-		new: "true",
-	}},
-	{promise: 2, family: "machines", mutant: mutant{
+		new: "true"},
+	{promise: 2, family: "machines",
 		rule: "an outdated DRBD replica counts as up to date", seed: 1, file: "internal/state/newest_copy.go",
 		old: "return n.Exists() && (!n.Holder.Is(node) || n.Disputed)",
 		new: "return false",
 		also: []edit{
 			{"internal/state/newest_copy.go", "st.Newest.Exists() && !st.Newest.Holder.Is(req.Node)", "false"},
 			{"../agents/drbd/stale.go", "return s.Configured && !s.Primary() && isSettled &&", "return false && isSettled &&"}, // DRBD's own mark
-		},
-	}},
-	{promise: 3, family: "standby", mutant: mutant{
+		}},
+	{promise: 3, family: "standby",
 		rule: "the owner of a pair stops its groups when it loses its standby", seed: 15, file: "internal/local/lease.go",
 		old: "if ln.survivesLeaseExpiry(lg) {\n\t\t\tlg.dropPermit()",
-		new: "if false {\n\t\t\tlg.dropPermit()",
-	}},
-	{promise: 4, family: "hand", mutant: mutant{
+		new: "if false {\n\t\t\tlg.dropPermit()"},
+	{promise: 4, family: "hand",
 		rule: "the status does not say how to confirm that a node is off", seed: 165, file: "../control/health/fencing.go",
 		old: "powered off: haven node confirm-fenced %[1]s",
-		new: "powered off, continue without %[1]s",
-	}},
-	{promise: 5, family: "standby", mutant: mutant{
+		new: "powered off, continue without %[1]s"},
+	{promise: 5, family: "standby",
 		rule: "the coordinator predicts a failover, but does not grant the group", seed: 1, file: "internal/coordinator/grant.go",
 		old: "if grant == nil {",
-		new: "if grant == nil || g.Owner != \"\" {",
-	}},
+		new: "if grant == nil || g.Owner != \"\" {"},
 }
 
 // runSabotages checks that each sabotage breaks its promise, and prints a line for each.

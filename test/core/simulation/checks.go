@@ -19,15 +19,13 @@ const checkDelay = 200 * time.Millisecond
 func (c *command) check() error {
 	w := c.w
 	s := config.ServiceCheck{
-		Name: c.next(),
-		HealthCheck: config.HealthCheck{
-			Type:     config.CheckTCP,
-			Port:     8404,
-			Interval: time.Second,
-			Timeout:  time.Second,
-			Fall:     1,
-			Rise:     1,
-		},
+		Name:     c.next(),
+		Type:     config.CheckTCP,
+		Port:     8404,
+		Interval: time.Second,
+		Timeout:  time.Second,
+		Fall:     1,
+		Rise:     1,
 	}
 	if _, there := w.file.ServiceCheck(s.Name); there || s.Name == "" {
 		return fmt.Errorf("a check needs a unique name")
@@ -60,7 +58,7 @@ func (c *command) check() error {
 
 // parseNeeds parses the value of needs=proxy,replica:5,primary:strict.
 func parseNeeds(value string) (all []config.Need, err error) {
-	for _, word := range strings.Split(value, ",") {
+	for word := range strings.SplitSeq(value, ",") {
 		name, weight, hasSuffix := strings.Cut(word, ":")
 		need := config.Need{Check: name, Strict: weight == "strict"}
 		if hasSuffix && !need.Strict {

@@ -223,9 +223,8 @@ func setResourceOption(r *config.Resource, key, value string) (err error) {
 		r.OwnStartTimeout = true
 		r.OwnStopTimeout = true
 	case "check":
-		r.Check = &config.ResourceCheck{HealthCheck: config.HealthCheck{
-			Type: config.CheckType(value), Port: 80, Interval: time.Second, Timeout: time.Second, Fall: 1, Rise: 1,
-		}}
+		r.Check = &config.ResourceCheck{
+			Type: config.CheckType(value), Port: 80, Interval: time.Second, Timeout: time.Second, Fall: 1, Rise: 1}
 	case "monitor":
 		r.MonitorInterval, err = time.ParseDuration(value)
 	default:
@@ -352,7 +351,7 @@ func (w *World) dropUnknownPrerequisites() {
 
 // parseApart parses the value of apart=db,mail:5.
 func parseApart(value string) (all []config.Apart, err error) {
-	for _, word := range strings.Split(value, ",") {
+	for word := range strings.SplitSeq(value, ",") {
 		name, weight, soft := strings.Cut(word, ":")
 		a := config.Apart{Group: name}
 		if soft {

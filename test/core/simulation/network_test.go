@@ -27,7 +27,7 @@ func TestCopiesAreWhatTheCodecMakes(t *testing.T) {
 		case 1:
 			m.Heartbeat = &protocol.Heartbeat{Term: 3, Sent: instant.Draw(t, "sent"), Announce: words.Draw(t, "announce")}
 		case 2:
-			a := &protocol.Answer{Term: 4, Heartbeat: instant.Draw(t, "beat"), Condition: protocol.Condition{Probed: rapid.Bool().Draw(t, "probed")}}
+			a := &protocol.Answer{Term: 4, Heartbeat: instant.Draw(t, "beat"), Probed: rapid.Bool().Draw(t, "probed")}
 			for _, name := range words.Draw(t, "ask") {
 				a.Ask = append(a.Ask, protocol.Permission{Start: name}, protocol.Permission{Fence: name})
 			}

@@ -84,7 +84,7 @@ func parse(transcript string) []line {
 		if text == "" {
 			block++
 		}
-		l := line{identity: identity{block: block, words: text}, text: text}
+		l := line{block: block, words: text, text: text}
 		if m := eventLine.FindStringSubmatch(text); m != nil {
 			l.kind, l.at, l.words = event, duration(m[1]+"s"), m[2]
 		} else if m := logLine.FindStringSubmatch(text); m != nil {

@@ -354,7 +354,7 @@ func (p *container) listen() {
 		if err != nil {
 			return
 		}
-		for _, line := range strings.Split(string(buffer[:n]), "\n") {
+		for line := range strings.SplitSeq(string(buffer[:n]), "\n") {
 			key, value, _ := strings.Cut(line, "=")
 			switch {
 			case key == "X_NSPAWN_LEADER_PID" && p.leader == 0:

@@ -99,7 +99,7 @@ func (p *Player) Play(ctx context.Context, s *Scenario, l Lab) error {
 		}
 
 		failure := problem.List{{
-			Place:    problem.Place{File: s.File, Line: step.Line, Excerpt: step.Text},
+			File: s.File, Line: step.Line, Excerpt: step.Text,
 			Headline: err.Error(),
 		}}
 		fmt.Fprintf(p.Out, "  FAILED\n%v\n", failure)

@@ -93,7 +93,7 @@ func fetchKernel(ctx context.Context, debian int, flavor, base, dir string) erro
 		return err
 	}
 	name := ""
-	for _, line := range strings.Split(out, "\n") {
+	for line := range strings.SplitSeq(out, "\n") {
 		if d, ok := strings.CutPrefix(strings.TrimSpace(line), "Depends: "); ok && strings.HasPrefix(d, "linux-image-") {
 			name = d
 		}

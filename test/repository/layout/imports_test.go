@@ -194,7 +194,7 @@ func TestUnwantedDependencies(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, name := range strings.Fields(string(linked)) {
+		for name := range strings.FieldsSeq(string(linked)) {
 			if slices.ContainsFunc(dirs, func(dir string) bool { return within(name, dir) }) {
 				t.Errorf("%s links %s", pattern, name)
 			}

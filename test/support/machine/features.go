@@ -86,7 +86,7 @@ func tryNamespaces() error {
 	if err := tryMount(); err != nil {
 		return err
 	}
-	if err := netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "v0"}, PeerName: "v1"}); err != nil {
+	if err := netlink.LinkAdd(&netlink.Veth{Name: "v0", PeerName: "v1"}); err != nil {
 		return fmt.Errorf("add a veth pair: %w", err)
 	}
 	return nil

@@ -47,7 +47,7 @@ func with(s ipvs.Service, f func(*ipvs.Service)) ipvs.Service {
 func TestFromTo(t *testing.T) {
 	web := service("10.0.0.100:80", "rr", "10.0.0.21:80", "10.0.0.22:80")
 	other := service("10.0.0.200:80", "wlc", "10.0.0.31:80")
-	mark := ipvs.Service{Virtual: config.Virtual{Mark: 7, IPv6: true}, Scheduler: "rr", Servers: []ipvs.Server{
+	mark := ipvs.Service{Mark: 7, IPv6: true, Scheduler: "rr", Servers: []ipvs.Server{
 		{Address: netip.MustParseAddrPort("[2001:db8::21]:0"), Forward: config.ForwardRoute, Weight: 1}}}
 	for _, c := range []struct {
 		name       string
@@ -115,7 +115,7 @@ func TestFromTo(t *testing.T) {
 		},
 		{
 			name: "a mark of the other family is another service", have: []ipvs.Service{mark},
-			want: []ipvs.Service{mark, {Virtual: config.Virtual{Mark: 7}, Scheduler: "rr"}}, mine: []config.Virtual{mark.Virtual},
+			want: []ipvs.Service{mark, {Mark: 7, Scheduler: "rr"}}, mine: []config.Virtual{mark.Virtual},
 			words: `fwmark 7 is missing`,
 			calls: `add service fwmark 7`,
 		},

@@ -18,7 +18,7 @@ func ExampleTable_Apply() {
 	table := ipvs.New(kernel)
 
 	web := ipvs.Service{
-		Virtual:   config.Virtual{Protocol: "tcp", Address: netip.MustParseAddrPort("192.0.2.100:80")},
+		Protocol: "tcp", Address: netip.MustParseAddrPort("192.0.2.100:80"),
 		Scheduler: "wrr",
 		Servers: []ipvs.Server{
 			{Address: netip.MustParseAddrPort("192.0.2.21:80"), Forward: config.ForwardRoute, Weight: 1},

@@ -131,7 +131,7 @@ func TestRealEverything(t *testing.T) {
 		if v6 {
 			a = "[2001:db8::21]:0"
 		}
-		add(ipvs.Service{Virtual: config.Virtual{Mark: 4_000_000_000, IPv6: v6}, Scheduler: "wlc", Servers: []ipvs.Server{
+		add(ipvs.Service{Mark: 4_000_000_000, IPv6: v6, Scheduler: "wlc", Servers: []ipvs.Server{
 			{Address: netip.MustParseAddrPort(a), Forward: config.ForwardRoute, Weight: 1}}})
 	}
 

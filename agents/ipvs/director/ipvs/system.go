@@ -98,8 +98,7 @@ func (k *System) do(ctx context.Context, what string, f func(*session) error) er
 	if err == nil {
 		_, err = callWithDeadline(ctx, k, func() (struct{}, error) { return struct{}{}, f(s) })
 	}
-	var missing *MissingError
-	if errors.As(err, &missing) {
+	if _, ok := errors.AsType[*MissingError](err); ok {
 		return err // the message needs no context
 	}
 	if err != nil {

@@ -64,9 +64,8 @@ func TestAgent(t *testing.T) {
 		in := clitest.OfficeConfig()
 		in.Groups[0].Resources = append(in.Groups[0].Resources, config.Resource{Name: "www", Agent: "exec",
 			Params: map[string]string{"command": "exec /usr/sbin/nginx -g 'daemon off;'"},
-			Check: &config.ResourceCheck{HealthCheck: config.HealthCheck{
-				Type: config.CheckHTTP, Interval: time.Second, Timeout: time.Second, Fall: 1, Rise: 1, Path: "/", Method: "GET",
-			}},
+			Check: &config.ResourceCheck{
+				Type: config.CheckHTTP, Interval: time.Second, Timeout: time.Second, Fall: 1, Rise: 1, Path: "/", Method: "GET"},
 			StartTimeout: 20 * time.Second, StopTimeout: 30 * time.Second, MonitorInterval: 10 * time.Second, MonitorTimeout: 5 * time.Second,
 			OnFailure: config.FailRestart, FailureLimit: 3, FailureTimeout: 10 * time.Minute})
 		return control.Configuration{Active: in}, nil

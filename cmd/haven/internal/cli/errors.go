@@ -36,8 +36,7 @@ func FileError(err error) error {
 
 // AsError converts err to a control.Error, by default with CodeError.
 func AsError(err error) *control.Error {
-	var e *control.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*control.Error](err); ok {
 		return e
 	}
 	return &control.Error{Code: api.CodeError, Text: err.Error()}

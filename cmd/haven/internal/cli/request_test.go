@@ -352,8 +352,7 @@ func TestGroupNames(t *testing.T) {
 	} {
 		g, resource, err := cli.FindGroup(s, c.word)
 		code := 0
-		var e *control.Error
-		if errors.As(err, &e) {
+		if e, ok := errors.AsType[*control.Error](err); ok {
 			code = int(e.Code)
 		}
 		if g.Name != c.group || resource != c.resource || code != c.code {
@@ -404,7 +403,7 @@ func TestMoveWarnsOfRisks(t *testing.T) {
 	} {
 		s := clitest.Office()
 		s.Nodes[1].Problems = []problem.Problem{{
-			Code: testRisk, Subject: problem.Subject{Group: "web", Node: "n2"}, Level: problem.Warn, Headline: "nginx failed in a rehearsal on n2",
+			Code: testRisk, Group: "web", Node: "n2", Level: problem.Warn, Headline: "nginx failed in a rehearsal on n2",
 		}}
 		x := clitest.NewFixture(t, s)
 		x.Daemon.RequestFunc = func(context.Context, api.Request) (api.RequestResult, error) {

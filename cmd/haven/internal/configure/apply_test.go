@@ -39,7 +39,7 @@ func applying(x *clitest.Fixture, changes []api.Transition, after ...func(s *api
 			out.Code, out.Text = api.CodeBadConfig, a.File+" has errors: nothing was changed"
 			out.Errors = problem.List{
 				{Code: config.Invalid, Level: problem.Crit,
-					Place:    problem.Place{File: a.File, Line: 2, Excerpt: `deadtme = "3s"`, Column: 1, Length: 7},
+					File: a.File, Line: 2, Excerpt: `deadtme = "3s"`, Column: 1, Length: 7,
 					Headline: `unknown key "deadtme"`, Fix: "deadtime"},
 			}
 			return out, nil
@@ -298,7 +298,7 @@ func TestGuardsOfApplyWithoutAFile(t *testing.T) {
 		reloads := 0
 		x.Daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
 			reloads++
-			return control.Reloaded{RequestResult: api.RequestResult{Text: "reloaded", Unchanged: c.unchanged}}, nil
+			return control.Reloaded{Text: "reloaded", Unchanged: c.unchanged}, nil
 		}
 		if text, code := x.Haven(t, strings.Fields("configure apply "+c.flags)...); code != c.code || reloads != c.reloads {
 			t.Errorf("%+v: exit code %d after %d reloads:\n%s", c, code, reloads, text)

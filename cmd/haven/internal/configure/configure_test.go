@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster/api"
 	"haven/cmd/haven/internal/clitest"
 	"haven/cmd/haven/internal/configure"
 	"haven/config/haventoml"
@@ -40,19 +39,19 @@ func TestConfigureShowAndDiff(t *testing.T) {
 func TestConfigureReload(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
 	x.Daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
-		return control.Reloaded{RequestResult: api.RequestResult{Text: "nothing has changed"}}, nil
+		return control.Reloaded{Text: "nothing has changed"}, nil
 	}
 	if text, code := x.Haven(t, "configure", "reload"); code != 0 || text != "nothing has changed\n" {
 		t.Errorf("%d %q", code, text)
 	}
 	x.Daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
-		return control.Reloaded{RequestResult: api.RequestResult{Code: 78, Text: "the configuration cannot be used"}}, nil
+		return control.Reloaded{Code: 78, Text: "the configuration cannot be used"}, nil
 	}
 	if text, code := x.Haven(t, "configure", "reload"); code != 78 || text != "haven: the configuration cannot be used\n" {
 		t.Errorf("a refused reload: %d %q", code, text)
 	}
 	x.Daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
-		return control.Reloaded{RequestResult: api.RequestResult{Text: "done"}, Warnings: problem.List{{Headline: "one link"}}}, nil
+		return control.Reloaded{Text: "done", Warnings: problem.List{{Headline: "one link"}}}, nil
 	}
 	if text, code := x.Haven(t, "configure", "reload"); code != 0 || text != "warning: one link\ndone\n" {
 		t.Errorf("a reload with a warning: %d %q", code, text)

@@ -155,10 +155,10 @@ func (ap *applier) editUntilAccepted(ctx context.Context, d draft) (control.Appl
 		if d.isUnedited() {
 			versions, _ := ap.client.ConfigVersions(ctx) // the message can use the digest instead
 			return control.Applied{
-				RequestResult: api.RequestResult{Unchanged: true},
-				Digest:        d.base,
-				Base:          d.base,
-				Version:       api.VersionOf(versions, d.base),
+				Unchanged: true,
+				Digest:    d.base,
+				Base:      d.base,
+				Version:   api.VersionOf(versions, d.base),
 			}, nil
 		}
 		result, err := ap.applyDraft(ctx, d)

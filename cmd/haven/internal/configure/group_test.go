@@ -195,7 +195,7 @@ func TestGroupAsksBeforeStoppingForALineWithAWarning(t *testing.T) {
 		c := newEditedCluster(t, threeVotes+"[groups]\nweb = 'n1 nginx'\n")
 		c.Daemon.ApplyFunc = func(ctx context.Context, user string, a control.ApplyRequest) (control.Applied, error) {
 			out, err := c.apply(ctx, user, a)
-			out.Warnings = problem.List{{Place: problem.Place{Excerpt: test.warnedLine}, Headline: "a typo"}}
+			out.Warnings = problem.List{{Excerpt: test.warnedLine, Headline: "a typo"}}
 			out.Changes = []api.Transition{{Group: "web", What: api.TransitionRestart, Stops: test.stops}}
 			return out, err
 		}

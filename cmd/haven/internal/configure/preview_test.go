@@ -23,8 +23,8 @@ func TestApplySaysHowLong(t *testing.T) {
 }
 
 func TestRiskEndsWithQuestion(t *testing.T) {
-	a := control.Applied{MissingDependencies: problem.List{agents.Lack("web", "n1", "did you mean nginx?")}}
-	a.Changes = []api.Transition{{Group: "web", What: "restart", From: "n2"}}
+	a := control.Applied{MissingDependencies: problem.List{agents.Lack("web", "n1", "did you mean nginx?")},
+		Changes: []api.Transition{{Group: "web", What: "restart", From: "n2"}}}
 	if got := risks("haven.toml", a); len(got) != 1 || !strings.HasSuffix(got[0], "nginx?") {
 		t.Errorf("got %q", got)
 	}

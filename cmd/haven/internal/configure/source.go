@@ -88,7 +88,7 @@ func (s *Source) Load() (*haventoml.Loaded, problem.List, error) {
 		return nil, warnings, cli.FileError(err)
 	}
 	if s.Node != "" && r.Node == "" {
-		return nil, warnings, problem.List{{Place: problem.Place{File: s.path()}, Headline: "there is no node " + s.Node,
+		return nil, warnings, problem.List{{File: s.path(), Headline: "there is no node " + s.Node,
 			Fix: "give --node the name of a node in this configuration", Code: config.Invalid, Level: problem.Crit}}
 	}
 	return r.Loaded, warnings, nil

@@ -41,9 +41,9 @@ func (x *versioned) active() api.ConfigVersion { return x.Daemon.Versions[len(x.
 func (x *versioned) store(by string, a control.ApplyRequest) control.Applied {
 	loaded, err := haventoml.Parse(a.File, []byte(a.Text))
 	if err != nil {
-		return control.Applied{RequestResult: api.RequestResult{Code: api.CodeBadConfig, Text: a.File + " has errors: nothing was changed"}}
+		return control.Applied{Code: api.CodeBadConfig, Text: a.File + " has errors: nothing was changed"}
 	}
-	out := control.Applied{RequestResult: api.RequestResult{Changes: x.changes}, Changed: true, DryRun: a.DryRun, Base: a.Base, Digest: loaded.Digest}
+	out := control.Applied{Changes: x.changes, Changed: true, DryRun: a.DryRun, Base: a.Base, Digest: loaded.Digest}
 	v := api.ConfigVersion{Number: len(x.Daemon.Versions) + 1, Digest: loaded.Digest, Text: a.Text, By: by, Node: "n1", Timestamp: controltest.Now.UnixMilli()}
 	if v.Number > 1 {
 		old, _ := haventoml.Parse("", []byte(x.active().Text))

@@ -46,7 +46,7 @@ func officeWith(t *testing.T, s api.Status, text string, changes ...api.Transiti
 		if !r.DryRun {
 			t.Errorf("a file was applied:\n%s", r.Text)
 		}
-		return control.Applied{RequestResult: api.RequestResult{Changes: changes}, Changed: true}, nil
+		return control.Applied{Changes: changes, Changed: true}, nil
 	}
 	return x
 }

@@ -22,7 +22,7 @@ func moveAll(s *api.Status, state string) {
 
 func TestReboot(t *testing.T) {
 	risk := problem.Problem{
-		Code: api.ProblemStartFailed, Subject: problem.Subject{Group: "db", Node: "n2"}, Level: problem.Warn,
+		Code: api.ProblemStartFailed, Group: "db", Node: "n2", Level: problem.Warn,
 		Headline: "the last start on n2 failed",
 	}
 	atRisk := func(s *api.Status) {

@@ -68,7 +68,7 @@ func constraintsOf(s api.Status, g api.GroupStatus) (all []Constraint) {
 		}
 	}
 	var preferred, resources, checks []string
-	for _, word := range strings.Fields(strings.ReplaceAll(string(g.Line), ",", " ")) {
+	for word := range strings.FieldsSeq(strings.ReplaceAll(string(g.Line), ",", " ")) {
 		if cli.CheckNode(s, word) != nil {
 			break
 		}

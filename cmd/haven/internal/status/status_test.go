@@ -41,10 +41,10 @@ var situations = []struct {
 		web.Takeover = "n1"
 		web.Risks = []problem.Problem{
 			{
-				Code: "start-failed", Subject: problem.Subject{Group: "web", Node: "n1"}, Level: problem.Warn,
+				Code: "start-failed", Group: "web", Node: "n1", Level: problem.Warn,
 				Headline: "n1 differs from n2: its start hook will fail", Fix: "on n1: install that executable",
 			},
-			{Code: api.ProblemDiskSlow, Subject: problem.Subject{Node: "w1"}, Level: problem.Warn, Headline: "the disk of w1 is too slow for that"},
+			{Code: api.ProblemDiskSlow, Node: "w1", Level: problem.Warn, Headline: "the disk of w1 is too slow for that"},
 		}
 		clitest.Group(s, "db").Stranded = "without n1, db would be DOWN: banned from n2 by an operator"
 		clitest.Group(s, "db").Bans = []api.Ban{{Node: "n2"}}
@@ -207,7 +207,7 @@ var situations = []struct {
 	{"disk-full", func(s *api.Status) {
 		s.Nodes[0].DiskFault = "/var/lib/haven: no space left on device"
 		s.Nodes[1].Problems = []problem.Problem{{
-			Code: api.ProblemDiskLow, Subject: problem.Subject{Node: "n2"}, Level: problem.Warn,
+			Code: api.ProblemDiskLow, Node: "n2", Level: problem.Warn,
 			Headline: "node n2 is low on disk space for the cluster state",
 			Cause:    "3 % of the file system of /var/lib/haven is free",
 		}}
@@ -274,7 +274,7 @@ var situations = []struct {
 	}, nil, 2},
 	{"file-differs", func(s *api.Status) {
 		s.Nodes[0].Problems = []problem.Problem{{
-			Code: api.ProblemFileDiffers, Subject: problem.Subject{Node: "n1"}, Level: problem.Warn,
+			Code: api.ProblemFileDiffers, Node: "n1", Level: problem.Warn,
 			Headline: "the file on n1 differs from the active configuration", Cause: "the file has edits that have not been applied",
 		}}
 	}, nil, 1},

@@ -239,7 +239,7 @@ func (k *Keeper) ownerOf(group string) string {
 // askOwner has the owner rehearse as a control. No two nodes can wait for each other: the sandbox is free meanwhile,
 // an owner asks nobody, and the wait ends when the group moves.
 func (k *Keeper) askOwner(ctx context.Context, d *definition, owner string) (control.Rehearsal, error) {
-	r := request{RehearsalRequest: control.RehearsalRequest{Group: d.group.Name, Node: owner, ID: rand.Text()}, Line: d.line}
+	r := request{Group: d.group.Name, Node: owner, ID: rand.Text(), Line: d.line}
 	for {
 		outcome := k.ask(ctx, r)
 		switch {

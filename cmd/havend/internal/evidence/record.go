@@ -191,8 +191,8 @@ func namesOf(omitted []api.Omission) string {
 func problemOf(t trial, differsFrom string) problem.Problem {
 	r := t.Outcome
 	p := problem.Problem{
-		Code:     rehearsalFailed,
-		Subject:  problem.Subject{Group: r.Group, Resource: r.Failure.Resource, Node: r.Node, Part: t.Fault},
+		Code:  rehearsalFailed,
+		Group: r.Group, Resource: r.Failure.Resource, Node: r.Node, Part: t.Fault,
 		Level:    problem.Warn,
 		Headline: r.Failure.Resource + " failed in a rehearsal on " + r.Node,
 		Cause:    r.Failure.Cause,

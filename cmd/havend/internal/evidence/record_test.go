@@ -69,7 +69,7 @@ func TestKeyOfAFailureFollowsItsFault(t *testing.T) {
 		outcome := parseOutcome(step.failures)
 		outcome.Verdict = control.RehearsalFailed
 		outcome.Failure.Output = api.Output("cannot write /tmp/" + step.stamp)
-		r.add(trial{mark: mark{Stamp: step.stamp}, Outcome: outcome, Fault: faultOf(outcome, step.settings)})
+		r.add(trial{Stamp: step.stamp, Outcome: outcome, Fault: faultOf(outcome, step.settings)})
 		key := problemOf(r.Trial, "").Key()
 		if isNew := key != previous; isNew != step.isNew {
 			t.Errorf("%+v: the key is %v after %v", step, key, previous)

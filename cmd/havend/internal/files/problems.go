@@ -99,8 +99,8 @@ func (r reporter) difference(part string, differences []servicefiles.Difference)
 		lines = append(lines, process.Printable(differences[i].Step(r.node, r.reference)))
 	}
 	return problem.Problem{
-		Code:     api.ProblemFilesDiffer,
-		Subject:  problem.Subject{Group: r.group, Node: r.node, Part: part},
+		Code:  api.ProblemFilesDiffer,
+		Group: r.group, Node: r.node, Part: part,
 		Level:    problem.Warn,
 		Headline: fmt.Sprintf("the files of %s differ between %s and %s", r.group, r.reference, r.node),
 		Output:   problem.Output(strings.Join(lines, "; ")), // an output is shown as one line
@@ -159,8 +159,8 @@ func (r reporter) failure(f *failure) problem.Problem {
 		fix = `list fewer paths in the group's files setting, or exclude some with "!PATH"`
 	}
 	return problem.Problem{
-		Code:     notCompared,
-		Subject:  problem.Subject{Group: r.group, Node: r.node},
+		Code:  notCompared,
+		Group: r.group, Node: r.node,
 		Level:    problem.Warn,
 		Headline: "the files of " + r.group + " cannot be compared",
 		Cause:    "on " + f.Node + ", " + f.Cause,
@@ -172,8 +172,8 @@ func (r reporter) failure(f *failure) problem.Problem {
 // absence returns the problem of a listed path that neither node has.
 func (r reporter) absence(name string) problem.Problem {
 	return problem.Problem{
-		Code:     notCompared,
-		Subject:  problem.Subject{Group: r.group, Node: r.node, Part: problem.PartOf(name)},
+		Code:  notCompared,
+		Group: r.group, Node: r.node, Part: problem.PartOf(name),
 		Level:    problem.Warn,
 		Headline: fmt.Sprintf("%s lists files that neither %s nor %s has", r.group, r.reference, r.node),
 		Output:   problem.Output(process.Printable(name)),

@@ -120,8 +120,8 @@ func (s *Supervisor) report() {
 	for _, service := range slices.Sorted(maps.Keys(s.replaced)) {
 		for _, g := range s.groupsWith(cluster, service) {
 			found = append(found, problem.Problem{
-				Code:     outdated,
-				Subject:  problem.Subject{Group: g.Name, Node: s.opts.Node, Part: service},
+				Code:  outdated,
+				Group: g.Name, Node: s.opts.Node, Part: service,
 				Level:    problem.Warn,
 				Headline: service + " on " + s.opts.Node + " still runs with files that have been replaced",
 				Impact:   "the clients of " + g.Name + " get the old configuration or certificate from " + s.opts.Node,

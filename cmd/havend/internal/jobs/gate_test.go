@@ -27,10 +27,9 @@ type fakeCluster struct {
 func (c *fakeCluster) Status(context.Context) (control.Report, error) {
 	group := api.GroupStatus{Name: "jobs", Owner: "n2", Resources: []api.ResourceStatus{{Agent: "systemd:a.timer"}}}
 	c.last.Group, c.last.Timer = "jobs", "a.timer"
-	return control.Report{Status: api.Status{
+	return control.Report{
 		Node: "n2", ClusterVersion: c.version, Quorum: !time.Now().Before(c.quorumAt),
-		Groups: []api.GroupStatus{group}, Jobs: []api.JobRun{c.last},
-	}}, nil
+		Groups: []api.GroupStatus{group}, Jobs: []api.JobRun{c.last}}, nil
 }
 
 func (c *fakeCluster) Request(_ context.Context, req api.Request) (api.RequestResult, error) {

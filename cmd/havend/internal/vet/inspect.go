@@ -90,7 +90,7 @@ func (found *inspected) add(node string, request Inspection, f Findings) {
 	if f.NoAddress != "" {
 		found.objections = append(found.objections, problem.Problem{
 			Code:     isolates,
-			Subject:  problem.Subject{Node: node},
+			Node:     node,
 			Level:    problem.Crit,
 			Headline: fmt.Sprintf("%s does not have the address %s, and would be isolated at its next start", node, f.NoAddress),
 			Fix:      "correct [nodes], or give the node its new address first",

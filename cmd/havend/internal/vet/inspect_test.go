@@ -39,9 +39,9 @@ func TestAnswerOfNode(t *testing.T) {
 	}
 	found.add("n1", request, Findings{NoAddress: "10.0.0.9", Problems: problem.List{
 		agents.Lack("web", "n1", "nginx: not installed"),
-		{Code: agents.Unstartable, Subject: problem.Subject{Group: "ftp"}, Level: problem.Warn, Headline: "no subnet"},
-		{Code: agents.Invalid, Subject: problem.Subject{Group: "db"}, Level: problem.Crit, Headline: "refused"},
-		{Code: agents.Invalid, Subject: problem.Subject{Group: "other"}, Level: problem.Crit, Headline: "not asked"},
+		{Code: agents.Unstartable, Group: "ftp", Level: problem.Warn, Headline: "no subnet"},
+		{Code: agents.Invalid, Group: "db", Level: problem.Crit, Headline: "refused"},
+		{Code: agents.Invalid, Group: "other", Level: problem.Crit, Headline: "not asked"},
 	}})
 	if got := found.missingDependencies(); !slices.Equal(got, problem.List{agents.Lack("web", "n1", "nginx: not installed")}) {
 		t.Errorf("missing: %v", got)

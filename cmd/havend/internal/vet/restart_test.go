@@ -31,7 +31,7 @@ func TestARestartIsAnnouncedUnlessTheResourceIsAdopted(t *testing.T) {
 	} {
 		var v Verdict
 		v.addRestart(newChange(new(api.Status), c.old, c.next), problem.Problem{
-			Subject: problem.Subject{Group: "db", Resource: "server", Node: c.node}, Headline: "the server", Impact: "empties carts",
+			Group: "db", Resource: "server", Node: c.node, Headline: "the server", Impact: "empties carts",
 		}, name == "in standby")
 		if strings.Join(v.Withdrawn, "") != c.withdrawn || len(v.Warnings) != c.warnings {
 			t.Errorf("%s: %+v", name, v)

@@ -188,8 +188,8 @@ func (v *Vetter) tryCheck(ctx context.Context, c trialCheck) problem.List {
 		return nil
 	}
 	return problem.List{{
-		Code:     checkFails,
-		Subject:  problem.Subject{Group: c.Group, Node: v.Node, Part: c.Name},
+		Code:  checkFails,
+		Group: c.Group, Node: v.Node, Part: c.Name,
 		Level:    problem.Crit,
 		Headline: fmt.Sprintf("%s would fail on %s, where group %s is running", c.Name, v.Node, c.Group),
 		Cause:    failure.Error(),

@@ -293,8 +293,8 @@ func whyLeftWaiting(s api.IndexedStatus, p protection, g config.Group, found ins
 			continue
 		}
 		objections = append(objections, problem.Problem{
-			Code:     leavesWaiting,
-			Subject:  problem.Subject{Group: g.Name, Part: name},
+			Code:  leavesWaiting,
+			Group: g.Name, Part: name,
 			Level:    problem.Crit,
 			Headline: "group " + g.Name + " would stop, because it would depend on " + name + ", which is not running",
 			Fix:      "start " + name + " first",
@@ -318,8 +318,8 @@ func whyTimeoutsTooShort(old indexedConfig, was, g config.Group) (objections pro
 		check := func(action string, old, next time.Duration) {
 			if next != old && next > 0 && next < minTimeout {
 				objections = append(objections, problem.Problem{
-					Code:     timeoutTooShort,
-					Subject:  problem.Subject{Group: g.Name, Resource: r.Name, Part: action},
+					Code:  timeoutTooShort,
+					Group: g.Name, Resource: r.Name, Part: action,
 					Level:    problem.Crit,
 					Headline: fmt.Sprintf("the %s timeout of %s is so short that group %s would fail", action, r.Name, g.Name),
 					Fix:      fmt.Sprintf("set it to at least %v, not %v", minTimeout, next),
@@ -417,7 +417,7 @@ func whyUnrunnable(s api.IndexedStatus, g config.Group, missing map[string]strin
 	}
 	return problem.List{{
 		Code:     unrunnable,
-		Subject:  problem.Subject{Group: g.Name},
+		Group:    g.Name,
 		Level:    problem.Crit,
 		Headline: "no node can run group " + g.Name + " as configured",
 		Cause:    strings.Join(causes, "\n"),

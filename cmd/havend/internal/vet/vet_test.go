@@ -136,11 +136,11 @@ func TestNodesThatLackTheSameThingShareOneCause(t *testing.T) {
 
 func TestTrialOfRegroupedResources(t *testing.T) {
 	vip := config.Resource{Name: "10.0.0.5", Agent: "IPaddr2", Args: []string{"10.0.0.5"}, Address: true}
-	nginx := config.Resource{Name: "nginx", Agent: "nginx", Check: &config.ResourceCheck{HealthCheck: config.HealthCheck{Type: config.CheckHTTP}}}
+	nginx := config.Resource{Name: "nginx", Agent: "nginx", Check: &config.ResourceCheck{Type: config.CheckHTTP}}
 	php := config.Resource{Name: "php", Agent: "php", Check: nginx.Check}
 	newCheck := php
 	newCheck.Name = "php-2"
-	newCheck.Check = &config.ResourceCheck{HealthCheck: config.HealthCheck{Type: config.CheckTCP}}
+	newCheck.Check = &config.ResourceCheck{Type: config.CheckTCP}
 	group := func(name string, resources ...config.Resource) config.Group {
 		return config.Group{Name: name, Nodes: []string{"n1", "n2"}, Resources: resources}
 	}

@@ -32,7 +32,7 @@ func Load(sources []Source) (*changeover.Conversion, error) {
 	for _, s := range sources {
 		if slices.ContainsFunc(nodes, func(n *node) bool { return n.name == s.Node }) {
 			return nil, problem.List{
-				{Place: problem.Place{File: s.Path}, Headline: fmt.Sprintf("there are two files for the node %s", s.Node),
+				{File: s.Path, Headline: fmt.Sprintf("there are two files for the node %s", s.Node),
 					Fix: "use NODE=FILE for each, as in n1=keepalived.conf"},
 			}
 		}

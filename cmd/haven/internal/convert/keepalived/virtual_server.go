@@ -88,7 +88,7 @@ func (r *reader) readDirectors(top *statement) []director {
 }
 
 func (r *reader) readDirector(s *statement, named map[string][]*statement) (director, bool) {
-	d := director{place: s.place, Director: config.Director{Quorum: 1, Scheduler: "wlc"}}
+	d := director{place: s.place, Quorum: 1, Scheduler: "wlc"}
 	lines := [][]string{s.words[1:]}
 	if s.word(1) == "group" {
 		d.Name = s.word(2)

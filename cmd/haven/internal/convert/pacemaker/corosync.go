@@ -13,7 +13,7 @@ import (
 // readCorosync reads corosync.conf. A section becomes an element, and each "name: value" an nvpair in it. odd gets
 // the lines that are no pairs.
 func readCorosync(file File, odd *config.OddLines) (*element, error) {
-	root := &element{Place: problem.Place{File: file.Name}, kind: "corosync.conf", consumed: true}
+	root := &element{File: file.Name, kind: "corosync.conf", consumed: true}
 	newError := func(at problem.Place, what string) error {
 		errs := problem.List{{Place: at, Headline: what, Fix: "pass a node's /etc/corosync/corosync.conf after the CIB"}}
 		odd.Annotate(errs)

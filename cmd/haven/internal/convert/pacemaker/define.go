@@ -119,7 +119,7 @@ func newDraft(text string, registry *agents.Registry, owners map[string]string) 
 	if err != nil {
 		return nil, err
 	}
-	d := &draft{Definition: Definition{Text: text}, cluster: loaded.Cluster, failback: loaded.AutoFailback, agents: registry}
+	d := &draft{Text: text, cluster: loaded.Cluster, failback: loaded.AutoFailback, agents: registry}
 	for _, g := range loaded.Cluster.Groups {
 		d.lines = append(d.lines, readLine(g, owners[g.Name]))
 	}

@@ -138,9 +138,8 @@ func (d *draft) find(name string) ([]*member, error) {
 // addLine adds a group without resources.
 func (d *draft) addLine(name string) *line {
 	name = config.UniqueName(name, func(candidate string) bool { return d.line(candidate) != nil })
-	l := &line{Group: config.Group{
-		Name: name, Nodes: d.converter().resourceNodes(), Preferred: 1, AutoFailback: d.failback, Requires: config.RequiresNothing,
-	}}
+	l := &line{
+		Name: name, Nodes: d.converter().resourceNodes(), Preferred: 1, AutoFailback: d.failback, Requires: config.RequiresNothing}
 	d.lines = append(d.lines, l)
 	return l
 }

@@ -167,7 +167,7 @@ func (c *converter) replacePlugin(d *device) error {
 	default:
 		return errors.New("it is not an agent of the fence-agents package")
 	}
-	for _, entry := range strings.Fields(strings.ReplaceAll(old["hostname"]+" "+old["hostlist"], ",", " ")) {
+	for entry := range strings.FieldsSeq(strings.ReplaceAll(old["hostname"]+" "+old["hostlist"], ",", " ")) {
 		host, port, _ := strings.Cut(entry, ":")
 		host = strings.ToLower(host)
 		d.Ports[host] = cmp.Or(port, d.Ports[host])

@@ -119,7 +119,7 @@ func (e *element) walkUnread(report func(e *element, attr string)) {
 // readCIB returns the <configuration> of a CIB. The rest of the CIB is Pacemaker's state.
 func readCIB(file File) (*element, error) {
 	newError := func(line int, what string) error {
-		return problem.List{{Place: problem.Place{File: file.Name, Line: line}, Headline: what,
+		return problem.List{{File: file.Name, Line: line, Headline: what,
 			Fix: "run cibadmin --query > cib.xml on a cluster node; if Pacemaker is stopped, use /var/lib/pacemaker/cib/cib.xml"}}
 	}
 	start := usertext.Decode(file.Text[:min(len(file.Text), 4096)])
