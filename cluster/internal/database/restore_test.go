@@ -74,6 +74,19 @@ func TestRestoreOfAStoppedGroup(t *testing.T) {
 	}.check(t, func(f *fixture) outcome { return outcome{f.trustsReplicas(f.group), f.AwaitedAnswer(f.group)} })
 }
 
+func TestRollbackOfAStoppedPrimaryIsRecorded(t *testing.T) {
+	rolledBack := func(f *fixture) { f.reports["a"].RolledBack = true }
+	crashed := func(f *fixture) { f.reports["a"].StoppedOnRequest = false }
+	stopped := func(f *fixture) { f.reports["a"].StoppedOnRequest = true }
+	examples[bool]{
+		{"the primary was restored while the group was stopped", given{rolledBack}, true},
+		{"the primary is only still starting", nil, false},
+		{"the primary was not stopped on request", given{rolledBack, crashed, mayBeRestored}, false},
+		{"a wiped primary is no restore", given{rolledBack, empty("a"), identity("a", "y")}, false},
+		{"no replica is in sync any more", given{rolledBack, alone}, false},
+	}.check(t, func(f *fixture) bool { return f.recordRollback(f.group, state.StorageID{}) != nil }, electing, stopped, noPosition("a"))
+}
+
 func TestReplicaStaysUnverified(t *testing.T) {
 	unverified := func(f *fixture) { f.record.Unverified = []string{"b"} }
 	examples[bool]{

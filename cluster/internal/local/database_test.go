@@ -228,6 +228,26 @@ func TestWhenAPrimaryHasEndedInMaintenance(t *testing.T) {
 	})
 }
 
+func TestWhenAPrimaryWasStoppedOnRequest(t *testing.T) {
+	checkRules(t, postgres, []rule[bool]{
+		{"the group is started, but the server has not run yet", asIs, true},
+		{"the server has run since, and has crashed", func(f *fixture) {
+			f.setResources(resourceRunning)
+			f.updateDatabase(f.group)
+			f.stopGroup()
+		}, false},
+	}, func(f *fixture, change func()) bool {
+		f.promote(positionAt(100))
+		f.stopGroup()
+		f.logged.Target = state.TargetStopped
+		f.updateDatabase(f.group)
+		f.logged.Target = state.TargetStarted
+		change()
+		f.updateDatabase(f.group)
+		return f.reportDatabase(f.group).StoppedOnRequest
+	})
+}
+
 // The coordinator may withdraw the promotion of a server that cannot have accepted a write.
 func TestWhenAServerIsReportedAsUnpromoted(t *testing.T) {
 	start := func(f *fixture) { f.run(f.group, api.Start, []int{0}) }

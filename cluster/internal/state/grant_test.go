@@ -30,6 +30,15 @@ func TestGrantDespiteNewerCopy(t *testing.T) {
 	})
 }
 
+// A member with version 0.5.0 can become the coordinator again, or get a snapshot, and must then find its own state.
+func TestReleaseForABadPathIsRemembered(t *testing.T) {
+	releasedForBadPath := func(f *fixture) { f.commit(&ReleaseRecord{Group: "web", Prev: f.web.Index, BadPath: true}) }
+	verify(t, running(2, serviceAddress), func(f *fixture) string { return f.web.LeftBadPath }, []rule[string]{
+		{"the record of version 0.5.0 names the owner", releasedForBadPath, "n1"},
+		{"an ordinary release does not", released, ""},
+	})
+}
+
 func TestInheritedRoles(t *testing.T) {
 	withHook := groupEdited(func(g *config.Group) { g.Hooks.Start = []string{"notify"} })
 	given := steps(formed(2, serviceAddress), joined("n1"))
