@@ -16,6 +16,10 @@ var linked = []string{
 	"haven/agents", "haven/agents/executable", "haven/config", "haven/internal/tomltext", "haven/problem",
 	"haven/internal/blockdev", "haven/internal/diag", "haven/internal/filewatch", "haven/internal/phrase",
 	"haven/internal/process", "haven/internal/safefile",
+	// Package config decodes the files of users with these.
+	"haven/internal/usertext", "golang.org/x/text/encoding", "golang.org/x/text/encoding/internal",
+	"golang.org/x/text/encoding/internal/identifier", "golang.org/x/text/encoding/unicode",
+	"golang.org/x/text/internal/utf8internal", "golang.org/x/text/runes", "golang.org/x/text/transform",
 }
 
 // TestExampleBuildsOutside follows docs/reference/agents.md. Go itself keeps the module from internal packages.

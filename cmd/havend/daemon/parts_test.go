@@ -39,7 +39,7 @@ func TestOrderOfParts(t *testing.T) {
 		"deadline",
 		"configuration file",
 		"survey", "evidence",
-		"files",
+		"files", "instances",
 		"machine", "key file",
 		"connections",
 		"history", "memory",
