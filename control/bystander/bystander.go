@@ -76,7 +76,7 @@ func definitionsOf(c *config.Cluster) map[membership]bool {
 
 // Stop is a predicted stop of running resources that a command does not name.
 type Stop struct {
-	Resources []string // in the order in which they stop
+	Resources []string // in the order in which they stop; the job of a timer counts as one
 	Cause     string   // the prediction for their group, as a sentence
 }
 
@@ -92,10 +92,15 @@ func Find(before api.Status, changes []api.Transition, named Named) (stops []Sto
 		stop := Stop{Cause: x.Text}
 		for _, resource := range x.Stops {
 			g := holders.Of(x, resource)
-			isNamed := groups[g.Name] || resources[ID(g.Name, resource)] ||
-				slices.Contains(named.Nodes, g.Owner) || slices.Contains(named.Nodes, x.To)
-			if !isNamed && mayBeServing(before, g, resource) {
+			isGroupNamed := groups[g.Name] || slices.Contains(named.Nodes, g.Owner) || slices.Contains(named.Nodes, x.To)
+			if isGroupNamed || !mayBeServing(before, g, resource) {
+				continue
+			}
+			if !resources[ID(g.Name, resource)] {
 				stop.Resources = append(stop.Resources, resource)
+			}
+			if hasRunningJob(before, g, resource) { // systemctl stop would leave the job of a timer running
+				stop.Resources = append(stop.Resources, "the running job of "+resource)
 			}
 		}
 		if len(stop.Resources) > 0 {
@@ -157,6 +162,12 @@ func mayBeServing(s api.Status, g api.GroupStatus, resource string) bool {
 		return false
 	}
 	return true
+}
+
+func hasRunningJob(s api.Status, g api.GroupStatus, resource string) bool {
+	r, _ := findResource(g, resource)
+	run, _ := s.LastRun(g.Name, r.Timer())
+	return run.Running
 }
 
 func findResource(g api.GroupStatus, name string) (api.ResourceStatus, bool) {

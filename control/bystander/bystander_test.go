@@ -30,6 +30,10 @@ func TestFind(t *testing.T) {
 	deferred := move
 	deferred.Deferred = true
 	merge := api.Transition{Group: "site", What: api.TransitionChange, From: "n1", To: "n1", Stops: []string{"vip"}}
+	runJob := func(s *api.Status) {
+		s.Groups[0].Resources[1].Agent = "systemd:app.timer"
+		s.Jobs = []api.JobRun{{Group: "site", Timer: "app.timer", Running: true}}
+	}
 	for _, test := range []struct {
 		name    string
 		change  api.Transition
@@ -51,6 +55,10 @@ func TestFind(t *testing.T) {
 		{name: "a failed resource", change: move, want: "db", prepare: func(s *api.Status) { s.Groups[0].Resources[1].State = api.ResourceFailed }},
 		{name: "an unknown state", change: move, want: "app db", prepare: func(s *api.Status) { s.Groups[0].Resources[1].State = api.ResourceUnknown }},
 		{name: "a lost owner", change: move, prepare: func(s *api.Status) { s.Nodes[0].State = api.NodeOffline }},
+		{name: "a timer with a job", change: move, prepare: runJob, want: "app the running job of app db"},
+		{name: "that timer is named", change: move, prepare: runJob, named: bystander.Named{Resources: []string{"site/app", "site/db"}},
+			want: "the running job of app"},
+		{name: "its group is named", change: move, prepare: runJob, named: bystander.Named{Groups: []string{"site"}}},
 		{name: "a status that lags", change: move, want: "app db", prepare: func(s *api.Status) { s.Groups = nil }},
 	} {
 		before := cluster()

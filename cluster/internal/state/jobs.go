@@ -61,7 +61,18 @@ func (s *State) isRunning(job *Job, g *Group) bool {
 	node := s.Node(job.Run.Node)
 	sameBoot := node.Joined && node.Boot == job.Boot
 	mayHaveGroup := g.MayRunOn(job.Run.Node) || s.mayRunByHand(g, job.Run.Node)
-	return isOpen && sameBoot && mayHaveGroup && g.Started < job.Index
+	hasStopped := g.IsKnownWithheld(job.Run.Node, g.ResourceOfTimer(job.Run.Timer)) && !s.mayRunByHand(g, job.Run.Node)
+	return isOpen && sameBoot && mayHaveGroup && !hasStopped && g.Started < job.Index
+}
+
+// ResourceOfTimer returns the name of the resource that is the given systemd timer, or "".
+func (g *Group) ResourceOfTimer(timer string) string {
+	for i := range g.Spec.Resources {
+		if r := &g.Spec.Resources[i]; r.Timer() == timer {
+			return r.Name
+		}
+	}
+	return ""
 }
 
 // mayRunByHand reports whether an operator or another cluster manager may run the group on a node that is not its owner.
