@@ -32,7 +32,7 @@ func (r *runner) restartHung(ctx context.Context, v View) {
 		case c.Everywhere == "" || h.Up || h.Passed.IsZero():
 			delete(r.hung, c.Name)
 		case r.hung[c.Name] == hangHandled:
-		case !r.mayKeepRunning(c, v) || r.awaitsMove(c):
+		case !r.mayKeepRunning(c, v) || r.awaitsMove(c) || r.instanceOf(c).state == api.InstanceRestarting:
 			r.hung[c.Name] = hangNone
 		case r.hung[c.Name] == hangNone:
 			r.hung[c.Name] = hangSeen

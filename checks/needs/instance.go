@@ -2,6 +2,7 @@ package needs
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"haven/checks"
@@ -11,8 +12,8 @@ import (
 )
 
 // An instance is this node's unit of a service that runs on all nodes. It has failed if the unit ends without a plan or
-// does not start, or if its check fails although nobody has restarted it. All that happens until the check passes again
-// is one failure.
+// does not start, or if its check fails although nobody has restarted it or another service of its group. All that
+// happens until the check passes again is one failure.
 
 const (
 	// examineTimeout limits the question to systemd, which delays the report of a failing check.
@@ -114,6 +115,11 @@ func (r *runner) examine(ctx context.Context, c check, h checks.Health) {
 	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
 	defer cancel()
 	state, cause := r.o.Examine(ctx, c.Everywhere, time.Since(h.Passed))
+	if state == api.InstanceUnhealthy {
+		if other := r.restartingBeside(ctx, c, h); other != "" {
+			state, cause = api.InstanceRestarting, other+" is being restarted"
+		}
+	}
 	x := r.instanceOf(c)
 	if state == "" || state == api.InstanceRestarting && x.state == api.InstanceUnhealthy {
 		return // a restart for a failing check is no planned work
@@ -124,4 +130,19 @@ func (r *runner) examine(ctx context.Context, c check, h checks.Health) {
 		failure := h.Failure()
 		r.countFailure(c, h, api.FailureReport{OnlyCheck: true, Reason: "its check fails: " + failure.Cause, Output: failure.Output})
 	}
+}
+
+// restartingBeside returns another service of the check's groups that is being restarted on this node, or "". The check of
+// a web server often passes through to the application behind it.
+func (r *runner) restartingBeside(ctx context.Context, c check, h checks.Health) string {
+	for _, other := range r.checks {
+		sharesGroup := func(group string) bool { return slices.Contains(r.groupsWith(other), group) }
+		if other.Everywhere == "" || other.Name == c.Name || !slices.ContainsFunc(r.groupsWith(c), sharesGroup) {
+			continue
+		}
+		if state, _ := r.o.Examine(ctx, other.Everywhere, time.Since(h.Passed)); state == api.InstanceRestarting {
+			return other.Name
+		}
+	}
+	return ""
 }

@@ -48,6 +48,8 @@ type fixture struct {
 	examined api.InstanceState    // what systemd shows of a unit whose check fails
 	failed   func(diag.Message)   // of the unit that is kept running
 	last     protocol.Checked
+
+	warmingUp string // a unit that has just been restarted
 }
 
 func play(t *testing.T, test func(s *fixture)) {
@@ -140,9 +142,12 @@ func (s *fixture) active(_ context.Context, unit string) error {
 	return nil
 }
 
-func (s *fixture) examine(context.Context, string, time.Duration) (api.InstanceState, string) {
+func (s *fixture) examine(_ context.Context, unit string, _ time.Duration) (api.InstanceState, string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if unit == s.warmingUp {
+		return api.InstanceRestarting, ""
+	}
 	return s.examined, ""
 }
 
@@ -397,5 +402,29 @@ func TestFailuresOfAnInstance(t *testing.T) {
 		time.Sleep(failureReportTime)
 		after("the node is in maintenance", func() { s.attended = true }, "", 0)
 		after("it hangs there", fails(api.InstanceUnhealthy), api.InstanceUnhealthy, 0)
+	})
+}
+
+func TestRestartOfTheApplicationIsNoFailureOfTheWebServer(t *testing.T) {
+	play(t, func(s *fixture) {
+		after := func(what string, change func(), state api.InstanceState, failures int) {
+			t.Helper()
+			s.set(change)
+			time.Sleep(30 * time.Second)
+			s.set(func() {
+				if s.last.Instance != state || s.last.Failure.Number != int64(failures) || s.restarts != failures {
+					t.Errorf("%s: %+v after %d restarts", what, s.last, s.restarts)
+				}
+			})
+		}
+		c := clusterWithService()
+		app := unitCheck("app", "tomcat")
+		app.Everywhere = "tomcat"
+		c.Checks = append(c.Checks, app)
+		c.Groups[0].Needs = append(c.Groups[0].Needs, config.Need{Check: "app"})
+		c.Groups[0].Everywhere = []string{"app", "web"}
+		after("both run", func() { s.config, s.owner, s.examined = c, "n2", api.InstanceUnhealthy }, "", 0)
+		after("the application warms up", func() { s.states["nginx"], s.warmingUp = "502", "tomcat" }, api.InstanceRestarting, 0)
+		after("its time is over", func() { s.warmingUp = "" }, api.InstanceUnhealthy, 1)
 	})
 }
