@@ -198,7 +198,7 @@ func (c *fakeBus) Query(ctx context.Context, name string) (state, error) {
 		ConditionFailed: s.ConditionFailed, StartAttempted: s.StartAttempted,
 		Dependencies: s.Dependencies, StartedBy: s.StartedBy, Activates: s.Activates, ConsistsOf: s.ConsistsOf,
 		PropagatesStopTo: s.PropagatesStopTo, After: s.After, StopWhenUnneeded: s.StopWhenUnneeded, Changed: s.Changed,
-		Started: s.Started,
+		Started: s.Started, Ended: s.Ended,
 	}, err
 }
 

@@ -47,7 +47,7 @@ func (u *Units) Examine(ctx context.Context, name string, sincePassed time.Durat
 		return FoundUnhealthy, ""
 	case reason != "" && !u.history.isInUpgrade(a.unit):
 		return FoundDown, reason
-	case s.isDown() && s.Active == "failed" && !s.hasOutlivedLimit():
+	case s.isDown() && s.Active == "failed" && !s.hasOutlivedLimit() && !s.hasFailedInItsStop():
 		return FoundDown, a.describeFailure(ctx, nil, a.unit+" has failed", s, time.Time{}).Cause
 	case !s.isDown() && !s.changedWithin(stallTimeout):
 		return FoundDown, a.unit + " is still " + s.describe()

@@ -163,15 +163,14 @@ func (a *Agent) monitorRunning(ctx context.Context, t *session, c *agents.Call, 
 		}
 	}
 
-	a.completeJobLog(ctx, t, c)
-
 	// A unit that was started by hand or at boot has no drop-in yet.
 	units := managedUnits(s, members)
-	if slices.ContainsFunc(units, func(u state) bool { return !a.hasDropIn(u) }) {
+	if slices.ContainsFunc(units, func(u state) bool { return !a.hasDropIn(u) || a.lacksJobText(u) }) {
 		if err := a.adopt(ctx, t, units, c.Log.With("unit", a.unit)); err != nil {
 			c.Log.Warn("cannot set the shutdown order of a running unit; it may be stopped before havend", "unit", a.unit, "error", err)
 		}
 	}
+	a.completeJobLog(ctx, t, c)
 	return agents.Report{Outcome: agents.Running}
 }
 

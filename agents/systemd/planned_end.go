@@ -16,8 +16,9 @@ import (
 // alone, and is no failure.
 //
 // After a clean exit, systemd itself restarts the service. Haven could not tell that exit from "systemctl stop", because
-// systemd forgets all about a stopped unit. After RuntimeMaxSec, the unit has failed and keeps its properties, so the
-// monitor starts it.
+// systemd forgets all about a stopped unit. systemd also restarts a service that it has ended for its RuntimeMaxSec, if
+// the unit has Restart=always, so the worker goes on in maintenance and without havend. If the service ends in another way
+// than by SIGTERM or a clean exit, the unit has failed and keeps its properties, so the monitor starts it.
 
 // A service that exits within shortRun after maxShortRuns starts in a row has failed. The numbers are those of systemd's
 // default start limit, which never applies to a unit with a longer RestartSec.
@@ -26,15 +27,17 @@ const (
 	maxShortRuns = 5
 )
 
-// cleanExitText returns the lines of the drop-in that make systemd restart a service after a clean exit, if the service's
+// cleanExitText returns the lines of the drop-in that make systemd restart a service after a planned end, if the service's
 // own files ask for that. The files have to be read, because Haven's Restart=no hides the property.
 func (u *Units) cleanExitText(s state) string {
-	restart, statuses := "", []string{"0"}
+	restart, statuses, hasLimit := "", []string{"0"}, false
 	for _, option := range u.ownOptions(s) {
 		switch {
 		case option.Section != "Service":
 		case option.Name == "Restart":
 			restart = option.Value
+		case option.Name == "RuntimeMaxSec":
+			hasLimit = !slices.Contains([]string{"", "0", "infinity"}, option.Value)
 		case option.Name == "SuccessExitStatus" && option.Value == "":
 			statuses = statuses[:1]
 		case option.Name == "SuccessExitStatus":
@@ -43,6 +46,9 @@ func (u *Units) cleanExitText(s state) string {
 	}
 	if restart != "always" && restart != "on-success" {
 		return ""
+	}
+	if hasLimit && restart == "always" {
+		statuses = append(statuses, "SIGTERM")
 	}
 	return "RestartForceExitStatus=" + strings.Join(statuses, " ") + "\n"
 }

@@ -26,6 +26,8 @@ func TestOnlyAUnitThatAsksForItIsRestartedAfterACleanExit(t *testing.T) {
 	for _, c := range []struct{ unit, dropIn, want string }{
 		{"Restart=always", "", "RestartForceExitStatus=0\n"},
 		{"Restart=on-success\nSuccessExitStatus=75", "", "RestartForceExitStatus=0 75\n"},
+		{"Restart=always\nRuntimeMaxSec=300", "", "RestartForceExitStatus=0 SIGTERM\n"},
+		{"Restart=always\nRuntimeMaxSec=300", "RuntimeMaxSec=infinity", "RestartForceExitStatus=0\n"},
 		{"Restart=on-failure", "", ""},
 		{"Restart=always", "Restart=no", ""},
 		{"SuccessExitStatus=75", "Restart = always\nSuccessExitStatus=", "RestartForceExitStatus=0\n"},
@@ -135,6 +137,9 @@ func TestMonitorWaitsForAPackageManager(t *testing.T) {
 		expect("the next upgrade", "inactive", agents.Soft, "")
 		installing.Store(false)
 		expect("the package has not started it", "inactive", agents.Running, "start "+web)
+		installing.Store(true)
+		w.set(u, func(u *unit) { u.Result, u.Started, u.StopBegan, u.MainEnded = "exit-code", 1, 2, 3 })
+		expect("it has exited with 143 in its package's stop", "failed", agents.Soft, "")
 	})
 }
 

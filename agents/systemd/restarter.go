@@ -145,7 +145,8 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 
 // noteEnd reports a crash at once, because the unit's own Restart= may soon cover it up.
 func (rs *restarter) noteEnd(ctx context.Context, s state) {
-	isBetweenRuns := s.Active == "failed" || s.awaitsAutoRestart() && s.Result != "success"
+	hasCrashed := s.Active == "failed" && !s.hasFailedInItsStop()
+	isBetweenRuns := hasCrashed || s.awaitsAutoRestart() && s.Result != "success"
 	switch {
 	case rs.units.history.countShortRuns(s) >= maxShortRuns:
 		rs.failed(rs.describeFailure(ctx, rs.runner, rs.unit+" keeps exiting right after its start", s, time.Time{}))
@@ -195,7 +196,7 @@ func (rs *restarter) act(ctx context.Context, t *session, s state) time.Duration
 
 // awaitsUpgrade reports whether a package manager has stopped the unit, and still has time to start it.
 func (rs *restarter) awaitsUpgrade(s state) bool {
-	return rs.hasRun && s.Active == "inactive" && rs.units.awaitsPackageManager(rs.unit, stallTimeout)
+	return rs.hasRun && s.isStoppedWithoutCrash() && rs.units.awaitsPackageManager(rs.unit, stallTimeout)
 }
 
 // start starts the stopped unit. Only the unit's own timeout applies.

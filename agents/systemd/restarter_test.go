@@ -200,13 +200,19 @@ func TestKeepCountsOnlyUnplannedEnds(t *testing.T) {
 		"a restart by hand":        {end: state{Active: "deactivating", Job: 7}},
 		"a clean exit":             {end: state{Active: "activating", Sub: "auto-restart", Result: "success"}},
 		"the end of RuntimeMaxSec": {end: state{Active: "failed", Result: "timeout"}},
+
+		"exit code 143 in a restart":  {end: state{Active: "failed", Result: "exit-code", MainEnded: time.Hour + 1, Job: 7}},
+		"exit code 143 in an upgrade": {end: state{Active: "failed", Result: "exit-code", MainEnded: time.Hour + 1}, isInstalling: true},
+		"a crash during an upgrade":   {end: state{Active: "failed", Result: "exit-code", MainEnded: time.Hour - 1}, isInstalling: true, want: 1},
 	} {
 		within(t, func(t *testing.T, w *fakeSystemd) {
 			w.isInstalling = c.isInstalling
 			u := w.put(&unit{ID: web, Active: "active", RuntimeLimit: time.Minute, Started: 1, StopBegan: time.Hour})
 			release := w.keep(t)
 			time.Sleep(time.Second)
-			w.set(u, func(u *unit) { u.Active, u.Sub, u.Result, u.Job = c.end.Active, c.end.Sub, c.end.Result, c.end.Job })
+			w.set(u, func(u *unit) {
+				u.Active, u.Sub, u.Result, u.Job, u.MainEnded = c.end.Active, c.end.Sub, c.end.Result, c.end.Job, c.end.MainEnded
+			})
 			time.Sleep(2 * stallTimeout)
 			if logged := release(); strings.Count(logged, "counted") != c.want {
 				t.Errorf("%s:\n%s", name, logged)

@@ -22,6 +22,9 @@ import (
 
 // JobLog is the cluster's record of the runs of timers. Its methods must not block.
 type JobLog interface {
+	// IsKept is false while a member has a version that records no runs. This node may then go back to that version, whose
+	// havend would fail the condition of a job.
+	IsKept() bool
 	// LastRun returns the newest run of a group's timer that this node knows. ok is false if there is no record.
 	LastRun(group, timer string) (run Run, ok bool)
 	// RecordOrigin records from when a timer without a run counts. Like RecordEnd, it may fail silently.
@@ -93,7 +96,7 @@ func isTimer(unit string) bool { return strings.HasSuffix(unit, ".timer") }
 
 // keepsJobLog reports whether the unit is a timer whose runs the cluster records.
 func (a *Agent) keepsJobLog() bool {
-	return isTimer(a.unit) && a.units.Jobs.Log != nil && !a.keptRunning
+	return isTimer(a.unit) && !a.keptRunning && a.units.Jobs.Log != nil && a.units.Jobs.Log.IsKept()
 }
 
 // canAskCluster reports whether a unit that a timer starts can run the commands of Jobs. s must come from inspect.
@@ -113,6 +116,16 @@ func (a *Agent) jobText(s state) string {
 	return text + "ExecStopPost=-+" + jobCommand(a.units.Jobs.End) + "\n"
 }
 
+// lacksJobText reports whether the drop-in of a job was written before the cluster has begun to record runs.
+func (a *Agent) lacksJobText(s state) bool {
+	wanted := a.jobText(s)
+	if wanted == "" {
+		return false
+	}
+	text, err := os.ReadFile(a.units.dropIn(s.ID))
+	return err != nil || !strings.Contains(string(text), wanted)
+}
+
 // jobCommand formats a command for a unit file (systemd.service(5)), and appends the name of the unit.
 func jobCommand(command []string) string {
 	var text strings.Builder
@@ -125,22 +138,40 @@ func jobCommand(command []string) string {
 	return text.String() + "%n"
 }
 
-// restoreStamp sets the stamp file of a stopped timer to the cluster's last run. systemd reads it when the timer starts.
+// restoreStamp corrects the stamp file of a stopped timer. systemd reads it when the timer starts.
 func (a *Agent) restoreStamp(ctx context.Context, t *session, c *agents.Call) {
-	if !a.keepsJobLog() {
-		return
-	}
-	last, known := a.units.Jobs.Log.LastRun(c.Group, a.unit)
-	if !known {
+	if !isTimer(a.unit) {
 		return
 	}
 	s, err := t.inspect(ctx, a.unit)
 	if err == nil && s.Schedule.Persistent && s.isDown() {
-		err = setStamp(a.units.path("var/lib/systemd/timers", "stamp-"+s.ID), last.Began)
+		err = a.correctStamp(c.Group, s)
 	}
 	if err != nil {
 		c.Log.Warn("cannot tell systemd the last run of a timer; a missed run may not be made up", "unit", a.unit, "error", err)
 	}
+}
+
+// correctStamp sets the stamp file of a persistent timer to the cluster's last run.
+//
+// A timer without a calendar loses its stamp instead. systemd would take the stamp for the run of OnBootSec=, if the boot
+// is long ago. OnUnitActiveSec= then has no run to count from, and the timer would never elapse.
+func (a *Agent) correctStamp(group string, timer state) error {
+	path := a.units.path("var/lib/systemd/timers", "stamp-"+timer.ID)
+	if len(timer.Schedule.Calendars) == 0 {
+		if err := os.Remove(path); !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+		return nil
+	}
+	if !a.keepsJobLog() {
+		return nil
+	}
+	last, known := a.units.Jobs.Log.LastRun(group, a.unit)
+	if !known {
+		return nil
+	}
+	return setStamp(path, last.Began)
 }
 
 func setStamp(path string, at time.Time) error {
@@ -169,7 +200,8 @@ func (a *Agent) completeJobLog(ctx context.Context, t *session, c *agents.Call) 
 	}
 	// The job is read last: a trigger whose job has yet to ask the cluster must not count as a past run.
 	job, err := t.inspect(ctx, timer.Activates[0])
-	if err != nil || !job.isDown() || !job.canAskCluster() {
+	isOver := job.isDown() || job.Sub == "exited" // with RemainAfterExit=yes, the job cannot report its end
+	if err != nil || !isOver || !job.canAskCluster() {
 		return
 	}
 
@@ -229,7 +261,9 @@ func (u *Units) Triggers(ctx context.Context, job string) (timers []Timer, err e
 		if err != nil {
 			return nil, err
 		}
-		if at := timer.Schedule; at.Triggered > s.Ended {
+		// Many timers also have Requires= or Wants= for their job, which then starts with them, and so after each move.
+		startsWithTimer := slices.Contains(timer.Dependencies, s.ID) && timer.Started > s.Ended
+		if at := timer.Schedule; at.Triggered > s.Ended || startsWithTimer {
 			timers = append(timers, Timer{Name: name, Calendars: at.Calendars, Intervals: at.Intervals, Activated: at.Activated})
 		}
 	}

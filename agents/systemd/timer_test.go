@@ -1,6 +1,7 @@
 package systemd
 
 import (
+	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -11,9 +12,12 @@ import (
 
 // fakeJobLog has at most one run, and stores each record at once.
 type fakeJobLog struct {
-	last   *Run
-	result string
+	last      *Run
+	result    string
+	inUpgrade bool
 }
+
+func (l *fakeJobLog) IsKept() bool { return !l.inUpgrade }
 
 func (l *fakeJobLog) LastRun(string, string) (Run, bool) {
 	if l.last == nil {
@@ -28,7 +32,8 @@ func (l *fakeJobLog) RecordEnd(_, result string) { l.result = result }
 
 // addTimer adds a persistent timer and its job.
 func addTimer(t *testing.T, w *fakeSystemd, log JobLog) (a *Agent, timer, job *unit) {
-	timer = w.put(&unit{ID: "mail.timer", Activates: []string{"mail.service"}, Schedule: schedule{Persistent: true}})
+	daily := schedule{Calendars: []string{"daily"}, Persistent: true}
+	timer = w.put(&unit{ID: "mail.timer", Activates: []string{"mail.service"}, Schedule: daily})
 	job = w.put(&unit{ID: "mail.service", Type: "oneshot", TriggeredBy: []string{"mail.timer"}})
 	a = w.agent(t, "mail.timer")
 	a.units.Jobs = Jobs{Log: log, Begin: []string{"/my havend", "begin"}, End: []string{"/havend", "100%"}}
@@ -92,5 +97,76 @@ func TestMonitorCompletesTheJobLog(t *testing.T) {
 		if log.result != "success" {
 			t.Errorf("the run has ended with %q", log.result)
 		}
+
+		log.result = ""
+		job.Active, job.Sub = "active", "exited"
+		takes(t, a.Monitor, agents.Running, 0)
+		if log.result != "success" {
+			t.Errorf("the run of a job with RemainAfterExit=yes has ended with %q", log.result)
+		}
 	})
+}
+
+func TestStartRemovesTheStampOfATimerWithoutACalendar(t *testing.T) {
+	within(t, func(t *testing.T, w *fakeSystemd) {
+		a, timer, _ := addTimer(t, w, &fakeJobLog{last: &Run{Began: time.Now()}})
+		timer.Schedule = schedule{Intervals: []time.Duration{time.Hour}, Persistent: true}
+		stamp := a.units.path("var/lib/systemd/timers/stamp-mail.timer")
+		if err := setStamp(stamp, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		takes(t, a.Start, agents.Running, 0)
+		if _, err := os.Stat(stamp); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("the stamp is still there: %v", err)
+		}
+	})
+}
+
+func TestJobGetsItsConditionOnlyAfterTheUpgrade(t *testing.T) {
+	within(t, func(t *testing.T, w *fakeSystemd) {
+		log := &fakeJobLog{inUpgrade: true}
+		a, _, job := addTimer(t, w, log)
+		hasCondition := func() bool {
+			text, err := os.ReadFile(a.units.dropIn(job.ID))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return strings.Contains(string(text), "ExecCondition=")
+		}
+		takes(t, a.Start, agents.Running, 0)
+		if hasCondition() {
+			t.Error("the job has a condition that the previous version would fail")
+		}
+		log.inUpgrade = false
+		takes(t, a.Monitor, agents.Running, 0)
+		if !hasCondition() {
+			t.Error("the job of a running timer has not got its condition")
+		}
+	})
+}
+
+func TestTriggers(t *testing.T) {
+	const jobEnded = time.Hour
+	for name, c := range map[string]struct {
+		started, triggered time.Duration
+		requiresJob        bool
+		want               int
+	}{
+		"the timer has elapsed":                {started: 1, triggered: jobEnded + 1, want: 1},
+		"by hand":                              {started: 1, triggered: jobEnded - 1},
+		"by hand, before the timer's first":    {started: jobEnded + 1},
+		"with a timer that requires it":        {started: jobEnded + 1, requiresJob: true, want: 1},
+		"by hand, after it ran with the timer": {started: jobEnded - 1, requiresJob: true},
+	} {
+		within(t, func(t *testing.T, w *fakeSystemd) {
+			a, timer, job := addTimer(t, w, new(fakeJobLog))
+			job.Ended, timer.Started, timer.Schedule.Triggered = jobEnded, c.started, c.triggered
+			if c.requiresJob {
+				timer.Dependencies = []string{job.ID}
+			}
+			if timers, err := a.units.Triggers(t.Context(), job.ID); err != nil || len(timers) != c.want {
+				t.Errorf("%s: %+v, %v", name, timers, err)
+			}
+		})
+	}
 }

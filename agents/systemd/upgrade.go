@@ -22,13 +22,23 @@ func (u *Units) awaitsPackageManager(unit string, limit time.Duration) bool {
 	return isInstalling() && u.history.beginUpgrade(unit) < limit
 }
 
-// hasStoppedCleanly reports whether a unit, or a member that must run, is stopped without having failed.
+// hasFailedInItsStop reports whether a unit counts as failed only because of its exit code in a stop that somebody has asked
+// for. Java and many scripts exit with 143 on SIGTERM. In a crash, the process ends before the stop begins. The state must
+// come from inspect.
+func (s state) hasFailedInItsStop() bool {
+	return s.Active == "failed" && s.Result == "exit-code" && s.wasActive() && s.Started <= s.StopBegan && s.StopBegan < s.MainEnded
+}
+
+// isStoppedWithoutCrash reports whether a unit is stopped, and has neither crashed nor failed to start.
+func (s state) isStoppedWithoutCrash() bool { return s.Active == "inactive" || s.hasFailedInItsStop() }
+
+// hasStoppedCleanly reports whether a unit, or a member that must run, is stopped without having crashed.
 func hasStoppedCleanly(s state, members []member) bool {
 	if !s.isUp() && !anyMemberActive(members) {
-		return s.Active == "inactive"
+		return s.isStoppedWithoutCrash()
 	}
 	m, found := findDeadMember(members)
-	return found && m.Active == "inactive"
+	return found && m.isStoppedWithoutCrash()
 }
 
 // followUpgrade is part of every monitor. It returns the monitor's report if a package manager has stopped the unit.

@@ -34,6 +34,11 @@ type jobLog struct {
 	log     *slog.Logger
 }
 
+func (l jobLog) IsKept() bool {
+	s := l.status()
+	return s == nil || s.ClusterVersion == 0 || s.ClusterVersion >= api.RequestBeginJob.Rules().Since
+}
+
 func (l jobLog) LastRun(group, timer string) (systemd.Run, bool) {
 	s := l.status()
 	if s == nil {
