@@ -265,11 +265,8 @@ func (m *Manager) execute(
 	}
 	outcome, reason = m.applyDirtyMark(op, outcome, reason)
 	outcome, reason = service.checkAfterProbe(outcome, reason)
-	if outcome == api.Stopped && op.Foreign && report.Inconclusive {
-		return api.Undetectable, reason
-	}
-	if outcome == api.Unable && op.Idle && report.Inconclusive {
-		return api.Unanswered, reason
+	if report.Inconclusive {
+		outcome = inconclusiveOutcome(op, outcome)
 	}
 	if outcome == api.Failed && call.Lifetime != nil {
 		if _, err := call.Lifetime(); err != nil {
@@ -277,6 +274,17 @@ func (m *Manager) execute(
 		}
 	}
 	return outcome, reason
+}
+
+// inconclusiveOutcome replaces the outcomes that would count as proof of a stop, if the agent is in doubt.
+func inconclusiveOutcome(op protocol.Operation, outcome api.Outcome) api.Outcome {
+	switch {
+	case outcome == api.Stopped && op.Foreign:
+		return api.Undetectable
+	case outcome == api.Unable && op.Idle:
+		return api.Unanswered
+	}
+	return outcome
 }
 
 // noteFailure calls Options.NoteFailure. ctx is that of the operation.

@@ -29,7 +29,8 @@ func TestLinesOfANode(t *testing.T) {
 	for _, g := range l.Cluster.Groups {
 		for _, r := range g.Resources {
 			got = append(got, fmt.Sprintf("%s: %s of line %d", g.Name, r.Name, r.Line))
-			if p := consistency.NewPlaces(l.Cluster.Indexed(), l.At).Resource(g.Name, r.Name); r.Name != "httpd" && (p.Line != r.Line || p.Length >= len(p.Excerpt)) {
+			p := consistency.NewPlaces(l.Cluster.Indexed(), l.At).Resource(g.Name, r.Name)
+			if r.Name != "httpd" && (p.Line != r.Line || p.Length >= len(p.Excerpt)) {
 				t.Errorf("%s has the wrong position %+v", r.Name, p)
 			}
 		}

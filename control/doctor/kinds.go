@@ -176,7 +176,8 @@ var (
 		code: declare("masquerade", problem.Kind{
 			Meaning: "A firewall that synchronizes its connections with conntrackd uses masquerading, which may pick the node's own " +
 				"address. That address does not fail over, so the connections break in a failover.",
-			Advice:            "Use SNAT to the virtual IP instead of masquerading. See [firewall failover](../how-to/dns-and-firewall.md#a-firewall-or-router).",
+			Advice: "Use SNAT to the virtual IP instead of masquerading. " +
+				"See [firewall failover](../how-to/dns-and-firewall.md#a-firewall-or-router).",
 			EndangersFailover: true,
 		}),
 		level:  problem.Warn,

@@ -35,6 +35,12 @@ func mayCause(cause, effect problem.Code) bool {
 	case slices.Contains(absence, cause):
 		return is(absence...) || is(lessRedundancy...) || is(unreachable...) || is(waiting...) || is(groupDown, notRecovering)
 	}
+	return faultMayCause(cause, effect)
+}
+
+// faultMayCause is mayCause for the fault of a single group, resource, disk or link.
+func faultMayCause(cause, effect problem.Code) bool {
+	is := func(codes ...problem.Code) bool { return slices.Contains(codes, effect) }
 	switch cause {
 	case groupDown, groupBlocked:
 		return is(lessRedundancy...) || is(groupChanging, groupHeldUp, resourceFailed, api.ProblemStartFailed, cannotRun)

@@ -146,7 +146,8 @@ func leadingCause(err error) string {
 	case interface{ Unwrap() []error }:
 		return joinedCause(err.Error(), e.Unwrap())
 	}
-	if slices.Contains([]error{context.Canceled, context.DeadlineExceeded, os.ErrDeadlineExceeded, io.EOF, io.ErrUnexpectedEOF}, err) { //nolint:errorlint // as above
+	fixedTexts := []error{context.Canceled, context.DeadlineExceeded, os.ErrDeadlineExceeded, io.EOF, io.ErrUnexpectedEOF}
+	if slices.Contains(fixedTexts, err) {
 		return err.Error()
 	}
 	return ""

@@ -22,7 +22,8 @@ func TestSettings(t *testing.T) {
 	check(t, err)
 	check(t, os.MkdirAll(dir, 0o755))
 	check(t, os.WriteFile(filepath.Join(dir, "../my.cnf"), []byte("[client-server]\nsocket = '/s' # here\n!includedir "+dir+"/\n"), 0o644))
-	check(t, os.WriteFile(filepath.Join(dir, "50-server.cnf"), []byte("[mysqld]\nuser = "+me.Username+"\nbind-address = 127.0.0.1\nloose-sync-binlog=1 # safe\n"+
+	check(t, os.WriteFile(filepath.Join(dir, "50-server.cnf"), []byte("[mysqld]\nuser = "+me.Username+"\nbind-address = 127.0.0.1\n"+
+		"loose-sync-binlog=1 # safe\n"+
 		"[mariadb-10.11]\nlog-bin=/var/log/mysql/bin.log\nevent_scheduler\nbinlog-ignore-db = mysql\n[client]\nread_only\n"), 0o644))
 	s := &server{Unit: "mariadb", Root: root, Service: unit(t), Runner: databasetest.Runner{}, Node: "n2",
 		Peers: []database.Peer{{Node: "n1", Number: 1}, {Node: "n2", Number: 2, Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.2")}}}}

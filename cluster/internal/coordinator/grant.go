@@ -182,26 +182,30 @@ func (c *Coordinator) knownStopped(name string, g *state.Group, node string, req
 			return stopped && r.Index >= g.Index && node != g.Owner, true
 		}
 	}
-	if !c.isSilent(node) {
-		return false, false
-	}
+	return c.silenceProvesStop(g, node, requires), false
+}
 
+// silenceProvesStop is the part of knownStopped for a node that has not answered.
+func (c *Coordinator) silenceProvesStop(g *state.Group, node string, requires config.Requires) bool {
+	if !c.isSilent(node) {
+		return false
+	}
 	if c.mayBeInMaintenance(g, node) {
-		return false, false // silence never counts during maintenance
+		return false // silence never counts during maintenance
 	}
 	if g.Adoption.FoundOn(node) {
-		return false, false // the node's lease does not cover a group that awaits adoption, so silence proves nothing
+		return false // the node's lease does not cover a group that awaits adoption, so silence proves nothing
 	}
 	switch requires {
 	case config.RequiresNothing:
 		if c.consensus.Hears040(node) && g.MayRunOn(node) {
-			return false, false // the node is up and may keep the group, but can never learn of a new owner
+			return false // the node is up and may keep the group, but can never learn of a new owner
 		}
-		return c.noRecentExtension(node) && !c.mayStillBeEnding(g, node), false
+		return c.noRecentExtension(node) && !c.mayStillBeEnding(g, node)
 	case config.RequiresQuorum:
-		return c.surelyExpired(node, g), false
+		return c.surelyExpired(node, g)
 	}
-	return false, false
+	return false
 }
 
 // isLaggingStandby reports whether a node answers, but does not receive the entry after which it would have to confirm

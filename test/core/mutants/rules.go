@@ -9,8 +9,8 @@ var mutants = []mutant{
 		breaks: "I32",
 		seed:   7,
 		script: "attack-grant-while-it-runs", file: "internal/coordinator/grant.go",
-		old: "return false, false\n}",
-		new: "return true, false\n}",
+		old: "return c.surelyExpired(node, g)\n\t}\n\treturn false\n}",
+		new: "return c.surelyExpired(node, g)\n\t}\n\treturn true\n}",
 	},
 	{
 		rule:   "fencing: a node that knows of a wrong device does it",

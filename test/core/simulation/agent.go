@@ -482,6 +482,12 @@ func (o *operation) finishCheck() {
 		r.falselyRunning = r.falselyRunning || t.alwaysRunning && o.outcome == api.Running
 	}
 	o.distrustProbe()
+	o.admitDoubt()
+}
+
+// admitDoubt replaces the outcomes that would count as proof of a stop, if the agent cannot know.
+func (o *operation) admitDoubt() {
+	t := o.r.faults()
 	if o.op.Idle && o.outcome == api.Unable && t.unanswered {
 		o.outcome = api.Unanswered
 	}
