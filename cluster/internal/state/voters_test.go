@@ -68,6 +68,7 @@ func TestMayKeepWithoutQuorum(t *testing.T) {
 		{"an owner that has shut down keeps nothing", steps(shutDown("n1"), returned), false},
 		{"a group that requires quorum stops anyway", steps(returned, requiring(config.RequiresQuorum)), false},
 		{"an asynchronous database stops anyway", steps(returned, asynchronous), false},
+		{"a group that runs once stops anyway", steps(withResources(service("worker")), returned), false},
 		{"a node that its watchdog fences stops anyway", steps(returned, fencedByWatchdog("n1")), false},
 	})
 }
