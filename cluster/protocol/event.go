@@ -202,13 +202,13 @@ type DatabaseReported struct {
 	Report replication.Report
 }
 
-// Combine joins consecutive events of resources into a Batch, in place. The core then
+// Combine joins consecutive events of resources and checks into a Batch, in place. The core then
 // decides and reports once for all of them, so a busy loop does less work for each.
 func Combine(events []Event) []Event {
 	out := events[:0]
 	for len(events) > 0 {
 		n := 0
-		for n < len(events) && isResourceEvent(events[n]) {
+		for n < len(events) && isCombinable(events[n]) {
 			n++
 		}
 		if n > 1 {
@@ -221,9 +221,9 @@ func Combine(events []Event) []Event {
 	return out
 }
 
-func isResourceEvent(ev Event) bool {
+func isCombinable(ev Event) bool {
 	switch ev.(type) {
-	case Result, HookEnded, Inspected, MonitorNow, LifetimeSet:
+	case Result, HookEnded, Inspected, MonitorNow, LifetimeSet, Checked, Attested:
 		return true
 	}
 	return false
