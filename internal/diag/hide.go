@@ -21,8 +21,8 @@ func hide(v reflect.Value) {
 	case reflect.String:
 		v.SetZero()
 	case reflect.Struct:
-		for _, field := range v.Fields() {
-			hide(field)
+		for i := range v.NumField() { // Fields also describes each field, which takes most of the time
+			hide(v.Field(i))
 		}
 	case reflect.Slice, reflect.Array:
 		if v.Kind() == reflect.Slice && v.Len() > 0 {

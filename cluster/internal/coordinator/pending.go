@@ -14,9 +14,8 @@ import (
 // This file prepares a pending configuration that has a state.Scope.
 
 // checkScope refuses a configuration that could not be prepared now.
-func (c *Coordinator) checkScope(req *api.Request) *api.RequestResult {
+func (c *Coordinator) checkScope(req *api.Request, scope state.Scope) *api.RequestResult {
 	s := c.log.State
-	scope := s.ScopeOf(req.Config)
 	if len(scope.Groups) > 0 && !slices.Equal(s.Config.Voters(), req.Config.Voters()) {
 		// The configuration would wait for the new voters without a time limit, and no affected group could fail over
 		// meanwhile.

@@ -12,13 +12,12 @@ import (
 // checkRelatedStops refuses a configuration that would stop resources of a running group, if apart or after connects that
 // group to another in the active or in the new configuration. The order of such stops and the nodes of the following starts
 // would depend on both configurations at once. An operator's stop and start each follow only one of them.
-func (c *Coordinator) checkRelatedStops(req *api.Request, preview func() []api.Transition) *api.RequestResult {
+func (c *Coordinator) checkRelatedStops(req *api.Request, scope state.Scope, preview func() []api.Transition) *api.RequestResult {
 	s := c.log.State
 	relatedNow, relatedNext := s.Config.RelatedGroups(), req.Config.RelatedGroups()
 	if len(relatedNow)+len(relatedNext) == 0 {
 		return nil
 	}
-	scope := s.ScopeOf(req.Config)
 	interrupted := map[string]bool{} // by the names in the new configuration, and those of removed groups
 	for _, x := range preview() {
 		interrupted[x.Group] = interrupted[x.Group] || len(x.Stops) > 0

@@ -209,28 +209,29 @@ func (c *Coordinator) checkConfig(req *api.Request) *api.RequestResult {
 			peer)
 	}
 
-	if res := c.checkScope(req); res != nil {
+	scope := s.ScopeOf(req.Config)
+	if res := c.checkScope(req, scope); res != nil {
 		return res
 	}
 	preview := sync.OnceValue(func() []api.Transition { return c.predictor.Preview(c.Rules(), req) }) // it copies the whole state
-	if res := c.checkRelatedStops(req, preview); res != nil {
+	if res := c.checkRelatedStops(req, scope, preview); res != nil {
 		return res
 	}
 
 	if req.DryRun {
 		return &api.RequestResult{Text: "this is what would change", Changes: preview()}
 	}
-	return c.checkGroupsKeepNodes(req)
+	return checkGroupsKeepNodes(req, preview)
 }
 
 // checkGroupsKeepNodes refuses a configuration that would leave a running group down, for good or until a node is fenced,
 // unless the operator has confirmed a preview or used --force.
-func (c *Coordinator) checkGroupsKeepNodes(req *api.Request) *api.RequestResult {
+func checkGroupsKeepNodes(req *api.Request, preview func() []api.Transition) *api.RequestResult {
 	if req.Force {
 		return nil
 	}
 	var groups []string
-	for _, x := range c.predictor.Preview(c.Rules(), req) {
+	for _, x := range preview() {
 		if x.What == api.TransitionFence {
 			return state.Refuse(api.CodeUnsafe, "%s. Nothing was changed; to apply it anyway: haven configure apply --force", x.Text)
 		}

@@ -59,8 +59,11 @@ func (r Rules) ProblemsOf(node string) []problem.Problem {
 	return nil
 }
 
-// CheckReports returns the newest results of a node's checks, in any order.
-func (r Rules) CheckReports(node string) []protocol.CheckReport { return r.c.CheckReports(node) }
+// CheckFails reports whether the newest result of a check on a node is a failure. A silent node has no results.
+func (r Rules) CheckFails(node, check string) bool {
+	result, reported := r.c.peers.check(node, check)
+	return reported && !result.OK && !r.c.isSilent(node)
+}
 
 // ReportOf returns what a node has last reported about a group, or a zero report.
 func (r Rules) ReportOf(node string, g *state.Group) protocol.GroupReport {

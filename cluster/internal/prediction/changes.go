@@ -39,6 +39,10 @@ func predictChanges(c coordinator.Rules, after outlook, concerned func(*state.Gr
 	for _, g := range s.OrderedGroups() {
 		ch := after.predictInOrder(g)
 		old := c.State.Groups[g.Spec.Name]
+		starts := after.predictResourceStarts(old, g)
+		if ch.What == "" && starts.What == "" {
+			continue
+		}
 		if old != nil && !concerned(g) {
 			was := planned.predictInOrder(old)
 			same := was.What == ch.What && was.To == ch.To && was.Deferred == ch.Deferred
@@ -47,10 +51,7 @@ func predictChanges(c coordinator.Rules, after outlook, concerned func(*state.Gr
 			}
 		}
 		if ch.What == "" {
-			ch = after.predictResourceStarts(old, g)
-		}
-		if ch.What == "" {
-			continue
+			ch = starts
 		}
 		state.Itemize(&ch, old, g)
 		itemizeResourceStops(&ch, g, old)

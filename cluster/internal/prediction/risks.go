@@ -8,7 +8,6 @@ import (
 	"haven/cluster/internal/coordinator"
 	"haven/cluster/internal/database"
 	"haven/cluster/internal/state"
-	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/phrase"
 	"haven/problem"
@@ -93,8 +92,7 @@ func failureRisks(g *state.Group, node string) (risks []problem.Problem) {
 // checkRisks returns the checks that a group needs, and that fail on the target node.
 func (l *loss) checkRisks(g *state.Group, node string) (risks []problem.Problem) {
 	for _, need := range g.Spec.Needs {
-		fails := func(r protocol.CheckReport) bool { return r.Check == need.Check && !r.OK }
-		if slices.ContainsFunc(l.CheckReports(node), fails) {
+		if l.CheckFails(node, need.Check) {
 			risks = append(risks, problem.Problem{
 				Code: api.ProblemCheckFailing,
 				Node: node, Part: need.Check,

@@ -79,8 +79,8 @@ func summarizeChange(old, next config.Cluster) string {
 		return g.Name, g
 	})...)
 
-	next.Nodes = old.Nodes
-	next.Groups = old.Groups
+	old.Nodes, next.Nodes = nil, nil
+	old.Groups, next.Groups = nil, nil
 	if !sameJSON(old, next) {
 		parts = append(parts, "changed settings")
 	}
