@@ -54,12 +54,7 @@ func (m *Manager) inspectGroups(ctx context.Context, v View) {
 		c, digest := v.Config()
 		if c != seen {
 			seen = c
-			all = nil
-			for _, g := range c.Groups {
-				if slices.Contains(g.Nodes, m.options.Node) {
-					all = append(all, &inspection{group: g})
-				}
-			}
+			all = m.planInspections(c, all)
 		}
 		m.inspectDue(ctx, all, digest)
 
@@ -84,6 +79,27 @@ func (m *Manager) inspectGroups(ctx context.Context, v View) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// planInspections returns an inspection for each group that this node may run. The groups that are new or have another
+// line than in the earlier inspections come first, because their starts wait for the result.
+func (m *Manager) planInspections(c *config.Cluster, earlier []*inspection) []*inspection {
+	lines := make(map[string]string, len(earlier))
+	for _, x := range earlier {
+		lines[x.group.Name] = x.group.Text
+	}
+	var changed, unchanged []*inspection
+	for _, g := range c.Groups {
+		if !slices.Contains(g.Nodes, m.options.Node) {
+			continue
+		}
+		if line, known := lines[g.Name]; known && line == g.Text {
+			unchanged = append(unchanged, &inspection{group: g})
+		} else {
+			changed = append(changed, &inspection{group: g})
+		}
+	}
+	return append(changed, unchanged...)
 }
 
 // inspectDue inspects the groups that are due. Groups with a missing prerequisite are inspected

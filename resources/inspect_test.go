@@ -166,3 +166,19 @@ func TestMissedByAStart(t *testing.T) {
 		}
 	})
 }
+
+func TestChangedGroupsAreInspectedFirst(t *testing.T) {
+	group := func(name, line string) config.Group {
+		return config.Group{Name: name, Text: line, Nodes: []string{"n1"}}
+	}
+	m := &Manager{options: Options{Node: "n1"}}
+	before := &config.Cluster{Groups: []config.Group{group("same", "a"), group("edited", "b")}}
+	after := &config.Cluster{Groups: []config.Group{group("same", "a"), group("edited", "b c"), group("added", "d")}}
+	var order []string
+	for _, x := range m.planInspections(after, m.planInspections(before, nil)) {
+		order = append(order, x.group.Name)
+	}
+	if !slices.Equal(order, []string{"edited", "added", "same"}) {
+		t.Errorf("the order is %v", order)
+	}
+}

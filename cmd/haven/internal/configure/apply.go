@@ -269,11 +269,12 @@ func (ap *applier) submit(ctx context.Context, request control.ApplyRequest, pre
 		result.Text = result.Name() + " is stored" + singleCopySuffix(result.RequestResult)
 		return result, nil
 	}
-	result.RequestResult = awaitActive(ctx, env, client, result, ap.stepTimeout())
+	var status api.Status
+	result.RequestResult, status = awaitActive(ctx, env, client, result, ap.stepTimeout())
 	if result.Code == api.CodeOK {
 		result.Version = awaitVersion(ctx, client, result)
 		result.RequestResult = result.WithOutcome(api.CodeOK, result.Name()+" is active"+singleCopySuffix(result.RequestResult))
-		result.MissingDependencies = awaitPrerequisites(ctx, env, client, result.Diff)
+		result.MissingDependencies = awaitPrerequisites(ctx, env, client, status, result.Diff)
 	}
 	return result, nil
 }

@@ -222,7 +222,7 @@ func TestLacks(t *testing.T) {
 	var out bytes.Buffer
 	client := control.Dial(x.Socket)
 	defer client.Close()
-	got := configure.AwaitPrerequisites(t.Context(), &cli.Env{Out: &out}, client, []config.Change{{Group: "web"}})
+	got := configure.AwaitPrerequisites(t.Context(), &cli.Env{Out: &out}, client, s, []config.Change{{Group: "web"}})
 	if len(got) != 1 || got[0].Headline != "ngnix is missing" || out.String() != "waiting for n1, n2 to check the groups' requirements\n" {
 		t.Errorf("%+v\n%s", got, out.String())
 	}

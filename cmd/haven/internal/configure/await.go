@@ -23,9 +23,15 @@ import (
 // prerequisitesTimeout bounds the wait for the nodes to report missing prerequisites of a new configuration.
 const prerequisitesTimeout = 5 * time.Second
 
-// awaitPrerequisites waits until every node has checked the changed groups. It returns what is missing where.
-func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Client,
-	diff []config.Change) (missing problem.List) {
+// awaitPrerequisites waits until every node has checked the changed groups. It returns what is missing where. status is
+// the first one that has shown the new configuration.
+func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Client, status api.Status,
+	diff []config.Change) problem.List {
+	missing, pendingNodes := prerequisitesOf(status, diff)
+	if len(pendingNodes) == 0 {
+		return missing
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, prerequisitesTimeout)
 	defer cancel()
 	announced := false
@@ -33,38 +39,48 @@ func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Clien
 		if err != nil {
 			break // return the results so far
 		}
-		missing = nil
-		var pendingNodes []string
-		for _, g := range report.Groups {
-			defines := func(d config.Change) bool { return d.Group == g.Name && d.Kind != config.ChangeRemoved }
-			if !slices.ContainsFunc(diff, defines) {
-				continue
-			}
-			for _, w := range g.Why {
-				if w.Code == placement.ReasonMissingDependency {
-					missing = append(missing, agents.Lack(g.Name, w.Node, w.Text))
-				}
-			}
-			pendingNodes = append(pendingNodes, g.Uninspected...)
-		}
+		missing, pendingNodes = prerequisitesOf(report.Status, diff)
 		if len(pendingNodes) == 0 {
 			break
 		}
 		if !announced && !env.JSON {
 			announced = true
-			slices.Sort(pendingNodes)
-			env.Printf("waiting for %s to check the groups' requirements\n", strings.Join(slices.Compact(pendingNodes), ", "))
+			env.Printf("waiting for %s to check the groups' requirements\n", strings.Join(pendingNodes, ", "))
 		}
 	}
 	return missing
 }
 
-// awaitActive waits until the configuration is active, and prints what it is waiting for. It returns a's result, or the failure.
+// prerequisitesOf returns what is missing for the groups that diff defines, and the nodes that have yet to check one.
+func prerequisitesOf(status api.Status, diff []config.Change) (missing problem.List, pendingNodes []string) {
+	defined := map[string]bool{}
+	for _, d := range diff {
+		if d.Kind != config.ChangeRemoved {
+			defined[d.Group] = true
+		}
+	}
+	for _, g := range status.Groups {
+		if !defined[g.Name] {
+			continue
+		}
+		for _, w := range g.Why {
+			if w.Code == placement.ReasonMissingDependency {
+				missing = append(missing, agents.Lack(g.Name, w.Node, w.Text))
+			}
+		}
+		pendingNodes = append(pendingNodes, g.Uninspected...)
+	}
+	slices.Sort(pendingNodes)
+	return missing, slices.Compact(pendingNodes)
+}
+
+// awaitActive waits until the configuration is active, and prints what it is waiting for. It returns a's result and
+// the status that shows the configuration, or the failure.
 func awaitActive(ctx context.Context, env *cli.Env, client *control.Client, a control.Applied,
-	timeout time.Duration) api.RequestResult {
+	timeout time.Duration) (api.RequestResult, api.Status) {
 	r := a.RequestResult
-	end := func(code api.Code, format string, args ...any) api.RequestResult {
-		return r.WithOutcome(code, fmt.Sprintf(format, args...))
+	end := func(code api.Code, format string, args ...any) (api.RequestResult, api.Status) {
+		return r.WithOutcome(code, fmt.Sprintf(format, args...)), api.Status{}
 	}
 	printed := ""
 	waitingFor := "no status received yet"
@@ -81,7 +97,7 @@ func awaitActive(ctx context.Context, env *cli.Env, client *control.Client, a co
 			continue
 		case report.Pending == "" && report.Digest == a.Digest,
 			a.Active && report.Digest != a.Base: // a later change has been built on this change
-			return r
+			return r, report.Status
 		case a.Active:
 			continue
 		case report.Pending == "":

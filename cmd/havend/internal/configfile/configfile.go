@@ -342,6 +342,9 @@ func (f *File) read() error {
 		f.stamp = stamp{}
 		return err
 	}
+	if in := f.Active(); f.digest == "" && !f.isManual(in) && f.content == in.Text {
+		f.digest = in.Digest // the cluster has read this very text
+	}
 	if f.digest != "" {
 		return nil
 	}
