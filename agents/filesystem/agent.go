@@ -21,6 +21,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/limitedfile"
 	"haven/internal/mountinfo"
 	"haven/internal/process"
 	"haven/problem"
@@ -236,7 +237,7 @@ func (a *Agent) review(r config.Resource) (warnings []problem.Problem) {
 
 // fstabLine returns the fstab line that mounts the definition's device or directory at boot, if any.
 func (a *Agent) fstabLine(d definition) string {
-	b, err := os.ReadFile(filepath.Join(a.Etc, "fstab"))
+	b, err := limitedfile.Read(filepath.Join(a.Etc, "fstab"))
 	if err != nil {
 		return ""
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"haven/internal/diag"
+	"haven/internal/limitedfile"
 	"haven/internal/process"
 )
 
@@ -107,7 +107,7 @@ func (e execStart) resolve(skip string) (Command, error) {
 		}
 		files, _ := filepath.Glob(pattern) // systemd has validated the pattern
 		for _, file := range files {
-			text, err := os.ReadFile(file)
+			text, err := limitedfile.Read(file)
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return c, err
 			}

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"haven/internal/limitedfile"
 )
 
 // HavenFile is where exportfs finds the exports of Haven's own NFS server, while that runs.
@@ -43,7 +45,7 @@ func Read(root string) (map[string][]Entry, error) {
 	}
 	tables := make(map[string][]Entry)
 	for _, name := range names {
-		text, err := os.ReadFile(filepath.Join(root, name))
+		text, err := limitedfile.Read(filepath.Join(root, name))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"testing"
+
+	"haven/test/support/capped"
 )
 
 var tables = map[string]string{
@@ -43,6 +45,18 @@ func TestRead(t *testing.T) {
 	if want := "map[/etc/exports.d/a.exports:[{/a h []}]]"; err != nil || fmt.Sprint(got) != want {
 		t.Errorf("Read = %v, %v, want %s", got, err, want)
 	}
+}
+
+func TestEndlessTableIsRefused(t *testing.T) {
+	root := t.TempDir()
+	if err := errors.Join(os.Mkdir(root+"/etc", 0o755), os.Symlink("/dev/zero", root+"/etc/exports")); err != nil {
+		t.Fatal(err)
+	}
+	capped.Run(t, func() {
+		if _, err := Read(root); err == nil {
+			t.Error("the table was accepted")
+		}
+	})
 }
 
 func FuzzParse(f *testing.F) {
