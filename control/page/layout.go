@@ -194,7 +194,7 @@ func (l *layout) details(group string, d *details) {
 		l.addOptional(` <samp>%s</samp>`, c.Output)
 		l.add(`</li>`)
 	}
-	l.add(`</ul></div><div><h3>History <small>more: <code>haven history %s</code></small></h3><ol class="log">`, group)
+	l.add(`</ul></div><div><h3>History <small>more: <code>haven history %s</code></small></h3><ol class="log">`, phrase.Shell(group))
 	l.events(d.Events)
 	l.add(`</ol></div></div></details>`)
 }

@@ -225,3 +225,11 @@ func TestCommandsAreShownAsCode(t *testing.T) {
 		t.Error(page)
 	}
 }
+
+func TestHistoryCommandQuotesTheGroup(t *testing.T) {
+	l := &layout{view: newView(goodDay().source(), options{})}
+	l.details("r&d", new(details))
+	if html := l.html.String(); !strings.Contains(html, "haven history &#39;r&amp;d&#39;") {
+		t.Errorf("the command is not quoted:\n%s", html)
+	}
+}
