@@ -246,7 +246,7 @@ func (o operation) value(name string) string {
 func (c *converter) findOperation(p *primitive, name string) operation {
 	defaults := c.cib.first("op_defaults").settings("meta_attributes")
 	for _, e := range p.ops {
-		if e.get("name") != name || !e.flag("enabled", true) {
+		if !strings.EqualFold(e.get("name"), name) || !e.flag("enabled", true) {
 			continue
 		}
 		role := cmp.Or(e.get("role"), "Started")
@@ -258,6 +258,9 @@ func (c *converter) findOperation(p *primitive, name string) operation {
 	}
 	return operation{inherited: defaults}
 }
+
+// rareOperations are further operations that agents list, and that pcs and crmsh copy into a CIB.
+var rareOperations = strings.Fields("meta-data validate-all methods usage help reload-agent restart recover")
 
 // convertOperations sets the timeouts and the monitor. Where Pacemaker had its default of 20 s, Haven's
 // applies, which is no shorter.
@@ -283,12 +286,15 @@ func (c *converter) convertOperations(p *primitive, r *config.Resource) {
 	r.OnFailure = c.onFailure(p, start, stop, monitor)
 
 	for _, e := range p.ops {
-		isPlainMonitor := e.get("name") == "monitor" && !p.isPromotable()
+		name := strings.ToLower(e.get("name"))
+		isPlainMonitor := name == "monitor" && !p.isPromotable()
 		switch {
 		case e == start.element || e == stop.element || e == monitor.element:
 		case isPlainMonitor && e.flag("enabled", true) && c.readDuration(e, "interval") > 0:
 			c.dropElement(e, fmt.Sprintf("an additional monitor operation of %s", p.id),
 				"add a check for a deeper test: a resource has only one monitor")
+		case !slices.Contains(otherOperations, name) && !slices.Contains(rareOperations, name):
+			c.dropElement(e, fmt.Sprintf("the unknown operation %q of %s", e.get("name"), p.id), "check the spelling of its name")
 		default: // Haven never calls this operation
 			e.consume()
 		}

@@ -16,6 +16,7 @@ func outcome(cib, corosync File) string {
 	if err != nil {
 		return "error: " + err.Error()
 	}
+	made.RedactPasswords()
 	if len(made.Errors) > 0 {
 		return "error: " + made.Errors.Error()
 	}
@@ -50,6 +51,9 @@ func TestNothingIsMisreadInSilence(t *testing.T) {
 	address := func(pairs ...string) example {
 		return example{resources: resource("vip", "ocf:heartbeat:IPaddr2", params(pairs...))}
 	}
+	operation := func(name string) example {
+		return example{resources: resource("web", "systemd:web", `<operations><op id="o" name="`+name+`" timeout="7m"/></operations>`)}
+	}
 	device := func(pairs ...string) example {
 		return example{options: fenced, resources: vip + resource("pdu", "stonith:fence_apc", params(pairs...))}
 	}
@@ -61,22 +65,24 @@ func TestNothingIsMisreadInSilence(t *testing.T) {
 		{location(`rsc="vip" node="N2" score="100"`), `"n2 10.0.0.100"`},
 		{location(`rsc="vip" node="n7" score="-INFINITY"`), "refers to n7, which is not a node"},
 		{location(`rsc-pattern="^db" node="n1" score="1"`), "its pattern matches no resource"},
-		{location(`rsc="vip" node="n1" score="-INFINTY"`), `error: cib.xml:5: score of rsc_location l: "-INFINTY" is not a number`},
+		{location(`rsc="vip" node="n1" score="-INFINTY"`), `error: cib.xml:5: score of rsc_location l is "-INFINTY", which is not a number`},
 		{location(`rsc="vip" node="n1" score="–INFINITY"`), "line 5 has the typographic dash"},
 		{rule(`score="-INFINITY"`, `attribute="#uname" operation="EQ" value="N1"`), `nodes = ["n2"]`},
 		{rule(`score="1"`, `attribute="#uname" operation="eq" value="n7"`), "compares with n7, which is not a node"},
-		{rule(`score="1"`, `attribute="#uname" operation="is" value="n1"`), `"is" is not one of defined`},
+		{rule(`score="1"`, `attribute="#uname" operation="is" value="n1"`), `"is", which is not one of defined`},
 		{rule(`score-attribute="site"`, `attribute="#uname" operation="defined"`), "site, which is not a score on n1"},
 		{address("ip=10.0.0.1000"), `error: cib.xml:4: resource vip: address "10.0.0.1000"`},
 		{address("ip=10.0.0.100", "cidr_netmask=42", "unique_clone_address=true"), `error: cib.xml:4: resource vip: address "10.0.0.100": parameter cidr_netmask`},
 		{address("ip=10.0.0.100", "unique_clone_address=true"), `agent = "ocf:heartbeat:IPaddr2"`},
+		{operation("Start"), `start = { timeout = "7m" }`},
+		{operation("strat"), `the unknown operation "strat" of web`},
 		{device("pcmk_host_list=n1 n22"), "names the host n22, which is not a node"},
 		{device("pcmk_reboot_timeout=long"), `its timeout "long" is not a duration`},
 		{device("pcmk_reboot_action=of"), `its action "of" is neither reboot nor off`},
 		{example{resources: resource("a", "systemd:a", ops("5minutes", "1 minute"))}, `start = { timeout = "5m" }`},
-		{example{resources: resource("a", "systemd:a", meta("resource-stickiness=high"))}, `resource-stickiness: "high" is not a number`},
-		{example{resources: resource("a", "systemd:a", meta("target-role=Stoped"))}, `target-role: "Stoped" is not one of`},
-		{example{resources: vip, options: []string{"stonith-enabled=flase"}}, `stonith-enabled: "flase" is not true or false`},
+		{example{resources: resource("a", "systemd:a", meta("resource-stickiness=high"))}, `resource-stickiness is "high", which is not a number`},
+		{example{resources: resource("a", "systemd:a", meta("target-role=Stoped"))}, `target-role is "Stoped", which is not one of`},
+		{example{resources: vip, options: []string{"stonith-enabled=flase"}}, `stonith-enabled is "flase", which is not true or false`},
 		{example{resources: vip, rest: `<tags><tag id="t"><obj_ref id="gone"/></tag></tags>`}, "refers to gone"},
 		{example{resources: vip, corosync: "two_node: 1 # a pair\n"}, "put the comment on a line of its own"},
 	} {
@@ -87,7 +93,7 @@ func TestNothingIsMisreadInSilence(t *testing.T) {
 
 	cib, _ := example{resources: vip}.files(t)
 	for token, want := range map[string]string{
-		"token: 5000 # ms":         `error: corosync.conf:2: token: "5000 # ms" is not a number of milliseconds`,
+		"token: 5000 # ms":         `error: corosync.conf:2: token is "5000 # ms", which is not a number of milliseconds`,
 		"# a comment\rtoken: 5000": "corosync.conf:2: the lines end with a carriage return alone",
 		"token: 1000\ntoken: 5000": `deadtime = "5s"`,
 		"token：5000":               "line 2 has the full-width character",

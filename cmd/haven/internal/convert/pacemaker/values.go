@@ -154,9 +154,10 @@ func (e *element) invalidValues() (errs problem.List) {
 		if strings.Contains(e.attrs[attr], "#") {
 			fix = "put the comment on a line of its own in a copy of the file, and convert the copy"
 		}
+		// With a colon after its name, the value of Corosync's token would be hidden like a password.
 		errs = append(errs, problem.Problem{
 			Place:    e.Place,
-			Headline: fmt.Sprintf("%s: %.80q is not %s", name, e.attrs[attr], e.expected[attr]),
+			Headline: fmt.Sprintf("%s is %.80q, which is not %s", name, e.attrs[attr], e.expected[attr]),
 			Fix:      fix,
 		})
 	}
