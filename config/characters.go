@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"haven/internal/usertext"
 	"haven/problem"
@@ -15,25 +16,46 @@ type OddLines struct{ lines []oddLine }
 type oddLine struct {
 	place      problem.Place // without an excerpt, which may hold a password
 	characters string
+	fix        string
 }
 
 const fixOddLine = "unless that is intended, type the line again with plain characters, and save the file as UTF-8"
 
 // Check records the line at p if its words have an odd character. words must not include the line's comment.
 func (o *OddLines) Check(p problem.Place, words string) {
-	characters := usertext.OddCharacters(words)
-	if characters == "" || len(o.lines) > MaxProblems {
-		return
+	if characters := usertext.OddCharacters(words); characters != "" {
+		o.add(oddLine{problem.Place{File: p.File, Line: p.Line}, characters, fixOddLine})
 	}
-	if line := (oddLine{problem.Place{File: p.File, Line: p.Line}, characters}); !slices.Contains(o.lines, line) {
+}
+
+// add records a line once, although a file may be read for several nodes.
+func (o *OddLines) add(line oddLine) {
+	if len(o.lines) <= MaxProblems && !slices.Contains(o.lines, line) {
 		o.lines = append(o.lines, line)
+	}
+}
+
+// CheckLineEndings records the first line of a file in which text follows a carriage return. An editor shows two lines
+// there, but a reader sees one, so that a comment may hide the rest of the file. Call it before Check.
+func (o *OddLines) CheckLineEndings(file, text string) {
+	number := 0
+	for line := range strings.Lines(text) {
+		number++
+		if strings.Contains(strings.TrimSpace(line), "\r") {
+			o.add(oddLine{
+				place:      problem.Place{File: file, Line: number},
+				characters: "a carriage return without a line feed, which does not end a line",
+				fix:        "save the file with Unix line endings",
+			})
+			return
+		}
 	}
 }
 
 // Warnings returns a warning for each recorded line.
 func (o *OddLines) Warnings() (warnings problem.List) {
 	for _, line := range o.lines {
-		warnings = append(warnings, problem.Problem{Place: line.place, Headline: "the line has " + line.characters, Fix: fixOddLine})
+		warnings = append(warnings, problem.Problem{Place: line.place, Headline: "the line has " + line.characters, Fix: line.fix})
 	}
 	return warnings
 }

@@ -47,6 +47,7 @@ func (d *document) oddLines() *config.OddLines {
 // annotateSyntaxErrors names the odd characters in the lines of these errors. The entries end before such a line.
 func (d *document) annotateSyntaxErrors(errs problem.List) {
 	var odd config.OddLines
+	odd.CheckLineEndings(d.file, d.text)
 	for _, p := range errs {
 		uncommented, _, _ := strings.Cut(p.Excerpt, "#")
 		odd.Check(p.Place, uncommented)

@@ -26,6 +26,7 @@ func TestSavedForms(t *testing.T) {
 func TestOddCharactersAreNamed(t *testing.T) {
 	for _, c := range []struct{ plain, typed, want string }{
 		{"[groups]", "[groups] # \xc3\xeb", "haven.toml:4: the file is in another encoding than UTF-8\n  fix: save the file as UTF-8"},
+		{"\n", " # ours\r", "line 1 has a carriage return without a line feed"},
 		{`"office"`, "“office”", "line 1 has the typographic quote “"},
 		{"  n1 =", "\u3000n1 =", "line 3 has the special space U+3000"},
 		{"10.0.0.11", "10.0.0.11\u200b", "line 3 has the invisible character U+200B"},

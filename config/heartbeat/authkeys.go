@@ -79,6 +79,7 @@ func parseAuthkeys(file, text string) *authkeys {
 	wanted, chosen := -1, -1
 	wantedLine, line := 0, 0
 	var secrets []keyLine
+	ak.odd.CheckLineEndings(file, text)
 	for t := range strings.SplitSeq(text, "\n") {
 		line++
 		p := problem.Place{File: file, Line: line} // no excerpt: the line may hold a secret

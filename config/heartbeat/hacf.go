@@ -95,6 +95,7 @@ func parseHaCF(file, text string, partial bool) *haCF {
 	cf := &haCF{file: file, text: text, partial: partial, places: map[string]problem.Place{},
 		keepalive: time.Second, deadtime: 30 * time.Second,
 		name: "linux-ha", port: config.DefaultPort, realtime: true, failback: true, legacyFailback: true}
+	cf.odd.CheckLineEndings(file, text)
 	number := 0
 	for line := range strings.SplitSeq(text, "\n") {
 		number++

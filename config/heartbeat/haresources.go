@@ -63,6 +63,7 @@ func (rs *haresources) splitLines(text string) []logicalLine {
 		}
 		l = logicalLine{}
 	}
+	rs.odd.CheckLineEndings(rs.file, text)
 	number := 0
 	for line := range strings.SplitSeq(text, "\n") {
 		number++

@@ -54,6 +54,9 @@ func TestNothingIsMisreadInSilence(t *testing.T) {
 	const resources = "n1 10.0.0.100\n"
 	for _, c := range []struct{ hacf, haresources, authkeys, want string }{
 		{"deadtime 1,5", resources, goodKeys, `deadtime takes one value, and spaces and commas separate values: only "5" is used`},
+		{"# slow\rdeadtime 10", resources, goodKeys, "ha.cf:4: the line has a carriage return without a line feed"},
+		{"", "# ours\r" + resources, goodKeys, "haresources:1: the line has a carriage return without a line feed"},
+		{"", resources, "# ours\rauth 1\r1 sha1 secret\r", "line 1 has a carriage return without a line feed"},
 		{"cluster my office", resources, goodKeys, `only "office" is used`},
 		{"stonith_host * meatware n1 n2#x", resources, goodKeys, "a # begins a comment even within a word"},
 		{"dead\u200btime 10", resources, goodKeys, "line 4 has the invisible character U+200B"},

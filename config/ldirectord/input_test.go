@@ -36,12 +36,13 @@ func TestTypographicQuotesAreQuotes(t *testing.T) {
 
 func TestNothingIsMisreadInSilence(t *testing.T) {
 	for line, want := range map[string]string{
-		"request='a.html'":         "the single quotes are part of the value",
-		"request=a#b":              "ends at the #",
-		"request=\"a\u200b.html\"": "the line has the invisible character U+200B",
+		"request='a.html'":                     "the single quotes are part of the value",
+		"# ours\rcheckport=81":                 "a carriage return without a line feed",
+		"request=a#b":                          "ends at the #",
+		"request=\"a\u200b.html\"":             "the line has the invisible character U+200B",
 		"real=10.0.0.22:80 gate “a.html”, “b”": "line 6 has the typographic quote",
-		"checkport＝80":            "line 6 has the full-width character",
-		"receive=\"gr\xfc\xdfe\"": "line 6 has bytes that are not UTF-8",
+		"checkport＝80":                         "line 6 has the full-width character",
+		"receive=\"gr\xfc\xdfe\"":              "line 6 has bytes that are not UTF-8",
 	} {
 		f, err := Parse("ldirectord.cf", []byte(plainFile+"  "+line), nil)
 		if err == nil {

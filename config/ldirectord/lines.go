@@ -97,6 +97,7 @@ func (r *reader) reportUnindented(l *line, b *block) {
 
 // splitLines returns the lines that are neither blank nor a comment, and reports those that are too long or unprintable.
 func (r *reader) splitLines(text string) []line {
+	r.odd.CheckLineEndings(r.file, text)
 	var lines []line
 	for i, raw := range strings.Split(text, "\n") {
 		raw = strings.TrimSuffix(raw, "\r")

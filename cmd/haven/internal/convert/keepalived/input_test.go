@@ -56,6 +56,8 @@ func TestNothingIsMisreadInSilence(t *testing.T) {
 		{"advert_int 2", "advert_int NaN", "is not a number of seconds"},
 		{"interface eth0", "interface eth0 eth1", `"eth1" is not expected`},
 		{"    proxy\n", "    proxy database\n", `"database" is not expected in the line of proxy`},
+		{plainFile, "# ours\r" + strings.ReplaceAll(plainFile, "\n", "\r"), "line 1 has a carriage return without a line feed"},
+		{"/24", "/24 dev", "dev of an address has no value"},
 		{plainFile, "v\x00r\x00r\x00p\x00", "UTF-16 without a byte order mark"},
 	} {
 		made, err := load(t, strings.Replace(plainFile, c.plain, c.typed, 1))

@@ -84,6 +84,7 @@ func (p *parser) parseFile(name, text string) {
 	p.reading = append(p.reading, realPath(name))
 	defer func() { p.reading = p.reading[:len(p.reading)-1] }()
 
+	p.odd.CheckLineEndings(name, text)
 	lines := strings.Split(text, "\n")
 	for i := 0; i < len(lines) && !p.abandoned; i++ {
 		place := linePlace(name, i+1, strings.TrimSuffix(lines[i], "\r"))

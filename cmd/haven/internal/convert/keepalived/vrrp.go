@@ -253,6 +253,9 @@ func (r *reader) parseAddressOptions(s *statement, a *address) {
 	label := ""
 	for i := 1; i < len(words); i++ {
 		value := s.word(i + 1)
+		if value == "" && (words[i] == "dev" || words[i] == "label") {
+			r.warn(s.place.On(words[i]), words[i]+" of an address has no value: it is omitted", "")
+		}
 		switch words[i] {
 		case "dev":
 			a.nic = value
