@@ -35,16 +35,16 @@ func (o *OddLines) add(line oddLine) {
 	}
 }
 
-// CheckLineEndings records the first line of a file in which text follows a carriage return. An editor shows two lines
-// there, but a reader sees one, so that a comment may hide the rest of the file. Call it before Check.
+// CheckLineEndings records the first line of a file in which text follows a line ending other than a line feed. An editor
+// shows two lines there, but a reader sees one, so that a comment may hide the rest of the file. Call it before Check.
 func (o *OddLines) CheckLineEndings(file, text string) {
 	number := 0
 	for line := range strings.Lines(text) {
 		number++
-		if strings.Contains(strings.TrimSpace(line), "\r") {
+		if ending := usertext.OddLineEnding(line); ending != "" {
 			o.add(oddLine{
 				place:      problem.Place{File: file, Line: number},
-				characters: "a carriage return without a line feed, which does not end a line",
+				characters: ending + ", which does not end a line",
 				fix:        "save the file with Unix line endings",
 			})
 			return

@@ -55,6 +55,7 @@ func TestNothingIsMisreadInSilence(t *testing.T) {
 	for _, c := range []struct{ hacf, haresources, authkeys, want string }{
 		{"deadtime 1,5", resources, goodKeys, `deadtime takes one value, and spaces and commas separate values: only "5" is used`},
 		{"# slow\rdeadtime 10", resources, goodKeys, "ha.cf:4: the line has a carriage return without a line feed"},
+		{"", "# ours\u2028" + resources, goodKeys, "haresources:1: the line has a Unicode line separator"},
 		{"", "# ours\r" + resources, goodKeys, "haresources:1: the line has a carriage return without a line feed"},
 		{"", resources, "# ours\rauth 1\r1 sha1 secret\r", "line 1 has a carriage return without a line feed"},
 		{"cluster my office", resources, goodKeys, `only "office" is used`},

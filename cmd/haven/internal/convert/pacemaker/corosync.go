@@ -32,8 +32,8 @@ func readCorosync(file File, odd *config.OddLines) (*element, error) {
 		section, opens := strings.CutSuffix(line, "{")
 		name, value, pair := strings.Cut(line, ":")
 		switch {
-		case strings.Contains(line, "\r"): // a first comment would hide the whole file
-			return nil, newError(place, "the lines end with a carriage return alone; save the file with Unix line endings")
+		case usertext.OddLineEnding(line) != "": // a first comment would hide the whole file
+			return nil, newError(place, "the line has "+usertext.OddLineEnding(line)+"; save the file with Unix line endings")
 		case line == "" || line[0] == '#':
 		case opens && depth == maxDepth:
 			return nil, newError(place, fmt.Sprintf("sections are nested more than %d deep", maxDepth))

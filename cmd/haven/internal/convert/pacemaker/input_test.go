@@ -72,7 +72,8 @@ func TestNothingIsMisreadInSilence(t *testing.T) {
 		{rule(`score="1"`, `attribute="#uname" operation="is" value="n1"`), `"is", which is not one of defined`},
 		{rule(`score-attribute="site"`, `attribute="#uname" operation="defined"`), "site, which is not a score on n1"},
 		{address("ip=10.0.0.1000"), `error: cib.xml:4: resource vip: address "10.0.0.1000"`},
-		{address("ip=10.0.0.100", "cidr_netmask=42", "unique_clone_address=true"), `error: cib.xml:4: resource vip: address "10.0.0.100": parameter cidr_netmask`},
+		{address("ip=10.0.0.100", "cidr_netmask=42", "unique_clone_address=true"),
+			`error: cib.xml:4: resource vip: address "10.0.0.100": parameter cidr_netmask`},
 		{address("ip=10.0.0.100", "unique_clone_address=true"), `agent = "ocf:heartbeat:IPaddr2"`},
 		{operation("Start"), `start = { timeout = "7m" }`},
 		{operation("strat"), `the unknown operation "strat" of web`},
@@ -93,10 +94,11 @@ func TestNothingIsMisreadInSilence(t *testing.T) {
 
 	cib, _ := example{resources: vip}.files(t)
 	for token, want := range map[string]string{
-		"token: 5000 # ms":         `error: corosync.conf:2: token is "5000 # ms", which is not a number of milliseconds`,
-		"# a comment\rtoken: 5000": "corosync.conf:2: the lines end with a carriage return alone",
-		"token: 1000\ntoken: 5000": `deadtime = "5s"`,
-		"token：5000":               "line 2 has the full-width character",
+		"token: 5000 # ms":             `error: corosync.conf:2: token is "5000 # ms", which is not a number of milliseconds`,
+		"# a comment\rtoken: 5000":     "corosync.conf:2: the line has a carriage return without a line feed",
+		"# a comment\u2028token: 5000": "corosync.conf:2: the line has a Unicode line separator",
+		"token: 1000\ntoken: 5000":     `deadtime = "5s"`,
+		"token：5000":                   "line 2 has the full-width character",
 	} {
 		if got := outcome(cib, File{"corosync.conf", []byte("totem {\n" + token + "\n}\n")}); !strings.Contains(got, want) {
 			t.Errorf("no %q in:\n%s", want, got)
