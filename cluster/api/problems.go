@@ -51,6 +51,7 @@ var (
 // These are the codes of problems that package health declares and reports, and that Transition.Risks refers to.
 const (
 	ProblemCheckFailing   problem.Code = "check-failing"
+	ProblemCommitsWaiting problem.Code = "database-commits-waiting"
 	ProblemDeviceFailing  problem.Code = "fence-device-failing"
 	ProblemDiskSlow       problem.Code = "disk-slow"
 	ProblemNoLink         problem.Code = "group-no-link"

@@ -23,7 +23,7 @@ var (
 		Hold:              shortHold,
 		EndangersFailover: true,
 	})
-	commitsWaiting = problem.Declare("database-commits-waiting", problem.Kind{
+	commitsWaiting = problem.Declare(api.ProblemCommitsWaiting, problem.Kind{
 		Meaning: "The primary of a database is waiting for a replica to confirm its commits, so clients that write are blocked.",
 		Advice: "Run `haven database` to see the state of the replicas, and bring one of them back. See [replicated " +
 			"databases](databases.md).",

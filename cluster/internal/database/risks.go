@@ -3,26 +3,42 @@ package database
 import (
 	"slices"
 
+	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
 	"haven/cluster/protocol"
 	"haven/cluster/replication"
+	"haven/config"
 	"haven/problem"
 )
 
-// Risks returns what the servers' findings say against a failover of a group's database to the node target.
+// Risks returns what the servers' reports say against a failover of a group's database to the node target.
 func Risks(g *state.Group, target string, reportOf func(string, *state.Group) protocol.GroupReport) []problem.Problem {
-	if _, ok := g.Spec.Database(); !ok {
+	res, ok := g.Spec.Database()
+	if !ok {
 		return nil
 	}
-	nodes := []string{g.Owner, target}
-	found := replication.Findings(g.Spec.Name, nodes, g.Owner, func(node string) replication.Report {
+	serverOn := func(node string) replication.Report {
 		if db := reportOf(node, g).Database; db != nil {
 			return db.Report
 		}
 		return replication.Report{}
-	})
-	return slices.DeleteFunc(slices.Concat(found[g.Owner], found[target]), func(f problem.Problem) bool { return !replication.Endangers(f) })
+	}
+	found := replication.Findings(g.Spec.Name, []string{g.Owner, target}, g.Owner, serverOn)
+	risks := slices.DeleteFunc(slices.Concat(found[g.Owner], found[target]), func(f problem.Problem) bool { return !replication.Endangers(f) })
+	// With strict replication, the last replica stays in sync however long it is silent, although its server may hang.
+	if res.Replication == config.Strict && hasLostAllReplicas(serverOn(g.Owner)) {
+		risks = append(risks, problem.Problem{
+			Code:     api.ProblemCommitsWaiting,
+			Group:    g.Spec.Name,
+			Headline: "its database server does not confirm the primary's commits",
+		})
+	}
+	return risks
+}
+
+func hasLostAllReplicas(primary replication.Report) bool {
+	return primary.Role == replication.RolePrimary && (len(primary.Replicas) == 0 || primary.CommitsHang)
 }
 
 // BeforeFailure rewrites the reasons against a group's nodes for a prediction, while its primary is still running. The

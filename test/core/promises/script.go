@@ -201,5 +201,6 @@ func shrink(s script, promise int) script {
 // isOptional reports whether a script stays within the assumptions without a line.
 func isOptional(line string) bool {
 	verb, _, _ := strings.Cut(line, " ")
-	return verb != "victim" && verb != "recover" && !strings.HasPrefix(line, "boot all")
+	givesTimeToNotice := strings.HasSuffix(line, " ack") // the delay before a power cut is on this line
+	return verb != "victim" && verb != "recover" && !strings.HasPrefix(line, "boot all") && !givesTimeToNotice
 }
