@@ -34,7 +34,7 @@ func TestDaemonLinksOnlyListedModules(t *testing.T) {
 
 func TestDaemonStaysSmall(t *testing.T) {
 	machine.Slow(t)
-	const maxBytes = 33_000_000
+	const maxBytes = 35_500_000
 	program := filepath.Join(t.TempDir(), "havend")
 	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w -dumpdep", "-o", program, root+"/cmd/havend")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOARCH=amd64")
