@@ -359,12 +359,7 @@ func needDatabase(t *testing.T, programs ...string) (dir string, to netip.AddrPo
 	if err := errors.Join(os.Chmod(dir, 0o700), os.Chown(dir, 65534, 65534)); err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close()
-	return dir, l.Addr().(*net.TCPAddr).AddrPort()
+	return dir, netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), machine.FreePort(t))
 }
 
 // mariaServer starts MariaDB and initialises it with the SQL lines.

@@ -1,6 +1,7 @@
 package answer
 
 import (
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"haven/agents"
 	"haven/agents/internal/agentstest"
 	"haven/config"
+	"haven/test/support/machine"
 )
 
 func TestAnswer(t *testing.T) {
@@ -63,12 +65,7 @@ func TestAnswer(t *testing.T) {
 
 // TestIdleClients: a client that connects and sends nothing makes way for a probe, and for the daemon.
 func TestIdleClients(t *testing.T) {
-	free, err := net.Listen("tcp", ":0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, number, _ := net.SplitHostPort(free.Addr().String())
-	free.Close()
+	number := fmt.Sprint(machine.FreePort(t))
 	a := &Agent{}
 	c := &agents.Call{Group: "web", Resource: config.Resource{Name: "answer", Agent: "answer", Args: []string{number}}}
 	if r := a.Start(t.Context(), c); r.Outcome != agents.Running {

@@ -2,6 +2,7 @@ package filesystem
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/process"
+	"haven/test/support/machine"
 )
 
 // failing runs no program and reports each as failed.
@@ -34,12 +36,7 @@ func unmountable(t *testing.T, args ...string) (*Agent, *agents.Call) {
 
 // TestAwaits: what a start found missing is lacking until it appears. Other failures are real failures.
 func TestAwaits(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close()
-	server, dir := l.Addr().String(), t.TempDir()
+	server, dir := fmt.Sprint("127.0.0.1:", machine.FreePort(t)), t.TempDir()
 	_, port, _ := net.SplitHostPort(server)
 	listen := func(t *testing.T, at string) error {
 		l, err := net.Listen("tcp", at)

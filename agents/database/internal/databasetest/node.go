@@ -22,6 +22,7 @@ import (
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/internal/backupstream"
+	"haven/test/support/machine"
 )
 
 const (
@@ -149,20 +150,8 @@ func (n *Node) remove(root string) {
 // below the ephemeral range, so that it stays free while its server is stopped.
 func FreeAddress(t testing.TB) netip.AddrPort {
 	t.Helper()
-	for range 100 {
-		port := uint16(10000 + rand.N(20000))
-		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", fmt.Sprint(":", port))
-		if err != nil {
-			continue
-		}
-		if err := l.Close(); err != nil {
-			continue
-		}
-		address := netip.AddrFrom4([4]byte{127, 1 + rand.N[byte](250), rand.N[byte](255), 1 + rand.N[byte](250)})
-		return netip.AddrPortFrom(address, port)
-	}
-	t.Fatal("no port is free")
-	return netip.AddrPort{}
+	address := netip.AddrFrom4([4]byte{127, 1 + rand.N[byte](250), rand.N[byte](255), 1 + rand.N[byte](250)})
+	return netip.AddrPortFrom(address, machine.FreePort(t))
 }
 
 // Path returns a path of the distribution on this node.
