@@ -14,6 +14,7 @@ func TestSuspectRestore(t *testing.T) {
 		{"an ordinary stop is no restore", given{released}, false},
 		{"a suspicion is recorded only once", given{rolledBack, mayBeRestored}, false},
 		{"maintenance of the node counts even if the group has no owner", given{released, maintenance("a")}, true},
+		{"so does maintenance of the group", given{released, func(f *fixture) { f.group.Maintenance = true }}, true},
 		{"a primary that has lost history may have been restored", given{rolledBack}, true},
 		{"a report about an earlier record does not count", given{rolledBack, stale("a")}, false},
 	}.check(t, func(f *fixture) bool { return f.suspectRestore(f.group, state.StorageID{}) != nil })

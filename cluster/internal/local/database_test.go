@@ -207,6 +207,13 @@ func TestWhenAPrimaryHasEndedInMaintenance(t *testing.T) {
 	checkRules(t, postgres, []rule[bool]{
 		{"the probe is still pending", asIs, false},
 		{"the probe finds the primary stopped", (*fixture).stopGroup, true},
+		{"the daemon has learned of the end of the maintenance before it has joined", func(f *fixture) {
+			runID := f.state.Nodes["n1"].RunID
+			f.undoJoin()
+			f.updateDatabase(f.group)
+			f.state.Nodes["n1"].RunID = runID
+			f.stopGroup()
+		}, true},
 		{"the log has already recorded the possible restore", both((*fixture).stopGroup, func(f *fixture) { f.record().MayBeRestored = true }), false},
 		{"the primary stops after the probe has found it running", func(f *fixture) {
 			f.setResources(resourceRunning)
