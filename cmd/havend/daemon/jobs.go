@@ -36,7 +36,7 @@ type jobLog struct {
 
 func (l jobLog) IsKept() bool {
 	s := l.status()
-	return s == nil || s.ClusterVersion == 0 || s.ClusterVersion >= api.RequestBeginJob.Rules().Since
+	return s == nil || jobs.AreRecorded(s)
 }
 
 func (l jobLog) LastRun(group, timer string) (systemd.Run, bool) {

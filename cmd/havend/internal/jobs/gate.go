@@ -71,7 +71,7 @@ func (g *gate) attempt(ctx context.Context, timer systemd.Timer) (runs bool, err
 	switch {
 	case err != nil:
 		return false, err
-	case report.ClusterVersion != 0 && report.ClusterVersion < api.RequestBeginJob.Rules().Since:
+	case !AreRecorded(&report.Status):
 		return true, nil // during the upgrade, jobs run as they did before
 	case !report.Quorum:
 		return false, errors.New("this node has no quorum")
