@@ -99,7 +99,7 @@ e2e: build ## run all tests with real daemons (E2E_RUN=regexp chooses, RACE=1 bu
 # seeds side by side show that. `make test` runs the rest.
 # The converters and the tests of the repository's text have no goroutines either.
 NO_GOROUTINES = $(addprefix $(MODULE)/,cluster test/core/simulation test/core/enumerate test/repository/layout test/core/model test/core/mutants test/repository/pages \
-	cmd/haven/internal/convert/keepalived cmd/haven/internal/convert/pacemaker)
+	convert/keepalived convert/pacemaker)
 # The packages of the product that start goroutines or use locks themselves.
 CONCURRENT = $(addprefix $(MODULE)/,$(shell cd .. && \
 	grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=test '^\s+go [a-z]|^\s"sync(/atomic)?"' * | xargs dirname))

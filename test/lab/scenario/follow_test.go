@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"haven/cmd/haven/changeover"
+	"haven/convert/changeover"
 )
 
 // What a plan prints is what follow does.

@@ -19,7 +19,8 @@ const root = "../../.."
 
 // layers lists the top folders of the product from the bottom. Each imports only those before it.
 var layers = []string{
-	"internal", "problem", "config", "cluster", "checks", "agents", "fencing", "membership", "resources", "control", "cmd",
+	"internal", "problem", "config", "cluster", "checks", "agents", "fencing", "membership", "resources", "control",
+	"readiness", "convert", "cmd",
 }
 
 // sourceFile is a Go file of the product that is no test.

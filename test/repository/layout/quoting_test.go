@@ -168,21 +168,21 @@ var ownOperands = map[string][]string{
 	"agents/drbd/volume/file.go":        {"%[1]s"},
 	"agents/drbd/standby.go":            {"command"},
 	"cluster/api/verbs.go":              {"pattern"},
-	"cmd/haven/changeover/addresses.go": {"sshTarget(n.Name)", "show", "file", "strings.Join(c.examples, `\"' -e '\"`)"},
-	"cmd/haven/changeover/steps.go": {
+	"convert/changeover/addresses.go":   {"sshTarget(n.Name)", "show", "file", "strings.Join(c.examples, `\"' -e '\"`)"},
+	"convert/changeover/steps.go": {
 		"sshTarget(first)", "sshTarget(n)", "sshTarget(n.Name)", "ConfigFile", "keyFile", "remote", "a.IP", "bits", "label",
 	},
-	"cmd/haven/internal/configure/group.go":        {"cli.Name(cmd)"},
-	"cmd/haven/internal/convert/heartbeat/plan.go": {"resourcesFile", "file", "backup"},
-	"cmd/haven/internal/convert/keepalived/plan.go": {
+	"cmd/haven/internal/configure/group.go": {"cli.Name(cmd)"},
+	"convert/heartbeat/plan.go":             {"resourcesFile", "file", "backup"},
+	"convert/keepalived/plan.go": {
 		"dropIn", "dropInContent", "parkedAddressesFile", "stop", "family", `strings.Join(h.markers, "/' -e ' ")`,
 	},
-	"cmd/haven/internal/convert/pacemaker/plan.go":             {"corosyncUnits(c.corosync)", "handlers", "n", "%.p"},
-	"cmd/haven/internal/convert/pacemaker/define_resources.go": {"constraintIDs"},
-	"cmd/haven/internal/database/database.go":                  {"db.cluster.Nodes[0].Name"},
-	"cmd/haven/internal/doctor/report.go":                      {"version.Full()"},
-	"cmd/haven/internal/key/key.go":                            {"defaultKey"},
-	"cmd/havend/daemon/apply.go":                               {"r.Caveat"},
+	"convert/pacemaker/plan.go":               {"corosyncUnits(c.corosync)", "handlers", "n", "%.p"},
+	"convert/pacemaker/define_resources.go":   {"constraintIDs"},
+	"cmd/haven/internal/database/database.go": {"db.cluster.Nodes[0].Name"},
+	"cmd/haven/internal/doctor/report.go":     {"version.Full()"},
+	"cmd/haven/internal/key/key.go":           {"defaultKey"},
+	"cmd/havend/daemon/apply.go":              {"r.Caveat"},
 }
 
 // People paste the commands in Haven's messages into a root shell, and a name such as r&d;id is valid.

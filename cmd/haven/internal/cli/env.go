@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"haven/agents/drbd"
-	"haven/cmd/haven/changeover"
 	"haven/config"
 	"haven/control"
+	"haven/convert/changeover"
 	"haven/internal/instance"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/haven/internal/cli"
-	"haven/cmd/haven/internal/editor"
 	"haven/config"
+	"haven/config/editor"
 	"haven/internal/phrase"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/haven/internal/cli"
-	"haven/cmd/haven/internal/editor"
 	"haven/config"
+	"haven/config/editor"
 	"haven/config/haventoml"
 	"haven/control"
 	"haven/control/bystander"

@@ -13,12 +13,12 @@ import (
 
 	"haven/agents/standard"
 	"haven/cluster/api"
-	"haven/cmd/haven/changeover"
 	"haven/cmd/haven/internal/cli"
 	"haven/cmd/haven/internal/configure"
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/config/redact"
+	"haven/convert/changeover"
 	"haven/internal/network"
 	"haven/problem"
 )

@@ -1,18 +1,4 @@
-// Package convert implements haven convert.
-//
-// Each package below it translates the configuration of another program to a haven.toml, and reports what
-// behaves differently or has no equivalent:
-//
-//   - heartbeat: ha.cf and haresources
-//   - keepalived: the keepalived.conf of each node
-//   - ldirectord: ldirectord.cf
-//   - pacemaker: the CIB, and corosync.conf
-//
-// Package cmd/haven/changeover holds what the converters of whole clusters share: their result, and the plan
-// that migrates a running cluster to Haven and back.
-//
-// The daemon imports none of these packages. It can run directly from the files of Heartbeat and
-// ldirectord, so their parsers are in config/heartbeat and config/ldirectord.
+// Package convert implements haven convert. The converters themselves are in the top folder convert.
 package convert
 
 import (
@@ -29,17 +15,17 @@ import (
 
 	"haven/agents/standard"
 	"haven/cluster/api"
-	"haven/cmd/haven/changeover"
 	"haven/cmd/haven/internal/cli"
-	"haven/cmd/haven/internal/convert/heartbeat"
-	"haven/cmd/haven/internal/convert/keepalived"
-	"haven/cmd/haven/internal/convert/ldirectord"
-	"haven/cmd/haven/internal/convert/pacemaker"
 	"haven/cmd/haven/internal/doctor"
 	"haven/config"
 	"haven/config/haventoml"
 	heartbeatconfig "haven/config/heartbeat"
 	ldirectordconfig "haven/config/ldirectord"
+	"haven/convert/changeover"
+	"haven/convert/heartbeat"
+	"haven/convert/keepalived"
+	"haven/convert/ldirectord"
+	"haven/convert/pacemaker"
 	"haven/internal/phrase"
 	"haven/problem"
 	"haven/resources"

@@ -69,7 +69,7 @@ func TestConvertLdirectord(t *testing.T) {
 	}
 }
 
-// The files of two nodes become one configuration. Package cmd/haven/internal/convert/keepalived tests the
+// The files of two nodes become one configuration. Package convert/keepalived tests the
 // conversion itself.
 func TestConvertKeepalived(t *testing.T) {
 	const testdata = "keepalived/testdata/"
@@ -126,7 +126,7 @@ func TestConvertHeartbeat(t *testing.T) {
 	}
 }
 
-// Package cmd/haven/internal/convert/pacemaker tests what a CIB becomes.
+// Package convert/pacemaker tests what a CIB becomes.
 func TestConvertPacemaker(t *testing.T) {
 	const dir = "pacemaker/testdata/"
 	x := clitest.NewFixture(t, clitest.Office())

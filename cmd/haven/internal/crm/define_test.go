@@ -13,11 +13,11 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/internal/cli"
 	"haven/cmd/haven/internal/clitest"
-	"haven/cmd/haven/internal/convert/pacemaker"
 	"haven/cmd/haven/internal/crm"
 	"haven/cmd/haven/root"
 	"haven/config/haventoml"
 	"haven/control"
+	"haven/convert/pacemaker"
 )
 
 const pair = `cluster = "office"

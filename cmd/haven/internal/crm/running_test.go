@@ -8,8 +8,8 @@ import (
 	"haven/agents/standard"
 	"haven/cluster/api"
 	"haven/cmd/haven/internal/clitest"
-	"haven/cmd/haven/internal/convert/pacemaker"
 	"haven/control"
+	"haven/convert/pacemaker"
 )
 
 // The cluster leaves a merged group on the node of the part whose name it has. Of two groups that must be apart, the later one moves.

@@ -16,11 +16,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/cluster/api"
-	"haven/cmd/haven/changeover"
 	"haven/cmd/haven/internal/cli"
 	"haven/config"
 	"haven/control"
 	"haven/control/doctor"
+	"haven/convert/changeover"
 	"haven/internal/network"
 	"haven/internal/phrase"
 	"haven/internal/version"

@@ -7,8 +7,8 @@ import (
 	"haven/agents/nfs"
 	"haven/cmd/haven/internal/cli"
 	"haven/cmd/haven/internal/configure"
-	"haven/cmd/haven/internal/editor"
 	"haven/config"
+	"haven/config/editor"
 	"haven/control"
 )
 

@@ -6,7 +6,7 @@ import (
 	"os/user"
 	"slices"
 
-	"haven/cmd/haven/changeover"
+	"haven/convert/changeover"
 	"haven/internal/phrase"
 )
 

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/cmd/haven/changeover"
 	"haven/config"
+	"haven/convert/changeover"
 	"haven/internal/usertext"
 	"haven/problem"
 )

@@ -13,8 +13,8 @@ import (
 	"slices"
 	"time"
 
-	"haven/cmd/haven/changeover"
 	"haven/config"
+	"haven/convert/changeover"
 	"haven/problem"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"haven/agents"
-	"haven/cmd/haven/changeover"
 	"haven/config"
+	"haven/convert/changeover"
 	"haven/internal/phrase"
 )
 

@@ -176,7 +176,7 @@ func TestEveryKeyCanBeSet(t *testing.T) {
 
 // What get prints is true: setting it changes nothing in the configuration.
 func TestValuesCanBeSetAgain(t *testing.T) {
-	files, _ := filepath.Glob("../../../../etc/examples/*/haven.toml")
+	files, _ := filepath.Glob("../../etc/examples/*/haven.toml")
 	if len(files) == 0 {
 		t.Fatal("no examples")
 	}

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"haven/cmd/haven/changeover"
 	"haven/config"
+	"haven/convert/changeover"
 )
 
 // newCluster returns a cluster that has only the nodes, with the addresses found in their files.

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"haven/agents"
-	"haven/cmd/haven/internal/editor"
 	"haven/config"
+	"haven/config/editor"
 	"haven/config/haventoml"
 	"haven/internal/phrase"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	routeagent "haven/agents/route"
-	"haven/cmd/haven/changeover"
 	"haven/config"
+	"haven/convert/changeover"
 	"haven/internal/network"
 	"haven/internal/phrase"
 	"haven/problem"

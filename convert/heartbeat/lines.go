@@ -8,9 +8,9 @@ import (
 
 	"haven/agents"
 	"haven/agents/standard"
-	"haven/cmd/haven/changeover"
 	"haven/config"
 	"haven/config/heartbeat"
+	"haven/convert/changeover"
 	"haven/internal/phrase"
 	"haven/problem"
 )

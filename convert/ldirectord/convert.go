@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"haven/cmd/haven/changeover"
 	"haven/config"
 	"haven/config/ldirectord"
+	"haven/convert/changeover"
 	"haven/problem"
 )
 

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"haven/cmd/haven/changeover"
 	"haven/config"
 	"haven/config/haventoml"
+	"haven/convert/changeover"
 	"haven/internal/phrase"
 )
 

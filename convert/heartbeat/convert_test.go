@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cmd/haven/changeover"
 	"haven/config/haventoml"
 	"haven/config/heartbeat"
+	"haven/convert/changeover"
 )
 
 // TestConvert: conversion accepts settings that only Heartbeat supports, and reports those

@@ -11,9 +11,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"haven/cmd/haven/changeover"
 	"haven/config"
 	"haven/config/haventoml"
+	"haven/convert/changeover"
 	"haven/problem"
 )
 

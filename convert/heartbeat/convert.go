@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"haven/cmd/haven/changeover"
 	"haven/config/heartbeat"
+	"haven/convert/changeover"
 	"haven/problem"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	routeagent "haven/agents/route"
-	"haven/cmd/haven/changeover"
 	"haven/config"
+	"haven/convert/changeover"
 	"haven/internal/network"
 )
 

@@ -12,8 +12,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"haven/cmd/haven/changeover"
 	"haven/config"
+	"haven/convert/changeover"
 	"haven/internal/phrase"
 	"haven/problem"
 )

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"haven/cmd/haven/changeover"
+	"haven/convert/changeover"
 )
 
 // buildPlan returns the handover from Pacemaker, and the rollback.

@@ -12,8 +12,8 @@ import (
 
 	"haven/agents"
 	"haven/agents/standard"
-	"haven/cmd/haven/changeover"
 	"haven/config/haventoml"
+	"haven/convert/changeover"
 	"haven/problem"
 	"haven/resources"
 	"haven/test/support/machine"

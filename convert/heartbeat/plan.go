@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"haven/cmd/haven/changeover"
 	"haven/config"
 	"haven/config/heartbeat"
+	"haven/convert/changeover"
 	"haven/internal/phrase"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"haven/cmd/haven/changeover"
 	"haven/config"
+	"haven/convert/changeover"
 	"haven/internal/phrase"
 )
 
