@@ -12,17 +12,17 @@ import (
 	"haven/agents"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
-	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/control"
+	"haven/membership/published"
 	"haven/resources"
 )
 
 // agentService lists, describes and tests resource agents, for haven agent.
 type agentService struct {
-	self    *identity
-	view    *view.View
-	manager *resources.Manager
+	self      *identity
+	published *published.State
+	manager   *resources.Manager
 
 	conformance sync.Mutex // two runs would see each other's resources
 }
@@ -85,7 +85,7 @@ func (s *agentService) TestAgent(ctx context.Context, name string, call control.
 	if call.Action == control.Conformance {
 		return s.checkConformance(ctx, name, call)
 	}
-	group, r := resourceToTest(&s.view.Active().Config, name, call)
+	group, r := resourceToTest(&s.published.Active().Config, name, call)
 	if _, err := s.Agent(ctx, r.Agent); err != nil {
 		return control.AgentRun{}, err
 	}
@@ -94,7 +94,7 @@ func (s *agentService) TestAgent(ctx context.Context, name string, call control.
 	out, output, err := resources.TestAgent(ctx, s.self.registry, group, r, call.Action)
 	running := out == api.Running || out == api.Unmonitored
 	if running && r.Check != nil && call.Action != api.Probe {
-		g, _ := s.view.Active().Config.Group(group)
+		g, _ := s.published.Active().Config.Group(group)
 		i := slices.IndexFunc(g.Resources, func(x config.Resource) bool { return x.Name == r.Name })
 		op := protocol.Operation{Action: call.Action, Group: group, Resource: r, Earlier: g.Resources[:max(i, 0)]}
 		if err = s.manager.TestCheck(ctx, op); err != nil {
@@ -111,7 +111,7 @@ func (s *agentService) TestAgent(ctx context.Context, name string, call control.
 
 // checkConformance tests an agent. name may also be the words of a line, for a resource that needs earlier ones.
 func (s *agentService) checkConformance(ctx context.Context, name string, call control.AgentCall) (control.AgentRun, error) {
-	c := &s.view.Active().Config
+	c := &s.published.Active().Config
 	_, r := resourceToTest(c, name, call)
 	line := []config.Resource{r}
 	if strings.Contains(name, "::") {

@@ -39,7 +39,7 @@ func (d *daemon) newControlAPI() controlAPI {
 		Keeper:       d.evidence,
 		Service:      d.files,
 		Supervisor:   d.instances,
-		agentService: &agentService{self: d.self, view: d.view, manager: d.manager},
+		agentService: &agentService{self: d.self, published: d.published, manager: d.manager},
 		inspect:      onDemand(func() { inspectIdentity(d) }),
 	}
 }
@@ -53,14 +53,14 @@ func (c controlAPI) Status() api.Status {
 
 // Status returns a copy of the published status, completed with what only this daemon knows.
 func (d *daemon) Status() api.Status {
-	s := *d.view.Status()
+	s := *d.published.Status()
 	s.Unit = d.unit
 	s.Timestamp = time.Now().UnixMilli()
 
 	// The loop runs at least once per keepalive.
 	lastStep := time.Duration(d.loopStats.lastStep.Load())
 	idle := sysclock.Now().Boot - lastStep
-	if lastStep > 0 && idle > max(d.view.Deadtime(), 2*time.Second) {
+	if lastStep > 0 && idle > max(d.published.Deadtime(), 2*time.Second) {
 		s.Stuck = idle.Milliseconds()
 	}
 
@@ -81,12 +81,12 @@ func (d *daemon) Status() api.Status {
 }
 
 // Changed returns a channel that is closed at the next change of the status or a link.
-func (d *daemon) Changed() <-chan struct{} { return d.view.Changed() }
+func (d *daemon) Changed() <-chan struct{} { return d.published.Changed() }
 
 // Links returns the state of the heartbeat links to the other nodes.
 func (d *daemon) Links() []health.Link {
 	var out []health.Link
-	nodes := d.view.Status().Nodes
+	nodes := d.published.Status().Nodes
 	for _, l := range d.members.Links() {
 		if !slices.ContainsFunc(nodes, func(n api.NodeStatus) bool { return n.Name == l.Peer }) {
 			continue // the link remains only to tell a removed node of its removal

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
 	"haven/internal/clock/sysclock"
+	"haven/membership/published"
 	"haven/problem"
 )
 
@@ -33,9 +33,9 @@ func TestResourceToTest(t *testing.T) {
 
 // TestStuckLoop: a status that the loop no longer renews is not OK.
 func TestStuckLoop(t *testing.T) {
-	d := &daemon{view: view.New("n1")}
-	d.view.SetDeadtime(10 * time.Second)
-	d.view.SetStatus(&api.Status{Node: "n1", Quorum: true})
+	d := &daemon{published: published.New("n1")}
+	d.published.SetDeadtime(10 * time.Second)
+	d.published.SetStatus(&api.Status{Node: "n1", Quorum: true})
 	for idle, want := range map[time.Duration]problem.Level{0: problem.OK, 11 * time.Second: problem.Crit} {
 		d.loopStats.lastStep.Store(int64(max(sysclock.Now().Boot-idle, 1)))
 		if v := health.Assess(d.Status(), nil); v.Level != want {

@@ -17,17 +17,17 @@ import (
 	"haven/cluster/protocol"
 	"haven/cmd/havend/internal/configfile"
 	"haven/cmd/havend/internal/keys"
-	"haven/cmd/havend/internal/peers"
 	"haven/cmd/havend/internal/sdnotify"
 	"haven/cmd/havend/internal/startup"
 	"haven/cmd/havend/internal/vet"
-	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/control"
 	"haven/control/bystander"
 	"haven/internal/phrase"
 	"haven/internal/process"
+	"haven/membership/peers"
+	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/resources"
 )
@@ -38,7 +38,7 @@ type configurator struct {
 	self        *identity
 	startConfig config.Cluster
 	log         *slog.Logger
-	view        *view.View
+	published   *published.State
 	requests    *requestQueue
 	peers       *peers.Client
 	keys        *keys.Manager
@@ -66,7 +66,7 @@ func (cf *configurator) Apply(ctx context.Context, by string, a control.ApplyReq
 	}
 	// The operator has seen what the file changes, so the request is forced: the file may be an earlier version, or may
 	// leave a group without a node.
-	req := api.Request{By: by, Base: cmp.Or(a.Base, cf.view.Active().Digest), Force: true, DryRun: a.DryRun, Verbatim: a.Verbatim}
+	req := api.Request{By: by, Base: cmp.Or(a.Base, cf.published.Active().Digest), Force: true, DryRun: a.DryRun, Verbatim: a.Verbatim}
 	req.BaseVersion = a.BaseVersion
 	req.Stopped = a.Stopped
 	out, err := cf.propose(ctx, standard.Source{File: a.File, Text: a.Text}, req, a.Force)
@@ -93,7 +93,7 @@ func (cf *configurator) Reload(ctx context.Context, by string, force bool) (cont
 }
 
 func (cf *configurator) reloadConfig(ctx context.Context, by string, force bool) (control.Reloaded, error) {
-	req := api.Request{By: by, Base: cf.view.Active().Digest, Force: force}
+	req := api.Request{By: by, Base: cf.published.Active().Digest, Force: force}
 	base, err := cf.file.Base(ctx)
 	if err != nil {
 		return control.Reloaded{}, err
@@ -113,7 +113,7 @@ func (cf *configurator) reloadConfig(ctx context.Context, by string, force bool)
 		cf.file.MarkRefused(ctx, "the file could not be read or submitted", api.Output(err.Error()))
 	case len(out.Errors) > 0:
 		r.Text += "\n" + out.Errors.Error()
-		if base != "" && base != cf.view.Active().Digest {
+		if base != "" && base != cf.published.Active().Digest {
 			r.Text += "\nthe file is also missing newer changes, such as a node that has joined: run haven configure rollback current, and edit it again"
 		}
 		cf.file.MarkRefused(ctx, configfile.LocateError(out.Errors), api.Output(configfile.FirstError(out.Errors)))
@@ -151,7 +151,7 @@ func (cf *configurator) describeReload(a control.Applied) api.RequestResult {
 // propose is the only path by which a configuration reaches the cluster. It reads and validates the files, has the nodes
 // vet the change, and completes req. Files without a Text are this node's own. For force, see vet.Vetter.Vet.
 func (cf *configurator) propose(ctx context.Context, files standard.Source, req api.Request, force bool) (control.Applied, error) {
-	in := cf.view.Active()
+	in := cf.published.Active()
 	out := control.Applied{DryRun: req.DryRun, Base: req.Base}
 	r, err := cf.read(ctx, files)
 	if r != nil {
@@ -202,8 +202,8 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, req 
 			out.RequestResult = preview
 			return out, nil
 		}
-		bystanders := bystander.Find(*cf.view.Status(), preview.Changes, bystander.Named{Resources: out.Redefined})
-		bystanders = append(bystanders, bystander.FindEmptied(*cf.view.Status(), preview.Changes)...)
+		bystanders := bystander.Find(*cf.published.Status(), preview.Changes, bystander.Named{Resources: out.Redefined})
+		bystanders = append(bystanders, bystander.FindEmptied(*cf.published.Status(), preview.Changes)...)
 		out.Objections = vet.Unconfirmed(out.Withdrawn, bystanders)
 	}
 	if len(out.Objections) > 0 {
@@ -227,7 +227,7 @@ const preparationTimeout = 20 * time.Second
 // submitReload is submit for this node's own file, and takes the configuration that is being replaced as the parameter
 // in. It waits while the nodes prepare the change, because the caller's next command may rely on the change, and must
 // learn of a cancellation. It does not wait for new voters, whose daemons may be started only afterwards.
-func (cf *configurator) submitReload(ctx context.Context, req api.Request, in *view.ActiveConfig, out control.Applied) (control.Applied, error) {
+func (cf *configurator) submitReload(ctx context.Context, req api.Request, in *published.ActiveConfig, out control.Applied) (control.Applied, error) {
 	out, err := cf.submit(ctx, req.ID, protocol.Reload{Request: req}, out)
 	isPending := out.Changed && !out.Active && out.Index > 0
 	if !isPending || !slices.Equal(in.Config.Voters(), req.Config.Voters()) {
@@ -237,10 +237,10 @@ func (cf *configurator) submitReload(ctx context.Context, req api.Request, in *v
 	waitCtx, cancel := context.WithTimeout(ctx, min(preparationTimeout, process.Remaining(ctx)*3/4))
 	defer cancel()
 	hasEnded := func(s *api.Status) bool { return s.Index >= out.Index && s.Pending != out.Digest }
-	if cf.view.AwaitStatus(waitCtx, hasEnded) != nil {
+	if cf.published.AwaitStatus(waitCtx, hasEnded) != nil {
 		return out, nil //nolint:nilerr // the answer says that the configuration is still pending
 	}
-	if cf.view.Status().Digest == in.Digest {
+	if cf.published.Status().Digest == in.Digest {
 		out.Changed = false
 		out.RequestResult = out.WithOutcome(api.CodeUnsatisfied, out.Name()+" was canceled before it became active: haven history has the reason")
 		return out, nil
@@ -254,7 +254,7 @@ func (cf *configurator) submitReload(ctx context.Context, req api.Request, in *v
 // preview returns the coordinator's answer to a dry run of the request for a configuration, or a zero result if there is
 // nothing to predict or nobody to ask.
 func (cf *configurator) preview(ctx context.Context, req api.Request, file control.Applied) api.RequestResult {
-	if len(file.Diff) == 0 || cf.self.witness || !cf.view.Status().Quorum {
+	if len(file.Diff) == 0 || cf.self.witness || !cf.published.Status().Quorum {
 		return api.RequestResult{}
 	}
 	req.ID = cf.requests.newID()
@@ -280,7 +280,7 @@ func (cf *configurator) submit(ctx context.Context, id string, ev protocol.Event
 // read loads a configuration with all checks that this machine can make.
 func (cf *configurator) read(ctx context.Context, files standard.Source) (*standard.Reading, error) {
 	files.Node = cf.self.node
-	files.Active = &cf.view.Active().Config
+	files.Active = &cf.published.Active().Config
 	files.RunDir = cf.settings.RunDir
 	files.Programs = resources.Programs{Purpose: "meta-data"}
 	files.Check = fencingValidator(ctx)
@@ -339,7 +339,7 @@ func (cf *configurator) handleRepair(ctx context.Context, _ rpc.Request) rpc.Rep
 func (cf *configurator) Configuration(ctx context.Context) (control.Configuration, error) {
 	known := cf.file.Active()    // first, so that no text below is older than its version
 	base, _ := cf.file.Base(ctx) // this also notices an edit of a moment ago; a disk that hangs leaves the base unknown
-	f := cf.view.Active()
+	f := cf.published.Active()
 	c := control.Configuration{Active: f.Config, Digest: f.Digest, Source: cf.settings.ConfigFile, FileBase: base}
 	c.Version = api.VersionOf(known.Versions, known.Digest)
 	c.FileState = cf.file.Status().State

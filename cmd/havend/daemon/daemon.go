@@ -25,22 +25,20 @@ import (
 	"haven/checks/uplink"
 	"haven/cluster"
 	"haven/cluster/protocol"
-	"haven/cmd/havend/internal/censor"
 	"haven/cmd/havend/internal/configfile"
 	"haven/cmd/havend/internal/evidence"
 	"haven/cmd/havend/internal/files"
 	"haven/cmd/havend/internal/incidents"
 	"haven/cmd/havend/internal/instances"
 	"haven/cmd/havend/internal/keys"
-	"haven/cmd/havend/internal/peers"
 	"haven/cmd/havend/internal/realtime"
 	"haven/cmd/havend/internal/startup"
 	"haven/cmd/havend/internal/tickle"
 	"haven/cmd/havend/internal/vet"
-	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/config/key"
 	"haven/control"
+	"haven/control/censor"
 	"haven/control/server"
 	"haven/fencing"
 	"haven/fencing/watchdog"
@@ -48,6 +46,8 @@ import (
 	"haven/internal/clock/sysclock"
 	"haven/internal/version"
 	"haven/membership"
+	"haven/membership/peers"
+	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/membership/store"
 	"haven/resources"
@@ -73,7 +73,7 @@ type daemon struct {
 	inbox     *queue[protocol.Event]
 	receiver  *receiver
 	requests  *requestQueue
-	view      *view.View
+	published *published.State
 	stores    *queue[protocol.Store]
 	hooks     *queue[protocol.Effect]
 	leases    chan clock.Instant
@@ -157,7 +157,7 @@ func newDaemon(s *startup.Settings, log *slog.Logger) (d *daemon, err error) {
 		Mark: filepath.Join(s.RunDir, "watchdog"), Boot: d.boot, Deliver: d.inbox.put, Now: sysclock.Now, Log: log,
 		Programs: resources.Programs{Purpose: "watchdog"},
 		Enabled: func() bool {
-			c, _ := d.view.Config()
+			c, _ := d.published.Config()
 			return c != nil && c.Watchdog.Enabled()
 		},
 	})

@@ -5,8 +5,8 @@ import (
 
 	"haven/agents/standard"
 	"haven/cluster/protocol"
-	"haven/cmd/havend/internal/censor"
 	"haven/cmd/havend/internal/startup"
+	"haven/control/censor"
 )
 
 // testDaemon returns a daemon whose components are connected. It has no core, and none of its parts runs.

@@ -10,11 +10,11 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/cluster/replication"
-	"haven/cmd/havend/internal/peers"
 	"haven/config"
 	"haven/control"
 	"haven/internal/fileproxy"
 	"haven/membership"
+	"haven/membership/peers"
 	"haven/membership/rpc"
 	"haven/resources"
 )
@@ -68,8 +68,8 @@ const securedDatabasesSince api.ClusterVersion = 6
 func (d *daemon) predatesSecuredDatabases() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), peers.Timeout)
 	defer cancel()
-	err := d.view.AwaitStatus(ctx, func(s *api.Status) bool { return s != nil && s.ClusterVersion != 0 })
-	return err != nil || d.view.Status().ClusterVersion < securedDatabasesSince
+	err := d.published.AwaitStatus(ctx, func(s *api.Status) bool { return s != nil && s.ClusterVersion != 0 })
+	return err != nil || d.published.Status().ClusterVersion < securedDatabasesSince
 }
 
 // withoutHandovers removes the dismissal of each database server that gets a new task in the same step, as happens when

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/peers"
 	"haven/control"
 	"haven/control/doctor"
 	"haven/control/health"
 	"haven/internal/process"
 	"haven/internal/version"
+	"haven/membership/peers"
 	"haven/membership/rpc"
 	"haven/problem"
 )
@@ -29,7 +29,7 @@ type loopStats struct {
 
 // recordStall records a pause that came close to deadtime.
 func (d *daemon) recordStall(late time.Duration) {
-	if limit := d.view.Deadtime() / 2; limit > 0 && late >= limit {
+	if limit := d.published.Deadtime() / 2; limit > 0 && late >= limit {
 		d.loopStats.pause.Store(&doctor.Pause{Length: late, End: time.Now()})
 	}
 }
@@ -95,7 +95,7 @@ func (d *daemon) handleDiagnose(ctx context.Context, r rpc.Request) rpc.Reply {
 
 // diagnose runs the doctor's checks on this machine.
 func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
-	cluster := &d.view.Active().Config
+	cluster := &d.published.Active().Config
 	order := diagnosisOrder{
 		Node:     d.describeNode(cluster),
 		Text:     d.file.Active().Text,

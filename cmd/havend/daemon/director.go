@@ -13,11 +13,11 @@ import (
 	"haven/agents/ipvs/director/status"
 	"haven/checks"
 	"haven/cmd/havend/internal/configfile"
-	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/config/ldirectord"
 	"haven/internal/process"
 	"haven/internal/safefile"
+	"haven/membership/published"
 	"haven/resources"
 )
 
@@ -27,7 +27,7 @@ type directorSet struct {
 	engine      *checks.Engine
 	log         *slog.Logger
 	self        *identity
-	view        *view.View
+	published   *published.State
 	reporter    *reporter
 	startConfig *config.Cluster
 	// files remembers the path of each resource's ldirectord.cf, so that its virtual services survive
@@ -41,7 +41,7 @@ func (d *daemon) newDirectorSet() (*directorSet, error) {
 	x := &directorSet{
 		log:         d.log,
 		self:        d.self,
-		view:        d.view,
+		published:   d.published,
 		reporter:    d.reporter,
 		startConfig: &d.startConfig,
 		files:       map[config.ResourceID]string{},
@@ -53,7 +53,7 @@ func (d *daemon) newDirectorSet() (*directorSet, error) {
 		Began:    func(late time.Duration) { d.reporter.metrics.ProbeBegan(late) },
 		Changed: func(string, checks.Health) {
 			x.Changed()
-			d.view.NotifyChange()
+			d.published.NotifyChange()
 		},
 	})
 
@@ -95,13 +95,13 @@ func (x *directorSet) run(ctx context.Context) {
 // configureDirectors gives the directors the active configuration and the operators' requests, until ctx ends. It runs
 // outside the event loop, because it searches for files, and needs a lock that is held during writes.
 func (x *directorSet) configureDirectors(ctx context.Context) {
-	var seen *view.ActiveConfig
+	var seen *published.ActiveConfig
 	for ctx.Err() == nil {
-		changed := x.view.Changed()
-		s := x.view.Status()
-		x.SetFrozen(view.FrozenGroups(s, x.self.node))
+		changed := x.published.Changed()
+		s := x.published.Status()
+		x.SetFrozen(published.FrozenGroups(s, x.self.node))
 		x.SetOverrides(s.ServerOverrides)
-		if f := x.view.Active(); f != seen {
+		if f := x.published.Active(); f != seen {
 			seen = f
 			x.Configure(x.units(&f.Config))
 		}
@@ -160,7 +160,7 @@ func (x *directorSet) fileOf(group string, r config.Resource) string {
 // firstInterface returns the interface that has this node's first address.
 func (x *directorSet) firstInterface() (string, error) {
 	c := x.startConfig
-	if f := x.view.Active(); f != nil {
+	if f := x.published.Active(); f != nil {
 		c = &f.Config
 	}
 	return director.FirstInterface(c, x.self.node)

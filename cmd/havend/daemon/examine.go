@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"haven/agents/standard"
-	"haven/cmd/havend/internal/child"
 	"haven/cmd/havend/internal/files"
 	"haven/config"
 	"haven/control"
 	"haven/control/doctor"
+	"haven/internal/child"
 	"haven/internal/phrase"
 	"haven/internal/safefile"
 	"haven/internal/version"

@@ -7,11 +7,11 @@ import (
 
 	"haven/agents"
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/peers"
 	"haven/config"
 	"haven/fencing"
 	"haven/internal/clock/sysclock"
 	"haven/internal/process"
+	"haven/membership/peers"
 	"haven/problem"
 	"haven/resources"
 )
@@ -38,7 +38,7 @@ func (d *daemon) startFencing(ctx context.Context) (func(), error) {
 	go func() {
 		// At startup, errors in fence devices are only warnings: a missing node would be worse. Reload
 		// and apply reject the same errors.
-		errs, warnings := checkFencing(ctx, &d.view.Active().Config, config.Nowhere)
+		errs, warnings := checkFencing(ctx, &d.published.Active().Config, config.Nowhere)
 		for _, p := range append(errs, warnings...) {
 			d.log.Warn(agents.Describe(p))
 		}
@@ -49,7 +49,7 @@ func (d *daemon) startFencing(ctx context.Context) (func(), error) {
 // isOnline reports whether a node answers now, and is not being fenced. The status alone would still show a node that has
 // died a moment ago. Any method would do; every member answers this one, whatever its version.
 func (d *daemon) isOnline(ctx context.Context, node string) bool {
-	status := d.view.Status()
+	status := d.published.Status()
 	if status == nil {
 		return false
 	}

@@ -20,8 +20,8 @@ func (d *daemon) watchProblems(ctx context.Context) {
 	var due time.Time
 	for ctx.Err() == nil {
 		began := time.Now()
-		changed := d.view.Changed()
-		published := d.view.Status()
+		changed := d.published.Changed()
+		published := d.published.Status()
 		previous := own
 		own = d.problemsWithoutGroups()
 		if published != assessed || !began.Before(due) || !slices.Equal(own, previous) {

@@ -38,7 +38,7 @@ func (d *daemon) runHooks(ctx context.Context) {
 						"group", e.Holding.Group, "error", err)
 				}
 			case protocol.Configured:
-				c, _ := d.view.Config()
+				c, _ := d.published.Config()
 				for _, group := range records.expire(c) {
 					resources.ForgetGroup(d.settings.RunDir, group)
 				}

@@ -10,15 +10,15 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/havend/internal/configfile"
-	"haven/cmd/havend/internal/peers"
 	"haven/cmd/havend/internal/startup"
-	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/control"
 	"haven/internal/phrase"
 	"haven/internal/version"
 	"haven/membership/invitation"
+	"haven/membership/peers"
+	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/problem"
 )
@@ -28,7 +28,7 @@ type admission struct {
 	settings     *startup.Settings
 	self         *identity
 	log          *slog.Logger
-	view         *view.View
+	published    *published.State
 	requests     *requestQueue
 	peers        *peers.Client
 	file         *configfile.File
@@ -41,7 +41,7 @@ type admission struct {
 func (d *daemon) newHost() *invitation.Host {
 	return invitation.NewHost(invitation.Options{
 		Version: version.Number(), Node: d.self.node, Keys: d.self.keys, Log: d.log, Listen: d.settings.Listen,
-		Configuration: func() *config.Cluster { return &d.view.Active().Config },
+		Configuration: func() *config.Cluster { return &d.published.Active().Config },
 		Admit: func(open bool) {
 			if open {
 				d.members.Admit(d.admission.host)
@@ -63,7 +63,7 @@ func (ad *admission) Invite(_ context.Context, by string, witness bool) (control
 	if _, _, err := ad.configText(); err != nil {
 		return control.Invitation{}, err
 	}
-	in := ad.view.Active()
+	in := ad.published.Active()
 	own, ok := in.Config.Node(ad.self.node)
 	if !ok {
 		return control.Invitation{}, errors.New("this node is being removed from the cluster: run haven invite on another node")
@@ -102,7 +102,7 @@ func (ad *admission) configText() (text, digest string, err error) {
 			errors.New("this cluster runs from Heartbeat's files: add nodes to those files manually, " +
 				"or to the haven.toml printed by haven configure show")
 	}
-	if why := membershipObstacle(ad.view.Status()); why != "" {
+	if why := membershipObstacle(ad.published.Status()); why != "" {
 		return "", "", control.Errorf(api.CodeNoQuorum, "no node can join or leave %s", why)
 	}
 
@@ -143,10 +143,10 @@ func (ad *admission) add(ctx context.Context, n config.Node, by string, sendFile
 	if n.Witness {
 		sendFile = publicOnly(sendFile)
 	}
-	if old, known := ad.view.Active().Config.Node(n.Name); known {
+	if old, known := ad.published.Active().Config.Node(n.Name); known {
 		return ad.replace(ctx, replacement{old: old, next: n, by: by, text: before, base: base}, sendFile)
 	}
-	if err := refuseSecondWitness(&ad.view.Active().Config, n); err != nil {
+	if err := refuseSecondWitness(&ad.published.Active().Config, n); err != nil {
 		return err
 	}
 	with, err := haventoml.AddNode(before, n)
@@ -169,7 +169,7 @@ func (ad *admission) add(ctx context.Context, n config.Node, by string, sendFile
 	switch {
 	case rollbackErr == nil:
 		return err
-	case ad.view.Active().Digest == applied.Digest:
+	case ad.published.Active().Digest == applied.Digest:
 		return nil // the node has joined after all
 	}
 	return fmt.Errorf("%w; %s is still in a pending configuration: apply one without it (%w)",
@@ -211,7 +211,7 @@ func publicOnly(sendFile func(file string) error) func(file string) error {
 
 // awaitJoin waits until the status shows that a joining machine is a member.
 func (ad *admission) awaitJoin(ctx context.Context, joined func(*api.Status) bool) error {
-	if err := ad.view.AwaitStatus(ctx, joined); err != nil {
+	if err := ad.published.AwaitStatus(ctx, joined); err != nil {
 		return fmt.Errorf("the joining machine did not become a member: %w", err)
 	}
 	return nil
@@ -225,7 +225,7 @@ func (ad *admission) Leave(ctx context.Context, by string) (api.RequestResult, e
 	defer cancel(nil)
 	ad.cancelLeave.Store(&cancel)
 
-	for _, n := range ad.view.Status().Nodes {
+	for _, n := range ad.published.Status().Nodes {
 		if n.Name == ad.self.node || n.Witness || !n.IsPresent() {
 			continue
 		}
@@ -274,7 +274,7 @@ func (ad *admission) remove(ctx context.Context, node, by string) error {
 	if err != nil {
 		return err
 	}
-	if err := control.CheckLeave(ad.view.Status(), ad.view.Active().Config.Voters(), node); err != nil {
+	if err := control.CheckLeave(ad.published.Status(), ad.published.Active().Config.Voters(), node); err != nil {
 		return err
 	}
 	without, err := haventoml.RemoveNode(before, node)

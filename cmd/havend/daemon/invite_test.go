@@ -10,10 +10,10 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
-	"haven/cmd/havend/internal/peers"
 	"haven/cmd/havend/internal/startup"
 	"haven/config"
 	"haven/config/haventoml"
+	"haven/membership/peers"
 	"haven/membership/rpc"
 )
 
@@ -30,8 +30,8 @@ func TestGuestGivesUpEarly(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := testDaemon("n1", &startup.Settings{ConfigFile: file, Node: "n1", RunDir: t.TempDir()})
-	d.view.SetStatus(&api.Status{Quorum: true, Digest: loaded.Digest})
-	d.view.SetActive(loaded.Cluster, loaded.Digest)
+	d.published.SetStatus(&api.Status{Quorum: true, Digest: loaded.Digest})
+	d.published.SetActive(loaded.Cluster, loaded.Digest)
 	d.file.SetActive(protocol.Configured{Digest: loaded.Digest})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -40,7 +40,7 @@ func TestGuestGivesUpEarly(t *testing.T) {
 		go func() {
 			added <- d.admission.add(ctx, config.Node{Name: "n2", Addresses: []string{"127.0.0.2"}, Votes: 1}, "alice", func(with string) error {
 				if in, err := haventoml.Parse(file, []byte(with)); late && err == nil {
-					d.view.SetActive(in.Cluster, in.Digest)
+					d.published.SetActive(in.Cluster, in.Digest)
 				}
 				return nil
 			})
@@ -59,7 +59,7 @@ func TestGuestGivesUpEarly(t *testing.T) {
 func TestLeaveWithoutAnswer(t *testing.T) {
 	for _, left := range []bool{true, false} {
 		d := testDaemon("n2", new(startup.Settings))
-		d.view.SetStatus(&api.Status{Nodes: []api.NodeStatus{{Name: "n1", State: "online"}}})
+		d.published.SetStatus(&api.Status{Nodes: []api.NodeStatus{{Name: "n1", State: "online"}}})
 		ctx, giveUp := context.WithCancel(t.Context())
 		d.peers.Endpoint = rpc.New(rpc.Options{Node: "n2", Send: func(string, []byte) {
 			if left {
@@ -76,7 +76,7 @@ func TestLeaveWithoutAnswer(t *testing.T) {
 // A node whose request to leave was granted still has its vote. It must go on until it has been removed.
 func TestLeaveWaitsForTheRemoval(t *testing.T) {
 	d := testDaemon("n2", new(startup.Settings))
-	d.view.SetStatus(&api.Status{Nodes: []api.NodeStatus{{Name: "n1", State: "online"}}})
+	d.published.SetStatus(&api.Status{Nodes: []api.NodeStatus{{Name: "n1", State: "online"}}})
 	other := rpc.New(rpc.Options{
 		Node:     "n1",
 		Send:     func(_ string, packet []byte) { d.peers.Endpoint.Receive("n1", true, packet) },
@@ -98,7 +98,7 @@ func requested(d *daemon, end <-chan error) (nodes []int, err error) {
 		case <-d.inbox.ready:
 			for _, ev := range d.inbox.take(nil, 1) {
 				req := ev.(protocol.Requested).Request
-				if req.Base != d.view.Active().Digest { // as the core does
+				if req.Base != d.published.Active().Digest { // as the core does
 					d.requests.reply(req.ID, api.RequestResult{Code: api.CodeAgain})
 					continue
 				}

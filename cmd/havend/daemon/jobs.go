@@ -20,7 +20,7 @@ func (d *daemon) attachJobs() {
 		return
 	}
 	d.agents.AttachJobs(systemd.Jobs{
-		Log:   jobLog{node: d.self.node, status: d.view.Status, request: d.requests.Request, log: d.log},
+		Log:   jobLog{node: d.self.node, status: d.published.Status, request: d.requests.Request, log: d.log},
 		Begin: []string{program, jobs.BeginCommand, d.settings.Socket},
 		End:   []string{program, jobs.EndCommand, d.settings.Socket},
 	})

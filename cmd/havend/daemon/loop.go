@@ -19,12 +19,12 @@ import (
 func (d *daemon) configure() {
 	c := d.core.Config()
 	digest := d.core.Digest()
-	previous := d.view.Active()
+	previous := d.published.Active()
 	if previous != nil && previous.Digest == digest && reflect.DeepEqual(previous.Config, c) {
 		return
 	}
 
-	d.view.SetActive(c, digest)
+	d.published.SetActive(c, digest)
 	d.agents.Databases.Configure(&c)
 	if !d.self.witness { // a witness's connectivity decides nothing, and it may lack the privilege to ping
 		d.pinger.Configure(c.Ping)
@@ -39,7 +39,7 @@ func (d *daemon) configure() {
 
 // setTiming passes the current keepalive, deadtime and grace to the parts. None of these calls blocks.
 func (d *daemon) setTiming(t protocol.Timing) {
-	d.view.SetDeadtime(t.Deadtime)
+	d.published.SetDeadtime(t.Deadtime)
 	d.members.SetKeepalive(t.Keepalive)
 	d.manager.SetGrace(t.Grace)
 }
@@ -140,7 +140,7 @@ func (l *eventLoop) flush(last bool) (again time.Duration) {
 	d := l.daemon
 	l.outbox.flush()
 	now := sysclock.Now().Boot
-	pause := time.Duration(len(d.view.Status().Groups)) * publishIntervalPerGroup
+	pause := time.Duration(len(d.published.Status().Groups)) * publishIntervalPerGroup
 	again = l.flushNotices(now, 4*pause, last)
 	var due, waiting []pendingReply
 	for _, a := range l.pendingReplies {
@@ -155,7 +155,7 @@ func (l *eventLoop) flush(last bool) (again time.Duration) {
 
 	if l.unpublished {
 		wait := l.publishedAt + pause - now
-		urgent := last || len(due) > 0 || d.core.Digest() != d.view.Active().Digest
+		urgent := last || len(due) > 0 || d.core.Digest() != d.published.Active().Digest
 		if urgent || wait < time.Millisecond {
 			l.unpublished = false
 			l.publishedAt = now
@@ -292,15 +292,15 @@ func (l *eventLoop) step(ev protocol.Event) (o outcome) {
 func (l *eventLoop) publish() {
 	d := l.daemon
 	s := d.core.Status()
-	d.view.SetStatus(s)
+	d.published.SetStatus(s)
 	d.configure()
 	l.backfillJournal(s.Index)
 	d.exits.clearOnline(s)
 	d.reporter.alertStatus(s)
 	if !s.Quorum || s.Version > 0 { // the coordinator's first view may be older than this node's own knowledge
-		d.reporter.record(l.outages.Observe(s, time.Now(), d.view.Deadtime()))
+		d.reporter.record(l.outages.Observe(s, time.Now(), d.published.Deadtime()))
 	}
-	d.view.NotifyChange()
+	d.published.NotifyChange()
 }
 
 // backfillJournal adds the decisions made while this node was offline to the journal. Such decisions arrive

@@ -51,7 +51,7 @@ func (d *daemon) watchMachine(ctx context.Context) {
 		}
 
 		interval = idleMachineInterval
-		changed = d.view.Changed()
+		changed = d.published.Changed()
 		if d.inspectMachine() {
 			interval = machineInterval
 			changed = nil
@@ -63,7 +63,7 @@ func (d *daemon) watchMachine(ctx context.Context) {
 // second, so it must not read files or run programs.
 func (d *daemon) inspectMachine() bool {
 	node := d.self.node
-	active := &d.view.Active().Config
+	active := &d.published.Active().Config
 	found := slices.Concat(
 		missingAddresses(d.settings, active, node),
 		closedPort(node, "metrics", d.metricsPort),

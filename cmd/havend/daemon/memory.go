@@ -17,7 +17,7 @@ const releaseInterval = 3 * time.Second
 func (d *daemon) releaseMemory(ctx context.Context) {
 	var previous, released *api.Status
 	for process.Tick(ctx, releaseInterval) == nil {
-		current := d.view.Status()
+		current := d.published.Status()
 		if current == previous && current != released {
 			debug.FreeOSMemory()
 			released = current

@@ -31,7 +31,7 @@ func (d *daemon) runNeeds(ctx context.Context) {
 		Programs: resources.CheckPrograms{Programs: programs},
 		Log:      d.log,
 		Active:   units.Active,
-		Status:   d.view.Status,
+		Status:   d.published.Status,
 		Examine: func(ctx context.Context, unit string, sincePassed time.Duration) (api.InstanceState, string) {
 			found, cause := units.Examine(ctx, unit, sincePassed)
 			return instanceStates[found], cause
@@ -42,7 +42,7 @@ func (d *daemon) runNeeds(ctx context.Context) {
 		RestartUnlessNew: func(ctx context.Context, unit string, since time.Duration) {
 			units.RestartUnlessNew(ctx, unit, since, d.log)
 		},
-	}, d.view)
+	}, d.published)
 }
 
 // NodeChecks returns the types of checks that inspect this node.

@@ -115,7 +115,7 @@ func (d *daemon) parts() []part {
 		{"inhibitor", backgroundWithin(time.Second, func(ctx context.Context) { inhibitShutdown(ctx, d) })},
 		{"incidents", backgroundWithin(time.Second, d.incidents.Share)},
 		// The shutdown of this part may take 20 seconds to undo preparations.
-		{"resources", background(func(ctx context.Context) { d.manager.Follow(ctx, d.view) })},
+		{"resources", background(func(ctx context.Context) { d.manager.Follow(ctx, d.published) })},
 		// Fencing stops before the resources: after the loop has ended, fencing must not continue for those 20 seconds.
 		{"fencing", d.startFencing},
 		// The next parts write to the disk for the event loop, which starts later and ends earlier than any part.
@@ -172,7 +172,7 @@ func (d *daemon) startMembership(context.Context) (end func(), err error) {
 		OnReverted:    d.restartAfterRevert,
 		OnBackup:      d.agents.Databases.ServeBackup,
 		OnGossip:      func(g protocol.Gossip) { d.inbox.put(g) },
-		OnLink:        func(membership.LinkStatus) { d.view.NotifyChange() },
+		OnLink:        func(membership.LinkStatus) { d.published.NotifyChange() },
 	})
 	if err != nil {
 		return nil, err
@@ -210,7 +210,7 @@ func (d *daemon) startControl(ctx context.Context) (func(), error) {
 		Now:       time.Now,
 	}
 	apiServer.HandlePage(page.New(facts), page.Redacted(facts))
-	d.pagePort = server.NewPort("the status page", "GET /", page.Public(facts, apiServer.PublicAPI(), d.view.PageNames), d.log)
+	d.pagePort = server.NewPort("the status page", "GET /", page.Public(facts, apiServer.PublicAPI(), d.published.PageNames), d.log)
 	d.report = apiServer.Report
 
 	return background(func(ctx context.Context) {

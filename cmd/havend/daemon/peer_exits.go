@@ -6,19 +6,19 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/censor"
-	"haven/cmd/havend/internal/peers"
-	"haven/cmd/havend/internal/view"
+	"haven/control/censor"
+	"haven/membership/peers"
+	"haven/membership/published"
 	"haven/membership/rpc"
 )
 
 // peerExits exchanges fatal errors with the other daemons. It is safe for concurrent use.
 type peerExits struct {
-	self     *identity
-	censor   *censor.Censor
-	view     *view.View
-	peers    *peers.Client
-	reporter *reporter
+	self      *identity
+	censor    *censor.Censor
+	published *published.State
+	peers     *peers.Client
+	reporter  *reporter
 
 	mu      sync.Mutex
 	reasons map[string]string // by node
@@ -27,7 +27,7 @@ type peerExits struct {
 // announce sends a fatal error to the other nodes. Their status would otherwise show only that
 // this node is offline or restarting.
 func (e *peerExits) announce(err error) {
-	for _, n := range e.view.Active().Config.Nodes {
+	for _, n := range e.published.Active().Config.Nodes {
 		switch {
 		case n.Name == e.self.node:
 		case n.Witness: // the error may quote the configuration
@@ -56,7 +56,7 @@ func (e *peerExits) handleEnded(_ context.Context, r rpc.Request) rpc.Reply {
 		Timestamp: time.Now().UnixMilli(), Level: api.LevelError, Kind: api.NoticeEnded, Node: node,
 		Text: "havend on " + node + " has exited", Output: api.Output(reason),
 	})
-	e.view.NotifyChange()
+	e.published.NotifyChange()
 	return rpc.Reply{}
 }
 

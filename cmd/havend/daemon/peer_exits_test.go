@@ -14,7 +14,7 @@ func TestFatalErrorIsAnnounced(t *testing.T) {
 	d := testDaemon("n3", new(startup.Settings))
 	status := func(state string) *api.Status {
 		s := &api.Status{Nodes: []api.NodeStatus{{Name: "n1", State: "online"}, {Name: "n2", State: api.NodeState(state)}}}
-		d.view.SetStatus(s)
+		d.published.SetStatus(s)
 		return s
 	}
 	status("restarting")

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"haven/cluster/protocol"
-	"haven/cmd/havend/internal/censor"
+	"haven/control/censor"
 	"haven/internal/process"
 	"haven/problem"
 )

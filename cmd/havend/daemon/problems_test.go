@@ -6,7 +6,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
-	"haven/cmd/havend/internal/censor"
+	"haven/control/censor"
 	"haven/problem"
 )
 

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 
 	"haven/cluster/protocol"
-	"haven/cmd/havend/internal/peers"
-	"haven/cmd/havend/internal/view"
 	"haven/membership"
+	"haven/membership/peers"
+	"haven/membership/published"
 	"haven/membership/rpc"
 )
 
@@ -20,10 +20,10 @@ const longPacket = 400 << 10
 
 // receiver decodes packets from other nodes into events for the core.
 type receiver struct {
-	log   *slog.Logger
-	inbox *queue[protocol.Event]
-	view  *view.View
-	peers *peers.Client
+	log       *slog.Logger
+	inbox     *queue[protocol.Event]
+	published *published.State
+	peers     *peers.Client
 
 	members        *membership.Membership // set when the membership starts
 	longPackets    chan *membership.Message
@@ -41,7 +41,7 @@ func (r *receiver) drain(events []protocol.Event) []protocol.Event {
 // unpack passes a packet to the RPC endpoint or to the decoder of long packets, or appends its messages to events.
 func (r *receiver) unpack(packet *membership.Message, events []protocol.Event) []protocol.Event {
 	if rpc.IsPacket(packet.Payload) {
-		if r.view.Active() != nil { // otherwise the daemon is not up yet, and the sender retries
+		if r.published.Active() != nil { // otherwise the daemon is not up yet, and the sender retries
 			r.peers.Endpoint.Receive(packet.From, packet.Trusted, packet.Payload)
 		}
 		return events

@@ -8,9 +8,9 @@ import (
 	"haven/agents"
 	"haven/agents/standard"
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/peers"
 	"haven/control"
 	"haven/internal/process"
+	"haven/membership/peers"
 	"haven/membership/rpc"
 	"haven/resources"
 )
@@ -23,7 +23,7 @@ func (d *daemon) newAgentCalls() map[string]rpc.Handler {
 	handlers := map[string]rpc.Handler{}
 	for method, handle := range standard.PeerHandlers(host) {
 		handlers[method] = func(ctx context.Context, r rpc.Request) rpc.Reply {
-			cfg := &d.view.Active().Config
+			cfg := &d.published.Active().Config
 			if cfg.IsWitness(d.self.node) {
 				return rpc.Reply{Code: int(api.CodeUsage), Text: "a witness has no resources"}
 			}
@@ -39,7 +39,7 @@ func (d *daemon) newAgentCalls() map[string]rpc.Handler {
 
 // Volume passes a request of haven drbd create, resync or grow to a node, which may be this one.
 func (d *daemon) Volume(ctx context.Context, r control.VolumeRequest) (json.RawMessage, error) {
-	cfg := d.view.Active().Config
+	cfg := d.published.Active().Config
 	if n, ok := cfg.Node(r.Node); !ok || n.Witness { // a witness must not supply a resource file
 		return nil, control.NotFound("unknown node %q", r.Node)
 	}

@@ -6,9 +6,9 @@ import (
 
 	"haven/agents"
 	"haven/agents/standard"
-	"haven/cmd/havend/internal/peers"
 	"haven/config"
 	"haven/internal/process"
+	"haven/membership/peers"
 )
 
 // The methods that the daemon relays must be those that the agents answer.

@@ -8,9 +8,9 @@ import (
 
 	"haven/agents/ipvs/director"
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/censor"
 	"haven/control"
 	"haven/control/alerts"
+	"haven/control/censor"
 	"haven/control/metrics"
 	"haven/control/server"
 	"haven/resources"

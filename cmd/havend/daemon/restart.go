@@ -36,7 +36,7 @@ func (d *daemon) stopOrRestart(sig os.Signal) {
 		if err := renewal.Start(os.Args[1:]); err != nil {
 			d.log.Error("cannot begin a maintenance for the restart", "error", err)
 		}
-		if renewal.ShutdownStopsGroups(d.view.Status()) && isRestarting() { // a stop may have replaced the restart
+		if renewal.ShutdownStopsGroups(d.published.Status()) && isRestarting() { // a stop may have replaced the restart
 			d.fail(errRestartWithoutMaintenance)
 			return
 		}

@@ -3,8 +3,8 @@ package daemon
 import (
 	"maps"
 
-	"haven/cmd/havend/internal/peers"
 	"haven/internal/version"
+	"haven/membership/peers"
 	"haven/membership/rpc"
 )
 

@@ -15,8 +15,8 @@ func (d *daemon) watchSecrets(ctx context.Context) {
 	defer refresh.Stop()
 	var seen *config.Cluster
 	for ctx.Err() == nil {
-		changed := d.view.Changed()
-		if c, _ := d.view.Config(); c != seen {
+		changed := d.published.Changed()
+		if c, _ := d.published.Config(); c != seen {
 			seen = c
 			d.censor.Configure(c)
 			refresh.Stop()

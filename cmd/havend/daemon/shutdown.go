@@ -79,7 +79,7 @@ const shutdownPreparationTimeout = 10 * time.Second
 
 // prepareShutdown calls each agents.ShutdownPreparer if the machine is shutting down, and not only the daemon.
 func (d *daemon) prepareShutdown() {
-	cfg, _ := d.view.Config()
+	cfg, _ := d.published.Config()
 	if cfg == nil || !systemd.Supervised(ownService) {
 		return
 	}
@@ -104,6 +104,6 @@ func (d *daemon) prepareShutdown() {
 // Another daemon, such as one in a demo, must not affect the machine.
 func inhibitShutdown(ctx context.Context, d *daemon) {
 	if os.Geteuid() == 0 && systemd.Supervised(ownService) {
-		inhibitor.Run(ctx, d.view, inhibitor.Logind, d.log)
+		inhibitor.Run(ctx, d.published, inhibitor.Logind, d.log)
 	}
 }

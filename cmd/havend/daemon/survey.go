@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/peers"
-	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/control"
 	"haven/control/doctor"
 	"haven/internal/process"
+	"haven/membership/peers"
+	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/problem"
 )
@@ -30,7 +30,7 @@ const (
 // survey keeps looking for what would break a failover to this node.
 type survey struct {
 	self         *identity
-	view         *view.View
+	published    *published.State
 	peers        *peers.Client
 	examine      func(ctx context.Context, c *config.Cluster, complete bool) (doctor.Examination, error)
 	report       func(...problem.Problem)
@@ -50,12 +50,12 @@ func (s *survey) run(ctx context.Context) {
 	}
 	s.others = map[string]map[string]string{}
 	for process.Pause(ctx, surveyDelay) == nil {
-		cluster, _ := s.view.Config()
-		recheck := slices.ContainsFunc(s.view.Status().Nodes, reportsDifference)
+		cluster, _ := s.published.Config()
+		recheck := slices.ContainsFunc(s.published.Status().Nodes, reportsDifference)
 		s.surveyor.Survey(cluster, recheck, func(complete bool) (doctor.Examination, error) {
 			return s.examine(ctx, cluster, complete)
 		})
-		owners := s.owners(s.view.Status())
+		owners := s.owners(s.published.Status())
 		s.facts.Store(new(s.surveyor.Facts()))
 		s.compare(ctx, owners)
 		if s.surveyor.IsUrgent() || process.Pause(ctx, surveyDelay) != nil {
@@ -120,8 +120,8 @@ func (s *survey) awaitChange(ctx context.Context, old *config.Cluster, owners ma
 		case <-ctx.Done():
 		}
 	}()
-	_ = s.view.AwaitStatus(ctx, func(status *api.Status) bool { // the caller continues either way
-		active, _ := s.view.Config()
+	_ = s.published.AwaitStatus(ctx, func(status *api.Status) bool { // the caller continues either way
+		active, _ := s.published.Config()
 		return active != old || !maps.Equal(s.owners(status), owners)
 	})
 }

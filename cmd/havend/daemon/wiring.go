@@ -12,16 +12,16 @@ import (
 	"haven/cmd/havend/internal/files"
 	"haven/cmd/havend/internal/incidents"
 	"haven/cmd/havend/internal/keys"
-	"haven/cmd/havend/internal/peers"
 	"haven/cmd/havend/internal/sdnotify"
 	"haven/cmd/havend/internal/startup"
 	"haven/cmd/havend/internal/tickle"
 	"haven/cmd/havend/internal/vet"
-	"haven/cmd/havend/internal/view"
 	"haven/control/server"
 	"haven/internal/clock"
 	"haven/internal/clock/sysclock"
 	"haven/membership"
+	"haven/membership/peers"
+	"haven/membership/published"
 	"haven/membership/store"
 	"haven/resources"
 	"haven/resources/rehearsal"
@@ -94,7 +94,7 @@ const journalLength = 5000
 // makeLoop creates the event loop with its inputs and outputs.
 func (d *daemon) makeLoop() {
 	d.eventLoop = &eventLoop{daemon: d, alive: sdnotify.NewWatchdog()}
-	d.view = view.New(d.self.node)
+	d.published = published.New(d.self.node)
 	d.problems = &problemCollector{node: d.self.node, censor: d.censor, deliver: d.inbox.put}
 	d.requests = &requestQueue{
 		self:    d.self,
@@ -102,11 +102,11 @@ func (d *daemon) makeLoop() {
 		inbox:   d.inbox,
 		replies: map[string]chan api.RequestResult{},
 	}
-	d.peers = &peers.Client{Node: d.self.node, View: d.view}
+	d.peers = &peers.Client{Node: d.self.node, Published: d.published}
 	d.receiver = &receiver{
 		log:         d.log,
 		inbox:       d.inbox,
-		view:        d.view,
+		published:   d.published,
 		peers:       d.peers,
 		longPackets: make(chan *membership.Message, 8),
 	}
@@ -132,28 +132,28 @@ func (d *daemon) makeConfigFile() {
 // directors.
 func (d *daemon) makeServices() {
 	d.exits = &peerExits{
-		self:     d.self,
-		censor:   d.censor,
-		view:     d.view,
-		peers:    d.peers,
-		reporter: d.reporter,
-		reasons:  map[string]string{},
+		self:      d.self,
+		censor:    d.censor,
+		published: d.published,
+		peers:     d.peers,
+		reporter:  d.reporter,
+		reasons:   map[string]string{},
 	}
 	d.keys = keys.NewManager(keys.Options{
-		Settings: d.settings,
-		Node:     d.self.node,
-		Witness:  d.self.witness,
-		Boot:     d.boot,
-		Ring:     d.self.keys,
-		Log:      d.log,
-		Report:   d.problems.setter("keys"),
-		View:     d.view,
-		Peers:    d.peers,
-		Links:    func() []membership.LinkStatus { return d.members.Links() },
+		Settings:  d.settings,
+		Node:      d.self.node,
+		Witness:   d.self.witness,
+		Boot:      d.boot,
+		Ring:      d.self.keys,
+		Log:       d.log,
+		Report:    d.problems.setter("keys"),
+		Published: d.published,
+		Peers:     d.peers,
+		Links:     func() []membership.LinkStatus { return d.members.Links() },
 	})
 	d.survey = &survey{
 		self:         d.self,
-		view:         d.view,
+		published:    d.published,
 		peers:        d.peers,
 		examine:      d.examine,
 		report:       d.problems.setter("survey"),
@@ -167,7 +167,7 @@ func (d *daemon) makeServices() {
 		Registry:     d.self.registry,
 		Log:          d.log,
 		Censor:       d.censor,
-		View:         d.view,
+		Published:    d.published,
 		Gate:         &d.gate,
 		Sandbox:      rehearsal.Run,
 		Call:         d.peers.Call,
@@ -179,7 +179,7 @@ func (d *daemon) makeServices() {
 		Node:      d.self.node,
 		StateDir:  d.settings.StateDir,
 		Log:       d.log,
-		View:      d.view,
+		Published: d.published,
 		Call:      d.peers.Call,
 		Report:    d.problems.setter("files"),
 		Record:    d.reporter.journal.Append,
@@ -187,19 +187,19 @@ func (d *daemon) makeServices() {
 		Replaced:  d.instances.FilesReplaced,
 	})
 	d.vetter = &vet.Vetter{
-		Node:    d.self.node,
-		Witness: d.self.witness,
-		Listen:  d.settings.Listen,
-		Manager: d.manager,
-		View:    d.view,
-		Peers:   d.peers,
+		Node:      d.self.node,
+		Witness:   d.self.witness,
+		Listen:    d.settings.Listen,
+		Manager:   d.manager,
+		Published: d.published,
+		Peers:     d.peers,
 	}
 	d.configurator = &configurator{
 		settings:    d.settings,
 		self:        d.self,
 		startConfig: d.startConfig,
 		log:         d.log,
-		view:        d.view,
+		published:   d.published,
 		requests:    d.requests,
 		peers:       d.peers,
 		keys:        d.keys,
@@ -211,7 +211,7 @@ func (d *daemon) makeServices() {
 		settings:     d.settings,
 		self:         d.self,
 		log:          d.log,
-		view:         d.view,
+		published:    d.published,
 		requests:     d.requests,
 		peers:        d.peers,
 		file:         d.file,
@@ -219,16 +219,16 @@ func (d *daemon) makeServices() {
 	}
 
 	d.incidents = incidents.New(incidents.Options{
-		File:    filepath.Join(d.settings.StateDir, "incidents.json"),
-		Log:     d.log,
-		View:    d.view,
-		Peers:   d.peers,
-		Alerts:  d.reporter.alerts,
-		Record:  d.reporter.journal.Append,
-		Request: d.requests.Request,
+		File:      filepath.Join(d.settings.StateDir, "incidents.json"),
+		Log:       d.log,
+		Published: d.published,
+		Peers:     d.peers,
+		Alerts:    d.reporter.alerts,
+		Record:    d.reporter.journal.Append,
+		Request:   d.requests.Request,
 	})
 
-	d.connections = tickle.New(tickle.Options{Node: d.self.node, Log: d.log, View: d.view, Call: d.peers.Call})
+	d.connections = tickle.New(tickle.Options{Node: d.self.node, Log: d.log, Published: d.published, Call: d.peers.Call})
 
 	d.admission.host = d.newHost()
 	d.agentCalls = d.newAgentCalls()

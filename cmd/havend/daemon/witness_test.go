@@ -61,8 +61,8 @@ func TestSecondWitnessIsToldWhy(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := testDaemon("n1", &startup.Settings{ConfigFile: file, Node: "n1", RunDir: t.TempDir()})
-	d.view.SetStatus(&api.Status{Quorum: true, Digest: loaded.Digest})
-	d.view.SetActive(loaded.Cluster, loaded.Digest)
+	d.published.SetStatus(&api.Status{Quorum: true, Digest: loaded.Digest})
+	d.published.SetActive(loaded.Cluster, loaded.Digest)
 	d.file.SetActive(protocol.Configured{Digest: loaded.Digest})
 
 	guest := config.Node{Name: "w2", Addresses: []string{"10.0.0.4"}, Votes: 1, Witness: true}

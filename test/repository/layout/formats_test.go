@@ -13,7 +13,7 @@ var unpinnedReaders = map[string]string{
 	"agents/filesystem":             "the same executable has written it",
 	"cluster/protocol":              "cluster pins it",
 	"cmd/haven":                     "control pins it",
-	"cmd/havend/internal/child":     "the same executable has written it",
+	"internal/child":                "the same executable has written it",
 	"cmd/havend/internal/incidents": "cmd/havend/daemon pins it",
 	"cmd/havend/internal/keys":      "cmd/havend/daemon pins it",
 	"config/redact":                 "it has just written it",

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/peers"
 	"haven/config"
 	"haven/control"
 	"haven/internal/phrase"
+	"haven/membership/peers"
 	"haven/membership/rpc"
 	"haven/resources/rehearsal"
 	"haven/resources/rehearsal/sandbox"
@@ -73,11 +73,11 @@ func (k *Keeper) Rehearse(ctx context.Context, r control.RehearsalRequest) contr
 
 func (k *Keeper) ask(ctx context.Context, r request) control.Rehearsal {
 	switch {
-	case k.options.View.IsUntrusted(r.Node):
+	case k.options.Published.IsUntrusted(r.Node):
 		return withoutResult(r.RehearsalRequest, control.RehearsalUnproven, r.Node+" runs no groups")
 	case r.Node == k.options.Node:
 		return k.answer(ctx, r)
-	case !k.options.View.Status().IsPresent(r.Node):
+	case !k.options.Published.Status().IsPresent(r.Node):
 		return withoutResult(r.RehearsalRequest, control.RehearsalPostponed, r.Node+" is not online")
 	}
 
@@ -232,7 +232,7 @@ func (k *Keeper) try(ctx context.Context, was entry) (trial, rehearsal.Footprint
 }
 
 func (k *Keeper) ownerOf(group string) string {
-	g, _ := k.options.View.Status().FindGroup(group)
+	g, _ := k.options.Published.Status().FindGroup(group)
 	return g.Owner
 }
 
@@ -300,7 +300,7 @@ func (k *Keeper) runSandbox(ctx context.Context, was entry) (t trial, result reh
 func (k *Keeper) planOf(d *definition) rehearsal.Plan {
 	o := &k.options
 	plan := rehearsal.NewPlan(d.cluster, d.group, o.Registry, o.Node, o.HeartbeatDir)
-	g, _ := o.View.Status().FindGroup(d.group.Name)
+	g, _ := o.Published.Status().FindGroup(d.group.Name)
 	plan.Control = g.Owner == o.Node
 	for _, r := range g.Resources {
 		if g.State == api.GroupRunning && !r.Disabled && r.Check == "" && !r.Unmonitored { // with a check, Unmonitored is never set
@@ -347,7 +347,7 @@ func (k *Keeper) outcomeOf(plan rehearsal.Plan, result rehearsal.Result, err err
 func (k *Keeper) conclude(e *entry, t trial, footprint rehearsal.Footprint) control.Rehearsal {
 	var was entry
 	k.locked(func() { was = *e })
-	status := k.options.View.Status()
+	status := k.options.Published.Status()
 	g, _ := status.FindGroup(was.group.Name)
 	obstacles := k.findObstacles(status, g, footprint)
 	system := sync.OnceValue(k.systemStamp)

@@ -16,12 +16,12 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/cluster/protocol"
-	"haven/cmd/havend/internal/censor"
-	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/control"
+	"haven/control/censor"
 	"haven/internal/packagelock"
 	"haven/internal/process"
+	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/problem"
 	"haven/resources/rehearsal"
@@ -55,7 +55,7 @@ type Options struct {
 	Registry     *agents.Registry
 	Log          *slog.Logger
 	Censor       *censor.Censor
-	View         *view.View
+	Published    *published.State
 	Gate         *Gate
 
 	Sandbox func(context.Context, rehearsal.Plan, func()) (rehearsal.Result, error) // rehearsal.Run
@@ -148,8 +148,8 @@ func (k *Keeper) Run(ctx context.Context) {
 	var configured *config.Cluster
 	var inspection time.Time
 	for ctx.Err() == nil {
-		changed := k.options.View.Changed()
-		if c, _ := k.options.View.Config(); c != configured {
+		changed := k.options.Published.Changed()
+		if c, _ := k.options.Published.Config(); c != configured {
 			k.configure(c)
 			configured = c
 			inspection = time.Time{}
@@ -235,7 +235,7 @@ func (k *Keeper) configure(c *config.Cluster) {
 func (k *Keeper) noteRuns() {
 	system := sync.OnceValue(k.systemStamp)
 	now := time.Now()
-	for _, g := range k.options.View.Status().Groups {
+	for _, g := range k.options.Published.Status().Groups {
 		was, e := k.snapshot(g.Name)
 		runsHere := g.Owner == k.options.Node && runsCompletely(g)
 		if e == nil || !runsHere && !was.runsHere {
@@ -262,7 +262,7 @@ func (k *Keeper) noteRuns() {
 // inspect looks for changed files, and for obstacles. It returns when to do that again.
 func (k *Keeper) inspect() time.Duration {
 	system := sync.OnceValue(k.systemStamp)
-	status := k.options.View.Status()
+	status := k.options.Published.Status()
 	isNews := false
 	services := 0
 	for _, g := range status.Groups {
@@ -350,7 +350,7 @@ func isCandidate(g api.GroupStatus, node string) bool {
 func (k *Keeper) publish() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	status := k.options.View.Status()
+	status := k.options.Published.Status()
 	var found []problem.Problem
 	for _, g := range status.Groups {
 		e := k.groups[g.Name]

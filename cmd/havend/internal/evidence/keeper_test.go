@@ -17,12 +17,12 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/cluster/protocol"
-	"haven/cmd/havend/internal/censor"
-	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/control"
+	"haven/control/censor"
 	"haven/internal/process"
+	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/problem"
 	"haven/resources/rehearsal"
@@ -61,7 +61,7 @@ type machine struct {
 
 type node struct {
 	name, dir string
-	view      *view.View
+	published *published.State
 	gate      *Gate
 	stop      func()
 
@@ -114,7 +114,7 @@ func withPair(t *testing.T, prepare func(n1, n2 *machine), play func(p *pair)) {
 		p := &pair{T: t, registry: registry, n1: &node{name: "n1"}, n2: &node{name: "n2"}}
 		for _, n := range p.nodes() {
 			n.dir = t.TempDir()
-			n.view = view.New(n.name)
+			n.published = published.New(n.name)
 			n.takes = time.Second
 			n.reads = []string{"/dev/null"} // no stamp includes it
 		}
@@ -144,8 +144,8 @@ func (p *pair) configure(text string) {
 		}
 	}
 	for _, n := range p.nodes() {
-		n.view.SetActive(loaded.Cluster, text)
-		n.view.NotifyChange()
+		n.published.SetActive(loaded.Cluster, text)
+		n.published.NotifyChange()
 	}
 }
 
@@ -159,8 +159,8 @@ func (p *pair) show(change func(*api.GroupStatus)) {
 func (p *pair) showGroups(groups ...api.GroupStatus) {
 	for _, n := range p.nodes() {
 		nodes := []api.NodeStatus{{Name: "n1", State: api.NodeOnline}, {Name: "n2", State: api.NodeOnline}}
-		n.view.SetStatus(&api.Status{Node: n.name, Quorum: true, Nodes: nodes, Groups: groups})
-		n.view.NotifyChange()
+		n.published.SetStatus(&api.Status{Node: n.name, Quorum: true, Nodes: nodes, Groups: groups})
+		n.published.NotifyChange()
 	}
 }
 
@@ -180,7 +180,7 @@ func (p *pair) start(n *node, boot string, registry *agents.Registry) {
 	n.gate = new(Gate)
 	k := New(Options{
 		Node: n.name, Boot: boot, Dir: n.dir, Registry: registry, Log: slog.New(slog.DiscardHandler),
-		Censor: new(censor.Censor), View: n.view, Gate: n.gate, Sandbox: n.sandbox, Call: p.call,
+		Censor: new(censor.Censor), Published: n.published, Gate: n.gate, Sandbox: n.sandbox, Call: p.call,
 		Deliver: func(ev protocol.Event) { n.set(func(m *machine) { m.evidence = ev.(protocol.Attested).Evidence }) },
 		Report:  func(found ...problem.Problem) { n.set(func(m *machine) { m.problems = found }) },
 	})

@@ -7,11 +7,11 @@ import (
 	"os"
 	"path/filepath"
 
-	"haven/cmd/havend/internal/peers"
 	"haven/config"
 	"haven/internal/atomicfile"
 	"haven/internal/version"
 	"haven/membership"
+	"haven/membership/peers"
 	"haven/resources/rehearsal/sandbox"
 	"haven/resources/servicefiles"
 )

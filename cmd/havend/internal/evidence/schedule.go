@@ -68,7 +68,7 @@ func (k *Keeper) schedule() {
 
 // nextDue returns the most urgent group that has waited longest, or nil if no rehearsal should begin now.
 func (k *Keeper) nextDue(now time.Time) *entry {
-	status := k.options.View.Status()
+	status := k.options.Published.Status()
 	boot := k.options.Boot
 	k.mu.Lock()
 	defer k.mu.Unlock()

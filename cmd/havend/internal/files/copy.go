@@ -11,17 +11,17 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/peers"
 	"haven/control"
 	"haven/internal/atomicfile"
 	"haven/internal/process"
+	"haven/membership/peers"
 	"haven/membership/rpc"
 	"haven/resources/servicefiles"
 )
 
 // CopyFiles passes an operator's request to the nodes whose files would change.
 func (s *Service) CopyFiles(ctx context.Context, r control.FilesRequest) ([]control.FilesCopy, error) {
-	cluster, _ := s.opts.View.Config()
+	cluster, _ := s.opts.Published.Config()
 	g, err := s.find(cluster, r.Group, r.From)
 	if err != nil {
 		return nil, control.NotFound("%v", err)
@@ -47,7 +47,7 @@ func (s *Service) CopyFiles(ctx context.Context, r control.FilesRequest) ([]cont
 // copyOn has result.Node handle a request.
 func (s *Service) copyOn(ctx context.Context, r control.FilesRequest, result *control.FilesCopy) (err error) {
 	for _, name := range []string{r.From, result.Node} {
-		if n, _ := s.opts.View.Status().FindNode(name); !n.IsPresent() {
+		if n, _ := s.opts.Published.Status().FindNode(name); !n.IsPresent() {
 			return fmt.Errorf("%s is not online: repeat the command when it is", name)
 		}
 	}
@@ -125,7 +125,7 @@ func (s *Service) copyHere(ctx context.Context, r control.FilesRequest) (control
 }
 
 func (s *Service) plan(ctx context.Context, group, from string) (*servicefiles.Plan, error) {
-	cluster, _ := s.opts.View.Config()
+	cluster, _ := s.opts.Published.Config()
 	_, err := s.find(cluster, group, s.opts.Node, from)
 	if err != nil {
 		return nil, err

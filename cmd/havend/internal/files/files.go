@@ -17,12 +17,12 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/peers"
-	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/internal/mountinfo"
 	"haven/internal/packagelock"
 	"haven/internal/phrase"
+	"haven/membership/peers"
+	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/problem"
 	"haven/resources/servicefiles"
@@ -30,13 +30,13 @@ import (
 
 // Options configures a Service. All fields are required.
 type Options struct {
-	Node     string // this node
-	StateDir string
-	Log      *slog.Logger
-	View     *view.View
-	Call     func(ctx context.Context, to, method, arg string) (rpc.Reply, error)
-	Report   func(...problem.Problem)
-	Record   func(api.Notice) // adds to this node's history
+	Node      string // this node
+	StateDir  string
+	Log       *slog.Logger
+	Published *published.State
+	Call      func(ctx context.Context, to, method, arg string) (rpc.Reply, error)
+	Report    func(...problem.Problem)
+	Record    func(api.Notice) // adds to this node's history
 	// Rehearsed returns what a group has used in its newest rehearsal on this node.
 	Rehearsed func(group string) servicefiles.Usage
 	// Replaced is told which files of a group a copy has changed, and returns the services that keep running with the old ones.
@@ -152,7 +152,7 @@ func (s *Service) HandleQuery(ctx context.Context, r rpc.Request) rpc.Reply {
 	if err := json.Unmarshal([]byte(r.Arg), &queries); err != nil {
 		return rpc.Reply{Code: int(api.CodeUsage), Text: err.Error()}
 	}
-	cluster, _ := s.opts.View.Config()
+	cluster, _ := s.opts.Published.Config()
 	sets := servicefiles.Of(cluster)
 	machine := machineOf(cluster)
 	isInstalling := s.isInstalling()

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/peers"
-	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/control"
 	"haven/internal/diag"
+	"haven/membership/peers"
+	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/problem"
 	"haven/resources/servicefiles"
@@ -36,15 +36,15 @@ func newStandby(t *testing.T) *standby {
 	dir := t.TempDir()
 	x := &standby{file: dir + "/conf", hidden: dir + "/conf"}
 	x.write(t, "CANARY")
-	v := view.New("n2")
+	v := published.New("n2")
 	v.SetActive(config.Cluster{Groups: []config.Group{{Name: "web", Nodes: []string{"n1", "n2"}, Files: []string{dir}}}}, "")
 	v.SetStatus(&api.Status{
 		Nodes:  []api.NodeStatus{{Name: "n1", State: api.NodeOnline}, {Name: "n2", State: api.NodeOnline}},
 		Groups: []api.GroupStatus{{Name: "web", Owner: "n1"}},
 	})
-	owner := New(Options{Node: "n1", View: v})
+	owner := New(Options{Node: "n1", Published: v})
 	x.Service = New(Options{
-		Node: "n2", StateDir: t.TempDir(), Log: slog.New(slog.DiscardHandler), View: v, Record: func(api.Notice) {},
+		Node: "n2", StateDir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Published: v, Record: func(api.Notice) {},
 		Replaced: func(string, []string) []string { return nil },
 		Report:   func(found ...problem.Problem) { x.reported = found },
 		Call: func(ctx context.Context, _, _, arg string) (rpc.Reply, error) {
@@ -96,7 +96,7 @@ func TestDifferenceMustLast(t *testing.T) {
 		t.Errorf("a witness would learn the file's name: %s", text)
 	}
 
-	x.opts.View.Status().Nodes[0].State = api.NodeOffline
+	x.opts.Published.Status().Nodes[0].State = api.NodeOffline
 	x.compareAll(t.Context(), known)
 	if len(x.reported) != 0 {
 		t.Errorf("reported while the owner is offline: %v", x.reported)
@@ -167,7 +167,7 @@ func TestOnlyTheConfirmedPlanIsCarriedOut(t *testing.T) {
 
 func TestOnlyTheGroupsFilesGoToItsNodes(t *testing.T) {
 	x := newStandby(t)
-	cluster, _ := x.opts.View.Config()
+	cluster, _ := x.opts.Published.Config()
 	set := servicefiles.Of(cluster)["web"]
 	for _, test := range []struct {
 		from, file string
@@ -195,7 +195,7 @@ func TestListedPathThatNoNodeHas(t *testing.T) {
 		files    []string
 		problems int
 	}{{[]string{x.file, typo}, 1}, {[]string{typo}, 1}, {[]string{x.file, "!" + typo}, 0}} {
-		x.opts.View.SetActive(config.Cluster{Groups: []config.Group{{Name: "web", Nodes: []string{"n1", "n2"}, Files: test.files}}}, "")
+		x.opts.Published.SetActive(config.Cluster{Groups: []config.Group{{Name: "web", Nodes: []string{"n1", "n2"}, Files: test.files}}}, "")
 		x.compareAll(t.Context(), x.compareAll(t.Context(), nil))
 		if len(x.reported) != test.problems || test.problems > 0 && !strings.Contains(string(x.reported[0].Output), typo) {
 			t.Errorf("%v: reported %v", test.files, x.reported)

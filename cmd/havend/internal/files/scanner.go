@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"haven/cmd/havend/internal/child"
 	"haven/internal/blocking"
+	"haven/internal/child"
 	"haven/internal/diag"
 	"haven/problem"
 	"haven/resources/servicefiles"

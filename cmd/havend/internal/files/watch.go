@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/peers"
 	"haven/config"
+	"haven/membership/peers"
 	"haven/problem"
 	"haven/resources/servicefiles"
 )
@@ -70,7 +70,7 @@ func referenceOf(status *api.Status, g *config.Group) string {
 // compareAll compares the files of each group once, reports the lasting problems, and returns the state for the next
 // round.
 func (s *Service) compareAll(ctx context.Context, previous map[string]*comparison) map[string]*comparison {
-	cluster, _ := s.opts.View.Config()
+	cluster, _ := s.opts.Published.Config()
 	sets := servicefiles.Of(cluster)
 	machine := machineOf(cluster)
 	next := map[string]*comparison{}
@@ -81,7 +81,7 @@ func (s *Service) compareAll(ctx context.Context, previous map[string]*compariso
 		if !hasFiles || !slices.Contains(g.Nodes, s.opts.Node) {
 			continue
 		}
-		c := &comparison{set: set, reference: referenceOf(s.opts.View.Status(), g)}
+		c := &comparison{set: set, reference: referenceOf(s.opts.Published.Status(), g)}
 		if c.reference == "" || c.reference == s.opts.Node {
 			continue
 		}
@@ -120,7 +120,7 @@ func (s *Service) compareAll(ctx context.Context, previous map[string]*compariso
 
 // isOpen reports whether nobody has acknowledged a problem.
 func (s *Service) isOpen(p problem.Problem) bool {
-	return !isAcknowledged(p, s.opts.View.Status().Acknowledgements)
+	return !isAcknowledged(p, s.opts.Published.Status().Acknowledgements)
 }
 
 // askAll returns a node's answers by group, until a call fails.
@@ -156,7 +156,7 @@ func (s *Service) compare(ctx context.Context, group string, c *comparison, a an
 	if here.Failure != nil {
 		return []problem.Problem{r.failure(here.Failure)}
 	}
-	found := r.differences(c.set.Compare(here.Manifest, c.there.Manifest), s.opts.View.Status().Acknowledgements)
+	found := r.differences(c.set.Compare(here.Manifest, c.there.Manifest), s.opts.Published.Status().Acknowledgements)
 	for _, name := range c.set.Absent(here.Manifest, c.there.Manifest) {
 		found = append(found, r.absence(name))
 	}

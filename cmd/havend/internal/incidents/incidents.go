@@ -15,24 +15,24 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/peers"
-	"haven/cmd/havend/internal/view"
 	"haven/control/alerts"
 	"haven/control/health"
 	"haven/internal/atomicfile"
+	"haven/membership/peers"
+	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/problem"
 )
 
 // Options configures a Keeper. All fields are required.
 type Options struct {
-	File    string // keeps the incidents across restarts
-	Log     *slog.Logger
-	View    *view.View
-	Peers   *peers.Client
-	Alerts  *alerts.Alerter
-	Record  func(api.Notice) // adds to the history
-	Request func(context.Context, api.Request) (api.RequestResult, error)
+	File      string // keeps the incidents across restarts
+	Log       *slog.Logger
+	Published *published.State
+	Peers     *peers.Client
+	Alerts    *alerts.Alerter
+	Record    func(api.Notice) // adds to the history
+	Request   func(context.Context, api.Request) (api.RequestResult, error)
 }
 
 // Keeper keeps a node's incidents. It is safe for concurrent use.
@@ -161,7 +161,7 @@ func (k *Keeper) Share(ctx context.Context) {
 	go k.keepFile(ctx, saves)     // the disk may hang
 	shared := map[string]string{} // what each node that is present is known to have
 	for {
-		statusChanged := k.options.View.Changed()
+		statusChanged := k.options.Published.Changed()
 		var retry <-chan time.Time
 		if !k.exchange(ctx, shared) {
 			retry = time.After(time.Second)
@@ -182,7 +182,7 @@ func (k *Keeper) Share(ctx context.Context) {
 
 // exchange exchanges the incidents with the nodes that may not have them, and reports whether all have answered.
 func (k *Keeper) exchange(ctx context.Context, shared map[string]string) bool {
-	s := k.options.View.Status()
+	s := k.options.Published.Status()
 	own := k.current()
 	behind := map[string]bool{}
 	for _, n := range s.Nodes {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/godbus/dbus/v5"
 
-	"haven/cmd/havend/internal/view"
 	"haven/internal/phrase"
+	"haven/membership/published"
 )
 
 const (
@@ -31,7 +31,7 @@ type LockFunc func(ctx context.Context, reason string) (io.Closer, error)
 
 // Run holds a lock whenever the status has a reason against a shutdown, until ctx ends. It wakes only when the status
 // changes. Without logind it logs once, and retries slowly for as long as there is a reason.
-func Run(ctx context.Context, v *view.View, lock LockFunc, log *slog.Logger) {
+func Run(ctx context.Context, v *published.State, lock LockFunc, log *slog.Logger) {
 	h := holder{lock: lock, log: log}
 	defer h.release()
 	var warned bool
@@ -56,7 +56,7 @@ func Run(ctx context.Context, v *view.View, lock LockFunc, log *slog.Logger) {
 
 // obstacle returns the reason against a shutdown, or "". A trial cluster, which only observes, has no such reason even
 // without quorum. A witness does not know the groups, and relies on the coordinator to recognize a trial.
-func obstacle(v *view.View) string {
+func obstacle(v *published.State) string {
 	cfg, _ := v.Config()
 	isTrial := cfg != nil && len(cfg.Groups) > 0 && cfg.Inert()
 	if isTrial {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/view"
+	"haven/membership/published"
 )
 
 type closerFunc func() error
@@ -31,7 +31,7 @@ func TestLockFollowsTheStatus(t *testing.T) {
 				return nil
 			}), nil
 		}
-		v := view.New("n1")
+		v := published.New("n1")
 		set := func(needed string) {
 			v.SetStatus(&api.Status{Node: "n1", Quorum: true, Nodes: []api.NodeStatus{{Name: "n1", Needed: needed}}})
 			v.NotifyChange()

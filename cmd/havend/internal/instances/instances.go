@@ -15,12 +15,12 @@ import (
 	"haven/agents/systemd"
 	"haven/checks"
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/censor"
-	"haven/cmd/havend/internal/peers"
-	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/control"
+	"haven/control/censor"
 	"haven/internal/process"
+	"haven/membership/peers"
+	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/problem"
 )
@@ -38,7 +38,7 @@ type Options struct {
 	RunDir     string // keeps the replaced files across restarts of the daemon
 	Log        *slog.Logger
 	Censor     *censor.Censor
-	View       *view.View
+	Published  *published.State
 	Units      Units
 	Journal    process.Runner       // runs journalctl
 	Checks     checks.Options       // for the probes after a reload or a restart
@@ -72,7 +72,7 @@ func (s *Supervisor) ChangeInstances(ctx context.Context, r control.InstanceRequ
 	ctx, cancel := context.WithTimeout(ctx, peers.SlowTimeout)
 	defer cancel()
 	switch {
-	case s.opts.View.IsUntrusted(r.Node):
+	case s.opts.Published.IsUntrusted(r.Node):
 		return result, control.NotFound("%q is no node that runs services", r.Node)
 	case r.Node == s.opts.Node:
 		return s.answer(ctx, r)
@@ -125,7 +125,7 @@ type step struct {
 
 // resolve looks up the services of steps, so that a request can name no other unit than theirs.
 func (s *Supervisor) resolve(requested []control.InstanceStep) (steps []step, err error) {
-	cluster, _ := s.opts.View.Config()
+	cluster, _ := s.opts.Published.Config()
 	for _, r := range requested {
 		service, _ := cluster.ServiceCheck(r.Service)
 		switch {
@@ -158,7 +158,7 @@ func (s *Supervisor) plan(ctx context.Context, wanted []step) (control.InstanceR
 		if err != nil {
 			return result, fmt.Errorf("on %s: %w", s.opts.Node, err)
 		}
-		if i.Stopped && s.opts.View.InMaintenanceOrStandby() {
+		if i.Stopped && s.opts.Published.InMaintenanceOrStandby() {
 			continue // an operator may have stopped the unit, and its next start reads everything anew
 		}
 		if !i.Running || !i.CanReload || s.replacementOf(w.service.Name).needsRestart(i) {

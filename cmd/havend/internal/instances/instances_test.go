@@ -14,11 +14,11 @@ import (
 	"haven/agents/systemd"
 	"haven/checks"
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/censor"
-	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/control"
+	"haven/control/censor"
 	"haven/internal/process"
+	"haven/membership/published"
 	"haven/problem"
 )
 
@@ -46,11 +46,11 @@ func newNode(t *testing.T) *node {
 		g.Needs = append(g.Needs, config.Need{Check: name})
 		status.Checks = append(status.Checks, api.CheckStatus{Name: name, Node: "n1", State: api.CheckOK})
 	}
-	v := view.New("n2")
+	v := published.New("n2")
 	v.SetActive(cluster, "")
 	v.SetStatus(status)
 	n.Supervisor = New(Options{
-		Node: "n2", Boot: "boot", RunDir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Censor: &censor.Censor{}, View: v,
+		Node: "n2", Boot: "boot", RunDir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Censor: &censor.Censor{}, Published: v,
 		Units: n, Checks: checks.Options{Types: map[config.CheckType]checks.Constructor{config.CheckUnit: n.newProbe}},
 		Now: n.now, Record: func(api.Notice) {},
 		Report: func(found ...problem.Problem) { n.locked(func() { n.reported = found }) },
@@ -132,7 +132,7 @@ func TestAReloadCountsOnlyIfTheServicesWorkAfterwards(t *testing.T) {
 		}, ""},
 		"the web server fails on all nodes": {func(n *node) {
 			n.failing = "nginx"
-			n.opts.View.Status().Checks[0].State = api.CheckFailed
+			n.opts.Published.Status().Checks[0].State = api.CheckFailed
 		}, ""},
 		"it crashes between two probes": {func(n *node) {
 			time.AfterFunc(time.Second, func() { n.change("app", func(i *systemd.Instance) { i.Started = n.now() }) })
@@ -182,7 +182,7 @@ func TestPlan(t *testing.T) {
 		"stopped":                {func(n *node) { n.change("app", stop) }, control.InstanceRestart},
 		"stopped in standby": {func(n *node) {
 			n.change("app", stop)
-			n.opts.View.Status().Nodes[1].Standby = true
+			n.opts.Published.Status().Nodes[1].Standby = true
 		}, ""},
 	} {
 		n := newNode(t)

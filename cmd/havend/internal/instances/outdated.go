@@ -53,7 +53,7 @@ func (r replacement) isRead(i systemd.Instance) bool {
 // FilesReplaced notes that files of a group have just been replaced on this node, and returns the group's services that run
 // on all nodes. Each of them counts as outdated, because Haven does not know which service reads which file.
 func (s *Supervisor) FilesReplaced(group string, paths []string) (services []string) {
-	cluster, _ := s.opts.View.Config()
+	cluster, _ := s.opts.Published.Config()
 	g, _ := cluster.Group(group)
 	if len(g.Everywhere) == 0 || len(paths) == 0 {
 		return nil
@@ -93,7 +93,7 @@ func (s *Supervisor) forgetRead(ctx context.Context) {
 	if len(read) == 0 {
 		return
 	}
-	cluster, _ := s.opts.View.Config()
+	cluster, _ := s.opts.Published.Config()
 	maps.DeleteFunc(read, func(name string, r replacement) bool {
 		service, _ := cluster.ServiceCheck(name)
 		if service.Everywhere == "" {
@@ -115,7 +115,7 @@ func (s *Supervisor) forgetRead(ctx context.Context) {
 
 // report publishes a problem for each group of each outdated instance. The caller holds replacedMu.
 func (s *Supervisor) report() {
-	cluster, _ := s.opts.View.Config()
+	cluster, _ := s.opts.Published.Config()
 	var found []problem.Problem
 	for _, service := range slices.Sorted(maps.Keys(s.replaced)) {
 		for _, g := range s.groupsWith(cluster, service) {

@@ -39,7 +39,7 @@ type watchedUnit struct {
 // newVerification chooses the checks for steps that are yet to be taken. Besides the services' own, those of the other
 // services in their groups count: a web server's check is often the only one that reaches the application behind it.
 func (s *Supervisor) newVerification(steps []step, setPending func(string)) *verification {
-	cluster, _ := s.opts.View.Config()
+	cluster, _ := s.opts.Published.Config()
 	var names []string
 	for _, x := range steps {
 		names = append(names, x.service.Name)
@@ -60,8 +60,8 @@ func (s *Supervisor) newVerification(steps []step, setPending func(string)) *ver
 // or because an operator may have stopped that service here. A failure on this node alone does count: the previous
 // attempt at the same deployment may have caused it.
 func (s *Supervisor) provesNothing(check string) bool {
-	onlyHere := s.opts.View.InMaintenanceOrStandby()
-	return !slices.ContainsFunc(s.opts.View.Status().Checks, func(c api.CheckStatus) bool {
+	onlyHere := s.opts.Published.InMaintenanceOrStandby()
+	return !slices.ContainsFunc(s.opts.Published.Status().Checks, func(c api.CheckStatus) bool {
 		return c.Name == check && c.State == api.CheckOK && (!onlyHere || c.Node == s.opts.Node)
 	})
 }

@@ -11,11 +11,11 @@ import (
 	"sync"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/peers"
 	"haven/cmd/havend/internal/startup"
-	"haven/cmd/havend/internal/view"
 	"haven/config/key"
 	"haven/membership"
+	"haven/membership/peers"
+	"haven/membership/published"
 	"haven/membership/rotation"
 	"haven/membership/rpc"
 	"haven/problem"
@@ -23,16 +23,16 @@ import (
 
 // Options are what a Manager needs of its daemon.
 type Options struct {
-	Settings *startup.Settings
-	Node     string
-	Witness  bool
-	Boot     string    // the kernel's boot ID
-	Ring     *key.Ring // the keys in use
-	Log      *slog.Logger
-	Report   func(...problem.Problem) // gets the result of each Inspect; it must not block
-	View     *view.View
-	Peers    *peers.Client
-	Links    func() []membership.LinkStatus
+	Settings  *startup.Settings
+	Node      string
+	Witness   bool
+	Boot      string    // the kernel's boot ID
+	Ring      *key.Ring // the keys in use
+	Log       *slog.Logger
+	Report    func(...problem.Problem) // gets the result of each Inspect; it must not block
+	Published *published.State
+	Peers     *peers.Client
+	Links     func() []membership.LinkStatus
 }
 
 // Manager manages the keys. It is safe for concurrent use.
@@ -76,7 +76,7 @@ func (k *Manager) keysChanged(before key.Keys) {
 	k.options.Log.Info("the active keys have changed; the first is used for sending", "ids", keys.IDs())
 	if keys.IsWitness() && !before.IsWitness() {
 		// Nodes use the node key until they get a packet that lacks the proof of that key.
-		for _, n := range k.options.View.Status().Nodes {
+		for _, n := range k.options.Published.Status().Nodes {
 			k.options.Peers.Endpoint.Notify(n.Name, peers.MethodKeyIDs, "")
 		}
 	}
@@ -130,7 +130,7 @@ func (k *Manager) checkCompatible(ctx context.Context, file, inUse []key.ID) err
 		return nil
 	}
 	replies := k.options.Peers.CallAll(ctx, peers.MethodKeyIDs, func(api.NodeStatus) (string, bool) { return "", true }, k.HandleKeyIDs)
-	for _, n := range k.options.View.Status().Nodes {
+	for _, n := range k.options.Published.Status().Nodes {
 		if n.Name == k.options.Node {
 			continue
 		}
@@ -151,7 +151,7 @@ func (k *Manager) isLockedOut() bool {
 	links := k.options.Links()
 	keyMismatch := slices.ContainsFunc(links, func(l membership.LinkStatus) bool { return l.DownReason == membership.DownKey })
 	anyLinkUp := slices.ContainsFunc(links, func(l membership.LinkStatus) bool { return l.Up })
-	return keyMismatch && (!k.options.View.Status().Quorum || !anyLinkUp)
+	return keyMismatch && (!k.options.Published.Status().Quorum || !anyLinkUp)
 }
 
 // HandleKeyIDs handles peers.MethodKeyIDs.

@@ -110,7 +110,7 @@ func (k *Manager) keyFileProblem(file, inUse key.Keys, err error) problem.Proble
 // onANode prefixes a command with the name of a full node on which to run it, because a witness would refuse the
 // command.
 func (k *Manager) onANode(command string) string {
-	for _, n := range k.options.View.Status().Nodes {
+	for _, n := range k.options.Published.Status().Nodes {
 		if !n.Witness && n.IsPresent() {
 			return "on " + n.Name + ": " + command
 		}

@@ -11,9 +11,9 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
-	"haven/cmd/havend/internal/peers"
 	"haven/control"
 	"haven/internal/process"
+	"haven/membership/peers"
 	"haven/membership/rotation"
 	"haven/membership/rpc"
 )
@@ -50,7 +50,7 @@ func (k *Manager) RotateKey(ctx context.Context, by string, force bool, progress
 			ctx, cancel := context.WithTimeoutCause(ctx, peers.SlowTimeout, errors.New("a witness still holds cluster state "+
 				"authenticated with the old key"))
 			defer cancel()
-			return k.options.View.AwaitStatus(ctx, k.witnessesUseNewKey)
+			return k.options.Published.AwaitStatus(ctx, k.witnessesUseNewKey)
 		case rotation.Drop:
 			progress("3/3 the old key is removed on " + all)
 		}
@@ -65,7 +65,7 @@ func (k *Manager) RotateKey(ctx context.Context, by string, force bool, progress
 	// A script may read the status next. The key is replaced even if the status lags.
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
-	_ = k.options.View.AwaitStatus(ctx, func(s *api.Status) bool {
+	_ = k.options.Published.AwaitStatus(ctx, func(s *api.Status) bool {
 		return !slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.HasProblem(rotationUnfinished, keyFileDiffers) })
 	})
 	out.Key = string(id)
@@ -80,14 +80,14 @@ func (k *Manager) planRotation(force bool) (r rotation.Rotation, out control.Rot
 	if k.options.Witness {
 		return r, out, control.Errorf(api.CodeNoPermission, "a witness cannot rotate the key: run this command on a node")
 	}
-	s := k.options.View.Status()
+	s := k.options.Published.Status()
 	r.Members = memberNames(s)
 	if err := k.readyToRotate(r.Members); err != nil {
 		return r, out, control.Errorf(api.CodeNoQuorum, "%v\nthe key was not changed", err)
 	}
 	for _, n := range s.Nodes {
 		if n.Name == k.options.Node || n.IsPresent() {
-			r.Machines = append(r.Machines, rotation.Machine{Name: n.Name, Witness: k.options.View.IsUntrusted(n.Name)})
+			r.Machines = append(r.Machines, rotation.Machine{Name: n.Name, Witness: k.options.Published.IsUntrusted(n.Name)})
 			out.Machines = append(out.Machines, n.Name)
 		} else {
 			out.Skipped = append(out.Skipped, n.Name)
@@ -113,7 +113,7 @@ func memberNames(s *api.Status) (names []string) {
 // readyToRotate implements rotation.Keeper.Ready. A joining machine gets its keys only when the inviting node's status
 // lists the machine or a pending configuration. The quorum keeps two partitions from getting different keys.
 func (k *Manager) readyToRotate(members []string) error {
-	switch s := k.options.View.Status(); {
+	switch s := k.options.Published.Status(); {
 	case k.options.Witness:
 		return nil // a witness invites nobody, and its status lags
 	case !s.Quorum:

@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/peers"
 	"haven/config"
 	"haven/internal/tcp"
+	"haven/membership/peers"
 	"haven/membership/rpc"
 	"haven/test/support/namespace"
 )

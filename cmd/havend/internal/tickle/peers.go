@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/peers"
 	"haven/internal/process"
+	"haven/membership/peers"
 	"haven/membership/rpc"
 )
 
@@ -142,7 +142,7 @@ func (t *Tracker) deliver(ctx context.Context, node, arg string) (rpc.Reply, err
 
 // awaitPresence waits until the node is present, and not as a witness, which must never learn the clients' addresses.
 func (t *Tracker) awaitPresence(ctx context.Context, node string) error {
-	return t.options.View.AwaitStatus(ctx, func(s *api.Status) bool {
+	return t.options.Published.AwaitStatus(ctx, func(s *api.Status) bool {
 		n, _ := s.FindNode(node)
 		return n.IsPresent() && !n.Witness
 	})

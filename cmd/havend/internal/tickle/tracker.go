@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/view"
 	"haven/config"
+	"haven/membership/published"
 	"haven/membership/rpc"
 )
 
@@ -35,10 +35,10 @@ const (
 
 // Options configures a Tracker. All fields are required.
 type Options struct {
-	Node string
-	Log  *slog.Logger
-	View *view.View
-	Call func(ctx context.Context, to, method, arg string) (rpc.Reply, error)
+	Node      string
+	Log       *slog.Logger
+	Published *published.State
+	Call      func(ctx context.Context, to, method, arg string) (rpc.Reply, error)
 }
 
 // Tracker keeps the lists of connections on one node. It is safe for concurrent use.
@@ -137,17 +137,17 @@ func phaseOf(g *api.GroupStatus, resource string) phase {
 
 // Run lists, shares and tickles connections until ctx ends. On a witness it returns at once.
 func (t *Tracker) Run(ctx context.Context) {
-	if t.options.View.Status().OnWitness() {
+	if t.options.Published.Status().OnWitness() {
 		return
 	}
 	defer t.kernel.close()
 	defer t.work.Wait()
 
 	var status *api.Status
-	var active *view.ActiveConfig
+	var active *published.ActiveConfig
 	for {
-		changed := t.options.View.Changed()
-		if s, a := t.options.View.Status(), t.options.View.Active(); s != status || a != active {
+		changed := t.options.Published.Changed()
+		if s, a := t.options.Published.Status(), t.options.Published.Active(); s != status || a != active {
 			status, active = s, a
 			t.followNodes(ctx, status)
 			t.followGroups(ctx, phasesOf(t.options.Node, status, &active.Config))

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/internal/tcp"
+	"haven/membership/published"
 	"haven/membership/rpc"
 )
 
@@ -94,9 +94,9 @@ func (*fakeKernel) close() {}
 // testNode is a node with a Tracker.
 type testNode struct {
 	*fakeKernel
-	tracker *Tracker
-	view    *view.View
-	stop    func()
+	tracker   *Tracker
+	published *published.State
+	stop      func()
 }
 
 // testCluster has the nodes n1, n2 and n3, the witness w1, and one group. It must be used in a synctest bubble.
@@ -149,11 +149,11 @@ func (c *testCluster) powerOn(name string) {
 
 func (c *testCluster) start(name string, k *fakeKernel) {
 	ctx, cancel := context.WithCancel(c.t.Context())
-	n := &testNode{fakeKernel: k, view: view.New(name), stop: cancel}
+	n := &testNode{fakeKernel: k, published: published.New(name), stop: cancel}
 	call := func(ctx context.Context, to, _, arg string) (rpc.Reply, error) { return c.call(ctx, name, to, arg) }
-	n.tracker = New(Options{Node: name, Log: slog.New(slog.DiscardHandler), View: n.view, Call: call})
+	n.tracker = New(Options{Node: name, Log: slog.New(slog.DiscardHandler), Published: n.published, Call: call})
 	n.tracker.kernel = k
-	n.view.SetActive(c.config, "")
+	n.published.SetActive(c.config, "")
 	c.mu.Lock()
 	c.nodes[name] = n
 	c.mu.Unlock()
@@ -211,8 +211,8 @@ func (c *testCluster) publish() {
 			}
 			s.Nodes = append(s.Nodes, api.NodeStatus{Name: other, State: state, Witness: other == "w1"})
 		}
-		n.view.SetStatus(s)
-		n.view.NotifyChange()
+		n.published.SetStatus(s)
+		n.published.NotifyChange()
 	}
 }
 

@@ -11,9 +11,9 @@ import (
 
 	"haven/agents"
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/peers"
 	"haven/cmd/havend/internal/startup"
 	"haven/config"
+	"haven/membership/peers"
 	"haven/membership/rpc"
 	"haven/problem"
 )
@@ -76,7 +76,7 @@ func (v *Vetter) inspect(ctx context.Context, old, next *config.Cluster, diff []
 			if json.Unmarshal([]byte(replies[node].Text), &f) != nil {
 				continue // a refusal is like no answer
 			}
-			if v.View.IsUntrusted(node) {
+			if v.Published.IsUntrusted(node) {
 				f = request.fromWitness(node, f)
 			}
 			found.add(node, request, f)
@@ -187,8 +187,8 @@ func (v *Vetter) HandleInspect(ctx context.Context, r rpc.Request) rpc.Reply {
 	if !v.Listen.Address.IsValid() { // with --listen, the address in [nodes] need not be on this machine
 		f.NoAddress = startup.MissingAddresses(request.Addresses[node])
 	}
-	active := indexConfig(&v.View.Active().Config)
-	status := cmp.Or(v.View.Status(), new(api.Status)).Indexed()
+	active := indexConfig(&v.Published.Active().Config)
+	status := cmp.Or(v.Published.Status(), new(api.Status)).Indexed()
 	for _, g := range request.Groups {
 		if !slices.Contains(g.Nodes, node) {
 			continue

@@ -12,8 +12,8 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
-	"haven/cmd/havend/internal/peers"
 	"haven/config"
+	"haven/membership/peers"
 	"haven/membership/rpc"
 	"haven/problem"
 )
@@ -158,7 +158,7 @@ func (v *Vetter) runTrial(ctx context.Context, t *trial) problem.List {
 		wg.Go(func() { found[i] = v.tryCheck(ctx, c) })
 	}
 	var taken problem.List
-	for _, p := range v.Manager.Duplicates(ctx, &v.View.Active().Config, &config.Cluster{Groups: t.Addresses}) {
+	for _, p := range v.Manager.Duplicates(ctx, &v.Published.Active().Config, &config.Cluster{Groups: t.Addresses}) {
 		p.Level = problem.Crit
 		p.Cause = p.Resource + ": " + p.Headline
 		p.Headline = "a new virtual IP of group " + p.Group + " is already in use"
@@ -171,7 +171,7 @@ func (v *Vetter) runTrial(ctx context.Context, t *trial) problem.List {
 
 // tryCheck objects to a check that fails. A check that is too slow for the trial is accepted.
 func (v *Vetter) tryCheck(ctx context.Context, c trialCheck) problem.List {
-	if g, _ := v.View.Status().FindGroup(c.Group); g.State != api.GroupRunning || g.StoppedBy(c.Resource.Name) != "" {
+	if g, _ := v.Published.Status().FindGroup(c.Group); g.State != api.GroupRunning || g.StoppedBy(c.Resource.Name) != "" {
 		return nil // a correct check may fail while its resource is not running
 	}
 	var failure error

@@ -12,11 +12,11 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
-	"haven/cmd/havend/internal/peers"
-	"haven/cmd/havend/internal/view"
 	"haven/config"
 	"haven/control/bystander"
 	"haven/internal/phrase"
+	"haven/membership/peers"
+	"haven/membership/published"
 	"haven/problem"
 	"haven/resources"
 )
@@ -69,12 +69,12 @@ func Describe(objections problem.List) string {
 
 // Vetter vets configurations for this node and for its peers. It is safe for concurrent use.
 type Vetter struct {
-	Node    string
-	Witness bool
-	Listen  config.Listen
-	Manager *resources.Manager
-	View    *view.View
-	Peers   *peers.Client
+	Node      string
+	Witness   bool
+	Listen    config.Listen
+	Manager   *resources.Manager
+	Published *published.State
+	Peers     *peers.Client
 }
 
 // Verdict is what the nodes have found about a change.
@@ -91,7 +91,7 @@ type Verdict struct {
 // and must not stop a service with a typo.
 func (v *Vetter) Vet(ctx context.Context, old, next *config.Cluster, diff []config.Change, force bool) Verdict {
 	found := v.inspect(ctx, old, next, diff)
-	c := newChange(v.View.Status(), old, next)
+	c := newChange(v.Published.Status(), old, next)
 	verdict := Verdict{Objections: v.object(ctx, c, found, force), Missing: found.missingDependencies()}
 	for _, p := range found.serving {
 		node, _ := c.status.FindNode(p.Node)
@@ -130,7 +130,7 @@ func (v *Verdict) addRestart(c change, p problem.Problem, inStandby bool) {
 
 // Withdrawals returns what clients would lose by the change from old to next.
 func (v *Vetter) Withdrawals(old, next *config.Cluster) []string {
-	status := v.View.Status().Indexed()
+	status := v.Published.Status().Indexed()
 	if v.Witness || status.Index == 0 { // a witness changes nothing, and a cluster that has not formed has no clients
 		return nil
 	}
@@ -450,7 +450,7 @@ var lastingReasons = []placement.ReasonCode{
 
 // WarnOfUsedAddresses warns of the virtual IPs of groups that are not running, if another host has them.
 func (v *Vetter) WarnOfUsedAddresses(ctx context.Context, old, next *config.Cluster) (warnings problem.List) {
-	status := v.View.Status().Indexed()
+	status := v.Published.Status().Indexed()
 	isRunning := func(g config.Group) bool { return activeOwner(status, g.Name) != "" }
 	stopped := &config.Cluster{Groups: slices.DeleteFunc(slices.Clone(next.Groups), isRunning)}
 	for _, p := range v.Manager.Duplicates(ctx, old, stopped) {

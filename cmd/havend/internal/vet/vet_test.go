@@ -8,8 +8,8 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
-	"haven/cmd/havend/internal/view"
 	"haven/config"
+	"haven/membership/published"
 )
 
 // web is running on n1. Each change leaves it only n2.
@@ -42,12 +42,12 @@ func TestVetProtectsARunningGroup(t *testing.T) {
 	} {
 		c.n2.Name = "n2"
 		web := api.GroupStatus{Name: "web", Owner: "n1", Wanted: true, Why: []api.Reason{{Node: "n2", Code: c.reason, Text: "not on n2"}}}
-		v := Vetter{View: view.New("n1")}
-		v.View.SetStatus(&api.Status{Nodes: []api.NodeStatus{c.n2}, Groups: []api.GroupStatus{web}})
+		v := Vetter{Published: published.New("n1")}
+		v.Published.SetStatus(&api.Status{Nodes: []api.NodeStatus{c.n2}, Groups: []api.GroupStatus{web}})
 		nodes := []config.Node{{Name: "n1"}, {Name: "n2"}}
 		old := &config.Cluster{Nodes: nodes, Groups: []config.Group{was}}
 		next := &config.Cluster{Nodes: nodes, Groups: []config.Group{c.next}}
-		objections := v.object(t.Context(), newChange(v.View.Status(), old, next), inspected{obstacles: map[string]map[string]string{"web": c.missing}}, true)
+		objections := v.object(t.Context(), newChange(v.Published.Status(), old, next), inspected{obstacles: map[string]map[string]string{"web": c.missing}}, true)
 		if (len(objections) > 0) != c.refused {
 			t.Errorf("%s: %v", c.name, objections)
 		}
@@ -83,12 +83,12 @@ func TestVetProtectsWhatAServiceDependsOn(t *testing.T) {
 		{"merged into a stopped group with a typo", running, []config.Group{group("idle", nil, nginx, typo)}, "idle", "no node can run group idle"},
 		{"timeout", running, []config.Group{group("web", nil, nginx, hasty)}, "", "the monitor timeout of php"},
 	} {
-		v := Vetter{View: view.New("n1")}
-		v.View.SetStatus(&api.Status{Groups: []api.GroupStatus{c.web, {Name: "idle"}}})
+		v := Vetter{Published: published.New("n1")}
+		v.Published.SetStatus(&api.Status{Groups: []api.GroupStatus{c.web, {Name: "idle"}}})
 		answers := map[string]map[string]string{c.broken: {"n1": "phpp is missing"}}
 		old := &config.Cluster{Groups: []config.Group{web, idle}}
 		next := &config.Cluster{Groups: c.next}
-		got := Describe(v.object(t.Context(), newChange(v.View.Status(), old, next), inspected{missing: answers, obstacles: answers}, true))
+		got := Describe(v.object(t.Context(), newChange(v.Published.Status(), old, next), inspected{missing: answers, obstacles: answers}, true))
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
@@ -110,15 +110,15 @@ func TestVetRefusesANewGroupThatCannotStart(t *testing.T) {
 		{name: "one node does not answer", obstacles: map[string]string{"n1": noSubnet}},
 		{name: "after a group that may add the subnet", obstacles: nowhere, after: []string{"vlan"}},
 	} {
-		v := Vetter{View: view.New("n1")}
-		v.View.SetStatus(&api.Status{})
+		v := Vetter{Published: published.New("n1")}
+		v.Published.SetStatus(&api.Status{})
 		g := config.Group{Name: "new", Nodes: []string{"n1", "n2"}, After: c.after, Resources: []config.Resource{{Name: "10.99.0.5"}}}
 		found := inspected{
 			missing:   map[string]map[string]string{"new": {"n1": "", "n2": ""}},
 			obstacles: map[string]map[string]string{"new": c.obstacles},
 		}
 		next := &config.Cluster{Groups: []config.Group{g}}
-		objections := v.object(t.Context(), newChange(v.View.Status(), &config.Cluster{}, next), found, c.force)
+		objections := v.object(t.Context(), newChange(v.Published.Status(), &config.Cluster{}, next), found, c.force)
 		if (len(objections) > 0) != c.refused {
 			t.Errorf("%s: %v", c.name, objections)
 		}

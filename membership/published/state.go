@@ -1,6 +1,6 @@
-// Package view has what the event loop publishes for all other goroutines of the daemon: the status and the active
+// Package published has what the event loop publishes for all other goroutines of the daemon: the status and the active
 // configuration.
-package view
+package published
 
 import (
 	"context"
@@ -20,8 +20,8 @@ type ActiveConfig struct {
 	Digest string
 }
 
-// View implements resources.View and needs.View, and is safe for concurrent use.
-type View struct {
+// State is what a node has published last. It implements resources.View and needs.View, and is safe for concurrent use.
+type State struct {
 	node string
 
 	status        atomic.Pointer[api.Status]
@@ -32,90 +32,90 @@ type View struct {
 	changed chan struct{} // closed and replaced at each change
 }
 
-// New returns the view of a node, which has neither a status nor a configuration yet.
-func New(node string) *View { return &View{node: node, changed: make(chan struct{})} }
+// New returns the state of a node, which has neither a status nor a configuration yet.
+func New(node string) *State { return &State{node: node, changed: make(chan struct{})} }
 
 // Status returns the newest status, or nil before the first. It must not be modified.
-func (v *View) Status() *api.Status { return v.status.Load() }
+func (state *State) Status() *api.Status { return state.status.Load() }
 
 // SetStatus publishes a status. Like the other setters, it leaves NotifyChange to the caller.
-func (v *View) SetStatus(s *api.Status) { v.status.Store(s) }
+func (state *State) SetStatus(s *api.Status) { state.status.Store(s) }
 
 // Active returns the active configuration, or nil before the first status. The pointer changes whenever the
 // configuration does.
-func (v *View) Active() *ActiveConfig { return v.active.Load() }
+func (state *State) Active() *ActiveConfig { return state.active.Load() }
 
 // SetActive publishes a configuration.
-func (v *View) SetActive(c config.Cluster, digest string) {
-	v.active.Store(&ActiveConfig{Config: c, Digest: digest})
+func (state *State) SetActive(c config.Cluster, digest string) {
+	state.active.Store(&ActiveConfig{Config: c, Digest: digest})
 }
 
 // SetDeadtime publishes the deadtime in use.
-func (v *View) SetDeadtime(d time.Duration) { v.deadtimeInUse.Store(int64(d)) }
+func (state *State) SetDeadtime(d time.Duration) { state.deadtimeInUse.Store(int64(d)) }
 
 // Deadtime returns the deadtime in use, which differs from the configured one during a change.
-func (v *View) Deadtime() time.Duration { return time.Duration(v.deadtimeInUse.Load()) }
+func (state *State) Deadtime() time.Duration { return time.Duration(state.deadtimeInUse.Load()) }
 
 // Config returns the active configuration and its digest, or nil before the first status.
-func (v *View) Config() (*config.Cluster, string) {
-	if f := v.active.Load(); f != nil {
+func (state *State) Config() (*config.Cluster, string) {
+	if f := state.active.Load(); f != nil {
 		return &f.Config, f.Digest
 	}
 	return nil, ""
 }
 
 // Frozen reports whether a group must not be touched on this node.
-func (v *View) Frozen(group string) bool {
-	return FrozenGroups(v.Status(), v.node)(group)
+func (state *State) Frozen(group string) bool {
+	return FrozenGroups(state.Status(), state.node)(group)
 }
 
 // Unmanaged reports whether a group is unmanaged (resources.View).
-func (v *View) Unmanaged(group string) bool {
-	g, _ := v.Status().FindGroup(group)
+func (state *State) Unmanaged(group string) bool {
+	g, _ := state.Status().FindGroup(group)
 	return g.Unmanaged
 }
 
 // NewestCopy returns the node that is known to have the only complete copy of a resource's data, or "" (resources.View).
-func (v *View) NewestCopy(group, resource string) string {
-	return v.Status().NewestCopy(group, resource)
+func (state *State) NewestCopy(group, resource string) string {
+	return state.Status().NewestCopy(group, resource)
 }
 
 // InMaintenanceOrStandby reports whether an operator may be working on this node (needs.View).
-func (v *View) InMaintenanceOrStandby() bool {
-	s := v.Status()
-	self, _ := s.FindNode(v.node)
+func (state *State) InMaintenanceOrStandby() bool {
+	s := state.Status()
+	self, _ := s.FindNode(state.node)
 	return s.Maintenance || self.Maintenance || self.Standby
 }
 
 // IsStoppingResources reports whether a group may be stopping resources, or is about to (needs.View).
-func (v *View) IsStoppingResources() bool {
-	s := v.Status()
-	if s.Quorum && s.Digest != v.Active().Digest {
+func (state *State) IsStoppingResources() bool {
+	s := state.Status()
+	if s.Quorum && s.Digest != state.Active().Digest {
 		return true // the status does not show the effects of the configuration yet
 	}
 	return slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool {
-		isOutdated := g.Owner == v.node && (g.Removed || g.HasReason(placement.ReasonOldLine))
-		return g.State == api.GroupStopping || isOutdated && g.State != api.GroupBlocked && !v.Frozen(g.Name)
+		isOutdated := g.Owner == state.node && (g.Removed || g.HasReason(placement.ReasonOldLine))
+		return g.State == api.GroupStopping || isOutdated && g.State != api.GroupBlocked && !state.Frozen(g.Name)
 	})
 }
 
 // InMaintenance reports whether the cluster, this node or the group is in maintenance (resources.View).
-func (v *View) InMaintenance(group string) bool {
-	s := v.Status()
+func (state *State) InMaintenance(group string) bool {
+	s := state.Status()
 	g, _ := s.FindGroup(group)
-	return s.InMaintenance(g, v.node)
+	return s.InMaintenance(g, state.node)
 }
 
 // IsUntrusted reports whether a node is a witness or unknown. A witness may be stolen, so its answers are
 // only displayed, and decide nothing.
-func (v *View) IsUntrusted(name string) bool {
-	n, known := v.Status().FindNode(name)
+func (state *State) IsUntrusted(name string) bool {
+	n, known := state.Status().FindNode(name)
 	return !known || n.Witness
 }
 
 // PageNames returns the host names under which the page may be opened.
-func (v *View) PageNames() (names []string) {
-	c, _ := v.Config()
+func (state *State) PageNames() (names []string) {
+	c, _ := state.Config()
 	for _, n := range c.Nodes {
 		names = append(names, n.Name)
 	}
@@ -123,25 +123,25 @@ func (v *View) PageNames() (names []string) {
 }
 
 // Changed returns a channel that is closed at the next change.
-func (v *View) Changed() <-chan struct{} {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.changed
+func (state *State) Changed() <-chan struct{} {
+	state.mu.Lock()
+	defer state.mu.Unlock()
+	return state.changed
 }
 
 // NotifyChange wakes those who wait on Changed.
-func (v *View) NotifyChange() {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	close(v.changed)
-	v.changed = make(chan struct{})
+func (state *State) NotifyChange() {
+	state.mu.Lock()
+	defer state.mu.Unlock()
+	close(state.changed)
+	state.changed = make(chan struct{})
 }
 
 // AwaitStatus waits until the status fulfils a condition. If ctx ends first, it returns the cause.
-func (v *View) AwaitStatus(ctx context.Context, done func(*api.Status) bool) error {
+func (state *State) AwaitStatus(ctx context.Context, done func(*api.Status) bool) error {
 	for {
-		changed := v.Changed()
-		if done(v.Status()) {
+		changed := state.Changed()
+		if done(state.Status()) {
 			return nil
 		}
 		select {

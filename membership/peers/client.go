@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/view"
 	"haven/internal/process"
+	"haven/membership/published"
 	"haven/membership/rpc"
 )
 
@@ -24,15 +24,15 @@ const SlowTimeout = 18 * time.Second
 
 // Client calls the other daemons. It is safe for concurrent use.
 type Client struct {
-	Node     string // this node
-	View     *view.View
-	Endpoint *rpc.Endpoint // its replies are not filtered
+	Node      string // this node
+	Published *published.State
+	Endpoint  *rpc.Endpoint // its replies are not filtered
 }
 
 // Call is rpc.Endpoint.Call for a reply that may be displayed. It strips escape sequences from the reply of a witness.
 func (p *Client) Call(ctx context.Context, to, method, arg string) (rpc.Reply, error) {
 	r, err := p.Endpoint.Call(ctx, to, method, arg)
-	if p.View.IsUntrusted(to) {
+	if p.Published.IsUntrusted(to) {
 		if strings.Count(r.Text, ",") > maxWitnessValues {
 			return rpc.Reply{}, fmt.Errorf("the response from %s is too long", to)
 		}
@@ -52,7 +52,7 @@ func (p *Client) CallAll(
 	replies := map[string]rpc.Reply{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for _, n := range p.View.Status().Nodes {
+	for _, n := range p.Published.Status().Nodes {
 		wg.Go(func() {
 			var r rpc.Reply
 			var err error
