@@ -1,4 +1,4 @@
-// Package problem has the one value that says what is wrong. The validation of a file, haven doctor, the vetting of a
+// Package problem has the one value that says what is wrong. The validation of a file, haven doctor, the check of a
 // change, resource agents and the status all return a [Problem].
 //
 // Each kind of problem has a [Code], which is declared once, beside the code that finds it:

@@ -21,8 +21,8 @@ const (
 	// MethodInstances has the node reload or restart services that run on all nodes. The argument is a
 	// control.InstanceRequest as JSON, and on success the reply's text a control.InstanceResult.
 	MethodInstances = "instances"
-	// MethodInspect asks what the node is missing for a new configuration. The argument is a vet.Inspection as
-	// JSON, and the reply's text its vet.Findings.
+	// MethodInspect asks what the node is missing for a new configuration. The argument is a configcheck.Inspection as
+	// JSON, and the reply's text its configcheck.Findings.
 	MethodInspect = "inspect"
 	// MethodTry has the owner of groups try a change before it is applied. The argument is a trial as JSON, and the
 	// reply's text a list of objections.

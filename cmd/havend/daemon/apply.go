@@ -15,11 +15,11 @@ import (
 	"haven/agents/standard"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
+	"haven/cmd/havend/internal/configcheck"
 	"haven/cmd/havend/internal/configfile"
 	"haven/cmd/havend/internal/keys"
 	"haven/cmd/havend/internal/sdnotify"
 	"haven/cmd/havend/internal/startup"
-	"haven/cmd/havend/internal/vet"
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/control"
@@ -44,7 +44,7 @@ type configurator struct {
 	keys        *keys.Manager
 	file        *configfile.File
 	directors   *directorSet
-	vetter      *vet.Vetter
+	checker     *configcheck.Checker
 }
 
 // Apply offers an operator's file to the cluster.
@@ -149,7 +149,7 @@ func (cf *configurator) describeReload(a control.Applied) api.RequestResult {
 }
 
 // propose is the only path by which a configuration reaches the cluster. It reads and validates the files, has the nodes
-// vet the change, and completes req. Files without a Text are this node's own. For force, see vet.Vetter.Vet.
+// check the change, and completes req. Files without a Text are this node's own. For force, see configcheck.Checker.Check.
 func (cf *configurator) propose(ctx context.Context, files standard.Source, req api.Request, force bool) (control.Applied, error) {
 	in := cf.published.Active()
 	out := control.Applied{DryRun: req.DryRun, Base: req.Base}
@@ -173,7 +173,7 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, req 
 	out.Digest = configfile.DigestFor(r.Loaded, r.Node)
 	if out.Digest != in.Digest {
 		out.Diff = haventoml.Diff(&in.Config, &r.Loaded.Cluster)
-		out.Withdrawn = cf.vetter.Withdrawals(&in.Config, &r.Loaded.Cluster)
+		out.Withdrawn = cf.checker.Withdrawals(&in.Config, &r.Loaded.Cluster)
 		out.Redefined = bystander.Redefined(&in.Config, &r.Loaded.Cluster)
 	}
 
@@ -184,14 +184,14 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, req 
 	req.Source = r.Loaded.Source.Text
 	req.Origin = cf.self.node
 	req.Summary = summarize(out.Diff)
-	verdict := cf.vetter.Vet(ctx, &in.Config, req.Config, out.Diff, force)
+	verdict := cf.checker.Check(ctx, &in.Config, req.Config, out.Diff, force)
 	req.MissingDependencies = verdict.Missing
 	out.Objections = verdict.Objections
 	out.Warnings = append(out.Warnings, verdict.Warnings...)
 	out.Withdrawn = append(out.Withdrawn, verdict.Withdrawn...)
 	if len(out.Objections) > 0 {
 		out.Code = api.CodeBadConfig
-		out.Text = vet.Describe(out.Objections)
+		out.Text = configcheck.Describe(out.Objections)
 		return out, nil
 	}
 	// A reload has had no preview. If its base is outdated, the core refuses it with better advice.
@@ -204,15 +204,15 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, req 
 		}
 		bystanders := bystander.Find(*cf.published.Status(), preview.Changes, bystander.Named{Resources: out.Redefined})
 		bystanders = append(bystanders, bystander.FindEmptied(*cf.published.Status(), preview.Changes)...)
-		out.Objections = vet.Unconfirmed(out.Withdrawn, bystanders)
+		out.Objections = configcheck.Unconfirmed(out.Withdrawn, bystanders)
 	}
 	if len(out.Objections) > 0 {
 		out.Code = api.CodeUnsafe
-		out.Text = vet.Describe(out.Objections)
+		out.Text = configcheck.Describe(out.Objections)
 		return out, nil
 	}
 	if req.DryRun {
-		out.Warnings = append(out.Warnings, cf.vetter.WarnOfUsedAddresses(ctx, &in.Config, req.Config)...)
+		out.Warnings = append(out.Warnings, cf.checker.WarnOfUsedAddresses(ctx, &in.Config, req.Config)...)
 	}
 
 	if files.Text == "" {
@@ -263,7 +263,7 @@ func (cf *configurator) preview(ctx context.Context, req api.Request, file contr
 	return preview
 }
 
-// submit passes the event of a vetted configuration to the core, and completes out with the result.
+// submit passes the event of a checked configuration to the core, and completes out with the result.
 func (cf *configurator) submit(ctx context.Context, id string, ev protocol.Event, out control.Applied) (control.Applied, error) {
 	var err error
 	out.RequestResult, err = cf.requests.submit(ctx, id, ev)

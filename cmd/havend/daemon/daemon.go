@@ -25,6 +25,7 @@ import (
 	"haven/checks/uplink"
 	"haven/cluster"
 	"haven/cluster/protocol"
+	"haven/cmd/havend/internal/configcheck"
 	"haven/cmd/havend/internal/configfile"
 	"haven/cmd/havend/internal/evidence"
 	"haven/cmd/havend/internal/files"
@@ -34,7 +35,6 @@ import (
 	"haven/cmd/havend/internal/realtime"
 	"haven/cmd/havend/internal/startup"
 	"haven/cmd/havend/internal/tickle"
-	"haven/cmd/havend/internal/vet"
 	"haven/config"
 	"haven/config/key"
 	"haven/control"
@@ -98,7 +98,7 @@ type daemon struct {
 	keys         *keys.Manager
 	incidents    *incidents.Keeper
 	connections  *tickle.Tracker
-	vetter       *vet.Vetter
+	checker      *configcheck.Checker
 	configurator *configurator
 	admission    *admission
 	agentCalls   map[string]rpc.Handler // by method

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"haven/agents/drbd/volume"
-	"haven/cmd/havend/internal/vet"
+	"haven/cmd/havend/internal/configcheck"
 	"haven/control/health"
 	"haven/membership/rotation"
 	"haven/test/repository/pinned"
@@ -12,7 +12,7 @@ import (
 
 // The calls between daemons.
 func TestPinned(t *testing.T) {
-	pinned.JSON(t, map[string]any{"inspection": vet.Inspection{}, "findings": vet.Findings{},
+	pinned.JSON(t, map[string]any{"inspection": configcheck.Inspection{}, "findings": configcheck.Findings{},
 		"rotate": rotation.Request{}, "rotated": rotation.Answer{},
 		"volume": volume.Request{}, "volume-reply": volume.Reply{}, "incident": health.Incident{}})
 }

@@ -7,6 +7,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
+	"haven/cmd/havend/internal/configcheck"
 	"haven/cmd/havend/internal/configfile"
 	"haven/cmd/havend/internal/evidence"
 	"haven/cmd/havend/internal/files"
@@ -15,7 +16,6 @@ import (
 	"haven/cmd/havend/internal/sdnotify"
 	"haven/cmd/havend/internal/startup"
 	"haven/cmd/havend/internal/tickle"
-	"haven/cmd/havend/internal/vet"
 	"haven/control/server"
 	"haven/internal/clock"
 	"haven/internal/clock/sysclock"
@@ -186,7 +186,7 @@ func (d *daemon) makeServices() {
 		Rehearsed: d.evidence.Usage,
 		Replaced:  d.instances.FilesReplaced,
 	})
-	d.vetter = &vet.Vetter{
+	d.checker = &configcheck.Checker{
 		Node:      d.self.node,
 		Witness:   d.self.witness,
 		Listen:    d.settings.Listen,
@@ -205,7 +205,7 @@ func (d *daemon) makeServices() {
 		keys:        d.keys,
 		file:        d.file,
 		directors:   d.directors,
-		vetter:      d.vetter,
+		checker:     d.checker,
 	}
 	d.admission = &admission{
 		settings:     d.settings,

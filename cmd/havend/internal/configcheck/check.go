@@ -1,6 +1,6 @@
-// Package vet finds out whether a valid configuration would do harm, before it is proposed. Each node inspects what
+// Package configcheck finds out whether a valid configuration would do harm, before it is proposed. Each node inspects what
 // is new to it, and the owners of running groups try new checks and virtual IPs.
-package vet
+package configcheck
 
 import (
 	"context"
@@ -67,8 +67,8 @@ func Describe(objections problem.List) string {
 	return strings.Join(texts, "\n")
 }
 
-// Vetter vets configurations for this node and for its peers. It is safe for concurrent use.
-type Vetter struct {
+// Checker checks configurations for this node and for its peers. It is safe for concurrent use.
+type Checker struct {
 	Node      string
 	Witness   bool
 	Listen    config.Listen
@@ -85,14 +85,14 @@ type Verdict struct {
 	Withdrawn  []string // what clients lose beyond Withdrawals, in the same form
 }
 
-// Vet returns the verdict on the change from old to next, which is diff.
+// Check returns the verdict on the change from old to next, which is diff.
 //
 // force accepts a group that no node can run, but never a running one: automation passes --force to skip confirmations,
 // and must not stop a service with a typo.
-func (v *Vetter) Vet(ctx context.Context, old, next *config.Cluster, diff []config.Change, force bool) Verdict {
-	found := v.inspect(ctx, old, next, diff)
-	c := newChange(v.Published.Status(), old, next)
-	verdict := Verdict{Objections: v.object(ctx, c, found, force), Missing: found.missingDependencies()}
+func (ch *Checker) Check(ctx context.Context, old, next *config.Cluster, diff []config.Change, force bool) Verdict {
+	found := ch.inspect(ctx, old, next, diff)
+	c := newChange(ch.Published.Status(), old, next)
+	verdict := Verdict{Objections: ch.object(ctx, c, found, force), Missing: found.missingDependencies()}
 	for _, p := range found.serving {
 		node, _ := c.status.FindNode(p.Node)
 		verdict.addRestart(c, p, node.Standby)
@@ -129,9 +129,9 @@ func (v *Verdict) addRestart(c change, p problem.Problem, inStandby bool) {
 }
 
 // Withdrawals returns what clients would lose by the change from old to next.
-func (v *Vetter) Withdrawals(old, next *config.Cluster) []string {
-	status := v.Published.Status().Indexed()
-	if v.Witness || status.Index == 0 { // a witness changes nothing, and a cluster that has not formed has no clients
+func (ch *Checker) Withdrawals(old, next *config.Cluster) []string {
+	status := ch.Published.Status().Indexed()
+	if ch.Witness || status.Index == 0 { // a witness changes nothing, and a cluster that has not formed has no clients
 		return nil
 	}
 	return config.Withdrawals(old, next, func(group string) bool {
@@ -162,7 +162,7 @@ func Unconfirmed(withdrawn []string, stops []bystander.Stop) problem.List {
 }
 
 // object returns the objections that follow from the inspection, or else from the owners' trials.
-func (v *Vetter) object(ctx context.Context, c change, found inspected, force bool) problem.List {
+func (ch *Checker) object(ctx context.Context, c change, found inspected, force bool) problem.List {
 	if len(found.objections) > 0 {
 		return found.objections
 	}
@@ -200,7 +200,7 @@ func (v *Vetter) object(ctx context.Context, c change, found inspected, force bo
 	if len(objections) > 0 {
 		return objections
 	}
-	return v.try(ctx, trials)
+	return ch.try(ctx, trials)
 }
 
 // A protection says why a group of a new configuration must be able to run.
@@ -449,11 +449,11 @@ var lastingReasons = []placement.ReasonCode{
 }
 
 // WarnOfUsedAddresses warns of the virtual IPs of groups that are not running, if another host has them.
-func (v *Vetter) WarnOfUsedAddresses(ctx context.Context, old, next *config.Cluster) (warnings problem.List) {
-	status := v.Published.Status().Indexed()
+func (ch *Checker) WarnOfUsedAddresses(ctx context.Context, old, next *config.Cluster) (warnings problem.List) {
+	status := ch.Published.Status().Indexed()
 	isRunning := func(g config.Group) bool { return activeOwner(status, g.Name) != "" }
 	stopped := &config.Cluster{Groups: slices.DeleteFunc(slices.Clone(next.Groups), isRunning)}
-	for _, p := range v.Manager.Duplicates(ctx, old, stopped) {
+	for _, p := range ch.Manager.Duplicates(ctx, old, stopped) {
 		p.Headline = "group " + p.Group + " has a virtual IP that is already in use: " + p.Resource + ": " + p.Headline
 		p.Fix = "choose another address, or first remove the address from the host that has it; " +
 			"a group that already runs on one of its own nodes is adopted instead"

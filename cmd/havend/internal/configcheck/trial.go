@@ -1,4 +1,4 @@
-package vet
+package configcheck
 
 import (
 	"context"
@@ -116,7 +116,7 @@ const (
 
 // try has the owners run their trials. A missing answer does not count as an objection, because an owner that is
 // unreachable loses its groups anyway.
-func (v *Vetter) try(ctx context.Context, trials map[string]*trial) (all problem.List) {
+func (ch *Checker) try(ctx context.Context, trials map[string]*trial) (all problem.List) {
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout+peers.Timeout)
 	defer cancel()
 	owners := slices.Sorted(maps.Keys(trials))
@@ -128,9 +128,9 @@ func (v *Vetter) try(ctx context.Context, trials map[string]*trial) (all problem
 			continue
 		}
 		wg.Go(func() {
-			if owner == v.Node {
-				found[i] = v.runTrial(ctx, t)
-			} else if reply, err := v.Peers.Call(ctx, owner, peers.MethodTry, peers.JSON(t)); err == nil {
+			if owner == ch.Node {
+				found[i] = ch.runTrial(ctx, t)
+			} else if reply, err := ch.Peers.Call(ctx, owner, peers.MethodTry, peers.JSON(t)); err == nil {
 				_ = json.Unmarshal([]byte(reply.Text), &found[i]) // a refusal is like no answer
 			}
 		})
@@ -140,25 +140,25 @@ func (v *Vetter) try(ctx context.Context, trials map[string]*trial) (all problem
 }
 
 // HandleTry handles peers.MethodTry.
-func (v *Vetter) HandleTry(ctx context.Context, r rpc.Request) rpc.Reply {
+func (ch *Checker) HandleTry(ctx context.Context, r rpc.Request) rpc.Reply {
 	var t trial
 	if err := json.Unmarshal([]byte(r.Arg), &t); err != nil {
 		return rpc.Reply{Code: int(api.CodeUsage), Text: err.Error()}
 	}
-	return rpc.Reply{Text: peers.JSON(v.runTrial(ctx, &t))}
+	return rpc.Reply{Text: peers.JSON(ch.runTrial(ctx, &t))}
 }
 
 // runTrial runs a trial on this node.
-func (v *Vetter) runTrial(ctx context.Context, t *trial) problem.List {
+func (ch *Checker) runTrial(ctx context.Context, t *trial) problem.List {
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()
 	found := make([]problem.List, len(t.Checks))
 	var wg sync.WaitGroup
 	for i, c := range t.Checks {
-		wg.Go(func() { found[i] = v.tryCheck(ctx, c) })
+		wg.Go(func() { found[i] = ch.tryCheck(ctx, c) })
 	}
 	var taken problem.List
-	for _, p := range v.Manager.Duplicates(ctx, &v.Published.Active().Config, &config.Cluster{Groups: t.Addresses}) {
+	for _, p := range ch.Manager.Duplicates(ctx, &ch.Published.Active().Config, &config.Cluster{Groups: t.Addresses}) {
 		p.Level = problem.Crit
 		p.Cause = p.Resource + ": " + p.Headline
 		p.Headline = "a new virtual IP of group " + p.Group + " is already in use"
@@ -170,13 +170,13 @@ func (v *Vetter) runTrial(ctx context.Context, t *trial) problem.List {
 }
 
 // tryCheck objects to a check that fails. A check that is too slow for the trial is accepted.
-func (v *Vetter) tryCheck(ctx context.Context, c trialCheck) problem.List {
-	if g, _ := v.Published.Status().FindGroup(c.Group); g.State != api.GroupRunning || g.StoppedBy(c.Resource.Name) != "" {
+func (ch *Checker) tryCheck(ctx context.Context, c trialCheck) problem.List {
+	if g, _ := ch.Published.Status().FindGroup(c.Group); g.State != api.GroupRunning || g.StoppedBy(c.Resource.Name) != "" {
 		return nil // a correct check may fail while its resource is not running
 	}
 	var failure error
 	for range trialProbes {
-		err := v.Manager.TestCheck(ctx, protocol.Operation{Action: api.Monitor, Group: c.Group, Resource: c.Resource, Earlier: c.Earlier})
+		err := ch.Manager.TestCheck(ctx, protocol.Operation{Action: api.Monitor, Group: c.Group, Resource: c.Resource, Earlier: c.Earlier})
 		if err == nil {
 			return nil
 		}
@@ -189,9 +189,9 @@ func (v *Vetter) tryCheck(ctx context.Context, c trialCheck) problem.List {
 	}
 	return problem.List{{
 		Code:  checkFails,
-		Group: c.Group, Node: v.Node, Part: c.Name,
+		Group: c.Group, Node: ch.Node, Part: c.Name,
 		Level:    problem.Crit,
-		Headline: fmt.Sprintf("%s would fail on %s, where group %s is running", c.Name, v.Node, c.Group),
+		Headline: fmt.Sprintf("%s would fail on %s, where group %s is running", c.Name, ch.Node, c.Group),
 		Cause:    failure.Error(),
 		Fix:      "correct the check, or make the service pass it first",
 	}}

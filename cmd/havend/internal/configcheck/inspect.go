@@ -1,4 +1,4 @@
-package vet
+package configcheck
 
 import (
 	"cmp"
@@ -60,9 +60,9 @@ func (found inspected) missingDependencies() (all problem.List) {
 
 // inspect has the online nodes check a new configuration. If a node does not answer, its periodic inspections report
 // later what it is missing.
-func (v *Vetter) inspect(ctx context.Context, old, next *config.Cluster, diff []config.Change) inspected {
+func (ch *Checker) inspect(ctx context.Context, old, next *config.Cluster, diff []config.Change) inspected {
 	found := inspected{missing: map[string]map[string]string{}, obstacles: map[string]map[string]string{}}
-	if v.Witness {
+	if ch.Witness {
 		return found // a witness cannot change the configuration
 	}
 	for _, request := range inspections(old, next, diff) {
@@ -70,13 +70,13 @@ func (v *Vetter) inspect(ctx context.Context, old, next *config.Cluster, diff []
 			found.missing[g.Name] = map[string]string{}
 			found.obstacles[g.Name] = map[string]string{}
 		}
-		replies := v.Peers.CallAll(ctx, peers.MethodInspect, request.requestFor, v.HandleInspect)
+		replies := ch.Peers.CallAll(ctx, peers.MethodInspect, request.requestFor, ch.HandleInspect)
 		for _, node := range slices.Sorted(maps.Keys(replies)) {
 			var f Findings
 			if json.Unmarshal([]byte(replies[node].Text), &f) != nil {
 				continue // a refusal is like no answer
 			}
-			if v.Published.IsUntrusted(node) {
+			if ch.Published.IsUntrusted(node) {
 				f = request.fromWitness(node, f)
 			}
 			found.add(node, request, f)
@@ -177,43 +177,43 @@ func (in Inspection) fromWitness(name string, f Findings) Findings {
 }
 
 // HandleInspect handles peers.MethodInspect.
-func (v *Vetter) HandleInspect(ctx context.Context, r rpc.Request) rpc.Reply {
+func (ch *Checker) HandleInspect(ctx context.Context, r rpc.Request) rpc.Reply {
 	var request Inspection
 	if err := json.Unmarshal([]byte(r.Arg), &request); err != nil {
 		return rpc.Reply{Code: int(api.CodeUsage), Text: err.Error()}
 	}
-	node := v.Node
+	node := ch.Node
 	var f Findings
-	if !v.Listen.Address.IsValid() { // with --listen, the address in [nodes] need not be on this machine
+	if !ch.Listen.Address.IsValid() { // with --listen, the address in [nodes] need not be on this machine
 		f.NoAddress = startup.MissingAddresses(request.Addresses[node])
 	}
-	active := indexConfig(&v.Published.Active().Config)
-	status := cmp.Or(v.Published.Status(), new(api.Status)).Indexed()
+	active := indexConfig(&ch.Published.Active().Config)
+	status := cmp.Or(ch.Published.Status(), new(api.Status)).Indexed()
 	for _, g := range request.Groups {
 		if !slices.Contains(g.Nodes, node) {
 			continue
 		}
-		if text := v.Manager.MissingPrerequisite(ctx, g); text != "" {
+		if text := ch.Manager.MissingPrerequisite(ctx, g); text != "" {
 			f.Problems = append(f.Problems, agents.Lack(g.Name, node, text))
 		}
-		f.Problems = append(f.Problems, v.predictStart(ctx, active, status, g)...)
+		f.Problems = append(f.Problems, ch.predictStart(ctx, active, status, g)...)
 	}
 	return rpc.Reply{Text: peers.JSON(f)}
 }
 
 // predictStart returns why the resources of g that are new to this node would not start on this node, or must not be
 // added without a confirmation, or at all.
-func (v *Vetter) predictStart(ctx context.Context, active indexedConfig, status api.IndexedStatus, g config.Group) (found problem.List) {
+func (ch *Checker) predictStart(ctx context.Context, active indexedConfig, status api.IndexedStatus, g config.Group) (found problem.List) {
 	var pending []config.Resource
 	for _, r := range g.Resources {
 		was, _, isOld := active.origin(g.Name, r)
-		isKnown := isOld && slices.Contains(was.Nodes, v.Node)
+		isKnown := isOld && slices.Contains(was.Nodes, ch.Node)
 		if !isKnown {
-			for _, p := range v.Manager.PredictStart(ctx, g.Name, r, pending) {
+			for _, p := range ch.Manager.PredictStart(ctx, g.Name, r, pending) {
 				if p.Code == agents.Unstartable {
 					p.Headline = r.Name + ": " + p.Headline
 				}
-				isNodesOwn := p.Code == agents.NodesOwn && !isVirtualIPOf(v.Node, active.Indexed, r)
+				isNodesOwn := p.Code == agents.NodesOwn && !isVirtualIPOf(ch.Node, active.Indexed, r)
 				if p.Code == agents.Unstartable || p.Code == agents.Serving || isNodesOwn || p.Level == problem.Crit {
 					found = append(found, p)
 				}
