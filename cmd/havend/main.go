@@ -21,8 +21,8 @@ import (
 	"haven/cmd/havend/internal/startup"
 	"haven/internal/child"
 	"haven/problem"
+	"haven/readiness/rehearsal"
 	"haven/resources"
-	"haven/resources/rehearsal"
 )
 
 // Exit codes as in sysexits(3), so that a supervisor knows when a restart is useless.

@@ -13,7 +13,7 @@ const (
 	// MethodFacts asks for the facts of the node's newest survey. The reply's text is a map in JSON, or null.
 	MethodFacts = "facts"
 	// MethodFiles asks about the files of groups. The argument has a query for each as JSON, and the reply's text the
-	// answers: see package files.
+	// answers: see package filecompare.
 	MethodFiles = "files"
 	// MethodCopyFiles has the node fetch a group's files. The argument is a control.FilesRequest as JSON, and on success
 	// the reply's text a control.FilesCopy.

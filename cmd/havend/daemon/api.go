@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cmd/havend/internal/evidence"
-	"haven/cmd/havend/internal/files"
 	"haven/cmd/havend/internal/instances"
 	"haven/cmd/havend/internal/keys"
 	"haven/control/health"
 	"haven/internal/clock/sysclock"
+	"haven/readiness/filecompare"
+	"haven/readiness/rehearsal/scheduler"
 )
 
 // controlAPI combines the components that answer requests on the control socket. Requests never touch the core: changes
@@ -21,10 +21,10 @@ type controlAPI struct {
 	*configurator
 	*admission
 	*keys.Manager
-	*files.Service
+	*filecompare.Service
 	*instances.Supervisor
 	*agentService
-	*evidence.Keeper
+	*scheduler.Scheduler
 
 	inspect func()
 }
@@ -36,7 +36,7 @@ func (d *daemon) newControlAPI() controlAPI {
 		configurator: d.configurator,
 		admission:    d.admission,
 		Manager:      d.keys,
-		Keeper:       d.evidence,
+		Scheduler:    d.rehearsals,
 		Service:      d.files,
 		Supervisor:   d.instances,
 		agentService: &agentService{self: d.self, published: d.published, manager: d.manager},

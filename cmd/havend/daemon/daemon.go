@@ -27,8 +27,6 @@ import (
 	"haven/cluster/protocol"
 	"haven/cmd/havend/internal/configcheck"
 	"haven/cmd/havend/internal/configfile"
-	"haven/cmd/havend/internal/evidence"
-	"haven/cmd/havend/internal/files"
 	"haven/cmd/havend/internal/incidents"
 	"haven/cmd/havend/internal/instances"
 	"haven/cmd/havend/internal/keys"
@@ -50,6 +48,8 @@ import (
 	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/membership/store"
+	"haven/readiness/filecompare"
+	"haven/readiness/rehearsal/scheduler"
 	"haven/resources"
 )
 
@@ -104,9 +104,9 @@ type daemon struct {
 	agentCalls   map[string]rpc.Handler // by method
 	reporter     *reporter
 	survey       *survey
-	evidence     *evidence.Keeper
-	gate         evidence.Gate
-	files        *files.Service
+	rehearsals   *scheduler.Scheduler
+	gate         scheduler.Gate
+	files        *filecompare.Service
 	instances    *instances.Supervisor
 	problems     *problemCollector
 	report       func() control.Report // what `haven status` gets

@@ -12,13 +12,13 @@ import (
 
 	"haven/cluster/api"
 	"haven/control"
-	"haven/control/doctor"
 	"haven/control/health"
 	"haven/internal/process"
 	"haven/internal/version"
 	"haven/membership/peers"
 	"haven/membership/rpc"
 	"haven/problem"
+	"haven/readiness/doctor"
 )
 
 // loopStats holds the loop's timing, for the status and the doctor.

@@ -9,15 +9,15 @@ import (
 	"time"
 
 	"haven/agents/standard"
-	"haven/cmd/havend/internal/files"
 	"haven/config"
 	"haven/control"
-	"haven/control/doctor"
 	"haven/internal/child"
 	"haven/internal/phrase"
 	"haven/internal/safefile"
 	"haven/internal/version"
 	"haven/problem"
+	"haven/readiness/doctor"
+	"haven/readiness/filecompare"
 	"haven/resources"
 )
 
@@ -30,7 +30,7 @@ var (
 
 // ChildTasks returns all tasks for which the daemon starts a child process.
 func ChildTasks() []child.Server {
-	return []child.Server{examinationTask, diagnosisTask, files.ScanTask}
+	return []child.Server{examinationTask, diagnosisTask, filecompare.ScanTask}
 }
 
 // nodeDescription is what a child process knows of its daemon.

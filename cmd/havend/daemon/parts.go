@@ -123,7 +123,7 @@ func (d *daemon) parts() []part {
 		{"deadline", backgroundWithin(diskCloseTimeout, d.writeLeases)},
 		{"configuration file", backgroundWithin(diskCloseTimeout, d.file.Run)},
 		{"survey", backgroundWithin(time.Second, func(ctx context.Context) { d.survey.run(ctx) })},
-		{"evidence", backgroundWithin(time.Second, d.evidence.Run)},
+		{"evidence", backgroundWithin(time.Second, d.rehearsals.Run)},
 		{"files", backgroundWithin(0, d.files.Watch)}, // reading a file may hang
 		{"instances", backgroundWithin(0, d.instances.Watch)},
 		{"machine", backgroundWithin(0, d.watchMachine)},

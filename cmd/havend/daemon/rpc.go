@@ -24,7 +24,7 @@ func (d *daemon) newEndpoint(node string) *rpc.Endpoint {
 			peers.MethodInstances:   d.instances.HandleInstances,
 			peers.MethodInspect:     d.checker.HandleInspect,
 			peers.MethodTry:         d.checker.HandleTry,
-			peers.MethodRehearse:    d.evidence.HandleRehearse,
+			peers.MethodRehearse:    d.rehearsals.HandleRehearse,
 			peers.MethodRepair:      d.configurator.handleRepair,
 			peers.MethodRotate:      d.keys.HandleRotate,
 			peers.MethodKeyIDs:      d.keys.HandleKeyIDs,

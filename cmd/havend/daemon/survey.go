@@ -11,12 +11,12 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
-	"haven/control/doctor"
 	"haven/internal/process"
 	"haven/membership/peers"
 	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/problem"
+	"haven/readiness/doctor"
 )
 
 const (

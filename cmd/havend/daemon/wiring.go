@@ -9,8 +9,6 @@ import (
 	"haven/cluster/protocol"
 	"haven/cmd/havend/internal/configcheck"
 	"haven/cmd/havend/internal/configfile"
-	"haven/cmd/havend/internal/evidence"
-	"haven/cmd/havend/internal/files"
 	"haven/cmd/havend/internal/incidents"
 	"haven/cmd/havend/internal/keys"
 	"haven/cmd/havend/internal/sdnotify"
@@ -23,8 +21,10 @@ import (
 	"haven/membership/peers"
 	"haven/membership/published"
 	"haven/membership/store"
+	"haven/readiness/filecompare"
+	"haven/readiness/rehearsal"
+	"haven/readiness/rehearsal/scheduler"
 	"haven/resources"
-	"haven/resources/rehearsal"
 )
 
 // initCore opens the store and makes the core. After an error the store is closed.
@@ -159,7 +159,7 @@ func (d *daemon) makeServices() {
 		report:       d.problems.setter("survey"),
 		risksChanged: d.agents.RisksChanged,
 	}
-	d.evidence = evidence.New(evidence.Options{
+	d.rehearsals = scheduler.New(scheduler.Options{
 		Node:         d.self.node,
 		Boot:         d.boot,
 		Dir:          filepath.Join(d.settings.StateDir, "evidence"),
@@ -175,7 +175,7 @@ func (d *daemon) makeServices() {
 		Report:       d.problems.setter("rehearsals"),
 	})
 	d.instances = d.newInstances()
-	d.files = files.New(files.Options{
+	d.files = filecompare.New(filecompare.Options{
 		Node:      d.self.node,
 		StateDir:  d.settings.StateDir,
 		Log:       d.log,
@@ -183,7 +183,7 @@ func (d *daemon) makeServices() {
 		Call:      d.peers.Call,
 		Report:    d.problems.setter("files"),
 		Record:    d.reporter.journal.Append,
-		Rehearsed: d.evidence.Usage,
+		Rehearsed: d.rehearsals.Usage,
 		Replaced:  d.instances.FilesReplaced,
 	})
 	d.checker = &configcheck.Checker{

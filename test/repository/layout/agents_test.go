@@ -45,8 +45,8 @@ var agentExceptions = []agentException{
 	},
 	{
 		paths: []string{
-			"cmd/havend/daemon", "cmd/havend/internal/instances", "cmd/havend/internal/jobs", "control/doctor/trial.go",
-			"resources/rehearsal/rehearsal.go",
+			"cmd/havend/daemon", "cmd/havend/internal/instances", "cmd/havend/internal/jobs", "readiness/doctor/trial.go",
+			"readiness/rehearsal/rehearsal.go",
 		},
 		known: []string{"haven/agents/systemd"},
 		why:   "it is also the client of the init system, under which havend runs its programs, checks and rehearsals",

@@ -20,7 +20,7 @@ var unpinnedReaders = map[string]string{
 	"control/server":                "control pins it",
 	"agents/ipvs/director/ipvs":     "it is a map of strings",
 	"internal/disk":                 "the same executable has written it",
-	"resources/rehearsal":           "the same executable has written it",
+	"readiness/rehearsal":           "the same executable has written it",
 }
 
 // In a rolling upgrade, another version may have written what a package decodes.

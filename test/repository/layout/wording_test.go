@@ -30,11 +30,11 @@ var readsWords = map[string]string{
 	"config/ldirectord/pattern.go":            "package regexp",
 	"config/haventoml/load.go":                "the TOML decoder",
 	"fencing/watchdog/discover.go":            "the kernel",
-	"control/doctor/addresses.go":             "networkctl",
-	"control/doctor/scripts.go":               "an operator's scripts",
+	"readiness/doctor/addresses.go":           "networkctl",
+	"readiness/doctor/scripts.go":             "an operator's scripts",
 	"agents/ipvs/director/ipvs/module.go":     "modprobe",
 	"fencing/call.go":                         "fence agents",
-	"resources/servicefiles/node.go":          "the labels of PEM",
+	"readiness/internal/servicefiles/node.go": "the labels of PEM",
 }
 
 var (

@@ -18,11 +18,11 @@ import (
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/control"
-	"haven/control/doctor"
 	"haven/internal/clock/sysclock"
 	"haven/internal/phrase"
 	"haven/internal/version"
 	"haven/problem"
+	"haven/readiness/doctor"
 	"haven/resources"
 )
 

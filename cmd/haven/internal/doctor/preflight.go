@@ -19,12 +19,12 @@ import (
 	"haven/cmd/haven/internal/cli"
 	"haven/config"
 	"haven/control"
-	"haven/control/doctor"
 	"haven/convert/changeover"
 	"haven/internal/network"
 	"haven/internal/phrase"
 	"haven/internal/version"
 	"haven/problem"
+	"haven/readiness/doctor"
 )
 
 // PreflightCommand returns the command "haven convert preflight".

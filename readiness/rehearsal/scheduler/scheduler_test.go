@@ -1,4 +1,4 @@
-package evidence
+package scheduler
 
 import (
 	"context"
@@ -25,7 +25,7 @@ import (
 	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/problem"
-	"haven/resources/rehearsal"
+	"haven/readiness/rehearsal"
 )
 
 const pairFile = `cluster = "office"
@@ -42,7 +42,7 @@ params = { command = "sleep infinity" }
 
 // machine is what a test can set and see of a node.
 type machine struct {
-	keeper      *Keeper
+	scheduler   *Scheduler
 	files       string // the stamp
 	installing  bool
 	broken      bool
@@ -100,7 +100,7 @@ func (n *node) sandbox(ctx context.Context, plan rehearsal.Plan, onIdle func()) 
 	return rehearsal.Result{Took: m.takes, Footprint: rehearsal.Footprint{Read: m.reads}}, err
 }
 
-// pair is two keepers in a bubble of fake time. n1 owns web.
+// pair is two schedulers in a bubble of fake time. n1 owns web.
 type pair struct {
 	*testing.T
 	n1, n2   *node
@@ -173,7 +173,7 @@ func (p *pair) call(ctx context.Context, to, _, arg string) (rpc.Reply, error) {
 		<-ctx.Done()
 		return rpc.Reply{}, ctx.Err()
 	}
-	return m.keeper.HandleRehearse(ctx, rpc.Request{Arg: arg}), nil
+	return m.scheduler.HandleRehearse(ctx, rpc.Request{Arg: arg}), nil
 }
 
 func (p *pair) start(n *node, boot string, registry *agents.Registry) {
@@ -186,7 +186,7 @@ func (p *pair) start(n *node, boot string, registry *agents.Registry) {
 	})
 	k.systemStamp = func() systemState { return systemState{platform: n.get().files} }
 	k.isInstalling = func() bool { return n.get().installing }
-	n.set(func(m *machine) { m.keeper = k; m.evidence = api.Evidence{}; m.problems = nil })
+	n.set(func(m *machine) { m.scheduler = k; m.evidence = api.Evidence{}; m.problems = nil })
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { k.Run(ctx) })
@@ -198,7 +198,7 @@ func (p *pair) start(n *node, boot string, registry *agents.Registry) {
 
 func (p *pair) restart(n *node, boot string) {
 	n.stop()
-	p.start(n, boot, n.get().keeper.options.Registry)
+	p.start(n, boot, n.get().scheduler.options.Registry)
 }
 
 // moveTo plays a real start on a node.
@@ -228,7 +228,7 @@ func (p *pair) after(d time.Duration, kind api.EvidenceKind, runs int) machine {
 func (p *pair) rehearse() control.Rehearsal {
 	r := control.RehearsalRequest{Group: "web", Node: "n2", ID: rand.Text()}
 	for {
-		if outcome := p.n1.get().keeper.Rehearse(p.Context(), r); outcome.Verdict != control.RehearsalPending {
+		if outcome := p.n1.get().scheduler.Rehearse(p.Context(), r); outcome.Verdict != control.RehearsalPending {
 			return outcome
 		}
 	}

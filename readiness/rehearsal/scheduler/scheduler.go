@@ -1,8 +1,8 @@
-// Package evidence keeps the evidence that groups can start on this node: each group's last real run and last
-// rehearsal. The package decides when to rehearse, and what a failure in the sandbox means.
+// Package scheduler decides when to rehearse a group on this node, and what a failure in the sandbox means. It keeps
+// the evidence that the group can start here: its last real run and its last rehearsal.
 //
 // The evidence only informs the status. It never stops, moves or excludes anything.
-package evidence
+package scheduler
 
 import (
 	"context"
@@ -24,8 +24,8 @@ import (
 	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/problem"
-	"haven/resources/rehearsal"
-	"haven/resources/servicefiles"
+	"haven/readiness/internal/servicefiles"
+	"haven/readiness/rehearsal"
 )
 
 const (
@@ -47,7 +47,7 @@ const (
 	postponeTime = 5 * time.Second
 )
 
-// Options configures a Keeper. All fields are required.
+// Options configures a Scheduler. All fields are required.
 type Options struct {
 	Node, Boot   string
 	Dir          string // keeps the evidence across restarts
@@ -64,8 +64,8 @@ type Options struct {
 	Report  func(...problem.Problem) // must not block
 }
 
-// Keeper keeps a node's evidence. It is safe for concurrent use.
-type Keeper struct {
+// Scheduler runs a node's rehearsals, and keeps its evidence. It is safe for concurrent use.
+type Scheduler struct {
 	options Options
 	ctx     context.Context // of all rehearsals
 	stop    context.CancelFunc
@@ -112,7 +112,7 @@ func ownPartOf(stamp string) string {
 }
 
 // entry is the state of a group that may run on this node. A group gets a new entry when its resources change.
-// Keeper.mu guards the fields.
+// Scheduler.mu guards the fields.
 type entry struct {
 	*definition
 	record
@@ -132,71 +132,71 @@ type entry struct {
 	published api.Evidence
 }
 
-// New returns a Keeper, which knows no group until Run is called.
-func New(o Options) *Keeper {
-	k := &Keeper{
+// New returns a Scheduler, which knows no group until Run is called.
+func New(o Options) *Scheduler {
+	s := &Scheduler{
 		options: o, slots: make(chan struct{}, maxSandboxes), turns: make(chan struct{}, maxTurns), wake: make(chan struct{}, 1),
 		systemStamp: systemStamp, isInstalling: packagelock.IsInstalling,
 	}
-	k.ctx, k.stop = context.WithCancel(context.Background())
-	return k
+	s.ctx, s.stop = context.WithCancel(context.Background())
+	return s
 }
 
 // Run keeps the evidence current until ctx ends, which cancels all rehearsals. It may hang on a file system.
-func (k *Keeper) Run(ctx context.Context) {
-	context.AfterFunc(ctx, k.stop)
+func (s *Scheduler) Run(ctx context.Context) {
+	context.AfterFunc(ctx, s.stop)
 	var configured *config.Cluster
 	var inspection time.Time
 	for ctx.Err() == nil {
-		changed := k.options.Published.Changed()
-		if c, _ := k.options.Published.Config(); c != configured {
-			k.configure(c)
+		changed := s.options.Published.Changed()
+		if c, _ := s.options.Published.Config(); c != configured {
+			s.configure(c)
 			configured = c
 			inspection = time.Time{}
 		}
-		k.noteRuns()
+		s.noteRuns()
 		if time.Until(inspection) <= 0 {
-			inspection = time.Now().Add(k.inspect())
-			k.save() // not at each change: during a failover, the cluster's log needs the disk
+			inspection = time.Now().Add(s.inspect())
+			s.save() // not at each change: during a failover, the cluster's log needs the disk
 		}
-		k.schedule()
-		k.publish()
+		s.schedule()
+		s.publish()
 
 		select {
 		case <-changed:
 			_ = process.Pause(ctx, 50*time.Millisecond) // a failover changes the status many times
-		case <-k.wake:
+		case <-s.wake:
 		case <-time.After(time.Until(inspection)):
 		case <-ctx.Done():
 		}
 	}
-	k.noteRuns()
-	k.save()
+	s.noteRuns()
+	s.save()
 	for range maxSandboxes { // wait until the sandboxes are gone
-		k.slots <- struct{}{}
+		s.slots <- struct{}{}
 	}
 }
 
 // snapshot returns a copy of a group's entry, for work outside the lock, and the entry itself, which may be nil.
-func (k *Keeper) snapshot(group string) (entry, *entry) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	e := k.groups[group]
+func (s *Scheduler) snapshot(group string) (entry, *entry) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.groups[group]
 	if e == nil {
 		return entry{}, nil
 	}
 	return *e, e
 }
 
-func (k *Keeper) locked(f func()) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (s *Scheduler) locked(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	f()
 }
 
 // configure follows a new configuration, and forgets the definitions that are no longer configured.
-func (k *Keeper) configure(c *config.Cluster) {
-	o := &k.options
+func (s *Scheduler) configure(c *config.Cluster) {
+	o := &s.options
 	machine := machineID(o.Node)
 	sets := servicefiles.Of(c)
 	groups := map[string]*entry{}
@@ -210,43 +210,43 @@ func (k *Keeper) configure(c *config.Cluster) {
 		if !g.AddressesOnly() {
 			d.omitted, d.canRehearse = rehearsal.Coverage(g, o.Registry)
 		}
-		old, e := k.snapshot(g.Name)
+		old, e := s.snapshot(g.Name)
 		if e == nil || old.line != d.line {
 			e = &entry{record: store(o.Dir).load(machine, d.line), published: old.published}
 		}
-		k.locked(func() { e.definition = d })
+		s.locked(func() { e.definition = d })
 		groups[g.Name] = e
 		lines[d.line] = true
 	}
 
-	k.locked(func() {
-		for name, e := range k.groups {
+	s.locked(func() {
+		for name, e := range s.groups {
 			if groups[name] == nil && e.published != (api.Evidence{}) {
 				o.Deliver(protocol.Attested{Group: name})
 			}
 		}
-		k.groups = groups
+		s.groups = groups
 	})
 	store(o.Dir).keepOnly(lines)
 }
 
 // noteRuns records which groups run on this node. Only a start by this daemon counts: a service that was found running
 // may have been started with other files.
-func (k *Keeper) noteRuns() {
-	system := sync.OnceValue(k.systemStamp)
+func (s *Scheduler) noteRuns() {
+	system := sync.OnceValue(s.systemStamp)
 	now := time.Now()
-	for _, g := range k.options.Published.Status().Groups {
-		was, e := k.snapshot(g.Name)
-		runsHere := g.Owner == k.options.Node && runsCompletely(g)
+	for _, g := range s.options.Published.Status().Groups {
+		was, e := s.snapshot(g.Name)
+		runsHere := g.Owner == s.options.Node && runsCompletely(g)
 		if e == nil || !runsHere && !was.runsHere {
 			continue
 		}
 		stamp := ""
-		if runsHere && k.options.Gate.takeStart(g.Name) {
+		if runsHere && s.options.Gate.takeStart(g.Name) {
 			stamp = was.stamp(system, was.Footprint)
 		}
 
-		k.mu.Lock()
+		s.mu.Lock()
 		isNewHour := !e.Ran.At.Truncate(time.Hour).Equal(now.Truncate(time.Hour))
 		e.unsaved = e.unsaved || stamp != "" || !runsHere || isNewHour
 		e.runsHere = runsHere
@@ -255,18 +255,18 @@ func (k *Keeper) noteRuns() {
 			e.started(mark{At: now, Stamp: stamp})
 			e.current = stamp
 		}
-		k.mu.Unlock()
+		s.mu.Unlock()
 	}
 }
 
 // inspect looks for changed files, and for obstacles. It returns when to do that again.
-func (k *Keeper) inspect() time.Duration {
-	system := sync.OnceValue(k.systemStamp)
-	status := k.options.Published.Status()
+func (s *Scheduler) inspect() time.Duration {
+	system := sync.OnceValue(s.systemStamp)
+	status := s.options.Published.Status()
 	isNews := false
 	services := 0
 	for _, g := range status.Groups {
-		was, e := k.snapshot(g.Name)
+		was, e := s.snapshot(g.Name)
 		if e == nil {
 			continue
 		}
@@ -278,13 +278,13 @@ func (k *Keeper) inspect() time.Duration {
 		// Without automatic rehearsals, nothing renews the footprint.
 		isStale := !was.cluster.Rehearse && !was.Trial.holdsFor(stamp)
 		if was.canRehearse && !isStale {
-			found = k.findObstacles(status, g, was.Footprint)
+			found = s.findObstacles(status, g, was.Footprint)
 		}
 		lasting := slices.DeleteFunc(slices.Clone(found), func(p problem.Problem) bool {
 			return !slices.ContainsFunc(was.suspected, func(q problem.Problem) bool { return q.Key() == p.Key() })
 		})
 
-		k.mu.Lock()
+		s.mu.Lock()
 		if e.Trial.At.Equal(was.Trial.At) { // otherwise a rehearsal has just inspected the group with a newer footprint
 			e.observe(stamp)
 			e.cancelObsoleteJob()
@@ -292,7 +292,7 @@ func (k *Keeper) inspect() time.Duration {
 			e.obstacles = lasting
 		}
 		isNews = isNews || e.unsettled == 1 || len(found) > 0 && len(was.suspected) == 0
-		k.mu.Unlock()
+		s.mu.Unlock()
 	}
 	if isNews {
 		return settleTime
@@ -311,13 +311,13 @@ func (e *entry) observe(stamp string) {
 // findObstacles returns the obstacles that would keep a group from starting on this node, but that the sandbox hides.
 // It looks only while the group runs elsewhere and this node owns no group that would be displaced, because otherwise
 // the ports are legitimately in use.
-func (k *Keeper) findObstacles(s *api.Status, g api.GroupStatus, footprint rehearsal.Footprint) []problem.Problem {
-	node := k.options.Node
+func (s *Scheduler) findObstacles(status *api.Status, g api.GroupStatus, footprint rehearsal.Footprint) []problem.Problem {
+	node := s.options.Node
 	displaces := slices.ContainsFunc(g.Apart, func(name string) bool {
-		other, _ := s.FindGroup(name)
+		other, _ := status.FindGroup(name)
 		return other.Owner == node
 	})
-	if !standsBy(s, g, node) || displaces {
+	if !standsBy(status, g, node) || displaces {
 		return nil
 	}
 	return footprint.Obstacles(g.Name)
@@ -331,9 +331,9 @@ func runsCompletely(g api.GroupStatus) bool {
 }
 
 // standsBy reports whether a group runs on another node alone, and no operator is working on it.
-func standsBy(s *api.Status, g api.GroupStatus, node string) bool {
+func standsBy(status *api.Status, g api.GroupStatus, node string) bool {
 	isActiveHere := slices.ContainsFunc(g.Elsewhere, func(r api.ResourceStatus) bool { return r.Node == node })
-	return runsCompletely(g) && isCandidate(g, node) && !isActiveHere && s.IsManaged(g, node)
+	return runsCompletely(g) && isCandidate(g, node) && !isActiveHere && status.IsManaged(g, node)
 }
 
 // isCandidate reports whether a node might have to take over a group. A node that lacks a prerequisite does not count,
@@ -347,25 +347,25 @@ func isCandidate(g api.GroupStatus, node string) bool {
 }
 
 // publish passes the evidence to the core, and reports the problems.
-func (k *Keeper) publish() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	status := k.options.Published.Status()
+func (s *Scheduler) publish() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	status := s.options.Published.Status()
 	var found []problem.Problem
 	for _, g := range status.Groups {
-		e := k.groups[g.Name]
+		e := s.groups[g.Name]
 		if e == nil {
 			continue
 		}
-		if isCandidate(g, k.options.Node) {
+		if isCandidate(g, s.options.Node) {
 			found = append(found, e.problems(status, g.Owner)...)
 		}
 		if evidence := e.toPublish(); evidence != e.published {
 			e.published = evidence
-			k.options.Deliver(protocol.Attested{Group: g.Name, Evidence: evidence})
+			s.options.Deliver(protocol.Attested{Group: g.Name, Evidence: evidence})
 		}
 	}
-	k.options.Report(found...)
+	s.options.Report(found...)
 }
 
 func (e *entry) toPublish() api.Evidence {
@@ -384,11 +384,11 @@ func (e *entry) toPublish() api.Evidence {
 }
 
 // problems returns the failed rehearsal and the obstacles.
-func (e *entry) problems(s *api.Status, owner string) []problem.Problem {
+func (e *entry) problems(status *api.Status, owner string) []problem.Problem {
 	if e.Trial.Outcome.Verdict != control.RehearsalFailed {
 		return e.obstacles
 	}
-	self, _ := s.FindNode(s.Node)
+	self, _ := status.FindNode(status.Node)
 	differs := slices.ContainsFunc(self.Problems, func(p problem.Problem) bool {
 		return p.Code == api.ProblemFilesDiffer && p.Group == e.group.Name
 	})
@@ -399,10 +399,10 @@ func (e *entry) problems(s *api.Status, owner string) []problem.Problem {
 }
 
 // save writes the records that have changed.
-func (k *Keeper) save() {
+func (s *Scheduler) save() {
 	var records []record
-	k.locked(func() {
-		for _, e := range k.groups {
+	s.locked(func() {
+		for _, e := range s.groups {
 			if e.unsaved {
 				e.unsaved = false
 				records = append(records, e.record)
@@ -411,11 +411,11 @@ func (k *Keeper) save() {
 	})
 	var failure error
 	for _, r := range records {
-		if err := store(k.options.Dir).save(r); err != nil {
+		if err := store(s.options.Dir).save(r); err != nil {
 			failure = err
 		}
 	}
 	if failure != nil {
-		k.options.Log.Warn("cannot save which groups have run or were rehearsed on this node: this record is lost if havend restarts", "error", failure)
+		s.options.Log.Warn("cannot save which groups have run or were rehearsed on this node: this record is lost if havend restarts", "error", failure)
 	}
 }

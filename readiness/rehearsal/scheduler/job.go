@@ -1,4 +1,4 @@
-package evidence
+package scheduler
 
 import (
 	"cmp"
@@ -17,8 +17,8 @@ import (
 	"haven/internal/phrase"
 	"haven/membership/peers"
 	"haven/membership/rpc"
-	"haven/resources/rehearsal"
-	"haven/resources/rehearsal/sandbox"
+	"haven/readiness/internal/sandbox"
+	"haven/readiness/rehearsal"
 )
 
 const (
@@ -67,23 +67,23 @@ func withoutResult(r control.RehearsalRequest, verdict control.RehearsalVerdict,
 }
 
 // Rehearse passes a request to its node, which may be this one. The verdict may be control.RehearsalPending.
-func (k *Keeper) Rehearse(ctx context.Context, r control.RehearsalRequest) control.Rehearsal {
-	return k.ask(ctx, request{RehearsalRequest: r})
+func (s *Scheduler) Rehearse(ctx context.Context, r control.RehearsalRequest) control.Rehearsal {
+	return s.ask(ctx, request{RehearsalRequest: r})
 }
 
-func (k *Keeper) ask(ctx context.Context, r request) control.Rehearsal {
+func (s *Scheduler) ask(ctx context.Context, r request) control.Rehearsal {
 	switch {
-	case k.options.Published.IsUntrusted(r.Node):
+	case s.options.Published.IsUntrusted(r.Node):
 		return withoutResult(r.RehearsalRequest, control.RehearsalUnproven, r.Node+" runs no groups")
-	case r.Node == k.options.Node:
-		return k.answer(ctx, r)
-	case !k.options.Published.Status().IsPresent(r.Node):
+	case r.Node == s.options.Node:
+		return s.answer(ctx, r)
+	case !s.options.Published.Status().IsPresent(r.Node):
 		return withoutResult(r.RehearsalRequest, control.RehearsalPostponed, r.Node+" is not online")
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, peers.SlowTimeout)
 	defer cancel()
-	reply, err := k.options.Call(ctx, r.Node, peers.MethodRehearse, peers.JSON(r))
+	reply, err := s.options.Call(ctx, r.Node, peers.MethodRehearse, peers.JSON(r))
 	if err != nil {
 		return withoutResult(r.RehearsalRequest, control.RehearsalPostponed, "no response from "+r.Node)
 	}
@@ -95,20 +95,20 @@ func (k *Keeper) ask(ctx context.Context, r request) control.Rehearsal {
 }
 
 // HandleRehearse handles peers.MethodRehearse.
-func (k *Keeper) HandleRehearse(ctx context.Context, call rpc.Request) rpc.Reply {
+func (s *Scheduler) HandleRehearse(ctx context.Context, call rpc.Request) rpc.Reply {
 	var r request
 	if err := json.Unmarshal([]byte(call.Arg), &r); err != nil {
 		return rpc.Reply{Code: int(api.CodeUsage), Text: "cannot decode the request: " + err.Error()}
 	}
-	return rpc.Reply{Code: int(api.CodeOK), Text: peers.JSON(k.answer(ctx, r))}
+	return rpc.Reply{Code: int(api.CodeOK), Text: peers.JSON(s.answer(ctx, r))}
 }
 
 // answer rehearses on this node. It does not settle for a rehearsal that is in progress, because that rehearsal may
 // have begun before a repair.
-func (k *Keeper) answer(ctx context.Context, r request) control.Rehearsal {
+func (s *Scheduler) answer(ctx context.Context, r request) control.Rehearsal {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	was, e := k.snapshot(r.Group)
+	was, e := s.snapshot(r.Group)
 	isControl := r.Line != ""
 	switch {
 	case e == nil, isControl && r.Line != was.line:
@@ -117,17 +117,17 @@ func (k *Keeper) answer(ctx context.Context, r request) control.Rehearsal {
 		outcome := withoutResult(r.RehearsalRequest, control.RehearsalUnproven, "it has no service that can be rehearsed")
 		outcome.Omitted = was.omitted
 		return outcome
-	case isControl && k.reuseControl(e, was):
+	case isControl && s.reuseControl(e, was):
 		return was.Trial.Outcome
 	}
 
 	for {
-		k.mu.Lock()
+		s.mu.Lock()
 		j := e.job
 		if j == nil || !j.isRunning() && j.id != r.ID {
-			j = k.begin(e, r.ID)
+			j = s.begin(e, r.ID)
 		}
-		k.mu.Unlock()
+		s.mu.Unlock()
 		select {
 		case <-j.done:
 		case <-ctx.Done():
@@ -142,43 +142,43 @@ func (k *Keeper) answer(ctx context.Context, r request) control.Rehearsal {
 // reuseControl reports whether the newest rehearsal can serve as a control again. A failing control may take a whole
 // start timeout. So even an old failure is reused, and the control is then repeated in the background for the next
 // request.
-func (k *Keeper) reuseControl(e *entry, was entry) bool {
+func (s *Scheduler) reuseControl(e *entry, was entry) bool {
 	t := was.Trial
-	if !t.Outcome.Control || t.Boot != k.options.Boot || !t.holdsFor(was.stamp(k.systemStamp, was.Footprint)) {
+	if !t.Outcome.Control || t.Boot != s.options.Boot || !t.holdsFor(was.stamp(s.systemStamp, was.Footprint)) {
 		return false
 	}
 	isOld := was.isOld(time.Now())
 	if t.Outcome.Failure == nil {
 		return t.Outcome.Verdict == control.RehearsalPassed && !isOld
 	}
-	k.locked(func() {
+	s.locked(func() {
 		if isOld && !e.job.isRunning() {
-			k.begin(e, "")
+			s.begin(e, "")
 		}
 	})
 	return true
 }
 
 // begin starts a job for a group that has none running. The caller holds mu.
-func (k *Keeper) begin(e *entry, id string) *job {
-	ctx, abort := context.WithCancelCause(k.ctx)
+func (s *Scheduler) begin(e *entry, id string) *job {
+	ctx, abort := context.WithCancelCause(s.ctx)
 	j := &job{id: id, stamp: e.current, cancel: abort, done: make(chan struct{})}
-	k.starting++
+	s.starting++
 	e.job = j
 	was := *e
 	go func() {
 		defer abort(nil)
 		ctx, cancel := context.WithTimeout(ctx, jobTimeout)
 		defer cancel()
-		t, footprint, err := k.try(ctx, was)
+		t, footprint, err := s.try(ctx, was)
 		if err == nil {
-			j.outcome = k.conclude(e, t, footprint)
+			j.outcome = s.conclude(e, t, footprint)
 		} else {
-			j.outcome = control.Rehearsal{Group: was.group.Name, Node: k.options.Node, Verdict: control.RehearsalPostponed, Reason: err.Error()}
-			k.locked(func() { e.postpone(err) })
+			j.outcome = control.Rehearsal{Group: was.group.Name, Node: s.options.Node, Verdict: control.RehearsalPostponed, Reason: err.Error()}
+			s.locked(func() { e.postpone(err) })
 		}
 		close(j.done)
-		k.wakeUp()
+		s.wakeUp()
 	}()
 	return j
 }
@@ -194,25 +194,25 @@ func (e *entry) postpone(cause error) {
 
 // try rehearses a group, and compares a failure with a control on the group's owner. An error means that the rehearsal
 // is postponed.
-func (k *Keeper) try(ctx context.Context, was entry) (trial, rehearsal.Footprint, error) {
-	t, result, err := k.runSandbox(ctx, was)
+func (s *Scheduler) try(ctx context.Context, was entry) (trial, rehearsal.Footprint, error) {
+	t, result, err := s.runSandbox(ctx, was)
 	if err != nil || t.Outcome.Failure == nil {
 		return t, result.Footprint, err
 	}
 
 	c := comparison{group: was.group, own: t.Outcome}
-	switch owner := k.ownerOf(was.group.Name); {
+	switch owner := s.ownerOf(was.group.Name); {
 	case t.Outcome.Control:
 		t.Outcome.Verdict = control.RehearsalUnproven
 		t.Outcome.Reason = "it runs on this node"
 		return t, result.Footprint, nil
-	case owner == k.options.Node:
+	case owner == s.options.Node:
 		err = errBusy
 	case owner != "":
-		c.owner, err = k.askOwner(ctx, was.definition, owner)
+		c.owner, err = s.askOwner(ctx, was.definition, owner)
 	}
 	t.Outcome = c.judge()
-	was.judgeRegression(&t, was.stamp(k.systemStamp, was.Footprint))
+	was.judgeRegression(&t, was.stamp(s.systemStamp, was.Footprint))
 	lacksControl := c.owner.Verdict == control.RehearsalUnproven && c.owner.Failure == nil
 	if lacksControl && was.Trial.Outcome.Verdict == control.RehearsalFailed && t.Outcome.Verdict != control.RehearsalFailed {
 		err = errors.New(t.Outcome.Reason) // a control without a result is no sign of a repair
@@ -222,7 +222,7 @@ func (k *Keeper) try(ctx context.Context, was entry) (trial, rehearsal.Footprint
 	}
 
 	footprint := result.Footprint.AwaitingRepair(was.Footprint)
-	system := sync.OnceValue(k.systemStamp)
+	system := sync.OnceValue(s.systemStamp)
 	stamp := was.stamp(system, result.Footprint)
 	t.Fault = faultOf(t.Outcome, cmp.Or(result.Footprint.Settings(), stamp))
 	if t.holdsFor(stamp) {
@@ -231,21 +231,21 @@ func (k *Keeper) try(ctx context.Context, was entry) (trial, rehearsal.Footprint
 	return t, footprint, nil
 }
 
-func (k *Keeper) ownerOf(group string) string {
-	g, _ := k.options.Published.Status().FindGroup(group)
+func (s *Scheduler) ownerOf(group string) string {
+	g, _ := s.options.Published.Status().FindGroup(group)
 	return g.Owner
 }
 
 // askOwner has the owner rehearse as a control. No two nodes can wait for each other: the sandbox is free meanwhile,
 // an owner asks nobody, and the wait ends when the group moves.
-func (k *Keeper) askOwner(ctx context.Context, d *definition, owner string) (control.Rehearsal, error) {
+func (s *Scheduler) askOwner(ctx context.Context, d *definition, owner string) (control.Rehearsal, error) {
 	r := request{Group: d.group.Name, Node: owner, ID: rand.Text(), Line: d.line}
 	for {
-		outcome := k.ask(ctx, r)
+		outcome := s.ask(ctx, r)
 		switch {
 		case ctx.Err() != nil:
 			return outcome, context.Cause(ctx)
-		case k.ownerOf(r.Group) != owner:
+		case s.ownerOf(r.Group) != owner:
 			return outcome, fmt.Errorf("%s has moved away from %s during the rehearsal", r.Group, owner)
 		case outcome.Verdict == control.RehearsalPostponed:
 			return outcome, fmt.Errorf("the rehearsal has failed, and %s cannot repeat it for comparison now: %s", owner, outcome.Reason)
@@ -256,11 +256,11 @@ func (k *Keeper) askOwner(ctx context.Context, d *definition, owner string) (con
 }
 
 // runSandbox waits for its turn, and rehearses. A trial with a Failure is yet to be judged.
-func (k *Keeper) runSandbox(ctx context.Context, was entry) (t trial, result rehearsal.Result, err error) {
-	o := &k.options
+func (s *Scheduler) runSandbox(ctx context.Context, was entry) (t trial, result rehearsal.Result, err error) {
+	o := &s.options
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	yield, leave, err := k.awaitTurn(ctx)
+	yield, leave, err := s.awaitTurn(ctx)
 	if err != nil {
 		return t, result, err
 	}
@@ -270,8 +270,8 @@ func (k *Keeper) runSandbox(ctx context.Context, was entry) (t trial, result reh
 	}
 	defer o.Gate.leave(was.group)
 
-	before := was.stamp(k.systemStamp, was.Footprint)
-	plan := k.planOf(was.definition)
+	before := was.stamp(s.systemStamp, was.Footprint)
+	plan := s.planOf(was.definition)
 	result, err = o.Sandbox(ctx, plan, yield)
 	if ctx.Err() != nil {
 		return t, result, context.Cause(ctx)
@@ -282,14 +282,14 @@ func (k *Keeper) runSandbox(ctx context.Context, was entry) (t trial, result reh
 	if err == nil {
 		err = checkReport(plan, result)
 	}
-	t = trial{Boot: o.Boot, Outcome: k.outcomeOf(plan, result, err)}
+	t = trial{Boot: o.Boot, Outcome: s.outcomeOf(plan, result, err)}
 	if err != nil {
 		if was.Trial.Outcome.Verdict == control.RehearsalFailed { // a sandbox without a result is no sign of a repair
 			return t, result, errors.New(t.Outcome.Reason)
 		}
 		result.Footprint = was.Footprint
 	}
-	system := sync.OnceValue(k.systemStamp)
+	system := sync.OnceValue(s.systemStamp)
 	if was.stamp(system, was.Footprint) == before && !result.Outdated { // otherwise the result has expired already
 		t.Stamp = was.stamp(system, result.Footprint)
 	}
@@ -297,8 +297,8 @@ func (k *Keeper) runSandbox(ctx context.Context, was entry) (t trial, result reh
 }
 
 // planOf returns the plan for a rehearsal that begins now.
-func (k *Keeper) planOf(d *definition) rehearsal.Plan {
-	o := &k.options
+func (s *Scheduler) planOf(d *definition) rehearsal.Plan {
+	o := &s.options
 	plan := rehearsal.NewPlan(d.cluster, d.group, o.Registry, o.Node, o.HeartbeatDir)
 	g, _ := o.Published.Status().FindGroup(d.group.Name)
 	plan.Control = g.Owner == o.Node
@@ -322,8 +322,8 @@ func checkReport(plan rehearsal.Plan, result rehearsal.Result) error {
 }
 
 // outcomeOf converts what the sandbox has returned, and removes passwords from it.
-func (k *Keeper) outcomeOf(plan rehearsal.Plan, result rehearsal.Result, err error) control.Rehearsal {
-	censor := k.options.Censor
+func (s *Scheduler) outcomeOf(plan rehearsal.Plan, result rehearsal.Result, err error) control.Rehearsal {
+	censor := s.options.Censor
 	outcome := control.Rehearsal{Group: plan.Group, Node: plan.Node, Omitted: plan.Omitted, Control: plan.Control}
 	switch {
 	case err != nil:
@@ -344,22 +344,22 @@ func (k *Keeper) outcomeOf(plan rehearsal.Plan, result rehearsal.Result, err err
 }
 
 // conclude records and publishes a rehearsal, and returns its outcome with the problems.
-func (k *Keeper) conclude(e *entry, t trial, footprint rehearsal.Footprint) control.Rehearsal {
+func (s *Scheduler) conclude(e *entry, t trial, footprint rehearsal.Footprint) control.Rehearsal {
 	var was entry
-	k.locked(func() { was = *e })
-	status := k.options.Published.Status()
+	s.locked(func() { was = *e })
+	status := s.options.Published.Status()
 	g, _ := status.FindGroup(was.group.Name)
-	obstacles := k.findObstacles(status, g, footprint)
-	system := sync.OnceValue(k.systemStamp)
+	obstacles := s.findObstacles(status, g, footprint)
+	system := sync.OnceValue(s.systemStamp)
 	stamp := was.stamp(system, footprint)
 	ranHolds := was.Ran.holdsFor(was.stamp(system, was.Footprint))
 	t.At = time.Now()
 	if t.Outcome.Verdict != was.Trial.Outcome.Verdict {
-		k.options.Log.Info("rehearsal has ended", "group", g.Name, "verdict", t.Outcome.Verdict, "reason", t.Outcome.Reason)
+		s.options.Log.Info("rehearsal has ended", "group", g.Name, "verdict", t.Outcome.Verdict, "reason", t.Outcome.Reason)
 	}
 
 	outcome := t.Outcome
-	k.locked(func() {
+	s.locked(func() {
 		e.add(t)
 		e.Footprint = footprint
 		if ranHolds { // a new footprint changes the stamp, although no file has changed
@@ -373,6 +373,6 @@ func (k *Keeper) conclude(e *entry, t trial, footprint rehearsal.Footprint) cont
 		e.unsaved = true
 		outcome.Problems = e.problems(status, g.Owner)
 	})
-	k.publish()
+	s.publish()
 	return outcome
 }

@@ -1,4 +1,4 @@
-package evidence
+package scheduler
 
 import (
 	"fmt"
@@ -9,7 +9,7 @@ import (
 	"haven/control"
 	"haven/internal/phrase"
 	"haven/problem"
-	"haven/resources/rehearsal"
+	"haven/readiness/rehearsal"
 )
 
 var rehearsalFailed = problem.Declare("rehearsal-failed", problem.Kind{

@@ -1,11 +1,11 @@
-package files
+package filecompare
 
 import (
 	"testing"
 
 	"haven/cluster/api"
 	"haven/problem"
-	"haven/resources/servicefiles"
+	"haven/readiness/internal/servicefiles"
 )
 
 func TestEachFaultHasItsOwnIdentity(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"haven/agents/systemd"
 	"haven/cluster/api"
 	"haven/config"
-	"haven/resources/rehearsal/sandbox"
+	"haven/readiness/internal/sandbox"
 )
 
 const (

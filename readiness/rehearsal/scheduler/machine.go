@@ -1,4 +1,4 @@
-package evidence
+package scheduler
 
 import (
 	"crypto/sha256"
@@ -12,8 +12,8 @@ import (
 	"haven/internal/version"
 	"haven/membership"
 	"haven/membership/peers"
-	"haven/resources/rehearsal/sandbox"
-	"haven/resources/servicefiles"
+	"haven/readiness/internal/sandbox"
+	"haven/readiness/internal/servicefiles"
 )
 
 // packageDatabases change with each installation.

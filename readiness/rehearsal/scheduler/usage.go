@@ -1,16 +1,16 @@
-package evidence
+package scheduler
 
 import (
 	"os"
 	"slices"
 
 	"haven/control"
-	"haven/resources/servicefiles"
+	"haven/readiness/internal/servicefiles"
 )
 
 // Usage returns the files that a group has used in its newest rehearsal on this node. It may hang on a file system.
-func (k *Keeper) Usage(group string) (u servicefiles.Usage) {
-	was, e := k.snapshot(group)
+func (s *Scheduler) Usage(group string) (u servicefiles.Usage) {
+	was, e := s.snapshot(group)
 	if e == nil {
 		return u
 	}

@@ -1,4 +1,4 @@
-package files
+package filecompare
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 	"haven/config"
 	"haven/membership/peers"
 	"haven/problem"
-	"haven/resources/servicefiles"
+	"haven/readiness/internal/servicefiles"
 )
 
 const (

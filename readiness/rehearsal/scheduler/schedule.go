@@ -1,4 +1,4 @@
-package evidence
+package scheduler
 
 import (
 	"cmp"
@@ -46,15 +46,15 @@ func (e *entry) urgency(boot string) urgency {
 }
 
 // schedule begins the next automatic rehearsal, if a turn is free.
-func (k *Keeper) schedule() {
+func (s *Scheduler) schedule() {
 	now := time.Now()
-	next := k.nextDue(now)
-	if next == nil || k.isInstalling() {
+	next := s.nextDue(now)
+	if next == nil || s.isInstalling() {
 		return
 	}
 
-	k.mu.Lock()
-	defer k.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if next.job.isRunning() {
 		return // somebody has just asked for a rehearsal
 	}
@@ -62,22 +62,22 @@ func (k *Keeper) schedule() {
 		next.spent = now
 	}
 	next.spent = next.spent.Add(refillTime)
-	k.begin(next, "")
-	k.wakeUp() // another turn may be free
+	s.begin(next, "")
+	s.wakeUp() // another turn may be free
 }
 
 // nextDue returns the most urgent group that has waited longest, or nil if no rehearsal should begin now.
-func (k *Keeper) nextDue(now time.Time) *entry {
-	status := k.options.Published.Status()
-	boot := k.options.Boot
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.starting >= maxTurns || len(k.slots) == maxSandboxes || !status.Quorum {
+func (s *Scheduler) nextDue(now time.Time) *entry {
+	status := s.options.Published.Status()
+	boot := s.options.Boot
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.starting >= maxTurns || len(s.slots) == maxSandboxes || !status.Quorum {
 		return nil
 	}
 	var due []*entry
 	for _, g := range status.Groups {
-		if e := k.groups[g.Name]; e != nil && e.isDue(now, boot) && standsBy(status, g, k.options.Node) {
+		if e := s.groups[g.Name]; e != nil && e.isDue(now, boot) && standsBy(status, g, s.options.Node) {
 			due = append(due, e)
 		}
 	}
@@ -87,7 +87,7 @@ func (k *Keeper) nextDue(now time.Time) *entry {
 	next := slices.MinFunc(due, func(a, b *entry) int {
 		return cmp.Or(cmp.Compare(a.urgency(boot), b.urgency(boot)), a.notBefore.Compare(b.notBefore))
 	})
-	if next.urgency(boot) == routine && (k.starting > 0 || len(k.slots) >= maxRoutineSandboxes) {
+	if next.urgency(boot) == routine && (s.starting > 0 || len(s.slots) >= maxRoutineSandboxes) {
 		return nil
 	}
 	return next
@@ -110,33 +110,33 @@ func (e *entry) cancelObsoleteJob() {
 	}
 }
 
-// awaitTurn waits until a job that counts in k.starting may make its sandbox. The job calls yield when the sandbox is
+// awaitTurn waits until a job that counts in s.starting may make its sandbox. The job calls yield when the sandbox is
 // idle, and leave when the sandbox is gone.
-func (k *Keeper) awaitTurn(ctx context.Context) (yield, leave func(), err error) {
+func (s *Scheduler) awaitTurn(ctx context.Context) (yield, leave func(), err error) {
 	started := func() {
-		k.locked(func() { k.starting-- })
-		k.wakeUp()
+		s.locked(func() { s.starting-- })
+		s.wakeUp()
 	}
-	if !acquire(ctx, k.slots) {
+	if !acquire(ctx, s.slots) {
 		started()
 		return nil, nil, errNoTurn
 	}
-	if !acquire(ctx, k.turns) {
-		<-k.slots
+	if !acquire(ctx, s.turns) {
+		<-s.slots
 		started()
 		return nil, nil, errNoTurn
 	}
 
 	yield = sync.OnceFunc(func() {
-		<-k.turns
+		<-s.turns
 		started()
 	})
 	limit := time.AfterFunc(maxTurnTime, yield)
 	leave = func() {
 		limit.Stop()
 		yield()
-		<-k.slots
-		k.wakeUp()
+		<-s.slots
+		s.wakeUp()
 	}
 	return yield, leave, nil
 }
@@ -151,9 +151,9 @@ func acquire(ctx context.Context, semaphore chan<- struct{}) bool {
 	}
 }
 
-func (k *Keeper) wakeUp() {
+func (s *Scheduler) wakeUp() {
 	select {
-	case k.wake <- struct{}{}:
+	case s.wake <- struct{}{}:
 	default:
 	}
 }

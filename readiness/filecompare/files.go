@@ -1,7 +1,7 @@
-// Package files compares the files of groups with those on other nodes, and copies them when an operator says so.
+// Package filecompare compares the files of groups with those on other nodes, and copies them when an operator says so.
 // Contents and digests travel only in calls that a witness may not make, and are never reported or logged. The names of
 // files appear only in a problem's Output, which neither a witness nor a read-only user gets.
-package files
+package filecompare
 
 import (
 	"context"
@@ -25,7 +25,7 @@ import (
 	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/problem"
-	"haven/resources/servicefiles"
+	"haven/readiness/internal/servicefiles"
 )
 
 // Options configures a Service. All fields are required.

@@ -1,4 +1,4 @@
-package files
+package filecompare
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 	"haven/internal/process"
 	"haven/membership/peers"
 	"haven/membership/rpc"
-	"haven/resources/servicefiles"
+	"haven/readiness/internal/servicefiles"
 )
 
 // CopyFiles passes an operator's request to the nodes whose files would change.

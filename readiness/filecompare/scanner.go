@@ -1,4 +1,4 @@
-package files
+package filecompare
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 	"haven/internal/child"
 	"haven/internal/diag"
 	"haven/problem"
-	"haven/resources/servicefiles"
+	"haven/readiness/internal/servicefiles"
 )
 
 // Only a child process reads the files. The daemon keeps the results, and takes stamps to tell when they are outdated.

@@ -1,4 +1,4 @@
-package files
+package filecompare
 
 import (
 	"fmt"
@@ -11,7 +11,7 @@ import (
 	"haven/internal/phrase"
 	"haven/internal/process"
 	"haven/problem"
-	"haven/resources/servicefiles"
+	"haven/readiness/internal/servicefiles"
 )
 
 const (

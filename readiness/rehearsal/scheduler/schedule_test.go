@@ -1,4 +1,4 @@
-package evidence
+package scheduler
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/internal/process"
-	"haven/resources/rehearsal"
+	"haven/readiness/rehearsal"
 )
 
 // showFifteenGroups configures the groups a to o, each with one service.

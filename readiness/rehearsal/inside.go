@@ -12,8 +12,8 @@ import (
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock/sysclock"
+	"haven/readiness/internal/sandbox"
 	"haven/resources"
-	"haven/resources/rehearsal/sandbox"
 )
 
 // Command is the first argument with which a program that calls [Run] executes itself.

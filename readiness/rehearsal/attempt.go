@@ -14,7 +14,7 @@ import (
 	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/process"
-	"haven/resources/rehearsal/sandbox"
+	"haven/readiness/internal/sandbox"
 )
 
 // waits are the times for which a rehearsal watches a service, on the idleClock.

@@ -1,4 +1,4 @@
-package files
+package filecompare
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/problem"
-	"haven/resources/servicefiles"
+	"haven/readiness/internal/servicefiles"
 )
 
 // standby is the Service of n2. Its owner n1 has the same files, except for the one that is hidden.
