@@ -29,6 +29,7 @@ import (
 )
 
 func TestDocsOfCommands(t *testing.T) {
+	t.Parallel() // so it runs after the serial tests, whose golden files it quotes
 	m := manual{root: root.Command(&cli.Env{})}
 	m.common = m.flagsOf("resource stop")
 	m.apply = m.flagsOf("configure apply")
@@ -37,7 +38,7 @@ func TestDocsOfCommands(t *testing.T) {
 		"globalFlags": func() string { return flagTable(visibleFlags(m.root.PersistentFlags())) },
 		"commonFlags": func() string { return flagTable(m.common) },
 		"commands":    m.commands,
-		"example":     example,
+		"example":     goldenExample,
 	})
 }
 
@@ -262,8 +263,8 @@ func wrap(text, first, indent string) string {
 	return strings.Join(lines, "\n")
 }
 
-// example returns a block with what a command prints in a golden file.
-func example(file, command string) (string, error) {
+// goldenExample returns a block with what a command prints in a golden file.
+func goldenExample(file, command string) (string, error) {
 	paths := goldenFiles(file)
 	if len(paths) != 1 {
 		return "", fmt.Errorf("want one golden file %s, found %q", file, paths)

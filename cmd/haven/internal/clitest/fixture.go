@@ -25,7 +25,7 @@ import (
 	"haven/control/server"
 )
 
-// Update is the flag -update. Run the commands' packages first: the manual is made from their golden files.
+// Update is the flag -update.
 var Update = flag.Bool("update", false, "rewrite the golden files and the generated pages in docs/reference")
 
 // Fixture is the environment of a command: a fake daemon, its journal, and a terminal.
