@@ -2,6 +2,10 @@ package layout
 
 import (
 	"go/ast"
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -25,5 +29,23 @@ func TestCoreTagsEveryJSONField(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// A test that looked at -short itself would leave out cases that `make test` does not count.
+func TestOnlyMachineSlowLeavesOutCases(t *testing.T) {
+	call := regexp.MustCompile(`testing\.Short\(\)`)
+	err := fs.WalkDir(os.DirFS(root), ".", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(name, "_test.go") {
+			return err
+		}
+		text, err := os.ReadFile(path.Join(root, name))
+		if call.Match(text) {
+			t.Errorf("%s: call machine.Slow instead of testing.Short", name)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }
