@@ -63,7 +63,10 @@ func TestPlansHideNoFailure(t *testing.T) {
 		}
 	}
 	glob := func(pattern string) []string {
-		paths, _ := filepath.Glob(pattern)
+		paths, err := filepath.Glob(pattern)
+		if err != nil || len(paths) == 0 {
+			t.Fatalf("there is no sample %s: %v", pattern, err)
+		}
 		return paths
 	}
 	conversions := [][]string{{"heartbeat", dir}, {"keepalived", "n1=" + dir + "/k.conf", "n2=" + dir + "/k.conf"}}

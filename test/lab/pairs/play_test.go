@@ -42,7 +42,10 @@ func TestPairs(t *testing.T) {
 	if programs, err = testcluster.Find(filepath.Join(dir, "havend"), filepath.Join(dir, "haven")); err != nil {
 		t.Fatal(err)
 	}
-	files, _ := filepath.Glob("testdata/*.txt")
+	files, err := filepath.Glob("testdata/*.txt")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("there is no pair in testdata: %v", err)
+	}
 	for _, file := range files {
 		p, err := load(file)
 		if err != nil {

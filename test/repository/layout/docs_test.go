@@ -13,8 +13,8 @@ import (
 // TestNamedCode: the files, functions and types that the pages for contributors name exist.
 func TestNamedCode(t *testing.T) {
 	pages, err := filepath.Glob(root + "/docs/internals/*.md")
-	if err != nil {
-		t.Fatal(err)
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("there is no page in docs/internals: %v", err)
 	}
 	reference := regexp.MustCompile("`([^`:…\\s]+\\.go)(?::([^`]+))?`")
 	for _, page := range append(pages, root+"/CONTRIBUTING.md", root+"/ARCHITECTURE.md") {

@@ -12,9 +12,13 @@ import (
 
 // TestImage runs a cluster from the container image.
 func TestImage(t *testing.T) {
-	images, _ := filepath.Glob(os.Getenv("HAVEN_TEST_DIST") + "/haven-*-image-" + runtime.GOARCH + ".tar")
-	if len(images) == 0 {
+	dist := os.Getenv("HAVEN_TEST_DIST")
+	if dist == "" {
 		t.Skip("needs the output of make dist: run make -C test packages")
+	}
+	images, err := filepath.Glob(dist + "/haven-*-image-" + runtime.GOARCH + ".tar")
+	if err != nil || len(images) == 0 {
+		t.Fatalf("there is no image for %s in %s: %v", runtime.GOARCH, dist, err)
 	}
 	machine.Require(t, machine.Root)
 	// skopeo reads archives with the library of podman, and checks every digest.

@@ -41,8 +41,8 @@ type Block struct {
 func All(t testing.TB, root string) []Page {
 	t.Helper()
 	paths, err := fs.Glob(os.DirFS(root), "*.md")
-	if err != nil {
-		t.Fatal(err)
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("there is no page in %s: %v", root, err)
 	}
 	for _, dir := range []string{"docs", "etc/examples", "test/bench"} {
 		err := fs.WalkDir(os.DirFS(root), dir, func(path string, _ fs.DirEntry, err error) error {

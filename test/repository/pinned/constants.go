@@ -18,7 +18,7 @@ import (
 var module = strings.TrimSuffix(reflect.TypeFor[filler]().PkgPath(), "test/repository/pinned")
 
 // Constants returns the values of those constants in the test's package whose type has the given name or, if they have
-// no type of that package, whose names begin with it. Strings are quoted.
+// no type of that package, whose names begin with it. Strings are quoted. There must be one.
 func Constants(t testing.TB, typeOrPrefix string) (values []string) {
 	t.Helper()
 	for _, c := range constantsIn(t, ".") {
@@ -27,6 +27,9 @@ func Constants(t testing.TB, typeOrPrefix string) (values []string) {
 		if name == typeOrPrefix || matchesPrefix {
 			values = append(values, c.Val().ExactString())
 		}
+	}
+	if len(values) == 0 {
+		t.Fatalf("this package has no constant of the type or with the prefix %s", typeOrPrefix)
 	}
 	return values
 }
@@ -100,7 +103,10 @@ func typeName(c *types.Const) string {
 // constantsIn reads the constants of a package from its source, which is the only list of them.
 func constantsIn(t testing.TB, dir string) (constants []*types.Const) {
 	t.Helper()
-	paths, _ := filepath.Glob(filepath.Join(dir, "*.go")) // fails only for a bad pattern
+	paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("there is no Go file in %s: %v", dir, err)
+	}
 	set := token.NewFileSet()
 	var files []*ast.File
 	for _, path := range paths {
