@@ -178,7 +178,8 @@ type Replicate struct {
 	Group    string
 	Resource config.Resource
 	Task     replication.Task
-	// Gone means that the database is no longer in this node's configuration. The server is left untouched.
+	// Gone means that the database is no longer in this node's configuration. The server is left untouched. A database
+	// that passes to another group is not gone: it gets a task from that group.
 	Gone bool
 }
 

@@ -36,11 +36,13 @@ func (ln *Node) updateDatabase(lg *localGroup) {
 	if g != nil && !slices.Contains(g.Spec.Nodes, ln.Self) && lg.allStopped() {
 		ok = false // this node no longer belongs to the group
 	}
-	if lg.database != nil && (!ok || !state.SameDatabase(lg.database.resource, res)) {
-		ln.dropDatabase(lg)
-	}
 	if !ok {
+		ln.dropDatabase(lg)
 		return
+	}
+	if lg.database != nil && !state.SameDatabase(lg.database.resource, res) {
+		ln.Emit(lg.dismissal()) // a dismissal after the new task would apply to the new server
+		lg.database = nil
 	}
 	if lg.database == nil {
 		lg.database = new(localDatabase)
@@ -98,12 +100,31 @@ func (db *localDatabase) detachedAt(p replication.Position) bool {
 	return !p.Known || current.Known && current.Offset >= p.Offset
 }
 
-// dropDatabase stops managing the group's database server.
+// dropDatabase takes the database server from the group. dismissDroppedDatabases decides what becomes of the server.
 func (ln *Node) dropDatabase(lg *localGroup) {
 	if lg.database != nil {
-		ln.Emit(protocol.Replicate{Group: lg.name, Resource: lg.database.resource, Gone: true})
+		ln.dismissals = append(ln.dismissals, lg.dismissal())
 		lg.database = nil
 	}
+}
+
+// dismissal returns the effect that ends the management of the group's database server.
+func (lg *localGroup) dismissal() protocol.Replicate {
+	return protocol.Replicate{Group: lg.name, Resource: lg.database.resource, Gone: true}
+}
+
+// dismissDroppedDatabases stops managing the servers that their groups have dropped. A server that another group has taken
+// over, as after a rename, a merge or a split, is managed without interruption. So all groups must have been advanced.
+func (ln *Node) dismissDroppedDatabases() {
+	for _, dismissal := range ln.dismissals {
+		hasServer := func(lg *localGroup) bool {
+			return lg.database != nil && state.SameDatabase(lg.database.resource, dismissal.Resource)
+		}
+		if !slices.ContainsFunc(ln.sortedGroups(), hasServer) {
+			ln.Emit(dismissal)
+		}
+	}
+	ln.dismissals = nil
 }
 
 // taskOf returns the task of this node's server, and the index of the log entry from which the task follows. Task.Index

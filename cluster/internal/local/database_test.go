@@ -50,10 +50,16 @@ func (f *fixture) winElection() {
 func (f *fixture) leaveGroup() { f.logged.Spec.Nodes = []string{"n2"} }
 
 // runOtherDatabase gives the node a definition whose database is not the one in the log.
-func (f *fixture) runOtherDatabase() {
-	other := postgres
-	other.Args = []string{"mariadb"}
-	f.group.def.Resources = []config.Resource{other}
+func (f *fixture) runOtherDatabase() { f.group.def.Resources = []config.Resource{mariadb} }
+
+// dropPrimary gives the node a definition without a database.
+func (f *fixture) dropPrimary() { f.group.def.Resources = []config.Resource{webServer} }
+
+// addGroupWith returns a change that gives the node a second group with this resource.
+func addGroupWith(r config.Resource) func(*fixture) {
+	return func(f *fixture) {
+		f.updateDatabase(f.addGroup(config.Group{Name: "other", Resources: []config.Resource{r}}))
+	}
 }
 
 func positionAt(offset uint64) replication.Position {
@@ -64,12 +70,16 @@ func TestWhenADatabaseServerIsReleased(t *testing.T) {
 	checkRules(t, postgres, []rule[bool]{
 		{"a node that has left the group keeps a running primary", (*fixture).leaveGroup, false},
 		{"the server is released once the group has stopped", both((*fixture).leaveGroup, (*fixture).stopGroup), true},
-		{"a database that has left the group is released", func(f *fixture) { f.group.def.Resources = []config.Resource{webServer} }, true},
+		{"a database that has left the group is released", (*fixture).dropPrimary, true},
 		{"a replaced database is released", (*fixture).runOtherDatabase, true},
+		{"a database that another group has taken over stays managed", both((*fixture).dropPrimary, addGroupWith(postgres)), false},
+		{"the database of another group does not count", both((*fixture).dropPrimary, addGroupWith(mariadb)), true},
+		{"a group without a database does not count", both((*fixture).dropPrimary, addGroupWith(webServer)), true},
 	}, func(f *fixture, change func()) bool {
 		f.promote(positionAt(100))
 		change()
 		f.updateDatabase(f.group)
+		f.dismissDroppedDatabases()
 		managed := false
 		for _, e := range take[protocol.Replicate](f) {
 			if state.SameDatabase(e.Resource, postgres) {

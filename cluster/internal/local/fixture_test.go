@@ -24,6 +24,7 @@ var (
 	sharedDisk = config.Resource{Name: "disk", Agent: "reservation", Exclusive: true, SelfFencing: true}
 	volume     = config.Resource{Name: "r0", Agent: "drbddisk", Args: []string{"r0"}, Replicated: true}
 	postgres   = config.Resource{Name: "pg", Agent: "primary", Args: []string{"postgresql"}, Replicated: true, Replication: config.Synchronous}
+	mariadb    = config.Resource{Name: "pg", Agent: "primary", Args: []string{"mariadb"}, Replicated: true, Replication: config.Synchronous}
 )
 
 // The fixture's log ends with this term and index.

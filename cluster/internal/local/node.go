@@ -37,7 +37,8 @@ type Node struct {
 	startSeq         uint64            // numbers the starts of all gated groups
 	taskSeq          uint64            // numbers the tasks of all databases
 
-	formerStorage []state.Storage // the records of abandoned lineages, kept until this node has joined the next lineage
+	formerStorage []state.Storage      // the records of abandoned lineages, kept until this node has joined the next lineage
+	dismissals    []protocol.Replicate // of the database servers that groups have dropped during the current operate
 
 	reportVersion    uint64
 	oldestReportBase uint64                        // oldest version that an incremental report may build on

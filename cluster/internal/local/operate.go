@@ -85,6 +85,7 @@ func (ln *Node) operate() {
 	for _, lg := range ln.advanced {
 		ln.advanceAndSchedule(lg)
 	}
+	ln.dismissDroppedDatabases()
 	if len(ln.index.timers) > 0 {
 		ln.WakeIn(ln.index.timers[0].due - ln.Now.Boot)
 	}

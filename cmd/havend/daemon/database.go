@@ -10,7 +10,6 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/cluster/replication"
-	"haven/config"
 	"haven/control"
 	"haven/internal/fileproxy"
 	"haven/membership"
@@ -70,22 +69,6 @@ func (d *daemon) predatesSecuredDatabases() bool {
 	defer cancel()
 	err := d.published.AwaitStatus(ctx, func(s *api.Status) bool { return s != nil && s.ClusterVersion != 0 })
 	return err != nil || d.published.Status().ClusterVersion < securedDatabasesSince
-}
-
-// withoutHandovers removes the dismissal of each database server that gets a new task in the same step, as happens when
-// its group is renamed, merged or split. Such a server is managed without interruption. The function may modify
-// effects.
-func withoutHandovers(effects []protocol.Effect) []protocol.Effect {
-	var assigned []config.ResourceID
-	for _, e := range effects {
-		if r, ok := e.(protocol.Replicate); ok && !r.Gone {
-			assigned = append(assigned, r.Resource.IDIn(r.Group))
-		}
-	}
-	return slices.DeleteFunc(effects, func(e protocol.Effect) bool {
-		r, ok := e.(protocol.Replicate)
-		return ok && r.Gone && slices.Contains(assigned, r.Resource.IDIn(r.Group))
-	})
 }
 
 // replicate hands a task to the agent. It does not wait.

@@ -213,7 +213,7 @@ func (l *eventLoop) step(ev protocol.Event) (o outcome) {
 		d.recordStall(late)
 	}
 
-	for _, e := range withoutHandovers(d.core.Step(ev, now)) {
+	for _, e := range d.core.Step(ev, now) {
 		switch e := e.(type) {
 		case protocol.Send:
 			l.outbox.put(e.To, e.Message)

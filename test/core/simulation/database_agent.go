@@ -49,6 +49,7 @@ func (n *node) replicate(e protocol.Replicate) {
 	}
 	if e.Gone {
 		if a.group == "" || a.group == e.Group { // otherwise another group has taken the database over
+			n.w.tracef("%s no longer manages the database of %s", n.name, e.Group)
 			a.daemon = nil
 		}
 		return
