@@ -29,8 +29,8 @@ import (
 	"haven/problem"
 )
 
-// Options configures a Manager. Log, ReportShortage, Grace, BeforeAddress, Detach, Script, CheckTypes and
-// NoteFailure are optional.
+// Options configures a Manager. Log, ReportShortage, Grace, BeforeAddress, Detach, Script, CheckTypes, NoteFailure and
+// Measure are optional.
 type Options struct {
 	Node     string
 	Boot     string // boot ID; records of other boots are obsolete
@@ -61,6 +61,8 @@ type Options struct {
 	// NoteFailure gets the kind of failure that an agent has reported, before the operation's Result is delivered. The
 	// kind means nothing if the operation has succeeded.
 	NoteFailure func(agents.FailureKind)
+	// Measure gets the duration of each operation, after its Result has been delivered.
+	Measure func(op protocol.Operation, outcome api.Outcome, took time.Duration)
 }
 
 // Manager runs operations. All methods are safe for concurrent use. Only Follow, WatchShortages
@@ -105,6 +107,9 @@ const defaultTimeout = 20 * time.Second
 func New(o Options) *Manager {
 	if o.ReportShortage == nil {
 		o.ReportShortage = func(...problem.Problem) {}
+	}
+	if o.Measure == nil {
+		o.Measure = func(protocol.Operation, api.Outcome, time.Duration) {}
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -183,6 +188,7 @@ func (m *Manager) Run(op protocol.Operation) {
 		if op.Action == api.Start && outcome == api.Running && op.Resource.MonitorInterval > firstMonitorDelay {
 			m.scheduleMonitor(firstMonitorDelay, op)
 		}
+		m.options.Measure(op, outcome, time.Since(began))
 	})
 }
 

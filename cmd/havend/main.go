@@ -21,6 +21,8 @@ import (
 	"haven/cmd/havend/internal/startup"
 	"haven/internal/child"
 	"haven/problem"
+	"haven/readiness/diagnosis"
+	"haven/readiness/filecompare"
 	"haven/readiness/rehearsal"
 	"haven/resources"
 )
@@ -45,7 +47,7 @@ func run(args []string) int {
 		return runRehearsal(args[1])
 	}
 	if len(args) == 2 && args[0] == child.Command {
-		return child.Main(args[1], daemon.ChildTasks()...)
+		return child.Main(args[1], append(diagnosis.ChildTasks(), filecompare.ScanTask)...)
 	}
 	if len(args) == 3 && (args[0] == jobs.BeginCommand || args[0] == jobs.EndCommand) {
 		return jobs.Main(args[0], args[1], args[2])
@@ -71,7 +73,7 @@ func run(args []string) int {
 	realtime.ReserveThreads() // call this early, so that the threads' stacks get unused pages, which stay out of memory
 	realtime.CalmMonitor()
 	log := slog.New(logging.NewHandler(stderr, s.Verbose))
-	if err := daemon.Run(context.Background(), s, log); err != nil {
+	if err := daemon.Run(s, log); err != nil {
 		return reportFatal(stderr, err)
 	}
 	return exitOK

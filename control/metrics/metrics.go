@@ -41,25 +41,14 @@ type Metrics struct {
 	failovers  *prometheus.CounterVec
 	repairs    *prometheus.CounterVec
 
-	mu      sync.Mutex
-	running map[uint64]runningOperation
-	owners  map[string]string // the newest owner of each group
+	mu     sync.Mutex
+	owners map[string]string // the newest owner of each group
 }
-
-type runningOperation struct {
-	agent string
-	at    time.Time
-}
-
-// maxRunning bounds the operations being timed; a node has one or two for
-// every resource.
-const maxRunning = 4096
 
 // New makes the metrics of a daemon.
 func New(s Source) *Metrics {
 	m := &Metrics{
 		registry: prometheus.NewRegistry(),
-		running:  map[uint64]runningOperation{},
 		owners:   map[string]string{},
 		late: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "haven_loop_lateness_seconds",
@@ -102,24 +91,9 @@ func (m *Metrics) ObserveLateness(by time.Duration) { m.late.Observe(by.Seconds(
 // ProbeBegan records how late a probe of a real server began.
 func (m *Metrics) ProbeBegan(late time.Duration) { m.checksLate.Observe(late.Seconds()) }
 
-// OperationStarted notes that an operation has been given to its agent.
-func (m *Metrics) OperationStarted(o protocol.Operation) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if len(m.running) < maxRunning {
-		m.running[o.ID] = runningOperation{o.Resource.Agent, time.Now()}
-	}
-}
-
-// OperationFinished notes the result of an operation.
-func (m *Metrics) OperationFinished(r protocol.Result) {
-	m.mu.Lock()
-	b, ok := m.running[r.ID]
-	delete(m.running, r.ID)
-	m.mu.Unlock()
-	if ok {
-		m.operations.WithLabelValues(b.agent, string(r.Action), string(r.Outcome)).Observe(time.Since(b.at).Seconds())
-	}
+// ObserveOperation records how long an operation of a resource agent has taken.
+func (m *Metrics) ObserveOperation(op protocol.Operation, outcome api.Outcome, took time.Duration) {
+	m.operations.WithLabelValues(op.Resource.Agent, string(op.Action), string(outcome)).Observe(took.Seconds())
 }
 
 // CountMove counts a group that has gone from one node to another.

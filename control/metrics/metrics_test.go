@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"haven/agents/ipvs/director/status"
@@ -90,8 +89,7 @@ func filled() *Metrics {
 	m.CountMove("web")
 	m.ObserveStatus(&api.Status{Groups: []api.GroupStatus{{Name: "web", Owner: "n1"}}})
 	m.CountRepair("www")
-	m.OperationStarted(protocol.Operation{ID: 1, Resource: config.Resource{Agent: "IPaddr2"}})
-	m.OperationFinished(protocol.Result{ID: 1, Action: api.Start, Outcome: api.Running})
+	m.ObserveOperation(protocol.Operation{Action: api.Start, Resource: config.Resource{Agent: "IPaddr2"}}, api.Running, time.Millisecond)
 	return m
 }
 
@@ -182,30 +180,17 @@ func TestRemovedGroupLeavesNoSeries(t *testing.T) {
 }
 
 func TestOperationsAreTimed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := New(Source{})
-		m.OperationStarted(protocol.Operation{ID: 7, Resource: config.Resource{Agent: "db"}})
-		time.Sleep(3 * time.Second)
-		r := protocol.Result{ID: 7, Action: api.Stop, Outcome: api.Failed}
-		m.OperationFinished(r)
-		m.OperationFinished(r)                      // counted only once
-		m.OperationFinished(protocol.Result{ID: 8}) // never begun
-		for i := range uint64(maxRunning + 5) {     // never ended
-			m.OperationStarted(protocol.Operation{ID: 100 + i})
+	m := New(Source{})
+	m.ObserveOperation(protocol.Operation{Action: api.Stop, Resource: config.Resource{Agent: "db"}}, api.Failed, 3*time.Second)
+	text := scrape(t, m)
+	for _, want := range []string{
+		`haven_operation_duration_seconds_sum{action="stop",agent="db",outcome="failed"} 3`,
+		`haven_operation_duration_seconds_count{action="stop",agent="db",outcome="failed"} 1`,
+	} {
+		if !strings.Contains(text, want+"\n") {
+			t.Errorf("missing: %s", want)
 		}
-		if len(m.running) != maxRunning {
-			t.Errorf("%d operations are pending", len(m.running))
-		}
-		text := scrape(t, m)
-		for _, want := range []string{
-			`haven_operation_duration_seconds_sum{action="stop",agent="db",outcome="failed"} 3`,
-			`haven_operation_duration_seconds_count{action="stop",agent="db",outcome="failed"} 1`,
-		} {
-			if !strings.Contains(text, want+"\n") {
-				t.Errorf("missing: %s", want)
-			}
-		}
-	})
+	}
 }
 
 // Every metric has a value in filled, so the other tests see all of them.

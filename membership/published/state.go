@@ -20,6 +20,12 @@ type ActiveConfig struct {
 	Digest string
 }
 
+// Stall is a time in which the event loop did not run, and which came close to deadtime.
+type Stall struct {
+	Length time.Duration
+	End    time.Time
+}
+
 // State is what a node has published last. It implements resources.View and needs.View, and is safe for concurrent use.
 type State struct {
 	node string
@@ -27,6 +33,8 @@ type State struct {
 	status        atomic.Pointer[api.Status]
 	active        atomic.Pointer[ActiveConfig]
 	deadtimeInUse atomic.Int64
+	lastStep      atomic.Int64
+	lastStall     atomic.Pointer[Stall]
 
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced at each change
@@ -55,6 +63,18 @@ func (state *State) SetDeadtime(d time.Duration) { state.deadtimeInUse.Store(int
 
 // Deadtime returns the deadtime in use, which differs from the configured one during a change.
 func (state *State) Deadtime() time.Duration { return time.Duration(state.deadtimeInUse.Load()) }
+
+// SetLastStep publishes when the loop has last stepped the core, on CLOCK_BOOTTIME.
+func (state *State) SetLastStep(at time.Duration) { state.lastStep.Store(int64(at)) }
+
+// LastStep returns when the loop has last stepped the core, on CLOCK_BOOTTIME, or 0 before the first step.
+func (state *State) LastStep() time.Duration { return time.Duration(state.lastStep.Load()) }
+
+// SetLastStall publishes a stall of the loop.
+func (state *State) SetLastStall(s Stall) { state.lastStall.Store(&s) }
+
+// LastStall returns the newest stall of the loop, or nil.
+func (state *State) LastStall() *Stall { return state.lastStall.Load() }
 
 // Config returns the active configuration and its digest, or nil before the first status.
 func (state *State) Config() (*config.Cluster, string) {

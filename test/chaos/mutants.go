@@ -32,11 +32,11 @@ type replacement struct{ file, old, new string }
 var mutants = []mutant{
 	{
 		name: "broken-file-then-crash", only: "file-broken|crash", seed: 1, wantError: "two owners|its daemon does not answer",
-		replacements: []replacement{{"cmd/havend/daemon/wiring.go", "if !store.Exists(s.StateDir) {", "if true {"}},
+		replacements: []replacement{{"cmd/havend/daemon/node.go", "if !store.Exists(s.StateDir) {", "if true {"}},
 	},
 	{
 		name: "host-name-lost", only: "host-name|crash", seed: 1, wantError: "two owners|all were rebooted",
-		replacements: []replacement{{"cmd/havend/internal/startup/identity.go", " && previous == nil && !hasAddressOf(state.Node, state.Core.Members())", ""}},
+		replacements: []replacement{{"cmd/havend/internal/startup/identity.go", " && previous == nil && !hasAddressOf(state.Node, state.Members)", ""}},
 	},
 	{
 		name: "reload-undoes", only: "file-stale", seed: 1, wantError: "was acknowledged and is lost",

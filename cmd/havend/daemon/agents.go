@@ -20,9 +20,10 @@ import (
 
 // agentService lists, describes and tests resource agents, for haven agent.
 type agentService struct {
-	self      *identity
+	node      string
+	registry  *agents.Registry
 	published *published.State
-	manager   *resources.Manager
+	testCheck func(context.Context, protocol.Operation) error // see resources.Manager.TestCheck
 
 	conformance sync.Mutex // two runs would see each other's resources
 }
@@ -30,8 +31,8 @@ type agentService struct {
 // Agents lists the agents that are installed on this node.
 func (s *agentService) Agents(context.Context) ([]control.AgentSummary, error) {
 	var out []control.AgentSummary
-	for _, name := range s.self.registry.Names() {
-		found, err := s.self.registry.Find(name)
+	for _, name := range s.registry.Names() {
+		found, err := s.registry.Find(name)
 		if err != nil {
 			continue // the agent was removed meanwhile
 		}
@@ -46,7 +47,7 @@ func (s *agentService) Agents(context.Context) ([]control.AgentSummary, error) {
 
 // Agent returns the metadata of an agent.
 func (s *agentService) Agent(_ context.Context, name string) (control.AgentInfo, error) {
-	info, err := s.self.registry.Info(name)
+	info, err := s.registry.Info(name)
 	if err != nil {
 		if errors.Is(err, agents.ErrNotFound) {
 			err = control.NotFound("%v", err)
@@ -91,13 +92,13 @@ func (s *agentService) TestAgent(ctx context.Context, name string, call control.
 	}
 
 	began := time.Now()
-	out, output, err := resources.TestAgent(ctx, s.self.registry, group, r, call.Action)
+	out, output, err := resources.TestAgent(ctx, s.registry, group, r, call.Action)
 	running := out == api.Running || out == api.Unmonitored
 	if running && r.Check != nil && call.Action != api.Probe {
 		g, _ := s.published.Active().Config.Group(group)
 		i := slices.IndexFunc(g.Resources, func(x config.Resource) bool { return x.Name == r.Name })
 		op := protocol.Operation{Action: call.Action, Group: group, Resource: r, Earlier: g.Resources[:max(i, 0)]}
-		if err = s.manager.TestCheck(ctx, op); err != nil {
+		if err = s.testCheck(ctx, op); err != nil {
 			out = api.Failed
 		}
 	}
@@ -115,7 +116,7 @@ func (s *agentService) checkConformance(ctx context.Context, name string, call c
 	_, r := resourceToTest(c, name, call)
 	line := []config.Resource{r}
 	if strings.Contains(name, "::") {
-		g, mistakes := config.NewGroup("conformance", s.self.node+" "+name, 0, c.Nodes, nil)
+		g, mistakes := config.NewGroup("conformance", s.node+" "+name, 0, c.Nodes, nil)
 		if len(mistakes) > 0 {
 			return control.AgentRun{}, control.Errorf(api.CodeUsage, "%s", mistakes[0].Headline)
 		}
@@ -128,7 +129,7 @@ func (s *agentService) checkConformance(ctx context.Context, name string, call c
 	defer s.conformance.Unlock()
 
 	began := time.Now()
-	steps, err := resources.CheckConformance(ctx, s.self.registry, c, line...)
+	steps, err := resources.CheckConformance(ctx, s.registry, c, line...)
 	if errors.Is(err, agents.ErrNotFound) {
 		return control.AgentRun{}, control.NotFound("%v", err)
 	}

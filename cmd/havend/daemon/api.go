@@ -1,105 +1,118 @@
 package daemon
 
 import (
-	"slices"
+	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"haven/cluster/api"
+	"haven/cmd/havend/internal/admission"
+	"haven/cmd/havend/internal/configurator"
+	"haven/cmd/havend/internal/eventloop"
 	"haven/cmd/havend/internal/instances"
 	"haven/cmd/havend/internal/keys"
-	"haven/control/health"
-	"haven/internal/clock/sysclock"
+	"haven/cmd/havend/internal/reporting"
+	"haven/control"
+	"haven/control/page"
+	"haven/control/server"
+	"haven/internal/process"
+	"haven/readiness/diagnosis"
 	"haven/readiness/filecompare"
 	"haven/readiness/rehearsal/scheduler"
 )
 
-// controlAPI combines the components that answer requests on the control socket. Requests never touch the core: changes
-// are submitted as events, and readers get copies of the status.
+// controlAPI combines the services into a server.Daemon.
 type controlAPI struct {
-	*daemon
-	*requestQueue
-	*configurator
-	*admission
+	*reporting.StatusSource
+	*configurator.Configurator
+	*admission.Admission
 	*keys.Manager
-	*filecompare.Service
+	*diagnosis.Service
+	*scheduler.Scheduler
 	*instances.Supervisor
 	*agentService
-	*scheduler.Scheduler
+	*databaseService
+	*agentRelay
 
-	inspect func()
+	requests *eventloop.Requests
+	feed     *eventloop.Feed
+	files    *filecompare.Service
+	inspect  func()
 }
 
-func (d *daemon) newControlAPI() controlAPI {
-	return controlAPI{
-		daemon:       d,
-		requestQueue: d.requests,
-		configurator: d.configurator,
-		admission:    d.admission,
-		Manager:      d.keys,
-		Scheduler:    d.rehearsals,
-		Service:      d.files,
-		Supervisor:   d.instances,
-		agentService: &agentService{self: d.self, published: d.published, manager: d.manager},
-		inspect:      onDemand(func() { inspectIdentity(d) }),
-	}
-}
-
-// Status inspects the hostname and the key file before it returns the status, because an operator who has just changed
-// either will look at the status next.
+// Status inspects the hostname and the key file first, because an operator who has just changed either will look at the
+// status next. And a client that has read a status may read the history next, so the history must not be behind.
 func (c controlAPI) Status() api.Status {
 	c.inspect()
-	return c.daemon.Status()
-}
-
-// Status returns a copy of the published status, completed with what only this daemon knows.
-func (d *daemon) Status() api.Status {
-	s := *d.published.Status()
-	s.Unit = d.unit
-	s.Timestamp = time.Now().UnixMilli()
-
-	// The loop runs at least once per keepalive.
-	lastStep := time.Duration(d.loopStats.lastStep.Load())
-	idle := sysclock.Now().Boot - lastStep
-	if lastStep > 0 && idle > max(d.published.Deadtime(), 2*time.Second) {
-		s.Stuck = idle.Milliseconds()
-	}
-
-	s.Nodes = slices.Clone(s.Nodes)
-	for i := range s.Nodes {
-		n := &s.Nodes[i]
-		if n.Name == d.self.node {
-			n.Problems = d.problems.List() // the core may not have received the newest problems yet
-		}
-		if n.SilentSince > 0 {
-			n.Silent = max(time.Now().UnixMilli()-n.SilentSince, 0)
-		}
-		if !n.IsPresent() {
-			n.Ended = api.Output(d.exits.reason(n.Name))
-		}
-	}
+	s := c.StatusSource.Status()
+	c.feed.CatchUp()
 	return s
 }
 
-// Changed returns a channel that is closed at the next change of the status or a link.
-func (d *daemon) Changed() <-chan struct{} { return d.published.Changed() }
+func (c controlAPI) Request(ctx context.Context, req api.Request) (api.RequestResult, error) {
+	return c.requests.Request(ctx, req)
+}
 
-// Links returns the state of the heartbeat links to the other nodes.
-func (d *daemon) Links() []health.Link {
-	var out []health.Link
-	nodes := d.published.Status().Nodes
-	for _, l := range d.members.Links() {
-		if !slices.ContainsFunc(nodes, func(n api.NodeStatus) bool { return n.Name == l.Peer }) {
-			continue // the link remains only to tell a removed node of its removal
-		}
-		link := health.Link{
-			Peer: l.Peer, Link: l.Link, Local: l.Local, Remote: l.Remote, Up: l.Up, RTT: l.RTT, Sent: l.Sent,
-			Lost: l.Lost, Loss: l.Loss, Port: l.Port, PathMTU: l.PathMTU, MTU: l.MTU,
-			DownReason: string(l.DownReason),
-		}
-		if !l.LastHeard.IsZero() {
-			link.LastHeard = l.LastHeard.UnixMilli()
-		}
-		out = append(out, link)
+func (c controlAPI) CopyFiles(ctx context.Context, r control.FilesRequest) ([]control.FilesCopy, error) {
+	return c.files.CopyFiles(ctx, r)
+}
+
+// addAPI builds the server of the control socket, the status page, and the two TCP ports. None of them listens yet.
+func (s *services) addAPI(x *executors, r *reports) {
+	n := s.node
+	metrics := r.reporter.Metrics
+	s.api = server.New(server.Options{
+		Daemon: controlAPI{
+			StatusSource:    r.status,
+			Configurator:    s.configurator,
+			Admission:       s.admission,
+			Manager:         s.keys,
+			Service:         s.diagnosis,
+			Scheduler:       s.rehearsals,
+			Supervisor:      s.instances,
+			agentService:    &agentService{node: n.name, registry: x.agents.Registry, published: n.published, testCheck: x.manager.TestCheck},
+			databaseService: s.databases,
+			agentRelay:      s.relay,
+			requests:        n.requests,
+			feed:            n.feed,
+			files:           s.files,
+			inspect:         onDemand(s.machine.inspectIdentity),
+		},
+		Journal:    r.journal,
+		Log:        n.log,
+		TestAlerts: r.reporter.TestAlerts,
+		Metrics:    metrics.Handler(),
+	})
+	facts := page.Source{Report: s.api.Report, History: s.api.History, Directors: r.status.Directors, Now: time.Now}
+	s.api.HandlePage(page.New(facts), page.Redacted(facts))
+	s.ports.Page = server.NewPort("the status page", "GET /", page.Public(facts, s.api.PublicAPI(), n.published.PageNames), n.log)
+	s.ports.Metrics = server.NewPort("metrics", "GET /metrics", server.Throttle(metrics.Handler()), n.log)
+}
+
+// listenRetryInterval is the time between two attempts to open the control socket.
+const listenRetryInterval = time.Second
+
+// startControl serves the control socket. It fails only if another daemon has the socket.
+func (s *services) startControl(ctx context.Context) (func(), error) {
+	n := s.node
+	listener, err := server.Listen(n.settings.Socket)
+	if errors.Is(err, server.ErrInUse) {
+		return nil, err
 	}
-	return out
+	return background(func(ctx context.Context) {
+		if err != nil {
+			n.log.Error("cannot open the control socket: haven commands fail on this node until that is fixed; havend keeps running",
+				"error", err)
+		}
+		for err != nil {
+			if process.Pause(ctx, listenRetryInterval) != nil {
+				return
+			}
+			listener, err = server.Listen(n.settings.Socket)
+		}
+		if err := s.api.Serve(ctx, listener); err != nil {
+			n.fail(fmt.Errorf("serve the control socket: %w", err))
+		}
+	})(ctx)
 }

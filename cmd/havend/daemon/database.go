@@ -14,81 +14,80 @@ import (
 	"haven/internal/fileproxy"
 	"haven/membership"
 	"haven/membership/peers"
+	"haven/membership/published"
 	"haven/membership/rpc"
-	"haven/resources"
 )
 
 // DatabaseJobCommand makes havend run one copy or rewind of a database. Only havend itself uses it.
 const DatabaseJobCommand = "database-job"
 
 // attachDatabases connects the agent "primary" to this daemon. It starts nothing.
-func (d *daemon) attachDatabases() {
+func attachDatabases(n *node, agent *database.Agent, client *peers.Client, links func() []membership.LinkStatus) {
 	fileproxy.Enable()
 	program, _ := os.Executable() // without the path, the start of a job fails with an error
-	d.agents.Databases.Attach(database.Host{
-		StateDir: d.settings.StateDir, JobCommand: []string{program, DatabaseJobCommand}, Log: d.log,
-		Runner: resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "database"},
+	agent.Configure(n.startConfig)
+	agent.Attach(database.Host{
+		StateDir: n.settings.StateDir, JobCommand: []string{program, DatabaseJobCommand}, Log: n.log,
+		Runner: n.programs("database"),
 		// A witness, whose key would derive a different secret, has no databases.
-		Secret: func(purpose string) []byte { return d.self.keys.Keys()[0].Derive(purpose) },
+		Secret: func(purpose string) []byte { return n.keys.Keys()[0].Derive(purpose) },
 		LinkUp: func(address string) bool {
-			return slices.ContainsFunc(d.members.Links(), func(l membership.LinkStatus) bool {
+			return slices.ContainsFunc(links(), func(l membership.LinkStatus) bool {
 				return l.Up && l.Remote == address
 			})
 		},
-		Introduce:   d.introduce,
-		IsUpgrading: d.predatesSecuredDatabases,
+		Introduce:   func(ctx context.Context, node, arg string) (string, error) { return introduce(ctx, client, node, arg) },
+		IsUpgrading: func() bool { return predatesSecuredDatabases(n.published) },
 		Report: func(group string, r replication.Report) {
-			d.deliver(protocol.DatabaseReported{Group: group, Report: r})
+			n.deliver(protocol.DatabaseReported{Group: group, Report: r})
 		},
 	})
 }
 
 // introduce implements database.Host.Introduce.
-func (d *daemon) introduce(ctx context.Context, node, arg string) (string, error) {
-	reply, err := d.peers.Call(ctx, node, peers.MethodIntroduce, arg)
+func introduce(ctx context.Context, client *peers.Client, node, arg string) (string, error) {
+	reply, err := client.Call(ctx, node, peers.MethodIntroduce, arg)
 	if err == nil && reply.Code != int(api.CodeOK) {
 		err = errors.New(reply.Text)
 	}
 	return reply.Text, err
 }
 
-func (d *daemon) handleIntroduce(ctx context.Context, r rpc.Request) rpc.Reply {
-	text, err := d.agents.Databases.HandleIntroduction(ctx, r.From, r.Arg)
+// securedDatabasesSince is the first version whose members all introduce their database servers to each other.
+const securedDatabasesSince api.ClusterVersion = 6
+
+// predatesSecuredDatabases implements database.Host.IsUpgrading. A daemon's first task may precede the first
+// status that has the cluster's version.
+func predatesSecuredDatabases(state *published.State) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), peers.Timeout)
+	defer cancel()
+	err := state.AwaitStatus(ctx, func(s *api.Status) bool { return s.ClusterVersion != 0 })
+	return err != nil || state.Status().ClusterVersion < securedDatabasesSince
+}
+
+// databaseService answers the operators and the other daemons for this node's database servers.
+type databaseService struct {
+	node  string
+	agent *database.Agent
+}
+
+// handleIntroduce handles peers.MethodIntroduce.
+func (s *databaseService) handleIntroduce(ctx context.Context, r rpc.Request) rpc.Reply {
+	text, err := s.agent.HandleIntroduction(ctx, r.From, r.Arg)
 	if err != nil {
 		return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
 	}
 	return rpc.Reply{Text: text}
 }
 
-// securedDatabasesSince is the first version whose members all introduce their database servers to each other.
-const securedDatabasesSince api.ClusterVersion = 6
-
-// predatesSecuredDatabases implements database.Host.IsUpgrading. A daemon's first task may precede its first status.
-func (d *daemon) predatesSecuredDatabases() bool {
-	ctx, cancel := context.WithTimeout(context.Background(), peers.Timeout)
-	defer cancel()
-	err := d.published.AwaitStatus(ctx, func(s *api.Status) bool { return s != nil && s.ClusterVersion != 0 })
-	return err != nil || d.published.Status().ClusterVersion < securedDatabasesSince
-}
-
-// replicate hands a task to the agent. It does not wait.
-func (d *daemon) replicate(e protocol.Replicate) {
-	if e.Gone {
-		d.agents.Databases.Dismiss(e.Group)
-		return
-	}
-	d.agents.Databases.Configure(new(d.core.Config())) // the group may be newer than the last status
-	d.agents.Databases.Assign(e.Group, e.Resource, e.Task)
-}
-
 // Database implements server.Daemon.
-func (d *daemon) Database(ctx context.Context, r control.DatabaseRequest) (control.DatabaseAnswer, error) {
+func (s *databaseService) Database(ctx context.Context, r control.DatabaseRequest) (control.DatabaseAnswer, error) {
 	switch r.Action {
 	case control.DatabaseRestart:
-		duty := d.agents.Databases.Restart(ctx, r.Group)
+		duty := s.agent.Restart(ctx, r.Group)
 		return control.DatabaseAnswer{Primary: duty == replication.Lead, Unmanaged: duty == replication.Watch}, nil
 	case control.DatabaseCopy:
-		if err := d.agents.Databases.Copy(ctx, r.Group); err != nil {
+		if err := s.agent.Copy(ctx, r.Group); err != nil {
 			return control.DatabaseAnswer{}, control.Errorf(api.CodeError, "%v; nothing was copied", err)
 		}
 	case control.DatabaseProgress:
@@ -96,12 +95,12 @@ func (d *daemon) Database(ctx context.Context, r control.DatabaseRequest) (contr
 		return control.DatabaseAnswer{}, control.Errorf(api.CodeUsage, "unknown database action %q", r.Action)
 	}
 
-	now, failure, err := d.agents.Databases.Progress(r.Group)
+	now, failure, err := s.agent.Progress(r.Group)
 	if err != nil {
 		return control.DatabaseAnswer{}, control.NotFound("%v", err)
 	}
 	return control.DatabaseAnswer{Failure: failure, Server: api.DatabaseServer{
-		Node:            d.self.node,
+		Node:            s.node,
 		Role:            now.Role,
 		Error:           now.Error,
 		Output:          now.Output,

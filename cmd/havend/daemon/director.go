@@ -5,14 +5,13 @@ import (
 	"log/slog"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"haven/agents"
 	"haven/agents/ipvs/director"
 	"haven/agents/ipvs/director/ipvs"
-	"haven/agents/ipvs/director/status"
 	"haven/checks"
 	"haven/cmd/havend/internal/configfile"
+	"haven/cmd/havend/internal/reporting"
 	"haven/config"
 	"haven/config/ldirectord"
 	"haven/internal/process"
@@ -24,12 +23,12 @@ import (
 // directorSet holds the daemon's directors and their health check engine.
 type directorSet struct {
 	*director.Directors
-	engine      *checks.Engine
-	log         *slog.Logger
-	self        *identity
-	published   *published.State
-	reporter    *reporter
-	startConfig *config.Cluster
+	engine        *checks.Engine
+	log           *slog.Logger
+	node          string
+	registry      *agents.Registry
+	published     *published.State
+	setFileAlerts func(file string, alerts []config.Alert)
 	// files remembers the path of each resource's ldirectord.cf, so that its virtual services survive
 	// if the file is moved away.
 	files map[config.ResourceID]string
@@ -37,44 +36,44 @@ type directorSet struct {
 
 // newDirectorSet makes the directors of this node. Nothing is checked before they
 // are configured.
-func (d *daemon) newDirectorSet() (*directorSet, error) {
+func newDirectorSet(n *node, registry *agents.Registry, reporter *reporting.Reporter) (*directorSet, error) {
 	x := &directorSet{
-		log:         d.log,
-		self:        d.self,
-		published:   d.published,
-		reporter:    d.reporter,
-		startConfig: &d.startConfig,
-		files:       map[config.ResourceID]string{},
+		log:           n.log,
+		node:          n.name,
+		registry:      registry,
+		published:     n.published,
+		setFileAlerts: reporter.Alerts.SetFileAlerts,
+		files:         map[config.ResourceID]string{},
 	}
-	programs := resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "check"}
+	programs := n.programs("check")
 	x.engine = checks.New(checks.Options{
 		Programs: programs,
-		Log:      d.log,
-		Began:    func(late time.Duration) { d.reporter.metrics.ProbeBegan(late) },
+		Log:      n.log,
+		Began:    reporter.Metrics.ProbeBegan,
 		Changed: func(string, checks.Health) {
 			x.Changed()
-			d.published.NotifyChange()
+			n.published.NotifyChange()
 		},
 	})
 
-	delay := &ipvs.ConnectionDelay{File: filepath.Join(d.settings.RunDir, "ipvs-delay.json")}
+	delay := &ipvs.ConnectionDelay{File: filepath.Join(n.settings.RunDir, "ipvs-delay.json")}
 	err := delay.ReleaseStale()
 	if err != nil {
-		d.log.Error("new connections to this node's directors will fail", "error", err)
+		n.log.Error("new connections to this node's directors will fail", "error", err)
 	}
 	x.Directors, err = director.New(director.Options{
-		Table: ipvs.New(ipvs.NewSystem(ipvs.Options{})), Checker: x.engine, Dir: d.settings.RunDir, Log: d.log,
-		Notify: d.reporter.onDirectorEvent, Present: director.Present, DelayConnections: delay.Begin,
-		Run:       func(ctx context.Context, argv []string) error { return runHook(ctx, d.settings.RunDir, d.boot, argv) },
+		Table: ipvs.New(ipvs.NewSystem(ipvs.Options{})), Checker: x.engine, Dir: n.settings.RunDir, Log: n.log,
+		Notify: reporter.OnDirectorEvent, Present: director.Present, DelayConnections: delay.Begin,
+		Run:       func(ctx context.Context, argv []string) error { return runHook(ctx, n.programs("hook"), argv) },
 		Interface: x.firstInterface,
 		Open:      x.openLdirectord,
 		Tune: func() {
 			changed, err := ipvs.EnableExpiry()
 			if err != nil {
-				d.log.Warn("connections to removed real servers will hang until they time out", "error", err)
+				n.log.Warn("connections to removed real servers will hang until they time out", "error", err)
 			}
 			if len(changed) > 0 {
-				d.log.Info("enabled IPVS sysctls that were 0", "set", strings.Join(changed, ", "))
+				n.log.Info("enabled IPVS sysctls that were 0", "set", strings.Join(changed, ", "))
 			}
 		},
 	})
@@ -82,7 +81,6 @@ func (d *daemon) newDirectorSet() (*directorSet, error) {
 		x.engine.Close()
 		return nil, err
 	}
-	d.agents.AttachDirectors(x.Directors)
 	return x, nil
 }
 
@@ -99,7 +97,7 @@ func (x *directorSet) configureDirectors(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := x.published.Changed()
 		s := x.published.Status()
-		x.SetFrozen(published.FrozenGroups(s, x.self.node))
+		x.SetFrozen(published.FrozenGroups(s, x.node))
 		x.SetOverrides(s.ServerOverrides)
 		if f := x.published.Active(); f != seen {
 			seen = f
@@ -122,7 +120,7 @@ func (x *directorSet) openLdirectord(path string) (director.File, error) {
 		return director.File{}, err
 	}
 	configfile.ProtectPasswords(x.log, &config.Cluster{Directors: f.Directors}, path)
-	x.reporter.alerts.SetFileAlerts(path, f.Alerts(director.FileName(path, "")))
+	x.setFileAlerts(path, f.Alerts(director.FileName(path, "")))
 	return director.File{
 		Directors: f.Directors, Autoreload: f.Autoreload, Callback: f.Callback, MaintenanceDir: f.MaintenanceDir,
 		InMaintenance: f.InMaintenance,
@@ -130,19 +128,18 @@ func (x *directorSet) openLdirectord(path string) (director.File, error) {
 }
 
 // runHook runs a director's hook.
-func runHook(ctx context.Context, dir, boot string, argv []string) error {
-	programs := resources.Programs{Dir: dir, Boot: boot, Purpose: "hook"}
+func runHook(ctx context.Context, programs resources.Programs, argv []string) error {
 	return resources.HookError(programs.Run(ctx, process.Command{Path: argv[0], Args: argv[1:]}))
 }
 
 // units returns the directors that this node may run.
 func (x *directorSet) units(c *config.Cluster) []director.Unit {
-	return director.Units(c, x.self.node, x.fileOf)
+	return director.Units(c, x.node, x.fileOf)
 }
 
 // fileOf returns the path of the file that defines a resource's directors, or "" if it has none.
 func (x *directorSet) fileOf(group string, r config.Resource) string {
-	a, ok := x.self.registry.Native(r.Agent).(agents.DirectorReader)
+	a, ok := x.registry.Native(r.Agent).(agents.DirectorReader)
 	if !ok {
 		return ""
 	}
@@ -159,12 +156,5 @@ func (x *directorSet) fileOf(group string, r config.Resource) string {
 
 // firstInterface returns the interface that has this node's first address.
 func (x *directorSet) firstInterface() (string, error) {
-	c := x.startConfig
-	if f := x.published.Active(); f != nil {
-		c = &f.Config
-	}
-	return director.FirstInterface(c, x.self.node)
+	return director.FirstInterface(&x.published.Active().Config, x.node)
 }
-
-// Directors implements server.Daemon.
-func (d *daemon) Directors() []status.Director { return d.censor.CleanDirectors(d.directors.Status()) }

@@ -17,7 +17,6 @@ import (
 	"haven/agents/standard"
 	"haven/checks"
 	"haven/config"
-	"haven/control/alerts"
 )
 
 // idle checks nothing.
@@ -38,7 +37,8 @@ func TestUnitOfAFileThatHasGone(t *testing.T) {
 			t.Fatal(err)
 		}
 		return &directorSet{
-			self:      &identity{node: "n1", registry: standard.New(standard.Options{HeartbeatDir: ha})},
+			node:      "n1",
+			registry:  standard.New(standard.Options{HeartbeatDir: ha}),
 			Directors: dirs,
 			files:     map[config.ResourceID]string{},
 		}
@@ -101,11 +101,11 @@ func TestDocsOneMachineWithItsLdirectordFile(t *testing.T) {
 		}
 	}}
 	d := &directorSet{
-		self:     &identity{node: reading.Node, registry: reading.Registry},
-		reporter: &reporter{alerts: alerts.New(alerts.Options{})},
-		files:    map[config.ResourceID]string{},
+		node:          reading.Node,
+		registry:      reading.Registry,
+		setFileAlerts: func(string, []config.Alert) {},
+		files:         map[config.ResourceID]string{},
 	}
-	defer d.reporter.alerts.Close(t.Context())
 	d.engine = checks.New(checks.Options{Changed: func(string, checks.Health) { d.Changed() }})
 	d.Directors, err = director.New(director.Options{Table: ipvs.New(kernel), Checker: d.engine, Dir: dir, Open: d.openLdirectord})
 	if err != nil {

@@ -12,53 +12,50 @@ import (
 	"haven/internal/clock/sysclock"
 	"haven/internal/process"
 	"haven/membership/peers"
-	"haven/problem"
 	"haven/resources"
 )
 
-// startFencing starts the fencer, which also monitors the fence devices.
-func (d *daemon) startFencing(ctx context.Context) (func(), error) {
-	d.fencer = fencing.New(fencing.Options{
-		Node:    d.self.node,
-		Runner:  fencePrograms{resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "fencing"}, d.awaitOrphans},
-		Deliver: d.deliver, Now: sysclock.Now, Log: d.log,
-		IsOnline: d.isOnline, StateDir: filepath.Join(d.settings.StateDir, "distrusted-fence-devices"),
+// startFencer starts the fencer, which also monitors the fence devices.
+func startFencer(ctx context.Context, n *node, client *peers.Client, awaitOrphans func(group string) error) *fencing.Fencer {
+	fencer := fencing.New(fencing.Options{
+		Node:    n.name,
+		Runner:  fencePrograms{n.programs("fencing"), awaitOrphans},
+		Deliver: n.deliver, Now: sysclock.Now, Log: n.log,
+		IsOnline: func(ctx context.Context, node string) bool { return isOnline(ctx, client, node) },
+		StateDir: filepath.Join(n.settings.StateDir, "distrusted-fence-devices"),
 		Notify: func(node, text string, output api.Output) {
-			d.reporter.note(api.Notice{
+			n.feed.Note(api.Notice{
 				Timestamp: time.Now().UnixMilli(),
 				Level:     api.LevelError,
 				Kind:      api.NoticeFencing,
 				Node:      node,
 				Text:      text,
-				Output:    d.censor.CleanOutput(output),
+				Output:    n.censor.CleanOutput(output),
 			})
 		},
 	})
-	d.fencer.Configure(d.startConfig)
+	fencer.Configure(*n.startConfig)
 	go func() {
 		// At startup, errors in fence devices are only warnings: a missing node would be worse. Reload
 		// and apply reject the same errors.
-		errs, warnings := checkFencing(ctx, &d.published.Active().Config, config.Nowhere)
+		validate := fencing.Validator(ctx, resources.Programs{Purpose: "fencing"})
+		errs, warnings := validate(n.startConfig, config.Nowhere)
 		for _, p := range append(errs, warnings...) {
-			d.log.Warn(agents.Describe(p))
+			n.log.Warn(agents.Describe(p))
 		}
 	}()
-	return d.fencer.Close, nil
+	return fencer
 }
 
 // isOnline reports whether a node answers now, and is not being fenced. The status alone would still show a node that has
 // died a moment ago. Any method would do; every member answers this one, whatever its version.
-func (d *daemon) isOnline(ctx context.Context, node string) bool {
-	status := d.published.Status()
-	if status == nil {
-		return false
-	}
-	if n, ok := status.FindNode(node); !ok || !n.IsPresent() || n.Fencing != nil {
+func isOnline(ctx context.Context, client *peers.Client, node string) bool {
+	if n, ok := client.Published.Status().FindNode(node); !ok || !n.IsPresent() || n.Fencing != nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
-	_, err := d.peers.Call(ctx, node, peers.MethodKeyIDs, "")
+	_, err := client.Call(ctx, node, peers.MethodKeyIDs, "")
 	return err == nil
 }
 
@@ -72,17 +69,4 @@ type fencePrograms struct {
 func (p fencePrograms) Run(ctx context.Context, c process.Command) (process.Output, error) {
 	_ = p.awaitOrphans(p.Purpose) // an agent that survives has SIGKILL pending, and does nothing more
 	return p.Programs.Run(ctx, c)
-}
-
-// checkFencing validates the fence devices against this machine's fence agents.
-func checkFencing(ctx context.Context, c *config.Cluster, at config.Locate) (errs, warnings problem.List) {
-	p := fencing.Programs{Runner: resources.Programs{Purpose: "fencing"}}
-	return p.Check(ctx, c, at)
-}
-
-// fencingValidator returns checkFencing as an additional validation for a new configuration.
-func fencingValidator(ctx context.Context) func(*config.Cluster, config.Locate) (errs, warnings problem.List) {
-	return func(c *config.Cluster, at config.Locate) (problem.List, problem.List) {
-		return checkFencing(ctx, c, at)
-	}
 }

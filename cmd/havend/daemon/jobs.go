@@ -7,22 +7,23 @@ import (
 	"os"
 	"time"
 
+	"haven/agents/standard"
 	"haven/agents/systemd"
 	"haven/cluster/api"
 	"haven/cmd/havend/internal/jobs"
 )
 
 // attachJobs lets the cluster record the runs of the timers in its groups.
-func (d *daemon) attachJobs() {
+func attachJobs(n *node, agents *standard.Set) {
 	program, err := os.Executable()
 	if err != nil {
-		d.log.Error("cannot find the path of havend; the job of a timer may run twice in a period", "error", err)
+		n.log.Error("cannot find the path of havend; the job of a timer may run twice in a period", "error", err)
 		return
 	}
-	d.agents.AttachJobs(systemd.Jobs{
-		Log:   jobLog{node: d.self.node, status: d.published.Status, request: d.requests.Request, log: d.log},
-		Begin: []string{program, jobs.BeginCommand, d.settings.Socket},
-		End:   []string{program, jobs.EndCommand, d.settings.Socket},
+	agents.AttachJobs(systemd.Jobs{
+		Log:   jobLog{node: n.name, status: n.published.Status, request: n.requests.Request, log: n.log},
+		Begin: []string{program, jobs.BeginCommand, n.settings.Socket},
+		End:   []string{program, jobs.EndCommand, n.settings.Socket},
 	})
 }
 
@@ -34,17 +35,10 @@ type jobLog struct {
 	log     *slog.Logger
 }
 
-func (l jobLog) IsKept() bool {
-	s := l.status()
-	return s == nil || jobs.AreRecorded(s)
-}
+func (l jobLog) IsKept() bool { return jobs.AreRecorded(l.status()) }
 
 func (l jobLog) LastRun(group, timer string) (systemd.Run, bool) {
-	s := l.status()
-	if s == nil {
-		return systemd.Run{}, false
-	}
-	run, ok := s.LastRun(group, timer)
+	run, ok := l.status().LastRun(group, timer)
 	return systemd.Run{Invocation: run.Invocation, Began: time.UnixMilli(run.Began), Running: run.Running}, ok
 }
 

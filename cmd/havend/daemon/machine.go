@@ -7,24 +7,18 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cmd/havend/internal/keys"
+	"haven/cmd/havend/internal/reporting"
 	"haven/cmd/havend/internal/startup"
 	"haven/config"
-	"haven/control/server"
 	"haven/internal/process"
 	"haven/problem"
 )
 
-var (
-	hostnameChanged = problem.Declare("hostname-changed", problem.Kind{
-		Meaning: "The host name of a running node has changed, and no longer matches the node's name in the cluster.",
-		Advice:  "Restore the host name. To rename a node, see [changing nodes](../how-to/nodes.md).",
-	})
-	cannotListen = problem.Declare("cannot-listen", problem.Kind{
-		Meaning: "A node cannot open the port for its metrics or its status page.",
-		Advice: "Run `ss -ltnp` on the node to see whether another process uses the port. Stop that process, or configure another " +
-			"address or port.",
-	})
-)
+var hostnameChanged = problem.Declare("hostname-changed", problem.Kind{
+	Meaning: "The host name of a running node has changed, and no longer matches the node's name in the cluster.",
+	Advice:  "Restore the host name. To rename a node, see [changing nodes](../how-to/nodes.md).",
+})
 
 const (
 	// machineInterval is the time between two inspections of the machine while it has a problem, or the status changes.
@@ -32,11 +26,20 @@ const (
 	// idleMachineInterval is the time between two inspections while the machine has no problem and the status is
 	// unchanged.
 	idleMachineInterval = 10 * time.Second
+	// identityInterval is the time between two inspections of the hostname and the key file.
+	identityInterval = 5 * time.Second
 )
 
-// watchMachine inspects the machine until ctx ends. It looks sooner after a change of the status, because most problems
+// machineWatch looks for the problems of this machine that cause no event.
+type machineWatch struct {
+	node  *node
+	keys  *keys.Manager
+	ports *reporting.Ports
+}
+
+// watch inspects the machine until ctx ends. It looks sooner after a change of the status, because most problems
 // of the machine either follow a new configuration or take a link down.
-func (d *daemon) watchMachine(ctx context.Context) {
+func (m *machineWatch) watch(ctx context.Context) {
 	interval := machineInterval
 	var changed <-chan struct{}
 	for {
@@ -51,31 +54,34 @@ func (d *daemon) watchMachine(ctx context.Context) {
 		}
 
 		interval = idleMachineInterval
-		changed = d.published.Changed()
-		if d.inspectMachine() {
+		changed = m.node.published.Changed()
+		if m.inspect() {
 			interval = machineInterval
 			changed = nil
 		}
 	}
 }
 
-// inspectMachine looks for the problems that cause no event, and reports whether it has found any. It may run every
+// inspect looks for the problems that cause no event, and reports whether it has found any. It may run every
 // second, so it must not read files or run programs.
-func (d *daemon) inspectMachine() bool {
-	node := d.self.node
-	active := &d.published.Active().Config
-	found := slices.Concat(
-		missingAddresses(d.settings, active, node),
-		closedPort(node, "metrics", d.metricsPort),
-		closedPort(node, "page", d.pagePort))
-	d.problems.Set("machine", found...)
+func (m *machineWatch) inspect() bool {
+	n := m.node
+	found := slices.Concat(missingAddresses(n.settings, &n.published.Active().Config, n.name), m.ports.Problems(n.name))
+	n.problems.Set("machine", found...)
 	return len(found) > 0
 }
 
+// watchIdentity calls inspectIdentity at an interval, until ctx ends.
+func (m *machineWatch) watchIdentity(ctx context.Context) {
+	for process.Tick(ctx, identityInterval) == nil {
+		m.inspectIdentity()
+	}
+}
+
 // inspectIdentity compares the hostname and the key file with those that the daemon uses.
-func inspectIdentity(d *daemon) {
-	d.problems.Set("hostname", changedHostname(d.settings, d.self.node)...)
-	d.keys.Inspect()
+func (m *machineWatch) inspectIdentity() {
+	m.node.problems.Set("hostname", changedHostname(m.node.settings, m.node.name)...)
+	m.keys.Inspect()
 }
 
 // missingAddresses finds the node's addresses that this machine lacks. The links do not reveal a missing address: a
@@ -117,25 +123,9 @@ func changedHostname(s *startup.Settings, node string) []problem.Problem {
 	}}
 }
 
-// closedPort finds a port that cannot listen. key is the port's name in the configuration.
-func closedPort(node, key string, port *server.Port) []problem.Problem {
-	reason := port.Problem()
-	if reason == "" {
-		return nil
-	}
-	return []problem.Problem{{
-		Code:     cannotListen,
-		Part:     key,
-		Level:    problem.Warn,
-		Headline: fmt.Sprintf("node %s cannot open its %s port", node, key),
-		Cause:    reason,
-		Fix:      "configure another address or port\nto see which process uses the port, on " + node + ": ss -ltnp",
-	}}
-}
-
 // logKeyProblems logs what is wrong with the keys when the daemon starts.
-func (d *daemon) logKeyProblems() {
-	for _, p := range slices.Concat(d.keys.CheckWitnessKey(), d.keys.Inspect()) {
-		d.log.Warn(p.OneLine(), "fix", p.Fix)
+func (m *machineWatch) logKeyProblems() {
+	for _, p := range slices.Concat(m.keys.CheckWitnessKey(), m.keys.Inspect()) {
+		m.node.log.Warn(p.OneLine(), "fix", p.Fix)
 	}
 }

@@ -22,27 +22,27 @@ var instanceStates = map[systemd.Finding]api.InstanceState{
 
 // runNeeds runs the checks needed by groups that this node may run, and keeps the `everywhere`
 // units running.
-func (d *daemon) runNeeds(ctx context.Context) {
+func runNeeds(ctx context.Context, n *node) {
 	var units systemd.Units
-	programs := resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "check"}
+	programs := n.programs("check")
 	needs.Run(ctx, needs.Options{
-		Node:     d.self.node,
-		Deliver:  d.deliver,
+		Node:     n.name,
+		Deliver:  n.deliver,
 		Programs: resources.CheckPrograms{Programs: programs},
-		Log:      d.log,
+		Log:      n.log,
 		Active:   units.Active,
-		Status:   d.published.Status,
+		Status:   n.published.Status,
 		Examine: func(ctx context.Context, unit string, sincePassed time.Duration) (api.InstanceState, string) {
 			found, cause := units.Examine(ctx, unit, sincePassed)
 			return instanceStates[found], cause
 		},
 		KeepRunning: func(ctx context.Context, unit string, failed func(diag.Message)) {
-			units.KeepRunning(ctx, unit, programs, failed, d.log)
+			units.KeepRunning(ctx, unit, programs, failed, n.log)
 		},
 		RestartUnlessNew: func(ctx context.Context, unit string, since time.Duration) {
-			units.RestartUnlessNew(ctx, unit, since, d.log)
+			units.RestartUnlessNew(ctx, unit, since, n.log)
 		},
-	}, d.published)
+	}, n.published)
 }
 
 // NodeChecks returns the types of checks that inspect this node.

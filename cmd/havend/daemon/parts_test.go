@@ -7,19 +7,20 @@ import (
 	"testing"
 )
 
-// TestOrderOfParts: the parts start in this order and stop in reverse. daemon.parts
+// TestOrderOfParts: the parts start in this order and stop in reverse. listParts
 // explains the order.
 func TestOrderOfParts(t *testing.T) {
 	order := []string{
-		"alerts",
+		"last alerts",
+		"subscribers",
 		"agents' shutdown",
 		"watchdog",
 		"pings",
 		"membership",
-		"long packets",
 		"control socket",
 		"hardware",
 		"operations",
+		"alerts",
 		"databases",
 		"secrets",
 		"directors",
@@ -28,17 +29,16 @@ func TestOrderOfParts(t *testing.T) {
 		"logs of services",
 		"needs",
 		"hooks",
-		"metrics",
-		"page",
+		"ports",
 		"problems",
 		"inhibitor",
 		"incidents",
 		"resources",
 		"fencing",
 		"log",
-		"deadline",
+		"lease",
 		"configuration file",
-		"survey", "evidence",
+		"survey", "rehearsals",
 		"files", "instances",
 		"machine", "key file",
 		"connections",
@@ -51,7 +51,7 @@ func TestOrderOfParts(t *testing.T) {
 	for _, name := range slices.Backward(order) {
 		want = append(want, "end "+name)
 	}
-	parts, events := recorded(new(daemon).parts())
+	parts, events := recorded(listParts(new(node), new(executors), new(reports), new(services)))
 	end, err := startParts(t.Context(), parts)
 	if err != nil {
 		t.Fatal(err)

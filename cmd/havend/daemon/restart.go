@@ -30,18 +30,18 @@ var errRestartWithoutMaintenance = errors.New("havend is restarting, but the clu
 
 // stopOrRestart ends the daemon after a signal. systemd sends the same signal for a stop and a restart, but only a stop
 // may hand the groups over. SIGINT always means a stop.
-func (d *daemon) stopOrRestart(sig os.Signal) {
-	if sig == syscall.SIGTERM && !d.self.witness && systemd.Supervised(ownService) && isRestarting() {
-		d.log.Info("systemd is restarting havend: the groups keep running")
+func stopOrRestart(n *node, sig os.Signal) {
+	if sig == syscall.SIGTERM && !n.witness && systemd.Supervised(ownService) && isRestarting() {
+		n.log.Info("systemd is restarting havend: the groups keep running")
 		if err := renewal.Start(os.Args[1:]); err != nil {
-			d.log.Error("cannot begin a maintenance for the restart", "error", err)
+			n.log.Error("cannot begin a maintenance for the restart", "error", err)
 		}
-		if renewal.ShutdownStopsGroups(d.published.Status()) && isRestarting() { // a stop may have replaced the restart
-			d.fail(errRestartWithoutMaintenance)
+		if renewal.ShutdownStopsGroups(n.published.Status()) && isRestarting() { // a stop may have replaced the restart
+			n.fail(errRestartWithoutMaintenance)
 			return
 		}
 	}
-	d.inbox.put(protocol.Leave{})
+	n.inbox.Put(protocol.Leave{})
 }
 
 func isRestarting() bool {
@@ -51,9 +51,9 @@ func isRestarting() bool {
 }
 
 // notifyReady tells systemd that the daemon has started, and that a restart is complete.
-func (d *daemon) notifyReady(ctx context.Context) {
+func notifyReady(ctx context.Context, runDir string) {
 	if systemd.Supervised(ownService) {
-		renewal.AwaitEnd(ctx, d.settings.RunDir)
+		renewal.AwaitEnd(ctx, runDir)
 	}
 	sdnotify.Send(sd.SdNotifyReady + "\nSTATUS=")
 }

@@ -3,37 +3,39 @@ package daemon
 import (
 	"maps"
 
+	"haven/cmd/havend/internal/reporting"
 	"haven/internal/version"
 	"haven/membership/peers"
 	"haven/membership/rpc"
 )
 
-func (d *daemon) newEndpoint(node string) *rpc.Endpoint {
+// newEndpoint returns the endpoint that serves the calls of the other daemons, and sends its packets with send.
+func (s *services) newEndpoint(exits *reporting.PeerExits, send func(to string, packet []byte)) *rpc.Endpoint {
 	options := rpc.Options{
-		Node:    node,
+		Node:    s.node.name,
 		Version: version.Number(),
-		Send:    func(to string, packet []byte) { d.members.Send(to, packet) },
+		Send:    send,
 		// A witness may call these methods. Never add a method that runs, reads or writes anything on a node.
 		Open: []string{peers.MethodEnded, peers.MethodKeyIDs},
 		Handlers: map[string]rpc.Handler{
-			peers.MethodLeave:       d.admission.handleLeave,
-			peers.MethodDiagnose:    d.handleDiagnose,
-			peers.MethodFacts:       d.survey.handleFacts,
-			peers.MethodFiles:       d.files.HandleQuery,
-			peers.MethodCopyFiles:   d.files.HandleCopy,
-			peers.MethodInstances:   d.instances.HandleInstances,
-			peers.MethodInspect:     d.checker.HandleInspect,
-			peers.MethodTry:         d.checker.HandleTry,
-			peers.MethodRehearse:    d.rehearsals.HandleRehearse,
-			peers.MethodRepair:      d.configurator.handleRepair,
-			peers.MethodRotate:      d.keys.HandleRotate,
-			peers.MethodKeyIDs:      d.keys.HandleKeyIDs,
-			peers.MethodIncidents:   d.incidents.HandleExchange,
-			peers.MethodConnections: d.connections.HandleUpdate,
-			peers.MethodIntroduce:   d.handleIntroduce,
-			peers.MethodEnded:       d.exits.handleEnded,
+			peers.MethodLeave:       s.admission.HandleLeave,
+			peers.MethodDiagnose:    s.diagnosis.HandleDiagnose,
+			peers.MethodFacts:       s.survey.HandleFacts,
+			peers.MethodFiles:       s.files.HandleQuery,
+			peers.MethodCopyFiles:   s.files.HandleCopy,
+			peers.MethodInstances:   s.instances.HandleInstances,
+			peers.MethodInspect:     s.checker.HandleInspect,
+			peers.MethodTry:         s.checker.HandleTry,
+			peers.MethodRehearse:    s.rehearsals.HandleRehearse,
+			peers.MethodRepair:      s.configurator.HandleRepair,
+			peers.MethodRotate:      s.keys.HandleRotate,
+			peers.MethodKeyIDs:      s.keys.HandleKeyIDs,
+			peers.MethodIncidents:   s.incidents.HandleExchange,
+			peers.MethodConnections: s.connections.HandleUpdate,
+			peers.MethodIntroduce:   s.databases.handleIntroduce,
+			peers.MethodEnded:       exits.HandleEnded,
 		},
 	}
-	maps.Copy(options.Handlers, d.agentCalls)
+	maps.Copy(options.Handlers, s.relay.handlers)
 	return rpc.New(options)
 }

@@ -6,19 +6,21 @@ import (
 
 	"haven/config"
 	"haven/config/redact"
+	"haven/control/censor"
+	"haven/membership/published"
 )
 
 // watchSecrets tells the censor the passwords of the active configuration. It reads the password files again every
 // minute, because the files may change without a reload.
-func (d *daemon) watchSecrets(ctx context.Context) {
+func watchSecrets(ctx context.Context, state *published.State, censor *censor.Censor) {
 	refresh := time.NewTicker(time.Minute)
 	defer refresh.Stop()
 	var seen *config.Cluster
 	for ctx.Err() == nil {
-		changed := d.published.Changed()
-		if c, _ := d.published.Config(); c != seen {
+		changed := state.Changed()
+		if c, _ := state.Config(); c != seen {
 			seen = c
-			d.censor.Configure(c)
+			censor.Configure(c)
 			refresh.Stop()
 			if redact.HasSecretFiles(c) {
 				refresh.Reset(time.Minute)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"sync"
@@ -18,59 +19,58 @@ import (
 	"haven/cmd/havend/internal/startup"
 	"haven/internal/atomicfile"
 	"haven/internal/phrase"
+	"haven/membership"
 	"haven/resources"
 )
 
-// fail ends the loop with a fatal error. It does not block.
-func (d *daemon) fail(err error) {
-	select {
-	case d.failed <- err:
-	default:
-	}
-}
-
-// restartAfterRevert ends a daemon whose machine was reverted to a memory snapshot. To the other nodes, all of this
+// revertedError ends a daemon whose machine was reverted to a memory snapshot. To the other nodes, all of this
 // daemon's counters and times are old. The next daemon has new ones, and adopts the services as after a crash.
-func (d *daemon) restartAfterRevert(peer string) {
-	d.fail(fmt.Errorf("this host was reverted to a memory snapshot (%s has received packets that this daemon has not sent "+
-		"yet): havend must restart to rejoin, which systemd does automatically", peer))
+func revertedError(peer string) error {
+	return fmt.Errorf("this host was reverted to a memory snapshot (%s has received packets that this daemon has not sent "+
+		"yet): havend must restart to rejoin, which systemd does automatically", peer)
 }
 
 // exitTimeout is how long systemd waits for the parts to stop. It must exceed the sum of their own timeouts.
 const exitTimeout = 2 * time.Minute
 
-// shutDown announces an orderly shutdown to systemd and the other nodes.
-func (d *daemon) shutDown(reason string) error {
-	d.log.Info("havend is stopping", "reason", reason)
+// announceShutdown announces an orderly shutdown to systemd and the other nodes.
+func announceShutdown(log *slog.Logger, members *membership.Membership, reason string) {
+	log.Info("havend is stopping", "reason", reason)
 	sdnotify.Stopping(exitTimeout)
 	// The cluster's log records the departure. The goodbye only lets the gossip notice the departure some seconds
 	// sooner.
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
 	defer cancel()
-	if err := d.members.Goodbye(ctx); err != nil {
-		d.log.Debug("goodbye", "error", err)
+	if err := members.Goodbye(ctx); err != nil {
+		log.Debug("goodbye", "error", err)
 	}
-	return nil
 }
 
-func (d *daemon) handleSignal(sig os.Signal) {
-	if sig == syscall.SIGHUP {
-		go d.configurator.reloadOnSignal()
-		return
+// handleSignals reloads the configuration after SIGHUP, and ends the daemon after any other signal, until ctx ends.
+func handleSignals(ctx context.Context, signals <-chan os.Signal, n *node, reload func()) {
+	var ending sync.Once // the first signal decides how the daemon ends
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case sig := <-signals:
+			if sig == syscall.SIGHUP {
+				go reload()
+				continue
+			}
+			n.log.Info("shutdown requested", "signal", sig.String())
+			ending.Do(func() { go stopOrRestart(n, sig) })
+		}
 	}
-	d.log.Info("shutdown requested", "signal", sig.String())
-	d.ending.Do(func() { go d.stopOrRestart(sig) })
 }
 
-// shutDownRemoved stops the daemon of a removed node permanently. A restarted daemon might reach no other node,
-// and would then start the groups that its store assigns to it.
-func (d *daemon) shutDownRemoved(reason string) error {
-	text := reason + ". To join a cluster again: haven leave, then haven join; or empty " + d.settings.StateDir
-	if err := atomicfile.WriteSynced(d.settings.RemovedFile(), []byte(text+"\n"), 0o600, os.Geteuid(), os.Getegid()); err != nil {
-		d.log.Error("cannot record that this node was removed: run systemctl disable "+phrase.Shell(cmp.Or(d.unit, "havend")), "error", err)
+// recordRemoval keeps the daemon of a removed node from starting again, and returns the error with which it ends. A
+// restarted daemon might reach no other node, and would then start the groups that its store assigns to it.
+func recordRemoval(n *node, reason string) error {
+	text := reason + ". To join a cluster again: haven leave, then haven join; or empty " + n.settings.StateDir
+	if err := atomicfile.WriteSynced(n.settings.RemovedFile(), []byte(text+"\n"), 0o600, os.Geteuid(), os.Getegid()); err != nil {
+		n.log.Error("cannot record that this node was removed: run systemctl disable "+phrase.Shell(cmp.Or(n.unit(), "havend")), "error", err)
 	}
-	d.admission.wakeLeave()
-	_ = d.shutDown(reason)
 	return startup.PermanentError{Err: errors.New(text)}
 }
 
@@ -78,23 +78,22 @@ func (d *daemon) shutDownRemoved(reason string) error {
 const shutdownPreparationTimeout = 10 * time.Second
 
 // prepareShutdown calls each agents.ShutdownPreparer if the machine is shutting down, and not only the daemon.
-func (d *daemon) prepareShutdown() {
-	cfg, _ := d.published.Config()
-	if cfg == nil || !systemd.Supervised(ownService) {
+func prepareShutdown(n *node, registry *agents.Registry) {
+	if !systemd.Supervised(ownService) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownPreparationTimeout)
 	defer cancel()
 	shuttingDown := sync.OnceValue(func() bool { return new(systemd.Units).ShuttingDown(ctx) })
 
-	for _, g := range cfg.Groups {
+	for _, g := range n.published.Active().Config.Groups {
 		for _, r := range g.Resources {
-			a, ok := d.self.registry.Native(r.Agent).(agents.ShutdownPreparer)
-			if !ok || !slices.Contains(g.Nodes, d.self.node) || !shuttingDown() {
+			a, ok := registry.Native(r.Agent).(agents.ShutdownPreparer)
+			if !ok || !slices.Contains(g.Nodes, n.name) || !shuttingDown() {
 				continue
 			}
 			if err := a.PrepareShutdown(ctx, resources.Programs{Purpose: "shutdown"}, r); err != nil {
-				d.log.Warn("cannot prepare a resource for the machine's shutdown", "group", g.Name, "resource", r.Name, "error", err)
+				n.log.Warn("cannot prepare a resource for the machine's shutdown", "group", g.Name, "resource", r.Name, "error", err)
 			}
 		}
 	}
@@ -102,8 +101,8 @@ func (d *daemon) prepareShutdown() {
 
 // inhibitShutdown has logind refuse a shutdown that would cause an outage. Only the machine's own daemon may do that.
 // Another daemon, such as one in a demo, must not affect the machine.
-func inhibitShutdown(ctx context.Context, d *daemon) {
+func inhibitShutdown(ctx context.Context, n *node) {
 	if os.Geteuid() == 0 && systemd.Supervised(ownService) {
-		inhibitor.Run(ctx, d.published, inhibitor.Logind, d.log)
+		inhibitor.Run(ctx, n.published, inhibitor.Logind, n.log)
 	}
 }

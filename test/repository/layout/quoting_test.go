@@ -177,12 +177,12 @@ var ownOperands = map[string][]string{
 	"convert/keepalived/plan.go": {
 		"dropIn", "dropInContent", "parkedAddressesFile", "stop", "family", `strings.Join(h.markers, "/' -e ' ")`,
 	},
-	"convert/pacemaker/plan.go":               {"corosyncUnits(c.corosync)", "handlers", "n", "%.p"},
-	"convert/pacemaker/define_resources.go":   {"constraintIDs"},
-	"cmd/haven/internal/database/database.go": {"db.cluster.Nodes[0].Name"},
-	"cmd/haven/internal/doctor/report.go":     {"version.Full()"},
-	"cmd/haven/internal/key/key.go":           {"defaultKey"},
-	"cmd/havend/daemon/apply.go":              {"r.Caveat"},
+	"convert/pacemaker/plan.go":                  {"corosyncUnits(c.corosync)", "handlers", "n", "%.p"},
+	"convert/pacemaker/define_resources.go":      {"constraintIDs"},
+	"cmd/haven/internal/database/database.go":    {"db.cluster.Nodes[0].Name"},
+	"cmd/haven/internal/doctor/report.go":        {"version.Full()"},
+	"cmd/haven/internal/key/key.go":              {"defaultKey"},
+	"cmd/havend/internal/configurator/reload.go": {"r.Caveat"},
 }
 
 // People paste the commands in Haven's messages into a root shell, and a name such as r&d;id is valid.

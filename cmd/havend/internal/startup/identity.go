@@ -69,7 +69,7 @@ func (s *Settings) verifyIdentity(state State, previous *predecessor) (State, er
 	if s.Node != "" && !standard.HostMatchesNode(s.Node, state.Node) {
 		return state, PermanentError{Err: s.wrongNodeError(state.Node, "--node is "+s.Node)}
 	}
-	if host := s.MismatchedHostName(state.Node); host != "" && previous == nil && !hasAddressOf(state.Node, state.Core.Members()) {
+	if host := s.MismatchedHostName(state.Node); host != "" && previous == nil && !hasAddressOf(state.Node, state.Members) {
 		return state, TemporaryError{"is waiting, because its stored state may belong to another host",
 			s.wrongNodeError(state.Node, "this host is named "+host+", and has none of that node's addresses")}
 	}

@@ -11,9 +11,8 @@ import (
 	"io/fs"
 	"os"
 
-	"haven/cluster"
 	"haven/cluster/protocol"
-	"haven/config"
+	"haven/cmd/havend/internal/eventloop"
 	"haven/config/key"
 	"haven/internal/clock/sysclock"
 	"haven/membership/store"
@@ -21,24 +20,14 @@ import (
 
 // State is what a daemon starts with.
 type State struct {
-	Node string
-	Core *cluster.Core
+	eventloop.Initial
 	Keys *key.Ring
 	File *Files // nil if the daemon starts from its store
 }
 
-// IsWitness reports whether the node is a witness.
-func (b State) IsWitness() bool {
-	return (&config.Cluster{Nodes: b.Core.Members()}).IsWitness(b.Node)
-}
-
 // Resume makes the core from the store in o or, if the store has no cluster, from the file. file may be nil.
 func (s *Settings) Resume(file *Files, o protocol.Options) (State, error) {
-	o.Random = func(n int) []byte {
-		b := make([]byte, n)
-		_, _ = rand.Read(b) // never fails
-		return b
-	}
+	o.Random = randomBytes
 	id := o.Stored.Identity
 	if id.Lineage != "" {
 		o.Node = id.Node
@@ -48,11 +37,11 @@ func (s *Settings) Resume(file *Files, o protocol.Options) (State, error) {
 			return State{}, err
 		}
 		o.Sealer = keys
-		core, err := cluster.New(o, sysclock.Now())
+		initial, err := eventloop.Restore(o, sysclock.Now())
 		if err == nil {
-			return s.verifyIdentity(State{Node: id.Node, Core: core, Keys: keys}, previous)
+			return s.verifyIdentity(State{Initial: initial, Keys: keys}, previous)
 		}
-		if !errors.Is(err, cluster.ErrNeedsFile) {
+		if !errors.Is(err, eventloop.ErrNeedsFile) {
 			return State{}, TemporaryError{What: "cannot use its state directory", Cause: err}
 		}
 	}
@@ -78,8 +67,14 @@ func (s *Settings) Resume(file *Files, o protocol.Options) (State, error) {
 	o.Source = file.Loaded.Source.Text
 	keys := key.NewRing(file.keys)
 	o.Sealer = keys
-	core, err := cluster.New(o, sysclock.Now())
-	return State{Node: o.Node, Core: core, Keys: keys, File: file}, err
+	initial, err := eventloop.Restore(o, sysclock.Now())
+	return State{Initial: initial, Keys: keys, File: file}, err
+}
+
+func randomBytes(n int) []byte {
+	b := make([]byte, n)
+	_, _ = rand.Read(b) // never fails
+	return b
 }
 
 // LoadFirst is Load for a machine without a store. A missing haven.toml is then a PermanentError: no restart can create
@@ -144,7 +139,7 @@ func (s *Settings) DryRun() error {
 		return fmt.Errorf("a new daemon would not start: %w", err)
 	}
 
-	if state.Core.InheritsFrom040() && !state.Core.Status().Maintenance {
+	if state.InheritsFrom040 && !state.Status.Maintenance {
 		return errUpgradeFrom040
 	}
 

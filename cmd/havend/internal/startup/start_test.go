@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"haven/cluster"
 	"haven/cluster/protocol"
 	"haven/config/key"
 	"haven/internal/clock/sysclock"
@@ -31,6 +32,12 @@ func formed(t *testing.T, address string) Settings {
 	if err != nil {
 		t.Fatal(err)
 	}
+	core, err := cluster.New(protocol.Options{
+		Node: b.Node, Boot: "earlier", RunID: "1", Config: b.Config, Digest: b.Digest, Source: text, Sealer: b.Keys, Random: randomBytes,
+	}, sysclock.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
 	disk, _, err := store.Open(s.StateDir)
 	if err != nil {
 		t.Fatal(err)
@@ -40,7 +47,7 @@ func formed(t *testing.T, address string) Settings {
 	for range 10 {
 		now = now.Add(10 * time.Millisecond)
 		for events := []protocol.Event{protocol.Tick{}}; len(events) > 0; events = events[1:] {
-			for _, e := range b.Core.Step(events[0], now) {
+			for _, e := range core.Step(events[0], now) {
 				if w, ok := e.(protocol.Store); ok {
 					if err := disk.Save(w); err != nil {
 						t.Fatal(err)
@@ -103,7 +110,7 @@ func TestStartsFromTheStore(t *testing.T) {
 				got = "waits"
 			case errors.As(err, new(PermanentError)):
 				got = "ends"
-			case err != nil || b.Node != "first" || b.Core.Config().Name != "stored" || b.Keys == nil:
+			case err != nil || b.Node != "first" || b.Config.Name != "stored" || b.Keys == nil:
 				t.Fatalf("%+v, %v", b, err)
 			}
 			if got != c.want {

@@ -1,0 +1,80 @@
+package admission
+
+import (
+	"context"
+	"errors"
+
+	"haven/cluster/api"
+	"haven/config/haventoml"
+	"haven/control"
+	"haven/membership/peers"
+	"haven/membership/rpc"
+)
+
+// Leave asks another node to remove this node from the configuration. It succeeds only when this node has been told of
+// its removal. Until then this node may have a vote, without which the other nodes lose their quorum.
+func (ad *Admission) Leave(ctx context.Context, by string) (api.RequestResult, error) {
+	ad.options.Log.Info("asking another node to remove this node from the configuration", "by", by)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	ad.cancelLeave.Store(&cancel)
+
+	for _, n := range ad.options.Published.Status().Nodes {
+		if n.Name == ad.options.Node || n.Witness || !n.IsPresent() {
+			continue
+		}
+		a, err := ad.options.Call(ctx, n.Name, peers.MethodLeave, by)
+		if err == nil && api.Code(a.Code) == api.CodeOK {
+			<-ctx.Done()
+			err = context.Cause(ctx)
+		}
+		if errors.Is(err, errLeft) {
+			return api.RequestResult{Text: errLeft.Error()}, nil
+		}
+		if err != nil {
+			return api.RequestResult{}, err
+		}
+		return api.RequestResult{Code: api.Code(a.Code), Text: n.Name + " says: " + a.Text}, nil
+	}
+	return api.RequestResult{Code: api.CodeAgain, Text: "cannot remove this node: no other node is reachable"}, nil
+}
+
+var errLeft = errors.New("this node has been removed from the configuration")
+
+// WakeLeave is called when this node has been removed. The reply that Leave waits for may never come.
+func (ad *Admission) WakeLeave() {
+	if end := ad.cancelLeave.Load(); end != nil {
+		(*end)(errLeft)
+	}
+}
+
+// HandleLeave handles peers.MethodLeave: it removes a leaving node from the configuration.
+func (ad *Admission) HandleLeave(ctx context.Context, r rpc.Request) rpc.Reply {
+	node := r.From
+	err := ad.remove(ctx, node, r.Arg)
+	var e *control.Error
+	switch {
+	case err == nil:
+		return rpc.Reply{Code: int(api.CodeOK), Text: node + " has been removed from the configuration"}
+	case errors.As(err, &e):
+		return rpc.Reply{Code: int(e.Code), Text: err.Error()}
+	}
+	return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
+}
+
+// remove applies a configuration without the given node. by is the operator who has asked for the removal on that node.
+func (ad *Admission) remove(ctx context.Context, node, by string) error {
+	before, base, err := ad.configText()
+	if err != nil {
+		return err
+	}
+	if err := control.CheckLeave(ad.options.Published.Status(), ad.options.Published.Active().Config.Voters(), node); err != nil {
+		return err
+	}
+	without, err := haventoml.RemoveNode(before, node)
+	if err != nil {
+		return err
+	}
+	_, err = ad.applyText(ctx, by+" on "+node, without, base)
+	return err
+}
