@@ -21,8 +21,8 @@ import (
 	"haven/membership"
 	"haven/membership/peers"
 	"haven/membership/store"
-	"haven/readiness/rehearsal/scheduler"
 	"haven/resources"
+	"haven/resources/rehearsalgate"
 )
 
 // executors builds and starts the parts that carry out the core's effects, or report their observations to it.
@@ -38,7 +38,7 @@ type executors struct {
 	leaseWriter *store.LeaseWriter
 	pinger      *uplink.Monitor
 	file        *configfile.File
-	gate        *scheduler.Gate
+	gate        *rehearsalgate.Gate
 
 	// addResources sets these.
 	manager   *resources.Manager
@@ -76,7 +76,7 @@ func newExecutors(n *node, opened *openedNode) *executors {
 		leaseWriter: store.NewLeaseWriter(store.NewLeaseFile(leaseFile(s), n.boot), n.log),
 		pinger:      uplink.New(uplink.Options{Deliver: func(p protocol.Pinged) { n.inbox.Put(p) }, Log: n.log}),
 		file:        configfile.New(fileOptions, n.name, n.log, n.problems.Setter("file")),
-		gate:        new(scheduler.Gate),
+		gate:        new(rehearsalgate.Gate),
 	}
 }
 
@@ -140,7 +140,7 @@ func (x *executors) forLoop() eventloop.Executors {
 // gatedManager has the rehearsals make way for each real operation.
 type gatedManager struct {
 	*resources.Manager
-	gate *scheduler.Gate
+	gate *rehearsalgate.Gate
 }
 
 func (m gatedManager) Run(op protocol.Operation) {

@@ -19,6 +19,7 @@ import (
 	"haven/membership/rpc"
 	"haven/readiness/internal/sandbox"
 	"haven/readiness/rehearsal"
+	"haven/resources/rehearsalgate"
 )
 
 const (
@@ -187,7 +188,7 @@ func (s *Scheduler) begin(e *entry, id string) *job {
 // cause is a real operation, which ends by itself.
 func (e *entry) postpone(cause error) {
 	e.notBefore = time.Now().Add(postponeTime)
-	if !errors.Is(cause, errBusy) {
+	if !errors.Is(cause, rehearsalgate.ErrBusy) {
 		e.postponed = phrase.Shorten(cause.Error(), maxNotRehearsed)
 	}
 }
@@ -207,7 +208,7 @@ func (s *Scheduler) try(ctx context.Context, was entry) (trial, rehearsal.Footpr
 		t.Outcome.Reason = "it runs on this node"
 		return t, result.Footprint, nil
 	case owner == s.options.Node:
-		err = errBusy
+		err = rehearsalgate.ErrBusy
 	case owner != "":
 		c.owner, err = s.askOwner(ctx, was.definition, owner)
 	}
@@ -265,10 +266,10 @@ func (s *Scheduler) runSandbox(ctx context.Context, was entry) (t trial, result 
 		return t, result, err
 	}
 	defer leave()
-	if err := o.Gate.enter(ctx, was.group, cancel); err != nil {
+	if err := o.Gate.Enter(ctx, was.group, cancel); err != nil {
 		return t, result, err
 	}
-	defer o.Gate.leave(was.group)
+	defer o.Gate.Leave(was.group)
 
 	before := was.stamp(s.systemStamp, was.Footprint)
 	plan := s.planOf(was.definition)

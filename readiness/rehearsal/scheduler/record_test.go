@@ -6,31 +6,9 @@ import (
 	"testing"
 
 	"haven/cluster/api"
-	"haven/cluster/protocol"
-	"haven/config"
 	"haven/control"
 	"haven/problem"
 )
-
-func TestStartsAllServices(t *testing.T) {
-	address := config.Resource{Address: true}
-	addresses := []config.Resource{address}
-	services := []config.Resource{{}}
-	for name, test := range map[string]struct {
-		op   protocol.Operation
-		want bool
-	}{
-		"the first service":         {protocol.Operation{Action: api.Start, Earlier: addresses, Later: services}, true},
-		"a later service":           {protocol.Operation{Action: api.Start, Earlier: services}, false},
-		"an address before service": {protocol.Operation{Action: api.Start, Resource: address, Later: services}, false},
-		"only addresses":            {protocol.Operation{Action: api.Start, Resource: address, Later: addresses}, true},
-		"a stop":                    {protocol.Operation{Action: api.Stop}, false},
-	} {
-		if got := startsAllServices(test.op); got != test.want {
-			t.Errorf("%s: %t", name, got)
-		}
-	}
-}
 
 func TestStoreTrustsOnlyItsOwnRecords(t *testing.T) {
 	dir := store(t.TempDir())

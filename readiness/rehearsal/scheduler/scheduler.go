@@ -26,6 +26,7 @@ import (
 	"haven/problem"
 	"haven/readiness/internal/servicefiles"
 	"haven/readiness/rehearsal"
+	"haven/resources/rehearsalgate"
 )
 
 const (
@@ -37,8 +38,6 @@ const (
 	settleTime = 2 * time.Second
 	// maxUnsettled is the number of inspections after which files that keep changing are rehearsed as they are.
 	maxUnsettled = 30
-	// quietTime is the pause between a real operation and a rehearsal. The next operation usually follows at once.
-	quietTime = time.Second
 
 	// A group has a reserve of burst automatic rehearsals, and regains one each refillTime.
 	burst      = 30
@@ -56,7 +55,7 @@ type Options struct {
 	Log          *slog.Logger
 	Censor       *censor.Censor
 	Published    *published.State
-	Gate         *Gate
+	Gate         *rehearsalgate.Gate
 
 	Sandbox func(context.Context, rehearsal.Plan, func()) (rehearsal.Result, error) // rehearsal.Run
 	Call    func(ctx context.Context, to, method, arg string) (rpc.Reply, error)
@@ -242,7 +241,7 @@ func (s *Scheduler) noteRuns() {
 			continue
 		}
 		stamp := ""
-		if runsHere && s.options.Gate.takeStart(g.Name) {
+		if runsHere && s.options.Gate.TakeStart(g.Name) {
 			stamp = was.stamp(system, was.Footprint)
 		}
 

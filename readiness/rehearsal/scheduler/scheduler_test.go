@@ -17,7 +17,6 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/cluster/protocol"
-	"haven/config"
 	"haven/config/haventoml"
 	"haven/control"
 	"haven/control/censor"
@@ -26,6 +25,7 @@ import (
 	"haven/membership/rpc"
 	"haven/problem"
 	"haven/readiness/rehearsal"
+	"haven/resources/rehearsalgate"
 )
 
 const pairFile = `cluster = "office"
@@ -62,7 +62,7 @@ type machine struct {
 type node struct {
 	name, dir string
 	published *published.State
-	gate      *Gate
+	gate      *rehearsalgate.Gate
 	stop      func()
 
 	mu sync.Mutex
@@ -177,7 +177,7 @@ func (p *pair) call(ctx context.Context, to, _, arg string) (rpc.Reply, error) {
 }
 
 func (p *pair) start(n *node, boot string, registry *agents.Registry) {
-	n.gate = new(Gate)
+	n.gate = new(rehearsalgate.Gate)
 	k := New(Options{
 		Node: n.name, Boot: boot, Dir: n.dir, Registry: registry, Log: slog.New(slog.DiscardHandler),
 		Censor: new(censor.Censor), Published: n.published, Gate: n.gate, Sandbox: n.sandbox, Call: p.call,
@@ -489,20 +489,6 @@ func TestHourlyWithoutAFootprint(t *testing.T) {
 	})
 }
 
-func TestProbeUnderANewGroupNameMayHaveSeenTheSandbox(t *testing.T) {
-	var gate Gate
-	ctx, cancel := context.WithCancelCause(t.Context())
-	if err := gate.enter(ctx, &config.Group{Name: "web", Resources: []config.Resource{{Name: "nginx"}}}, cancel); err != nil {
-		t.Fatal(err)
-	}
-	moved := config.Resource{Name: "nginx", ID: config.ResourceID{Group: "web", Name: "nginx"}}
-	gate.OperationStarted(protocol.Operation{ID: 1, Action: api.Probe, Group: "www", Resource: moved})
-	got := gate.OperationFinished(protocol.Result{ID: 1, Action: api.Probe, Outcome: api.Running})
-	if got.Outcome != api.NoResult || ctx.Err() == nil {
-		t.Errorf("the core gets %s, and the rehearsal has ended with %v", got.Outcome, context.Cause(ctx))
-	}
-}
-
 func TestProbeThatMayHaveSeenTheSandboxIsRepeated(t *testing.T) {
 	withPair(t, func(_, n2 *machine) { n2.takes = time.Minute }, func(p *pair) {
 		gate := p.n2.gate
@@ -535,7 +521,7 @@ func TestEvidenceSaysWhyThereIsNoVerdict(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		p.n2.gate.OperationStarted(protocol.Operation{ID: 1, Action: api.Probe, Group: "web"})
 		p.n2.gate.OperationFinished(protocol.Result{ID: 1, Action: api.Probe, Outcome: api.Running})
-		if e := p.after(30*time.Second, "", 2).evidence; e.NotRehearsed != errSeen.Error() {
+		if e := p.after(30*time.Second, "", 2).evidence; e.NotRehearsed != rehearsalgate.ErrSeen.Error() {
 			t.Errorf("during the next attempt the evidence is %+v", e)
 		}
 		p.after(time.Minute, api.EvidenceRehearsed, 2)

@@ -1,4 +1,6 @@
-package scheduler
+// Package rehearsalgate keeps rehearsals out of the way of real operations. It is the only part of a rehearsal that lies
+// between the core and the agents, and test/core/simulation plays it.
+package rehearsalgate
 
 import (
 	"context"
@@ -13,12 +15,17 @@ import (
 	"haven/internal/process"
 )
 
-// busyTimeout is how long a rehearsal waits for the real operations to end.
-const busyTimeout = 30 * time.Second
+const (
+	// busyTimeout is how long a rehearsal waits for the real operations to end.
+	busyTimeout = 30 * time.Second
+	// quietTime is the pause between a real operation and a rehearsal. The next operation usually follows at once.
+	quietTime = time.Second
+)
 
+// These are the causes with which the gate refuses or cancels a rehearsal.
 var (
-	errBusy = errors.New("a real start or stop on this node has priority")
-	errSeen = errors.New("the group's status script may have mistaken the sandbox for the real service")
+	ErrBusy = errors.New("a real start or stop on this node has priority")
+	ErrSeen = errors.New("the group's status script may have mistaken the sandbox for the real service")
 )
 
 // Gate keeps rehearsals out of the way of real starts and stops. The zero value is ready for use. It is safe for
@@ -27,7 +34,7 @@ type Gate struct {
 	mu       sync.Mutex
 	inFlight map[uint64]bool // the IDs of the starts and stops
 	lastEnd  time.Time
-	started  map[string]bool  // the groups whose start has begun, until takeStart
+	started  map[string]bool  // the groups whose start has begun, until TakeStart
 	probes   map[uint64]probe // the probes in progress, by ID
 
 	rehearsed map[*config.Group]context.CancelCauseFunc // cancels the rehearsal of each group that has a sandbox now
@@ -68,7 +75,7 @@ func (g *Gate) OperationStarted(op protocol.Operation) {
 		g.started[op.Group] = true
 	}
 	for _, cancel := range g.rehearsed {
-		cancel(errBusy)
+		cancel(ErrBusy)
 	}
 }
 
@@ -102,7 +109,7 @@ func (g *Gate) OperationFinished(r protocol.Result) protocol.Result {
 	}
 	for group, cancel := range g.rehearsed {
 		if p.maySee(group) {
-			cancel(errSeen)
+			cancel(ErrSeen)
 			p.overlapped = true
 		}
 	}
@@ -112,8 +119,8 @@ func (g *Gate) OperationFinished(r protocol.Result) protocol.Result {
 	return protocol.Result{ID: r.ID, Action: r.Action, Outcome: api.NoResult}
 }
 
-// takeStart reports whether a group has been started since the last call.
-func (g *Gate) takeStart(group string) bool {
+// TakeStart reports whether a group has been started since the last call.
+func (g *Gate) TakeStart(group string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	started := g.started[group]
@@ -121,9 +128,9 @@ func (g *Gate) takeStart(group string) bool {
 	return started
 }
 
-// enter waits until there has been no start or stop for quietTime. The next start or stop then calls cancel. Only one
-// rehearsal of a group may be between enter and leave at a time.
-func (g *Gate) enter(ctx context.Context, group *config.Group, cancel context.CancelCauseFunc) error {
+// Enter waits until there has been no start or stop for quietTime. The next start or stop then calls cancel. Only one
+// rehearsal of a group may be between Enter and Leave at a time.
+func (g *Gate) Enter(ctx context.Context, group *config.Group, cancel context.CancelCauseFunc) error {
 	entered, err := process.Await(ctx, busyTimeout, func() (bool, error) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
@@ -137,13 +144,13 @@ func (g *Gate) enter(ctx context.Context, group *config.Group, cancel context.Ca
 		return true, nil
 	})
 	if err == nil && !entered {
-		return errBusy
+		return ErrBusy
 	}
 	return err
 }
 
-// leave must be called after a successful enter, once the sandbox is gone.
-func (g *Gate) leave(group *config.Group) {
+// Leave must be called after a successful Enter, once the sandbox is gone.
+func (g *Gate) Leave(group *config.Group) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for id, p := range g.probes {
