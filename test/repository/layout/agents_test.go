@@ -19,7 +19,7 @@ import (
 
 // agentFree lists the folders that know no agent by name or type. They ask an agent's Metadata, its Syntax or an optional
 // interface of package agents. The commands of haven and the converters may know their agents.
-var agentFree = []string{"config", "resources", "control", "cmd/havend"}
+var agentFree = []string{"config", "resources", "control", "readiness", "cmd/havend"}
 
 // agentException allows the files within some paths to know one agent, by its package or by its names.
 type agentException struct {

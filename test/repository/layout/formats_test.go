@@ -17,6 +17,7 @@ var unpinnedReaders = map[string]string{
 	"cmd/havend/internal/incidents": "cmd/havend/daemon pins it",
 	"cmd/havend/internal/keys":      "cmd/havend/daemon pins it",
 	"config/redact":                 "it has just written it",
+	"readiness/internal/sandbox":    "the same executable has written it",
 	"readiness/diagnosis":           "control pins a diagnosis, and the facts are a map of strings",
 	"control/server":                "control pins it",
 	"agents/ipvs/director/ipvs":     "it is a map of strings",

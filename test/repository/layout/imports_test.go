@@ -90,9 +90,60 @@ func TestImportsPointOneWay(t *testing.T) {
 			if own && (layerOf(dir) < 0 || layerOf(dir) > layerOf(f.path)) {
 				t.Errorf("%s imports %s, which is not below it", f.path, imported)
 			}
-			if imported == "haven/cluster" && !within(f.path, "cmd/havend") {
-				t.Errorf("%s imports the core; only havend drives it, and others use cluster/api or cluster/protocol", f.path)
+		}
+	}
+}
+
+// eventLoop is the package that holds the core.
+const eventLoop = "cmd/havend/internal/eventloop"
+
+// trusted lists the folders that somebody must read to trust a failover.
+var trusted = []string{eventLoop, "cluster", "membership", "fencing", "resources", "agents", "checks", "config", "problem", "internal"}
+
+func isTrusted(name string) bool {
+	return slices.ContainsFunc(trusted, func(dir string) bool { return within(name, dir) })
+}
+
+func TestFailoverImportsNoAdvice(t *testing.T) {
+	for _, f := range productFiles(t) {
+		for _, imported := range f.imports() {
+			if dir, own := strings.CutPrefix(imported, "haven/"); own && isTrusted(f.path) && !isTrusted(dir) {
+				t.Errorf("%s is part of a failover, and imports %s, which is not", f.path, imported)
 			}
+		}
+	}
+}
+
+// The core is not safe for concurrent use.
+func TestOnlyTheEventLoopHoldsTheCore(t *testing.T) {
+	for _, f := range productFiles(t) {
+		if slices.Contains(f.imports(), "haven/cluster") && !within(f.path, eventLoop) {
+			t.Errorf("%s imports the core: use cluster/api, cluster/protocol or %s", f.path, eventLoop)
+		}
+	}
+}
+
+func TestDocsNameTheTrustedFolders(t *testing.T) {
+	text, err := os.ReadFile(path.Join(root, "ARCHITECTURE.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(text), "\n## What you must read to trust a failover\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	var named []string
+	for _, row := range regexp.MustCompile("(?m)^\\| `([^`]+)` \\|").FindAllStringSubmatch(section, -1) {
+		named = append(named, row[1])
+	}
+	if !slices.Equal(slices.Sorted(slices.Values(named)), slices.Sorted(slices.Values(trusted))) {
+		t.Errorf("ARCHITECTURE.md names %q, and the test of imports %q", named, trusted)
+	}
+}
+
+func TestTopFoldersHaveAPackageComment(t *testing.T) {
+	for _, dir := range slices.Concat(layers, []string{"scripts", "test"}) {
+		doc, err := exec.CommandContext(t.Context(), "go", "list", "-f", "{{.Doc}}", path.Join(root, dir)).Output()
+		if err != nil || !strings.HasPrefix(string(doc), "Package "+dir+" ") {
+			t.Errorf("%s has no package comment: %q, %v", dir, doc, err)
 		}
 	}
 }
@@ -122,7 +173,8 @@ func TestPackagesAreInternal(t *testing.T) {
 	isAgent := regexp.MustCompile(`^agents/(database/)?[a-z]+$`).MatchString
 	for _, dir := range libraries {
 		isInternal := slices.Contains(strings.Split(dir, "/"), "internal")
-		if layerOf(dir) >= 0 && !isInternal && !shared[dir] && !isAgent(dir) {
+		isTop := slices.Contains(layers, dir)
+		if layerOf(dir) >= 0 && !isTop && !isInternal && !shared[dir] && !isAgent(dir) {
 			t.Errorf("%s is imported only within its top folder: move it into a folder named internal", dir)
 		}
 	}
