@@ -42,11 +42,11 @@ BUSY ?= 10m         # and how long it watches the last one
 LATE ?= 20s         # how long bench-late measures each time,
 MANY ?= 1,300,500   # and with how many groups
 SETUPS ?=           # a regular expression: only these setups of bench-incidents,
-AT_ONCE ?= 8        # how many incidents it plays at a time,
+AT_ONCE ?= 4        # how many incidents it plays at a time,
 DEADTIME ?=         # and Haven's deadtime in those of NFS, if the emulator is too slow for the default
 LOAD ?= idle pgbench # of bench-databases
 LONG_RUNS ?= 0      # of bench-nfs under Pacemaker, and with an open file; 0: RUNS
-WRITE ?=            # 1: bench-incidents and bench-nfs update bench/README.md
+WRITE ?=            # 1: bench-incidents and bench-nfs update the published tables
 
 # The version that the scenarios upgrade to. apt must take it for the newer one.
 NEXT := 99.0.0-next
@@ -225,7 +225,7 @@ bench-databases: build ../bin/chaos-databases $(if $(strip $(RELEASE)),releases)
 bench-pacemaker: build ../bin/bench-pacemaker ## measure failovers and memory beside Pacemaker, each with its defaults, as root
 	@cd .. && bin/bench-pacemaker -runs $(call default,RUNS,5)
 
-bench-incidents: build ../bin/bench-incidents ../bin/chaos-nfs ## measure downtime with slow and hung servers beside the peers, as root (WRITE=1)
+bench-incidents: build ../bin/bench-incidents ../bin/chaos-nfs ## measure downtime with slow and hung servers beside the peers, as root (ONLY=nfs, WRITE=1)
 	@cd .. && bin/bench-incidents -only '$(strip $(ONLY))' -setups '$(strip $(SETUPS))' -at-once $(strip $(AT_ONCE)) \
 		-runs $(call default,RUNS,3) -deadtime '$(strip $(DEADTIME))' $(if $(strip $(WRITE)),-write)
 

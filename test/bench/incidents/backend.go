@@ -20,7 +20,7 @@ const (
 // backend is the application behind nginx. It runs in this program, on the network of the client's host.
 type backend struct {
 	host   *nspawn.Host
-	events *http.Server // for the waiting connection; no incident affects this server
+	events *http.Server // for the open connection; no incident affects this server
 	pages  *http.Server // for the locations that an incident has nginx pass on
 	delay  atomic.Int64 // of a page, in nanoseconds
 }

@@ -16,17 +16,17 @@ import (
 )
 
 const (
-	// tick is the interval of the short requests and of the events, and so the resolution of all figures.
+	// tick is the interval of the new requests and of the events, and so the resolution of all figures.
 	tick = 100 * time.Millisecond
 	// patience is how long the client may have to wait for an answer or an event, and still count as served.
 	patience = time.Second
-	// readTimeout is how long the waiting connection may be silent before the client gives it up.
+	// readTimeout is how long the open connection may be silent before the client gives it up.
 	readTimeout = 10 * time.Second
-	// reconnectTimeout is short, so that a lost SYN does not keep the waiting connection closed for a second.
+	// reconnectTimeout is short, so that a lost SYN does not keep the open connection closed for a second.
 	reconnectTimeout = 2 * tick
 )
 
-// client makes a short request on a new connection at every tick. It also keeps one connection waiting for events, on
+// client makes a request on a new connection at every tick. It also keeps one connection open for events, on
 // which it sends nothing, not even TCP keepalives. It opens a new one when that connection is closed, reset, or
 // silent for readTimeout.
 type client struct {

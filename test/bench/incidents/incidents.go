@@ -18,8 +18,22 @@ type incident struct {
 	hasDisk       bool   // each node's /var is a small file system of its own
 	proxied       string // the location of nginx that the backend serves, if any
 
+	isFalseAlarm bool // the health check fails, although the clients are served
+	// sparesSingle means that the incident does no harm to a lone server. Time that it loses anyway is noise.
+	sparesSingle bool
+	unavoidable  unavoidable
+
 	prepare []step // run well before the window; they must not disturb the service
 	steps   []step
+}
+
+// unavoidable is the time during which no node could serve the client, whatever a cluster manager did. It follows from
+// the steps of an incident, and never from a measurement. The time to detect a fault is not part of it, because each
+// manager chooses its own.
+type unavoidable struct {
+	downtime
+	onlyOnOneNode bool   // a service that runs on all nodes can avoid it
+	reason        string // a sentence for the readers of the tables
 }
 
 const (
@@ -54,32 +68,16 @@ var (
 	powerCut     = sequence(do(owner, (*nspawn.Host).PowerCut), wait(offTime), powerOn(owner))
 	reboot       = sequence(shutDown(owner), wait(offTime), powerOn(owner))
 	stallService = sequence(signalService("STOP"), wait(10*time.Second), signalService("CONT"))
-	backendAway  = sequence(stopBackend, wait(2*time.Minute), restartBackend)
 	// nginx does not start without the directory of its logs.
 	breakStandby = on(standby, "rm -r /var/log/nginx; systemctl stop nginx")
 )
 
 // These incidents are played twice: as they are, and with a start of 20 s.
 var (
-	checkFailsOnOwner = incident{
-		name: "check-fails-on-owner", title: "False alarm on one node", window: shortWindow,
-		steps: []step{on(owner, removeHomePage)},
-	}
-	checkFailsEverywhere = incident{
-		name: "check-fails-everywhere", title: "False alarm on all nodes", window: longWindow,
-		steps: []step{on(standby, removeHomePage), on(owner, removeHomePage)},
-	}
-	checkSlowEverywhere = incident{
-		name: "check-slow-everywhere", title: "Slow check on all nodes", window: longWindow, proxied: homePage,
-		steps: []step{delayBackend(5 * time.Second), wait(time.Minute), delayBackend(0)},
-	}
-	checkBackendAway = incident{
-		name: "backend-away", title: "Check's backend is down", window: longWindow, proxied: homePage,
-		steps: []step{backendAway},
-	}
 	switchReboot = incident{
 		name: "switch-reboot", title: "Switch reboots", window: shortWindow,
-		steps: []step{rebootSwitch(5 * time.Second)},
+		steps:       []step{rebootSwitch(5 * time.Second)},
+		unavoidable: unavoidable{downtime: fullOutage(5 * second), reason: "The client has no link."},
 	}
 	// A cluster manager may cancel the restart, which makes the command fail.
 	restartByHand = incident{
@@ -96,6 +94,19 @@ func (i incident) withSlowStart() incident {
 	return i
 }
 
+func (i incident) withUnavoidable(u unavoidable) incident {
+	i.unavoidable = u
+	return i
+}
+
+// falseAlarm completes an incident in which only the health check fails. Each kind of false alarm is played once, and
+// with a slow start, because a needless restart does little harm to a service that starts at once.
+func falseAlarm(i incident) incident {
+	i.isFalseAlarm = true
+	i.sparesSingle = true
+	return i.withSlowStart()
+}
+
 var incidents = []incident{
 	{name: "service-crash", title: "Service crashes", window: shortWindow, steps: []step{signalService("KILL")}},
 	{name: "service-hang", title: "Service hangs", window: shortWindow, steps: []step{signalService("STOP")}},
@@ -108,20 +119,40 @@ var incidents = []incident{
 		name: "slow-start", title: "Power cut, and a slow start", window: longWindow,
 		prepare: []step{extendUnit("ExecStartPre=/bin/sleep 75")},
 		steps:   []step{powerCut},
+		unavoidable: unavoidable{
+			downtime: fullOutage(75 * second), onlyOnOneNode: true,
+			reason: "The service has to start, on whichever node.",
+		},
 	},
 	{
 		name: "slow-stop", title: "Reboot, and a slow stop", window: shortWindow,
 		prepare: []step{extendUnit("ExecStopPost=/bin/sleep 30\nTimeoutStopSec=60")},
 		steps:   []step{reboot},
+		unavoidable: unavoidable{
+			downtime: fullOutage(30 * second), onlyOnOneNode: true,
+			reason: "The stop has to end before another node may start the service.",
+		},
 	},
 
-	checkFailsOnOwner, checkFailsOnOwner.withSlowStart(),
-	checkFailsEverywhere, checkFailsEverywhere.withSlowStart(),
-	checkSlowEverywhere, checkSlowEverywhere.withSlowStart(),
-	checkBackendAway, checkBackendAway.withSlowStart(),
+	falseAlarm(incident{
+		name: "check-fails-on-owner", title: "False alarm on one node", window: shortWindow,
+		steps: []step{on(owner, removeHomePage)},
+	}),
+	falseAlarm(incident{
+		name: "check-fails-everywhere", title: "False alarm on all nodes", window: longWindow,
+		steps: []step{on(standby, removeHomePage), on(owner, removeHomePage)},
+	}),
+	falseAlarm(incident{
+		name: "check-slow-everywhere", title: "Slow check on all nodes", window: longWindow, proxied: homePage,
+		steps: []step{delayBackend(5 * time.Second), wait(time.Minute), delayBackend(0)},
+	}),
 	{
 		name: "backend-away-for-all", title: "Clients' backend is down", window: longWindow, proxied: allPages,
-		steps: []step{backendAway},
+		steps: []step{stopBackend, wait(2 * time.Minute), restartBackend},
+		unavoidable: unavoidable{
+			downtime: downtime{Requests: 120 * second},
+			reason:   "Every page needs the backend. The open connection does not.",
+		},
 	},
 
 	{
@@ -130,7 +161,7 @@ var incidents = []incident{
 	},
 	{name: "short-of-memory", title: "Node is short of memory", window: shortWindow, steps: []step{on(owner, thrash)}},
 	{
-		name: "disk-full", title: "Disk is full", window: shortWindow, hasDisk: true,
+		name: "disk-full", title: "Disk is full", window: shortWindow, hasDisk: true, sparesSingle: true,
 		steps: []step{on(owner, "cat /dev/zero >/var/filler || true"), wait(time.Minute), on(owner, "rm /var/filler")},
 	},
 	{
@@ -160,37 +191,47 @@ var incidents = []incident{
 		steps: []step{drop(40*time.Second, betweenOwnerAndClient)},
 	},
 	{
-		name: "heartbeats-lost", title: "Heartbeats are lost", window: shortWindow,
+		name: "heartbeats-lost", title: "Heartbeats are lost", window: shortWindow, sparesSingle: true,
 		steps: []step{drop(20*time.Second, betweenMembers)},
 	},
 	{
 		name: "network-freeze", title: "Whole network freezes", window: shortWindow,
-		steps: []step{drop(20*time.Second, everywhere)},
+		steps:       []step{drop(20*time.Second, everywhere)},
+		unavoidable: unavoidable{downtime: fullOutage(20 * second), reason: "No packet reaches the client."},
 	},
 	switchReboot, switchReboot.withSlowStart(),
 
 	{
-		name: "daemon-frozen", title: "Cluster software hangs", window: shortWindow,
+		name: "daemon-frozen", title: "Cluster software hangs", window: shortWindow, sparesSingle: true,
 		steps: []step{signalDaemon("STOP"), wait(30 * time.Second), signalDaemon("CONT")},
 	},
-	{name: "daemon-killed", title: "Cluster software is killed", window: shortWindow, steps: []step{signalDaemon("KILL")}},
+	{
+		name: "daemon-killed", title: "Cluster software is killed", window: shortWindow, sparesSingle: true,
+		steps: []step{signalDaemon("KILL")},
+	},
 	{
 		name: "broken-standby-cable", title: "Bad standby, cable pulled", window: shortWindow, prepare: []step{breakStandby},
-		steps: []step{pullCable(5 * time.Second)},
+		steps:       []step{pullCable(5 * time.Second)},
+		unavoidable: unavoidable{downtime: fullOutage(5 * second), reason: "The only node that can run the service has no link."},
 	},
+	// None of this stall is unavoidable, because a manager could kill the service and start it again on the owner.
 	{
 		name: "broken-standby-stall", title: "Bad standby, service hangs", window: shortWindow, prepare: []step{breakStandby},
 		steps: []step{stallService},
 	},
 	{
-		name: "standby-and-witness-off", title: "Standby and witness are off", window: shortWindow,
+		name: "standby-and-witness-off", title: "Standby and witness are off", window: shortWindow, sparesSingle: true,
 		steps: []step{do(standby, (*nspawn.Host).PowerCut), wait(10 * time.Second), do(witness, (*nspawn.Host).PowerCut), wait(offTime), powerOn(witness)},
 	},
 
 	{name: "power-cut", title: "Power cut", window: shortWindow, steps: []step{powerCut}},
 	{name: "reboot", title: "Reboot", window: shortWindow, steps: []step{reboot}},
-	{name: "planned-move", title: "Planned move", window: shortWindow, steps: []step{move}},
-	restartByHand, restartByHand.withSlowStart(),
+	{name: "planned-move", title: "Planned move", window: shortWindow, sparesSingle: true, steps: []step{move}},
+	restartByHand,
+	restartByHand.withSlowStart().withUnavoidable(unavoidable{
+		downtime: fullOutage(20 * second), onlyOnOneNode: true,
+		reason: "The service has to start, on whichever node.",
+	}),
 }
 
 func move(ctx context.Context, s *site) error { return on(owner, s.setup.move)(ctx, s) }

@@ -44,22 +44,57 @@ func TestDocsListEveryIncident(t *testing.T) {
 	}
 }
 
-func TestDocsShowAllResults(t *testing.T) {
-	all, err := published.Read[results](root + resultsFile)
+// checkPage fails unless a page has these tables.
+func checkPage(t *testing.T, file string, tables published.Tables) {
+	t.Helper()
+	page := read(t, file)
+	if want, err := tables.Insert(page); err != nil || page != want {
+		t.Errorf("%s differs from the results (%v); it should have:\n%s", file, err, strings.Join(slices.Collect(maps.Values(tables)), "\n"))
+	}
+}
+
+func readReport(t *testing.T) report {
+	t.Helper()
+	all, err := published.Read[report](root + resultsFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, i := range incidents {
-		if !all[i.name].isComplete() {
-			t.Errorf("%s is not published: make -C test bench-incidents WRITE=1 ONLY='^%[1]s$'", i.name)
+	return all
+}
+
+func TestDocsShowAllResults(t *testing.T) {
+	all := readReport(t)
+	// The pages may lack all results, as after a change of the method, but never just some.
+	if missing := all.Results.missing(incidents, setups, all.Runs); len(all.Results) > 0 && len(missing) > 0 {
+		t.Errorf("incidents are not published: %s RUNS=%d ONLY='^(%s)$'", writeCommand, all.Runs, strings.Join(missing, "|"))
+	}
+	checkPage(t, published.Page, all.details())
+	checkPage(t, summaryPage, all.summary())
+}
+
+func TestDocsCallNothingUnavoidableThatASetupHasAvoided(t *testing.T) {
+	measured := readReport(t).Results
+	for _, c := range comparisons {
+		for _, i := range measured.incidents() {
+			for _, s := range c.setups() {
+				// Its steps take time themselves, so a fault can be a little shorter than declared.
+				if rest := measured.median(i, s).minus(c.unavoidable(i)); min(rest.Requests, rest.Connection) < -second {
+					t.Errorf("in %s, %s has lost less than the %+v that are declared as unavoidable", i.name, s.name, c.unavoidable(i))
+				}
+			}
 		}
 	}
-	page := read(t, published.Page)
-	if want, err := all.tables().Insert(page); err != nil || page != want {
-		t.Errorf("the table of %s differs from %s (%v)", published.Page, resultsFile, err)
-	}
-	if read(t, chartFile) != all.chart() {
-		t.Errorf("%s differs from %s", chartFile, resultsFile)
+}
+
+func TestUnavoidableSecondsHaveAReason(t *testing.T) {
+	for _, i := range incidents {
+		isDeclared := i.unavoidable.downtime != downtime{}
+		if isDeclared != (i.unavoidable.reason != "") {
+			t.Errorf("%s needs both the seconds and their reason, or neither", i.name)
+		}
+		if isDeclared && i.sparesSingle {
+			t.Errorf("%s has unavoidable seconds, but a lone server is said to lose none", i.name)
+		}
 	}
 }
 
@@ -81,12 +116,13 @@ func TestOutcome(t *testing.T) {
 		want            outcome
 	}{
 		"no fault":                             {},
-		"the connection is reset at once":      {period{10, 40}, period{10, 40}, outcome{Lost: 30}},
-		"the connection is reset late":         {period{10, 40}, period{10, 90}, outcome{Lost: 80}},
-		"the connection is never reset":        {period{10, 40}, period{10, 2 * window}, outcome{Lost: 190}},
-		"events are less than a second late":   {period{}, period{10, 18}, outcome{}},
-		"the service returns just in time":     {period{10, window - 1}, period{}, outcome{Lost: 189}},
-		"the service is still down at the end": {period{10, 2 * window}, period{}, outcome{Lost: 190, NeedsOperator: true}},
+		"the connection is reset at once":      {period{10, 40}, period{10, 40}, lost(30, 30)},
+		"the connection is reset late":         {period{10, 40}, period{10, 90}, lost(30, 80)},
+		"the connection is never reset":        {period{10, 40}, period{10, 2 * window}, lost(30, 190)},
+		"only the connection is silent":        {period{}, period{10, 110}, lost(0, 100)},
+		"events are less than a second late":   {period{}, period{10, 18}, lost(0, 0)},
+		"the service returns just in time":     {period{10, window - 1}, period{}, lost(189, 0)},
+		"the service is still down at the end": {period{10, 2 * window}, period{}, stillDown(190, 0)},
 	} {
 		begin := time.Now()
 		var seen observations
@@ -98,45 +134,26 @@ func TestOutcome(t *testing.T) {
 			}
 		}
 		if got := seen.timeline(begin, time.Duration(window)*tick).outcome(); got != c.want {
-			t.Errorf("%s: got %s, want %s", name, got, c.want)
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
 	}
 }
 
-func TestACellIsTheMedianOfAllItsRuns(t *testing.T) {
-	measured := measurements{
-		{"power-cut", haven.name}:  {{Lost: 900, NeedsOperator: true}, {Lost: 20}, {Lost: 30}},
-		{"power-cut", single.name}: {{Lost: 300}, {Lost: 310}},
-	}.medians(3)
-	want := row{haven.name: {Lost: 30, Worst: 900}}
-	if got := measured["power-cut"]; !maps.Equal(got, want) {
-		t.Errorf("got %+v, want %+v", got, want)
-	}
+func lost(requests, connection ticks) outcome {
+	return outcome{downtime: downtime{Requests: requests, Connection: connection}}
 }
 
-func TestEachTableComparesItsOwnSetups(t *testing.T) {
-	table := results{"power-cut": row{
-		single.name:          {Lost: 10},
-		keepalived.name:      {Lost: 200},
-		pacemakerClone.name:  {Lost: 100},
-		havenEverywhere.name: {Lost: 70},
-		pacemaker.name:       {Lost: 400},
-		haven.name:           {Lost: 80},
-	}}.table()
-	for _, want := range []string{
-		"| 1.0 | 20.0 | 10.0 | 7.0 |\n", "| 0.10 | 2.00 | 1.00 | 0.70 |\n", "* `power-cut`: 6.0 s more",
-		"| 1.0 | 40.0 | 8.0 |\n", "| 1.00 | 0.20 |\n",
-	} {
-		if !strings.Contains(table, want) {
-			t.Errorf("the table lacks %q:\n%s", want, table)
-		}
-	}
+func stillDown(requests, connection ticks) outcome {
+	o := lost(requests, connection)
+	o.IsStillDown = true
+	return o
 }
 
-func TestChartedIncidentsExist(t *testing.T) {
-	for _, c := range charted {
-		if !slices.ContainsFunc(incidents, func(i incident) bool { return i.name == c.name }) {
-			t.Errorf("the chart shows %s, which is not an incident", c.name)
-		}
+func TestEachFigureHasItsOwnMedian(t *testing.T) {
+	if got, want := median([]outcome{stillDown(900, 50), lost(20, 100), lost(30, 10)}), stillDown(30, 50); got != want {
+		t.Errorf("of three runs: got %+v, want %+v", got, want)
+	}
+	if got, want := median([]outcome{lost(20, 100), lost(30, 10)}), lost(30, 100); got != want {
+		t.Errorf("of two runs: got %+v, want %+v", got, want)
 	}
 }

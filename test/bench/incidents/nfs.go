@@ -24,13 +24,41 @@ var (
 )
 
 const (
-	nfsProgram = "bin/chaos-nfs"
+	nfsProgram     = "bin/chaos-nfs"
+	nfsResultsFile = "test/bench/incidents/nfs.json"
 	// nfsExitTime lets that program save its logs after an interrupt.
 	nfsExitTime = 3 * time.Minute
 )
 
-// chooseNFS returns the keys of the cells whose incident and setup match.
+// nfsOutcome is an nfsincident.Result as it is published.
+type nfsOutcome struct {
+	Lost          ticks  `json:"lost"`
+	NeedsOperator bool   `json:"needs_operator,omitempty"`
+	SawErrors     bool   `json:"saw_errors,omitempty"`
+	Deadtime      string `json:"deadtime,omitempty"`
+}
+
+// nfsResults has the outcomes by the name of the incident, and then by that of the setup.
+type nfsResults map[string]map[string]nfsOutcome
+
+func (r nfsResults) add(result nfsincident.Result) {
+	if r[result.Incident] == nil {
+		r[result.Incident] = map[string]nfsOutcome{}
+	}
+	r[result.Incident][result.Setup] = nfsOutcome{
+		Lost:          ticks(result.Lost.Round(tick) / tick),
+		NeedsOperator: result.NeedsOperator,
+		SawErrors:     result.SawErrors,
+		Deadtime:      result.Deadtime,
+	}
+}
+
+// chooseNFS returns the keys of the cells whose incident and setup match. An empty pattern for the incidents chooses
+// none, because they need another lab and take long.
 func chooseNFS(incidentPattern, setupPattern *regexp.Regexp) (keys []string) {
+	if incidentPattern.String() == "" {
+		return nil
+	}
 	for _, incident := range nfsIncidents {
 		for _, s := range nfsSetups {
 			if incidentPattern.MatchString(incident) && setupPattern.MatchString(s.name) {
@@ -62,64 +90,75 @@ func playNFS(ctx context.Context, keys []string) error {
 		return fmt.Errorf("start %s, which make -C test bench-incidents builds: %w", nfsProgram, err)
 	}
 
-	measured := results{}
-	receiveErr := measured.receiveNFS(reader)
+	measured := nfsResults{}
+	receiveErr := measured.receive(reader)
 	err = cmd.Wait()
 	if err != nil {
 		err = fmt.Errorf("%s has not measured every cell, as its output above explains: %w", nfsProgram, err)
 	}
-	fmt.Print("\n" + measured.nfsTable())
+	fmt.Print("\n" + measured.table())
 	return errors.Join(receiveErr, err)
 }
 
-// receiveNFS adds results until the input ends. With -write it publishes each at once, because each takes minutes.
-func (r results) receiveNFS(input io.Reader) error {
+// receive adds results until the input ends. With -write it publishes each at once, because each takes minutes.
+func (r nfsResults) receive(input io.Reader) error {
 	decoder := json.NewDecoder(input)
 	for decoder.More() {
 		var result nfsincident.Result
 		if err := decoder.Decode(&result); err != nil {
 			return fmt.Errorf("read a result of %s: %w", nfsProgram, err)
 		}
-		r.add(result.Incident, result.Setup, outcome{
-			Lost:          ticks(result.Lost.Round(tick) / tick),
-			NeedsOperator: result.NeedsOperator,
-			SawErrors:     result.SawErrors,
-			Deadtime:      result.Deadtime,
-		})
+		r.add(result)
 		if !*write {
 			continue
 		}
-		if err := publish(r); err != nil {
+		if err := publishNFS(result); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// nfsTable returns the results for NFS in Markdown.
-func (r results) nfsTable() string {
-	var b strings.Builder
-	b.WriteString("| seconds without service, on emulated machines |")
-	for _, s := range nfsSetups {
-		fmt.Fprintf(&b, " %s |", s.title)
+// publishNFS replaces one published cell.
+func publishNFS(result nfsincident.Result) error {
+	all, err := published.Read[nfsResults](nfsResultsFile)
+	if err != nil {
+		return err
 	}
-	b.WriteString("\n|---|" + strings.Repeat("--:|", len(nfsSetups)) + "\n")
-	for _, incident := range nfsIncidents {
-		fmt.Fprintf(&b, "| `%s` |", incident)
-		for _, s := range nfsSetups {
-			fmt.Fprintf(&b, " %s |", r[incident].nfsCell(s))
-		}
-		b.WriteString("\n")
-	}
-	return b.String()
+	all.add(result)
+	return published.Write(nfsResultsFile, all, all.tables())
 }
 
-func (r row) nfsCell(s setup) string {
-	o, measured := r[s.name]
+func (r nfsResults) tables() published.Tables {
+	return published.Tables{writeCommand + " ONLY=nfs": r.table()}
+}
+
+// table returns the results in Markdown.
+func (r nfsResults) table() string {
+	header := []string{"seconds without service, on emulated machines"}
+	for _, s := range nfsSetups {
+		header = append(header, s.title)
+	}
+	table := tableHeader(header...)
+	for _, incident := range nfsIncidents {
+		cells := []string{"`" + incident + "`"}
+		for _, s := range nfsSetups {
+			cells = append(cells, r.cell(incident, s))
+		}
+		table += tableRow(cells...)
+	}
+	return table
+}
+
+func (r nfsResults) cell(incident string, s setup) string {
+	o, measured := r[incident][s.name]
 	if !measured {
 		return published.NotMeasured
 	}
-	text := o.String()
+	text := o.Lost.String()
+	if o.NeedsOperator {
+		text += stillDownMark
+	}
 	if o.SawErrors {
 		text += ", **errors**"
 	} else {

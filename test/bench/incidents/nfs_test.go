@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"haven/test/bench/nfsincident"
+	"haven/test/bench/published"
 )
 
 func TestCellsForNFSCanBeChosen(t *testing.T) {
@@ -19,6 +20,9 @@ func TestCellsForNFSCanBeChosen(t *testing.T) {
 	}
 	if got := chooseNFS(regexp.MustCompile("lost-path"), regexp.MustCompile("")); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+	if got := chooseNFS(regexp.MustCompile(""), regexp.MustCompile("")); len(got) > 0 {
+		t.Errorf("without a pattern, got %q", got)
 	}
 }
 
@@ -32,15 +36,20 @@ func TestTheTableForNFSShowsErrorsAndMissingCells(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	measured := results{}
-	if err := measured.receiveNFS(&pipe); err != nil {
+	measured := nfsResults{}
+	if err := measured.receive(&pipe); err != nil {
 		t.Fatal(err)
 	}
 	const want = "| `nfs-lost-path` | 180.0 †, **errors** | not measured | 41.3, no error (`deadtime = \"10s\"`) |"
-	if table := measured.nfsTable(); !strings.Contains(table, want) {
+	if table := measured.table(); !strings.Contains(table, want) {
 		t.Errorf("the table lacks %q:\n%s", want, table)
 	}
-	if total := measured.total(); len(total) > 0 {
-		t.Errorf("the total for nginx includes NFS: %v", total)
+}
+
+func TestDocsShowTheResultsForNFS(t *testing.T) {
+	all, err := published.Read[nfsResults](root + nfsResultsFile)
+	if err != nil {
+		t.Fatal(err)
 	}
+	checkPage(t, published.Page, all.tables())
 }

@@ -1,9 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -33,44 +33,55 @@ func (o observations) longestStall() time.Duration {
 	return longest
 }
 
-// state is the client's situation during one tick.
-type state int
+// outages says for each tick of a window whether the client was without service.
+type outages []bool
 
-const (
-	served        state = iota
-	requestsFail        // the latest short request was not answered in time
-	onlyWaitsFail       // short requests are answered, but the waiting connection is silent
-)
-
-// timeline has the state for each tick of a window.
-type timeline []state
+// timeline has the outages of the client's two kinds of connections.
+type timeline struct {
+	requests   outages // the latest new request was not answered in time
+	connection outages // the open connection is silent
+}
 
 // timeline judges each tick of a window. A gap between two events counts as a whole, if it is longer than patience.
 func (o observations) timeline(begin time.Time, window time.Duration) timeline {
 	requests := slices.SortedFunc(slices.Values(o.requests), func(a, b request) int { return a.sent.Compare(b.sent) })
 	// The client watches for that long after the window. A connection that has no event by then is still silent.
 	events := append(slices.Clone(o.events), begin.Add(window+patience))
-	states := make(timeline, window/tick)
-	for i := range states {
-		now := begin.Add(time.Duration(i) * tick)
+	var t timeline
+	for i := range window / tick {
+		now := begin.Add(i * tick)
 		nextRequest, _ := slices.BinarySearchFunc(requests, now, func(r request, t time.Time) int { return r.sent.Compare(t) })
 		nextEvent, _ := slices.BinarySearchFunc(events, now, time.Time.Compare)
-		switch {
-		case nextRequest == 0 || !requests[nextRequest-1].answered:
-			states[i] = requestsFail
-		case nextEvent == 0 || events[nextEvent].Sub(events[nextEvent-1]) > patience:
-			states[i] = onlyWaitsFail
-		}
+		t.requests = append(t.requests, nextRequest == 0 || !requests[nextRequest-1].answered)
+		t.connection = append(t.connection, nextEvent == 0 || events[nextEvent].Sub(events[nextEvent-1]) > patience)
 	}
-	return states
+	return t
 }
 
-// String lists when short requests failed, in seconds from the beginning of the window.
-func (t timeline) String() string {
-	const maxPeriods = 12
+func (t timeline) outcome() outcome {
+	end := t.requests[len(t.requests)-int(5*second):]
+	return outcome{
+		downtime:    downtime{Requests: t.requests.total(), Connection: t.connection.total()},
+		IsStillDown: !slices.Contains(end, false),
+	}
+}
+
+func (o outages) total() ticks {
+	var total ticks
+	for _, failed := range o {
+		if failed {
+			total++
+		}
+	}
+	return total
+}
+
+// String gives the total and lists the periods, in seconds from the beginning of the window.
+func (o outages) String() string {
+	const maxPeriods = 8
 	var periods []string
-	for from := 0; from < len(t); from++ {
-		if t[from] != requestsFail {
+	for from := 0; from < len(o); from++ {
+		if !o[from] {
 			continue
 		}
 		if len(periods) == maxPeriods {
@@ -78,13 +89,13 @@ func (t timeline) String() string {
 			break
 		}
 		to := from
-		for to < len(t) && t[to] == requestsFail {
+		for to < len(o) && o[to] {
 			to++
 		}
 		periods = append(periods, fmt.Sprintf("%s-%s", ticks(from), ticks(to)))
 		from = to
 	}
-	return strings.Join(periods, " ")
+	return fmt.Sprintf("%s [%s]", o.total(), strings.Join(periods, " "))
 }
 
 // ticks is a time in ticks. It is printed in seconds.
@@ -92,47 +103,55 @@ type ticks int
 
 func (t ticks) String() string { return fmt.Sprintf("%.1f", (time.Duration(t) * tick).Seconds()) }
 
-func (t ticks) wholeSeconds() int { return int((t + second/2) / second) }
+func (t ticks) wholeSeconds() string { return strconv.Itoa(int((t + second/2) / second)) }
 
 const second = ticks(time.Second / tick)
 
-// outcome is the result of one setup in one incident.
+// downtime has the two figures of the benchmark. They overlap in time, so their sum means nothing.
+type downtime struct {
+	Requests   ticks `json:"requests"`   // new requests failed
+	Connection ticks `json:"connection"` // the open connection was silent
+}
+
+// fullOutage returns the least downtime of a period in which no node serves. A request from the end of the period can
+// still be answered in time.
+func fullOutage(t ticks) downtime { return downtime{Requests: t - ticks(patience/tick), Connection: t} }
+
+func (d downtime) plus(other downtime) downtime {
+	return downtime{Requests: d.Requests + other.Requests, Connection: d.Connection + other.Connection}
+}
+
+func (d downtime) minus(other downtime) downtime {
+	return downtime{Requests: d.Requests - other.Requests, Connection: d.Connection - other.Connection}
+}
+
+// figure selects one of the two times of a downtime.
+type figure func(downtime) ticks
+
+func failedRequests(d downtime) ticks { return d.Requests }
+
+func silentConnection(d downtime) ticks { return d.Connection }
+
+// outcome is the result of one setup in one run of an incident.
 type outcome struct {
-	// Lost is the time during which short requests failed, or the waiting connection was without service.
-	Lost ticks `json:"lost"`
-	// Worst is set if the outcome is the median of several runs. It is the longest time that any of them has lost.
-	Worst ticks `json:"worst,omitempty"`
-	// NeedsOperator means that no short request was answered in the last five seconds of the window.
-	NeedsOperator bool `json:"needs_operator,omitempty"`
-	// SawErrors and Deadtime are set only for NFS: see nfsincident.Result.
-	SawErrors bool   `json:"saw_errors,omitempty"`
-	Deadtime  string `json:"deadtime,omitempty"`
+	downtime
+	// IsStillDown means that no new request was answered in the last five seconds of the window.
+	IsStillDown bool `json:"still_down,omitempty"`
 }
 
-func (t timeline) outcome() outcome {
-	var o outcome
-	for _, s := range t {
-		if s != served {
-			o.Lost++
-		}
-	}
-	end := t[len(t)-int(5*second):]
-	o.NeedsOperator = !slices.ContainsFunc(end, func(s state) bool { return s != requestsFail })
-	return o
-}
-
-// median returns the run in the middle by the time lost. Of two such runs, it returns the worse one.
+// median returns the median of each figure, which is the worse value if two are in the middle. The service counts as
+// still down if it was in any run.
 func median(runs []outcome) outcome {
-	sorted := slices.SortedFunc(slices.Values(runs), func(a, b outcome) int { return cmp.Compare(a.Lost, b.Lost) })
-	middle := sorted[len(sorted)/2]
-	middle.Worst = sorted[len(sorted)-1].Lost
-	return middle
-}
-
-// String returns a cell of the table.
-func (o outcome) String() string {
-	if o.NeedsOperator {
-		return o.Lost.String() + " †"
+	middle := func(of figure) ticks {
+		var values []ticks
+		for _, run := range runs {
+			values = append(values, of(run.downtime))
+		}
+		slices.Sort(values)
+		return values[len(values)/2]
 	}
-	return o.Lost.String()
+	return outcome{
+		downtime:    downtime{Requests: middle(failedRequests), Connection: middle(silentConnection)},
+		IsStillDown: slices.ContainsFunc(runs, func(o outcome) bool { return o.IsStillDown }),
+	}
 }

@@ -1,6 +1,11 @@
 package main
 
-import "haven/test/bench/corosync"
+import (
+	"fmt"
+	"time"
+
+	"haven/test/bench/corosync"
+)
 
 // Pacemaker has no HTTP check for a systemd unit, and its agent for nginx does not use the unit. This agent controls the
 // unit, and its monitor is the health check. It accepts a unit that is starting or stopping, so that Pacemaker leaves a
@@ -52,25 +57,61 @@ const (
 		`</instance_attributes>` +
 		`<operations><op id="address-monitor" name="monitor" interval="10s"/></operations>` +
 		`</primitive>`
+	// The threshold and the timeout are the example of "Pacemaker Explained", in "Failure Response": one restart, and
+	// then a failover. That book also calls a timeout of hours reasonable, but the service would stay stopped for that
+	// long after a false alarm on all nodes.
 	pacemakerService = `<primitive id="nginx" class="ocf" provider="bench" type="nginx">` +
+		`<meta_attributes id="nginx-meta">` +
+		`<nvpair id="nginx-threshold" name="migration-threshold" value="2"/>` +
+		`<nvpair id="nginx-expiry" name="failure-timeout" value="60s"/>` +
+		`</meta_attributes>` +
 		`<operations><op id="nginx-monitor" name="monitor" interval="2s"/></operations>` +
 		`</primitive>`
 )
 
+const (
+	// tickleDir is where portblock records the clients' connections. The hosts share it, and no incident affects it.
+	tickleDir = "/srv/tickle"
+	// portblockInterval is how often portblock records them. The agent advises this interval.
+	portblockInterval = 10 * time.Second
+)
+
+// pacemakerGroup returns the group "web", with the resources between two of the agent portblock. The second sends
+// tickle ACKs after a move, so that the client need not wait for its timeout.
+func pacemakerGroup(resources string) string {
+	tickle := `<nvpair id="unblock-tickle" name="tickle_dir" value="` + tickleDir + `"/>`
+	return `<group id="web">` + portblock("block", "") + resources + portblock("unblock", tickle) + `</group>`
+}
+
+// portblock returns a resource of that agent. It names TCP by number, because the agent looks for this parameter in
+// the output of iptables, which has numbers in Debian 12.
+func portblock(action, moreParameters string) string {
+	return fmt.Sprintf(`<primitive id="%[1]s" class="ocf" provider="heartbeat" type="portblock">`+
+		`<instance_attributes id="%[1]s-params">`+
+		`<nvpair id="%[1]s-action" name="action" value="%[1]s"/>`+
+		`<nvpair id="%[1]s-ip" name="ip" value="%[2]s"/>`+
+		`<nvpair id="%[1]s-port" name="portno" value="80"/>`+
+		`<nvpair id="%[1]s-protocol" name="protocol" value="6"/>%[3]s`+
+		`</instance_attributes>`+
+		`<operations><op id="%[1]s-monitor" name="monitor" interval="%[4]s"/></operations>`+
+		`</primitive>`, action, serviceAddress, moreParameters, portblockInterval)
+}
+
 var (
-	pacemaker = newPacemaker("pacemaker", `<group id="web">`+pacemakerAddress+pacemakerService+`</group>`, "")
+	pacemaker = newPacemaker("pacemaker", pacemakerGroup(pacemakerAddress+pacemakerService), "")
 
 	// The optional order lets a node that shuts down remove the address before it stops nginx.
 	pacemakerClone = newPacemaker("pacemaker-clone",
-		`<group id="web">`+pacemakerAddress+`</group><clone id="nginx-clone">`+pacemakerService+`</clone>`,
+		pacemakerGroup(pacemakerAddress)+`<clone id="nginx-clone">`+pacemakerService+`</clone>`,
 		`<rsc_colocation id="with-nginx" rsc="web" with-rsc="nginx-clone" score="INFINITY"/>`+
 			`<rsc_order id="after-nginx" first="nginx-clone" then="web" kind="Optional"/>`)
 )
 
 // newPacemaker returns a setup with the given resources and constraints in XML. The group "web" must have the address.
 //
-// The stickiness and the timeout are those of "Clusters from Scratch". The group prefers a node that reaches the router,
-// as in "Pacemaker Explained". Throttling is off, because each node would see the load of all sites.
+// The stickiness and the timeout are those of "Clusters from Scratch". The group prefers a node that reaches the
+// router, as in "Pacemaker Explained". Throttling is off, because each node would see the load of all sites. Fencing is
+// off, because a container has no fence device.
 func newPacemaker(name, resources, constraints string) setup {
 	start := func(links int) string {
 		return withoutHaven + pacemakerServiceAgent + pacemakerRouterAgent + corosync.StartPacemaker(links) + `file n1 /root/web.xml

@@ -21,18 +21,27 @@ type setup struct {
 	status string                 // a script that prints the state, for the logs
 }
 
-// comparison is a table of setups that run the service in the same way.
+// comparison is a set of setups that run the service in the same way.
 type comparison struct {
-	title string
-	peers []setup
-	haven setup
+	place       string // where nginx runs, as in "on one node"
+	isOnOneNode bool
+	peers       []setup
+	haven       setup
 }
 
 func (c comparison) setups() []setup { return append(slices.Clone(c.peers), c.haven) }
 
+// unavoidable returns the downtime that no setup of the comparison can avoid in an incident.
+func (c comparison) unavoidable(i incident) downtime {
+	if i.unavoidable.onlyOnOneNode && !c.isOnOneNode {
+		return downtime{}
+	}
+	return i.unavoidable.downtime
+}
+
 var (
-	onAllNodes = comparison{title: "nginx on both nodes", peers: []setup{keepalived, pacemakerClone}, haven: havenEverywhere}
-	onOneNode  = comparison{title: "nginx on one node", peers: []setup{pacemaker}, haven: haven}
+	onAllNodes = comparison{place: "on both nodes", peers: []setup{keepalived, pacemakerClone}, haven: havenEverywhere}
+	onOneNode  = comparison{place: "on one node", isOnOneNode: true, peers: []setup{pacemaker}, haven: haven}
 
 	comparisons = []comparison{onAllNodes, onOneNode}
 	setups      = slices.Concat([]setup{single}, onAllNodes.setups(), onOneNode.setups())
@@ -92,56 +101,6 @@ var single = setup{
     WantedBy=multi-user.target
 run n1: systemctl enable --now address nginx`
 	},
-}
-
-// keepalived starts no services, so nginx runs on both nodes. The scripts have the weight of the sample
-// keepalived.conf.vrrp.localcheck. With a weight, a check that fails on both nodes leaves the address where it is.
-var keepalived = setup{
-	name:  "keepalived",
-	title: "keepalived",
-	hosts: "nodes n1 n2",
-	start: func(int) string {
-		return withoutHaven + keepalivedFile(owner, "MASTER", 100) + keepalivedFile(standby, "BACKUP", 98) +
-			"run nodes: systemctl enable --now nginx keepalived"
-	},
-	units: "keepalived",
-	move:  "systemctl stop keepalived",
-}
-
-func keepalivedFile(node, state string, priority int) string {
-	return fmt.Sprintf(`file %[1]s /etc/keepalived/keepalived.conf
-    global_defs {
-        enable_script_security
-        script_user root
-    }
-    vrrp_script home_page {
-        script "%[2]s"
-        interval 2
-        timeout 3
-        weight -4
-        fall 2
-    }
-    vrrp_script router {
-        script "%[3]s"
-        interval 1
-        timeout 2
-        weight -4
-        fall 2
-    }
-    vrrp_instance web {
-        interface eth0
-        state %[4]s
-        priority %[5]d
-        virtual_router_id 51
-        virtual_ipaddress {
-            %[6]s/24
-        }
-        track_script {
-            home_page
-            router
-        }
-    }
-`, node, probeHomePage, probeRouter, state, priority, serviceAddress)
 }
 
 var (

@@ -27,20 +27,22 @@ const (
 	serviceAddress = "10.77.1.100"
 	hasAddress     = "ip -o address | grep -qF ' " + serviceAddress + "/'"
 	// All setups have the same packages, so that they share one Debian tree.
-	packages = "nginx-light curl nftables keepalived pacemaker pacemaker-cli-utils corosync resource-agents"
+	packages = "nginx-light curl iptables nftables keepalived pacemaker pacemaker-cli-utils corosync resource-agents"
 	diskSize = 128 << 20
 	logDir   = "bin/incidents-logs"
 	// programDir is where all hosts see the same executables of Haven. A copy for each host would take gigabytes.
 	programDir = "/opt/haven"
-	// connectionAge is how long the waiting connection has been open when the incident begins.
-	connectionAge = 5 * time.Second
+	// connectionAge is how long the connection has been open when the incident begins. By then Pacemaker's portblock
+	// has recorded it, and the work of the set-up has ended, such as Haven's first rehearsal.
+	connectionAge = portblockInterval + 5*time.Second
 )
 
 // site is a lab in which one setup goes through one incident.
 type site struct {
 	incident incident
 	setup    setup
-	run      int // from 1
+	run      int           // from 1
+	delay    time.Duration // before the client starts
 
 	lab      *nspawn.Lab
 	topology scenario.Topology
@@ -65,7 +67,7 @@ func (s *site) build(ctx context.Context, programs scenario.Programs) error {
 	if err != nil {
 		return err
 	}
-	volumes := []nspawn.Volume{{Path: programDir, Shared: true, Source: bin}}
+	volumes := []nspawn.Volume{{Path: programDir, Shared: true, Source: bin}, {Path: tickleDir, Shared: true}}
 	if s.incident.hasDisk {
 		volumes = append(volumes, nspawn.Volume{Path: "/var", Size: diskSize})
 	}
@@ -87,8 +89,8 @@ func (s *site) build(ctx context.Context, programs scenario.Programs) error {
 }
 
 // measure waits, and then plays the incident while the client watches.
-func (s *site) measure(ctx context.Context, delay time.Duration) (outcome, error) {
-	if err := process.Pause(ctx, delay); err != nil {
+func (s *site) measure(ctx context.Context) (outcome, error) {
+	if err := process.Pause(ctx, s.delay); err != nil {
 		return outcome{}, err
 	}
 	c := startClient(ctx, s.lab.Container(clientHost))
@@ -115,14 +117,14 @@ func (s *site) measure(ctx context.Context, delay time.Duration) (outcome, error
 
 	c.stop()
 	seen := c.observations.timeline(begin, s.incident.window)
-	result := seen.outcome()
-	line := fmt.Sprintf("%s %-27s %-16s %-8s %s\n", begin.Format("15:04:05.0"), s.incident.name, s.setup.name, result, seen)
+	line := fmt.Sprintf("%s %-27s %-16s requests %s, connection %s\n",
+		begin.Format("15:04:05.0"), s.incident.name, s.setup.name, seen.requests, seen.connection)
 	if stall := c.observations.longestStall(); stall > patience/2 {
 		line += fmt.Sprintf("           the machine is overloaded: this client was not scheduled for %.1f s\n", stall.Seconds())
 	}
 	fmt.Print(line)
 	s.log.WriteString(line)
-	return result, nil
+	return seen.outcome(), nil
 }
 
 // close saves the site's logs, and removes the site.
