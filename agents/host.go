@@ -8,12 +8,6 @@ import (
 	"haven/internal/process"
 )
 
-// Parser is an agent that reads its own words, or tells validation what they mean. Package standard registers the syntax
-// under the agent's names.
-type Parser interface {
-	Syntax() config.Syntax
-}
-
 // DirectorReader is an agent whose directors are defined in a file on each node, and not in the configuration.
 type DirectorReader interface {
 	// Path locates the resource's file. The error wraps fs.ErrNotExist if there is none.

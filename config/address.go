@@ -8,9 +8,6 @@ import (
 	"strings"
 )
 
-// A virtual IP is part of the grammar of a line, where it needs no agent's name. So this package defines the syntax of
-// virtual IPs.
-
 // IsAddressAgent reports whether the agent manages one IP address.
 func IsAddressAgent(agent string) bool {
 	return agent == "IPaddr" || agent == "IPaddr2" || agent == "IPv6addr"

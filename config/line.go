@@ -13,8 +13,8 @@ import (
 const AgentNameFix = "use the name of an agent or of a script in resource.d or init.d, without a path, such as IPaddr2, exec or nginx"
 
 // ParseWord reads one word of a group's line: an agent with its arguments, `agent::arg::arg`, or a bare
-// address, `10.0.0.100/24/eth0`. The agent's Syntax may divide the arguments. An IPv6 address
-// keeps its own `::`, which Heartbeat split. NewGroup later makes the name unique.
+// address, `10.0.0.100/24/eth0`. An IPv6 address keeps its own `::`, which Heartbeat split.
+// NewGroup later makes the name unique.
 func ParseWord(word string) (Resource, []WordProblem) {
 	r := newResource()
 	invalid := func(what, fix string) (Resource, []WordProblem) {
@@ -48,7 +48,7 @@ func ParseWord(word string) (Resource, []WordProblem) {
 	}
 	r.Agent = agent
 	r.Name = agent
-	r.Args = splitArgs(agent, rest)
+	r.Args = splitAgentArgs(agent, rest)
 	if strings.HasPrefix(agent, "/") {
 		return invalid(fmt.Sprintf("%q is a path, not the name of an agent", agent), fmt.Sprintf(
 			"to run it after the group starts or stops, add hooks = { start = %s, stop = … } beside the line; otherwise %s",
@@ -129,8 +129,8 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 			continue
 		}
 		seen[word] = true
-		if s, _ := itemSyntax(word); s != nil {
-			errs = append(errs, g.addItem(word, line, defined)...)
+		if isExportWord(word) {
+			errs = append(errs, g.addExport(word, line, defined)...)
 			continue
 		}
 		r, ok := defined[word]
@@ -201,20 +201,19 @@ func (g *Group) WordOf(r *Resource) string {
 	return ""
 }
 
-// ResourceWords returns the word in the line of each of Resources. Items together have the word that begins each.
+// ResourceWords returns the word in the line of each of Resources. All exports together have ExportWord.
 func (g *Group) ResourceWords() []string {
 	_, resources, _ := strings.Cut(g.Text, " ")
 	var words []string
-	seen := map[*ItemSyntax]bool{}
+	hasExports := false
 	for word := range strings.FieldsSeq(resources) {
-		s, name := itemSyntax(word)
 		switch {
 		case slices.Contains(g.Everywhere, word):
-		case s == nil:
+		case !isExportWord(word):
 			words = append(words, word)
-		case !seen[s]:
-			seen[s] = true
-			words = append(words, name)
+		case !hasExports:
+			hasExports = true
+			words = append(words, ExportWord)
 		}
 	}
 	return words

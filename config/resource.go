@@ -33,7 +33,7 @@ type Resource struct {
 	// ID is set by the cluster, and never by a file, when the identity of the resource is not its present group and
 	// name. Read the identity with IDIn.
 	ID ResourceID `json:"id,omitzero"`
-	// Items are the words of a resource that has several in its line; see ItemSyntax. Unlike Args and Params, they
+	// Items are the words of a resource that has several in its line; see Exports. Unlike Args and Params, they
 	// change without a restart: the next monitor puts them into force.
 	Items []string `json:"items,omitempty"`
 

@@ -1,44 +1,87 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
-	"slices"
+	"path/filepath"
+	"strconv"
 	"strings"
 
+	"haven/internal/diag"
 	"haven/problem"
 )
 
-// Syntax is how an agent reads its own definitions. Every field is optional. The functions must depend on their
-// arguments alone, because all nodes must read a file alike, also a witness that has nothing installed. They also get
-// definitions that the agent's Check will refuse.
-type Syntax struct {
-	// Split divides what follows "AGENT::" in a word into arguments. The default is SplitArgs.
-	Split func(text string) []string
-	// Items is set if several words of a line make one resource.
-	Items *ItemSyntax
-	// CheckTable returns the errors in a [resources.NAME]. at locates a key of that table.
-	CheckTable func(r *Resource, at Locate) problem.List
-	// Describe tells what a definition means for the rest of the configuration.
-	Describe func(r *Resource) Description
-	// Relate tells how the i-th resource of a group depends on the others. Their Address trait is set.
-	Relate func(g *Group, i int) Relation
-	// Withdrawn returns what the clients of r, a resource of g, lose if next becomes the configuration; see Withdrawals.
-	Withdrawn func(r *Resource, g *Group, next *Cluster) []string
-	// AnyProvider extends Describe to the agents of the same name under any prefix, such as ocf:heartbeat:.
-	AnyProvider bool
+// The built-in agents whose definitions are part of the syntax of a configuration. This package reads them itself, and
+// from their text alone, because all programs must read a file alike, also on a witness that has nothing installed.
+const (
+	AnswerAgent     = "answer"
+	DatabaseAgent   = "primary"
+	DummyAgent      = "Dummy" // the line of a group that consists only of hooks
+	ExecAgent       = "exec"
+	FilesystemAgent = "Filesystem"
+	LdirectordAgent = "ldirectord"
+	RealServerAgent = "realserver"
+	SyncAgent       = "LVSSyncDaemonSwap"
+
+	RouteAgent = "route"
+	// SourceAgent makes an address the source of the node's own connections. OCFSourceAgent is the same agent.
+	SourceAgent    = "IPsrcaddr"
+	OCFSourceAgent = "ocf:heartbeat:IPsrcaddr"
+
+	// ExportWord begins each NFS export in a group's line, and names the one resource that serves them all.
+	ExportWord = "nfs"
+	// NFSAgent is the agent of that resource. It has a prefix because a bare nfs is an init script or a unit, as in many
+	// haresources files.
+	NFSAgent = "native:" + ExportWord
+)
+
+// SplitArgs divides arguments at each "::". Empty ones are dropped, as in Heartbeat.
+func SplitArgs(text string) (args []string) {
+	for arg := range strings.SplitSeq(text, "::") {
+		if arg != "" {
+			args = append(args, arg)
+		}
+	}
+	return args
 }
 
-// ItemSyntax describes the words NAME::… that together make one resource called NAME. They must be adjacent in their
-// line, and become the resource's Items. [resources.NAME] may set its timeouts and failure policy.
-type ItemSyntax struct {
-	Agent  string // of the resource
-	Plural string // what the items are called in messages
-	Order  string // the fix for items that are not adjacent
-	// Match reports whether a word NAME::… is meant as an item. Any other is read as usual.
-	Match func(word string) bool
-	// Parse returns the canonical form of a word. The last resource of g is the one that gets the item.
-	Parse func(word string, g *Group) (item string, problems []WordProblem)
+// splitAgentArgs divides what follows "AGENT::" in a word. An IPv6 address stays whole where the agent expects one.
+func splitAgentArgs(agent, text string) []string {
+	switch agent {
+	case RouteAgent:
+		return splitRoute(text)
+	case SourceAgent, OCFSourceAgent:
+		return splitSource(text)
+	}
+	if _, ok := parseAddress(text); ok && IsAddressAgent(agent) {
+		return []string{text}
+	}
+	return SplitArgs(text)
+}
+
+// CheckTable returns the errors in a [resources.NAME] that are specific to its agent. at locates a key of that table.
+func (r *Resource) CheckTable(at Locate) problem.List {
+	switch r.Agent {
+	case ExecAgent:
+		return checkExecTable(r, at)
+	case ExportWord:
+		return checkExportTable(r, at)
+	}
+	return nil
+}
+
+// checkExecTable finds a check that was put among the parameters.
+func checkExecTable(r *Resource, at Locate) problem.List {
+	if _, ok := r.Params["check"]; !ok {
+		return nil
+	}
+	return problem.List{{
+		Place:    at("params", "check"),
+		Headline: "check is not a parameter of exec, but a key of " + r.Table(),
+		Fix: fmt.Sprintf(`move it out of params; use check = { type = "exec", command = ["/bin/sh", "-c", "COMMAND"], user = %q }, `+
+			`or use check = { type = "http", path = "/" }`, cmp.Or(r.Params["user"], "root")),
+	}}
 }
 
 // Description is what validation and haven doctor know about a resource without running its agent.
@@ -57,102 +100,68 @@ type Description struct {
 	Inert bool
 }
 
-// Relation is how a resource depends on the others of its group. The fields are those of Resource.
-type Relation struct {
-	WithAddress bool
-	Implied     string
-}
-
-// BoundToAddresses is the Syntax.Relate of an agent whose resources have no effect without the group's addresses.
-func BoundToAddresses(g *Group, _ int) Relation { return Relation{WithAddress: len(g.Addresses()) > 0} }
-
-// syntaxes has the registered syntaxes by name. It does not change after the program's initialization.
-var syntaxes = map[string]Syntax{}
-
-// RegisterSyntax makes s the syntax of the agent with these names. It may be called only while the program is
-// initialized. Package agents/standard registers the syntaxes of Haven's agents, so a program that reads groups must
-// link that package.
-func RegisterSyntax(s Syntax, names ...string) {
-	for _, name := range names {
-		syntaxes[name] = s
-	}
-}
-
-// SplitArgs divides arguments at each "::". Empty ones are dropped, as in Heartbeat.
-func SplitArgs(text string) (args []string) {
-	for arg := range strings.SplitSeq(text, "::") {
-		if arg != "" {
-			args = append(args, arg)
-		}
-	}
-	return args
-}
-
-// splitArgs divides the arguments in a word of the agent.
-func splitArgs(agent, text string) []string {
-	if split := syntaxes[agent].Split; split != nil {
-		return split(text)
-	}
-	if _, ok := parseAddress(text); ok && IsAddressAgent(agent) {
-		return []string{text}
-	}
-	return SplitArgs(text)
-}
-
-// itemSyntax returns the syntax of a word that is an item, and the name of its resource. It returns nil for other words.
-func itemSyntax(word string) (s *ItemSyntax, name string) {
-	name, _, hasArgs := strings.Cut(word, "::")
-	s = syntaxes[name].Items
-	if s == nil || !hasArgs || !s.Match(word) {
-		return nil, ""
-	}
-	return s, name
-}
-
-// addItem adds a word to its resource, which the first item creates. line and defined are as for NewGroup.
-func (g *Group) addItem(word string, line int, defined map[string]Resource) []WordProblem {
-	s, name := itemSyntax(word)
-	if !slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Agent == s.Agent }) {
-		r := defined[name]
-		if r.Agent != name && r.Agent != s.Agent {
-			r = newResource()
-			r.Name = name
-			r.Line = line
-		}
-		r.Agent = s.Agent
-		g.Resources = append(g.Resources, r)
-	}
-	r := &g.Resources[len(g.Resources)-1]
-	if r.Agent != s.Agent {
-		headline := fmt.Sprintf("the %s of group %q are not adjacent in its line", s.Plural, g.Name)
-		return []WordProblem{{Word: word, Headline: headline, Fix: s.Order}}
-	}
-
-	item, problems := s.Parse(word, g)
-	if len(problems) == 0 {
-		r.Items = append(r.Items, item)
-	}
-	return problems
-}
-
-// CheckTable returns the errors that the resource's agent finds in its [resources.NAME]. at locates a key of that table.
-func (r *Resource) CheckTable(at Locate) problem.List {
-	if check := syntaxes[r.Agent].CheckTable; check != nil {
-		return check(r, at)
-	}
-	return nil
-}
-
-// Describe returns what the resource's agent makes of its definition.
+// Describe returns what the resource's definition means for the rest of the configuration. It ignores mistakes in the
+// definition, which the agent reports.
 func (r *Resource) Describe() Description {
-	s := syntaxes[r.Agent]
-	if base := syntaxes[r.baseAgent()]; base.AnyProvider {
-		s = base
+	if r.baseAgent() == FilesystemAgent { // the OCF agent has the same parameters
+		return Description{MountPoint: r.mountDirectory()}
 	}
-	if s.Describe == nil {
-		return Description{}
+	switch r.Agent {
+	case AnswerAgent:
+		if port, err := AnswerPort(*r); err == nil {
+			return Description{Ports: []int{port}}
+		}
+	case DatabaseAgent:
+		unit := r.Params["unit"]
+		if unit == "" && len(r.Args) > 0 {
+			unit = r.Args[0]
+		}
+		return Description{Database: true, Unit: unit}
+	case DummyAgent:
+		return Description{Inert: true}
+	case ExecAgent:
+		return Description{Command: cmp.Or(r.Params["command"], strings.Join(r.Args, " "))}
+	case NFSAgent, ExportWord:
+		return Description{Files: []string{"/etc/nfs.conf", "/etc/nfs.conf.d"}}
+	case RealServerAgent:
+		addresses, _ := LoopbackAddresses(*r)
+		return Description{Loopback: addresses}
+	case SyncAgent:
+		return Description{SyncsConnections: true}
 	}
-	return s.Describe(r)
+	return Description{}
+}
+
+// mountDirectory returns the clean directory of a resource of FilesystemAgent, or "" if it names none.
+func (r *Resource) mountDirectory() string {
+	if dir, ok := r.Param("directory"); ok {
+		return filepath.Clean(dir)
+	}
+	if len(r.Args) > 1 {
+		return filepath.Clean(r.Args[1])
+	}
+	return ""
+}
+
+// AnswerPort returns the port of a resource of AnswerAgent.
+func AnswerPort(r Resource) (int, error) {
+	text := r.Params["port"]
+	if len(r.Args) == 1 && text == "" {
+		text = r.Args[0]
+	} else if len(r.Args) > 0 || len(r.Params) != 1 {
+		return 0, diag.Errorf("answer takes one argument, the port: answer::61000")
+	}
+	port, err := strconv.ParseUint(text, 10, 16)
+	if err != nil || port == 0 {
+		return 0, diag.Errorf("answer: port %q: expected a number from 1 to 65535", text)
+	}
+	return int(port), nil
+}
+
+// relation is how a resource depends on the others of its group. The fields are those of Resource.
+type relation struct {
+	withAddress bool
+	implied     string
 }
 
 // Relate sets WithAddress and Implied of all resources. Their Address trait must already be set. It is idempotent.
@@ -166,12 +175,19 @@ func (c *Cluster) Relate() {
 		}
 		for j := range g.Resources {
 			r := &g.Resources[j]
-			relation := Relation{WithAddress: indexed.directsOnlyAddresses(addresses, r)}
-			if relate := syntaxes[r.Agent].Relate; relate != nil {
-				relation = relate(g, j)
+			var tie relation
+			switch r.Agent {
+			case RouteAgent, SourceAgent, OCFSourceAgent:
+				tie = g.routeRelation(j)
+			case LdirectordAgent, RealServerAgent, SyncAgent:
+				// They have no effect without the group's addresses. That the virtual addresses of an ldirectord.cf are
+				// among those is an assumption, because each node knows only its own copy of the file.
+				tie.withAddress = len(addresses) > 0
+			default:
+				tie.withAddress = indexed.directsOnlyAddresses(addresses, r)
 			}
-			r.WithAddress = relation.WithAddress
-			r.Implied = relation.Implied
+			r.WithAddress = tie.withAddress
+			r.Implied = tie.implied
 		}
 	}
 }

@@ -5,10 +5,14 @@ import (
 	"slices"
 )
 
+// AgentWithdrawals returns what the clients of r, a resource of g, lose if next becomes the configuration, as far as
+// only the resource's agent knows that.
+type AgentWithdrawals func(r *Resource, g *Group, next *Cluster) []string
+
 // Withdrawals returns what clients lose if next replaces old, each as a phrase such as "the virtual IP 10.0.0.100".
-// What only moves to another group is not lost. Virtual IPs and directors count for the groups that serve. What an agent
+// What only moves to another group is not lost. Virtual IPs and directors count for the groups that serve. What ofAgent
 // reports counts for all groups: its clients may be waiting for a stopped one, with state that the change would invalidate.
-func Withdrawals(old, next *Cluster, serves func(group string) bool) (lost []string) {
+func Withdrawals(old, next *Cluster, serves func(group string) bool, ofAgent AgentWithdrawals) (lost []string) {
 	before, after := old.Indexed(), next.Indexed()
 	pools := map[Virtual][]RealServer{}
 	for _, g := range next.Groups {
@@ -22,9 +26,7 @@ func Withdrawals(old, next *Cluster, serves func(group string) bool) (lost []str
 
 	for _, g := range old.Groups {
 		for _, r := range g.Resources {
-			if withdrawn := syntaxes[r.Agent].Withdrawn; withdrawn != nil {
-				lost = append(lost, withdrawn(&r, &g, next)...)
-			}
+			lost = append(lost, ofAgent(&r, &g, next)...)
 			if !serves(g.Name) {
 				continue
 			}

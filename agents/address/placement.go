@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
-	"haven/agents/route"
 	"haven/config"
 	"haven/internal/network"
 	"haven/internal/phrase"
@@ -144,7 +143,7 @@ func (a *Agent) predictStart(c *agents.Call) string {
 func (a *Agent) mayGetRoute(c *agents.Call, ip netip.Addr) bool {
 	addsRoute := func(r config.Resource) bool {
 		if !r.Address {
-			return r.Agent == route.Name
+			return r.Agent == config.RouteAgent
 		}
 		x, err := a.definitions.parse(&r)
 		return err == nil && netip.PrefixFrom(x.Addr, x.Bits).Contains(ip)

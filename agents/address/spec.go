@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"haven/agents"
-	"haven/agents/internal/realserver"
 	"haven/config"
 )
 
@@ -141,7 +140,7 @@ func (s *Spec) setParams(params map[string]string) error {
 		}
 	}
 	if s.RealServer {
-		if _, err := realserver.ParseAddress(s.Addr.String()); err != nil {
+		if _, err := config.ParseLoopbackAddress(s.Addr.String()); err != nil {
 			return fmt.Errorf("parameter lvs_support: %w", err)
 		}
 		if s.Interface == "lo" {

@@ -35,7 +35,7 @@ var (
 // Metadata describes the agent.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:     "answer",
+		Name:     config.AnswerAgent,
 		Summary:  "answers a load balancer's TCP and HTTP health checks on the node that runs the group",
 		Usage:    "answer::port",
 		Provides: config.ProvidesNothing,
@@ -44,34 +44,9 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 	}
 }
 
-// Syntax tells validation the port.
-func (*Agent) Syntax() config.Syntax {
-	return config.Syntax{Describe: func(r *config.Resource) config.Description {
-		text, _ := parsePort(*r)
-		port, err := strconv.Atoi(text)
-		if err != nil {
-			return config.Description{}
-		}
-		return config.Description{Ports: []int{port}}
-	}}
-}
-
-func parsePort(r config.Resource) (string, error) {
-	text := r.Params["port"]
-	if len(r.Args) == 1 && text == "" {
-		text = r.Args[0]
-	} else if len(r.Args) > 0 || len(r.Params) != 1 {
-		return "", diag.Errorf("answer takes one argument, the port: answer::61000")
-	}
-	if n, err := strconv.ParseUint(text, 10, 16); err != nil || n == 0 {
-		return "", diag.Errorf("answer: port %q: expected a number from 1 to 65535", text)
-	}
-	return text, nil
-}
-
 // Check validates the port.
 func (*Agent) Check(r config.Resource) error {
-	_, err := parsePort(r)
+	_, err := config.AnswerPort(r)
 	return err
 }
 
@@ -86,7 +61,7 @@ func (*Agent) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
 
 // Start opens the port.
 func (a *Agent) Start(_ context.Context, c *agents.Call) agents.Report {
-	p, err := parsePort(c.Resource)
+	port, err := config.AnswerPort(c.Resource)
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
@@ -95,7 +70,7 @@ func (a *Agent) Start(_ context.Context, c *agents.Call) agents.Report {
 	if a.servers[c.Key()] != nil {
 		return agents.Report{Outcome: agents.Running}
 	}
-	l, err := net.Listen("tcp", ":"+p)
+	l, err := net.Listen("tcp", ":"+strconv.Itoa(port))
 	if err != nil {
 		return agents.Fail("answer probes: %w", diag.OwnError(err))
 	}

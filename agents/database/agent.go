@@ -21,9 +21,6 @@ import (
 	"haven/problem"
 )
 
-// Name is the agent's name in a group's line.
-const Name = "primary"
-
 // Agent is the agent "primary". Without a Host it can only check, verify and prepare.
 type Agent struct {
 	Dialects map[string]Dialect // by name
@@ -98,7 +95,7 @@ var params = []agents.Param{
 // Metadata describes the agent.
 func (a *Agent) Metadata(r config.Resource) agents.Metadata {
 	m := agents.Metadata{
-		Name:         Name,
+		Name:         config.DatabaseAgent,
 		Summary:      "the primary of a replicated database; on the group's other nodes its server runs as a replica",
 		Usage:        "primary::unit",
 		Params:       params,
@@ -117,17 +114,6 @@ func (a *Agent) Metadata(r config.Resource) agents.Metadata {
 		m.Params = slices.Concat(params, def.dialect.Params)
 	}
 	return m
-}
-
-// Syntax marks the resource as a database for validation.
-func (*Agent) Syntax() config.Syntax {
-	return config.Syntax{Describe: func(r *config.Resource) config.Description {
-		unit := r.Params["unit"]
-		if unit == "" && len(r.Args) > 0 {
-			unit = r.Args[0]
-		}
-		return config.Description{Database: true, Unit: unit}
-	}}
 }
 
 // definition is a parsed and validated resource.

@@ -53,7 +53,7 @@ func TestDefinitions(t *testing.T) {
 		"fake::max_lag=3s":                           "needs replication=asynchronous",
 		"fake::replication=asynchronous::max_lag=1s": "at least 2s",
 	} {
-		r := config.Resource{Agent: Name, Args: strings.Split(line, "::")}
+		r := config.Resource{Agent: config.DatabaseAgent, Args: strings.Split(line, "::")}
 		if err := a.Check(r); err == nil && string(a.Metadata(r).Replication) != want || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %q, %v; want %q", line, a.Metadata(r).Replication, err, want)
 		}

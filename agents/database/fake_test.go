@@ -58,7 +58,7 @@ type fake struct {
 	index uint64
 }
 
-var resource = config.Resource{Name: "db", Agent: Name, Args: []string{"fake"}, Replication: config.Synchronous}
+var resource = config.Resource{Name: "db", Agent: config.DatabaseAgent, Args: []string{"fake"}, Replication: config.Synchronous}
 
 var twoLinks = &config.Cluster{
 	Nodes:  []config.Node{{Name: "n1", Addresses: []string{"10.0.0.1", "10.1.0.1"}}, {Name: "n2", Addresses: []string{"10.0.0.2", "10.1.0.2"}}},

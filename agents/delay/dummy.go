@@ -8,9 +8,6 @@ import (
 	"haven/internal/diag"
 )
 
-// DummyName is the name of Dummy. A group that consists only of hooks has this name as its line.
-const DummyName = "Dummy"
-
 // Dummy is the agent that does nothing: a Delay without delays. A file in Dir marks a resource as running.
 type Dummy struct {
 	Dir string
@@ -21,18 +18,12 @@ var noDelay = config.Resource{Args: []string{"0"}}
 // Metadata describes the agent.
 func (*Dummy) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:     DummyName,
+		Name:     config.DummyAgent,
 		Summary:  "does nothing, for a group that has only hooks",
-		Usage:    DummyName,
+		Usage:    config.DummyAgent,
 		Provides: config.ProvidesNothing,
 		Timing:   timing(noDelay),
 	}
-}
-
-// Syntax declares the resource as inert.
-func (*Dummy) Syntax() config.Syntax {
-	describe := func(*config.Resource) config.Description { return config.Description{Inert: true} }
-	return config.Syntax{Describe: describe}
 }
 
 // Check refuses arguments and parameters.

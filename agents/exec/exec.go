@@ -4,7 +4,6 @@
 package exec
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -47,7 +46,7 @@ var (
 // Metadata describes the agent.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:     "exec",
+		Name:     config.ExecAgent,
 		Summary:  "runs and monitors one foreground command",
 		Usage:    "exec::/path/of/program[::argument…]",
 		Provides: config.ProvidesInterfaces,
@@ -62,27 +61,6 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 		},
 		Timing: agents.Timing{Start: 20 * time.Second, Stop: 20 * time.Second, Monitor: 10 * time.Second, Interval: 10 * time.Second},
 	}
-}
-
-// Syntax tells validation which command a resource runs.
-func (*Agent) Syntax() config.Syntax {
-	describe := func(r *config.Resource) config.Description {
-		return config.Description{Command: cmp.Or(r.Params["command"], strings.Join(r.Args, " "))}
-	}
-	return config.Syntax{Describe: describe, CheckTable: checkTable}
-}
-
-// checkTable finds a check that was put among the parameters.
-func checkTable(r *config.Resource, at config.Locate) problem.List {
-	if _, ok := r.Params["check"]; !ok {
-		return nil
-	}
-	return problem.List{{
-		Place:    at("params", "check"),
-		Headline: "check is not a parameter of exec, but a key of " + r.Table(),
-		Fix: fmt.Sprintf(`move it out of params; use check = { type = "exec", command = ["/bin/sh", "-c", "COMMAND"], user = %q }, `+
-			`or use check = { type = "http", path = "/" }`, cmp.Or(r.Params["user"], "root")),
-	}}
 }
 
 // definition is a parsed and validated resource.

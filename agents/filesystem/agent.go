@@ -54,7 +54,7 @@ func New() *Agent {
 // device and the directory.
 func (*Agent) Metadata(r config.Resource) agents.Metadata {
 	m := agents.Metadata{
-		Name:     "Filesystem",
+		Name:     config.FilesystemAgent,
 		Summary:  "a mounted file system",
 		Usage:    "Filesystem::device::directory[::fstype[::options]]",
 		Provides: config.ProvidesMount,
@@ -89,19 +89,6 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 		m.Exclusive = false
 	}
 	return m
-}
-
-// Syntax tells validation the mount point, also of the OCF agent, which has the same parameters.
-func (*Agent) Syntax() config.Syntax {
-	return config.Syntax{AnyProvider: true, Describe: func(r *config.Resource) config.Description {
-		if dir, ok := r.Param("directory"); ok {
-			return config.Description{MountPoint: filepath.Clean(dir)}
-		}
-		if len(r.Args) > 1 {
-			return config.Description{MountPoint: filepath.Clean(r.Args[1])}
-		}
-		return config.Description{}
-	}}
 }
 
 // Check validates the definition.

@@ -55,7 +55,7 @@ func (*Agent) Check(r config.Resource) error {
 // Diagnose reports a kernel without IPVS, missing programs and files, and scripts that also change the IPVS table.
 func (*Agent) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
 	found := agents.Finding(agents.MissingPrerequisite, ipvs.MissingSupport())
-	if c.Cluster == nil || c.Resource.Agent == syncName {
+	if c.Cluster == nil || c.Resource.Agent == config.SyncAgent {
 		return found
 	}
 	name, _ := c.Resource.DirectorName()

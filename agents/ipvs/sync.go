@@ -6,8 +6,6 @@ import (
 	"haven/internal/diag"
 )
 
-const syncName = "LVSSyncDaemonSwap"
-
 // Sync is the agent LVSSyncDaemonSwap: a director without services that only synchronizes connections.
 // It is for directors that have no sync setting, such as those of an ldirectord.cf or of a script.
 type Sync struct{ Agent }
@@ -15,21 +13,15 @@ type Sync struct{ Agent }
 // Metadata describes the agent.
 func (*Sync) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:     syncName,
+		Name:     config.SyncAgent,
 		Summary:  "synchronizes the owner's IPVS connections to the other nodes, so that they survive a failover",
-		Usage:    syncName + "[::master[::interface]]",
+		Usage:    config.SyncAgent + "[::master[::interface]]",
 		Provides: config.ProvidesNothing,
 		Params: []agents.Param{{Name: "interface",
 			Doc: "the interface on which the connections are sent; default: the one with the node's first address"}},
 		Timing:      defaultTiming,
 		NoRehearsal: true,
 	}
-}
-
-// Syntax ties the resource to the group's addresses: without the addresses there are no connections to send.
-func (*Sync) Syntax() config.Syntax {
-	describe := func(*config.Resource) config.Description { return config.Description{SyncsConnections: true} }
-	return config.Syntax{Describe: describe, Relate: config.BoundToAddresses}
 }
 
 // Check validates the arguments.

@@ -40,7 +40,7 @@ var (
 // Metadata describes the agent. It uses the timing of scripts, because some node may fall back to a script.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:     "ldirectord",
+		Name:     config.LdirectordAgent,
 		Summary:  "IPVS directors defined in an ldirectord.cf",
 		Usage:    "ldirectord[::FILE]",
 		Provides: config.ProvidesNothing,
@@ -50,9 +50,6 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 		NoRehearsal: true,
 	}
 }
-
-// Syntax assumes that the virtual addresses are the group's, because each node knows only its own copy of the file.
-func (*Agent) Syntax() config.Syntax { return config.Syntax{Relate: config.BoundToAddresses} }
 
 // ReadDirectors implements agents.DirectorReader.
 func (a *Agent) ReadDirectors(r config.Resource) []config.Director {

@@ -56,9 +56,9 @@ func New(dir string) *Agent {
 // Metadata describes the agent.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:    Name,
+		Name:    config.NFSAgent,
 		Summary: "the kernel's NFS server and its exports; clients keep their open files and locks",
-		Usage:   exportForm,
+		Usage:   config.ExportForm,
 		Params: []agents.Param{
 			{Name: "DIRECTORY", Required: true, Doc: "first argument: a directory on an earlier file system of the group"},
 			{Name: "CLIENTS", Required: true,
@@ -82,7 +82,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 // Check requires exports, and accepts a lease time.
 func (*Agent) Check(r config.Resource) error {
 	if len(r.Items) == 0 || len(r.Args) > 0 {
-		return diag.Errorf("nfs takes no args; write each export in the group's line as %s", diag.Own(exportForm))
+		return diag.Errorf("nfs takes no args; write each export in the group's line as %s", diag.Own(config.ExportForm))
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Params)) {
 		if name != leaseParam {
@@ -93,7 +93,7 @@ func (*Agent) Check(r config.Resource) error {
 		return err
 	}
 	for _, item := range r.Items {
-		if _, err := parseExport(item); err != nil {
+		if _, err := config.ParseExport(item); err != nil {
 			return err
 		}
 	}
@@ -106,19 +106,19 @@ func (a *Agent) review(c *agents.Call) (warnings []problem.Problem) {
 		warnings = append(warnings, agents.Warningf("address", "no virtual IP follows the exports, "+
 			"so clients get errors or long delays in a failover: put it at the end of the line"))
 	}
-	for _, e := range exportsOf(c.Resource) {
+	for _, e := range c.Resource.Exports() {
 		if slices.Contains(e.Options, "async") {
 			warnings = append(warnings, agents.Warningf(e.Directory+" async",
 				"%s is exported with async, so a failover can lose acknowledged writes: remove the option", e.Directory))
 		}
-		wholeVolume := volumeOf(e.Directory, c.Earlier) == e.Directory
+		wholeVolume := config.VolumeOf(e.Directory, c.Earlier) == e.Directory
 		if wholeVolume && slices.Contains(e.Options, "no_root_squash") {
 			warnings = append(warnings, agents.Warningf(e.Directory+" no_root_squash",
 				"with no_root_squash, clients can delete the server's own file %s: export a subdirectory",
 				filepath.Join(e.Directory, imageName)))
 		}
 	}
-	if err := checkNetworks(exportsOf(c.Resource)...); err != nil {
+	if err := checkNetworks(c.Resource.Exports()...); err != nil {
 		warnings = append(warnings, agents.Warningf("networks", "%v", err))
 	}
 	if err := a.checkClientMounts(); err != nil {

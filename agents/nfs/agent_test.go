@@ -67,7 +67,7 @@ func (f *fakeExportfs) Run(context.Context, process.Command) (process.Output, er
 }
 
 func TestFormatExports(t *testing.T) {
-	_, got, _ := strings.Cut(formatExports([]export{
+	_, got, _ := strings.Cut(formatExports([]config.Export{
 		{Directory: "/srv/nfs/export", Clients: []string{"*"}},
 		{Directory: "/srv/b", Clients: []string{"a", "fd00::/64"}, Options: []string{"ro", "fsid=7"}},
 	}), "\n")
@@ -88,7 +88,7 @@ func TestExportsFollowTheConfiguration(t *testing.T) {
 	exportfs := &fakeExportfs{t: t, agent: a}
 	c := &agents.Call{Runner: exportfs, Log: slog.New(slog.DiscardHandler)}
 	add := func(name string) {
-		c.Resource.Items = append(c.Resource.Items, export{
+		c.Resource.Items = append(c.Resource.Items, config.Export{
 			Directory: filepath.Join(volume, name), Clients: []string{"*"},
 			Options: []string{fmt.Sprint("anonuid=", os.Getuid()), fmt.Sprint("anongid=", os.Getgid())},
 		}.String())

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/config"
 	"haven/internal/atomicfile"
 	"haven/internal/diag"
 	"haven/internal/exports"
@@ -36,7 +37,7 @@ func (a *Agent) exportsFile() string { return filepath.Join(a.dir, "exports") }
 func (a *Agent) appliedFile() string { return filepath.Join(a.dir, "exports.applied") }
 
 // formatExports returns the text of an exports(5) file.
-func formatExports(list []export) string {
+func formatExports(list []config.Export) string {
 	var text strings.Builder
 	text.WriteString("# Written by Haven. To change it, run haven configure group.\n")
 	for _, e := range list {
@@ -63,7 +64,7 @@ func (a *Agent) activeExports() []exports.Entry { return exports.Parse(a.kernel(
 
 // plan is what exportfs is to get.
 type plan struct {
-	exports    []export
+	exports    []config.Export
 	unresolved error // names the clients that are missing from exports, or replaced
 }
 
@@ -85,7 +86,7 @@ func (a *Agent) fingerprint(p plan) []byte {
 // applyExports makes the planned exports the active ones in one step, so that clients of unchanged exports notice
 // nothing. If some exports are faulty, it applies the others and returns an error.
 func (a *Agent) applyExports(ctx context.Context, c *agents.Call, s server, p plan) error {
-	var usable []export
+	var usable []config.Export
 	var faulty error
 	for _, e := range p.exports {
 		err := a.withVolume(ctx, func() error { return prepareDirectory(e, s.Volumes) })
@@ -127,7 +128,7 @@ func (a *Agent) linkExports() error {
 
 // prepareDirectory checks that an export is on one of the volumes. A missing directory is created so that root on a
 // client can write to it.
-func prepareDirectory(e export, volumes []string) error {
+func prepareDirectory(e config.Export, volumes []string) error {
 	existing := e.Directory
 	for !exists(existing) {
 		existing = filepath.Dir(existing)
@@ -184,7 +185,7 @@ func checkLocation(directory string, volumes []string) error {
 }
 
 // anonymousID returns the user or group ID that a client's root has in the export.
-func anonymousID(e export, option string) int {
+func anonymousID(e config.Export, option string) int {
 	if slices.Contains(e.Options, "no_root_squash") && !slices.Contains(e.Options, "all_squash") {
 		return 0
 	}
@@ -224,7 +225,7 @@ func (a *Agent) checkExports(ctx context.Context, c *agents.Call, s server) erro
 var errIgnored = diag.New("exportfs ignored")
 
 // compareExports returns an error unless the planned directories exist, and are exported to exactly their clients.
-func compareExports(planned []export, active []exports.Entry, volumes []string, known hosts) error {
+func compareExports(planned []config.Export, active []exports.Entry, volumes []string, known hosts) error {
 	admitted := map[string][]string{} // clients by directory
 	for _, x := range active {
 		admitted[x.Path] = append(admitted[x.Path], x.Client)

@@ -54,7 +54,7 @@ func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem 
 // in dir, for a failover during which the DNS is down.
 func surveyNames(ctx context.Context, c *agents.Call, dir string) []problem.Problem {
 	known := loadHosts(dir)
-	failed := known.resolve(ctx, c.Runner, exportsOf(c.Resource), surveyLookupLimit)
+	failed := known.resolve(ctx, c.Runner, c.Resource.Exports(), surveyLookupLimit)
 	if c.Depth == agents.Survey {
 		known.save(dir)
 	}

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
+	"haven/config"
 	"haven/internal/atomicfile"
 	"haven/internal/diag"
 	"haven/internal/process"
@@ -40,8 +41,8 @@ func findImage(c *agents.Call, volumes []string) (string, error) {
 			return image, nil
 		}
 	}
-	first := exportsOf(c.Resource)[0].Directory
-	volume := volumeOf(first, c.Earlier)
+	first := c.Resource.Exports()[0].Directory
+	volume := config.VolumeOf(first, c.Earlier)
 	if volume == "" {
 		return "", diag.Errorf("%s is not on a file system of the group", first)
 	}

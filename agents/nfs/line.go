@@ -13,11 +13,11 @@ import (
 // with options. clients and options are comma-separated lists, and options may be empty. Other clients keep their
 // options, and the directory keeps its fsid.
 func AddExport(c *config.Cluster, directory, clients, options string) (group, line string, err error) {
-	word := Word + "::" + directory + "::" + clients
+	word := config.ExportWord + "::" + directory + "::" + clients
 	if options != "" {
 		word += "::" + options
 	}
-	added, err := parseExport(word)
+	added, err := config.ParseExport(word)
 	if err != nil {
 		return "", "", err
 	}
@@ -29,11 +29,11 @@ func AddExport(c *config.Cluster, directory, clients, options string) (group, li
 		return "", "", err
 	}
 	present, isExported := shareOf(&g, added.Directory)
-	if isExported && added.fsid() == "" && present.exports[0].fsid() != "" {
+	if isExported && added.FSID() == "" && present.exports[0].FSID() != "" {
 		added.Options = append(added.Options, "fsid="+present.exports[0].Option("fsid"))
 	}
 	isMissing := func(client string) bool {
-		return !slices.ContainsFunc(present.exports, func(e export) bool {
+		return !slices.ContainsFunc(present.exports, func(e config.Export) bool {
 			return slices.Contains(e.Clients, client) && slices.Equal(e.Options, added.Options)
 		})
 	}
@@ -61,7 +61,7 @@ func RemoveExport(c *config.Cluster, directory, clients string) (group, line str
 
 // groupOf returns the only group that mounts the file system of a clean directory.
 func groupOf(c *config.Cluster, directory string) (config.Group, error) {
-	groups := slices.DeleteFunc(slices.Clone(c.Groups), func(g config.Group) bool { return volumeOf(directory, g.Resources) == "" })
+	groups := slices.DeleteFunc(slices.Clone(c.Groups), func(g config.Group) bool { return config.VolumeOf(directory, g.Resources) == "" })
 	switch len(groups) {
 	case 0:
 		return config.Group{}, fmt.Errorf("%s is not on a file system that a group mounts: see haven configure show", directory)
@@ -91,9 +91,9 @@ func endOfExports(g *config.Group) (end int) {
 }
 
 // exportIn returns the export that a word of a line is, if any.
-func exportIn(word string) (export, bool) {
-	e, err := parseExport(word)
-	return e, err == nil && strings.HasPrefix(word, Word+"::")
+func exportIn(word string) (config.Export, bool) {
+	e, err := config.ParseExport(word)
+	return e, err == nil && strings.HasPrefix(word, config.ExportWord+"::")
 }
 
 // withoutClients removes the given clients, or all clients if the list is empty, from the exports of a directory. Other

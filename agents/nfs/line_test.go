@@ -52,7 +52,7 @@ func TestWithdrawn(t *testing.T) {
 	} {
 		for _, name := range []string{"nfs", "renamed"} {
 			old, next := clusterWith(t, "nfs", test.old), clusterWith(t, name, test.next)
-			got := config.Withdrawals(old, next, func(string) bool { return false })
+			got := config.Withdrawals(old, next, func(string) bool { return false }, Withdrawn)
 			if len(got) != min(len(test.want), 1) || !strings.Contains(strings.Join(got, ""), test.want) {
 				t.Errorf("%q to %q in %s: got %q, want %q", test.old, test.next, name, got, test.want)
 			}

@@ -37,7 +37,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	if err == nil && !c.Probe {
 		changeErr := a.followChanges(ctx, c, s)
 		exportErr := a.checkExports(ctx, c, s)
-		err = cmp.Or(changeErr, exportErr, a.checkState(ctx, c.Group, s), a.checkClientMounts(), checkNetworks(exportsOf(c.Resource)...))
+		err = cmp.Or(changeErr, exportErr, a.checkState(ctx, c.Group, s), a.checkClientMounts(), checkNetworks(c.Resource.Exports()...))
 	}
 	if err != nil {
 		return agents.Reportf(agents.Soft, "%v", err)

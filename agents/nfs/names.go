@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"haven/config"
 	"haven/internal/atomicfile"
 	"haven/internal/diag"
 	"haven/internal/phrase"
@@ -73,7 +74,7 @@ func lookUp(ctx context.Context, runner process.Runner, client string, limit tim
 }
 
 // resolve looks up the names in the exports, all at once, and returns those that have failed.
-func (known hosts) resolve(ctx context.Context, runner process.Runner, list []export, limit time.Duration) (failed []string) {
+func (known hosts) resolve(ctx context.Context, runner process.Runner, list []config.Export, limit time.Duration) (failed []string) {
 	var clients []string
 	for _, e := range list {
 		clients = append(clients, e.Clients...)
@@ -104,7 +105,7 @@ func (known hosts) resolve(ctx context.Context, runner process.Runner, list []ex
 
 // replace returns the exports with the last known addresses in place of the failed host names. An address that
 // a directory has already is left out, because exportfs refuses duplicates.
-func (known hosts) replace(list []export, failed []string) []export {
+func (known hosts) replace(list []config.Export, failed []string) []config.Export {
 	isReplaced := func(client string) bool { return slices.Contains(failed, client) && !isNetgroup(client) }
 	result := slices.Clone(list)
 	for i, e := range list {
@@ -113,7 +114,7 @@ func (known hosts) replace(list []export, failed []string) []export {
 	for i, e := range list {
 		for _, client := range e.Clients {
 			for _, address := range known[client].Addresses {
-				isListed := func(other export) bool {
+				isListed := func(other config.Export) bool {
 					return other.Directory == e.Directory && known.includes(other.Clients, address)
 				}
 				if isReplaced(client) && !slices.ContainsFunc(result, isListed) {

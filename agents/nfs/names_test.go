@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"haven/agents"
+	"haven/config"
 	"haven/internal/exports"
 	"haven/internal/process"
 )
@@ -77,7 +78,7 @@ func TestExportsAreComparedPerClient(t *testing.T) {
 		{"*,*.org", "*", "ignored the client *.org"},
 		{"10.0.0.1", "10.0.0.1 10.0.0.2", "local configuration to 10.0.0.2"},
 	} {
-		planned := []export{{Directory: dir, Clients: strings.Split(c.planned, ",")}}
+		planned := []config.Export{{Directory: dir, Clients: strings.Split(c.planned, ",")}}
 		err := compareExports(planned, exports.Parse(dir+" "+c.active), []string{dir}, known)
 		if c.want == "" {
 			must(t, err)

@@ -21,9 +21,9 @@ var halves = map[netip.Prefix][]string{
 // effectiveExports returns the exports of a server in the form that nfs-utils needs. The halves come last: a client
 // gets the options of the first network that contains the client (exports(5)), and those of a smaller network must
 // prevail.
-func effectiveExports(r config.Resource) []export {
-	var list, last []export
-	for _, e := range exportsOf(r) {
+func effectiveExports(r config.Resource) []config.Export {
+	var list, last []config.Export
+	for _, e := range r.Exports() {
 		var kept []string
 		for _, client := range e.Clients {
 			network, _ := networkOf(client)
@@ -32,14 +32,14 @@ func effectiveExports(r config.Resource) []export {
 				kept = append(kept, client)
 			}
 			for _, half := range replacements {
-				last = append(last, export{Directory: e.Directory, Clients: []string{half}, Options: e.Options})
+				last = append(last, config.Export{Directory: e.Directory, Clients: []string{half}, Options: e.Options})
 			}
 		}
 		e.Clients = kept
 		list = append(list, e)
 	}
 	for _, half := range last {
-		isSame := func(e export) bool {
+		isSame := func(e config.Export) bool {
 			return e.Directory == half.Directory && slices.Contains(e.Clients, half.Clients[0])
 		}
 		if !slices.ContainsFunc(list, isSame) { // exportfs refuses duplicates
@@ -51,7 +51,7 @@ func effectiveExports(r config.Resource) []export {
 
 // checkNetworks returns an error for the first address or network in the exports that does not admit the clients that
 // it seems to name.
-func checkNetworks(list ...export) error {
+func checkNetworks(list ...config.Export) error {
 	for _, e := range list {
 		for _, client := range e.Clients {
 			network, isNetwork := networkOf(client)

@@ -33,7 +33,7 @@ func TestNetworksThatDoNotWork(t *testing.T) {
 	bad := strings.Fields("0.0.0.0 0.0.0.0/32 0.0.0.0/24 :: 10.0.0.0/0 ::ffff:10.0.0.1 ::ffff:10.0.0.0/120 224.0.0.1 255.255.255.255")
 	good := strings.Fields("* a @b 0.0.0.0/0 ::/0 0.0.0.0/1 10.0.0.1 10.0.0.1/24 ::1 fd00::/64")
 	for _, client := range slices.Concat(bad, good) {
-		g, problems := nfsGroup("nfs::/srv::" + client)
+		g, problems := config.NewGroup("files", "n1 Filesystem::/dev/drbd0::/srv/ nfs::/srv::"+client, 1, []config.Node{{Name: "n1"}}, nil)
 		if len(problems) > 0 {
 			t.Fatalf("a configuration with %s does not load: %v", client, problems)
 		}
@@ -47,7 +47,8 @@ func TestNetworksThatDoNotWork(t *testing.T) {
 }
 
 func TestSmallerNetworkWithdrawsFromAllNetworks(t *testing.T) {
-	both := exportsOf(config.Resource{Items: []string{"nfs::/srv::0.0.0.0/0", "nfs::/srv::10.0.0.0/8::ro"}})
+	server := config.Resource{Items: []string{"nfs::/srv::0.0.0.0/0", "nfs::/srv::10.0.0.0/8::ro"}}
+	both := server.Exports()
 	lost := lostAccess("/srv", share{exports: both[:1]}, share{exports: both})
 	if len(lost) != 1 || !strings.Contains(lost[0], "10.0.0.0/8") {
 		t.Errorf("got %q, want the write access of 10.0.0.0/8", lost)

@@ -13,14 +13,14 @@ import (
 
 // share is all exports of one directory.
 type share struct {
-	exports []export
+	exports []config.Export
 	fsid    string // the one in force
 	device  string // of its file system
 }
 
 // shareOf returns how a group exports a directory. ok is false if it does not.
 func shareOf(g *config.Group, directory string) (s share, ok bool) {
-	volume := volumeOf(directory, g.Resources)
+	volume := config.VolumeOf(directory, g.Resources)
 	for _, r := range g.Resources {
 		if r.MountPoint() == volume {
 			s.device, _ = r.Param("device")
@@ -28,20 +28,20 @@ func shareOf(g *config.Group, directory string) (s share, ok bool) {
 				s.device = r.Args[0]
 			}
 		}
-		for _, e := range exportsOf(r) {
+		for _, e := range r.Exports() {
 			if e.Directory == directory {
 				s.exports = append(s.exports, e)
-				s.fsid = cmp.Or(e.fsid(), fsid(directory))
+				s.fsid = cmp.Or(e.FSID(), fsid(directory))
 			}
 		}
 	}
 	return s, s.exports != nil
 }
 
-// withdrawn is the Syntax.Withdrawn of the server.
-func withdrawn(r *config.Resource, g *config.Group, next *config.Cluster) (lost []string) {
+// Withdrawn is the config.AgentWithdrawals of the server. It returns nothing for other resources.
+func Withdrawn(r *config.Resource, g *config.Group, next *config.Cluster) (lost []string) {
 	if len(r.Items) == 0 {
-		return nil // a script of the same name
+		return nil
 	}
 	successor := successorOf(g, next)
 	for _, directory := range Directories(g) {
@@ -84,7 +84,7 @@ func successorOf(g *config.Group, next *config.Cluster) config.Group {
 // Directories returns the directories that a group exports, sorted.
 func Directories(g *config.Group) (all []string) {
 	for _, r := range g.Resources {
-		for _, e := range exportsOf(r) {
+		for _, e := range r.Exports() {
 			all = append(all, e.Directory)
 		}
 	}
@@ -124,12 +124,12 @@ func lostAccess(directory string, before, after share) (lost []string) {
 }
 
 // lostRights returns what a client may do under was, but not under now.
-func lostRights(was, now export) []string {
-	lost := slices.DeleteFunc(was.rights(), func(right string) bool { return slices.Contains(now.rights(), right) })
+func lostRights(was, now config.Export) []string {
+	lost := slices.DeleteFunc(rightsOf(was), func(right string) bool { return slices.Contains(rightsOf(now), right) })
 	for _, option := range []string{"anonuid", "anongid"} {
 		before := anonymousID(was, option)
 		after := anonymousID(now, option)
-		// A client that becomes root loses no file, and the method rights covers the loss of root access.
+		// A client that becomes root loses no file, and rightsOf covers the loss of root access.
 		if before != after && before != 0 && after != 0 {
 			lost = append(lost, fmt.Sprintf("access as %s=%d", option, before))
 		}
@@ -140,7 +140,7 @@ func lostRights(was, now export) []string {
 // exportFor returns the export that applies to a client, by the precedence of exports(5): the client's own address or
 // name, the first network that contains the client, the network of all addresses (see effectiveExports), and last *.
 // Names are not resolved.
-func (s share) exportFor(client string) (export, bool) {
+func (s share) exportFor(client string) (config.Export, bool) {
 	own, isNumeric := networkOf(client)
 	for _, matches := range []func(entry string) bool{
 		func(entry string) bool { return entry == client && !strings.Contains(entry, "/") },
@@ -160,7 +160,7 @@ func (s share) exportFor(client string) (export, bool) {
 			}
 		}
 	}
-	return export{}, false
+	return config.Export{}, false
 }
 
 // networkOf returns the addresses of a client that is an address or a network.
@@ -172,19 +172,19 @@ func networkOf(client string) (netip.Prefix, bool) {
 	return network, err == nil
 }
 
-// rights returns what the options allow a client.
-func (e export) rights() (all []string) {
-	keepsUsers := !e.isSet("all_squash", "no_all_squash")
-	keepsRoot := keepsUsers && e.isSet("no_root_squash", "root_squash")
+// rightsOf returns what the options allow a client.
+func rightsOf(e config.Export) (all []string) {
+	keepsUsers := !isSet(e, "all_squash", "no_all_squash")
+	keepsRoot := keepsUsers && isSet(e, "no_root_squash", "root_squash")
 	for _, right := range []struct {
 		name    string
 		granted bool
 	}{
-		{"write access (rw)", !e.isSet("ro", "rw")},
+		{"write access (rw)", !isSet(e, "ro", "rw")},
 		{"root access (no_root_squash)", keepsRoot},
 		{"access by user ID (no_all_squash)", keepsUsers},
-		{"access from unprivileged ports (insecure)", e.isSet("insecure", "secure")},
-		{"access across mounts (crossmnt)", e.isSet("crossmnt", "nocrossmnt")},
+		{"access from unprivileged ports (insecure)", isSet(e, "insecure", "secure")},
+		{"access across mounts (crossmnt)", isSet(e, "crossmnt", "nocrossmnt")},
 	} {
 		if right.granted {
 			all = append(all, right.name)
@@ -197,7 +197,7 @@ func (e export) rights() (all []string) {
 }
 
 // isSet reports whether the options have a flag, and not its opposite after that.
-func (e export) isSet(flag, opposite string) bool {
+func isSet(e config.Export, flag, opposite string) bool {
 	for _, option := range slices.Backward(e.Options) {
 		if option == flag || option == opposite {
 			return option == flag

@@ -32,7 +32,7 @@ var (
 // Metadata describes the agent.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:     "realserver",
+		Name:     config.RealServerAgent,
 		Summary:  "keeps a director's virtual IP on lo while the group runs elsewhere, so that the node can be a real server",
 		Usage:    "realserver::addr[::addr…]",
 		Provides: config.ProvidesNothing,
@@ -44,24 +44,15 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 	}
 }
 
-// Syntax tells validation the addresses. A running resource only keeps the addresses off lo.
-func (*Agent) Syntax() config.Syntax {
-	describe := func(r *config.Resource) config.Description {
-		addresses, _ := parseAddresses(*r) // Check reports the error
-		return config.Description{Loopback: addresses}
-	}
-	return config.Syntax{Describe: describe, Relate: config.BoundToAddresses}
-}
-
 // Check validates the addresses.
 func (*Agent) Check(r config.Resource) error {
-	_, err := parseAddresses(r)
+	_, err := config.LoopbackAddresses(r)
 	return err
 }
 
 // Start takes the addresses off lo: this node becomes the director.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
-	addrs, err := parseAddresses(c.Resource)
+	addrs, err := config.LoopbackAddresses(c.Resource)
 	if err != nil {
 		return failure("start", c, err)
 	}
@@ -79,7 +70,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 // Stop puts the addresses on lo, making this node a real server again. If that fails the
 // stop still succeeds, because the node is no longer the director; Standby retries.
 func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
-	addrs, err := parseAddresses(c.Resource)
+	addrs, err := config.LoopbackAddresses(c.Resource)
 	if err != nil {
 		return failure("stop", c, err)
 	}
@@ -98,7 +89,7 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 // Monitor checks that the addresses are off lo. The resource runs only if a start was
 // recorded, so an empty lo after a boot means stopped.
 func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
-	addrs, err := parseAddresses(c.Resource)
+	addrs, err := config.LoopbackAddresses(c.Resource)
 	if err != nil {
 		return failure("monitor", c, err)
 	}
@@ -135,7 +126,7 @@ func (*Agent) HasStandby(config.Resource) bool { return true }
 
 // Standby keeps the addresses on lo.
 func (a *Agent) Standby(_ context.Context, c *agents.Call) error {
-	addrs, err := parseAddresses(c.Resource)
+	addrs, err := config.LoopbackAddresses(c.Resource)
 	if err != nil {
 		return err
 	}

@@ -47,14 +47,14 @@ func TestAddresses(t *testing.T) {
 		{r: config.Resource{Args: []string{"10.0.0.1"}, Params: map[string]string{"ip": "10.0.0.2"}}, wrong: "given twice, in the line"},
 		{r: config.Resource{Params: map[string]string{"nic": "eth0"}}, wrong: `unknown parameter "nic"`},
 		{r: args(slices.Collect(func(yield func(string) bool) {
-			for i := range maxAddresses + 1 {
+			for i := range config.MaxLoopbackAddresses + 1 {
 				if !yield(netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}).String()) {
 					return
 				}
 			}
 		})...), wrong: "more than 256"},
 	} {
-		addrs, err := parseAddresses(c.r)
+		addrs, err := config.LoopbackAddresses(c.r)
 		var words []string
 		for _, a := range addrs {
 			words = append(words, a.String())
@@ -74,7 +74,7 @@ func FuzzAddresses(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, line string) {
-		addrs, err := parseAddresses(config.Resource{Args: strings.Split(line, "::")})
+		addrs, err := config.LoopbackAddresses(config.Resource{Args: strings.Split(line, "::")})
 		if err != nil {
 			return
 		}
@@ -82,7 +82,7 @@ func FuzzAddresses(f *testing.F) {
 		for _, a := range addrs {
 			words = append(words, strings.Split(a.String(), "::")...)
 		}
-		if again, err := parseAddresses(config.Resource{Args: words}); err != nil || !slices.Equal(again, addrs) {
+		if again, err := config.LoopbackAddresses(config.Resource{Args: words}); err != nil || !slices.Equal(again, addrs) {
 			t.Errorf("%q is %v, written %q, read back as %v, %v", line, addrs, words, again, err)
 		}
 	})

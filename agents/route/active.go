@@ -26,7 +26,7 @@ type activeRoutes struct {
 
 // activeRoute is a running resource.
 type activeRoute struct {
-	Route
+	config.Route
 	log     *slog.Logger
 	routes  []network.Route // the routes that the resource may have added
 	problem error           // why one of the routes is missing
@@ -40,7 +40,7 @@ func (s *activeRoutes) lookup(c *agents.Call) *activeRoute {
 }
 
 // register records the call's resource as running, unless it already is, and returns it.
-func (s *activeRoutes) register(c *agents.Call, x Route) *activeRoute {
+func (s *activeRoutes) register(c *agents.Call, x config.Route) *activeRoute {
 	log := c.Log.With("group", c.Group, "resource", c.Resource.Name)
 	if h := s.lookup(c); h != nil {
 		h.log = log // its group may have been renamed
@@ -56,7 +56,7 @@ func (s *activeRoutes) register(c *agents.Call, x Route) *activeRoute {
 }
 
 // adopt is like register, and takes over the routes that an earlier daemon may have added.
-func (s *activeRoutes) adopt(v *network.View, c *agents.Call, x Route) *activeRoute {
+func (s *activeRoutes) adopt(v *network.View, c *agents.Call, x config.Route) *activeRoute {
 	h := s.register(c, x)
 	if h.routes == nil {
 		h.routes, _ = planRoutes(v, x) // if the interface is missing, no routes exist
@@ -113,7 +113,7 @@ func (s *activeRoutes) ensure(v *network.View, h *activeRoute, lifetime agents.L
 }
 
 // explainAddError translates the kernel's error for a new route into its probable cause.
-func explainAddError(v *network.View, x Route, err error) error {
+func explainAddError(v *network.View, x config.Route, err error) error {
 	switch {
 	case x.Source.IsValid() && len(v.Find(x.Source)) == 0:
 		err = diag.Errorf("this node does not have the source address %s", x.Source)

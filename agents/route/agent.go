@@ -37,7 +37,7 @@ func New() (route, source *Agent) {
 	h := &activeRoutes{byDefinition: map[string]map[string]*activeRoute{}, users: map[network.Route]int{}}
 	timing := agents.Timing{Start: 5 * time.Second, Stop: 5 * time.Second, Monitor: 5 * time.Second, Interval: 5 * time.Second}
 	route = &Agent{activeRoutes: h, metadata: agents.Metadata{
-		Name:     Name,
+		Name:     config.RouteAgent,
 		Summary:  "an IPv4 or IPv6 route that moves with its group",
 		Usage:    "route::to::via[::key=value…]",
 		Replaces: []string{"Route"},
@@ -54,8 +54,8 @@ func New() (route, source *Agent) {
 		},
 	}}
 	source = &Agent{activeRoutes: h, metadata: agents.Metadata{
-		Name:     sourceName,
-		Aliases:  []string{ocfSourceName},
+		Name:     config.SourceAgent,
+		Aliases:  []string{config.OCFSourceAgent},
 		Summary:  "makes a virtual IP the source address of the node's outgoing connections",
 		Usage:    "IPsrcaddr::address",
 		Provides: config.ProvidesNothing,
@@ -74,13 +74,13 @@ func (a *Agent) Metadata(config.Resource) agents.Metadata { return a.metadata }
 
 // Check validates the definition.
 func (*Agent) Check(r config.Resource) error {
-	_, err := Parse(r, nil)
+	_, err := config.ParseRoute(r, nil)
 	return err
 }
 
 // parseCall returns the call's definition, and a view that is at least as new as the call.
-func parseCall(c *agents.Call) (Route, *network.View, error) {
-	x, err := Parse(c.Resource, c.Earlier)
+func parseCall(c *agents.Call) (config.Route, *network.View, error) {
+	x, err := config.ParseRoute(c.Resource, c.Earlier)
 	if err != nil {
 		return x, nil, err
 	}
@@ -145,7 +145,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 // probe handles the routes of an earlier daemon. A route does not show which group has added it, and the kernel cannot
 // be queried for a single IPv6 route. So a route counts as running if this node has an earlier address of its group,
 // and Arm adds what is missing. Otherwise the route is removed as a leftover.
-func (a *Agent) probe(v *network.View, c *agents.Call, x Route) agents.Report {
+func (a *Agent) probe(v *network.View, c *agents.Call, x config.Route) agents.Report {
 	var followsAddress, running bool
 	for i := range c.Earlier {
 		if ip, ok := c.Earlier[i].ServiceAddress(); ok && c.Earlier[i].Address {

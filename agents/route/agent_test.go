@@ -201,7 +201,7 @@ func TestMistakes(t *testing.T) {
 			g.Resources = append(g.Resources, r)
 		}
 		for i, r := range g.Resources {
-			if isRoute(r) {
+			if r.IsRoute() {
 				got += agents.WhatIsMissing(t.Context(), a, &agents.Call{Resource: r, Earlier: g.Resources[:i]})
 				got += strings.Join(agentstest.Warnings(t, a, nil, &g, i), "")
 			}

@@ -5,6 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/network"
 )
@@ -32,7 +33,7 @@ func prefixes(texts ...string) (all []netip.Prefix) {
 }
 
 // planRoutes returns the routes that a definition needs on this node now.
-func planRoutes(v *network.View, x Route) ([]network.Route, error) {
+func planRoutes(v *network.View, x config.Route) ([]network.Route, error) {
 	r := network.Route{To: x.To, Via: x.Via, Source: x.Source, Table: x.Table, Metric: x.Metric}
 	if x.To.Addr().Is6() {
 		r.Metric = max(r.Metric, 1) // 0 would mean 1024
@@ -41,8 +42,8 @@ func planRoutes(v *network.View, x Route) ([]network.Route, error) {
 		return inheritRoutes(v, r)
 	}
 	// The kernel prefers a source in the gateway's subnet, but does not know the subnet of a virtual IP, which is a /32.
-	if x.Via.Is4() && x.subnetSource.IsValid() && len(v.Covering(x.Via)) == 0 {
-		r.Source = x.subnetSource
+	if x.Via.Is4() && x.SubnetSource.IsValid() && len(v.Covering(x.Via)) == 0 {
+		r.Source = x.SubnetSource
 	}
 	if x.Interface != "" {
 		l := v.InterfaceByName(x.Interface)

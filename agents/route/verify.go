@@ -61,7 +61,7 @@ func isAddress(want netip.Addr) func(config.Resource) bool {
 
 // mayReachGateway reports whether the gateway may be on-link once the earlier resources run. It returns true
 // if that cannot be determined.
-func mayReachGateway(v *network.View, x Route, earlier []config.Resource) bool {
+func mayReachGateway(v *network.View, x config.Route, earlier []config.Resource) bool {
 	flow := network.Flow{To: x.Via}
 	link := v.InterfaceByName(x.Interface)
 	if link != nil {
@@ -80,11 +80,11 @@ func mayReachGateway(v *network.View, x Route, earlier []config.Resource) bool {
 
 // leadsToGateway reports whether an earlier address or route may put the gateway on link, or on any interface if link
 // is nil.
-func leadsToGateway(v *network.View, x Route, link *network.Interface, earlier []config.Resource) bool {
+func leadsToGateway(v *network.View, x config.Route, link *network.Interface, earlier []config.Resource) bool {
 	for i := range earlier {
 		r := &earlier[i]
-		if isRoute(*r) {
-			y, err := Parse(*r, nil)
+		if r.IsRoute() {
+			y, err := config.ParseRoute(*r, nil)
 			connected := err == nil && !y.Inherited && !y.Via.IsValid()
 			if connected && y.To.Contains(x.Via) {
 				return true
@@ -111,12 +111,12 @@ func leadsToGateway(v *network.View, x Route, link *network.Interface, earlier [
 // warning warns of a route that can start, but probably does not behave as intended.
 func warning(g *config.Group, i int) string {
 	r := g.Resources[i]
-	x, _ := Parse(r, g.Resources[:i])
+	x, _ := config.ParseRoute(r, g.Resources[:i])
 	if slices.ContainsFunc(g.Resources, isAddress(x.Via)) && !x.Via.IsLinkLocalUnicast() {
 		return fmt.Sprintf("its gateway %s is the group's own virtual IP: use the address of the next router", x.Via)
 	}
 	first := slices.IndexFunc(g.Resources, func(r config.Resource) bool { return r.Address })
-	if late, _ := Parse(r, g.Resources); first > i || late.Source != x.Source {
+	if late, _ := config.ParseRoute(r, g.Resources); first > i || late.Source != x.Source {
 		return r.Name + " should come after the virtual IP that it uses: the route may need that address to start, " +
 			"and is then removed together with the address if havend crashes"
 	}

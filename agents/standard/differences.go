@@ -6,7 +6,6 @@ import (
 
 	"haven/agents"
 	"haven/agents/address"
-	"haven/agents/route"
 	"haven/config"
 	"haven/problem"
 )
@@ -115,8 +114,8 @@ func isGlobalIPv6(r config.Resource) bool {
 }
 
 func outranksIPv6Routes(r config.Resource) bool {
-	x, err := route.Parse(r, nil)
-	return err == nil && r.Agent == route.Name && x.To.Addr().Is6() && x.Metric == 0
+	x, err := config.ParseRoute(r, nil)
+	return err == nil && r.Agent == config.RouteAgent && x.To.Addr().Is6() && x.Metric == 0
 }
 
 func checksFilesystem(r config.Resource) bool {

@@ -3,8 +3,6 @@ package standard
 
 import (
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"haven/agents"
 	"haven/agents/address"
@@ -52,19 +50,6 @@ type Options struct {
 	Lenient bool
 	// Witness is true if this node runs no resources.
 	Witness bool
-}
-
-// The words in a line mean the same in every part of a program, whichever registry that part uses.
-func init() {
-	for _, a := range NewSet(Options{}).natives {
-		parser, ok := a.(agents.Parser)
-		if !ok {
-			continue
-		}
-		m := a.Metadata(config.Resource{})
-		word := strings.TrimPrefix(m.Name, agents.NativePrefix)
-		config.RegisterSyntax(parser.Syntax(), slices.Concat([]string{m.Name, word}, m.Aliases)...)
-	}
 }
 
 // Set is a registry together with the agents in it that need more from the daemon than calls.
@@ -148,6 +133,11 @@ func (s *Set) AttachDirectors(d ipvs.Directors) {
 
 // AttachJobs connects the jobs of systemd timers to the cluster. Call it before the first operation.
 func (s *Set) AttachJobs(jobs systemd.Jobs) { s.units.Jobs = jobs }
+
+// Withdrawals is config.Withdrawals, including what the clients of the agents lose.
+func Withdrawals(old, next *config.Cluster, serves func(group string) bool) []string {
+	return config.Withdrawals(old, next, serves, nfs.Withdrawn)
+}
 
 // PeerHandlers returns the handlers of the calls that agents get from other nodes, by method.
 func PeerHandlers(h agents.Host) map[string]agents.PeerHandler { return volume.PeerHandlers(h) }

@@ -9,11 +9,11 @@ import (
 	"sync"
 	"testing"
 
+	"haven/agents/standard"
 	"haven/cluster/api"
 	"haven/cmd/haven/internal/cli"
 	"haven/cmd/haven/internal/clitest"
 	"haven/cmd/haven/internal/configure"
-	"haven/config"
 	"haven/config/consistency"
 	"haven/config/haventoml"
 	"haven/control"
@@ -93,7 +93,7 @@ func (c *editedCluster) apply(_ context.Context, _ string, a control.ApplyReques
 	default:
 		out.Changed = true
 		out.Diff = haventoml.Diff(&c.current.Active, &file.Cluster)
-		out.Withdrawn = config.Withdrawals(&c.current.Active, &file.Cluster, func(string) bool { return true })
+		out.Withdrawn = standard.Withdrawals(&c.current.Active, &file.Cluster, func(string) bool { return true })
 	}
 	if out.Changed && !a.DryRun {
 		c.activate(a.Text)

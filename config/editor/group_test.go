@@ -7,7 +7,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	_ "haven/agents/standard" // registers the agents' syntax
 	"haven/config/haventoml"
 	"haven/internal/tomltext"
 

@@ -8,6 +8,7 @@ import (
 )
 
 func TestWithdrawals(t *testing.T) {
+	nothing := func(*config.Resource, *config.Group, *config.Cluster) []string { return nil }
 	const before = `cluster = "c"
 [nodes]
 n1 = ["10.0.0.11"]
@@ -33,11 +34,11 @@ servers = ["10.0.0.21", "10.0.0.22"]
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := config.Withdrawals(&old.Cluster, &next.Cluster, func(string) bool { return true })
+		got := config.Withdrawals(&old.Cluster, &next.Cluster, func(string) bool { return true }, nothing)
 		if strings.Join(got, "; ") != test.want {
 			t.Errorf("%s to %s: got %q, want %q", test.old, test.new, got, test.want)
 		}
-		if got := config.Withdrawals(&old.Cluster, &next.Cluster, func(string) bool { return false }); got != nil {
+		if got := config.Withdrawals(&old.Cluster, &next.Cluster, func(string) bool { return false }, nothing); got != nil {
 			t.Errorf("%s to %s: a stopped group loses %q", test.old, test.new, got)
 		}
 	}

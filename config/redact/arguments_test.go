@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	_ "haven/agents/standard" // tells which words are commands
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/config/redact"

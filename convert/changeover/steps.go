@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"haven/agents/delay"
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/internal/phrase"
@@ -260,5 +259,5 @@ func FamilyFlag(a netip.Addr) string {
 
 // hasOnlyHooks reports whether a group has hooks, and nothing that could be found running.
 func hasOnlyHooks(g *config.Group) bool {
-	return g.Hooks.Any() && !slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent != delay.DummyName })
+	return g.Hooks.Any() && !slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent != config.DummyAgent })
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"haven/agents/delay"
 	"haven/config"
 	"haven/internal/phrase"
 	"haven/problem"
@@ -207,7 +206,7 @@ func (r *reader) convertGroup(g *group) config.Group {
 		Hooks:     r.convertHooks(g, nodes),
 	}
 	if len(words) == 0 {
-		words = []string{delay.DummyName}
+		words = []string{config.DummyAgent}
 	}
 	hasAddresses := slices.ContainsFunc(slices.Concat(g.routers...), func(i *instance) bool { return len(i.addresses) > 0 })
 	if !hasAddresses && (best.listsAddresses || !result.Hooks.Any()) {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	routeagent "haven/agents/route"
 	"haven/config"
 	"haven/convert/changeover"
 	"haven/internal/network"
@@ -115,11 +114,11 @@ func (h *planner) removeLeftovers() []changeover.Step {
 }
 
 // routes returns the routes of all groups.
-func (h *planner) routes() []routeagent.Route {
-	var all []routeagent.Route
+func (h *planner) routes() []config.Route {
+	var all []config.Route
 	for i := range h.Groups {
 		for _, r := range h.Groups[i].Resources {
-			if route, err := routeagent.Parse(r, nil); r.Agent == routeagent.Name && err == nil {
+			if route, err := config.ParseRoute(r, nil); r.Agent == config.RouteAgent && err == nil {
 				all = append(all, route)
 			}
 		}

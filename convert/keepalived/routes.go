@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	routeagent "haven/agents/route"
 	"haven/config"
 	"haven/convert/changeover"
 	"haven/internal/network"
@@ -66,14 +65,14 @@ func formatRoute(p map[string]string) string {
 	if p["src"] == "" && !strings.Contains(p["to"]+p["via"], ":") {
 		p["src"] = "none" // keepalived lets the kernel choose; the agent would take the virtual IP
 	}
-	word := routeagent.Name + "::" + p["to"] + "::" + cmp.Or(p["via"], p["dev"])
+	word := config.RouteAgent + "::" + p["to"] + "::" + cmp.Or(p["via"], p["dev"])
 	for _, key := range []string{"dev", "src", "table", "metric"} {
 		if p[key] != "" && (key != "dev" || p["via"] != "") {
 			word += "::" + key + "=" + p[key]
 		}
 	}
 	resource, _ := config.ParseWord(word)
-	if _, err := routeagent.Parse(resource, nil); err != nil {
+	if _, err := config.ParseRoute(resource, nil); err != nil {
 		return ""
 	}
 	return word

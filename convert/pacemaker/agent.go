@@ -12,7 +12,6 @@ import (
 
 	"haven/agents"
 	"haven/agents/address"
-	"haven/agents/nfs"
 	"haven/agents/ocf"
 	"haven/config"
 	"haven/problem"
@@ -156,7 +155,7 @@ func (c *converter) setServiceWord(p *primitive) {
 	bare := strings.TrimPrefix(word, "systemd:")
 	found, err := c.agents.Find(bare)
 	isOtherAgent := err == nil && found.Kind != agents.Systemd && found.Kind != agents.LSB
-	if _, isNode := c.Cluster.Node(bare); !isOtherAgent && !isNode && bare != nfs.Word {
+	if _, isNode := c.Cluster.Node(bare); !isOtherAgent && !isNode && bare != config.ExportWord {
 		word = bare
 	}
 	isOther := func(q *primitive) bool { return q != p }

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	_ "haven/agents/standard" // registers the agents' syntax
 	"haven/config/haventoml"
 	"haven/test/chaos/campaign"
 	"haven/test/chaos/draft"

@@ -23,6 +23,7 @@ import (
 	"slices"
 	"strings"
 
+	"haven/config"
 	"haven/internal/network"
 )
 
@@ -159,7 +160,7 @@ func (c *transaction) report(format string, a ...any) {
 
 // claim returns the claim for an address, creating it if necessary.
 func (c *transaction) claim(a netip.Addr) (*claim, error) {
-	if err := checkAddress(a); err != nil {
+	if err := config.CheckLoopbackAddress(a); err != nil {
 		return nil, err
 	}
 	x := c.state.Addresses[a]
@@ -272,41 +273,6 @@ func (c *transaction) restore() error {
 			c.report("%s: %d again", s.sysctl(), found)
 		}
 		delete(c.state.Settings, s.name)
-	}
-	return nil
-}
-
-// ParseAddress reads an address that can be put on lo. A /32 or /128 suffix
-// is allowed.
-func ParseAddress(text string) (netip.Addr, error) {
-	a, err := netip.ParseAddr(text)
-	if p, err2 := netip.ParsePrefix(text); err2 == nil {
-		if !p.IsSingleIP() {
-			return netip.Addr{}, fmt.Errorf("%q: on lo it must be a host address, because any other mask would make the "+
-				"whole subnet local: write %s", text, p.Addr())
-		}
-		return p.Addr(), checkAddress(p.Addr())
-	}
-	if err != nil {
-		return netip.Addr{}, fmt.Errorf("%q is not an IP address", text)
-	}
-	return a, checkAddress(a)
-}
-
-// checkAddress returns an error if an address cannot be put on lo.
-func checkAddress(a netip.Addr) error {
-	broadcast := netip.AddrFrom4([4]byte{255, 255, 255, 255})
-	switch {
-	case !a.IsValid():
-		return errors.New("no address is given")
-	case a.Zone() != "":
-		return fmt.Errorf("%s has a zone: a director cannot use a link-local address", a)
-	case a.Is4In6():
-		return fmt.Errorf("%s: write the IPv4 address, %s", a, a.Unmap())
-	case a.IsLoopback():
-		return fmt.Errorf("%s is a loopback address", a)
-	case a.IsUnspecified(), a.IsMulticast(), a.IsLinkLocalUnicast(), a == broadcast:
-		return fmt.Errorf("%s cannot be the address of a director", a)
 	}
 	return nil
 }

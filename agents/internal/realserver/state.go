@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"haven/config"
 	"haven/internal/atomicfile"
 	"haven/internal/clock/sysclock"
 )
@@ -123,7 +124,7 @@ func parseState(b []byte) (*state, error) {
 		if x == nil {
 			return nil, fmt.Errorf("empty entry for %s", a)
 		}
-		if err := checkAddress(a); err != nil {
+		if err := config.CheckLoopbackAddress(a); err != nil {
 			return nil, err
 		}
 	}

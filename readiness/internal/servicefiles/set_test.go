@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	_ "haven/agents/standard" // registers the agents' syntax
 	"haven/config"
 )
 

@@ -11,11 +11,6 @@ import (
 	"haven/config"
 )
 
-// The simulator links no agents. This is the only syntax that matters to the core.
-func init() {
-	config.RegisterSyntax(config.Syntax{Relate: config.BoundToAddresses}, "ldirectord")
-}
-
 // director puts virtual services with their real servers into the operator's
 // file; no servers: takes them out.
 func (c *command) director() error {

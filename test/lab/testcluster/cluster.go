@@ -14,7 +14,6 @@ import (
 	"syscall"
 	"time"
 
-	_ "haven/agents/standard" // registers the agents' syntax
 	"haven/config/haventoml"
 	"haven/config/key"
 	"haven/internal/atomicfile"

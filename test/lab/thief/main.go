@@ -15,7 +15,6 @@ import (
 	"slices"
 	"time"
 
-	_ "haven/agents/standard" // registers the agents' syntax
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/config/key"

@@ -4,9 +4,9 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"os"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,8 +17,8 @@ import (
 	"haven/config"
 )
 
-// agentFree lists the folders that know no agent by name or type. They ask an agent's Metadata, its Syntax or an optional
-// interface of package agents. The commands of haven and the converters may know their agents.
+// agentFree lists the folders that know no agent by name or type. They ask an agent's Metadata, the Describe of a
+// resource, or an optional interface of package agents. The commands of haven and the converters may know their agents.
 var agentFree = []string{"config", "resources", "control", "readiness", "cmd/havend"}
 
 // agentException allows the files within some paths to know one agent, by its package or by its names.
@@ -29,13 +29,16 @@ type agentException struct {
 
 var agentExceptions = []agentException{
 	{
-		paths: []string{"config/address.go"},
-		known: []string{"IPaddr", "IPaddr2", "IPv6addr"},
-		why:   "a bare address is part of the grammar of a line",
+		paths: []string{"config/address.go", "config/export.go", "config/route.go", "config/syntax.go"},
+		known: []string{
+			"IPaddr", "IPaddr2", "IPv6addr", "answer", "primary", "Dummy", "exec", "Filesystem", "ldirectord", "realserver",
+			"LVSSyncDaemonSwap", "route", "IPsrcaddr", "ocf:heartbeat:IPsrcaddr", "nfs",
+		},
+		why: "their words are part of the syntax of a file, which must not depend on what a program links",
 	},
 	{
-		paths: []string{"config/director_resource.go"},
-		known: []string{"ipvs"},
+		paths: []string{"config/director_resource.go", "config/consistency/directors.go"},
+		known: []string{"ipvs", "config.DirectorAgent"},
 		why:   "ipvs::NAME refers to [ipvs.NAME], a section of the configuration",
 	},
 	{
@@ -99,7 +102,7 @@ func TestOnlyAgentsKnowAgents(t *testing.T) {
 				return withinAny(f.path, e.paths) && slices.Contains(e.known, known)
 			})
 			if i < 0 {
-				t.Errorf("%s knows the agent %s: ask its Metadata, its Syntax or an optional interface instead", f.path, known)
+				t.Errorf("%s knows the agent %s: ask its Metadata, Resource.Describe or an optional interface instead", f.path, known)
 				continue
 			}
 			used[agentExceptions[i].why] = true
@@ -140,11 +143,27 @@ func knownAgents(f sourceFile, names []string) []string {
 				known = append(known, name)
 			}
 		}
+		if name := agentConstant(n); name != "" {
+			known = append(known, name)
+		}
 		_, isImport := n.(*ast.ImportSpec)
 		return !isImport
 	})
 	slices.Sort(known)
 	return slices.Compact(known)
+}
+
+// agentConstant returns the name of a constant such as config.ExecAgent, and "" for any other node.
+func agentConstant(n ast.Node) string {
+	selector, ok := n.(*ast.SelectorExpr)
+	if !ok {
+		return ""
+	}
+	name := types.ExprString(selector)
+	if !strings.HasPrefix(name, "config.") || !strings.HasSuffix(name, "Agent") || name == "config.IsAddressAgent" {
+		return ""
+	}
+	return name
 }
 
 // stringOf returns the value of a string literal, and "" for any other node.
@@ -212,6 +231,7 @@ func TestKnownAgents(t *testing.T) {
 		`var b = slices.Contains([]string{"exec"}, r.Agent)`:   true,
 		`var a = registry.Native("exec")`:                      true,
 		`func f() { switch r.Agent { case "other", "exec": }}`: true,
+		`var b = r.Agent == config.ExecAgent`:                  true,
 		`const CheckExec = "exec"`:                             false,
 		`var fix = "add drbddisk::RESOURCE to the line"`:       false,
 		`import "haven/agents/standard"`:                       false,
@@ -222,19 +242,6 @@ func TestKnownAgents(t *testing.T) {
 		}
 		if got := knownAgents(sourceFile{tree: tree}, names); len(got) > 0 != want {
 			t.Errorf("%s: found %q", code, got)
-		}
-	}
-}
-
-// Without the agents' syntax, a program would silently read some words differently; see config.RegisterSyntax.
-func TestProgramsHaveTheAgentsSyntax(t *testing.T) {
-	for _, program := range []string{"cmd/haven", "cmd/havend", "test/lab/testcluster"} {
-		linked, err := exec.CommandContext(t.Context(), "go", "list", "-deps", root+"/"+program).Output()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !slices.Contains(strings.Fields(string(linked)), "haven/agents/standard") {
-			t.Errorf("%s does not link agents/standard", program)
 		}
 	}
 }

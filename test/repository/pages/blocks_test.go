@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	_ "haven/agents/standard" // registers the agents' syntax
 	"haven/config/haventoml"
 )
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"haven/agents/standard"
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
@@ -134,7 +135,7 @@ func (ch *Checker) Withdrawals(old, next *config.Cluster) []string {
 	if ch.Witness || status.Index == 0 { // a witness changes nothing, and a cluster that has not formed has no clients
 		return nil
 	}
-	return config.Withdrawals(old, next, func(group string) bool {
+	return standard.Withdrawals(old, next, func(group string) bool {
 		g, _ := status.FindGroup(group)
 		return g.Owner != "" || g.Suspended || g.Wanted && !g.IsExcludedEverywhere()
 	})

@@ -1,4 +1,4 @@
-package nfs
+package config
 
 import (
 	"fmt"
@@ -6,14 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"haven/config"
 )
 
 const nfsVolume = "n1 Filesystem::/dev/drbd0::/srv/ "
 
-func nfsGroup(words string) (config.Group, []config.WordProblem) {
-	return config.NewGroup("files", nfsVolume+words, 1, []config.Node{{Name: "n1"}}, nil)
+func nfsGroup(words string) (Group, []WordProblem) {
+	return NewGroup("files", nfsVolume+words, 1, []Node{{Name: "n1"}}, nil)
 }
 
 func TestParseExport(t *testing.T) {
@@ -24,7 +22,7 @@ func TestParseExport(t *testing.T) {
 		{"nfs::/srv::fd00::1,fd00::2::sec=krb5:sys", "/srv", "fd00::1 fd00::2", "sec=krb5:sys"},
 		{"nfs::/srv::::1::fsid=0", "/srv", "::1", "fsid=0"},
 	} {
-		e, err := parseExport(c.word)
+		e, err := ParseExport(c.word)
 		if err != nil || e.Directory != c.directory || strings.Join(e.Clients, " ") != c.clients || strings.Join(e.Options, " ") != c.options {
 			t.Errorf("%s: got %#v, %v", c.word, e, err)
 		}
@@ -67,11 +65,22 @@ func TestExportsAreOneResource(t *testing.T) {
 	if len(problems) > 0 || len(g.Resources) != 3 {
 		t.Fatalf("got %+v, %v", g.Resources, problems)
 	}
-	if r := g.Resources[1]; r.Name != "nfs" || r.Agent != Name || len(r.Items) != 2 || len(r.Args) > 0 {
+	if r := g.Resources[1]; r.Name != "nfs" || r.Agent != NFSAgent || len(r.Items) != 2 || len(r.Args) > 0 {
 		t.Errorf("got %+v", r)
 	}
 	if words := g.ResourceWords(); !slices.Equal(words[1:], []string{"nfs", "10.0.0.1"}) {
 		t.Errorf("words: %q", words)
+	}
+}
+
+func TestServerHasTheSettingsOfItsTable(t *testing.T) {
+	defined := map[string]Resource{"nfs": {Name: "nfs", Agent: "nfs", FailureLimit: 7}}
+	g, problems := NewGroup("files", nfsVolume+"nfs::/srv/a/::*", 1, []Node{{Name: "n1"}}, defined)
+	if len(problems) > 0 {
+		t.Fatal(problems)
+	}
+	if r := g.Resources[1]; r.Agent != "native:nfs" || r.FailureLimit != 7 || !slices.Equal(r.Items, []string{"nfs::/srv/a::*"}) {
+		t.Errorf("got %+v", r)
 	}
 }
 
@@ -86,14 +95,14 @@ func TestBareNFSIsAScript(t *testing.T) {
 func FuzzParseExport(f *testing.F) {
 	f.Add("/srv/a::fd00::/64,b::ro,fsid=1")
 	f.Fuzz(func(t *testing.T, text string) {
-		e, err := parseExport("nfs::" + text)
+		e, err := ParseExport("nfs::" + text)
 		if err != nil {
 			return
 		}
 		if strings.ContainsAny(e.String(), " \t\n\"#\\") || strings.ContainsAny(fmt.Sprint(e.Clients, e.Options), "()") {
 			t.Fatalf("accepted %q", e)
 		}
-		if again, err := parseExport(e.String()); err != nil || !reflect.DeepEqual(again, e) {
+		if again, err := ParseExport(e.String()); err != nil || !reflect.DeepEqual(again, e) {
 			t.Fatalf("%#v became %#v, %v", e, again, err)
 		}
 	})

@@ -1,4 +1,4 @@
-package route
+package config
 
 import (
 	"errors"
@@ -9,16 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"haven/config"
-)
-
-// The agents that add routes.
-const (
-	Name = "route"
-	// sourceName makes an address the source of the node's own connections. ocfSourceName is the same agent.
-	sourceName    = "IPsrcaddr"
-	ocfSourceName = "ocf:heartbeat:IPsrcaddr"
 )
 
 // mainTable is the number of the main routing table (rtnetlink(7)).
@@ -32,9 +22,9 @@ type Route struct {
 	Source    netip.Addr // zero: none
 	Table     uint32     // 0: the main table
 	Metric    uint32     // 0: better than the node's own routes
-	// subnetSource is the virtual IP in the gateway's subnet, for a route that leaves its source to the kernel.
-	subnetSource netip.Addr
-	// Inherited is true for sourceName: gateway and interface are those of the node's own route to To.
+	// SubnetSource is the virtual IP in the gateway's subnet, for a route that leaves its source to the kernel.
+	SubnetSource netip.Addr
+	// Inherited is true for SourceAgent: gateway and interface are those of the node's own route to To.
 	Inherited bool
 }
 
@@ -55,7 +45,7 @@ func splitRoute(text string) (args []string) {
 	return slices.DeleteFunc(args, func(arg string) bool { return arg == "" })
 }
 
-// splitSource is splitRoute for sourceName, whose only argument may be an IPv6 address.
+// splitSource is splitRoute for SourceAgent, whose only argument may be an IPv6 address.
 func splitSource(text string) []string {
 	if _, ok := parseSource(text); ok {
 		return []string{text}
@@ -70,35 +60,28 @@ func parseSource(text string) (netip.Addr, bool) {
 	return a, err == nil && a.Zone() == ""
 }
 
-// Syntax keeps IPv6 addresses whole, and ties a route to the addresses before it.
-func (a *Agent) Syntax() config.Syntax {
-	if a.metadata.Name == sourceName {
-		return config.Syntax{Split: splitSource, Relate: relate}
-	}
-	return config.Syntax{Split: splitRoute, Relate: relate}
+// IsRoute reports whether the resource's agent adds routes.
+func (r *Resource) IsRoute() bool {
+	return r.Agent == RouteAgent || r.Agent == SourceAgent || r.Agent == OCFSourceAgent
 }
 
-func relate(g *config.Group, i int) config.Relation {
-	route, err := Parse(g.Resources[i], g.Resources[:i])
+// routeRelation ties the i-th resource, which is a route, to the addresses before it.
+func (g *Group) routeRelation(i int) relation {
+	route, err := ParseRoute(g.Resources[i], g.Resources[:i])
 	if err != nil {
-		return config.Relation{}
+		return relation{}
 	}
-	relation := config.Relation{WithAddress: route.expiresWith(g.Addresses())}
+	tie := relation{withAddress: route.expiresWith(g.Addresses())}
 	if route.Source.IsValid() {
-		relation.Implied = route.Source.String()
+		tie.implied = route.Source.String()
 	}
-	return relation
+	return tie
 }
 
-// isRoute reports whether the resource's agent adds routes.
-func isRoute(r config.Resource) bool {
-	return r.Agent == Name || r.Agent == sourceName || r.Agent == ocfSourceName
-}
-
-// Parse returns the definition of a resource of either agent. earlier are the resources that come before r in the
-// group, and give the route a default source.
-func Parse(r config.Resource, earlier []config.Resource) (Route, error) {
-	if r.Agent != Name {
+// ParseRoute returns the definition of a resource for which IsRoute is true. earlier are the resources that come before r
+// in the group, and give the route a default source.
+func ParseRoute(r Resource, earlier []Resource) (Route, error) {
+	if r.Agent != RouteAgent {
 		return sourceRoute(r)
 	}
 	p, err := namedArgs(r, []string{"to", "via"}, "dev", "src", "table", "metric")
@@ -119,7 +102,7 @@ func Parse(r config.Resource, earlier []config.Resource) (Route, error) {
 	case "":
 		route.Source = route.defaultSource(earlier)
 	case "none":
-		route.subnetSource = (&Route{To: route.To, Via: route.Via}).defaultSource(earlier)
+		route.SubnetSource = (&Route{To: route.To, Via: route.Via}).defaultSource(earlier)
 	default:
 		route.Source, err = netip.ParseAddr(src)
 		if err != nil || route.Source.Is4() != route.To.Addr().Is4() {
@@ -142,9 +125,9 @@ func (route *Route) readPath(to, via string) (err error) {
 		return errors.New("route takes a destination, and a gateway or an interface: route::10.9.0.0/16::10.0.0.1")
 	case via != "" && !validGateway:
 		return fmt.Errorf("route: %q is not the address of a gateway", via)
-	case route.Interface != "" && !config.IsInterfaceName(route.Interface):
+	case route.Interface != "" && !IsInterfaceName(route.Interface):
 		return fmt.Errorf("route: %q is not a valid interface name", route.Interface)
-	case config.IsIPv6LinkLocal(route.Via) && route.Interface == "":
+	case IsIPv6LinkLocal(route.Via) && route.Interface == "":
 		return fmt.Errorf("route: the link-local gateway %s needs its interface: add ::dev=eth0", via)
 	}
 	route.To, err = parseDestination(to, route.Via.Is6())
@@ -185,7 +168,7 @@ func readNumber(p map[string]string, key string, to *uint32) error {
 
 // defaultSource returns the earlier address that is in the gateway's subnet or on the route's interface. The
 // kernel removes a route together with its source, but only in IPv4 and in the main table.
-func (route *Route) defaultSource(earlier []config.Resource) netip.Addr {
+func (route *Route) defaultSource(earlier []Resource) netip.Addr {
 	for i := range earlier {
 		a, ok := earlier[i].ServiceAddress()
 		if !ok || !a.Is4() || !route.To.Addr().Is4() || route.Table != 0 {
@@ -200,9 +183,9 @@ func (route *Route) defaultSource(earlier []config.Resource) netip.Addr {
 	return netip.Addr{}
 }
 
-// sourceRoute reads a definition of sourceName. cidr_netmask, proto and metric tell the OCF agent which of the node's
+// sourceRoute reads a definition of SourceAgent. cidr_netmask, proto and metric tell the OCF agent which of the node's
 // routes to change, and have no effect in Haven.
-func sourceRoute(r config.Resource) (route Route, err error) {
+func sourceRoute(r Resource) (route Route, err error) {
 	p, err := namedArgs(r, []string{"ipaddress"}, "destination", "cidr_netmask", "proto", "metric", "table")
 	if err != nil {
 		return route, err
@@ -210,7 +193,7 @@ func sourceRoute(r config.Resource) (route Route, err error) {
 	source, ok := parseSource(p["ipaddress"])
 	route.Source = source
 	if !ok {
-		return route, fmt.Errorf("%s takes an address: %s::10.0.0.100", r.Agent, sourceName)
+		return route, fmt.Errorf("%s takes an address: %s::10.0.0.100", r.Agent, SourceAgent)
 	}
 	if t := p["table"]; t != "" && t != "main" {
 		return route,
@@ -228,7 +211,7 @@ func sourceRoute(r config.Resource) (route Route, err error) {
 }
 
 // namedArgs merges parameters and arguments. An argument is key=value, or else the next of positional.
-func namedArgs(r config.Resource, positional []string, others ...string) (map[string]string, error) {
+func namedArgs(r Resource, positional []string, others ...string) (map[string]string, error) {
 	known := slices.Concat(positional, others)
 	p := map[string]string{}
 	maps.Copy(p, r.Params)

@@ -1,11 +1,9 @@
-package route
+package config
 
 import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"haven/config"
 )
 
 func TestRoute(t *testing.T) {
@@ -33,17 +31,17 @@ func TestRoute(t *testing.T) {
 		{"route::default::10.0.0.254::tabel=7", `no parameter "tabel"`, false},
 		{"route::default::10.0.0.254::table=x", "expected a number", false},
 	} {
-		g, mistakes := config.NewGroup("gw", "n1 10.0.0.1/24 203.0.113.2/29/wan "+c.word, 1, []config.Node{{Name: "n1"}}, nil)
+		g, mistakes := NewGroup("gw", "n1 10.0.0.1/24 203.0.113.2/29/wan "+c.word, 1, []Node{{Name: "n1"}}, nil)
 		if len(mistakes) > 0 {
 			t.Fatal(mistakes)
 		}
-		x, err := Parse(g.Resources[2], g.Resources[:2])
+		x, err := ParseRoute(g.Resources[2], g.Resources[:2])
 		got := strings.ReplaceAll(fmt.Sprintf("%s %s %s %s %d %d", x.To, x.Via, x.Interface, x.Source, x.Table, x.Metric), "invalid IP", "-")
 		if err == nil && got != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %s, %v; want %s", c.word, got, err, c.want)
 		}
 		g.Resources[0].Address, g.Resources[1].Address = true, true
-		cluster := config.Cluster{Groups: []config.Group{g}}
+		cluster := Cluster{Groups: []Group{g}}
 		if cluster.Relate(); cluster.Groups[0].AddressesOnly() != c.expires {
 			t.Errorf("%s: AddressesOnly is %v", c.word, !c.expires)
 		}
@@ -58,8 +56,8 @@ func TestImpliedSource(t *testing.T) {
 		"10.0.0.2/24 10.0.0.1/24": "10.0.0.2",
 		"192.0.2.1/24":            "",
 	} {
-		g, _ := config.NewGroup("gw", "n1 "+addresses+" route::10.9.0.0/16::10.0.0.254", 1, []config.Node{{Name: "n1"}}, nil)
-		cluster := config.Cluster{Groups: []config.Group{g}}
+		g, _ := NewGroup("gw", "n1 "+addresses+" route::10.9.0.0/16::10.0.0.254", 1, []Node{{Name: "n1"}}, nil)
+		cluster := Cluster{Groups: []Group{g}}
 		cluster.Relate()
 		if got := g.Resources[len(g.Resources)-1].Implied; got != want {
 			t.Errorf("after %s: got %q, want %q", addresses, got, want)

@@ -1,4 +1,4 @@
-package nfs
+package config
 
 import (
 	"errors"
@@ -9,47 +9,22 @@ import (
 	"slices"
 	"strings"
 
-	"haven/agents"
-	"haven/config"
 	"haven/problem"
 )
 
-const (
-	// Word begins each export in a group's line, and names the one resource that serves them all.
-	Word = "nfs"
-	// Name is the agent of that resource. It has a prefix because a bare nfs is an init script or a unit,
-	// as in many haresources files.
-	Name = agents.NativePrefix + Word
-	// exportForm is the syntax of an export in a group's line.
-	exportForm = "nfs::DIRECTORY::CLIENTS[::OPTIONS]"
-)
+// ExportForm is the syntax of an NFS export in a group's line.
+const ExportForm = ExportWord + "::DIRECTORY::CLIENTS[::OPTIONS]"
 
-// Syntax makes all exports in a line one resource.
-func (*Agent) Syntax() config.Syntax {
-	return config.Syntax{CheckTable: checkTable, Describe: describeFiles, Withdrawn: withdrawn, Items: &config.ItemSyntax{
-		Agent:  Name,
-		Plural: "exports",
-		Order:  "list the file systems first, then all exports, then the virtual IP",
-		Match:  isExportWord,
-		Parse:  parseItem,
-	}}
-}
-
-// describeFiles names the server's settings. Its exports are in the group's line.
-func describeFiles(*config.Resource) config.Description {
-	return config.Description{Files: []string{"/etc/nfs.conf", "/etc/nfs.conf.d"}}
-}
-
-// export is a directory that an NFS server offers to some clients; see exports(5).
-type export struct {
+// Export is a directory that an NFS server offers to some clients; see exports(5).
+type Export struct {
 	Directory string   // absolute and clean
 	Clients   []string // addresses, networks, host names with wildcards, or @netgroups
 	Options   []string // as written; the agent adds its defaults
 }
 
 // String returns the export as a word of a group's line.
-func (e export) String() string {
-	word := Word + "::" + e.Directory + "::" + strings.Join(e.Clients, ",")
+func (e Export) String() string {
+	word := ExportWord + "::" + e.Directory + "::" + strings.Join(e.Clients, ",")
 	if len(e.Options) > 0 {
 		word += "::" + strings.Join(e.Options, ",")
 	}
@@ -57,7 +32,7 @@ func (e export) String() string {
 }
 
 // Option returns the value of an option NAME=VALUE, or "" if it is not set. The last one counts.
-func (e export) Option(name string) string {
+func (e Export) Option(name string) string {
 	for _, option := range slices.Backward(e.Options) {
 		if value, ok := strings.CutPrefix(option, name+"="); ok {
 			return value
@@ -66,29 +41,29 @@ func (e export) Option(name string) string {
 	return ""
 }
 
-// fsid returns the option fsid, in which root means 0.
-func (e export) fsid() string {
+// FSID returns the option fsid, in which root means 0.
+func (e Export) FSID() string {
 	if fsid := e.Option("fsid"); fsid != "root" {
 		return fsid
 	}
 	return "0"
 }
 
-// isExportWord reports whether a word nfs::… is meant as an export, and not for a script of that name.
+// isExportWord reports whether a word is meant as an export, and not for a script of the same name.
 func isExportWord(word string) bool {
-	return strings.Contains(word, "/")
+	return strings.HasPrefix(word, ExportWord+"::") && strings.Contains(word, "/")
 }
 
-// parseExport parses a word of exportForm. It is strict, because exportfs(8) drops a running export
+// ParseExport parses a word of ExportForm. It is strict, because exportfs(8) drops a running export
 // whose new line it cannot parse.
-func parseExport(word string) (export, error) {
-	directory, rest, _ := strings.Cut(strings.TrimPrefix(word, Word+"::"), "::")
-	e := export{Directory: filepath.Clean(directory)}
+func ParseExport(word string) (Export, error) {
+	directory, rest, _ := strings.Cut(strings.TrimPrefix(word, ExportWord+"::"), "::")
+	e := Export{Directory: filepath.Clean(directory)}
 	if !filepath.IsAbs(directory) || !exportDirectory.MatchString(e.Directory) {
-		return export{}, fmt.Errorf(`%q is not an absolute directory, or contains ", # or \`, directory)
+		return Export{}, fmt.Errorf(`%q is not an absolute directory, or contains ", # or \`, directory)
 	}
 	if rest == "" {
-		return export{}, fmt.Errorf("the export %s has no clients", directory)
+		return Export{}, fmt.Errorf("the export %s has no clients", directory)
 	}
 
 	// An IPv6 address has "::" too, so options are only what cannot be a part of the clients.
@@ -99,16 +74,16 @@ func parseExport(word string) (export, error) {
 		e.Options = strings.Split(rest[last+len("::"):], ",")
 	}
 	if err := checkExportClients(e.Clients); err != nil {
-		return export{}, err
+		return Export{}, err
 	}
 	for i, client := range e.Clients {
 		if slices.Contains(e.Clients[:i], client) {
-			return export{}, fmt.Errorf("%s is exported to %s twice", e.Directory, client)
+			return Export{}, fmt.Errorf("%s is exported to %s twice", e.Directory, client)
 		}
 	}
 	for _, option := range e.Options {
 		if err := checkExportOption(option); err != nil {
-			return export{}, err
+			return Export{}, err
 		}
 	}
 	return e, nil
@@ -173,62 +148,79 @@ func checkExportOption(option string) error {
 		}
 		return nil
 	}
-	if suggestion := config.Nearest(option, exportFlags); suggestion != "" {
+	if suggestion := Nearest(option, exportFlags); suggestion != "" {
 		return fmt.Errorf("unknown export option %q; did you mean %q?", option, suggestion)
 	}
 	return fmt.Errorf("unknown export option %q", option)
 }
 
-// parseItem returns the canonical form of an export, which must fit the group's file systems and its other exports.
-func parseItem(word string, g *config.Group) (string, []config.WordProblem) {
-	invalid := func(what, fix string) (string, []config.WordProblem) {
-		return "", []config.WordProblem{{Word: word, Headline: what, Fix: fix}}
+// addExport adds a word to the group's NFS server, which the first export creates. [resources.nfs] may set the server's
+// timeouts and failure policy. line and defined are as for NewGroup.
+func (g *Group) addExport(word string, line int, defined map[string]Resource) []WordProblem {
+	if !slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Agent == NFSAgent }) {
+		r := defined[ExportWord]
+		if r.Agent != ExportWord && r.Agent != NFSAgent {
+			r = newResource()
+			r.Name = ExportWord
+			r.Line = line
+		}
+		r.Agent = NFSAgent
+		g.Resources = append(g.Resources, r)
+	}
+	invalid := func(what, fix string) []WordProblem {
+		return []WordProblem{{Word: word, Headline: what, Fix: fix}}
 	}
 
-	e, err := parseExport(word)
-	if err != nil {
-		return invalid(err.Error(), "use "+exportForm+", as in nfs::/srv/nfs/export::10.0.0.0/24,10.0.1.5::ro")
+	server := &g.Resources[len(g.Resources)-1]
+	if server.Agent != NFSAgent {
+		return invalid(fmt.Sprintf("the exports of group %q are not adjacent in its line", g.Name),
+			"list the file systems first, then all exports, then the virtual IP")
 	}
-	if volumeOf(e.Directory, g.Resources) == "" {
+	e, err := ParseExport(word)
+	if err != nil {
+		return invalid(err.Error(), "use "+ExportForm+", as in nfs::/srv/nfs/export::10.0.0.0/24,10.0.1.5::ro")
+	}
+	if VolumeOf(e.Directory, g.Resources) == "" {
 		return invalid(
 			fmt.Sprintf("%s is not on a file system that group %q mounts, so its data would not fail over", e.Directory, g.Name),
 			"put the export in the line that mounts its volume, after that Filesystem::DEVICE::DIRECTORY")
 	}
-	for _, other := range exportsOf(g.Resources[len(g.Resources)-1]) {
+	for _, other := range server.Exports() {
 		if err := e.checkAgainst(other); err != nil {
 			return invalid(err.Error(), "list each client once per directory, and give each directory one unique fsid")
 		}
 	}
-	return e.String(), nil
+	server.Items = append(server.Items, e.String())
+	return nil
 }
 
-// exportsOf returns the exports of a server. It skips invalid ones, which Check refuses.
-func exportsOf(r config.Resource) []export {
-	var all []export
+// Exports returns the exports of an NFS server. It skips invalid ones, which the agent refuses.
+func (r *Resource) Exports() []Export {
+	var all []Export
 	for _, item := range r.Items {
-		if e, err := parseExport(item); err == nil {
+		if e, err := ParseExport(item); err == nil {
 			all = append(all, e)
 		}
 	}
 	return all
 }
 
-// checkTable refuses an export that is written as the args of a table, where it would be meant for a script.
-func checkTable(r *config.Resource, at config.Locate) problem.List {
-	if r.Agent != Word || len(r.Args) == 0 || !strings.HasPrefix(r.Args[0], "/") {
+// checkExportTable refuses an export that is written as the args of a table, where it would be meant for a script.
+func checkExportTable(r *Resource, at Locate) problem.List {
+	if len(r.Args) == 0 || !strings.HasPrefix(r.Args[0], "/") {
 		return nil
 	}
 	return problem.List{{
 		Place:    at("args"),
 		Headline: "an NFS export must be written in the group's line",
-		Fix:      "write " + Word + "::" + strings.Join(r.Args, "::"),
+		Fix:      "write " + ExportWord + "::" + strings.Join(r.Args, "::"),
 	}}
 }
 
 // checkAgainst returns an error if one server cannot have both exports.
-func (e export) checkAgainst(other export) error {
-	fsid := e.fsid()
-	sameFSID := fsid == other.fsid()
+func (e Export) checkAgainst(other Export) error {
+	fsid := e.FSID()
+	sameFSID := fsid == other.FSID()
 	if e.Directory != other.Directory {
 		if fsid != "" && sameFSID {
 			return fmt.Errorf("%s and %s both have fsid=%s", other.Directory, e.Directory, fsid)
@@ -246,8 +238,8 @@ func (e export) checkAgainst(other export) error {
 	return nil
 }
 
-// volumeOf returns the innermost of the resources' mount points that contains a clean path, or "".
-func volumeOf(path string, resources []config.Resource) string {
+// VolumeOf returns the innermost of the resources' mount points that contains a clean path, or "".
+func VolumeOf(path string, resources []Resource) string {
 	volume := ""
 	for _, r := range resources {
 		dir := r.MountPoint()

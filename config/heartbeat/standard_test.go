@@ -1,3 +1,0 @@
-package heartbeat_test
-
-import _ "haven/agents/standard" // registers the agents' syntax
