@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/internal/ocfmetadata"
 	"haven/problem"
 )
 
@@ -131,7 +132,7 @@ func (k *checker) checkParams() {
 			}
 		}
 		given[strings.ReplaceAll(sent, "-", "_")] = true
-		if sameParamName(name, "missing_as_off") && parseBool(value) {
+		if sameParamName(name, "missing_as_off") && ocfmetadata.IsTrue(value) {
 			k.warn("params."+name, "with "+name+", a mistyped port or a migrated virtual machine is treated as powered off", "remove it")
 		}
 		if param, known := m.param(sent); known && isSecretParam(sent) && sent == name && !param.Deprecated && value != "" {

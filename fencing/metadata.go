@@ -1,33 +1,14 @@
 package fencing
 
 import (
-	"bytes"
-	"encoding/xml"
 	"slices"
 	"strings"
 
-	"haven/internal/diag"
-	"haven/internal/xmltext"
+	"haven/internal/ocfmetadata"
 )
 
-// agentMetadata describes a fence agent: the XML that its action metadata prints
-// (FenceAgentAPI.md of ClusterLabs/fence-agents).
-type agentMetadata struct {
-	Name    string
-	Params  []agentParam
-	Actions []agentAction
-}
-
-// agentParam is one parameter of a fence agent.
-type agentParam struct {
-	Name       string
-	Required   bool
-	Deprecated bool   // the name is an older name of another parameter
-	Obsoletes  string // the older name of this parameter
-	Default    string
-	Type       string   // such as typeBoolean
-	Choices    []string // the only valid values, if any
-}
+// agentMetadata describes a fence agent: the XML that its action metadata prints.
+type agentMetadata ocfmetadata.Document
 
 // The types of parameters whose values have a syntax.
 const (
@@ -36,77 +17,14 @@ const (
 	typeSecond  = "second"
 )
 
-// agentAction is something a fence agent can do.
-type agentAction struct {
-	Name     string
-	OnTarget bool // the action has to run on the target itself
-	// Automatic marks an "on" that every node needs when it joins: the agent cuts
-	// a node off from its storage or network and leaves it running.
-	Automatic bool
-}
-
-// parseMetadata reads the output of an agent's action metadata. Text before
-// the first "<" is ignored.
+// parseMetadata reads the output of an agent's action metadata. It skips a parameter without a name.
 func parseMetadata(text []byte) (*agentMetadata, error) {
-	if i := bytes.IndexByte(text, '<'); i >= 0 {
-		text = text[i:]
+	doc, err := ocfmetadata.Parse(text)
+	if err != nil {
+		return nil, err
 	}
-	var doc struct {
-		XMLName xml.Name `xml:"resource-agent"`
-		Name    string   `xml:"name,attr"`
-		Params  []struct {
-			Name       string `xml:"name,attr"`
-			Required   string `xml:"required,attr"`
-			Deprecated string `xml:"deprecated,attr"`
-			Obsoletes  string `xml:"obsoletes,attr"`
-			Content    struct {
-				Default string `xml:"default,attr"`
-				Type    string `xml:"type,attr"`
-				Options []struct {
-					Value string `xml:"value,attr"`
-				} `xml:"option"`
-			} `xml:"content"`
-		} `xml:"parameters>parameter"`
-		Actions []struct {
-			Name      string `xml:"name,attr"`
-			OnTarget  string `xml:"on_target,attr"`
-			Automatic string `xml:"automatic,attr"`
-		} `xml:"actions>action"`
-	}
-	if err := xmltext.NewDecoder(text).Decode(&doc); err != nil {
-		return nil, diag.Errorf("read metadata: %w", err)
-	}
-	m := &agentMetadata{Name: doc.Name}
-	for _, p := range doc.Params {
-		if p.Name == "" {
-			continue
-		}
-		param := agentParam{
-			Name: p.Name, Required: parseBool(p.Required), Deprecated: parseBool(p.Deprecated),
-			Obsoletes: p.Obsoletes, Default: p.Content.Default, Type: p.Content.Type,
-		}
-		for _, option := range p.Content.Options {
-			param.Choices = append(param.Choices, option.Value)
-		}
-		m.Params = append(m.Params, param)
-	}
-	for _, a := range doc.Actions {
-		if a.Name != "" {
-			m.Actions = append(m.Actions, agentAction{Name: a.Name, OnTarget: parseBool(a.OnTarget), Automatic: parseBool(a.Automatic)})
-		}
-	}
-	if len(m.Actions) == 0 {
-		return nil, diag.New("read metadata: no actions defined")
-	}
-	return m, nil
-}
-
-func parseBool(s string) bool {
-	switch strings.ToLower(s) {
-	case "1", "true", "yes", "on":
-		return true
-	}
-	return false
+	doc.Params = slices.DeleteFunc(doc.Params, func(p ocfmetadata.Param) bool { return p.Name == "" })
+	return new(agentMetadata(doc)), nil
 }
 
 // isFalse reports whether agents read a value as false. They ignore a value that is neither true nor false.
@@ -116,13 +34,13 @@ func isFalse(s string) bool {
 
 // param returns the named parameter. Agents treat "-" and "_" as equal in current names, but not in older ones. m may
 // be nil.
-func (m *agentMetadata) param(name string) (agentParam, bool) {
+func (m *agentMetadata) param(name string) (ocfmetadata.Param, bool) {
 	if m == nil {
-		return agentParam{}, false
+		return ocfmetadata.Param{}, false
 	}
-	i := slices.IndexFunc(m.Params, func(p agentParam) bool { return p.Name == name || !p.Deprecated && sameParamName(p.Name, name) })
+	i := slices.IndexFunc(m.Params, func(p ocfmetadata.Param) bool { return p.Name == name || !p.Deprecated && sameParamName(p.Name, name) })
 	if i < 0 {
-		return agentParam{}, false
+		return ocfmetadata.Param{}, false
 	}
 	return m.Params[i], true
 }
@@ -136,7 +54,7 @@ func (m *agentMetadata) hasParam(name string) bool {
 // currentName returns the one name for all names and spellings of a parameter: ip for ipaddr. m may be nil.
 func (m *agentMetadata) currentName(name string) string {
 	if m != nil {
-		if i := slices.IndexFunc(m.Params, func(p agentParam) bool { return p.Obsoletes == name }); i >= 0 {
+		if i := slices.IndexFunc(m.Params, func(p ocfmetadata.Param) bool { return p.Obsoletes == name }); i >= 0 {
 			name = m.Params[i].Name
 		}
 	}
@@ -149,12 +67,12 @@ func sameParamName(a, b string) bool {
 
 // hasAction reports whether the agent has an action.
 func (m *agentMetadata) hasAction(action string) bool {
-	return slices.ContainsFunc(m.Actions, func(a agentAction) bool { return a.Name == action })
+	return slices.ContainsFunc(m.Actions, func(a ocfmetadata.Action) bool { return a.Name == action })
 }
 
 // plug returns the parameter that names the target at the device: plug, which
 // older agents call port. If ok is false, the device has one target only.
-func (m *agentMetadata) plug() (p agentParam, ok bool) {
+func (m *agentMetadata) plug() (p ocfmetadata.Param, ok bool) {
 	p, ok = m.param("plug")
 	if ok {
 		return p, true
@@ -164,5 +82,5 @@ func (m *agentMetadata) plug() (p agentParam, ok bool) {
 
 // isFabric reports whether the agent cuts a node off and leaves it running.
 func (m *agentMetadata) isFabric() bool {
-	return slices.ContainsFunc(m.Actions, func(a agentAction) bool { return a.Name == "on" && (a.OnTarget || a.Automatic) })
+	return slices.ContainsFunc(m.Actions, func(a ocfmetadata.Action) bool { return a.Name == "on" && (a.OnTarget || a.Automatic) })
 }

@@ -2,7 +2,10 @@ package fencing
 
 import (
 	"reflect"
+	"strings"
 	"testing"
+
+	"haven/internal/ocfmetadata"
 )
 
 func TestParseMetadata(t *testing.T) {
@@ -12,7 +15,7 @@ func TestParseMetadata(t *testing.T) {
 	}
 	want := &agentMetadata{
 		Name: "fence_a",
-		Params: []agentParam{
+		Params: []ocfmetadata.Param{
 			{Name: "action", Required: true, Default: "reboot", Type: "string"},
 			{Name: "ip", Required: true, Obsoletes: "ipaddr", Type: "string"},
 			{Name: "ipaddr", Required: true, Deprecated: true, Type: "string"},
@@ -21,7 +24,7 @@ func TestParseMetadata(t *testing.T) {
 			{Name: "plug", Required: true, Obsoletes: "port", Type: "string"},
 			{Name: "port", Required: true, Deprecated: true, Type: "string"},
 		},
-		Actions: []agentAction{{Name: "on"}, {Name: "off"}, {Name: "status"}, {Name: "monitor"}},
+		Actions: []ocfmetadata.Action{{Name: "on"}, {Name: "off"}, {Name: "status"}, {Name: "monitor"}},
 	}
 	if !reflect.DeepEqual(m, want) {
 		t.Errorf("got %+v, want %+v", m, want)
@@ -36,6 +39,26 @@ func TestParseMetadata(t *testing.T) {
 		if m, err := parseMetadata([]byte(text)); err == nil {
 			t.Errorf("%q: got %+v", text, m)
 		}
+	}
+}
+
+// A fence agent has the limits and the format of a resource agent.
+func TestMetadataIsOCF(t *testing.T) {
+	withParams := func(params string) []byte {
+		return []byte(`<resource-agent><parameters>` + params + `</parameters><actions><action name="off"/></actions></resource-agent>`)
+	}
+	for want, params := range map[string]string{
+		"1001 parameters":        strings.Repeat(`<parameter name="x"/>`, 1001),
+		"bytes exceed the limit": strings.Repeat(" ", 256<<10),
+	} {
+		if _, err := parseMetadata(withParams(params)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+
+	m, err := parseMetadata(withParams(`<parameter/><parameter name="ipaddr"><deprecated/></parameter>`))
+	if err != nil || len(m.Params) != 1 || !m.Params[0].Deprecated {
+		t.Errorf("got %+v, %v; want one deprecated parameter", m, err)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/internal/ocfmetadata"
 	"haven/internal/phrase"
 )
 
@@ -88,10 +89,10 @@ func whyMisread(agent string, m *agentMetadata, name, value string) (what, fix s
 	isChoice := func(choice string) bool { return strings.EqualFold(choice, value) }
 	_, numberErr := strconv.Atoi(strings.TrimSpace(value))
 	switch {
-	case p.Type == typeBoolean && !parseBool(value) && !isFalse(value):
+	case p.Type == typeBoolean && !ocfmetadata.IsTrue(value) && !isFalse(value):
 		return fmt.Sprintf("%s ignores %s, because its value is neither true nor false", agent, name),
 			fmt.Sprintf(`set %s = "1", or remove it`, name)
-	case isFalse(value) && parseBool(p.Default) && isAlwaysOn(agent, m.currentName(name)):
+	case isFalse(value) && ocfmetadata.IsTrue(p.Default) && isAlwaysOn(agent, m.currentName(name)):
 		return fmt.Sprintf("%s cannot turn %s off", agent, name), "remove " + name + " from params"
 	case p.Type == typeSecond && numberErr != nil:
 		return fmt.Sprintf("%s needs a whole number of seconds for %s", agent, name), "write the number without a unit"

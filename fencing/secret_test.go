@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"haven/config"
+	"haven/internal/ocfmetadata"
 	"haven/problem"
 )
 
@@ -20,7 +21,7 @@ func TestSecretParameters(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			device := config.FenceDevice{Name: "power", Params: map[string]string{name: value}}
-			metadata := &agentMetadata{Params: []agentParam{{Name: name}}}
+			metadata := &agentMetadata{Params: []ocfmetadata.Param{{Name: name}}}
 
 			r, err := newRequest(device, metadata, "monitor", "")
 			if err != nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/internal/ocfmetadata"
 	"haven/internal/phrase"
 )
 
@@ -59,7 +60,7 @@ func whyTargetIgnored(d config.FenceDevice, m *agentMetadata) string {
 		return "fence_drac5 controls only the machine at its ip, unless drac_version names a blade chassis"
 	case d.Agent == "fence_drac5":
 		return ""
-	case takesOneAddress(d, m) && !parseBool(paramValue(d, m, "port_as_ip")):
+	case takesOneAddress(d, m) && !ocfmetadata.IsTrue(paramValue(d, m, "port_as_ip")):
 		return d.Agent + " controls only the machine at its ip"
 	case m.hasParam("uuid") && d.Params["uuid"] != "":
 		return d.Agent + " controls only the machine that uuid names"
@@ -104,7 +105,7 @@ func ignoredPort(d config.FenceDevice, m *agentMetadata, reason string) mistake 
 
 // ignoredAddress returns the mistakes with port_as_ip, which replaces the device's address by the target's port.
 func ignoredAddress(d config.FenceDevice, m *agentMetadata) []mistake {
-	if !parseBool(paramValue(d, m, "port_as_ip")) || paramValue(d, m, "ip") == "" {
+	if !ocfmetadata.IsTrue(paramValue(d, m, "port_as_ip")) || paramValue(d, m, "ip") == "" {
 		return nil
 	}
 	unmapped := unmappedTargets(d)

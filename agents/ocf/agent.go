@@ -18,6 +18,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/diag"
+	"haven/internal/ocfmetadata"
 	"haven/internal/process"
 	"haven/problem"
 )
@@ -222,7 +223,7 @@ func (a *Agent) validate(r config.Resource) (found []problem.Problem) {
 		if !p.Required || p.Deprecated || p.Default != "" || given[p.Name] != "" {
 			continue
 		}
-		givenAsAlias := slices.ContainsFunc(m.Params, func(old Param) bool {
+		givenAsAlias := slices.ContainsFunc(m.Params, func(old ocfmetadata.Param) bool {
 			return slices.Contains(old.ReplacedBy, p.Name) && given[old.Name] != ""
 		})
 		if givenAsAlias {
@@ -242,7 +243,7 @@ func (a *Agent) validate(r config.Resource) (found []problem.Problem) {
 func (a *Agent) checkSupported(given map[string]string) error {
 	isDatabase := a.key() == "heartbeat:mysql" || a.key() == "heartbeat:pgsql"
 	switch {
-	case a.key() == "heartbeat:SAPInstance" && parseBool(given["IS_ERS"]):
+	case a.key() == "heartbeat:SAPInstance" && ocfmetadata.IsTrue(given["IS_ERS"]):
 		return diag.Errorf("%s: IS_ERS = true needs Pacemaker's node attributes; omit it for an instance that runs on one node at a time", diag.Own(a.name()))
 	case isDatabase && given["rep_mode"] != "" && given["rep_mode"] != "none":
 		return diag.Errorf(

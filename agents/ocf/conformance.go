@@ -9,6 +9,7 @@ import (
 
 	"haven/agents"
 	"haven/internal/diag"
+	"haven/internal/ocfmetadata"
 )
 
 var _ agents.ConformanceChecker = (*Agent)(nil)
@@ -37,7 +38,7 @@ func (a *Agent) CheckConformance(ctx context.Context, c *agents.Call, running bo
 		return append(violations, err.Error())
 	}
 	for _, name := range []string{"start", "stop", "monitor", "meta-data"} {
-		if !slices.ContainsFunc(m.Actions, func(x Action) bool { return x.Name == name && x.Timeout > 0 }) {
+		if !slices.ContainsFunc(m.Actions, func(x ocfmetadata.Action) bool { return x.Name == name && x.Timeout > 0 }) {
 			violations = append(violations, "its meta-data must list the action "+name+", with a timeout")
 		}
 	}

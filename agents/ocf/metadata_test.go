@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/internal/ocfmetadata"
 )
 
 const dummy = `<?xml version="1.0"?>
@@ -44,13 +45,13 @@ func TestParseMetadata(t *testing.T) {
 	}
 	want := &Metadata{
 		Name: "dummy", Summary: "Example of an agent",
-		Params: []Param{
-			{Name: "state", Summary: "State file", Default: "/run/x"},
-			{Name: "config", Summary: "Configuration", Required: true},
-			{Name: "configfile", Deprecated: true, ReplacedBy: []string{"config"}},
-			{Name: "fake-size", Default: "3"},
+		Params: []ocfmetadata.Param{
+			{Name: "state", Summary: "State file", Default: "/run/x", Type: "string"},
+			{Name: "config", Summary: "Configuration", Required: true, Type: "string"},
+			{Name: "configfile", Deprecated: true, ReplacedBy: []string{"config"}, Type: "string"},
+			{Name: "fake-size", Default: "3", Type: "integer"},
 		},
-		Actions: []Action{
+		Actions: []ocfmetadata.Action{
 			{Name: "start", Timeout: 20 * time.Second},
 			{Name: "stop", Timeout: 2 * time.Minute},
 			{Name: "monitor", Timeout: 5 * time.Minute, Interval: time.Second, Depth: 10},
@@ -75,29 +76,10 @@ func TestParseMetadataRefuses(t *testing.T) {
 		`<resource-agent><parameters><parameter name="a=b"/></parameters>` + action + `</resource-agent>`,
 		`<resource-agent><parameters><parameter/></parameters>` + action + `</resource-agent>`,
 		`<resource-agent><parameters><parameter name="` + strings.Repeat("x", maxName+1) + `"/></parameters>` + action + `</resource-agent>`,
-		`<resource-agent><parameters>` + strings.Repeat(`<parameter name="x"/>`, maxParams+1) + `</parameters>` + action + `</resource-agent>`,
-		`<resource-agent>` + action + `<!--` + strings.Repeat("x", maxMetadata) + `--></resource-agent>`,
 		strings.Repeat("<resource-agent>", 20000),
 	} {
 		if m, err := parseMetadata([]byte(text)); err == nil {
 			t.Errorf("%.60q: got %+v", text, m)
-		}
-	}
-	latin := "<?xml version='1.0' encoding='iso-8859-1'?><resource-agent><shortdesc>gr\xfc\xdfe</shortdesc>" + action + "</resource-agent>"
-	if m, err := parseMetadata([]byte(latin)); err != nil || m.Summary != "grüße" {
-		t.Errorf("ISO 8859-1: %+v, %v", m, err)
-	}
-}
-
-func TestHint(t *testing.T) {
-	for s, want := range map[string]time.Duration{
-		"20": 20 * time.Second, "20s": 20 * time.Second, " 20 s ": 20 * time.Second,
-		"2m": 2 * time.Minute, "2min": 2 * time.Minute, "100ms": 100 * time.Millisecond,
-		"1.5": 1500 * time.Millisecond, "1h": time.Hour, "1d": 24 * time.Hour,
-		"": 0, "0": 0, "-5": 0, "soon": 0, "10 parsecs": 0, "2d": 0, "1e300": 0, "NaN": 0, "Inf": 0, "0x10": 0, "s": 0,
-	} {
-		if got := parseHint(s); got != want {
-			t.Errorf("%q: %v, want %v", s, got, want)
 		}
 	}
 }
@@ -119,9 +101,10 @@ func FuzzParseMetadata(f *testing.F) {
 				t.Errorf("parameter %q", p.Name)
 			}
 		}
+		const longest = ocfmetadata.MaxHint
 		if timing := withHints(m.hints()); timing.Start < agents.ScriptTiming.Start ||
-			timing.Start > maxHint || timing.Stop < agents.ScriptTiming.Stop || timing.Stop > maxHint ||
-			timing.Monitor < agents.ScriptTiming.Monitor || timing.Monitor > maxHint || timing.Interval < time.Second || timing.Interval > maxHint {
+			timing.Start > longest || timing.Stop < agents.ScriptTiming.Stop || timing.Stop > longest ||
+			timing.Monitor < agents.ScriptTiming.Monitor || timing.Monitor > longest || timing.Interval < time.Second || timing.Interval > longest {
 			t.Errorf("timing %+v", timing)
 		}
 		if strings.ContainsAny(m.Summary, "\r\n") {
