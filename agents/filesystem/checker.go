@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"io"
 	"os"
-	"os/exec"
 	"time"
 
 	"haven/agents"
@@ -30,29 +29,34 @@ const (
 	checkerExitTimeout = time.Second
 )
 
+// checkerName is the process name of a checker.
+const checkerName = "haven-fs-check"
+
+// checkerHelper reads one ioCheck, and replies with its report.
+var checkerHelper = process.Helper{Args: []string{checkerName}}
+
+func init() { checkerHelper.ServeIfChild(serveCheck) }
+
+func serveCheck() {
+	var check ioCheck
+	if err := json.NewDecoder(os.Stdin).Decode(&check); err != nil {
+		return // the daemon has exited
+	}
+	_ = json.NewEncoder(os.Stdout).Encode(check.report(check.run())) // the daemon may have exited
+}
+
 func startChecker(check ioCheck) (*checker, error) {
-	argument, err := json.Marshal(check)
+	cmd, request, reply, err := checkerHelper.Start()
 	if err != nil {
-		return nil, err
-	}
-	cmd := &exec.Cmd{
-		Path: "/proc/self/exe", // the same version, even after an upgrade
-		Args: []string{checkerName, string(argument)},
-		Env:  []string{"GODEBUG=asyncpreemptoff=1"}, // the runtime's signals would interrupt I/O on CIFS and FUSE
-		Dir:  "/",
-	}
-	stdout, err := cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
 
 	k := &checker{process: cmd.Process, done: make(chan struct{})}
 	go func() {
 		defer close(k.done)
-		output, _ := io.ReadAll(stdout) // unlike Wait, ReadAll occupies no thread; incomplete output is invalid JSON
+		_ = json.NewEncoder(request).Encode(check) // a checker without its request gives no report
+		request.Close()
+		output, _ := io.ReadAll(reply) // unlike Wait, ReadAll occupies no thread; incomplete output is invalid JSON
 		_ = cmd.Wait()
 		if err := json.Unmarshal(output, &k.report); err != nil {
 			k.report = warning("cannot check the file system on %s: %s: %v", check.Directory, checkerName, diag.Own(cmd.ProcessState.String()))

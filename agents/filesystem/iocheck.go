@@ -1,7 +1,6 @@
 package filesystem
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -26,23 +25,6 @@ type ioCheck struct {
 	Network   bool
 	SoftMount bool // EIO may only mean that the server is down
 	NamedFile bool // see definition.namedFile
-}
-
-// checkerName is the process name of a checker.
-const checkerName = "haven-fs-check"
-
-// init makes any program that contains the agent act as a checker when started as one.
-func init() {
-	if len(os.Args) != 2 || os.Args[0] != checkerName {
-		return
-	}
-	_ = os.WriteFile("/proc/self/comm", []byte(checkerName), 0) // only for ps and messages
-	var check ioCheck
-	if err := json.Unmarshal([]byte(os.Args[1]), &check); err != nil {
-		unix.Exit(1)
-	}
-	_ = json.NewEncoder(os.Stdout).Encode(check.report(check.run())) // the daemon may have exited
-	unix.Exit(0)
 }
 
 var (

@@ -78,7 +78,7 @@ func run(ctx context.Context, name string, order, result any) error {
 		return err
 	}
 	stdout, stderr := &limitedBuffer{limit: maxResult}, &limitedBuffer{limit: maxComplaint}
-	cmd := exec.CommandContext(ctx, "/proc/self/exe", Command, name) // the same version, even after an upgrade
+	cmd := exec.CommandContext(ctx, process.OwnExecutable, Command, name)
 	cmd.Args[0] = processName
 	programs := process.Scope{Variable: process.ConfinedVariable + "=" + rand.Text(), Since: process.Ticks()}
 	cmd.Env = []string{"PATH=" + process.Path, "GOMAXPROCS=1", programs.Variable}

@@ -9,9 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// OwnExecutable is the path that runs this very version of the program, even after an upgrade has replaced or removed its
+// file. It is valid only for this process and the children that it starts itself.
+const OwnExecutable = "/proc/self/exe"
+
 // A Helper is a child process that runs this very program, and waits for disks in its parent's place. A thread that waits
 // for a hung disk cannot be killed, so in a daemon such a thread would prevent a restart. The parent sends its requests
-// to the helper's standard input, and reads the replies from its standard output.
+// to the helper's standard input, and reads the replies from its standard output. docs/internals/extending.md
+// compares it with the other kinds of child processes.
 type Helper struct {
 	// Args is the command line by which the child recognizes its role. Args[0] is the name that ps shows.
 	Args []string
@@ -33,7 +38,7 @@ func (h Helper) ServeIfChild(serve func()) {
 // Start starts the helper, and returns the pipes to it. The caller must wait for the command.
 func (h Helper) Start() (cmd *exec.Cmd, requests io.WriteCloser, replies io.Reader, err error) {
 	cmd = &exec.Cmd{
-		Path: "/proc/self/exe", // the same version, even after an upgrade
+		Path: OwnExecutable,
 		Args: h.Args,
 		Env:  append([]string{"GODEBUG=asyncpreemptoff=1"}, h.Env...), // the runtime's signals would interrupt I/O on CIFS and FUSE
 		Dir:  "/",

@@ -165,9 +165,9 @@ func runSupervisor(ctx context.Context, s spec, memoryLimit uint64) (reply, erro
 	return r, nil
 }
 
-// stageCommand returns the command of a stage. /proc/self/exe is this very program, even after an upgrade.
+// stageCommand returns the command of a stage.
 func stageCommand(ctx context.Context, stage string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "/proc/self/exe", Command, stage)
+	cmd := exec.CommandContext(ctx, process.OwnExecutable, Command, stage)
 	cmd.Args[0] = "haven-rehearsal"
 	cmd.Dir = "/"
 	cmd.Env = []string{"PATH=" + process.Path}

@@ -30,7 +30,7 @@ const startTimeout = time.Minute
 // ownExecutable returns a command that runs this very version, even if its file has been replaced or removed.
 func ownExecutable(args []string) *exec.Cmd {
 	return &exec.Cmd{
-		Path:   "/proc/self/exe",
+		Path:   process.OwnExecutable,
 		Args:   append([]string{os.Args[0]}, args...),
 		Env:    append(os.Environ(), "NOTIFY_SOCKET="), // systemd listens only to the service's main process
 		Stderr: os.Stderr,
