@@ -194,7 +194,7 @@ func (c *fakeBus) Query(ctx context.Context, name string) (state, error) {
 	s, err := c.Inspect(ctx, name)
 	return state{
 		ID: s.ID, Load: s.Load, LoadError: s.LoadError, UnitFileState: s.UnitFileState, Active: s.Active, Sub: s.Sub,
-		Job: s.Job, DropIns: s.DropIns, TriggeredBy: s.TriggeredBy, NeedDaemonReload: s.NeedDaemonReload,
+		Job: s.Job, File: s.File, DropIns: s.DropIns, TriggeredBy: s.TriggeredBy, NeedDaemonReload: s.NeedDaemonReload,
 		ConditionFailed: s.ConditionFailed, StartAttempted: s.StartAttempted,
 		Dependencies: s.Dependencies, StartedBy: s.StartedBy, Activates: s.Activates, ConsistsOf: s.ConsistsOf,
 		PropagatesStopTo: s.PropagatesStopTo, After: s.After, StopWhenUnneeded: s.StopWhenUnneeded, Changed: s.Changed,

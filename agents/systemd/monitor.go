@@ -163,9 +163,10 @@ func (a *Agent) monitorRunning(ctx context.Context, t *session, c *agents.Call, 
 		}
 	}
 
-	// A unit that was started by hand or at boot has no drop-in yet.
+	// A unit that was started by hand or at boot has no drop-in yet, and that of a unit which has run through an upgrade
+	// may be outdated. A new drop-in takes a daemon-reload, which restarts nothing.
 	units := managedUnits(s, members)
-	if slices.ContainsFunc(units, func(u state) bool { return !a.hasDropIn(u) || a.lacksJobText(u) }) {
+	if slices.ContainsFunc(units, a.needsDropIn) {
 		if err := a.adopt(ctx, t, units, c.Log.With("unit", a.unit)); err != nil {
 			c.Log.Warn("cannot set the shutdown order of a running unit; it may be stopped before havend", "unit", a.unit, "error", err)
 		}

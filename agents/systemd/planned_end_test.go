@@ -162,3 +162,28 @@ func TestKeepWaitsForAPackageManager(t *testing.T) {
 		expect("the package manager hangs", time.Minute, true)
 	})
 }
+
+// The drop-in of version 0.5.0 has no line for a planned end.
+func TestMonitorUpdatesADropInWithoutARestart(t *testing.T) {
+	within(t, func(t *testing.T, w *fakeSystemd) {
+		service := w.put(&unit{ID: web, Active: "active"})
+		a := w.agent(t, web)
+		service.File = a.units.path(web)
+		service.DropIns = []string{a.units.dropIn(web)}
+		for path, text := range map[string]string{service.File: "[Service]\nRestart=always\n", a.units.dropIn(web): unitText + serviceText} {
+			if err := replaceFile(path, text); err != nil {
+				t.Fatal(err)
+			}
+		}
+		w.called()
+
+		takes(t, a.Monitor, agents.Running, 0)
+		text, err := os.ReadFile(a.units.dropIn(web))
+		if want := unitText + serviceText + "RestartForceExitStatus=0\n"; err != nil || string(text) != want {
+			t.Errorf("got %q, %v; want %q", text, err, want)
+		}
+		if calls := w.called(); strings.Contains(calls, web) {
+			t.Errorf("the monitor has touched the running service: %s", calls)
+		}
+	})
+}

@@ -116,16 +116,6 @@ func (a *Agent) jobText(s state) string {
 	return text + "ExecStopPost=-+" + jobCommand(a.units.Jobs.End) + "\n"
 }
 
-// lacksJobText reports whether the drop-in of a job was written before the cluster has begun to record runs.
-func (a *Agent) lacksJobText(s state) bool {
-	wanted := a.jobText(s)
-	if wanted == "" {
-		return false
-	}
-	text, err := os.ReadFile(a.units.dropIn(s.ID))
-	return err != nil || !strings.Contains(string(text), wanted)
-}
-
 // jobCommand formats a command for a unit file (systemd.service(5)), and appends the name of the unit.
 func jobCommand(command []string) string {
 	var text strings.Builder

@@ -145,6 +145,19 @@ func TestJobGetsItsConditionOnlyAfterTheUpgrade(t *testing.T) {
 	})
 }
 
+func TestOtherResourceLeavesTheConditionOfAJob(t *testing.T) {
+	within(t, func(t *testing.T, w *fakeSystemd) {
+		timer, _, job := addTimer(t, w, new(fakeJobLog))
+		takes(t, timer.Start, agents.Running, 0)
+		w.set(job, func(u *unit) { u.Active = "active" })
+		takes(t, w.agent(t, job.ID).Monitor, agents.Running, 0)
+		text, err := os.ReadFile(timer.units.dropIn(job.ID))
+		if err != nil || !strings.Contains(string(text), "ExecCondition=") {
+			t.Errorf("the drop-in of the job is %q, %v", text, err)
+		}
+	})
+}
+
 func TestTriggers(t *testing.T) {
 	const jobEnded = time.Hour
 	for name, c := range map[string]struct {

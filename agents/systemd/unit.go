@@ -225,24 +225,34 @@ func (u *Units) environmentFile(unit string) string {
 	return u.path("run/systemd/system", "haven-"+unit+".env")
 }
 
-// writeDropIn writes the target and a unit's drop-in, and reports whether either changed. A unit of KeepRunning retains
-// its Restart= setting.
-func (a *Agent) writeDropIn(s state) (written bool, err error) {
-	u, unit := a.units, s.ID
-	text := unitText
+// dropInText returns the drop-in that a unit needs. A unit of KeepRunning retains its Restart= setting.
+func (a *Agent) dropInText(s state) string {
 	switch {
 	case a.keptRunning:
-		text = keptText
+		return keptText
 	case a.hasEnvironmentFile:
-		text += serviceText + "EnvironmentFile=-" + strings.ReplaceAll(u.environmentFile(a.unit), "%", "%%") + "\n"
-	case strings.HasSuffix(unit, ".service"):
-		text += serviceText + u.cleanExitText(s) + a.jobText(s)
+		return unitText + serviceText + "EnvironmentFile=-" + strings.ReplaceAll(a.units.environmentFile(a.unit), "%", "%%") + "\n"
+	case strings.HasSuffix(s.ID, ".service"):
+		return unitText + serviceText + a.units.cleanExitText(s) + a.jobText(s)
 	}
+	return unitText
+}
+
+// needsDropIn reports whether systemd has not read a unit's drop-in, or whether the file is outdated. Further lines at its
+// end may stay: the job of a timer can also be a member of another resource, and their monitors must not undo each other.
+func (a *Agent) needsDropIn(s state) bool {
+	text, err := os.ReadFile(a.units.dropIn(s.ID))
+	return err != nil || !a.hasDropIn(s) || !strings.HasPrefix(string(text), a.dropInText(s))
+}
+
+// writeDropIn writes the target and a unit's drop-in, and reports whether either changed.
+func (a *Agent) writeDropIn(s state) (written bool, err error) {
+	u, unit := a.units, s.ID
 	targetChanged, err := u.writeTarget()
 	if err != nil {
 		return targetChanged, err
 	}
-	dropInChanged, err := writeOrdering(u.dropIn(unit), text)
+	dropInChanged, err := writeOrdering(u.dropIn(unit), a.dropInText(s))
 	if err != nil || !a.hasEnvironmentFile {
 		return targetChanged || dropInChanged, err
 	}
