@@ -78,8 +78,8 @@ func (g *Group) routeRelation(i int) relation {
 	return tie
 }
 
-// ParseRoute returns the definition of a resource for which IsRoute is true. earlier are the resources that come before r
-// in the group, and give the route a default source.
+// ParseRoute returns the definition of a resource for which IsRoute is true. earlier are the resources that come
+// before r in the group, and give the route a default source.
 func ParseRoute(r Resource, earlier []Resource) (Route, error) {
 	if r.Agent != RouteAgent {
 		return sourceRoute(r)

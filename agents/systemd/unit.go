@@ -238,8 +238,9 @@ func (a *Agent) dropInText(s state) string {
 	return unitText
 }
 
-// needsDropIn reports whether systemd has not read a unit's drop-in, or whether the file is outdated. Further lines at its
-// end may stay: the job of a timer can also be a member of another resource, and their monitors must not undo each other.
+// needsDropIn reports whether systemd has not read a unit's drop-in, or whether the file is outdated. Further lines at
+// its end may stay: the job of a timer can also be a member of another resource, and their monitors must not undo each
+// other.
 func (a *Agent) needsDropIn(s state) bool {
 	text, err := os.ReadFile(a.units.dropIn(s.ID))
 	return err != nil || !a.hasDropIn(s) || !strings.HasPrefix(string(text), a.dropInText(s))

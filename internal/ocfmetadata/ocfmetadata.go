@@ -52,8 +52,8 @@ type Action struct {
 	Interval time.Duration
 	Depth    int  // of a monitor: 0 is the basic check, 10 and 20 are deeper
 	OnTarget bool // a fence agent's action has to run on the target itself
-	// Automatic marks a fence agent's "on" that every node needs when it joins: the agent cuts a node off from its storage
-	// or network, and leaves it running.
+	// Automatic marks a fence agent's "on" that every node needs when it joins: the agent cuts a node off from its
+	// storage or network, and leaves it running.
 	Automatic bool
 }
 

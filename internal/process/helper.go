@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// OwnExecutable is the path that runs this very version of the program, even after an upgrade has replaced or removed its
-// file. It is valid only for this process and the children that it starts itself.
+// OwnExecutable is the path that runs this very version of the program, even after an upgrade has replaced or removed
+// its file. It is valid only for this process and the children that it starts itself.
 const OwnExecutable = "/proc/self/exe"
 
 // A Helper is a child process that runs this very program, and waits for disks in its parent's place. A thread that waits
