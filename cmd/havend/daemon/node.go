@@ -18,13 +18,13 @@ import (
 	"haven/cmd/havend/internal/startup"
 	"haven/config"
 	"haven/config/key"
-	"haven/control/censor"
 	"haven/fencing/watchdog"
 	"haven/internal/clock"
 	"haven/internal/clock/sysclock"
 	"haven/membership/published"
 	"haven/membership/store"
 	"haven/resources"
+	"haven/resources/censor"
 )
 
 // node says who this daemon is, and has the ways to and from the event loop. It holds no part of the daemon, and does

@@ -6,8 +6,8 @@ import (
 
 	"haven/config"
 	"haven/config/redact"
-	"haven/control/censor"
 	"haven/membership/published"
+	"haven/resources/censor"
 )
 
 // watchSecrets tells the censor the passwords of the active configuration. It reads the password files again every

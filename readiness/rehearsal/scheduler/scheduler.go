@@ -18,7 +18,6 @@ import (
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/control"
-	"haven/control/censor"
 	"haven/internal/packagelock"
 	"haven/internal/process"
 	"haven/membership/published"
@@ -26,6 +25,7 @@ import (
 	"haven/problem"
 	"haven/readiness/internal/servicefiles"
 	"haven/readiness/rehearsal"
+	"haven/resources/censor"
 	"haven/resources/rehearsalgate"
 )
 

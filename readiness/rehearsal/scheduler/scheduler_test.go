@@ -19,12 +19,12 @@ import (
 	"haven/cluster/protocol"
 	"haven/config/haventoml"
 	"haven/control"
-	"haven/control/censor"
 	"haven/internal/process"
 	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/problem"
 	"haven/readiness/rehearsal"
+	"haven/resources/censor"
 	"haven/resources/rehearsalgate"
 )
 

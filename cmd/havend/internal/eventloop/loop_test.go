@@ -12,8 +12,8 @@ import (
 	"haven/cmd/havend/internal/eventloop"
 	"haven/cmd/havend/internal/reporting"
 	"haven/control"
-	"haven/control/censor"
 	"haven/control/server"
+	"haven/resources/censor"
 )
 
 // daemonSubscribers returns the subscribers that havend has, for a node of a test, and the history that they write.

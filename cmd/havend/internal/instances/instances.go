@@ -17,12 +17,12 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
-	"haven/control/censor"
 	"haven/internal/process"
 	"haven/membership/peers"
 	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/problem"
+	"haven/resources/censor"
 )
 
 // Units is what the package needs of systemd.Units.

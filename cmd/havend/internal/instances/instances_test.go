@@ -16,10 +16,10 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
-	"haven/control/censor"
 	"haven/internal/process"
 	"haven/membership/published"
 	"haven/problem"
+	"haven/resources/censor"
 )
 
 // node is n2, whose group web has the services nginx and app. It stands for systemd and for the checks too.

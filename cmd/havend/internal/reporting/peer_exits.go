@@ -7,10 +7,10 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/havend/internal/eventloop"
-	"haven/control/censor"
 	"haven/membership/peers"
 	"haven/membership/published"
 	"haven/membership/rpc"
+	"haven/resources/censor"
 )
 
 // PeerExits exchanges fatal errors with the other daemons. It is safe for concurrent use. All exported fields are required.

@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"haven/cluster/protocol"
-	"haven/control/censor"
 	"haven/problem"
+	"haven/resources/censor"
 )
 
 // Problems gathers the problems that the parts of the daemon observe on this node. The core carries the list to

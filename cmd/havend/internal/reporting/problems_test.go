@@ -6,8 +6,8 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
-	"haven/control/censor"
 	"haven/problem"
+	"haven/resources/censor"
 )
 
 func TestCollectorReportsChangesOfAllSources(t *testing.T) {

@@ -13,11 +13,11 @@ import (
 	"haven/cluster/api"
 	"haven/control"
 	"haven/control/alerts"
-	"haven/control/censor"
 	"haven/control/metrics"
 	"haven/control/server"
 	"haven/internal/process"
 	"haven/internal/version"
+	"haven/resources/censor"
 )
 
 const (

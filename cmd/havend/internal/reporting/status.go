@@ -6,11 +6,11 @@ import (
 
 	"haven/agents/ipvs/director/status"
 	"haven/cluster/api"
-	"haven/control/censor"
 	"haven/control/health"
 	"haven/internal/clock/sysclock"
 	"haven/membership"
 	"haven/membership/published"
+	"haven/resources/censor"
 )
 
 // StatusOptions configures a StatusSource. All fields are required.

@@ -6,12 +6,12 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/havend/internal/eventloop"
-	"haven/control/censor"
 	"haven/control/health"
 	"haven/internal/clock/sysclock"
 	"haven/membership/published"
 	"haven/membership/rpc"
 	"haven/problem"
+	"haven/resources/censor"
 )
 
 // TestFatalErrorIsAnnounced: the exit reason of a peer's daemon is logged once. The status shows it
