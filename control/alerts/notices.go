@@ -10,6 +10,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/control/health"
 )
 
 // Notices turns the core's notices about one-off events into alerts, so that only one node reports each. A node reports
@@ -17,33 +18,25 @@ import (
 // for the next coordinator. So an event can be sent twice when the coordinator changes, and is lost only if the machine
 // about to send the event fails. Notices is safe for concurrent use.
 type Notices struct {
-	node  string
-	moved func(group string)
+	node string
 
 	mu          sync.Mutex
-	owner       map[string]string // group → the newest owner
-	pending     []Event           // log events, kept until the coordinator is known
-	coordinator string            // as last seen
+	owners      health.Owners
+	pending     []Event // log events, kept until the coordinator is known
+	coordinator string  // as last seen
 }
 
 // maxPending is how many events are kept until the coordinator is known.
 const maxPending = 4096
 
-// NewNotices makes Notices for a node. moved is called, on every node, when a
-// group has gone from one node to another.
-func NewNotices(node string, moved func(group string)) *Notices {
-	return &Notices{node: node, moved: moved, owner: map[string]string{}}
-}
+// NewNotices makes Notices for a node.
+func NewNotices(node string) *Notices { return &Notices{node: node} }
 
 // FromStatus takes the newest status. Once the coordinator is known, it returns the log events that this node must send.
 func (s *Notices) FromStatus(st *api.Status) []Event {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, g := range st.Groups {
-		if g.Owner != "" && s.owner[g.Name] == "" {
-			s.owner[g.Name] = g.Owner
-		}
-	}
+	s.owners.ObserveStatus(st)
 	return s.flushPending(st.Coordinator)
 }
 
@@ -69,7 +62,10 @@ func (s *Notices) FromNotice(n api.Notice) []Event {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := eventOf(n)
-	s.followOwners(n, &e)
+	for _, move := range s.owners.ObserveNotice(n) {
+		e.What = "moved"
+		e.Fields["from"] = move.From
+	}
 
 	responsible := s.coordinator == s.node || s.coordinator == ""
 	switch {
@@ -85,26 +81,6 @@ func (s *Notices) FromNotice(n api.Notice) []Event {
 		s.pending = s.pending[1:]
 	}
 	return nil
-}
-
-// followOwners makes a grant a "moved" event if the group has had another owner.
-func (s *Notices) followOwners(n api.Notice, e *Event) {
-	for group := range n.Groups() {
-		switch from := s.owner[group]; n.Kind {
-		case api.NoticeForget:
-			delete(s.owner, group)
-		case api.NoticeGrant:
-			s.owner[group] = n.Node
-			if from == "" || from == n.Node {
-				continue
-			}
-			e.What = "moved"
-			e.Fields["from"] = from
-			if !n.Replayed {
-				s.moved(group)
-			}
-		}
-	}
 }
 
 // fromStatus lists the notices that every node derives from its status. The coordinator reports them.

@@ -83,7 +83,7 @@ func TestNotices(t *testing.T) {
 		{local(api.LevelWarn, api.NoticeKeptAside, "db", "any words"), "group/kept-aside/warn n2"},
 		{local(api.LevelError, api.NoticeFatal, "", "any words"), "node/fatal/error n2"},
 	} {
-		s := NewNotices("n2", func(string) {})
+		s := NewNotices("n2")
 		s.FromStatus(status("n2"))
 		if got := short(append(s.FromNotice(c.notice), s.FromStatus(status("n2"))...)); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.notice.Kind, got, c.want)
@@ -94,8 +94,7 @@ func TestNotices(t *testing.T) {
 // Every node gets the log's notices, but only the coordinator reports them. If there is no
 // coordinator, the next one does.
 func TestOnlyTheCoordinatorReports(t *testing.T) {
-	moved := 0
-	s := NewNotices("n2", func(string) { moved++ })
+	s := NewNotices("n2")
 	grant := func(node string) api.Notice { return log("grant", "web", node, "web goes to "+node) }
 	told := func(status *api.Status) string { return short(s.FromStatus(status)) }
 	s.FromNotice(grant("n1"))
@@ -120,13 +119,10 @@ func TestOnlyTheCoordinatorReports(t *testing.T) {
 	if got := told(status("")) + told(status("n3")) + told(status("n2")); got != "" {
 		t.Errorf("repeated another coordinator's report: %v", got)
 	}
-	if moved != 3 {
-		t.Errorf("%d moves counted", moved)
-	}
 }
 
 func TestReplayedNoticesAreNotReported(t *testing.T) {
-	s := NewNotices("n2", func(string) { t.Error("counted as a move") })
+	s := NewNotices("n2")
 	for _, n := range []string{"n1", "n3"} {
 		g := log("grant", "web", n, "web goes to "+n)
 		g.Replayed = true
@@ -143,7 +139,7 @@ func TestReplayedNoticesAreNotReported(t *testing.T) {
 
 // A new coordinator learns the owners from the status if it missed the notices.
 func TestNewCoordinatorUsesTheStatus(t *testing.T) {
-	s := NewNotices("n2", func(string) {})
+	s := NewNotices("n2")
 	st := status("n1", "n3")
 	st.Groups = []api.GroupStatus{{Name: "web", Owner: "n1"}}
 	s.FromStatus(st)
@@ -159,7 +155,7 @@ func TestBothCopiesWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newRecordingAlerter(t, config.Alert{Name: "ops", Level: config.AlertWarn, Events: []config.AlertKind{config.AlertGroup}})
 		defer x.Close(t.Context())
-		s := NewNotices("n2", func(string) {})
+		s := NewNotices("n2")
 		both := log("newest", "db", "n1", "n2 and n1 have both written db/data")
 		both.Level = "warn"
 		s.FromNotice(log("newest", "db", "n1", "n1 alone has the newest data"))
@@ -181,7 +177,7 @@ func TestBothCopiesWritten(t *testing.T) {
 // Every node sees what happens to a database, and the coordinator reports it.
 func TestDatabaseEventsAreSentOnce(t *testing.T) {
 	for node, want := range map[string]int{"n1": 1, "n2": 0} {
-		s := NewNotices(node, nil)
+		s := NewNotices(node)
 		s.FromStatus(&api.Status{Coordinator: "n1", Quorum: true})
 		got := s.FromNotice(api.Notice{Kind: api.NoticeKeptAside, Level: api.LevelWarn, Group: "db", Node: "n2"})
 		if len(got) != want || want == 1 && (got[0].Kind != config.AlertGroup || got[0].What != "kept-aside") {

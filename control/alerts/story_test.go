@@ -135,7 +135,7 @@ func TestAlertsOfRealCores(t *testing.T) {
 				}
 				x.trackers[o.Node] = tracker
 				core, err := cluster.New(o, now)
-				return alerting{core, x, NewNotices(o.Node, func(string) {}), tracker, new(health.Outages)}, err
+				return alerting{core, x, NewNotices(o.Node), tracker, new(health.Outages)}, err
 			}
 			out, w := simulation.Play(head+sixGroups+c.script+"\nrun 80s\n----\n", simulation.Options{New: start, Gossip: true})
 			if w.Violation() != nil || !slices.Equal(x.sent, c.want) {

@@ -77,7 +77,7 @@ func (l *Port) closeServer() {
 }
 
 func (l *Port) listen() {
-	// Avoid a name lookup: it can hang, and the daemon's main loop calls Configure.
+	// Avoid a name lookup: it can hang, and the daemon's first heartbeat waits for Configure.
 	address := strings.Replace(l.address, "localhost:", "127.0.0.1:", 1)
 	listener, err := new(net.ListenConfig).Listen(context.Background(), "tcp", address)
 	if err != nil {

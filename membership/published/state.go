@@ -40,38 +40,18 @@ type State struct {
 	changed chan struct{} // closed and replaced at each change
 }
 
-// New returns the state of a node, which has neither a status nor a configuration yet.
-func New(node string) *State { return &State{node: node, changed: make(chan struct{})} }
-
 // Status returns the newest status, or nil before the first. It must not be modified.
 func (state *State) Status() *api.Status { return state.status.Load() }
-
-// SetStatus publishes a status. Like the other setters, it leaves NotifyChange to the caller.
-func (state *State) SetStatus(s *api.Status) { state.status.Store(s) }
 
 // Active returns the active configuration, or nil before the first status. The pointer changes whenever the
 // configuration does.
 func (state *State) Active() *ActiveConfig { return state.active.Load() }
 
-// SetActive publishes a configuration.
-func (state *State) SetActive(c config.Cluster, digest string) {
-	state.active.Store(&ActiveConfig{Config: c, Digest: digest})
-}
-
-// SetDeadtime publishes the deadtime in use.
-func (state *State) SetDeadtime(d time.Duration) { state.deadtimeInUse.Store(int64(d)) }
-
 // Deadtime returns the deadtime in use, which differs from the configured one during a change.
 func (state *State) Deadtime() time.Duration { return time.Duration(state.deadtimeInUse.Load()) }
 
-// SetLastStep publishes when the loop has last stepped the core, on CLOCK_BOOTTIME.
-func (state *State) SetLastStep(at time.Duration) { state.lastStep.Store(int64(at)) }
-
 // LastStep returns when the loop has last stepped the core, on CLOCK_BOOTTIME, or 0 before the first step.
 func (state *State) LastStep() time.Duration { return time.Duration(state.lastStep.Load()) }
-
-// SetLastStall publishes a stall of the loop.
-func (state *State) SetLastStall(s Stall) { state.lastStall.Store(&s) }
 
 // LastStall returns the newest stall of the loop, or nil.
 func (state *State) LastStall() *Stall { return state.lastStall.Load() }

@@ -42,9 +42,9 @@ func newStandby(t *testing.T) *standby {
 		Nodes:  []api.NodeStatus{{Name: "n1", State: api.NodeOnline}, {Name: "n2", State: api.NodeOnline}},
 		Groups: []api.GroupStatus{{Name: "web", Owner: "n1"}},
 	})
-	owner := New(Options{Node: "n1", Published: v})
+	owner := New(Options{Node: "n1", Published: v.State})
 	x.Service = New(Options{
-		Node: "n2", StateDir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Published: v, Record: func(api.Notice) {},
+		Node: "n2", StateDir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Published: v.State, Record: func(api.Notice) {},
 		Replaced: func(string, []string) []string { return nil },
 		Report:   func(found ...problem.Problem) { x.reported = found },
 		Call: func(ctx context.Context, _, _, arg string) (rpc.Reply, error) {
@@ -195,7 +195,7 @@ func TestListedPathThatNoNodeHas(t *testing.T) {
 		files    []string
 		problems int
 	}{{[]string{x.file, typo}, 1}, {[]string{typo}, 1}, {[]string{x.file, "!" + typo}, 0}} {
-		x.opts.Published.SetActive(config.Cluster{Groups: []config.Group{{Name: "web", Nodes: []string{"n1", "n2"}, Files: test.files}}}, "")
+		published.Publisher{State: x.opts.Published}.SetActive(config.Cluster{Groups: []config.Group{{Name: "web", Nodes: []string{"n1", "n2"}, Files: test.files}}}, "")
 		x.compareAll(t.Context(), x.compareAll(t.Context(), nil))
 		if len(x.reported) != test.problems || test.problems > 0 && !strings.Contains(string(x.reported[0].Output), typo) {
 			t.Errorf("%v: reported %v", test.files, x.reported)

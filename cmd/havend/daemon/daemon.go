@@ -2,7 +2,7 @@
 //
 // The event loop (package eventloop) alone holds the cluster's core. The executors carry out the core's effects
 // (executors.go). The services answer operators and other daemons (services.go), and the reports tell the operator what
-// happens (reports.go). Each part is given only the functions and interfaces that it needs.
+// happens (reports.go). Only this package knows all of them: a part gets the values and functions that it needs.
 package daemon
 
 import (
@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"haven/cmd/havend/internal/configurator"
 	"haven/cmd/havend/internal/eventloop"
@@ -20,6 +21,9 @@ import (
 	"haven/internal/version"
 )
 
+// lastNoticesTimeout is how long shutdown waits for the subscribers to handle the last notices.
+const lastNoticesTimeout = 2 * time.Second
+
 // Run runs the daemon until it has left the cluster after SIGTERM or SIGINT, or a fatal error occurs. SIGHUP reloads the
 // configuration. A restart is useless after a startup.PermanentError or problem.List.
 func Run(settings *startup.Settings, log *slog.Logger) error {
@@ -27,46 +31,46 @@ func Run(settings *startup.Settings, log *slog.Logger) error {
 	defer fail(nil)
 
 	// All parts are built before any starts, so that errors show first.
-	n, opened, err := openNode(settings, log, fail)
+	self, opened, err := openNode(settings, log, fail)
 	if err != nil {
 		return err
 	}
-	x := newExecutors(n, opened)
-	r := newReports(n, x)
-	if err := x.addResources(r.reporter, opened.lease); err != nil {
+	executors := newExecutors(self, opened)
+	reports := newReports(self, executors)
+	if err := executors.addResources(reports.reporter, opened.lease); err != nil {
 		_ = opened.store.Close()
 		return err
 	}
-	s := newServices(n, x, r, opened.snapshot())
+	services := newServices(self, executors, reports, opened.snapshot())
 
 	// Signals are not caught earlier, because a signal must terminate a daemon that still waits for its store or key.
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
-	raisePriority(n)
-	stop, err := startParts(context.Background(), listParts(n, x, r, s))
+	raisePriority(self)
+	stop, err := startParts(context.Background(), listParts(self, executors, reports, services))
 	if err != nil {
 		return err
 	}
 	defer stop()
 
-	s.keys.SaveForRestart(n.keys.Keys())
+	services.keys.SaveForRestart(self.keys.Keys())
 	if opened.state.File == nil {
-		go readFile(s.configurator, opened.state.Digest, n.inbox)
+		go readFile(services.configurator, opened.state.Digest, self.inbox)
 	}
-	go s.machine.logKeyProblems()
-	n.log.Info("havend is up", "version", version.Number(), "node", n.name, "cluster", n.startConfig.Name, "boot", n.boot)
+	go services.machine.logKeyProblems()
+	self.log.Info("havend is up", "version", version.Number(), "node", self.name, "cluster", self.startConfig.Name, "boot", self.boot)
 	go notifyReady(running, settings.RunDir)
-	go handleSignals(running, signals, n, s.configurator.ReloadOnSignal)
+	go handleSignals(running, signals, self, services.configurator.ReloadOnSignal)
 
-	err = runLoop(running, n, opened.loop, x, s.admission.WakeLeave)
-	fail(nil) // no signal is handled while the parts stop
+	err = runLoop(running, self, opened.loop, executors, services.admission.WakeLeave)
 	if errors.As(err, new(startup.PermanentError)) {
-		s.keys.SaveForRestart(nil) // this node was removed from the cluster
+		services.keys.SaveForRestart(nil) // this node was removed from the cluster
 	} else if err != nil {
-		r.exits.Announce(err)
+		reports.exits.Announce(err)
 	} else if _, unusable := settings.ReadKeys(); unusable == nil {
-		s.keys.SaveForRestart(nil)
+		services.keys.SaveForRestart(nil)
 	}
+	self.feed.Flush(lastNoticesTimeout) // the history is written only until the parts stop
 	return err
 }
 
@@ -91,7 +95,7 @@ func readFile(cf *configurator.Configurator, digest string, inbox *eventloop.Inb
 // this node is no longer part of the cluster.
 func runLoop(ctx context.Context, n *node, loop *eventloop.Loop, x *executors, onRemoved func()) error {
 	exit, err := loop.Run(ctx, x.forLoop())
-	n.feed.CatchUp() // the last notices belong into the log and the history
+	n.fail(nil) // no signal is handled from now on
 	switch {
 	case err != nil:
 		return err

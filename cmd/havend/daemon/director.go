@@ -37,7 +37,7 @@ type directorSet struct {
 // newDirectorSet makes the directors of this node. Nothing is checked before they
 // are configured.
 func newDirectorSet(n *node, registry *agents.Registry, reporter *reporting.Reporter) (*directorSet, error) {
-	x := &directorSet{
+	set := &directorSet{
 		log:           n.log,
 		node:          n.name,
 		registry:      registry,
@@ -46,12 +46,12 @@ func newDirectorSet(n *node, registry *agents.Registry, reporter *reporting.Repo
 		files:         map[config.ResourceID]string{},
 	}
 	programs := n.programs("check")
-	x.engine = checks.New(checks.Options{
+	set.engine = checks.New(checks.Options{
 		Programs: programs,
 		Log:      n.log,
 		Began:    reporter.Metrics.ProbeBegan,
 		Changed: func(string, checks.Health) {
-			x.Changed()
+			set.Changed()
 			n.published.NotifyChange()
 		},
 	})
@@ -61,12 +61,12 @@ func newDirectorSet(n *node, registry *agents.Registry, reporter *reporting.Repo
 	if err != nil {
 		n.log.Error("new connections to this node's directors will fail", "error", err)
 	}
-	x.Directors, err = director.New(director.Options{
-		Table: ipvs.New(ipvs.NewSystem(ipvs.Options{})), Checker: x.engine, Dir: n.settings.RunDir, Log: n.log,
+	set.Directors, err = director.New(director.Options{
+		Table: ipvs.New(ipvs.NewSystem(ipvs.Options{})), Checker: set.engine, Dir: n.settings.RunDir, Log: n.log,
 		Notify: reporter.OnDirectorEvent, Present: director.Present, DelayConnections: delay.Begin,
 		Run:       func(ctx context.Context, argv []string) error { return runHook(ctx, n.programs("hook"), argv) },
-		Interface: x.firstInterface,
-		Open:      x.openLdirectord,
+		Interface: set.firstInterface,
+		Open:      set.openLdirectord,
 		Tune: func() {
 			changed, err := ipvs.EnableExpiry()
 			if err != nil {
@@ -78,30 +78,30 @@ func newDirectorSet(n *node, registry *agents.Registry, reporter *reporting.Repo
 		},
 	})
 	if err != nil {
-		x.engine.Close()
+		set.engine.Close()
 		return nil, err
 	}
-	return x, nil
+	return set, nil
 }
 
 // run runs the directors until ctx ends. It leaves the IPVS tables in place.
-func (x *directorSet) run(ctx context.Context) {
-	x.Run(ctx)
-	x.engine.Close()
+func (set *directorSet) run(ctx context.Context) {
+	set.Run(ctx)
+	set.engine.Close()
 }
 
 // configureDirectors gives the directors the active configuration and the operators' requests, until ctx ends. It runs
 // outside the event loop, because it searches for files, and needs a lock that is held during writes.
-func (x *directorSet) configureDirectors(ctx context.Context) {
+func (set *directorSet) configureDirectors(ctx context.Context) {
 	var seen *published.ActiveConfig
 	for ctx.Err() == nil {
-		changed := x.published.Changed()
-		s := x.published.Status()
-		x.SetFrozen(published.FrozenGroups(s, x.node))
-		x.SetOverrides(s.ServerOverrides)
-		if f := x.published.Active(); f != seen {
+		changed := set.published.Changed()
+		s := set.published.Status()
+		set.SetFrozen(published.FrozenGroups(s, set.node))
+		set.SetOverrides(s.ServerOverrides)
+		if f := set.published.Active(); f != seen {
 			seen = f
-			x.Configure(x.units(&f.Config))
+			set.Configure(set.units(&f.Config))
 		}
 		select {
 		case <-changed:
@@ -111,7 +111,7 @@ func (x *directorSet) configureDirectors(ctx context.Context) {
 }
 
 // openLdirectord reads an ldirectord.cf for the directors, and registers its mail alerts.
-func (x *directorSet) openLdirectord(path string) (director.File, error) {
+func (set *directorSet) openLdirectord(path string) (director.File, error) {
 	if err := safefile.CheckProtected(path); err != nil { // the file names programs that run as root
 		return director.File{}, err
 	}
@@ -119,8 +119,8 @@ func (x *directorSet) openLdirectord(path string) (director.File, error) {
 	if err != nil {
 		return director.File{}, err
 	}
-	configfile.ProtectPasswords(x.log, &config.Cluster{Directors: f.Directors}, path)
-	x.setFileAlerts(path, f.Alerts(director.FileName(path, "")))
+	configfile.ProtectPasswords(set.log, &config.Cluster{Directors: f.Directors}, path)
+	set.setFileAlerts(path, f.Alerts(director.FileName(path, "")))
 	return director.File{
 		Directors: f.Directors, Autoreload: f.Autoreload, Callback: f.Callback, MaintenanceDir: f.MaintenanceDir,
 		InMaintenance: f.InMaintenance,
@@ -133,28 +133,28 @@ func runHook(ctx context.Context, programs resources.Programs, argv []string) er
 }
 
 // units returns the directors that this node may run.
-func (x *directorSet) units(c *config.Cluster) []director.Unit {
-	return director.Units(c, x.node, x.fileOf)
+func (set *directorSet) units(c *config.Cluster) []director.Unit {
+	return director.Units(c, set.node, set.fileOf)
 }
 
 // fileOf returns the path of the file that defines a resource's directors, or "" if it has none.
-func (x *directorSet) fileOf(group string, r config.Resource) string {
-	a, ok := x.registry.Native(r.Agent).(agents.DirectorReader)
+func (set *directorSet) fileOf(group string, r config.Resource) string {
+	a, ok := set.registry.Native(r.Agent).(agents.DirectorReader)
 	if !ok {
 		return ""
 	}
 	id := r.IDIn(group)
 	if path, err := a.Path(r); err == nil {
-		x.files[id] = path
+		set.files[id] = path
 	}
-	path := x.files[id]
-	if path == "" && x.Recorded(id) {
+	path := set.files[id]
+	if path == "" && set.Recorded(id) {
 		path = a.ExpectedPath(r) // the previous daemon ran this director, so keep its table until the probe
 	}
 	return path
 }
 
 // firstInterface returns the interface that has this node's first address.
-func (x *directorSet) firstInterface() (string, error) {
-	return director.FirstInterface(&x.published.Active().Config, x.node)
+func (set *directorSet) firstInterface() (string, error) {
+	return director.FirstInterface(&set.published.Active().Config, set.node)
 }

@@ -226,6 +226,8 @@ func (x *executors) closeDatabases(ctx context.Context) {
 	x.agents.Databases.Close()
 }
 
+func (x *executors) runHooks(ctx context.Context) { x.hooks.Run(ctx, x.node.published, x.awaitOrphans) }
+
 func (x *executors) startFencing(ctx context.Context) (func(), error) {
 	x.fencer = startFencer(ctx, x.node, x.peers, x.awaitOrphans)
 	return x.fencer.Close, nil

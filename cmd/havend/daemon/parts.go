@@ -75,54 +75,56 @@ const diskCloseTimeout = 3 * time.Second
 
 // listParts returns the parts in the order in which they start; they stop in reverse. The first heartbeat
 // waits for every start, so no start may wait for anything (docs/internals/daemon.md).
-func listParts(n *node, x *executors, r *reports, s *services) []part {
+func listParts(self *node, executors *executors, reports *reports, services *services) []part {
 	return []part{
 		// The alerts stop last, so that the reason for the shutdown is still sent.
-		{"last alerts", atShutdown(func() { r.reporter.Close() })},
-		{"subscribers", s.startSubscribers},
+		{"last alerts", atShutdown(func() { reports.reporter.Close() })},
+		{"subscribers", services.startSubscribers},
 		// This part stops after the watchdog, which must not wait for the agents.
-		{"agents' shutdown", atShutdown(func() { prepareShutdown(n, x.agents.Registry) })},
+		{"agents' shutdown", atShutdown(func() { prepareShutdown(self, executors.agents.Registry) })},
 		// openNode has started the watchdog's guard. During shutdown the watchdog is fed for as long as the core allows.
-		{"watchdog", atShutdown(x.closeGuard)},
-		{"pings", x.startPings},
+		{"watchdog", atShutdown(executors.closeGuard)},
+		{"pings", executors.startPings},
 		// The control socket needs the membership to show links and to ask other nodes.
-		{"membership", x.startMembership},
+		{"membership", executors.startMembership},
 		// The control socket starts before the operations. A second daemon fails to open the socket, and so exits
 		// before it can stop the operations of the first.
-		{"control socket", s.startControl},
-		{"hardware", backgroundWithin(0, x.identifyHardware)},
+		{"control socket", services.startControl},
+		{"hardware", backgroundWithin(0, executors.identifyHardware)},
 		// The later parts run programs or probe resources.
-		{"operations", x.startOperations},
-		{"alerts", r.enableAlerts},
-		{"databases", backgroundWithin(diskCloseTimeout, x.closeDatabases)},
-		{"secrets", backgroundWithin(0, func(ctx context.Context) { watchSecrets(ctx, n.published, n.censor) })}, // a password file may hang
-		{"directors", background(x.directors.run)},
-		{"configuration of directors", backgroundWithin(time.Second, x.directors.configureDirectors)},
-		{"shortages", backgroundWithin(time.Second, x.manager.WatchShortages)},
-		{"logs of services", backgroundWithin(0, x.manager.BoundLogs)},
-		{"needs", background(func(ctx context.Context) { runNeeds(ctx, n) })},
-		{"hooks", backgroundWithin(diskCloseTimeout, func(ctx context.Context) { x.hooks.Run(ctx, n.published, x.awaitOrphans) })},
+		{"operations", executors.startOperations},
+		{"alerts", reports.enableAlerts},
+		{"databases", backgroundWithin(diskCloseTimeout, executors.closeDatabases)},
+		{"secrets", backgroundWithin(0, func(ctx context.Context) { watchSecrets(ctx, self.published, self.censor) })}, // a password file may hang
+		{"directors", background(executors.directors.run)},
+		{"configuration of directors", backgroundWithin(time.Second, executors.directors.configureDirectors)},
+		{"shortages", backgroundWithin(time.Second, executors.manager.WatchShortages)},
+		{"logs of services", backgroundWithin(0, executors.manager.BoundLogs)},
+		{"needs", background(func(ctx context.Context) { runNeeds(ctx, self) })},
+		{"hooks", backgroundWithin(diskCloseTimeout, executors.runHooks)},
 		// The ports stop after the resources, so that Prometheus sees the shutdown of the resources.
-		{"ports", s.startPorts},
-		{"problems", backgroundWithin(time.Second, func(ctx context.Context) { r.status.WatchProblems(ctx, s.api.Report, s.incidents) })},
-		{"inhibitor", backgroundWithin(time.Second, func(ctx context.Context) { inhibitShutdown(ctx, n) })},
-		{"incidents", backgroundWithin(time.Second, s.incidents.Share)},
+		{"ports", services.startPorts},
+		{"problems", backgroundWithin(time.Second, func(ctx context.Context) {
+			reports.status.WatchProblems(ctx, services.api.Report, services.incidents)
+		})},
+		{"inhibitor", backgroundWithin(time.Second, func(ctx context.Context) { inhibitShutdown(ctx, self) })},
+		{"incidents", backgroundWithin(time.Second, services.incidents.Share)},
 		// The shutdown of this part may take 20 seconds to undo preparations.
-		{"resources", background(func(ctx context.Context) { x.manager.Follow(ctx, n.published) })},
+		{"resources", background(func(ctx context.Context) { executors.manager.Follow(ctx, self.published) })},
 		// Fencing stops before the resources: after the loop has ended, fencing must not continue for those 20 seconds.
-		{"fencing", x.startFencing},
+		{"fencing", executors.startFencing},
 		// The next parts write to the disk for the event loop, which starts later and ends earlier than any part.
-		{"log", backgroundWithin(diskCloseTimeout, x.writeStore)},
-		{"lease", backgroundWithin(diskCloseTimeout, x.writeLeases)},
-		{"configuration file", backgroundWithin(diskCloseTimeout, x.file.Run)},
-		{"survey", backgroundWithin(time.Second, s.survey.Run)},
-		{"rehearsals", backgroundWithin(time.Second, s.rehearsals.Run)},
-		{"files", backgroundWithin(0, s.files.Watch)}, // reading a file may hang
-		{"instances", backgroundWithin(0, s.instances.Watch)},
-		{"machine", backgroundWithin(0, s.machine.watch)},
-		{"key file", backgroundWithin(0, s.machine.watchIdentity)}, // reading it may hang
-		{"connections", backgroundWithin(0, s.connections.Run)},
-		{"history", backgroundWithin(time.Second, r.persistHistory)},
-		{"memory", backgroundWithin(0, func(ctx context.Context) { releaseMemory(ctx, n.published) })},
+		{"log", backgroundWithin(diskCloseTimeout, executors.writeStore)},
+		{"lease", backgroundWithin(diskCloseTimeout, executors.writeLeases)},
+		{"configuration file", backgroundWithin(diskCloseTimeout, executors.file.Run)},
+		{"survey", backgroundWithin(time.Second, services.survey.Run)},
+		{"rehearsals", backgroundWithin(time.Second, services.rehearsals.Run)},
+		{"files", backgroundWithin(0, services.files.Watch)}, // reading a file may hang
+		{"instances", backgroundWithin(0, services.instances.Watch)},
+		{"machine", backgroundWithin(0, services.machine.watch)},
+		{"key file", backgroundWithin(0, services.machine.watchIdentity)}, // reading it may hang
+		{"connections", backgroundWithin(0, services.connections.Run)},
+		{"history", backgroundWithin(time.Second, reports.persistHistory)},
+		{"memory", backgroundWithin(0, func(ctx context.Context) { releaseMemory(ctx, self.published) })},
 	}
 }

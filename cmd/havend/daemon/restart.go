@@ -55,7 +55,9 @@ func notifyReady(ctx context.Context, runDir string) {
 	if systemd.Supervised(ownService) {
 		renewal.AwaitEnd(ctx, runDir)
 	}
-	sdnotify.Send(sd.SdNotifyReady + "\nSTATUS=")
+	if ctx.Err() == nil { // a daemon that has failed meanwhile is not ready
+		sdnotify.Send(sd.SdNotifyReady + "\nSTATUS=")
+	}
 }
 
 // RunRenewal runs the helper of a restart. s and flags are those of the daemon that has started this process.

@@ -61,7 +61,7 @@ type machine struct {
 
 type node struct {
 	name, dir string
-	published *published.State
+	published published.Publisher
 	gate      *rehearsalgate.Gate
 	stop      func()
 
@@ -180,7 +180,7 @@ func (p *pair) start(n *node, boot string, registry *agents.Registry) {
 	n.gate = new(rehearsalgate.Gate)
 	k := New(Options{
 		Node: n.name, Boot: boot, Dir: n.dir, Registry: registry, Log: slog.New(slog.DiscardHandler),
-		Censor: new(censor.Censor), Published: n.published, Gate: n.gate, Sandbox: n.sandbox, Call: p.call,
+		Censor: new(censor.Censor), Published: n.published.State, Gate: n.gate, Sandbox: n.sandbox, Call: p.call,
 		Deliver: func(ev protocol.Event) { n.set(func(m *machine) { m.evidence = ev.(protocol.Attested).Evidence }) },
 		Report:  func(found ...problem.Problem) { n.set(func(m *machine) { m.problems = found }) },
 	})

@@ -98,7 +98,10 @@ func TestImportsPointOneWay(t *testing.T) {
 const eventLoop = "cmd/havend/internal/eventloop"
 
 // trusted lists the folders that somebody must read to trust a failover.
-var trusted = []string{eventLoop, "cluster", "membership", "fencing", "resources", "agents", "checks", "config", "problem", "internal"}
+var trusted = []string{
+	eventLoop, "cmd/havend/internal/configfile", "cmd/havend/internal/sdnotify", "cmd/havend/internal/logging",
+	"resources", "membership", "fencing", "agents", "checks", "cluster", "config", "problem", "internal",
+}
 
 func isTrusted(name string) bool {
 	return slices.ContainsFunc(trusted, func(dir string) bool { return within(name, dir) })

@@ -21,7 +21,7 @@ import (
 )
 
 // newAdmission returns the Admission of a node whose cluster has quorum, and text as its configuration.
-func newAdmission(t *testing.T, node, text string) *Admission {
+func newAdmission(t *testing.T, node, text string) (*Admission, published.Publisher) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "haven.toml")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -35,9 +35,9 @@ func newAdmission(t *testing.T, node, text string) *Admission {
 		Node:       node,
 		Settings:   &startup.Settings{ConfigFile: file},
 		Log:        slog.New(slog.DiscardHandler),
-		Published:  state,
+		Published:  state.State,
 		Configured: func() protocol.Configured { return protocol.Configured{Digest: loaded.Digest} },
-	})
+	}), state
 }
 
 func parse(t *testing.T, text string) *haventoml.Loaded {
@@ -57,8 +57,7 @@ func TestGuestGivesUpEarly(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for isMember, want := range map[bool][]int{false: {2, 1}, true: {2}} {
-		ad := newAdmission(t, "n1", singleNode)
-		state := ad.options.Published
+		ad, state := newAdmission(t, "n1", singleNode)
 		var nodes []int // in each configuration that was accepted
 		ad.options.Apply = func(ctx context.Context, _ string, r control.ApplyRequest) (control.Applied, error) {
 			if r.Base != state.Active().Digest { // as the core does
@@ -86,7 +85,7 @@ func TestGuestGivesUpEarly(t *testing.T) {
 // If a request to leave gets no answer, it succeeds only if the node has been told of its removal.
 func TestLeaveWithoutAnswer(t *testing.T) {
 	for _, left := range []bool{true, false} {
-		ad := newAdmission(t, "n2", singleNode)
+		ad, _ := newAdmission(t, "n2", singleNode)
 		ctx, giveUp := context.WithCancel(t.Context())
 		ad.options.Call = rpc.New(rpc.Options{Node: "n2", Send: func(string, []byte) {
 			if left {
@@ -102,7 +101,7 @@ func TestLeaveWithoutAnswer(t *testing.T) {
 
 // A node whose request to leave was granted still has its vote. It must go on until it has been removed.
 func TestLeaveWaitsForTheRemoval(t *testing.T) {
-	ad := newAdmission(t, "n2", singleNode)
+	ad, _ := newAdmission(t, "n2", singleNode)
 	var own *rpc.Endpoint
 	other := rpc.New(rpc.Options{
 		Node:     "n1",

@@ -20,7 +20,7 @@ func TestSecondWitnessIsToldWhy(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	ad := newAdmission(t, "n1", text)
+	ad, _ := newAdmission(t, "n1", text)
 
 	guest := config.Node{Name: "w2", Addresses: []string{"10.0.0.4"}, Votes: 1, Witness: true}
 	told := ad.redactError(guest, ad.add(t.Context(), guest, "alice", nil))
@@ -30,7 +30,7 @@ func TestSecondWitnessIsToldWhy(t *testing.T) {
 }
 
 func TestJoiningWitnessIsQuotedNoLine(t *testing.T) {
-	ad := newAdmission(t, "n1", singleNode)
+	ad, _ := newAdmission(t, "n1", singleNode)
 	guest := config.Node{Name: "apache", Addresses: []string{"10.0.0.3"}, Witness: true, Votes: 1}
 	_, err := haventoml.AddNode("name = \"office\"\n[nodes]\nn1 = [\"10.0.0.1\"]\n[groups]\nweb = \"apache exec::/bin/serve::hunter2\"\n", guest)
 	if err == nil || !strings.Contains(err.Error(), "hunter2") {

@@ -42,8 +42,9 @@ func TestVetProtectsARunningGroup(t *testing.T) {
 	} {
 		c.n2.Name = "n2"
 		web := api.GroupStatus{Name: "web", Owner: "n1", Wanted: true, Why: []api.Reason{{Node: "n2", Code: c.reason, Text: "not on n2"}}}
-		v := Checker{Published: published.New("n1")}
-		v.Published.SetStatus(&api.Status{Nodes: []api.NodeStatus{c.n2}, Groups: []api.GroupStatus{web}})
+		state := published.New("n1")
+		v := Checker{Published: state.State}
+		state.SetStatus(&api.Status{Nodes: []api.NodeStatus{c.n2}, Groups: []api.GroupStatus{web}})
 		nodes := []config.Node{{Name: "n1"}, {Name: "n2"}}
 		old := &config.Cluster{Nodes: nodes, Groups: []config.Group{was}}
 		next := &config.Cluster{Nodes: nodes, Groups: []config.Group{c.next}}
@@ -83,8 +84,9 @@ func TestVetProtectsWhatAServiceDependsOn(t *testing.T) {
 		{"merged into a stopped group with a typo", running, []config.Group{group("idle", nil, nginx, typo)}, "idle", "no node can run group idle"},
 		{"timeout", running, []config.Group{group("web", nil, nginx, hasty)}, "", "the monitor timeout of php"},
 	} {
-		v := Checker{Published: published.New("n1")}
-		v.Published.SetStatus(&api.Status{Groups: []api.GroupStatus{c.web, {Name: "idle"}}})
+		state := published.New("n1")
+		v := Checker{Published: state.State}
+		state.SetStatus(&api.Status{Groups: []api.GroupStatus{c.web, {Name: "idle"}}})
 		answers := map[string]map[string]string{c.broken: {"n1": "phpp is missing"}}
 		old := &config.Cluster{Groups: []config.Group{web, idle}}
 		next := &config.Cluster{Groups: c.next}
@@ -110,8 +112,9 @@ func TestVetRefusesANewGroupThatCannotStart(t *testing.T) {
 		{name: "one node does not answer", obstacles: map[string]string{"n1": noSubnet}},
 		{name: "after a group that may add the subnet", obstacles: nowhere, after: []string{"vlan"}},
 	} {
-		v := Checker{Published: published.New("n1")}
-		v.Published.SetStatus(&api.Status{})
+		state := published.New("n1")
+		v := Checker{Published: state.State}
+		state.SetStatus(&api.Status{})
 		g := config.Group{Name: "new", Nodes: []string{"n1", "n2"}, After: c.after, Resources: []config.Resource{{Name: "10.99.0.5"}}}
 		found := inspected{
 			missing:   map[string]map[string]string{"new": {"n1": "", "n2": ""}},

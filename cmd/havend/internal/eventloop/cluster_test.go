@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"fmt"
 	"log/slog"
 	"sync"
 	"testing"
@@ -20,8 +21,9 @@ import (
 	"haven/membership"
 )
 
-const threeNodes = `
-cluster = "test"
+// configuration returns a file with three nodes, the group web, and some further groups.
+func configuration(further int) string {
+	text := `cluster = "test"
 [nodes]
 n1 = ["10.0.0.1"]
 n2 = ["10.0.0.2"]
@@ -29,10 +31,24 @@ n3 = ["10.0.0.3"]
 [groups]
 web = "n1 10.0.0.100"
 `
+	for i := range further {
+		text += fmt.Sprintf("g%d = \"n1 10.0.1.%d\"\n", i, i+1)
+	}
+	return text
+}
+
+func parse(t *testing.T, text string) *haventoml.Loaded {
+	t.Helper()
+	loaded, err := haventoml.Parse("haven.toml", []byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return loaded
+}
 
 var discard = slog.New(slog.DiscardHandler)
 
-// testCluster is three real loops with their cores, on a perfect network. It must be made in a synctest bubble.
+// testCluster is three real loops with their cores, on a network that loses nothing. It must be made in a synctest bubble.
 type testCluster struct {
 	booted time.Time
 	nodes  map[string]*testNode
@@ -47,31 +63,30 @@ type testNode struct {
 	packets chan *membership.Message
 
 	mu      sync.Mutex
-	running bool // the address of web
+	running map[string]bool // by group
+	pinged  []string
 	leases  []renewal
 }
 
 // renewal is a NodeLease effect, and its time.
 type renewal struct{ at, until clock.Instant }
 
-func newCluster(t *testing.T) *testCluster {
+func newCluster(t *testing.T, text string) *testCluster {
 	t.Helper()
-	loaded, err := haventoml.Parse("haven.toml", []byte(threeNodes))
-	if err != nil {
-		t.Fatal(err)
-	}
+	loaded := parse(t, text)
 	keys := key.Keys{key.New()}
 
 	c := &testCluster{booted: time.Now().Add(-time.Hour), nodes: map[string]*testNode{}}
 	for _, member := range loaded.Cluster.Nodes {
 		initial, err := eventloop.Restore(protocol.Options{
 			Node: member.Name, Boot: "boot-" + member.Name, RunID: "1", Sealer: key.NewRing(keys), Random: randomBytes,
-			Config: loaded.Cluster, Digest: loaded.Digest, Source: threeNodes,
+			Config: loaded.Cluster, Digest: loaded.Digest, Source: text,
 		}, c.now())
 		if err != nil {
 			t.Fatal(err)
 		}
 		n := &testNode{cluster: c, initial: initial, inbox: eventloop.NewInbox(), packets: make(chan *membership.Message, 100)}
+		n.running = map[string]bool{}
 		n.Loop = eventloop.New(initial, eventloop.Options{Inbox: n.inbox, Now: c.now, Log: discard})
 		c.nodes[member.Name] = n
 	}
@@ -121,19 +136,34 @@ func (n *testNode) executors() eventloop.Executors {
 		SaveLease:  func(clock.Instant) {},
 		QueueHook:  func(protocol.Effect) {},
 		UpdateFile: func(protocol.Configured) {},
-		Ping:       func([]string) {},
+		Ping:       n.ping,
 	}
+}
+
+func (n *testNode) ping(hosts []string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.pinged = hosts
 }
 
 type network struct{ *testNode }
 
 func (n network) Messages() <-chan *membership.Message { return n.packets }
 
-func (n network) SendLatest(to, _ string, payload []byte) {
-	select {
-	case n.cluster.nodes[to].packets <- &membership.Message{From: n.initial.Node, Trusted: true, Payload: bytes.Clone(payload)}:
-	default:
+// SendLatest delivers a packet at once. A long one, which has a topic, takes 10 ms.
+func (n network) SendLatest(to, topic string, payload []byte) {
+	packet := &membership.Message{From: n.initial.Node, Trusted: true, Payload: bytes.Clone(payload)}
+	deliver := func() {
+		select {
+		case n.cluster.nodes[to].packets <- packet:
+		default:
+		}
 	}
+	if topic == "" {
+		deliver()
+		return
+	}
+	time.AfterFunc(10*time.Millisecond, deliver)
 }
 
 func (network) DropQueued()                            {}
@@ -147,10 +177,10 @@ func (n agents) Run(op protocol.Operation) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if op.Action == api.Start || op.Action == api.Stop {
-		n.running = op.Action == api.Start
+		n.running[op.Group] = op.Action == api.Start
 	}
 	result := protocol.Result{ID: op.ID, Action: op.Action, Outcome: api.Stopped}
-	if n.running {
+	if n.running[op.Group] {
 		result.Outcome = api.Running
 	}
 	n.inbox.Put(result)

@@ -55,8 +55,12 @@ type subscriber struct {
 	backlog []Update
 	queued  uint64 // counts the updates that were added to the backlog
 	handled uint64
-	dropped int // the notices that were lost in merges, and not logged yet
+	missed  missed // in merges that are not logged yet
+	hung    bool   // it has let a CatchUp time out, and has handled nothing since
 }
+
+// missed counts what a subscriber has lost because its backlog was full.
+type missed struct{ statuses, notices int }
 
 func newFeed(log *slog.Logger) *Feed { return &Feed{log: log} }
 
@@ -83,12 +87,13 @@ func (f *Feed) Subscribe(ctx context.Context, name string, handle func(Update)) 
 // handleBacklog passes the waiting updates to a subscriber.
 func (f *Feed) handleBacklog(s *subscriber, name string, handle func(Update)) {
 	f.mu.Lock()
-	backlog, dropped := s.backlog, s.dropped
-	s.backlog, s.dropped = nil, 0
+	backlog, lost := s.backlog, s.missed
+	s.backlog, s.missed = nil, missed{}
 	f.mu.Unlock()
 
-	if dropped > 0 {
-		f.log.Warn("a part of havend was too slow, and has missed events; no failover was delayed", "part", name, "events", dropped)
+	if lost != (missed{}) {
+		f.log.Warn("a part of havend that only reports was too slow, and has missed some changes; no failover was delayed",
+			"part", name, "statuses", lost.statuses, "events", lost.notices)
 	}
 	for _, update := range backlog {
 		handle(update)
@@ -100,6 +105,7 @@ func (f *Feed) markHandled(s *subscriber) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	s.handled++
+	s.hung = false
 	if f.progress != nil {
 		close(f.progress)
 		f.progress = nil
@@ -134,7 +140,10 @@ func (s *subscriber) add(update Update) {
 		return
 	}
 	last := &s.backlog[len(s.backlog)-1]
-	s.dropped += max(len(last.Notices)+len(update.Notices)-maxMerged, 0)
+	if last.Snapshot != nil && update.Snapshot != nil {
+		s.missed.statuses++
+	}
+	s.missed.notices += max(len(last.Notices)+len(update.Notices)-maxMerged, 0)
 	last.Notices = keepNewest(append(last.Notices, update.Notices...))
 	last.Lateness = keepNewest(append(last.Lateness, update.Lateness...))
 	last.Snapshot = cmp.Or(update.Snapshot, last.Snapshot)
@@ -143,11 +152,15 @@ func (s *subscriber) add(update Update) {
 
 func keepNewest[T any](items []T) []T { return items[max(len(items)-maxMerged, 0):] }
 
-// CatchUp waits until the subscribers have handled all that was published before the call, but at most 200 ms. So a
-// client that has seen a reply or a status finds the history, the alerts and the ports up to date.
-func (f *Feed) CatchUp() {
+// CatchUp waits until the subscribers have handled all that was published before the call. So a client that has seen a
+// reply or a status finds the history, the alerts and the ports up to date. It waits at most 200 ms, and only once for a
+// subscriber that hangs, because DRBD's handlers are clients too.
+func (f *Feed) CatchUp() { f.Flush(catchUpTimeout) }
+
+// Flush is CatchUp with another timeout.
+func (f *Feed) Flush(timeout time.Duration) {
 	targets := f.queuedCounts()
-	timeout := time.After(catchUpTimeout)
+	timedOut := time.After(timeout)
 	for {
 		progress := f.awaitedProgress(targets)
 		if progress == nil {
@@ -155,8 +168,20 @@ func (f *Feed) CatchUp() {
 		}
 		select {
 		case <-progress:
-		case <-timeout:
+		case <-timedOut:
+			f.markHung(targets)
 			return
+		}
+	}
+}
+
+// markHung marks the subscribers that have not handled their number of updates in targets.
+func (f *Feed) markHung(targets []uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for i, target := range targets {
+		if s := f.subscribers[i]; s.handled < target {
+			s.hung = true
 		}
 	}
 }
@@ -171,13 +196,13 @@ func (f *Feed) queuedCounts() (counts []uint64) {
 	return counts
 }
 
-// awaitedProgress returns nil if each subscriber has handled its number of updates in targets. Otherwise it returns a
-// channel that is closed when it is worth asking again.
+// awaitedProgress returns nil if each subscriber has handled its number of updates in targets, or hangs. Otherwise it
+// returns a channel that is closed when it is worth asking again.
 func (f *Feed) awaitedProgress(targets []uint64) <-chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for i, target := range targets {
-		if f.subscribers[i].handled >= target {
+		if s := f.subscribers[i]; s.handled >= target || s.hung {
 			continue
 		}
 		if f.progress == nil {

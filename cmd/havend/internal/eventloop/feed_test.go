@@ -47,7 +47,7 @@ func TestBacklogIsLimited(t *testing.T) {
 		if len(last.Notices) != maxMerged || last.Notices[maxMerged-1].Index != updates-1 {
 			t.Errorf("the last update has %d notices, up to %d", len(last.Notices), last.Notices[len(last.Notices)-1].Index)
 		}
-		if !strings.Contains(log.String(), "part=slow events=7\n") {
+		if !strings.Contains(log.String(), "part=slow statuses=5006 events=7\n") {
 			t.Errorf("the log says: %s", &log)
 		}
 	})
@@ -73,6 +73,10 @@ func TestCatchUp(t *testing.T) {
 			feed.CatchUp()
 			if got := time.Since(began); got != want {
 				t.Errorf("with %v for each update, CatchUp took %v, want %v", delay, got, want)
+			}
+			feed.CatchUp()
+			if got := time.Since(began); got != want {
+				t.Errorf("with %v for each update, a second CatchUp took %v", delay, got-want)
 			}
 		})
 	}

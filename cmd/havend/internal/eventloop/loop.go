@@ -33,7 +33,7 @@ type Options struct {
 // Loop passes events to the core, and has its effects carried out. Its times are on CLOCK_BOOTTIME.
 type Loop struct {
 	options   Options
-	published *published.State
+	published published.Publisher
 	requests  *Requests
 	feed      *Feed
 
@@ -68,7 +68,7 @@ func New(initial Initial, o Options) *Loop {
 }
 
 // Published returns the place of the newest status and configuration.
-func (l *Loop) Published() *published.State { return l.published }
+func (l *Loop) Published() *published.State { return l.published.State }
 
 // Requests returns the way for operators' requests. They are answered once Run has been called.
 func (l *Loop) Requests() *Requests { return l.requests }

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,8 +12,10 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/havend/internal/eventloop"
 	"haven/cmd/havend/internal/reporting"
+	"haven/config"
 	"haven/control"
 	"haven/control/server"
+	"haven/internal/process"
 	"haven/resources/censor"
 )
 
@@ -63,7 +66,7 @@ func (n *testNode) checkLeases(t *testing.T, since time.Duration) {
 // Each subscriber of the daemon in turn blocks for a minute, on all nodes at once. Meanwhile all leases are renewed on
 // time, and a group moves. Afterwards the history is complete.
 func TestBlockedSubscriberDelaysNoLease(t *testing.T) {
-	all, _ := daemonSubscribers(newCluster(t).nodes["n1"])
+	all, _ := daemonSubscribers(newCluster(t, configuration(0)).nodes["n1"])
 	for _, blocked := range all {
 		t.Run(blocked.Name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { testBlockedSubscriber(t, blocked.Name) })
@@ -72,7 +75,7 @@ func TestBlockedSubscriberDelaysNoLease(t *testing.T) {
 }
 
 func testBlockedSubscriber(t *testing.T, blocked string) {
-	c := newCluster(t)
+	c := newCluster(t, configuration(0))
 	c.start(t)
 	entered := make(chan struct{}, len(c.nodes))
 	release := make(chan struct{})
@@ -124,38 +127,85 @@ func hasGrant(journal *server.Journal, node string) bool {
 	return slices.ContainsFunc(journal.Records(), func(r control.Record) bool { return r.Kind == api.NoticeGrant && r.Node == node })
 }
 
-// A client reads the status or the history as soon as it has the reply, on the coordinator or on any other node.
-func TestReplyFollowsItsEffect(t *testing.T) {
+// toggleStandby has a node put n3 into standby and back, twice. It calls check as soon as each reply has arrived.
+func toggleStandby(t *testing.T, n *testNode, check func(standby bool, index uint64)) {
+	t.Helper()
+	for _, verb := range []api.Verb{api.RequestStandby, api.RequestOnline, api.RequestStandby, api.RequestOnline} {
+		result, err := n.Requests().Request(t.Context(), api.Request{Verb: verb, Node: "n3"})
+		if err != nil || result.Code != api.CodeOK || result.Index == 0 {
+			t.Fatalf("%s on %s: %v, %+v", verb, n.initial.Node, err, result)
+		}
+		check(verb == api.RequestStandby, result.Index)
+	}
+}
+
+// A client reads the status as soon as it has the reply, on the coordinator or on any other node.
+func TestReplyFollowsTheStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newCluster(t, configuration(200)) // with many groups, the core and the loop both defer the status
 		c.start(t)
 		for name, n := range c.nodes {
-			var mu sync.Mutex
-			var handled uint64
-			n.Feed().Subscribe(t.Context(), "slow", func(update eventloop.Update) {
-				if update.Snapshot == nil {
-					return
+			toggleStandby(t, n, func(standby bool, index uint64) {
+				if n3, _ := n.Published().Status().FindNode("n3"); n3.Standby != standby {
+					t.Errorf("after the entry %d, the status of %s shows n3 in standby: %t", index, name, n3.Standby)
 				}
-				time.Sleep(10 * time.Millisecond)
-				mu.Lock()
-				defer mu.Unlock()
-				handled = update.Snapshot.Status.Index
 			})
+		}
+	})
+}
 
-			for _, verb := range []api.Verb{api.RequestStandby, api.RequestOnline} {
-				result, err := n.Requests().Request(t.Context(), api.Request{Verb: verb, Node: "n3"})
-				if err != nil || result.Code != api.CodeOK || result.Index == 0 {
-					t.Fatalf("%s on %s: %v, %+v", verb, name, err, result)
-				}
-				if n3, _ := n.Published().Status().FindNode("n3"); n3.Standby != (verb == api.RequestStandby) {
-					t.Errorf("after %s, the status of %s shows %+v", verb, name, n3)
-				}
-				mu.Lock()
-				if handled < result.Index {
-					t.Errorf("after %s with index %d, the subscriber on %s is at %d", verb, result.Index, name, handled)
-				}
-				mu.Unlock()
+// A client may also read the history as soon as it has the reply.
+func TestReplyFollowsTheSubscribers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, configuration(0))
+		c.start(t)
+		n := c.nodes["n2"]
+		var handled atomic.Uint64
+		n.Feed().Subscribe(t.Context(), "slow", func(update eventloop.Update) {
+			if update.Snapshot != nil && process.Pause(t.Context(), 10*time.Millisecond) == nil {
+				handled.Store(update.Snapshot.Status.Index)
 			}
+		})
+		toggleStandby(t, n, func(_ bool, index uint64) {
+			if got := handled.Load(); got < index {
+				t.Errorf("after the entry %d, the subscriber is at %d", index, got)
+			}
+		})
+	})
+}
+
+func TestNewConfigurationReachesAllParts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, configuration(0))
+		c.start(t)
+		n := c.nodes["n2"]
+		configs := make(chan *config.Cluster, 10)
+		n.Feed().Subscribe(t.Context(), "test", func(update eventloop.Update) {
+			if update.Config != nil {
+				configs <- update.Config
+			}
+		})
+
+		text := "ping = [\"10.0.0.254\"]\n" + configuration(0)
+		next := parse(t, text)
+		request := api.Request{Verb: api.RequestConfig, Config: &next.Cluster, Digest: next.Digest, Source: text, Base: n.initial.Digest}
+		if result, err := n.Requests().Request(t.Context(), request); err != nil || result.Code != api.CodeOK {
+			t.Fatalf("%v, %+v", err, result)
+		}
+		c.move(t, "n2") // its statuses must not repeat the configuration
+		synctest.Wait()
+
+		want := []string{"10.0.0.254"}
+		if active := n.Published().Active(); active.Digest != next.Digest || !slices.Equal(active.Config.Ping, want) {
+			t.Errorf("the published configuration is %+v", active)
+		}
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		if !slices.Equal(n.pinged, want) {
+			t.Errorf("the node pings %q", n.pinged)
+		}
+		if count := len(configs); count != 1 || !slices.Equal((<-configs).Ping, want) {
+			t.Errorf("the subscriber got %d configurations, want only the new one", count)
 		}
 	})
 }

@@ -52,7 +52,7 @@ func TestLockFollowsTheStatus(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		set("")
-		go Run(ctx, v, lock, slog.New(slog.NewTextHandler(&log, nil)))
+		go Run(ctx, v.State, lock, slog.New(slog.NewTextHandler(&log, nil)))
 		expect("")
 		set("resync")
 		expect("+resync")

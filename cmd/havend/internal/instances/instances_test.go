@@ -50,7 +50,7 @@ func newNode(t *testing.T) *node {
 	v.SetActive(cluster, "")
 	v.SetStatus(status)
 	n.Supervisor = New(Options{
-		Node: "n2", Boot: "boot", RunDir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Censor: &censor.Censor{}, Published: v,
+		Node: "n2", Boot: "boot", RunDir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Censor: &censor.Censor{}, Published: v.State,
 		Units: n, Checks: checks.Options{Types: map[config.CheckType]checks.Constructor{config.CheckUnit: n.newProbe}},
 		Now: n.now, Record: func(api.Notice) {},
 		Report: func(found ...problem.Problem) { n.locked(func() { n.reported = found }) },

@@ -27,7 +27,7 @@ func TestJournalMessageHasAllAttributes(t *testing.T) {
 }
 
 // TestJournalBusy: logging does not block while journald's queue is full. Otherwise it
-// would stall the main loop and the watchdog feeder.
+// would stall the event loop and the watchdog feeder.
 func TestJournalBusy(t *testing.T) {
 	if os.Getenv("HAVEN_TEST_JOURNAL") == "" {
 		machine.Require(t, machine.Root)

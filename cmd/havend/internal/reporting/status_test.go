@@ -19,8 +19,8 @@ import (
 func TestFatalErrorIsAnnounced(t *testing.T) {
 	state := published.New("n3")
 	journal := NewJournal()
-	exits := &PeerExits{Node: "n3", Censor: new(censor.Censor), Published: state, Record: journal.Append}
-	source := NewStatusSource(StatusOptions{Node: "n3", Published: state, Exits: exits})
+	exits := &PeerExits{Node: "n3", Censor: new(censor.Censor), Published: state.State, Record: journal.Append}
+	source := NewStatusSource(StatusOptions{Node: "n3", Published: state.State, Exits: exits})
 	publish := func(n2 api.NodeState) eventloop.Update {
 		s := &api.Status{Nodes: []api.NodeStatus{{Name: "n1", State: api.NodeOnline}, {Name: "n2", State: n2}}}
 		state.SetStatus(s)
@@ -43,7 +43,7 @@ func TestFatalErrorIsAnnounced(t *testing.T) {
 // TestStuckLoop: a status that the loop no longer renews is not OK.
 func TestStuckLoop(t *testing.T) {
 	state := published.New("n1")
-	source := NewStatusSource(StatusOptions{Node: "n1", Published: state})
+	source := NewStatusSource(StatusOptions{Node: "n1", Published: state.State})
 	state.SetDeadtime(10 * time.Second)
 	state.SetStatus(&api.Status{Node: "n1", Quorum: true})
 	for idle, want := range map[time.Duration]problem.Level{0: problem.OK, 11 * time.Second: problem.Crit} {

@@ -3,8 +3,10 @@ package reporting
 import (
 	"haven/cluster/api"
 	"haven/cmd/havend/internal/eventloop"
+	"haven/config"
 	"haven/control/alerts"
 	"haven/control/health"
+	"haven/control/metrics"
 	"haven/control/server"
 )
 
@@ -20,8 +22,8 @@ func (rep *Reporter) Subscribers(initial *eventloop.Snapshot, ports *Ports) []Su
 	return []Subscriber{
 		{"log", rep.logNotices},
 		{"history", newHistorySubscriber(rep.options.Journal, initial).handle},
-		{"alerts", rep.newAlertSubscriber(initial).handle},
-		{"metrics", rep.newMetricsSubscriber(initial)},
+		{"alerts", newAlertSubscriber(rep.options.Node, rep.Alerts, initial).handle},
+		{"metrics", newMetricsSubscriber(rep.Metrics, initial).handle},
 		{"ports", ports.handle},
 		{"exits of peers", rep.options.Status.options.Exits.handle},
 	}
@@ -33,18 +35,36 @@ func (rep *Reporter) logNotices(update eventloop.Update) {
 	}
 }
 
-func (rep *Reporter) newMetricsSubscriber(initial *eventloop.Snapshot) func(eventloop.Update) {
-	rep.Metrics.ObserveStatus(initial.Status)
-	return func(update eventloop.Update) {
-		for _, late := range update.Lateness {
-			rep.Metrics.ObserveLateness(late)
+// metricsSubscriber counts the events that the metrics export.
+type metricsSubscriber struct {
+	metrics *metrics.Metrics
+	owners  health.Owners
+}
+
+func newMetricsSubscriber(m *metrics.Metrics, initial *eventloop.Snapshot) *metricsSubscriber {
+	s := &metricsSubscriber{metrics: m}
+	s.handle(eventloop.Update{Snapshot: initial})
+	for _, n := range initial.History {
+		s.owners.ObserveNotice(n)
+	}
+	return s
+}
+
+func (s *metricsSubscriber) handle(update eventloop.Update) {
+	for _, late := range update.Lateness {
+		s.metrics.ObserveLateness(late)
+	}
+	for _, n := range update.Notices {
+		for _, move := range s.owners.ObserveNotice(n) {
+			if !n.Replayed {
+				s.metrics.CountMove(move.Group)
+			}
 		}
-		for _, n := range update.Notices {
-			rep.Metrics.ObserveNotice(n)
-		}
-		if update.Snapshot != nil {
-			rep.Metrics.ObserveStatus(update.Snapshot.Status)
-		}
+		s.metrics.ObserveNotice(n)
+	}
+	if update.Snapshot != nil {
+		s.owners.ObserveStatus(update.Snapshot.Status)
+		s.metrics.ObserveStatus(update.Snapshot.Status)
 	}
 }
 
@@ -101,15 +121,21 @@ func (h *historySubscriber) addMissedDecisions(snapshot *eventloop.Snapshot) {
 	}
 }
 
+// alerter delivers alerts. See alerts.Alerter.
+type alerter interface {
+	Configure(*config.Cluster)
+	Send(alerts.Event)
+}
+
 // alertSubscriber sends the alerts for notices. Those for problems come from WatchProblems.
 type alertSubscriber struct {
-	alerter *alerts.Alerter
+	alerter alerter
 	notices *alerts.Notices
 	outages outages
 }
 
-func (rep *Reporter) newAlertSubscriber(initial *eventloop.Snapshot) *alertSubscriber {
-	a := &alertSubscriber{alerter: rep.Alerts, notices: alerts.NewNotices(rep.options.Node, rep.Metrics.CountMove)}
+func newAlertSubscriber(node string, alerter alerter, initial *eventloop.Snapshot) *alertSubscriber {
+	a := &alertSubscriber{alerter: alerter, notices: alerts.NewNotices(node)}
 	a.handle(eventloop.Update{Snapshot: initial})
 	for _, n := range initial.History {
 		n.Replayed = true

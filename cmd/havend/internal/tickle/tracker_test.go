@@ -95,7 +95,7 @@ func (*fakeKernel) close() {}
 type testNode struct {
 	*fakeKernel
 	tracker   *Tracker
-	published *published.State
+	published published.Publisher
 	stop      func()
 }
 
@@ -151,7 +151,7 @@ func (c *testCluster) start(name string, k *fakeKernel) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	n := &testNode{fakeKernel: k, published: published.New(name), stop: cancel}
 	call := func(ctx context.Context, to, _, arg string) (rpc.Reply, error) { return c.call(ctx, name, to, arg) }
-	n.tracker = New(Options{Node: name, Log: slog.New(slog.DiscardHandler), Published: n.published, Call: call})
+	n.tracker = New(Options{Node: name, Log: slog.New(slog.DiscardHandler), Published: n.published.State, Call: call})
 	n.tracker.kernel = k
 	n.published.SetActive(c.config, "")
 	c.mu.Lock()
