@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"haven/test/support/machine"
 )
@@ -30,12 +31,13 @@ type skip struct {
 	reason  string
 }
 
-// report collects the events of go test.
+// report collects the events of go test. Several runs may call read and failRun at the same time.
 type report struct {
 	out      io.Writer
 	complete bool // a skip for a missing prerequisite is a failure
 	verbose  bool
 
+	mu      sync.Mutex
 	running map[string]map[string]*test // by package and name
 	passed  int
 	slow    int // cases that -short has left out
@@ -47,19 +49,31 @@ func newReport(out io.Writer) *report {
 	return &report{out: out, running: map[string]map[string]*test{}, skipped: map[skip][]string{}}
 }
 
-// read consumes the output of `go test -json` to its end.
-func (r *report) read(events io.Reader) {
+// read consumes the output of `go test -json` to its end, and reports whether it has told of a failure.
+func (r *report) read(events io.Reader) (hasFailures bool) {
 	lines := bufio.NewReader(events)
 	for {
 		line, err := lines.ReadBytes('\n')
-		r.readLine(line)
+		if r.readLine(line) {
+			hasFailures = true
+		}
 		if err != nil {
-			return
+			return hasFailures
 		}
 	}
 }
 
-func (r *report) readLine(line []byte) {
+// failRun records that go test itself has failed.
+func (r *report) failRun(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.failed = append(r.failed, fmt.Sprintf("go test: %v", err))
+}
+
+func (r *report) readLine(line []byte) (isFailure bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	failedBefore := len(r.failed)
 	var e event
 	err := json.Unmarshal(line, &e)
 	switch {
@@ -70,6 +84,7 @@ func (r *report) readLine(line []byte) {
 	default:
 		r.add(e)
 	}
+	return len(r.failed) > failedBefore
 }
 
 func (r *report) add(e event) {

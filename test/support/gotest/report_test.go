@@ -39,7 +39,7 @@ func TestReport(t *testing.T) {
 			r := newReport(&out)
 			r.complete = c.complete
 			args := []string{fmt.Sprintf("-short=%t", c.short), "./testdata/" + c.pkg}
-			_ = goTest(r, args) // the report must notice a failure by itself
+			goTest(r, args)
 			if ok := r.summarize(); ok != c.ok {
 				t.Errorf("all is well: %v, want %v", ok, c.ok)
 			}
@@ -48,9 +48,30 @@ func TestReport(t *testing.T) {
 					t.Errorf("the output lacks %q", text)
 				}
 			}
+			if strings.Contains(out.String(), "go test: ") {
+				t.Errorf("the report has missed a failure that the exit code of go test shows:\n%s", &out)
+			}
 			if !strings.HasSuffix(out.String(), "\n"+c.last+"\n") || strings.Contains(out.String(), "not shown") {
 				t.Errorf("want no output of passed tests, and the last line %q:\n%s", c.last, &out)
 			}
 		})
+	}
+}
+
+func TestTheIdleRunHasTheIdlePriorityAndIsCounted(t *testing.T) {
+	var out strings.Builder
+	r := newReport(&out)
+	runAll(r, strings.Fields("./testdata/good --idle -count=1 ./testdata/idle"))
+	if !r.summarize() || !strings.HasSuffix(out.String(), "\n2 passed, 0 failed, 2 skipped\n") {
+		t.Error(&out)
+	}
+}
+
+func TestAWrongFlagOfTheIdleRunIsAFailure(t *testing.T) {
+	var out strings.Builder
+	r := newReport(&out)
+	runAll(r, strings.Fields("--idle -count=many ./testdata/idle"))
+	if r.summarize() || !strings.Contains(out.String(), "go test: exit status 2") {
+		t.Error(&out)
 	}
 }
