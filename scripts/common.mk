@@ -8,10 +8,15 @@ endif
 
 MODULE := $(shell sed -n 's/^module //p' $(TOP)/go.mod)
 VERSION := $(shell $(TOP)/scripts/version)
-GOBUILD := go build -trimpath -buildvcs=false -ldflags "-s -w -X $(MODULE)/internal/version.number=$(VERSION)"
+# Large packages compile faster, and many tests run faster, if garbage is collected less often. This is not exported,
+# because it would change what the benchmarks measure.
+FEWER_COLLECTIONS := GOGC=$(or $(GOGC),400)
+GOBUILD := $(FEWER_COLLECTIONS) go build -trimpath -buildvcs=false -ldflags "-s -w -X $(MODULE)/internal/version.number=$(VERSION)"
 export CGO_ENABLED := 0
-# The programs are built with -trimpath. Without it, the tests and the tools would compile every package a second time.
-export GOFLAGS := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
+# The programs, the tests and the tools are built with the same flags, or every package would be compiled twice. None of
+# them keeps its debug information, and the compiler is faster if it writes none.
+SHARED_FLAGS := -trimpath -gcflags=all=-dwarf=false
+export GOFLAGS := $(SHARED_FLAGS) $(filter-out $(SHARED_FLAGS),$(GOFLAGS))
 # On 32-bit ARM, Haven is built for ARMv6, which every Raspberry Pi runs.
 export GOARM := 6
 # The architectures of `make dist`.

@@ -79,17 +79,24 @@ deps: ## install the programs that the tests need, as root on Debian 12 or 13
 	@../scripts/test-deps
 
 # These take longest. They start first, or the run would end with idle processors.
-LONGEST = $(MODULE)/resources $(MODULE)/membership $(MODULE)/control/alerts
+LONGEST = $(addprefix $(MODULE)/,resources cmd/haven membership agents/filesystem control/alerts)
 NOT_UNITS = $(MODULE)/test/lab/e2e $(MODULE)/test/repository/packages $(MODULE)/test/lab/pairs
 UNITS = $(LONGEST) $(filter-out $(LONGEST) $(NOT_UNITS),$(shell cd .. && PATH='$(PATH)' go list ./...))
-# Most packages wait for timers and programs, so more of them than processors run at a time.
-PACKAGES_AT_ONCE = -p $(shell echo $$(($$(nproc) + 2)))
-# The end-to-end tests run many daemons for minutes. They come last and alone, so that the others do not slow them down.
+# The tests of these packages only compute. None depends on the clock, so they can wait for a processor as long as it takes.
+COMPUTING = $(addprefix $(MODULE)/,cluster cluster/% config/editor config/haventoml convert/pacemaker test/core/% test/repository/%)
+# Most other packages wait for timers and programs, so more of them than processors run at a time.
+# $(call beyond_processors,N) is the flag for N more.
+beyond_processors = -p $(shell echo $$(($$(nproc) + $1)))
+# The end-to-end tests run many daemons for minutes. They come last, so that the others do not slow them down.
 # With the slow cases and the race detector they take over 20 minutes.
 E2E = -timeout $(if $(RACE),1h,20m) -count 1 -parallel $(strip $(PARALLEL)) ./test/lab/e2e
 
+# The packages that compute get the processor time that the others leave. go vet is one of the linters of the gate.
 suite: build ## run what `make test` runs: unit tests, a short simulation, and real daemons
-	@cd .. && $(GOTEST) -- $(SHORT) -timeout 20m $(PACKAGES_AT_ONCE) $(UNITS) -- $(SHORT) $(E2E)
+	@cd .. && HAVEN_E2E_PROGRAMS=$$PWD/bin $(FEWER_COLLECTIONS) $(GOTEST) \
+		-- -vet=off $(SHORT) -timeout 20m $(call beyond_processors,3) $(filter-out $(COMPUTING),$(UNITS)) \
+		-- -vet=off $(SHORT) $(E2E) \
+		--idle -vet=off $(SHORT) -timeout 1h $(filter $(COMPUTING),$(UNITS))
 
 e2e: build ## run all tests with real daemons (E2E_RUN=regexp chooses, RACE=1 builds the daemons with the race detector)
 	@cd .. && $(if $(RACE),HAVEN_E2E_RACE=1) $(GOTEST) $(if $(E2E_RUN),-v) -- $(if $(E2E_RUN),-run '$(E2E_RUN)') $(E2E)
@@ -108,9 +115,8 @@ RACED = $(filter-out $(NO_GOROUTINES),$(if $(SHORT),$(filter $(CONCURRENT),$(UNI
 # second repeats for many cases what TestInterruptedGrow does for one.
 RACE_SKIP = $(if $(SHORT),-skip '^(TestAlertsOfRealCores|TestInterruptions)$$')
 
-# `make test` has run vet on the same files, and would not share its results with this build.
 race: ## test the concurrent packages with the race detector; needs gcc (SLOW=1 adds their callers and the slow cases)
-	@cd .. && CGO_ENABLED=1 $(GOTEST) -- -race -vet=off $(SHORT) $(RACE_SKIP) -timeout 20m $(PACKAGES_AT_ONCE) $(RACED) \
+	@cd .. && CGO_ENABLED=1 $(FEWER_COLLECTIONS) $(GOTEST) -- -race -vet=off $(SHORT) $(RACE_SKIP) -timeout 20m $(call beyond_processors,2) $(RACED) \
 		-- -race -vet=off -run '^TestSeeds$$' ./test/core/simulation -seeds 4
 
 fuzz: ## run every fuzz target with FUZZTIME inputs

@@ -26,6 +26,10 @@ func TestScenarios(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	p, err := scenario.ReadPrograms(programs.Havend, programs.Haven, "../../../etc/systemd/havend.service")
+	if err != nil {
+		t.Fatal(err)
+	}
 	played := 0
 	for _, file := range files {
 		s, err := scenario.Load(file)
@@ -45,10 +49,6 @@ func TestScenarios(t *testing.T) {
 			machine.Require(t, s.Requires...)
 			if !slices.Contains(playedAlone, filepath.Base(file)) {
 				t.Parallel()
-			}
-			p, err := scenario.ReadPrograms(programs.Havend, programs.Haven, "../../../etc/systemd/havend.service")
-			if err != nil {
-				t.Fatal(err)
 			}
 			l, err := namespaces.Open(t.Context(), s.Topology)
 			if errors.Is(err, namespaces.ErrMissing) {

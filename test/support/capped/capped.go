@@ -4,6 +4,7 @@ package capped
 import (
 	"fmt"
 	"runtime"
+	"runtime/debug"
 	"runtime/metrics"
 	"syscall"
 	"testing"
@@ -20,6 +21,7 @@ const (
 // apply to the process, so the test must not be parallel.
 func Run(t *testing.T, work func()) {
 	t.Helper()
+	defer debug.SetGCPercent(debug.SetGCPercent(100)) // garbage counts too, so the cap must not depend on GOGC
 	runtime.GC()
 	done := make(chan struct{})
 	defer close(done)
