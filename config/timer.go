@@ -13,11 +13,6 @@ func (r *Resource) Timer() string {
 	return strings.TrimPrefix(r.Agent, "systemd:")
 }
 
-// HasTimer reports whether the named systemd timer is a resource of the group.
-func (g *Group) HasTimer(timer string) bool {
-	return slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Timer() == timer })
-}
-
 // HasTimers reports whether any resource of the group is a systemd timer.
 func (g *Group) HasTimers() bool {
 	return slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Timer() != "" })

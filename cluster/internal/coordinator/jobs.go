@@ -51,7 +51,7 @@ func (c *Coordinator) checkRunningJobs(req *api.Request) *api.RequestResult {
 		if !leaves || !c.awaitsJob(g) {
 			continue
 		}
-		timer, node := c.endangeredJob(g)
+		timer, node := c.runningJob(c.schedulersOf(g))
 		switch {
 		case timer == "":
 			return state.Refuse(api.CodeAgain, "another command is being stored: try again")
@@ -66,14 +66,14 @@ func (c *Coordinator) checkRunningJobs(req *api.Request) *api.RequestResult {
 
 // awaitsJob reports whether a planned move of the group has to wait, because a job is running or may be about to begin.
 func (c *Coordinator) awaitsJob(g *state.Group) bool {
-	timer, _ := c.endangeredJob(g)
-	return timer != "" || len(c.schedulersOf(g)) > 0 && c.hasProposedRequest()
+	schedulers := c.schedulersOf(g)
+	timer, _ := c.runningJob(schedulers)
+	return timer != "" || len(schedulers) > 0 && c.hasProposedRequest()
 }
 
-// endangeredJob returns a timer whose job a move of the group would interrupt, and the node of that job. Both are "" if there
-// is none.
-func (c *Coordinator) endangeredJob(g *state.Group) (timer, node string) {
-	for _, scheduler := range c.schedulersOf(g) {
+// runningJob returns a timer of these groups whose job is running, and the node of that job. Both are "" if there is none.
+func (c *Coordinator) runningJob(schedulers []*state.Group) (timer, node string) {
+	for _, scheduler := range schedulers {
 		if timer := c.log.State.RunningTimer(scheduler); timer != "" {
 			return timer, scheduler.Owner
 		}

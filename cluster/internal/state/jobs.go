@@ -21,7 +21,7 @@ type Job struct {
 // they share no node.
 func (s *State) GroupOfTimer(timer, node string) *Group {
 	for _, g := range s.OrderedGroups() {
-		if !g.Removed() && slices.Contains(g.Spec.Nodes, node) && g.Spec.HasTimer(timer) {
+		if !g.Removed() && slices.Contains(g.Spec.Nodes, node) && g.ResourceOfTimer(timer) != "" {
 			return g
 		}
 	}
@@ -31,7 +31,7 @@ func (s *State) GroupOfTimer(timer, node string) *Group {
 // groupOfJob returns the group that a job belongs to, or nil if its timer is no longer configured. The job follows its
 // timer into another group, as when groups are renamed, merged or split.
 func (s *State) groupOfJob(job *Job) *Group {
-	hasTimer := func(g *Group) bool { return g != nil && !g.Removed() && g.Spec.HasTimer(job.Run.Timer) }
+	hasTimer := func(g *Group) bool { return g != nil && !g.Removed() && g.ResourceOfTimer(job.Run.Timer) != "" }
 	if g := s.Groups[job.Run.Group]; hasTimer(g) {
 		return g
 	}
