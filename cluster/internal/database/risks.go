@@ -13,7 +13,7 @@ import (
 )
 
 // Risks returns what the servers' reports say against a failover of a group's database to the node target.
-func Risks(g *state.Group, target string, reportOf func(string, *state.Group) protocol.GroupReport) []problem.Problem {
+func Risks(s *state.State, g *state.Group, target string, reportOf func(string, *state.Group) protocol.GroupReport) []problem.Problem {
 	res, ok := g.Spec.Database()
 	if !ok {
 		return nil
@@ -27,7 +27,7 @@ func Risks(g *state.Group, target string, reportOf func(string, *state.Group) pr
 	found := replication.Findings(g.Spec.Name, []string{g.Owner, target}, g.Owner, serverOn)
 	risks := slices.DeleteFunc(slices.Concat(found[g.Owner], found[target]), func(f problem.Problem) bool { return !replication.Endangers(f) })
 	// With strict replication, the last replica stays in sync however long it is silent, although its server may hang.
-	if res.Replication == config.Strict && hasLostAllReplicas(serverOn(g.Owner)) {
+	if res.Replication == config.Strict && CommitsWait(s, g, serverOn(g.Owner)) {
 		risks = append(risks, problem.Problem{
 			Code:     api.ProblemCommitsWaiting,
 			Group:    g.Spec.Name,
@@ -37,8 +37,17 @@ func Risks(g *state.Group, target string, reportOf func(string, *state.Group) pr
 	return risks
 }
 
-func hasLostAllReplicas(primary replication.Report) bool {
-	return primary.Role == replication.RolePrimary && (len(primary.Replicas) == 0 || primary.CommitsHang)
+// CommitsWait reports whether a server is the primary of a group's database, and can acknowledge no commit. Either
+// its commits are seen to hang, or the replication is strict, and no replica that could confirm a commit is connected.
+func CommitsWait(s *state.State, g *state.Group, server replication.Report) bool {
+	if server.Role != replication.RolePrimary {
+		return false
+	}
+	res, _ := g.Spec.Database()
+	waitFor := s.DatabaseOf(g).WaitFor
+	needsReplica := res.Replication == config.Strict && len(waitFor) > 0
+	mayConfirm := func(r replication.Replica) bool { return slices.Contains(waitFor, r.Node) }
+	return server.CommitsHang || needsReplica && !slices.ContainsFunc(server.Replicas, mayConfirm)
 }
 
 // BeforeFailure rewrites the reasons against a group's nodes for a prediction, while its primary is still running. The

@@ -39,7 +39,7 @@ func (l *loss) withRisks(g *state.Group, x api.Transition) api.Transition {
 	}
 	x.Risks = slices.Concat(
 		failureRisks(g, x.To), l.checkRisks(g, x.To), l.standbyRisks(g, x.To), l.storageRisks(g, x.To),
-		l.diskRisks(x.To), l.fencingRisks(x.After), database.Risks(g, x.To, l.ReportOf),
+		l.diskRisks(x.To), l.fencingRisks(x.After), database.Risks(l.State, g, x.To, l.ReportOf),
 	)
 	conjunction := ", but "
 	for i := range x.Risks {

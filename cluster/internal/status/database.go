@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"haven/cluster/api"
+	"haven/cluster/internal/database"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/cluster/replication"
@@ -38,7 +39,6 @@ func databaseStatus(st *state.State, g *state.Group, reports map[string]protocol
 		}
 	}
 
-	waits := res.Replication == config.Strict && len(d.WaitFor) > 0
 	findings := replication.Findings(g.Spec.Name, g.Spec.Nodes, d.Primary.Member(), reportOf)
 	for _, n := range g.Spec.Nodes {
 		r := reportOf(n)
@@ -55,7 +55,6 @@ func databaseStatus(st *state.State, g *state.Group, reports map[string]protocol
 		if leads && i >= 0 {
 			server.Connected = true
 			server.Lag = primary.Replicas[i].Lag.Milliseconds()
-			waits = waits && !slices.Contains(d.WaitFor, n)
 		}
 		out.Engine = cmp.Or(out.Engine, r.Engine)
 		out.Servers = append(out.Servers, server)
@@ -63,7 +62,7 @@ func databaseStatus(st *state.State, g *state.Group, reports map[string]protocol
 
 	switch {
 	case !leads:
-	case waits || primary.CommitsHang:
+	case database.CommitsWait(st, g, primary):
 		out.Exposure = api.ExposureWaiting
 	default:
 		out.Exposure = exposure(d, out)
