@@ -47,11 +47,12 @@ func (ln *Node) mustGiveUp(lg *localGroup) bool {
 // expectedRestarts returns the names of the resources that are expected to start on this node again after the current
 // stop.
 func (ln *Node) expectedRestarts(lg *localGroup) map[string]bool {
-	if ln.startForbidden(lg) || ln.mustGiveUp(lg) {
+	g := ln.loggedGroup(lg)
+	if g == nil || ln.startForbidden(lg) || ln.mustGiveUp(lg) {
 		return nil
 	}
 	again := lg.def.Resources
-	if g := ln.consensus.Log.State.Groups[lg.name]; !ln.mayKeep(lg) || len(g.Trimmed) > 0 {
+	if !ln.mayKeep(lg) || len(g.Trimmed) > 0 {
 		if !g.Restart && !g.LineChanged() {
 			return nil
 		}
