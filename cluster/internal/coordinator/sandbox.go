@@ -32,6 +32,8 @@ func (a assumption) silences(node string) bool {
 // Without returns a sandbox in which node, unless empty, has lost its power just now.
 func (r Rules) Without(node string) Sandbox { return Sandbox{r.c.copyWithout(node).Rules()} }
 
+// copyWithout makes the coordinator of a sandbox. What it does not replace is shared with the live coordinator, and must
+// be listed in TestSandboxCopiesOrSharesEveryField.
 func (c *Coordinator) copyWithout(node string) *Coordinator {
 	w := *c
 	own := *c.Context
