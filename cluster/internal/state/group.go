@@ -278,7 +278,9 @@ func (g *Group) MayRunOn(node string) bool {
 // RecordedHosts returns the nodes that may run the group according to the log: under a grant, or because another
 // manager has started it. Callers must not modify the slice.
 func (g *Group) RecordedHosts() []string {
-	return slices.Concat(g.MayRunOnNodes, g.Adoption.Found, g.LeftInMaintenance)
+	// Unlike slices.Concat, this allocates nothing in the usual case, in which only the first list has nodes.
+	nodes := append(slices.Clip(g.MayRunOnNodes), g.Adoption.Found...)
+	return append(nodes, g.LeftInMaintenance...)
 }
 
 // WithOldResources returns the group's definition plus the resources in Old.
