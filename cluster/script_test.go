@@ -80,6 +80,11 @@ func playScripts(t *testing.T, options simulation.Options, handle outputHandler)
 			if err != nil {
 				t.Fatal(err)
 			}
+			options := options
+			if options.New == nil {
+				options.New = watchingWaits(t)
+				options.Gossip = true // as for a Core that is not wrapped
+			}
 			got, w := simulation.Play(string(text), options)
 			if w.Violation() != nil {
 				t.Errorf("%v", w.Violation())

@@ -124,6 +124,7 @@ const (
 	ReasonFound          ReasonCode = "found"           // the group was found running on the node, and is not adopted yet
 	ReasonCheckPending   ReasonCode = "check-pending"   // a check has no result on the node yet
 	ReasonWaitingStop    ReasonCode = "waiting-stop"    // the node may still run the group
+	ReasonWaitingTarget  ReasonCode = "waiting-target"  // the node is chosen, but is not ready for the grant
 	ReasonBootedAlone    ReasonCode = "booted-alone"    // the sole voter has not heard from the node since booting
 	ReasonWaitingApart   ReasonCode = "waiting-apart"   // a group that must be apart has yet to stop on the node, or to be placed
 	ReasonSwitchover     ReasonCode = "switchover"      // the primary of the database is preparing for a planned move to the node
@@ -145,6 +146,7 @@ const (
 	ReasonInterrupted      ReasonCode = "interrupted"       // the group must stop, because a prerequisite stops or has failed
 	ReasonWaitingDependent ReasonCode = "waiting-dependent" // the group stops once a dependent has stopped
 	ReasonHeldUp           ReasonCode = "held-up"           // like ReasonWaitingDependent, but an operator must intervene
+	ReasonWaitingLog       ReasonCode = "waiting-log"       // the next step of a start has yet to be committed
 	ReasonNoCluster        ReasonCode = "no-cluster"
 	ReasonNoCoordinator    ReasonCode = "no-coordinator"
 )

@@ -83,7 +83,7 @@ func (c *Coordinator) decideAdoption(name string, g *state.Group) bool {
 		unadopted.Reason = fmt.Sprintf("%s is fully running on %s: stopping its resources on %s", name, node, strings.Join(others, " and "))
 		c.proposeOnce(unadopted)
 	case len(g.Blocks) == 0:
-		c.tryGrant(name, g, placement.Decision{Node: node})
+		c.tryGrant(g, placement.Decision{Node: node})
 	}
 	return true
 }
@@ -208,17 +208,18 @@ func (c *Coordinator) explainAdoption(name string, g *state.Group) (reasons []ap
 		return nil
 	}
 	unreported := c.awaitedProbes(name, g)
-	for _, n := range c.possibleHosts(name, g) {
-		if slices.Contains(unreported, n) {
-			reasons = append(reasons, api.Reason{
-				Node: n, Code: placement.ReasonAwaited,
-				Text: "waiting for " + n + " to report",
-			})
-		} else if ok, _ := c.knownStopped(name, g, n, c.requiredProof(g)); !ok && !g.Adoption.FoundOn(n) {
-			reasons = append(reasons, api.Reason{
-				Node: n, Code: placement.ReasonWaitingStop,
-				Text: n + " has not confirmed that it stopped the group",
-			})
+	for _, n := range unreported {
+		reasons = append(reasons, api.Reason{
+			Node: n, Code: placement.ReasonAwaited,
+			Text: "waiting for " + n + " to report",
+		})
+	}
+	// The grant of an adoption follows only when a single node is left that runs the group.
+	for o := range c.obstaclesToStart(g, reasons[0].Node) {
+		isExplained := slices.Contains(unreported, o.node) || o.kind == unconfirmedStop && g.Adoption.FoundOn(o.node)
+		needsStart := o.kind == targetNotStopped || o.kind == prerequisiteAwaited // these follow a refused adoption
+		if !isExplained && !needsStart {
+			reasons = append(reasons, c.explainObstacle(g, o))
 		}
 	}
 	return reasons

@@ -94,12 +94,8 @@ func (c *Coordinator) ownerReceives(g *state.Group, asked clock.Instant) bool {
 	return c.peers[g.Owner].answered.Boot >= asked.Boot
 }
 
-// electPrimary is the last condition of tryGrant for a group with a database. The first call begins the election of a
-// primary, and a later call adds the outcome to the grant r. The result reports whether r may be proposed.
-func (c *Coordinator) electPrimary(g *state.Group, p placement.Decision, r *state.GrantRecord) bool {
-	if c.log.State.DatabaseOf(g).Electing || r.Adopted {
-		return c.databases().CompleteGrant(g, p, r)
-	}
+// beginElection proposes that the servers of a group's database stop replicating, and report their positions.
+func (c *Coordinator) beginElection(g *state.Group) {
 	name := g.Spec.Name
 	res, _ := g.Spec.Database()
 	detach := &state.DetachRecord{Group: name, Resource: res.Name, Node: g.Owner, Prev: g.Index}
@@ -108,7 +104,6 @@ func (c *Coordinator) electPrimary(g *state.Group, p placement.Decision, r *stat
 			g.Owner, c.failoverReason(g.Owner))
 	}
 	c.proposeOnce(detach)
-	return false
 }
 
 // successorOf returns the node for which a group's primary must prepare before the placement p is carried out, or "".

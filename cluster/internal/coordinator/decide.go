@@ -106,7 +106,7 @@ func (c *Coordinator) decideGroup(name string, g *state.Group) {
 				Reason: name + " is no longer configured, and has stopped on all nodes",
 			})
 		case p.Node != "" && len(g.Blocks) == 0:
-			c.tryGrant(name, g, p)
+			c.tryGrant(g, p)
 		}
 		c.decideStopped(name, g)
 		return
@@ -132,7 +132,7 @@ func (c *Coordinator) decideOwned(name string, g *state.Group, p placement.Decis
 		}
 		c.proposeOnce(release)
 	} else if p.Node != "" && p.Node != g.Owner && len(g.Blocks) == 0 {
-		c.tryGrant(name, g, p) // the owner may be unreachable: fail over as soon as that is safe
+		c.tryGrant(g, p) // the owner may be unreachable: fail over as soon as that is safe
 	} else if p.Node == g.Owner && len(g.Blocks) == 0 {
 		c.fenceForStart(g)
 		c.decideResourceChange(name, g, p)

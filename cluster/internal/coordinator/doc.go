@@ -12,7 +12,7 @@
 //
 // # Safety rules
 //
-//   - A group is granted only when it is known to be stopped on all other nodes (tryGrant, knownStopped).
+//   - A group is granted only when it is known to be stopped on all other nodes (obstaclesToStart, knownStopped).
 //   - Groups that must be apart never share a node (conflictingGroup).
 //   - A coordinator that may have been deposed renews no lease ([Coordinator.LeaseExpired]).
 //   - No start is permitted while a newer decision about the group is pending (leaderLease.confirm).

@@ -128,16 +128,13 @@ func (c *Coordinator) proposeForcedMove(req api.Request) *api.RequestResult {
 	}
 	g := c.log.State.Groups[req.Group]
 	moved := placement.Decision{Node: req.Node}
-	grant := c.prepareGrant(req.Group, g, moved)
-	if grant == nil {
-		return again("not all of its nodes have confirmed that it is stopped")
-	}
-	grant.Forced = true
-	grant.Reason = fmt.Sprintf("starting %s on %s: moved there with --force", req.Group, req.Node)
-	if g.HasDatabase() && !c.electPrimary(g, moved, grant) {
-		return again("its database servers have not all reported their replication positions yet")
+	// The operator has accepted the loss that the promotion of an ineligible server causes.
+	if o := c.obstacleToGrant(g, moved); o.kind != noObstacle && o.kind != targetIneligible {
+		c.tackleObstacle(g, req.Node, o)
+		return again("it cannot start yet (" + c.explainObstacle(g, o).Text + ")")
 	}
 
+	grant := c.newGrant(g, moved, true)
 	request := &state.RequestRecord{Request: req}
 	if c.consensus.Propose(request, grant) {
 		c.proposed.Set(subjectOf(request), c.Now)

@@ -12,64 +12,57 @@ import (
 	"haven/internal/clock"
 )
 
-// tryGrant grants a group to the chosen node once the group is known not to run anywhere else.
-func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision) {
-	grant := c.prepareGrant(name, g, p)
-	if grant == nil {
-		return
+// tryGrant grants a group to the chosen node, or else works towards the end of the first obstacle. A condition for a
+// grant belongs in obstacleToGrant, where the status finds it too.
+func (c *Coordinator) tryGrant(g *state.Group, p placement.Decision) {
+	o := c.obstacleToGrant(g, p)
+	if o.kind == noObstacle || o.concernsElection() {
+		c.placer.noteLateSamples(g, p) // the wait for the ranks is over
 	}
-	if c.placer.waitForRanks(g, p) {
-		return
-	}
-	if !g.HasDatabase() || c.electPrimary(g, p, grant) {
-		c.proposeOnce(grant)
+	if o.kind == noObstacle {
+		c.proposeOnce(c.newGrant(g, p, false))
+	} else {
+		c.tackleObstacle(g, p.Node, o)
 	}
 }
 
-// prepareGrant marks the silent nodes that stand in the way of a grant to the chosen node for fencing. It returns the
-// grant, or nil if the grant has to wait. Together with knownStopped and mayDisplace, this is the rule that prevents two
-// owners.
-func (c *Coordinator) prepareGrant(name string, g *state.Group, p placement.Decision) *state.GrantRecord {
-	// The target too must have reported the group as stopped after the newest entry. Otherwise a restart could begin to
-	// start resources before all have stopped.
-	r := c.peers[p.Node].report[name]
-	adopted := r.Foreign && g.Adoption.FoundOn(p.Node) && c.databases().RunsForAdoption(g, p.Node, r)
-	ready := r.State == api.GroupStopped || adopted
-	if !ready || r.Index < g.Index {
-		return nil
+// tackleObstacle does what the coordinator can do against an obstacle to a grant to target. Most obstacles end by
+// themselves.
+func (c *Coordinator) tackleObstacle(g *state.Group, target string, o obstacle) {
+	switch o.kind {
+	case unconfirmedStop:
+		c.ensureStoppedOnOthers(g, target, c.requiredProof(g))
+	case rankAwaited:
+		c.placer.ensureSampling(g)
+	case electionDue:
+		c.beginElection(g)
 	}
-	if !c.knowsConfig(p.Node) {
-		return nil
-	}
+}
 
-	if len(c.log.State.AwaitedAfterBoot(g)) > 0 {
-		return nil
-	}
-	safe, uncontested := c.ensureStoppedOnOthers(name, g, p.Node, c.requiredProof(g))
-	if !safe || c.conflictingGroup(name, p.Node) != "" {
-		return nil
-	}
-	if c.nodeRunningHooks(g) != "" {
-		return nil
-	}
-	// Prerequisites are checked after ensureStoppedOnOthers, so that a silent node is fenced during the wait. An
-	// adoption starts nothing, and so needs no prerequisites.
-	if !adopted && c.awaitedPrerequisite(g) != nil {
-		return nil
-	}
-
-	return &state.GrantRecord{
-		Group: name, Node: p.Node, Prev: g.Index, Adopted: adopted,
-		ThroughPeer: !adopted && r.CopyState.ThroughPeer && c.placer.mayUsePeer(g, p.Node),
+// newGrant returns the grant that follows the placement p, to which there must be no obstacle. forced means that an
+// operator has accepted a loss of data.
+func (c *Coordinator) newGrant(g *state.Group, p placement.Decision, forced bool) *state.GrantRecord {
+	name := g.Spec.Name
+	adopted := c.isAdoption(g, p.Node)
+	uncontested := c.isUncontested(g, p.Node, c.requiredProof(g))
+	grant := &state.GrantRecord{
+		Group: name, Node: p.Node, Prev: g.Index, Adopted: adopted, Forced: forced,
+		ThroughPeer: !adopted && c.placer.mayUsePeer(g, p.Node),
 		Uncontested: uncontested, HandedOver: uncontested && c.releasedRecently(name, g),
-		UnfencedOwner: selfFencing{c, g}.unfencedOwner(), Reason: c.grantReason(g, p, adopted),
+		UnfencedOwner: selfFencing{c, g}.unfencedOwner(), Reason: c.grantReason(g, p, adopted, forced),
 	}
+	if g.HasDatabase() {
+		c.databases().CompleteGrant(g, p, grant)
+	}
+	return grant
 }
 
 // grantReason returns the text of a grant for the history.
-func (c *Coordinator) grantReason(g *state.Group, p placement.Decision, adopted bool) string {
+func (c *Coordinator) grantReason(g *state.Group, p placement.Decision, adopted, forced bool) string {
 	name := g.Spec.Name
 	switch {
+	case forced:
+		return fmt.Sprintf("starting %s on %s: moved there with --force", name, p.Node)
 	case g.Owner != "":
 		return fmt.Sprintf("%s is failing over from %s to %s: %s", name, g.Owner, p.Node, c.failoverReason(g.Owner))
 	case adopted:
@@ -78,27 +71,30 @@ func (c *Coordinator) grantReason(g *state.Group, p placement.Decision, adopted 
 	return fmt.Sprintf("starting %s on %s: %s", name, p.Node, p.MainReason(g.Last))
 }
 
-// ensureStoppedOnOthers applies knownStopped to every node but the target. uncontested means that every stop was
-// confirmed, and none was inferred from silence. Silent nodes that block the grant are marked for fencing.
-func (c *Coordinator) ensureStoppedOnOthers(name string, g *state.Group, target string, requires config.Requires) (safe, uncontested bool) {
-	safe = true
-	uncontested = true
-	for _, node := range c.possibleHosts(name, g) {
-		if node == target {
-			continue
-		}
-		ok, confirmed := c.knownStopped(name, g, node, requires)
-		ok = ok || selfFencing{c, g}.mayDisplace(node) || c.isFoundOff(node)
-		if !ok && !confirmed {
+// ensureStoppedOnOthers marks the silent nodes that hold up a start on target for fencing. The result reports whether no
+// node holds it up.
+func (c *Coordinator) ensureStoppedOnOthers(g *state.Group, target string, requires config.Requires) (safe bool) {
+	awaited := c.awaitedStops(g, target, requires)
+	for _, node := range awaited {
+		if _, confirmed := c.knownStopped(g.Spec.Name, g, node, requires); !confirmed {
 			c.keepOnAgenda()
 		}
-		if !ok && c.needsFencing(g, node, requires) {
-			c.fencer.markForFencing(node, name)
+		if c.needsFencing(g, node, requires) {
+			c.fencer.markForFencing(node, g.Spec.Name)
 		}
-		safe = safe && ok
-		uncontested = uncontested && confirmed
 	}
-	return safe, uncontested
+	return len(awaited) == 0
+}
+
+// isUncontested reports whether every stop on the nodes other than target is confirmed, and none is inferred from silence.
+func (c *Coordinator) isUncontested(g *state.Group, target string, requires config.Requires) bool {
+	return !slices.ContainsFunc(c.possibleHosts(g.Spec.Name, g), func(node string) bool {
+		if node == target {
+			return false
+		}
+		_, confirmed := c.knownStopped(g.Spec.Name, g, node, requires)
+		return !confirmed
+	})
 }
 
 // needsFencing reports whether a node must be fenced before a group with the given requirement can start elsewhere.
@@ -140,7 +136,13 @@ func (c *Coordinator) failoverReason(node string) string {
 // possibleHosts returns the nodes that could be running a group: the configured nodes, previous owners that have not
 // reported a stop, nodes on which the group was found running, and any other node that reports on the group.
 func (c *Coordinator) possibleHosts(name string, g *state.Group) []string {
-	nodes := slices.Clone(g.Spec.Nodes)
+	// Most callers only loop over the result. With this function inlined, the slice then stays on their stack.
+	return c.collectHosts(make([]string, 0, 4), name, g)
+}
+
+// collectHosts appends the result of possibleHosts to the empty slice nodes.
+func (c *Coordinator) collectHosts(nodes []string, name string, g *state.Group) []string {
+	nodes = append(nodes, g.Spec.Nodes...)
 	for _, n := range g.RecordedHosts() {
 		if !slices.Contains(nodes, n) {
 			nodes = append(nodes, n)

@@ -12,7 +12,11 @@ import (
 )
 
 func (f *fixture) grantTo(node string) *state.GrantRecord {
-	return f.prepareGrant("web", f.web, placement.Decision{Node: node})
+	p := placement.Decision{Node: node}
+	if f.obstacleToGrant(f.web, p).kind != noObstacle {
+		return nil
+	}
+	return f.newGrant(f.web, p, false)
 }
 
 func TestTargetOfGrant(t *testing.T) {
@@ -37,6 +41,25 @@ func TestHandover(t *testing.T) {
 		{"a stop that is inferred from silence is no handover", false, given(wasRunning, released, silent("n2"))},
 		{"a failover is no handover, even soon after a move", false, given(wasRunning, fenced("n2"), markedOut("n2"))},
 		{"a group that this coordinator has not released is not handed over", false, given(released, justBooted)},
+	})
+}
+
+func TestUncontestedGrant(t *testing.T) {
+	rule := func(f *fixture) bool { return f.isUncontested(f.web, "n3", config.RequiresNothing) }
+	verify(t, given(released), rule, []example[bool]{
+		{"a stop that is inferred from silence is contested", false, given(silent("n2"))},
+		{"the target does not count", true, given(reportsNothing("n3"))},
+	})
+}
+
+func TestAwaitedStopKeepsGroupOnAgenda(t *testing.T) {
+	rule := func(f *fixture) bool {
+		f.ensureStoppedOnOthers(f.web, "n3", config.RequiresFencing)
+		return f.agenda.acting
+	}
+	verify(t, nil, rule, []example[bool]{
+		{"each round must renew the mark for the fencing of a silent node", true, given(silent("n2"))},
+		{"the next report of a node that answers invalidates the group anyway", false, nil},
 	})
 }
 
@@ -101,7 +124,7 @@ func TestKnownStopped(t *testing.T) {
 
 func TestPredictionFencesCutOffNodes(t *testing.T) {
 	common := given(withVotes(1, 1, 1, 1, 1), requires(config.RequiresFencing))
-	rule := marksForFencing(func(f *fixture) { f.ensureStoppedOnOthers("web", f.web, "n2", f.requiredProof(f.web)) })
+	rule := marksForFencing(func(f *fixture) { f.ensureStoppedOnOthers(f.web, "n2", f.requiredProof(f.web)) })
 	verify(t, common, rule, []example[bool]{
 		{"nodes that stay in contact confirm their stops", false, given(assumedLost("n2"))},
 		{"a node that loses its only relay must be fenced", true, given(assumedLost("n2", "n3"))},

@@ -9,8 +9,8 @@ import (
 	"haven/internal/phrase"
 )
 
-// explainOrdering returns the reasons for which a group waits for a prerequisite or for dependents. p is the group's
-// placement.
+// explainOrdering returns the reasons for which a group's owner waits for a prerequisite or for dependents. p is the
+// group's placement.
 func (c *Coordinator) explainOrdering(g *state.Group, p placement.Decision) (reasons []api.Reason) {
 	switch {
 	case g.Interrupted != "" && c.ownersReport(g).State != "":
@@ -18,13 +18,10 @@ func (c *Coordinator) explainOrdering(g *state.Group, p placement.Decision) (rea
 			Code: placement.ReasonInterrupted,
 			Text: "it must be stopped: " + g.Interrupted,
 		})
-	case p.Node == "" || c.ownersReport(g).State == api.GroupRunning:
+	case p.Node == "" || p.Node != g.Owner || c.ownersReport(g).State == api.GroupRunning:
 	default:
 		if prerequisite := c.awaitedPrerequisite(g); prerequisite != nil {
-			reasons = append(reasons, api.Reason{
-				Code: placement.ReasonWaitingAfter,
-				Text: "it depends on " + prerequisite.Spec.Name + ", which " + c.whyPrerequisiteAwaited(prerequisite),
-			})
+			reasons = append(reasons, c.explainPrerequisite(prerequisite))
 		}
 	}
 	if len(c.log.State.Dependents(g)) == 0 || c.whyStopping(g, p) == "" {
@@ -36,6 +33,13 @@ func (c *Coordinator) explainOrdering(g *state.Group, p placement.Decision) (rea
 		}
 	}
 	return reasons
+}
+
+func (c *Coordinator) explainPrerequisite(prerequisite *state.Group) api.Reason {
+	return api.Reason{
+		Code: placement.ReasonWaitingAfter,
+		Text: "it depends on " + prerequisite.Spec.Name + ", which " + c.whyPrerequisiteAwaited(prerequisite),
+	}
 }
 
 func (c *Coordinator) whyPrerequisiteAwaited(prerequisite *state.Group) string {

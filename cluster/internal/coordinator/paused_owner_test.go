@@ -29,7 +29,7 @@ func TestPausableOwnerMustBeOff(t *testing.T) {
 }
 
 func TestPausableOwnerIsFenced(t *testing.T) {
-	rule := marksForFencing(func(f *fixture) { f.ensureStoppedOnOthers("web", f.web, "n1", config.RequiresQuorum) })
+	rule := marksForFencing(func(f *fixture) { f.ensureStoppedOnOthers(f.web, "n1", config.RequiresQuorum) })
 	verify(t, given(sharesDisk, silent("n2")), rule, []example[bool]{
 		{"the grant waits for a watchdog without fencing", false, nil},
 		{"an owner that may be paused is fenced", true, given(pausable)},

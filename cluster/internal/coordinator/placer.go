@@ -26,7 +26,7 @@ type placer struct {
 	planner     placement.Planner
 	described   placement.Group // reused by placeAlone
 
-	samplings map[string]sampling // by group; see waitForRanks
+	samplings map[string]sampling // by group; see awaitedRank
 	sample    int64               // the number of the newest sampling
 	sampledAt clock.Instant       // when the newest sampling began
 

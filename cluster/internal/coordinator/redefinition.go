@@ -113,7 +113,7 @@ func (c *Coordinator) decideResourceChange(name string, g *state.Group, p placem
 	if g.Line != state.LineTrimming {
 		if len(ch.Starts) > 0 {
 			// Nothing is stopped while the starts would have to wait, possibly for an operator.
-			if safe, _ := c.ensureStoppedOnOthers(name, g, g.Owner, c.requiredProofInPlace(g)); !safe {
+			if !c.ensureStoppedOnOthers(g, g.Owner, c.requiredProofInPlace(g)) {
 				return
 			}
 		}
@@ -131,8 +131,7 @@ func (c *Coordinator) decideResourceChange(name string, g *state.Group, p placem
 	if !c.hasTrimmed(g) {
 		return
 	}
-	safe, uncontested := c.ensureStoppedOnOthers(name, g, g.Owner, c.requiredProofInPlace(g))
-	if !safe {
+	if !c.ensureStoppedOnOthers(g, g.Owner, c.requiredProofInPlace(g)) {
 		return
 	}
 	reason := fmt.Sprintf("%s has its new resource list on %s", name, g.Owner)
@@ -140,7 +139,7 @@ func (c *Coordinator) decideResourceChange(name string, g *state.Group, p placem
 		reason += ", which is starting " + phrase.And(api.NamesOf(ch.Starts))
 	}
 	c.proposeOnce(&state.AmendRecord{
-		Group: name, Node: g.Owner, Prev: g.Index, Uncontested: uncontested,
+		Group: name, Node: g.Owner, Prev: g.Index, Uncontested: c.isUncontested(g, g.Owner, c.requiredProofInPlace(g)),
 		Reason: reason,
 	})
 }

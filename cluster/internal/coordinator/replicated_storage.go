@@ -45,8 +45,8 @@ func (pl *placer) rankedCopy(g *state.Group, node string) protocol.CopyState {
 		copyState.Unfit = ""
 		copyState.Stale = false
 	}
-	s, asked := pl.samplings[g.Spec.Name]
-	outstanding := asked && s.index == g.Index && !pl.hasSampled(g, node)
+	s := pl.samplings[g.Spec.Name]
+	outstanding := pl.hasAskedForRanks(g) && !pl.hasSampled(g, node)
 	overdue := outstanding && c.SurelyElapsed(s.since, sampleTimeout)
 	if g.Owner != "" && slices.Contains(s.late, node) {
 		overdue = overdue || !c.SurelyElapsed(s.since, lateSampleDelay)
@@ -77,33 +77,62 @@ func (pl *placer) hasSampled(g *state.Group, node string) bool {
 	return number >= pl.samplings[g.Spec.Name].number && number <= pl.sample // a higher number comes from another coordinator
 }
 
-// waitForRanks asks for new ranks before a group that runs nowhere is granted, and reports whether the grant must wait.
-func (pl *placer) waitForRanks(g *state.Group, p placement.Decision) bool {
-	c, name := pl.coordinator, g.Spec.Name
+// comparedCopies returns placement's reasons about the nodes whose ranks decide on a grant, or nil if there is no choice.
+func comparedCopies(g *state.Group, p placement.Decision) []api.Reason {
 	if !slices.ContainsFunc(g.Spec.Resources, state.ReportsCopies) || p.Node == g.Moved {
-		return false
+		return nil
 	}
 	candidates := slices.DeleteFunc(slices.Clone(p.Reasons), func(r api.Reason) bool {
 		return r.Node == "" || r.Excludes()
 	})
 	if len(candidates) < 2 {
-		return false
+		return nil
 	}
-	if s, asked := pl.samplings[name]; !asked || s.index != g.Index {
-		pl.askForRanks(g)
+	return candidates
+}
+
+// awaitedRank returns a node whose new rank the grant of a group that runs nowhere has to wait for, or "".
+func (pl *placer) awaitedRank(g *state.Group, p placement.Decision) string {
+	candidates := comparedCopies(g, p)
+	if candidates == nil {
+		return ""
 	}
-	pl.noteLateSamples(g, candidates)
+	if !pl.hasAskedForRanks(g) {
+		return p.Node
+	}
 	best := func(node string) bool { return pl.rankedCopy(g, node).Rank == 0 }
 
 	// Once a new sample gives the chosen node the best rank, a node that has already lost with the best rank cannot
 	// win.
 	settled := pl.hasSampled(g, p.Node) && best(p.Node)
 	matters := func(r api.Reason) bool { return !pl.hasSampled(g, r.Node) && !(settled && best(r.Node)) }
-	return slices.ContainsFunc(candidates, matters) && !c.SurelyElapsed(pl.samplings[name].since, sampleTimeout)
+	i := slices.IndexFunc(candidates, matters)
+	if i < 0 || pl.coordinator.SurelyElapsed(pl.samplings[g.Spec.Name].since, sampleTimeout) {
+		return ""
+	}
+	return candidates[i].Node
 }
 
-// noteLateSamples records the candidates that have missed sampleTimeout.
-func (pl *placer) noteLateSamples(g *state.Group, candidates []api.Reason) {
+// hasAskedForRanks reports whether a sampling has begun since the group's newest entry.
+func (pl *placer) hasAskedForRanks(g *state.Group) bool {
+	s, asked := pl.samplings[g.Spec.Name]
+	return asked && s.index == g.Index
+}
+
+// ensureSampling asks for new ranks, unless that has been done since the group's newest entry.
+func (pl *placer) ensureSampling(g *state.Group) {
+	if !pl.hasAskedForRanks(g) {
+		pl.askForRanks(g)
+		pl.coordinator.WakeSurelyAfter(sampleTimeout)
+	}
+}
+
+// noteLateSamples records the candidates of the placement p that have missed sampleTimeout.
+func (pl *placer) noteLateSamples(g *state.Group, p placement.Decision) {
+	candidates := comparedCopies(g, p)
+	if candidates == nil {
+		return
+	}
 	s := pl.samplings[g.Spec.Name]
 	s.late = nil
 	for _, r := range candidates {

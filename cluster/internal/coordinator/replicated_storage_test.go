@@ -30,7 +30,7 @@ func TestRankIsKnown(t *testing.T) {
 	missesTimeout := func(f *fixture) {
 		askForRanks(f)
 		surelyAfter(sampleTimeout)(f)
-		f.placer.noteLateSamples(f.web, []api.Reason{{Node: "n3"}})
+		f.placer.noteLateSamples(f.web, toN3)
 	}
 	foreignSample := reporting("n3", func(r *protocol.GroupReport) { r.Sampled = math.MaxInt64 })
 	rule := func(f *fixture) bool { return f.placer.rankedCopy(f.web, "n3").Rank != placement.RankUnknown }
@@ -55,12 +55,12 @@ func TestWaitForRanks(t *testing.T) {
 		return reporting(node, func(r *protocol.GroupReport) { r.CopyState.Rank = 1 })
 	}
 	chosen := placement.Decision{Node: "n1", Reasons: []api.Reason{
+		{Code: placement.ReasonReady}, // a reason without a node names no candidate
 		{Node: "n1", Code: placement.ReasonReady},
 		{Node: "n3", Code: placement.ReasonReady},
-		{Code: placement.ReasonReady}, // a reason without a node names no candidate
 	}}
 	common := given(withStorage, released, sampledEarlier, askForRanks)
-	rule := func(f *fixture) bool { return f.placer.waitForRanks(f.web, chosen) }
+	rule := func(f *fixture) bool { return f.placer.awaitedRank(f.web, chosen) != "" }
 	verify(t, common, rule, []example[bool]{
 		{"the grant waits for the sample of the chosen node", true, given(samples("n3"))},
 		{"a node that has lost with the best rank is not awaited", false, given(samples("n1"))},

@@ -142,8 +142,12 @@ func (r Rules) RequiredProof(g *state.Group) config.Requires { return r.c.requir
 
 // KnownStopped reports whether a group is known to be stopped on a node, with the proof that the group requires.
 func (r Rules) KnownStopped(g *state.Group, node string) bool {
-	stopped, _ := r.c.knownStopped(g.Spec.Name, g, node, r.c.requiredProof(g))
-	return stopped || r.c.isFoundOff(node)
+	return r.c.isProvenStopped(g, node, r.c.requiredProof(g))
+}
+
+// AwaitedStops returns the nodes whose stop of the group a grant to target has to wait for.
+func (r Rules) AwaitedStops(g *state.Group, target string) []string {
+	return r.c.awaitedStops(g, target, r.c.requiredProof(g))
 }
 
 // SkipsWatchdog reports whether the failover of a group from a silent node would not wait for that node's watchdog.

@@ -9,7 +9,6 @@ import (
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
 	"haven/cluster/protocol"
-	"haven/config"
 )
 
 // ExplainPlacement adds to a group's status what only the coordinator knows: where the group should run, and what the
@@ -90,15 +89,13 @@ func (c *Coordinator) unconfirmedHosts(g *state.Group) (nodes []string) {
 // explainBoot returns a reason for each node that a group waits for, because the sole voter has booted alone.
 func explainBoot(s *state.State, g *state.Group, voter string) (reasons []api.Reason) {
 	for _, n := range s.AwaitedAfterBoot(g) {
-		text := voter + " has booted without contact to " + n + ", which may have taken over in the meantime"
-		reasons = append(reasons, api.Reason{Node: n, Code: placement.ReasonBootedAlone, Text: text})
+		reasons = append(reasons, explainBootWithout(voter, n))
 	}
 	return reasons
 }
 
 // explainWaits adds a reason for everything that delays the placement p.
 func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p placement.Decision) {
-	name := out.Name
 	add := func(node string, code placement.ReasonCode, text string) {
 		out.Why = append(out.Why, api.Reason{Node: node, Code: code, Text: text})
 	}
@@ -109,61 +106,25 @@ func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p place
 	case p.Wait != "" && c.presenceOf(p.Wait) != Awaited: // waiting for a check, as the reasons already show
 	case p.Wait != "":
 		add(p.Wait, placement.ReasonAwaited, "waiting for "+p.Wait+" to respond")
-	case p.Node != "" && (p.Node != g.Owner || g.Redefined()):
-		for _, node := range c.awaitedByGrant(g, p.Node) {
+	case p.Node == "":
+	case p.Node != g.Owner:
+		out.Why = c.explainGrant(out.Why, g, p)
+	case g.Redefined():
+		for _, node := range c.awaitedStops(g, g.Owner, c.requiredProofInPlace(g)) {
 			add(node, placement.ReasonWaitingStop, c.whyStopIsUnknown(g, node))
 		}
-	case p.Node != "":
+	default:
 		for _, node := range c.awaitedByStart(g) {
 			add(node, placement.ReasonWaitingStop, c.explainGate(g, node))
 		}
 	}
 
-	if c.log.State.DatabaseOf(g).Electing {
-		if n := c.databases().AwaitedAnswer(g); n != "" {
-			add(n, placement.ReasonAwaited, "waiting for the replication position of the server on "+n)
+	if p.Node == "" && c.log.State.DatabaseOf(g).Electing { // the answer may yet make a node eligible
+		if node := c.databases().AwaitedAnswer(g); node != "" {
+			out.Why = append(out.Why, c.explainObstacle(g, obstacle{kind: positionAwaited, node: node}))
 		}
-	}
-	if n := c.nodeRunningHooks(g); n != "" && p.Node != "" {
-		add(n, placement.ReasonWaitingStop, n+" has stopped the group, and is still running its hooks")
 	}
 	out.Why = append(out.Why, c.explainOrdering(g, p)...)
-	if other := c.conflictingGroup(name, p.Node); other != "" && p.Node != g.Owner {
-		add(p.Node, placement.ReasonWaitingApart, other+" must not share a node with this group, and has not yet stopped on "+p.Node)
-	}
-}
-
-// awaitedByGrant returns the nodes whose stop of the group a grant to target has to wait for.
-func (c *Coordinator) awaitedByGrant(g *state.Group, target string) []string {
-	if target == g.Owner {
-		return c.awaitedStops(g, target, c.requiredProofInPlace(g))
-	}
-	return c.awaitedStops(g, target, c.requiredProof(g))
-}
-
-// awaitedStops returns the nodes other than target on which the group is not known to be stopped.
-func (c *Coordinator) awaitedStops(g *state.Group, target string, requires config.Requires) (nodes []string) {
-	for _, n := range c.possibleHosts(g.Spec.Name, g) {
-		if n == target {
-			continue
-		}
-		if ok, _ := c.knownStopped(g.Spec.Name, g, n, requires); !ok && !c.isFoundOff(n) {
-			nodes = append(nodes, n)
-		}
-	}
-	return nodes
-}
-
-// whyStopIsUnknown says why knownStopped does not hold for a node.
-func (c *Coordinator) whyStopIsUnknown(g *state.Group, node string) string {
-	if c.isOut(node) {
-		return node + " has left the cluster during a maintenance, so Haven cannot tell whether the group was started there by hand" +
-			c.describePower(node)
-	}
-	if resource := c.exposedStorage(g, node); resource != "" && c.isSilent(node) {
-		return node + " has not confirmed that it stopped the group: its virtual machine may only be paused, and then write to " + resource + " again"
-	}
-	return node + " has not confirmed that it stopped the group" + c.describePower(node)
 }
 
 // withLinkProblems returns a copy of placement's reasons in which no node with a linkProblem counts as ready.

@@ -276,21 +276,32 @@ func (db Rules) explainIneligible(g *state.Group, b *ballot, node, cause string)
 	return reason
 }
 
-// CompleteGrant adds the result of the election to the grant r, which follows the placement p. The result reports
-// whether the election is over and r may be proposed.
-func (db Rules) CompleteGrant(g *state.Group, p placement.Decision, r *state.GrantRecord) bool {
+// AwaitedByPromotion returns a node whose answer in the election the promotion of target's server waits for, or "". The
+// target itself is awaited without a timeout, because its server must have stopped replicating.
+func (db Rules) AwaitedByPromotion(g *state.Group, target string) string {
+	if node := db.AwaitedAnswer(g); node != "" {
+		return node
+	}
+	if db.Nodes.Report(g, target).Index != db.State.DatabaseOf(g).Index {
+		return target
+	}
+	return ""
+}
+
+// WhyIneligible returns why only an operator may have a node's server promoted, or "".
+func (db Rules) WhyIneligible(g *state.Group, node string) string {
+	return db.whyIneligible(g, db.ballot(g), node)
+}
+
+// CompleteGrant adds the result of the election to the grant r, which follows the placement p. Unless r is an adoption,
+// an election must have begun, and AwaitedByPromotion must name no node.
+func (db Rules) CompleteGrant(g *state.Group, p placement.Decision, r *state.GrantRecord) {
 	d, name := db.State.DatabaseOf(g), g.Spec.Name
 	res, _ := g.Spec.Database()
 	own := db.Nodes.Report(g, r.Node)
 	r.Promotion = &state.Promotion{Index: d.Index, Identity: own.Identity, Position: own.Position}
 	if !r.Adopted {
 		b := db.ballot(g)
-		if !b.complete || own.Index != d.Index {
-			return false
-		}
-		if !r.Forced && db.whyIneligible(g, b, r.Node) != "" {
-			return false
-		}
 		reason, _ := b.WhyIneligible(r.Node)
 		r.Promotion.Forced = reason != replication.Eligible
 		r.Promotion.HasAllWrites = !r.Forced && db.electionKeepsAllWrites(g)
@@ -308,7 +319,6 @@ func (db Rules) CompleteGrant(g *state.Group, p placement.Decision, r *state.Gra
 	if res.Replication == config.Strict && len(r.Promotion.WaitFor) == 0 {
 		r.Promotion.WaitFor = g.OtherNodes(r.Node)
 	}
-	return true
 }
 
 // electionKeepsAllWrites reports whether the log may record that an eligible server has every acknowledged write, which

@@ -148,9 +148,10 @@ func TestCompleteForcedGrant(t *testing.T) {
 		{"strict commits wait for any replica if none is in sync", given{strict, alone}, "wait for [a c], in sync []"},
 	}.check(t, func(f *fixture) string {
 		r := state.GrantRecord{Node: "b", Forced: true}
-		if !f.CompleteGrant(f.group, placement.Decision{Node: "b"}, &r) {
+		if f.AwaitedByPromotion(f.group, "b") != "" {
 			return waits
 		}
+		f.CompleteGrant(f.group, placement.Decision{Node: "b"}, &r)
 		return fmt.Sprintf("wait for %v, in sync %v", r.Promotion.WaitFor, r.Promotion.InSync)
 	}, electing)
 }
@@ -160,9 +161,7 @@ func TestWhichPromotionPermitsARewind(t *testing.T) {
 	notUpgraded := func(f *fixture) { f.State.ClusterVersion = api.OldestVersion }
 	permits := func(r state.GrantRecord) func(*fixture) bool {
 		return func(f *fixture) bool {
-			if !f.CompleteGrant(f.group, placement.Decision{Node: r.Node}, &r) {
-				t.Error("there is no grant")
-			}
+			f.CompleteGrant(f.group, placement.Decision{Node: r.Node}, &r)
 			return r.Promotion.HasAllWrites
 		}
 	}
@@ -184,7 +183,8 @@ func TestGrantSaysWhyTheLastOwnerHasLost(t *testing.T) {
 		primaryFailed(f)
 		p := placement.Decision{Node: "b", Reasons: []api.Reason{{Node: "a", Code: code}, {Node: "b", Code: placement.ReasonFirst}}}
 		r := state.GrantRecord{Node: "b"}
-		if !f.CompleteGrant(f.group, p, &r) || r.Reason != want {
+		f.CompleteGrant(f.group, p, &r)
+		if r.Reason != want {
 			t.Errorf("%s: got %q, want %q", code, r.Reason, want)
 		}
 	}

@@ -244,8 +244,8 @@ func (l *loss) timeUntilStopped(g *state.Group, node string) (w config.Wait, ok 
 // node for which it would need an operator, or "".
 func (l *loss) timeUntilOthersStopped(g *state.Group, target string) (longest config.Wait, unconfirmed string) {
 	longest = l.resumes
-	for _, n := range l.PossibleHosts(g) {
-		if n == target || n == l.lost {
+	for _, n := range l.AwaitedStops(g, target) {
+		if n == l.lost {
 			continue
 		}
 		w, ok := l.timeUntilStopped(g, n)

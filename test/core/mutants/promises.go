@@ -43,8 +43,8 @@ var sabotages = []sabotage{
 		new: "powered off, continue without %[1]s"},
 	{promise: 5, family: "standby",
 		rule: "the coordinator predicts a failover, but does not grant the group", seed: 1, file: "internal/coordinator/grant.go",
-		old: "if grant == nil {",
-		new: "if grant == nil || g.Owner != \"\" {"},
+		old: "if o.kind == noObstacle {",
+		new: "if o.kind == noObstacle && g.Owner == \"\" {"},
 }
 
 // runSabotages checks that each sabotage breaks its promise, and prints a line for each.

@@ -23,7 +23,7 @@ var targets = []struct {
 		"watchdog",
 	}},
 	{"cluster/internal/coordinator", []string{
-		"admission", "database", "decide", "fencing", "forced_move", "gate", "grant", "heartbeat", "presence", "quorum",
-		"replicated_storage", "self_fencing",
+		"admission", "database", "decide", "fencing", "forced_move", "gate", "grant", "grant_obstacles", "heartbeat", "presence",
+		"quorum", "replicated_storage", "self_fencing",
 	}},
 }
