@@ -206,6 +206,10 @@ func (c *Core) runMachines() {
 	}
 }
 
+// maxRounds limits the rounds of a reconciliation, each of which reacts to the previous one. So a rule that never settles
+// cannot keep the daemon from renewing leases. The simulator fails if the last round still changes something.
+const maxRounds = 4
+
 // reconcile makes decisions and starts operations. Most events are heartbeats that change nothing, so the work is done
 // only after a change or at a deadline.
 func (c *Core) reconcile() {
@@ -215,26 +219,33 @@ func (c *Core) reconcile() {
 	}
 	outer := c.step.Wake
 	c.step.Wake = time.Minute
-	for range 4 { // each round reacts to the previous one; four are plenty
-		c.step.Stale = false
-		before := len(c.step.Effects)
-		if c.coordinator != nil {
-			c.coordinator.UpdatePresence()
-			c.coordinator.HandOverIfDiskFails()
-		}
-		c.consensus.ProcessReady()
-		if c.coordinator != nil {
-			c.coordinator.Decide()
-		}
-		c.local.Reconcile()
-		c.reportChanges()
-		c.consensus.ProcessReady()
-		if len(c.step.Effects) == before && !c.step.Stale {
-			break
-		}
+	settled := false
+	for round := 0; round < maxRounds && !settled; round++ {
+		settled = c.reconcileOnce()
+	}
+	if report := c.step.Options.OnDefect; !settled && report != nil {
+		report(fmt.Errorf("the reconciliation has not settled in %d rounds", maxRounds))
 	}
 	c.nextReconcile = c.step.Now.Add(c.step.Wake)
 	c.step.Wake = min(c.step.Wake, outer)
+}
+
+// reconcileOnce plays one round of a reconciliation, and reports whether that round has changed nothing.
+func (c *Core) reconcileOnce() (settled bool) {
+	c.step.Stale = false
+	before := len(c.step.Effects)
+	if c.coordinator != nil {
+		c.coordinator.UpdatePresence()
+		c.coordinator.HandOverIfDiskFails()
+	}
+	c.consensus.ProcessReady()
+	if c.coordinator != nil {
+		c.coordinator.Decide()
+	}
+	c.local.Reconcile()
+	c.reportChanges()
+	c.consensus.ProcessReady()
+	return len(c.step.Effects) == before && !c.step.Stale
 }
 
 // reportPause warns of a long time between two steps. The core cannot tell whether the daemon was not scheduled, or has

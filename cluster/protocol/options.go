@@ -35,6 +35,9 @@ type Options struct {
 	// Supports is the newest cluster version that this daemon supports; 0 means api.NewestVersion. Only simulations need
 	// another value.
 	Supports api.ClusterVersion
+	// OnDefect is called during a Step in which the core finds a mistake in its own rules, such as a reconciliation that
+	// does not settle. The core continues in any case. Only simulations set the field, in order to fail.
+	OnDefect func(error)
 	// Random returns n random bytes, for the names of lineages.
 	Random func(n int) []byte
 	// Sealer seals what a witness keeps of the log. The witness itself needs no Sealer.

@@ -17,9 +17,10 @@ import (
 // Neither has quorum, so this decision cannot be a log entry. The race is safe because a node continues only after its
 // fencing has succeeded.
 type fenceRace struct {
-	member *Member
-	intent protocol.FenceIntent     // as stored
-	checks map[string]time.Duration // by device: how long its last successful health check took
+	member  *Member
+	intent  protocol.FenceIntent     // as stored
+	storing bool                     // a write of the intent is pending
+	checks  map[string]time.Duration // by device: how long its last successful health check took
 
 	absence    absencePhase
 	returnedAt clock.Instant // in absenceEnded: when this daemon first heard the peer
@@ -141,8 +142,11 @@ func (m *Member) HandleFenceResult(ev protocol.FenceResult) bool {
 func (m *Member) FenceIntent() protocol.FenceIntent { return m.fenceRace.intent }
 
 // StoreFenceIntent stores the intent to fence the peer, so that a restarted daemon can finish the fencing without
-// quorum.
+// quorum. While an earlier intent is being written, it does nothing: the core reconciles again after that write.
 func (m *Member) StoreFenceIntent(intent protocol.FenceIntent) {
+	if m.fenceRace.storing {
+		return
+	}
 	m.fenceRace.storeIntent(intent, func() {})
 }
 
@@ -324,7 +328,9 @@ func (fr *fenceRace) cancelIfInContact() {
 
 // storeIntent stores the intent and calls then. The zero value deletes it.
 func (fr *fenceRace) storeIntent(intent protocol.FenceIntent, then func()) {
+	fr.storing = true
 	fr.member.disk.storeThen(protocol.Store{Intent: &intent}, func() {
+		fr.storing = false
 		fr.intent = intent
 		then()
 	})

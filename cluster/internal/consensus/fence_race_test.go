@@ -80,6 +80,24 @@ func TestStoredFenceIntent(t *testing.T) {
 	}
 }
 
+// Each reconciliation asks for the intent again, until the disk has answered.
+func TestFenceIntentIsStoredOnce(t *testing.T) {
+	n := startFencingPair(t, config.BootWait)
+	n.flush()
+	for _, targetBoot := range []string{"first", "second"} {
+		intent := protocol.FenceIntent{Target: "n2", TargetBoot: targetBoot, Boot: testBoot}
+		before := n.disk.storeSeq
+		n.StoreFenceIntent(intent)
+		n.StoreFenceIntent(intent)
+		if writes := n.disk.storeSeq - before; writes != 1 {
+			t.Errorf("the intent for the %s boot takes %d writes, want 1", targetBoot, writes)
+		}
+		n.expect("relies on the intent before the write", n.FenceIntent() == intent, false)
+		n.flush()
+		n.expect("relies on the intent after the write", n.FenceIntent() == intent, true)
+	}
+}
+
 func TestRaceAfterBootingAlone(t *testing.T) {
 	t.Run("a peer that had left is fenced, since it may have returned", func(t *testing.T) {
 		n := startFencingPair(t, config.BootFence)

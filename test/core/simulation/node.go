@@ -3,6 +3,7 @@ package simulation
 import (
 	"fmt"
 	"maps"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"time"
@@ -290,6 +291,7 @@ func (n *node) startDaemon() error {
 		WatchdogOpen:  n.watchdog.open,
 		StoreDelay:    int64(maxStoreLatency),
 		SnapshotEvery: w.snapshots,
+		OnDefect:      n.recordDefect,
 		Random: func(k int) []byte {
 			b := make([]byte, k)
 			for i := range b {
@@ -567,6 +569,11 @@ func (n *node) step(ev protocol.Event) {
 		return
 	}
 	n.setWake()
+}
+
+// recordDefect ends the run for a mistake that the core has found in its own rules. The stack shows which rule it is.
+func (n *node) recordDefect(err error) {
+	n.w.violate("defect", "%s: %v\n%s", n.name, err, debug.Stack())
 }
 
 // checkWriteBurst counts a transaction, to find a core that proposes records without end. Each write takes time, so

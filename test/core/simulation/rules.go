@@ -59,7 +59,7 @@ import (
 //	I52 finishedit and settle: an edit comes in force, nothing is left pending, and every group is managed
 //
 // There are also "contract", "codec", "store", "start", "spin", "writes" and "panic", for a core that does not keep to
-// its interface.
+// its interface, and "defect", for a mistake that the core itself reports through protocol.Options.OnDefect.
 type rules struct {
 	w      *World
 	groups map[string]*groupState

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -31,6 +32,13 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 		more             []string
 		on               behaviour
 	}{
+		{
+			name: "a defect that the core reports", rule: "defect", text: "n1: it does not settle", group: `"n1 httpd"`,
+			on: at("n1", func(f *fake) []protocol.Effect {
+				f.opts.OnDefect(errors.New("it does not settle"))
+				return nil
+			}),
+		},
 		{
 			name: "two owners under quorum", rule: "I1", text: "requires quorum", group: `"n1 10.0.0.1" requires=quorum`,
 			on: func(f *fake, ev protocol.Event) []protocol.Effect {
