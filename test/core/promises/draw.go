@@ -29,6 +29,7 @@ var families = []family{
 	{"repairs", []setup{witness, witnessAndFencing, witnessAndFencing, trioAndFencing, fencingPair}, (*generator).lastingStandbyFault},
 	{"virtual", []setup{witness, witness, witnessAndFencing, trio}, (*generator).pausedOwners},
 	{"resources", []setup{witness, witness, witnessAndFencing, trio, trioAndFencing, fencingPair, plainPair}, (*generator).singleResources},
+	{"rehearsals", []setup{witness, witness, witnessAndFencing, trio, trioAndFencing, fencingPair}, (*generator).faultsDuringRehearsals},
 }
 
 // script returns the script of a seed.
@@ -51,6 +52,7 @@ type generator struct {
 
 	sparesOwner bool // all faults are those of a standby or the witness
 	virtual     bool // the nodes are virtual machines, and each group has a shared disk
+	rehearses   bool // the standbys rehearse their groups during the faults, and before the last power cut
 
 	now     time.Duration // since the last flush
 	planned []step
@@ -139,6 +141,19 @@ func (d *generator) standbyFaults() {
 	d.finish()
 }
 
+// faultsDuringRehearsals draws the seeds of other families, with rehearsals that take the results of probes away.
+func (d *generator) faultsDuringRehearsals() {
+	d.rehearses = true
+	pick(d, d.machineFaults, d.workByHand, d.edits)()
+}
+
+// beginRehearsals lets the standbys rehearse until the faults end, if the seed has rehearsals.
+func (d *generator) beginRehearsals() {
+	if d.rehearses {
+		d.then("rehearse all")
+	}
+}
+
 // workByHand draws starts, stops and moves by hand, between any beginnings and ends of maintenance, and stopped daemons.
 func (d *generator) workByHand() {
 	d.drawCluster(pick(d, "", "", " auto_failback"))
@@ -215,6 +230,7 @@ func (d *generator) finish() {
 	d.then("recover")
 	d.flush()
 	d.then("repair-all")
+	d.beginRehearsals()
 	delay := ""
 	hasFault := d.oneIn(3)
 	if hasFault {

@@ -91,6 +91,7 @@ func (d *generator) drawCluster(options string) {
 		d.then("promises 1 2 3 4 5")
 	}
 	d.then("boot all; wait 20s")
+	d.beginRehearsals()
 	d.flush()
 	d.now = d.upTo(10 * time.Second) // of a monitor interval
 }

@@ -176,6 +176,8 @@ type operation struct {
 	outcome    api.Outcome
 	effect     actualState // the resource's state afterwards
 	reason     string
+
+	overlapsRehearsal bool // it may have seen the processes in a sandbox
 }
 
 func (n *node) operate(op protocol.Operation) {
@@ -186,6 +188,7 @@ func (n *node) operate(op protocol.Operation) {
 		r.givenUp = false
 	}
 	n.daemon.ops = append(n.daemon.ops, o)
+	o.meetSandboxes()
 	n.w.push(n.w.between(200*time.Microsecond, 2*time.Millisecond), event{kind: evBegin, node: n, op: o})
 }
 
@@ -613,6 +616,9 @@ func (o *operation) deliverResult(outcome api.Outcome, reason string) {
 		return
 	}
 	o.ended = true
+	if o.daemonAlive() {
+		outcome, reason = o.passRehearsalGate(outcome, reason)
+	}
 	o.outcome = outcome
 	o.reason = reason
 	if !o.daemonAlive() {

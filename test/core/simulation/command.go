@@ -107,6 +107,8 @@ import (
 //	database NODE GROUP clone=N             it has N writes of its own, under the same identity as the others
 //	database NODE GROUP backup|restore|roll-back   a backup is made; is restored by mistake; is restored to undo the later writes
 //	foreign NODE GROUP [RESOURCE… [again]]  another manager starts these, or all; again: although the group has had an owner
+//	rehearse NODE…                          until the faults end, they rehearse each group for which they stand by, every
+//	                                        five seconds; a probe that meets a rehearsal has no result
 //	handback                                systemd takes over the resources that the configuration has released, on each
 //	                                        node where they have stopped: Haven must not touch them again
 //	install 0.4|0.5|current NODE…           the release of their next daemons
@@ -249,6 +251,7 @@ func init() {
 		"drbd":         (*command).drbd,
 		"database":     (*command).database,
 		"foreign":      (*command).foreign,
+		"rehearse":     forEachNode((*node).rehearse),
 		"stray":        (*command).stray,
 		"repair":       (*command).repair,
 		"die":          (*command).die,

@@ -17,6 +17,7 @@
 //	data_disk.go      the disks that hold the data of groups, and their hangs
 //	snapshot.go       memory snapshots of virtual machines
 //	agent.go          the actual state of resources, and the operations on them
+//	rehearsal.go      rehearsals, and the gate that hides their sandboxes from the core
 //	address*.go       the kernel lifetime and the monitoring of virtual IPs
 //	database*.go      replicated databases: servers, clients and the agent
 //	drbd*.go          replicated storage: the kernel, the agent and the fence-peer handler

@@ -29,6 +29,9 @@ func Draw(seed uint64) *Script {
 	default:
 		d.drawAllStages(seed)
 	}
+	if hasRehearsals(seed) {
+		d.script.Setup = append(d.script.Setup, "rehearse all")
+	}
 	slices.SortStableFunc(d.script.Actions, func(a, b Action) int { return cmp.Compare(a.At, b.At) })
 	// Some seeds wait in full, for the long timers.
 	waitsInFull := newRandom(seed, 99).Float64() < 1.0/16
@@ -36,6 +39,10 @@ func Draw(seed uint64) *Script {
 	d.script.EndsWaitsAtRest = !waitsInFull && !aimsAtTimers
 	return d.script
 }
+
+// hasRehearsals reports whether the nodes of a seed rehearse during its faults. The interval is odd, so that each kind of
+// seed has some. Only a directed seed has none, because it depends on the times of its sequence.
+func hasRehearsals(seed uint64) bool { return seed%9 == 8 && !IsDirectedSeed(seed) }
 
 func (d *generator) bootAll() {
 	for _, n := range d.nodes {

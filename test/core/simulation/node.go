@@ -58,6 +58,9 @@ type node struct {
 
 	hang *diskHang // nil: its data disks answer
 
+	rehearsalRuns int // how often it has been told to rehearse
+	rehearsalRun  int // the number of the newest such command; zero: it does not rehearse
+
 	watchdog      watchdog
 	hasBadPaths   bool            // the gossip reports packet loss on all its paths
 	falselyFailed bool            // the gossip says that it has failed, whatever it does
@@ -119,6 +122,9 @@ type daemon struct {
 	sample int64                  // of the newest SampleCopies
 
 	disks map[string]protocol.DiskReport // as last delivered
+
+	sandboxes          []*sandbox
+	startOrStopEndedAt time.Duration
 
 	ops            []*operation // in progress, by ID
 	networkChanged bool         // a check of its addresses is pending

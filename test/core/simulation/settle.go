@@ -29,6 +29,7 @@ func (w *World) endFaults() {
 	w.net.replays.probability = 0
 	for _, n := range w.nodes {
 		n.disk.extraLatency = 0
+		n.rehearsalRun = 0
 		n.endHang()
 		n.freeSpace()
 		n.wakeup()
