@@ -36,7 +36,8 @@ type Options struct {
 	// another value.
 	Supports api.ClusterVersion
 	// OnDefect is called during a Step in which the core finds a mistake in its own rules, such as a reconciliation that
-	// does not settle. The core continues in any case. Only simulations set the field, in order to fail.
+	// does not settle, or an event that a phase does not expect. The core continues in any case. Only simulations set the
+	// field, in order to fail.
 	OnDefect func(error)
 	// Random returns n random bytes, for the names of lineages.
 	Random func(n int) []byte

@@ -57,6 +57,7 @@ func (m *Member) applyRecords(e *pb.Entry) error {
 	}
 	preparing := l.State.PreparingIndex()
 	notices := l.State.Apply(l.Applied, entry, m.observer.RecordApplied)
+	l.State.ReportDefects(m.Options.OnDefect)
 	for _, n := range notices {
 		m.Emit(protocol.Note{Note: n})
 	}

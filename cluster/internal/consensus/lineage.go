@@ -168,6 +168,7 @@ func (m *Member) beginAlone(s *state.State, then func()) {
 	old := m.Log
 	id := max(old.ID, 1)
 	s.Fork(hex.EncodeToString(m.Options.Random(16)), m.Self, id)
+	s.ReportDefects(m.Options.OnDefect)
 	// This node is now a majority by itself. Its lease must outlast the write.
 	m.observer.LeaseExtended(m.Now)
 

@@ -33,18 +33,18 @@ func (ln *Node) adoptable(lg *localGroup) bool {
 func (ln *Node) updateAdoption(lg *localGroup) {
 	if !ln.adoptable(lg) {
 		wasForeign := lg.foreign()
-		lg.adoption.on(adoptionRuledOut)
+		lg.onAdoption(adoptionRuledOut)
 		if wasForeign {
 			ln.endAdoption(lg)
 		}
 		return
 	}
 
-	lg.adoption.on(adoptionAllowed)
+	lg.onAdoption(adoptionAllowed)
 	log := ln.consensus.Log
 	recorded := log.HasState() && log.State.Groups[lg.name].Adoption.FoundOn(ln.Self)
 	if recorded || lg.anyFound() {
-		lg.adoption.on(adoptionFound)
+		lg.onAdoption(adoptionFound)
 	}
 }
 
@@ -67,9 +67,9 @@ func (ln *Node) endAdoption(lg *localGroup) {
 		ln.Emit(protocol.Announce{Group: lg.name})
 		for _, lr := range lg.resources {
 			if lr.phase == resourceStopped {
-				lr.probe.on(restAdopted)
+				lr.onProbe(restAdopted)
 			} else {
-				lr.probe.on(takeoverDropped)
+				lr.onProbe(takeoverDropped)
 			}
 		}
 	}
@@ -91,7 +91,7 @@ func (lg *localGroup) presumeFullyRunning() {
 	for _, lr := range lg.resources {
 		if lr.phase == resourceStopped {
 			lr.on(assumedRunning)
-			lr.probe.on(restRejected)
+			lr.onProbe(restRejected)
 		}
 	}
 }

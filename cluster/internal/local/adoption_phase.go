@@ -45,10 +45,18 @@ var adoptionTransitions = lifecycle.Table[adoptionPhase, adoptionEvent]{
 	// After a partition, the node may receive a log that has not decided yet.
 	{From: []adoptionPhase{adoptionTakingOver}, On: adoptionAllowed, To: adoptionReopened},
 	{From: []adoptionPhase{adoptionReopened}, On: adoptionLifetimeSet, To: adoptionOpen},
+
+	// These events are repeated for as long as their condition holds.
+	{From: []adoptionPhase{adoptionOpen, adoptionForeign, adoptionReopened}, On: adoptionAllowed, Ignore: true},
+	{From: []adoptionPhase{adoptionForeign}, On: adoptionFound, Ignore: true},
+	{From: []adoptionPhase{adoptionClosed, adoptionTakingOver}, On: adoptionRuledOut, Ignore: true},
+	{From: []adoptionPhase{adoptionClosed, adoptionOpen, adoptionForeign}, On: adoptionLifetimeSet, Ignore: true},
 }
 
-// on moves the adoption to the phase that follows an event.
-func (p *adoptionPhase) on(event adoptionEvent) { *p = adoptionTransitions.Next(*p, event) }
+// onAdoption moves the adoption to the phase that follows an event.
+func (lg *localGroup) onAdoption(event adoptionEvent) {
+	lg.adoption = adoptionTransitions.Next(lg.adoption, event, lg.onDefect)
+}
 
 // foreign reports whether the group was found running, and is left alone until the log decides on its adoption.
 func (lg *localGroup) foreign() bool { return lg.adoption == adoptionForeign }

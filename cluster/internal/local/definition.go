@@ -36,9 +36,16 @@ var firstRunTransitions = lifecycle.Table[firstRunPhase, firstRunEvent]{
 	{From: []firstRunPhase{firstRunPending}, On: listedAsAdded, To: firstRunAdded},
 	{From: []firstRunPhase{firstRunAdded}, On: notListedAsAdded, To: firstRunPending},
 	{From: []firstRunPhase{firstRunPending, firstRunAdded}, On: seenRunning, To: firstRunDone},
+
+	// These events are repeated for as long as their condition holds.
+	{From: []firstRunPhase{firstRunAdded, firstRunDone}, On: listedAsAdded, Ignore: true},
+	{From: []firstRunPhase{firstRunPending, firstRunDone}, On: notListedAsAdded, Ignore: true},
+	{From: []firstRunPhase{firstRunDone}, On: seenRunning, Ignore: true},
 }
 
-func (p *firstRunPhase) on(event firstRunEvent) { *p = firstRunTransitions.Next(*p, event) }
+func (lr *localResource) onFirstRun(event firstRunEvent) {
+	lr.firstRun = firstRunTransitions.Next(lr.firstRun, event, lr.onDefect)
+}
 
 // markChanges notes which resources the log has trimmed or added on this node.
 func (lg *localGroup) markChanges(g *state.Group, node string) {
@@ -46,9 +53,9 @@ func (lg *localGroup) markChanges(g *state.Group, node string) {
 	for _, lr := range lg.resources {
 		lr.trimmed = granted && slices.Contains(g.Trimmed, lr.def.Name)
 		if granted && slices.Contains(g.Added, lr.def.Name) {
-			lr.firstRun.on(listedAsAdded)
+			lr.onFirstRun(listedAsAdded)
 		} else {
-			lr.firstRun.on(notListedAsAdded)
+			lr.onFirstRun(notListedAsAdded)
 		}
 	}
 }
@@ -93,10 +100,10 @@ func (lg *localGroup) replaceResources(def config.Group) {
 		lr := before[r.Name]
 		switch {
 		case lr == nil || !state.SameResource(lr.def, r):
-			lr = &localResource{def: r}
+			lr = lg.newResource(r, resourceUnknown)
 		case !keep[r.Name] && lr.phase == resourceStopped:
 			// Only a stopped resource may forget its history. The other phases need their data, such as a pending retry.
-			lr = &localResource{def: r, phase: resourceStopped}
+			lr = lg.newResource(r, resourceStopped)
 		}
 		lr.setDefinition(r)
 		lg.resources = append(lg.resources, lr)

@@ -38,6 +38,11 @@ var displacementTransitions = lifecycle.Table[displacementPhase, displacementEve
 	// A node is not reset for resources that it has merely found running.
 	{From: []displacementPhase{displacementPossible}, On: displacementLearned, To: displacementStopping},
 	{From: []displacementPhase{displacementPossible, displacementStopping}, On: displacementEnded, To: displacementNone},
+
+	// These events are repeated for as long as their condition holds.
+	{From: []displacementPhase{displacementPossible}, On: displacementOwned, Ignore: true},
+	{From: []displacementPhase{displacementNone, displacementStopping}, On: displacementLearned, Ignore: true},
+	{From: []displacementPhase{displacementNone}, On: displacementEnded, Ignore: true},
 }
 
 // displacement is a displacementPhase with its data.
@@ -46,25 +51,25 @@ type displacement struct {
 	since clock.Instant // when the phase began
 }
 
-// on moves the displacement to the phase that follows an event.
-func (d *displacement) on(event displacementEvent, now clock.Instant) {
-	if next := displacementTransitions.Next(d.phase, event); next != d.phase {
+// onDisplacement moves the displacement to the phase that follows an event.
+func (lg *localGroup) onDisplacement(event displacementEvent, now clock.Instant) {
+	d := &lg.displacement
+	if next := displacementTransitions.Next(d.phase, event, lg.onDefect); next != d.phase {
 		*d = displacement{phase: next, since: now}
 	}
 }
 
 // updateDisplacement derives the next event from the log and from the states of the group's resources.
 func (ln *Node) updateDisplacement(lg *localGroup) {
-	d := &lg.displacement
 	g := ln.loggedGroup(lg)
 	switch {
 	case g == nil || !lg.active() || ln.isFrozen(lg):
-		d.on(displacementEnded, ln.Now)
+		lg.onDisplacement(displacementEnded, ln.Now)
 	case g.Owner == ln.Self:
 		if lg.ranAsOwner() {
-			d.on(displacementOwned, ln.Now)
+			lg.onDisplacement(displacementOwned, ln.Now)
 		}
 	case g.UnfencedOwner == ln.Self:
-		d.on(displacementLearned, ln.Now)
+		lg.onDisplacement(displacementLearned, ln.Now)
 	}
 }

@@ -66,6 +66,10 @@ var retryTransitions = lifecycle.Table[retryPhase, retryEvent]{
 	{From: []retryPhase{retryAwaitsStop, retryAwaitsProbe}, On: retryNeedless, To: retryNone},
 	{From: []retryPhase{retryStopping, retryProbing}, On: retryNeedless, To: retryObsolete},
 	{From: []retryPhase{retryObsolete}, On: retryReturned, To: retryNone},
+
+	// Each operation might be a retry, and each change of the resource might end the retries.
+	{From: []retryPhase{retryNone}, On: retryBegan, Ignore: true},
+	{From: []retryPhase{retryNone, retryObsolete}, On: retryNeedless, Ignore: true},
 }
 
 // stopRetry is the progress of the retries of one resource.
@@ -77,11 +81,11 @@ type stopRetry struct {
 	diskWasStuck bool
 }
 
-// on moves the retries to the phase that follows an event, and resets all fields when the retries end.
-func (r *stopRetry) on(event retryEvent) {
-	r.phase = retryTransitions.Next(r.phase, event)
-	if r.phase == retryNone {
-		*r = stopRetry{}
+// onRetry moves the retries to the phase that follows an event, and resets all their fields when the retries end.
+func (lr *localResource) onRetry(event retryEvent) {
+	lr.retry.phase = retryTransitions.Next(lr.retry.phase, event, lr.onDefect)
+	if lr.retry.phase == retryNone {
+		lr.retry = stopRetry{}
 	}
 }
 
@@ -118,9 +122,9 @@ func (ln *Node) blockAndRetry(lg *localGroup, lr *localResource, ev protocol.Res
 		lr.on(stopFailed)
 	}
 	if ev.Action == api.Probe {
-		lr.retry.on(probeRetryNeeded)
+		lr.onRetry(probeRetryNeeded)
 	} else {
-		lr.retry.on(stopRetryNeeded)
+		lr.onRetry(stopRetryNeeded)
 	}
 	lr.retry.diskWasStuck = ln.diskExplainsFailure(lg)
 	lr.retry.pause = minStopRetryPause
@@ -157,7 +161,7 @@ func (ln *Node) retryProbes(lg *localGroup) bool {
 
 // retryEnded handles the result of a retry.
 func (ln *Node) retryEnded(b *batch, lr *localResource, ev protocol.Result) {
-	lr.retry.on(retryReturned)
+	lr.onRetry(retryReturned)
 	if lr.phase != resourceStopFailed {
 		return // an operator has cleaned up meanwhile, and a probe follows
 	}

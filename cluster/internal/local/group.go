@@ -18,6 +18,7 @@ type localGroup struct {
 	name      string
 	def       config.Group // the definition being acted on; see updateDefinition
 	resources []*localResource
+	onDefect  func(error) // see protocol.Options.OnDefect
 
 	op             uint64 // first ID of the running batch of starts, stops or probes, or 0
 	addressMonitor uint64 // first ID of the running batch of monitors of plain addresses, or 0
@@ -78,7 +79,8 @@ type localGroup struct {
 
 // localResource is the state of one resource on this node.
 type localResource struct {
-	def config.Resource
+	def      config.Resource
+	onDefect func(error) // see protocol.Options.OnDefect
 
 	// Each of these life cycles has a table of transitions.
 	phase      resourcePhase
@@ -118,6 +120,11 @@ type localResource struct {
 	trimmed     bool // the resource is in state.Group.Trimmed
 	expired     bool // the kernel has removed this address, which is to be restored; see addressExpired
 	lastAttempt bool // the resource is no longer configured and was cleaned up, and is given up after one more failed stop
+}
+
+// newResource returns the state of a resource that is new in the group. The caller adds it to lg.resources.
+func (lg *localGroup) newResource(def config.Resource, phase resourcePhase) *localResource {
+	return &localResource{def: def, onDefect: lg.onDefect, phase: phase}
 }
 
 // setDefinition gives the resource a new definition. If the check, the items or the interval have changed, an immediate

@@ -70,11 +70,21 @@ var groupTransitions = lifecycle.Table[groupPhase, groupEvent]{
 	// A held group must stop before being retired.
 	{From: []groupPhase{groupNotHeld, groupSuperseded}, On: groupUnconfigured, To: groupRetired},
 	{From: []groupPhase{groupRetired}, On: groupConfiguredAgain, To: groupNotHeld},
+
+	// These events are repeated for as long as their condition holds.
+	{From: []groupPhase{groupNotHeld, groupHeld, groupSuperseded, groupRetired}, On: groupStartWithdrawn, Ignore: true},
+	{From: []groupPhase{groupAwaitingPermit, groupHeld, groupSuperseded, groupRetired}, On: groupFound, Ignore: true},
+	{From: []groupPhase{groupNotHeld, groupAwaitingPermit, groupSuperseded, groupRetired}, On: groupStopped, Ignore: true},
+	{From: []groupPhase{groupAwaitingPermit, groupHeld, groupSuperseded, groupRetired}, On: groupDefinitionDeferred, Ignore: true},
+	{From: []groupPhase{groupNotHeld, groupAwaitingPermit, groupHeld, groupRetired}, On: groupDefinitionApplied, Ignore: true},
+	{From: []groupPhase{groupAwaitingPermit, groupHeld, groupRetired}, On: groupUnconfigured, Ignore: true},
+	// A group that keeps its name in a merge or a split is held already.
+	{From: []groupPhase{groupAwaitingPermit, groupHeld}, On: groupInherited, Ignore: true},
 }
 
 // on moves the group to the phase that follows an event.
 func (lg *localGroup) on(event groupEvent) {
-	lg.phase = groupTransitions.Next(lg.phase, event)
+	lg.phase = groupTransitions.Next(lg.phase, event, lg.onDefect)
 	if event == groupStartWithdrawn || !lg.held() {
 		lg.start = ""
 	}

@@ -29,9 +29,14 @@ var healthTransitions = lifecycle.Table[healthPhase, healthEvent]{
 	// Once the group is managed again, the owner starts nothing before this monitor: an operator may have repaired the resource.
 	{From: []healthPhase{healthFailingUnmanaged}, On: faultRechecked, To: healthFailing},
 	{From: []healthPhase{healthFailing, healthFailingUnmanaged}, On: faultSuperseded, To: healthGood},
+
+	{From: []healthPhase{healthGood, healthFailing}, On: faultRechecked, Ignore: true},
+	{From: []healthPhase{healthGood}, On: faultSuperseded, Ignore: true},
 }
 
-func (p *healthPhase) on(event healthEvent) { *p = healthTransitions.Next(*p, event) }
+func (lr *localResource) onHealth(event healthEvent) {
+	lr.health = healthTransitions.Next(lr.health, event, lr.onDefect)
+}
 
 // isFailing reports whether the resource's monitor or health check is failing.
 func (lr *localResource) isFailing() bool { return lr.health != healthGood }

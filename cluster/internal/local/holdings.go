@@ -34,7 +34,7 @@ func (ln *Node) inheritHoldings(s *state.State) {
 		if held[name].NeverRan {
 			lg.ownerHistory = neverRanAsOwner
 		} else {
-			lg.displacement.on(displacementOwned, ln.Now) // the stored log may name the next owner already
+			lg.onDisplacement(displacementOwned, ln.Now) // the stored log may name the next owner already
 		}
 	}
 }

@@ -163,7 +163,7 @@ func (ln *Node) updateLifetimes() {
 			ln.InvalidateGroup(lg.name)
 		}
 		if lg.lifetimeSet {
-			lg.adoption.on(adoptionLifetimeSet)
+			lg.onAdoption(adoptionLifetimeSet)
 		}
 	}
 }

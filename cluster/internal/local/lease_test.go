@@ -81,7 +81,7 @@ func TestWhichGroupsOutliveTheLease(t *testing.T) {
 			f.consensus.Log = nil
 			f.group.adoption = adoptionForeign
 			f.updateKeepPolicy(f.group)
-			f.group.adoption.on(adoptionRuledOut)
+			f.group.onAdoption(adoptionRuledOut)
 		}, false},
 	}, func(f *fixture, change func()) bool {
 		change()

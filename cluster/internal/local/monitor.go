@@ -253,7 +253,7 @@ func (ln *Node) monitorEnded(b *batch, lr *localResource, ev protocol.Result) {
 	if lr.probe == probeUnanswered && ev.Outcome != api.Unable {
 		// The agent can run again. Repeat the probe, because only a probe reads the record of the start, which may say
 		// that the agent's status is unusable.
-		lr.probe.on(agentAnswered)
+		lr.onProbe(agentAnswered)
 		lr.reprobe()
 		return
 	}
@@ -265,7 +265,7 @@ func (ln *Node) monitorEnded(b *batch, lr *localResource, ev protocol.Result) {
 		return
 	}
 
-	lr.health.on(faultRechecked)
+	lr.onHealth(faultRechecked)
 	switch lr.phase {
 	case resourceStopped:
 		ln.stoppedMonitorEnded(lg, lr, ev)
@@ -307,7 +307,7 @@ func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 	lr.recovering = ev.Recovering
 	soft := ""
 	if lr.isFailing() {
-		lr.health.on(faultSuperseded)
+		lr.onHealth(faultSuperseded)
 	}
 	switch {
 	case ev.Outcome == api.Unable && lr.def.Address:
@@ -345,10 +345,10 @@ func (ln *Node) monitorFailed(lg *localGroup, lr *localResource, ev protocol.Res
 		ln.NoteFailure(api.NoticeFailed, lg.name, lr.def.Name, "%s/%s: %s", ev.Reason, ev.Output)
 	}
 	lr.reason = ev.Reason
-	lr.health.on(faultSeen)
+	lr.onHealth(faultSeen)
 	if ln.isFrozen(lg) || lr.def.OnFailure == config.FailIgnore {
 		if lr.def.OnFailure != config.FailIgnore {
-			lr.health.on(faultLeftAlone)
+			lr.onHealth(faultLeftAlone)
 		}
 		return // the failure is only shown in the status
 	}

@@ -32,11 +32,13 @@ var monitorTransitions = lifecycle.Table[monitorPhase, monitorEvent]{
 	{From: []monitorPhase{monitorInProgress, monitorSeekingStray}, On: monitorReturned, To: monitorUnsettled},
 	{From: []monitorPhase{monitorUnsettled}, On: monitorConfirmed, To: monitorSettled},
 	{From: []monitorPhase{monitorSettled}, On: monitorOutdated, To: monitorUnsettled},
+
+	{From: []monitorPhase{monitorUnsettled}, On: monitorOutdated, Ignore: true},
 }
 
 // onMonitor moves the monitoring to the phase that follows an event, and forgets a monitor that has ended.
 func (lr *localResource) onMonitor(event monitorEvent) {
-	lr.monitoring = monitorTransitions.Next(lr.monitoring, event)
+	lr.monitoring = monitorTransitions.Next(lr.monitoring, event, lr.onDefect)
 	if lr.monitoring == monitorUnsettled {
 		lr.monitor = 0
 	}

@@ -450,12 +450,12 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 			lg.runningSince = 0
 		}
 		for _, lr := range lg.resources {
-			lr.probe.on(takeoverDropped) // the resource counted as running only because the rest of the group ran
+			lr.onProbe(takeoverDropped) // the resource counted as running only because the rest of the group ran
 		}
 	}
 
 	lg.op = ln.beginBatch(lg, a, members, func(lr *localResource, op *protocol.Operation) {
-		lr.retry.on(retryBegan)
+		lr.onRetry(retryBegan)
 		switch a {
 		case api.Probe:
 			op.Cleaned = lr.probe == probeAfterCleanup

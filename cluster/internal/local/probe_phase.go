@@ -58,9 +58,20 @@ var probeTransitions = lifecycle.Table[probePhase, probeEvent]{
 	{From: []probePhase{probeAdopted}, On: takeoverDropped, To: probeUndetectable},
 
 	{From: allProbePhases, On: operatorCleanedUp, To: probeAfterCleanup},
+
+	// Each stop raises this event for all resources of the group.
+	{
+		From: []probePhase{
+			probeOrdinary, probeNoStatus, probeUndetectable, probePresumedRunning, probeUnanswered,
+			probeInconclusive, probeInHang, probeInconclusiveInHang, probeAfterCleanup,
+		},
+		On: takeoverDropped, Ignore: true,
+	},
 }
 
-func (p *probePhase) on(event probeEvent) { *p = probeTransitions.Next(*p, event) }
+func (lr *localResource) onProbe(event probeEvent) {
+	lr.probe = probeTransitions.Next(lr.probe, event, lr.onDefect)
+}
 
 // lacksStatus reports whether the resource counts as running although the agent has no usable status.
 func (p probePhase) lacksStatus() bool { return p == probeNoStatus || p == probePresumedRunning }

@@ -181,7 +181,7 @@ func (ln *Node) resetResources(lg *localGroup, def config.Group) {
 	lg.def = def
 	lg.resources = nil
 	for _, r := range lg.def.Resources {
-		lg.resources = append(lg.resources, &localResource{def: r})
+		lg.resources = append(lg.resources, lg.newResource(r, resourceUnknown))
 	}
 	lg.failures = nil // the failures name the old resources, and a lasting fault will be found again
 	lg.dropPermit()

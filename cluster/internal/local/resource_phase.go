@@ -101,19 +101,26 @@ var resourceTransitions = lifecycle.Table[resourcePhase, resourceEvent]{
 		},
 		On: resourceGivenUp, To: resourceStopped,
 	},
+
+	// The group stays blocked while the stop is repeated.
+	{From: []resourcePhase{resourceStopFailed}, On: stopBegan, Ignore: true},
+	// The resource is already in the phase to which these events lead.
+	{From: []resourcePhase{resourceUnknown}, On: probeNeeded, Ignore: true},
+	{From: []resourcePhase{resourceStopped}, On: resourceGivenUp, Ignore: true},
+	{From: []resourcePhase{resourceStopped}, On: dependencyMissing, Ignore: true},
 }
 
 // on moves the resource to the phase that follows an event.
 func (lr *localResource) on(event resourceEvent) {
-	lr.phase = resourceTransitions.Next(lr.phase, event)
+	lr.phase = resourceTransitions.Next(lr.phase, event, lr.onDefect)
 	if lr.phase != resourceStopFailed {
-		lr.retry.on(retryNeedless)
+		lr.onRetry(retryNeedless)
 	}
 	if lr.phase == resourceRunning {
-		lr.firstRun.on(seenRunning)
+		lr.onFirstRun(seenRunning)
 	}
 	if lr.phase == resourceRunning || lr.phase == resourceFailed {
-		lr.target.on(resumeEnded)
+		lr.onTarget(resumeEnded)
 	}
 	switch lr.phase {
 	case resourceStarting, resourceStartingEarly, resourceRunning:

@@ -37,9 +37,17 @@ var targetTransitions = lifecycle.Table[targetPhase, targetEvent]{
 	{From: []targetPhase{targetUnwanted}, On: listedAsWanted, To: targetWanted},
 	{From: []targetPhase{targetWithheld}, On: listedAsWanted, To: targetResuming},
 	{From: []targetPhase{targetResuming}, On: resumeEnded, To: targetWanted},
+
+	// These events are repeated for as long as their condition holds.
+	{From: []targetPhase{targetUnwanted}, On: listedAsUnwanted, Ignore: true},
+	{From: []targetPhase{targetWithheld}, On: listedAsWithheld, Ignore: true},
+	{From: []targetPhase{targetWanted, targetResuming}, On: listedAsWanted, Ignore: true},
+	{From: []targetPhase{targetWanted, targetUnwanted, targetWithheld}, On: resumeEnded, Ignore: true},
 }
 
-func (p *targetPhase) on(event targetEvent) { *p = targetTransitions.Next(*p, event) }
+func (lr *localResource) onTarget(event targetEvent) {
+	lr.target = targetTransitions.Next(lr.target, event, lr.onDefect)
+}
 
 // markTargets notes which resources the operators have stopped on this node.
 func (lg *localGroup) markTargets(g *state.Group, node string) {
@@ -48,14 +56,14 @@ func (lg *localGroup) markTargets(g *state.Group, node string) {
 	for _, lr := range lg.resources {
 		switch {
 		case owns && slices.Contains(g.Withheld, lr.def.Name):
-			lr.target.on(listedAsWithheld)
+			lr.onTarget(listedAsWithheld)
 		case owns && slices.Contains(unwanted, lr.def.Name):
-			lr.target.on(listedAsUnwanted)
+			lr.onTarget(listedAsUnwanted)
 		default:
-			lr.target.on(listedAsWanted)
+			lr.onTarget(listedAsWanted)
 		}
 		if !owns || lr.phase == resourceRunning {
-			lr.target.on(resumeEnded)
+			lr.onTarget(resumeEnded)
 		}
 	}
 }

@@ -111,14 +111,14 @@ func (lr *localResource) recordResult(ev protocol.Result) {
 	lr.output = ev.Output
 	lr.recovering = ev.Recovering
 	lr.inDoubt = lr.inDoubt && ev.Outcome != api.Stopped && !ev.Outcome.CountsAsRunning()
-	lr.health.on(faultSuperseded)
+	lr.onHealth(faultSuperseded)
 	lr.onMonitor(monitorOutdated)
-	lr.probe.on(agentAnswered)
+	lr.onProbe(agentAnswered)
 	switch ev.Outcome {
 	case api.Unmonitored:
-		lr.probe.on(agentHasNoStatus)
+		lr.onProbe(agentHasNoStatus)
 	case api.Undetectable:
-		lr.probe.on(agentCannotDetect)
+		lr.onProbe(agentCannotDetect)
 	}
 }
 
@@ -140,7 +140,7 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		lr.next = ln.Now
 		ln.recallPersistentFailure(lg, lr)
 		if ln.failsPersistently(lg, lr) { // a probe does not run the health check
-			lr.health.on(faultSeen)
+			lr.onHealth(faultSeen)
 		}
 		if lr.probe.lacksStatus() {
 			ln.noteResource(api.LevelInfo, api.NoticeFound, lg, lr, " is assumed to be running on this node: "+ev.Reason)
@@ -158,7 +158,7 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		lr.reason = ""
 		lr.softFailure = protocol.CannotCheck + ev.Reason
 		lr.lastOutcome = api.Unable
-		lr.probe.on(agentCannotRun)
+		lr.onProbe(agentCannotRun)
 		lr.next = ln.Now.Add(minRecheckInterval)
 		ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": "+lr.softFailure)
 	default:
@@ -166,10 +166,10 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		lr.on(probeFailed)
 		lr.next = ln.Now.Add(lr.interval()) // a monitor right after that stop would lead to the next probe, without a pause
 		if len(lg.stoppedBefore(lr)) > 0 {
-			lr.probe.on(failedWithoutEarlier)
+			lr.onProbe(failedWithoutEarlier)
 		}
 		if lg.disk.Phase.LeavesIOWaiting() && !lr.def.PlainAddress() {
-			lr.probe.on(failedOnStuckDisk)
+			lr.onProbe(failedOnStuckDisk)
 		}
 		ln.noteResource(api.LevelWarn, api.NoticeProbeFailed, lg, lr, ": probe failed: "+ev.Reason)
 	}

@@ -42,7 +42,7 @@ func (ln *Node) addGroup(def config.Group) *localGroup {
 	// A resource that is found running after a boot was started without a lease, and so is stopped even before this
 	// node joins.
 	afterBoot := !ln.inheritedLease() && !ln.hasJoined() && !ln.consensus.Rejoining()
-	lg := &localGroup{name: def.Name, leaseExpired: ln.leaseExpired || afterBoot}
+	lg := &localGroup{name: def.Name, onDefect: ln.Options.OnDefect, leaseExpired: ln.leaseExpired || afterBoot}
 	if ln.inheritedLease() {
 		lg.ownerHistory = earlierDaemonMayHaveRun
 	}
@@ -165,7 +165,7 @@ func (lg *localGroup) applyCleanup(g *state.Group) {
 		lr.suspect = lr.suspect || lr.isFailing() // a resource that runs with a failing check gets another restart
 		if lr.phase == resourceStopFailed || lr.phase == resourceBlocked || lr.phase == resourceFailed {
 			lr.reprobe()
-			lr.probe.on(operatorCleanedUp)
+			lr.onProbe(operatorCleanedUp)
 			lr.lastAttempt = !configured(lr) && !mustNeverRunTwice(lr.def)
 		}
 	}

@@ -61,7 +61,7 @@ func (ln *Node) recallPersistentFailure(lg *localGroup, lr *localResource) {
 // all the same.
 func (ln *Node) startedUnhealthy(lg *localGroup, lr *localResource, ev protocol.Result) {
 	lr.on(startSucceeded)
-	lr.health.on(faultSeen)
+	lr.onHealth(faultSeen)
 	lr.next = ln.Now.Add(lr.def.MonitorInterval)
 	ln.noteResource(api.LevelWarn, api.NoticeStarted, lg, lr, " started with a failing check")
 	if lr.def.OnFailure == config.FailIgnore {

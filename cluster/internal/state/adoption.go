@@ -49,6 +49,9 @@ var adoptionTransitions = lifecycle.Table[AdoptionPhase, adoptionEvent]{
 	{From: adoptable, On: refusedOnOthers, To: AdoptionRestricted},
 	{From: adoptable, On: refusedEverywhere, To: AdoptionClosed},
 	{From: []AdoptionPhase{AdoptionOpen}, On: managedResourcesGained, To: AdoptionClosed},
+
+	{From: []AdoptionPhase{AdoptionClosed}, On: ownerChosen, Ignore: true},
+	{From: []AdoptionPhase{AdoptionClosed}, On: managedResourcesGained, Ignore: true},
 }
 
 // Adoption is the state of a group's adoption.
@@ -134,7 +137,7 @@ func (s *State) advanceAdoption(index uint64, g *Group, event adoptionEvent, onl
 			ns.ThawIndex = index
 		}
 	}
-	a.Phase = adoptionTransitions.Next(a.Phase, event)
+	a.Phase = adoptionTransitions.Next(a.Phase, event, g.recordDefect)
 	a.Only = only
 	if event == ownerChosen {
 		a.Found = nil

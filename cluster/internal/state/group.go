@@ -107,6 +107,10 @@ type Group struct {
 	Spec config.Group `json:"group,omitzero"` // the definition in force
 	// Old lists the resources of earlier definitions that may still run somewhere.
 	Old []config.Resource `json:"old,omitempty"`
+
+	// defect is the newest event that one of the phases has not expected, until ReportDefects. It is not stored, and no
+	// rule reads it.
+	defect error
 }
 
 // newGroup returns the state of a group that has just been configured.

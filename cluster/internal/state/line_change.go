@@ -56,11 +56,18 @@ var lineTransitions = lifecycle.Table[LinePhase, lineEvent]{
 	// The resources that were stopped need a new grant.
 	{From: []LinePhase{LineTrimming}, On: trimOutdated, To: LineOutdated},
 	{From: []LinePhase{LineOutdated, LineTrimming}, On: lineGranted, To: LineAsGranted},
+
+	{From: []LinePhase{LineOutdated}, On: lineEdited, Ignore: true},
+	// A pending configuration may stop other resources than the change that is in progress.
+	{From: []LinePhase{LineTrimming}, On: trimDecided, Ignore: true},
+	// Most releases and grants find no change of the resource list in progress.
+	{From: []LinePhase{LineAsGranted, LineOutdated}, On: trimOutdated, Ignore: true},
+	{From: []LinePhase{LineAsGranted}, On: lineGranted, Ignore: true},
 }
 
 // advanceLine is the only writer of Line.
 func (g *Group) advanceLine(event lineEvent) {
-	g.Line = lineTransitions.Next(g.Line, event)
+	g.Line = lineTransitions.Next(g.Line, event, g.recordDefect)
 	if g.Line == LineAsGranted {
 		g.Trimmed = nil
 	}

@@ -89,11 +89,13 @@ var ownershipTransitions = lifecycle.Table[OwnershipPhase, ownershipEvent]{
 	{From: []OwnershipPhase{Owned, HandedOver}, On: ownerForgotten, To: Unowned},
 	{From: []OwnershipPhase{Displacing}, On: groupReleased, To: ReleasedWhileDisplacing},
 	{From: []OwnershipPhase{Displacing}, On: ownerForgotten, To: ReleasedWhileDisplacing},
+
+	{From: []OwnershipPhase{Owned, Displacing}, On: handoverOutdated, Ignore: true},
 }
 
 // advanceOwnership is the only writer of Ownership.
 func (g *Group) advanceOwnership(event ownershipEvent) {
-	g.Ownership = ownershipTransitions.Next(g.Ownership, event)
+	g.Ownership = ownershipTransitions.Next(g.Ownership, event, g.recordDefect)
 	if slices.Contains(withoutOwner, g.Ownership) {
 		g.Owner = ""
 	}

@@ -46,11 +46,21 @@ var targetTransitions = lifecycle.Table[TargetPhase, targetEvent]{
 	{From: []TargetPhase{TargetSuspended}, On: clusterResumed, To: TargetStarted},
 	{From: []TargetPhase{TargetStarted, TargetSuspended, TargetStopped}, On: definitionRemoved, To: TargetRemoved},
 	{From: []TargetPhase{TargetRemoved}, On: definitionRestored, To: TargetStarted},
+
+	{From: []TargetPhase{TargetStopped}, On: stopRequested, Ignore: true},
+	{From: []TargetPhase{TargetStarted, TargetSuspended}, On: startRequested, Ignore: true},
+	// A request may have been accepted just before the removal of its group was applied.
+	{From: []TargetPhase{TargetRemoved}, On: stopRequested, Ignore: true},
+	{From: []TargetPhase{TargetRemoved}, On: startRequested, Ignore: true},
+	// The stop and the start of the whole cluster, and each new configuration, concern all groups.
+	{From: []TargetPhase{TargetSuspended, TargetStopped, TargetRemoved}, On: clusterSuspended, Ignore: true},
+	{From: []TargetPhase{TargetStarted, TargetStopped, TargetRemoved}, On: clusterResumed, Ignore: true},
+	{From: []TargetPhase{TargetRemoved}, On: definitionRemoved, Ignore: true},
 }
 
 // advanceTarget is the only writer of Target.
 func (g *Group) advanceTarget(event targetEvent) {
-	g.Target = targetTransitions.Next(g.Target, event)
+	g.Target = targetTransitions.Next(g.Target, event, g.recordDefect)
 }
 
 // Want ends an operator's stop of the group, and a stop by on_failure = "stop". Other packages may call Want only on
