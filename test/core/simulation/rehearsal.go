@@ -9,7 +9,7 @@ import (
 )
 
 // A rehearsal starts a group in a sandbox, whose processes a status script may mistake for the real service. So the
-// daemon's gate (readiness/rehearsal/scheduler/gate.go) replaces the findings of the probes that overlap with a
+// daemon's gate (resources/rehearsalgate/gate.go) replaces the findings of the probes that overlap with a
 // rehearsal by "no result". This file models that gate, for the worst case: every status script sees the sandbox.
 
 const (
