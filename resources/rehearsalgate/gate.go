@@ -103,7 +103,7 @@ func (g *Gate) OperationFinished(r protocol.Result) protocol.Result {
 
 	p, isProbe := g.probes[r.ID]
 	delete(g.probes, r.ID)
-	hasFound := isProbe && (r.Outcome == api.Running || r.Outcome == api.Failed)
+	hasFound := isProbe && (r.Outcome == api.Running || r.Outcome == api.Soft || r.Outcome == api.Failed)
 	if !hasFound {
 		return r
 	}

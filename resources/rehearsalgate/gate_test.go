@@ -42,3 +42,24 @@ func TestProbeUnderANewGroupNameMayHaveSeenTheSandbox(t *testing.T) {
 		t.Errorf("the core gets %s, and the rehearsal has ended with %v", got.Outcome, context.Cause(ctx))
 	}
 }
+
+// The core stops a resource that a standby's monitor finds with any of these outcomes. An OCF agent causes Soft by
+// exiting as "degraded", which a service in a sandbox may well be.
+func TestEveryFindingDuringARehearsalIsWithheld(t *testing.T) {
+	for outcome, want := range map[api.Outcome]api.Outcome{
+		api.Running: api.NoResult,
+		api.Soft:    api.NoResult,
+		api.Failed:  api.NoResult,
+		api.Stopped: api.Stopped,
+	} {
+		var gate Gate
+		ctx, cancel := context.WithCancelCause(t.Context())
+		if err := gate.Enter(ctx, &config.Group{Name: "web"}, cancel); err != nil {
+			t.Fatal(err)
+		}
+		gate.OperationStarted(protocol.Operation{ID: 1, Action: api.Monitor, Watch: true, Group: "web"})
+		if got := gate.OperationFinished(protocol.Result{ID: 1, Action: api.Monitor, Outcome: outcome}); got.Outcome != want {
+			t.Errorf("the monitor finds %s, and the core gets %s; want %s", outcome, got.Outcome, want)
+		}
+	}
+}
