@@ -1,9 +1,10 @@
-package agents
+package agents_test
 
 import (
 	"strings"
 	"testing"
 
+	"haven/agents"
 	"haven/config"
 	"haven/problem"
 )
@@ -13,7 +14,7 @@ func clusterWithLine(line string) *config.Cluster {
 	g := config.Group{Name: "db", Nodes: []string{"n1", "n2"}}
 	for word := range strings.FieldsSeq(line) {
 		r, _ := config.ParseWord(word)
-		r.Exclusive = IsStorage(r.Agent)
+		r.Exclusive = agents.IsStorage(r.Agent)
 		g.Resources = append(g.Resources, r)
 	}
 	return &config.Cluster{Groups: []config.Group{g}}
@@ -21,7 +22,7 @@ func clusterWithLine(line string) *config.Cluster {
 
 func TestLocalDatabasesAreRefused(t *testing.T) {
 	const needsStorage = "put the storage"
-	reg := NewRegistry(Options{})
+	reg := agents.NewRegistry(agents.Options{})
 	for line, want := range map[string]string{
 		"10.0.0.100 mariadb":                 "use primary::mariadb instead",
 		"mariadb@shop":                       "use primary::mariadb@shop instead",
@@ -54,14 +55,14 @@ func TestLocalDatabasesThatAreNotRefused(t *testing.T) {
 	single.Groups[0].Nodes = []string{"n1"}
 	local := clusterWithLine("10.0.0.100 mariadb")
 	for name, c := range map[string]struct {
-		options      Options
+		options      agents.Options
 		file, active *config.Cluster
 		want         problem.Level
 	}{
 		"shared data":               {file: shared, want: problem.OK},
 		"a group that never moves":  {file: single, want: problem.OK},
-		"a witness":                 {options: Options{Witness: true}, file: local, want: problem.OK},
-		"the start of a daemon":     {options: Options{Lenient: true}, file: local, want: problem.Warn},
+		"a witness":                 {options: agents.Options{Witness: true}, file: local, want: problem.OK},
+		"the start of a daemon":     {options: agents.Options{Lenient: true}, file: local, want: problem.Warn},
 		"an existing group":         {file: local, active: clusterWithLine("mariadb"), want: problem.Warn},
 		"the join of a second node": {file: local, active: single, want: problem.Warn},
 		"another database":          {file: local, active: clusterWithLine("redis"), want: problem.Crit},
@@ -69,7 +70,7 @@ func TestLocalDatabasesThatAreNotRefused(t *testing.T) {
 		"the removal of the volume": {file: local, active: clusterWithLine("srv-db.mount mariadb"), want: problem.Crit},
 	} {
 		got := problem.OK
-		for _, p := range NewRegistry(c.options).CheckLocalDatabases(c.file, c.active) {
+		for _, p := range agents.NewRegistry(c.options).CheckLocalDatabases(c.file, c.active) {
 			got = max(got, p.Level)
 		}
 		if got != c.want {

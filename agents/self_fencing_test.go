@@ -1,4 +1,4 @@
-package agents
+package agents_test
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"haven/agents"
 	"haven/config"
 )
 
@@ -32,33 +33,41 @@ func TestADeviceIsFencedIfAllBelowItIs(t *testing.T) {
 		"sdb": true, "sdb1": true, "drbd0": true, "dm-0": true, "dm-1": true,
 		"sdc1": false, "dm-2": false, "sdd": false, "loop0": false,
 	} {
-		if got := isFenced(sys, device, []string{"sdb", "drbd0"}); got != want {
-			t.Errorf("%s is fenced: %v, want %v", device, got, want)
+		registry := agents.NewRegistry(agents.Options{Natives: []agents.Agent{
+			footprintAgent{name: "reserve", footprint: agents.Footprint{Fences: []string{"sdb", "drbd0"}}},
+			footprintAgent{name: "mount", footprint: agents.Footprint{Uses: []string{device}}},
+		}})
+		call := &agents.Call{Resource: config.Resource{Agent: "reserve"}, Later: []config.Resource{{Agent: "mount"}}}
+		err := agents.CheckSelfFencing(t.Context(), registry, call, sys)
+		if _, unfenced := errors.AsType[*agents.UnfencedError](err); unfenced == want || want && err != nil {
+			t.Errorf("%s: %v; want it to be fenced: %v", device, err, want)
 		}
 	}
 }
 
 // footprintAgent is a built-in agent that has only a name and a footprint.
 type footprintAgent struct {
-	Agent
+	agents.Agent
 	name      string
-	footprint Footprint
+	footprint agents.Footprint
 	err       error
 }
 
-func (a footprintAgent) Metadata(config.Resource) Metadata { return Metadata{Name: a.name} }
+func (a footprintAgent) Metadata(config.Resource) agents.Metadata {
+	return agents.Metadata{Name: a.name}
+}
 
-func (a footprintAgent) Footprint(context.Context, *Call) (Footprint, error) {
+func (a footprintAgent) Footprint(context.Context, *agents.Call) (agents.Footprint, error) {
 	return a.footprint, a.err
 }
 
 func TestAnUnfencedDiskIsFoundBehindAService(t *testing.T) {
-	registry := NewRegistry(Options{Natives: []Agent{
-		footprintAgent{name: "reserve", footprint: Footprint{Fences: []string{"sdb"}}},
+	registry := agents.NewRegistry(agents.Options{Natives: []agents.Agent{
+		footprintAgent{name: "reserve", footprint: agents.Footprint{Fences: []string{"sdb"}}},
 		footprintAgent{name: "unknown", err: errors.New("no answer")},
-		footprintAgent{name: "service", err: ErrUnconfined},
-		footprintAgent{name: "first", footprint: Footprint{Uses: []string{"sdb"}}},
-		footprintAgent{name: "second", footprint: Footprint{Uses: []string{"sdc"}}},
+		footprintAgent{name: "service", err: agents.ErrUnconfined},
+		footprintAgent{name: "first", footprint: agents.Footprint{Uses: []string{"sdb"}}},
+		footprintAgent{name: "second", footprint: agents.Footprint{Uses: []string{"sdc"}}},
 	}})
 	reserve := config.Resource{Name: "reserve", Agent: "reserve", Exclusive: true, SelfFencing: true}
 	unknown := config.Resource{Name: "unknown", Agent: "unknown", Exclusive: true, SelfFencing: true}
@@ -73,9 +82,9 @@ func TestAnUnfencedDiskIsFoundBehindAService(t *testing.T) {
 		"a second disk is not":             {[]config.Resource{reserve, first, service, second}, "second"},
 		"the fenced devices are not known": {[]config.Resource{unknown, second}, ""},
 	} {
-		err := CheckSelfFencing(t.Context(), registry, &Call{Resource: c.line[0], Later: c.line[1:]}, t.TempDir())
+		err := agents.CheckSelfFencing(t.Context(), registry, &agents.Call{Resource: c.line[0], Later: c.line[1:]}, t.TempDir())
 		got := ""
-		if unfenced, ok := errors.AsType[*UnfencedError](err); ok {
+		if unfenced, ok := errors.AsType[*agents.UnfencedError](err); ok {
 			got = unfenced.Resource
 		}
 		if err == nil || got != c.unfenced {

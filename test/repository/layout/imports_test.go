@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -38,8 +39,19 @@ func (f sourceFile) imports() []string {
 	return paths
 }
 
+// productFiles returns the parsed files, which all tests share and must not modify.
 func productFiles(t *testing.T) []sourceFile {
 	t.Helper()
+	files, err := parseProductOnce()
+	if err != nil || len(files) == 0 {
+		t.Fatalf("found %d files: %v", len(files), err)
+	}
+	return files
+}
+
+var parseProductOnce = sync.OnceValues(parseProduct)
+
+func parseProduct() ([]sourceFile, error) {
 	var files []sourceFile
 	err := fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
@@ -59,10 +71,7 @@ func productFiles(t *testing.T) []sourceFile {
 		files = append(files, sourceFile{path: name, text: text, tree: tree})
 		return err
 	})
-	if err != nil || len(files) == 0 {
-		t.Fatalf("found %d files: %v", len(files), err)
-	}
-	return files
+	return files, err
 }
 
 // isProductDir is false for test support, such as test and controltest, and for hidden folders.
