@@ -195,7 +195,8 @@ func TestListedPathThatNoNodeHas(t *testing.T) {
 		files    []string
 		problems int
 	}{{[]string{x.file, typo}, 1}, {[]string{typo}, 1}, {[]string{x.file, "!" + typo}, 0}} {
-		published.Publisher{State: x.opts.Published}.SetActive(config.Cluster{Groups: []config.Group{{Name: "web", Nodes: []string{"n1", "n2"}, Files: test.files}}}, "")
+		web := config.Group{Name: "web", Nodes: []string{"n1", "n2"}, Files: test.files}
+		published.Publisher{State: x.opts.Published}.SetActive(config.Cluster{Groups: []config.Group{web}}, "")
 		x.compareAll(t.Context(), x.compareAll(t.Context(), nil))
 		if len(x.reported) != test.problems || test.problems > 0 && !strings.Contains(string(x.reported[0].Output), typo) {
 			t.Errorf("%v: reported %v", test.files, x.reported)

@@ -48,7 +48,8 @@ func TestVetProtectsARunningGroup(t *testing.T) {
 		nodes := []config.Node{{Name: "n1"}, {Name: "n2"}}
 		old := &config.Cluster{Nodes: nodes, Groups: []config.Group{was}}
 		next := &config.Cluster{Nodes: nodes, Groups: []config.Group{c.next}}
-		objections := v.object(t.Context(), newChange(v.Published.Status(), old, next), inspected{obstacles: map[string]map[string]string{"web": c.missing}}, true)
+		found := inspected{obstacles: map[string]map[string]string{"web": c.missing}}
+		objections := v.object(t.Context(), newChange(v.Published.Status(), old, next), found, true)
 		if (len(objections) > 0) != c.refused {
 			t.Errorf("%s: %v", c.name, objections)
 		}
