@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 
+	"haven/control"
 	"haven/test/lab"
 	"haven/test/lab/scenario"
 )
@@ -123,6 +124,11 @@ func (h *Host) run(ctx context.Context, input []byte, script string, args ...str
 		return out, -1, fmt.Errorf("%s: %w", h.Name(), scenario.ErrOff)
 	}
 	return out, code, err
+}
+
+// ControlSocket implements scenario.Reachable. The path does not exist while the host is off.
+func (h *Host) ControlSocket() string {
+	return fmt.Sprintf("/proc/%d/root%s", h.PID(), control.DefaultSocket)
 }
 
 // Put writes a file in the host.

@@ -143,6 +143,11 @@ func (pb *playback) status(ctx context.Context, h Host) (report control.Report, 
 	if pb.unreachable[h.Name()] {
 		return report, fmt.Errorf("%s is off or paused", h.Name())
 	}
+	if reachable, ok := h.(Reachable); ok {
+		client := control.Dial(reachable.ControlSocket())
+		defer client.Close()
+		return client.Status(ctx)
+	}
 	out, code, err := h.Run(ctx, "haven --json status")
 	if err != nil {
 		return report, err

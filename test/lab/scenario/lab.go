@@ -64,6 +64,13 @@ type Interactive interface {
 	Shell() string
 }
 
+// Reachable is a Host whose control socket the player can open itself. Polling the status there takes a small part of the
+// processor time of a shell and a command.
+type Reachable interface {
+	// ControlSocket returns the path of the daemon's socket, on the machine that runs the lab.
+	ControlSocket() string
+}
+
 // Topology describes the hosts and links of a lab. Names are host names:
 // letters, digits, dashes and underscores.
 type Topology struct {
