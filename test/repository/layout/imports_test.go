@@ -152,10 +152,17 @@ func TestDocsNameTheTrustedFolders(t *testing.T) {
 }
 
 func TestTopFoldersHaveAPackageComment(t *testing.T) {
+	args := []string{"list", "-f", "{{.Name}}: {{.Doc}}"}
 	for _, dir := range slices.Concat(layers, []string{"scripts", "test"}) {
-		doc, err := exec.CommandContext(t.Context(), "go", "list", "-f", "{{.Doc}}", path.Join(root, dir)).Output()
-		if err != nil || !strings.HasPrefix(string(doc), "Package "+dir+" ") {
-			t.Errorf("%s has no package comment: %q, %v", dir, doc, err)
+		args = append(args, path.Join(root, dir))
+	}
+	list, err := exec.CommandContext(t.Context(), "go", args...).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, list)
+	}
+	for line := range strings.Lines(string(list)) {
+		if name, doc, _ := strings.Cut(line, ": "); !strings.HasPrefix(doc, "Package "+name+" ") {
+			t.Errorf("%s has no package comment", name)
 		}
 	}
 }
