@@ -91,16 +91,12 @@ beyond_processors = -p $(shell echo $$(($$(nproc) + $1)))
 # With the slow cases and the race detector they take over 20 minutes.
 E2E = -timeout $(if $(RACE),1h,20m) -count 1 -parallel $(strip $(PARALLEL)) ./test/lab/e2e
 
-# The processors are busy anyway, so a compiler or a linker that spreads its work over several only wastes time. The go
-# command therefore runs with GOMAXPROCS=1, and these flags remove that limit for the tests.
-SUITE = -vet=off -exec 'env -u GOMAXPROCS' $(SHORT)
-
 # The packages that compute get the processor time that the others leave. go vet is one of the linters of the gate.
 suite: build ## run what `make test` runs: unit tests, a short simulation, and real daemons
-	@cd .. && HAVEN_E2E_PROGRAMS=$$PWD/bin $(FEWER_COLLECTIONS) GOMAXPROCS=1 $(GOTEST) \
-		-- $(SUITE) -timeout 20m $(call beyond_processors,3) $(filter-out $(COMPUTING),$(UNITS)) \
-		-- $(SUITE) $(call beyond_processors,0) $(E2E) \
-		--idle $(SUITE) -timeout 1h $(call beyond_processors,0) $(filter $(COMPUTING),$(UNITS))
+	@cd .. && HAVEN_E2E_PROGRAMS=$$PWD/bin $(FEWER_COLLECTIONS) $(GOTEST) \
+		-- -vet=off $(SHORT) -timeout 20m $(call beyond_processors,3) $(filter-out $(COMPUTING),$(UNITS)) \
+		-- -vet=off $(SHORT) $(E2E) \
+		--idle -vet=off $(SHORT) -timeout 1h $(filter $(COMPUTING),$(UNITS))
 
 e2e: build ## run all tests with real daemons (E2E_RUN=regexp chooses, RACE=1 builds the daemons with the race detector)
 	@cd .. && $(if $(RACE),HAVEN_E2E_RACE=1) $(GOTEST) $(if $(E2E_RUN),-v) -- $(if $(E2E_RUN),-run '$(E2E_RUN)') $(E2E)
