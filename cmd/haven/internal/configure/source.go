@@ -34,8 +34,8 @@ func (s *Source) checkFenceDevices(c *config.Cluster, at config.Locate) (mistake
 	if !s.CheckAgents {
 		return nil, nil
 	}
-	p := fencing.Programs{Runner: resources.Programs{Purpose: "fencing"}}
-	return p.Check(context.Background(), c, at)
+	validate := fencing.Validator(context.Background(), resources.Programs{Purpose: "fencing"})
+	return validate(c, at)
 }
 
 // addFlags adds --heartbeat, --node and --split-brain to cmd, and returns cmd.
