@@ -101,9 +101,9 @@ func (m *Manager) operate(
 }
 
 // foundShared reports whether a standby's monitor has found a resource that another group of the active configuration
-// has too. A failed monitor counts, because a stop may follow it as well. view may be nil.
+// has too. view may be nil.
 func foundShared(reg *agents.Registry, view *View, op protocol.Operation, outcome api.Outcome) bool {
-	found := op.Watch && (outcome == api.Running || outcome == api.Soft || outcome == api.Failed)
+	found := op.Watch && outcome.CountsAsFound()
 	if !found || view == nil {
 		return false
 	}

@@ -66,3 +66,9 @@ const (
 func (o Outcome) CountsAsRunning() bool {
 	return o == Running || o == Soft || o == Unmonitored
 }
+
+// CountsAsFound reports whether a probe or monitor has found a resource that should not be running, so that a stop may
+// follow. A failed call counts, because the resource may be running in part.
+func (o Outcome) CountsAsFound() bool {
+	return o == Running || o == Soft || o == Failed
+}

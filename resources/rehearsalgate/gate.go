@@ -103,8 +103,7 @@ func (g *Gate) OperationFinished(r protocol.Result) protocol.Result {
 
 	p, isProbe := g.probes[r.ID]
 	delete(g.probes, r.ID)
-	hasFound := isProbe && (r.Outcome == api.Running || r.Outcome == api.Soft || r.Outcome == api.Failed)
-	if !hasFound {
+	if !isProbe || !r.Outcome.CountsAsFound() {
 		return r
 	}
 	for group, cancel := range g.rehearsed {

@@ -119,7 +119,7 @@ func (o *operation) passRehearsalGate(outcome api.Outcome, reason string) (api.O
 		return outcome, reason
 	}
 	seesSandbox := outcome == api.Stopped && o.r.isScript() && !o.r.faults().noStatus
-	if !seesSandbox && outcome != api.Running && outcome != api.Soft && outcome != api.Failed {
+	if !seesSandbox && !outcome.CountsAsFound() {
 		return outcome, reason
 	}
 
