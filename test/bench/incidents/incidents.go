@@ -18,7 +18,7 @@ type incident struct {
 	hasDisk       bool   // each node's /var is a small file system of its own
 	proxied       string // the location of nginx that the backend serves, if any
 
-	isFalseAlarm bool // the health check fails, although the clients are served
+	isFalseAlarm bool // the health check fails, although nginx is healthy
 	// sparesSingle means that the incident does no harm to a lone server. Time that it loses anyway is noise.
 	sparesSingle bool
 	unavoidable  unavoidable
@@ -147,7 +147,7 @@ var incidents = []incident{
 		steps: []step{delayBackend(5 * time.Second), wait(time.Minute), delayBackend(0)},
 	}),
 	{
-		name: "backend-away-for-all", title: "Clients' backend is down", window: longWindow, proxied: allPages,
+		name: "backend-away-for-all", title: "Clients' backend is down", window: longWindow, proxied: allPages, isFalseAlarm: true,
 		steps: []step{stopBackend, wait(2 * time.Minute), restartBackend},
 		unavoidable: unavoidable{
 			downtime: downtime{Requests: 120 * second},

@@ -10,7 +10,14 @@ import (
 // Pacemaker has no HTTP check for a systemd unit, and its agent for nginx does not use the unit. This agent controls the
 // unit, and its monitor is the health check. It accepts a unit that is starting or stopping, so that Pacemaker leaves a
 // restart by hand alone.
-const pacemakerServiceAgent = `file all /usr/lib/ocf/resource.d/bench/nginx
+//
+// As with Pacemaker's own support for units, a shutdown leaves the stop to Pacemaker. The agent's stop ignores that
+// order, or it would wait for Pacemaker to end.
+const pacemakerServiceAgent = `file all /etc/systemd/system/nginx.service.d/pacemaker.conf
+    [Unit]
+    Before=pacemaker.service
+run all: systemctl daemon-reload
+file all /usr/lib/ocf/resource.d/bench/nginx
     #!/bin/sh
     probe() {
         ` + probeHomePage + ` && return
@@ -21,7 +28,7 @@ const pacemakerServiceAgent = `file all /usr/lib/ocf/resource.d/bench/nginx
     }
     case $1 in
     start) systemctl start nginx || exit 1 ;;
-    stop) systemctl stop nginx || exit 1 ;;
+    stop) systemctl stop --job-mode=ignore-dependencies nginx || exit 1 ;;
     monitor)
         sleep 2 >/dev/null 2>&1 &
         probe || { wait; probe; } ;;
@@ -31,14 +38,15 @@ const pacemakerServiceAgent = `file all /usr/lib/ocf/resource.d/bench/nginx
 `
 
 // This agent sets a node attribute as ocf:pacemaker:ping does, but with the probe and the timing of the other setups.
+// A recurring monitor writes only a change, because a write every second on all sites would overload the machine.
 const pacemakerRouterAgent = `file all /usr/lib/ocf/resource.d/bench/router
     #!/bin/sh
     probe() { ` + probeRouter + ` >/dev/null; }
     update() {
         if probe || probe; then score=1000; else score=0; fi
         read -r previous </run/router-score
-        [ "$score" = "$previous" ] && return
-        attrd_updater --name pingd --update $score && echo $score >/run/router-score
+        [ "$score" = "$previous" ] && [ "${OCF_RESKEY_CRM_meta_interval:-0}" != 0 ] && return
+        attrd_updater --name pingd --update $score --delay "$OCF_RESKEY_dampen" && echo $score >/run/router-score
     }
     case $1 in
     start) echo none >/run/router-score; update || exit 1 ;;
@@ -97,11 +105,16 @@ func portblock(action, moreParameters string) string {
 		`</primitive>`, action, serviceAddress, moreParameters, portblockInterval)
 }
 
-var (
-	pacemaker = newPacemaker("pacemaker", pacemakerGroup(pacemakerAddress+pacemakerService), "")
+// routerDampening lets all nodes notice a common fault of the router, or its end, before the service is stopped for a
+// move. Haven waits as long.
+const routerDampening = 3 * time.Second
 
-	// The optional order lets a node that shuts down remove the address before it stops nginx.
-	pacemakerClone = newPacemaker("pacemaker-clone",
+var (
+	pacemaker = newPacemaker("pacemaker", routerDampening, pacemakerGroup(pacemakerAddress+pacemakerService), "")
+
+	// An address alone moves without dampening, as in the other setups. The optional order lets a node that shuts down
+	// remove the address before it stops nginx.
+	pacemakerClone = newPacemaker("pacemaker-clone", 0,
 		pacemakerGroup(pacemakerAddress)+`<clone id="nginx-clone">`+pacemakerService+`</clone>`,
 		`<rsc_colocation id="with-nginx" rsc="web" with-rsc="nginx-clone" score="INFINITY"/>`+
 			`<rsc_order id="after-nginx" first="nginx-clone" then="web" kind="Optional"/>`)
@@ -112,7 +125,7 @@ var (
 // The stickiness and the timeout are those of "Clusters from Scratch". The group prefers a node that reaches the
 // router, as in "Pacemaker Explained". Throttling is off, because each node would see the load of all sites. Fencing is
 // off, because a container has no fence device.
-func newPacemaker(name, resources, constraints string) setup {
+func newPacemaker(name string, dampen time.Duration, resources, constraints string) setup {
 	start := func(links int) string {
 		return withoutHaven + pacemakerServiceAgent + pacemakerRouterAgent + corosync.StartPacemaker(links) + `file n1 /root/web.xml
     <configuration>
@@ -120,6 +133,7 @@ func newPacemaker(name, resources, constraints string) setup {
         ` + resources + `
         <clone id="router-clone">
           <primitive id="router" class="ocf" provider="bench" type="router">
+            <instance_attributes id="router-params"><nvpair id="router-dampen" name="dampen" value="` + dampen.String() + `"/></instance_attributes>
             <operations><op id="router-monitor" name="monitor" interval="1s"/></operations>
           </primitive>
         </clone>
@@ -139,7 +153,7 @@ func newPacemaker(name, resources, constraints string) setup {
         <meta_attributes id="operation-defaults"><nvpair id="timeout" name="timeout" value="240s"/></meta_attributes>
       </op_defaults>
     </configuration>
-run nodes: attrd_updater --name pingd --update 1000 # otherwise the node that pings first would get the group
+run nodes: attrd_updater --name pingd --update 1000 --delay ` + dampen.String() + ` # otherwise the node that pings first would get the group
 run n1:
     crm_attribute --name load-threshold --update 0%
     cibadmin --modify --scope configuration --xml-file /root/web.xml`

@@ -21,8 +21,9 @@ func rowOf(outcomes ...outcome) row {
 	return r
 }
 
-// example has an incident with 74 and 75 unavoidable seconds on one node, a false alarm, and one with 120 unavoidable
-// seconds of new requests. keepalived is the better peer for new requests, and Pacemaker for the open connection.
+// example has an incident with 74 and 75 unavoidable seconds on one node, and two false alarms, one with 120
+// unavoidable seconds of new requests. keepalived is the better peer for new requests, and Pacemaker for the open
+// connection.
 var example = results{
 	"slow-start":               rowOf(lost(1070, 1070), lost(40, 100), lost(100, 20), lost(20, 50), lost(840, 850), lost(760, 800)),
 	"check-fails-on-owner-20s": rowOf(lost(0, 0), lost(10, 100), stillDown(300, 60), lost(20, 10), lost(300, 150), lost(460, 400)),
@@ -39,13 +40,13 @@ func TestSummary(t *testing.T) {
 | Pacemaker | 170 | 50 | 10 | 10 |
 | Haven | 124 | 4 | 6 | 6 |
 | ratio of Haven to the better peer |  | **0.80** |  | **0.60** |
-| the same without the false alarms |  | **0.50** |  | **1.25** |
+| the same without the false alarms |  | **0.50** |  | **2.50** |
 | **nginx on one node** |  |  |  |  |
 | nobody can avoid | 194 |  | 75 |  |
 | Pacemaker | 254 | 60 | 105 | 30 |
 | Haven | 242 | 48 | 120 | 45 |
 | ratio of Haven to the better peer |  | **0.80** |  | **1.50** |
-| the same without the false alarms |  | **0.07** |  | **0.33** |
+| the same without the false alarms |  | **0.20** |  | **0.50** |
 
 | who is more than 2 s ahead of Haven | with nginx | for new requests | for the open connection |
 |---|---|---|---|
