@@ -26,11 +26,14 @@ run n2: systemctl enable --now keepalived`
 // The health checks have the weight of the sample keepalived.conf.vrrp.localcheck, so one that fails on both nodes
 // leaves the address where it is. The script for the process has no weight, so a node without nginx neither keeps nor
 // takes the address. It replaces vrrp_track_process, which gets no events from the kernel in a container.
+//
+// Without vrrp_higher_prio_send_advert, the client would keep the loser's MAC address after there were two masters.
 func keepalivedFile(node string, priority, preemptDelay int) string {
 	return fmt.Sprintf(`file %[1]s /etc/keepalived/keepalived.conf
     global_defs {
         enable_script_security
         script_user root
+        vrrp_higher_prio_send_advert true
     }
     vrrp_script process {
         script "/usr/bin/pgrep -x nginx"
