@@ -17,8 +17,9 @@ run n1: systemctl enable --now keepalived
 expect within 2m n1: ` + hasAddress + `
 run n2: systemctl enable --now keepalived`
 	},
-	units: "keepalived",
-	move:  "systemctl stop keepalived",
+	units:    "keepalived",
+	move:     "systemctl stop keepalived",
+	handBack: "if " + hasAddress + "; then systemctl restart keepalived; sleep 2; fi",
 }
 
 // keepalivedFile returns the step that writes a node's configuration. The delay is in seconds.

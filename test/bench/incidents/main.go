@@ -2,7 +2,7 @@
 // the lab with a real systemd. It reports for how many seconds a client's new requests failed, and for how many its
 // open connection was silent. It needs root, and runs at the top of the repository.
 //
-//	incidents [-only REGEXP] [-setups REGEXP] [-runs 3] [-at-once 4] [-deadtime TIME] [-write]
+//	incidents [-only REGEXP] [-setups REGEXP] [-runs 3] [-at-once 2] [-deadtime TIME] [-write]
 //
 // Each setup gets a new site for each run. The sites of several incidents are built together, and then play side by
 // side, so that no site is built while another one measures. The journals are saved in bin/incidents-logs.
@@ -32,7 +32,7 @@ var (
 	only       = flag.String("only", "", "a regular expression: only these incidents; by default, all but those of NFS")
 	onlySetups = flag.String("setups", "", "a regular expression: only these of single, keepalived, pacemaker-clone, haven-everywhere, pacemaker and haven")
 	runs       = flag.Int("runs", 3, "how often each incident of nginx is played; a cell is the median")
-	atOnce     = flag.Int("at-once", 4, "how many incidents are played at a time; each needs about 1 GiB of memory")
+	atOnce     = flag.Int("at-once", 2, "how many incidents are played at a time; each needs about 1 GiB of memory")
 	deadtime   = flag.String("deadtime", "", "Haven's deadtime in the incidents of NFS, if the emulator is too slow for the default")
 	write      = flag.Bool("write", false, "update the rows that were measured in "+published.Page+", and the totals in "+summaryPage)
 )

@@ -19,6 +19,9 @@ type setup struct {
 	units  string                 // the systemd units of the cluster software
 	move   string                 // a script for the owner that moves the service address to the standby
 	status string                 // a script that prints the state, for the logs
+	// handBack is a script for the standby, or "". It returns the address if the load of building the other sites has
+	// made a check of the owner time out.
+	handBack string
 }
 
 // comparison is a set of setups that run the service in the same way.

@@ -93,6 +93,11 @@ func (s *site) measure(ctx context.Context) (outcome, error) {
 	if err := process.Pause(ctx, s.delay); err != nil {
 		return outcome{}, err
 	}
+	if s.setup.handBack != "" {
+		if err := on(standby, s.setup.handBack)(ctx, s); err != nil {
+			return outcome{}, err
+		}
+	}
 	c := startClient(ctx, s.lab.Container(clientHost))
 	defer c.stop()
 	if err := errors.Join(c.awaitService(ctx), on(owner, hasAddress)(ctx, s)); err != nil {
