@@ -50,11 +50,18 @@ func (a *assessment) assessFailovers() {
 		}
 	}
 	for _, g := range stranded.groups {
-		hasOtherNode := slices.ContainsFunc(g.Why, func(w api.Reason) bool { return w.Node != "" && w.Node != g.Owner })
-		if hasOtherNode && !explained[g.Name] {
+		if expectsFailover(g) && !explained[g.Name] {
 			a.report(a.lackOfFailover(*g))
 		}
 	}
+}
+
+// expectsFailover reports whether a group has another node that ought to be ready for it. A strict check lets a group
+// follow the leader that another program elects, and so fails on a healthy standby too.
+func expectsFailover(g *api.GroupStatus) bool {
+	return slices.ContainsFunc(g.Why, func(w api.Reason) bool {
+		return w.Node != "" && w.Node != g.Owner && w.Code != placement.ReasonStrict
+	})
 }
 
 // assessPlannedWork reports an override that keeps groups from failing over.

@@ -57,6 +57,8 @@ func TestLackOfFailoverIsOneProblem(t *testing.T) {
 		{"owner", pair(strandedBy(placement.ReasonReady), func(s *api.Status) { s.Nodes[0].Maintenance = true }), "failover-suspended n1 maintenance"},
 		{"unmanaged", pair(strandedBy(placement.ReasonReady), func(s *api.Status) { s.Groups[0].Unmanaged = true }), "failover-suspended web unmanage"},
 		{"apart", pair(strandedBy(placement.ReasonApart)), "group-no-failover web placement"},
+		{"a strict check", pair(strandedBy(placement.ReasonStrict)), ""},
+		{"a strict check hides no other node", pair(strandedBy(placement.ReasonStrict, placement.ReasonApart)), "group-no-failover web placement"},
 		{"no watchdog", pair(strandedBy(placement.ReasonNoWatchdog)), "group-no-failover web watchdog"},
 		{"old data", pair(strandedBy(placement.ReasonOlder)), "group-no-failover web"},
 		{"a local database", pair(strandedBy(placement.ReasonLocalData)), "database-on-local-disk web"},
