@@ -21,10 +21,13 @@ func (r *record) lastSound() control.Rehearsal {
 	return r.Sound
 }
 
-// findRegression returns the first failure of a partial rehearsal whose resource has passed before, or nil.
+// findRegression returns the first failed start or stop of a partial rehearsal whose resource has passed before, or nil.
 func (r *record) findRegression(partial control.Rehearsal) *api.RehearsalFailure {
 	before := r.lastSound()
 	for _, failure := range partial.Failures {
+		if failure.Progress == api.ProgressRunning {
+			continue // it starts; a service that has gained a backend fails its check in every sandbox
+		}
 		isSame := func(f api.RehearsalFailure) bool { return f.Resource == failure.Resource }
 		// In a group that needs other machines, a service that looks for them may have passed only by being slow.
 		passedAlone := before.Partial && failure.Network == api.NetworkUntried && !slices.ContainsFunc(before.Failures, isSame)

@@ -337,6 +337,16 @@ func TestRegressionInAPartialRehearsal(t *testing.T) {
 	}
 }
 
+func TestFailingCheckIsNoRegression(t *testing.T) {
+	r := record{Trial: trial{Outcome: control.Rehearsal{Verdict: control.RehearsalPassed}}}
+	for progress, counts := range map[api.Progress]bool{api.ProgressExited: true, api.ProgressStarting: true, api.ProgressRunning: false} {
+		found := r.findRegression(control.Rehearsal{Failures: []api.RehearsalFailure{{Resource: "nginx", Progress: progress}}})
+		if (found != nil) != counts {
+			t.Errorf("with the progress %q, the regression is %+v", progress, found)
+		}
+	}
+}
+
 func TestNoVerdictWithoutTheOwner(t *testing.T) {
 	withPair(t, func(n1, n2 *machine) { n1.unreachable = true; n2.broken = true }, func(p *pair) {
 		p.after(time.Minute, "", -1)
