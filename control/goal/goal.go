@@ -571,9 +571,12 @@ func (g *Goal) checkMaintenance(s api.Status) Progress {
 	offline := ""
 	for _, x := range s.Groups {
 		concerned := x.Owner != "" && (g.request.Node == "" || x.Owner == g.request.Node)
+		owner, _ := s.FindNode(x.Owner)
 		switch {
 		case !concerned:
-		case !s.IsPresent(x.Owner):
+		case !on && owner.State == api.NodePending: // its groups cannot fail over until it has confirmed the end
+			return pending("waiting for %s to join", owner.Name)
+		case !owner.IsPresent():
 			offline = offlineOwnerNote(x)
 		case on && !x.Permanent:
 			return pendingPermanent(x)
