@@ -14,6 +14,7 @@ import (
 	"haven/internal/diag"
 	"haven/internal/process"
 	"haven/resources"
+	"haven/test/support/machine"
 )
 
 var hoard [][]byte
@@ -50,7 +51,20 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// needPriority skips the test if it runs below the priority of a child, because only root may raise a priority.
+func needPriority(t *testing.T) {
+	t.Helper()
+	own, err := unix.SchedGetAttr(0, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if isLower := own.Policy == unix.SCHED_IDLE || own.Nice > niceness; isLower && os.Geteuid() != 0 {
+		machine.Skip(t, machine.Privilege, "the tests run at a lower priority than a child")
+	}
+}
+
 func TestFailuresOfAChildAreErrors(t *testing.T) {
+	needPriority(t)
 	for order, want := range map[string]string{
 		"fail":     "a program has failed",
 		"die":      "has failed (signal: killed)",
@@ -78,6 +92,7 @@ func TestFailuresOfAChildAreErrors(t *testing.T) {
 }
 
 func TestProgramsKeepTheLimitsOfTheirChild(t *testing.T) {
+	needPriority(t)
 	task := &Task[string, string]{Name: "test", Timeout: time.Minute}
 	got, err := task.Run(t.Context(), "run echo $(nice) $(cat /proc/self/oom_score_adj)")
 	if strings.TrimSpace(got) != "10 1000" || err != nil {
