@@ -12,6 +12,9 @@ import (
 	"haven/internal/diag"
 )
 
+// CauseRefused is the cause of a failed probe if nothing listens on the port.
+const CauseRefused = "connection refused"
+
 // describeError turns an error into the reason for a failed probe. It rewords
 // common errors and omits addresses, which the status already shows.
 func describeError(err error) diag.Message {
@@ -24,7 +27,7 @@ func describeError(err error) diag.Message {
 	case errors.Is(err, context.Canceled):
 		return diag.Message{Cause: "the check was canceled"}
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return diag.Message{Cause: "connection refused"}
+		return diag.Message{Cause: CauseRefused}
 	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 		return diag.Message{Cause: "connection reset by the server"}
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):

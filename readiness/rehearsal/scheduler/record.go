@@ -15,7 +15,7 @@ import (
 var rehearsalFailed = problem.Declare("rehearsal-failed", problem.Kind{
 	Meaning: "In a rehearsal, a group has failed to start, to pass its health checks or to stop. A rehearsal is a trial start " +
 		"in a sandbox on a standby, so a real failover to that node may fail too. A failure that the owner's sandbox shares " +
-		"counts only if the service has passed before, and now fails to start or to stop.",
+		"counts only if the service has passed before, and now fails to start, to listen or to stop.",
 	Advice:            "Correct the cause on the standby, or on all nodes if `haven status` says so. Then run `haven rehearse GROUP`.",
 	EndangersFailover: true,
 })

@@ -2,7 +2,9 @@ package scheduler
 
 import (
 	"slices"
+	"strings"
 
+	"haven/checks"
 	"haven/cluster/api"
 	"haven/control"
 )
@@ -21,12 +23,18 @@ func (r *record) lastSound() control.Rehearsal {
 	return r.Sound
 }
 
-// findRegression returns the first failed start or stop of a partial rehearsal whose resource has passed before, or nil.
+// mayLackBackend reports whether a service runs and accepts connections, but fails its check. A healthy service does
+// that in every sandbox once it has gained a backend outside its group.
+func mayLackBackend(f api.RehearsalFailure) bool {
+	return f.Progress == api.ProgressRunning && !strings.Contains(f.Cause, checks.CauseRefused)
+}
+
+// findRegression returns the first failure of a partial rehearsal whose resource has passed before, or nil.
 func (r *record) findRegression(partial control.Rehearsal) *api.RehearsalFailure {
 	before := r.lastSound()
 	for _, failure := range partial.Failures {
-		if failure.Progress == api.ProgressRunning {
-			continue // it starts; a service that has gained a backend fails its check in every sandbox
+		if mayLackBackend(failure) {
+			continue
 		}
 		isSame := func(f api.RehearsalFailure) bool { return f.Resource == failure.Resource }
 		// In a group that needs other machines, a service that looks for them may have passed only by being slow.

@@ -337,12 +337,17 @@ func TestRegressionInAPartialRehearsal(t *testing.T) {
 	}
 }
 
-func TestFailingCheckIsNoRegression(t *testing.T) {
+func TestMissingBackendIsNoRegression(t *testing.T) {
 	r := record{Trial: trial{Outcome: control.Rehearsal{Verdict: control.RehearsalPassed}}}
-	for progress, counts := range map[api.Progress]bool{api.ProgressExited: true, api.ProgressStarting: true, api.ProgressRunning: false} {
-		found := r.findRegression(control.Rehearsal{Failures: []api.RehearsalFailure{{Resource: "nginx", Progress: progress}}})
+	for failure, counts := range map[api.RehearsalFailure]bool{
+		{Progress: api.ProgressExited}:   true,
+		{Progress: api.ProgressStarting}: true,
+		{Progress: api.ProgressRunning, Cause: "its http check fails: connection refused"}:     true,
+		{Progress: api.ProgressRunning, Cause: "its http check fails: status 502 Bad Gateway"}: false,
+	} {
+		found := r.findRegression(control.Rehearsal{Failures: []api.RehearsalFailure{failure}})
 		if (found != nil) != counts {
-			t.Errorf("with the progress %q, the regression is %+v", progress, found)
+			t.Errorf("for %+v, the regression is %+v", failure, found)
 		}
 	}
 }

@@ -11,8 +11,9 @@ services. "haven status" shows the result too.
 
 A service that needs another machine or its real data fails in any sandbox. So
 if a rehearsal fails, Haven also rehearses the group on the node that runs it,
-and compares the two. It warns only if the service fails at an earlier stage on
-the standby, for example because its program cannot be executed there.
+and compares the two. It warns if the service fails at an earlier stage on the
+standby, for example because its program cannot be executed there. It also warns
+if a service that has passed before no longer starts or listens on either node.
 
 With "rehearse = true" in haven.toml, each standby rehearses by itself: after a
 boot, after a change that may affect the result, and once a day (once an hour
