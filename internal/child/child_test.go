@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -31,7 +32,9 @@ func misbehave(ctx context.Context, order string) (string, error) {
 	case "die":
 		return "", syscall.Kill(os.Getpid(), syscall.SIGKILL)
 	case "freeze":
-		return "", syscall.Kill(os.Getpid(), syscall.SIGSTOP)
+		// A signal to the process could reach another thread, and this one might finish before it is stopped.
+		runtime.LockOSThread()
+		return "", unix.Tgkill(os.Getpid(), unix.Gettid(), unix.SIGSTOP)
 	case "babble":
 		return strings.Repeat("x", maxResult), nil
 	case "allocate":
