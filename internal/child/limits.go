@@ -4,9 +4,10 @@ import (
 	"fmt"
 	"os"
 	"runtime/debug"
-	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"haven/internal/process"
 )
 
 const (
@@ -19,16 +20,11 @@ const (
 )
 
 // restrict replaces the privileges that this process has inherited from the daemon with limits. Every process may
-// restrict itself, so these calls fail only for a thread that has exited, or if the kernel lacks the feature.
+// restrict itself, so these calls fail only if it is restricted further already, or if the kernel lacks the feature.
 func restrict() {
 	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0)
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
-
-	threads, _ := os.ReadDir("/proc/self/task")
-	for _, thread := range threads {
-		id, _ := strconv.Atoi(thread.Name())
-		_ = unix.SchedSetAttr(id, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Nice: niceness}, 0)
-	}
+	_ = process.SetScheduling(unix.SchedAttr{Nice: niceness})
 
 	limit := mappedData() + memoryLimit
 	_ = unix.Setrlimit(unix.RLIMIT_DATA, &unix.Rlimit{Cur: limit, Max: limit})
