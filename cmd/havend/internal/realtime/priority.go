@@ -17,6 +17,9 @@ import (
 func raisePriority() error {
 	// Since Linux 6.12, a thread with a short slice is scheduled sooner. Older kernels ignore this.
 	const slice = 100 * time.Microsecond
+
+	// This single pass can miss a thread that is created meanwhile. process.SetScheduling would not, but with it the
+	// scenario upgrade/rolling-nfs-and-director stalls at the daemon's start, for a reason that is not known.
 	threads, err := os.ReadDir("/proc/self/task")
 	if err != nil {
 		return err
