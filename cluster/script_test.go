@@ -17,6 +17,7 @@ import (
 	"haven/cluster"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
+	"haven/test/core/promises/draw"
 	"haven/test/core/simulation"
 	"haven/test/core/transcript"
 	"haven/test/support/machine"
@@ -99,9 +100,9 @@ func playScripts(t *testing.T, options simulation.Options, handle outputHandler)
 //
 // There is one legitimate difference. The wake-up for a deadline has a margin for clock drift, of 2 % of the remaining
 // time, and a Core without the cache computes that margin anew in each step. So it may act a few milliseconds earlier.
-// That can reorder two events, as in seed 3, which this test therefore cannot use.
+// That can reorder two events, so not every seed suits this test.
 func TestCacheDoesNotChangeBehaviour(t *testing.T) {
-	for _, seed := range []uint64{1, 2, 4, 5} {
+	for seed := uint64(1); seed <= 6; seed++ {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			if seed > 1 {
 				machine.Slow(t)
@@ -109,8 +110,8 @@ func TestCacheDoesNotChangeBehaviour(t *testing.T) {
 			t.Parallel()
 			trace := func(start simulation.NewCore) (lines []string) {
 				trace := func(line string) { lines = append(lines, line) }
-				w := simulation.NewWorld(simulation.Options{Seed: seed, Noise: true, Codec: 16, New: start, Trace: trace})
-				simulation.Draw(seed).Play(w)
+				opts := simulation.Options{Codec: 16, New: start, Trace: trace, Ignore: simulation.Invariants}
+				simulation.Run(append(draw.Faults(seed), "settle"), opts)
 				return lines
 			}
 			if diff := cmp.Diff(trace(uncached), trace(nil)); diff != "" {

@@ -23,13 +23,7 @@ type testCase struct {
 }
 
 // script returns the case as a script, which ends with the repair of all faults and the check that the cluster settles.
-func (t testCase) script() *simulation.Script {
-	var s simulation.Script
-	for _, command := range t.commands {
-		s.Actions = append(s.Actions, simulation.Action{Line: command})
-	}
-	return &s
-}
+func (t testCase) script() []string { return slices.Concat(t.commands, []string{"settle", "stray"}) }
 
 const (
 	// longWait outlasts every timer after which a cluster treats a missing member differently.

@@ -1,4 +1,4 @@
-// Command enumerate injects faults into simulated clusters systematically, where test/core/sim draws them at random.
+// Command enumerate injects faults into simulated clusters systematically, where test/core/promises draws them at random.
 //
 // For each combination of settings that the validation accepts (clusters.go), it injects each fault (faults.go) at
 // each step of a start, a move and a failover, and then each pair of faults (cases.go). Every case must keep the
@@ -19,6 +19,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -115,10 +116,10 @@ func run(out io.Writer, cases []testCase, stop int) (failed int) {
 // check plays the case. If it breaks a rule, check returns its script with the events that led there, and otherwise "".
 func (t testCase) check() string {
 	script := t.script()
-	violation := script.Run(options).Violation()
+	violation := simulation.Run(script, options).Violation()
 	if violation == nil {
 		return ""
 	}
-	transcript, _ := simulation.Play(script.String(), options)
+	transcript, _ := simulation.Play(strings.Join(script, "\n"), options)
 	return fmt.Sprintf("# %s: rule %s broken\n%s", t.name, violation.Rule, transcript)
 }

@@ -3,8 +3,8 @@
 // test hooks. The command in the folder operands generates the mutants for other rules.
 //
 // Run it at the root of the module. It fails if a mutant no longer matches the source, or if
-// the script that it names does not notice it. It then looks for other scripts that do. The mutants of the
-// rules on leases, grants and votes must also be caught by the random seeds alone, and some by the enumeration.
+// the script that it names does not notice it. It then looks for other scripts that do. Some mutants
+// must also be caught by the enumeration.
 package main
 
 import (
@@ -33,24 +33,12 @@ type mutant struct {
 	// breaks, if set, names the invariant that the script must then break. Otherwise another transcript is enough, and
 	// that transcript should show the harm.
 	breaks string
-	// seed, if not 0, says that the seeds of `make -C test sim` must catch the mutant too, and which to try first. That
-	// only saves time: if this seed no longer catches it, the others are tried.
-	seed uint64
 	// enumerated, if set, says that the short form of test/core/enumerate must catch the mutant too. It is an expression for
 	// the names of the cases to try, to save time.
 	enumerated string
 	// also lists further edits, for rules that are enforced in several places.
 	also []edit
 }
-
-// makeSimSeeds is how many seeds `make -C test sim` plays.
-const makeSimSeeds = 300
-
-// makeSimLeaseSeeds is how many of those are for leases: see simulation.IsLeaseSeed.
-const makeSimLeaseSeeds = makeSimSeeds / 8
-
-// makeSimDirectedSeeds is how many of them draw one rare sequence: see simulation.IsDirectedSeed.
-const makeSimDirectedSeeds = makeSimSeeds / 16
 
 // edit is one replacement.
 type edit struct{ file, old, new string }
@@ -66,7 +54,6 @@ func (m *mutant) edits() map[string][]edit {
 
 func main() {
 	only := flag.String("only", "", "only mutants whose rule matches this expression")
-	seeds := flag.Uint64("seeds", 0, "let the seeds look for every mutant, and try this many")
 	promises := flag.Bool("promises", false, "instead, check that test/core/promises notices a deliberate fault for each promise")
 	flag.Parse()
 	pattern, err := regexp.Compile(*only)
@@ -74,7 +61,7 @@ func main() {
 		err = runSabotages(os.Stdout)
 	} else if err == nil {
 		selected := slices.DeleteFunc(mutants, func(m mutant) bool { return !pattern.MatchString(m.rule) })
-		err = run(os.Stdout, selected, *seeds)
+		err = run(os.Stdout, selected)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "mutants:", err)
@@ -83,7 +70,7 @@ func main() {
 }
 
 // run tries the mutants, one on each processor, and prints a line for each in their order.
-func run(out io.Writer, mutants []mutant, seeds uint64) error {
+func run(out io.Writer, mutants []mutant) error {
 	if len(mutants) == 0 {
 		return errors.New("no rule matches")
 	}
@@ -92,10 +79,10 @@ func run(out io.Writer, mutants []mutant, seeds uint64) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	if err := build(dir, mutants, "./test/core/sim", "./test/core/enumerate"); err != nil {
+	if err := build(dir, mutants, "./test/core/mutants/player", "./test/core/enumerate"); err != nil {
 		return err
 	}
-	program := filepath.Join(dir, "sim")
+	program := filepath.Join(dir, "player")
 
 	// Many mutants share a script, which needs to be played only once with all rules.
 	baselines := map[string]func() error{}
@@ -113,7 +100,7 @@ func run(out io.Writer, mutants []mutant, seeds uint64) error {
 		go func() {
 			for i := range todo {
 				m := mutants[i]
-				verdicts[i] <- m.try(program, baselines[m.script], seeds)
+				verdicts[i] <- m.try(program, baselines[m.script])
 			}
 		}()
 	}
@@ -136,8 +123,8 @@ type verdict struct {
 	err     error
 }
 
-// try plays the mutant's script, and its seeds. baseline returns an error if the script fails with all rules too.
-func (m *mutant) try(program string, baseline func() error, seeds uint64) verdict {
+// try plays the mutant's script, and its enumerated cases. baseline returns an error if the script fails with all rules too.
+func (m *mutant) try(program string, baseline func() error) verdict {
 	sim := simulator{program, m.rule, m.breaks}
 	err := baseline()
 	if err != nil {
@@ -153,21 +140,10 @@ func (m *mutant) try(program string, baseline func() error, seeds uint64) verdic
 		v.summary += "; " + cmp.Or(caught, "NOT ENUMERATED")
 		v.err = errors.Join(v.err, err)
 	}
-	if m.seed == 0 && seeds == 0 {
-		return v
-	}
-	caught, err := sim.search(m.seed, cmp.Or(seeds, makeSimSeeds))
-	if err != nil {
-		caught = err.Error()
-	}
-	v.summary += "; " + caught
-	if m.seed > 0 {
-		v.err = errors.Join(v.err, err)
-	}
 	return v
 }
 
-// simulator is test/core/sim without one rule; with all of them if rule is empty.
+// simulator is a program that simulates clusters without one rule; with all of them if rule is empty.
 type simulator struct {
 	program, rule string
 	breaks        string // see mutant
@@ -177,7 +153,7 @@ type simulator struct {
 // because .ci/run gives the mutants only idle processors, and there may be none for minutes.
 const cpuLimitScript = `ulimit -t 600; exec "$@"`
 
-// run returns the simulator's output, and its exit code: 1 if it found a fault, 2 if it crashed.
+// run returns the simulator's output, and its exit code.
 func (s simulator) run(args ...string) (string, int, error) {
 	command := exec.Command("sh", append([]string{"-c", cpuLimitScript, "sh", s.program}, args...)...)
 	command.Env = append(os.Environ(), selector+"="+s.rule)
@@ -192,18 +168,36 @@ func (s simulator) run(args ...string) (string, int, error) {
 	return string(out), exit.ExitCode(), nil
 }
 
-var errCrash = errors.New("the core panics") // as the simulator prints it
+// The exit codes of the player that are no failure of a script.
+const (
+	playerPasses  = 0
+	playerCrashes = 2
+)
 
-// play returns the scripts that match a pattern and fail.
-func (s simulator) play(pattern string) ([]string, error) {
-	out, code, err := s.run("-scripts", "cluster/testdata/"+pattern+".txt", "-breaks", s.breaks)
-	if scripts, ok := strings.CutPrefix(out, errCrash.Error()); ok {
-		return nil, fmt.Errorf("%w%s", errCrash, strings.TrimRight(scripts, "\n"))
+// play returns the scripts that match a pattern and fail. A crash is no such failure, because a mutant that just crashes
+// has tested no rule. It is an error, unless another script fails.
+func (s simulator) play(pattern string) (failed []string, err error) {
+	files, _ := filepath.Glob("cluster/testdata/" + pattern + ".txt") // the pattern is a name, or *
+	if len(files) == 0 {
+		return nil, fmt.Errorf("there is no script %s in cluster/testdata", pattern)
 	}
-	if code > 1 {
-		return nil, errors.New(strings.TrimSpace(out))
+	var crashed []string
+	for _, file := range files {
+		_, code, err := s.run("-breaks", s.breaks, file)
+		name := strings.TrimSuffix(filepath.Base(file), ".txt")
+		switch {
+		case err != nil:
+			return nil, err
+		case code == playerCrashes:
+			crashed = append(crashed, name)
+		case code != playerPasses:
+			failed = append(failed, name)
+		}
 	}
-	return strings.Fields(strings.ReplaceAll(out, ".txt", "")), err
+	if len(failed) == 0 && len(crashed) > 0 {
+		return nil, fmt.Errorf("the core panics or spins in %s", strings.Join(crashed, " "))
+	}
+	return failed, nil
 }
 
 // checkPasses returns an error if the script fails. The name may be empty, as it is for a new mutant.
@@ -249,48 +243,4 @@ func (s simulator) enumerate(only string) (string, error) {
 		return "", fmt.Errorf("the enumeration does not catch it: %s", strings.TrimSpace(out))
 	}
 	return fmt.Sprintf("%q breaks %s", hit[1], hit[2]), nil
-}
-
-var failurePattern = regexp.MustCompile(`(?m)^seed (\d+): rule (I\d+) broken`)
-
-// search runs random clusters until one breaks an invariant, and says which. It begins with the seed first, unless
-// that is 0, and then with those seeds of `make -C test sim` that are directed or made for leases.
-func (s simulator) search(first, seeds uint64) (string, error) {
-	if first > 0 {
-		caught, err := s.firstViolation(first, 1)
-		if caught != "" || err != nil {
-			return caught, err
-		}
-	}
-	caught, err := s.firstViolation(1, makeSimDirectedSeeds, "-directed")
-	if caught == "" && err == nil {
-		caught, err = s.firstViolation(1, makeSimLeaseSeeds, "-leases")
-	}
-	if caught == "" && err == nil {
-		caught, err = s.firstViolation(1, seeds)
-	}
-	switch {
-	case err != nil:
-		return "", err
-	case caught == "":
-		return "", fmt.Errorf("none of %d seeds catches it: test/core/simulation must draw the case, or check the rule", seeds)
-	case first > 0:
-		caught += fmt.Sprintf(" (seed %d no longer does: replace it, to save time)", first)
-	}
-	return caught, nil
-}
-
-// firstViolation runs consecutive seeds, and describes the first that breaks an invariant. It returns "" if none does.
-func (s simulator) firstViolation(from, seeds uint64, flags ...string) (string, error) {
-	args := append([]string{"-from", fmt.Sprint(from), "-seeds", fmt.Sprint(seeds), "-stop", "1", "-shrink", "0"}, flags...)
-	out, code, err := s.run(args...)
-	switch hit := failurePattern.FindStringSubmatch(out); {
-	case err != nil:
-		return "", err
-	case hit != nil:
-		return fmt.Sprintf("seed %s breaks %s", hit[1], hit[2]), nil
-	case code != 0:
-		return "", errors.New("the simulator fails without a broken invariant")
-	}
-	return "", nil
 }

@@ -14,7 +14,8 @@ import (
 type sabotage struct {
 	mutant
 	promise int
-	family  string // of the seeds that must catch it, from mutant.seed on
+	family  string // of the seeds that must catch it
+	seed    uint64 // the first one to try
 }
 
 // sabotageSeeds is how many seeds may be needed, if a change has made the first one useless.

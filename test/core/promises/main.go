@@ -16,6 +16,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"haven/test/core/promises/draw"
 )
 
 func main() {
@@ -79,14 +81,14 @@ func (c *campaign) run(only string) error {
 		return err
 	}
 	passed, failed := 0, 0
-	for _, f := range families {
-		if !pattern.MatchString(f.name) {
+	for _, f := range draw.Families {
+		if !pattern.MatchString(f.Name) {
 			continue
 		}
 		begun := time.Now()
 		s := c.runFamily(f)
 		fmt.Fprintf(c.out, "%s: %d seeds, %d failed; cases of promises 1 to 5: %v; %d starts by hand; %.1f simulated hours in %s\n",
-			f.name, s.passed+s.failed, s.failed, s.judged[neverTwice:], s.startsByHand, s.simulated.Hours(), time.Since(begun).Round(time.Second))
+			f.Name, s.passed+s.failed, s.failed, s.judged[neverTwice:], s.startsByHand, s.simulated.Hours(), time.Since(begun).Round(time.Second))
 		passed += s.passed
 		failed += s.failed
 	}
@@ -100,7 +102,7 @@ func (c *campaign) run(only string) error {
 	return nil
 }
 
-func (c *campaign) runFamily(f family) (s summary) {
+func (c *campaign) runFamily(f draw.Family) (s summary) {
 	var (
 		taken   atomic.Uint64
 		gaveUp  atomic.Bool
@@ -124,8 +126,8 @@ func (c *campaign) runFamily(f family) (s summary) {
 }
 
 // runSeed plays a seed. The report is empty if the seed passes, and otherwise a script that can be saved as it is.
-func (c *campaign) runSeed(f family, seed uint64) (p *player, report string) {
-	s := f.script(seed)
+func (c *campaign) runSeed(f draw.Family, seed uint64) (p *player, report string) {
+	s := script(f.Script(seed))
 	p = play(s, nil)
 	b := p.breach
 	if b == nil || c.breaks != 0 && b.promise != c.breaks {
@@ -136,7 +138,7 @@ func (c *campaign) runSeed(f family, seed uint64) (p *player, report string) {
 		s = shrink(s, b.promise)
 		b = play(s, nil).breach
 	}
-	return p, fmt.Sprintf("# %s, seed %d: %s\n%s\n", f.name, seed, b, s)
+	return p, fmt.Sprintf("# %s, seed %d: %s\n%s\n", f.Name, seed, b, s)
 }
 
 func (s *summary) add(p *player) {

@@ -3,7 +3,12 @@ package main
 import (
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"haven/test/core/promises/draw"
 )
 
 // TestScripts replays the scripts that have once broken a promise.
@@ -19,17 +24,38 @@ func TestScripts(t *testing.T) {
 	}
 }
 
+// A failing seed must be reproducible from its printed script, however often messages go through the codec. The families
+// run side by side, so that the race detector finds a variable that two clusters share.
 func TestSeedsCanBeReplayed(t *testing.T) {
-	for _, f := range families {
-		drawn := f.script(1)
-		if !slices.Equal(drawn, f.script(1)) {
-			t.Errorf("%s: one seed has two scripts", f.name)
-		}
-		first := play(drawn, nil)
-		second := play(parseScript(drawn.String()), nil)
-		if first.breach != nil || first.world.Steps() != second.world.Steps() {
-			t.Errorf("%s: the seed takes %d steps, and its printed script %d; breach: %v", f.name, first.world.Steps(), second.world.Steps(), first.breach)
-		}
+	for _, f := range draw.Families {
+		t.Run(f.Name, func(t *testing.T) {
+			t.Parallel()
+			drawn := script(f.Script(1))
+			if !slices.Equal(drawn, f.Script(1)) {
+				t.Error("one seed has two scripts")
+			}
+			var first, second strings.Builder
+			p := play(drawn, &first)
+			if p.breach != nil {
+				t.Error(p.breach)
+			}
+			again := playWithCodec(parseScript(drawn.String()), &second, 1)
+			if p.world.Steps() != again.world.Steps() || first.String() != second.String() {
+				t.Errorf("the seed takes %d steps, and its printed script %d; the traces (-seed +script):\n%s",
+					p.world.Steps(), again.world.Steps(), cmp.Diff(first.String(), second.String()))
+			}
+		})
+	}
+}
+
+// BenchmarkSeeds measures the speed of the simulator. With -cpuprofile it shows where the seeds spend their time.
+func BenchmarkSeeds(b *testing.B) {
+	for _, f := range draw.Families {
+		b.Run(f.Name, func(b *testing.B) {
+			for seed := uint64(1); b.Loop(); seed++ {
+				play(f.Script(seed), nil)
+			}
+		})
 	}
 }
 

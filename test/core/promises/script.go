@@ -54,9 +54,12 @@ type player struct {
 }
 
 // play plays a script until a promise is broken. If trace is not nil, it receives everything that happens.
-func play(s script, trace io.Writer) *player {
+func play(s script, trace io.Writer) *player { return playWithCodec(s, trace, 64) }
+
+// playWithCodec is play with a value for simulation.Options.Codec.
+func playWithCodec(s script, trace io.Writer, codec int) *player {
 	p := &player{trace: trace, requested: map[api.Verb]bool{}, lastStatus: map[string]*api.Status{}}
-	opts := simulation.Options{Codec: 64, Observer: &p.oracle}
+	opts := simulation.Options{Codec: codec, Observer: &p.oracle}
 	if trace != nil {
 		opts.Trace = func(line string) { p.tracef("%s", line) }
 		opts.Notes = func(line string) { fmt.Fprintln(trace, line) }

@@ -36,14 +36,10 @@
 //	director.go       virtual services and requests about real servers
 //	observer.go       the machines as seen from outside, for test/core/promises
 //	rules*.go         the invariants; rules.go lists them all
-//	tally.go          how often each was checked, and exempted
 //	settle.go         what must hold some time after the last fault
 //	command*.go       the commands of a script
-//	script.go         a repeatable run
-//	draw*.go          generates a random script from a seed
-//	campaign.go       runs many seeds in parallel
-//	shrink.go         finds the shortest script that still fails
-//	transcript*.go    scripts with their expected output, for tests and mutants
+//	script.go         plays a list of commands
+//	transcript.go     scripts with their expected output, for tests and mutants
 //
 // The rules check the simulated world, not a core's view of it. They must catch
 // a core that believes its group stopped while the kernel still has the

@@ -3,12 +3,14 @@ package simulation
 import (
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"haven/cluster/api"
+	"haven/test/core/promises/draw"
 )
 
 var dryRunSeeds = flag.Uint64("dry-run", 20, "how many clusters TestDryRunHolds tries")
@@ -18,19 +20,15 @@ var dryRunSeeds = flag.Uint64("dry-run", 20, "how many clusters TestDryRunHolds 
 func TestDryRunHolds(t *testing.T) {
 	compared := 0
 	for seed := range *dryRunSeeds {
-		w := NewWorld(Options{Seed: seed, Noise: true, Codec: 16})
-		script := slices.Concat(Draw(seed).Setup, []string{"boot all", "run 60s"})
-		for i, line := range script {
-			script[i], _, _ = strings.Cut(line, " power=") // no node can know that a device shares its power supply
-			w.perform(script[i])
-		}
-		d := &generator{random: newRandom(seed, 101)}
+		script := append(draw.Cluster(seed), "boot all", "run 60s")
+		w := Run(script, Options{Codec: 16})
+		random := rand.New(rand.NewPCG(seed, 101))
 		for range 6 {
 			s := w.quorateStatus()
 			if w.violation != nil || s == nil {
 				break
 			}
-			o := drawCommand(w, d)
+			o := drawCommand(w, random)
 			script = append(script, fmt.Sprintf("order %s %s %s %s", s.Coordinator, o.Verb, o.Group, o.Node))
 			changes, wrong := predictAndRequest(w, *s, o)
 			compared += changes
@@ -49,10 +47,10 @@ func TestDryRunHolds(t *testing.T) {
 }
 
 // drawCommand draws a command about a group of the cluster, or about one of its nodes.
-func drawCommand(w *World, d *generator) api.Request {
-	g := pick(d, w.file.Groups...)
-	node := pick(d, g.Nodes...)
-	return pick(d,
+func drawCommand(w *World, random *rand.Rand) api.Request {
+	g := pick(random, w.file.Groups...)
+	node := pick(random, g.Nodes...)
+	return pick(random,
 		api.Request{Verb: api.RequestStop, Group: g.Name}, api.Request{Verb: api.RequestStart, Group: g.Name},
 		api.Request{Verb: api.RequestRestart, Group: g.Name}, api.Request{Verb: api.RequestCleanup, Group: g.Name},
 		api.Request{Verb: api.RequestMove, Group: g.Name}, api.Request{Verb: api.RequestMove, Group: g.Name, Node: node},

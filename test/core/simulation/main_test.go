@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"runtime/debug"
 	"testing"
 
@@ -25,3 +26,5 @@ func forSeeds(t *testing.T, lastQuick, last uint64, test func(t *testing.T, seed
 		})
 	}
 }
+
+func pick[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }

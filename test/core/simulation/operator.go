@@ -313,7 +313,7 @@ func (req *issuedRequest) facts(w *World) map[string]string {
 //
 // boot_alone = "takeover" or "fence" is the operator's explicit choice that can lose requests.
 func (w *World) findLostRequest(s *api.Status) string {
-	if !w.applies("I6", exemptIf(w.anyVoterBootsWith(config.BootTakeover, config.BootFence), "boot_alone accepts it")) {
+	if w.anyVoterBootsWith(config.BootTakeover, config.BootFence) {
 		return ""
 	}
 	type fact struct {

@@ -9,6 +9,12 @@ import (
 	"haven/config"
 )
 
+// Invariants lists the names of all invariants.
+var Invariants = []string{
+	"I1", "I2", "I4", "I5", "I6", "I7", "I12", "I14", "I16", "I19", "I21", "I22", "I23", "I24", "I26", "I28", "I29", "I30",
+	"I31", "I32", "I34", "I35", "I40", "I42", "I52",
+}
+
 // The invariants, by the names that violations carry. The gaps in the numbers are from deleted ones.
 //
 // Leases, votes and grants:
@@ -302,7 +308,6 @@ func (r *rules) checkStart(o *operation) {
 	n := o.n
 	w := r.w
 	name := o.op.Group + "/" + o.op.Resource.Name
-	w.countCheck("I2")
 	if o.op.Before.IsZero() {
 		return // checkRestartWithoutLease has judged the request
 	}

@@ -43,7 +43,6 @@ func (c *command) isolateOwner() error {
 	}
 	owner := w.nodes[i]
 
-	w.countCheck("I34")
 	if err := w.Do("cut " + owner.name); err != nil {
 		return err
 	}

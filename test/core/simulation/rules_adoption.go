@@ -101,7 +101,6 @@ func (r *rules) onFirstGrant(g *groupState, n *node) {
 func (r *rules) checkBesideForeign(o *operation) {
 	g := r.group(o.op.Group)
 	if g.adoption.found != nil { // a node has found the group at some time
-		r.w.countCheck("I22")
 	}
 	for _, other := range r.w.nodes {
 		lineage := g.adoption.found[other]

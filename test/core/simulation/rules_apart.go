@@ -42,7 +42,6 @@ func (r *rules) checkApart(o *operation) {
 	if !hasHardAntiAffinity(o.n.activeConfig(), o.op.Group) {
 		return
 	}
-	r.w.countCheck("I23")
 	for _, p := range o.n.resources {
 		if p.knownPresent() && p.group != o.op.Group && mustBeApart(o.n.activeConfig(), o.op.Group, p.group) {
 			r.w.violate("I23", "%s starts %s/%s beside %s", o.n.name, o.op.Group, o.op.Resource.Name, p.key)

@@ -27,7 +27,6 @@ func (c *command) await() error {
 		if len(able) == 0 {
 			return nil
 		}
-		w.countCheck("I16")
 		if slices.ContainsFunc(w.nodes, reachesAble) {
 			return nil
 		}

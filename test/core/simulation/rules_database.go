@@ -56,7 +56,6 @@ func (r *writeRules) recordConfirmed(promotion int, position uint64) {
 
 // checkRewound checks that a rewind undoes no write that any primary has acknowledged, whoever has promoted it.
 func (db *database) checkRewound(s, primary *server) {
-	db.w.countCheck("I26")
 	undoneFrom := s.history.commonPrefix(primary.history)
 	for _, t := range s.history {
 		if acknowledged := min(t.end, db.writes.confirmed[t.promotion]); acknowledged > undoneFrom {

@@ -192,7 +192,7 @@ func (r *rules) checkVote(n *node, m *protocol.Message) {
 	}
 
 	// An election of two takes the coordinator's own vote.
-	if !w.applies("I30", exemptIf(len(n.activeConfig().Voters()) == 2, "two voters need no promise")) {
+	if len(n.activeConfig().Voters()) == 2 {
 		return
 	}
 	d := n.daemon
@@ -253,14 +253,13 @@ func (r *rules) checkLeaderLease(n *node) {
 	if t == nil {
 		return // it is the only node
 	}
-	w.countCheck("I31")
 	if t.resignedAt > 0 && t.resignedAt < w.now { // one step may renew, and then resign
 		w.violate("I31", "%s renews a lease after it has resigned", n.name)
 		return
 	}
 	if newest := r.newestTerm[t.lineage]; newest.number > t.number {
 		// A machine whose clocks have stood still cannot know that the promises have ended. I1 limits the overlap.
-		if !w.applies("I31", exemptIf(w.recent(n.wokeAt, w.timing.longestPromise), "its machine was paused")) {
+		if w.recent(n.wokeAt, w.timing.longestPromise) {
 			return
 		}
 		w.violate("I31", "%s renews a lease in term %d, though %s has been elected in term %d",

@@ -8,6 +8,9 @@ import (
 	"haven/config"
 )
 
+// exemption is the reason why an invariant does not apply to a case. It is empty if the invariant applies.
+type exemption string
+
 // A new configuration and maintenance exempt cases from several invariants. The exemptions last while the change or
 // the request does, and for lookback afterwards.
 

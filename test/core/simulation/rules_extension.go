@@ -114,7 +114,6 @@ func (r *rules) checkExtension(n *node, m *protocol.Message) {
 	if p.to == nil || p.to.lineage != m.Lineage || p.to.released() {
 		return
 	}
-	r.w.countCheck("I30")
 	if kept := r.w.now - p.at; kept < min(p.length, n.promiseLength()) {
 		r.w.violate("I30", "%s extends a lease %s after it has answered %s in term %d",
 			n.name, kept, p.to.node.name, p.to.number)

@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"cmp"
 	"slices"
 
 	"haven/cluster/api"
@@ -34,7 +33,6 @@ func (r *rules) checkFence(op *fenceOp) {
 			return
 		}
 	}
-	w.countCheck("I12")
 	if r.neverRan(op) {
 		w.violate("I12", "%s fences %s for a group that has not run there in this boot: %s", n.name, e.Target, e.Reason)
 		return
@@ -72,10 +70,7 @@ func (r *rules) checkFenceQuorum(op *fenceOp) {
 	if len(voters) < 3 {
 		return
 	}
-	why := cmp.Or(
-		exemptIf(r.policyIsChanging(), exemptPolicyChanged),
-		exemptIf(w.now-r.disturbedAt < 2*r.graceWithDrift(), exemptFault))
-	if !w.applies("I12", why) {
+	if r.policyIsChanging() || w.now-r.disturbedAt < 2*r.graceWithDrift() {
 		return
 	}
 	reached := 0
@@ -101,7 +96,6 @@ func (r *rules) checkWatchdogArmed(o *operation) {
 	if n.watchdog.unreliable {
 		return // no failover may rely on this node's reset, which the rules against two owners check
 	}
-	r.w.countCheck("I14")
 	if !n.watchdog.open || !n.daemon.feedsWatchdog {
 		r.w.violate("I14", "%s starts the storage %s without a watchdog", n.name, o.r.key)
 	}

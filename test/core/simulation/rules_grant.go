@@ -116,7 +116,7 @@ func (r *rules) checkGrant(coordinator *node, g *groupState, target string) {
 		if coordinator.falselyOffAt > 0 && coordinator.recovered < n.recovered {
 			continue // it was booted against the warning of a forced quorum, and has not heard of that yet
 		}
-		if !w.applies("I32", r.whyMayRunAtGrant(n, g)) || !g.countsAsRunningOn(n) {
+		if r.whyMayRunAtGrant(n, g) != "" || !g.countsAsRunningOn(n) {
 			continue
 		}
 		if r.forbidsOverlap(g) || n == coordinator {
@@ -146,7 +146,7 @@ func (r *rules) whyMayRunAtGrant(n *node, g *groupState) exemption {
 	case !slices.ContainsFunc(n.resources, func(p *resource) bool { return p.present() && !p.givenUp && p.groupInForce() == g.name }):
 		return ""
 	case n.falselyOffAt > 0:
-		return exemptFalselyOff
+		return "it was falsely reported as off"
 	case g.requiresFencing:
 		return ""
 	case n.suspended || w.recent(n.wokeAt, g.def.StopBudget()+time.Second+n.watchdog.timeout):

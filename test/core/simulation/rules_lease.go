@@ -65,7 +65,6 @@ func later(a, b clock.Instant) clock.Instant {
 func (r *rules) checkRenewal(n *node) {
 	w := r.w
 	audit := &n.daemon.lease
-	w.countCheck("I28")
 	grace := max(audit.grace, n.timing.Grace)
 	if !audit.echoed.IsZero() && n.nodeLease.Longest(audit.echoed) <= grace {
 		return
@@ -100,7 +99,7 @@ func (r *rules) watchLease(n *node) {
 		runs := slices.ContainsFunc(n.resources, func(p *resource) bool {
 			return p.group == name && p.state == stateRunning && p.knownRunning
 		})
-		overdue := runs && w.applies("I28", r.whyMayRunWithoutLease(n, r.group(name)))
+		overdue := runs && r.whyMayRunWithoutLease(n, r.group(name)) == ""
 		since := n.leaselessSince[name]
 		lasts := w.trueFor(&since, overdue && !n.operatesOn(name))
 		n.leaselessSince[name] = since
@@ -130,7 +129,7 @@ func (r *rules) whyMayRunWithoutLease(n *node, g *groupState) exemption {
 	case n.daemon.lease.rejoining || n.daemon.status().LogID == "":
 		return "the node is between two lineages"
 	case n.showsMaintenanceOf(g.name):
-		return exemptMaintenance
+		return "it is in maintenance"
 	case n.mayKeepWithoutQuorum(g.name):
 		return "a failover needs fencing"
 	case n.keepsForAbsentVoter(g):
@@ -199,7 +198,6 @@ func (n *node) showsMaintenanceOf(group string) bool {
 func (r *rules) checkPermit(o *operation) {
 	n := o.n
 	audit := &n.daemon.lease
-	r.w.countCheck("I29")
 	if o.op.Before.IsZero() {
 		r.checkRestartWithoutLease(o)
 		return

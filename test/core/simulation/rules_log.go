@@ -48,7 +48,6 @@ func (r *rules) checkCommitted(n *node, s *protocol.Store) {
 			table[e.Index] = e.Data
 			continue
 		}
-		r.w.countCheck("I4")
 		if !bytes.Equal(known, e.Data) && !sameEntry(known, e.Data) {
 			r.w.violate("I4", "%s: committed entry %d of lineage %.8s differs from the one committed earlier",
 				n.name, e.Index, c.lineage)
@@ -120,7 +119,6 @@ func (r *rules) checkSend(n *node, e *protocol.Send) {
 	if m.Echo == nil {
 		return
 	}
-	r.w.countCheck("I5")
 	term := m.Echo.Term
 	newest := r.echoed[m.Lineage]
 	if term < newest {
@@ -144,7 +142,6 @@ func (r *rules) checkNewCoordinator(n *node, lineage string) {
 		n.traceCoordinator()
 	}
 	if acked := r.acked[lineage]; acked > 0 {
-		r.w.countCheck("I6")
 		// It may have switched to another lineage in the same step.
 		if s := n.daemon.status(); s.Index < acked && strings.HasPrefix(lineage, s.LogID) && s.LogID != "" {
 			r.w.violate("I6", "%s coordinates with %d entries applied, though an order in entry %d was acknowledged",

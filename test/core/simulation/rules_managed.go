@@ -108,7 +108,6 @@ func (w *World) awaitCoordinator() {
 
 // awaitManaged checks I52 when all faults and all maintenance have ended.
 func (w *World) awaitManaged() {
-	w.countCheck("I52")
 	for end := w.now + w.settleTimeout(); w.violation == nil && w.findUnmanaged() != ""; w.Run(time.Second) {
 		if w.now >= end {
 			w.violate("I52", "%s", w.findUnmanaged())

@@ -10,7 +10,6 @@ func (r *rules) checkStrictStart(o *operation) {
 		if !need.Strict || !check.AppliesTo(o.n.name) {
 			continue
 		}
-		r.w.countCheck("I24")
 		if !o.n.daemon.checkResults[need.Check] {
 			r.w.violate("I24", "%s starts %s/%s, but check %s has not passed there",
 				o.n.name, def.Name, o.op.Resource.Name, need.Check)

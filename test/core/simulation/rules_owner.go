@@ -88,7 +88,6 @@ func (r *rules) checkOwnersOf(p *resource) {
 func (r *rules) checkSingleOwner(group string) {
 	g := r.group(group)
 	r.measure(g)
-	r.w.countCheck("I1")
 	var on []*node
 	for _, n := range r.w.machines() {
 		if n.powered && g.countsAsRunningOn(n) {
@@ -138,7 +137,6 @@ func (r *rules) beginOverlap(g *groupState, on []*node) {
 			r.w.violate("I1", "%s requires %s and is on %s", g.name, g.def.Requires, g.overlapNodes)
 			return
 		}
-		r.w.tally.count("I1", "a short overlap after a machine was paused", 1)
 		r.w.after(g.def.StopBudget()+time.Second+resetDelay, func() { r.checkOverlapDeadline(g, turn) })
 		return
 	}
@@ -150,7 +148,6 @@ func (r *rules) beginOverlap(g *groupState, on []*node) {
 		r.w.violate("I1", "%s is on %s, though no node had been silent", g.name, g.overlapNodes)
 		return
 	}
-	r.w.tally.count("I1", "a limited overlap under requires = nothing", 1)
 	r.w.after(r.overlapLimit(g), func() { r.checkOverlapDeadline(g, turn) })
 }
 

@@ -98,7 +98,6 @@ func (r *rules) checkReleased(n *node, group string, res config.Resource, what s
 	if len(r.released) == 0 {
 		return
 	}
-	r.w.countCheck("I40")
 	if r.findReleased(n, group, res) >= 0 {
 		r.w.violate("I40", "%s orders %s of %s/%s, which the configuration has released", n.name, what, group, res.Name)
 	}

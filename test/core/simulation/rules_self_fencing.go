@@ -56,7 +56,6 @@ func (r *rules) checkDisplacement(coordinator *node, g *groupState, displaced st
 	}
 	n := w.nodes[i]
 	g.displaced = displacement{node: n, boot: n.boots, at: w.now}
-	w.countCheck("I42")
 	for _, p := range n.resources {
 		if n.powered && p.group == g.name && p.present() && !n.isConfined(p.def) {
 			w.violate("I42", "%s takes %s from %s, where %s runs and does not fence itself", coordinator.name, g.name, n.name, p.key)

@@ -18,7 +18,6 @@ func (c *command) stray() error {
 	if r == nil {
 		return nil
 	}
-	w.countCheck("I35")
 	w.tracef("something starts %s on %s", r.key, r.n.name)
 	r.foreign = true
 	r.set(stateRunning)

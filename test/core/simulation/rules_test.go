@@ -23,7 +23,7 @@ func at(node string, do func(f *fake) []protocol.Effect) behaviour {
 }
 
 // Each case is a core that breaks one rule, and that rule must catch it. A rule that
-// never fires would let every campaign pass.
+// never fires would let every script pass.
 func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 	mine := func(f *fake) { f.owners["web"] = f.opts.Node }
 	tests := []struct {

@@ -438,13 +438,9 @@ func (w *World) member() *node {
 
 // checkSettled checks I7, and I6 for every node's status.
 func (w *World) checkSettled() *Violation {
-	w.countCheck("I7")
 	status, violation := w.agreedStatus()
 	if violation != nil {
 		return violation
-	}
-	if w.ops.recovered > 0 {
-		w.countCheck("I21")
 	}
 	for _, n := range w.runningMembers() {
 		if lost := w.findLostRequest(n.daemon.status()); lost != "" {

@@ -3,6 +3,7 @@ package simulation
 import (
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/test/core/promises/draw"
 )
 
 var whatIfSeeds = flag.Uint64("what-if", 40, "how many clusters TestWhatIfHolds tries")
@@ -19,18 +21,14 @@ var whatIfSeeds = flag.Uint64("what-if", 40, "how many clusters TestWhatIfHolds 
 // its nodes, and cuts that node's power. Each group must then do what was predicted, in the time named.
 func TestWhatIfHolds(t *testing.T) {
 	for seed := range *whatIfSeeds {
-		w := NewWorld(Options{Seed: seed, Noise: true, Codec: 16})
-		script := slices.Concat(Draw(seed).Setup, []string{"boot all", "run 30s"})
-		for i, line := range script {
-			script[i], _, _ = strings.Cut(line, " power=") // no node can know that a device shares its power supply
-			w.perform(script[i])
-		}
-		d := &generator{random: newRandom(seed, 100)}
-		for _, line := range disturbances(w, d) {
+		script := append(draw.Cluster(seed), "boot all", "run 30s")
+		w := Run(script, Options{Codec: 16})
+		random := rand.New(rand.NewPCG(seed, 100))
+		for _, line := range disturbances(w, random) {
 			script = append(script, line)
 			w.perform(line)
 		}
-		if wrong := predictAndCut(w, pick(d, w.nodes...)); wrong != "" {
+		if wrong := predictAndCut(w, pick(random, w.nodes...)); wrong != "" {
 			t.Errorf("seed %d: %s\n%s", seed, wrong, strings.Join(script, "\n"))
 		}
 	}
@@ -49,11 +47,11 @@ func TestWhatIfKnowsTheEarliestFailover(t *testing.T) {
 }
 
 // disturbances draws commands that change where groups may run, and then let the cluster come to rest.
-func disturbances(w *World, d *generator) (lines []string) {
-	for range d.random.IntN(3) {
-		g := pick(d, w.file.Groups...)
-		n, key := pick(d, g.Nodes...), g.Name+"/"+g.Resources[0].Name
-		lines = append(lines, strings.Split(strings.NewReplacer("NODE", n, "GROUP", g.Name, "KEY", key).Replace(pick(d,
+func disturbances(w *World, random *rand.Rand) (lines []string) {
+	for range random.IntN(3) {
+		g := pick(random, w.file.Groups...)
+		n, key := pick(random, g.Nodes...), g.Name+"/"+g.Resources[0].Name
+		lines = append(lines, strings.Split(strings.NewReplacer("NODE", n, "GROUP", g.Name, "KEY", key).Replace(pick(random,
 			"order NODE ban GROUP NODE", "order NODE standby NODE", "order NODE move GROUP NODE", "order NODE maintenance NODE",
 			"order NODE unmanage GROUP", "leave NODE", "leave NODE;run 2m", "crash NODE;run 2m", "ping NODE down",
 			"fail NODE KEY start;order NODE restart GROUP;run 10s;repair NODE", "fail NODE KEY start;order NODE restart GROUP;run 10s;repair NODE",

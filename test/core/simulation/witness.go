@@ -72,7 +72,6 @@ func (r *rules) checkWitnessTraffic(from *node, e *protocol.Send) {
 	if m.Heartbeat != nil || m.Echo != nil || m.Hello != nil {
 		return
 	}
-	r.w.countCheck("I19")
 	plain := slices.Concat(m.Raft, m.PublicState)
 	if m.Form != nil {
 		plain = m.Form.Initial

@@ -72,12 +72,6 @@ func (v *Violation) Error() string {
 	return fmt.Sprintf("rule %s broken at %s: %s", v.Rule, formatTime(v.At), v.Text)
 }
 
-// IsOfLiveness reports whether the broken invariant only demands that something happens in time. All other
-// violations count as faults of safety.
-func (v *Violation) IsOfLiveness() bool {
-	return slices.Contains([]string{"I7", "I16", "I35", "I52"}, v.Rule)
-}
-
 // World is a simulated cluster and everything around it. It is not safe for
 // concurrent use; run one world per goroutine.
 type World struct {
@@ -104,8 +98,7 @@ type World struct {
 	identities    map[string]string // GROUP/RESOURCE: see identityOf
 	databases     []*database
 	volumes       []*volume
-	watchesDisks  bool // see watchDisks
-	tally         Tally
+	watchesDisks  bool    // see watchDisks
 	offline       []*node // nodes that stay off during SettleWithout
 	ops           operators
 	rules         rules

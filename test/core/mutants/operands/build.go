@@ -77,17 +77,17 @@ func builder(folder string, command ...string) func() (string, error) {
 }
 
 var (
-	buildPlayer    = builder("test/core/mutants/operands/player", "build")
-	buildSimulator = builder("test/core/sim", "build")
+	buildPlayer   = builder("test/core/mutants/player", "build")
+	buildPromises = builder("test/core/promises", "build")
 )
 
 func scriptTest(file string) *test {
 	return &test{name: strings.TrimSuffix(path.Base(file), ".txt"), build: buildPlayer, args: []string{file}, isScript: true}
 }
 
-func seedTest(seed uint64, shrink int) *test {
-	args := []string{"-seed", fmt.Sprint(seed), "-shrink", fmt.Sprint(shrink)}
-	return &test{name: fmt.Sprint("seed ", seed), build: buildSimulator, args: args}
+func seedTest(family string, seed uint64, shrink bool) *test {
+	args := []string{"-only", "^" + family + "$", "-from", fmt.Sprint(seed), "-seeds", "1", fmt.Sprint("-shrink=", shrink)}
+	return &test{name: fmt.Sprint("seed ", seed), build: buildPromises, args: args}
 }
 
 var testFunction = regexp.MustCompile(`(?m)^func (Test\w+)\(t \*testing\.T\)`)

@@ -25,8 +25,8 @@ var (
 	show      = flag.String("show", "", "print the transcript of the script in this `file` under each mutant")
 	seeds     = flag.Uint64("seeds", 0, "try this many seeds instead of the scripts and unit tests")
 	from      = flag.Uint64("from", 1, "with -seeds: the first seed")
-	seed      = flag.Uint64("seed", 0, "print the script of this seed under each mutant, shrunk if it breaks an invariant")
-	shrink    = flag.Int("shrink", 60, "with -seed: how many runs the search for the shortest script may take")
+	seed      = flag.Uint64("seed", 0, "play this seed under each mutant, and print its shortest script if it breaks a promise")
+	family    = flag.String("family", "machines", "with -seeds or -seed: the `name` of a family of test/core/promises")
 	recheck   = flag.Bool("recheck", false, "search also for tests that catch the listed survivors")
 	update    = flag.Bool("update", false, "record which test has caught each mutant")
 	verbose   = flag.Bool("v", false, "print the verdict on every mutant")
@@ -72,7 +72,7 @@ func run() error {
 	case *show != "":
 		return printRuns(scriptTest(*show), mutants)
 	case *seed > 0:
-		return printRuns(seedTest(*seed, *shrink), mutants)
+		return printRuns(seedTest(*family, *seed, true), mutants)
 	}
 	return errors.Join(check(mutants, record, survivors, record.orphans(all)), checkSurvivorsExist(survivors, all))
 }
@@ -96,7 +96,7 @@ func selectTests() ([]*test, error) {
 	if *seeds > 0 {
 		var tests []*test
 		for i := range *seeds {
-			tests = append(tests, seedTest(*from+i, 0))
+			tests = append(tests, seedTest(*family, *from+i, false))
 		}
 		return tests, nil
 	}

@@ -1,6 +1,7 @@
-package main
+package draw
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,6 +41,7 @@ type group struct {
 	options   string
 	volume    string // the name of its DRBD volume, if it has one
 	database  bool
+	preferred string // the node that it prefers; empty for n1
 }
 
 func (g group) isReplicated() bool { return g.volume != "" || g.database }
@@ -60,7 +62,7 @@ func (g group) service() string {
 
 // command returns the simulator's command that defines the group.
 func (g group) command() string {
-	return fmt.Sprintf(`group %s "n1 %s" start=20s stop=10s%s`, g.name, strings.Join(g.resources, " "), g.options)
+	return fmt.Sprintf(`group %s "%s %s" start=20s stop=10s%s`, g.name, cmp.Or(g.preferred, "n1"), strings.Join(g.resources, " "), g.options)
 }
 
 // drawCluster draws the setup and the first boot. All groups get the given options.
@@ -85,6 +87,11 @@ func (d *generator) drawCluster(options string) {
 		d.groups = append(d.groups, g)
 		d.then("%s", g.command())
 	}
+	d.bootCluster()
+}
+
+// bootCluster ends the setup with the promises that it gives, and draws the first boot.
+func (d *generator) bootCluster() {
 	if d.requires == "nothing" {
 		d.then("promises 3 4 5")
 	} else {

@@ -1,4 +1,6 @@
-package main
+// Package draw draws the random scripts of test/core/promises, which documents their commands. A family and a seed
+// always give the same script.
+package draw
 
 import (
 	"cmp"
@@ -10,16 +12,17 @@ import (
 )
 
 // The assumptions of the promises limit what is drawn. No seed lets a fence device lie, destroys or restores a disk,
-// clones a node, or uses --force. Only draw_pauses.go suspends machines. hand.go has the assumptions about work by hand.
+// clones a node, or uses --force. Only pauses.go suspends machines. ../hand.go has the assumptions about work by hand.
 
-// family is a kind of seeds.
-type family struct {
-	name   string
+// Family is a kind of seeds.
+type Family struct {
+	Name   string
 	setups []setup // equally likely
 	draw   func(*generator)
 }
 
-var families = []family{
+// Families lists all families. A new one goes last, because the position decides what its seeds draw.
+var Families = []Family{
 	{"machines", []setup{witness, witness, witness, witnessAndFencing, trio, trioAndFencing}, (*generator).machineFaults},
 	{"standby", []setup{witness, witness, witness, witnessAndFencing, trio, trioAndFencing, fencingPair, plainPair}, (*generator).standbyFaults},
 	{"edits", []setup{witness, witness, witnessAndFencing, trio, fencingPair}, (*generator).edits},
@@ -30,15 +33,21 @@ var families = []family{
 	{"virtual", []setup{witness, witness, witnessAndFencing, trio}, (*generator).pausedOwners},
 	{"resources", []setup{witness, witness, witnessAndFencing, trio, trioAndFencing, fencingPair, plainPair}, (*generator).singleResources},
 	{"rehearsals", []setup{witness, witness, witnessAndFencing, trio, trioAndFencing, fencingPair}, (*generator).faultsDuringRehearsals},
+	{"settings", variedSetups, (*generator).faultsUnderAnySettings},
 }
 
-// script returns the script of a seed.
-func (f family) script(seed uint64) script {
-	stream := slices.IndexFunc(families, func(other family) bool { return other.name == f.name })
-	d := &generator{random: rand.New(rand.NewPCG(seed, uint64(stream))), seed: seed}
-	d.setup = pick(d, f.setups...)
+// Script returns the lines of a seed's script.
+func (f Family) Script(seed uint64) []string {
+	stream := slices.IndexFunc(Families, func(other Family) bool { return other.Name == f.Name })
+	d := newGenerator(seed, stream, f.setups)
 	f.draw(d)
 	return d.script
+}
+
+func newGenerator(seed uint64, stream int, setups []setup) *generator {
+	d := &generator{random: rand.New(rand.NewPCG(seed, uint64(stream))), seed: seed}
+	d.setup = pick(d, setups...)
+	return d
 }
 
 // generator draws a script.
@@ -46,7 +55,7 @@ type generator struct {
 	setup
 	random *rand.Rand
 	seed   uint64
-	script script
+	script []string
 	groups []group
 	named  int // how many names and addresses have been given out
 
