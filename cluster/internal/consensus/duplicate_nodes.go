@@ -139,7 +139,11 @@ func (t *duplicateNodes) admitRecipient(msg *protocol.Message, late bool) bool {
 	m := t.member
 	mine := msg.ToBoot == "" || msg.ToBoot == m.Options.Boot
 	switch {
-	case late, msg.ToBoot == "": // a replayed message says nothing about the present
+	case late: // a replayed message says nothing about the present
+	case mine && msg.Answer != nil:
+		// This boot has been elected. It gets no echo as the coordinator, and lastSender may never return.
+		t.misaddressed = bootConflict{}
+	case msg.ToBoot == "":
 	case !mine && m.NameTaken():
 		t.misaddressed.last = m.Now
 		t.lastSender = msg.From
