@@ -46,9 +46,10 @@ type oracle struct {
 	judged   tally
 	breach   *breach // the first
 
-	byHand bool                         // the administrator is starting a resource
-	spared map[string][]config.Resource // by node: what must keep running there, for promise 3
-	kept   keptStops
+	byHand   bool                         // the administrator is starting a resource
+	spared   map[string][]config.Resource // by node: what must keep running there, for promise 3
+	kept     keptStops
+	excepted exceptions
 }
 
 // tally counts how often each promise has been put to the test.
@@ -78,7 +79,7 @@ func (o *oracle) Starts(node string, r config.Resource) {
 			continue
 		}
 		for _, m := range o.world.Machines() {
-			if m.Name != node {
+			if m.Name != node && !o.excepted.allowsOverlap(node, m.Name) {
 				rivals := rivalsOf(r, instancesOf(g, m))
 				o.judge(neverTwice, len(rivals) == 0, "%s starts %s/%s while %s runs %v", node, g.Name, r.Name, m.Name, rivals)
 			}
@@ -101,6 +102,7 @@ func rivalsOf(r config.Resource, instances []simulation.Instance) (names []strin
 
 // Acknowledges judges promise 2.
 func (o *oracle) Acknowledges(node, data string, lacking int) {
+	lacking = o.excepted.newlyLost(data, lacking)
 	if lacking == 0 {
 		o.judge(noLostWrite, true, "")
 		return
@@ -191,7 +193,7 @@ func (o *oracle) groups() []config.Group {
 // consoles returns the nodes whose daemons answer commands. A witness knows too little for most commands.
 func (o *oracle) consoles() (nodes []string) {
 	for _, m := range o.world.Machines() {
-		if n, _ := o.world.File().Node(m.Name); m.Answers && !n.Witness {
+		if n, isMember := o.world.File().Node(m.Name); isMember && m.Answers && !n.Witness {
 			nodes = append(nodes, m.Name)
 		}
 	}
@@ -237,6 +239,11 @@ func (o *oracle) ownerOf(g config.Group) (owner string) {
 
 func (o *oracle) allRunOnce() bool {
 	return !slices.ContainsFunc(o.groups(), func(g config.Group) bool { return o.ownerOf(g) == "" })
+}
+
+// allAreUndisturbed reports whether the daemons of all members answer, and nothing has a fault.
+func (o *oracle) allAreUndisturbed() bool {
+	return !slices.ContainsFunc(o.world.File().Nodes, func(n config.Node) bool { return !o.machine(n.Name).Undisturbed })
 }
 
 // describeGroups says where the first group is that does not run exactly once.

@@ -14,6 +14,8 @@ import (
 const (
 	// rounds is how often the administrator reads the status, and does what it says.
 	rounds = 6
+	// firstRoundWithForce is when an administrator who uses --force gives up on the other commands.
+	firstRoundWithForce = 2
 	// roundTime is how long the administrator then waits for the groups.
 	roundTime = 30 * time.Second
 	// steadyTime is how long the groups must keep running, unless the cluster comes to rest earlier.
@@ -23,11 +25,13 @@ const (
 // recover ends all faults, and judges promise 4. The machine lost, if there is one, is switched off for good.
 func (p *player) recover(lost string) {
 	p.spared = nil
+	p.removeClones()
+	p.bringBack()
 	p.do("endfaults")
 	if lost != "" {
 		p.do("crash " + lost)
 	}
-	for range rounds {
+	for round := range rounds {
 		p.do("wait 3s")
 		if len(p.consoles()) == 0 {
 			p.bringBackNodes(lost)
@@ -44,6 +48,9 @@ func (p *player) recover(lost string) {
 			return
 		}
 		p.followStatus(lost)
+		if round >= firstRoundWithForce {
+			p.takeLastResort()
+		}
 	}
 	p.judge(recovers, false, "the administrator has done what the status says, but %s", p.describeGroups())
 }
@@ -53,7 +60,7 @@ func (p *player) recover(lost string) {
 func (p *player) bringBackNodes(lost string) {
 	for _, m := range p.world.Machines() {
 		switch {
-		case m.Name == lost, m.Answers:
+		case m.Name == lost, m.Answers, m.Clone:
 		case m.Powered:
 			p.do("restart " + m.Name)
 		default:
@@ -65,6 +72,7 @@ func (p *player) bringBackNodes(lost string) {
 // repair does what the status says until that is OK, and returns as soon as it is. It may never be.
 func (p *player) repair() {
 	isOK := func() bool { return slices.ContainsFunc(p.consoles(), p.saysOK) }
+	defer p.endExceptionsIfOK()
 	for range 2 {
 		if isOK() || p.hasFailed() {
 			return
@@ -92,6 +100,7 @@ func (p *player) overrides() (lines []string) {
 		}
 	}
 	s := p.world.Status(nodes[0])
+	undo(s.Stopped, api.RequestStopAll, "start-all")
 	undo(s.Maintenance, api.RequestMaintenance, "ready")
 	for _, n := range s.Nodes {
 		undo(n.Maintenance, api.RequestMaintenance, "ready "+n.Name)
@@ -130,8 +139,26 @@ func (p *player) followStatus(lost string) {
 	}
 }
 
+var forcePattern = regexp.MustCompile(`haven resource move (\S+) (n\d) --force`)
+
+// takeLastResort types the first forced move that a status names. The administrator does so only if the script says so,
+// or if the setup does not promise to keep all writes anyway.
+func (p *player) takeLastResort() {
+	if !p.usesForce && slices.Contains(p.promised, noLostWrite) {
+		return
+	}
+	for _, node := range p.consoles() {
+		for _, found := range health.Assess(*p.world.Status(node), nil).Problems {
+			if move := forcePattern.FindStringSubmatch(found.Fix); move != nil {
+				p.order("order " + node + " move " + move[1] + " " + move[2] + " force")
+				return
+			}
+		}
+	}
+}
+
 // translations turn a command line into a command of the simulator. NODE is where it is typed. No pattern matches
-// --force, which the promises assume that nobody uses.
+// --force, which is for takeLastResort.
 var translations = []struct {
 	pattern *regexp.Regexp
 	command string

@@ -25,6 +25,15 @@ import (
 //	keepstops                 the administrator does not undo the stops of single resources, which must then last
 //	victim NODE               from now on only this machine has faults: promise 3 protects the groups on the others
 //	crashservice GROUP NAME   a service of such a group crashes, and its owner must restart it
+//	calm                      all faults end, and the administrator waits until all nodes are online
+//	putback NODE WHAT [D]     after calm, the node is away for D, and its backup is restored. WHAT is its "state", its whole
+//	                          "machine", the same with an "emptied" cluster state, or the snapshot of its "memory"
+//	bootclone NODE            if the other nodes are online, NODE-twin boots, and gets the packets for NODE
+//	losereplica NODE GROUP HOW   after calm, if the status is OK, the node's replica has a "disk-error" or gets a "new-disk"
+//	confirm NODE AT           the administrator confirms that a node is off, if it is, and keeps it off until calm
+//	forcemove AT GROUP NODE   promise 2 allows the group to lose writes, until the status is OK after calm
+//	misreported NODE…         Haven will be told that these are off: as long, promises 1 and 2 allow what follows from that
+//	lastresorts               the administrator also types the commands with --force that the status names
 //	recover [NODE]            all faults end, and promise 4 is judged; NODE is lost for good
 //	repair-all                the administrator does what the status says, until it is OK
 //	powercut NODE N [D]       after D: if the status on NODE is OK, the owner of the Nth group loses power
@@ -51,6 +60,8 @@ type player struct {
 	lastStatus     map[string]*api.Status // by node: its status just before its newest fault
 	unnoticedUntil time.Duration          // until then, a start by hand may not have been found
 	startsByHand   int
+	keptOff        []string // the machines that must not boot before bringBack
+	usesForce      bool     // the administrator takes the last resorts that the status names
 }
 
 // play plays a script until a promise is broken. If trace is not nil, it receives everything that happens.
@@ -59,6 +70,7 @@ func play(s script, trace io.Writer) *player { return playWithCodec(s, trace, 64
 // playWithCodec is play with a value for simulation.Options.Codec.
 func playWithCodec(s script, trace io.Writer, codec int) *player {
 	p := &player{trace: trace, requested: map[api.Verb]bool{}, lastStatus: map[string]*api.Status{}}
+	p.excepted.givenUp = map[string]int{}
 	opts := simulation.Options{Codec: codec, Observer: &p.oracle}
 	if trace != nil {
 		opts.Trace = func(line string) { p.tracef("%s", line) }
@@ -82,6 +94,7 @@ func playWithCodec(s script, trace io.Writer, codec int) *player {
 // faultVerbs are the commands that may keep a daemon from probing, or from being heard.
 var faultVerbs = []string{"crash", "kill", "leave", "pause", "cut", "loss", "delay", "slowdisk", "full", "hangdisk", "fail"}
 
+//nolint:gocyclo // one case for each command
 func (p *player) perform(command string) {
 	words := append(strings.Fields(command), "", "", "", "") // a missing argument is empty
 	switch verb := words[0]; verb {
@@ -107,15 +120,45 @@ func (p *player) perform(command string) {
 		p.repair()
 	case "powercut":
 		p.powerCut(words[1], number(words[2]), words[3])
+	case "calm":
+		p.calmDown()
+	case "putback":
+		p.putBack(words[1], words[2], words[3])
+	case "bootclone":
+		p.bootClone(words[1])
+	case "losereplica":
+		p.loseReplica(words[1], p.group(words[2]), words[3])
+	case "confirm":
+		p.confirm(words[1], words[2])
+	case "forcemove":
+		p.forceMove(words[1], words[2], words[3])
+	case "misreported":
+		p.excepted.misreported = append(p.excepted.misreported, strings.Fields(command)[1:]...)
+	case "lastresorts":
+		p.usesForce = true
 	case "order":
-		p.requested[api.Verb(words[2])] = true
-		p.do(command)
+		p.order(command)
+	case "boot":
+		if !slices.Contains(p.keptOff, words[1]) {
+			p.do(command)
+		}
 	default:
 		if slices.Contains(faultVerbs, verb) {
 			p.beforeFault(verb, words[1])
 		}
 		p.do(command)
 	}
+}
+
+// order gives a request to the simulator, and notes what the administrator has asked for.
+func (p *player) order(command string) {
+	words := strings.Fields(command)
+	verb := api.Verb(words[2])
+	p.requested[verb] = true
+	if verb == api.RequestMove && words[len(words)-1] == "force" {
+		p.excepted.force(p.group(words[3]))
+	}
+	p.do(command)
 }
 
 // do gives a command to the simulator. After the setup, a command that makes no sense by now is skipped, such as one
@@ -147,14 +190,41 @@ func (p *player) workByHand(verb string, g config.Group, args []string) {
 
 // chooseVictim lets the previous victim return first, because a cluster does not survive the loss of its majority.
 func (p *player) chooseVictim(node string) {
-	p.await(patience, func() bool {
+	p.calmDown()
+	p.spareAllBut(node)
+}
+
+// calmDown ends all faults and requests, and reports whether all nodes and groups have then come back.
+func (p *player) calmDown() bool {
+	p.bringBack()
+	isOffline := func(n config.Node) bool { return !p.isOnline(n.Name) }
+	isCalm := p.await(patience, func() bool {
 		p.do("endfaults")
 		p.undoOverrides()
 		p.do("run 5s")
-		isAway := func(m simulation.Machine) bool { return !m.Undisturbed || !p.isOnline(m.Name) }
-		return p.allRunOnce() && !slices.ContainsFunc(p.world.Machines(), isAway)
+		return p.allRunOnce() && p.allAreUndisturbed() && !slices.ContainsFunc(p.world.File().Nodes, isOffline)
 	})
-	p.spareAllBut(node)
+	p.endExceptionsIfOK()
+	return isCalm
+}
+
+// loseReplica takes away a node's copy of a group's data, provided that an up-to-date one survives. The administrator then
+// fills the replica again.
+func (p *player) loseReplica(node string, g config.Group, how string) {
+	if !p.calmDown() || !p.saysOK(node) {
+		return
+	}
+	if _, isDatabase := g.Database(); isDatabase {
+		p.do(fmt.Sprintf("database %s %s wipe", node, g.Name))
+		p.do("run 20s")
+		p.do(fmt.Sprintf("database %s %s copy", node, g.Name))
+	} else {
+		volume := g.Resources[0].Args[0]
+		p.do(fmt.Sprintf("drbd %s %s %s", node, volume, how))
+		p.do("run 20s")
+		p.do(fmt.Sprintf("drbd %s %s resync", node, volume))
+	}
+	p.await(patience, func() bool { return p.saysOK(node) })
 }
 
 func (p *player) powerCut(node string, index int, delay string) {

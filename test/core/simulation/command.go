@@ -75,8 +75,9 @@ import (
 //	replace NODE                            an empty disk, in a machine that is off
 //	clone NODE [exact]                      makes NODE-twin, a copy that is off; exact: with the same hardware identity
 //	arp NODE                                of a node and its twin, this one gets the packets
-//	backup NODE                             keeps a copy of its store as it is now
-//	restore NODE [known]                    puts that back while no daemon runs; known: only if the others know what is lost
+//	backup NODE                             keeps a copy of its store and of its other disks as they are now
+//	restore NODE [known]                    puts the store back while no daemon runs; known: only if the others know what is lost
+//	restore NODE machine                    puts its file and its replicas back too, while it is off
 //	noholdings NODE                         its records of the groups that it holds are lost, as if they could not be written
 //	snapshot NODE   revert NODE             the same for a running virtual machine, whose clocks go back too
 //	forge WITNESS NODE order|entry|term|handover|removal|lineage|failure|future|extension [GROUP]
@@ -121,7 +122,7 @@ import (
 //	isolateowner                            isolates the node that runs all groups while a voter is absent: it must keep them
 //	await GROUP                             while the faults last: if healthy members may decide, the group must come to run
 //	awaitdisk GROUP                         waits until the group runs on a working disk, or a failover is overdue
-//	endfaults                               all faults end
+//	endfaults [NODE…]                       all faults end, but these machines do not boot
 //	settle                                  endfaults, and check that the cluster comes to rest
 //	finishedit                              ends all faults and all maintenance; the newest file must then come in force
 //	settlewithout NODE…                     all faults end, but these stay off: the others do without them
@@ -207,26 +208,17 @@ func init() {
 			n.timeTestWrites(n.disk.slowdowns, 0)
 			return err
 		},
-		"full":       forEachNode(func(n *node) error { n.disk.fill(n.w.now); return nil }),
-		"freespace":  forEachNode(func(n *node) error { n.freeSpace(); return nil }),
-		"hangdisk":   (*command).hangDisk,
-		"freedisk":   forEachNode(func(n *node) error { n.endHang(); return nil }),
-		"awaitdisk":  (*command).awaitDisk,
-		"replace":    forEachNode((*node).replace),
-		"clone":      (*command).clone,
-		"arp":        (*command).arp,
-		"noholdings": forEachNode(func(n *node) error { clear(n.holdings); return nil }),
-		"backup":     forEachNode((*node).backUp),
-		"restore": func(c *command) error {
-			n, err := c.node()
-			if err != nil {
-				return err
-			}
-			if c.next() == "known" && !n.knownToOthers() {
-				return fmt.Errorf("the other nodes do not know everything that %s has stored", n.name)
-			}
-			return n.restore()
-		},
+		"full":         forEachNode(func(n *node) error { n.disk.fill(n.w.now); return nil }),
+		"freespace":    forEachNode(func(n *node) error { n.freeSpace(); return nil }),
+		"hangdisk":     (*command).hangDisk,
+		"freedisk":     forEachNode(func(n *node) error { n.endHang(); return nil }),
+		"awaitdisk":    (*command).awaitDisk,
+		"replace":      forEachNode((*node).replace),
+		"clone":        (*command).clone,
+		"arp":          (*command).arp,
+		"noholdings":   forEachNode(func(n *node) error { clear(n.holdings); return nil }),
+		"backup":       forEachNode((*node).backUpMachine),
+		"restore":      (*command).restore,
 		"snapshot":     forEachNode((*node).takeSnapshot),
 		"revert":       forEachNode((*node).revert),
 		"file":         (*command).file,
@@ -264,7 +256,7 @@ func init() {
 		"wait":         (*command).wait,
 		"await":        (*command).await,
 		"finishedit":   (*command).finishEdit,
-		"endfaults":    func(c *command) error { c.w.endFaults(); return nil },
+		"endfaults":    (*command).endFaults,
 		"settlewithout": func(c *command) error {
 			nodes, err := c.nodes()
 			if err == nil {

@@ -29,7 +29,7 @@ func (n *node) replace() error {
 		return fmt.Errorf("the daemon of %s runs", n.name)
 	}
 	for _, peer := range n.w.voters() {
-		if len(n.w.voters()) == 2 && peer != n && !peer.hasLogOf(n) {
+		if len(n.w.voters()) == 2 && peer != n && !peer.hasLogOf(n) && !n.mayBeReplaced() {
 			return fmt.Errorf("%s has no copy of the store of %s: the cluster could never decide again",
 				peer.name, n.name)
 		}

@@ -29,9 +29,10 @@ type disk struct {
 	removed         bool          // a daemon has ended because the node was removed, so none starts any more
 	joinCanceled    bool          // the cluster has canceled the configuration that was adding the node with this store
 	backup          *protocol.Stored
-	alone           bool // the backup may be of a last voter, which decides alone at boot
-	restored        bool // a backup has been put back
-	obsolete        bool // a backup from another lineage was put back, which is worth no more than an empty disk
+	image           *machineImage // the rest of that backup
+	alone           bool          // the backup may be of a last voter, which decides alone at boot
+	restored        bool          // a backup has been put back
+	obsolete        bool          // a backup from another lineage was put back, which is worth no more than an empty disk
 }
 
 // lineage returns the lineage of the node's store, or "" if the store is empty.

@@ -15,6 +15,7 @@
 //	replays.go        replay attacks
 //	disk.go           a node's store: transactions, latency, power cuts, backups
 //	data_disk.go      the disks that hold the data of groups, and their hangs
+//	restore.go        backups of whole machines
 //	snapshot.go       memory snapshots of virtual machines
 //	agent.go          the actual state of resources, and the operations on them
 //	rehearsal.go      rehearsals, and the gate that hides their sandboxes from the core

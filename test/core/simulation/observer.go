@@ -26,6 +26,8 @@ type Observer interface {
 type Machine struct {
 	Name    string
 	Powered bool
+	// Clone is true for the copy of a node, whose Name is NODE-twin.
+	Clone bool
 	// Answers is true if its daemon runs, and is not paused.
 	Answers bool
 	// Undisturbed is true if the daemon answers and is not leaving, and neither the machine nor the network has a fault.
@@ -48,8 +50,8 @@ func (i Instance) Is(r config.Resource) bool { return sameDefinition(i.Resource,
 // Machines returns the state of all machines.
 func (w *World) Machines() []Machine {
 	machines := make([]Machine, 0, len(w.nodes))
-	for _, n := range w.nodes {
-		m := Machine{Name: n.name, Powered: n.powered, Answers: n.responsive()}
+	for _, n := range w.machines() {
+		m := Machine{Name: n.name, Powered: n.powered, Clone: n.original != nil, Answers: n.responsive()}
 		m.Undisturbed = m.Answers && !n.daemon.leaving && !n.hasAnyFault() && n.disk.extraLatency == 0 && !w.net.faulty()
 		for _, r := range n.resources {
 			if r.present() {

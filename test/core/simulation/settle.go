@@ -13,9 +13,21 @@ import (
 	"haven/config"
 )
 
+// endFaults is the command that ends all faults.
+func (c *command) endFaults() (err error) {
+	var keptOff []*node
+	if len(c.words) > 0 {
+		keptOff, err = c.nodes()
+	}
+	if err == nil {
+		c.w.endFaults(keptOff...)
+	}
+	return err
+}
+
 // endFaults ends every fault there is: links heal, machines resume and boot, daemons
-// run, disks, agents and fence devices work. Slewed clocks keep their rate.
-func (w *World) endFaults() {
+// run, disks, agents and fence devices work. Slewed clocks keep their rate, and the machines in keptOff do not boot.
+func (w *World) endFaults(keptOff ...*node) {
 	defer w.gossipRound()
 	w.fences.repair()
 	w.net.heal()
@@ -54,6 +66,7 @@ func (w *World) endFaults() {
 		switch {
 		case w.violation != nil:
 			return
+		case slices.Contains(keptOff, n):
 		case !n.powered && (n.boots > 0 || n.inNewestFile()):
 			_ = n.powerOn()
 		case n.powered && n.daemon == nil && n.isMember():

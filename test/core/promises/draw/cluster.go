@@ -113,6 +113,9 @@ func (d *generator) drawGroup() group {
 	if d.requires != "nothing" {
 		kinds = append(kinds, "database", "database") // Haven refuses a database in a plain pair
 	}
+	if d.unreplicated {
+		kinds = kinds[:3]
+	}
 	switch pick(d, kinds...) {
 	case "service":
 		g.resources = g.resources[d.random.IntN(2):]

@@ -11,8 +11,9 @@ import (
 	"time"
 )
 
-// The assumptions of the promises limit what is drawn. No seed lets a fence device lie, destroys or restores a disk,
-// clones a node, or uses --force. Only pauses.go suspends machines. ../hand.go has the assumptions about work by hand.
+// The assumptions of the promises limit what is drawn. Only restores.go restores or clones a node, and only forced.go uses
+// --force or lies to Haven. Some assumptions depend on the state of the machines, so the player looks before it acts: see
+// hand.go and old_state.go in the folder above.
 
 // Family is a kind of seeds.
 type Family struct {
@@ -34,7 +35,12 @@ var Families = []Family{
 	{"resources", []setup{witness, witness, witnessAndFencing, trio, trioAndFencing, fencingPair, plainPair}, (*generator).singleResources},
 	{"rehearsals", []setup{witness, witness, witnessAndFencing, trio, trioAndFencing, fencingPair}, (*generator).faultsDuringRehearsals},
 	{"settings", variedSetups, (*generator).faultsUnderAnySettings},
+	{"restores", everySetup, (*generator).restores},
+	{"clones", everySetup, (*generator).clones},
+	{"forced", everySetup, (*generator).forcedCommands},
 }
+
+var everySetup = []setup{witness, witness, witnessAndFencing, trio, trioAndFencing, fencingPair, fencingPair, plainPair}
 
 // Script returns the lines of a seed's script.
 func (f Family) Script(seed uint64) []string {
@@ -59,9 +65,13 @@ type generator struct {
 	groups []group
 	named  int // how many names and addresses have been given out
 
-	sparesOwner bool // all faults are those of a standby or the witness
-	virtual     bool // the nodes are virtual machines, and each group has a shared disk
-	rehearses   bool // the standbys rehearse their groups during the faults, and before the last power cut
+	sparesOwner  bool // all faults are those of a standby or the witness
+	virtual      bool // the nodes are virtual machines, and each group has a shared disk
+	rehearses    bool // the standbys rehearse their groups during the faults, and before the last power cut
+	unreplicated bool // no group has DRBD or a database
+
+	fencesByWatchdog  bool // the watchdogs are among the fence devices
+	hasChangedMembers bool // a node has been added or removed
 
 	now     time.Duration // since the last flush
 	planned []step

@@ -137,6 +137,7 @@ func (d *generator) fenceDevices(hasWatchdog bool) {
 		d.then("fence hand targets=%s level=3 agent=manual", all)
 	}
 	if hasWatchdog && len(d.nodes()) > 2 && d.oneIn(2) {
+		d.fencesByWatchdog = true
 		d.then("fence self targets=%s level=4 agent=watchdog", all)
 	}
 }
@@ -185,9 +186,4 @@ func (d *generator) variedGroup() group {
 // isLinked reports whether the group refers to another one. Haven refuses many combinations of two such references.
 func (g group) isLinked() bool {
 	return strings.Contains(g.options, " after=") || strings.Contains(g.options, " apart=")
-}
-
-// rareFault draws a passing fault, a request or a change of the settings that the other families leave out.
-func (d *generator) rareFault() {
-	d.anyFault()
 }
