@@ -19,7 +19,8 @@ import (
 
 // state is the mounted recovery state. Its methods block while the volume is frozen; see withVolume.
 type state struct {
-	dir string
+	dir  string
+	root string // see Agent.root
 }
 
 // The files of the state.
@@ -34,7 +35,7 @@ const (
 	monitoredDir    = "statd/sm"    // statd's records of the clients that have locked since the start
 )
 
-func (a *Agent) state() state { return state{dir: filepath.Join(a.dir, "state")} }
+func (a *Agent) state() state { return state{dir: filepath.Join(a.dir, "state"), root: a.root} }
 
 func (s state) path(name string) string { return filepath.Join(s.dir, name) }
 
@@ -94,7 +95,7 @@ func (s state) resetStatd(number uint32) error {
 	if err := os.MkdirAll(s.path(monitoredDir), 0o700); err != nil {
 		return err
 	}
-	uid, gid := statdUser()
+	uid, gid := s.statdUser()
 	for _, dir := range []string{statdDir, monitoredDir} {
 		if err := os.Lchown(s.path(dir), uid, gid); err != nil {
 			return err
@@ -114,10 +115,10 @@ func (s state) nextStateNumber() uint32 {
 }
 
 // statdUser returns the distribution's user for statd, which runs as the owner of its directory.
-func statdUser() (uid, gid int) {
+func (s state) statdUser() (uid, gid int) {
 	for _, dir := range []string{"/var/lib/nfs/statd/sm", "/var/lib/nfs/sm"} {
 		var info syscall.Stat_t
-		if syscall.Stat(dir, &info) == nil {
+		if syscall.Stat(filepath.Join(s.root, dir), &info) == nil {
 			return int(info.Uid), int(info.Gid)
 		}
 	}
