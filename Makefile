@@ -32,8 +32,8 @@ test: ## run the tests, also with real daemons; SLOW=1 adds the slow cases
 lint: ## run the linters
 	@$(MAKE) -C test lint
 
-site: ## build the manual as a web site in bin/site; needs MkDocs Material and Node.js
-	@command -v mkdocs >/dev/null && command -v node >/dev/null || { echo "make site needs MkDocs Material and Node.js; on Debian: apt install mkdocs-material nodejs" >&2; exit 1; }
+site: ## build the manual as a web site in bin/site; needs MkDocs Material and Node.js 26
+	@command -v mkdocs >/dev/null && command -v node >/dev/null || { echo "make site needs MkDocs Material and Node.js 26; on Debian, run as root: make -C test deps" >&2; exit 1; }
 	@scripts/site/build bin/site
 	@scripts/site/check bin/site
 	@scripts/site/search bin/site

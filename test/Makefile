@@ -9,6 +9,8 @@ ONLY ?=             # a regular expression: only these measurements, kinds of fa
 SLOW ?=             # 1: `make test` and race include the slow cases (machine.Slow)
 VERBOSE ?=          # 1: print the output of tests that pass too
 COMPLETE ?=         # 1: a test fails if this machine is missing a prerequisite
+LEAVE_TO_ROOT ?=    # a file, into which the tests that lack a privilege are written
+TESTS_FROM ?=       # such a file: only those tests run
 PARALLEL ?= 6       # end-to-end tests at a time: they mostly wait
 FUZZTIME ?= 50000x  # inputs per fuzz target; or a time, such as 10s
 SEEDS ?= 300        # clusters that sim plays through; promises plays 60 of each family by default
@@ -18,6 +20,8 @@ QUICK ?=            # 1: the short form of enumerate
 # For the labs and the chaos runs
 DEBIAN ?=           # 12 or 13: the release of lab, lab-systemd, chaos-databases and fresh
 MODULES ?=          # a directory of extra modules for the kernel lab, such as those of DRBD 9
+SLICE ?= 0          # of lab-rotation; 0: the one of the newest commit
+EXCEPT ?=           # the scenarios that lab-rotation leaves out; .ci/run names those of its other steps
 CHAOS ?= 30m        # how long chaos and chaos-life run
 SEED ?= 0           # of the first cluster; 0: random
 STEPS ?= 0          # of that cluster alone; 0: one cluster after the other
@@ -51,7 +55,8 @@ WRITE ?=            # 1: bench-incidents and bench-nfs update the published tabl
 # The version that the scenarios upgrade to. apt must take it for the newer one.
 NEXT := 99.0.0-next
 SHORT = $(if $(strip $(SLOW)),,-short)
-GOTEST = go run ./test/support/gotest $(if $(strip $(VERBOSE)),-v) $(if $(strip $(COMPLETE)),-complete)
+GOTEST = go run ./test/support/gotest $(if $(strip $(VERBOSE)),-v) $(if $(strip $(COMPLETE)),-complete) \
+	$(addprefix -leave-to-root=,$(LEAVE_TO_ROOT)) $(addprefix -only=,$(TESTS_FROM))
 # $(call default,NAME,VALUE) is the variable NAME if the caller has set it, and VALUE otherwise.
 default = $(strip $(if $(filter file,$(origin $1)),$2,$($1)))
 
@@ -65,7 +70,7 @@ build:
 ../bin/%:
 	@$(GOBUILD) -o $@ ./$(subst -,/,$*)
 
-../bin/play ../bin/confine: ../bin/%:
+../bin/play ../bin/confine ../bin/rotation: ../bin/%:
 	@$(GOBUILD) -o $@ ./lab/$*
 
 ##@ Tests:
@@ -177,6 +182,10 @@ releases: ## build the released versions from git's history, once, as bin/v0.5.0
 
 lab-upgrade: lab-package ../bin/play ## upgrade from the released versions to this tree (LABS="namespaces systemd")
 	@SCENARIO='$(strip $(SCENARIO))' KEEP=$(KEEP) ../scripts/test-upgrade $(or $(LABS),namespaces systemd kernel)
+
+# The step "scenarios" of .ci/run. Without its EXCEPT the slices are different ones.
+lab-rotation: lab-packages releases ../bin/rotation
+	@cd .. && bin/rotation -slice $(strip $(SLICE)) -except '$(strip $(EXCEPT))'
 
 keepalived-pairs: build ## apply the same faults to pairs of real keepalived, and to what they are converted to (PAIR=name)
 	@cd .. && HAVEN_TEST_PAIRS=$$PWD/bin $(GOTEST) -- -count 1 -timeout 40m -parallel 32 -run 'TestPairs/$(PAIR)' ./test/lab/pairs

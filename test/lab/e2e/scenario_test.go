@@ -6,7 +6,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -14,10 +13,6 @@ import (
 	"haven/test/lab/scenario"
 	"haven/test/support/machine"
 )
-
-// playedAlone are the scenarios that time large changes of the kernel's tables, for which all namespaces share one lock,
-// or whose daemons take all processors from the clients of other scenarios.
-var playedAlone = []string{"addresses-300.txt", "full-routing-table.txt", "udp-thousand-groups.txt"}
 
 // TestScenarios plays the lab scenarios that need neither systemd nor their own kernel.
 func TestScenarios(t *testing.T) {
@@ -47,7 +42,7 @@ func TestScenarios(t *testing.T) {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			slowUnlessListed(t)
 			machine.Require(t, s.Requires...)
-			if !slices.Contains(playedAlone, filepath.Base(file)) {
+			if !s.IsPlayedAlone("namespaces") {
 				t.Parallel()
 			}
 			l, err := namespaces.Open(t.Context(), s.Topology)

@@ -49,6 +49,8 @@ func runCI(t *testing.T, failing string) (output string, err error) {
 	for name, text := range map[string]string{
 		".ci/run":           string(script),
 		"scripts/test-deps": "#!/bin/sh\n",
+		"scripts/as-user":   "#!/bin/sh\nprintf 'as a user: '\nexec \"$@\"\n",
+		"bin/chown":         "#!/bin/sh\n",
 		"bin/make":          "#!/bin/sh\necho make $*\nfor target in " + failing + "; do [ \"${3:-$1}\" != $target ] || exit 2; done\n",
 	} {
 		file := filepath.Join(dir, name)
@@ -80,5 +82,15 @@ func TestCINamesTheFailedSteps(t *testing.T) {
 	output, err = runCI(t, "")
 	if err != nil || strings.Contains(output, "To repeat") {
 		t.Errorf("the run must pass: %v\n%s", err, output)
+	}
+}
+
+// Tests that only root had run have failed for the README's reader more than once.
+func TestCIRunsTheCommandsOfTheREADMEAsAUser(t *testing.T) {
+	output, err := runCI(t, "")
+	for _, line := range []string{"as a user: make demo\n", "as a user: make test COMPLETE=1 LEAVE_TO_ROOT=", "make test TESTS_FROM="} {
+		if !strings.Contains(output, "\n"+line) {
+			t.Errorf("no line begins with %q: %v\n%s", line, err, output)
+		}
 	}
 }

@@ -1,6 +1,6 @@
 // Command gotest runs `go test` once or several times, and sums up the results.
 //
-//	gotest [-complete] [-v] -- ARGUMENT… [-- ARGUMENT…]… [--idle ARGUMENT…]
+//	gotest [-complete] [-v] [-leave-to-root FILE | -only FILE] -- ARGUMENT… [-- ARGUMENT…]… [--idle ARGUMENT…]
 //
 // Each "--" begins the arguments of one `go test`. They run one after the other, also after a
 // failure. The one after "--idle" runs beside them all, on the processor time that they leave unused.
@@ -10,6 +10,10 @@
 // the skipped tests by reason, and ends with the line "N passed, N failed, N skipped". Subtests
 // count. Slow cases that -short has left out (machine.Slow) are counted on a line of their own.
 // It exits with 1 if anything has failed or nothing has run. It never retries a test.
+//
+// Two runs with the same arguments can divide the tests between an ordinary user and root. With -leave-to-root, a test
+// that lacks a privilege (machine.Require) is written into FILE, and counts neither as skipped nor as failed. With
+// -only, just the tests in FILE run, and each that does not is a failure.
 package main
 
 import (
@@ -28,7 +32,17 @@ func main() {
 	r := newReport(os.Stdout)
 	flag.BoolVar(&r.complete, "complete", false, "a test fails if this machine lacks what it needs")
 	flag.BoolVar(&r.verbose, "v", false, "print all output of all tests")
+	flag.StringVar(&r.rootFile, "leave-to-root", "", "write the tests that lack a privilege into this file")
+	only := flag.String("only", "", "run only the tests in this file, which -leave-to-root has written")
 	flag.Parse()
+	if *only != "" {
+		var err error
+		r.only, err = readSelection(*only)
+		if err != nil {
+			fmt.Fprintln(os.Stderr, "gotest:", err)
+			os.Exit(1)
+		}
+	}
 	runAll(r, flag.Args())
 	passed := r.summarize()
 	if !passed {
@@ -78,6 +92,12 @@ func splitRuns(args []string) [][]string {
 
 // goTest runs one `go test`, and adds its results to the report.
 func goTest(r *report, args []string) {
+	if r.only != nil {
+		args = r.only.narrow(args)
+		if args == nil {
+			return
+		}
+	}
 	cmd := exec.Command("go", append([]string{"test", "-json"}, args...)...)
 	cmd.Stderr = os.Stderr
 	events, err := cmd.StdoutPipe()

@@ -36,6 +36,8 @@ type report struct {
 	out      io.Writer
 	complete bool // a skip for a missing prerequisite is a failure
 	verbose  bool
+	rootFile string    // receives the tests that lack a privilege; empty: they are skipped like others
+	only     selection // the tests that have to run; nil: all
 
 	mu      sync.Mutex
 	running map[string]map[string]*test // by package and name
@@ -43,10 +45,12 @@ type report struct {
 	slow    int // cases that -short has left out
 	failed  []string
 	skipped map[skip][]string
+	forRoot selection
+	ended   map[testID]bool
 }
 
 func newReport(out io.Writer) *report {
-	return &report{out: out, running: map[string]map[string]*test{}, skipped: map[skip][]string{}}
+	return &report{out: out, running: map[string]map[string]*test{}, skipped: map[skip][]string{}, ended: map[testID]bool{}}
 }
 
 // read consumes the output of `go test -json` to its end, and reports whether it has told of a failure.
@@ -120,6 +124,8 @@ func (r *report) add(e event) {
 
 func (r *report) endTest(e event, t *test) {
 	name := testName(e.Package, e.Test)
+	id := testID{e.Package, e.Test}
+	r.ended[id] = true
 	switch {
 	case e.Action == "pass":
 		r.passed++
@@ -127,6 +133,8 @@ func (r *report) endTest(e event, t *test) {
 		r.fail(name, t)
 	case t.missing == machine.Time:
 		r.slow++
+	case t.missing == machine.Privilege && r.rootFile != "":
+		r.forRoot = append(r.forRoot, id)
 	case r.complete && t.missing != "":
 		r.fail(name+" (it may not be skipped: "+t.reason()+")", t)
 	default:
@@ -230,11 +238,28 @@ func (r *report) summarize() bool {
 	if r.slow > 0 {
 		fmt.Fprintf(r.out, "\nSlow cases left out: %d. SLOW=1 includes them, as in: make test SLOW=1\n", r.slow)
 	}
+	r.handOverToRoot()
+	for _, id := range r.only {
+		if !r.ended[id] {
+			r.failed = append(r.failed, testName(id.pkg, id.name)+" (it was left to root, but has not run)")
+		}
+	}
 	if len(r.failed) > 0 {
 		fmt.Fprintf(r.out, "\nFailed:\n  %s\n", strings.Join(r.failed, "\n  "))
 	}
 	fmt.Fprintf(r.out, "\n%d passed, %d failed, %d skipped\n", r.passed, len(r.failed), skipped)
 	return len(r.failed) == 0 && r.passed > 0
+}
+
+// handOverToRoot writes the file of -leave-to-root.
+func (r *report) handOverToRoot() {
+	if r.rootFile == "" {
+		return
+	}
+	fmt.Fprintf(r.out, "\nTests left to root: %d.\n", len(r.forRoot))
+	if err := r.forRoot.write(r.rootFile); err != nil {
+		r.failed = append(r.failed, err.Error())
+	}
 }
 
 // wrap lists names on indented lines of about 120 columns.
