@@ -3,7 +3,6 @@ package database
 import (
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"haven/cluster/replication"
@@ -25,7 +24,7 @@ func (rc *reconciler) lastCopy() (o jobStatus, ok bool) {
 // about a new fault.
 func (rc *reconciler) forgetOldCopy() {
 	if o, ok := rc.lastCopy(); ok && time.Since(o.EndedAt) > copyProbation {
-		_ = os.Remove(rc.runtimeFile("outcome")) // the next step retries
+		_ = rc.runtimeFile("outcome").Remove() // the next step retries
 	}
 }
 

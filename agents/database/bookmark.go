@@ -5,8 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -22,15 +20,6 @@ import (
 // bookmarkInterval is the time between two bookmarks. A restore that goes back less far may not be noticed.
 const bookmarkInterval = time.Second
 
-func (d *database) bookmarkFile() string { return filepath.Join(d.host.StateDir, d.name+".bookmark") }
-
-func (d *database) dropBookmark() error {
-	if err := os.Remove(d.bookmarkFile()); !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return nil
-}
-
 // renewBookmark moves the bookmark forward. It returns ErrRolledBack, and keeps the bookmark, if the server no longer
 // has the bookmarked history. With errNewerBookmark it keeps the bookmark too.
 func (d *database) renewBookmark(ctx context.Context) error {
@@ -38,13 +27,13 @@ func (d *database) renewBookmark(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	_, err := blocking.Call(ctx, func(ctx context.Context) (any, error) {
-		previous, err := readBookmark(d.bookmarkFile())
+		previous, err := d.readBookmark()
 		if err != nil {
 			return nil, err
 		}
 		next, err := server.Bookmark(ctx, previous)
 		if err == nil && next != previous && ctx.Err() == nil {
-			_ = writeBookmark(d.bookmarkFile(), next) // an older bookmark is still valid
+			d.bookmark.Write(formatBookmark(next)) // until that is on the disk, an older bookmark is still valid
 		}
 		return nil, err
 	})
@@ -60,7 +49,7 @@ func (d *database) acceptRollback(ctx context.Context) error {
 	if err := d.server().AcceptRollback(ctx); err != nil {
 		return err
 	}
-	return d.dropBookmark()
+	return d.bookmark.Remove()
 }
 
 // trackPrimaryHistory renews the primary's bookmark if that is due, and notes a rollback for the report. It accepts the
@@ -100,7 +89,7 @@ func (rc *reconciler) trackReplicaHistory(ctx context.Context) error {
 	if slices.Contains(rc.task.InSync, rc.Node) {
 		return ErrRolledBack
 	}
-	return rc.dropBookmark()
+	return rc.bookmark.Remove()
 }
 
 // holdReplica keeps a replica from reconnecting to a primary that may have been restored. The replica would mix the two
@@ -131,8 +120,8 @@ func (rc *reconciler) isOverwritten(ctx context.Context) bool {
 }
 
 // checkCandidateHistory returns ErrIncomplete if a detached server has lost writes that the log counts on. The server's
-// position would hide the loss from an election in which the other servers are missing, or have less. A bookmark that
-// cannot be read counts as such a loss.
+// position would hide the loss from an election in which the other servers are missing, or have less. A bookmark of
+// a newer version counts as such a loss.
 func (rc *reconciler) checkCandidateHistory(ctx context.Context) error {
 	task := rc.task
 	counted := slices.Contains(task.InSync, rc.Node) || task.Primary.Is(rc.Node) && !task.MayBeRestored

@@ -1,13 +1,13 @@
 package database
 
 import (
+	"errors"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 )
 
 // A bookmark's file has the server's text on its first line, and then a line such as "format 1". The number comes last,
@@ -20,10 +20,9 @@ const (
 // errNewerBookmark means that the server cannot be checked against its bookmark.
 var errNewerBookmark = diag.New("a newer Haven has written its bookmark")
 
-// readBookmark returns the bookmark in a file, or "" if there is none. Its only error is errNewerBookmark.
-func readBookmark(file string) (string, error) {
-	content, _ := os.ReadFile(file) // a missing file means no bookmark
-	bookmark, number, _ := strings.Cut(string(content), formatLine)
+// parseBookmark returns the bookmark in the content of a file, which may be "". Its only error is errNewerBookmark.
+func parseBookmark(file, content string) (string, error) {
+	bookmark, number, _ := strings.Cut(content, formatLine)
 	number, _, _ = strings.Cut(number, "\n")
 	if format, _ := strconv.Atoi(number); format > bookmarkFileFormat {
 		return "", diag.Errorf("%w in format %d, so a restore would go unnoticed; install that version again, or delete %s if the data has not been restored",
@@ -32,6 +31,28 @@ func readBookmark(file string) (string, error) {
 	return bookmark, nil
 }
 
-func writeBookmark(file, bookmark string) error {
-	return atomicfile.Write(file, fmt.Appendf(nil, "%s%s%d\n", bookmark, formatLine, bookmarkFileFormat), 0o600)
+func formatBookmark(bookmark string) string {
+	return fmt.Sprintf("%s%s%d\n", bookmark, formatLine, bookmarkFileFormat)
+}
+
+func (d *database) bookmarkFile() nodefile.File { return d.durableFile("bookmark") }
+
+// readBookmark returns the bookmark, or "" if there is none.
+//
+// A damaged bookmark is dropped with a warning. A blackout can leave one on every node that runs version 0.6.0, and to
+// count that as a restore would leave the database without a primary. A file that only cannot be read now is kept.
+func (d *database) readBookmark() (string, error) {
+	content, err := d.bookmark.Read()
+	if err == nil || errors.Is(err, nodefile.ErrAbsent) {
+		d.bookmarkFailed.Store(false)
+		return parseBookmark(d.bookmarkFile().Path(), string(content))
+	}
+	if !d.bookmarkFailed.Swap(true) {
+		d.log.Warn("cannot read the bookmark of the server's history, so a restore goes unnoticed; "+
+			"if you have restored the data, run haven database copy on each replica", "error", err)
+	}
+	if errors.Is(err, nodefile.ErrDamaged) {
+		return "", d.bookmark.Remove()
+	}
+	return "", err
 }

@@ -1,8 +1,8 @@
 package database
 
 import (
-	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"haven/cluster/replication"
+	"haven/internal/nodefile"
+	"haven/test/support/powercut"
 )
 
 // These are bookmarks of the two kinds of servers, as versions 0.4.0 and 0.5.0 write them.
@@ -27,11 +29,7 @@ func TestPinnedBookmarksAreRead(t *testing.T) {
 		postgresqlBookmark + "\nformat 1\n": postgresqlBookmark,
 		mysqlBookmark + "\nformat 1\n":      mysqlBookmark,
 	} {
-		file := filepath.Join(t.TempDir(), "bookmark")
-		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := readBookmark(file); got != want || err != nil {
+		if got, err := parseBookmark("file", content); got != want || err != nil {
 			t.Errorf("%q gives %q, %v, want %q", content, got, err, want)
 		}
 	}
@@ -40,13 +38,11 @@ func TestPinnedBookmarksAreRead(t *testing.T) {
 // A node may go back to version 0.5.0, which scans the whole file with these formats.
 func TestPinnedBookmarksAreWritten(t *testing.T) {
 	written := func(bookmark string) string {
-		file := filepath.Join(t.TempDir(), "bookmark")
-		err := writeBookmark(file, bookmark)
-		content, readErr := os.ReadFile(file)
-		if err := errors.Join(err, readErr); err != nil || string(content) != bookmark+"\nformat 1\n" {
-			t.Fatalf("the file has %q: %v", content, err)
+		content := formatBookmark(bookmark)
+		if content != bookmark+"\nformat 1\n" {
+			t.Fatalf("the file has %q", content)
 		}
-		return string(content)
+		return content
 	}
 	var position, redo uint64
 	var binlog, digest string
@@ -102,4 +98,84 @@ func TestAPrimaryWithANewerBookmarkKeepsRunning(t *testing.T) {
 			t.Errorf("the report is %+v", r)
 		}
 	})
+}
+
+// Version 0.6.0 can leave an empty bookmark on every node after a blackout.
+func TestADamagedBookmarkIsReportedOnceAndReplaced(t *testing.T) {
+	play(t, replication.RoleDetached, func(f *fake) {
+		var log strings.Builder
+		f.agent.host.Log = slog.New(slog.NewTextHandler(&log, nil))
+		file := filepath.Join(f.agent.Dir, "fake.bookmark")
+		if err := os.WriteFile(file, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		f.set(func() { f.position = 100 })
+		f.assign(replication.Task{Duty: replication.Detach, Primary: replication.On("n2"), Identity: "one", InSync: []string{"n1"}})
+		f.pass(5 * time.Second)
+		if r := f.report(); !r.Position.Known || r.Error != "" {
+			t.Errorf("the candidate's report is %+v", r)
+		}
+		f.agent.Close()
+		if warnings := strings.Count(log.String(), "a restore goes unnoticed"); warnings != 1 {
+			t.Errorf("the log has %d warnings: %s", warnings, &log)
+		}
+		if content, err := os.ReadFile(file); string(content) != "100\nformat 1\n" {
+			t.Errorf("the bookmark has become %q, %v", content, err)
+		}
+	})
+}
+
+func TestARestoreAfterAPowerCutIsNoticed(t *testing.T) {
+	disk := powercut.NewXFS(t)
+	task := replication.Task{Duty: replication.Follow, Primary: replication.On("n2"), Identity: "one", InSync: []string{"n1"}}
+	play(t, replication.RoleDetached, func(f *fake) {
+		f.newDaemon(disk.Dir)
+		f.set(func() { f.position = 100 })
+		f.assign(task)
+		f.pass(5 * time.Second)
+		disk.SyncAnotherFile()
+		survived := disk.Cut()
+		if origin, err := os.ReadFile(filepath.Join(survived, "fake.origin")); string(origin) != "n2 0" {
+			t.Errorf("the origin is %q, %v", origin, err)
+		}
+
+		f.newDaemon(survived)
+		f.set(func() { f.position = 50 })
+		task.Duty = replication.Detach
+		f.assign(task)
+		if r := f.report(); r.Index != f.index || r.Position.Known {
+			t.Errorf("the restored server's report is %+v", r)
+		}
+	})
+}
+
+func TestAnUnchangedBookmarkIsNotWrittenAgain(t *testing.T) {
+	play(t, replication.RolePrimary, func(f *fake) {
+		f.set(func() { f.position = 100 })
+		f.assign(replication.Task{Duty: replication.Lead, Primary: replication.On("n1"), Identity: "one"})
+		f.pass(time.Minute)
+		past := time.Unix(1, 0)
+		if err := os.Chtimes(f.agent.Dir, past, past); err != nil {
+			t.Fatal(err)
+		}
+		f.pass(time.Minute)
+		if info, err := os.Stat(f.agent.Dir); err != nil || !info.ModTime().Equal(past) {
+			t.Errorf("an idle primary has replaced a record: %v", err)
+		}
+	})
+}
+
+func TestADamagedOriginLeavesThePositionUnknown(t *testing.T) {
+	at := func(offset uint64) replication.Position { return replication.Position{Known: true, Offset: offset} }
+	task := assignment{Task: replication.Task{Primary: replication.On("n2"), PromotedAt: at(40)}}
+	for origin, want := range map[string]replication.Position{"n2 40": at(100), "n1 10": at(40), "": {}} {
+		file := nodefile.Durable(filepath.Join(t.TempDir(), "origin"))
+		if err := file.Write([]byte(origin)); err != nil {
+			t.Fatal(err)
+		}
+		in := &inspector{database: &database{origin: file.InBackground()}, position: at(100)}
+		if got := in.watchReceived(at(100), task); got != want {
+			t.Errorf("with the origin %q the position is %+v, want %+v", origin, got, want)
+		}
+	}
 }

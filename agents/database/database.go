@@ -21,10 +21,10 @@ import (
 	"haven/agents/systemd"
 	"haven/cluster/replication"
 	"haven/config"
-	"haven/internal/atomicfile"
 	"haven/internal/blocking"
 	"haven/internal/diag"
 	"haven/internal/disk"
+	"haven/internal/nodefile"
 	"haven/internal/process"
 )
 
@@ -36,8 +36,11 @@ type database struct {
 	jobUnit Unit // runs a copy or a rewind
 	log     *slog.Logger
 
-	unpromotedFile unpromotedFile
-	trust          *introducer
+	// These records change while an election or a promotion waits, so the disk gets them in the background.
+	bookmark *nodefile.Background // see bookmark.go
+	origin   *nodefile.Background // see received.go
+
+	trust *introducer
 
 	// changeLock is a semaphore held by whoever changes the server: the reconciler or an operation.
 	changeLock chan struct{}
@@ -49,6 +52,7 @@ type database struct {
 	writesBlocked   atomic.Bool  // the last check of the disks returned errWritesBlocked
 	responded       atomic.Bool  // the server has responded to this daemon
 	recoveryStalled atomic.Bool  // the server is starting, and has made no progress for too long
+	bookmarkFailed  atomic.Bool  // the bookmark could not be read the last time
 	restartPending  atomic.Bool  // changed settings require a restart
 
 	stateMu         sync.Mutex // guards the rest
@@ -108,7 +112,8 @@ func (a *Agent) newDatabase(def definition, r config.Resource) *database {
 	}
 	d.trust = &introducer{database: d}
 	d.disk.writer = cmp.Or[testWriter](a.writer, &disk.Writer{})
-	d.unpromotedFile = unpromotedFile(filepath.Join(a.host.StateDir, def.unit+".unpromoted"))
+	d.bookmark = d.bookmarkFile().InBackground()
+	d.origin = d.originFile().InBackground()
 	// parseDefinition has validated the name.
 	d.unit, _ = a.Unit(def.unit)
 	d.jobUnit, _ = a.Unit("haven-database-" + strings.ReplaceAll(def.unit, "@", "-"))
@@ -226,8 +231,15 @@ func redactPassword(password, text string) string {
 	return process.Printable(strings.ReplaceAll(text, password, "REMOVED"))
 }
 
-// runtimeFile returns the path of one of the agent's runtime files, which a reboot removes.
-func (d *database) runtimeFile(kind string) string { return filepath.Join(d.Dir, d.name+"."+kind) }
+// runtimeFile returns one of the agent's files that a reboot removes.
+func (d *database) runtimeFile(kind string) nodefile.File {
+	return nodefile.Volatile(filepath.Join(d.Dir, d.name+"."+kind))
+}
+
+// durableFile returns one of the agent's files that outlast a power cut.
+func (d *database) durableFile(kind string) nodefile.File {
+	return nodefile.Durable(filepath.Join(d.host.StateDir, d.name+"."+kind))
+}
 
 func (d *database) makeDir() error { return os.MkdirAll(filepath.Join(d.Dir, d.name), 0o700) }
 
@@ -243,7 +255,7 @@ const (
 )
 
 func (d *database) mark() mark {
-	b, _ := os.ReadFile(d.runtimeFile("role")) // a missing file means markUnknown
+	b, _ := d.runtimeFile("role").Read() // every error means markUnknown
 	return mark(b)
 }
 
@@ -251,11 +263,11 @@ func (d *database) setMark(m mark) error {
 	if d.mark() == m {
 		return nil
 	}
-	_ = os.Remove(d.runtimeFile("role")) // if the write fails, unknown is better than wrong
+	_ = d.runtimeFile("role").Remove() // if the write fails, unknown is better than wrong
 	if err := d.makeDir(); err != nil {
 		return err
 	}
-	return atomicfile.Write(d.runtimeFile("role"), []byte(m), 0o600)
+	return d.runtimeFile("role").Write([]byte(m))
 }
 
 // queryTimeout limits one query to the server or to systemd.

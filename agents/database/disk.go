@@ -3,7 +3,6 @@ package database
 import (
 	"context"
 	"errors"
-	"os"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -13,10 +12,10 @@ import (
 
 	"haven/agents"
 	"haven/agents/database/internal/datadir"
-	"haven/internal/atomicfile"
 	"haven/internal/blocking"
 	"haven/internal/diag"
 	"haven/internal/fileproxy"
+	"haven/internal/nodefile"
 )
 
 // storage probes the server's directories. Any access may block forever, so each access runs in a goroutine of its own,
@@ -135,14 +134,14 @@ func (a *Agent) Disks(ctx context.Context, c *agents.Call) ([]string, error) {
 
 // recordedDirectories is like directories, but also records the result in a file for the next daemon. Finding the
 // directories reads the data directory, so a daemon that starts during a hang could not learn which disks to watch.
-func (k *storage) recordedDirectories(ctx context.Context, s Server, file string) []string {
-	recorded, _ := os.ReadFile(file) // the file is missing after a boot
+func (k *storage) recordedDirectories(ctx context.Context, s Server, file nodefile.File) []string {
+	recorded, _ := file.Read() // without the record, as after a boot, the directories are found anew
 	if k.cache.Load() == nil && len(recorded) > 0 {
 		return strings.Split(string(recorded), "\n")
 	}
 	paths := k.directories(ctx, s, anyAge)
 	if text := strings.Join(paths, "\n"); text != string(recorded) {
-		_ = atomicfile.Write(file, []byte(text), 0o600) // the next call tries again
+		_ = file.Write([]byte(text)) // the next call tries again
 	}
 	return paths
 }

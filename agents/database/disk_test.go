@@ -122,7 +122,7 @@ func TestWhichDisksAreWatched(t *testing.T) {
 		expect("on a primary", f.dirs)
 
 		d, _ := f.agent.database(resource)
-		if err := os.WriteFile(d.runtimeFile("job"), nil, 0o600); err != nil {
+		if err := os.WriteFile(d.runtimeFile("job").Path(), nil, 0o600); err != nil {
 			f.t.Fatal(err)
 		}
 		expect("during a copy", nil)

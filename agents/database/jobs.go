@@ -3,19 +3,16 @@ package database
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"haven/agents/database/internal/datadir"
 	"haven/cluster/replication"
 	"haven/config"
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 	"haven/internal/process"
 )
 
@@ -55,43 +52,25 @@ type unfinishedMarker struct {
 	Emptied bool             `json:",omitempty"` // a failed copy has removed its files, so any others are the operator's
 }
 
-func readJSON[T any](path string) (value T, err error) {
-	b, err := os.ReadFile(path)
-	if err == nil {
-		err = json.Unmarshal(b, &value)
-	}
-	return value, err
-}
-
-func writeJSON(path string, value any) error {
-	b, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(path, b, 0o600)
-}
-
-func (d *database) unfinishedFile() string {
-	return filepath.Join(d.host.StateDir, d.name+".unfinished")
-}
+func (d *database) unfinishedFile() nodefile.File { return d.durableFile("unfinished") }
 
 // readUnfinished returns the marker. It returns nil only if the file is known not to exist.
 func (d *database) readUnfinished() *unfinishedMarker {
-	u, err := readJSON[unfinishedMarker](d.unfinishedFile())
-	if errors.Is(err, os.ErrNotExist) {
+	u, err := d.unfinishedFile().ReadJSON[unfinishedMarker]()
+	if errors.Is(err, nodefile.ErrAbsent) {
 		return nil
 	}
 	return &u
 }
 
 func (d *database) readJobStatus() jobStatus {
-	o, _ := readJSON[jobStatus](d.runtimeFile("outcome")) // without the file there has been no job
+	o, _ := d.runtimeFile("outcome").ReadJSON[jobStatus]() // a job without a status counts as interrupted
 	return o
 }
 
 func (d *database) jobLaunched() bool {
-	_, err := os.Stat(d.runtimeFile("job"))
-	return err == nil
+	launched, _ := d.runtimeFile("job").Exists() // in doubt, the unfinished marker protects the data
+	return launched
 }
 
 // launchJob starts a job. The caller holds changeLock.
@@ -109,19 +88,19 @@ func (d *database) launchJob(ctx context.Context, role replication.Role, primary
 	}
 	err := errors.Join(
 		d.makeDir(),
-		d.dropBookmark(),
-		writeJSON(d.runtimeFile("outcome"), jobStatus{Role: role, Primary: primary.Node}),
-		writeJSON(d.runtimeFile("job"), j),
+		d.bookmark.Remove(),
+		d.runtimeFile("outcome").WriteJSON(jobStatus{Role: role, Primary: primary.Node}),
+		d.runtimeFile("job").WriteJSON(j),
 	)
 	if err == nil {
 		// Ignore cancellation: an interrupted launch might still take effect.
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
 		defer cancel()
-		command := append(slices.Clone(d.host.JobCommand), d.runtimeFile("job"))
+		command := append(slices.Clone(d.host.JobCommand), d.runtimeFile("job").Path())
 		err = d.jobUnit.Launch(limited, fmt.Sprintf("Haven: %s the database of group %s", role, task.group), command...)
 	}
 	if err != nil {
-		_ = os.Remove(d.runtimeFile("job"))
+		_ = d.runtimeFile("job").Remove()
 		return err
 	}
 	d.log.Info("fetching the primary's data for the database server", "how", role, "primary", primary.Node)
@@ -181,9 +160,9 @@ func (rc *reconciler) reapJob(ctx context.Context, o jobStatus) {
 	if !o.Ended {
 		o.Ended = true
 		o.Error = "interrupted"
-		_ = writeJSON(rc.runtimeFile("outcome"), o) // on failure the job is resumed
+		_ = rc.runtimeFile("outcome").WriteJSON(o) // on failure the job is resumed
 	}
-	_ = os.Remove(rc.runtimeFile("job")) // on failure the next step retries
+	_ = rc.runtimeFile("job").Remove() // on failure the next step retries
 
 	if o.Error == "" {
 		rc.recordOrigin(ctx, primaryTerm(o.Primary, rc.task.PromotedAt))
@@ -231,7 +210,7 @@ func (rc *reconciler) killStalledJob(ctx context.Context, o jobStatus) {
 		"how", o.Role, "primary", o.Primary)
 	if o.Role == replication.RoleCopying {
 		o.Ended = true
-		_ = writeJSON(rc.runtimeFile("outcome"), o) // otherwise the status names the command
+		_ = rc.runtimeFile("outcome").WriteJSON(o) // otherwise the status names the command
 	}
 }
 

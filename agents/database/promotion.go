@@ -2,14 +2,11 @@ package database
 
 import (
 	"context"
-	"errors"
-	"os"
-	"path/filepath"
 	"time"
 
 	"haven/cluster/replication"
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 	"haven/internal/process"
 )
 
@@ -32,7 +29,7 @@ func (d *database) promote(ctx context.Context) error {
 	}
 	if task.Provisional && d.mark() == markReadOnly {
 		// Without the file, as on a full disk, the only consequence is that a failed promotion cannot be withdrawn.
-		if err := d.unpromotedFile.create(); err == nil {
+		if err := d.unpromotedFile().Mark(nil); err == nil {
 			d.reportUnpromoted(true)
 		}
 	}
@@ -77,7 +74,7 @@ func (d *database) promote(ctx context.Context) error {
 // commitPromotion records that the server may accept writes from now on. It tells the cluster before it returns.
 func (d *database) commitPromotion() error {
 	d.reportUnpromoted(false)
-	if err := d.unpromotedFile.remove(); err != nil {
+	if err := d.unpromotedFile().Remove(); err != nil {
 		return diag.Errorf("cannot record the promotion: %w", err)
 	}
 	return d.setMark(markWritable)
@@ -95,23 +92,9 @@ func (d *database) reportUnpromoted(unpromoted bool) {
 
 // unpromotedFile exists from the beginning of a promotion until the server may become writable. It survives a reboot,
 // because the node may fail while its server applies a backlog. Only its presence proves anything.
-type unpromotedFile string
+func (d *database) unpromotedFile() nodefile.File { return d.durableFile("unpromoted") }
 
-func (f unpromotedFile) exists() bool {
-	_, err := os.Stat(string(f))
-	return err == nil
-}
-
-func (f unpromotedFile) create() error { return os.WriteFile(string(f), nil, 0o600) }
-
-// remove removes the file durably. If the file is missing, remove succeeds even on a read-only file system.
-func (f unpromotedFile) remove() error {
-	path := string(f)
-	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err := os.Remove(path); err != nil {
-		return err
-	}
-	return atomicfile.SyncDir(filepath.Dir(path))
+func (d *database) isUnpromoted() bool {
+	exists, _ := d.unpromotedFile().Exists() // in doubt, the server may have accepted writes
+	return exists
 }

@@ -42,7 +42,7 @@ func TestAPromotionThatFailsEarlyIsReportedAlsoByTheNextDaemon(t *testing.T) {
 func TestAPromotionThatFailsLateMayHaveTakenEffect(t *testing.T) {
 	play(t, replication.RoleDetached, func(f *fake) {
 		f.failPromotion("Promote")
-		if f.report().Unpromoted || f.agent.databases["fake"].unpromotedFile.exists() {
+		if f.report().Unpromoted || f.agent.databases["fake"].isUnpromoted() {
 			f.t.Error("the server is said never to have been writable")
 		}
 	})

@@ -2,30 +2,32 @@ package database
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 
 	"haven/cluster/replication"
-	"haven/internal/atomicfile"
 	"haven/internal/blocking"
+	"haven/internal/nodefile"
 )
 
 // A position is only a count. A former primary can have a higher position than any replica, from writes that its
 // successor never got, and yet lack all that the successor has written. So each node records whose history its server
 // has.
 
-func (d *database) originFile() string { return filepath.Join(d.host.StateDir, d.name+".origin") }
+func (d *database) originFile() nodefile.File { return d.durableFile("origin") }
 
 // primaryTerm names one period in which a node was the primary. A node that is promoted again may lack writes of its earlier term.
 func primaryTerm(node string, promotedAt replication.Position) string {
 	return fmt.Sprintf("%s %d", node, promotedAt.Offset)
 }
 
-// origin returns the primaryTerm whose history the server was last known to have, or "".
-func (d *database) origin() string {
-	term, _ := os.ReadFile(d.originFile()) // without the file the origin is unknown
-	return string(term)
+// readOrigin returns the primaryTerm whose history the server was last known to have, or "" if none has been recorded.
+func (d *database) readOrigin() (string, error) {
+	term, err := d.origin.Read()
+	if errors.Is(err, nodefile.ErrAbsent) {
+		return "", nil
+	}
+	return string(term), err
 }
 
 // recordOrigin notes that the server has the history of a primaryTerm, which may be its own.
@@ -34,10 +36,10 @@ func (d *database) recordOrigin(ctx context.Context, term string) {
 	defer cancel()
 	// After an error, the next step or inspection tries again.
 	_, _ = blocking.Call(ctx, func(context.Context) (any, error) {
-		if d.origin() == term {
-			return nil, nil
+		if recorded, _ := d.readOrigin(); recorded != term { // a damaged record is replaced
+			d.origin.Write(term)
 		}
-		return nil, atomicfile.Write(d.originFile(), []byte(term), 0o600)
+		return nil, nil
 	})
 }
 
@@ -49,7 +51,14 @@ func (in *inspector) watchReceived(p replication.Position, task assignment) repl
 	if !p.Known || p != previous {
 		return replication.Position{}
 	}
-	if origin := in.origin(); origin != "" && origin != primaryTerm(task.Primary.Node, task.PromotedAt) && task.PromotedAt.Known {
+	if !task.PromotedAt.Known {
+		return p
+	}
+	origin, err := in.readOrigin()
+	if err != nil {
+		return replication.Position{} // the position may count another history, so a forced move must not go by it
+	}
+	if origin != "" && origin != primaryTerm(task.Primary.Node, task.PromotedAt) {
 		p.Offset = min(p.Offset, task.PromotedAt.Offset)
 	}
 	return p

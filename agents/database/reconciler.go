@@ -187,6 +187,7 @@ func (rc *reconciler) run(ctx context.Context) {
 
 	inspecting.Wait()
 	rc.disk.writer.Close()
+	rc.awaitRecords(ctx)
 	if errors.Is(context.Cause(ctx), errRemoved) && rc.assignment().group == "" {
 		rc.dropServer()
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
@@ -195,6 +196,14 @@ func (rc *reconciler) run(ctx context.Context) {
 			rc.log.Warn("cannot remove the drop-in of the database server", "error", err)
 		}
 	}
+}
+
+// awaitRecords gives the disk some time to store the newest records, because the daemon may be about to exit.
+func (rc *reconciler) awaitRecords(ctx context.Context) {
+	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), queryTimeout/2)
+	defer cancel()
+	rc.bookmark.Wait(limited)
+	rc.origin.Wait(limited)
 }
 
 // runStep runs one step under changeLock, and returns the time until the next.
@@ -218,7 +227,7 @@ func (rc *reconciler) runStep(ctx context.Context) time.Duration {
 	}
 
 	if rc.task.serial == 0 { // an earlier daemon may have begun a promotion
-		rc.reportUnpromoted(rc.unpromotedFile.exists())
+		rc.reportUnpromoted(rc.isUnpromoted())
 	}
 	if task.serial != rc.task.serial {
 		rc.beginTask(task)

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"haven/internal/nodefile"
 )
 
 // directoryLister is a Server that only knows its directories.
@@ -20,7 +22,7 @@ func (s *directoryLister) Directories(context.Context) ([]string, error) {
 }
 
 func TestNextDaemonFindsDisksWithoutReadingThem(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "directories")
+	file := nodefile.Volatile(filepath.Join(t.TempDir(), "directories"))
 	server := &directoryLister{paths: []string{"/srv/data", "/srv/log"}}
 	var first, next storage
 	first.recordedDirectories(t.Context(), server, file)

@@ -7,6 +7,7 @@ import (
 
 	"haven/agents/database/internal/certificate"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 )
 
 // The servers need no certificate authority, because their daemons already trust each other. Each daemon introduces its
@@ -65,13 +66,13 @@ func (all introductions) of(node, self string) Introduction {
 	return Introduction{Unsecured: all[self].Unsecured}
 }
 
-func (d *database) introductionsFile() string { return d.runtimeFile("introductions") }
+func (d *database) introductionsFile() nodefile.File { return d.runtimeFile("introductions") }
 
 // jobTrust is the Trust of a job, which reads what the daemon has learned.
 type jobTrust struct{ *database }
 
 func (t jobTrust) Known(node string) Introduction {
-	all, _ := readJSON[introductions](t.introductionsFile()) // without the file, no server is trusted
+	all, _ := t.introductionsFile().ReadJSON[introductions]() // without the file, no server is trusted
 	return all.of(node, t.Node)
 }
 

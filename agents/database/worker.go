@@ -2,7 +2,6 @@ package database
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -19,8 +18,8 @@ import (
 	"haven/agents/database/internal/datadir"
 	"haven/agents/systemd"
 	"haven/cluster/replication"
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 	"haven/internal/phrase"
 	"haven/internal/process"
 )
@@ -38,7 +37,7 @@ type worker struct {
 
 // RunJob carries out the copy or rewind that the daemon has described in a file. The agent must have no Host.
 func (a *Agent) RunJob(ctx context.Context, file string, log *slog.Logger) error {
-	j, err := readJSON[job](file)
+	j, err := nodefile.Volatile(file).ReadJSON[job]()
 	if err != nil {
 		return err
 	}
@@ -68,7 +67,7 @@ func (a *Agent) RunJob(ctx context.Context, file string, log *slog.Logger) error
 		w.status.NeedsCopy = errors.Is(err, ErrNeedsCopy)
 		err = errors.New(w.status.Error)
 	}
-	return errors.Join(err, writeJSON(w.runtimeFile("outcome"), w.status))
+	return errors.Join(err, w.runtimeFile("outcome").WriteJSON(w.status))
 }
 
 func (w *worker) run(ctx context.Context) error {
@@ -143,17 +142,8 @@ func (w *worker) reportProgress(step string, done, total uint64) {
 	w.status.Progress = text
 	if done == 0 || time.Since(w.writtenAt) >= time.Second {
 		w.writtenAt = time.Now()
-		_ = writeJSON(w.runtimeFile("outcome"), w.status) // the job does not depend on the status file
+		_ = w.runtimeFile("outcome").WriteJSON(w.status) // the job does not depend on the status file
 	}
-}
-
-// setUnfinished writes the marker and syncs it.
-func (w *worker) setUnfinished(u unfinishedMarker) error {
-	b, err := json.Marshal(u)
-	if err != nil {
-		return err
-	}
-	return atomicfile.WriteSynced(w.unfinishedFile(), b, 0o600, os.Geteuid(), os.Getegid())
 }
 
 // finish syncs the data, and then removes the unfinished marker.
@@ -167,10 +157,7 @@ func (w *worker) finish(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := os.Remove(w.unfinishedFile()); err != nil {
-		return err
-	}
-	return datadir.SyncFileSystem(w.host.StateDir)
+	return w.unfinishedFile().Remove()
 }
 
 func (w *worker) rewind(ctx context.Context) error {
@@ -182,7 +169,7 @@ func (w *worker) rewind(ctx context.Context) error {
 		return err
 	}
 	return datadir.WithAside(dirs[0], func(aside string) error {
-		if err := w.setUnfinished(unfinishedMarker{Role: replication.RoleRewind}); err != nil {
+		if err := w.unfinishedFile().WriteJSON(unfinishedMarker{Role: replication.RoleRewind}); err != nil {
 			return err
 		}
 		err := w.server.Rewind(ctx, w.job.Primary, aside, w.reportProgress)
@@ -247,7 +234,7 @@ func (w *worker) copy(ctx context.Context) error {
 func (w *worker) markEmptied() {
 	if u := w.readUnfinished(); u != nil && !u.Filling.IsZero() && u.Plan.RemoveContents() == nil {
 		u.Emptied = true
-		_ = w.setUnfinished(*u) // otherwise the next copy keeps the same files as this one
+		_ = w.unfinishedFile().WriteJSON(*u) // otherwise the next copy keeps the same files as this one
 	}
 }
 
@@ -267,7 +254,7 @@ func (w *worker) keepCorrectedFiles(u *unfinishedMarker) error {
 			u.Plan.Keep[i] = found[at]
 		}
 	}
-	return w.setUnfinished(*u)
+	return w.unfinishedFile().WriteJSON(*u)
 }
 
 // retry repeats a step of a copy that fails at once, each time with the primary's next address.
@@ -320,7 +307,7 @@ func (w *worker) clearDirectories(ctx context.Context, u unfinishedMarker) error
 	if !u.Filling.IsZero() {
 		return u.Plan.RemoveContents()
 	}
-	if err := w.setUnfinished(u); err != nil {
+	if err := w.unfinishedFile().WriteJSON(u); err != nil {
 		return err
 	}
 	suffix := u.Aside[strings.LastIndex(u.Aside, datadir.AsideSuffix):]
@@ -334,7 +321,7 @@ func (w *worker) clearDirectories(ctx context.Context, u unfinishedMarker) error
 	// Across file systems the old files are still in place. If the power fails before they are deleted, they are moved
 	// aside again.
 	u.Filling = time.Now().Add(-time.Second)
-	if err := w.setUnfinished(u); err != nil {
+	if err := w.unfinishedFile().WriteJSON(u); err != nil {
 		return err
 	}
 	return u.Plan.RemoveContents()

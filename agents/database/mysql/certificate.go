@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"os/user"
 	"path/filepath"
 	"strconv"
@@ -19,8 +18,8 @@ import (
 	"haven/agents/database/internal/certificate"
 	"haven/agents/database/internal/datadir"
 	"haven/cluster/replication"
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 )
 
 // A server proves itself by the certificate that its daemon has introduced. Haven's own sessions compare that very
@@ -132,7 +131,7 @@ func (s *server) saveTrusted(from source) (string, error) {
 	if old, _ := datadir.ReadFile(file); bytes.Equal(old, from.chain.PEM()) {
 		return file, nil
 	}
-	if err := atomicfile.Write(file, from.chain.PEM(), 0o644); err != nil {
+	if err := nodefile.Volatile(file).WithMode(0o644).Write(from.chain.PEM()); err != nil {
 		return "", diag.Errorf("cannot save the certificate of the primary: %w", err)
 	}
 	return file, nil
@@ -172,10 +171,7 @@ func (s *server) createCertificate(o *options, file string) error {
 	}
 	uid, _ := strconv.Atoi(owner.Uid)
 	gid, _ := strconv.Atoi(owner.Gid)
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-		return err
-	}
-	return atomicfile.WriteSynced(file, text, 0o600, uid, gid)
+	return nodefile.Durable(file).WithOwner(uid, gid).WithDir(0o755).Write(text)
 }
 
 // ensureCertificate replaces Haven's certificate if it is missing, or lacks one of this node's addresses.

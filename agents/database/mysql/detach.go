@@ -2,16 +2,14 @@ package mysql
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"os"
 	"path/filepath"
 	"time"
 
 	"haven/agents/database"
 	"haven/cluster/replication"
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 	"haven/internal/process"
 )
 
@@ -27,18 +25,14 @@ type lastConnect struct {
 	LoginDigest     string     `json:"login"`  // see loginDigest
 }
 
-func (s *server) lastConnectFile() string { return filepath.Join(s.Dir, "last-connect.json") }
+func (s *server) lastConnectFile() nodefile.File {
+	return nodefile.Volatile(filepath.Join(s.Dir, "last-connect.json"))
+}
 
-// readLastConnect reads the record. It returns false if the running server has not connected to a primary.
+// readLastConnect reads the record. It returns false unless the running server is known to have connected to a primary.
 func (s *server) readLastConnect() (m lastConnect, ok bool) {
-	text, err := os.ReadFile(s.lastConnectFile())
-	if err != nil {
-		return m, false
-	}
-	if err := json.Unmarshal(text, &m); err != nil {
-		return m, false
-	}
-	return m, !m.Server.Exited()
+	m, err := s.lastConnectFile().ReadJSON[lastConnect]()
+	return m, err == nil && !m.Server.Exited()
 }
 
 func (s *server) saveLastConnect(ctx context.Context, m lastConnect) error {
@@ -51,11 +45,7 @@ func (s *server) saveLastConnect(ctx context.Context, m lastConnect) error {
 		return diag.Errorf("cannot find the server's process: %w", err)
 	}
 	m.Server = p.ID
-	text, err := json.Marshal(m)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(s.lastConnectFile(), text, 0o600)
+	return s.lastConnectFile().WriteJSON(m)
 }
 
 // Detach implements database.Server. A former primary is known by having no primary of its own: Promote removes the

@@ -161,7 +161,7 @@ func TestArchiveGapIsAFinding(t *testing.T) {
 		if !strings.Contains(got, text) || !strings.Contains(got, "take a new base backup") {
 			t.Errorf("got %s, want a gap with %q", got, text)
 		}
-		must(t, os.Remove(s.gapFile()))
+		must(t, os.Remove(s.gapFile().Path()))
 	}
 
 	n1.Do("Kill", n1.Service.Kill)

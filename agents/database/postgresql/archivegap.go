@@ -3,12 +3,11 @@ package postgresql
 import (
 	"context"
 	"errors"
-	"io/fs"
-	"os"
 	"path/filepath"
 
 	"haven/cluster/replication"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 	"haven/internal/phrase"
 	"haven/problem"
 )
@@ -16,10 +15,12 @@ import (
 // gapFile exists while the WAL archive may have a gap, and has the reason. Haven cannot tell whether a base backup has
 // reached its repository, so the operator removes the file. The file is outside the data directory, so that the base
 // backup does not include the file.
-func (s *server) gapFile() string { return filepath.Join(s.StateDir, s.Unit+".archive-gap") }
+func (s *server) gapFile() nodefile.File {
+	return nodefile.Durable(filepath.Join(s.StateDir, s.Unit+".archive-gap"))
+}
 
 // recordGap records why the archive may have a gap, unless reason is nil. Recording must not prevent or delay a
-// failover, so the file is not synced.
+// failover, so the file is synced in the background.
 func (s *server) recordGap(reason error) {
 	if reason == nil {
 		return
@@ -28,7 +29,7 @@ func (s *server) recordGap(reason error) {
 	if s.StateDir == "" {
 		return
 	}
-	if err := os.WriteFile(s.gapFile(), []byte(reason.Error()), 0o600); err != nil {
+	if err := s.gapFile().Mark([]byte(reason.Error())); err != nil {
 		s.Log.Warn("cannot record the gap, so the status will not show it", "error", err)
 	}
 }
@@ -46,11 +47,11 @@ func (s *server) confirmDuplicate(ctx context.Context, c *session, name string) 
 
 // inspectArchiveGap reports a recorded gap, whatever the server's role has become since.
 func (s *server) inspectArchiveGap(context.Context, *session) ([]problem.Problem, error) {
-	reason, err := os.ReadFile(s.gapFile())
-	if errors.Is(err, fs.ErrNotExist) {
+	reason, err := s.gapFile().Read()
+	if errors.Is(err, nodefile.ErrAbsent) {
 		return nil, nil
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, nodefile.ErrDamaged) { // a damaged file has only lost the reason
 		return nil, err
 	}
 	return []problem.Problem{{
@@ -59,6 +60,6 @@ func (s *server) inspectArchiveGap(context.Context, *session) ([]problem.Problem
 		Headline: "the WAL archive may have a gap",
 		Cause:    "the WAL archive may have a gap since this server's promotion, so older backups may not roll forward to the present",
 		Output:   diag.Output(reason),
-		Fix:      "take a new base backup, then run: " + phrase.Shell("rm", s.gapFile()),
+		Fix:      "take a new base backup, then run: " + phrase.Shell("rm", s.gapFile().Path()),
 	}}, nil
 }

@@ -1,15 +1,14 @@
 package postgresql
 
 import (
-	"encoding/json"
 	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
 
 	"haven/agents/database/internal/datadir"
-	"haven/internal/atomicfile"
 	"haven/internal/fileproxy"
+	"haven/internal/nodefile"
 )
 
 // placement is the part of a server's layout that only its data directory records. Haven keeps a copy outside that
@@ -23,15 +22,18 @@ type placement struct {
 	Tablespaces map[string]string // locations by OID
 }
 
-func (s *server) placementFile() string { return filepath.Join(s.StateDir, s.Unit+".layout") }
+func (s *server) placementFile() nodefile.File {
+	return nodefile.Durable(filepath.Join(s.StateDir, s.Unit+".layout"))
+}
 
-// savedPlacement returns the last placement that was saved for this data directory, or the zero value.
+// savedPlacement returns the last placement that was saved for this data directory, or the zero value. A
+// damaged record is replaced as soon as the data directory holds a database.
 func (s *server) savedPlacement(l *layout) (p placement) {
 	if s.StateDir == "" {
 		return p
 	}
-	text, _ := os.ReadFile(s.placementFile()) // the file is missing before the first start
-	if json.Unmarshal(text, &p) != nil || p.Data != l.data {
+	p, err := s.placementFile().ReadJSON[placement]()
+	if err != nil || p.Data != l.data {
 		return placement{}
 	}
 	return p
@@ -62,11 +64,7 @@ func (s *server) savePlacement(l *layout) error {
 		return nil
 	}
 	if !reflect.DeepEqual(s.savedPlacement(l), p) {
-		text, err := json.Marshal(p)
-		if err == nil {
-			err = atomicfile.WriteSynced(s.placementFile(), text, 0o600, os.Geteuid(), os.Getegid())
-		}
-		if err != nil {
+		if err := s.placementFile().WriteJSON(p); err != nil {
 			return err
 		}
 	}

@@ -10,8 +10,8 @@ import (
 
 	"haven/agents/database"
 	"haven/agents/database/internal/datadir"
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 )
 
 const (
@@ -209,7 +209,7 @@ func (s *server) saveWAL(l *layout, h history, fork, segmentSize uint64, aside s
 	if err := os.WriteFile(filepath.Join(aside, "README"), text, 0o600); err != nil {
 		return err
 	}
-	return atomicfile.SyncDir(aside)
+	return nodefile.SyncDir(aside)
 }
 
 // preserveSettings calls f, and then restores the settings and certificates in the data directory, which pg_rewind
