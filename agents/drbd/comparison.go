@@ -2,14 +2,13 @@ package drbd
 
 import (
 	"errors"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
 	"haven/agents"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 )
 
 // The cluster records which copy is newer only while a resource is in a group, and only under the resource's name. Of a
@@ -32,13 +31,13 @@ type comparison struct {
 }
 
 // comparisonMarker is the file that exists from the first comparison until the resource leaves its group.
-func (k *Kernel) comparisonMarker(resource string) string {
-	return k.path(filepath.Join(stateDir, resource+".compared"))
+func (k *Kernel) comparisonMarker(resource string) nodefile.File {
+	return k.marker(resource + ".compared")
 }
 
 func (k *Kernel) hasComparisonMarker(resource string) bool {
-	_, err := os.Stat(k.comparisonMarker(resource))
-	return err == nil
+	exists, _ := k.comparisonMarker(resource).Exists() // in doubt, the copies are compared again
+	return exists
 }
 
 // needsNoComparison reports whether a copy cannot lack unrecorded writes: it is current, DRBD itself refuses to promote
@@ -55,7 +54,7 @@ func (c *comparisons) observe(k *Kernel, kept *agents.KeptCopy, s *Status) error
 	if !isDone || k.hasComparisonMarker(s.Resource) {
 		return nil
 	}
-	if err := createMarker(k.comparisonMarker(s.Resource), ""); err != nil {
+	if err := k.comparisonMarker(s.Resource).Write(nil); err != nil {
 		return diag.Errorf("record that %s has been compared with its peer: %w", diag.Own(s.Resource), err)
 	}
 	return nil
@@ -89,7 +88,7 @@ func (c *comparisons) get(resource string) (entry comparison, isKept bool) {
 func (c *comparisons) forgetOthers(k *Kernel, copies []*agents.KeptCopy) error {
 	var errs []error
 	for _, resource := range c.dropOthers(copies) {
-		errs = append(errs, removeFile(k.comparisonMarker(resource)))
+		errs = append(errs, k.comparisonMarker(resource).Remove())
 	}
 	return errors.Join(errs...)
 }

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 	"haven/internal/process"
 )
 
@@ -76,18 +76,11 @@ func (l *ledger) needsHelper() bool {
 
 // readLedger returns the ledger, which is empty if Haven has supplied nothing since the boot.
 func (k *Kernel) readLedger() (*ledger, error) {
-	l := new(ledger)
-	text, err := os.ReadFile(k.path(ledgerFile))
-	if errors.Is(err, os.ErrNotExist) {
-		return l, nil
+	l, err := nodefile.Volatile(k.path(ledgerFile)).ReadJSON[ledger]()
+	if err != nil && !errors.Is(err, nodefile.ErrAbsent) {
+		return &l, diag.Errorf("read %s: %w", ledgerFile, err)
 	}
-	if err == nil {
-		err = json.Unmarshal(text, l)
-	}
-	if err != nil {
-		return l, diag.Errorf("read %s: %w", ledgerFile, err)
-	}
-	return l, nil
+	return &l, nil
 }
 
 // usermodeHelper returns the program that the kernel runs for handlers.
@@ -139,7 +132,7 @@ func (k *Kernel) commit(l *ledger) error {
 		}
 	}
 	if len(l.Resources) == 0 {
-		return errors.Join(removeFile(k.path(ledgerFile)), removeFile(k.path(helperProgram)))
+		return errors.Join(nodefile.Volatile(k.path(ledgerFile)).Remove(), nodefile.Volatile(k.path(helperProgram)).Remove())
 	}
 
 	text, err := json.Marshal(l)
@@ -201,28 +194,18 @@ func updateFile(path string, content []byte, mode os.FileMode, prepare func(path
 	if info, err := os.Stat(path); err == nil && info.Mode().Perm() == mode && bytes.Equal(old, content) {
 		return nil
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
-	}
+	write := func(path string) error { return nodefile.Volatile(path).WithMode(mode).WithDir(0o755).Write(content) }
 	if prepare == nil {
-		return atomicfile.Write(path, content, mode)
+		return write(path)
 	}
 	next := path + ".next"
-	if err := atomicfile.Write(next, content, mode); err != nil {
+	if err := write(next); err != nil {
 		return err
 	}
 	if err := prepare(next); err != nil {
 		return errors.Join(err, os.Remove(next))
 	}
 	return os.Rename(next, path)
-}
-
-// removeFile removes a file if it exists.
-func removeFile(path string) error {
-	if _, err := os.Lstat(path); err != nil {
-		return nil // even a missing file cannot be removed from a read-only file system
-	}
-	return os.Remove(path)
 }
 
 // handlerProgram is a program haven that has been found to answer the helper.

@@ -4,37 +4,37 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 
-	"golang.org/x/sys/unix"
-
 	"haven/agents"
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 )
 
 // The cluster's log says which copy is the newest, but only the node with that copy can cause the record, and the log can be
 // lost. So a node also records by itself that its copy is stale: in DRBD's metadata, or in a file if the disk has failed.
 
 // failureMarker is the file that exists from the loss of a disk until the copy is known to be current again.
-func (k *Kernel) failureMarker(resource string) string {
-	return k.path(filepath.Join(stateDir, resource+".failed"))
+func (k *Kernel) failureMarker(resource string) nodefile.File { return k.marker(resource + ".failed") }
+
+// marker returns a record about a copy that outlasts a power cut.
+func (k *Kernel) marker(name string) nodefile.File {
+	return nodefile.Durable(k.path(filepath.Join(stateDir, name))).WithMode(0o644).WithDir(0o755)
 }
 
 // hasFailureMarker also returns true if the node's own disk cannot tell.
 func (k *Kernel) hasFailureMarker(resource string) bool {
-	_, err := os.Stat(k.failureMarker(resource))
-	return err == nil || errors.Is(err, unix.EIO)
+	exists, err := k.failureMarker(resource).Exists()
+	return exists || err != nil
 }
 
 // precaution is the content of a failure marker that was created without seeing a complete copy on the peer. The cluster's
 // record overrules only such a marker, because the record may be older than a resync that this node has seen end.
 const precaution = "precaution\n"
 
-func isPrecaution(marker string) bool {
-	content, _ := os.ReadFile(marker) // an unreadable marker counts in full
+func isPrecaution(marker nodefile.File) bool {
+	content, _ := marker.Read() // an empty or unreadable marker counts in full
 	return string(content) == precaution
 }
 
@@ -74,30 +74,17 @@ func (k *Kernel) trackFailedDisk(kept *agents.KeptCopy, s *Status) error {
 	switch {
 	case s.isDetached() && peerIsComplete:
 		if !exists || isPrecaution(marker) {
-			err = createMarker(marker, "")
+			err = marker.Write(nil)
 		}
 	case s.DiskHasFailed && s.IsCurrent(), isNewest && isPrecaution(marker):
-		if err = removeFile(marker); err == nil {
-			err = atomicfile.SyncDir(filepath.Dir(marker))
-		}
+		err = marker.Remove()
 	case !exists && s.isDetached() && s.MissesWrites(k.history(s).diskFailed, isNewest):
-		err = createMarker(marker, precaution)
+		err = marker.Write([]byte(precaution))
 	}
 	if err != nil {
 		return diag.Errorf("record the state of the disk of %s: %w", diag.Own(s.Resource), err)
 	}
 	return nil
-}
-
-func createMarker(path, content string) error {
-	dir := filepath.Dir(path)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	if err := atomicfile.WriteSynced(path, []byte(content), 0o644, os.Geteuid(), os.Getegid()); err != nil {
-		return err
-	}
-	return atomicfile.SyncDir(filepath.Dir(dir))
 }
 
 // MayBeOutdated reports whether this is a Secondary without a connection that DRBD would still promote.

@@ -7,7 +7,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -21,8 +20,8 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 	"haven/internal/process"
 	"haven/internal/safefile"
 	"haven/problem"
@@ -204,32 +203,27 @@ func (s service) scope() process.Scope {
 	return scope
 }
 
-func (a *Agent) stateFile(c *agents.Call) string { return filepath.Join(a.Dir, c.Key()+".json") }
+func (a *Agent) stateFile(c *agents.Call) nodefile.File {
+	return nodefile.Volatile(filepath.Join(a.Dir, c.Key()+".json"))
+}
 
 // load reads the record of the last start. If Dir is on a disk, the record may date from an
 // earlier boot; that service is gone.
 func (a *Agent) load(c *agents.Call) (service, bool, error) {
-	b, err := os.ReadFile(a.stateFile(c))
-	if errors.Is(err, os.ErrNotExist) {
+	s, err := a.stateFile(c).ReadJSON[service]()
+	switch {
+	case errors.Is(err, nodefile.ErrAbsent):
 		return service{}, false, nil
-	}
-	if err != nil {
+	case err != nil && !errors.Is(err, nodefile.ErrDamaged):
 		return service{}, false, diag.Errorf("read process id: %w", err)
-	}
-	var s service
-	err = json.Unmarshal(b, &s)
-	if err != nil || s.PID <= 0 || s.Token == "" {
-		return service{}, false, diag.Errorf("read process id: %s is damaged; stop the command manually and remove the file", a.stateFile(c))
+	case err != nil || s.PID <= 0 || s.Token == "":
+		return service{}, false, diag.Errorf("read process id: %s is damaged; stop the command manually and remove the file", a.stateFile(c).Path())
 	}
 	return s, true, nil
 }
 
 func (a *Agent) save(c *agents.Call, s service) error {
-	b, err := json.Marshal(s)
-	if err != nil {
-		return diag.Errorf("write process id: %w", err)
-	}
-	if err := atomicfile.Write(a.stateFile(c), b, 0o600); err != nil {
+	if err := a.stateFile(c).WriteJSON(s); err != nil {
 		return diag.Errorf("write process id: %w", err)
 	}
 	return nil
@@ -286,10 +280,10 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	err = s.Wait(settling)
 	switch {
 	case ctx.Err() != nil: // checked first: the timeout may have killed the command
-		_ = os.Remove(a.stateFile(c))
+		_ = a.stateFile(c).Remove()
 		return agents.Fail("start: %w", context.Cause(ctx))
 	case err == nil:
-		_ = os.Remove(a.stateFile(c))
+		_ = a.stateFile(c).Remove()
 		ended := "immediately"
 		if lasted := time.Since(began).Round(time.Second); lasted > 0 {
 			ended = "after " + lasted.String()
@@ -342,7 +336,7 @@ func (a *Agent) terminate(ctx context.Context, c *agents.Call, s service, wait t
 	if err != nil {
 		return err
 	}
-	if err := os.Remove(a.stateFile(c)); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := a.stateFile(c).Remove(); err != nil {
 		return diag.Errorf("remove process id: %w", err)
 	}
 	return nil

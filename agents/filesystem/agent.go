@@ -23,6 +23,7 @@ import (
 	"haven/config"
 	"haven/internal/limitedfile"
 	"haven/internal/mountinfo"
+	"haven/internal/nodefile"
 	"haven/internal/process"
 	"haven/problem"
 )
@@ -97,12 +98,14 @@ func (*Agent) Check(r config.Resource) error {
 	return err
 }
 
-func (a *Agent) stateFile(c *agents.Call) string { return filepath.Join(a.Dir, c.Key()) }
+func (a *Agent) stateFile(c *agents.Call) nodefile.File {
+	return nodefile.Volatile(filepath.Join(a.Dir, c.Key())).WithMode(0o644).WithDir(0o755)
+}
 
 // loadDefinition parses the call's definition and adds the mount ID of its last start.
 func (a *Agent) loadDefinition(c *agents.Call) (definition, error) {
 	d, err := parseDefinition(c.Resource)
-	if b, err := os.ReadFile(a.stateFile(c)); err == nil {
+	if b, err := a.stateFile(c).Read(); err == nil { // without the ID, the mount is recognized by its device
 		d.mountID, _ = strconv.Atoi(string(b))
 	}
 	return d, err
@@ -110,11 +113,7 @@ func (a *Agent) loadDefinition(c *agents.Call) (definition, error) {
 
 // recordMountID records the mount ID of a start. A stop can usually do without the record.
 func (a *Agent) recordMountID(c *agents.Call, id int) {
-	err := os.MkdirAll(a.Dir, 0o755)
-	if err == nil {
-		err = os.WriteFile(a.stateFile(c), []byte(strconv.Itoa(id)), 0o644)
-	}
-	if err != nil {
+	if err := a.stateFile(c).Write([]byte(strconv.Itoa(id))); err != nil {
 		c.Log.Warn("cannot record the mount", "group", c.Group, "resource", c.Resource.Name, "error", err)
 	}
 }

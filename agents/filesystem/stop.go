@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -46,7 +45,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		done, err := s.unmount(ctx)
 		switch {
 		case done:
-			_ = os.Remove(a.stateFile(c))
+			_ = a.stateFile(c).Remove()
 			return agents.Report{Outcome: agents.Stopped}
 		case ctx.Err() != nil:
 			return s.failure(ctx, err)

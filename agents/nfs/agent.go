@@ -13,7 +13,6 @@ package nfs
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"maps"
 	"net/netip"
@@ -24,9 +23,9 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/internal/atomicfile"
 	"haven/internal/blocking"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 	"haven/internal/process"
 	"haven/problem"
 )
@@ -163,31 +162,20 @@ func (s server) belongsTo(c *agents.Call) bool {
 	return s.Group == id.Group && (s.Resource == "" || s.Resource == id.Name)
 }
 
-func (a *Agent) recordFile() string { return filepath.Join(a.dir, "server.json") }
+func (a *Agent) recordFile() nodefile.File {
+	return nodefile.Volatile(filepath.Join(a.dir, "server.json"))
+}
 
 // load returns the record. Its Group is empty if no server is started.
 func (a *Agent) load() (server, error) {
-	var s server
-	b, err := os.ReadFile(a.recordFile())
-	if errors.Is(err, os.ErrNotExist) {
+	s, err := a.recordFile().ReadJSON[server]()
+	if errors.Is(err, nodefile.ErrAbsent) {
 		return s, nil
 	}
-	if err != nil {
-		return s, err
-	}
-	if err := json.Unmarshal(b, &s); err != nil {
-		return s, diag.Errorf("read %s: %w", a.recordFile(), err)
-	}
-	return s, nil
+	return s, err
 }
 
-func (a *Agent) save(s server) error {
-	b, err := json.Marshal(s)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(a.recordFile(), b, 0o600)
-}
+func (a *Agent) save(s server) error { return a.recordFile().WriteJSON(s) }
 
 var errVolumeBusy = diag.New("the exported file system is not responding")
 

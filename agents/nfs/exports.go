@@ -16,9 +16,9 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
 	"haven/internal/exports"
+	"haven/internal/nodefile"
 )
 
 const (
@@ -34,7 +34,9 @@ const (
 func (a *Agent) exportsFile() string { return filepath.Join(a.dir, "exports") }
 
 // appliedFile has the fingerprint after the last successful exportfs.
-func (a *Agent) appliedFile() string { return filepath.Join(a.dir, "exports.applied") }
+func (a *Agent) appliedFile() nodefile.File {
+	return nodefile.Volatile(filepath.Join(a.dir, "exports.applied"))
+}
 
 // formatExports returns the text of an exports(5) file.
 func formatExports(list []config.Export) string {
@@ -100,7 +102,7 @@ func (a *Agent) applyExports(ctx context.Context, c *agents.Call, s server, p pl
 		}
 	}
 
-	if err := atomicfile.Write(a.exportsFile(), []byte(formatExports(usable)), 0o644); err != nil {
+	if err := nodefile.Volatile(a.exportsFile()).WithMode(0o644).Write([]byte(formatExports(usable))); err != nil {
 		return err
 	}
 	if err := a.linkExports(); err != nil {
@@ -112,7 +114,7 @@ func (a *Agent) applyExports(ctx context.Context, c *agents.Call, s server, p pl
 	if faulty != nil {
 		return faulty
 	}
-	return atomicfile.Write(a.appliedFile(), a.fingerprint(p), 0o600)
+	return a.appliedFile().Write(a.fingerprint(p))
 }
 
 func (a *Agent) linkExports() error {
@@ -198,7 +200,7 @@ func anonymousID(e config.Export, option string) int {
 // checkExports applies the exports if they were changed, in the configuration or with exportfs, and retries the names
 // that have not resolved. It returns an error for an export that a client cannot use, now or after a failover.
 func (a *Agent) checkExports(ctx context.Context, c *agents.Call, s server) error {
-	applied, _ := os.ReadFile(a.appliedFile())
+	applied, _ := a.appliedFile().Read() // without the record, the exports are applied again
 	p := plan{exports: effectiveExports(c.Resource)}
 	complete := bytes.Equal(applied, a.fingerprint(p))
 	if !complete {

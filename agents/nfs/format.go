@@ -2,11 +2,9 @@ package nfs
 
 import (
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
 )
 
@@ -16,7 +14,7 @@ const stateFormat = 1
 
 // format returns the saved number, or 0 if it is missing or damaged.
 func (s state) format() int {
-	text, _ := os.ReadFile(s.path(formatFile))
+	text, _ := s.file(formatFile).Read()
 	format, _ := strconv.Atoi(strings.TrimSpace(string(text)))
 	return format
 }
@@ -34,5 +32,5 @@ func (s state) saveFormat() error {
 	if s.format() == stateFormat {
 		return nil
 	}
-	return atomicfile.WriteSynced(s.path(formatFile), fmt.Appendf(nil, "%d\n", stateFormat), 0o644, os.Getuid(), os.Getgid())
+	return s.file(formatFile).Write(fmt.Appendf(nil, "%d\n", stateFormat))
 }

@@ -5,12 +5,10 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"time"
 
 	"haven/config"
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
 	"haven/internal/tcp"
 )
@@ -66,7 +64,7 @@ func (s state) beginGrace(lease time.Duration) (time.Duration, error) {
 
 // lease returns the longest lease time that a client may go by.
 func (s state) lease() time.Duration {
-	b, _ := os.ReadFile(s.path(leaseFile))
+	b, _ := s.file(leaseFile).Read() // without the record, clients may go by the kernel's default
 	lease, err := time.ParseDuration(string(b))
 	if err != nil {
 		return kernelLease
@@ -78,7 +76,7 @@ func (s state) saveLease(lease time.Duration) error {
 	if lease == s.lease() {
 		return nil
 	}
-	return atomicfile.WriteSynced(s.path(leaseFile), []byte(lease.String()), 0o644, os.Getuid(), os.Getgid())
+	return s.file(leaseFile).Write([]byte(lease.String()))
 }
 
 // Recovery implements agents.Recoverer.

@@ -13,10 +13,10 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
 	"haven/internal/exports"
 	"haven/internal/mountinfo"
+	"haven/internal/nodefile"
 	"haven/internal/phrase"
 	"haven/internal/process"
 	"haven/problem"
@@ -97,11 +97,11 @@ func (a *Agent) missingPrerequisite(ctx context.Context, c *agents.Call) (part, 
 // checkForeignServer returns an error if a server that Haven has not started exports something. Such a server may have
 // clients, and is never stopped.
 func (a *Agent) checkForeignServer() error {
-	if exists(a.recordFile()) || !a.kernel().nfsdRuns() {
+	if exists(a.recordFile().Path()) || !a.kernel().nfsdRuns() {
 		return nil
 	}
 	active := a.activeExports()
-	if len(active) == 0 || exists(a.recordFile()) { // a start may have begun meanwhile
+	if len(active) == 0 || exists(a.recordFile().Path()) { // a start may have begun meanwhile
 		return nil
 	}
 	return diag.Errorf("this node's own NFS server exports %s, and the kernel has only one server: "+
@@ -141,7 +141,7 @@ func (a *Agent) hasOwnExports() bool {
 
 // Retire removes the drop-ins, unless another group's server needs them. The other preparations last until a reboot.
 func (a *Agent) Retire(ctx context.Context, c *agents.Call) error {
-	if exists(a.recordFile()) || !exists(a.dropInFile(statdUnit)) {
+	if exists(a.recordFile().Path()) || !exists(a.dropInFile(statdUnit)) {
 		return nil
 	}
 	for _, unit := range replacedUnits {
@@ -197,7 +197,7 @@ func mountOnce(fstype, dir string) error {
 // an upgrade of the package could fail, and the units would be unusable after the group is gone.
 func (a *Agent) guardUnits(ctx context.Context, c *agents.Call) error {
 	dropIn := "# Written by Haven: skip this unit while a group runs the NFS server.\n" +
-		"[Unit]\nConditionPathExists=!" + a.recordFile() + "\n"
+		"[Unit]\nConditionPathExists=!" + a.recordFile().Path() + "\n"
 	changed := false
 	for _, unit := range replacedUnits {
 		file := a.dropInFile(unit)
@@ -207,7 +207,7 @@ func (a *Agent) guardUnits(ctx context.Context, c *agents.Call) error {
 		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 			return err
 		}
-		if err := atomicfile.WriteSynced(file, []byte(dropIn), 0o644, os.Geteuid(), os.Getegid()); err != nil {
+		if err := nodefile.Durable(file).WithMode(0o644).Write([]byte(dropIn)); err != nil {
 			return err
 		}
 		changed = true

@@ -15,8 +15,8 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 	"haven/internal/process"
 )
 
@@ -107,7 +107,7 @@ func (a *Agent) createImage(ctx context.Context, c *agents.Call, image string) e
 			return err
 		}
 	}
-	return atomicfile.WriteSynced(image, content, 0o600, 0, 0)
+	return nodefile.Durable(image).WithOwner(0, 0).Write(content)
 }
 
 var errDamaged = diag.New("it is not a valid file system")

@@ -2,10 +2,8 @@ package nfs
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,8 +11,8 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 	"haven/internal/phrase"
 	"haven/internal/process"
 )
@@ -164,16 +162,16 @@ func (known hosts) unresolvedError(failed []string) error {
 const hostsFile = "hosts.json" // in the run directory
 
 func loadHosts(dir string) hosts {
-	known := hosts{}
-	b, _ := os.ReadFile(filepath.Join(dir, hostsFile))
-	_ = json.Unmarshal(b, &known)
+	known, _ := nodefile.Volatile(filepath.Join(dir, hostsFile)).ReadJSON[hosts]() // the saved hosts are only a fallback
+	if known == nil {
+		return hosts{}
+	}
 	return known
 }
 
 // save remembers the hosts until the next boot, if it can. The saved hosts are only a fallback.
 func (known hosts) save(dir string) {
-	b, err := json.Marshal(known)
-	if err == nil && len(known) > 0 {
-		_ = atomicfile.Write(filepath.Join(dir, hostsFile), b, 0o600)
+	if len(known) > 0 {
+		_ = nodefile.Volatile(filepath.Join(dir, hostsFile)).WriteJSON(known)
 	}
 }

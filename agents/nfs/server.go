@@ -189,7 +189,7 @@ func (a *Agent) stop(ctx context.Context, c *agents.Call, s server) error {
 	if err := a.withVolume(ctx, func() error { return a.unmountState(ctx) }); err != nil {
 		return err
 	}
-	if err := os.Remove(a.recordFile()); err != nil {
+	if err := a.recordFile().Remove(); err != nil {
 		return err
 	}
 	if a.checkClientMounts() != nil {

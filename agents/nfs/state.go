@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"haven/internal/atomicfile"
+	"haven/internal/nodefile"
 )
 
 // state is the mounted recovery state. Its methods block while the volume is frozen; see withVolume.
@@ -38,6 +38,9 @@ const (
 func (a *Agent) state() state { return state{dir: filepath.Join(a.dir, "state"), root: a.root} }
 
 func (s state) path(name string) string { return filepath.Join(s.dir, name) }
+
+// file returns a record of the state. Another node reads it after this one has lost its power.
+func (s state) file(name string) nodefile.File { return nodefile.Durable(s.path(name)).WithMode(0o644) }
 
 // restartState is what a starting server needs to know of its predecessors.
 type restartState struct {
@@ -78,12 +81,13 @@ func (s state) beginRestart(lease time.Duration) (restartState, error) {
 // serverName returns the server's identity. The name is random, because a client takes two servers of one name for the
 // same server (RFC 8881, 2.10.5), and so that the name survives the renaming of a group.
 func (s state) serverName() (string, error) {
-	name, err := os.ReadFile(s.path(nameFile))
-	if !errors.Is(err, os.ErrNotExist) {
+	name, err := s.file(nameFile).Read()
+	isLost := errors.Is(err, nodefile.ErrAbsent) || errors.Is(err, nodefile.ErrDamaged)
+	if !isLost {
 		return string(name), err
 	}
 	name = []byte("haven-" + strings.ToLower(rand.Text()))
-	return string(name), atomicfile.WriteSynced(s.path(nameFile), name, 0o644, os.Getuid(), os.Getgid())
+	return string(name), s.file(nameFile).Write(name)
 }
 
 // resetStatd deletes statd's records and sets the state number. It gives the files to statd's user, whose ID
@@ -102,12 +106,12 @@ func (s state) resetStatd(number uint32) error {
 		}
 	}
 	content := binary.NativeEndian.AppendUint32(nil, number)
-	return atomicfile.WriteSynced(s.path(stateNumberFile), content, 0o644, uid, gid)
+	return s.file(stateNumberFile).WithOwner(uid, gid).Write(content)
 }
 
 // nextStateNumber returns an odd number, which means "up", that no client has seen.
 func (s state) nextStateNumber() uint32 {
-	b, _ := os.ReadFile(s.path(stateNumberFile))
+	b, _ := s.file(stateNumberFile).Read()
 	if len(b) != 4 {
 		return mathrand.Uint32N(1<<30) | 1 // clients may remember the numbers of a lost state
 	}
@@ -166,9 +170,7 @@ func (c clients) with(other clients) clients {
 
 // clients returns the saved clients. A damaged list counts as empty, so that the server can start.
 func (s state) clients() clients {
-	var saved clients
-	b, _ := os.ReadFile(s.path(clientsFile))
-	_ = json.Unmarshal(b, &saved)
+	saved, _ := s.file(clientsFile).ReadJSON[clients]()
 	return saved
 }
 
@@ -178,8 +180,9 @@ func (s state) saveClients(list clients) error {
 	if err != nil {
 		return err
 	}
-	if old, _ := os.ReadFile(s.path(clientsFile)); bytes.Equal(old, b) {
+	if old, _ := s.file(clientsFile).Read(); bytes.Equal(old, b) {
 		return nil
 	}
-	return atomicfile.Write(s.path(clientsFile), b, 0o600)
+	// A start must not wait for another sync. The options of mountImage store the list within a second, and whole.
+	return nodefile.Volatile(s.path(clientsFile)).Write(b)
 }

@@ -19,8 +19,8 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 	"haven/internal/process"
 	"haven/problem"
 )
@@ -183,7 +183,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 			_, err = a.disk(path).run(ctx, "--out", "--register", "--param-aptpl", "--param-rk="+own.String(), "--param-sark=0")
 		}
 		if err == nil || errors.Is(err, errConflict) {
-			err = os.RemoveAll(a.file(path))
+			err = a.file(path).Remove()
 		}
 		if err != nil {
 			return agents.Fail("cannot give up %s: %w", path, err)
@@ -236,19 +236,16 @@ func (a *Agent) Footprint(_ context.Context, c *agents.Call) (agents.Footprint, 
 // Disks returns the disks. A standby can read them too, because the reservation excludes only writes.
 func (*Agent) Disks(_ context.Context, c *agents.Call) ([]string, error) { return c.Resource.Args, nil }
 
-func (a *Agent) file(path string) string { return filepath.Join(a.Dir, url.PathEscape(path)) }
-
-func (a *Agent) record(path string, own key) error {
-	if err := os.MkdirAll(a.Dir, 0o755); err != nil {
-		return err
-	}
-	return atomicfile.Write(a.file(path), []byte(own.String()), 0o644)
+func (a *Agent) file(path string) nodefile.File {
+	return nodefile.Volatile(filepath.Join(a.Dir, url.PathEscape(path))).WithMode(0o644).WithDir(0o755)
 }
+
+func (a *Agent) record(path string, own key) error { return a.file(path).Write([]byte(own.String())) }
 
 // recorded returns the key with which this node has started on a disk, or noKey.
 func (a *Agent) recorded(path string) (key, error) {
-	text, err := os.ReadFile(a.file(path))
-	if errors.Is(err, os.ErrNotExist) {
+	text, err := a.file(path).Read()
+	if errors.Is(err, nodefile.ErrAbsent) {
 		return noKey, nil
 	}
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"haven/agents"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 	"haven/internal/phrase"
 	"haven/internal/process"
 )
@@ -121,19 +122,16 @@ func (s *Service) Start(ctx context.Context, env ...string) error {
 
 // setEnvironment writes the file that the drop-in names. systemd reads the file at each start.
 func (s *Service) setEnvironment(env []string) error {
-	path := s.agent.units.environmentFile(s.agent.unit)
+	file := nodefile.Volatile(s.agent.units.environmentFile(s.agent.unit))
 	if len(env) == 0 {
-		if err := os.Remove(path); !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-		return nil
+		return file.Remove()
 	}
 	var text strings.Builder
 	for _, e := range env {
 		name, value, _ := strings.Cut(e, "=")
 		fmt.Fprintf(&text, "%s=\"%s\"\n", name, strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(value))
 	}
-	return os.WriteFile(path, []byte(text.String()), 0o600)
+	return file.Write([]byte(text.String()))
 }
 
 // startGrace is how long a stop waits for a start to end.

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 
 	"haven/agents"
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 )
 
 // Units finds systemd units and creates their agents. It is safe for concurrent use.
@@ -278,10 +278,7 @@ func writeOrdering(path, text string) (written bool, err error) {
 
 // replaceFile writes a file atomically, and creates its directory.
 func replaceFile(path, text string) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
-	}
-	return atomicfile.Write(path, []byte(text), 0o644)
+	return nodefile.Volatile(path).WithMode(0o644).WithDir(0o755).Write([]byte(text))
 }
 
 // removeDropIn deletes a unit's drop-in, if there is one.

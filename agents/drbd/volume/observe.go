@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents/drbd"
+	"haven/internal/nodefile"
 	"haven/internal/process"
 )
 
@@ -140,7 +141,7 @@ func (m *system) observeResource(ctx context.Context, r *drbd.ConfResource, c *C
 	if len(layout.Disks) == 1 && len(layout.MetaDisks) == 0 {
 		c.File.Disk = layout.Disks[0]
 	}
-	c.Formatting = exists(m.formatMarker(r.Name))
+	c.Formatting, _ = m.formatMarker(r.Name).Exists() // in doubt the volume has data, and is not formatted again
 
 	all, err := m.kernel.Status(ctx, r.Name)
 	if err != nil || !all[0].Configured {
@@ -265,8 +266,8 @@ func lastKnownSizePath(c *Copy) string {
 }
 
 // formatMarker returns the file whose existence is Copy.Formatting.
-func (m *system) formatMarker(resource string) string {
-	return filepath.Join(m.stateDir, "drbd-"+resource+".formatting")
+func (m *system) formatMarker(resource string) nodefile.File {
+	return nodefile.Durable(filepath.Join(m.stateDir, "drbd-"+resource+".formatting"))
 }
 
 func exists(path string) bool {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"haven/agents/drbd"
-	"haven/internal/atomicfile"
+	"haven/internal/nodefile"
 	"haven/internal/phrase"
 	"haven/internal/process"
 )
@@ -48,7 +48,7 @@ func (m *system) perform(ctx context.Context, resource string, c *Copy, step Ste
 		return m.format(ctx, resource, c, step.Arg)
 	case finishFormat:
 		if step.Arg == keepRole {
-			return removeSynced(m.formatMarker(resource))
+			return m.formatMarker(resource).Remove()
 		}
 		return m.finishFormat(ctx, resource)
 	case discardChanges:
@@ -97,7 +97,7 @@ func (m *system) wipe(ctx context.Context, resource string, c *Copy) error {
 
 	// The metadata is erased first, so that a crash cannot leave valid metadata with damaged data.
 	if c.ownsDisk() {
-		if err := removeSynced(lastKnownSizePath(c)); err != nil {
+		if err := nodefile.Durable(lastKnownSizePath(c)).Remove(); err != nil {
 			return err
 		}
 	}
@@ -114,7 +114,7 @@ func (m *system) wipe(ctx context.Context, resource string, c *Copy) error {
 // writeFile installs a resource file that drbdadm accepts. A bad one would break drbdadm for all resources.
 func (m *system) writeFile(ctx context.Context, resource string, c *Copy, text string) error {
 	draft := filepath.Join(m.stateDir, "drbd-"+resource+".draft")
-	if err := os.WriteFile(draft, []byte(text), 0o600); err != nil {
+	if err := nodefile.Volatile(draft).Write([]byte(text)); err != nil {
 		return err
 	}
 	defer os.Remove(draft)
@@ -126,26 +126,26 @@ func (m *system) writeFile(ctx context.Context, resource string, c *Copy, text s
 	if strings.Contains(text, "shared-secret") {
 		mode = 0o600
 	}
-	return atomicfile.WriteSynced(cmp.Or(c.File.Path, filePath(resource)), []byte(text), mode, 0, 0)
+	return nodefile.Durable(cmp.Or(c.File.Path, filePath(resource))).WithMode(mode).Write([]byte(text))
 }
 
 // removeFile makes DRBD forget a resource that is down. A later resource with the same name or minor must inherit
 // nothing.
 func (m *system) removeFile(resource string, c *Copy) error {
-	if err := errors.Join(removeSynced(lastKnownSizePath(c)), removeSynced(m.formatMarker(resource))); err != nil {
+	if err := errors.Join(nodefile.Durable(lastKnownSizePath(c)).Remove(), m.formatMarker(resource).Remove()); err != nil {
 		return err
 	}
 	if err := os.Rename(c.File.Path, c.File.Path+deletedSuffix); err != nil {
 		return err
 	}
-	return atomicfile.SyncDir(filepath.Dir(c.File.Path))
+	return nodefile.SyncDir(filepath.Dir(c.File.Path))
 }
 
 func (m *system) createMetadata(ctx context.Context, resource string, c *Copy) error {
 	if c.Disk.Unusable != "" || c.content() != "" || !c.ownsDisk() {
 		return fmt.Errorf("%s is not a blank disk for %s", c.Disk.Path, resource)
 	}
-	if err := removeSynced(m.formatMarker(resource)); err != nil { // the marker is about an earlier disk
+	if err := m.formatMarker(resource).Remove(); err != nil { // the marker is about an earlier disk
 		return err
 	}
 	f, err := openDisk(c.Disk.Path, os.O_WRONLY|os.O_EXCL)
@@ -168,7 +168,7 @@ func (m *system) createMetadata(ctx context.Context, resource string, c *Copy) e
 // format declares both empty copies UpToDate, and makes the file system. From then on only the marker tells an
 // unfinished volume from a raw one with data. All of this is one step, so that only a crash leaves the marker behind.
 func (m *system) format(ctx context.Context, resource string, c *Copy, filesystem string) error {
-	if err := atomicfile.WriteSynced(m.formatMarker(resource), nil, 0o600, 0, 0); err != nil {
+	if err := m.formatMarker(resource).Write(nil); err != nil {
 		return err
 	}
 	promote := []string{"primary", resource}
@@ -195,7 +195,7 @@ func (m *system) finishFormat(ctx context.Context, resource string) error {
 	if err := m.demote(ctx, resource); err != nil {
 		return err
 	}
-	return removeSynced(m.formatMarker(resource))
+	return m.formatMarker(resource).Remove()
 }
 
 func (m *system) demote(ctx context.Context, resource string) error {
@@ -205,18 +205,6 @@ func (m *system) demote(ctx context.Context, resource string) error {
 		return refusal == nil, nil
 	})
 	return cmp.Or(refusal, err)
-}
-
-// removeSynced removes a file, if it exists, so that a power cut does not bring it back.
-func removeSynced(path string) error {
-	err := os.Remove(path)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
 func (m *system) run(ctx context.Context, name string, args ...string) error {

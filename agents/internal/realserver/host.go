@@ -16,10 +16,8 @@
 package realserver
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 
@@ -59,7 +57,7 @@ func (h *Host) Suspend(owner string, addrs ...netip.Addr) (changed []string, err
 // Release drops an owner's claims. An address without owners is removed from lo, unless the address was on lo before
 // the first claim. The ARP settings are restored with the last IPv4 address.
 func (h *Host) Release(owner string) (changed []string, err error) {
-	if _, err := os.Stat(h.file()); errors.Is(err, os.ErrNotExist) {
+	if exists, err := h.file().Exists(); !exists && err == nil {
 		return nil, nil // there are no claims
 	}
 	changed, err = h.transact(func(c *transaction) error {

@@ -221,7 +221,7 @@ func TestSilentOnLoopback(t *testing.T) {
 	m.done(m.Release("x"))
 	m.wantLoopback()
 	m.wantSettings(0, 0, 0, 0)
-	if _, err := os.Stat(m.file()); !os.IsNotExist(err) {
+	if _, err := os.Stat(m.file().Path()); !os.IsNotExist(err) {
 		t.Errorf("the state file still exists: %v", err)
 	}
 }
@@ -327,7 +327,7 @@ func TestAnotherBoot(t *testing.T) {
 		t.Fatal(err)
 	}
 	old := `{"boot":"another","addresses":{"10.9.0.100":{"owners":["x"],"suspended_by":"x"}},"settings":{"all/arp_ignore":0}}`
-	if err := os.WriteFile(m.file(), []byte(old), 0o600); err != nil {
+	if err := os.WriteFile(m.file().Path(), []byte(old), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := m.Suspended("x"); err != nil || len(got) > 0 {
@@ -343,7 +343,7 @@ func TestBrokenState(t *testing.T) {
 	if err := os.MkdirAll(m.Dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(m.file(), []byte(`{"boot":`), 0o600); err != nil {
+	if err := os.WriteFile(m.file().Path(), []byte(`{"boot":`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, f := range []func() ([]string, error){

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/config"
-	"haven/internal/atomicfile"
 	"haven/internal/clock/sysclock"
+	"haven/internal/nodefile"
 )
 
 // state records the claims and the original settings.
@@ -56,7 +56,7 @@ func (x *claim) release(owner string) {
 	}
 }
 
-func (h *Host) file() string { return filepath.Join(h.Dir, "loopback.json") }
+func (h *Host) file() nodefile.File { return nodefile.Volatile(filepath.Join(h.Dir, "loopback.json")) }
 
 // lockTimeout is how long a call waits for other processes.
 const lockTimeout = 3 * time.Second
@@ -90,16 +90,14 @@ func (h *Host) lock() (unlock func(), err error) {
 
 // load reads the state. State from another boot is discarded.
 func (h *Host) load() (*state, error) {
-	b, err := os.ReadFile(h.file())
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("record the addresses on lo: %w", err)
-	}
 	s := new(state)
-	if len(b) > 0 {
+	b, err := h.file().Read()
+	if err == nil {
 		s, err = parseState(b)
-		if err != nil {
-			return nil, fmt.Errorf("%s cannot be read: %w; the addresses on lo stay unchanged until you fix or remove the file", h.file(), err)
-		}
+	}
+	// Read takes only an empty file for damaged. That is the remains of a power cut, and so from another boot.
+	if err != nil && !errors.Is(err, nodefile.ErrAbsent) && !errors.Is(err, nodefile.ErrDamaged) {
+		return nil, fmt.Errorf("%s cannot be read: %w; the addresses on lo stay unchanged until you fix or remove the file", h.file().Path(), err)
 	}
 	boot, _ := sysclock.BootID() // without the boot ID, all state counts as of this boot
 	if s.Boot != boot {
@@ -140,7 +138,7 @@ func parseState(b []byte) (*state, error) {
 func (h *Host) save(s *state) error {
 	if len(s.Addresses) == 0 && len(s.Settings) == 0 {
 		s.written = nil
-		if err := os.Remove(h.file()); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := h.file().Remove(); err != nil {
 			return fmt.Errorf("record the addresses on lo: %w", err)
 		}
 		return nil
@@ -152,7 +150,7 @@ func (h *Host) save(s *state) error {
 	if bytes.Equal(b, s.written) {
 		return nil
 	}
-	if err := atomicfile.Write(h.file(), b, 0o600); err != nil {
+	if err := h.file().Write(b); err != nil {
 		return fmt.Errorf("record the addresses on lo: %w", err)
 	}
 	s.written = b

@@ -1,7 +1,6 @@
 package director
 
 import (
-	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -11,14 +10,14 @@ import (
 
 	"haven/agents/ipvs/director/ipvs"
 	"haven/config"
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 )
 
 // record lists the services that this node has added to the kernel's table,
 // so that a restarted daemon can distinguish them from foreign ones.
 type record struct {
-	path string
+	file nodefile.File // volatile, because a power cut erases the table too
 
 	mu       sync.Mutex
 	Services []config.Virtual `json:"services"`
@@ -31,18 +30,13 @@ func openRecord(dir string) (*record, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, diag.Errorf("create the directors' state directory: %w", err)
 	}
-	r := &record{path: filepath.Join(dir, "table.json")}
-	b, err := os.ReadFile(r.path)
-	if errors.Is(err, os.ErrNotExist) {
-		return r, nil
+	file := nodefile.Volatile(filepath.Join(dir, "table.json"))
+	r, err := file.ReadJSON[record]()
+	if err != nil && !errors.Is(err, nodefile.ErrAbsent) {
+		return nil, diag.Errorf("read the record of this node's IPVS table: %w; run ipvsadm --clear, then remove %s", err, file.Path())
 	}
-	if err == nil {
-		err = json.Unmarshal(b, r)
-	}
-	if err != nil {
-		return nil, diag.Errorf("read the record of this node's IPVS table: %w; run ipvsadm --clear, then remove %s", err, r.path)
-	}
-	return r, nil
+	r.file = file
+	return &r, nil
 }
 
 func (r *record) hasUnit(k unitKey) bool {
@@ -104,13 +98,8 @@ func (r *record) writeDaemons(d []ipvs.Daemon) error {
 	return nil
 }
 
-// save replaces the file. The file is not synced, because a power cut erases the table too.
 func (r *record) save(content *record) error {
-	b, err := json.Marshal(content)
-	if err != nil {
-		return diag.Errorf("record the IPVS table: %w", err)
-	}
-	if err := atomicfile.Write(r.path, b, 0o600); err != nil {
+	if err := r.file.WriteJSON(content); err != nil {
 		return diag.Errorf("record the IPVS table: %w", err)
 	}
 	return nil

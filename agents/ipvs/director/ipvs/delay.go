@@ -1,12 +1,13 @@
 package ipvs
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+
+	"haven/internal/nodefile"
 )
 
 // sysctlDir is the directory of the IPVS sysctls
@@ -36,10 +37,12 @@ func (d *ConnectionDelay) path(name string) string {
 	return filepath.Join(d.settings, name)
 }
 
+func (d *ConnectionDelay) saved() nodefile.File { return nodefile.Volatile(d.File) }
+
 // Begin delays new connections until release is called. It fails if a delay is
 // already active.
 func (d *ConnectionDelay) Begin() (release func(), err error) {
-	if _, err := os.Stat(d.File); err == nil {
+	if exists, _ := d.saved().Exists(); exists { // in doubt, the write fails too
 		return nil, errors.New("delay new connections: already delayed")
 	}
 	was := map[string]string{}
@@ -61,11 +64,7 @@ func (d *ConnectionDelay) Begin() (release func(), err error) {
 
 // enable saves the previous settings, and makes the kernel drop every new connection's first packet.
 func (d *ConnectionDelay) enable(previous map[string]string) error {
-	text, err := json.Marshal(previous)
-	if err != nil {
-		return err
-	}
-	if err := os.WriteFile(d.File, text, 0o600); err != nil {
+	if err := d.saved().WriteJSON(previous); err != nil {
 		return err
 	}
 	// am_droprate takes effect when drop_packet is written.
@@ -83,23 +82,19 @@ func (d *ConnectionDelay) restore(was map[string]string) error {
 		}
 	}
 	if failed == nil {
-		failed = os.Remove(d.File)
+		failed = d.saved().Remove()
 	}
 	return failed
 }
 
 // ReleaseStale releases a delay that a killed daemon left behind.
 func (d *ConnectionDelay) ReleaseStale() error {
-	text, err := os.ReadFile(d.File)
-	if errors.Is(err, os.ErrNotExist) {
+	was, err := d.saved().ReadJSON[map[string]string]()
+	if errors.Is(err, nodefile.ErrAbsent) {
 		return nil
 	}
-	was := map[string]string{}
-	if err == nil {
-		err = json.Unmarshal(text, &was)
-	}
 	if err != nil || len(was) == 0 {
-		was = map[string]string{"drop_packet": "0"} // incomplete file: use the kernel's default
+		was = map[string]string{"drop_packet": "0"} // a damaged file: use the kernel's default
 	}
 	if err := d.restore(was); err != nil {
 		return fmt.Errorf("end the delay of new connections that the previous daemon left: %w; to fix it manually, run: "+
