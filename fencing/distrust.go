@@ -14,6 +14,7 @@ import (
 
 	"haven/config"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 )
 
 // distrust remembers the devices that have reported a running node as off. Once that node is silent, nothing could show
@@ -69,18 +70,14 @@ func (x *distrust) set(d config.FenceDevice, target string, distrusted bool) {
 }
 
 func (x *distrust) store(name string, distrusted bool) error {
-	path := filepath.Join(x.dir, name)
+	file := nodefile.Durable(filepath.Join(x.dir, name)).WithDir(0o700)
 	if !distrusted {
-		return os.RemoveAll(path)
+		return file.Remove()
 	}
-	if err := os.MkdirAll(x.dir, 0o700); err != nil {
-		return err
+	if exists, _ := file.Exists(); exists { // each check of the device repeats its finding
+		return nil
 	}
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
-	if err != nil {
-		return err
-	}
-	return errors.Join(file.Sync(), file.Close())
+	return file.Write(nil)
 }
 
 // checkUsable returns an error if a device must not be called for a target. Such a device could switch another machine

@@ -65,7 +65,10 @@ func newRetry(setting config.Watchdog, delay time.Duration) retry {
 
 // NewGuard makes a Guard. It touches no device before Start.
 func NewGuard(o GuardOptions) *Guard {
-	mark := readMark(o.Mark, o.Boot)
+	mark, err := readMark(o.Mark, o.Boot)
+	if err != nil { // opening a device on suspicion could arm one that nobody has asked for
+		o.Log.Warn("cannot read the watchdog's marker file: a watchdog that is still armed is fed only if the configuration names it", "error", err)
+	}
 	return &Guard{
 		options: o, inherited: mark != nil, armed: mark,
 		isVirtual: sync.OnceValue(func() bool { return isVirtual("/", o.Programs) }),

@@ -28,7 +28,7 @@ func TestEarlierDeadlineIsRecordedAtOnce(t *testing.T) {
 		g.work <- func() { time.Sleep(markWriteTimeout / 2) }
 		earlier := now().Add(5 * time.Second)
 		g.Feed(earlier)
-		if m := readMark(mark, "b1"); m == nil || m.Until != earlier {
+		if m, err := readMark(mark, "b1"); err != nil || m == nil || m.Until != earlier {
 			t.Errorf("the next daemon would find %+v, and not %v", m, earlier)
 		}
 

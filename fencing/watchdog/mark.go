@@ -1,14 +1,12 @@
 package watchdog
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
-	"haven/internal/atomicfile"
 	"haven/internal/clock"
+	"haven/internal/nodefile"
 )
 
 // Mark is the file under /run/haven that tells a restarted daemon that the
@@ -34,36 +32,29 @@ func (m *Mark) overdue(now clock.Instant) time.Duration {
 // Write stores the mark for the next daemon. The daemon may be killed at any moment, so the mark must exist from before
 // the device is opened until the device is disarmed.
 func (m *Mark) Write(path string) error {
-	b, err := json.Marshal(m)
-	if err == nil {
-		err = atomicfile.Write(path, b, 0o600) // no fsync: a reboot invalidates the mark
-	}
-	if err != nil {
+	if err := nodefile.Volatile(path).WriteJSON(m); err != nil {
 		return fmt.Errorf("record that the watchdog is armed: %w", err)
 	}
 	return nil
 }
 
-// readMark returns the mark left by the previous daemon of this boot, or nil.
-func readMark(path, boot string) *Mark {
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return nil
+// readMark returns the mark left by the previous daemon of this boot, or nil. An error means that a watchdog may be
+// counting, but that its device is unknown.
+func readMark(path, boot string) (*Mark, error) {
+	m, err := nodefile.Volatile(path).ReadJSON[Mark]()
+	switch {
+	case errors.Is(err, nodefile.ErrAbsent):
+		return nil, nil
+	case err != nil || m.Boot != boot || boot == "" || m.Device == "":
+		return nil, err
 	}
-	m := new(Mark)
-	if err := json.Unmarshal(b, m); err != nil {
-		return nil
-	}
-	if m.Boot != boot || boot == "" || m.Device == "" {
-		return nil
-	}
-	return m
+	return &m, nil
 }
 
 // removeMark records that the watchdog is disarmed. A missing mark is not an
 // error.
 func removeMark(path string) error {
-	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := nodefile.Volatile(path).Remove(); err != nil {
 		return fmt.Errorf("record that the watchdog is disarmed: %w", err)
 	}
 	return nil

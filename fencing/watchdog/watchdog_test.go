@@ -429,18 +429,18 @@ func TestWrongPaths(t *testing.T) {
 
 func TestMark(t *testing.T) {
 	path := t.TempDir() + "/watchdog"
-	if got := readMark(path, "b1"); got != nil {
+	if got, err := readMark(path, "b1"); err != nil || got != nil {
 		t.Error(got)
 	}
 	m := Mark{Boot: "b1", Device: "/dev/watchdog7", Timeout: 9 * time.Second, Until: clock.Instant{Boot: 1, Raw: 2, Wall: 3}}
 	if err := m.Write(path); err != nil {
 		t.Fatal(err)
 	}
-	if got := readMark(path, "b1"); got == nil || *got != m {
+	if got, err := readMark(path, "b1"); err != nil || got == nil || *got != m {
 		t.Error(got)
 	}
 	for _, boot := range []string{"b2", ""} {
-		if got := readMark(path, boot); got != nil {
+		if got, err := readMark(path, boot); err != nil || got != nil {
 			t.Errorf("boot %q: %v", boot, got)
 		}
 	}
@@ -449,7 +449,7 @@ func TestMark(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if got := readMark(path, "b1"); got != nil {
+	if got, err := readMark(path, "b1"); err != nil || got != nil {
 		t.Error(got)
 	}
 }
