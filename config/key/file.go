@@ -10,7 +10,7 @@ import (
 	"slices"
 	"syscall"
 
-	"haven/internal/atomicfile"
+	"haven/internal/nodefile"
 	"haven/internal/phrase"
 	"haven/internal/safefile"
 	"haven/internal/usertext"
@@ -127,7 +127,7 @@ func (ks Keys) Replace(path string) error {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
 	}
-	if err := atomicfile.WriteSynced(path, ks.Text(), 0o600, os.Geteuid(), os.Getegid()); err != nil {
+	if err := nodefile.Durable(path).Write(ks.Text()); err != nil {
 		return fmt.Errorf("write key file %s: %w", path, err)
 	}
 	return nil

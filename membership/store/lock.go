@@ -6,14 +6,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"haven/internal/atomicfile"
+	"haven/internal/nodefile"
 )
 
 // lockTimeout is how long Open waits for the previous daemon to exit.
@@ -81,8 +80,5 @@ func makeDir(dir string) error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	return atomicfile.SyncDir(filepath.Dir(dir))
+	return nodefile.MakeDir(dir, 0o700)
 }

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"haven/internal/atomicfile"
+	"haven/internal/nodefile"
 )
 
 // A store of version 0.4.0 has today's layout, and the core reads its entries. Only the file's header must change, so
@@ -29,7 +29,7 @@ func (s *Store) backUp() error {
 		err = os.Link(s.path, backup)
 	}
 	if err == nil {
-		err = atomicfile.SyncDir(s.dir)
+		err = nodefile.SyncDir(s.dir)
 	}
 	if err != nil {
 		return fmt.Errorf("keep the store of Haven 0.4.0 as %s: %w", backupName, err)

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/cluster/protocol"
-	"haven/internal/atomicfile"
+	"haven/internal/nodefile"
 )
 
 // Open opens the store in a directory, or creates it, and reads all of it. The directory is made with mode 0700, the
@@ -144,7 +144,7 @@ func create(path string, content protocol.Stored, count uint64) error {
 	if err := os.Rename(tempPath, path); err != nil {
 		return err
 	}
-	return atomicfile.SyncDir(filepath.Dir(path))
+	return nodefile.SyncDir(filepath.Dir(path))
 }
 
 // openFile opens the bbolt file. bbolt panics, or reads past the end of its

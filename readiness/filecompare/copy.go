@@ -5,14 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"sync"
 	"time"
 
 	"haven/cluster/api"
 	"haven/control"
-	"haven/internal/atomicfile"
+	"haven/internal/nodefile"
 	"haven/internal/process"
 	"haven/membership/peers"
 	"haven/membership/rpc"
@@ -174,8 +173,5 @@ func (s *Service) backUp(plan *servicefiles.Plan) (string, error) {
 		return "", err
 	}
 	name := filepath.Join(s.opts.StateDir, "previous-files", time.Now().UTC().Format("20060102-150405.000")+".tar")
-	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
-		return "", err
-	}
-	return name, atomicfile.WriteSynced(name, archive, 0o600, os.Geteuid(), os.Getegid())
+	return name, nodefile.Durable(name).WithDir(0o700).Write(archive)
 }

@@ -10,7 +10,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/control"
-	"haven/internal/atomicfile"
+	"haven/internal/nodefile"
 	"haven/test/chaos/draft"
 	"haven/test/chaos/ledger"
 	"haven/test/chaos/site"
@@ -126,7 +126,7 @@ func (t *actor) forceReload() error {
 	reload := func() error {
 		text := t.prepare(f)
 		for _, m := range t.members {
-			if err := atomicfile.Write(m.Path(site.ConfigFile), []byte(text), 0o600); err != nil {
+			if err := nodefile.Volatile(m.Path(site.ConfigFile)).Write([]byte(text)); err != nil {
 				return err
 			}
 		}

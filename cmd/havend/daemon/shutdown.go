@@ -17,7 +17,6 @@ import (
 	"haven/cmd/havend/internal/inhibitor"
 	"haven/cmd/havend/internal/sdnotify"
 	"haven/cmd/havend/internal/startup"
-	"haven/internal/atomicfile"
 	"haven/internal/phrase"
 	"haven/membership"
 	"haven/resources"
@@ -68,7 +67,7 @@ func handleSignals(ctx context.Context, signals <-chan os.Signal, n *node, reloa
 // restarted daemon might reach no other node, and would then start the groups that its store assigns to it.
 func recordRemoval(n *node, reason string) error {
 	text := reason + ". To join a cluster again: haven leave, then haven join; or empty " + n.settings.StateDir
-	if err := atomicfile.WriteSynced(n.settings.RemovedFile(), []byte(text+"\n"), 0o600, os.Geteuid(), os.Getegid()); err != nil {
+	if err := n.settings.RemovedFile().Write([]byte(text + "\n")); err != nil {
 		n.log.Error("cannot record that this node was removed: run systemctl disable "+phrase.Shell(cmp.Or(n.unit(), "havend")), "error", err)
 	}
 	return startup.PermanentError{Err: errors.New(text)}

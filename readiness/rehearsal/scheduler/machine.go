@@ -2,13 +2,12 @@ package scheduler
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 
 	"haven/config"
-	"haven/internal/atomicfile"
+	"haven/internal/nodefile"
 	"haven/internal/version"
 	"haven/membership"
 	"haven/membership/peers"
@@ -52,11 +51,13 @@ func digest(values ...any) string {
 // rehearsal, so none is synced.
 type store string
 
+func (dir store) file(line string) nodefile.File {
+	return nodefile.Volatile(filepath.Join(string(dir), line)).WithDir(0o700)
+}
+
 // load returns the record of a definition, or an empty one.
 func (dir store) load(machine, line string) record {
-	var r record
-	data, _ := os.ReadFile(filepath.Join(string(dir), line)) // after a read error, Unmarshal fails too
-	err := json.Unmarshal(data, &r)
+	r, err := dir.file(line).ReadJSON[record]()
 	if err != nil || r.Machine != machine || r.Line != line || !r.Trial.isWellFormed() {
 		return record{Machine: machine, Line: line}
 	}
@@ -65,13 +66,9 @@ func (dir store) load(machine, line string) record {
 
 // save writes a record. If the write fails, save removes the previous record, which may no longer be true.
 func (dir store) save(r record) error {
-	name := filepath.Join(string(dir), r.Line)
-	err := os.MkdirAll(string(dir), 0o700)
-	if err == nil {
-		err = atomicfile.Write(name, []byte(peers.JSON(r)), 0o600)
-	}
+	err := dir.file(r.Line).WriteJSON(r)
 	if err != nil {
-		_ = os.Remove(name)
+		_ = dir.file(r.Line).Remove()
 	}
 	return err
 }
@@ -81,7 +78,7 @@ func (dir store) keepOnly(lines map[string]bool) {
 	files, _ := os.ReadDir(string(dir)) // the directory may not exist yet
 	for _, f := range files {
 		if !lines[f.Name()] {
-			_ = os.Remove(filepath.Join(string(dir), f.Name()))
+			_ = dir.file(f.Name()).Remove()
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 	"haven/config/haventoml"
 	"haven/config/key"
-	"haven/internal/atomicfile"
+	"haven/internal/nodefile"
 	"haven/test/lab"
 )
 
@@ -117,7 +117,7 @@ func ConfigFile(n *lab.Node) string { return filepath.Join(n.Dir(), "haven.toml"
 func (c *Cluster) SetConfig(configuration string, nodes ...string) error {
 	for _, n := range c.nodes(nodes) {
 		file := ConfigFile(n)
-		if err := atomicfile.Write(file, []byte(configuration), 0o644); err != nil {
+		if err := nodefile.Volatile(file).WithMode(0o644).Write([]byte(configuration)); err != nil {
 			return err
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/internal/atomicfile"
+	"haven/internal/nodefile"
 )
 
 // Inside a machine.
@@ -242,7 +242,7 @@ func replaceFile(path string, content []byte, mode os.FileMode) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	if err := atomicfile.WriteSynced(path, content, mode, os.Geteuid(), os.Getegid()); err != nil {
+	if err := nodefile.Durable(path).WithMode(mode).Write(content); err != nil {
 		return err
 	}
 	d, err := os.Open(dir)

@@ -1,13 +1,13 @@
 package cli
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"haven/control"
 	"haven/internal/instance"
+	"haven/internal/nodefile"
 	"haven/internal/phrase"
 )
 
@@ -16,7 +16,7 @@ func (env *Env) RemovalMessage() string {
 	if env.Socket != env.Instance.Socket() {
 		return ""
 	}
-	text, _ := os.ReadFile(filepath.Join(env.Instance.StateDir(), control.RemovedFile)) // exists only after a removal
+	text, _ := nodefile.Durable(filepath.Join(env.Instance.StateDir(), control.RemovedFile)).Read() // the daemon's log explains a damaged file
 	return strings.TrimSpace(string(text))
 }
 

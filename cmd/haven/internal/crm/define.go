@@ -18,7 +18,7 @@ import (
 	"haven/control"
 	"haven/control/bystander"
 	"haven/convert/pacemaker"
-	"haven/internal/atomicfile"
+	"haven/internal/nodefile"
 	"haven/internal/phrase"
 	"haven/resources"
 )
@@ -175,7 +175,7 @@ func editFile(cmd *cobra.Command, env *cli.Env, file string, args []string) erro
 		if cmd.Flags().Changed("dry-run") {
 			return nil
 		}
-		if err := atomicfile.Write(file, []byte(text), 0o600); err != nil { // the file may have passwords
+		if err := nodefile.Volatile(file).Write([]byte(text)); err != nil { // the file may have passwords
 			return cli.FileError(err)
 		}
 		return nil

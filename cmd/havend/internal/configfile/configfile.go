@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,8 +21,8 @@ import (
 	"haven/config/haventoml"
 	"haven/config/heartbeat"
 	"haven/config/redact"
-	"haven/internal/atomicfile"
 	"haven/internal/filewatch"
+	"haven/internal/nodefile"
 	"haven/internal/phrase"
 	"haven/internal/process"
 	"haven/problem"
@@ -112,7 +111,8 @@ func (f *File) Status() Status { return *f.lastStatus.Load() }
 
 // Run checks the file until ctx ends.
 func (f *File) Run(ctx context.Context) {
-	b, _ := os.ReadFile(f.originFile()) // without this record, the configuration file counts as unedited
+	// If this record is absent or damaged, the configuration file counts as unedited. Replacing it leaves a backup.
+	b, _ := f.originFile().Read()
 	f.origin = string(b)
 	f.check()
 	edited := filewatch.Ticks(ctx, filewatch.Edits, f.watchedPaths()...)
@@ -403,11 +403,13 @@ func (f *File) setOrigin(digest string) {
 	if f.origin != digest {
 		f.origin = digest
 		// If an older digest stays on the disk, a reload after the next start is refused at worst.
-		_ = atomicfile.Write(f.originFile(), []byte(digest), 0o600)
+		_ = f.originFile().Write([]byte(digest))
 	}
 }
 
-func (f *File) originFile() string { return filepath.Join(f.options.StateDir, "file-origin") }
+func (f *File) originFile() nodefile.File {
+	return nodefile.Durable(filepath.Join(f.options.StateDir, "file-origin"))
+}
 
 func (f *File) path() string { return cmp.Or(f.options.HeartbeatDir, f.options.Path) }
 

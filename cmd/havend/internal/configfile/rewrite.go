@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"haven/config"
-	"haven/internal/atomicfile"
+	"haven/internal/nodefile"
 	"haven/internal/safefile"
 )
 
@@ -64,5 +64,5 @@ func replaceConfig(file, text string, backup bool) (old string, err error) {
 // old mode, owner and ACL were chosen for the old content. The new content may have secrets, and no search finds them
 // all: any command, URL or comment can hold one.
 func writePrivate(path, text string) error {
-	return atomicfile.WriteSynced(path, []byte(text), 0o600, os.Geteuid(), os.Getegid())
+	return nodefile.Durable(path).Write([]byte(text))
 }

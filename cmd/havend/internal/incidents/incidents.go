@@ -8,16 +8,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io/fs"
 	"log/slog"
-	"os"
 	"sync"
 	"time"
 
 	"haven/cluster/api"
 	"haven/control/alerts"
 	"haven/control/health"
-	"haven/internal/atomicfile"
+	"haven/internal/nodefile"
 	"haven/membership/peers"
 	"haven/membership/published"
 	"haven/membership/rpc"
@@ -209,8 +207,9 @@ func (k *Keeper) exchange(ctx context.Context, shared map[string]string) bool {
 
 // keepFile reads the file, and then writes it at each request.
 func (k *Keeper) keepFile(ctx context.Context, saves <-chan struct{}) {
-	saved, err := os.ReadFile(k.options.File)
-	if errors.Is(err, fs.ErrNotExist) {
+	file := nodefile.Durable(k.options.File)
+	saved, err := file.Read()
+	if errors.Is(err, nodefile.ErrAbsent) {
 		saved, err = []byte("null"), nil
 	}
 	if err == nil {
@@ -232,7 +231,7 @@ func (k *Keeper) keepFile(ctx context.Context, saves <-chan struct{}) {
 			continue
 		}
 		saved = []byte(text)
-		if err := atomicfile.WriteSynced(k.options.File, saved, 0o600, os.Geteuid(), os.Getegid()); err != nil {
+		if err := file.Write(saved); err != nil {
 			k.options.Log.Warn("cannot save the list of incidents: after a restart their alerts may be repeated", "error", err)
 		}
 	}

@@ -2,16 +2,15 @@ package instances
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"haven/agents/systemd"
 	"haven/config"
-	"haven/internal/atomicfile"
+	"haven/internal/nodefile"
 	"haven/internal/phrase"
 	"haven/internal/process"
 	"haven/problem"
@@ -138,13 +137,17 @@ type replacedFile struct {
 	Services map[string]replacement `json:"services"`
 }
 
-func (s *Supervisor) path() string { return filepath.Join(s.opts.RunDir, "replaced-files.json") }
+func (s *Supervisor) file() nodefile.File {
+	return nodefile.Volatile(filepath.Join(s.opts.RunDir, "replaced-files.json"))
+}
 
 // load returns what an earlier daemon has saved since the boot.
 func (s *Supervisor) load() map[string]replacement {
-	var f replacedFile
-	content, err := os.ReadFile(s.path())
-	if err != nil || json.Unmarshal(content, &f) != nil || f.Boot != s.opts.Boot || f.Services == nil {
+	f, err := s.file().ReadJSON[replacedFile]()
+	if err != nil && !errors.Is(err, nodefile.ErrAbsent) {
+		s.opts.Log.Warn("cannot read which services run with replaced files, so the status does not show them", "error", err)
+	}
+	if f.Boot != s.opts.Boot || f.Services == nil {
 		return map[string]replacement{}
 	}
 	return f.Services
@@ -152,11 +155,7 @@ func (s *Supervisor) load() map[string]replacement {
 
 // save writes the replacements. The caller holds replacedMu.
 func (s *Supervisor) save() {
-	content, err := json.Marshal(replacedFile{Boot: s.opts.Boot, Services: s.replaced})
-	if err == nil {
-		err = atomicfile.Write(s.path(), content, 0o600)
-	}
-	if err != nil {
+	if err := s.file().WriteJSON(replacedFile{Boot: s.opts.Boot, Services: s.replaced}); err != nil {
 		s.opts.Log.Warn("cannot save which services run with replaced files: this is forgotten if havend restarts", "error", err)
 	}
 }

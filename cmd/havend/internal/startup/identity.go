@@ -14,6 +14,7 @@ import (
 	"haven/config/heartbeat"
 	"haven/control"
 	"haven/internal/network"
+	"haven/internal/nodefile"
 	"haven/membership/store"
 )
 
@@ -48,17 +49,22 @@ func hasAddressOf(node string, nodes []config.Node) bool {
 	})
 }
 
-// RemovedFile returns the path of the file that marks this node as removed from its cluster.
-func (s *Settings) RemovedFile() string { return filepath.Join(s.StateDir, control.RemovedFile) }
+// RemovedFile returns the file that marks this node as removed from its cluster.
+func (s *Settings) RemovedFile() nodefile.File {
+	return nodefile.Durable(filepath.Join(s.StateDir, control.RemovedFile))
+}
 
 // CheckRemoved returns the error with which the daemon of a removed node has ended, if the node's store still exists.
 func (s *Settings) CheckRemoved() error {
-	text, err := os.ReadFile(s.RemovedFile())
-	if err != nil {
-		return nil
+	if exists, _ := s.RemovedFile().Exists(); !exists {
+		return nil // a member whose disk has failed must start too
 	}
 	if !store.Exists(s.StateDir) {
-		return os.Remove(s.RemovedFile())
+		return s.RemovedFile().Remove()
+	}
+	text, err := s.RemovedFile().Read()
+	if err != nil {
+		return PermanentError{Err: fmt.Errorf("this node has been removed from its cluster (%w). To join a cluster again: haven leave, then haven join", err)}
 	}
 	return PermanentError{Err: errors.New(strings.TrimSpace(string(text)))}
 }

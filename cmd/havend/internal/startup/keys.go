@@ -1,14 +1,12 @@
 package startup
 
 import (
-	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"haven/config/heartbeat"
 	"haven/config/key"
-	"haven/internal/atomicfile"
+	"haven/internal/nodefile"
 	"haven/problem"
 )
 
@@ -60,33 +58,26 @@ type predecessor struct {
 	Keys key.Keys `json:"keys"` // empty after a clean shutdown with a usable key file
 }
 
-func (s *Settings) predecessorFile() string { return filepath.Join(s.RunDir, "predecessor") }
+func (s *Settings) predecessorFile() nodefile.File {
+	return nodefile.Volatile(filepath.Join(s.RunDir, "predecessor"))
+}
 
-// readPredecessor returns nil if no daemon has run as this node in this boot.
+// readPredecessor returns nil unless a daemon is known to have run as this node in this boot. The caller then reads the
+// key file and verifies the host's name, as after a boot.
 func (s *Settings) readPredecessor(boot, node string) *predecessor {
-	b, err := os.ReadFile(s.predecessorFile())
-	if err != nil {
+	p, err := s.predecessorFile().ReadJSON[predecessor]()
+	if err != nil || p.Boot != boot || p.Node != node {
 		return nil
 	}
-	p := new(predecessor)
-	if err := json.Unmarshal(b, p); err != nil {
-		return nil
-	}
-	if p.Boot != boot || p.Node != node {
-		return nil
-	}
-	return p
+	return &p
 }
 
 // SaveKeys leaves keys in the run directory for the next daemon of this boot. If keys is empty, or after an error, that
 // daemon reads the key file.
 func (s *Settings) SaveKeys(boot, node string, keys key.Keys) error {
-	b, err := json.Marshal(predecessor{Boot: boot, Node: node, Keys: keys})
-	if err == nil {
-		err = atomicfile.Write(s.predecessorFile(), b, 0o600)
-	}
+	err := s.predecessorFile().WriteJSON(predecessor{Boot: boot, Node: node, Keys: keys})
 	if err != nil {
-		_ = os.Remove(s.predecessorFile()) // the file may have older keys
+		_ = s.predecessorFile().Remove() // the file may have older keys
 	}
 	return err
 }
