@@ -87,17 +87,18 @@ func (d *generator) drawCluster(options string) {
 		d.groups = append(d.groups, g)
 		d.then("%s", g.command())
 	}
-	d.bootCluster()
+	d.bootCluster("")
 }
 
-// bootCluster ends the setup with the promises that it gives, and draws the first boot.
-func (d *generator) bootCluster() {
+// bootCluster ends the setup with the promises that it gives, and draws the first boot. meanwhile has the commands that
+// follow the boot at once, each with "; " after it.
+func (d *generator) bootCluster(meanwhile string) {
 	if d.requires == "nothing" {
 		d.then("promises 3 4 5")
 	} else {
 		d.then("promises 1 2 3 4 5")
 	}
-	d.then("boot all; wait 20s")
+	d.then("boot all; %swait 20s", meanwhile)
 	d.beginRehearsals()
 	d.flush()
 	d.now = d.upTo(10 * time.Second) // of a monitor interval

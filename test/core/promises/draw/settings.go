@@ -64,9 +64,20 @@ func (d *generator) commands() []string {
 // faultsUnderAnySettings draws a cluster of any size and with any settings, and the rare faults among the common ones.
 func (d *generator) faultsUnderAnySettings() {
 	d.variedCluster()
-	d.bootCluster()
+	d.bootCluster(d.foreignGroups())
 	d.variedFaults()
 	d.finish()
+}
+
+// foreignGroups lets another manager run some groups or their first resources, which the new cluster must adopt.
+func (d *generator) foreignGroups() (commands string) {
+	for _, g := range d.groups {
+		if !g.isReplicated() && d.oneIn(3) {
+			first, _, _ := strings.Cut(g.resources[0], "::")
+			commands += fmt.Sprintf("foreign %s %s%s; ", pick(d, d.workers...), g.name, pick(d, "", "", " "+first))
+		}
+	}
+	return commands
 }
 
 func (d *generator) variedFaults() {
