@@ -13,7 +13,7 @@ LEAVE_TO_ROOT ?=    # a file, into which the tests that lack a privilege are wri
 TESTS_FROM ?=       # such a file: only those tests run
 PARALLEL ?= 6       # end-to-end tests at a time: they mostly wait
 FUZZTIME ?= 50000x  # inputs per fuzz target; or a time, such as 10s
-SEEDS ?= 300        # clusters that sim plays through; promises plays 60 of each family by default
+SEEDS ?= 60         # clusters of each family that promises plays through
 FROM ?= 1           # the first seed of promises
 QUICK ?=            # 1: the short form of enumerate
 
@@ -111,7 +111,7 @@ e2e: build ## run all tests with real daemons (E2E_RUN=regexp chooses, RACE=1 bu
 # seeds side by side show that. `make test` runs the rest.
 # The converters and the tests of the repository's text have no goroutines either.
 NO_GOROUTINES = $(addprefix $(MODULE)/,cluster test/core/simulation test/core/enumerate test/repository/layout test/core/model test/core/mutants test/repository/pages \
-	convert/keepalived convert/pacemaker)
+	test/core/promises convert/keepalived convert/pacemaker)
 # The packages of the product that start goroutines or use locks themselves.
 CONCURRENT = $(addprefix $(MODULE)/,$(shell cd .. && \
 	grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=test '^\s+go [a-z]|^\s"sync(/atomic)?"' * | xargs dirname))
@@ -122,7 +122,7 @@ RACE_SKIP = $(if $(SHORT),-skip '^(TestAlertsOfRealCores|TestInterruptions)$$')
 
 race: ## test the concurrent packages with the race detector; needs gcc (SLOW=1 adds their callers and the slow cases)
 	@cd .. && CGO_ENABLED=1 $(FEWER_COLLECTIONS) $(GOTEST) -- -race -vet=off $(SHORT) $(RACE_SKIP) -timeout 20m $(call beyond_processors,2) $(RACED) \
-		-- -race -vet=off -run '^TestSeeds$$' ./test/core/simulation -seeds 4
+		-- -race -vet=off -run '^TestSeedsCanBeReplayed$$/^(settings|forced)$$' ./test/core/promises
 
 fuzz: ## run every fuzz target with FUZZTIME inputs
 	@../scripts/fuzz $(strip $(FUZZTIME))
@@ -142,11 +142,8 @@ vulncheck: ## look for known vulnerabilities in the code that Haven calls, if go
 	@../scripts/vulncheck
 
 ##@ The core, in simulation:
-sim: ## simulate SEEDS clusters with random faults; a failing seed prints its shortest script
-	cd .. && go run ./test/core/sim -seeds $(strip $(SEEDS))
-
 promises: ## judge SEEDS simulated clusters of each family by the five promises (FROM=seed; ONLY=regexp)
-	cd .. && go run ./test/core/promises -seeds $(call default,SEEDS,60) -from $(strip $(FROM)) -only '$(strip $(ONLY))'
+	cd .. && go run ./test/core/promises -seeds $(strip $(SEEDS)) -from $(strip $(FROM)) -only '$(strip $(ONLY))'
 	cd .. && go run ./test/core/mutants -promises
 
 enumerate: ## try each fault at each step, and pairs of faults, for all valid settings (QUICK=1: a short form; ONLY=regexp)
