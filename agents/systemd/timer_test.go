@@ -12,12 +12,9 @@ import (
 
 // fakeJobLog has at most one run, and stores each record at once.
 type fakeJobLog struct {
-	last      *Run
-	result    string
-	inUpgrade bool
+	last   *Run
+	result string
 }
-
-func (l *fakeJobLog) IsKept() bool { return !l.inUpgrade }
 
 func (l *fakeJobLog) LastRun(string, string) (Run, bool) {
 	if l.last == nil {
@@ -122,25 +119,16 @@ func TestStartRemovesTheStampOfATimerWithoutACalendar(t *testing.T) {
 	})
 }
 
-func TestJobGetsItsConditionOnlyAfterTheUpgrade(t *testing.T) {
+func TestMonitorGivesAJobItsCondition(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
-		log := &fakeJobLog{inUpgrade: true}
-		a, _, job := addTimer(t, w, log)
-		hasCondition := func() bool {
-			text, err := os.ReadFile(a.units.dropIn(job.ID))
-			if err != nil {
-				t.Fatal(err)
-			}
-			return strings.Contains(string(text), "ExecCondition=")
-		}
-		takes(t, a.Start, agents.Running, 0)
-		if hasCondition() {
-			t.Error("the job has a condition that the previous version would fail")
-		}
-		log.inUpgrade = false
+		a, _, job := addTimer(t, w, nil)
+		takes(t, a.Start, agents.Running, 0) // as a daemon that has recorded no runs
+
+		a.units.Jobs.Log = new(fakeJobLog)
 		takes(t, a.Monitor, agents.Running, 0)
-		if !hasCondition() {
-			t.Error("the job of a running timer has not got its condition")
+		text, err := os.ReadFile(a.units.dropIn(job.ID))
+		if err != nil || !strings.Contains(string(text), "ExecCondition=") {
+			t.Errorf("the job of a running timer has not got its condition: %s (%v)", text, err)
 		}
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Novelty is something that a later version than OldestVersion has introduced. An older daemon would ignore it, and its
+// Novelty is something that a later version than PreviousVersion has introduced. An older daemon would ignore it, and its
 // cluster state would then differ from that of the other nodes.
 type Novelty struct {
 	Name  string // for a message, such as `the setting "lifetime"`
@@ -16,7 +16,7 @@ type Novelty struct {
 }
 
 // Novelty returns the newest thing that the request uses, or the zero value. A verb gives its version in
-// VerbRules.Since, and a field of the request or of the configuration in a tag such as `since:"6"`.
+// VerbRules.Since, and a field of the request or of the configuration in the tag `since:"N"`.
 func (req *Request) Novelty() Novelty {
 	newest := FindNovelty(req)
 	verbs := []Verb{req.Verb}

@@ -40,6 +40,6 @@ func TestNoveltyOfAVerb(t *testing.T) {
 		}
 	}
 	if got := (&Request{Verb: RequestStop, Group: "web"}).Novelty(); got != (Novelty{}) {
-		t.Errorf("a command of version 0.5.0: got %+v", got)
+		t.Errorf("a command of the previous release: got %+v", got)
 	}
 }

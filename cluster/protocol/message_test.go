@@ -20,8 +20,8 @@ func TestMessageOfAnotherFormatIsRefused(t *testing.T) {
 		}
 	}
 	older := strings.Replace(string(b), `"f":3`, `"f":2`, 1)
-	if _, err := DecodeMessage([]byte(older)); !errors.As(err, new(OlderFormatError)) {
-		t.Errorf("%s: got %v, want OlderFormatError", older, err)
+	if _, err := DecodeMessage([]byte(older)); err == nil || !strings.Contains(err.Error(), "upgrade Haven") {
+		t.Errorf("%s: got %v, want the advice to upgrade", older, err)
 	}
 	if _, err := DecodeMessage(b); err != nil {
 		t.Errorf("the current format: %v", err)

@@ -6,7 +6,6 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
-	"haven/cluster/protocol"
 	"haven/cluster/replication"
 	"haven/config"
 )
@@ -74,12 +73,12 @@ func TestRelease(t *testing.T) {
 }
 
 func TestInheritedLogIsUpgradedFirst(t *testing.T) {
-	inherited := func(f *fixture) {
-		f.storeFormat = protocol.StoreFormat040
-		f.start(defaultConfig())
-		f.state.ClusterVersion = api.OldestVersion
-	}
-	verify(t, given(inherited), proposalsOf(func(f *fixture) { f.Decide() }), []example[string]{
-		{"nothing else is decided before the upgrade", "Upgrade", given(released)},
+	inherited := func(f *fixture) { f.state.ClusterVersion = api.PreviousVersion - 1 }
+	verify(t, given(inherited, released), proposalsOf(func(f *fixture) { f.Decide() }), []example[string]{
+		{"nothing is decided while a node may run the old version", "", nil},
+		{"only the version is raised when the other nodes are off", "Upgrade", given(func(f *fixture) {
+			f.state.ConfirmPeerOff("n2")
+			f.state.ConfirmPeerOff("n3")
+		})},
 	})
 }

@@ -33,8 +33,6 @@ type fixture struct {
 	own   fakeNode
 	muted []string // the nodes that no longer answer
 	count uint64   // numbers the messages of the other nodes
-
-	storeFormat int // of the store from which the next start reads
 }
 
 // These values hold for every node of a new fixture.
@@ -97,7 +95,7 @@ func (f *fixture) start(cfg config.Cluster) {
 	ctx.Options = protocol.Options{
 		Node: "n1", Boot: firstBoot, RunID: firstRun, Config: cfg, Random: func(n int) []byte { return make([]byte, n) },
 		Stored: protocol.Stored{
-			Identity:  protocol.Identity{Format: f.storeFormat, Lineage: lineage, RaftID: 1},
+			Identity:  protocol.Identity{Format: protocol.StoreFormat, Lineage: lineage, RaftID: 1},
 			Snapshot:  consensus.MustMarshal(consensus.MakeSnapshot(5, 1, first)),
 			HardState: consensus.MustMarshal(&pb.HardState{Term: proto.Uint64(1)}),
 		},

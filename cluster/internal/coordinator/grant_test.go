@@ -169,26 +169,13 @@ func TestGrantTrustsThePowerSwitch(t *testing.T) {
 
 func TestGrantThroughPeer(t *testing.T) {
 	diskless := reporting("n3", func(r *protocol.GroupReport) { r.CopyState.ThroughPeer = true })
-	version := func(v api.ClusterVersion) change { return func(f *fixture) { f.state.ClusterVersion = v } }
-	common := given(withStorage, released, version(api.NewestVersion))
+	common := given(withStorage, released)
 	examples := []example[bool]{
 		{"a node without a disk serves the data of its peer", true, given(diskless)},
 		{"a node with a disk does not", false, nil},
 		{"the peer must have the newest data", false, given(diskless, newestOn("n3"))},
-		{"all members must understand such a grant", false, given(diskless, version(api.OldestVersion))},
 	}
 	verify(t, common, func(f *fixture) bool { return f.placer.mayUsePeer(f.web, "n3") }, examples)
 	adoption := example[bool]{"an adoption promotes nothing", false, given(diskless, foundOn("n3"))}
 	verify(t, common, func(f *fixture) bool { return f.grantTo("n3").ThroughPeer }, append(examples, adoption))
-}
-
-func TestSilenceOfOutdatedMember(t *testing.T) {
-	outdated := func(f *fixture) { f.consensus.NoteOutdatedSender(protocol.OutdatedSender{Node: "n2"}) }
-	standby := func(f *fixture) { f.web.MayRunOnNodes = nil }
-	rule := func(f *fixture) bool { return f.stoppedWhileAbsent(f.web, "n2") }
-	verify(t, given(released, silent("n2")), rule, []example[bool]{
-		{"a silent former owner counts as stopped", true, nil},
-		{"one that is up with version 0.4.0 does not", false, given(outdated)},
-		{"a standby with that version does", true, given(outdated, standby)},
-	})
 }

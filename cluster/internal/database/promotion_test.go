@@ -157,8 +157,6 @@ func TestCompleteForcedGrant(t *testing.T) {
 }
 
 func TestWhichPromotionPermitsARewind(t *testing.T) {
-	upgraded := func(f *fixture) { f.State.ClusterVersion = api.NewestVersion }
-	notUpgraded := func(f *fixture) { f.State.ClusterVersion = api.OldestVersion }
 	permits := func(r state.GrantRecord) func(*fixture) bool {
 		return func(f *fixture) bool {
 			f.CompleteGrant(f.group, placement.Decision{Node: r.Node}, &r)
@@ -169,10 +167,9 @@ func TestWhichPromotionPermitsARewind(t *testing.T) {
 		{"synchronous replication", nil, true},
 		{"strict replication", given{strict}, true},
 		{"asynchronous replication", given{asynchronous}, false},
-		{"an older member could not apply the grant", given{notUpgraded}, false},
-	}.check(t, permits(state.GrantRecord{Node: "b"}), electing, upgraded)
-	examples[bool]{{"a forced move", nil, false}}.check(t, permits(state.GrantRecord{Node: "b", Forced: true}), electing, upgraded)
-	examples[bool]{{"a restore", given{mayBeRestored}, false}}.check(t, permits(state.GrantRecord{Node: "a"}), electing, upgraded)
+	}.check(t, permits(state.GrantRecord{Node: "b"}), electing)
+	examples[bool]{{"a forced move", nil, false}}.check(t, permits(state.GrantRecord{Node: "b", Forced: true}), electing)
+	examples[bool]{{"a restore", given{mayBeRestored}, false}}.check(t, permits(state.GrantRecord{Node: "a"}), electing)
 }
 
 func TestGrantSaysWhyTheLastOwnerHasLost(t *testing.T) {

@@ -89,14 +89,8 @@ func newFixture(t *testing.T, resources ...config.Resource) *fixture {
 // openMember returns a Member whose store has a snapshot of s, followed by entries that are not applied.
 func openMember(t *testing.T, ctx *step.Context, s *state.State, entries ...[]byte) *consensus.Member {
 	t.Helper()
-	return openMemberWithFormat(t, ctx, protocol.StoreFormat, s, entries...)
-}
-
-// openMemberWithFormat is openMember for a store in the given format.
-func openMemberWithFormat(t *testing.T, ctx *step.Context, format int, s *state.State, entries ...[]byte) *consensus.Member {
-	t.Helper()
 	stored := protocol.Stored{
-		Identity:  protocol.Identity{Format: format, Lineage: s.Lineage, RaftID: 1},
+		Identity:  protocol.Identity{Format: protocol.StoreFormat, Lineage: s.Lineage, RaftID: 1},
 		Snapshot:  consensus.MustMarshal(consensus.MakeSnapshot(fixtureIndex, fixtureTerm, s)),
 		HardState: consensus.MustMarshal(&pb.HardState{Term: new(uint64(fixtureTerm))}),
 	}

@@ -121,21 +121,7 @@ func TestWhichGroupsRestartWithoutALease(t *testing.T) {
 	}, restarts)
 }
 
-func TestForfeitedLeaseEndsAtOnce(t *testing.T) {
-	f := newFixture(t, webServer)
-	f.ForfeitLease()
-	if !f.leaseExpired || f.nodeLease != f.Now {
-		t.Errorf("the lease ends at %v (expired: %v), want it to have expired at %v", f.nodeLease, f.leaseExpired, f.Now)
-	}
-}
-
-// inheritFrom040 makes the log one that version 0.4.0 has stored, and that no newer coordinator has taken over.
-func (f *fixture) inheritFrom040() {
-	member := openMemberWithFormat(f.t, f.Context, protocol.StoreFormat040, f.state)
-	member.Log = f.consensus.Log
-	f.consensus = member
-	f.state.ClusterVersion = api.OldestVersion
-}
+func (f *fixture) inheritLog() { f.state.ClusterVersion = api.PreviousVersion - 1 }
 
 func TestWhichGroupsOutliveTheLeaseWhenOthersTakeOver(t *testing.T) {
 	fenceBetweenLogs := func(f *fixture) {
@@ -145,8 +131,8 @@ func TestWhichGroupsOutliveTheLeaseWhenOthersTakeOver(t *testing.T) {
 	}
 	checkRules(t, webServer, []rule[bool]{
 		{"a group that requires fencing is kept otherwise", asIs, true},
-		{"a group yields to members with version 0.4.0", (*fixture).inheritFrom040, false},
-		{"a group in maintenance does not yield", both((*fixture).inheritFrom040, (*fixture).beginMaintenance), true},
+		{"a group yields to members with an old version", (*fixture).inheritLog, false},
+		{"a group in maintenance does not yield", both((*fixture).inheritLog, (*fixture).beginMaintenance), true},
 		{"the last known policy does not count on a fenced node", fenceBetweenLogs, false},
 	}, func(f *fixture, change func()) bool {
 		f.requireFencing()

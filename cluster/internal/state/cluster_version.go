@@ -12,9 +12,9 @@ import (
 type UpgradeRecord struct {
 	Version api.ClusterVersion `json:"v"`
 
-	// State is set only in the upgrade from version 0.4.0, and replaces the state on every node. Some records had other
-	// effects in that version, and each node has replayed them from its own snapshot, so the nodes' states may differ.
-	// The record is then a no-op unless it directly follows the entry Prev.
+	// State is set only in the first record after an inherited log, and replaces the state on every node. Some records had
+	// other effects in the old version, and each node has replayed them from its own snapshot, so the nodes' states may
+	// differ. The record is then a no-op unless it directly follows the entry Prev.
 	State json.RawMessage `json:"s,omitempty"`
 	Prev  uint64          `json:"p,omitempty"`
 }

@@ -53,39 +53,50 @@ func TestUpgradeReplacesTheStateOnlyIfNothingCameBetween(t *testing.T) {
 	}
 }
 
-// laterRecord is a kind of record that version 0.6 might have introduced.
+// laterRecord is a kind of record that a later version might introduce.
 type laterRecord struct {
 	OutageRecord
-	Node string `json:"node" since:"6"`
+	Node string `json:"node" since:"99"`
 }
 
 func TestNewRecordsWaitForTheClusterVersion(t *testing.T) {
 	s := stateOf050()
-	if novelty, ok := s.Lacks(&laterRecord{Node: "n1"}); !ok || novelty.Since != 6 {
+	s.ClusterVersion = api.PreviousVersion
+	if novelty, ok := s.Lacks(&laterRecord{Node: "n1"}); !ok || novelty.Since != 99 {
 		t.Errorf("a new record before the upgrade: got %+v, %t", novelty, ok)
 	}
 	if res := s.RejectNovelty(api.Request{Verb: api.RequestConfig, Config: &s.Config}); res != nil {
-		t.Errorf("a request of version 0.5.0 is refused: %s", res.Text)
+		t.Errorf("a request of the previous release is refused: %s", res.Text)
 	}
-	s.ClusterVersion = 6
+	s.ClusterVersion = 99
 	if _, ok := s.Lacks(&laterRecord{Node: "n1"}); ok {
 		t.Error("a new record is held back after the upgrade")
 	}
 }
 
-// An older daemon drops the fields and the kinds of records that it does not know. So whatever version 0.5.0 has not pinned
-// needs the tag "since", by which Lacks finds it. That includes the fields of a request and of the configuration.
+// earlierSamples returns the paths of a sample file in the releases before NewestVersion, the oldest first.
+func earlierSamples(t *testing.T, name string) []string {
+	t.Helper()
+	return slices.DeleteFunc(pinned.Files(t, name), func(path string) bool {
+		return strings.HasPrefix(pinned.Name(path), "v"+api.NewestVersion.String()+".")
+	})
+}
+
+// An older daemon drops the fields and the kinds of records that it does not know. So whatever the previous release has
+// not pinned needs the tag "since", by which Lacks finds it. That includes the fields of a request and of the
+// configuration.
 func TestPinnedNewFieldsNameTheirVersion(t *testing.T) {
 	released := map[string]map[string]any{}
-	for line := range strings.Lines(string(pinned.Read(t, "testdata/v0.5.0/json.txt"))) {
-		name, sample, _ := strings.Cut(line, " ")
-		var fields map[string]any
-		if err := json.Unmarshal([]byte(sample), &fields); err != nil {
-			t.Fatal(err)
+	for _, path := range earlierSamples(t, "json.txt") {
+		for line := range strings.Lines(string(pinned.Read(t, path))) {
+			name, sample, _ := strings.Cut(line, " ")
+			var fields map[string]any
+			if err := json.Unmarshal([]byte(sample), &fields); err != nil {
+				t.Fatal(err)
+			}
+			released[name] = fields
 		}
-		released[name] = fields
 	}
-	released["record-expire"]["s"] = true // only version 0.4.0 writes this field
 
 	hasTag := func(field reflect.StructField) bool { return field.Tag.Get("since") != "" }
 	for kind, recordType := range recordTypes {
@@ -93,7 +104,7 @@ func TestPinnedNewFieldsNameTheirVersion(t *testing.T) {
 		switch {
 		case isReleased:
 			checkNewFields(t, kind, recordType, sample)
-		case kind != "upgrade" && !slices.ContainsFunc(reflect.VisibleFields(recordType), hasTag):
+		case !slices.ContainsFunc(reflect.VisibleFields(recordType), hasTag):
 			t.Errorf(`the record %s is new: give a field that is always set the tag since:"%d"`, kind, api.NewestVersion)
 		}
 	}
@@ -132,13 +143,15 @@ func checkNewFields(t *testing.T, path string, current reflect.Type, released an
 
 func TestPinnedNewVerbsNameTheirVersion(t *testing.T) {
 	var released []api.Verb
-	for _, sample := range readEntrySamples(t, "testdata/v0.5.0/entries.jsonl") {
-		entry, err := UnmarshalEntry(sample.Index, sample.Entry)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if r, ok := entry.Records[0].(*RequestRecord); ok {
-			released = append(released, r.Request.Verb)
+	for _, path := range earlierSamples(t, "entries.jsonl") {
+		for _, sample := range readEntrySamples(t, path) {
+			entry, err := UnmarshalEntry(sample.Index, sample.Entry)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if r, ok := entry.Records[0].(*RequestRecord); ok {
+				released = append(released, r.Request.Verb)
+			}
 		}
 	}
 	for verb := range requestAppliers {

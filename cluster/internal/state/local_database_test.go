@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster/api"
 	"haven/config"
 )
 
@@ -19,7 +18,7 @@ func TestWhereALocalDatabaseHasItsData(t *testing.T) {
 		"the previous owner keeps the data":                   {Group{Last: "n2", Granted: mariadb}, "n2"},
 		"the machine with the data was replaced":              {Group{Granted: mariadb}, ""},
 	} {
-		s := State{ClusterVersion: api.NewestVersion}
+		var s State
 		c.group.Spec = config.Group{Nodes: []string{"n1", "n2"}, Resources: mariadb}
 		var got []string
 		for _, node := range c.group.Spec.Nodes {

@@ -112,7 +112,7 @@ import (
 //	                                        five seconds; a probe that meets a rehearsal has no result
 //	handback                                systemd takes over the resources that the configuration has released, on each
 //	                                        node where they have stopped: Haven must not touch them again
-//	install 0.4|0.5|current NODE…           the release of their next daemons
+//	install old|previous|current NODE…      the release of their next daemons
 //	renew NODE   reboot NODE                restarts the daemon as an upgrade does; reboots a standby cleanly
 //	stray                                   on a cluster at rest: a resource is started on a standby, and must be stopped
 //	repair NODE [GROUP/RESOURCE]

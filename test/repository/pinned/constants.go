@@ -17,6 +17,9 @@ import (
 // module is the prefix of all of Haven's import paths.
 var module = strings.TrimSuffix(reflect.TypeFor[filler]().PkgPath(), "test/repository/pinned")
 
+// risingConstants get a new value with each minor version, and are therefore not pinned.
+var risingConstants = []string{"PreviousVersion", "NewestVersion"}
+
 // Constants returns the values of those constants in the test's package whose type has the given name or, if they have
 // no type of that package, whose names begin with it. Strings are quoted. There must be one.
 func Constants(t testing.TB, typeOrPrefix string) (values []string) {
@@ -48,7 +51,7 @@ func pinConstants(t *testing.T, named map[reflect.Type]bool) {
 	current := map[string][]string{} // Name=value, by type
 	for dir, wanted := range names {
 		for _, c := range constantsIn(t, filepath.Join(moduleRoot(t), dir)) {
-			if slices.Contains(wanted, typeName(c)) {
+			if slices.Contains(wanted, typeName(c)) && !slices.Contains(risingConstants, c.Name()) {
 				key := filepath.Base(dir) + "." + typeName(c)
 				current[key] = append(current[key], c.Name()+"="+c.Val().ExactString())
 			}
@@ -72,7 +75,11 @@ func pinConstants(t *testing.T, named map[reflect.Type]bool) {
 		if !ok {
 			now = all // the type was renamed
 		}
-		reportLost(t, "constants.txt, "+fields[0], lostConstants(fields[1:], now))
+		before := slices.DeleteFunc(fields[1:], func(pair string) bool {
+			name, _, _ := strings.Cut(pair, "=")
+			return slices.Contains(risingConstants, name)
+		})
+		reportLost(t, "constants.txt, "+fields[0], lostConstants(before, now))
 	}
 }
 

@@ -17,7 +17,6 @@ import (
 // fakeCluster is the daemon of n2, which owns the group of a.timer.
 type fakeCluster struct {
 	last     api.JobRun
-	version  api.ClusterVersion
 	quorumAt time.Time
 	answer   api.Code      // to every request, if not CodeOK
 	delay    time.Duration // of storing a run
@@ -28,7 +27,7 @@ func (c *fakeCluster) Status(context.Context) (control.Report, error) {
 	group := api.GroupStatus{Name: "jobs", Owner: "n2", Resources: []api.ResourceStatus{{Agent: "systemd:a.timer"}}}
 	c.last.Group, c.last.Timer = "jobs", "a.timer"
 	return control.Report{
-		Node: "n2", ClusterVersion: c.version, Quorum: !time.Now().Before(c.quorumAt),
+		Node: "n2", Quorum: !time.Now().Before(c.quorumAt),
 		Groups: []api.GroupStatus{group}, Jobs: []api.JobRun{c.last}}, nil
 }
 
@@ -79,7 +78,6 @@ func TestGate(t *testing.T) {
 		"does not recur":     {timers: []systemd.Timer{{Name: "a.timer"}}, cluster: fakeCluster{last: ran("n1", 0)}, stored: now},
 		"not the owner":      {timers: hourly, cluster: fakeCluster{answer: api.CodeUnsatisfied}, code: exitSkip},
 		"not in a group":     {timers: hourly, cluster: fakeCluster{answer: api.CodeNoSuch}},
-		"during the upgrade": {timers: hourly, cluster: fakeCluster{version: 5, answer: api.CodeUnsatisfied}},
 		"answer lost":        {timers: hourly, cluster: fakeCluster{losses: 1}, stored: now},
 		"quorum returns":     {timers: hourly, cluster: fakeCluster{quorumAt: midnight.Add(now + firstPause)}, stored: now + firstPause},
 		"no quorum":          {timers: hourly, cluster: fakeCluster{quorumAt: never}, code: exitFail},
