@@ -3,7 +3,6 @@ package peers
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 	"sync"
@@ -41,53 +40,52 @@ func (p *Client) Call(ctx context.Context, to, method, arg string) (rpc.Reply, e
 	return r, err
 }
 
+// Answer is a node's reply to CallAll.
+type Answer[Result any] struct {
+	Result Result
+	Err    error // nil, or a *Failure
+}
+
 // CallAll calls a method on each online node for which request returns an argument; a witness must get nothing
-// secret. local handles the call on this node. It returns the replies that arrive within Timeout, by node.
-func (p *Client) CallAll(
-	ctx context.Context, method string, request func(api.NodeStatus) (arg string, ask bool), local rpc.Handler,
-) map[string]rpc.Reply {
+// secret. local handles the call on this node. It returns the answers that arrive within Timeout, by node.
+func (p *Client) CallAll[Arg, Result any](
+	ctx context.Context, m Method[Arg, Result], request func(api.NodeStatus) (arg Arg, ask bool), local Handler[Arg, Result],
+) map[string]Answer[Result] {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
+	send := func(ctx context.Context, to, method, arg string) (rpc.Reply, error) {
+		if to == p.Node {
+			return local.reply(ctx, rpc.Request{From: to, Arg: arg}), nil
+		}
+		return p.Endpoint.Call(ctx, to, method, arg)
+	}
 
-	replies := map[string]rpc.Reply{}
+	answers := map[string]Answer[Result]{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, n := range p.Published.Status().Nodes {
 		wg.Go(func() {
-			var r rpc.Reply
-			var err error
 			arg, ask := request(n)
-			switch {
-			case !ask:
-				return
-			case n.Name == p.Node:
-				r = local(ctx, rpc.Request{From: n.Name, Arg: arg})
-			case n.IsPresent():
-				r, err = p.Endpoint.Call(ctx, n.Name, method, arg)
-			default:
+			isReachable := n.Name == p.Node || n.IsPresent()
+			if !ask || !isReachable {
 				return
 			}
-			if err != nil {
+			result, err := m.Call(ctx, send, n.Name, arg)
+			if IsUnanswered(err) {
 				return
 			}
 
 			mu.Lock()
 			defer mu.Unlock()
-			replies[n.Name] = r
+			answers[n.Name] = Answer[Result]{Result: result, Err: err}
 		})
 	}
 	wg.Wait()
-	return replies
+	return answers
 }
+
+// EveryNode is the request of CallAll for a method that has no argument, and goes to all nodes.
+func EveryNode(api.NodeStatus) (Nothing, bool) { return Nothing{}, true }
 
 // maxWitnessValues limits the lists in a witness's reply. A decoded list takes thirty times the size of its encoding.
 const maxWitnessValues = 1 << 17
-
-// JSON encodes an argument or a reply.
-func JSON(v any) string {
-	b, err := json.Marshal(v)
-	if err != nil {
-		panic("havend: requests and replies are always marshallable: " + err.Error())
-	}
-	return string(b)
-}

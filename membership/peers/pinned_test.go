@@ -7,5 +7,5 @@ import (
 )
 
 func TestPinned(t *testing.T) {
-	pinned.Kinds(t, "methods.txt", pinned.Constants(t, "Method"))
+	pinned.Kinds(t, "methods.txt", pinned.Constants(t, "Name"))
 }

@@ -4,7 +4,6 @@ package diagnosis
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -18,10 +17,15 @@ import (
 	"haven/internal/version"
 	"haven/membership/peers"
 	"haven/membership/published"
-	"haven/membership/rpc"
 	"haven/problem"
 	"haven/readiness/doctor"
 )
+
+// MethodDiagnose has the node diagnose its machine. The argument is withFiles or empty.
+const MethodDiagnose peers.Method[string, control.Diagnosis] = peers.NameDiagnose
+
+// withFiles also asks for the files for a report.
+const withFiles = "files"
 
 // Options configures a Service. All fields are required.
 type Options struct {
@@ -72,32 +76,23 @@ func (s *Service) callDiagnose(ctx context.Context, n api.NodeStatus, files bool
 	defer cancel()
 	what := ""
 	if files {
-		what = "files"
+		what = withFiles
 	}
-	got, err := s.options.Peers.Call(ctx, n.Name, peers.MethodDiagnose, what)
-	var e control.Diagnosis
+	diagnosis, err := MethodDiagnose.Call(ctx, s.options.Peers.Call, n.Name, what)
 	switch {
-	case err != nil:
+	case peers.IsUnanswered(err):
 		return unknown("no response within %v", peers.SlowTimeout)
-	case got.Code != int(api.CodeOK):
-		return unknown("%s", got.Text)
+	case err != nil:
+		return unknown("%v", err)
+	case n.Witness:
+		return sanitizeDiagnosis(n.Name, diagnosis)
 	}
-	if err := json.Unmarshal([]byte(got.Text), &e); err != nil {
-		return unknown("cannot decode its response: %v", err)
-	}
-	if n.Witness {
-		return sanitizeDiagnosis(n.Name, e)
-	}
-	return e
+	return diagnosis
 }
 
-// HandleDiagnose handles peers.MethodDiagnose.
-func (s *Service) HandleDiagnose(ctx context.Context, r rpc.Request) rpc.Reply {
-	b, err := json.Marshal(s.diagnose(ctx, r.Arg == "files"))
-	if err != nil {
-		return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
-	}
-	return rpc.Reply{Code: int(api.CodeOK), Text: string(b)}
+// HandleDiagnose handles MethodDiagnose.
+func (s *Service) HandleDiagnose(ctx context.Context, r peers.Request[string]) (control.Diagnosis, error) {
+	return s.diagnose(ctx, r.Arg == withFiles), nil
 }
 
 // diagnose runs the doctor's checks on this machine.

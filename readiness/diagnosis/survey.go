@@ -2,7 +2,6 @@ package diagnosis
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -14,7 +13,6 @@ import (
 	"haven/internal/process"
 	"haven/membership/peers"
 	"haven/membership/published"
-	"haven/membership/rpc"
 	"haven/problem"
 	"haven/readiness/doctor"
 )
@@ -96,10 +94,9 @@ func (s *Survey) owners(status *api.Status) map[string]string {
 func (s *Survey) compare(ctx context.Context, owners map[string]string) {
 	for _, node := range slices.Compact(slices.Sorted(maps.Values(owners))) {
 		limited, cancel := context.WithTimeout(ctx, peers.Timeout)
-		reply, err := s.service.options.Peers.Call(limited, node, peers.MethodFacts, "")
+		facts, err := MethodFacts.Call(limited, s.service.options.Peers.Call, node, peers.Nothing{})
 		cancel()
-		var facts map[string]string
-		if err == nil && json.Unmarshal([]byte(reply.Text), &facts) == nil && facts != nil {
+		if err == nil && facts != nil {
 			s.others[node] = facts
 		}
 	}
@@ -108,9 +105,16 @@ func (s *Survey) compare(ctx context.Context, owners map[string]string) {
 	})...)
 }
 
-// HandleFacts handles peers.MethodFacts.
-func (s *Survey) HandleFacts(context.Context, rpc.Request) rpc.Reply {
-	return rpc.Reply{Text: peers.JSON(s.facts.Load())}
+// MethodFacts asks for the facts of the node's newest survey. They are nil before the first survey.
+const MethodFacts peers.Method[peers.Nothing, map[string]string] = peers.NameFacts
+
+// HandleFacts handles MethodFacts.
+func (s *Survey) HandleFacts(context.Context, peers.Request[peers.Nothing]) (map[string]string, error) {
+	facts := s.facts.Load()
+	if facts == nil {
+		return nil, nil
+	}
+	return *facts, nil
 }
 
 // awaitChange waits until the next survey is due or an agent asks for a survey, or the configuration or the owners

@@ -2,7 +2,6 @@ package filecompare
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -14,9 +13,11 @@ import (
 	"haven/internal/nodefile"
 	"haven/internal/process"
 	"haven/membership/peers"
-	"haven/membership/rpc"
 	"haven/readiness/internal/servicefiles"
 )
+
+// MethodCopyFiles has the node fetch a group's files.
+const MethodCopyFiles peers.Method[control.FilesRequest, control.FilesCopy] = peers.NameCopyFiles
 
 // CopyFiles passes an operator's request to the nodes whose files would change.
 func (s *Service) CopyFiles(ctx context.Context, r control.FilesRequest) ([]control.FilesCopy, error) {
@@ -50,25 +51,20 @@ func (s *Service) copyOn(ctx context.Context, r control.FilesRequest, result *co
 			return fmt.Errorf("%s is not online: repeat the command when it is", name)
 		}
 	}
-	if result.Node != s.opts.Node {
-		return s.call(ctx, result.Node, peers.MethodCopyFiles, r, result)
+	if result.Node == s.opts.Node {
+		*result, err = s.copyHere(ctx, r)
+		return err
 	}
-	*result, err = s.copyHere(ctx, r)
+	copied, err := s.call(ctx, result.Node, MethodCopyFiles, r)
+	if err == nil {
+		*result = copied
+	}
 	return err
 }
 
-// HandleCopy handles peers.MethodCopyFiles.
-func (s *Service) HandleCopy(ctx context.Context, call rpc.Request) rpc.Reply {
-	var r control.FilesRequest
-	var result control.FilesCopy
-	err := json.Unmarshal([]byte(call.Arg), &r)
-	if err == nil {
-		result, err = s.copyHere(ctx, r)
-	}
-	if err != nil {
-		return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
-	}
-	return rpc.Reply{Text: peers.JSON(result)}
+// HandleCopy handles MethodCopyFiles.
+func (s *Service) HandleCopy(ctx context.Context, r peers.Request[control.FilesRequest]) (control.FilesCopy, error) {
+	return s.copyHere(ctx, r.Arg)
 }
 
 // copyHere fetches the files from another node. It writes them only if the plan is still the confirmed one.
@@ -137,8 +133,7 @@ func (s *Service) plan(ctx context.Context, group, from string) (*servicefiles.P
 	ask := func(q query) (answer, error) {
 		q.Set = fingerprint(set)
 		q.Usage = usage
-		var answers map[string]answer
-		err := s.call(ctx, from, peers.MethodFiles, map[string]query{group: q}, &answers)
+		answers, err := s.call(ctx, from, MethodFiles, map[string]query{group: q})
 		a, ok := answers[group]
 		switch {
 		case err != nil:

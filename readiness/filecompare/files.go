@@ -6,8 +6,6 @@ package filecompare
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -23,7 +21,6 @@ import (
 	"haven/internal/phrase"
 	"haven/membership/peers"
 	"haven/membership/published"
-	"haven/membership/rpc"
 	"haven/problem"
 	"haven/readiness/internal/servicefiles"
 )
@@ -34,7 +31,7 @@ type Options struct {
 	StateDir  string
 	Log       *slog.Logger
 	Published *published.State
-	Call      func(ctx context.Context, to, method, arg string) (rpc.Reply, error)
+	Call      peers.Transport
 	Report    func(...problem.Problem)
 	Record    func(api.Notice) // adds to this node's history
 	// Rehearsed returns what a group has used in its newest rehearsal on this node.
@@ -62,6 +59,9 @@ func New(o Options) *Service {
 		isInstalling: packagelock.IsInstalling,
 	}
 }
+
+// MethodFiles asks about the files of groups. The queries and the answers are by group.
+const MethodFiles peers.Method[map[string]query, map[string]answer] = peers.NameFiles
 
 // query asks a node about the files of a group.
 type query struct {
@@ -145,20 +145,16 @@ func ownAddresses(c *config.Cluster) (own []string) {
 	return own
 }
 
-// HandleQuery handles peers.MethodFiles. It does not answer for a group that the two nodes define differently, as for
+// HandleQuery handles MethodFiles. It does not answer for a group that the two nodes define differently, as for
 // a moment after a change: files would seem to be missing.
-func (s *Service) HandleQuery(ctx context.Context, r rpc.Request) rpc.Reply {
-	var queries map[string]query
-	if err := json.Unmarshal([]byte(r.Arg), &queries); err != nil {
-		return rpc.Reply{Code: int(api.CodeUsage), Text: err.Error()}
-	}
+func (s *Service) HandleQuery(ctx context.Context, r peers.Request[map[string]query]) (map[string]answer, error) {
 	cluster, _ := s.opts.Published.Config()
 	sets := servicefiles.Of(cluster)
 	machine := machineOf(cluster)
 	isInstalling := s.isInstalling()
 	began := time.Now()
 	answers := map[string]answer{}
-	for group, q := range queries {
+	for group, q := range r.Arg {
 		set := sets[group]
 		_, err := s.find(cluster, group, s.opts.Node, r.From)
 		if err != nil || fingerprint(set) != q.Set {
@@ -176,7 +172,7 @@ func (s *Service) HandleQuery(ctx context.Context, r rpc.Request) rpc.Reply {
 			break // another scan could outlast the call, so the remaining groups wait for the next one
 		}
 	}
-	return rpc.Reply{Text: peers.JSON(answers)}
+	return answers, nil
 }
 
 // answerFrom returns the answer to a query, given the result of its scan.
@@ -195,16 +191,9 @@ func (s *Service) answerFrom(result scanResult, set servicefiles.Set, q query) a
 	return a
 }
 
-// call calls a method on a node, and decodes the reply into result.
-func (s *Service) call(ctx context.Context, node, method string, arg, result any) error {
+// call calls a method on a node, and waits for as long as a scan may take.
+func (s *Service) call[Arg, Result any](ctx context.Context, node string, m peers.Method[Arg, Result], arg Arg) (Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, peers.SlowTimeout)
 	defer cancel()
-	reply, err := s.opts.Call(ctx, node, method, peers.JSON(arg))
-	if err != nil {
-		return err
-	}
-	if reply.Code != int(api.CodeOK) {
-		return errors.New(reply.Text)
-	}
-	return json.Unmarshal([]byte(reply.Text), result)
+	return m.Call(ctx, s.opts.Call, node, arg)
 }

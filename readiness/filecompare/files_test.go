@@ -43,12 +43,14 @@ func newStandby(t *testing.T) *standby {
 		Groups: []api.GroupStatus{{Name: "web", Owner: "n1"}},
 	})
 	owner := New(Options{Node: "n1", Published: v.State})
+	handlers := map[string]rpc.Handler{}
+	MethodFiles.Serve(handlers, owner.HandleQuery)
 	x.Service = New(Options{
 		Node: "n2", StateDir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Published: v.State, Record: func(api.Notice) {},
 		Replaced: func(string, []string) []string { return nil },
 		Report:   func(found ...problem.Problem) { x.reported = found },
-		Call: func(ctx context.Context, _, _, arg string) (rpc.Reply, error) {
-			reply := owner.HandleQuery(ctx, rpc.Request{From: "n2", Arg: arg})
+		Call: func(ctx context.Context, _, method, arg string) (rpc.Reply, error) {
+			reply := handlers[method](ctx, rpc.Request{From: "n2", Arg: arg})
 			x.replies = append(x.replies, reply.Text)
 			var answers map[string]answer
 			err := json.Unmarshal([]byte(reply.Text), &answers)
@@ -179,10 +181,10 @@ func TestOnlyTheGroupsFilesGoToItsNodes(t *testing.T) {
 		{"n1", "/etc/passwd", set, false},
 		{"n1", "/etc/passwd", servicefiles.Set{Listed: []string{"/etc/passwd"}}, false},
 	} {
-		arg := peers.JSON(map[string]query{"web": {Set: fingerprint(test.set), Read: []string{test.file}}})
-		reply := x.HandleQuery(t.Context(), rpc.Request{From: test.from, Arg: arg})
-		if strings.Contains(reply.Text, test.file) != test.answers {
-			t.Errorf("%+v: %s", test, reply.Text)
+		queries := map[string]query{"web": {Set: fingerprint(test.set), Read: []string{test.file}}}
+		answers, err := x.HandleQuery(t.Context(), peers.Request[map[string]query]{From: test.from, Arg: queries})
+		if text := peers.JSON(answers); err != nil || strings.Contains(text, test.file) != test.answers {
+			t.Errorf("%+v: %s, %v", test, text, err)
 		}
 	}
 }

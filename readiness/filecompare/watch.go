@@ -8,7 +8,6 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
-	"haven/membership/peers"
 	"haven/problem"
 	"haven/readiness/internal/servicefiles"
 )
@@ -131,9 +130,11 @@ func (s *Service) askAll(ctx context.Context, node string, queries map[string]qu
 		for _, group := range groups {
 			some[group] = queries[group]
 		}
-		if s.call(ctx, node, peers.MethodFiles, some, &answers) != nil {
+		more, err := s.call(ctx, node, MethodFiles, some)
+		if err != nil {
 			break
 		}
+		maps.Copy(answers, more)
 	}
 	return answers
 }

@@ -7,6 +7,7 @@ import (
 
 	"haven/agents"
 	"haven/cluster/api"
+	"haven/cmd/havend/internal/keys"
 	"haven/config"
 	"haven/fencing"
 	"haven/internal/clock/sysclock"
@@ -55,8 +56,8 @@ func isOnline(ctx context.Context, client *peers.Client, node string) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
-	_, err := client.Call(ctx, node, peers.MethodKeyIDs, "")
-	return err == nil
+	_, err := keys.MethodKeyIDs.Call(ctx, client.Call, node, peers.Nothing{})
+	return !peers.IsUnanswered(err)
 }
 
 // fencePrograms runs fence agents only after the previous daemon's fence agents have exited, because an old agent could

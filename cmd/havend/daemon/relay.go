@@ -3,7 +3,7 @@ package daemon
 import (
 	"context"
 	"encoding/json"
-	"fmt"
+	"errors"
 
 	"haven/agents"
 	"haven/agents/standard"
@@ -14,6 +14,12 @@ import (
 	"haven/membership/published"
 	"haven/membership/rpc"
 )
+
+// agentMethod is a method of an agent. Only the agent knows what the argument and the result mean.
+type agentMethod = peers.Method[string, string]
+
+// methodVolume has the node observe or change its copy of a DRBD resource. See package volume.
+const methodVolume agentMethod = peers.NameVolume
 
 // agentRelay passes calls to the agents of this node and of the others.
 type agentRelay struct {
@@ -31,17 +37,17 @@ func newAgentRelay(n *node, client *peers.Client) *agentRelay {
 	}
 	handlers := map[string]rpc.Handler{}
 	for method, handle := range standard.PeerHandlers(host) {
-		handlers[method] = func(ctx context.Context, r rpc.Request) rpc.Reply {
+		agentMethod(method).Serve(handlers, func(ctx context.Context, r peers.Request[string]) (string, error) {
 			cfg := &n.published.Active().Config
 			if cfg.IsWitness(n.name) {
-				return rpc.Reply{Code: int(api.CodeUsage), Text: "a witness has no resources"}
+				return "", &peers.Failure{Code: api.CodeUsage, Text: "a witness has no resources"}
 			}
 			code, text, err := handle(ctx, agents.PeerCall{From: r.From, Arg: r.Arg, Cluster: cfg})
-			if err != nil {
-				return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
+			if err == nil && api.Code(code) != api.CodeOK {
+				return "", &peers.Failure{Code: api.Code(code), Text: text}
 			}
-			return rpc.Reply{Code: code, Text: text}
-		}
+			return text, err
+		})
 	}
 	return &agentRelay{node: n.name, published: n.published, peers: client, handlers: handlers}
 }
@@ -53,21 +59,21 @@ func (relay *agentRelay) Volume(ctx context.Context, r control.VolumeRequest) (j
 		return nil, control.NotFound("unknown node %q", r.Node)
 	}
 
-	var reply rpc.Reply
-	var err error
-	if r.Node == relay.node {
-		reply = relay.handlers[peers.MethodVolume](ctx, rpc.Request{From: r.Node, Arg: string(r.Request)})
-	} else {
-		reply, err = relay.peers.Endpoint.Call(ctx, r.Node, peers.MethodVolume, string(r.Request))
+	text, err := methodVolume.Call(ctx, relay.send, r.Node, string(r.Request))
+	failure, hasFailed := errors.AsType[*peers.Failure](err)
+	switch {
+	case hasFailed:
+		return nil, control.Errorf(failure.Code, "%s: %s", r.Node, failure.Text)
+	case err != nil:
+		return nil, control.Errorf(api.CodeTimeout, "no response from node %s: repeat the command when it is online", r.Node)
 	}
-	if err != nil {
-		return nil, &control.Error{
-			Code: api.CodeTimeout,
-			Text: fmt.Sprintf("no response from node %s: repeat the command when it is online", r.Node),
-		}
+	return json.RawMessage(text), nil
+}
+
+// send is the peers.Transport to the agents of any node.
+func (relay *agentRelay) send(ctx context.Context, to, method, arg string) (rpc.Reply, error) {
+	if to == relay.node {
+		return relay.handlers[method](ctx, rpc.Request{From: to, Arg: arg}), nil
 	}
-	if code := api.Code(reply.Code); code != api.CodeOK {
-		return nil, &control.Error{Code: code, Text: r.Node + ": " + reply.Text}
-	}
-	return json.RawMessage(reply.Text), nil
+	return relay.peers.Endpoint.Call(ctx, to, method, arg)
 }

@@ -20,7 +20,7 @@ func TestAgentsAnswerTheRelayedMethods(t *testing.T) {
 	})
 	call := agents.PeerCall{From: "n2", Arg: "r0", Cluster: &config.Cluster{}}
 
-	if _, text, err := handlers[peers.MethodVolume](t.Context(), call); err == nil {
+	if _, text, err := handlers[peers.NameVolume](t.Context(), call); err == nil {
 		t.Errorf("a request that is no JSON is answered with %q", text)
 	}
 }

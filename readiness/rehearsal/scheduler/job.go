@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,7 +15,6 @@ import (
 	"haven/control"
 	"haven/internal/phrase"
 	"haven/membership/peers"
-	"haven/membership/rpc"
 	"haven/readiness/internal/sandbox"
 	"haven/readiness/rehearsal"
 	"haven/resources/rehearsalgate"
@@ -31,7 +29,10 @@ const (
 	jobTimeout = time.Hour
 )
 
-// request is the argument of peers.MethodRehearse.
+// MethodRehearse has the node rehearse a group.
+const MethodRehearse peers.Method[request, control.Rehearsal] = peers.NameRehearse
+
+// request is the argument of MethodRehearse.
 type request struct {
 	control.RehearsalRequest
 	// Line, if set, asks for a control: a rehearsal on the group's owner, with which a standby compares its own
@@ -84,24 +85,19 @@ func (s *Scheduler) ask(ctx context.Context, r request) control.Rehearsal {
 
 	ctx, cancel := context.WithTimeout(ctx, peers.SlowTimeout)
 	defer cancel()
-	reply, err := s.options.Call(ctx, r.Node, peers.MethodRehearse, peers.JSON(r))
-	if err != nil {
+	outcome, err := MethodRehearse.Call(ctx, s.options.Call, r.Node, r)
+	switch {
+	case peers.IsUnanswered(err):
 		return withoutResult(r.RehearsalRequest, control.RehearsalPostponed, "no response from "+r.Node)
-	}
-	var outcome control.Rehearsal
-	if reply.Code != int(api.CodeOK) || json.Unmarshal([]byte(reply.Text), &outcome) != nil {
-		return withoutResult(r.RehearsalRequest, control.RehearsalUnproven, reply.Text)
+	case err != nil:
+		return withoutResult(r.RehearsalRequest, control.RehearsalUnproven, err.Error())
 	}
 	return outcome
 }
 
-// HandleRehearse handles peers.MethodRehearse.
-func (s *Scheduler) HandleRehearse(ctx context.Context, call rpc.Request) rpc.Reply {
-	var r request
-	if err := json.Unmarshal([]byte(call.Arg), &r); err != nil {
-		return rpc.Reply{Code: int(api.CodeUsage), Text: "cannot decode the request: " + err.Error()}
-	}
-	return rpc.Reply{Code: int(api.CodeOK), Text: peers.JSON(s.answer(ctx, r))}
+// HandleRehearse handles MethodRehearse.
+func (s *Scheduler) HandleRehearse(ctx context.Context, r peers.Request[request]) (control.Rehearsal, error) {
+	return s.answer(ctx, r.Arg), nil
 }
 
 // answer rehearses on this node. It does not settle for a rehearsal that is in progress, because that rehearsal may

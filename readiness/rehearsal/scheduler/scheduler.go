@@ -20,8 +20,8 @@ import (
 	"haven/control"
 	"haven/internal/packagelock"
 	"haven/internal/process"
+	"haven/membership/peers"
 	"haven/membership/published"
-	"haven/membership/rpc"
 	"haven/problem"
 	"haven/readiness/internal/servicefiles"
 	"haven/readiness/rehearsal"
@@ -58,7 +58,7 @@ type Options struct {
 	Gate         *rehearsalgate.Gate
 
 	Sandbox func(context.Context, rehearsal.Plan, func()) (rehearsal.Result, error) // rehearsal.Run
-	Call    func(ctx context.Context, to, method, arg string) (rpc.Reply, error)
+	Call    peers.Transport
 	Deliver func(protocol.Event)     // must not block
 	Report  func(...problem.Problem) // must not block
 }

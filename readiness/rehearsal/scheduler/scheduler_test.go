@@ -164,7 +164,7 @@ func (p *pair) showGroups(groups ...api.GroupStatus) {
 	}
 }
 
-func (p *pair) call(ctx context.Context, to, _, arg string) (rpc.Reply, error) {
+func (p *pair) call(ctx context.Context, to, method, arg string) (rpc.Reply, error) {
 	m := p.n1.get()
 	if to == "n2" {
 		m = p.n2.get()
@@ -173,7 +173,9 @@ func (p *pair) call(ctx context.Context, to, _, arg string) (rpc.Reply, error) {
 		<-ctx.Done()
 		return rpc.Reply{}, ctx.Err()
 	}
-	return m.scheduler.HandleRehearse(ctx, rpc.Request{Arg: arg}), nil
+	handlers := map[string]rpc.Handler{}
+	MethodRehearse.Serve(handlers, m.scheduler.HandleRehearse)
+	return handlers[method](ctx, rpc.Request{Arg: arg}), nil
 }
 
 func (p *pair) start(n *node, boot string, registry *agents.Registry) {

@@ -20,8 +20,8 @@ import (
 	"haven/internal/version"
 	"haven/membership"
 	"haven/membership/invitation"
+	"haven/membership/peers"
 	"haven/membership/published"
-	"haven/membership/rpc"
 	"haven/problem"
 )
 
@@ -37,8 +37,8 @@ type Options struct {
 	Configured func() protocol.Configured // returns the active configuration's text; see configfile.File.Active
 	Apply      func(ctx context.Context, by string, a control.ApplyRequest) (control.Applied, error)
 	Request    func(context.Context, api.Request) (api.RequestResult, error)
-	Call       func(ctx context.Context, to, method, arg string) (rpc.Reply, error) // see rpc.Endpoint.Call
-	Admit      func(membership.Guests)                                              // see membership.Membership.Admit
+	Call       peers.Transport
+	Admit      func(membership.Guests) // see membership.Membership.Admit
 }
 
 // Admission changes the members of the cluster. It is safe for concurrent use.

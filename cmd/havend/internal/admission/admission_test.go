@@ -106,7 +106,7 @@ func TestLeaveWaitsForTheRemoval(t *testing.T) {
 	other := rpc.New(rpc.Options{
 		Node:     "n1",
 		Send:     func(_ string, packet []byte) { own.Receive("n1", true, packet) },
-		Handlers: map[string]rpc.Handler{peers.MethodLeave: func(context.Context, rpc.Request) rpc.Reply { return rpc.Reply{} }},
+		Handlers: map[string]rpc.Handler{peers.NameLeave: func(context.Context, rpc.Request) rpc.Reply { return rpc.Reply{} }},
 	})
 	own = rpc.New(rpc.Options{Node: "n2", Send: func(_ string, packet []byte) { other.Receive("n2", true, packet) }})
 	ad.options.Call = own.Call

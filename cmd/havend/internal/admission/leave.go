@@ -8,8 +8,10 @@ import (
 	"haven/config/haventoml"
 	"haven/control"
 	"haven/membership/peers"
-	"haven/membership/rpc"
 )
+
+// MethodLeave has the node remove the caller from the configuration. The argument is the operator.
+const MethodLeave peers.Method[string, string] = peers.NameLeave
 
 // Leave asks another node to remove this node from the configuration. It succeeds only when this node has been told of
 // its removal. Until then this node may have a vote, without which the other nodes lose their quorum.
@@ -23,18 +25,19 @@ func (ad *Admission) Leave(ctx context.Context, by string) (api.RequestResult, e
 		if n.Name == ad.options.Node || n.Witness || !n.IsPresent() {
 			continue
 		}
-		a, err := ad.options.Call(ctx, n.Name, peers.MethodLeave, by)
-		if err == nil && api.Code(a.Code) == api.CodeOK {
+		_, err := MethodLeave.Call(ctx, ad.options.Call, n.Name, by)
+		if err == nil {
 			<-ctx.Done()
 			err = context.Cause(ctx)
 		}
-		if errors.Is(err, errLeft) {
+		refusal, isRefused := errors.AsType[*peers.Failure](err)
+		switch {
+		case errors.Is(err, errLeft):
 			return api.RequestResult{Text: errLeft.Error()}, nil
+		case isRefused:
+			return api.RequestResult{Code: refusal.Code, Text: n.Name + " says: " + refusal.Text}, nil
 		}
-		if err != nil {
-			return api.RequestResult{}, err
-		}
-		return api.RequestResult{Code: api.Code(a.Code), Text: n.Name + " says: " + a.Text}, nil
+		return api.RequestResult{}, err
 	}
 	return api.RequestResult{Code: api.CodeAgain, Text: "cannot remove this node: no other node is reachable"}, nil
 }
@@ -48,18 +51,17 @@ func (ad *Admission) WakeLeave() {
 	}
 }
 
-// HandleLeave handles peers.MethodLeave: it removes a leaving node from the configuration.
-func (ad *Admission) HandleLeave(ctx context.Context, r rpc.Request) rpc.Reply {
-	node := r.From
-	err := ad.remove(ctx, node, r.Arg)
-	var e *control.Error
+// HandleLeave handles MethodLeave.
+func (ad *Admission) HandleLeave(ctx context.Context, r peers.Request[string]) (string, error) {
+	err := ad.remove(ctx, r.From, r.Arg)
+	refusal, hasCode := errors.AsType[*control.Error](err)
 	switch {
-	case err == nil:
-		return rpc.Reply{Code: int(api.CodeOK), Text: node + " has been removed from the configuration"}
-	case errors.As(err, &e):
-		return rpc.Reply{Code: int(e.Code), Text: err.Error()}
+	case hasCode:
+		return "", &peers.Failure{Code: refusal.Code, Text: err.Error()}
+	case err != nil:
+		return "", err
 	}
-	return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
+	return r.From + " has been removed from the configuration", nil
 }
 
 // remove applies a configuration without the given node. by is the operator who has asked for the removal on that node.

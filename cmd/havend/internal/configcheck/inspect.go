@@ -3,7 +3,6 @@ package configcheck
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,9 +13,11 @@ import (
 	"haven/cmd/havend/internal/startup"
 	"haven/config"
 	"haven/membership/peers"
-	"haven/membership/rpc"
 	"haven/problem"
 )
+
+// MethodInspect asks what the node is missing for a new configuration.
+const MethodInspect peers.Method[Inspection, Findings] = peers.NameInspect
 
 // Inspection is the part of a new configuration that only each node can check for itself.
 type Inspection struct {
@@ -70,12 +71,12 @@ func (ch *Checker) inspect(ctx context.Context, old, next *config.Cluster, diff 
 			found.missing[g.Name] = map[string]string{}
 			found.obstacles[g.Name] = map[string]string{}
 		}
-		replies := ch.Peers.CallAll(ctx, peers.MethodInspect, request.requestFor, ch.HandleInspect)
-		for _, node := range slices.Sorted(maps.Keys(replies)) {
-			var f Findings
-			if json.Unmarshal([]byte(replies[node].Text), &f) != nil {
+		answers := ch.Peers.CallAll(ctx, MethodInspect, request.requestFor, ch.HandleInspect)
+		for _, node := range slices.Sorted(maps.Keys(answers)) {
+			if answers[node].Err != nil {
 				continue // a refusal is like no answer
 			}
+			f := answers[node].Result
 			if ch.Published.IsUntrusted(node) {
 				f = request.fromWitness(node, f)
 			}
@@ -161,12 +162,12 @@ func inspections(old, next *config.Cluster, diff []config.Change) (all []Inspect
 }
 
 // requestFor returns the request for one node. A witness is asked only about its own addresses: groups have passwords.
-func (in Inspection) requestFor(n api.NodeStatus) (arg string, asked bool) {
+func (in Inspection) requestFor(n api.NodeStatus) (request Inspection, asked bool) {
 	if !n.Witness {
-		return peers.JSON(in), true
+		return in, true
 	}
 	own := in.Addresses[n.Name]
-	return peers.JSON(Inspection{Addresses: map[string][]string{n.Name: own}}), len(own) > 0
+	return Inspection{Addresses: map[string][]string{n.Name: own}}, len(own) > 0
 }
 
 // fromWitness filters a witness's answer. A witness may object only to its own new addresses.
@@ -176,12 +177,9 @@ func (in Inspection) fromWitness(name string, f Findings) Findings {
 	return Findings{NoAddress: strings.Join(missing, ", ")}
 }
 
-// HandleInspect handles peers.MethodInspect.
-func (ch *Checker) HandleInspect(ctx context.Context, r rpc.Request) rpc.Reply {
-	var request Inspection
-	if err := json.Unmarshal([]byte(r.Arg), &request); err != nil {
-		return rpc.Reply{Code: int(api.CodeUsage), Text: err.Error()}
-	}
+// HandleInspect handles MethodInspect.
+func (ch *Checker) HandleInspect(ctx context.Context, r peers.Request[Inspection]) (Findings, error) {
+	request := r.Arg
 	node := ch.Node
 	var f Findings
 	if !ch.Listen.Address.IsValid() { // with --listen, the address in [nodes] need not be on this machine
@@ -198,7 +196,7 @@ func (ch *Checker) HandleInspect(ctx context.Context, r rpc.Request) rpc.Reply {
 		}
 		f.Problems = append(f.Problems, ch.predictStart(ctx, active, status, g)...)
 	}
-	return rpc.Reply{Text: peers.JSON(f)}
+	return f, nil
 }
 
 // predictStart returns why the resources of g that are new to this node would not start on this node, or must not be

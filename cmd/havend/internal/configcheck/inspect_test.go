@@ -7,6 +7,7 @@ import (
 	"haven/agents"
 	"haven/cluster/api"
 	"haven/config"
+	"haven/membership/peers"
 	"haven/problem"
 )
 
@@ -15,7 +16,7 @@ func TestWitnessIsAskedOnlyAboutItsAddresses(t *testing.T) {
 		Addresses: map[string][]string{"n1": {"10.0.0.1"}, "w1": {"10.0.0.3"}},
 		Groups:    []config.Group{{Name: "db", Resources: []config.Resource{{Args: []string{"secret"}}}}},
 	}
-	if arg, asked := ask.requestFor(api.NodeStatus{Name: "w1", Witness: true}); !asked || arg != `{"addresses":{"w1":["10.0.0.3"]}}` {
+	if arg, asked := ask.requestFor(api.NodeStatus{Name: "w1", Witness: true}); !asked || peers.JSON(arg) != `{"addresses":{"w1":["10.0.0.3"]}}` {
 		t.Errorf("asked %t: %s", asked, arg)
 	}
 	if _, asked := ask.requestFor(api.NodeStatus{Name: "w2", Witness: true}); asked {

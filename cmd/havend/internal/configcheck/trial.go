@@ -2,7 +2,6 @@ package configcheck
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -14,9 +13,11 @@ import (
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/membership/peers"
-	"haven/membership/rpc"
 	"haven/problem"
 )
+
+// MethodTry has the owner of groups try a change before it is applied. The result has the objections.
+const MethodTry peers.Method[trial, problem.List] = peers.NameTry
 
 // A trial is the part of a change that the owner of running groups tries before it is applied.
 type trial struct {
@@ -130,8 +131,8 @@ func (ch *Checker) try(ctx context.Context, trials map[string]*trial) (all probl
 		wg.Go(func() {
 			if owner == ch.Node {
 				found[i] = ch.runTrial(ctx, t)
-			} else if reply, err := ch.Peers.Call(ctx, owner, peers.MethodTry, peers.JSON(t)); err == nil {
-				_ = json.Unmarshal([]byte(reply.Text), &found[i]) // a refusal is like no answer
+			} else {
+				found[i], _ = MethodTry.Call(ctx, ch.Peers.Call, owner, *t) // a refusal is like no answer
 			}
 		})
 	}
@@ -139,13 +140,9 @@ func (ch *Checker) try(ctx context.Context, trials map[string]*trial) (all probl
 	return slices.Concat(found...)
 }
 
-// HandleTry handles peers.MethodTry.
-func (ch *Checker) HandleTry(ctx context.Context, r rpc.Request) rpc.Reply {
-	var t trial
-	if err := json.Unmarshal([]byte(r.Arg), &t); err != nil {
-		return rpc.Reply{Code: int(api.CodeUsage), Text: err.Error()}
-	}
-	return rpc.Reply{Text: peers.JSON(ch.runTrial(ctx, &t))}
+// HandleTry handles MethodTry.
+func (ch *Checker) HandleTry(ctx context.Context, r peers.Request[trial]) (problem.List, error) {
+	return ch.runTrial(ctx, &r.Arg), nil
 }
 
 // runTrial runs a trial on this node.

@@ -75,7 +75,7 @@ func (cf *Configurator) Apply(ctx context.Context, by string, a control.ApplyReq
 	req.Stopped = a.Stopped
 	out, err := cf.propose(ctx, standard.Source{File: a.File, Text: a.Text}, req, a.Force)
 	if out.Unchanged && !a.DryRun {
-		cf.Peers.CallAll(ctx, peers.MethodRepair, func(api.NodeStatus) (string, bool) { return "", true }, cf.HandleRepair)
+		cf.Peers.CallAll(ctx, MethodRepair, peers.EveryNode, cf.HandleRepair)
 	}
 	return out, err
 }

@@ -9,7 +9,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/cmd/havend/internal/configfile"
 	"haven/control"
-	"haven/membership/rpc"
+	"haven/membership/peers"
 	"haven/problem"
 )
 
@@ -38,10 +38,13 @@ func (cf *Configurator) DiscardEdits(ctx context.Context) (api.RequestResult, er
 	return api.RequestResult{Text: text}, nil
 }
 
-// HandleRepair handles peers.MethodRepair.
-func (cf *Configurator) HandleRepair(ctx context.Context, _ rpc.Request) rpc.Reply {
+// MethodRepair has the node replace its file if the file is missing or an earlier configuration.
+const MethodRepair peers.Method[peers.Nothing, peers.Nothing] = peers.NameRepair
+
+// HandleRepair handles MethodRepair.
+func (cf *Configurator) HandleRepair(ctx context.Context, _ peers.Request[peers.Nothing]) (peers.Nothing, error) {
 	cf.File.Repair(ctx)
-	return rpc.Reply{}
+	return peers.Nothing{}, nil
 }
 
 // Configuration returns the active configuration, and the one in this node's file.

@@ -18,9 +18,11 @@ import (
 	"haven/internal/nodefile"
 	"haven/membership/peers"
 	"haven/membership/published"
-	"haven/membership/rpc"
 	"haven/problem"
 )
+
+// MethodIncidents exchanges what has been alerted.
+const MethodIncidents peers.Method[[]health.Incident, []health.Incident] = peers.NameIncidents
 
 // Options configures a Keeper. All fields are required.
 type Options struct {
@@ -116,40 +118,34 @@ func (k *Keeper) encode() {
 	}
 }
 
-func (k *Keeper) current() string {
+// current returns the incidents, and their JSON.
+func (k *Keeper) current() (incidents []health.Incident, encoded string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.encoded
+	return k.tracker.Incidents(), k.encoded
 }
 
-// merge takes incidents as JSON, and returns those that are news.
-func (k *Keeper) merge(text string) ([]health.Incident, error) {
-	var incidents []health.Incident
-	if err := json.Unmarshal([]byte(text), &incidents); err != nil {
-		return nil, err
-	}
+// merge takes incidents, and returns those that are news.
+func (k *Keeper) merge(incidents []health.Incident) []health.Incident {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	news := k.tracker.Merge(incidents)
 	k.encode()
-	return news, nil
+	return news
 }
 
 // learn merges the incidents of another node, and adds its alerts to this node's history.
-func (k *Keeper) learn(text string) error {
-	news, err := k.merge(text)
-	for _, x := range news {
+func (k *Keeper) learn(incidents []health.Incident) {
+	for _, x := range k.merge(incidents) {
 		k.options.Record(x.Notice())
 	}
-	return err
 }
 
-// HandleExchange handles peers.MethodIncidents.
-func (k *Keeper) HandleExchange(_ context.Context, r rpc.Request) rpc.Reply {
-	if err := k.learn(r.Arg); err != nil {
-		return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
-	}
-	return rpc.Reply{Code: int(api.CodeOK), Text: k.current()}
+// HandleExchange handles MethodIncidents.
+func (k *Keeper) HandleExchange(_ context.Context, r peers.Request[[]health.Incident]) ([]health.Incident, error) {
+	k.learn(r.Arg)
+	incidents, _ := k.current()
+	return incidents, nil
 }
 
 // Share reads the file. Until ctx ends it then writes each change to the file, and exchanges the incidents with each
@@ -181,7 +177,7 @@ func (k *Keeper) Share(ctx context.Context) {
 // exchange exchanges the incidents with the nodes that may not have them, and reports whether all have answered.
 func (k *Keeper) exchange(ctx context.Context, shared map[string]string) bool {
 	s := k.options.Published.Status()
-	own := k.current()
+	incidents, own := k.current()
 	behind := map[string]bool{}
 	for _, n := range s.Nodes {
 		switch {
@@ -194,10 +190,10 @@ func (k *Keeper) exchange(ctx context.Context, shared map[string]string) bool {
 	if len(behind) == 0 {
 		return true
 	}
-	request := func(n api.NodeStatus) (string, bool) { return own, behind[n.Name] }
-	for node, r := range k.options.Peers.CallAll(ctx, peers.MethodIncidents, request, nil) {
-		if r.Code == int(api.CodeOK) {
-			_ = k.learn(r.Text) // asking again would not help
+	request := func(n api.NodeStatus) ([]health.Incident, bool) { return incidents, behind[n.Name] }
+	for node, answer := range k.options.Peers.CallAll(ctx, MethodIncidents, request, nil) {
+		if answer.Err == nil { // after a refusal, asking again would not help
+			k.learn(answer.Result)
 		}
 		shared[node] = own
 		delete(behind, node)
@@ -212,10 +208,13 @@ func (k *Keeper) keepFile(ctx context.Context, saves <-chan struct{}) {
 	if errors.Is(err, nodefile.ErrAbsent) {
 		saved, err = []byte("null"), nil
 	}
+	var incidents []health.Incident
 	if err == nil {
-		_, err = k.merge(string(saved))
+		err = json.Unmarshal(saved, &incidents)
 	}
-	if err != nil {
+	if err == nil {
+		k.merge(incidents)
+	} else {
 		k.options.Log.Warn("cannot read the list of incidents: their alerts may be repeated", "file", k.options.File, "error", err)
 	}
 	close(k.loaded)
@@ -226,7 +225,7 @@ func (k *Keeper) keepFile(ctx context.Context, saves <-chan struct{}) {
 		case <-ctx.Done():
 			return
 		}
-		text := k.current()
+		_, text := k.current()
 		if text == string(saved) {
 			continue
 		}

@@ -6,7 +6,6 @@ package instances
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -20,7 +19,6 @@ import (
 	"haven/internal/process"
 	"haven/membership/peers"
 	"haven/membership/published"
-	"haven/membership/rpc"
 	"haven/problem"
 	"haven/resources/censor"
 )
@@ -44,7 +42,7 @@ type Options struct {
 	Checks     checks.Options       // for the probes after a reload or a restart
 	Now        func() time.Duration // reads CLOCK_MONOTONIC
 
-	Call   func(ctx context.Context, to, method, arg string) (rpc.Reply, error)
+	Call   peers.Transport
 	Report func(...problem.Problem) // must not block
 	Record func(api.Notice)         // adds to this node's history
 }
@@ -67,6 +65,9 @@ func New(o Options) *Supervisor {
 	return s
 }
 
+// MethodInstances has the node reload or restart services that run on all nodes.
+const MethodInstances peers.Method[control.InstanceRequest, control.InstanceResult] = peers.NameInstances
+
 // ChangeInstances passes an operator's request to its node, which may be this one.
 func (s *Supervisor) ChangeInstances(ctx context.Context, r control.InstanceRequest) (result control.InstanceResult, err error) {
 	ctx, cancel := context.WithTimeout(ctx, peers.SlowTimeout)
@@ -77,28 +78,19 @@ func (s *Supervisor) ChangeInstances(ctx context.Context, r control.InstanceRequ
 	case r.Node == s.opts.Node:
 		return s.answer(ctx, r)
 	}
-	reply, err := s.opts.Call(ctx, r.Node, peers.MethodInstances, peers.JSON(r))
-	if err != nil {
+	result, err = MethodInstances.Call(ctx, s.opts.Call, r.Node, r)
+	switch {
+	case peers.IsUnanswered(err):
 		return result, control.Errorf(api.CodeError, "no response from %s: %v", r.Node, err)
+	case err != nil:
+		return result, control.Errorf(api.CodeError, "%v", err)
 	}
-	if reply.Code != int(api.CodeOK) {
-		return result, control.Errorf(api.CodeError, "%s", reply.Text)
-	}
-	err = json.Unmarshal([]byte(reply.Text), &result)
-	return result, err
+	return result, nil
 }
 
-// HandleInstances handles peers.MethodInstances.
-func (s *Supervisor) HandleInstances(ctx context.Context, call rpc.Request) rpc.Reply {
-	var r control.InstanceRequest
-	if err := json.Unmarshal([]byte(call.Arg), &r); err != nil {
-		return rpc.Reply{Code: int(api.CodeUsage), Text: "cannot decode the request: " + err.Error()}
-	}
-	result, err := s.answer(ctx, r)
-	if err != nil {
-		return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
-	}
-	return rpc.Reply{Text: peers.JSON(result)}
+// HandleInstances handles MethodInstances.
+func (s *Supervisor) HandleInstances(ctx context.Context, r peers.Request[control.InstanceRequest]) (control.InstanceResult, error) {
+	return s.answer(ctx, r.Arg)
 }
 
 // answer handles a request on this node.

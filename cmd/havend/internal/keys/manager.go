@@ -3,21 +3,18 @@ package keys
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
 
-	"haven/cluster/api"
 	"haven/cmd/havend/internal/startup"
 	"haven/config/key"
 	"haven/membership"
 	"haven/membership/peers"
 	"haven/membership/published"
 	"haven/membership/rotation"
-	"haven/membership/rpc"
 	"haven/problem"
 )
 
@@ -77,7 +74,7 @@ func (k *Manager) keysChanged(before key.Keys) {
 	if keys.IsWitness() && !before.IsWitness() {
 		// Nodes use the node key until they get a packet that lacks the proof of that key.
 		for _, n := range k.options.Published.Status().Nodes {
-			k.options.Peers.Endpoint.Notify(n.Name, peers.MethodKeyIDs, "")
+			MethodKeyIDs.Notify(k.options.Peers.Endpoint.Notify, n.Name, peers.Nothing{})
 		}
 	}
 }
@@ -129,16 +126,16 @@ func (k *Manager) checkCompatible(ctx context.Context, file, inUse []key.ID) err
 	if onlyAdded || k.isLockedOut() {
 		return nil
 	}
-	replies := k.options.Peers.CallAll(ctx, peers.MethodKeyIDs, func(api.NodeStatus) (string, bool) { return "", true }, k.HandleKeyIDs)
+	answers := k.options.Peers.CallAll(ctx, MethodKeyIDs, peers.EveryNode, k.HandleKeyIDs)
 	for _, n := range k.options.Published.Status().Nodes {
 		if n.Name == k.options.Node {
 			continue
 		}
-		var theirs []key.ID
-		if err := json.Unmarshal([]byte(replies[n.Name].Text), &theirs); err != nil {
+		theirs, hasAnswered := answers[n.Name]
+		if !hasAnswered || theirs.Err != nil {
 			return fmt.Errorf("cannot check that %s has the new key: it is not responding", n.Name)
 		}
-		if !key.Compatible(file, theirs) {
+		if !key.Compatible(file, theirs.Result) {
 			return fmt.Errorf("%s and this node could no longer communicate; use haven key rotate to change the key safely",
 				n.Name)
 		}
@@ -154,9 +151,12 @@ func (k *Manager) isLockedOut() bool {
 	return keyMismatch && (!k.options.Published.Status().Quorum || !anyLinkUp)
 }
 
-// HandleKeyIDs handles peers.MethodKeyIDs.
-func (k *Manager) HandleKeyIDs(context.Context, rpc.Request) rpc.Reply {
-	return rpc.Reply{Text: peers.JSON(k.options.Ring.Keys().IDs())}
+// MethodKeyIDs asks for the IDs of the keys in use. Every member can compute them.
+const MethodKeyIDs peers.Method[peers.Nothing, []key.ID] = peers.NameKeyIDs
+
+// HandleKeyIDs handles MethodKeyIDs.
+func (k *Manager) HandleKeyIDs(context.Context, peers.Request[peers.Nothing]) ([]key.ID, error) {
+	return k.options.Ring.Keys().IDs(), nil
 }
 
 // SaveForRestart sets the keys that the next daemon of this boot takes instead of the key file's.

@@ -2,7 +2,6 @@ package keys
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,7 +14,6 @@ import (
 	"haven/internal/process"
 	"haven/membership/peers"
 	"haven/membership/rotation"
-	"haven/membership/rpc"
 )
 
 // drainDelay lets the packets arrive that were sent with the old key.
@@ -130,34 +128,24 @@ func (k *Manager) witnessesUseNewKey(st *api.Status) bool {
 	return !slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.SealedWith != "" && n.SealedWith != mark })
 }
 
+// MethodRotate has the machine take a step of a key rotation.
+const MethodRotate peers.Method[rotation.Request, rotation.Answer] = peers.NameRotate
+
 // callKeeper sends one step of a rotation to a machine's rotation.Keeper. It implements rotation.Rotation.Call.
-func (k *Manager) callKeeper(
-	ctx context.Context, machine string, r rotation.Request,
-) (answer rotation.Answer, err error) {
+func (k *Manager) callKeeper(ctx context.Context, machine string, r rotation.Request) (rotation.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, peers.SlowTimeout)
 	defer cancel()
 	// The call has a timeout even if it goes to this node, whose disk may hang too.
-	reply, err := k.options.Peers.Call(ctx, machine, peers.MethodRotate, peers.JSON(r))
-	switch {
-	case err != nil:
+	answer, err := MethodRotate.Call(ctx, k.options.Peers.Call, machine, r)
+	if peers.IsUnanswered(err) {
 		return answer, fmt.Errorf("no response within %s", peers.SlowTimeout)
-	case reply.Code != int(api.CodeOK):
-		return answer, errors.New(reply.Text)
 	}
-	err = json.Unmarshal([]byte(reply.Text), &answer)
 	return answer, err
 }
 
-// HandleRotate passes a step of a key rotation (peers.MethodRotate) to this node's rotation.Keeper.
-func (k *Manager) HandleRotate(_ context.Context, r rpc.Request) rpc.Reply {
-	var request rotation.Request
-	if err := json.Unmarshal([]byte(r.Arg), &request); err != nil {
-		return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
-	}
-	answer, err := k.keeper.Handle(request)
+// HandleRotate handles MethodRotate.
+func (k *Manager) HandleRotate(_ context.Context, r peers.Request[rotation.Request]) (rotation.Answer, error) {
+	answer, err := k.keeper.Handle(r.Arg)
 	k.Inspect()
-	if err != nil {
-		return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
-	}
-	return rpc.Reply{Text: peers.JSON(answer)}
+	return answer, err
 }

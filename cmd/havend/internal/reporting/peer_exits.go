@@ -9,9 +9,12 @@ import (
 	"haven/cmd/havend/internal/eventloop"
 	"haven/membership/peers"
 	"haven/membership/published"
-	"haven/membership/rpc"
 	"haven/resources/censor"
 )
+
+// MethodEnded reports the caller's fatal error, which is the argument. Unlike after a goodbye, the caller's resources
+// keep running.
+const MethodEnded peers.Method[string, peers.Nothing] = peers.NameEnded
 
 // PeerExits exchanges fatal errors with the other daemons. It is safe for concurrent use. All exported fields are required.
 type PeerExits struct {
@@ -32,9 +35,9 @@ func (e *PeerExits) Announce(err error) {
 		switch {
 		case n.Name == e.Node:
 		case n.Witness: // the error may quote the configuration
-			e.Notify(n.Name, peers.MethodEnded, "see its journal for details")
+			MethodEnded.Notify(e.Notify, n.Name, "see its journal for details")
 		default:
-			e.Notify(n.Name, peers.MethodEnded, err.Error())
+			MethodEnded.Notify(e.Notify, n.Name, err.Error())
 		}
 	}
 }
@@ -43,7 +46,7 @@ func (e *PeerExits) Announce(err error) {
 const maxExitText = 8 << 10
 
 // HandleEnded records another daemon's fatal error. A repeated error is recorded once.
-func (e *PeerExits) HandleEnded(_ context.Context, r rpc.Request) rpc.Reply {
+func (e *PeerExits) HandleEnded(_ context.Context, r peers.Request[string]) (peers.Nothing, error) {
 	node := r.From
 	reason := e.Censor.Clean(r.Arg[:min(len(r.Arg), maxExitText)])
 	e.mu.Lock()
@@ -54,14 +57,14 @@ func (e *PeerExits) HandleEnded(_ context.Context, r rpc.Request) rpc.Reply {
 	e.reasons[node] = reason
 	e.mu.Unlock()
 	if !isNew || r.Untrusted { // a witness could fill the history
-		return rpc.Reply{}
+		return peers.Nothing{}, nil
 	}
 	e.Record(api.Notice{
 		Timestamp: time.Now().UnixMilli(), Level: api.LevelError, Kind: api.NoticeEnded, Node: node,
 		Text: "havend on " + node + " has exited", Output: api.Output(reason),
 	})
 	e.Published.NotifyChange()
-	return rpc.Reply{}
+	return peers.Nothing{}, nil
 }
 
 // reason returns the fatal error of a node's daemon, or "".

@@ -8,8 +8,8 @@ import (
 	"haven/cmd/havend/internal/eventloop"
 	"haven/control/health"
 	"haven/internal/clock/sysclock"
+	"haven/membership/peers"
 	"haven/membership/published"
-	"haven/membership/rpc"
 	"haven/problem"
 	"haven/resources/censor"
 )
@@ -28,7 +28,7 @@ func TestFatalErrorIsAnnounced(t *testing.T) {
 	}
 	publish(api.NodeRestarting)
 	for range 3 {
-		exits.HandleEnded(t.Context(), rpc.Request{From: "n2", Arg: "no space left"})
+		_, _ = exits.HandleEnded(t.Context(), peers.Request[string]{From: "n2", Arg: "no space left"})
 	}
 	if got := source.Status().Nodes; got[1].Ended != "no space left" || got[0].Ended != "" || len(journal.Records()) != 1 {
 		t.Errorf("%+v, %v", got, journal.Records())

@@ -17,7 +17,6 @@ import (
 	"haven/config"
 	"haven/internal/tcp"
 	"haven/membership/peers"
-	"haven/membership/rpc"
 	"haven/test/support/namespace"
 )
 
@@ -124,7 +123,9 @@ func BenchmarkUpdate(b *testing.B) {
 		removed, u.Removed = sent.without(listed).encode(maxUpdateSize)
 		added, u.Added = listed.without(sent).encode(maxUpdateSize)
 		arg := peers.JSON(u)
-		must(b, standby.receive(rpc.Request{From: "n1", Arg: arg}))
+		if reply := serve(b.Context(), standby, "n1", arg); reply.Code != 0 {
+			b.Fatal(reply.Text)
+		}
 		sent, listed, size = sent.without(removed).with(added), sent, len(arg)
 	})
 	b.ReportMetric(float64(size), "update-bytes")

@@ -2,14 +2,12 @@ package tickle
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"time"
 
 	"haven/cluster/api"
 	"haven/internal/process"
 	"haven/membership/peers"
-	"haven/membership/rpc"
 )
 
 // These limit the traffic to a peer. The interval also leaves half of the requests that an rpc.Endpoint accepts in a
@@ -19,8 +17,11 @@ const (
 	updateInterval = 500 * time.Millisecond
 )
 
-// update is the argument of peers.MethodConnections: a change of the sender's list. The next update is sent only after
-// the reply, whose text is the receiver's instance.
+// MethodConnections reports a change of the TCP connections to the caller's virtual IPs. The result is the receiver's
+// instance. The argument has the addresses of clients, so the method is never called on a witness.
+const MethodConnections peers.Method[update, string] = peers.NameConnections
+
+// update is a change of the sender's list. The next update is sent only after the reply.
 //
 // A daemon begins with an update that has no receiver and no change. So the peers learn that the sender has lost their
 // lists.
@@ -104,14 +105,14 @@ func (t *Tracker) sendUpdate(ctx context.Context, p *peer, number uint64) bool {
 		}
 	}
 
-	reply, err := t.deliver(ctx, p.name, peers.JSON(u))
-	if err != nil || reply.Code != int(api.CodeOK) {
+	instance, err := t.deliver(ctx, p.name, u)
+	if err != nil {
 		return false
 	}
 	t.setSent(p, u.To, sent.without(removed).with(added))
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.meet(p, reply.Text)
+	t.meet(p, instance)
 	return true
 }
 
@@ -125,17 +126,17 @@ func (t *Tracker) setSent(p *peer, instance string, sent set) {
 }
 
 // deliver repeats an update until the node replies, because the next update depends on whether this update has arrived.
-// deliver fails only when ctx ends.
-func (t *Tracker) deliver(ctx context.Context, node, arg string) (rpc.Reply, error) {
+// deliver fails only if the node refuses the update, or ctx ends.
+func (t *Tracker) deliver(ctx context.Context, node string, u update) (instance string, err error) {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, peers.SlowTimeout)
-		reply, err := t.options.Call(attempt, node, peers.MethodConnections, arg)
+		instance, err = MethodConnections.Call(attempt, t.options.Call, node, u)
 		cancel()
-		if err == nil {
-			return reply, nil
+		if !peers.IsUnanswered(err) {
+			return instance, err
 		}
 		if err := errors.Join(process.Pause(ctx, updateInterval), t.awaitPresence(ctx, node)); err != nil {
-			return rpc.Reply{}, err
+			return "", err
 		}
 	}
 }
@@ -162,30 +163,20 @@ func (t *Tracker) meet(p *peer, instance string) {
 	wake(t.received)
 }
 
-// HandleUpdate handles peers.MethodConnections.
-func (t *Tracker) HandleUpdate(_ context.Context, r rpc.Request) rpc.Reply {
-	if err := t.receive(r); err != nil {
-		return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
-	}
-	return rpc.Reply{Code: int(api.CodeOK), Text: t.instance}
-}
-
-func (t *Tracker) receive(r rpc.Request) error {
-	var u update
-	if err := json.Unmarshal([]byte(r.Arg), &u); err != nil {
-		return err
-	}
+// HandleUpdate handles MethodConnections.
+func (t *Tracker) HandleUpdate(_ context.Context, r peers.Request[update]) (instance string, err error) {
+	u := r.Arg
 	added, addedErr := decodeSet(u.Added)
 	removed, removedErr := decodeSet(u.Removed)
 	if err := errors.Join(addedErr, removedErr); err != nil {
-		return err
+		return "", err
 	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.peers[r.From]
 	if p == nil { // this node sends its own first update once it knows the caller
-		return errors.New(t.options.Node + " does not know " + r.From + " as a full node")
+		return "", errors.New(t.options.Node + " does not know " + r.From + " as a full node")
 	}
 	t.meet(p, u.From)
 	if u.To == t.instance && u.Number > p.number {
@@ -193,5 +184,5 @@ func (t *Tracker) receive(r rpc.Request) error {
 		p.listed = p.listed.without(removed).with(added)
 		wake(t.received)
 	}
-	return nil
+	return t.instance, nil
 }

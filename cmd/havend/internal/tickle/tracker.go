@@ -22,8 +22,8 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/membership/peers"
 	"haven/membership/published"
-	"haven/membership/rpc"
 )
 
 const (
@@ -38,7 +38,7 @@ type Options struct {
 	Node      string
 	Log       *slog.Logger
 	Published *published.State
-	Call      func(ctx context.Context, to, method, arg string) (rpc.Reply, error)
+	Call      peers.Transport
 }
 
 // Tracker keeps the lists of connections on one node. It is safe for concurrent use.

@@ -13,6 +13,7 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/internal/tcp"
+	"haven/membership/peers"
 	"haven/membership/published"
 	"haven/membership/rpc"
 )
@@ -192,11 +193,18 @@ func (c *testCluster) call(ctx context.Context, from, to, arg string) (rpc.Reply
 	if n == nil {
 		return rpc.Reply{}, context.DeadlineExceeded
 	}
-	reply := n.tracker.HandleUpdate(ctx, rpc.Request{From: from, Arg: arg})
+	reply := serve(ctx, n.tracker, from, arg)
 	if isLost {
 		return rpc.Reply{}, context.DeadlineExceeded
 	}
 	return reply, nil
+}
+
+// serve passes an encoded update to a tracker.
+func serve(ctx context.Context, t *Tracker, from, arg string) rpc.Reply {
+	handlers := map[string]rpc.Handler{}
+	MethodConnections.Serve(handlers, t.HandleUpdate)
+	return handlers[peers.NameConnections](ctx, rpc.Request{From: from, Arg: arg})
 }
 
 func (c *testCluster) publish() {
@@ -426,8 +434,8 @@ func TestIdleClusterNeitherScansNorSends(t *testing.T) {
 func TestWitnessGetsNothing(t *testing.T) {
 	inCluster(t, func(c *testCluster) {
 		c.connect("n1", clients(0, 2))
-		hello := rpc.Request{From: "w1", Arg: `{"from":"thief","number":1}`}
-		if reply := c.nodes["n1"].tracker.HandleUpdate(c.t.Context(), hello); reply.Code == int(api.CodeOK) {
+		hello := peers.Request[update]{From: "w1", Arg: update{From: "thief", Number: 1}}
+		if _, err := c.nodes["n1"].tracker.HandleUpdate(c.t.Context(), hello); err == nil {
 			c.t.Error("the witness has become a peer")
 		}
 		c.failOver("n1", "n2")
