@@ -46,7 +46,7 @@ linters:
       # unused does not see calls through the generic interface haventoml.row.
       - path: ^config/haventoml/
         linters: [unused]
-        text: func ((field|custom)\[|typedKey\.)
+        text: func (field|custom)\[
 
 formatters:
   enable: [gofmt]

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"haven/config"
 	"haven/internal/diag"
 )
 
@@ -151,8 +150,7 @@ func dialerFor(t Target) (dialFunc, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch t.Check.Type {
-	case config.CheckIMAPS, config.CheckPOPS, config.CheckLDAPS:
+	if t.Check.Type.IsImplicitTLS() {
 		c, err := tlsConfig(t, "")
 		if err != nil {
 			return nil, err

@@ -5,9 +5,6 @@ import (
 	"slices"
 )
 
-// TLSCheckTypes are the types of checks that can verify their server.
-var TLSCheckTypes = []CheckType{CheckHTTPS, CheckIMAPS, CheckPOPS, CheckLDAPS, CheckMySQL, CheckPgSQL}
-
 // SendsPassword reports whether the check would reveal a password to whichever server answers. RADIUS encrypts the
 // password with the shared secret, and the password of an anonymous FTP login is no secret.
 func (c *HealthCheck) SendsPassword() bool {

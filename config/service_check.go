@@ -36,9 +36,6 @@ const (
 	CheckReplica   CheckType = "replica"   // the node has the primary of this group's database, or a close follower
 )
 
-// NodeCheckTypes lists the types that inspect the node itself. A director cannot use them.
-var NodeCheckTypes = []CheckType{CheckUnit, CheckProcess, CheckInterface, CheckRoute, CheckFile, CheckReplica}
-
 // Need is a check that a group needs.
 type Need struct {
 	Check string `json:"check"`

@@ -314,9 +314,7 @@ func (v *directorValidator) validateServerPort(s *config.RealServer, where probl
 func (v *directorValidator) validateProbePort(s *config.RealServer, path []string) {
 	c := v.director.CheckOf(*s)
 	hasPort := s.Address.Port() != 0 || c.Port != 0 || c.Type.Port() != 0
-	portless := slices.Contains([]config.CheckType{config.CheckPing, config.CheckExec, config.CheckOn, config.CheckOff},
-		c.Type)
-	if hasPort || portless {
+	if hasPort || !c.Type.NeedsPort() {
 		return
 	}
 	for _, service := range v.director.Virtual {

@@ -27,50 +27,11 @@ const (
 	maxCheckCount    = 1000
 )
 
-// typedKey is a key that only some types of check use.
-type typedKey struct {
-	row[config.HealthCheck]
-	types []config.CheckType
-}
-
-func onlyFor(r row[config.HealthCheck], types ...config.CheckType) typedKey {
-	return typedKey{r, types}
-}
-
-// Sets of check types that share keys.
-var (
-	tlsTypes = config.TLSCheckTypes
-	// queryTypes need send for expect to work
-	queryTypes = []config.CheckType{
-		config.CheckFTP, config.CheckLDAP, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL, config.CheckRedis,
-	}
-	replyTypes = slices.Concat(queryTypes, []config.CheckType{
-		config.CheckHTTP, config.CheckHTTPS, config.CheckDNS, config.CheckRadius, config.CheckSIP,
-		config.CheckSimpleTCP, config.CheckUDP,
-	})
-	loginTypes = []config.CheckType{
-		config.CheckFTP, config.CheckIMAP, config.CheckIMAPS, config.CheckPOP, config.CheckPOPS, config.CheckNNTP,
-		config.CheckLDAP, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL,
-		config.CheckRedis, config.CheckRadius,
-	}
-	sendTypes = slices.Concat(queryTypes,
-		[]config.CheckType{config.CheckDNS, config.CheckSIP, config.CheckSimpleTCP, config.CheckUDP})
-	portTypes = typesExcept(config.CheckPing, config.CheckOn, config.CheckOff)
-	tcpTypes  = typesExcept(config.CheckTCP, config.CheckUDP, config.CheckPing, config.CheckRadius, config.CheckExec,
-		config.CheckOn, config.CheckOff)
-	retryTypes = slices.Concat(typesExcept(config.CheckOn, config.CheckOff), config.NodeCheckTypes)
-)
-
 var (
 	dnsRecordTypes = []string{"A", "AAAA", "ANY", "CAA", "CNAME", "DNSKEY", "DS", "MX", "NAPTR", "NS", "PTR", "SOA",
 		"SRV", "TLSA", "TXT"}
 	httpMethods = []string{"GET", "HEAD", "POST", "PUT", "OPTIONS"}
 )
-
-func typesExcept(types ...config.CheckType) []config.CheckType {
-	return slices.DeleteFunc(slices.Clone(config.CheckTypes),
-		func(t config.CheckType) bool { return slices.Contains(types, t) })
-}
 
 // probeValidator validates the HealthCheck of a director or a [checks.NAME].
 type probeValidator struct {
@@ -103,9 +64,8 @@ func (v *probeValidator) validateCheck(c *config.HealthCheck, types []config.Che
 	typed := *c
 	typed.Unverified = false // a type without TLS takes verify = false too
 	for _, r := range checkKeys {
-		if r, ok := r.(typedKey); ok && r.write(&typed) != "" && !slices.Contains(r.types, c.Type) {
-			v.fail(v.place(r.key()), fmt.Sprintf("%s is not valid for %s", r.key(), v.description),
-				wrongTypeFix(r.key(), r.types, c.Type))
+		if r.write(&typed) != "" && !c.Type.HasKey(r.key()) {
+			v.fail(v.place(r.key()), fmt.Sprintf("%s is not valid for %s", r.key(), v.description), wrongTypeFix(r.key(), c.Type))
 		}
 	}
 	v.add(checkKeys.check(c, v.description, v.place))
@@ -143,7 +103,8 @@ func (v *probeValidator) validateExec(c *config.HealthCheck) {
 }
 
 // wrongTypeFix suggests a fix for a key that the check's type does not use.
-func wrongTypeFix(key string, types []config.CheckType, on config.CheckType) string {
+func wrongTypeFix(key string, on config.CheckType) string {
+	types := config.CheckTypesWithKey(key)
 	switch {
 	case on == config.CheckTCP && slices.Contains(types, config.CheckSimpleTCP):
 		return fmt.Sprintf(`use type = "simpletcp", which sends and expects, or remove %s`, key)
@@ -255,19 +216,8 @@ func (v *probeValidator) validateSend(c *config.HealthCheck) {
 			`use send = "dc=example,dc=com"`)
 	}
 	expectsReply := c.Expect != "" || c.Match != ""
-	if expectsReply && c.Send == "" && slices.Contains(queryTypes, c.Type) {
-		var what string
-		switch c.Type {
-		case config.CheckFTP:
-			what = "the file to fetch"
-		case config.CheckRedis:
-			what = "the command"
-		case config.CheckMySQL, config.CheckPgSQL:
-			what = "the query"
-		default:
-			what = "the DN of an entry"
-		}
-		v.fail(v.place("expect"), v.description+" expects a reply but sends no request", fmt.Sprintf(`add send = "…" with %s`, what))
+	if expectsReply && c.Send == "" && c.Type.Request() != "" {
+		v.fail(v.place("expect"), v.description+" expects a reply but sends no request", fmt.Sprintf(`add send = "…" with %s`, c.Type.Request()))
 	}
 }
 
@@ -319,7 +269,7 @@ func (v *probeValidator) validateReferences(c *config.HealthCheck) {
 				fmt.Sprintf(`use %s = "/etc/haven/…"`, f.key))
 		}
 	}
-	if c.CA != "" && !c.Verify && slices.Contains(tlsTypes, c.Type) {
+	if c.CA != "" && !c.Verify && c.Type.HasKey("ca") {
 		v.fail(v.place("ca"), v.description+" has a ca but does not verify the certificate", "use verify = true, or remove ca")
 	}
 }
@@ -335,11 +285,10 @@ func pathFix(path string) string {
 
 // cutPort splits host:port or [host]:port.
 func cutPort(text string) (host, port string, ok bool) {
-	i := strings.LastIndexByte(text, ':')
-	if i < 0 {
+	host, port, ok = strings.CutLast(text, ":")
+	if !ok {
 		return text, "", false
 	}
-	host, port = text[:i], text[i+1:]
 	if inner, bracket := strings.CutPrefix(host, "["); bracket {
 		return strings.TrimSuffix(inner, "]"), port, strings.HasSuffix(inner, "]")
 	}
@@ -380,7 +329,7 @@ func (v *probeValidator) validateLogin(c *config.HealthCheck) {
 		}
 	case config.CheckRedis: // a password alone is enough
 	default:
-		if password && c.Login == "" && slices.Contains(loginTypes, c.Type) {
+		if password && c.Login == "" && c.Type.HasKey("password") {
 			v.fail(v.place("login"), v.description+" has a password but no login", `add login = "…", or remove the password`)
 		}
 	}

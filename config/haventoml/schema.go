@@ -74,15 +74,6 @@ func (c custom[T]) describe(v *T) Schema {
 	return Schema{Name: c.name, Kind: c.kind, Value: c.write(v)}
 }
 
-func (k typedKey) describe(c *config.HealthCheck) Schema {
-	s := k.row.describe(c)
-	isServersPort := s.Name == "port" && c.Port == 0
-	if !slices.Contains(k.types, c.Type) || isServersPort {
-		s.Value = ""
-	}
-	return s
-}
-
 // describe returns the table with the values of v. Each of refined replaces the key of its name, or is added.
 func (s section[T]) describe(name string, v *T, refined ...Schema) Schema {
 	keys := mapSlice(s, func(r row[T]) Schema { return r.describe(v) })
@@ -259,7 +250,14 @@ func resourceSchema(r config.Resource) Schema {
 
 func checkSchema(name string, c *config.HealthCheck, types []config.CheckType) Schema {
 	pages := entriesOf("also", KindList, c.Also, func(p config.Page) Schema { return pageKeys.describe(p.Path, &p) })
-	return checkKeys.describe(name, c, choiceSchema("type", c.Type, types), pages)
+	s := checkKeys.describe(name, c, choiceSchema("type", c.Type, types), pages)
+	for i, key := range s.Keys {
+		isServersPort := key.Name == "port" && c.Port == 0
+		if !c.Type.HasKey(key.Name) || isServersPort {
+			s.Keys[i].Value = ""
+		}
+	}
+	return s
 }
 
 // serviceCheckSchema describes a check of this node. own are the keys that only [checks.NAME] has.

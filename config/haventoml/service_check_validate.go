@@ -66,9 +66,8 @@ func (v *validator) validateServiceCheck(s *config.ServiceCheck, place config.Lo
 	}
 	p.validateCheck(&s.HealthCheck, slices.Concat(config.CheckTypes, config.NodeCheckTypes))
 	v.add(serviceCheckKeys.check(s, p.description, p.place))
-	needsPort := slices.Contains(portTypes, s.Type) && s.Type != config.CheckExec
 	switch {
-	case needsPort && s.Port == 0 && s.Type.Port() == 0:
+	case s.Type.NeedsPort() && s.Port == 0 && s.Type.Port() == 0:
 		v.fail(p.place("port"), missingKeyMessage(s, "port"), "add port = 80")
 	case s.Type == config.CheckExec && s.Convention != config.ConventionPlain:
 		v.fail(p.place("convention"),
