@@ -3,11 +3,7 @@ package database
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"haven/agents"
@@ -172,7 +168,7 @@ func (a *threadActivity) addSample(main int, all []process.Process) {
 		a.suspended++
 	}
 	working := slices.ContainsFunc(all, func(p process.Process) bool {
-		return (p.PID == main || p.Parent == main) && hasActiveThread(p.PID)
+		return (p.PID == main || p.Parent == main) && process.IsBusy(p.PID)
 	})
 	if working {
 		a.working++
@@ -182,20 +178,6 @@ func (a *threadActivity) addSample(main int, all []process.Process) {
 func isSuspended(pid int) bool {
 	p, err := process.Read(pid)
 	return err == nil && (p.State == 'T' || p.State == 't')
-}
-
-// hasActiveThread reports whether a thread of the process is in state R or D (proc(5)).
-func hasActiveThread(pid int) bool {
-	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid)) // the pattern is valid
-	for _, path := range threads {
-		b, _ := os.ReadFile(path) // the thread may have ended
-		stat := string(b)
-		state := stat[strings.LastIndexByte(stat, ')')+1:]
-		if strings.HasPrefix(state, " R") || strings.HasPrefix(state, " D") {
-			return true
-		}
-	}
-	return false
 }
 
 // errWritesBlocked is only a warning. The cluster compares the disks of all nodes, and decides whether a failover helps.

@@ -11,9 +11,8 @@ func IsBusy(pid int) bool {
 	dir := "/proc/" + strconv.Itoa(pid) + "/task/"
 	threads, _ := os.ReadDir(dir) // a process that has ended is not busy
 	for _, thread := range threads {
-		line, _ := os.ReadFile(dir + thread.Name() + "/stat")
-		p, err := parse(pid, line)
-		if err == nil && (p.State == 'R' || p.State == 'D') {
+		s, err := readStat(dir + thread.Name())
+		if err == nil && (s.state() == 'R' || s.state() == 'D') {
 			return true
 		}
 	}

@@ -2,11 +2,9 @@ package process
 
 import (
 	"bufio"
-	"bytes"
 	"io"
 	"os"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -29,31 +27,27 @@ func Environment(pid int) ([]byte, error) {
 		if err != nil || len(env) > 0 || time.Since(begin) > execTimeout {
 			return env, err
 		}
-		if stat, err := os.ReadFile(dir + "/stat"); err != nil || hasNoEnvironment(stat) {
-			return nil, err
+		s, err := readStat(dir)
+		if err != nil {
+			return nil, &os.PathError{Op: "read", Path: dir + "/stat", Err: err}
+		}
+		if s.hasNoEnvironment() {
+			return nil, nil
 		}
 		time.Sleep(time.Millisecond)
 	}
 }
 
-// hasNoEnvironment reports whether a line of /proc/PID/stat shows that the environment is really empty, and not
-// just because an execve is in progress.
-func hasNoEnvironment(stat []byte) bool {
+// hasNoEnvironment reports whether the environment is really empty, and not just because an execve is in progress.
+func (s stat) hasNoEnvironment() bool {
 	const (
-		firstField = 3 // the number in proc(5) of the field after the command
-		flags      = 9 - firstField
-		startCode  = 26 - firstField
-		envStart   = 50 - firstField
-		envEnd     = 51 - firstField
-
 		exiting      = 0x4      // PF_EXITING
 		kernelThread = 0x200000 // PF_KTHREAD
 	)
-	f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-	if len(f) <= envEnd {
+	if !s.has(statEnvironmentEnd) {
 		return true
 	}
-	bits, _ := strconv.ParseUint(f[flags], 10, 64)
-	loaded := f[startCode] != "0"
-	return bits&(exiting|kernelThread) != 0 || loaded && f[envStart] == f[envEnd]
+	bits, _ := strconv.ParseUint(s.field(statFlags), 10, 64)
+	loaded := s.field(statStartCode) != "0"
+	return bits&(exiting|kernelThread) != 0 || loaded && s.field(statEnvironmentStart) == s.field(statEnvironmentEnd)
 }

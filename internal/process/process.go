@@ -48,45 +48,6 @@ func (p Process) isDead() bool { return p.hasLostFirstThread() && p.Threads <= 1
 
 func (p Process) hasLostFirstThread() bool { return p.State == 'Z' || p.State == 'X' }
 
-// Read reads a process from /proc/PID/stat.
-func Read(pid int) (Process, error) {
-	// Every stop reads the whole process table, and os.ReadFile makes three times as many
-	// system calls.
-	fd, err := unix.Open("/proc/"+strconv.Itoa(pid)+"/stat", unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return Process{}, diag.Errorf("read process %d: %w", pid, err)
-	}
-	defer unix.Close(fd)
-	var line [2048]byte // 52 numbers and a name
-	n, err := unix.Read(fd, line[:])
-	if err != nil {
-		return Process{}, diag.Errorf("read process %d: %w", pid, err)
-	}
-	return parse(pid, line[:n])
-}
-
-// parse reads a stat line. The command may hold blanks and parentheses, so
-// fields are counted from the last parenthesis.
-func parse(pid int, b []byte) (Process, error) {
-	open := bytes.IndexByte(b, '(')
-	end := bytes.LastIndexByte(b, ')')
-	if open < 0 || end < open {
-		return Process{}, diag.Errorf("read process %d: unexpected stat line", pid)
-	}
-	f := strings.Fields(string(b[end+1:]))
-	if len(f) < 20 {
-		return Process{}, diag.Errorf("read process %d: short stat line", pid)
-	}
-	p := Process{PID: pid, State: f[0][0], Command: string(b[open+1 : end])}
-	var errs [5]error
-	p.Parent, errs[0] = strconv.Atoi(f[1])
-	p.Group, errs[1] = strconv.Atoi(f[2])
-	p.Session, errs[2] = strconv.Atoi(f[3])
-	p.Threads, errs[3] = strconv.Atoi(f[17])
-	p.Start, errs[4] = strconv.ParseUint(f[19], 10, 64)
-	return p, errors.Join(errs[:]...)
-}
-
 // PIDs lists the processes that exist now.
 func PIDs() ([]int, error) {
 	dir, err := os.Open("/proc")

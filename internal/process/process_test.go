@@ -210,7 +210,16 @@ func TestNoEnvironment(t *testing.T) {
 	defer cmd.Wait()
 	defer in.Close()
 	out.Read(make([]byte, 1))
-	if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", cmd.Process.Pid)); err != nil || !hasNoEnvironment(stat) {
-		t.Errorf("it would be waited for: %s, %v", stat, err)
+	s, err := readStat(fmt.Sprint("/proc/", cmd.Process.Pid))
+	if err != nil || !s.hasNoEnvironment() {
+		t.Errorf("it would be waited for: %v, %v", s, err)
 	}
+}
+
+func parse(pid int, line []byte) (Process, error) {
+	s, err := parseStat(string(line))
+	if err != nil {
+		return Process{}, err
+	}
+	return s.process(pid)
 }

@@ -79,15 +79,12 @@ func readUsage(dir string) (u Usage, err error) {
 	// rchar misses mapped files and asynchronous I/O, and read_bytes the page cache. wchar would count sockets.
 	u.Bytes = max(counters["rchar"], counters["read_bytes"]) + counters["write_bytes"]
 
-	text, err = os.ReadFile(dir + "/stat")
+	s, err := readStat(dir)
 	if err != nil {
-		return u, err
+		return u, &os.PathError{Op: "read", Path: dir + "/stat", Err: err}
 	}
-	stat := string(text)
-	fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
-	const utime, cstime = 11, 14
-	for i := utime; i <= cstime && i < len(fields); i++ {
-		ticks, _ := strconv.ParseInt(fields[i], 10, 64)
+	for number := statUserTime; number <= statChildSystemTime; number++ {
+		ticks, _ := strconv.ParseInt(s.field(number), 10, 64)
 		u.CPU += time.Duration(ticks) * clockTick
 	}
 	return u, nil
