@@ -25,6 +25,17 @@ const (
 	MaxWait = time.Hour
 )
 
+// Await passes the present status and each new one to isReached, until that returns true. Otherwise it returns the
+// *Error that has ended the watch: ctx has ended, or the daemon does not answer. ctx should have a deadline.
+func (c *Client) Await(ctx context.Context, isReached func(Report) bool) error {
+	for report, err := range c.Watch(ctx) {
+		if err != nil || isReached(report) {
+			return err
+		}
+	}
+	return Errorf(api.CodeDisconnected, "the connection to havend at %s has ended: see %s", c.socket, LogCommand)
+}
+
 // Waiter follows the effect of requests. It is not safe for concurrent use.
 type Waiter struct {
 	// Excused names groups that the requests are not meant to bring up, so that they may stay down. Set it before Wait.

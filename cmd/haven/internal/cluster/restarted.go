@@ -49,10 +49,5 @@ func (in *invocation) awaitGroups(ctx context.Context, before api.Status, result
 func (in *invocation) awaitJoin(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, control.IdleTimeout)
 	defer cancel()
-	for report, err := range in.client.Watch(ctx) {
-		if err == nil && report.Quorum && report.IsPresent(report.Node) {
-			return true
-		}
-	}
-	return false
+	return in.client.Await(ctx, func(r control.Report) bool { return r.Quorum && r.IsPresent(r.Node) }) == nil
 }

@@ -35,19 +35,14 @@ func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Clien
 	ctx, cancel := context.WithTimeout(ctx, prerequisitesTimeout)
 	defer cancel()
 	announced := false
-	for report, err := range client.Watch(ctx) {
-		if err != nil {
-			break // return the results so far
-		}
+	_ = client.Await(ctx, func(report control.Report) bool { // after an error, the results so far are returned
 		missing, pendingNodes = prerequisitesOf(report.Status, diff)
-		if len(pendingNodes) == 0 {
-			break
-		}
-		if !announced && !env.JSON {
+		if len(pendingNodes) > 0 && !announced && !env.JSON {
 			announced = true
 			env.Printf("waiting for %s to check the groups' requirements\n", strings.Join(pendingNodes, ", "))
 		}
-	}
+		return len(pendingNodes) == 0
+	})
 	return missing
 }
 
@@ -200,26 +195,20 @@ func (ap *applier) awaitClone(ctx context.Context, a control.Applied) control.Ap
 	}
 	ctx, cancel := context.WithTimeout(ctx, ap.stepTimeout())
 	defer cancel()
-	code, text := api.CodeTimeout, ap.change.Clone+" has not been checked yet"
-	for report, err := range ap.client.Watch(ctx) {
-		if err != nil {
-			break
-		}
+	code, text := api.CodeOK, ap.change.Clone+" has not been checked yet"
+	err := ap.client.Await(ctx, func(report control.Report) bool {
 		clone, exists := cli.FindClone(report.Status, ap.change.Clone)
 		if !exists {
-			continue
+			return false
 		}
 		text = clone.String()
 		isStoppingResource := slices.ContainsFunc(report.Groups, func(g api.GroupStatus) bool {
 			return g.Removed && g.Owner != "" && removesGroup(a, g.Name)
 		})
-		if report.Maintenance || clone.IsComplete(report.Status) && !isStoppingResource {
-			code = api.CodeOK
-			break
-		}
-	}
-	if code != api.CodeOK {
-		text = ap.wait.TimeoutText(text)
+		return report.Maintenance || clone.IsComplete(report.Status) && !isStoppingResource
+	})
+	if err != nil {
+		code, text = api.CodeTimeout, ap.wait.TimeoutText(text)
 	}
 	a.RequestResult = a.WithOutcome(code, a.Text+"\n"+text)
 	return a

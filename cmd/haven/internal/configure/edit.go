@@ -178,15 +178,10 @@ func (ap *applier) edit(ctx context.Context, change editFunc) (control.Applied, 
 func (ap *applier) isSuperseded(ctx context.Context, request control.ApplyRequest) bool {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	for report, err := range ap.client.Watch(ctx) {
-		if err != nil {
-			break
-		}
-		if report.Digest != request.Base || report.LastChange.Number > request.BaseVersion {
-			return true
-		}
+	hasChanged := func(r control.Report) bool {
+		return r.Digest != request.Base || r.LastChange.Number > request.BaseVersion
 	}
-	return false
+	return ap.client.Await(ctx, hasChanged) == nil
 }
 
 // preview returns the dry run of a change. It uses up applier.previewed, if that is set.

@@ -190,18 +190,15 @@ func (ap *applier) awaitArmed(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, armTimeout)
 	defer cancel()
 	var unarmed []string
-	for report, err := range ap.client.Watch(ctx) {
-		if err != nil && len(unarmed) == 0 {
-			return err
-		}
-		if err != nil {
-			break
-		}
+	err := ap.client.Await(ctx, func(report control.Report) bool {
 		unarmed = unarmedNodes(report.Nodes)
 		if len(unarmed) == 0 {
 			ap.progress("the watchdog is armed on %s", phrase.And(cli.ArmedWatchdogs(report.Nodes)))
-			return nil
 		}
+		return len(unarmed) == 0
+	})
+	if len(unarmed) == 0 {
+		return err
 	}
 	return cli.Errorf(api.CodeTimeout, "the watchdog is enabled but not armed on %s, so groups with storage do not start there; "+
 		"run haven doctor there", phrase.And(unarmed))

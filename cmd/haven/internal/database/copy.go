@@ -69,29 +69,24 @@ const primaryTimeout = 30 * time.Second
 func beginCopy(ctx context.Context, env *cli.Env, client *control.Client, db localServer) error {
 	waiting, cancel := context.WithTimeout(ctx, primaryTimeout)
 	defer cancel()
-	for {
-		report, err := client.Status(ctx)
-		if err != nil {
-			return err
-		}
-		primary := runningPrimary(report.Status, db.group.Name)
-		if primary == db.agent.Node {
-			return cli.Errorf(api.CodeUnsafe,
-				"%s is the primary, from which the others copy their data: run this on another node", primary)
-		}
-		if primary != "" {
-			break
-		}
-		if process.Pause(waiting, copyPollInterval) != nil {
-			return cli.Errorf(api.CodeUnsafe, "group %s has no running primary to copy from; see haven status %[1]s",
-				phrase.Shell(db.group.Name))
-		}
+	var primary string
+	err := client.Await(waiting, func(report control.Report) bool {
+		primary = runningPrimary(report.Status, db.group.Name)
+		return primary != ""
+	})
+	switch {
+	case err != nil && waiting.Err() != nil:
+		return cli.Errorf(api.CodeUnsafe, "group %s has no running primary to copy from; see haven status %[1]s", phrase.Shell(db.group.Name))
+	case err != nil:
+		return err
+	case primary == db.agent.Node:
+		return cli.Errorf(api.CodeUnsafe, "%s is the primary, from which the others copy their data: run this on another node", primary)
 	}
 	if _, err := prepareServer(ctx, env, db); err != nil {
 		return err
 	}
 
-	_, err := client.Database(ctx, db.group.Name, control.DatabaseCopy)
+	_, err = client.Database(ctx, db.group.Name, control.DatabaseCopy)
 	return err
 }
 

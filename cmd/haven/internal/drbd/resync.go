@@ -84,16 +84,11 @@ func (s *session) resync(ctx context.Context, word string) error {
 // behind DRBD, and the cluster refuses a move until then. The result is false if ctx ends first, or the daemon is
 // unreachable.
 func awaitMovable(ctx context.Context, client *control.Client, group, resource string) bool {
-	for report, err := range client.Watch(ctx) {
-		if err != nil {
-			return false
-		}
+	err := client.Await(ctx, func(report control.Report) bool {
 		g, found := report.FindGroup(group)
-		if found && g.Newest[resource] == "" && g.Pinned == "" {
-			return true
-		}
-	}
-	return false
+		return found && g.Newest[resource] == "" && g.Pinned == ""
+	})
+	return err == nil
 }
 
 // newestCopy returns the node that alone has the resource's newest data, or "".

@@ -15,6 +15,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/internal/cli"
 	"haven/config"
+	"haven/control"
 )
 
 // startTimeout is how long a daemon may take to start and join a cluster.
@@ -139,18 +140,15 @@ func writeNew(path, text string) error {
 
 // awaitBootstrap waits until the first node's daemon has formed its cluster.
 func awaitBootstrap(ctx context.Context, env *cli.Env) error {
-	client := env.Dial()
 	waitingFor := "no response"
-	for r, err := range client.Watch(ctx) {
-		if err != nil {
-			return fmt.Errorf("the daemon failed to form a cluster: %s: %w", waitingFor, err)
-		}
-		if r.Quorum && r.Coordinator != "" && r.Waiting == "" {
-			return nil
-		}
+	err := env.Dial().Await(ctx, func(r control.Report) bool {
 		waitingFor = r.Waiting
+		return r.Quorum && r.Coordinator != "" && r.Waiting == ""
+	})
+	if err != nil {
+		return fmt.Errorf("the daemon failed to form a cluster: %s: %w", waitingFor, err)
 	}
-	return errors.New("the daemon has exited: see " + env.LogCommand())
+	return nil
 }
 
 // removeNodeFiles removes the configuration, the state and the key, with which the machine could rejoin.

@@ -216,14 +216,9 @@ const joinTimeout = 15 * time.Second
 
 // awaitReport returns when the status fulfils a condition, when the daemon does not answer, or after joinTimeout.
 func awaitReport(ctx context.Context, env *cli.Env, done func(control.Report) bool) {
-	client := env.Dial()
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	for r, err := range client.Watch(ctx) {
-		if err != nil || done(r) {
-			return
-		}
-	}
+	_ = env.Dial().Await(ctx, done)
 }
 
 // hasJoined reports whether the local daemon joins within joinTimeout, with file in force. It checks once even if ctx

@@ -93,11 +93,7 @@ func (m *maintenance) carryOut(ctx context.Context, request api.Request, beforeR
 func (m *maintenance) awaitEffect(ctx context.Context, g *goal.Goal) {
 	ctx, cancel := context.WithTimeout(ctx, effectTimeout)
 	defer cancel()
-	for report, err := range m.client.Watch(ctx) {
-		if err != nil || g.Evaluate(report.Status).Final {
-			return
-		}
-	}
+	_ = m.client.Await(ctx, func(r control.Report) bool { return g.Evaluate(r.Status).Final })
 }
 
 func needsNoMaintenance(s api.Status) bool { return s.Maintenance || len(s.Groups) == 0 }
