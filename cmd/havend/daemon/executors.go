@@ -27,8 +27,9 @@ import (
 
 // executors builds and starts the parts that carry out the core's effects, or report their observations to it.
 type executors struct {
-	node    *node
-	initial eventloop.Initial
+	node   *node
+	nodes  []config.Node   // the members when the daemon started
+	timing protocol.Timing // likewise
 
 	agents      *standard.Set
 	peers       *peers.Client // its Endpoint is set with the services
@@ -67,7 +68,8 @@ func newExecutors(n *node, opened *openedNode) *executors {
 	}
 	return &executors{
 		node:        n,
-		initial:     opened.state.Initial,
+		nodes:       opened.state.Members,
+		timing:      opened.state.Timing,
 		agents:      s.ConfigSource().Agents(n.name, n.witness),
 		peers:       &peers.Client{Node: n.name, Published: n.published},
 		guard:       opened.guard,
@@ -98,7 +100,7 @@ func (x *executors) addResources(reporter *reporting.Reporter, lease clock.Insta
 		ReportShortage: n.problems.Setter("shortage"),
 		Now:            sysclock.Now,
 		Log:            n.log,
-		Grace:          x.initial.Timing.Grace,
+		Grace:          x.timing.Grace,
 		BeforeAddress:  x.directors.Preinstall,
 		CheckTypes:     NodeChecks(),
 		Measure:        reporter.Metrics.ObserveOperation,
@@ -182,12 +184,12 @@ func (x *executors) startMembership(context.Context) (stop func(), err error) {
 	n := x.node
 	x.members, err = membership.Start(membership.Options{
 		Node:          n.name,
-		Nodes:         x.initial.Members,
+		Nodes:         x.nodes,
 		Port:          n.startConfig.Port,
 		Cluster:       n.startConfig.Name,
 		Keys:          n.keys,
 		Version:       version.Number(),
-		Keepalive:     x.initial.Timing.Keepalive,
+		Keepalive:     x.timing.Keepalive,
 		Logger:        n.log,
 		Listen:        n.settings.Listen,
 		OnUnknownNode: func(node string) { n.inbox.Put(protocol.UnknownSender{Node: node}) },
@@ -204,7 +206,7 @@ func (x *executors) startMembership(context.Context) (stop func(), err error) {
 
 // identifyHardware tells the core which machine this is. Heartbeats do not wait for the answer.
 func (x *executors) identifyHardware(context.Context) {
-	own, _ := (&config.Cluster{Nodes: x.initial.Members}).Node(x.node.name)
+	own, _ := (&config.Cluster{Nodes: x.nodes}).Node(x.node.name)
 	x.node.inbox.Put(protocol.Identified{Hardware: membership.Hardware(own)})
 }
 

@@ -102,7 +102,7 @@ func openNode(s *startup.Settings, log *slog.Logger, fail context.CancelCauseFun
 	opened.loop = eventloop.New(state.Initial, eventloop.Options{Inbox: n.inbox, Now: sysclock.Now, Log: n.log})
 	n.name = state.Node
 	n.witness = state.IsWitness()
-	n.startConfig = &state.Config
+	n.startConfig = new(state.Config) // a pointer into state would keep the initial status and history in memory
 	n.keys = state.Keys
 	n.requests = opened.loop.Requests()
 	n.published = opened.loop.Published()
