@@ -54,7 +54,7 @@ func Declare(code Code, k Kind) Code {
 	return code
 }
 
-// Codes returns the codes that this program has declared, sorted.
+// Codes returns the codes that this program has declared, sorted. The reference of the problems is generated from them.
 func Codes() []Code { return slices.Sorted(maps.Keys(kinds)) }
 
 // Known reports whether this program has declared the code. A node with a newer version may have others.

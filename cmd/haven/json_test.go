@@ -125,7 +125,7 @@ undefined NaN
 			walk(sub)
 		}
 		path := strings.TrimPrefix(cmd.CommandPath(), "haven ")
-		if cmd.HasSubCommands() || cmd.Name() == "help" || !cli.IsDocumented(cmd) {
+		if cmd.HasSubCommands() || cmd.Name() == "help" || !isDocumented(cmd) {
 			return
 		}
 		if !regexp.MustCompile(`\n\$ haven --json `+path+`[ \n]`).MatchString(kept) && otherwise[path] == "" {

@@ -80,7 +80,7 @@ func documented(parent *cobra.Command) []*cobra.Command {
 		}
 		return slices.IndexFunc(parent.Groups(), func(g *cobra.Group) bool { return g.ID == cmd.GroupID })
 	}
-	commands := slices.DeleteFunc(slices.Clone(parent.Commands()), func(cmd *cobra.Command) bool { return !cli.IsDocumented(cmd) })
+	commands := slices.DeleteFunc(slices.Clone(parent.Commands()), func(cmd *cobra.Command) bool { return !isDocumented(cmd) })
 	slices.SortStableFunc(commands, func(a, b *cobra.Command) int { return position(a) - position(b) })
 	return commands
 }
@@ -286,4 +286,9 @@ func goldenFiles(pattern string) []string {
 	own, _ := filepath.Glob("testdata/" + pattern + ".txt") // a bad pattern matches nothing
 	others, _ := filepath.Glob("internal/*/testdata/" + pattern + ".txt")
 	return append(own, others...)
+}
+
+// isDocumented reports whether the reference describes a command.
+func isDocumented(cmd *cobra.Command) bool {
+	return !cmd.Hidden || cmd.Annotations[cli.UnlistedAnnotation] != ""
 }

@@ -12,21 +12,16 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// unlistedKey is the annotation of the commands that Unlisted has marked.
-const unlistedKey = "unlisted"
+// UnlistedAnnotation is set for the commands that Unlisted has marked.
+const UnlistedAnnotation = "unlisted"
 
 // Unlisted keeps a command out of its parent's help and of the shell's completion, and returns it. It is for commands
 // that mostly programs call, or that only repeat a part of another command's output. Unlike a command that is merely
 // hidden, it is still described in the reference.
 func Unlisted(cmd *cobra.Command) *cobra.Command {
 	cmd.Hidden = true
-	cmd.Annotations = map[string]string{unlistedKey: "true"}
+	cmd.Annotations = map[string]string{UnlistedAnnotation: "true"}
 	return cmd
-}
-
-// IsDocumented reports whether the reference describes a command.
-func IsDocumented(cmd *cobra.Command) bool {
-	return !cmd.Hidden || cmd.Annotations[unlistedKey] != ""
 }
 
 // ShowHelp prints a command's description, usage, subcommands and flags. Unlike cobra's template it leaves out

@@ -186,7 +186,7 @@ func (ch *Checker) HandleInspect(ctx context.Context, r peers.Request[Inspection
 		f.NoAddress = startup.MissingAddresses(request.Addresses[node])
 	}
 	active := indexConfig(&ch.Published.Active().Config)
-	status := cmp.Or(ch.Published.Status(), new(api.Status)).Indexed()
+	status := ch.Published.Status().Indexed()
 	for _, g := range request.Groups {
 		if !slices.Contains(g.Nodes, node) {
 			continue
