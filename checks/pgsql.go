@@ -216,8 +216,9 @@ func describePgError(what string, err error) error {
 		return stepError(what, err)
 	}
 	text := err.Error()
-	if i := strings.LastIndex(text, "\n"); i >= 0 { // the driver lists one attempt per line
-		text = strings.TrimSpace(text[i:])
+	_, lastAttempt, hasSeveral := strings.CutLast(text, "\n") // the driver lists one attempt per line
+	if hasSeveral {
+		text = strings.TrimSpace(lastAttempt)
 	}
 	return diag.Errorf("%s: %s", what, text)
 }

@@ -68,10 +68,10 @@ func ParseExport(word string) (Export, error) {
 
 	// An IPv6 address has "::" too, so options are only what cannot be a part of the clients.
 	e.Clients = strings.Split(rest, ",")
-	last := strings.LastIndex(rest, "::")
-	if last >= 0 && checkExportClients(e.Clients) != nil {
-		e.Clients = strings.Split(rest[:last], ",")
-		e.Options = strings.Split(rest[last+len("::"):], ",")
+	clients, options, mayHaveOptions := strings.CutLast(rest, "::")
+	if mayHaveOptions && checkExportClients(e.Clients) != nil {
+		e.Clients = strings.Split(clients, ",")
+		e.Options = strings.Split(options, ",")
 	}
 	if err := checkExportClients(e.Clients); err != nil {
 		return Export{}, err

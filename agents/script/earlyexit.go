@@ -156,9 +156,8 @@ func (r *analyzer) exitsAt(text string, next []string) (missing string, ends boo
 		wanted = false
 		test = before
 		then = after
-	} else if i := strings.LastIndex(text, "&&"); i > 0 {
-		test = text[:i]
-		then = text[i+2:]
+	} else if strings.Contains(text, "&&") {
+		test, then, _ = strings.CutLast(text, "&&")
 	}
 	if test == "" || !isExitCommand(then, next) {
 		return "", false

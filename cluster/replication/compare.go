@@ -66,11 +66,11 @@ func Findings(group string, nodes []string, primary string, reportOf func(node s
 // comparedSettings returns the server's Settings and release series. The servers of one series differ only in the last
 // number of the version, and replicate in both directions.
 func (r Report) comparedSettings() []Setting {
-	patch := strings.LastIndexByte(r.Version, '.')
-	if patch < 0 {
+	series, _, hasPatch := strings.CutLast(r.Version, ".")
+	if !hasPatch {
 		return r.Settings
 	}
-	return append([]Setting{{Name: "the server", Value: r.Version[:patch], Rule: SameVersion}}, r.Settings...)
+	return append([]Setting{{Name: "the server", Value: series, Rule: SameVersion}}, r.Settings...)
 }
 
 type nodeSetting struct {

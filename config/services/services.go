@@ -88,8 +88,9 @@ func mounts(r *config.Resource, path string) bool {
 // programOf returns the name of a resource's unit or agent, or of the program that an exec resource ends with.
 func programOf(r *config.Resource) string {
 	command := r.Describe().Command
-	if i := strings.LastIndex(" "+command, " exec "); i >= 0 {
-		command = command[i+len("exec "):]
+	_, executed, hasExec := strings.CutLast(" "+command, " exec ")
+	if hasExec {
+		command = executed
 	}
 	if words := strings.Fields(command); len(words) > 0 {
 		return filepath.Base(words[0])

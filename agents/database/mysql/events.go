@@ -61,12 +61,10 @@ func (c *session) events(ctx context.Context) (events []event, err error) {
 // alter returns the statement that enables or disables the event. The statement names the definer, because the event
 // would otherwise get a new definer.
 func (e event) alter(action string) string {
-	definer := quoteName(e.definer)
-	if at := strings.LastIndexByte(e.definer, '@'); at >= 0 {
-		definer = quoteName(e.definer[:at])
-		if host := e.definer[at+1:]; host != "" { // a role has no host
-			definer += "@" + quoteName(host)
-		}
+	user, host, _ := strings.CutLast(e.definer, "@")
+	definer := quoteName(user)
+	if host != "" { // a role has no host
+		definer += "@" + quoteName(host)
 	}
 	return fmt.Sprintf("ALTER DEFINER = %s EVENT %s %s", definer, e.name, action)
 }

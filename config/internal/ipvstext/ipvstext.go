@@ -148,8 +148,9 @@ func ParseRange(text string, is6 bool) (first, last netip.AddrPort, m *config.Wo
 	last, ok := parseAddressPort(end)
 	if !ok {
 		if ranged && !strings.ContainsAny(strings.SplitN(end, ":", 2)[0], ".") {
-			if i := strings.LastIndexByte(begin, '.'); i >= 0 {
-				return invalid(fmt.Sprintf("write the last address in full: %q", begin+"-"+begin[:i+1]+end),
+			network, _, isIPv4 := strings.CutLast(begin, ".")
+			if isIPv4 {
+				return invalid(fmt.Sprintf("write the last address in full: %q", begin+"-"+network+"."+end),
 					"%q is not a range of servers", text)
 			}
 		}

@@ -73,11 +73,11 @@ func agentInfoCommand(env *cli.Env) *cobra.Command {
 // Haven has built-in versions of the common OCF agents.
 func findAgent(ctx context.Context, client *control.Client, name string) (control.AgentInfo, error) {
 	info, err := client.Agent(ctx, strings.Replace(name, "ocf::", "ocf:", 1))
-	lastColon := strings.LastIndex(name, ":")
-	if err == nil || lastColon < 0 {
+	_, plainName, hasClass := strings.CutLast(name, ":")
+	if err == nil || !hasClass {
 		return info, err
 	}
-	if plain, plainErr := client.Agent(ctx, name[lastColon+1:]); plainErr == nil {
+	if plain, plainErr := client.Agent(ctx, plainName); plainErr == nil {
 		return plain, nil
 	}
 	return info, err
